@@ -71,7 +71,7 @@ func reach(join map[string]string) string {
 	if net.ParseIP(ip).IsLoopback() {
 		text += " Only this machine gets there; to let others in, start it\nwith an address that they can reach: -s 'values.host_ip=\"ADDRESS\"'."
 	}
-	return text + "\n"
+	return text + "\nFunction services and jobs are at " + net.JoinHostPort(ip, join["frontend.port"]) + ".\n"
 }
 
 // joinHelp says how another machine joins: in one line, and in the three ways

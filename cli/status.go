@@ -47,6 +47,8 @@ func (v statusView) String() string {
 		b.WriteString("  Endpoints:\n")
 		line(&b, 4, "function_master", v.Master.MasterAddress)
 		line(&b, 4, "meta_store", v.Master.MetaStoreAddress)
+		line(&b, 4, "frontend", v.Master.Frontend)
+		line(&b, 4, "meta_service", v.Master.MetaService)
 	}
 	if members := v.Master.ScheduleTopo.Members; len(members) > 0 {
 		b.WriteString("  Topology:\n")

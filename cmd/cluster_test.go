@@ -339,9 +339,9 @@ func TestALongPathGetsShortSockets(t *testing.T) {
 
 func TestComponentsOfLaterVersions(t *testing.T) {
 	prefix := home(t)
-	r := run(t, startArgs(prefix, "-s", "mode.master.frontend=true", "-s", "mode.master.meta_service=true")...)
+	r := run(t, startArgs(prefix, "-s", "mode.master.frontend=true", "-s", "mode.master.dashboard=true")...)
 	require.Equal(t, 0, r.status, r.err)
-	require.Contains(t, r.err, "warning: frontend is not part of yr")
-	require.Contains(t, r.err, "warning: meta_service is not part of yr")
-	require.NotContains(t, latest(t, prefix).Names(), "frontend", "nothing pretends to run")
+	require.NotContains(t, r.err, "frontend")
+	require.Contains(t, r.err, "warning: dashboard is not part of yr")
+	require.NotContains(t, latest(t, prefix).Names(), "dashboard", "nothing pretends to run")
 }

@@ -221,7 +221,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 	// The front doors.
 	front := gateway.New(gateway.Options{
 		Source: d.agent, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
-		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure,
+		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
 		Sessions:  d.agent.Accept,
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
@@ -233,6 +233,8 @@ func (d *Daemon) Open(ctx context.Context) error {
 		},
 		Config:        func() any { return publicConfig(p.Dir.Config()) },
 		MasterAddress: masterAddress(p),
+		Frontend:      addressIf(p.ServesFunctions(), s.HostIP, s.Ports.Frontend),
+		MetaService:   addressIf(p.ServesFunctions() && p.Master, s.HostIP, s.Ports.Meta),
 		Metrics:       telemetry.NewMetrics(d.agent, measures),
 		Log:           logs.For("frontend"),
 	})
@@ -297,6 +299,7 @@ type listeners struct {
 	bus      net.Listener      // where an SDK that knows only an address begins
 	data     net.Listener      // the same for clients of the data system; nil: it is the same port
 	local    net.Listener      // that port of this machine's 127.0.0.1; nil: data has it, or somebody else
+	services []net.Listener    // of function services and jobs
 }
 
 // split takes what other nodes say out of what comes over TCP; HTTP is left.
@@ -306,10 +309,13 @@ func (l *listeners) split(peers *peer.Peers) {
 			*one = peers.Split(*one)
 		}
 	}
+	for i, one := range l.services {
+		l.services[i] = peers.Secure(one)
+	}
 }
 
 func (l listeners) tcp() []net.Listener {
-	all := []net.Listener{l.bus, l.master, l.data, l.local}
+	all := append([]net.Listener{l.bus, l.master, l.data, l.local}, l.services...)
 	return slices.DeleteFunc(all, func(one net.Listener) bool { return one == nil })
 }
 
@@ -338,7 +344,8 @@ func (d *Daemon) listen() (l listeners, err error) {
 		}
 		l.local = d.listenLocal("data-local", ports.DSWorker.Number)
 	}
-	return l, nil
+	err = d.listenServices(&l)
+	return l, err
 }
 
 // announce tells the world where this node is: session.json, the master info

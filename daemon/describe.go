@@ -50,10 +50,14 @@ func address(host string, p config.Port) string {
 
 // masterAddress is where this node answers as a master, "" if it is none.
 func masterAddress(p *session.Plan) string {
-	if !p.Master {
+	return addressIf(p.Master, p.Settings.HostIP, p.Settings.Ports.Master)
+}
+
+func addressIf(listens bool, host string, p config.Port) string {
+	if !listens {
 		return ""
 	}
-	return address(p.Settings.HostIP, p.Settings.Ports.Master)
+	return address(host, p)
 }
 
 // bootID names this boot of this machine, so that an SDK can tell whether the

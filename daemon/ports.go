@@ -24,6 +24,35 @@ type port struct {
 // replaced by a free one, with a warning, unless --port-policy FIX forbids it.
 // A port that somebody chose is never replaced.
 func (d *Daemon) listenTCP(p port) (net.Listener, error) {
+	return d.listenOrMove(p, d.plan.FixPorts || p.want.Chosen)
+}
+
+// listenServices opens the ports of function services. Every other port has their routes
+// too, so one that is busy never keeps the node from starting.
+func (d *Daemon) listenServices(l *listeners) error {
+	if !d.plan.ServesFunctions() {
+		return nil
+	}
+	ports := &d.plan.Settings.Ports
+	wanted := []port{{"frontend", "values.frontend.port", &ports.Frontend}}
+	if d.plan.Master {
+		wanted = append(wanted, port{"meta", "values.meta_service.port", &ports.Meta})
+	}
+	for _, p := range wanted {
+		ln, err := d.listenOrMove(p, false)
+		if err != nil {
+			return err
+		}
+		l.services = append(l.services, ln)
+		if local := d.listenLocal(p.name+"-local", p.want.Number); local != nil {
+			l.services = append(l.services, local)
+		}
+	}
+	return nil
+}
+
+// listenOrMove opens a port; if it is busy and not fixed, a free one.
+func (d *Daemon) listenOrMove(p port, fixed bool) (net.Listener, error) {
 	host := d.plan.Settings.HostIP
 	wanted := p.want.Number
 	ln, err := d.child.Listen(p.name, "tcp", net.JoinHostPort(host, strconv.Itoa(wanted)))
@@ -31,7 +60,7 @@ func (d *Daemon) listenTCP(p port) (net.Listener, error) {
 		if !errors.Is(err, unix.EADDRINUSE) {
 			return nil, yr.E("listen", yr.ParamInvalid, "%v; is values.host_ip=%q an address of this machine? set it with -s 'values.host_ip=\"ADDRESS\"'", err, host)
 		}
-		if d.plan.FixPorts || p.want.Chosen {
+		if fixed {
 			return nil, portInUse(p, host)
 		}
 		if ln, err = d.child.Listen(p.name, "tcp", net.JoinHostPort(host, "0")); err != nil {

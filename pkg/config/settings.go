@@ -20,6 +20,7 @@ type Settings struct {
 	DataDir       string
 	Token         string // empty: the one in DataDir
 	Insecure      bool   // no token over TCP
+	TokenAlways   bool   // services and jobs ask this machine's own user for it too
 	LogLevel      string // debug, info, warn, error
 	Log           Log
 	Resources     yr.Resources        // CPU, Memory and custom resources
@@ -67,8 +68,8 @@ type Port struct {
 	Chosen bool // by configuration, not by default
 }
 
-// Ports are the ports of openYuanrong's components. The daemon listens on Master
-// and Bus; the others are named in session.json and the master info line.
+// Ports are the ports of openYuanrong's components. The daemon listens on Master, Bus,
+// DSWorker, Frontend and Meta; the others are named in session.json and the master info line.
 type Ports struct {
 	Master   Port // function_master: views of the cluster over HTTP
 	Bus      Port // function_proxy's gRPC port: what an SDK is told to dial
@@ -78,7 +79,8 @@ type Ports struct {
 	Agent    Port
 	Etcd     Port
 	EtcdPeer Port
-	Frontend Port
+	Frontend Port // function services and jobs
+	Meta     Port // meta_service: the registry of functions
 }
 
 // DefaultGrace is the time for a worker's shutdown hook when
@@ -97,6 +99,7 @@ func (c *Config) Settings() (Settings, error) {
 		DataDir:      r.text("values", "data_dir"),
 		Token:        r.text("values", "token"),
 		Insecure:     r.truth("values", "insecure"),
+		TokenAlways:  r.truth("values", "frontend", "enable_function_token_auth"),
 		LogLevel:     r.level("values", "log_level"),
 		TablePrefix:  r.text("values", "etcd", "table_prefix"),
 		Fsync:        !r.truth("etcd", "args", "unsafe-no-fsync"),
@@ -120,6 +123,7 @@ func (c *Config) Settings() (Settings, error) {
 			DSWorker: r.port("values", "ds_worker", "port"),
 			Agent:    r.port("values", "function_agent", "port"),
 			Frontend: r.port("values", "frontend", "port"),
+			Meta:     r.port("values", "meta_service", "port"),
 			Etcd:     Port{Number: defaultEtcdPort},
 			EtcdPeer: Port{Number: defaultPeerPort},
 		},
@@ -262,7 +266,7 @@ func amount(v any) (float64, bool) {
 // laterComponents are switches of openYuanrong that this version accepts, and
 // whose components it does not have.
 var laterComponents = []string{
-	"runtime_launcher", "meta_service", "function_scheduler", "frontend", "dashboard", "collector", "iam_server",
+	"runtime_launcher", "dashboard", "collector", "iam_server",
 }
 
 func (r *reader) missing() []string {

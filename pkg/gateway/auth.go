@@ -6,6 +6,8 @@ import (
 	"crypto/subtle"
 	"net"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -16,25 +18,74 @@ import (
 	"yr/pkg/yr"
 )
 
-// withToken lets a request pass that carries "Authorization: Bearer <token>", or
-// that asks for what everybody may know.
+// withToken lets a request pass that carries the cluster's token, that asks for what everybody
+// may know, or that the daemon's own user makes for a service or a job.
 func withToken(o Options, next http.Handler) http.Handler {
 	want := sha256.Sum256([]byte(o.Token))
+	isToken := func(said string) bool {
+		if said == "" {
+			return false
+		}
+		got := sha256.Sum256([]byte(said)) // digests have one length, so that comparing them takes one time
+		return subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	}
+	refusal := yr.E("authorize", yr.Unauthorized,
+		"send the cluster's token as `Authorization: Bearer <token>`; `yr start` shows it, and on the master it is in %s", o.TokenFile)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Digests have one length, so that comparing them takes one time.
-		got := sha256.Sum256([]byte(bearer(r.Header.Get("Authorization"))))
-		if o.Insecure || subtle.ConstantTimeCompare(got[:], want[:]) == 1 {
+		known := o.Insecure
+		// The token goes no further: users' code reads the other headers.
+		if isToken(bearer(r.Header.Get("Authorization"))) {
+			r.Header.Del("Authorization")
+			known = true
+		}
+		if isToken(r.Header.Get("X-Auth")) {
+			r.Header.Del("X-Auth")
+			known = true
+		}
+		switch {
+		case known, !o.TokenAlways && forServices(r) && ofOwnUser(r):
 			next.ServeHTTP(w, r)
-			return
-		}
-		if public(r) {
+		case public(r):
 			next.ServeHTTP(w, r.WithContext(scheduler.Stranger(r.Context())))
-			return
+		case frontend.IsCall(r): // the function may be public
+			next.ServeHTTP(w, r.WithContext(frontend.Anonymous(r.Context(), refusal)))
+		default:
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			answer.Fail(w, refusal)
 		}
-		w.Header().Set("WWW-Authenticate", "Bearer")
-		answer.Fail(w, yr.E("authorize", yr.Unauthorized,
-			"send the cluster's token as `Authorization: Bearer <token>`; `yr start` shows it, and on the master it is in %s", o.TokenFile))
 	})
+}
+
+// forServices are the routes of services and jobs, whose clients have no Unix socket to go to.
+func forServices(r *http.Request) bool {
+	under := func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) }
+	return frontend.IsCall(r) || under("/serverless/") || under("/admin/") || under("/frontend/") || under("/api/") || under("/app/")
+}
+
+// ofOwnUser reports whether the daemon's user or root asks, on this machine and in their
+// own name: a proxy asks for others, and a browser for whichever page it shows.
+func ofOwnUser(r *http.Request) bool {
+	conn, ok := r.Context().Value(connKey{}).(*countedConn)
+	if !ok || !conn.ofOwnUser() {
+		return false
+	}
+	for _, name := range [...]string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via"} {
+		if _, said := r.Header[name]; said {
+			return false
+		}
+	}
+	// Whoever has a domain can make its name lead to this machine.
+	host := (&url.URL{Host: r.Host}).Hostname()
+	if _, err := netip.ParseAddr(host); err != nil && host != "localhost" {
+		return false
+	}
+	origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
+	if origin == "" && site == "" {
+		return true
+	}
+	// The pages of an application may call what is deployed, and no page may deploy.
+	_, from, _ := strings.Cut(origin, "://")
+	return frontend.IsCall(r) && (site == "none" || site == "same-origin" || from == r.Host)
 }
 
 // public are the requests that need no token: is the daemon well, where is its

@@ -3,8 +3,8 @@
 //
 // The same routes are served on three kinds of listeners. On the Unix socket the
 // kernel says who asks: the daemon's user or root. On TCP every request carries
-// the cluster's token, except for health and for finding the Unix socket and the
-// masters. Other nodes have proved who they are before their connection gets here.
+// the cluster's token, with the exceptions of auth.go.
+// Other nodes have proved who they are before their connection gets here.
 package gateway
 
 import (
@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,7 +36,7 @@ import (
 const (
 	maxHeaderBytes    = 32 << 10
 	maxBodyBytes      = 1 << 20
-	maxConnections    = 1024 // of each listener; more wait to be accepted
+	maxConnections    = 16384 // of each listener; more wait to be accepted
 	readHeaderTimeout = 5 * time.Second
 	readTimeout       = 30 * time.Second
 	writeTimeout      = 60 * time.Second // of each write to TCP
@@ -63,6 +64,8 @@ type Options struct {
 	Token     string // of the cluster; may be empty only with Insecure
 	TokenFile string // where a person finds it, for the message of 401
 	Insecure  bool   // TCP asks for no token
+	// TokenAlways: the daemon's own user too needs it for services and jobs.
+	TokenAlways bool
 
 	Jobs      func(yr.Job) (api.Job, bool) // that have workers or a driver here
 	Endpoint  api.Endpoint
@@ -72,8 +75,9 @@ type Options struct {
 	WorkerDir string
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
 
-	MasterAddress string // ip:port of the function master's port; "" where there is none
-	MetaStore     string // ip:port of etcd; "" while it listens on no port
+	MasterAddress         string // ip:port of the function master's port; "" where there is none
+	Frontend, MetaService string // ip:port of the ports for services; "" where there is none
+	MetaStore             string // ip:port of etcd; "" while it listens on no port
 
 	Metrics prometheus.Gatherer // for /metrics; nil: not offered
 	Log     zerolog.Logger
@@ -213,7 +217,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		Source: o.Source, Functions: o.Functions, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
 	})
 	own.Register(mux)
-	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Nodes: g.nodes()}
+	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
 		views.Instances, views.Cordon = own.AllInstances, o.Cluster.SetCordoned
 		views.Evict = func(ctx context.Context, node yr.Node, grace time.Duration) error {
@@ -232,7 +236,7 @@ func (g *Gateway) routes() *http.ServeMux {
 
 func (g *Gateway) serve(life context.Context, l net.Listener, h http.Handler, local bool) {
 	s := &http.Server{
-		Handler:           http.MaxBytesHandler(h, maxBodyBytes),
+		Handler:           withBodyLimit(h),
 		MaxHeaderBytes:    maxHeaderBytes,
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,
@@ -250,6 +254,18 @@ func (g *Gateway) serve(life context.Context, l net.Listener, h http.Handler, lo
 		if err := s.Serve(bound(l, maxConnections)); !errors.Is(err, http.ErrServerClosed) {
 			g.options.Log.Error().Err(err).Str("address", address).Msg("the gateway serves this address no more")
 		}
+	})
+}
+
+// withBodyLimit bounds what a request brings. Calls and packages have larger limits of their own.
+func withBodyLimit(next http.Handler) http.Handler {
+	limited := http.MaxBytesHandler(next, maxBodyBytes)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if frontend.IsCall(r) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
+			next.ServeHTTP(w, r)
+			return
+		}
+		limited.ServeHTTP(w, r)
 	})
 }
 

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net"
+	"os"
 	"sync"
 	"time"
 
@@ -50,6 +51,17 @@ type countedConn struct {
 	uid     uint32 // of the peer's process
 	hasUID  bool   // false on TCP
 	nonce   []byte // what the next proof on this connection must answer; of the goroutine that serves it
+
+	asked, own bool // what ofOwnUser has found; likewise
+}
+
+// ofOwnUser reports whether the daemon's user or root has the other end of a TCP connection.
+func (c *countedConn) ofOwnUser() bool {
+	if !c.asked {
+		uid, ok := socketOwner(c)
+		c.asked, c.own = true, ok && (uid == 0 || int(uid) == os.Geteuid())
+	}
+	return c.own
 }
 
 // Close implements net.Conn.

@@ -46,6 +46,36 @@ type Secured struct {
 	Certificate []byte // that this end has shown, DER
 }
 
+// Secure is Split for a port to which no node comes: nothing is sorted out, so that any
+// number of clients may connect at once. It speaks TLS if nodes do.
+func (p *Peers) Secure(ln net.Listener) net.Listener {
+	if p.opt.TLS == nil {
+		return ln
+	}
+	return securing{ln, p}
+}
+
+type securing struct {
+	net.Listener
+	peers *Peers
+}
+
+// Accept implements net.Listener. The handshake is part of the first read.
+func (s securing) Accept() (net.Conn, error) {
+	for {
+		conn, err := s.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		cfg, err := s.peers.opt.TLS.Server()
+		if err == nil {
+			return &Secured{Conn: tls.Server(conn, cfg), Certificate: cfg.Certificates[0].Certificate[0]}, nil
+		}
+		s.peers.noisy.Error().Err(err).Msg("there is no certificate to show to a client")
+		_ = conn.Close()
+	}
+}
+
 // split is the listener for what is no node.
 type split struct {
 	net.Listener

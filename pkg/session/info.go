@@ -20,10 +20,13 @@ type Info struct {
 	Frontend          bool
 }
 
+// ServesFunctions reports whether the node opens the ports of function services.
+func (p *Plan) ServesFunctions() bool { return p.Settings.Data == nil && !p.Temporary }
+
 // InfoOf is the Info of a node: on one that has joined, of the master it joined.
 func InfoOf(p *Plan) Info {
 	s := p.Settings
-	i := Info{LocalIP: s.LocalIP, MasterIP: s.HostIP, Masters: s.Masters, Ports: s.Ports}
+	i := Info{LocalIP: s.LocalIP, MasterIP: s.HostIP, Masters: s.Masters, Ports: s.Ports, Frontend: p.ServesFunctions()}
 	if len(s.Join) > 0 && !p.Master {
 		if host, port, err := net.SplitHostPort(s.Join[0]); err == nil {
 			i.MasterIP = host
@@ -134,5 +137,6 @@ func (i Info) ForJoin() map[string]string {
 		"ds_worker.port":           strconv.Itoa(i.Ports.DSWorker.Number),
 		"agent.ip":                 i.LocalIP,
 		"frontend.port":            strconv.Itoa(i.Ports.Frontend.Number),
+		"meta_service.port":        strconv.Itoa(i.Ports.Meta.Number),
 	}
 }

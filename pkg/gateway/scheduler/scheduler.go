@@ -24,9 +24,10 @@ type Source interface {
 
 // Options of the interface.
 type Options struct {
-	Source        Source
-	MasterAddress string // ip:port of this interface; "" where this node is no master
-	MetaStore     string // ip:port[,...] of etcd; "" while it listens on no port
+	Source                Source
+	MasterAddress         string // ip:port of this interface; "" where this node is no master
+	Frontend, MetaService string // ip:port; "" where there is none
+	MetaStore             string // ip:port[,...] of etcd; "" while it listens on no port
 
 	// Of several nodes; nil: there is only this one.
 	Nodes     func(context.Context) ([]yr.NodeView, error)
@@ -52,7 +53,7 @@ func New(o Options) *Scheduler {
 
 // HealthPaths are answered without a token.
 var HealthPaths = []string{
-	"/global-scheduler/healthy", "/local-scheduler/healthy", "/function-agent/healthy",
+	"/serverless/v1/componentshealth", "/global-scheduler/healthy", "/local-scheduler/healthy", "/function-agent/healthy",
 	"/health", "/health/live", "/health/ready",
 }
 
@@ -97,6 +98,8 @@ func (s *Scheduler) healthy(w http.ResponseWriter, r *http.Request) {
 type MasterInfo struct {
 	MasterAddress    string   `json:"master_address"`
 	MetaStoreAddress string   `json:"meta_store_address"`
+	Frontend         string   `json:"frontend_address,omitempty"` // of the node that answers
+	MetaService      string   `json:"meta_service_address,omitempty"`
 	Masters          []string `json:"masters"` // where to join: the leader first
 	ScheduleTopo     Topology `json:"schedule_topo"`
 }
@@ -141,6 +144,7 @@ func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 		info.MasterAddress = info.Masters[0]
 	}
 	if r.Context().Value(strangerKey{}) == nil {
+		info.Frontend, info.MetaService = s.options.Frontend, s.options.MetaService
 		for _, n := range nodes {
 			info.ScheduleTopo.Members = append(info.ScheduleTopo.Members, TopologyMember{string(n.ID), n.Address})
 		}
