@@ -1,11 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -39,18 +40,11 @@ type serviceFunction struct {
 	Others map[string]any `yaml:",inline"`
 }
 
-var (
-	serviceName  = regexp.MustCompile(`^[0-9a-z]{1,16}$`)
-	functionName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,126}[a-z0-9])?$`)
-	variableName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]*$`)
-	runtimes     = regexp.MustCompile(`^(python3(\.\d+)?|cpp11|java(1\.8|\d+)|go1\.\d+|rust|posix-custom-runtime)$`)
-)
+var serviceName = regexp.MustCompile(`^[0-9a-z]{1,16}$`)
 
 const (
 	maxFunctionCPU    = 4000  // millicores
 	maxFunctionMemory = 16000 // MiB
-	maxLayers         = 5
-	maxEnvironment    = 4 << 10 // bytes of names and values
 )
 
 // ReadServices reads a services file. ignored names what it says and has no meaning here.
@@ -72,13 +66,17 @@ func ReadServices(path string) (functions []yr.Function, ignored []string, err e
 			if err := f.check(name); err != nil {
 				return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: function %s of service %s: %v", path, name, s.Service, err)
 			}
+			var service yr.Service
+			if kind == yr.KindService {
+				service = f.service()
+			}
 			for key := range f.Others {
 				ignored = append(ignored, s.Service+"."+name+"."+key)
 			}
 			functions = append(functions, yr.Function{
 				URN: urn(name), Kind: kind, Runtime: strings.ToLower(f.Runtime), Description: f.Description, Handler: f.Handler,
 				CPU: f.CPU, Memory: f.Memory, Resources: f.CustomResources,
-				CodePath: f.CodePath, Layers: f.Layers, Environment: f.Environment,
+				CodePath: f.CodePath, Layers: f.Layers, Environment: f.Environment, Service: service,
 			})
 		}
 	}
@@ -99,44 +97,61 @@ func (s *serviceEntry) names() (kind string, urn func(function string) string, e
 		}, nil
 	case yr.KindService:
 		return yr.KindService, func(f string) string {
-			return yr.URN{Tenant: yr.DefaultTenant, Name: "0@" + s.Service + "@" + f, Version: "latest"}.String()
+			return yr.URN{Tenant: yr.DefaultTenant, Name: yr.ServiceName(s.Service, f), Version: "latest"}.String()
 		}, nil
 	}
 	return "", nil, fmt.Errorf("service %s: kind %q; yrlib and faas are possible", s.Service, s.Kind)
 }
 
-func (f *serviceFunction) check(name string) error {
-	bytes := 0
-	for key, value := range f.Environment {
-		if !variableName.MatchString(key) {
-			return fmt.Errorf("environment: %q is no name of a variable", key)
+// service takes the keys of a function that answers requests out of Others. One whose value
+// is not possible stays there, with what would be.
+func (f *serviceFunction) service() (s yr.Service) {
+	take := func(key, possible string, read func(text string) bool) {
+		value, said := f.Others[key]
+		delete(f.Others, key)
+		if text := fmt.Sprint(value); said && value != nil && !read(text) {
+			f.Others[fmt.Sprintf("%s: %.40q (possible: %s)", key, text, possible)] = value
 		}
-		bytes += len(key) + len(value)
 	}
+	number := func(key string, into *int, least, most int) {
+		take(key, fmt.Sprintf("%d to %d", least, most), func(text string) bool {
+			n, err := strconv.Atoi(text)
+			if err != nil || n < least || n > most {
+				return false
+			}
+			*into = n
+			return true
+		})
+	}
+	number("timeout", &s.Timeout, 1, yr.MaxTimeout)
+	number("initializerTimeout", &s.InitTimeout, 1, yr.MaxTimeout)
+	number("preStopTimeout", &s.PreStopTimeout, 1, yr.MaxPreStopTimeout)
+	number("idleTime", &s.IdleTime, 1, yr.MaxTimeout)
+	number("concurrentNum", &s.Concurrency, 1, yr.MaxConcurrency)
+	number("maxInstance", &s.Instances.Max, 1, yr.MaxInstances)
+	number("minInstance", &s.Instances.Min, 0, cmp.Or(s.Instances.Max, yr.MaxInstances))
+	for key, into := range map[string]*string{"initializer": &s.Initializer, "preStopHandler": &s.PreStop} {
+		take(key, "MODULE.FUNCTION", func(text string) bool { *into = text; return true })
+	}
+	for key, into := range map[string]*bool{
+		"enableAgentSession": &s.Sessions, "enableSessionCtx": &s.Contexts, "idempotent": &s.Idempotent, "public": &s.Public,
+	} {
+		take(key, "true or false", func(text string) bool { *into = text == "true"; return *into || text == "false" })
+	}
+	return s
+}
+
+func (f *serviceFunction) check(name string) error {
 	switch {
-	case !functionName.MatchString(name):
-		return fmt.Errorf("its name is no function's: small letters, digits and - are possible, a letter first")
-	case !runtimes.MatchString(strings.ToLower(f.Runtime)):
-		return fmt.Errorf("runtime is %q; python3.9 to python3.14, cpp11, java1.8 and the like are possible", f.Runtime)
 	case f.CPU < 0 || f.CPU > maxFunctionCPU:
 		return fmt.Errorf("cpu is %v; 0 to %d millicores are possible", f.CPU, maxFunctionCPU)
 	case f.Memory < 0 || f.Memory > maxFunctionMemory:
 		return fmt.Errorf("memory is %v; 0 to %d MB are possible", f.Memory, maxFunctionMemory)
 	case f.StorageType != "" && f.StorageType != "local":
 		return fmt.Errorf("storageType is %q; only local is possible, for code that every node has", f.StorageType)
-	case f.CodePath != "" && !filepath.IsAbs(f.CodePath):
-		return fmt.Errorf("codePath is %q, but must be absolute: every node looks for it", f.CodePath)
-	case len(f.Layers) > maxLayers:
-		return fmt.Errorf("it has %d layers, at most %d are possible", len(f.Layers), maxLayers)
-	case bytes > maxEnvironment:
-		return fmt.Errorf("its environment has %d bytes, at most %d are possible", bytes, maxEnvironment)
 	}
-	for _, layer := range f.Layers {
-		if !filepath.IsAbs(layer) {
-			return fmt.Errorf("layer %q: a layer is the absolute path of a directory that every node has", layer)
-		}
-	}
-	return nil
+	code := yr.Function{Runtime: f.Runtime, CodePath: f.CodePath, Layers: f.Layers, Environment: f.Environment}
+	return code.Check(name)
 }
 
 // Services is what the services file says.

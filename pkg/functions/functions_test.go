@@ -37,7 +37,7 @@ func TestEveryNodeKnowsWhatOneNodesFileNames(t *testing.T) {
 	other := open(t, Options{Node: "b", Records: store})
 	own := yr.Function{URN: hello, Kind: yr.KindSDK, Runtime: "python3.11", CodePath: "/code"}
 	first := open(t, Options{Node: "a", Records: store, HasFile: true, Own: []yr.Function{own}})
-	own.From = "a"
+	own.From, own.History = "a", first.List()[0].History
 	require.Equal(t, []yr.Function{own}, first.List())
 	require.Eventually(t, func() bool { f, err := other.Find(hello); return err == nil && f.CodePath == "/code" }, 10*time.Second, time.Millisecond)
 }

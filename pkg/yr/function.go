@@ -2,7 +2,10 @@ package yr
 
 import (
 	"fmt"
+	"path/filepath"
+	"regexp"
 	"strings"
+	"time"
 )
 
 // URN names a registered function: sn:cn:yrk:<tenant>:function:<name>:<version>.
@@ -30,6 +33,23 @@ func (u URN) String() string {
 	return urnPrefix + string(u.Tenant) + ":function:" + u.Name + ":" + u.Version
 }
 
+// ServiceName is the Name in the URN of a service's function.
+func ServiceName(service, function string) string { return "0@" + service + "@" + function }
+
+// Service is the inverse of ServiceName.
+func (u URN) Service() (service, function string) {
+	service, function, _ = strings.Cut(strings.TrimPrefix(u.Name, "0@"), "@")
+	return service, function
+}
+
+// Draft is the version of the same function that can be changed.
+func (u URN) Draft() URN {
+	if u.Version = "$latest"; strings.HasPrefix(u.Name, "0@") {
+		u.Version = "latest"
+	}
+	return u
+}
+
 // Kinds of functions: code that an SDK's drivers bring or call, and handlers of requests.
 const (
 	KindSDK     = "yrlib"
@@ -49,7 +69,67 @@ type Function struct {
 	CodePath    string             `json:"code_path,omitempty"` // a directory that every node has
 	Layers      []string           `json:"layers,omitempty"`    // further ones, searched before it
 	Environment map[string]string  `json:"environment,omitempty"`
-	From        Node               `json:"from,omitempty"` // the node whose services file has it; empty: it is built in
+	From        Node               `json:"from,omitempty"` // the node whose services file has it, if one has
+
+	Package string   `json:"package,omitempty"` // ds://NAME: code that the cluster keeps, in place of CodePath
+	Pip     []string `json:"pip,omitempty"`
+	Service Service  `json:"service,omitzero"`
+
+	History `json:"history,omitzero"`
+}
+
+// History is what the registry adds to what was said of a function.
+type History struct {
+	Revision string            `json:"revision,omitempty"` // of the last change: its time, YYYYmmddHHMMSSmmm
+	Created  time.Time         `json:"created,omitzero"`
+	Updated  time.Time         `json:"updated,omitzero"`
+	Note     string            `json:"note,omitempty"`     // that the version was published with
+	Reserved map[string]Bounds `json:"reserved,omitempty"` // pools of instances by their labels
+
+	// Of the draft.
+	Published string           `json:"published,omitempty"` // the revision that was published last
+	Versions  []string         `json:"versions,omitempty"`  // that ever were, the oldest first: none is given twice
+	Aliases   map[string]Alias `json:"aliases,omitempty"`
+}
+
+var (
+	functionName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,126}[a-z0-9])?$`)
+	variableName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]*$`)
+	runtimes     = regexp.MustCompile(`^(python3(\.\d+)?|cpp11|java(1\.8|\d+)|go1\.\d+|rust|posix-custom-runtime)$`)
+)
+
+const (
+	maxLayers      = 5
+	maxEnvironment = 4 << 10 // bytes of names and values
+)
+
+// Check says what is wrong with a function's name within its service, its runtime, its paths or its environment.
+func (f *Function) Check(name string) error {
+	bytes := 0
+	for key, value := range f.Environment {
+		if !variableName.MatchString(key) {
+			return fmt.Errorf("environment: %q is no name of a variable", key)
+		}
+		bytes += len(key) + len(value)
+	}
+	switch {
+	case !functionName.MatchString(name):
+		return fmt.Errorf("its name is no function's: small letters, digits and - are possible, a letter first")
+	case !runtimes.MatchString(strings.ToLower(f.Runtime)):
+		return fmt.Errorf("runtime is %q; python3.9 to python3.14, cpp11, java1.8 and the like are possible", f.Runtime)
+	case f.CodePath != "" && !filepath.IsAbs(f.CodePath):
+		return fmt.Errorf("codePath is %q, but must be absolute: every node looks for it", f.CodePath)
+	case len(f.Layers) > maxLayers:
+		return fmt.Errorf("it has %d layers, at most %d are possible", len(f.Layers), maxLayers)
+	case bytes > maxEnvironment:
+		return fmt.Errorf("its environment has %d bytes, at most %d are possible", bytes, maxEnvironment)
+	}
+	for _, layer := range f.Layers {
+		if !filepath.IsAbs(layer) {
+			return fmt.Errorf("layer %q: a layer is the absolute path of a directory that every node has", layer)
+		}
+	}
+	return nil
 }
 
 // Runs reports whether workers of the function are in that language. A program of its own can be

@@ -694,7 +694,7 @@ type Options struct {
 	RecoverTimeoutMs  int64                  `protobuf:"varint,34,opt,name=recover_timeout_ms,json=recoverTimeoutMs,proto3" json:"recover_timeout_ms,omitempty"` // an instance that is to be recovered must run again within this; <= 0: any time
 	Language          string                 `protobuf:"bytes,35,opt,name=language,proto3" json:"language,omitempty"`                                            // of the workers; the agent's to set, from the function or class
 	Handler           string                 `protobuf:"bytes,36,opt,name=handler,proto3" json:"handler,omitempty"`                                              // what runs in the workers, as their language reads it: a command line; empty: as the registered function says
-	Runtime           string                 `protobuf:"bytes,37,opt,name=runtime,proto3" json:"runtime,omitempty"`                                              // of that function, such as "java17"; the agent's to set
+	Runtime           string                 `protobuf:"bytes,37,opt,name=runtime,proto3" json:"runtime,omitempty"`                                              // such as "java17"; that of the registered function, if one is named
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }

@@ -1,0 +1,246 @@
+package functions
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// follow keeps known what the records are until ctx ends.
+func (r *Registry) follow(ctx context.Context) {
+	defer close(r.done)
+	first := true
+	for ctx.Err() == nil {
+		var err error
+		var at durable.Revision
+		if first { // later it would undo what was changed since
+			err = r.writeOwn(ctx)
+		}
+		if err == nil {
+			at, err = r.load(ctx)
+		}
+		if err == nil {
+			if first {
+				close(r.loaded)
+				first = false
+			}
+			err = r.watch(ctx, at)
+		}
+		if err != nil && ctx.Err() == nil {
+			r.opt.Log.Debug().Err(err).Msg("the registered functions are read again")
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(again):
+		}
+	}
+}
+
+func key(urn string) string {
+	u, err := yr.ParseURN(urn)
+	if err != nil {
+		return prefix + urn
+	}
+	return prefix + string(u.Tenant) + "/" + u.Name + "/" + u.Version
+}
+
+// writeOwn makes the records agree with this node's services file. Versions, aliases and reservations stay.
+func (r *Registry) writeOwn(ctx context.Context) error {
+	if !r.opt.HasFile {
+		return nil
+	}
+	there, _, err := r.read(ctx)
+	if err != nil {
+		return err
+	}
+	var writes []durable.Write
+	for _, f := range r.opt.Own {
+		f.From = r.opt.Node
+		old := there[f.URN]
+		delete(there, f.URN)
+		if old != nil {
+			if f.History = old.History; old.Revision != "" && same(&f, old) {
+				continue
+			}
+		}
+		r.touch(&f)
+		value, err := json.Marshal(f)
+		if err != nil {
+			return err
+		}
+		writes = append(writes, durable.Write{Key: key(f.URN), Value: value})
+	}
+	for urn, f := range there {
+		if f.From == r.opt.Node {
+			u, _ := yr.ParseURN(urn)
+			writes = append(writes, removal(u, f)...)
+		}
+	}
+	for part := range slices.Chunk(writes, durable.MaxTxn/2) {
+		if _, err := r.opt.Records.Apply(ctx, durable.Txn{Do: part}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func same(a, b *yr.Function) bool {
+	first, _ := json.Marshal(a)
+	second, _ := json.Marshal(b)
+	return slices.Equal(first, second)
+}
+
+// read returns all functions of the records, as of a revision.
+func (r *Registry) read(ctx context.Context) (all map[string]*yr.Function, at durable.Revision, err error) {
+	all = map[string]*yr.Function{}
+	for from, end := prefix, durable.PrefixEnd(prefix); ; {
+		page, err := r.opt.Records.Range(ctx, from, end, 0)
+		if err != nil {
+			return nil, 0, err
+		}
+		if at == 0 {
+			at = page.Revision // what changed while further pages were read is told again
+		}
+		for _, record := range page.Records {
+			from = record.Key + "\x00"
+			if f, ok := r.decode(&record); ok {
+				all[f.URN] = f
+			}
+		}
+		if !page.More {
+			return all, at, nil
+		}
+	}
+}
+
+func (r *Registry) decode(record *durable.Record) (f *yr.Function, ok bool) {
+	f = new(yr.Function)
+	if err := json.Unmarshal(record.Value, f); err != nil {
+		r.opt.Log.Error().Err(err).Str("record", record.Key).Msg("the record of a function cannot be read")
+		return f, false
+	}
+	return f, true
+}
+
+func (r *Registry) load(ctx context.Context) (durable.Revision, error) {
+	all, at, err := r.read(ctx)
+	if err != nil {
+		return 0, err
+	}
+	r.mu.Lock()
+	clear(r.known)
+	clear(r.warm)
+	for _, f := range all {
+		r.keep(f)
+	}
+	r.advance(at)
+	r.mu.Unlock()
+	return at, nil
+}
+
+func (r *Registry) watch(ctx context.Context, after durable.Revision) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changes, err := r.opt.Records.Watch(ctx, prefix, after)
+	if err != nil {
+		return err
+	}
+	for step := range changes {
+		if step.Err != nil {
+			return step.Err
+		}
+		r.mu.Lock()
+		for i := range step.Events {
+			r.take(&step.Events[i])
+		}
+		r.advance(step.Revision)
+		r.mu.Unlock()
+	}
+	return context.Cause(ctx)
+}
+
+// take applies one change. r.mu is held.
+func (r *Registry) take(e *durable.Event) {
+	r.last = e.Revision
+	if !e.Deleted {
+		if f, ok := r.decode(&e.Record); ok {
+			r.keep(f)
+		}
+		return
+	}
+	if parts := strings.Split(strings.TrimPrefix(e.Key, prefix), "/"); len(parts) == 3 {
+		u := yr.URN{Tenant: yr.Tenant(parts[0]), Name: parts[1], Version: parts[2]}
+		delete(r.known, u)
+		delete(r.warm, u)
+		delete(r.credits, u)
+	}
+}
+
+// keep has a function at hand. r.mu is held.
+func (r *Registry) keep(f *yr.Function) {
+	u, _ := yr.ParseURN(f.URN)
+	r.known[u] = f
+	delete(r.credits, u)
+	delete(r.warm, u)
+	if f.Kind != yr.KindService {
+		return
+	}
+	f.Service = f.Service.WithDefaults()
+	if f.Service.Instances.Min > 0 || len(f.Reserved) > 0 {
+		r.warm[u] = f
+	}
+}
+
+// advance tells those who wait that the records are known up to a revision. r.mu is held.
+func (r *Registry) advance(at durable.Revision) {
+	r.at = max(r.at, at)
+	close(r.changed)
+	r.changed = make(chan struct{})
+}
+
+// Changed is closed when this node has heard more.
+func (r *Registry) Changed() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.changed
+}
+
+// LastChange is the revision of the newest change that this node has seen happen.
+func (r *Registry) LastChange() durable.Revision {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.last
+}
+
+// CatchUp returns when this node knows of the change with that revision, or has waited a while for it.
+func (r *Registry) CatchUp(ctx context.Context, change durable.Revision) {
+	for {
+		r.mu.Lock()
+		at, changed := r.at, r.changed
+		r.mu.Unlock()
+		if at >= change {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		case <-time.After(firstWait):
+			return
+		}
+	}
+}
+
+// Refresh makes sure that this node knows the versions and aliases which other nodes have just given a function.
+func (r *Registry) Refresh(ctx context.Context, u yr.URN) {
+	ctx, cancel := context.WithTimeout(ctx, firstWait)
+	defer cancel()
+	if _, at, err := r.stored(ctx, u.Draft()); err == nil {
+		r.CatchUp(ctx, at)
+	}
+}

@@ -1,0 +1,116 @@
+package services
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	core "yr/pkg/yr"
+)
+
+// A web application listens on an abstract Unix socket of its node. Another node gets there
+// through a tunnel: it says the socket's name, and is answered one byte when it is connected.
+const (
+	socketPrefix  = "@yr-app-"
+	socketNameLen = 32
+	tunnelTimeout = 10 * time.Second
+)
+
+// App is an instance of a web application.
+type App struct {
+	Instance string
+	Socket   string // names it among all
+	Secret   string // that each request must bring
+	Ended    <-chan struct{}
+
+	s  *Services
+	in *instance
+}
+
+// Visit holds a slot of a web application while visit runs. If visit says that the application was
+// not reached, it is called again with another instance.
+func (s *Services) Visit(ctx context.Context, r *Request, visit func(*App) (reached bool, err error)) error {
+	for attempt := 0; ; attempt++ {
+		if err := s.acquire(ctx, r); err != nil {
+			return err
+		}
+		if reached, err := s.visit(r, visit); reached || attempt == maxRetries {
+			return err
+		}
+	}
+}
+
+func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, error) {
+	defer s.release(r)
+	in := r.in
+	if in.Interface == core.InterfaceEvent {
+		service, name := r.URN.Service()
+		return true, BadRequest.Errorf("%s is no web application; POST its events to /invocations/%s/%s/%s/", r.URN, r.URN.Tenant, service, name)
+	}
+	reached, err := visit(&App{Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Ended: in.Done(), s: s, in: in})
+	if !reached || errors.Is(err, Timeout) {
+		s.discard(in, r.pin)
+	}
+	return reached, err
+}
+
+// Dial connects to the application, on whichever node it runs.
+func (a *App) Dial(ctx context.Context) (net.Conn, error) {
+	if a.in.Node == a.s.opt.Node {
+		return dialApp(ctx, a.Socket)
+	}
+	ctx, cancel := context.WithTimeout(ctx, tunnelTimeout)
+	defer cancel()
+	conn, err := a.s.opt.Dial(ctx, a.in.Node)
+	if err != nil {
+		return nil, err
+	}
+	_ = conn.SetDeadline(time.Now().Add(tunnelTimeout))
+	if _, err = io.WriteString(conn, a.Socket); err == nil {
+		_, err = io.ReadFull(conn, make([]byte, 1))
+	}
+	if err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return conn, conn.SetDeadline(time.Time{})
+}
+
+func dialApp(ctx context.Context, socket string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "unix", socketPrefix+socket)
+}
+
+func (s *Services) acceptTunnels() {
+	for {
+		conn, err := s.opt.Tunnels.Accept()
+		if err != nil {
+			return
+		}
+		s.working.Go(func() { s.tunnel(conn) })
+	}
+}
+
+func (s *Services) tunnel(node net.Conn) {
+	defer node.Close()
+	defer context.AfterFunc(s.life, func() { _ = node.Close() })()
+	name := make([]byte, socketNameLen)
+	_ = node.SetReadDeadline(time.Now().Add(tunnelTimeout))
+	if _, err := io.ReadFull(node, name); err != nil {
+		return
+	}
+	_ = node.SetReadDeadline(time.Time{})
+	app, err := dialApp(s.life, string(name))
+	if err != nil {
+		return
+	}
+	defer app.Close()
+	s.working.Go(func() {
+		defer app.Close()
+		_, _ = io.Copy(app, node)
+	})
+	if _, err := node.Write([]byte{0}); err == nil {
+		_, _ = io.Copy(node, app)
+	}
+}

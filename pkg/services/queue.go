@@ -1,0 +1,229 @@
+package services
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"yr/pkg/functions"
+	core "yr/pkg/yr"
+)
+
+// The bounds of what waits for one version of a function.
+const (
+	MaxQueue      = 1000
+	MaxQueueBytes = 256 << 20
+
+	queueTimeout   = 20 * time.Second
+	fullTimeout    = 10 * time.Second // when no instance may be added
+	PatientTimeout = time.Hour
+)
+
+// Request is one call of a function.
+type Request struct {
+	ID, Trace string // `yr why` knows it by both
+	URN       core.URN
+	Function  *core.Function // as Route has found it
+
+	Pool    Pool
+	Session Session
+	Patient bool // nobody waits for the answer, so it may wait up to PatientTimeout for its turn
+
+	Properties []byte // lines of "name:value", for the handler's context
+	Event      []byte // JSON
+	Tail       bool   // the reply is to have the end of what the instance printed meanwhile
+	// Emit is given what the handler writes to its stream; nil: it has none. An error says that nobody listens.
+	Emit func(event []byte) error
+
+	// Guarded by Services.mu.
+	since time.Time  // it waits, or runs
+	turn  chan error // tells it that it has its instance, or never will
+	in    *instance
+	pin   *pin
+}
+
+// acquire waits for a slot of an instance. release gives it back.
+//
+// hot: once per request.
+func (s *Services) acquire(ctx context.Context, r *Request) error {
+	s.mu.Lock()
+	p, err := s.admit(r, time.Now())
+	s.mu.Unlock()
+	if p == nil {
+		return err
+	}
+	select {
+	case err = <-r.turn:
+		return err
+	case <-ctx.Done():
+	}
+	s.mu.Lock()
+	p.remove(func(queued *Request) (bool, error) { return queued == r, errCallerGone })
+	s.mu.Unlock()
+	if <-r.turn == nil {
+		s.release(r)
+	}
+	return errCallerGone
+}
+
+// admit gives a request its slot, or returns the pool in whose queue it waits.
+func (s *Services) admit(r *Request, now time.Time) (*pool, error) {
+	v, err := s.version(r.URN, r.Function)
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := v.bounds(r.Pool.Label); !ok {
+		return nil, functions.NoLabel.Errorf("%s has no instances reserved for the label %.80q; reserve some, or leave the label out", r.URN, r.Pool.Label)
+	}
+	if err := r.Session.check(&v.f.Service); err != nil {
+		return nil, err
+	}
+	p := v.pool(r.Pool)
+	r.since, r.in, r.pin = now, nil, nil
+	if p.place(r, now) { // it overtakes nobody: whoever could have had the slot was given it
+		return nil, nil
+	}
+	if v.queued >= MaxQueue || v.queuedBytes+len(r.Event) > MaxQueueBytes {
+		return nil, QueueFull.Errorf("%d requests with %d MiB wait for %s, and no more may: %s. Try again later, or raise maxInstance or concurrentNum",
+			v.queued, v.queuedBytes>>20, r.URN, p.obstacle())
+	}
+	if len(p.queue) == 0 {
+		p.demand.QueuedSince = now
+	}
+	r.turn = make(chan error, 1)
+	p.queue = append(p.queue, r)
+	p.count(r, 1)
+	p.scale(now)
+	return p, nil
+}
+
+func (p *pool) count(r *Request, n int) {
+	p.v.queued += n
+	p.v.queuedBytes += n * len(r.Event)
+	if r.Session.ID != "" {
+		p.queuedSessions += n
+	}
+}
+
+// place gives a request a slot, if there is one.
+func (p *pool) place(r *Request, now time.Time) bool {
+	if r.Session.ID != "" {
+		if r.pin = p.join(r.Session); r.pin == nil {
+			return false
+		}
+		r.in = r.pin.in
+	} else {
+		if r.in = p.pick(1); r.in == nil {
+			return false
+		}
+		r.in.take(1)
+	}
+	r.since = now
+	r.in.running++
+	r.in.job.users.Add(1)
+	p.v.running[r] = struct{}{}
+	p.v.s.callers.Add(1)
+	return true
+}
+
+// release gives the slot of a request to the next one.
+func (s *Services) release(r *Request) {
+	defer s.callers.Done()
+	defer r.in.job.leave()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now, in, p := time.Now(), r.in, r.in.p
+	delete(p.v.running, r)
+	p.demand.Took(now, now.Sub(r.since))
+	in.running--
+	in.lastUsed = now
+	if r.pin != nil {
+		r.pin.leave(now)
+	} else {
+		in.take(-1)
+	}
+	if in.retired || in.job.f.Service.OneShot {
+		in.retire()
+		p.scale(now)
+	}
+	p.dispatch(now)
+}
+
+// dispatch gives free slots to those who have waited longest.
+func (p *pool) dispatch(now time.Time) {
+	if p.queuedSessions > 0 { // each waits for something else
+		p.remove(func(r *Request) (bool, error) { return p.place(r, now), nil })
+		return
+	}
+	for len(p.queue) > 0 && p.place(p.queue[0], now) {
+		r := p.queue[0]
+		p.queue[0], p.queue = nil, p.queue[1:]
+		p.count(r, -1)
+		r.turn <- nil
+	}
+}
+
+// remove takes the requests out of the queue that leaves names, and tells each its error.
+func (p *pool) remove(leaves func(*Request) (bool, error)) {
+	p.queue = slices.DeleteFunc(p.queue, func(r *Request) bool {
+		gone, err := leaves(r)
+		if gone {
+			p.count(r, -1)
+			r.turn <- err
+		}
+		return gone
+	})
+}
+
+func (p *pool) refuse(why error) { p.remove(func(*Request) (bool, error) { return true, why }) }
+
+// wanted is how many slots the queue waits for. A session needs its slots once.
+func (p *pool) wanted() int {
+	slots := len(p.queue) - p.queuedSessions
+	if p.queuedSessions == 0 {
+		return slots
+	}
+	seen := map[string]bool{"": true}
+	for _, r := range p.queue {
+		if id := r.Session.ID; !seen[id] && p.pins[id] == nil {
+			seen[id] = true
+			slots += r.Session.slots(&p.v.f.Service)
+		}
+	}
+	return slots
+}
+
+// expireQueue refuses those who have waited too long. The time does not count in which the
+// first instance installs packages or runs its initializer: that has bounds of its own.
+func (p *pool) expireQueue(now time.Time) {
+	if len(p.ready) == 0 && slices.ContainsFunc(p.starting, func(in *instance) bool { return now.Sub(in.born) > placeTimeout }) {
+		p.excused = now
+	}
+	kind, limit := Waited, queueTimeout
+	if len(p.ready) >= p.demand.Max {
+		kind, limit = AtMost, fullTimeout
+	}
+	if now.Sub(p.excused) < limit {
+		return
+	}
+	p.remove(func(r *Request) (bool, error) {
+		waited := now.Sub(r.since)
+		if waited < limit || r.Patient && waited < PatientTimeout {
+			return false, nil
+		}
+		return true, kind.Errorf("the request has waited %v for %s, and did not run: %s. Try again later, or give the function more room",
+			waited.Round(time.Second), r.URN, p.obstacle())
+	})
+}
+
+// obstacle says why there is a queue.
+func (p *pool) obstacle() string {
+	b, _ := p.v.bounds(p.key.Label)
+	text := fmt.Sprintf("%d instances with %d slots each are taken, %d are starting, maxInstance is %d",
+		len(p.ready), p.demand.Concurrency, len(p.starting), b.Max)
+	if p.failure != nil {
+		text += "; the last start failed: " + p.failure.Error()
+	}
+	return text
+}

@@ -1,0 +1,124 @@
+package services
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	core "yr/pkg/yr"
+)
+
+// keptFailures is how many failed requests a node can explain.
+const keptFailures = 1000
+
+// Resting is the view of a service that has neither instances nor requests.
+func Resting(f *core.Function) core.ServiceView {
+	u, _ := core.ParseURN(f.URN)
+	service, name := u.Service()
+	return core.ServiceView{
+		URN: f.URN, Tenant: u.Tenant, Name: service + "/" + name, Version: u.Version, Interface: f.Service.Interface, Bounds: f.Service.Instances,
+	}
+}
+
+// Views shows the services that this node runs.
+func (s *Services) Views() (views []core.ServiceView) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, v := range s.versions {
+		view := Resting(v.f)
+		view.Node, view.Running, view.Queued = s.opt.Node, len(v.running), v.queued
+		for _, p := range v.pools {
+			view.Instances += len(p.ready)
+			view.Starting += len(p.starting)
+			if len(p.ready) > 0 {
+				view.Interface = p.ready[0].Interface
+			}
+			if p.failure != nil {
+				view.Reason = p.failure.Error()
+			}
+		}
+		views = append(views, view)
+	}
+	return views
+}
+
+type failedRequest struct {
+	id, trace, instance string
+	at                  time.Time
+	err                 error
+}
+
+// Failed remembers why a request has failed, in an instance or before it had one.
+func (s *Services) Failed(r *Request, instance string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failed = append(s.failed[max(0, len(s.failed)-keptFailures+1):], failedRequest{r.ID, r.Trace, instance, time.Now(), err})
+}
+
+// Why explains a request that waits, runs or has failed, by its id or its trace; or a
+// service, by its URN or as SERVICE/FUNCTION.
+func (s *Services) Why(id string) (e core.Explanation, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e = core.Explanation{ID: id, Kind: "request"}
+	for _, v := range s.versions {
+		if v.explainRequest(&e) {
+			return e, true
+		}
+		if id == v.f.URN || id == Resting(v.f).Name {
+			v.explain(&e)
+		}
+	}
+	for _, f := range slices.Backward(s.failed) {
+		if f.id != id && f.trace != id {
+			continue
+		}
+		e.State, e.Reason, e.Trail = "failed", f.err.Error(), []string{fmt.Sprintf("it ended %v ago", age(f.at))}
+		if f.instance != "" {
+			e.Trail = append(e.Trail, "`yr logs "+f.instance+"` shows what its instance has printed")
+		}
+		if failure, ok := errors.AsType[*Failure](f.err); ok && failure.Traceback != "" {
+			e.Trail = append(e.Trail, strings.Split(strings.TrimSpace(failure.Traceback), "\n")...)
+		}
+		break
+	}
+	return e, e.State != ""
+}
+
+func (v *version) explainRequest(e *core.Explanation) bool {
+	meant := func(r *Request) bool { return r.ID == e.ID || r.Trace == e.ID }
+	for _, p := range v.pools {
+		if at := slices.IndexFunc(p.queue, meant); at >= 0 {
+			r, obstacle := p.queue[at], p.obstacle()
+			if pin := p.pins[r.Session.ID]; pin != nil {
+				obstacle = fmt.Sprintf("its session runs %d requests, which is all that it may", pin.running)
+			}
+			e.State, e.Reason = "queued", fmt.Sprintf("it has waited %v for %s, as number %d of %d: %s", age(r.since), v.urn, at+1, len(p.queue), obstacle)
+			return true
+		}
+	}
+	for r := range v.running {
+		if meant(r) {
+			e.State, e.Reason = "running", fmt.Sprintf("%s has had it for %v, in instance %s on node %s", v.urn, age(r.since), r.in.ID(), r.in.Node)
+			return true
+		}
+	}
+	return false
+}
+
+func (v *version) explain(e *core.Explanation) {
+	e.Kind, e.State, e.Reason = "service", "active", "this node has its queue"
+	e.Trail = append(e.Trail, fmt.Sprintf("%s: %d requests run, %d wait", v.urn, len(v.running), v.queued))
+	for _, p := range v.pools {
+		if len(p.queue) > 0 || p.failure != nil {
+			e.Trail = append(e.Trail, p.obstacle())
+		}
+		for _, in := range p.ready {
+			e.Trail = append(e.Trail, fmt.Sprintf("instance %s on node %s runs %d", in.ID(), in.Node, in.running))
+		}
+	}
+}
+
+func age(t time.Time) time.Duration { return time.Since(t).Round(time.Millisecond) }
