@@ -29,6 +29,7 @@ import (
 	"yr/pkg/functions"
 	"yr/pkg/gateway"
 	"yr/pkg/gateway/api"
+	"yr/pkg/packages"
 	"yr/pkg/peer"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
@@ -60,6 +61,7 @@ type Daemon struct {
 	elected   *elected // nil: masters lead
 	client    *client.Client
 	records   durable.Store // nil: nothing outlives this node
+	packages  *packages.Store
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
 	file      *session.File
@@ -134,6 +136,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 			program.New("program"), program.New("go"),
 		},
 		SharedDirs: filepath.Join(s.DataDir, "shared"),
+		Unpack:     func(ctx context.Context, uri string) (string, error) { return d.packages.Dir(ctx, uri) },
 		OnStarted:  func(worker yr.ID, pid int, err error) { d.agent.WorkerStarted(worker, pid, err) },
 		OnWaiting:  func(worker yr.ID, why string) { d.agent.WorkerWaits(worker, why) },
 		OnExit:     func(e launch.Exit) { d.agent.WorkerExited(e) },
@@ -168,6 +171,9 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Node: s.NodeID, Records: d.records, Own: s.Services.Functions, HasFile: s.Services.Given, Log: logs.For("function_master"),
 	})
 	if err := d.open(ctx, "functions", registered); err != nil {
+		return err
+	}
+	if err := d.openPackages(ctx, logs, registered, launcher); err != nil {
 		return err
 	}
 	d.step("cluster")
@@ -227,6 +233,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),
 		WorkerDir: p.Dir.Workers(),
+		Packages:  d.packages,
 		Peers:     d.peers.Listen("http"),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "http")

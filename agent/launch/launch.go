@@ -54,6 +54,8 @@ type Options struct {
 	Languages []language.Language
 	// SharedDirs is where workers find directories that they share by name.
 	SharedDirs string
+	// Unpack returns the directory with the files of a package, which may take its time; nil: there are no packages.
+	Unpack func(ctx context.Context, uri string) (string, error)
 
 	// OnStarted is called once for each Start (before Close): with the pid, or with an *yr.Error.
 	// OnExit is called once for each worker that OnStarted gave a pid, or that was

@@ -25,6 +25,7 @@ type runFile struct {
 
 	OwnDir    *OwnDir `json:"own_dir,omitempty"`
 	SharedDir string  `json:"shared_dir,omitempty"` // its name
+	Unpacked  string  `json:"unpacked,omitempty"`   // the directory of its package
 }
 
 func (l *Launcher) runPath(id yr.ID) string { return filepath.Join(l.opt.RunDir, id.String()+".json") }
@@ -37,7 +38,7 @@ func (l *Launcher) writeRunFile(w *worker) error {
 	if err != nil {
 		return err
 	}
-	f := runFile{Worker: w.spec.Worker, PID: w.pid, StartTimeTicks: st.startTicks, Job: w.spec.Job, Note: w.spec.Note}
+	f := runFile{Worker: w.spec.Worker, PID: w.pid, StartTimeTicks: st.startTicks, Job: w.spec.Job, Note: w.spec.Note, Unpacked: w.unpacked}
 	f.OwnDir, f.SharedDir = l.dirs.given(w.spec.Worker)
 	return l.putRunFile(f)
 }
@@ -76,6 +77,17 @@ func (l *Launcher) Survivors() []Survivor {
 		alive = append(alive, Survivor{Worker: f.Worker, PID: f.PID, Job: f.Job, Note: f.Note})
 	}
 	return alive
+}
+
+// Unpacked lists the directories of packages that workers have, also those of an earlier daemon.
+func (l *Launcher) Unpacked() (dirs []string) {
+	paths, _ := filepath.Glob(filepath.Join(l.opt.RunDir, "*.json"))
+	for _, path := range paths {
+		if f, err := readRunFile(path); err == nil && f.Unpacked != "" {
+			dirs = append(dirs, f.Unpacked)
+		}
+	}
+	return dirs
 }
 
 // owns reports whether path is about a worker that this launcher watches.

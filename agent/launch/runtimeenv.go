@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"yr/agent/launch/language"
+	"yr/pkg/packages"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -15,7 +16,7 @@ import (
 // RuntimeEnv is what users want around their code. It travels as JSON, in Options.runtime_env.
 type RuntimeEnv struct {
 	language.Packages
-	WorkingDir string            `json:"working_dir,omitempty"` // a directory with code, on every node
+	WorkingDir string            `json:"working_dir,omitempty"` // a directory with code on every node, or the URI of a package
 	EnvVars    map[string]string `json:"env_vars,omitempty"`
 	SharedDir  *SharedDir        `json:"shared_dir,omitempty"`
 	OwnDir     *OwnDir           `json:"own_dir,omitempty"`
@@ -94,9 +95,12 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 		return nil, err
 	}
 	s.Env = language.Overlay(want.EnvVars, s.Env)
-	dir := want.WorkingDir
-	if info, err := os.Stat(dir); dir != "" && (err != nil || !info.IsDir()) {
-		return nil, yr.E("runtime_env", yr.UserCodeLoad, "working_dir %s is no directory on this node; copy it there, or mount it", dir)
+	dir, err := l.workingDir(ctx, w, want.WorkingDir)
+	if err != nil {
+		return nil, err
+	}
+	if w.unpacked != "" || s.Dir == "" {
+		s.Dir = dir // where pip finds "-r requirements.txt"
 	}
 	given, err := l.dirs.provide(s.Worker, &want)
 	if err != nil {
@@ -124,6 +128,18 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 		s.Dir = own
 	}
 	return packages, nil
+}
+
+// workingDir is the directory of this node that a working_dir means.
+func (l *Launcher) workingDir(ctx context.Context, w *worker, named string) (_ string, err error) {
+	if packages.IsURI(named) && l.opt.Unpack != nil {
+		w.unpacked, err = l.opt.Unpack(ctx, named)
+		return w.unpacked, err
+	}
+	if info, err := os.Stat(named); named != "" && (err != nil || !info.IsDir()) {
+		return "", yr.E("runtime_env", yr.UserCodeLoad, "working_dir %s is no directory on this node; copy it there, or mount it", named)
+	}
+	return named, nil
 }
 
 // tellWaiting says what a worker waits for: in its log, and to whoever asked for it.

@@ -37,6 +37,7 @@ type worker struct {
 	killed   bool      // by us: no out-of-memory killer is suspected
 	enrol    sync.Once // in the roll, before it has a process
 	why      string    // it was killed, for its exit
+	unpacked string    // the directory of its package, if it has one
 	again    bool      // a template died with its order unread
 }
 

@@ -25,8 +25,10 @@ import (
 	"yr/pkg/gateway/api"
 	"yr/pkg/gateway/fanout"
 	"yr/pkg/gateway/frontend"
+	packagesdoor "yr/pkg/gateway/packages"
 	"yr/pkg/gateway/scheduler"
 	"yr/pkg/gateway/within"
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
 )
@@ -71,6 +73,8 @@ type Options struct {
 	// WorkerDir holds a file WORKER.json for each worker of this node that lives.
 	WorkerDir string
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
+
+	Packages *packages.Store // zips of code; nil: not offered
 
 	MasterAddress string // ip:port of the function master's port; "" where there is none
 	MetaStore     string // ip:port of etcd; "" while it listens on no port
@@ -213,6 +217,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		Source: o.Source, Functions: o.Functions, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
 	})
 	own.Register(mux)
+	packagesdoor.Register(mux, o.Packages)
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Nodes: g.nodes()}
 	if o.Cluster != nil {
 		views.Instances, views.Cordon = own.AllInstances, o.Cluster.SetCordoned

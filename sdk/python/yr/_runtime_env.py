@@ -40,7 +40,7 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
     if not isinstance(directory, str):
         raise TypeError(f"invalid type for runtime_env['working_dir'], actual: {type(directory)}, expect: {str}")
     if directory:
-        wire["working_dir"] = os.path.abspath(directory)
+        wire["working_dir"] = directory if is_package(directory) else os.path.abspath(directory)
     if given.get("env_vars"):
         wire["env_vars"] = _variables(given["env_vars"])
     if "shared_dir" in given:
@@ -48,6 +48,12 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
     if extensions and "DELEGATE_DIRECTORY_INFO" in extensions:
         wire["own_dir"] = _own_dir(extensions)
     return json.dumps(wire, sort_keys=True) if wire else ""
+
+
+def is_package(working_dir: str) -> bool:
+    """Whether it names a zip that nodes unpack, such as ``ds://code.zip``, and not a directory."""
+    scheme, found, _ = working_dir.partition("://")
+    return bool(found) and "/" not in scheme
 
 
 def checked(runtime_env: Any) -> dict[str, Any]:

@@ -16,6 +16,7 @@ import sys
 from dataclasses import dataclass
 from typing import Any
 
+from yr._runtime_env import is_package
 from yr.config import Config
 from yr.err_type import ErrorCode
 from yr.exception import YRRuntimeError
@@ -177,7 +178,8 @@ def code_paths(conf: Config) -> list[str]:
     interpreter = tuple({os.path.abspath(p) for p in (sys.prefix, sys.base_prefix, sys.exec_prefix)})
     named = os.environ.get("LAYER_LIB_PATH", "").split(",")
     named += [os.environ.get(variable, "") for variable in ("YR_FUNCTION_LIB_PATH", "ENV_DELEGATE_DOWNLOAD")]
-    paths = [os.path.abspath(p) for p in [*conf.load_paths, conf.working_dir, conf.code_dir, *named] if p]
+    working_dir = "" if is_package(conf.working_dir or "") else conf.working_dir
+    paths = [os.path.abspath(p) for p in [*conf.load_paths, working_dir, conf.code_dir, *named] if p]
     paths += [p for p in own if os.path.isdir(p) and not _inside(p, interpreter)]
     return list(dict.fromkeys(paths))
 

@@ -62,6 +62,7 @@ def test_what_the_daemon_is_sent(tmp_path):
         ({"pip": ["a==1", "b"]}, {"pip": ["a==1", "b"]}),
         ({"conda": "good.yaml"}, {"conda": {"home": "/conda", "file": text}}),
         ({"conda": {"name": "x"}}, {"conda": {"home": "/conda", "file": '{"name": "x"}'}}),
+        ({"working_dir": "ds://code.zip"}, {"working_dir": "ds://code.zip"}),
         ({"working_dir": "code"}, {"working_dir": str(tmp_path / "code")}),
         ({"shared_dir": {"name": "a", "TTL": 3}}, {"shared_dir": {"name": "a", "ttl": 3}}),
     ]

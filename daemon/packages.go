@@ -1,0 +1,26 @@
+package daemon
+
+import (
+	"context"
+	"path/filepath"
+
+	"yr/agent/launch"
+	"yr/pkg/functions"
+	"yr/pkg/packages"
+	"yr/pkg/telemetry"
+)
+
+// openPackages opens the zips of code, which stay while a registered function names them or a worker runs in them.
+func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher *launch.Launcher) error {
+	d.packages = packages.New(packages.Options{
+		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, "code"), Boot: bootID(),
+		Needed: func() (uris []string) {
+			for _, f := range registered.List() {
+				uris = append(uris, f.CodePath)
+			}
+			return uris
+		},
+		KeepsNeeded: d.plan.Master, InUse: launcher.Unpacked, Log: logs.For("function_agent"),
+	})
+	return d.open(ctx, "packages", d.packages)
+}
