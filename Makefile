@@ -34,6 +34,11 @@ demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
 test: build ## every test: Go, Python, the whole system, the examples (ONLY=name for one step)
 	@$(PYTHON) scripts/test.py $(ONLY)
 
+.PHONY: test-ray
+test-ray: build ## jobs submitted by Ray's own client, which it installs
+	@scripts/setup.sh ray
+	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr go test ./test -run TestRaysOwnClient -count=1
+
 .PHONY: lint
 lint: setup ## golangci-lint, gofmt, ruff, mypy
 	@scripts/setup.sh lint

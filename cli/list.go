@@ -57,6 +57,7 @@ var listings = []listing{
 		page, err := c.Functions(ctx, f)
 		return show(out, page, err, functionRow, "URN", "KIND", "RUNTIME", "CPU", "MEMORY", "CODE PATH", "FROM")
 	}},
+	{"jobs", listJobs},
 }
 
 // Listings names what List can show.

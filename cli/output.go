@@ -8,7 +8,6 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
-	"golang.org/x/sys/unix"
 )
 
 // Output is where a command writes: tables and sentences for people, or one JSON
@@ -82,25 +81,21 @@ var stateColors = map[string]text.Color{
 	"queued": text.FgYellow, "waiting": text.FgYellow, "pending": text.FgYellow, "scheduling": text.FgYellow,
 	"creating": text.FgYellow, "cordoned": text.FgYellow, "exiting": text.FgYellow,
 	"draining": text.FgYellow, "drained": text.FgYellow, "joining": text.FgYellow,
+	"SUCCEEDED": text.FgGreen, "FAILED": text.FgRed, "PENDING": text.FgYellow,
 }
 
 func (o *Output) paint(cell any) any {
 	s, ok := cell.(string)
-	if !ok || !o.colored() {
+	if !ok {
 		return cell
 	}
-	if color, ok := stateColors[s]; ok {
+	if color, ok := stateColors[s]; ok && o.colored() {
 		return color.Sprint(s)
 	}
-	return cell
+	return Plain(s)
 }
 
 // colored reports whether Out is a terminal whose user has not set NO_COLOR.
 func (o *Output) colored() bool {
-	f, ok := o.Out.(*os.File)
-	if !ok || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {
-		return false
-	}
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil
+	return os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" && o.terminal()
 }

@@ -32,7 +32,5 @@ func (a *app) logs() *cobra.Command {
 	c.Flags().BoolVarP(&opt.Follow, "follow", "f", false, "go on as it grows")
 	c.Flags().IntVarP(&opt.Tail, "tail", "n", -1, "only the last `N` lines (-1: all)")
 	c.Flags().StringVar(&opt.Stream, "stream", "", "`out` or err (default: both)")
-	c.Flags().StringVar(&t.Prefix, "log-dir-prefix", defaultPrefix, "`directory` of the session, as given to yr start")
-	c.Flags().StringVar(&t.File, "file", "", "a session.json `file`, instead of the newest session")
-	return t.remoteFlags(c)
+	return t.longFlags(c)
 }

@@ -118,6 +118,7 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 		a.start(), a.stop(), a.status(), a.health(), a.versionCommand(), a.configCommand(),
 		a.list(), a.stream(), a.why(), a.logs(), a.bench(), a.supervise(), a.daemon(),
 		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.cert(), a.dataSystem(), a.top(),
+		a.job(),
 	)
 	for _, c := range root.Commands() {
 		c.DisableFlagsInUseLine = true
@@ -178,9 +179,9 @@ func (a *app) report(err error) int {
 	}
 	code := yr.CodeOf(err)
 	if code == yr.Internal || errors.As(err, &usage) {
-		_, _ = fmt.Fprintf(os.Stderr, "error: %v\n", err)
+		_, _ = fmt.Fprintf(os.Stderr, "error: %s\n", cli.Plain(err.Error()))
 	} else {
-		_, _ = fmt.Fprintf(os.Stderr, "error: %v (%s, %d)\n", err, code, int(code))
+		_, _ = fmt.Fprintf(os.Stderr, "error: %s (%s, %d)\n", cli.Plain(err.Error()), code, int(code))
 	}
 	if errors.As(err, &usage) {
 		return exitUsage

@@ -45,6 +45,13 @@ func (a *app) targetFlags(c *cobra.Command, t *target) *cobra.Command {
 	return t.remoteFlags(a.whereFlags(c, &t.Where))
 }
 
+// longFlags is targetFlags for commands where -f is taken.
+func (t *target) longFlags(c *cobra.Command) *cobra.Command {
+	c.Flags().StringVar(&t.Prefix, "log-dir-prefix", defaultPrefix, "`directory` of the session, as given to yr start")
+	c.Flags().StringVar(&t.File, "file", "", "a session.json `file`, instead of the newest session")
+	return t.remoteFlags(c)
+}
+
 func (t *target) remoteFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().StringVar(&t.Address, "address", "", "ask the node at `HOST:PORT`, with the cluster's token, instead of one here")
 	t.token.add(c.Flags())

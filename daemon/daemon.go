@@ -29,6 +29,7 @@ import (
 	"yr/pkg/functions"
 	"yr/pkg/gateway"
 	"yr/pkg/gateway/api"
+	"yr/pkg/jobs"
 	"yr/pkg/packages"
 	"yr/pkg/peer"
 	"yr/pkg/session"
@@ -62,6 +63,7 @@ type Daemon struct {
 	client    *client.Client
 	records   durable.Store // nil: nothing outlives this node
 	packages  *packages.Store
+	jobs      *jobs.Jobs // nil: this node takes none
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
 	file      *session.File
@@ -222,6 +224,9 @@ func (d *Daemon) Open(ctx context.Context) error {
 	close(d.agentOpen)
 	d.peers.Renew(d.client.Incarnation()) // from here on links may bring work
 	d.client.Kick()
+	if err := d.openJobs(ctx, logs); err != nil {
+		return err
+	}
 	d.step("agent")
 
 	// The front doors.
@@ -234,6 +239,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		LogDir:    p.Dir.Logs(),
 		WorkerDir: p.Dir.Workers(),
 		Packages:  d.packages,
+		Submitted: d.jobs,
 		Peers:     d.peers.Listen("http"),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "http")

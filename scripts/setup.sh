@@ -8,7 +8,8 @@
 #   - the Python packages of scripts/requirements.txt: into .venv
 #   - with `scripts/setup.sh lint`: golangci-lint, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
-# Nothing else is changed, and pip never installs outside of .venv.
+#   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
+# Nothing else is changed, and pip never installs outside of .venv and build/tools.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -22,6 +23,7 @@ packages=(
   etcd:etcd-server      # tests of workers whose membership is in an etcd of somebody else
 )
 golangci_lint=v2.15.0
+ray=2.61.0
 protoc_gen_go=v1.36.12
 protoc_gen_go_grpc=v1.6.2
 
@@ -113,10 +115,14 @@ python_packages
 case ${1:-} in
   '') ;;
   lint) go_tool golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint "$golangci_lint" ;;
+  ray)
+    [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
+    "$tools/ray/bin/python" -m pip install -q --disable-pip-version-check "ray[default]==$ray"
+    ;;
   generate)
     command -v protoc >/dev/null || apt_install protobuf-compiler
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [lint|generate]" ;;
+  *) die "usage: scripts/setup.sh [lint|ray|generate]" ;;
 esac

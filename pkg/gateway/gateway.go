@@ -25,9 +25,11 @@ import (
 	"yr/pkg/gateway/api"
 	"yr/pkg/gateway/fanout"
 	"yr/pkg/gateway/frontend"
+	jobsdoor "yr/pkg/gateway/jobs"
 	packagesdoor "yr/pkg/gateway/packages"
 	"yr/pkg/gateway/scheduler"
 	"yr/pkg/gateway/within"
+	"yr/pkg/jobs"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
@@ -74,7 +76,8 @@ type Options struct {
 	WorkerDir string
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
 
-	Packages *packages.Store // zips of code; nil: not offered
+	Packages  *packages.Store // zips of code; nil: not offered
+	Submitted *jobs.Jobs      // nil: not offered
 
 	MasterAddress string // ip:port of the function master's port; "" where there is none
 	MetaStore     string // ip:port of etcd; "" while it listens on no port
@@ -218,6 +221,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	})
 	own.Register(mux)
 	packagesdoor.Register(mux, o.Packages)
+	jobsdoor.Register(mux, o.Submitted)
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Nodes: g.nodes()}
 	if o.Cluster != nil {
 		views.Instances, views.Cordon = own.AllInstances, o.Cluster.SetCordoned

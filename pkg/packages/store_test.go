@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -21,8 +21,10 @@ import (
 	"yr/pkg/yr"
 )
 
-func newStore(t testing.TB) *Store {
-	records := durable.NewMemory()
+func newStore(t testing.TB) *Store { return newStoreWith(t, nil) }
+
+func newStoreWith(t testing.TB, clock durable.Clock) *Store {
+	records := &durable.Memory{Clock: clock}
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { records.Close(context.Background()) })
 	return New(Options{Records: records, Dir: t.TempDir(), KeepsNeeded: true})
@@ -148,27 +150,35 @@ func TestAnUploadWithoutEndIsCutAtTheLimit(t *testing.T) {
 	require.ErrorContains(t, err, "may have 256 MiB")
 }
 
-func TestWhatNobodyNeedsGoes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newStore(t)
-		function, running, once := put(t, s, "", folderOf(t, "f")), put(t, s, "", folderOf(t, "r")), put(t, s, "", folderOf(t, "o"))
-		used, unused := dir(t, s, running), dir(t, s, once)
-		dir(t, s, once) // by the clock of this test
-		s.opt.Needed = func() []string { return []string{function, "/a/path"} }
-		s.opt.InUse = func() []string { return []string{used} }
-		require.ErrorIs(t, s.Delete(t.Context(), function), yr.KeyExists)
-		require.NoError(t, s.Open(t.Context()))
-		defer s.Close(t.Context())
+// calendar is a clock that moves when it is told to.
+type calendar struct{ passed atomic.Int64 }
 
-		time.Sleep(keepCopy + keepStored + 2*tidyEvery)
-		require.DirExists(t, used)
-		require.NoDirExists(t, unused)
-		for uri, want := range map[string]yr.Code{function: yr.OK, running: yr.OK, once: yr.ObjectNotFound} {
-			_, err := s.Find(t.Context(), uri)
-			require.Equal(t, want, yr.CodeOf(err))
-		}
-		require.Len(t, stored(t, s), 4, "a head and a chunk of each")
-	})
+func (c *calendar) Now() time.Time                       { return time.Unix(0, c.passed.Load()) }
+func (c *calendar) After(time.Duration) <-chan time.Time { return time.After(time.Millisecond) }
+
+func TestWhatNobodyNeedsGoes(t *testing.T) {
+	var clock calendar
+	s := newStoreWith(t, &clock)
+	function, running, once := put(t, s, "", folderOf(t, "f")), put(t, s, "", folderOf(t, "r")), put(t, s, "", folderOf(t, "o"))
+	used, unused := dir(t, s, running), dir(t, s, once)
+	s.opt.Needed = func() []string { return []string{function, "/a/path"} }
+	s.opt.InUse = func() []string { return []string{used} }
+	require.ErrorIs(t, s.Delete(t.Context(), function), yr.KeyExists)
+
+	for _, folder := range []string{used, unused} {
+		require.NoError(t, os.Chtimes(filepath.Dir(folder), time.Time{}, time.Now().Add(-2*keepCopy)))
+	}
+	clock.passed.Add(int64(keepStored - day))
+	s.tidy(t.Context())
+	require.DirExists(t, used)
+	require.NoDirExists(t, unused)
+
+	clock.passed.Add(int64(2 * day))
+	require.Eventually(t, func() bool { return len(stored(t, s)) == 4 }, 30*time.Second, time.Millisecond, "two heads and two chunks")
+	for uri, want := range map[string]yr.Code{function: yr.OK, running: yr.OK, once: yr.ObjectNotFound} {
+		_, err := s.Find(t.Context(), uri)
+		require.Equal(t, want, yr.CodeOf(err))
+	}
 }
 
 func BenchmarkDirOfAnUnpackedPackage(b *testing.B) {

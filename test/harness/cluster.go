@@ -95,6 +95,28 @@ func (c *Cluster) Yr(args ...string) Result {
 	return c.Command(append([]string{Binary(c.t), "--log-dir-prefix", c.Prefix}, args...)...).Wait()
 }
 
+// MustYr runs a yr command, which must succeed, and returns what it printed.
+func (c *Cluster) MustYr(args ...string) string {
+	c.t.Helper()
+	r := c.Yr(args...)
+	if r.Code != 0 {
+		c.t.Fatal(r)
+	}
+	return r.Out
+}
+
+// Address is where the only node of a cluster answers HTTP, HOST:PORT.
+func (c *Cluster) Address() string {
+	c.t.Helper()
+	api := c.API()
+	defer api.Close()
+	nodes, err := api.Nodes(c.t.Context())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return nodes[0].Address
+}
+
 // Stop runs `yr stop`, which must succeed.
 func (c *Cluster) Stop() {
 	c.t.Helper()

@@ -208,16 +208,6 @@ func (n *Node) Scheduler() string { return n.Host.Address + ":22770" }
 // Bus is where other nodes reach this one.
 func (n *Node) Bus() string { return n.Host.Address + ":22773" }
 
-// MustYr runs a yr command on the node, which must succeed, and returns what it printed.
-func (n *Node) MustYr(args ...string) string {
-	n.t.Helper()
-	r := n.Yr(args...)
-	if r.Code != 0 {
-		n.t.Fatal(r)
-	}
-	return r.Out
-}
-
 // Kill kills the daemon proper; its parent starts another one.
 func (n *Node) Kill() { _ = syscall.Kill(n.Child(), syscall.SIGKILL) }
 

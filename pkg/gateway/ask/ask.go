@@ -108,12 +108,23 @@ func (a *Asker) Get(ctx context.Context, path string, q url.Values, into any) er
 
 // Do asks for something to be done; into may be nil.
 func (a *Asker) Do(ctx context.Context, method, path string, q url.Values, into any) error {
+	return a.Exchange(ctx, method, path, q, nil, into)
+}
+
+// Exchange is Do with a value that is sent as JSON, unless it is nil.
+func (a *Asker) Exchange(ctx context.Context, method, path string, q url.Values, value, into any) (err error) {
+	var sent []byte
+	if value != nil {
+		if sent, err = json.Marshal(value); err != nil {
+			return yr.Wrap("ask "+a.where, yr.ParamInvalid, err)
+		}
+	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, DefaultTimeout)
 		defer cancel()
 	}
-	resp, err := a.Stream(ctx, method, path, q)
+	resp, err := a.Send(ctx, method, path, q, sent)
 	if err != nil {
 		return err
 	}

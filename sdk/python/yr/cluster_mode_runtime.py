@@ -7,7 +7,7 @@ import secrets
 import sys
 from typing import TYPE_CHECKING
 
-from yr import _discovery, _runtime_env, _settings
+from yr import _discovery, _job, _runtime_env, _settings
 from yr._core.runtime import Runtime
 from yr._discovery import Endpoint
 from yr._temporary import TemporaryCluster
@@ -116,10 +116,11 @@ def _connect(conf: Config, endpoint: Endpoint | Remote) -> Runtime:
             namespace=conf.ns,
             recycle_ms=int(conf.recycle_time * 1000),
             max_workers=conf.max_task_instance_num,
-            code_paths=_settings.code_paths(conf),
+            code_paths=_job.code_paths(_settings.code_paths(conf)),
+            interpreter=_job.interpreter(),
             env_vars=_settings.worker_environment(conf),
             function=conf.function_id,
-            runtime_env=_runtime_env.on_wire(conf.runtime_env, working_dir=conf.working_dir),
+            runtime_env=_job.runtime_env(_runtime_env.on_wire(conf.runtime_env, working_dir=conf.working_dir)),
             command=os.path.basename(sys.argv[0]) if sys.argv and sys.argv[0] else "python",
         )
     except YRError as e:

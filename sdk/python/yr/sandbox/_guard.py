@@ -119,9 +119,14 @@ def below(top: int) -> list:
     return found[1:]
 
 
+def adopt_orphans() -> None:
+    """Have the kernel give this process those below it whose parents end."""
+    ctypes.CDLL(None).prctl(_SUBREAPER, 1, 0, 0, 0)
+
+
 def main() -> None:
     """Serve, then leave nothing behind."""
-    ctypes.CDLL(None).prctl(_SUBREAPER, 1, 0, 0, 0)
+    adopt_orphans()
     try:
         serve(socket.socket(fileno=int(sys.argv[1])))
     finally:

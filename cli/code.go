@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"yr/pkg/gateway/client"
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+)
+
+// Code is what a job or a function takes along from this machine.
+type Code struct {
+	Source       string   // a folder or a zip, or the URI of a package; empty: none
+	Exclude      []string // patterns of what is left out of a folder
+	Pip          []string // requirements
+	Requirements string   // a file with more of them
+}
+
+// Upload brings the code to the cluster, and returns working_dir and pip for its workers.
+func (code Code) Upload(ctx context.Context, c *client.Client, out *Output) (uri string, pip []string, err error) {
+	if pip, err = code.pip(); err != nil || code.Source == "" || packages.IsURI(code.Source) {
+		return code.Source, pip, err
+	}
+	zip, err := code.zip()
+	if err != nil {
+		return "", nil, err
+	}
+	out.Debugf("%s is %s, %s", code.Source, packages.URIOf(zip), size(uint64(len(zip))))
+	uri, err = c.Upload(ctx, zip)
+	return uri, pip, err
+}
+
+func (code Code) zip() ([]byte, error) {
+	const op = "upload code"
+	info, err := os.Stat(code.Source)
+	switch {
+	case err != nil:
+		return nil, yr.E(op, yr.ParamInvalid, "%v; name a folder or a zip of this machine, or file:///path for one that every node has", err)
+	case info.IsDir():
+		return packages.Zip(code.Source, code.Exclude...)
+	case !info.Mode().IsRegular() || info.Size() > packages.MaxBytes:
+		return nil, yr.E(op, yr.ParamInvalid, "%q is no zip of up to %d MiB; leave data out of it", code.Source, packages.MaxBytes>>20)
+	}
+	zip, err := os.ReadFile(code.Source)
+	return zip, yr.Wrap(op, yr.ParamInvalid, err)
+}
+
+// pip has the lines of the requirements file. Hashes are read from files only, so a file that has
+// some is named instead, and must be among the code.
+func (code Code) pip() ([]string, error) {
+	const op = "read requirements"
+	if code.Requirements == "" {
+		return code.Pip, nil
+	}
+	text, err := os.ReadFile(code.Requirements)
+	if err != nil {
+		return nil, yr.Wrap(op, yr.ParamInvalid, err)
+	}
+	lines := packages.Requirements(string(text))
+	if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "--hash") }) {
+		return slices.Concat(code.Pip, lines), nil
+	}
+	name, ok := inside(code.Source, code.Requirements)
+	if !ok {
+		return nil, yr.E(op, yr.ParamInvalid, "%q has hashes, so nodes need the file itself; put it into the folder that is uploaded", code.Requirements)
+	}
+	return slices.Concat(code.Pip, []string{"-r", name}), nil
+}
+
+// inside is the path of a file from a folder, if it lies in there.
+func inside(folder, file string) (string, bool) {
+	top, _ := filepath.Abs(folder)
+	full, _ := filepath.Abs(file)
+	name, err := filepath.Rel(top, full)
+	return name, folder != "" && err == nil && filepath.IsLocal(name)
+}

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"yr/pkg/gateway/client"
+	"yr/pkg/yr"
+)
+
+// SubmitOptions say what `yr job submit` runs.
+type SubmitOptions struct {
+	yr.Submission
+	Code   Code
+	NoWait bool
+}
+
+// exitInterrupted is the exit status after Ctrl-C.
+const exitInterrupted = 130
+
+// SubmitJob uploads the code of a job and submits it. Unless told not to wait, it shows the job's
+// output and returns its exit status.
+func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Output) (status int, err error) {
+	if opt.WorkingDir, opt.Pip, err = opt.Code.Upload(ctx, c, out); err != nil {
+		return 0, err
+	}
+	v, err := c.SubmitJob(ctx, opt.Submission)
+	if err != nil {
+		return 0, err
+	}
+	if opt.NoWait {
+		return 0, out.Value(v, func() { out.Printf("%s\n", v.ID) })
+	}
+	fmt.Fprintf(out.Err, "job %s is submitted\n", v.ID)
+	name, log := client.JobName{Tenant: v.Tenant, ID: v.ID}, out
+	if out.JSON {
+		log = &Output{Out: out.Err}
+	}
+	if err = JobLog(ctx, c, name, true, log); err == nil {
+		v, err = c.Job(ctx, name)
+	}
+	select {
+	case <-ctx.Done():
+		fmt.Fprintf(out.Err, "the job goes on; `yr job stop %s` ends it\n", name.ID)
+		return exitInterrupted, nil
+	default:
+	}
+	if err != nil {
+		return 0, err
+	}
+	return exitStatusOf(v), out.Value(v, func() { fmt.Fprintln(out.Err, jobSentence(v)) })
+}
+
+func exitStatusOf(v yr.SubmissionView) int {
+	switch {
+	case v.State == yr.SubmissionSucceeded:
+		return 0
+	case v.ExitCode != nil && *v.ExitCode != 0:
+		return *v.ExitCode
+	}
+	return 1
+}
+
+// JobLog shows what a job has printed.
+func JobLog(ctx context.Context, c *client.Client, name client.JobName, follow bool, out *Output) error {
+	return out.Relay(func(w io.Writer) error { return c.JobLog(ctx, name, follow, w) })
+}
+
+// JobStatus shows how far a job is.
+func JobStatus(ctx context.Context, c *client.Client, name client.JobName, out *Output) error {
+	v, err := c.Job(ctx, name)
+	if err != nil {
+		return err
+	}
+	return out.Value(v, func() {
+		out.Printf("%s\n  command    %s\n  submitted  %s ago, at node %s\n", jobSentence(v), Plain(v.Command), age(v.Submitted), v.Home)
+		if v.Instance != "" {
+			out.Printf("  driver     instance %s on node %s, for %s\n", v.Instance, v.Node, ran(v))
+		}
+	})
+}
+
+// StopJob ends a job.
+func StopJob(ctx context.Context, c *client.Client, name client.JobName, out *Output) error {
+	v, err := c.StopJob(ctx, name)
+	if err != nil {
+		return err
+	}
+	if !v.State.Ended() {
+		return yr.E("stop job "+v.ID, yr.GetTimeout, "it is told to stop and has not ended yet; `yr job status %s` shows when it has", v.ID)
+	}
+	return out.Value(v, func() { out.Printf("%s\n", jobSentence(v)) })
+}
+
+// DeleteJob forgets a job that has ended.
+func DeleteJob(ctx context.Context, c *client.Client, name client.JobName, out *Output) error {
+	v, err := c.DeleteJob(ctx, name)
+	if err != nil {
+		return err
+	}
+	return out.Value(v, func() { out.Printf("job %s is deleted\n", v.ID) })
+}
+
+func jobSentence(v yr.SubmissionView) string {
+	if v.Reason == "" {
+		return fmt.Sprintf("job %s %s", v.ID, v.State)
+	}
+	return fmt.Sprintf("job %s %s: %s", v.ID, v.State, Plain(v.Reason))
+}
+
+func listJobs(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
+	page, err := c.Jobs(ctx, f)
+	return show(out, page, err, func(v yr.SubmissionView) []any {
+		return []any{v.ID, v.Tenant, string(v.State), v.Node, age(v.Submitted), ran(v), brief(v.Command, 40), brief(v.Reason, 90)}
+	}, "ID", "TENANT", "STATE", "NODE", "AGE", "RAN", "COMMAND", "REASON")
+}
+
+// ran is for how long the command of a job has run.
+func ran(v yr.SubmissionView) string {
+	if v.Started.IsZero() || v.Ended.IsZero() {
+		return age(v.Started)
+	}
+	return v.Ended.Sub(v.Started).Round(100 * time.Millisecond).String()
+}

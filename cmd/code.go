@@ -1,0 +1,51 @@
+package cmd
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"yr/cli"
+)
+
+// Options that jobs and functions have alike.
+
+func codeFlags(flags *pflag.FlagSet, code *cli.Code) {
+	flags.StringArrayVar(&code.Exclude, "exclude", nil, "leave what matches this `pattern` out of the upload, such as '*.csv'; may be repeated")
+	flags.StringArrayVar(&code.Pip, "pip", nil, "a `requirement` to install; may be repeated")
+	flags.StringVarP(&code.Requirements, "requirements", "r", "", "a `file` of requirements to install")
+}
+
+// pairsFlag collects NAME=VALUE from an option that is repeated. A value may have commas.
+type pairsFlag[V any] struct {
+	into  *map[string]V
+	parse func(string) (V, error)
+}
+
+func textPairs(into *map[string]string) pflag.Value {
+	return pairsFlag[string]{into, func(text string) (string, error) { return text, nil }}
+}
+
+func numberPairs(into *map[string]float64) pflag.Value {
+	return pairsFlag[float64]{into, func(text string) (float64, error) { return strconv.ParseFloat(text, 64) }}
+}
+
+func (p pairsFlag[V]) String() string { return "" }
+func (p pairsFlag[V]) Type() string   { return "NAME=VALUE" }
+
+func (p pairsFlag[V]) Set(pair string) error {
+	name, text, ok := strings.Cut(pair, "=")
+	if !ok || name == "" {
+		return usagef("it is not NAME=VALUE")
+	}
+	value, err := p.parse(text)
+	if err != nil {
+		return usagef("%q is no number", text)
+	}
+	if *p.into == nil {
+		*p.into = map[string]V{}
+	}
+	(*p.into)[name] = value
+	return nil
+}

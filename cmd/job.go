@@ -1,0 +1,107 @@
+package cmd
+
+import (
+	"context"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"yr/cli"
+	"yr/pkg/gateway/client"
+)
+
+func (a *app) job() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "job",
+		Short: "Run a command in the cluster, with code from this machine",
+		Example: `  yr job submit --working-dir . -- python main.py
+  yr job list
+  yr job logs -f ID
+  yr job stop ID`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return usagef("unknown command %q%s; `yr job --help` lists the commands", args[0], didYouMean(c.SuggestionsFor(args[0])))
+		},
+		RunE:                       func(c *cobra.Command, _ []string) error { return c.Help() },
+		SuggestionsMinimumDistance: 2,
+	}
+	list := a.listOne("jobs")
+	list.Use, list.Aliases = "list", nil
+	var follow bool
+	logs := a.aboutJob("logs [-f] ID", "Show what a job printed", func(ctx context.Context, at *client.Client, name client.JobName, out *cli.Output) error {
+		return cli.JobLog(ctx, at, name, follow, out)
+	})
+	logs.Flags().BoolVarP(&follow, "follow", "f", false, "go on until the job has ended")
+	c.AddCommand(
+		a.jobSubmit(), list, logs,
+		a.formatFlag(a.aboutJob("status ID", "Show how far a job is, or why it ended", cli.JobStatus)),
+		a.formatFlag(a.aboutJob("stop ID", "End a job, and all that it started", cli.StopJob)),
+		a.formatFlag(a.aboutJob("delete ID", "Forget a job that has ended, and its log", cli.DeleteJob)),
+	)
+	return c
+}
+
+func (a *app) aboutJob(use, short string, do func(context.Context, *client.Client, client.JobName, *cli.Output) error) *cobra.Command {
+	var t target
+	var name client.JobName
+	c := &cobra.Command{
+		Use: use, Short: short, Args: oneArg("the ID of a job"),
+		RunE: func(c *cobra.Command, args []string) error {
+			name.ID = args[0]
+			return a.ask(&t, func(at *client.Client) error { return do(c.Context(), at, name, a.out) })
+		},
+	}
+	c.Flags().StringVar((*string)(&name.Tenant), "tenant", "", "the `tenant` whose job it is")
+	return t.longFlags(c)
+}
+
+func (a *app) jobSubmit() *cobra.Command {
+	var t target
+	var opt cli.SubmitOptions
+	c := &cobra.Command{
+		Use:   "submit [flags] [--] COMMAND [ARG...]",
+		Short: "Run a command in the cluster, show its output and end with its exit status",
+		Example: `  yr job submit --working-dir . -r requirements.txt -- python train.py --epochs 3
+  yr job submit --working-dir app.zip --no-wait 'python fetch.py && python report.py'`,
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return usagef("yr job submit wants a command, as in `yr job submit --working-dir . -- python main.py`")
+			}
+			opt.Command = shellCommand(args)
+			return a.ask(&t, func(at *client.Client) error { return exitStatus(cli.SubmitJob(c.Context(), at, opt, a.out)) })
+		},
+	}
+	flags := c.Flags()
+	flags.SetInterspersed(false) // options behind the command are its own
+	flags.StringVar(&opt.Code.Source, "working-dir", "", "a `folder` or zip to upload and run in, or the URI of a package")
+	codeFlags(flags, &opt.Code)
+	flags.VarP(textPairs(&opt.Env), "env", "e", "a variable of the job's environment; may be repeated")
+	flags.StringVar(&opt.ID, "id", "", "the job's `ID` (default: app- and a UUID)")
+	flags.StringVar((*string)(&opt.Tenant), "tenant", "", "the `tenant` whose job it is")
+	flags.Float64Var(&opt.CPU, "cpu", 0, "`millicores` for the command itself (default 300)")
+	flags.Float64Var(&opt.Memory, "memory", 0, "`MB` for the command itself (default 128)")
+	flags.Var(numberPairs(&opt.Resources), "resource", "another resource for the command itself; may be repeated")
+	flags.StringArrayVar(&opt.Labels, "label", nil, "run on a node that has a label with this `key`; if repeated, with one of them")
+	flags.Var(textPairs(&opt.Metadata), "metadata", "a note to keep with the job; may be repeated")
+	flags.BoolVar(&opt.NoWait, "no-wait", false, "print the job's ID and return")
+	return a.formatFlag(t.longFlags(c))
+}
+
+var shellWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// shellCommand takes one argument for a line of the shell, and several for the words of a command.
+func shellCommand(args []string) string {
+	if len(args) == 1 {
+		return args[0]
+	}
+	words := make([]string, len(args))
+	for i, arg := range args {
+		if words[i] = arg; !shellWord.MatchString(arg) {
+			words[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}

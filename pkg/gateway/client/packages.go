@@ -1,0 +1,57 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+)
+
+// Zips of code.
+
+// transferTimeout lets the largest package pass a line of 1.2 Mbit/s.
+const transferTimeout = 30 * time.Minute
+
+func packagePath(uri string) string {
+	protocol, name, _ := strings.Cut(uri, "://")
+	return "/api/packages/" + url.PathEscape(protocol) + "/" + url.PathEscape(name)
+}
+
+// Upload gives the cluster a zip, unless it has it, and returns its URI.
+func (c *Client) Upload(ctx context.Context, zip []byte) (string, error) {
+	uri := packages.URIOf(zip)
+	if err := c.at.Get(ctx, packagePath(uri), nil, nil); !errors.Is(err, yr.ObjectNotFound) {
+		return uri, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	resp, err := c.at.Send(ctx, http.MethodPut, packagePath(uri), nil, zip)
+	if err != nil {
+		return "", err
+	}
+	return uri, resp.Body.Close()
+}
+
+// Download returns the zip of a package.
+func (c *Client) Download(ctx context.Context, uri string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	resp, err := c.at.Stream(ctx, http.MethodGet, packagePath(uri), url.Values{"download": {"1"}})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	zip, err := io.ReadAll(io.LimitReader(resp.Body, packages.MaxBytes))
+	return zip, yr.Wrap("download "+uri, yr.Communication, err)
+}
+
+// DeletePackage removes a package. The code is KeyExists if a function needs it.
+func (c *Client) DeletePackage(ctx context.Context, uri string) error {
+	return c.at.Do(ctx, http.MethodDelete, packagePath(uri), nil, nil)
+}

@@ -1,0 +1,167 @@
+package jobs
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"yr/pkg/durable"
+	core "yr/pkg/yr"
+	"yr/sdk/go/yr"
+)
+
+// What the home of a job does for it. A daemon may crash between any two steps, and the next one goes
+// on: a job is RUNNING in the records before its command starts, and no driver is made for it after that.
+
+// renewEvery is how often the lease of a job is renewed until it has ended.
+const renewEvery = time.Hour
+
+var errUnwanted = core.E("job", core.ScheduleCancelled, "it has ended, or is to stop")
+
+func (js *Jobs) resume(ctx context.Context) error {
+	return js.scan(ctx, js.ownDuties(), js.ownDuties(), func(r durable.Record) error {
+		var d duty
+		err := json.Unmarshal(r.Value, &d)
+		if err == nil {
+			js.takeUp(d)
+		}
+		return err
+	})
+}
+
+// takeUp has a job seen through, unless it is already.
+func (js *Jobs) takeUp(d duty) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	if js.homed[d.Lease] || js.life.Err() != nil {
+		return
+	}
+	js.homed[d.Lease] = true
+	js.running.Go(func() {
+		js.seeThrough(js.life, d)
+		js.mu.Lock()
+		delete(js.homed, d.Lease)
+		js.mu.Unlock()
+	})
+}
+
+func (js *Jobs) seeThrough(ctx context.Context, d duty) {
+	wanted, unwant := context.WithCancel(ctx)
+	defer unwant()
+	js.running.Go(func() {
+		for js.isWanted(wanted, d) && pause(wanted, lookAgain) {
+			continue
+		}
+		unwant()
+	})
+	var exitCode *int
+	driver, cause := js.start(ctx, wanted, d)
+	if cause == nil {
+		exitCode, cause = js.follow(ctx, wanted, d, driver)
+	}
+	for _, step := range []func(context.Context) error{
+		func(ctx context.Context) error {
+			_, err := js.change(ctx, d, func(v *core.SubmissionView) { end(v, exitCode, cause) })
+			return err
+		},
+		func(ctx context.Context) error {
+			driver, err := js.findDriver(ctx, d)
+			if err != nil {
+				return err
+			}
+			return driver.Terminate(ctx)
+		},
+		func(ctx context.Context) error { return durable.Delete(ctx, js.opt.Records, js.dutyKey(d)) },
+	} {
+		if ctx.Err() == nil {
+			_ = js.insist(ctx, step)
+		}
+	}
+}
+
+// isWanted reports false if a job is to stop, has ended or is gone. Else it keeps the job in the
+// records, and returns when there is a reason to ask again.
+func (js *Jobs) isWanted(ctx context.Context, d duty) bool {
+	ctx, cancel := context.WithTimeout(ctx, renewEvery)
+	defer cancel()
+	key := stateKey(d.Tenant, d.ID)
+	page, err := js.opt.Records.Range(ctx, key, key+"\x00", 1)
+	if err != nil {
+		return true
+	}
+	if len(page.Records) == 0 {
+		return false
+	}
+	if j, err := decode(page.Records[0]); err == nil && (j.lease != d.Lease || j.Stopping || j.State.Ended()) {
+		return false
+	}
+	_ = js.opt.Records.Renew(ctx, d.Lease) // there are hundreds of further tries before it runs out
+	if changes, err := js.opt.Records.Watch(ctx, key, page.Revision); err == nil {
+		for c := range changes {
+			if len(c.Events) > 0 {
+				break
+			}
+		}
+	}
+	return true
+}
+
+// start returns the driver of a job that is RUNNING then.
+func (js *Jobs) start(ctx, wanted context.Context, d duty) (driver *yr.Instance, err error) {
+	var j job
+	if err := js.insist(ctx, func(ctx context.Context) (err error) { j, err = js.readOf(ctx, d); return err }); err != nil {
+		return nil, err
+	}
+	if j.State == core.SubmissionRunning {
+		err = js.insist(ctx, func(ctx context.Context) (err error) { driver, err = js.findDriver(ctx, d); return err })
+		if errors.Is(err, core.InstanceNotFound) {
+			err = core.E("node "+string(j.Home), core.InstanceExited, "it was started anew, and the job's driver has not survived; submit the job again")
+		}
+		return driver, err
+	}
+	if j.State.Ended() || j.Stopping {
+		return nil, errUnwanted
+	}
+	if driver, err = js.makeDriver(wanted, j); err != nil {
+		return nil, err
+	}
+	at, err := ask[place](ctx, driver, "place")
+	if err != nil {
+		return nil, err
+	}
+	err = js.insist(ctx, func(ctx context.Context) (err error) {
+		j, err = js.change(ctx, d, func(v *core.SubmissionView) {
+			v.State, v.Reason, v.Started = core.SubmissionRunning, "", time.Now().UTC()
+			v.Instance, v.Node, v.NodeIP, v.PID = driver.ID(), core.Node(at.Node), at.IP, at.PID
+		})
+		return err
+	})
+	if err == nil && (j.State.Ended() || j.Stopping) {
+		err = errUnwanted
+	}
+	return driver, err
+}
+
+// follow has the command run, and copies its output to the log until it has ended.
+func (js *Jobs) follow(ctx, wanted context.Context, d duty, driver *yr.Instance) (exitCode *int, err error) {
+	for exitCode == nil {
+		n, err := ask[news](ctx, driver, "follow", d.Read, wanted.Err() != nil && ctx.Err() == nil)
+		if err != nil {
+			return nil, core.Wrap("its driver has failed", core.WorkerLost, err)
+		}
+		text := n.Text
+		if n.At > d.Read {
+			text = append(fmt.Appendf(nil, "\n"+leftOut, driver.ID()), text...)
+		}
+		if len(text) > 0 {
+			err := js.insist(ctx, func(ctx context.Context) error { return js.appendLog(ctx, &d, text, n.At+int64(len(n.Text))) })
+			if err != nil {
+				return nil, err
+			}
+		}
+		exitCode = n.ExitCode
+	}
+	return exitCode, nil
+}

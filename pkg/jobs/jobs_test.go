@@ -1,0 +1,79 @@
+package jobs
+
+import (
+	"context"
+	"crypto/rand"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/durable"
+	core "yr/pkg/yr"
+)
+
+// The records of jobs. test/jobs_test.go has jobs that run.
+
+func withJob(t *testing.T) (*Jobs, duty) {
+	records := durable.NewMemory()
+	require.NoError(t, records.Open(t.Context()))
+	t.Cleanup(func() { records.Close(context.Background()) })
+	js := New(Options{Records: records})
+	return js, addJob(t, js)
+}
+
+func addJob(t *testing.T, js *Jobs) duty {
+	lease, err := js.opt.Records.Grant(t.Context(), keep)
+	require.NoError(t, err)
+	d := duty{ID: "one", Lease: lease}
+	require.NoError(t, js.create(t.Context(), core.SubmissionView{Submission: core.Submission{ID: d.ID}, State: core.SubmissionRunning}, d))
+	return d
+}
+
+func TestALogHasEveryByteOnceThoughWritesAreRepeated(t *testing.T) {
+	js, d := withJob(t)
+	var at int64
+	for _, size := range []int{1, pageBytes - 1, pageBytes, 5, 3 * pageBytes, 1} {
+		text := make([]byte, size)
+		rand.Read(text)
+		unanswered := d
+		require.NoError(t, js.appendLog(t.Context(), &unanswered, text, 0))
+		require.NoError(t, js.appendLog(t.Context(), &d, text, 0))
+		got, next, err := js.readLog(t.Context(), job{lease: d.Lease}, at)
+		require.NoError(t, err)
+		require.Equal(t, text, got)
+		at = next
+	}
+}
+
+func TestAHomeThatComesBackLateChangesNothing(t *testing.T) {
+	js, d := withJob(t)
+	ends := func(exitCode int) (job, error) {
+		return js.change(t.Context(), d, func(v *core.SubmissionView) { end(v, &exitCode, nil) })
+	}
+	for _, exitCode := range []int{1, 0} {
+		j, err := ends(exitCode)
+		require.NoError(t, err)
+		require.Equal(t, core.SubmissionFailed, j.State)
+	}
+	_, err := js.Delete(t.Context(), "", d.ID)
+	require.NoError(t, err)
+	addJob(t, js)
+
+	_, err = ends(0)
+	require.ErrorIs(t, err, core.InstanceNotFound)
+	require.False(t, js.isWanted(t.Context(), d))
+	require.ErrorIs(t, js.appendLog(t.Context(), &d, []byte("late"), 0), durable.ErrLeaseGone)
+	var log strings.Builder
+	require.NoError(t, js.Log(t.Context(), "", d.ID, false, &log))
+	require.Empty(t, log.String())
+}
+
+func TestANodeTakesSoManyJobs(t *testing.T) {
+	js, _ := withJob(t)
+	for lease := range durable.Lease(MaxActive) {
+		js.homed[lease] = true
+	}
+	_, err := js.Submit(t.Context(), core.Submission{Command: "true"})
+	require.ErrorIs(t, err, core.RateLimited)
+}

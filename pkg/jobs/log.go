@@ -1,0 +1,108 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"yr/pkg/durable"
+	core "yr/pkg/yr"
+)
+
+// The log of a job is pages of one size. The last one is written again as it grows, and the oldest go.
+const (
+	// MaxLog is how much of the end of a job's output is kept.
+	MaxLog    = 4 << 20
+	pageBytes = 16 << 10
+
+	leftOut = "[yr: output is left out here; `yr logs %s` has all of it]\n"
+)
+
+func logPrefix(lease durable.Lease) string { return fmt.Sprintf("%s%d/", logsPrefix, lease) }
+
+// pageKey names the page that has a byte of the log.
+func pageKey(lease durable.Lease, at int64) string {
+	return fmt.Sprintf("%s%012d", logPrefix(lease), at/pageBytes)
+}
+
+// appendLog adds text to the log, and notes with it how far the driver's output is read. After an
+// error it may be called again with the same, whether that was written or not.
+func (js *Jobs) appendLog(ctx context.Context, d *duty, text []byte, read int64) error {
+	next := *d
+	next.Read, next.Logged = read, d.Logged+int64(len(text))
+	begun := d.Logged % pageBytes
+	if begun > 0 {
+		last, _, err := js.opt.Records.Get(ctx, pageKey(d.Lease, d.Logged))
+		if err != nil {
+			return err
+		}
+		if last.Size < begun {
+			return notFound(d.ID)
+		}
+		text = slices.Concat(last.Value[:begun], text)
+	}
+	writes := []durable.Write{{Key: js.dutyKey(next), Value: encode(next)}}
+	at := d.Logged - begun
+	for page := range slices.Chunk(text, pageBytes) {
+		writes = append(writes, durable.Write{Key: pageKey(d.Lease, at), Value: page, Lease: d.Lease})
+		if at > MaxLog {
+			writes = append(writes, durable.Write{Key: pageKey(d.Lease, at-MaxLog-1), Delete: true})
+		}
+		at += pageBytes
+	}
+	if _, err := js.opt.Records.Apply(ctx, durable.Txn{Do: writes}); err != nil {
+		return err
+	}
+	*d = next
+	return nil
+}
+
+// Log writes what a job has printed; with follow, until the job has ended.
+func (js *Jobs) Log(ctx context.Context, tenant core.Tenant, id string, follow bool, to io.Writer) error {
+	var at int64
+	var lease durable.Lease
+	for {
+		j, err := js.current(ctx, tenant, id) // before the log: that of a job which has ended is whole
+		if err != nil {
+			return err
+		}
+		if lease != 0 && lease != j.lease {
+			return notFound(id)
+		}
+		lease = j.lease
+		var text []byte
+		if text, at, err = js.readLog(ctx, j, at); err == nil && len(text) > 0 {
+			_, err = to.Write(text)
+		}
+		if err != nil || !follow || j.State.Ended() {
+			return core.Wrap("log of job "+id, core.Communication, err)
+		}
+		if !pause(ctx, lookAgain) {
+			return core.Wrap("log of job "+id, core.Interrupted, ctx.Err())
+		}
+	}
+}
+
+// readLog returns the log from a byte on, and where it ends.
+func (js *Jobs) readLog(ctx context.Context, j job, at int64) (text []byte, next int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	prefix := logPrefix(j.lease)
+	err = js.scan(ctx, prefix, pageKey(j.lease, at), func(r durable.Record) error {
+		page, err := strconv.ParseInt(strings.TrimPrefix(r.Key, prefix), 10, 64)
+		if err != nil {
+			return err
+		}
+		begin := page * pageBytes
+		if begin > at {
+			text, at = fmt.Appendf(text, leftOut, j.Instance), begin
+		}
+		text = append(text, r.Value[min(at-begin, r.Size):]...)
+		at = begin + r.Size
+		return nil
+	})
+	return text, at, err
+}

@@ -1,0 +1,154 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"time"
+
+	"yr/pkg/durable"
+	core "yr/pkg/yr"
+)
+
+// How jobs lie in the records. State and log of a job are under one lease, which its home renews
+// until the job has ended. The lease also tells a job from an earlier one with the same id.
+const (
+	statesPrefix = "jobs/states/" // TENANT/ID: a SubmissionView as JSON
+	dutiesPrefix = "jobs/duties/" // NODE/LEASE: a duty as JSON
+	logsPrefix   = "jobs/logs/"   // LEASE/PAGE: bytes
+
+	keep = 30 * 24 * time.Hour // after its end, counted while the cluster runs
+)
+
+// job is one as it was read.
+type job struct {
+	core.SubmissionView
+	lease    durable.Lease
+	revision durable.Revision
+}
+
+// A duty tells a node's next daemon of a job that may have a driver. It outlives a job that is deleted.
+type duty struct {
+	Tenant core.Tenant   `json:"tenant"`
+	ID     string        `json:"id"`
+	Lease  durable.Lease `json:"lease"`
+	Read   int64         `json:"read"`   // bytes of the driver's output that were dealt with
+	Logged int64         `json:"logged"` // bytes that were ever put into the log
+}
+
+func (j job) duty() duty { return duty{Tenant: j.Tenant, ID: j.ID, Lease: j.lease} }
+
+func stateKey(tenant core.Tenant, id string) string {
+	return statesPrefix + string(cmp.Or(tenant, core.DefaultTenant)) + "/" + id
+}
+
+func (js *Jobs) ownDuties() string { return dutiesPrefix + url.PathEscape(string(js.opt.Node)) + "/" }
+
+func (js *Jobs) dutyKey(d duty) string { return fmt.Sprintf("%s%d", js.ownDuties(), d.Lease) }
+
+// encode is for values that JSON has a form for.
+func encode(v any) []byte {
+	text, _ := json.Marshal(v)
+	return text
+}
+
+func decode(r durable.Record) (job, error) {
+	j := job{lease: r.Lease, revision: r.Revision}
+	err := json.Unmarshal(r.Value, &j.SubmissionView)
+	return j, core.Wrap("read "+r.Key, core.VersionMismatch, err)
+}
+
+func (js *Jobs) create(ctx context.Context, v core.SubmissionView, d duty) error {
+	key := stateKey(v.Tenant, v.ID)
+	result, err := js.opt.Records.Apply(ctx, durable.Txn{
+		If: []durable.Condition{{Key: key}},
+		Do: []durable.Write{{Key: key, Value: encode(v), Lease: d.Lease}, {Key: js.dutyKey(d), Value: encode(d)}},
+	})
+	if err == nil && !result.OK {
+		return core.E(submitting, core.KeyExists, "there is a job %s already; choose another id, or delete that job", v.ID)
+	}
+	return core.Wrap("submit job "+v.ID, core.Communication, err)
+}
+
+func (js *Jobs) read(ctx context.Context, tenant core.Tenant, id string) (job, error) {
+	if !validName.MatchString(id) {
+		return job{}, notFound(id)
+	}
+	r, ok, err := js.opt.Records.Get(ctx, stateKey(tenant, id))
+	switch {
+	case err != nil:
+		return job{}, core.Wrap("job "+id, core.Communication, err)
+	case !ok:
+		return job{}, notFound(id)
+	}
+	return decode(r)
+}
+
+func notFound(id string) error {
+	return core.E(fmt.Sprintf("job %.140q", id), core.InstanceNotFound, "there is none; `yr list jobs` shows which there are")
+}
+
+// readOf reads the job of a duty, and no later one with its id.
+func (js *Jobs) readOf(ctx context.Context, d duty) (job, error) {
+	j, err := js.read(ctx, d.Tenant, d.ID)
+	if err == nil && j.lease != d.Lease {
+		return job{}, notFound(d.ID)
+	}
+	return j, err
+}
+
+// change edits a job, unless it has ended, and returns what it is then.
+func (js *Jobs) change(ctx context.Context, d duty, edit func(*core.SubmissionView)) (job, error) {
+	key := stateKey(d.Tenant, d.ID)
+	for {
+		j, err := js.readOf(ctx, d)
+		if err != nil || j.State.Ended() {
+			return j, err
+		}
+		edit(&j.SubmissionView)
+		result, err := js.opt.Records.Apply(ctx, durable.Txn{
+			If: []durable.Condition{{Key: key, Revision: j.revision}},
+			Do: []durable.Write{{Key: key, Value: encode(j.SubmissionView), Lease: j.lease}},
+		})
+		if err != nil || result.OK {
+			return j, core.Wrap("job "+d.ID, core.Communication, err)
+		}
+	}
+}
+
+// scan visits the records under a prefix, from a key on.
+func (js *Jobs) scan(ctx context.Context, prefix, from string, visit func(durable.Record) error) error {
+	for {
+		page, err := js.opt.Records.Range(ctx, from, durable.PrefixEnd(prefix), 0)
+		if err != nil {
+			return err
+		}
+		for _, r := range page.Records {
+			if err := visit(r); err != nil {
+				return err
+			}
+			from = r.Key + "\x00"
+		}
+		if !page.More {
+			return nil
+		}
+	}
+}
+
+// insist repeats a step until it is done, what it is about is gone, or ctx ends: jobs outlast an absence of the masters.
+func (js *Jobs) insist(ctx context.Context, step func(context.Context) error) error {
+	for told := false; ; told = true {
+		attempt, cancel := context.WithTimeout(ctx, patience)
+		err := step(attempt)
+		cancel()
+		if err == nil || errors.Is(err, core.InstanceNotFound) || errors.Is(err, durable.ErrLeaseGone) || !pause(ctx, tryAgain) {
+			return err
+		}
+		if !told {
+			js.opt.Log.Warn().Err(err).Msg("a step of a job has failed, and is tried until it succeeds")
+		}
+	}
+}

@@ -1,0 +1,154 @@
+"""The instance that runs the command of a submitted job. ``pkg/jobs`` makes and calls it.
+
+The command runs below the guard of sandboxes, so no process of it outlives this one, however this one ends.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shlex
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from typing import IO, Any
+
+from yr import _job
+from yr.sandbox import _guard
+
+_KEPT = 4 << 20  # bytes of output that wait to be fetched; the worker's own log has all
+_AT_ONCE = 512 << 10  # bytes of one answer, which are one transaction of the records
+_GATHER = 0.25  # seconds that an answer waits, so that a job which prints without end costs the masters little
+_GRACE = 3.0  # seconds from SIGTERM to SIGKILL
+_SIGNALLED = 128  # and the signal's number: the exit code, as in a shell
+_NOT_STARTED = 126
+
+
+class Driver:
+    """Runs one command, once. Every method may be called again with the same arguments."""
+
+    def __init__(self, submission_id: str, command: str, runtime_env: dict[str, Any]) -> None:
+        """Start nothing yet."""
+        self._command = command
+        self._env = {**os.environ, **_job.variables(submission_id, runtime_env)}
+        self._has_dir = "working_dir" in runtime_env
+        self._started = False
+        self._stopping = threading.Event()
+        self._ended = threading.Event()  # no process is left, and the next three change no more
+        self._exit_code = _SIGNALLED + signal.SIGKILL
+        self._output = bytearray()
+        self._dropped = 0  # bytes before _output
+        self._lock = threading.Lock()  # of the last two
+
+    def place(self) -> dict[str, Any]:
+        """Say where this is."""
+        return {"node": os.environ["NODE_ID"], "ip": os.environ["HOST_IP"], "pid": os.getpid()}
+
+    def follow(self, at: int, stop: bool) -> dict[str, Any]:
+        """Have the command run, or stop. Return its output from byte ``at`` on, and with the last the exit code."""
+        if stop:
+            self._stopping.set()
+        if not self._started:
+            self._started = True
+            self._start()
+        ended = self._ended.wait(_GATHER)
+        with self._lock:
+            self._drop(at - self._dropped)
+            exit_code = self._exit_code if ended and len(self._output) <= _AT_ONCE else None
+            return {"at": self._dropped, "text": bytes(self._output[:_AT_ONCE]), "exit_code": exit_code}
+
+    def _start(self) -> None:
+        scratch = tempfile.mkdtemp(prefix="yr_job_")  # the guard removes it
+        self._env["PATH"] = os.pathsep.join([*_python_first(scratch), self._env.get("PATH", os.defpath)])
+        order = {
+            "id": 0,
+            "argv": ["/bin/sh", "-c", self._command],
+            "cwd": os.getcwd() if self._has_dir else tempfile.mkdtemp(dir=scratch),
+            "env": self._env,
+            "out": "/proc/self/fd/1",
+            "err": "/proc/self/fd/1",
+        }
+        _guard.adopt_orphans()  # those of a guard that is killed
+        orders, theirs = socket.socketpair()
+        with theirs:
+            guard = subprocess.Popen(
+                [sys.executable, "-I", "-S", _guard.__file__, str(theirs.fileno()), scratch],
+                pass_fds=[theirs.fileno()],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                bufsize=0,
+                start_new_session=True,
+            )
+        _guard.say(orders, order)
+        threading.Thread(target=self._see_through, args=(guard, orders), daemon=True).start()
+
+    def _see_through(self, guard: subprocess.Popen[bytes], orders: socket.socket) -> None:
+        reader = threading.Thread(target=self._read, args=(guard.stdout,), daemon=True)
+        stopper = threading.Thread(target=self._stop, args=(guard.pid,), daemon=True)
+        try:
+            reader.start()
+            stopper.start()
+            with orders, orders.makefile("rb") as answers:
+                answer = json.loads(answers.readline() or "{}")
+                if self._stopping.is_set():
+                    stopper.join()  # the shell ends at once; what it started has its time too
+            guard.wait()
+            _guard.end_all()
+            reader.join(_GRACE)
+            if "error" in answer:
+                self._exit_code = _NOT_STARTED
+                self._keep(f"yr: the command could not be started: {answer['error']}\n".encode())
+            elif "status" in answer:
+                status = answer["status"]
+                self._exit_code = status if status >= 0 else _SIGNALLED - status
+        finally:
+            self._ended.set()
+
+    def _stop(self, guard: int) -> None:
+        """When it is asked for, tell every process of the command to end, and kill those that do not."""
+        self._stopping.wait()
+        told: list[int] = []
+        deadline = time.monotonic() + _GRACE
+        while not self._ended.is_set():
+            left = [pid for pid in _guard.below(os.getpid()) if pid != guard]
+            late = time.monotonic() > deadline
+            if not left and (told or late):
+                return
+            if late or not told:
+                told = left
+                for pid in left:
+                    with contextlib.suppress(OSError):
+                        os.kill(pid, signal.SIGKILL if late else signal.SIGTERM)
+            time.sleep(0.05)
+
+    def _read(self, pipe: IO[bytes]) -> None:
+        while text := pipe.read(1 << 16):
+            self._keep(text)
+
+    def _keep(self, text: bytes) -> None:
+        with contextlib.suppress(OSError):  # a full disk does not end the job
+            os.write(1, text)
+        with self._lock:
+            self._output += text
+            self._drop(len(self._output) - _KEPT)
+
+    def _drop(self, count: int) -> None:
+        if count > 0:
+            del self._output[:count]
+            self._dropped += count
+
+
+def _python_first(scratch: str) -> list[str]:
+    """Directories for PATH by which ``python`` is this interpreter, and programs of its packages are found."""
+    for name in ("python", "python3"):
+        path = os.path.join(scratch, name)
+        with open(path, "w", encoding="utf-8") as script:
+            script.write(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+        os.chmod(path, 0o700)
+    return [scratch] if sys.prefix == sys.base_prefix else [scratch, os.path.dirname(sys.executable)]
