@@ -26,8 +26,12 @@ import (
 	"yr/pkg/gateway/api"
 	"yr/pkg/gateway/fanout"
 	"yr/pkg/gateway/frontend"
+	jobsdoor "yr/pkg/gateway/jobs"
+	packagesdoor "yr/pkg/gateway/packages"
 	"yr/pkg/gateway/scheduler"
 	"yr/pkg/gateway/within"
+	"yr/pkg/jobs"
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
 )
@@ -74,6 +78,9 @@ type Options struct {
 	// WorkerDir holds a file WORKER.json for each worker of this node that lives.
 	WorkerDir string
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
+
+	Packages  *packages.Store // zips of code; nil: not offered
+	Submitted *jobs.Jobs      // nil: not offered
 
 	MasterAddress         string // ip:port of the function master's port; "" where there is none
 	Frontend, MetaService string // ip:port of the ports for services; "" where there is none
@@ -217,6 +224,8 @@ func (g *Gateway) routes() *http.ServeMux {
 		Source: o.Source, Functions: o.Functions, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
 	})
 	own.Register(mux)
+	packagesdoor.Register(mux, o.Packages)
+	jobsdoor.Register(mux, o.Submitted)
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
 		views.Instances, views.Cordon = own.AllInstances, o.Cluster.SetCordoned
