@@ -230,6 +230,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 	d.step("agent")
 
 	// The front doors.
+	served := d.newServices(logs, registered)
 	front := gateway.New(gateway.Options{
 		Source: d.agent, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
@@ -240,7 +241,8 @@ func (d *Daemon) Open(ctx context.Context) error {
 		WorkerDir: p.Dir.Workers(),
 		Packages:  d.packages,
 		Submitted: d.jobs,
-		Peers:     d.peers.Listen("http"),
+		Services:  served, Registry: registered, Records: d.records, Access: logs.Access(),
+		Peers: d.peers.Listen("http"),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "http")
 		},
@@ -253,6 +255,11 @@ func (d *Daemon) Open(ctx context.Context) error {
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
 		return err
+	}
+	if served != nil { // closed before the gateway, which waits for their requests
+		if err := d.open(ctx, "services", served); err != nil {
+			return err
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err

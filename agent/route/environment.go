@@ -24,7 +24,8 @@ type Functions interface {
 
 // completeJob gives a driver's workers what the function has that it names.
 func (r *Router) completeJob(h *wirepb.Hello) error {
-	if _, err := launch.ParseRuntimeEnv(h.GetRuntimeEnv()); err != nil {
+	own, err := launch.ParseRuntimeEnv(h.GetRuntimeEnv())
+	if err != nil {
 		return err
 	}
 	if h.GetFunction() == "" || r.opt.Functions == nil {
@@ -39,7 +40,13 @@ func (r *Router) completeJob(h *wirepb.Hello) error {
 	}
 	h.CodePaths = append(f.CodePaths(), h.GetCodePaths()...)
 	h.EnvVars = over(h.GetEnvVars(), variables(&f))
+	h.RuntimeEnv = own.Over(packaged(&f)).String()
 	return nil
+}
+
+// packaged is the code and the packages that a function brings to every node.
+func packaged(f *yr.Function) launch.RuntimeEnv {
+	return launch.RuntimeEnv{WorkingDir: f.Package, Packages: language.Packages{Pip: f.Pip}}
 }
 
 // completeOptions gives the options of a function or class what the registered function has that they
@@ -67,6 +74,7 @@ func (r *Router) completeOptions(j *job, o *wirepb.Options, c *code) error {
 		}
 		env = over(env, variables(&f))
 		o.CodePaths, o.Runtime = f.CodePaths(), f.Runtime
+		want = want.Over(packaged(&f))
 		o.Handler = cmp.Or(o.GetHandler(), f.Handler)
 		if o.GetCpu() == 0 {
 			o.Cpu = f.CPU

@@ -17,7 +17,7 @@ const (
 
 	maxDescription = 1024
 	maxHandler     = 255
-	maxCPU         = 16000
+	MaxCPU         = 16000
 )
 
 var (
@@ -58,8 +58,8 @@ func check(u yr.URN, f *yr.Function) error {
 		return fmt.Errorf("its description has %d bytes, at most %d are possible", len(f.Description), maxDescription)
 	case len(f.Handler) > maxHandler:
 		return fmt.Errorf("its handler has %d bytes, at most %d are possible", len(f.Handler), maxHandler)
-	case f.CPU < 0 || f.CPU > maxCPU || f.Memory < 0:
-		return fmt.Errorf("cpu is %v and memory %v; up to %d millicores are possible, and nothing below 0", f.CPU, f.Memory, maxCPU)
+	case f.CPU < 0 || f.CPU > MaxCPU || f.Memory < 0:
+		return fmt.Errorf("cpu is %v and memory %v; up to %d millicores are possible, and nothing below 0", f.CPU, f.Memory, MaxCPU)
 	}
 	for resource, amount := range f.Resources {
 		if resource == "" || amount < 0 {

@@ -236,6 +236,18 @@ func (r *Registry) CatchUp(ctx context.Context, change durable.Revision) {
 	}
 }
 
+// Current returns a version as it is now, on whichever node it was last changed.
+func (r *Registry) Current(ctx context.Context, u yr.URN) (*yr.Function, error) {
+	r.Refresh(ctx, u)
+	if r.Get(u.Draft()) == nil {
+		return nil, missing(u.Draft())
+	}
+	if f := r.Get(u); f != nil {
+		return f, nil
+	}
+	return nil, missing(u)
+}
+
 // Refresh makes sure that this node knows the versions and aliases which other nodes have just given a function.
 func (r *Registry) Refresh(ctx context.Context, u yr.URN) {
 	ctx, cancel := context.WithTimeout(ctx, firstWait)

@@ -15,6 +15,7 @@ import (
 	"yr/pkg/gateway/answer"
 	"yr/pkg/gateway/frontend"
 	"yr/pkg/gateway/scheduler"
+	"yr/pkg/peer"
 	"yr/pkg/yr"
 )
 
@@ -32,6 +33,11 @@ func withToken(o Options, next http.Handler) http.Handler {
 	refusal := yr.E("authorize", yr.Unauthorized,
 		"send the cluster's token as `Authorization: Bearer <token>`; `yr start` shows it, and on the master it is in %s", o.TokenFile)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if conn, ok := r.Context().Value(connKey{}).(*countedConn); ok {
+			if secured, ok := conn.Conn.(*peer.Secured); ok {
+				r.TLS = new(secured.ConnectionState())
+			}
+		}
 		known := o.Insecure
 		// The token goes no further: users' code reads the other headers.
 		if isToken(bearer(r.Header.Get("Authorization"))) {

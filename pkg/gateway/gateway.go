@@ -22,16 +22,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/rs/zerolog"
 
+	"yr/pkg/durable"
+	"yr/pkg/functions"
 	"yr/pkg/gateway/answer"
 	"yr/pkg/gateway/api"
 	"yr/pkg/gateway/fanout"
 	"yr/pkg/gateway/frontend"
 	jobsdoor "yr/pkg/gateway/jobs"
+	"yr/pkg/gateway/meta"
 	packagesdoor "yr/pkg/gateway/packages"
 	"yr/pkg/gateway/scheduler"
 	"yr/pkg/gateway/within"
 	"yr/pkg/jobs"
 	"yr/pkg/packages"
+	"yr/pkg/services"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
 )
@@ -79,8 +83,12 @@ type Options struct {
 	WorkerDir string
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
 
-	Packages  *packages.Store // zips of code; nil: not offered
-	Submitted *jobs.Jobs      // nil: not offered
+	Packages  *packages.Store    // zips of code; nil: not offered
+	Services  *services.Services // nil: not offered, and the next three are not needed
+	Registry  *functions.Registry
+	Records   durable.Store
+	Access    zerolog.Logger // has a line for each request of a service
+	Submitted *jobs.Jobs     // nil: not offered
 
 	MasterAddress         string // ip:port of the function master's port; "" where there is none
 	Frontend, MetaService string // ip:port of the ports for services; "" where there is none
@@ -95,12 +103,13 @@ type Cluster = api.Cluster
 
 // Gateway serves the front doors.
 type Gateway struct {
-	options Options
-	fan     *fanout.Fan
-	clients *within.Clients // of the front doors
-	servers []*http.Server
-	stop    context.CancelFunc // ends followed logs
-	serving sync.WaitGroup
+	options  Options
+	fan      *fanout.Fan
+	clients  *within.Clients // of the front doors
+	frontend *frontend.Door
+	servers  []*http.Server
+	stop     context.CancelFunc // ends followed logs
+	serving  sync.WaitGroup
 }
 
 // New makes a closed Gateway.
@@ -124,10 +133,13 @@ func (g *Gateway) Open(context.Context) error {
 	g.fan = fanout.New(fanout.Options{
 		Self: o.Source.Node().ID, Nodes: g.nodes(), Dial: o.Dial, Token: g.tokenForNodes(),
 	})
-	routes := g.routes()
+	g.frontend = frontend.New(life, frontend.Options{
+		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Clients: g.clients, Dial: o.Dial, Access: o.Access, Log: o.Log,
+	})
+	routes := g.frontend.InFront(jsonErrors(g.routes()))
 	if o.Unix != nil {
 		local := http.NewServeMux()
-		local.Handle("/", jsonErrors(routes))
+		local.Handle("/", routes)
 		registerProfiles(local)
 		g.serve(life, o.Unix, samePeer(local), true)
 	}
@@ -137,11 +149,11 @@ func (g *Gateway) Open(context.Context) error {
 		return yr.Wrap("gateway", yr.Internal, err)
 	}
 	for _, l := range o.TCP {
-		g.serve(life, l, sessions.inFront(withToken(o, withWriteTimeout(jsonErrors(routes)))), false)
+		g.serve(life, l, sessions.inFront(withToken(o, withWriteTimeout(routes))), false)
 	}
-	g.serve(life, sessions.asking, withWriteTimeout(jsonErrors(routes)), false)
+	g.serve(life, sessions.asking, withWriteTimeout(routes), false)
 	if o.Peers != nil {
-		g.serve(life, o.Peers, withWriteTimeout(jsonErrors(routes)), false)
+		g.serve(life, o.Peers, withWriteTimeout(routes), false)
 	}
 	return nil
 }
@@ -199,6 +211,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 		}
 	}
 	g.serving.Wait()
+	g.frontend.Close()
 	errs = append(errs, g.clients.Close(ctx))
 	g.fan.Close()
 	return errors.Join(errs...)
@@ -221,7 +234,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	o := g.options
 	mux := http.NewServeMux()
 	own := api.New(api.Options{
-		Source: o.Source, Functions: o.Functions, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
+		Source: o.Source, Functions: o.Functions, Services: o.Services, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
 	})
 	own.Register(mux)
 	packagesdoor.Register(mux, o.Packages)
@@ -234,9 +247,14 @@ func (g *Gateway) routes() *http.ServeMux {
 		}
 	}
 	scheduler.New(views).Register(mux)
-	frontend.Register(mux)
+	g.frontend.Register(mux)
+	ofServices := prometheus.NewRegistry()
+	if o.Services != nil {
+		meta.Door{Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check}.Register(mux)
+		ofServices.MustRegister(o.Services, g.frontend)
+	}
 	if o.Metrics != nil {
-		mux.Handle("GET /metrics", promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{
+		mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{o.Metrics, ofServices}, promhttp.HandlerOpts{
 			MaxRequestsInFlight: maxScrapes, ErrorLog: complaints(o.Log), ErrorHandling: promhttp.ContinueOnError,
 		}))
 	}
@@ -281,7 +299,11 @@ func withBodyLimit(next http.Handler) http.Handler {
 // withWriteTimeout bounds how long a client may take to read each part of its answer.
 func withWriteTimeout(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next.ServeHTTP(&impatientWriter{w, http.NewResponseController(w)}, r)
+		impatient := &impatientWriter{w, http.NewResponseController(w)}
+		next.ServeHTTP(impatient, r)
+		if w.Header().Get("Content-Length") == "" { // the end of the answer is still to be written
+			_ = impatient.controller.SetWriteDeadline(time.Now().Add(writeTimeout))
+		}
 	})
 }
 

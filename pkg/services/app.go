@@ -21,9 +21,9 @@ const (
 // App is an instance of a web application.
 type App struct {
 	Instance string
-	Socket   string // names it among all
-	Secret   string // that each request must bring
-	Ended    <-chan struct{}
+	Socket   string          // names it among all
+	Secret   string          // that each request must bring
+	Life     context.Context // ends with the instance
 
 	s  *Services
 	in *instance
@@ -49,7 +49,7 @@ func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, erro
 		service, name := r.URN.Service()
 		return true, BadRequest.Errorf("%s is no web application; POST its events to /invocations/%s/%s/%s/", r.URN, r.URN.Tenant, service, name)
 	}
-	reached, err := visit(&App{Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Ended: in.Done(), s: s, in: in})
+	reached, err := visit(&App{Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Life: in.life, s: s, in: in})
 	if !reached || errors.Is(err, Timeout) {
 		s.discard(in, r.pin)
 	}
@@ -61,9 +61,7 @@ func (a *App) Dial(ctx context.Context) (net.Conn, error) {
 	if a.in.Node == a.s.opt.Node {
 		return dialApp(ctx, a.Socket)
 	}
-	ctx, cancel := context.WithTimeout(ctx, tunnelTimeout)
-	defer cancel()
-	conn, err := a.s.opt.Dial(ctx, a.in.Node)
+	conn, err := a.s.opt.Dial(ctx, a.in.address)
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +74,20 @@ func (a *App) Dial(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	return conn, conn.SetDeadline(time.Time{})
+}
+
+// locate finds the way to an application on another node.
+func (s *Services) locate(ctx context.Context, h *host) error {
+	if h.Socket == "" || h.Node == s.opt.Node {
+		return nil
+	}
+	nodes, err := s.opt.Nodes(ctx)
+	for _, n := range nodes {
+		if n.ID == h.Node {
+			h.address = n.Address
+		}
+	}
+	return err
 }
 
 func dialApp(ctx context.Context, socket string) (net.Conn, error) {

@@ -21,7 +21,8 @@ const installTimeout = 30 * time.Minute
 type host struct {
 	*yr.Instance
 	loaded
-	grace time.Duration
+	address string // of its node, if it is a web application on another one
+	grace   time.Duration
 }
 
 // loaded is what a host has found.
@@ -61,7 +62,9 @@ func (j *job) load(ctx context.Context, o yr.InvokeOptions, method string) (*hos
 	case h.Failure != nil:
 		err = h.Failure
 	default:
-		return h, nil
+		if err = j.s.locate(ctx, h); err == nil {
+			return h, nil
+		}
 	}
 	j.users.Add(1)
 	j.s.working.Go(func() {

@@ -24,6 +24,7 @@ type instance struct {
 	*host // nil while it starts
 	p     *pool
 	job   *job
+	life  context.Context
 	stop  context.CancelFunc
 
 	used     int // slots, of requests and of sessions
@@ -41,7 +42,7 @@ func (p *pool) start() {
 		v.job = v.s.newJob(v.f)
 	}
 	ctx, stop := context.WithCancel(v.s.life)
-	in := &instance{p: p, job: v.job, stop: stop, born: time.Now()}
+	in := &instance{p: p, job: v.job, life: ctx, stop: stop, born: time.Now()}
 	spread := len(p.ready)+len(p.starting) > 0 // the first one is best where its queue is
 	p.starting = append(p.starting, in)
 	v.held[p.key.Label]++

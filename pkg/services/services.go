@@ -36,7 +36,8 @@ type Options struct {
 
 	// Tunnels yields the connections that other nodes make with their Dial, to web applications here.
 	Tunnels net.Listener
-	Dial    func(ctx context.Context, to core.Node) (net.Conn, error)
+	Dial    func(ctx context.Context, address string) (net.Conn, error)
+	Nodes   func(context.Context) ([]core.NodeView, error)
 
 	Log zerolog.Logger
 }

@@ -40,6 +40,7 @@ type LogOptions struct {
 // grep them, {node}-function_proxy.log and so on. One process writes them all.
 type Logs struct {
 	options LogOptions
+	access  batch
 
 	mu    sync.Mutex // protects files
 	files map[string]*lumberjack.Logger
@@ -56,7 +57,9 @@ func NewLogs(o LogOptions) *Logs {
 	if o.MaxAgeDays == 0 {
 		o.MaxAgeDays = DefaultMaxAgeDays
 	}
-	return &Logs{options: o, files: make(map[string]*lumberjack.Logger)}
+	l := &Logs{options: o, files: make(map[string]*lumberjack.Logger)}
+	l.access.to = l.file("access")
+	return l
 }
 
 // Open checks that the directory can be written and sets the level.
@@ -76,6 +79,7 @@ func (l *Logs) Open(context.Context) error {
 
 // Close closes the files. Loggers made before stay usable and open them again.
 func (l *Logs) Close(context.Context) error {
+	l.access.flush()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var errs []error

@@ -11,6 +11,7 @@ import (
 	"yr/pkg/gateway/answer"
 	"yr/pkg/gateway/fanout"
 	"yr/pkg/gateway/logs"
+	"yr/pkg/services"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
@@ -49,6 +50,7 @@ type Endpoint struct {
 type Options struct {
 	Source    Source
 	Functions func() []yr.Function // registered ones; nil: there are none
+	Services  *services.Services   // nil: this node runs none
 	Cluster   Cluster              // nil: this node is alone
 	Fan       *fanout.Fan          // asks the other nodes
 	Jobs      func(yr.Job) (Job, bool)
@@ -84,6 +86,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/calls", a.calls)
 	mux.HandleFunc("GET /yr/v1/objects", a.objects)
 	mux.HandleFunc("GET /yr/v1/functions", a.functions)
+	mux.HandleFunc("GET /yr/v1/services", a.services)
 	mux.HandleFunc("GET /yr/v1/groups", a.groups)
 	mux.HandleFunc("GET /yr/v1/streams", a.streams)
 	mux.HandleFunc("DELETE /yr/v1/streams", a.deleteStream)

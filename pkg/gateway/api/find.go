@@ -20,6 +20,9 @@ func (a *API) why(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
 	own := func() (yr.Explanation, error) {
 		e, ok := a.options.Source.Why(id)
+		if !ok && a.options.Services != nil {
+			e, ok = a.options.Services.Why(id)
+		}
 		if !ok {
 			return e, unknown("why", id)
 		}

@@ -173,6 +173,14 @@ func (i *Instance) Terminate(ctx context.Context) error {
 	return core.Wrap("terminate "+i.name, core.Internal, i.c.kill(ctx, i.id, true))
 }
 
+// Terminate ends an instance of which only its ID is known.
+func (c *Client) Terminate(ctx context.Context, id string) error {
+	if len(id) != core.IDLen {
+		return core.E("terminate", core.InstanceNotFound, "%.40q is no ID; `yr list instances` shows them", id)
+	}
+	return core.Wrap("terminate "+id, core.Internal, c.kill(ctx, core.ID([]byte(id)), true))
+}
+
 func (c *Client) kill(ctx context.Context, id core.ID, wait bool) error {
 	a, err := c.session.AskAgain(ctx, func(dst []byte, corr uint64) []byte {
 		return wire.AppendMessage(dst, wire.Kill, corr, &wirepb.Kill{InstanceId: id[:], Wait: wait})

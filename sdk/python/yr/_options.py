@@ -33,6 +33,9 @@ _AMOUNTS = ("cpu", "memory", "cpu_limit", "mem_limit", "schedule_timeout_ms", "m
 
 Wire = dict[str, Any]  # field of the protobuf message Options -> value
 
+# In the instance of a service: "runtime" and "runtime_env", which what it calls has too, and "function" if it names one.
+inherited: Wire = {}
+
 
 # hot: the fields of options whose values may change without the options noticing
 contents = operator.attrgetter("env_vars", "custom_resources", "custom_extensions", "labels", "runtime_env")
@@ -152,13 +155,15 @@ def _common(options: InvokeOptions, prefix: str) -> Wire:
         )
     _check_pod_labels(options.pod_labels or {}, prefix)
     _strings(options.alias_params, "alias_params")
+    runtime_env = _runtime_env.on_wire(options.runtime_env, options.custom_extensions)
     return {
+        **inherited,
         "cpu": float(options.cpu),
         "memory": float(options.memory),
         "custom_resources": _resources(options, prefix),
         "custom_extensions": _strings(options.custom_extensions, "custom_extensions"),
         "env_vars": {**_strings(options.env_vars, "env_vars"), **_debugging(options)},
-        "runtime_env": _runtime_env.on_wire(options.runtime_env, options.custom_extensions),
+        "runtime_env": _runtime_env.over(runtime_env, inherited.get("runtime_env")),
         "labels": list(options.labels or ()),
         "priority": _natural(options, "instance_priority", prefix),
         "preemptible": bool(options.preempted_allowed),

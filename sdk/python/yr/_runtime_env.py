@@ -50,6 +50,16 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
     return json.dumps(wire, sort_keys=True) if wire else ""
 
 
+def over(own: str, base: dict[str, Any] | None) -> str:
+    """What ``on_wire`` gave, with what ``base`` has where that says nothing."""
+    if not base:
+        return own
+    both = {**base, **json.loads(own or "{}")}
+    if "conda" in both:
+        both.pop("pip", None)
+    return json.dumps(both, sort_keys=True)
+
+
 def is_package(working_dir: str) -> bool:
     """Whether it names a zip that nodes unpack, such as ``ds://code.zip``, and not a directory."""
     scheme, found, _ = working_dir.partition("://")

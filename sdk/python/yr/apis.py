@@ -79,7 +79,7 @@ def init(conf: Config | None = None) -> ClientInfo:
     Joins the cluster that ``conf`` or the environment names, else the one of this machine,
     else starts a temporary cluster that ends with this program. ``yr.finalize`` is
     registered to run at exit. In a worker, which is connected already, only the log level
-    is taken over.
+    is taken over; in the handler of a service also ``function_id``.
 
     Args:
         conf: settings; unset fields are filled from the environment, in the object itself.
@@ -106,6 +106,8 @@ def init(conf: Config | None = None) -> ClientInfo:
                 raise RuntimeError("yr.init cannot be called twice")
             if conf.log_level != "":
                 init_logger(conf.log_level, conf.logger)
+            if conf.function_id and _options.inherited:
+                _options.inherited["function"] = conf.function_id
             return ClientInfo(runtime.job)
 
         runtime = global_runtime.begin(conf)

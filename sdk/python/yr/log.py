@@ -40,6 +40,13 @@ class _Format(logging.Formatter):
         return super().format(record)
 
 
+def stdout_handler() -> logging.Handler:
+    """A handler that writes in this format."""
+    handler = _Stdout(sys.stdout)
+    handler.setFormatter(_Format(_FORMAT, _DATE))
+    return handler
+
+
 def get_logger() -> logging.Logger:
     """The logger of the SDK: ``Config.logger`` if one was given, else the logger ``yr``."""
     return _chosen or _own
@@ -68,9 +75,7 @@ def init_logger(level: str | int, logger: logging.Logger | None = None) -> None:
     if isinstance(value, str) and not isinstance(logging.getLevelName(value), int):
         raise ValueError(f"invalid log level {level!r}, expect DEBUG, INFO, WARNING, ERROR or CRITICAL")
     if not _own.handlers:
-        handler = _Stdout(sys.stdout)
-        handler.setFormatter(_Format(_FORMAT, _DATE))
-        _own.addHandler(handler)
+        _own.addHandler(stdout_handler())
     _own.propagate = False
     _own.setLevel(value)
 

@@ -7,7 +7,7 @@ import threading
 from typing import Any
 
 from yr.exception import YRRuntimeError
-from yr.functionsdk._service import missing
+from yr.functionsdk._service import current_session, missing
 
 __all__ = ["ManagedSessionObj", "SessionService"]
 
@@ -19,10 +19,12 @@ class SessionService:
 
     Args:
         session_id: empty outside of a session.
+        session: that of the request.
     """
 
-    def __init__(self, session_id: str = "") -> None:
+    def __init__(self, session_id: str = "", session: ManagedSessionObj | None = None) -> None:
         self.session_id = session_id
+        self._session = session
 
     def load_session(self, session_id: str | None = None) -> ManagedSessionObj | None:
         """The session of the request, or None outside of one.
@@ -31,11 +33,14 @@ class SessionService:
             session_id: accepted and ignored: a request has one session.
 
         Raises:
-            YRRuntimeError: (1015) there are no function services in this version.
+            YRRuntimeError: (1015) the function was not registered with ``enableAgentSession``.
         """
         if not self.session_id:
             return None
-        raise missing(f"loading the session {self.session_id}")
+        session = self._session or current_session.get()
+        if session is None:
+            raise missing(f"loading the session {self.session_id}", "registered with enableAgentSession")
+        return session
 
 
 class ManagedSessionObj:

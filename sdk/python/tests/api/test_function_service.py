@@ -78,7 +78,7 @@ def test_payloads_are_checked(in_service, payload, error):
         yr.Function("resize").options(function.InvokeOptions(cpu=200)).invoke(payload)
 
 
-def test_a_call_says_that_there_are_no_function_services(in_service):
+def test_a_call_outside_of_a_handler_says_what_it_needs(in_service):
     with pytest.raises(yr.YRRuntimeError, match="calling default/0@shop@resize/latest needs a function service") as e:
         yr.Function("resize").invoke({"width": 100})
     assert e.value.code == 1015

@@ -56,6 +56,7 @@ OPTIONS: dict = {
     31: ("ports", [{1: ("number", "u"), 2: ("protocol", "s")}]),
     32: ("function", "s"),
     34: ("recover_timeout_ms", "i"),
+    37: ("runtime", "s"),
 }
 WORKER_STATE: dict = {
     1: ("assignment", "y"),

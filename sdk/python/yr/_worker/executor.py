@@ -9,11 +9,12 @@ import asyncio
 import contextvars
 import inspect
 import logging
-import queue
 import threading
 import time
+from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 from yr._core import wire
 from yr._core.runtime import Runtime
@@ -139,58 +140,96 @@ class Beside:
 
 
 class Pool(Beside):
-    """``n`` tasks at a time, each in a thread of its own."""
+    """Up to ``n`` tasks at a time, each in a thread of its own.
+
+    While tasks wait, one thread is on its way to them. It gets its turn only when those that run let go of the
+    interpreter, so that short tasks are all run by one thread, and there are as many threads as ever blocked at once.
+    """
 
     def __init__(self, runtime: Runtime, tasks: Tasks, page: memoryview, n: int) -> None:
         self._session = runtime.session
         self._tasks = tasks
         self._page = page
-        self._queue: queue.Queue = queue.Queue()
         self._lock = threading.RLock()
+        self._queue: deque = deque()
+        self._names = (f"yr-task-{k}" for k in range(n))  # of the threads that may still be made
+        self._resting: list = []  # the lock that each idle thread waits for; the last one was busy last
+        self._roused = False  # a thread is on its way
         self._running: dict = {}  # delivery -> identifier
         self._waiting = 0
         self._told = False  # the agent knows that every running task waits
         self._mine = threading.local()
         runtime.blocking = self._blocked
-        for k in range(n):
-            threading.Thread(target=self._serve, name=f"yr-task-{k}", daemon=True).start()
 
     def start_pending(self) -> None:
         """Hand what was delivered to the threads."""
         pending = self._session.tasks
-        while pending:
+        with self._lock:
             try:
-                self._queue.put(pending.popleft())
-            except IndexError:
+                while pending:
+                    self._queue.append(pending.popleft())
+            except IndexError:  # given back by a RECALL that another thread read
+                pass
+            if not self._roused:
+                self._rouse()
+
+    def _rouse(self) -> None:
+        """Send a thread to the queue, if there can be one. Holds the lock."""
+        if self._resting:
+            self._resting.pop().release()
+        else:
+            name = next(self._names, None)
+            if name is None:
                 return
+            try:
+                threading.Thread(target=self._serve, name=name, daemon=True).start()
+            except RuntimeError:  # the process ends, or may have no more threads: those that it has do the work
+                if not self._running:
+                    raise
+                return
+        self._roused = True
 
     def _serve(self) -> None:
-        session, tasks = self._session, self._tasks
         self._mine.task = True
+        bell = threading.Lock()
+        while bell.acquire():
+            self._work(bell)
+            self._session.flush()
+
+    def _work(self, bell: Any) -> None:
+        """hot: run tasks until none waits."""
+        session, tasks, queue, running = self._session, self._tasks, self._queue, self._running
+        done = None  # the delivery that this thread has run
         while True:
-            task = self._queue.get()
             with self._lock:
-                self._running[task[0]] = task[1]
-                self._page[0] = max(self._page[0], task[0])
-                self._tell()
-            delivery = task[0]
+                if done is None:
+                    self._roused = False
+                else:
+                    del running[done]
+                task = queue.popleft() if queue else None
+                if task is None:
+                    self._resting.append(bell)
+                else:
+                    running[task[0]] = task[1]
+                    self._page[0] = max(self._page[0], task[0])
+                    if queue and not self._roused:
+                        self._rouse()
+                if self._waiting or self._told:
+                    self._tell()
+            if task is None:
+                return
+            if done is not None:
+                session.arm()
+            done = task[0]
             tasks.run(task)
             del task
-            with self._lock:
-                del self._running[delivery]
-                self._tell()
-                last = not self._running
             if tasks.failed:
                 tasks.retire()
-            if last or self._queue.empty():
-                session.flush()
-            else:
-                session.arm()
 
     def running(self) -> list:
         """Return the identifiers of tasks that were started and have not ended."""
         with self._lock:
-            return [*self._running.values(), *(task[1] for task in list(self._queue.queue))]
+            return [*self._running.values(), *(task[1] for task in self._queue)]
 
     def say_again(self, out: list) -> None:
         """Resuming: tasks that wait still do."""

@@ -7,10 +7,11 @@ import logging
 import os
 import time
 from collections.abc import Mapping
+from functools import cached_property
 from typing import Any
 
 from yr.functionsdk.stream import Stream
-from yr.session_service import SessionService
+from yr.session_service import ManagedSessionObj, SessionService
 
 __all__ = ["Context"]
 
@@ -26,21 +27,50 @@ class Context:
     Args:
         headers: of the request; their case does not matter.
         stream: where events of the answer go.
-
-    Attributes:
-        invoke_id: names this call of the handler.
     """
 
+    _state: Any = None
+    _lines = b""
+    _session: ManagedSessionObj | None = None
+
     def __init__(self, headers: Mapping[str, str] | None = None, stream: Stream | None = None) -> None:
-        self._headers = {name.lower(): value for name, value in (headers or {}).items()}
-        self._stream = stream or Stream()
         self._started = time.monotonic()
-        self._trace_id = self._header("X-Trace-Id") or self._header("X-Request-Id")
-        self._credentials = {name: self._header(header) for name, header in _CREDENTIALS.items()}
-        self._state: Any = None
-        self._instance_id = os.environ.get("INSTANCE_ID", "")
-        self._session_id = _session_id(self._header("X-Instance-Session"))
-        self.invoke_id = self._header("X-Request-Id")
+        if headers:
+            self._headers = {name.lower(): value for name, value in headers.items()}
+        if stream:
+            self._stream = stream
+
+    # Most handlers ask for little: nothing is read before they do.
+
+    @cached_property
+    def _headers(self) -> dict[str, str]:
+        lines = (line.partition(":") for line in self._lines.decode(errors="replace").split("\n") if line)
+        return {name.lower(): value for name, _, value in lines}
+
+    @cached_property
+    def _stream(self) -> Stream:
+        return Stream()
+
+    @cached_property
+    def _trace_id(self) -> str:
+        return self._header("X-Trace-Id") or self._header("X-Request-Id")
+
+    @cached_property
+    def _credentials(self) -> dict[str, str]:
+        return {name: self._header(header) for name, header in _CREDENTIALS.items()}
+
+    @cached_property
+    def _instance_id(self) -> str:
+        return os.environ.get("INSTANCE_ID", "")
+
+    @cached_property
+    def _session_id(self) -> str:
+        return _session_id(self._header("X-Instance-Session"))
+
+    @cached_property
+    def invoke_id(self) -> str:
+        """Names this call of the handler."""
+        return self._header("X-Request-Id")
 
     def _header(self, name: str) -> str:
         return self._headers.get(name.lower(), "")
@@ -81,7 +111,7 @@ class Context:
 
     def get_session_service(self) -> SessionService:
         """The way to the state of the request's session."""
-        return SessionService(self._session_id)
+        return SessionService(self._session_id, self._session)
 
     def getRunningTimeInSeconds(self) -> int:
         """How long the function may run."""

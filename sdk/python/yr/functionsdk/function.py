@@ -9,10 +9,12 @@ import json
 import os
 import re
 from dataclasses import dataclass, field
-from typing import Any, NoReturn
+from typing import Any
 
-from yr.functionsdk._service import missing
+from yr import log
+from yr.functionsdk import _service
 from yr.functionsdk.context import Context
+from yr.object_ref import ObjectRef
 
 __all__ = ["Function", "InvokeOptions"]
 
@@ -31,9 +33,8 @@ class InvokeOptions:
     Attributes:
         cpu: millicores.
         memory: MB.
-        concurrency: requests that an instance handles at once.
         custom_resources: name to amount.
-        pod_labels, labels: of the instance.
+        concurrency, pod_labels, labels: accepted; the function has those that it was registered with.
         alias_params: values that the rules of an alias look at.
     """
 
@@ -84,8 +85,8 @@ class Function:
             raise ValueError(f"invalid {SERVICE}: {own!r}, expect 0@<service>@<function>")
         return f"default/0@{parts[1]}@{self.name}/{self.version}"
 
-    def invoke(self, payload: str | dict[str, Any]) -> NoReturn:
-        """Call the function.
+    def invoke(self, payload: str | dict[str, Any]) -> ObjectRef:
+        """Call the function; ``get`` of the reference gives its result, or raises what it failed with.
 
         Args:
             payload: JSON text, or a dict that becomes it; at most 6 MiB.
@@ -93,10 +94,25 @@ class Function:
         Raises:
             TypeError: neither JSON text nor a dict.
             ValueError: null, or too long.
-            YRRuntimeError: (1015) there are no function services in this version.
+            YRRuntimeError: (1015) this process is no instance of a service.
         """
-        _check_payload(payload)
-        raise missing(f"calling {self.function_id}")
+        body, wanted = _checked(payload), self.function_id
+        if _service.invoke is None:
+            raise _service.missing(f"calling {wanted}", "whose handler makes the call")
+        _, name, version = wanted.split("/")
+        return _service.invoke(name, version, self._headers(), body)
+
+    def _headers(self) -> dict[str, str]:
+        options, context = self.invoke_options, self.context
+        headers = {
+            "X-Instance-Cpu": options.cpu,
+            "X-Instance-Memory": options.memory,
+            "X-Instance-Custom-Resource": options.custom_resources and json.dumps(options.custom_resources),
+            "X-Invoke-Alias": options.alias_params and json.dumps(options.alias_params),
+            "X-Trace-Id": context.get_trace_id() if context else log.get_trace_id(),
+            "Traceparent": context and context.get_invoke_property().get("traceparent"),
+        }
+        return {name: str(value) for name, value in headers.items() if value}
 
 
 def _parts(function_name: str) -> tuple[str, str]:
@@ -116,7 +132,7 @@ def _check_part(what: str, text: str, form: re.Pattern[str], longest: int) -> No
         raise ValueError(f"invalid {what}: {text!r}, expect {form.pattern} with at most {longest} characters")
 
 
-def _check_payload(payload: Any) -> None:
+def _checked(payload: Any) -> str:
     if isinstance(payload, dict):
         payload = json.dumps(payload)
     if not isinstance(payload, str):
@@ -128,3 +144,4 @@ def _check_payload(payload: Any) -> None:
             raise ValueError("the payload is null")
     except json.JSONDecodeError as e:
         raise TypeError(f"the payload is no JSON: {e}") from None
+    return payload

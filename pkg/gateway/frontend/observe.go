@@ -1,0 +1,116 @@
+package frontend
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"yr/pkg/functions"
+	"yr/pkg/yr"
+)
+
+const loggedText = 200 // bytes of a name, or of an error
+
+// observe tells the access log, the metrics and `yr why` how a request has ended.
+//
+// hot: once per request.
+func (d *Door) observe(c *call, instance string, err error) {
+	took, outcome := time.Since(c.begun), failure{status: c.status}
+	if err != nil {
+		outcome = c.failureOf(err)
+		if !errors.Is(err, yr.Unauthorized) {
+			d.Services.Failed(&c.Request, instance, err)
+		}
+	}
+	line := d.Access.Log()
+	text := func(key, value string) {
+		if value != "" {
+			line.Str(key, value[:min(len(value), loggedText)])
+		}
+	}
+	if c.Function != nil {
+		d.metrics.count(c.URN, outcome.status, took)
+		line.Str("function", c.Function.URN)
+	} else {
+		text("function", c.asked.String())
+	}
+	line.Int("status", outcome.status).Int("code", outcome.Code).Int64("us", took.Microseconds()).Str("request", c.ID)
+	if c.Trace != c.ID {
+		text("trace", c.Trace)
+	}
+	text("instance", instance)
+	text("label", c.Pool.Label)
+	text("session", c.Session.ID)
+	text("context", c.Pool.Context)
+	text("error", outcome.Message)
+	line.Send()
+}
+
+// metrics has series for the versions that were called and are still registered.
+type metrics struct {
+	registry  *functions.Registry
+	requests  *prometheus.CounterVec
+	durations *prometheus.HistogramVec
+
+	mu     sync.Mutex
+	series map[yr.URN]*series
+}
+
+type series struct {
+	good      prometheus.Counter
+	durations prometheus.Observer
+}
+
+const functionLabel = "function_name"
+
+func newMetrics(registry *functions.Registry) *metrics {
+	return &metrics{
+		registry: registry, series: map[yr.URN]*series{},
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "function_invocations_total", Help: "Requests that have ended.",
+		}, []string{functionLabel, "http_code"}),
+		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "function_invocation_duration_seconds", Help: "From the arrival of a request to its result.",
+			Buckets: []float64{.00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10, 60, 900},
+		}, []string{functionLabel}),
+	}
+}
+
+func (m *metrics) count(u yr.URN, status int, took time.Duration) {
+	m.mu.Lock()
+	s := m.series[u]
+	if s == nil {
+		s = &series{m.requests.WithLabelValues(u.String(), "200"), m.durations.WithLabelValues(u.String())}
+		m.series[u] = s
+	}
+	m.mu.Unlock()
+	s.durations.Observe(took.Seconds())
+	if status == http.StatusOK {
+		s.good.Inc()
+	} else {
+		m.requests.WithLabelValues(u.String(), strconv.Itoa(status)).Inc()
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (d *Door) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (d *Door) Collect(to chan<- prometheus.Metric) {
+	m := d.metrics
+	m.mu.Lock()
+	for u := range m.series {
+		if m.registry.Get(u) == nil {
+			delete(m.series, u)
+			m.requests.DeletePartialMatch(prometheus.Labels{functionLabel: u.String()})
+			m.durations.DeleteLabelValues(u.String())
+		}
+	}
+	m.mu.Unlock()
+	m.requests.Collect(to)
+	m.durations.Collect(to)
+}

@@ -1,0 +1,185 @@
+package meta
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"yr/pkg/functions"
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+)
+
+// description is the body that registers or updates a function. What it leaves out stays as it was.
+type description struct {
+	Name, Kind, Runtime, RevisionID string
+	StorageType, CodePath           string
+
+	Description, Handler *string
+	CPU, Memory          *number
+	CustomResources      *map[string]float64
+	Environment          *map[string]string
+	Layers, Pip          *[]string
+
+	ExtendedHandler *struct {
+		Initializer string
+		PreStop     string `json:"pre_stop"`
+	}
+	ExtendedTimeout *struct {
+		Initializer number
+		PreStop     number `json:"pre_stop"`
+	}
+	Timeout, IdleTime, MinInstance, MaxInstance, ConcurrentNum *number
+	EnableAgentSession, EnableSessionCtx, Public, Idempotent   *bool
+	InstanceMetadata                                           *struct{ ScalePolicy, SchedulePolicy string }
+}
+
+// number is a whole number, which may be written as a string.
+type number int
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *number) UnmarshalJSON(text []byte) error {
+	if string(text) == `""` || string(text) == "null" {
+		return nil
+	}
+	value, err := strconv.Atoi(strings.Trim(string(text), `"`))
+	if *n = number(value); err != nil {
+		return &json.UnmarshalTypeError{Value: fmt.Sprintf("%.40s, which is no whole number", text), Type: reflect.TypeFor[int]()}
+	}
+	return nil
+}
+
+func set[T any](field, said *T) {
+	if said != nil {
+		*field = *said
+	}
+}
+
+func setNumber[T int | float64](field *T, said *number) {
+	if said != nil {
+		*field = T(*said)
+	}
+}
+
+// over changes what the description says, but for where the code is.
+func (b *description) over(f *yr.Function) error {
+	f.Runtime = strings.ToLower(cmp.Or(b.Runtime, f.Runtime))
+	set(&f.Description, b.Description)
+	set(&f.Handler, b.Handler)
+	setNumber(&f.CPU, b.CPU)
+	setNumber(&f.Memory, b.Memory)
+	set(&f.Resources, b.CustomResources)
+	set(&f.Environment, b.Environment)
+	set(&f.Layers, b.Layers)
+	set(&f.Pip, b.Pip)
+
+	s := &f.Service
+	s.Interface = ""
+	if h := b.ExtendedHandler; h != nil {
+		s.Initializer, s.PreStop = h.Initializer, h.PreStop
+	}
+	if t := b.ExtendedTimeout; t != nil {
+		s.InitTimeout, s.PreStopTimeout = int(t.Initializer), int(t.PreStop)
+	}
+	setNumber(&s.Timeout, b.Timeout)
+	s.Timeout = min(s.Timeout, yr.MaxTimeout)
+	setNumber(&s.IdleTime, b.IdleTime)
+	setNumber(&s.Instances.Min, b.MinInstance)
+	setNumber(&s.Instances.Max, b.MaxInstance)
+	setNumber(&s.Concurrency, b.ConcurrentNum)
+	set(&s.Sessions, b.EnableAgentSession)
+	set(&s.Contexts, b.EnableSessionCtx)
+	set(&s.Public, b.Public)
+	set(&s.Idempotent, b.Idempotent)
+	return b.policies(s)
+}
+
+func (b *description) policies(s *yr.Service) error {
+	m := b.InstanceMetadata
+	if m == nil {
+		return nil
+	}
+	s.OneShot, s.RoundRobin = m.ScalePolicy == "oneshot", m.SchedulePolicy == "round-robin"
+	switch m.ScalePolicy {
+	case "staticFunction":
+		s.Instances.Min = max(1, s.Instances.Min)
+		s.Instances.Max = s.Instances.Min
+	case "", "concurrency", "qpsPredict", "oneshot":
+	default:
+		return fmt.Errorf("scalePolicy is %.40q; concurrency, qpsPredict, staticFunction and oneshot are possible", m.ScalePolicy)
+	}
+	switch m.SchedulePolicy {
+	case "", "concurrency", "round-robin", "microservice":
+		return nil
+	}
+	return fmt.Errorf("schedulePolicy is %.40q; concurrency, round-robin and microservice are possible", m.SchedulePolicy)
+}
+
+// locate notes where the code is. The folder of a copy becomes a package.
+func (d Door) locate(r *http.Request, b *description, f *yr.Function) (err error) {
+	switch storage := cmp.Or(b.StorageType, r.Header.Get("X-Storage-Type"), "local"); {
+	case storage != "local" && storage != "copy" && storage != "working_dir":
+		return functions.Invalid.Errorf("storageType is %.40q; local, copy and working_dir are possible, and `yr deploy` uploads code from any machine", storage)
+	case b.CodePath == "":
+	case packages.IsStored(b.CodePath):
+		f.CodePath, f.Package = "", b.CodePath
+		_, err = d.Packages.Find(r.Context(), b.CodePath)
+	case packages.IsURI(b.CodePath):
+		f.CodePath, f.Package, err = "", b.CodePath, packages.CheckURI(b.CodePath)
+	case storage == "copy" && filepath.IsAbs(b.CodePath):
+		var zip []byte
+		if zip, err = packages.Zip(b.CodePath); err == nil {
+			f.CodePath, f.Package = "", packages.URIOf(zip)
+			_, err = d.Packages.Put(r.Context(), f.Package, bytes.NewReader(zip))
+		}
+	default:
+		f.CodePath, f.Package = b.CodePath, ""
+	}
+	if errors.Is(err, yr.ParamInvalid) || errors.Is(err, yr.ObjectNotFound) {
+		return functions.Invalid.Errorf("codePath: %v", err)
+	}
+	return err
+}
+
+const timeLayout = "2006-01-02 15:04:05.000 MST"
+
+// show is a function with all the fields that clients look for, also those that mean nothing here.
+func show(f *yr.Function) fields {
+	u, _ := yr.ParseURN(f.URN)
+	s := f.Service.WithDefaults()
+	created, updated := f.Created.UTC().Format(timeLayout), f.Updated.UTC().Format(timeLayout)
+	storage := "local"
+	if f.Package != "" {
+		storage = "working_dir"
+	}
+	return fields{
+		"id": f.URN, "functionVersionUrn": f.URN, "functionUrn": strings.TrimSuffix(f.URN, ":"+u.Version), "name": u.Name, "tenantId": u.Tenant,
+		"versionNumber": u.Version, "versionDesc": f.Note, "revisionId": f.Revision, "description": f.Description,
+		"createTime": created, "created": created, "updateTime": updated, "lastModified": updated, "Published": updated,
+		"runtime": f.Runtime, "handler": f.Handler, "cpu": f.CPU, "memory": f.Memory, "timeout": s.Timeout,
+		"environment": orEmpty(f.Environment), "customResources": orEmpty(f.Resources), "layers": append([]string{}, f.Layers...),
+		"minInstance": s.Instances.Min, "maxInstance": s.Instances.Max, "concurrentNum": s.Concurrency,
+
+		"kind": f.Kind, "interface": s.Interface, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "pip": append([]string{}, f.Pip...),
+		"idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
+		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},
+		"extendedTimeout": fields{"initializer": s.InitTimeout, "pre_stop": s.PreStopTimeout},
+
+		"businessId": "yrk", "productId": "", "reversedConcurrency": 0, "tag": nil, "codeSize": 0, "codeSha256": "", "bucketId": "", "objectId": "",
+		"statefulFlag": 0, "funcLayer": []string{}, "status": "", "instanceNum": 0, "device": fields{},
+	}
+}
+
+func orEmpty[V any](m map[string]V) map[string]V {
+	if m == nil {
+		return map[string]V{}
+	}
+	return m
+}

@@ -1,0 +1,213 @@
+"""The class that the daemon makes instances of. pkg/services/DESIGN.md says what its methods take and give."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import logging
+import os
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack
+from types import CoroutineType, ModuleType
+from typing import Any, Callable
+
+from yr import _options, log
+from yr.functionsdk import _service
+from yr.functionsdk.context import Context
+from yr.functionsdk.function import MAX_BODY, Function, InvokeOptions
+from yr.functionsdk.stream import Stream
+
+from . import entries, relay, web
+from .events import Events
+from .failure import Failure, located, said
+from .sessions import Session
+from .tail import tail
+
+WITH_REPORT = b"\0"
+
+_decode = json.JSONDecoder().decode
+_encode = json.JSONEncoder(allow_nan=False).encode
+
+
+class Host:
+    """One instance of a function, which the environment describes."""
+
+    def __init__(self, runtime: str, runtime_env: dict[str, Any], concurrency: int) -> None:
+        self._concurrency = concurrency
+        self._sessions: dict[int, Session] = {}
+        self._events: dict[str, Events] = {}
+        self._server: web.Server | None = None
+        self._started = False
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._loop_lock = threading.Lock()
+        _options.inherited.update(runtime=runtime, runtime_env=runtime_env)
+        _service.invoke = relay.invoke
+        _prepare_process()
+
+    # ---- its life
+
+    def inspect(self) -> dict[str, Any]:
+        """Load the code, and say what it is."""
+        name = os.environ["RUNTIME_HANDLER"]
+        try:
+            self._handler = entries.find(name)
+            self._initializer = _optional("RUNTIME_INITIALIZER_HANDLER")
+            self._pre_stop = _optional("PRE_STOP_HANDLER")
+            interface = entries.interface(name, self._handler)
+        except Failure as failure:
+            return {"failure": failure.report()}
+        missing = [] if interface == entries.EVENT else web.missing(interface)
+        return {"interface": interface, "missing": missing, "node": os.environ["NODE_ID"]}
+
+    def start(self) -> dict[str, Any]:
+        """Load the code, and make it ready for requests."""
+        found = self.inspect()
+        if "failure" in found:
+            return found
+        try:
+            self._initialize()
+            if found["interface"] != entries.EVENT:
+                self._server = web.Server(self._handler, found["interface"], self._concurrency)
+                found.update(socket=self._server.name, secret=self._server.secret)
+        except Failure as failure:
+            return {"failure": failure.report()}
+        self._started = True
+        return found
+
+    def _initialize(self) -> None:
+        try:
+            if self._initializer:
+                self._finish(self._initializer(Context()))
+        except BaseException as e:
+            raise Failure("initializer", f"the initializer failed: {located(e)}") from e
+
+    def __yr_shutdown__(self, seconds: int) -> None:
+        if self._server:
+            self._server.stop(seconds)
+        if self._started and self._pre_stop:
+            self._finish(self._pre_stop())
+
+    def _finish(self, result: Any) -> Any:
+        """Coroutines share one loop, so that what an initializer has opened serves every request."""
+        if type(result) is not CoroutineType:
+            return result
+        with self._loop_lock:
+            if self._loop is None:
+                self._loop = asyncio.new_event_loop()
+                threading.Thread(target=self._loop.run_forever, name="yr-loop", daemon=True).start()
+        return asyncio.run_coroutine_threadsafe(_without_exit(result), self._loop).result()
+
+    # ---- requests
+
+    def handle(self, trace: str, properties: bytes, body: bytes, wishes: dict[str, Any] | None = None) -> bytes:
+        """hot: run the handler. Returns its result as JSON, behind a report if there is more to say."""
+        log.trace.set(trace)
+        context = Context()
+        context._lines = properties
+        if wishes is not None:
+            return self._handle_wishes(context, body, wishes)
+        try:
+            return self._run(context, body)
+        except Failure as failure:
+            return _reported({"failure": failure.report()}, b"")
+
+    def _handle_wishes(self, context: Context, body: bytes, wishes: dict[str, Any]) -> bytes:
+        report: dict[str, Any] = {}
+        result = b""
+        with ExitStack() as around:
+            if events := self._events.get(wishes["id"]):
+                context._stream = Stream(events.write)
+            if session := self._sessions.get(wishes["session"]):
+                context._session = session
+                around.enter_context(session.request(report))
+            if wishes["tail"]:
+                around.enter_context(tail(report))
+            try:
+                result = self._run(context, body)
+            except Failure as failure:
+                report["failure"] = failure.report()
+        return _reported(report, result)
+
+    def _run(self, context: Context, body: bytes) -> bytes:
+        try:
+            event = _decode(str(body, "utf-8")) if body else None
+            if type(event) is str:
+                event = _decode(event) if event else None
+        except (ValueError, RecursionError) as e:
+            raise Failure("event", f"the body is neither JSON nor a JSON string with JSON in it: {e}") from None
+        try:
+            result = self._handler({} if event is None else event, context)
+            if type(result) is CoroutineType:
+                result = self._finish(result)
+        except BaseException as e:
+            raise Failure("exception", f"Fail to run user call handler. err: {said(e)}.") from e
+        try:
+            text = _encode("" if result is None else result)
+        except Exception as e:
+            raise Failure("result", f"the handler returned what cannot be written as JSON: {said(e)}") from None
+        if len(text) > MAX_BODY:
+            raise Failure(
+                "size", f"the result has {len(text)} bytes, at most {MAX_BODY} are possible; stream it, or use a key"
+            )
+        return text.encode()
+
+    def stream(self, trace: str, properties: bytes, body: bytes, wishes: dict[str, Any]) -> Iterator[bytes]:
+        """Yield what the handler writes to its stream, and then what ``handle`` returns."""
+        events = self._events[wishes["id"]] = Events()
+        try:
+            yield from events.of(lambda: self.handle(trace, properties, body, wishes))
+        finally:
+            del self._events[wishes["id"]]
+
+    def abandon(self, request: str) -> None:
+        """The client of a stream has gone."""
+        if events := self._events.get(request):
+            events.abandoned = True
+
+    def relay(self, name: str, version: str, headers: dict[str, str], body: str) -> Any:
+        """Call another function for a handler."""
+        return relay.request(name, version, headers, body)
+
+    # ---- sessions
+
+    def open_session(self, number: int, session_id: str, histories: str) -> None:
+        """A session is pinned here."""
+        self._sessions[number] = Session(session_id, histories)
+
+    def interrupt(self, number: int) -> None:
+        """Its requests are to stop."""
+        if session := self._sessions.get(number):
+            session.interrupt()
+
+    def close_session(self, number: int) -> None:
+        """It is pinned here no more."""
+        self.interrupt(number)
+        self._sessions.pop(number, None)
+
+
+def _optional(variable: str) -> Callable[..., Any] | None:
+    name = os.environ.get(variable)
+    return entries.find(name) if name else None
+
+
+def _reported(report: dict[str, Any], result: bytes) -> bytes:
+    return b"".join((WITH_REPORT, _encode(report).encode(), b"\n", result))
+
+
+async def _without_exit(coroutine: Any) -> Any:
+    try:
+        return await coroutine
+    except (SystemExit, KeyboardInterrupt) as e:  # they would end the loop of all
+        raise RuntimeError(said(e)) from e
+
+
+def _prepare_process() -> None:
+    """What handlers expect to find: a logger that writes, and the module ``functionsdk``."""
+    logger = Context().getLogger()
+    logger.addHandler(log.stdout_handler())
+    logger.setLevel(logging.INFO)
+    logger.propagate = False
+    alias = sys.modules["functionsdk"] = ModuleType("functionsdk")
+    vars(alias).update(Context=Context, Function=Function, InvokeOptions=InvokeOptions)
