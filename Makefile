@@ -68,6 +68,11 @@ bench-streams: build ## streams beside NATS
 bench-go: build ## calls of Python functions from a Go program, beside an echo between two (YR_ROUNDS=5)
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/client
 
+.PHONY: bench-http
+bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with FastAPI, and Ray Serve (YR_ROUNDS=5)
+	@scripts/setup.sh http
+	bench/http.sh
+
 .PHONY: soak
 soak: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
 	$(PYTHON) bench/soak.py

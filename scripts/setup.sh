@@ -9,6 +9,7 @@
 #   - with `scripts/setup.sh lint`: golangci-lint, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
+#   - with `scripts/setup.sh http`: Debian's wrk; vegeta, Ray Serve and uvicorn, into build/tools
 # Nothing else is changed, and pip never installs outside of .venv and build/tools.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -24,6 +25,7 @@ packages=(
 )
 golangci_lint=v2.15.0
 ray=2.61.0
+vegeta=v12.13.0
 protoc_gen_go=v1.36.12
 protoc_gen_go_grpc=v1.6.2
 
@@ -119,10 +121,16 @@ case ${1:-} in
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
     "$tools/ray/bin/python" -m pip install -q --disable-pip-version-check "ray[default]==$ray"
     ;;
+  http)
+    command -v wrk >/dev/null || apt_install wrk
+    go_tool vegeta github.com/tsenart/vegeta/v12 "$vegeta"
+    [ -x "$tools/http/bin/python" ] || python3 -m venv "$tools/http"
+    "$tools/http/bin/python" -m pip install -q --disable-pip-version-check "ray[serve]==$ray" "uvicorn[standard]" cloudpickle
+    ;;
   generate)
     command -v protoc >/dev/null || apt_install protobuf-compiler
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [lint|ray|generate]" ;;
+  *) die "usage: scripts/setup.sh [lint|ray|http|generate]" ;;
 esac

@@ -97,6 +97,9 @@ func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, dea
 		name, function := r.URN.Service()
 		return false, BadRequest.Errorf("%s is a web application; it is at /apps/%s/%s/", r.URN, name, function)
 	}
+	if r.since.After(deadline) {
+		return false, Timeout.Errorf("an instance of %s ended, and the timeout of %d s passed before there was another", r.URN, service.Timeout)
+	}
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	defer cancel()
 	safe := true // to run it again

@@ -148,7 +148,7 @@ func (s *Services) inspect(ctx context.Context, f core.Function) (loaded, error)
 			return loaded{}, err
 		}
 		s.mu.Lock()
-		s.makeRoomFor(nil)
+		s.makeRoom(func(*pool) bool { return true })
 		s.mu.Unlock()
 	}
 }

@@ -3,7 +3,6 @@ package services
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -81,7 +80,7 @@ func (in *instance) started(h *host, err error, now time.Time) {
 	p.failure, d.Crowded = err, time.Time{}
 	switch {
 	case err == nil:
-		in.host, in.lastUsed, d.Failures = h, now, 0
+		in.host, in.lastUsed, d.Failures, p.taken = h, now, 0, 0
 		p.starting, p.ready = without(p.starting, in), append(p.ready, in)
 		d.Need(now, len(p.ready))
 		s.startsOf(p.v.urn).add(now.Sub(in.born))
@@ -90,7 +89,7 @@ func (in *instance) started(h *host, err error, now time.Time) {
 		in.retire()
 		d.Crowded = now
 		if len(p.starting) == 0 && (len(p.queue) > 0 || len(p.ready) < d.Min) {
-			s.makeRoomFor(p)
+			p.takeRoom()
 		}
 	default:
 		in.retire()
@@ -101,19 +100,6 @@ func (in *instance) started(h *host, err error, now time.Time) {
 		s.opt.Log.Warn().Str("function", in.job.f.URN).Err(err).Msg("an instance of a service did not start")
 	}
 	p.scale(now)
-}
-
-// makeRoomFor ends an instance of another pool in a full cluster. A pool that has instances takes
-// only from those that rest, or have two more.
-func (s *Services) makeRoomFor(p *pool) {
-	makeRoom(func(other *pool) bool {
-		return other != p && (p == nil || len(p.ready) == 0 || len(other.ready) > len(p.ready)+1 || other.rests())
-	}, slices.Collect(maps.Values(s.versions))...)
-}
-
-func (p *pool) rests() bool {
-	const quiet = 5 * time.Second
-	return !slices.ContainsFunc(p.ready, func(in *instance) bool { return in.used > 0 || time.Since(in.lastUsed) < quiet })
 }
 
 func (in *instance) take(slots int) {

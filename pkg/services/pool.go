@@ -33,6 +33,7 @@ type pool struct {
 
 	demand  core.Demand // Used, and what is remembered, are always true; scale fills in the rest
 	failure error       // of the last start
+	taken   int         // instances of others that have ended for the next one
 }
 
 // scale asks the scheduler, and does what it says.
@@ -53,7 +54,7 @@ func (p *pool) scale(now time.Time) {
 	if needy && d.Max == 0 && makeRoom(func(other *pool) bool { return other.key.Label == p.key.Label }, v) {
 		d.Max = 1
 	}
-	if needy && !d.Crowded.IsZero() {
+	if needy && !d.Crowded.IsZero() && p.mayTake() {
 		s.starving[p] = struct{}{}
 	} else {
 		delete(s.starving, p)
@@ -83,30 +84,6 @@ func (p *pool) spare() (least *instance) {
 		}
 	}
 	return least
-}
-
-// makeRoom ends an instance of some pool, above its minimum: the one that has been idle for
-// longest, or else one of the largest pool that has several.
-func makeRoom(among func(*pool) bool, versions ...*version) bool {
-	var idle, busy *instance
-	for _, v := range versions {
-		for _, p := range v.pools {
-			switch in := p.spare(); {
-			case in == nil || len(p.ready) <= p.demand.Min || !among(p):
-			case in.used == 0 && (idle == nil || in.lastUsed.Before(idle.lastUsed)):
-				idle = in
-			case len(p.ready) > 1 && (busy == nil || len(p.ready) > len(busy.p.ready)):
-				busy = in
-			}
-		}
-	}
-	for _, in := range []*instance{idle, busy} {
-		if in != nil {
-			in.retire()
-			return true
-		}
-	}
-	return false
 }
 
 // reset retires all instances, and forgets what was learnt of them.

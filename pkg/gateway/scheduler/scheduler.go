@@ -74,6 +74,7 @@ func (s *Scheduler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /instance-manager/queryinstances", s.instances)
 	mux.HandleFunc("GET /instance-manager/query-tenant-instances", s.tenantInstances)
 	mux.HandleFunc("GET /instance-manager/named-ins", s.namedInstances)
+	mux.HandleFunc("GET /api/instances", s.summaries)
 	mux.HandleFunc("GET /instance-manager/query-debug-instances", notOffered("debug instances are not offered by this version; GET /instance-manager/queryinstances lists all"))
 	mux.HandleFunc("GET /resource-group/rgroup", notOffered("resource groups are not offered by this version; ask for resources in the options of functions and instances"))
 }

@@ -205,6 +205,8 @@ async def _without_exit(coroutine: Any) -> Any:
 
 def _prepare_process() -> None:
     """What handlers expect to find: a logger that writes, and the module ``functionsdk``."""
+    if os.environ["RUNTIME_CODE_ROOT"]:  # files that change in place: bytecode hides a change within the same second
+        sys.dont_write_bytecode = True
     logger = Context().getLogger()
     logger.addHandler(log.stdout_handler())
     logger.setLevel(logging.INFO)
