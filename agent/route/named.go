@@ -226,7 +226,7 @@ func (s *Session) lookup(corr uint64, m *wirepb.Lookup) {
 			State: uint32(in.state), Ordered: in.ordered, Class: in.class, //nolint:gosec // 0 to 13
 		}
 	}
-	if rec := s.r.recovery; in == nil && s.node != nil && rec != nil { // it may be on its way back
+	if rec := s.r.recovery; in == nil && rec != nil { // it may be on its way back
 		rec.Afterwards(func() { s.lookup(corr, m) })
 		return
 	}
