@@ -15,8 +15,8 @@ func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registe
 	d.packages = packages.New(packages.Options{
 		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, "code"), Boot: bootID(),
 		Needed: func() (uris []string) {
-			for _, f := range registered.List() {
-				uris = append(uris, f.CodePath)
+			for _, f := range registered.All() {
+				uris = append(uris, f.Package)
 			}
 			return uris
 		},

@@ -39,7 +39,8 @@ func TestRaysOwnClientSubmitsJobs(t *testing.T) {
 	if bin == "" {
 		t.Skip("`make test-ray` installs Ray and runs this")
 	}
-	c := harness.Start(t, "-s", fmt.Sprintf("values.packages.dir=%q", t.TempDir()))
+	t.Setenv("RAY_AUTH_TOKEN", harness.Token)
+	c := harness.Start(t, "--token", harness.Token, "-s", fmt.Sprintf("values.packages.dir=%q", t.TempDir()))
 	address, code := "http://"+c.Address(), harness.Folder(t, map[string]string{
 		"main.py":          "import os, tiny\nprint(os.environ['WORD'], tiny.SAYS)",
 		"requirements.txt": "# no index is asked\n--no-index\n./" + harness.WheelName + "\n",

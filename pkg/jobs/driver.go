@@ -37,7 +37,7 @@ type news struct {
 
 func (d duty) driverName() string { return fmt.Sprintf("job-driver-%d", d.Lease) }
 
-// makeDriver makes the driver of a job, or finds the one that an earlier daemon made. It has started nothing yet.
+// makeDriver makes the driver of a job. It has started nothing yet.
 func (js *Jobs) makeDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	ctx, cancel := context.WithTimeout(ctx, startWithin)
 	defer cancel()
@@ -47,7 +47,7 @@ func (js *Jobs) makeDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	}
 	runtimeEnv := RuntimeEnv(&j.Submission)
 	o := yr.InvokeOptions{
-		Name: j.duty().driverName(), Namespace: driverNamespace, GetIfExists: true, Detached: true, ScheduleTimeout: startWithin,
+		Name: j.duty().driverName(), Namespace: driverNamespace, Detached: true, ScheduleTimeout: startWithin,
 		CPU: j.CPU, Memory: j.Memory, CustomResources: j.Resources,
 		RuntimeEnv: runtimeEnv, Registered: j.Function, CustomExtensions: j.Extensions,
 	}

@@ -114,9 +114,9 @@ func (js *Jobs) start(ctx, wanted context.Context, d duty) (driver *yr.Instance,
 	if err := js.insist(ctx, func(ctx context.Context) (err error) { j, err = js.readOf(ctx, d); return err }); err != nil {
 		return nil, err
 	}
+	find := func(ctx context.Context) (err error) { driver, err = js.findDriver(ctx, d); return err }
 	if j.State == core.SubmissionRunning {
-		err = js.insist(ctx, func(ctx context.Context) (err error) { driver, err = js.findDriver(ctx, d); return err })
-		if errors.Is(err, core.InstanceNotFound) {
+		if err = js.insist(ctx, find); errors.Is(err, core.InstanceNotFound) {
 			err = core.E("node "+string(j.Home), core.InstanceExited, "it was started anew, and the job's driver has not survived; submit the job again")
 		}
 		return driver, err
@@ -124,7 +124,10 @@ func (js *Jobs) start(ctx, wanted context.Context, d duty) (driver *yr.Instance,
 	if j.State.Ended() || j.Stopping {
 		return nil, errUnwanted
 	}
-	if driver, err = js.makeDriver(wanted, j); err != nil {
+	if err = js.insist(wanted, find); errors.Is(err, core.InstanceNotFound) { // else an earlier daemon has made it
+		driver, err = js.makeDriver(wanted, j)
+	}
+	if err != nil {
 		return nil, err
 	}
 	at, err := ask[place](ctx, driver, "place")
