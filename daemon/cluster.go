@@ -174,8 +174,12 @@ func (m member) Close(ctx context.Context) error {
 func (d *Daemon) whenReady(f func(a *agent.Agent)) {
 	select {
 	case <-d.agentOpen:
-		f(d.agent)
 	case <-d.done:
+	}
+	select {
+	case <-d.agentOpen: // also while the daemon ends: sessions that close wait for nodes until they hear that those are gone
+		f(d.agent)
+	default:
 	}
 }
 
