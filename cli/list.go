@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -57,6 +58,7 @@ var listings = []listing{
 		page, err := c.Functions(ctx, f)
 		return show(out, page, err, functionRow, "URN", "KIND", "RUNTIME", "CPU", "MEMORY", "CODE PATH", "FROM")
 	}},
+	{"services", listServices},
 	{"jobs", listJobs},
 }
 
@@ -146,7 +148,7 @@ func instanceRow(v yr.InstanceView) []any {
 }
 
 func functionRow(f yr.Function) []any {
-	return []any{f.URN, f.Kind, f.Runtime, f.CPU, f.Memory, f.CodePath, f.From}
+	return []any{f.URN, f.Kind, f.Runtime, f.CPU, f.Memory, cmp.Or(f.Package, f.CodePath), f.From}
 }
 
 func workerRow(v yr.InstanceView) []any {

@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -30,3 +31,21 @@ func (d *duration) Set(text string) error {
 
 func (d *duration) String() string { return time.Duration(*d).String() }
 func (*duration) Type() string     { return "duration" }
+
+// wholeSeconds is a duration that the cluster counts in seconds. It may be written without a unit.
+type wholeSeconds int
+
+func (s *wholeSeconds) Set(text string) error {
+	if _, err := strconv.Atoi(text); err == nil {
+		text += "s"
+	}
+	v, err := time.ParseDuration(text)
+	if err != nil || v < time.Second || v%time.Second != 0 {
+		return errors.New("write whole seconds, at least one, such as 30 or 5m")
+	}
+	*s = wholeSeconds(v / time.Second)
+	return nil
+}
+
+func (s *wholeSeconds) String() string { return strconv.Itoa(int(*s)) }
+func (*wholeSeconds) Type() string     { return "seconds" }

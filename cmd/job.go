@@ -19,15 +19,8 @@ func (a *app) job() *cobra.Command {
   yr job list
   yr job logs -f ID
   yr job stop ID`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return usagef("unknown command %q%s; `yr job --help` lists the commands", args[0], didYouMean(c.SuggestionsFor(args[0])))
-		},
-		RunE:                       func(c *cobra.Command, _ []string) error { return c.Help() },
-		SuggestionsMinimumDistance: 2,
 	}
+	onlyCommands(c)
 	list := a.listOne("jobs")
 	list.Use, list.Aliases = "list", nil
 	var follow bool

@@ -13,7 +13,7 @@ import (
 func (a *app) list() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "List nodes, instances, calls, objects, streams, resource groups, workers, registered functions or jobs",
+		Short: "List nodes, instances, calls, objects, streams, resource groups, workers, registered functions, services or jobs",
 		Example: `  yr list nodes
   yr list instances -o json
   yr list calls --node n2`,
@@ -46,7 +46,7 @@ func (a *app) listOne(name string) *cobra.Command {
 			return a.ask(&t, func(at *client.Client) error { return cli.List(c.Context(), at, opt, a.out) })
 		},
 	}
-	if name != "nodes" && name != "functions" {
+	if name != "nodes" && name != "functions" && name != "services" {
 		if name != "streams" && name != "jobs" { // they belong to no program
 			c.Flags().StringVar(&job, "job", "", "only of this `job`")
 		}

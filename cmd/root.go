@@ -33,7 +33,6 @@ const defaultPrefix = session.DefaultPrefix
 // otherNames are the programs that this binary will also be, by the name under
 // which it is called.
 var otherNames = map[string]string{
-	"yrcli":     "functions over HTTP, sandboxes",
 	"yrcluster": "tokens of an identity service",
 	"adx":       "agent deployment",
 }
@@ -63,6 +62,8 @@ func Main(name string, args []string, version string) int {
 	}
 	defer stop()
 	switch name {
+	case "yrcli":
+		return a.runYrcli(ctx, args)
 	case dscli:
 		return a.runDscli(ctx, name, args)
 	case "dsbench", dsbench.NativeName:
@@ -90,27 +91,19 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 		Example: `  yr start --master          start a cluster on this machine
   yr start --join HOST:PORT  join it from another one
   python program.py          run a program on it (import yr; yr.init())
+  yr deploy app.py:handler   put a function behind a URL
   yr list instances          see what runs
   yr why ID                  ask what something waits for, or why it ended
   yr stop                    end the cluster`,
-		SilenceErrors: true,
-		SilenceUsage:  true,
-		Version:       a.version,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return usagef("unknown command %q%s; `yr --help` lists the commands", args[0], didYouMean(c.SuggestionsFor(args[0])))
-		},
-		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
+		SilenceErrors:     true,
+		SilenceUsage:      true,
+		Version:           a.version,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return a.checkFormat() },
 	}
-	root.SuggestionsMinimumDistance = 2
+	onlyCommands(root)
 	root.SetVersionTemplate("yr version: {{.Version}}\n")
 	root.SetGlobalNormalizationFunc(underscores)
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usagef("%v; `%s --help` lists the options", err, c.CommandPath())
-	})
+	root.SetFlagErrorFunc(flagError)
 	root.PersistentFlags().StringVarP(&a.config, "config", "c", "", "configuration `file` (default /etc/yuanrong/config.toml, if there is one)")
 	root.PersistentFlags().BoolVarP(&a.out.Verbose, "verbose", "v", false, "say more")
 	root.CompletionOptions.HiddenDefaultCmd = false
@@ -118,12 +111,28 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 		a.start(), a.stop(), a.status(), a.health(), a.versionCommand(), a.configCommand(),
 		a.list(), a.stream(), a.why(), a.logs(), a.bench(), a.supervise(), a.daemon(),
 		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.cert(), a.dataSystem(), a.top(),
-		a.job(),
+		a.job(), a.deploy(), a.invoke(), a.result(), a.publish(), a.alias(), a.undeploy(),
 	)
 	for _, c := range root.Commands() {
 		c.DisableFlagsInUseLine = true
 	}
 	return root
+}
+
+// onlyCommands makes c a command that only has others: it shows its help, or says which one was meant.
+func onlyCommands(c *cobra.Command) {
+	c.SuggestionsMinimumDistance = 2
+	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		return usagef("unknown command %q%s; `%s --help` lists the commands", args[0], didYouMean(c.SuggestionsFor(args[0])), c.CommandPath())
+	}
+}
+
+func flagError(c *cobra.Command, err error) error {
+	return usagef("%v; `%s --help` lists the options", err, c.CommandPath())
 }
 
 // underscores lets --port_policy be --port-policy: openYuanrong has both.

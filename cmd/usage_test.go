@@ -79,7 +79,7 @@ func TestVersion(t *testing.T) {
 }
 
 func TestOtherNames(t *testing.T) {
-	for _, name := range []string{"yrcli", "yrcluster"} {
+	for _, name := range []string{"adx", "yrcluster"} {
 		require.Equal(t, exitUsage, Main(name, nil, "1.2.3"), name)
 	}
 }

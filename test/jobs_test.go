@@ -48,18 +48,19 @@ func TestJobsFromTheCommandLine(t *testing.T) {
 		status   int
 		out, err string
 	}{
-		"a folder":               {run(harness.Folder(t, files)), 0, said, "SUCCEEDED"},
-		"a zip":                  {run(zips + "/good.zip"), 0, said, "SUCCEEDED"},
-		"a zip of the node":      {run("file://" + zips + "/good.zip"), 0, said, "SUCCEEDED"},
-		"a line that fails":      {[]string{"echo one; echo two >/dev/stderr; exit 7"}, 7, "one\ntwo\n", "FAILED: its command ended with exit code 7"},
-		"a signal":               {[]string{"kill -9 $$"}, 137, "", "exit code 137"},
-		"another tenant":         {[]string{"--tenant", "shop", "--id", "mine", "echo $YR_TENANT_ID $YR_SUBMISSION_ID"}, 0, "shop mine\n", ""},
-		"a bad zip":              {run(zips + "/bad.zip"), 1, "", "it is no zip"},
-		"a bad zip of the node":  {run("file://" + zips + "/bad.zip"), 1, "", "it is no zip"},
-		"an unknown package":     {run("ds://none.zip"), 1, "", "never uploaded"},
-		"more than any node has": {[]string{"--cpu", "16000", "true"}, 1, "", "no node can ever"},
-		"a bad id":               {[]string{"--id", "a/b", "true"}, 1, "", "is no id"},
-		"no command":             {nil, 2, "", "wants a command"},
+		"a folder":                 {run(harness.Folder(t, files)), 0, said, "SUCCEEDED"},
+		"a zip":                    {run(zips + "/good.zip"), 0, said, "SUCCEEDED"},
+		"a zip of the node":        {run("file://" + zips + "/good.zip"), 0, said, "SUCCEEDED"},
+		"a line that fails":        {[]string{"echo one; echo two >/dev/stderr; exit 7"}, 7, "one\ntwo\n", "FAILED: its command ended with exit code 7"},
+		"a signal":                 {[]string{"kill -9 $$"}, 137, "", "exit code 137"},
+		"another tenant":           {[]string{"--tenant", "shop", "--id", "mine", "echo $YR_TENANT_ID $YR_SUBMISSION_ID"}, 0, "shop mine\n", ""},
+		"a bad zip":                {run(zips + "/bad.zip"), 1, "", "it is no zip"},
+		"a bad zip of the node":    {run("file://" + zips + "/bad.zip"), 1, "", "it is no zip"},
+		"an unknown package":       {run("ds://none.zip"), 1, "", "never uploaded"},
+		"more than any node has":   {[]string{"--cpu", "16000", "true"}, 1, "", "no node can ever"},
+		"a label that no node has": {[]string{"--label", "none", "true"}, 1, "", "no node can ever"},
+		"a bad id":                 {[]string{"--id", "a/b", "true"}, 1, "", "is no id"},
+		"no command":               {nil, 2, "", "wants a command"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := cluster.For(t).Yr(append([]string{"job", "submit"}, row.args...)...)

@@ -32,7 +32,7 @@ const (
 	submitting = "submit a job"
 )
 
-var validName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$`)
+var validName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,127}$`)
 
 func complete(s *core.Submission) {
 	if s.ID == "" {
@@ -45,9 +45,9 @@ func complete(s *core.Submission) {
 func check(s *core.Submission) error {
 	switch {
 	case !validName.MatchString(s.ID):
-		return invalid("%.140q is no id; use up to 128 letters, digits, _, . and -", s.ID)
+		return invalid("%.140q is no id; use up to 128 letters, digits and _.@-", s.ID)
 	case !validName.MatchString(string(s.Tenant)):
-		return invalid("%.140q is no tenant; use up to 128 letters, digits, _, . and -", s.Tenant)
+		return invalid("%.140q is no tenant; use up to 128 letters, digits and _.@-", s.Tenant)
 	case strings.TrimSpace(s.Command) == "" || strings.ContainsRune(s.Command, 0):
 		return invalid("it needs an entrypoint: a command for the shell, such as `python main.py`")
 	case !(s.CPU >= MinCPU && s.CPU <= MaxCPU):

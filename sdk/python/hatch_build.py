@@ -12,7 +12,7 @@ from typing import Any
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 # The other names of the binary. Each is a script that runs it by that name: the binary is in the wheel once.
-NAMES = ("dscli", "dsbench", "datasystem_worker", "datasystem_coordinator")
+NAMES = ("yrcli", "dscli", "dsbench", "datasystem_worker", "datasystem_coordinator")
 BY_NAME = """#!python
 # The yr binary beside this file, called by this file's name.
 import os

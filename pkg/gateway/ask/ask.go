@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -24,6 +25,11 @@ const (
 	DefaultTimeout = 10 * time.Second
 	// maxAnswer is the longest answer that is read; pages are far shorter.
 	maxAnswer = 256 << 20
+
+	// Said is the Op of an error that the gateway has answered.
+	Said = "the daemon says"
+
+	unixBase = "http://yr"
 )
 
 // keepAlive finds out within seconds that the machine at the other end is gone,
@@ -32,10 +38,11 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 
 // Asker asks one gateway. It is safe for concurrent use.
 type Asker struct {
-	base  string
-	token string
-	where string // for messages
-	http  *http.Client
+	base   string
+	token  string
+	where  string // for messages
+	http   *http.Client
+	header http.Header // of every request
 }
 
 // Dial connects to an address, host:port.
@@ -44,7 +51,7 @@ type Dial func(ctx context.Context, address string) (net.Conn, error)
 // Unix makes an Asker of the gateway behind a Unix socket.
 func Unix(path string) *Asker {
 	dialer := &net.Dialer{}
-	return &Asker{base: "http://yr", where: path, http: &http.Client{Transport: &http.Transport{
+	return &Asker{base: unixBase, where: path, http: &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "unix", path)
 		},
@@ -100,6 +107,23 @@ func transport(dial Dial, secure *tls.Config) *http.Transport {
 
 // Close gives idle connections back.
 func (a *Asker) Close() { a.http.CloseIdleConnections() }
+
+// With returns an Asker over the same connections whose requests have these headers too.
+func (a *Asker) With(header http.Header) *Asker {
+	with := *a
+	with.header = http.Header{}
+	maps.Copy(with.header, a.header)
+	maps.Copy(with.header, header)
+	return &with
+}
+
+// URL is where the gateway is, without a path; empty behind a Unix socket.
+func (a *Asker) URL() string {
+	if a.base == unixBase {
+		return ""
+	}
+	return a.base
+}
 
 // Get asks for a value.
 func (a *Asker) Get(ctx context.Context, path string, q url.Values, into any) error {
@@ -158,14 +182,19 @@ func (a *Asker) Send(ctx context.Context, method, path string, q url.Values, bod
 	if err != nil {
 		return nil, yr.Wrap("ask "+a.where, yr.ParamInvalid, err)
 	}
-	if a.token != "" {
+	maps.Copy(req.Header, a.header)
+	switch {
+	case a.token == "":
+	case req.Header.Get("Authorization") != "": // a function's own
+		req.Header.Set("X-Auth", a.token)
+	default:
 		req.Header.Set("Authorization", "Bearer "+a.token)
 	}
 	resp, err := a.http.Do(req)
 	if err != nil {
 		return nil, a.unreachable(ctx, err)
 	}
-	if resp.StatusCode == http.StatusOK {
+	if resp.StatusCode == http.StatusOK || resp.StatusCode == http.StatusAccepted {
 		return resp, nil
 	}
 	defer func() { _ = resp.Body.Close() }()
@@ -193,11 +222,15 @@ func (a *Asker) unreachable(ctx context.Context, err error) error {
 
 func failure(resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	var bare struct{ Error string } // as results of asynchronous calls are missed
+	if resp.StatusCode == http.StatusNotFound && json.Unmarshal(body, &bare) == nil && bare.Error != "" {
+		return &yr.Error{Op: Said, Code: yr.ObjectNotFound, Msg: bare.Error}
+	}
 	var e answer.Error
 	if err := json.Unmarshal(body, &e); err != nil || e.Message == "" {
 		return yr.E("ask the daemon", yr.Communication, "HTTP %s: %s", resp.Status, firstLine(body))
 	}
-	return &yr.Error{Op: "the daemon says", Code: e.Code, Msg: e.Message}
+	return &yr.Error{Op: Said, Code: e.Code, Msg: e.Message}
 }
 
 func firstLine(b []byte) string {

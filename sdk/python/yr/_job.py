@@ -1,4 +1,4 @@
-"""What a program inherits when it runs as a submitted job: its functions get the job's ``runtime_env``, on every node."""
+"""What a program inherits in a submitted job: its functions get the job's ``runtime_env``, on every node."""
 
 from __future__ import annotations
 

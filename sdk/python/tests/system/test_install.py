@@ -30,7 +30,7 @@ def test_the_url_is_enough(tmp_path):
     done = install(f"git+file://{ROOT}", target)
     assert done.returncode == 0, done.stdout + done.stderr
     version = (ROOT / "VERSION").read_text().strip()
-    for name in ("yr", "dscli"):
+    for name in ("yr", "yrcli", "dscli"):
         said = subprocess.run([target / "bin" / name, "--version"], capture_output=True, text=True, timeout=30)
         assert said.stdout.split()[-1] == version, said
     assert (target / "yr" / "py.typed").exists()

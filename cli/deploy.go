@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"yr/pkg/gateway/client"
+	"yr/pkg/yr"
+)
+
+// DeployOptions say all that a function is: what is zero has the cluster's default, also in an update.
+type DeployOptions struct {
+	Entry  string // FILE.py:OBJECT or MODULE:OBJECT
+	Name   string // empty: that of the module
+	Tenant yr.Tenant
+	Code   Code // without a Source, the folder of the entry
+
+	yr.Service
+	CPU, Memory int
+	Resources   map[string]float64
+	Env         map[string]string
+	Description string
+}
+
+// Deploy uploads a function or a web application, registers or updates it, and says where it answers.
+func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error {
+	file, object, _ := strings.Cut(opt.Entry, ":")
+	folder, module, err := locate(file, opt.Code.Source)
+	if err != nil {
+		return err
+	}
+	opt.Code.Source = folder
+	last := module[strings.LastIndexByte(module, '.')+1:]
+	u, err := FunctionName(cmp.Or(opt.Name, strings.ToLower(strings.ReplaceAll(last, "_", "-"))), opt.Tenant)
+	if err != nil {
+		return err
+	}
+	if u.Version != "" {
+		return yr.E("deploy", yr.ParamInvalid, "%q names a version; deploy without it, then `yr publish` makes one", opt.Name)
+	}
+	c, err := w.Ask()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	base, err := frontendURL(ctx, w, c)
+	if err != nil {
+		return err
+	}
+	uri, pip, err := opt.Code.Upload(ctx, c, out)
+	if err != nil {
+		return err
+	}
+	if len(pip) > 0 {
+		fmt.Fprintln(out.Err, "installing packages, unless the node has them")
+	}
+	d, err := c.Deploy(ctx, u, opt.describe(module, cmp.Or(object, "handler"), uri, pip), true)
+	if err != nil {
+		return err
+	}
+	d["url"] = fmt.Sprintf("%s/invocations/%s/%s/", base, u.Tenant, shortName(u))
+	if kind := d.Text("interface"); kind == yr.InterfaceASGI || kind == yr.InterfaceWSGI {
+		d["url"] = fmt.Sprintf("%s/apps/%s/", base, shortName(u))
+		if u.Tenant != yr.DefaultTenant {
+			out.Warnf("requests for this application need the header X-Tenant-Id: %s", u.Tenant)
+		}
+	}
+	callers := "callers on other machines need the cluster's token"
+	if opt.Public {
+		callers = "everybody who reaches the cluster may call it"
+	}
+	return out.Value(d, func() { out.Printf("%s is deployed; %s\n%s\n", shortName(u), callers, d["url"]) })
+}
+
+// locate finds the folder to upload, unless it is given, and the name by which a file is imported from there.
+// A file in a Python package takes the package along, but nothing above the current directory.
+func locate(file, given string) (folder, module string, err error) {
+	if !strings.HasSuffix(file, ".py") {
+		if file == "" || strings.Contains(file, "/") || strings.HasPrefix(file, ".") {
+			return "", "", yr.E("deploy", yr.ParamInvalid, "%q is neither a Python file nor a module; write app.py:handler or shop.web:app", file)
+		}
+		return cmp.Or(given, "."), file, nil
+	}
+	if _, err := os.Stat(file); err != nil {
+		return "", "", yr.E("deploy", yr.ParamInvalid, "%v; name the file by its path from here, or write MODULE:OBJECT", err)
+	}
+	if folder = given; folder == "" {
+		for folder = filepath.Dir(file); isPackageBelow(folder); {
+			folder = filepath.Dir(folder)
+		}
+	}
+	name, ok := inside(folder, file)
+	if name = strings.TrimSuffix(name, ".py"); !ok || strings.Contains(name, ".") {
+		return "", "", yr.E("deploy", yr.ParamInvalid, "Python cannot import %q from %q; it must lie in there, with no further dot in its path", file, folder)
+	}
+	return folder, strings.ReplaceAll(strings.TrimSuffix(name, "/__init__"), "/", "."), nil
+}
+
+func isPackageBelow(folder string) bool {
+	name, below := inside(".", folder)
+	_, err := os.Stat(filepath.Join(folder, "__init__.py"))
+	return below && name != "." && err == nil
+}
+
+// describe has every field, and none as null: what an update leaves out would stay as it was.
+func (opt *DeployOptions) describe(module, object, uri string, pip []string) client.Description {
+	named := func(function string) string {
+		if function == "" || strings.ContainsAny(function, ".:") {
+			return strings.NewReplacer(".py:", ".", ":", ".", "/", ".").Replace(function)
+		}
+		return module + "." + function
+	}
+	env, resources := map[string]string{}, map[string]float64{}
+	maps.Copy(env, opt.Env)
+	maps.Copy(resources, opt.Resources)
+	return client.Description{
+		"kind": yr.KindService, "runtime": "python3", "handler": module + "." + object, "description": opt.Description,
+		"storageType": "working_dir", "codePath": uri, "pip": append([]string{}, pip...), "environment": env,
+		"cpu": opt.CPU, "memory": opt.Memory, "customResources": resources,
+		"minInstance": opt.Instances.Min, "maxInstance": opt.Instances.Max, "concurrentNum": opt.Concurrency,
+		"timeout": opt.Timeout, "idleTime": opt.IdleTime,
+		"extendedHandler": map[string]string{"initializer": named(opt.Initializer), "pre_stop": named(opt.PreStop)},
+		"extendedTimeout": map[string]int{"initializer": opt.InitTimeout, "pre_stop": opt.PreStopTimeout},
+		"public":          opt.Public, "idempotent": opt.Idempotent, "enableAgentSession": opt.Sessions, "enableSessionCtx": opt.Contexts,
+	}
+}
+
+// frontendURL is where this machine reaches functions: at the address that it asks, or at its own node.
+func frontendURL(ctx context.Context, w Where, c *client.Client) (string, error) {
+	if url := c.URL(); url != "" {
+		return url, nil
+	}
+	f, err := w.Find()
+	if err != nil {
+		return "", err
+	}
+	scheme := "http://"
+	if f.TLS {
+		scheme = "https://"
+	}
+	info, err := c.MasterInfo(ctx)
+	return scheme + cmp.Or(info.Frontend, info.MasterAddress), err
+}
