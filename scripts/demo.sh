@@ -72,6 +72,15 @@ done
 heading "A Go program whose model is written in Python"
 run go run ./examples/go/detect
 
+heading "A function behind a URL"
+run yr deploy examples/services/hello.py:handler --name demo/hello --log-dir-prefix "$sessions"
+url=http://$(yr status --log-dir-prefix "$sessions" | sed -n 's/^ *frontend: //p')/invocations/default/demo/hello/
+run curl -fsS --noproxy 127.0.0.1 -w '\n' -d '{"name":"yuanrong"}' "$url"
+run yr list services --log-dir-prefix "$sessions"
+
+heading "A job"
+run yr job submit --log-dir-prefix "$sessions" --working-dir $examples -- python 03_pass_handle.py
+
 heading "Look at it"
 run yr status --log-dir-prefix "$sessions"
 run yr list instances --log-dir-prefix "$sessions"

@@ -18,6 +18,7 @@ cd "$(dirname "$0")/.."
 packages=(
   python3:python3       # the SDK, tests and examples; 3.9 or newer
   gcc:gcc               # go test -race needs cgo
+  curl:curl             # the demo calls a function
   ps:procps             # tests look at processes
   ip:iproute2           # tests of several nodes make network namespaces
   strace:strace         # tests count system calls

@@ -33,7 +33,7 @@ _AMOUNTS = ("cpu", "memory", "cpu_limit", "mem_limit", "schedule_timeout_ms", "m
 
 Wire = dict[str, Any]  # field of the protobuf message Options -> value
 
-# In the instance of a service: "runtime" and "runtime_env", which what it calls has too, and "function" if it names one.
+# What the instance of a service passes on to all that it calls: "runtime", "runtime_env", and maybe "function".
 inherited: Wire = {}
 
 
