@@ -49,12 +49,12 @@ func (r rounds) ratio(name, to string) (ratios []float64) {
 }
 
 // wrk returns requests a second, and their median in microseconds.
-func wrk(b *testing.B, url string, connections, padding int) (rate, p50 float64) {
+func wrk(b *testing.B, url string, connections, padding int, more ...string) (rate, p50 float64) {
 	script := filepath.Join(b.TempDir(), "post.lua")
 	require.NoError(b, os.WriteFile(script, fmt.Appendf(nil, `
 wrk.method, wrk.body = "POST", '{"name":"yuanrong","pad":"' .. string.rep("x", %d) .. '"}'
 function done(s, latency) print("=", s.requests / s.duration * 1e6, latency:percentile(50), s.errors.status + s.errors.read) end`, padding), 0o600))
-	out, err := exec.Command("wrk", "-t1", "-d1s", fmt.Sprint("-c", connections), "-s", script, url).CombinedOutput()
+	out, err := exec.Command("wrk", slices.Concat([]string{"-t1", "-d1s", fmt.Sprint("-c", connections), "-s", script}, more, []string{url})...).CombinedOutput()
 	require.NoError(b, err, string(out))
 	var failed int
 	_, err = fmt.Sscan(string(out[strings.LastIndex(string(out), "=")+1:]), &rate, &p50, &failed)
@@ -162,15 +162,15 @@ func BenchmarkWarm(b *testing.B) {
 }
 
 // Apart from the others, because Ray takes time of the processors also while nobody asks it.
-func BenchmarkRayServe(b *testing.B) {
+func BenchmarkRay(b *testing.B) {
 	c, _, handler := deploy(b)
-	serve := c.Command("env", "RAY_USAGE_STATS_ENABLED=0", harness.Python(b), filepath.Join(here, "peers.py"), servePort)
+	serve := c.Command("env", "RAY_USAGE_STATS_ENABLED=0", "RAY_TMPDIR="+b.TempDir(), harness.Python(b), filepath.Join(here, "peers.py"), servePort)
 	defer serve.Wait()
 	defer serve.Tell("")
 	serve.Says("serving")
 	url, r := answers(b, "http://127.0.0.1:"+servePort+"/"), rounds{}
 	for range figures.Rounds() {
-		rate, _ := wrk(b, url, clients, 0)
+		rate, _ := wrk(b, url, clients, 0, "-d4s")
 		r.add("serve", rate)
 		answers(b, url) // it has worked off what was left
 		rate, _ = wrk(b, handler, clients, 0)
@@ -183,7 +183,7 @@ func BenchmarkRayServe(b *testing.B) {
 }
 
 func BenchmarkCold(b *testing.B) {
-	c, f, _ := deploy(b)
+	_, f, _ := deploy(b)
 	r, n := rounds{}, 0
 	for range figures.Rounds() {
 		r.add("cold", median(9, func() time.Duration {
@@ -197,26 +197,27 @@ func BenchmarkCold(b *testing.B) {
 			return time.Since(begun)
 		})/1e3)
 	}
-	memory := func() (heap, resident float64) {
-		fmt.Sscan(f.Ask("POST /yr/v1/debug/gc", nil, f.Token()).Field("heap_bytes"), &heap)
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.Child()))
-		_, line, _ := strings.Cut(string(status), "RssAnon:")
-		fmt.Sscan(line, &resident)
-		return heap / 1e6, resident * 1024 / 1e6
+	heap := func() (bytes float64) {
+		f.Client.CloseIdleConnections()
+		for range 2 { // pools are emptied by the second collection
+			_, _ = fmt.Sscan(f.Ask("POST /yr/v1/debug/gc", nil, f.Token()).Field("heap_bytes"), &bytes)
+		}
+		return bytes
 	}
-	heap, resident := memory()
-	var all errgroup.Group
-	all.SetLimit(clients)
-	for i := range 10_000 {
-		all.Go(func() error { f.Register(fmt.Sprint("idle", i), nil); return nil })
+	// The first ones also fill the records' buffers and cache, which are bounded.
+	for round := range 3 {
+		before := heap()
+		var all errgroup.Group
+		all.SetLimit(clients)
+		for i := range 10_000 {
+			all.Go(func() error { f.Register(fmt.Sprint("idle", round, "-", i), nil); return nil })
+		}
+		_ = all.Wait()
+		r.add("idle", (heap()-before)/1e6)
 	}
-	_ = all.Wait()
-	f.Client.CloseIdleConnections()
-	memory() // pools are emptied by the second collection
-	heapAfter, residentAfter := memory()
 	table := figures.NewTable(os.Stdout)
 	table.Row("first request of a function", "ms", r["cold"], nil, "<= 30")
-	table.Row("10 000 idle functions, heap", "MB", []float64{heapAfter - heap}, nil, "< 20")
-	table.Row("10 000 idle functions, resident", "MB", []float64{residentAfter - resident}, nil, "")
+	table.Row("heap for the first 10 000 idle functions", "MB", r["idle"][:1], nil, "< 20")
+	table.Row("heap for 10 000 more", "MB", r["idle"][1:], nil, "")
 	table.Print()
 }

@@ -9,6 +9,7 @@ C++ and Java know too. What has none is refused in the caller.
 
 from __future__ import annotations
 
+from functools import cache, partial
 from struct import error as StructError
 from typing import Any, Callable, NoReturn
 
@@ -62,17 +63,24 @@ def loads(data: Any, reference: Callable[[bytes], Any] = _restore) -> Any:
     Raises:
         ValueError: it is no MessagePack, or holds an extension type that is not known.
     """
-    import msgpack
-
-    def extension(code: int, body: bytes) -> Any:
-        if code != REFERENCE or len(body) != ID_LEN:
-            raise ValueError(f"extension type {code} with {len(body)} bytes is not known")
-        return reference(body)
-
+    extension = _extension if reference is _restore else partial(_extension, reference=reference)
     try:
-        return msgpack.unpackb(data, strict_map_key=False, ext_hook=extension, object_pairs_hook=_mapping, timestamp=3)
+        return _unpack()(data, strict_map_key=False, ext_hook=extension, object_pairs_hook=_mapping, timestamp=3)
     except (ValueError, TypeError, OverflowError, StructError) as e:
         raise ValueError(f"a value of another language cannot be read: {e or type(e).__name__}") from e
+
+
+@cache
+def _unpack() -> Any:
+    import msgpack
+
+    return msgpack.unpackb
+
+
+def _extension(code: int, body: bytes, reference: Callable[[bytes], Any] = _restore) -> Any:
+    if code != REFERENCE or len(body) != ID_LEN:
+        raise ValueError(f"extension type {code} with {len(body)} bytes is not known")
+    return reference(body)
 
 
 def _mapping(pairs: list[tuple[Any, Any]]) -> Any:

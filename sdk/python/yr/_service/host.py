@@ -20,15 +20,13 @@ from yr.functionsdk.function import MAX_BODY, Function, InvokeOptions
 from yr.functionsdk.stream import Stream
 
 from . import entries, relay, web
+from .codec import body_of, event_of
 from .events import Events
 from .failure import Failure, located, said
 from .sessions import Session
 from .tail import tail
 
 WITH_REPORT = b"\0"
-
-_decode = json.JSONDecoder().decode
-_encode = json.JSONEncoder(allow_nan=False).encode
 
 
 class Host:
@@ -131,27 +129,14 @@ class Host:
         return _reported(report, result)
 
     def _run(self, context: Context, body: bytes) -> bytes:
+        event = event_of(body)
         try:
-            event = _decode(str(body, "utf-8")) if body else None
-            if type(event) is str:
-                event = _decode(event) if event else None
-        except (ValueError, RecursionError) as e:
-            raise Failure("event", f"the body is neither JSON nor a JSON string with JSON in it: {e}") from None
-        try:
-            result = self._handler({} if event is None else event, context)
+            result = self._handler(event, context)
             if type(result) is CoroutineType:
                 result = self._finish(result)
         except BaseException as e:
             raise Failure("exception", f"Fail to run user call handler. err: {said(e)}.") from e
-        try:
-            text = _encode("" if result is None else result)
-        except Exception as e:
-            raise Failure("result", f"the handler returned what cannot be written as JSON: {said(e)}") from None
-        if len(text) > MAX_BODY:
-            raise Failure(
-                "size", f"the result has {len(text)} bytes, at most {MAX_BODY} are possible; stream it, or use a key"
-            )
-        return text.encode()
+        return body_of(result)
 
     def stream(self, trace: str, properties: bytes, body: bytes, wishes: dict[str, Any]) -> Iterator[bytes]:
         """Yield what the handler writes to its stream, and then what ``handle`` returns."""
@@ -193,7 +178,7 @@ def _optional(variable: str) -> Callable[..., Any] | None:
 
 
 def _reported(report: dict[str, Any], result: bytes) -> bytes:
-    return b"".join((WITH_REPORT, _encode(report).encode(), b"\n", result))
+    return b"".join((WITH_REPORT, json.dumps(report).encode(), b"\n", result))
 
 
 async def _without_exit(coroutine: Any) -> Any:
@@ -207,6 +192,7 @@ def _prepare_process() -> None:
     """What handlers expect to find: a logger that writes, and the module ``functionsdk``."""
     if os.environ["RUNTIME_CODE_ROOT"]:  # files that change in place: bytecode hides a change within the same second
         sys.dont_write_bytecode = True
+    bytes(MAX_BODY)  # glibc keeps free blocks up to the largest that it has seen, so large events fault no pages
     logger = Context().getLogger()
     logger.addHandler(log.stdout_handler())
     logger.setLevel(logging.INFO)

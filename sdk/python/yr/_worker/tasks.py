@@ -12,7 +12,7 @@ from collections import deque
 from typing import Any, Callable
 
 from yr import _code, log
-from yr._core import serialization, wire
+from yr._core import portable, serialization, wire
 from yr._core.execution import Mismatch, bound_method, spread
 from yr._core.runtime import Runtime, too_large
 from yr._core.serialization import HEAD_LEN, PLAIN_PICKLE, Serialized
@@ -33,6 +33,8 @@ _PACK_RESULT = wire.RESULT_HEAD.pack
 _NONE_TAIL = serialization.NONE
 _NONE_LEN = len(_NONE_TAIL)
 _loads = serialization._loads
+_PLAIN_PORTABLE = serialization.HEAD.pack(serialization.PORTABLE, 0, 0)[:8]
+_SHORT_LISTS = range(0x91, 0xA0)  # how MessagePack begins 1 to 15 arguments
 
 
 class Tasks:
@@ -172,6 +174,8 @@ class Tasks:
             elif not values and data[:8] == PLAIN_PICKLE:
                 args, kwargs = _loads(data[HEAD_LEN:])[:2]
                 value = function(*args, **kwargs) if kwargs else function(*args)
+            elif not values and not flags and data[:8] == _PLAIN_PORTABLE and data[HEAD_LEN] in _SHORT_LISTS:
+                return self.returned(task, function(*portable.loads(data[HEAD_LEN:])), serialization.encode_portable)
             else:
                 args, kwargs = self.arguments(task)
                 value = function(*args, **kwargs)
@@ -218,11 +222,11 @@ class Tasks:
         self.instance = instance
         self._queue(wire.result(task[1], [], task[0]))
 
-    def returned(self, task: tuple, value: Any) -> None:
+    def returned(self, task: tuple, value: Any, encode: Callable[[Any], Any] | None = None) -> None:
         """Queue the RESULT of a task that returned ``value``."""
         delivery, id, _, _, _, _, returns, _ = task
         try:
-            encode = encoder(task, self.runtime)
+            encode = encode or encoder(task, self.runtime)
             if returns == 1:
                 data = encode(value)
                 if type(data) is bytes and len(data) <= self.runtime.result_max:
