@@ -141,6 +141,11 @@ func TestJobsLeaveNothingHoweverTheyEnd(t *testing.T) {
 	require.Equal(t, "pong\n", c.MustYr("job", "submit", "--working-dir", code, "python family.py"))
 	c.RunsNothing("86399")
 
+	require.Equal(t, 137, c.Yr("job", "submit", "sleep 86399 & kill -9 $PPID; wait").Code, "its guard is killed")
+	c.RunsNothing("86399")
+	scratch, _ := filepath.Glob(filepath.Join(c.Prefix, "yr_job_*"))
+	require.Empty(t, scratch)
+
 	stopped := begin()
 	c.MustYr("job", "stop", stopped.ID)
 	c.JobIs(stopped.ID, core.SubmissionStopped)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	core "yr/pkg/yr"
@@ -55,10 +56,14 @@ func (js *Jobs) makeDriver(ctx context.Context, j job) (*yr.Instance, error) {
 		o.Affinities = append(o.Affinities, yr.Affinity{Required: !j.LabelsPreferred, Tests: []yr.LabelTest{{Key: key}}})
 	}
 	driver, err := client.Class(driverModule, driverClass).With(o).Create(ctx, j.ID, j.Command, runtimeEnv)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	switch {
+	case err == nil:
+		return driver, nil
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return nil, core.E("start the job", core.DeadlineExceeded, "it had no room, or no environment, within %v; `yr list nodes` shows what is free", startWithin)
 	}
-	return driver, err
+	why := strings.ReplaceAll(err.Error(), "create "+driverModule+"."+driverClass+": ", "") // users know of no such class
+	return nil, core.E("start the job", core.CodeOf(err), "%s", why)
 }
 
 // RuntimeEnv is what a job wants around its code, in the words of the option runtime_env.

@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import shlex
+import shutil
 import signal
 import socket
 import subprocess
@@ -86,9 +87,9 @@ class Driver:
                 start_new_session=True,
             )
         _guard.say(orders, order)
-        threading.Thread(target=self._see_through, args=(guard, orders), daemon=True).start()
+        threading.Thread(target=self._see_through, args=(guard, orders, scratch), daemon=True).start()
 
-    def _see_through(self, guard: subprocess.Popen[bytes], orders: socket.socket) -> None:
+    def _see_through(self, guard: subprocess.Popen[bytes], orders: socket.socket, scratch: str) -> None:
         reader = threading.Thread(target=self._read, args=(guard.stdout,), daemon=True)
         stopper = threading.Thread(target=self._stop, args=(guard.pid,), daemon=True)
         try:
@@ -99,7 +100,8 @@ class Driver:
                 if self._stopping.is_set():
                     stopper.join()  # the shell ends at once; what it started has its time too
             guard.wait()
-            _guard.end_all()
+            _guard.end_all()  # what a guard that was killed has left
+            shutil.rmtree(scratch, ignore_errors=True)
             reader.join(_GRACE)
             if "error" in answer:
                 self._exit_code = _NOT_STARTED
