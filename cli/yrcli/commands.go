@@ -215,7 +215,7 @@ func (u User) Download(ctx context.Context, name string) error {
 	}
 	_, err = f.Write(zip)
 	if err = errors.Join(err, f.Close()); err != nil {
-		os.Remove(f.Name())
+		_ = os.Remove(f.Name())
 		return yr.Wrap("download", yr.DiskFailed, err)
 	}
 	u.Out.Printf("%s\n", f.Name())

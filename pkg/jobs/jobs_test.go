@@ -17,7 +17,7 @@ import (
 func withJob(t *testing.T) (*Jobs, duty) {
 	records := durable.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
-	t.Cleanup(func() { records.Close(context.Background()) })
+	t.Cleanup(func() { _ = records.Close(context.Background()) })
 	js := New(Options{Records: records})
 	return js, addJob(t, js)
 }

@@ -18,8 +18,10 @@ import (
 
 // What the command itself may take of a node. Without a wish it takes the least.
 const (
-	MinCPU, MaxCPU       = 300, 16000   // millicores
-	MinMemory, MaxMemory = 128, 1 << 30 // MB
+	MinCPU    = 300 // millicores
+	MaxCPU    = 16000
+	MinMemory = 128 // MB
+	MaxMemory = 1 << 30
 )
 
 const (

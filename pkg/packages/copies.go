@@ -121,7 +121,7 @@ func (s *Store) fetch(ctx context.Context, uri string, p Package) (*os.File, err
 		return nil, err
 	}
 	if err := s.Copy(ctx, zip, p); err != nil {
-		zip.Close()
+		_ = zip.Close()
 		return nil, err
 	}
 	return zip, nil

@@ -125,7 +125,7 @@ func (s *Store) spool() (*os.File, error) {
 	}
 	f, err := os.CreateTemp(s.opt.Dir, unfinished)
 	if err == nil {
-		os.Remove(f.Name())
+		_ = os.Remove(f.Name())
 	}
 	return f, err
 }

@@ -26,7 +26,7 @@ func newStore(t testing.TB) *Store { return newStoreWith(t, nil) }
 func newStoreWith(t testing.TB, clock durable.Clock) *Store {
 	records := &durable.Memory{Clock: clock}
 	require.NoError(t, records.Open(t.Context()))
-	t.Cleanup(func() { records.Close(context.Background()) })
+	t.Cleanup(func() { _ = records.Close(context.Background()) })
 	return New(Options{Records: records, Dir: t.TempDir(), KeepsNeeded: true})
 }
 
@@ -98,7 +98,7 @@ func TestBadZipsAreRefusedAndLeaveNothing(t *testing.T) {
 		for _, h := range headers {
 			w, err := z.CreateRaw(&h)
 			require.NoError(t, err)
-			w.Write(make([]byte, h.CompressedSize64))
+			_, _ = w.Write(make([]byte, h.CompressedSize64))
 		}
 		require.NoError(t, z.Close())
 		return out.Bytes()

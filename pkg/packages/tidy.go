@@ -90,6 +90,6 @@ func (s *Store) removeIfUnused(folder string) {
 	gone := err == nil && time.Since(info.ModTime()) > keepCopy && os.Rename(folder, doomed) == nil
 	s.mu.Unlock()
 	if gone {
-		os.RemoveAll(doomed)
+		_ = os.RemoveAll(doomed)
 	}
 }
