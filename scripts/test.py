@@ -110,15 +110,16 @@ def pytest(name: str, *paths: str, seconds: int) -> Step:
     return Step(name, [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *paths], seconds, read_pytest)
 
 
+# The bounds end what hangs. They leave room for a busy machine that has compiled nothing yet.
 STEPS = [
-    Step("vet", ["go", "vet", "./..."], 300),
-    go_test("go", *UNIT, seconds=600),
-    go_test("race", "-race", "-short", *RACE, seconds=600),
-    pytest("python", "sdk/python/tests", seconds=300),
-    go_test("system", "-count=1", "./test", "./test/harness/...", seconds=600),
-    go_test("nodes", "-count=1", "-parallel=3", "./test/several", seconds=400),
-    pytest("conformance", "test/conformance/python", seconds=300),
-    pytest("examples", "examples/python", seconds=300),
+    Step("vet", ["go", "vet", "./..."], 900),
+    go_test("go", *UNIT, seconds=1500),
+    go_test("race", "-race", "-short", *RACE, seconds=1800),
+    pytest("python", "sdk/python/tests", seconds=1200),
+    go_test("system", "-count=1", "./test", "./test/harness/...", seconds=1500),
+    go_test("nodes", "-count=1", "-parallel=3", "./test/several", seconds=1500),
+    pytest("conformance", "test/conformance/python", seconds=1200),
+    pytest("examples", "examples/python", seconds=900),
 ]
 
 
