@@ -11,6 +11,10 @@ import (
 	"yr/pkg/yr"
 )
 
+// punchAfter is how long freed pages between live blobs stay while there is room. Blobs
+// often go together, and only a segment without holes serves another lease.
+const punchAfter = 100 * time.Millisecond
+
 func (s *Store) run(ctx context.Context) {
 	ticks := s.opt.Ticks
 	if ticks == nil {
@@ -18,12 +22,21 @@ func (s *Store) run(ctx context.Context) {
 		defer t.Stop()
 		ticks = t.C
 	}
+	var later <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.kick:
-			s.clean()
+			s.shed()
+			if !s.roomy() {
+				s.punchFreed()
+			} else if later == nil {
+				later = time.After(punchAfter)
+			}
+		case <-later:
+			later = nil
+			s.punchFreed()
 		case <-ticks:
 			s.trim()
 			s.clean()
@@ -34,6 +47,19 @@ func (s *Store) run(ctx context.Context) {
 
 // clean does what is due now.
 func (s *Store) clean() {
+	s.shed()
+	s.punchFreed()
+}
+
+// roomy reports whether half of the memory is free.
+func (s *Store) roomy() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.used() < s.limit()/2
+}
+
+// shed destroys the doomed segments, and the free ones above WarmHigh.
+func (s *Store) shed() {
 	s.mu.Lock()
 	for s.warm > s.opt.WarmHigh {
 		s.doom(s.unfree(0))
@@ -41,7 +67,6 @@ func (s *Store) clean() {
 	s.mu.Unlock()
 	for s.bury() {
 	}
-	s.punchFreed()
 }
 
 // trim ends what nobody needed since the last tick, down to WarmLow.

@@ -22,7 +22,7 @@ const largest = 1 << 46
 // code StoreFull.
 //
 // It may make a memfd and call Keep (some 20 us). When memory is tight it gives
-// back pages of free segments first: 30 us a megabyte beyond the first WarmHigh.
+// back pages of free segments first: 30 us a megabyte beyond the overdraft.
 func (s *Store) Lease(id yr.ID, size, wish uint64) (Lease, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -306,7 +306,7 @@ func (s *Store) unfree(i int) *segment {
 // makeRoom sees to it that size more bytes fit, at the cost of free segments.
 //
 // Their capacity is lent out before the janitor has given their pages back, but
-// no more than WarmHigh of it: pages in use stay below capacity + WarmHigh, and
+// no more than the overdraft: pages in use stay below capacity + overdraft, and
 // what is needed beyond that is given back here and now.
 func (s *Store) makeRoom(size uint64) bool {
 	if !s.fits(size) && s.ceiling < s.opt.Capacity {
@@ -317,7 +317,7 @@ func (s *Store) makeRoom(size uint64) bool {
 	}
 	for !s.fits(size) {
 		switch {
-		case len(s.free) > 0 && s.dying < s.opt.WarmHigh:
+		case len(s.free) > 0 && s.dying < s.overdraft():
 			s.doom(s.unfree(0))
 		case len(s.doomed) > 0:
 			g := s.takeDoomed()
@@ -332,8 +332,10 @@ func (s *Store) makeRoom(size uint64) bool {
 
 // fits reports whether size more bytes can be charged now.
 func (s *Store) fits(size uint64) bool {
-	return s.charged+size <= s.limit()+s.burying+min(s.dying, s.opt.WarmHigh)
+	return s.charged+size <= s.limit()+s.burying+min(s.dying, s.overdraft())
 }
+
+func (s *Store) overdraft() uint64 { return min(s.opt.WarmHigh, maxOverdraft) }
 
 // used is what is charged and cannot be evicted.
 func (s *Store) used() uint64 { return s.charged - s.warm - s.dying - s.burying }

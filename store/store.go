@@ -50,7 +50,9 @@ const (
 	// DefaultWarmLow is enough for every worker of a small machine to find a warm slab.
 	DefaultWarmLow = 64 * mib
 	// DefaultWarmHigh is the most memory that waits for a next lessee.
-	DefaultWarmHigh = 256 * mib
+	DefaultWarmHigh = 1024 * mib
+	// maxOverdraft bounds the capacity that is lent out before its pages were given back.
+	maxOverdraft = 256 * mib
 	// TrimEvery is how long a free segment stays warm beyond WarmLow; a program
 	// that works in rounds has rounds shorter than this.
 	TrimEvery = 5 * time.Second

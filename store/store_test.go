@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -251,6 +252,36 @@ func TestAnEndedSessionsBlobsLiveOnAndTheRestIsGivenBack(t *testing.T) {
 	require.Zero(t, x.pages())
 	require.Zero(t, x.charged)
 	require.Zero(t, x.Stats().Segments, "a segment with holes is not leased again")
+}
+
+func TestFreedPagesWaitForTheirNeighboursWhileThereIsRoom(t *testing.T) {
+	for _, row := range []struct {
+		name     string
+		capacity uint64
+		between  time.Duration
+		pages    uint64
+	}{
+		{"blobs that go together leave a whole segment", 64 * mib, punchAfter / 2, 8 * mib},
+		{"a blob that stays keeps only its own pages", 64 * mib, 2 * punchAfter, 4 * mib},
+		{"short memory comes back at once", 12 * mib, 0, 4 * mib},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := &rig{t: t, Store: New(Options{Capacity: row.capacity, Headroom: func() (uint64, bool) { return 0, false }})}
+				require.NoError(t, x.Open(t.Context()))
+				defer func() { require.NoError(t, x.Close(t.Context())) }()
+				l := x.lease(alice, 8*mib, 0)
+				p, q := x.put(alice, l, 0, 4*mib), x.put(alice, l, 4*mib, 4*mib)
+				x.EndHolder(alice)
+				x.Free(p)
+				time.Sleep(row.between)
+				synctest.Wait()
+				require.Equal(t, row.pages, x.pages())
+				x.Free(q)
+				require.Equal(t, row.pages == l.Size, x.lease(bob, 8*mib, 0).Segment == l.Segment, "leased again")
+			})
+		})
+	}
 }
 
 func TestWarmSegmentsAreTrimmedAfterAPeak(t *testing.T) {
