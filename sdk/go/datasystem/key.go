@@ -114,22 +114,26 @@ func (c *Client) setBatch(ctx context.Context, head wire.KeySet, pairs []Pair, s
 
 // place writes the large values into shared memory.
 func (c *Client) place(ctx context.Context, pairs []Pair) (rooms []session.Room, err error) {
+	var values [][]byte
 	for i := range pairs {
 		value := pairs[i].Value
 		if len(value) <= wire.MaxInlinePut {
 			continue
 		}
-		r, err := c.session.Alloc(ctx, uint64(len(value)))
-		if err == nil {
-			rooms = append(rooms, r)
-			err = r.Fill(value)
+		var r session.Room
+		if r, err = c.session.Alloc(ctx, uint64(len(value))); err != nil {
+			break
 		}
-		if err != nil {
-			for i := range rooms {
-				rooms[i].Drop()
-			}
-			return nil, err
+		rooms, values = append(rooms, r), append(values, value)
+	}
+	if err == nil && len(rooms) > 0 {
+		err = session.FillAll(rooms, values)
+	}
+	if err != nil {
+		for i := range rooms {
+			rooms[i].Drop()
 		}
+		return nil, err
 	}
 	return rooms, nil
 }

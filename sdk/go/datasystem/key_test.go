@@ -23,7 +23,7 @@ func connect(t testing.TB, c *harness.Cluster, tenant string) *datasystem.Client
 }
 
 // sizes are inline, at the border, in a shared slab and in one of its own.
-var sizes = []int{1, 4096, 4097, 300_000, 3 << 20}
+var sizes = []int{1, 4096, 4097, 300_000, 17 << 20}
 
 func value(size int, letter byte) []byte { return bytes.Repeat([]byte{letter}, size) }
 
@@ -46,6 +46,25 @@ func TestKeys(t *testing.T) {
 				_, err := stranger.Get(ctx, key)
 				require.ErrorIs(t, err, datasystem.ErrNotFound)
 			}
+		}
+	})
+
+	t.Run("large values of one batch are each their own, in new pages and in used ones", func(t *testing.T) {
+		writer := connect(t, cluster, "")
+		for round := range byte(3) {
+			var pairs []datasystem.Pair
+			var keys []string
+			for i := range byte(40) {
+				keys = append(keys, fmt.Sprint("large-", i))
+				pairs = append(pairs, datasystem.Pair{Key: keys[i], Value: value(1+int(i%8)*150_001, 1+40*round+i)})
+			}
+			require.NoError(t, writer.SetMany(ctx, pairs))
+			for _, pair := range pairs {
+				got, err := c.Get(ctx, pair.Key)
+				require.NoError(t, err)
+				require.True(t, bytes.Equal(pair.Value, got), "%s in round %d", pair.Key, round)
+			}
+			require.NoError(t, writer.Delete(ctx, keys...))
 		}
 	})
 

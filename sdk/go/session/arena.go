@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -23,12 +21,9 @@ const (
 	// ownSlab is from which size on a value gets a slab of its own: such a slab is of
 	// use again for the next value of about that size, whoever leases it. Smaller ones
 	// share slabs, since whoever reads them maps each slab once.
-	ownSlab = 8 << 20
+	ownSlab = 16 << 20
 	// spareBytes of empty slabs are kept for spareTime.
 	spareBytes = 256 << 20
-	// coldWrite is from which size on pages that nobody has touched are written by a
-	// system call, which costs a fraction of as many page faults.
-	coldWrite = 16 << 10
 	// fullPatience is how long a store that is full may take to make room.
 	fullPatience = 5 * time.Second
 	fullStep     = 10 * time.Millisecond
@@ -58,6 +53,8 @@ type slab struct {
 	live  map[uint64]uint64 // offset: space that is taken
 	epoch uint64            // spots of an earlier one are void
 	empty time.Time         // since when nothing is live
+
+	writing sync.Mutex // held during a system call that writes to it
 }
 
 type spot struct {
@@ -232,7 +229,7 @@ func (a *arena) lease(ctx context.Context, space uint64) error {
 	s := &slab{Segment: g, own: own, live: make(map[uint64]uint64), empty: time.Now()}
 	a.slabs[id] = s
 	if !own {
-		a.current, a.wish = s, min(2*a.wish, maxSlab)
+		a.current, a.wish = s, min(2*max(a.wish, 1<<(bits.Len64(space)-1)), maxSlab)
 	}
 	return nil
 }
@@ -246,33 +243,6 @@ func (a *arena) leasedLate(late Answer) {
 
 func (a *arena) giveBack(life uint64, id segmentID) {
 	a.s.SendSoon(life, func(dst []byte) []byte { return wire.AppendReturn(dst, id.number, id.generation) })
-}
-
-// Fill writes a value into its room: its parts, one behind the other.
-func (r *Room) Fill(parts ...[]byte) error {
-	at := uint64(0)
-	for _, part := range parts {
-		if !r.cold || r.place.Length < coldWrite {
-			copy(r.Bytes()[at:], part)
-		} else if err := r.slab.write(part, r.place.Offset+at); err != nil {
-			return err
-		}
-		at += uint64(len(part))
-	}
-	return nil
-}
-
-// write fills pages that are not mapped yet.
-func (s *slab) write(part []byte, at uint64) error {
-	for len(part) > 0 {
-		n, err := unix.Pwrite(s.fd, part, int64(at)) //nolint:gosec // inside a segment
-		if err != nil && err != unix.EINTR {
-			return yr.E(op, yr.StoreFull, "shared memory cannot be written: %v", err)
-		}
-		n = max(n, 0)
-		part, at = part[n:], at+uint64(n)
-	}
-	return nil
 }
 
 // Bytes is the room itself.
