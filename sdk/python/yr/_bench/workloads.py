@@ -177,15 +177,23 @@ def get_small(target: Target, size: Size) -> Iterator[Round]:
         yield {"distinct": count / first, "local": count / again, "single": len(singles) / single}
 
 
-def put_large(target: Target, size: Size) -> Iterator[Round]:
-    """Puts of 100 MB into pages that nobody has used (everything put before is kept), and into pages used before."""
+def put_fresh(target: Target, size: Size) -> Iterator[Round]:
+    """Puts of 100 MB into pages that nobody has used: all are kept, and no workload before this one frees as much."""
     copy, kept = floors.Copy(LARGE), []  # type: floors.Copy, List[Any]
     value = bytes(copy.source)
     while True:
         floor = LARGE / 1e9 / statistics.median(copy.seconds() for _ in range(3))
         began = time.perf_counter()
         kept.append(target.put(value))
-        first = time.perf_counter() - began
+        yield {"first": LARGE / 1e9 / (time.perf_counter() - began), "first.floor": floor}
+
+
+def put_large(target: Target, size: Size) -> Iterator[Round]:
+    """Puts of 100 MB into pages that were used before."""
+    copy = floors.Copy(LARGE)
+    value = bytes(copy.source)
+    while True:
+        floor = LARGE / 1e9 / statistics.median(copy.seconds() for _ in range(3))
         again = []
         for _ in range(3):
             reference = target.put(value)
@@ -194,12 +202,7 @@ def put_large(target: Target, size: Size) -> Iterator[Round]:
             reference = target.put(value)
             again.append(time.perf_counter() - began)
             del reference
-        yield {
-            "first": LARGE / 1e9 / first,
-            "again": LARGE / 1e9 / statistics.median(again),
-            "first.floor": floor,
-            "again.floor": floor,
-        }
+        yield {"again": LARGE / 1e9 / statistics.median(again), "again.floor": floor}
 
 
 def get_large(target: Target, size: Size) -> Iterator[Round]:
@@ -345,13 +348,17 @@ WORKLOADS = (
         "get 1 KiB",
     ),
     Workload(
+        "put-fresh",
+        0,
+        put_fresh,
+        (Figure("first", "first use of pages", "GB/s", MEMCPY, share_of_floor(0.3), True),),
+        "put 100 MB",
+    ),
+    Workload(
         "put-large",
         0,
         put_large,
-        (
-            Figure("first", "first use of pages", "GB/s", MEMCPY, share_of_floor(0.3), True),
-            Figure("again", "pages used before", "GB/s", MEMCPY, share_of_floor(0.8), True),
-        ),
+        (Figure("again", "pages used before", "GB/s", MEMCPY, share_of_floor(0.8), True),),
         "put 100 MB",
     ),
     Workload(
