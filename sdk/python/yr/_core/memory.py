@@ -4,7 +4,8 @@ A slab is written by this process alone, wherever its own allocator says; reader
 Pages are the cost: a page that nobody has touched is written several times faster with ``pwrite``
 into the memfd than through a fresh mapping, while a page that is mapped already is just memory. So
 the first blob on cold pages is written with ``pwrite`` and its pages are mapped in the background;
-recycled space is written with a copy.
+recycled space is written with a copy. What is large enough for several cores is always copied: the
+kernel admits one ``pwrite`` to a file at a time.
 
 Nothing here talks to the agent: :class:`Arena` gets its slabs and descriptors from two callables. The
 locks may be taken again by the thread that has them: a destructor that puts something may run at any time.
@@ -23,6 +24,7 @@ from collections import deque
 from types import MethodType
 from typing import Any, Callable
 
+from . import copying
 from .serialization import Serialized
 from .wire import Place
 
@@ -175,13 +177,14 @@ class Slab:
 
     def write(self, offset: int, value: Serialized, cold: bool) -> None:
         """Fill space with a value. ``cold``: its pages were never touched."""
-        if cold and value.size >= PWRITE_FROM:
-            for at, part in value.parts:
-                _pwrite(self.fd, part, offset + at)
-            return
-        view = self.view
+        view, large = self.view, value.size >= PWRITE_FROM
         for at, part in value.parts:
-            view[offset + at : offset + at + len(part)] = part
+            if large and copying.threads(len(part)) > 1:
+                copying.copy(view[offset + at : offset + at + len(part)], memoryview(part))
+            elif large and cold:
+                _pwrite(self.fd, part, offset + at)
+            else:
+                view[offset + at : offset + at + len(part)] = part
 
     def populate(self, offset: int, length: int) -> None:
         """Map the pages of a range, so that writing there again is a plain copy."""
