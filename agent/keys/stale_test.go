@@ -83,9 +83,9 @@ func TestWhatWasAskedInAFormerLifeIsNotDone(t *testing.T) {
 	}
 }
 
-// TestALoanDoesNotHideANodesOwnWrites has a node that is lent a key with the answer to a
+// TestALeaseDoesNotHideANodesOwnWrites has a node that is lent a key with the answer to a
 // question that it asked before it wrote.
-func TestALoanDoesNotHideANodesOwnWrites(t *testing.T) {
+func TestALeaseDoesNotHideANodesOwnWrites(t *testing.T) {
 	w := quiet(t, 1, 3)
 	home, m := w.homeOf("k"), w.others("k")[0]
 	first := w.write(home, "k", "old", yr.PRAM)

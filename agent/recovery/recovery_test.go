@@ -112,15 +112,15 @@ func TestCallsMeetWhatIsSaidOfThem(t *testing.T) {
 
 func TestARestartIsOverWhenAllAreBackOrLate(t *testing.T) {
 	begun := time.Unix(1000, 0)
-	worker, hired, driver := yr.NewID(), yr.NewID(), yr.NewID()
+	worker, remote, driver := yr.NewID(), yr.NewID(), yr.NewID()
 	r := recovery.New[yr.ID, int, string](newNode(), begun, recovery.Before{
-		Workers: map[yr.ID]int{worker: 7, hired: 8}, Sessions: []yr.ID{driver}, Nodes: []yr.Node{"b"},
+		Workers: map[yr.ID]int{worker: 7, remote: 8}, Sessions: []yr.ID{driver}, Nodes: []yr.Node{"b"},
 	})
 	pid, expected := r.Expected(worker)
 	require.True(t, expected)
 	require.Equal(t, 7, pid)
 	by := recovery.Owner{Node: "b", Number: 3}
-	require.True(t, r.Want(hired, by))
+	require.True(t, r.Want(remote, by))
 	require.False(t, r.Want(yr.NewID(), by), "it did not survive")
 
 	answered := false
@@ -129,12 +129,12 @@ func TestARestartIsOverWhenAllAreBackOrLate(t *testing.T) {
 	r.DriverBack(driver)
 	r.NodeBack("b")
 	require.False(t, r.Over(begun), "one is missing")
-	require.Equal(t, recovery.Before{Workers: map[yr.ID]int{hired: 8}}, r.Missing())
+	require.Equal(t, recovery.Before{Workers: map[yr.ID]int{remote: 8}}, r.Missing())
 	require.True(t, r.Over(begun.Add(recovery.Window)), "it is too late")
-	got, wanted := r.WantedBy(hired)
+	got, wanted := r.WantedBy(remote)
 	require.True(t, wanted)
 	require.Equal(t, by, got)
-	r.WorkerBack(hired)
+	r.WorkerBack(remote)
 	require.True(t, r.Over(begun))
 	require.False(t, r.Late(begun))
 	require.False(t, answered)

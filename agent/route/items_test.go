@@ -137,7 +137,7 @@ func TestItemsCrossNodes(t *testing.T) {
 	_, nodes := newLab(t, cores(1), cores(4))
 	a, b := nodes[0], nodes[1]
 	d := a.driver(&wirepb.Hello{})
-	f := d.define(&wirepb.Options{Cpu: 2000}) // only b has room: a hires there
+	f := d.define(&wirepb.Options{Cpu: 2000}) // only b has room: a gets a worker there
 	id := d.generate(f, "items 4?")
 	require.Equal(t, "3", d.untilItems(id, 4)[3].text)
 	w := b.heldWorker()

@@ -20,7 +20,7 @@ func (d *driver) get(id yr.ID) outcome {
 	return d.objects[id]
 }
 
-// busy is the node that has workers, of those that the driver's node hired.
+// busy is the node that has workers, of those that the driver's node asked.
 func busy(nodes []*node) *node {
 	for _, n := range nodes[1:] {
 		if n.router.Workers() > 0 {
