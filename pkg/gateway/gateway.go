@@ -233,8 +233,12 @@ func (g *Gateway) closeListeners() {
 func (g *Gateway) routes() *http.ServeMux {
 	o := g.options
 	mux := http.NewServeMux()
+	var served api.Services
+	if o.Services != nil {
+		served = o.Services
+	}
 	own := api.New(api.Options{
-		Source: o.Source, Functions: o.Functions, Services: o.Services, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
+		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
 	})
 	own.Register(mux)
 	packagesdoor.Register(mux, o.Packages)

@@ -13,21 +13,12 @@ import (
 // keptFailures is how many failed requests a node can explain.
 const keptFailures = 1000
 
-// Resting is the view of a service that has neither instances nor requests.
-func Resting(f *core.Function) core.ServiceView {
-	u, _ := core.ParseURN(f.URN)
-	service, name := u.Service()
-	return core.ServiceView{
-		URN: f.URN, Tenant: u.Tenant, Name: service + "/" + name, Version: u.Version, Interface: f.Service.Interface, Bounds: f.Service.Instances,
-	}
-}
-
 // Views shows the services that this node runs.
 func (s *Services) Views() (views []core.ServiceView) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, v := range s.versions {
-		view := Resting(v.f)
+		view := v.f.AtRest()
 		view.Node, view.Running, view.Queued = s.opt.Node, len(v.running), v.queued
 		for _, p := range v.pools {
 			view.Instances += len(p.ready)
@@ -67,7 +58,7 @@ func (s *Services) Why(id string) (e core.Explanation, ok bool) {
 		if v.explainRequest(&e) {
 			return e, true
 		}
-		if id == v.f.URN || id == Resting(v.f).Name {
+		if id == v.f.URN || id == v.f.AtRest().Name {
 			v.explain(&e)
 		}
 	}

@@ -136,3 +136,12 @@ type ServiceView struct {
 	Queued    int    `json:"queued"`
 	Reason    string `json:"reason,omitempty"` // why the last instance did not start
 }
+
+// AtRest is the view of a service that has neither instances nor requests.
+func (f *Function) AtRest() ServiceView {
+	u, _ := ParseURN(f.URN)
+	service, name := u.Service()
+	return ServiceView{
+		URN: f.URN, Tenant: u.Tenant, Name: service + "/" + name, Version: u.Version, Interface: f.Service.Interface, Bounds: f.Service.Instances,
+	}
+}

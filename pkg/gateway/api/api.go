@@ -11,7 +11,6 @@ import (
 	"yr/pkg/gateway/answer"
 	"yr/pkg/gateway/fanout"
 	"yr/pkg/gateway/logs"
-	"yr/pkg/services"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
@@ -50,7 +49,7 @@ type Endpoint struct {
 type Options struct {
 	Source    Source
 	Functions func() []yr.Function // registered ones; nil: there are none
-	Services  *services.Services   // nil: this node runs none
+	Services  Services             // nil: this node runs none
 	Cluster   Cluster              // nil: this node is alone
 	Fan       *fanout.Fan          // asks the other nodes
 	Jobs      func(yr.Job) (Job, bool)

@@ -7,9 +7,14 @@ import (
 	"slices"
 
 	"yr/pkg/gateway/answer"
-	"yr/pkg/services"
 	"yr/pkg/yr"
 )
+
+// Services are the functions whose queues this node has.
+type Services interface {
+	Views() []yr.ServiceView
+	Why(id string) (yr.Explanation, bool)
+}
 
 // services lists the versions of functions that take requests; ?tenant= and ?node= filter. With
 // ?local=1 it lists only those that this node runs.
@@ -33,7 +38,7 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 	views = nil
 	for _, f := range a.options.Functions() {
 		if views = append(views, running[f.URN]...); f.Kind == yr.KindService && running[f.URN] == nil {
-			views = append(views, services.Resting(&f))
+			views = append(views, f.AtRest())
 		}
 	}
 	part, err := answer.Cut(query, slices.DeleteFunc(views, func(v yr.ServiceView) bool {
