@@ -39,7 +39,7 @@ func TestALifeOfACluster(t *testing.T) {
 		line, err := os.ReadFile(filepath.Join(prefix, session.MasterInfo))
 		require.NoError(t, err)
 		require.Regexp(t, regexp.MustCompile(`^local_ip:127\.0\.0\.1,master_ip:127\.0\.0\.1,etcd_ip:127\.0\.0\.1,etcd_port:32379,`+
-			`etcd_peer_port:32380,global_scheduler_port:\d+,ds_master_port:12123,bus-proxy:22772,bus:\d+,ds-worker:\d+,\n$`), string(line))
+			`etcd_peer_port:32380,global_scheduler_port:\d+,ds_master_port:12123,bus-proxy:22772,bus:\d+,ds-worker:\d+,frontend_port:\d+,\n$`), string(line))
 		require.Contains(t, string(line), "bus:"+f.ClusterInfo.ForJoin["function_proxy.grpc_port"]+",")
 	})
 	t.Run("an SDK may begin at the data system's port too", func(t *testing.T) {
@@ -73,10 +73,11 @@ func TestALifeOfACluster(t *testing.T) {
 	t.Run("status", func(t *testing.T) {
 		r := run(t, "status", "-f", f.Dir.File())
 		require.Equal(t, 0, r.status, r.err)
+		require.Contains(t, r.out, "frontend: 127.0.0.1:"+f.ClusterInfo.ForJoin["frontend.port"])
 		require.Regexp(t, `(?s)^Cluster Status:
   Endpoints:
     function_master: 127\.0\.0\.1:\d+
-  Topology:
+(    \w+: [^\n]+\n)+  Topology:
     - \S+: \S+
   ReadyAgentsCount: 1
   Resource: id=\S+ owner=\S+

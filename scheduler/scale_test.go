@@ -17,7 +17,7 @@ var midnight = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func TestScale(t *testing.T) {
 	now := midnight
-	ago := func(seconds time.Duration) time.Time { return now.Add(-seconds * time.Second) }
+	ago := func(seconds int) time.Time { return now.Add(-time.Duration(seconds) * time.Second) }
 	for name, row := range map[string]struct {
 		yr.Demand
 		want yr.Scaling

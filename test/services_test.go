@@ -45,6 +45,7 @@ func TestServicesAnswer(t *testing.T) {
 	part := withFrontend(t)
 	part("by every path and port", func(_ *testing.T, c *harness.Cluster, f *harness.Frontend) {
 		f.Register("hello", object{"handler": "handlers.hello", "minInstance": "0", "maxInstance": "10"})
+		f.Ask("GET /invocations/default/demo/hello/", nil).Fails(400, 200400, "POST")
 		for _, port := range []string{"frontend.port", "meta_service.port", "function_master.port"} {
 			f.Address = "127.0.0.1:" + c.Session.ClusterInfo.ForJoin[port]
 			for _, path := range []string{functionsAt + "/" + demoURN + "hello:latest/invocations", "/invocations/default/demo/hello/", "/default/demo/hello:latest/"} {

@@ -48,6 +48,9 @@ func (d *Door) receive(w http.ResponseWriter, r *http.Request, c *call, name str
 	if c.asked, err = parseName(name); err != nil {
 		return false, err
 	}
+	if r.Method != http.MethodPost {
+		return false, services.BadRequest.Errorf("a function is called with POST, not %.20s: curl -d '{}' URL", r.Method)
+	}
 	if r.ContentLength > services.MaxBody {
 		return false, tooLarge(r)
 	}

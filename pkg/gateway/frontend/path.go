@@ -22,9 +22,6 @@ func IsCall(r *http.Request) bool {
 
 // invoked returns how the path of an invocation names its function: by a URN, or as TENANT/SERVICE/FUNCTION[:VERSION].
 func invoked(r *http.Request) (name string, ok bool) {
-	if r.Method != http.MethodPost {
-		return "", false
-	}
 	path := r.URL.Path
 	if rest, ok := strings.CutPrefix(path, functionsPath+"/"); ok {
 		urn, last, _ := strings.Cut(rest, "/")
@@ -39,7 +36,7 @@ func invoked(r *http.Request) (name string, ok bool) {
 	case "yr", "api", "app", "apps", "admin", "serverless", "frontend", "global-scheduler":
 		return "", false
 	}
-	return rest, ok && strings.Count(rest, "/") == 2
+	return rest, ok && r.Method == http.MethodPost && strings.Count(rest, "/") == 2
 }
 
 type anonymousKey struct{}
