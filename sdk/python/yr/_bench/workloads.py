@@ -59,7 +59,7 @@ def _in_batches(
             target.get([call() for _ in range(BATCH)])
             floor = echo.batched(BATCH, batches)
             groups = target.processes()
-            before = {role: processes.cpu_seconds(pids) for role, pids in groups.items()}
+            before = {pid: processes.cpu_seconds([pid]) for pids in groups.values() for pid in pids}
             own, kept = _own_cpu(), []
             began = time.perf_counter()
             for _ in range(batches):
@@ -70,7 +70,8 @@ def _in_batches(
             calls = batches * BATCH
             values = {"rate": calls / elapsed, "rate.floor": floor, "driver": own / calls * 1e6}
             for role, pids in groups.items():
-                values[role] = (processes.cpu_seconds(pids) - before[role]) / calls * 1e6
+                # An idle worker that was let go meanwhile has no account any more.
+                values[role] = sum(max(0, processes.cpu_seconds([pid]) - before[pid]) for pid in pids) / calls * 1e6
             yield values
 
 
