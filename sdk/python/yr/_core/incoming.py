@@ -18,6 +18,7 @@ RECV_SIZE = 64 << 10
 LARGE_READ = 1 << 20  # within a frame that is longer
 _MOST = (RECV_SIZE,)
 _NOTHING = (None, None)
+_DEADLINE = wire.TAIL_FIELD.pack(wire.TAG_DEADLINE, 8)  # a tail of this alone is not read: the node keeps the time
 
 
 class Incoming:
@@ -207,7 +208,8 @@ class Incoming:
             raise FrameError("task is cut off")
         _, _, _, _, _, id, target, nargs, nvals, nmethod, returns = wire.TASK_HEAD.unpack_from(data, pos)
         at = pos + 52
-        if nvals or at + nmethod + nargs < stop:
+        tail = at + nmethod + nargs
+        if nvals or (tail < stop and (stop - tail != wire.DEADLINE_TAIL.size or not data.startswith(_DEADLINE, tail))):
             decoded = wire.decode_task(data, pos + 16, stop)
             trace = decoded.tail.get(wire.TAG_TRACE)
             if trace:
