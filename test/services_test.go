@@ -56,7 +56,7 @@ func TestServicesAnswer(t *testing.T) {
 	part("events", func(_ *testing.T, _ *harness.Cluster, f *harness.Frontend) {
 		f.Register("echo", object{"handler": "handlers.echo"})
 		large := `["` + strings.Repeat("x", 6<<20-4) + `"]`
-		for body, want := range map[string]string{"": "{}", "null": "{}", " 0\n": "0", `"{\"a\":1}"`: `{"a":1}`, `["ä\n"]`: `["ä\n"]`, large: large} {
+		for body, want := range map[string]string{"": "{}", "null": "{}", "\ufeff 0\n": "0", `"{\"a\":1}"`: `{"a":1}`, `["ä\n"]`: `["ä\n"]`, large: large} {
 			f.Ask(harness.Invocation("echo"), body).Is(want)
 		}
 		for _, body := range []string{"{", "{} x", `"text"`, "\xff", strings.Repeat("[", 100_000)} {
@@ -67,7 +67,7 @@ func TestServicesAnswer(t *testing.T) {
 		f.Ask(harness.Invocation("later"), "", "X-Trace-Id: t").Is(`"t"`)
 	})
 	part("context", func(t *testing.T, _ *harness.Cluster, f *harness.Frontend) {
-		f.Register("ctx", object{"cpu": 400, "memory": 256, "timeout": 30, "environment": object{"WORD": "w"}})
+		f.Register("ctx", object{"cpu": "400.0", "memory": 256, "timeout": 30, "environment": object{"WORD": "w"}})
 		f.Run("ctx", "None").Is(`""`)
 		f.Run("ctx", `c.getTenantID(), c.getProjectID(), c.getPackage(), c.getFunctionName(), c.getVersion(), c.getAlias(), c.getCPUNumber(), c.getMemorySize(),`+
 			`c.getRunningTimeInSeconds(), 0 < c.getRemainingTimeInMilliSeconds() <= 30000, c.getUserData("WORD"), c.getRequestID(), c.getAccessKey(),`+
@@ -146,7 +146,7 @@ func TestServicesAnswer(t *testing.T) {
 	part("bad descriptions", func(t *testing.T, _ *harness.Cluster, f *harness.Frontend) {
 		for text, wrong := range map[string]object{
 			"0@SERVICE@FUNCTION": {"name": "hello"}, "runtime": {"runtime": "cobol"}, "minInstance is 3": {"minInstance": 3, "maxInstance": 2},
-			"no whole number": {"cpu": "much"}, "absolute": {"codePath": "code"}, "storageType": {"storageType": "s3"}, "never uploaded": {"codePath": "ds://no.zip"},
+			"no whole number": {"cpu": 0.5}, "absolute": {"codePath": "code"}, "storageType": {"storageType": "s3"}, "never uploaded": {"codePath": "ds://no.zip"},
 			"concurrentNum is 501": {"concurrentNum": 501}, "4096": {"environment": object{"A": strings.Repeat("a", 4096)}},
 		} {
 			f.Ask("POST "+functionsAt, f.Describe("bad", wrong)).Fails(400, 4104, text)

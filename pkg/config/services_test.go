@@ -75,3 +75,11 @@ func FuzzServices(f *testing.F) {
 		}
 	})
 }
+
+func TestAServiceWithAnImpossibleValueHasTheDefault(t *testing.T) {
+	functions, ignored, err := ReadServices(servicesFile(t,
+		`[{service: web, kind: faas, functions: {page: {runtime: python3, timeout: "30", maxInstance: 5000, initializer: app.init, public: true}}}]`))
+	require.NoError(t, err)
+	require.Equal(t, yr.Service{Timeout: 30, Initializer: "app.init", Public: true}, functions[0].Service)
+	require.Equal(t, []string{`web.page.maxInstance: "5000" (possible: 1 to 1000)`}, ignored)
+}

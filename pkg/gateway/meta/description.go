@@ -49,8 +49,8 @@ func (n *number) UnmarshalJSON(text []byte) error {
 	if string(text) == `""` || string(text) == "null" {
 		return nil
 	}
-	value, err := strconv.Atoi(strings.Trim(string(text), `"`))
-	if *n = number(value); err != nil {
+	value, err := strconv.ParseFloat(strings.Trim(string(text), `"`), 64)
+	if *n = number(value); err != nil || float64(*n) != value {
 		return &json.UnmarshalTypeError{Value: fmt.Sprintf("%.40s, which is no whole number", text), Type: reflect.TypeFor[int]()}
 	}
 	return nil

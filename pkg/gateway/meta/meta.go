@@ -3,10 +3,12 @@
 package meta
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"strings"
 
@@ -79,7 +81,10 @@ func fail(w http.ResponseWriter, err error) {
 }
 
 func read(r *http.Request, into any) error {
-	err := json.NewDecoder(r.Body).Decode(into)
+	text, err := io.ReadAll(r.Body)
+	if err == nil {
+		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), into) // as editors on Windows save it
+	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return functions.Invalid.Errorf("%s cannot be a JSON %s; docs/services.md lists the fields", cmp.Or(wrong.Field, "the body"), wrong.Value)
 	}

@@ -16,7 +16,7 @@ _encode = json.JSONEncoder(allow_nan=False).encode
 def event_of(body: bytes) -> Any:
     """What a handler gets for a body."""
     try:
-        text = str(body, "utf-8").strip(" \t\r\n") if body else ""
+        text = str(body, "utf-8").strip("\ufeff \t\r\n") if body else ""
         event, end = _decoder.raw_decode(text) if text else (None, 0)
         if end < len(text):
             raise json.JSONDecodeError("Extra data", text, end)
