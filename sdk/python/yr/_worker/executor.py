@@ -143,10 +143,11 @@ class Pool(Beside):
     """Up to ``n`` tasks at a time, each in a thread of its own.
 
     While tasks wait, one thread is on its way to them. It gets its turn only when those that run let go of the
-    interpreter, so that short tasks are all run by one thread, and there are as many threads as ever blocked at once.
+    interpreter, so that short tasks are all run by one thread. All threads are there from the start, as programs may
+    count them; with ``lazy`` there are only as many as ever blocked at once.
     """
 
-    def __init__(self, runtime: Runtime, tasks: Tasks, page: memoryview, n: int) -> None:
+    def __init__(self, runtime: Runtime, tasks: Tasks, page: memoryview, n: int, lazy: bool) -> None:
         self._session = runtime.session
         self._tasks = tasks
         self._page = page
@@ -160,6 +161,8 @@ class Pool(Beside):
         self._told = False  # the agent knows that every running task waits
         self._mine = threading.local()
         runtime.blocking = self._blocked
+        while not lazy and self._add_thread():
+            pass
 
     def start_pending(self) -> None:
         """Hand what was delivered to the threads."""
@@ -175,23 +178,27 @@ class Pool(Beside):
 
     def _rouse(self) -> None:
         """Send a thread to the queue, if there can be one. Holds the lock."""
-        if self._resting:
+        if self._resting or self._add_thread():
+            self._roused = True
             self._resting.pop().release()
-        else:
-            name = next(self._names, None)
-            if name is None:
-                return
-            try:
-                threading.Thread(target=self._serve, name=name, daemon=True).start()
-            except RuntimeError:  # the process ends, or may have no more threads: those that it has do the work
-                if not self._running:
-                    raise
-                return
-        self._roused = True
 
-    def _serve(self) -> None:
-        self._mine.task = True
+    def _add_thread(self) -> bool:
+        name = next(self._names, None)
+        if name is None:
+            return False
         bell = threading.Lock()
+        bell.acquire()
+        try:
+            threading.Thread(target=self._serve, args=(bell,), name=name, daemon=True).start()
+        except RuntimeError:  # the process ends, or may have no more threads: those that it has do the work
+            if not self._running:
+                raise
+            return False
+        self._resting.append(bell)
+        return True
+
+    def _serve(self, bell: Any) -> None:
+        self._mine.task = True
         while bell.acquire():
             self._work(bell)
             self._session.flush()

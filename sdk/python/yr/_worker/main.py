@@ -100,7 +100,7 @@ class Worker:
         if options["is_async"] and not self.tasks.stateless:
             return Loop(self.runtime, self.tasks, self._page, concurrency or ASYNC_CONCURRENCY)
         if concurrency > 1:
-            return Pool(self.runtime, self.tasks, self._page, concurrency)
+            return Pool(self.runtime, self.tasks, self._page, concurrency, lazy="YR_LAZY_THREADS" in os.environ)
         return Serial(self.runtime, self.tasks, self._page)
 
     def serve(self) -> int:
