@@ -78,7 +78,7 @@ class FakeAgent:
         """Break every connection; sessions may resume unless it stays away."""
         if stay_away:
             self._shut_listener()
-        for peer in self.peers:
+        for peer in list(self.peers):  # without the one that resumes meanwhile
             peer.close()
 
     def _shut_listener(self) -> None:
