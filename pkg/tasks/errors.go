@@ -1,0 +1,42 @@
+package tasks
+
+import (
+	"fmt"
+
+	"yr/pkg/yr"
+)
+
+// What can stand in the way, for errors.Is.
+var (
+	ErrNoProject     = refusal(yr.ObjectNotFound, "no such project; `yr tasks projects` lists them")
+	ErrNoVersion     = refusal(yr.ObjectNotFound, "no such version; deploy it again")
+	ErrNoFunction    = refusal(yr.ObjectNotFound, "no such function; deploy it first")
+	ErrNoInvocation  = refusal(yr.ObjectNotFound, "no such task, or its retention is over; `yr tasks list` shows those that are kept")
+	ErrNoAttempt     = refusal(yr.ObjectNotFound, "no such attempt")
+	ErrNoValue       = refusal(yr.ObjectNotFound, "no such value is stored; send it again")
+	ErrNoWorker      = refusal(yr.InstanceNotFound, "this worker has been given up")
+	ErrNoParent      = refusal(yr.ParamInvalid, "no such parent")
+	ErrProjectExists = refusal(yr.KeyExists, "the project exists")
+	ErrDeleting      = refusal(yr.KeyExists, "the project is being deleted; try again when its tasks have ended")
+	ErrEnded         = refusal(yr.KeyExists, "it has ended")
+	ErrNoRetry       = refusal(yr.KeyExists, "only a task that has failed, timed out or been cancelled can be retried")
+	ErrStarted       = refusal(yr.KeyExists, "the attempt has started before")
+	ErrNotStarted    = refusal(yr.KeyExists, "the attempt has not started")
+	ErrFinished      = refusal(yr.KeyExists, "the attempt has finished before")
+	ErrAttemptEnded  = refusal(yr.KeyExists, "the attempt has ended")
+)
+
+func refusal(code yr.Code, text string) error { return &yr.Error{Code: code, Op: text} }
+
+// About adds to an error the name that was asked for.
+func About[T ~string](name T, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%.80q: %w", name, err)
+}
+
+// Invalid is the error of a request that can never succeed.
+func Invalid(format string, args ...any) error {
+	return yr.E("tasks", yr.ParamInvalid, format, args...)
+}

@@ -1,0 +1,58 @@
+package tasks
+
+import "unicode/utf8"
+
+// Limits; sizes are bytes, names are counted in characters.
+const (
+	MaxProjectName = 64
+	MaxName        = 1024 // of a function, and of a key
+	MaxConcurrency = 1000
+	MaxRetries     = 100 // and crashes
+	MaxAttempts    = 500 // beyond which nothing is retried by hand
+	MaxPriority    = 100 // either way
+	MaxSeconds     = 10 * 365 * 86400
+
+	MaxBatch      = 250       // invocations that are started at once
+	MaxBatchBytes = 256 << 10 // of their inputs, if they are several
+	MaxInput      = 1 << 20   // larger ones are stored values
+	MaxValue      = 60 << 20  // of a stored value, and of code
+	MaxOutput     = 8 << 20   // of a result, of progress, and of a step's result
+	MaxError      = 64 << 10
+
+	DefaultRetention Seconds = 7 * 86400
+)
+
+// CheckName refuses a name that is empty, too long or no text.
+func CheckName(of, name string, most int) error {
+	if name == "" || !utf8.ValidString(name) || utf8.RuneCountInString(name) > most {
+		return Invalid("%s %.80q: give 1 to %d characters", of, name, most)
+	}
+	return nil
+}
+
+// CheckRange refuses a number outside of [least, most].
+func CheckRange[N int | float64](name string, n N, least, most int) error {
+	if n >= N(least) && n <= N(most) {
+		return nil
+	}
+	return Invalid("%s is %v; give %d to %d", name, n, least, most)
+}
+
+// Check refuses a function that cannot be run.
+func (f *Function) Check() error {
+	p := &f.Policy
+	for _, err := range []error{
+		CheckName("project", f.Project, MaxProjectName), CheckName("function", f.Name, MaxName),
+		CheckRange("concurrency", p.Concurrency, 1, MaxConcurrency),
+		CheckRange("retries", p.Retries, 0, MaxRetries), CheckRange("crashes", p.Crashes, 0, MaxRetries),
+		CheckRange("backoff", p.Backoff, 0, MaxSeconds), CheckRange("max_backoff", p.MaxBackoff, 0, MaxSeconds),
+		CheckRange("jitter", p.Jitter, 0, 1), CheckRange("grace", p.Grace, 0, MaxSeconds),
+		CheckRange("timeout", p.Timeout, 0, MaxSeconds), CheckRange("lifetime", p.Lifetime, 0, MaxSeconds),
+		CheckRange("cpu", f.Environment.CPU, 0, 16000), CheckRange("memory", f.Environment.Memory, 0, 1<<30),
+	} {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package tasks
+
+import (
+	"cmp"
+	"hash/crc32"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The rules. Events change a Clone; Advance follows each of them, and draws the consequences.
+
+// Clone returns a copy to change.
+func (v *Invocation) Clone() *Invocation {
+	c := *v
+	c.Attempts = slices.Clone(v.Attempts)
+	return &c
+}
+
+// Last is the latest attempt, or an empty one.
+func (v *Invocation) Last() *Attempt {
+	if len(v.Attempts) == 0 {
+		return new(Attempt)
+	}
+	return &v.Attempts[len(v.Attempts)-1]
+}
+
+// Ready reports whether it lacks nothing but a worker.
+func (v *Invocation) Ready() bool { return v.State == Waiting && v.NotBefore == 0 }
+
+// Due is when something is to be done about it although nothing happens; 0: never. For attempts see MustStop and MustDie.
+func (v *Invocation) Due() Time {
+	switch {
+	case v.Cancelled != 0 && v.Children:
+		return 1 // at once, whatever the clock says
+	case v.State != Waiting:
+		return 0
+	case v.NotBefore != 0 && v.Deadline != 0:
+		return min(v.NotBefore, v.Deadline)
+	}
+	return cmp.Or(v.NotBefore, v.Deadline)
+}
+
+// Begin makes it wait, with all its retries and its whole lifetime.
+func (v *Invocation) Begin(p *Policy, now Time) {
+	v.State, v.Ended, v.Forgiven = Waiting, 0, len(v.Attempts)
+	if p.Lifetime > 0 {
+		v.Deadline = now.Add(p.Lifetime)
+	}
+}
+
+// Retry begins again what has ended badly.
+func (v *Invocation) Retry(p *Policy, now Time) error {
+	if v.Ended == 0 || v.State == Succeeded {
+		return ErrNoRetry
+	}
+	if len(v.Attempts) >= MaxAttempts {
+		return Invalid("it has had %d attempts; start it anew", len(v.Attempts))
+	}
+	v.Cancelled = 0
+	v.Begin(p, now)
+	return nil
+}
+
+// Cancel asks for its end, and for that of its children.
+func (v *Invocation) Cancel(now Time) { v.Cancelled = cmp.Or(v.Cancelled, now) }
+
+// Hand adds an attempt.
+func (v *Invocation) Hand(p *Policy, worker string, now Time) {
+	const keptOutput = 4 << 10 // of earlier attempts, which all lie in one record
+	if last := v.Last(); len(last.Output) > keptOutput {
+		last.Output = nil
+	}
+	a := Attempt{Worker: worker, Created: now}
+	if !p.SaysStart && worker != "" {
+		a.Started = now
+	}
+	v.State, v.Attempts = Running, append(v.Attempts, a)
+}
+
+// TakeBack removes the running attempt, of which it is known that no code has run.
+func (v *Invocation) TakeBack() { v.State, v.Attempts = Waiting, v.Attempts[:len(v.Attempts)-1] }
+
+// Start notes that the code of an attempt is about to run.
+func (a *Attempt) Start(now Time) error {
+	switch {
+	case a.Started != 0:
+		return ErrStarted
+	case a.Ended != 0:
+		return ErrAttemptEnded
+	}
+	a.Started = now
+	return nil
+}
+
+// Report notes what one of its attempts says: progress, or with an outcome its last word. Without an output the earlier one stays.
+func (v *Invocation) Report(a *Attempt, outcome State, output []byte, failure string, now Time) error {
+	switch {
+	case a.Started == 0:
+		return ErrNotStarted
+	case a.Finished != 0:
+		return ErrFinished
+	case a.Ended != 0:
+		return ErrAttemptEnded
+	}
+	if len(output) > 0 {
+		a.Output = output
+		v.Outputs++
+	}
+	if outcome == "" {
+		a.Updated = now
+	} else {
+		a.Outcome, a.Error, a.Finished = outcome, storable(failure), now
+	}
+	return nil
+}
+
+// End notes that nothing of the running attempt is left. outcome and why count if it has not said its own.
+func (v *Invocation) End(p *Policy, outcome State, why string, now Time) {
+	a := v.Last()
+	if a.Ended = now; a.Outcome == "" {
+		a.Outcome, a.Error = outcome, storable(why)
+	}
+	failed, lost := v.spent(p)
+	switch {
+	case a.Outcome == Succeeded:
+		v.end(Succeeded, now)
+	case a.Outcome == Stopped && a.ToldWhy != TimedOut, a.ToldWhy == Cancelled:
+		v.end(Cancelled, now)
+	case failed > p.Retries || lost > p.Crashes:
+		v.end(cmp.Or(a.ToldWhy, Failed), now)
+	case a.crashed(p):
+		v.State = Waiting
+	default:
+		v.State, v.NotBefore = Waiting, now.Add(p.pause(v.ID, failed))
+	}
+}
+
+func storable(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxError)], "?") }
+
+func (a *Attempt) crashed(p *Policy) bool { return a.Outcome == Lost && a.Told == 0 && !p.CrashesFail }
+
+func (v *Invocation) spent(p *Policy) (failed, lost int) {
+	for i := v.Forgiven; i < len(v.Attempts); i++ {
+		if v.Attempts[i].crashed(p) {
+			lost++
+		} else {
+			failed++
+		}
+	}
+	return failed, lost
+}
+
+// pause is the time after so many failures. Its chance comes from the ID.
+func (p *Policy) pause(id ID, failures int) Seconds {
+	chance := float64(crc32.ChecksumIEEE([]byte(strconv.Itoa(failures)+string(id)))) / math.MaxUint32
+	return min(math.Ldexp(p.Backoff, failures-1), max(p.MaxBackoff, p.Backoff)) * (1 - p.Jitter*chance)
+}
+
+func (v *Invocation) end(s State, now Time) { v.State, v.Ended, v.NotBefore = s, now, 0 }
+
+// Advance does what cancellation and the time ask for.
+func (v *Invocation) Advance(p *Policy, now Time) {
+	switch why := v.MustStop(p, now); {
+	case why != "" && v.State == Running:
+		v.Last().Told, v.Last().ToldWhy = now, why
+	case why != "":
+		v.end(why, now)
+	case v.NotBefore <= now:
+		v.NotBefore = 0
+	}
+}
+
+// MustStop says why it may not go on, unless it has ended or been told so.
+func (v *Invocation) MustStop(p *Policy, now Time) State {
+	switch running := v.State == Running; {
+	case v.Ended != 0, running && v.Last().Told != 0:
+		return ""
+	case v.Cancelled != 0:
+		return Cancelled
+	case v.Deadline != 0 && now >= v.Deadline, running && p.Timeout > 0 && now >= v.Last().Created.Add(p.Timeout):
+		return TimedOut
+	}
+	return ""
+}
+
+// MustDie reports whether the running attempt has had its grace.
+func (v *Invocation) MustDie(p *Policy, now Time) bool {
+	return v.State == Running && v.Last().Told != 0 && now >= v.Last().Told.Add(p.Grace)
+}

@@ -1,0 +1,151 @@
+// Package tasks is the state machine of durable tasks: what is stored of projects and invocations,
+// and what becomes of an invocation when something happens or time passes. It has no I/O and no clock.
+package tasks
+
+import (
+	"time"
+
+	"yr/pkg/yr"
+)
+
+// Time is microseconds since 1970; 0: not yet.
+type Time int64
+
+// TimeOf converts a time.
+func TimeOf(t time.Time) Time { return Time(t.UnixMicro()) }
+
+// Time converts it back.
+func (t Time) Time() time.Time { return time.UnixMicro(int64(t)).UTC() }
+
+// Add returns a later time.
+func (t Time) Add(s Seconds) Time { return t + Time(s*1e6) }
+
+// Since returns how much later t is, at least 0: clocks are set back.
+func (t Time) Since(earlier Time) Seconds { return max(0, Seconds(t-earlier)/1e6) }
+
+// Seconds is a duration.
+type Seconds = float64
+
+// Project is a name for versions that are kept and deleted together.
+type Project struct {
+	Name      string              `json:"name"`
+	Created   Time                `json:"created"`
+	Deleted   Time                `json:"deleted,omitempty"`   // when that was asked for
+	Retention Seconds             `json:"retention"`           // of an invocation after its end
+	Schedules map[string]Schedule `json:"schedules,omitempty"` // by the function's name
+}
+
+// Version is code as it was deployed. Only its Order changes.
+type Version struct {
+	Project   string      `json:"project"`
+	ID        string      `json:"id"`
+	Order     uint32      `json:"order"` // grows from one deployment to the next
+	Created   Time        `json:"created"`
+	Declared  bool        `json:"declared,omitempty"` // by a program, which does so again if the version is gone
+	Functions []*Function `json:"functions"`
+}
+
+// Function is what can be started.
+type Function struct {
+	Project     string      `json:"project"`
+	Version     string      `json:"version"`
+	Name        string      `json:"name"`
+	Queue       Queue       `json:"queue"`
+	Policy      Policy      `json:"policy"`
+	Environment Environment `json:"environment"`
+}
+
+// Policy says how often and how long a function is tried.
+type Policy struct {
+	Concurrency int     `json:"concurrency"`
+	Retries     int     `json:"retries"`                // further attempts after failed ones
+	Crashes     int     `json:"crashes"`                // further attempts after lost ones
+	CrashesFail bool    `json:"crashes_fail,omitempty"` // lost attempts count as failed ones
+	Backoff     Seconds `json:"backoff"`                // before the first retry; it doubles
+	MaxBackoff  Seconds `json:"max_backoff"`
+	Jitter      float64 `json:"jitter"`             // the share of a pause that may be left out
+	Timeout     Seconds `json:"timeout,omitempty"`  // of each attempt
+	Lifetime    Seconds `json:"lifetime,omitempty"` // of the invocation, waiting and retries included
+	Grace       Seconds `json:"grace"`              // from telling an attempt to stop until it is killed
+	// SaysStart: a worker has the start of an attempt recorded before it runs any code. Otherwise it starts when it is handed over.
+	SaysStart bool `json:"says_start,omitempty"`
+}
+
+// Environment is what the workers of a function are made of.
+type Environment struct {
+	Runner      string             `json:"runner"`            // a module of yr/_tasks/runners
+	Source      string             `json:"source,omitempty"`  // what the deployer called the code
+	Missing     string             `json:"missing,omitempty"` // why there can be no worker
+	Tenant      yr.Tenant          `json:"tenant,omitempty"`
+	CPU         float64            `json:"cpu"`    // millicores
+	Memory      float64            `json:"memory"` // MB
+	Resources   map[string]float64 `json:"resources,omitempty"`
+	Interpreter string             `json:"interpreter,omitempty"` // a path
+	Runtime     string             `json:"runtime,omitempty"`     // "python3.12", where there is no such path
+	CodePaths   []string           `json:"code_paths,omitempty"`
+	WorkingDir  string             `json:"working_dir,omitempty"`
+	Pip         []string           `json:"pip,omitempty"`
+	Variables   map[string]string  `json:"variables,omitempty"`
+}
+
+// State is how far an invocation is, and how an attempt came out.
+type State string
+
+// All but the first two are ends.
+const (
+	Waiting   State = "waiting"
+	Running   State = "running"
+	Succeeded State = "succeeded"
+	Failed    State = "failed"
+	Cancelled State = "cancelled"
+	TimedOut  State = "timed_out"
+	Stopped   State = "stopped" // of an attempt: it has obeyed
+	Lost      State = "lost"    // of an attempt: its worker went without a word
+)
+
+// States are those of invocations.
+var States = []State{Waiting, Running, Succeeded, Failed, Cancelled, TimedOut}
+
+// Invocation is one start of a function.
+type Invocation struct {
+	ID        ID        `json:"id"`
+	State     State     `json:"state"`
+	Input     []byte    `json:"input,omitempty"`
+	Key       string    `json:"key,omitempty"` // a further start with it finds this invocation
+	Priority  int       `json:"priority,omitempty"`
+	Parent    ID        `json:"parent,omitempty"`
+	Created   Time      `json:"created"`
+	NotBefore Time      `json:"not_before,omitempty"`
+	Deadline  Time      `json:"deadline,omitempty"`
+	Cancelled Time      `json:"cancelled,omitempty"` // when that was asked for
+	Ended     Time      `json:"ended,omitempty"`
+	Attempts  []Attempt `json:"attempts,omitempty"`
+	Forgiven  int       `json:"forgiven,omitempty"` // attempts before the last retry by hand
+	Outputs   int       `json:"outputs,omitempty"`  // counts values of progress and results
+	Children  bool      `json:"children,omitempty"` // there are some that no cancellation has reached
+	Extras    bool      `json:"extras,omitempty"`   // logs, steps or children have records of their own
+}
+
+// Attempt is one time that an invocation was handed to a worker.
+type Attempt struct {
+	Worker   string `json:"worker,omitempty"` // the ID of an instance; empty: none could be made
+	Created  Time   `json:"created"`
+	Started  Time   `json:"started,omitempty"`
+	Updated  Time   `json:"updated,omitempty"` // its last progress
+	Told     Time   `json:"told,omitempty"`    // to stop
+	ToldWhy  State  `json:"told_why,omitempty"`
+	Finished Time   `json:"finished,omitempty"` // the code has said how it came out
+	Ended    Time   `json:"ended,omitempty"`    // nothing of it runs
+	Outcome  State  `json:"outcome,omitempty"`
+	Output   []byte `json:"output,omitempty"` // the result, or the latest progress
+	Error    string `json:"error,omitempty"`
+}
+
+// View is an invocation for people: with its names, without its values.
+type View struct {
+	Project    string      `json:"project"`
+	Version    string      `json:"version"`
+	Function   string      `json:"function"`
+	Reason     string      `json:"reason"`
+	Invocation *Invocation `json:"invocation"`
+}

@@ -1,0 +1,50 @@
+package tasks
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// ViewOf shows an invocation; obstacle is what those of its queue wait for.
+func ViewOf(f *Function, v *Invocation, obstacle string) View {
+	v = v.Clone()
+	v.Input = nil
+	for i := range v.Attempts {
+		v.Attempts[i].Output = nil
+	}
+	return View{Project: f.Project, Version: f.Version, Function: f.Name, Reason: v.reason(&f.Policy, obstacle), Invocation: v}
+}
+
+func (v *Invocation) reason(p *Policy, obstacle string) string {
+	a, n := v.Last(), len(v.Attempts)
+	failure, _, _ := strings.Cut(a.Error, "\n")
+	at := func(t Time) string { return t.Time().Format(time.RFC3339) }
+	switch {
+	case v.Ready():
+		return obstacle
+	case v.State == Waiting && n == 0:
+		return "it is delayed until " + at(v.NotBefore)
+	case v.State == Waiting:
+		return fmt.Sprintf("attempt %d follows at %s, after: %s", n+1, at(v.NotBefore), failure)
+	case v.State == Running && a.Told != 0:
+		return fmt.Sprintf("attempt %d was told to stop (%s), and is killed at %s", n, a.ToldWhy, at(a.Told.Add(p.Grace)))
+	case v.State == Running:
+		return fmt.Sprintf("attempt %d runs in instance %s", n, a.Worker)
+	case v.State == Failed:
+		return failure
+	}
+	return "it ended at " + at(v.Ended)
+}
+
+// Explain says in a line what became of an attempt.
+func (a *Attempt) Explain() string {
+	text := "began " + a.Created.Time().Format(time.RFC3339)
+	if a.Worker != "" {
+		text += " in instance " + a.Worker
+	}
+	if a.Ended != 0 {
+		text += fmt.Sprintf(", %s after %.3f s", a.Outcome, a.Ended.Since(a.Created))
+	}
+	return text
+}
