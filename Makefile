@@ -32,6 +32,7 @@ demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
 
 .PHONY: test
 test: build ## every test: Go, Python, the whole system, the examples (ONLY=name for one step)
+	@scripts/setup.sh multinode
 	@$(PYTHON) scripts/test.py $(ONLY)
 
 .PHONY: test-ray
@@ -63,6 +64,10 @@ bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--q
 .PHONY: bench-streams
 bench-streams: build ## streams beside NATS
 	bench/streams.sh $(ARGS)
+
+.PHONY: bench-tasks
+bench-tasks: build ## durable tasks beside Celery with Redis and DBOS (ARGS="yr backlog" for some parts)
+	bench/tasks.sh $(ARGS)
 
 .PHONY: bench-go
 bench-go: build ## calls of Python functions from a Go program, beside an echo between two (YR_ROUNDS=5)

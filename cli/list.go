@@ -108,7 +108,7 @@ func missing(u answer.Unreachable) string {
 
 // Why shows what something waits for, or why it ended.
 func Why(ctx context.Context, c *client.Client, id string, out *Output) error {
-	e, err := c.Why(ctx, id)
+	e, err := explain(ctx, c, id)
 	if err != nil {
 		return err
 	}

@@ -118,6 +118,8 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 		a.start(), a.stop(), a.status(), a.health(), a.versionCommand(), a.configCommand(),
 		a.list(), a.stream(), a.why(), a.logs(), a.bench(), a.supervise(), a.daemon(),
 		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.cert(), a.dataSystem(), a.top(),
+		a.tasks(),
+		a.multinode(),
 		a.job(),
 	)
 	for _, c := range root.Commands() {

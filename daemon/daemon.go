@@ -227,6 +227,10 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err := d.openJobs(ctx, logs); err != nil {
 		return err
 	}
+	seat, err := d.openTasks(ctx, logs)
+	if err != nil {
+		return err
+	}
 	d.step("agent")
 
 	// The front doors.
@@ -239,6 +243,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),
 		WorkerDir: p.Dir.Workers(),
+		Tasks:     seat,
 		Packages:  d.packages,
 		Submitted: d.jobs,
 		Services:  served, Registry: registered, Records: d.records, Access: logs.Access(),

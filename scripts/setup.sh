@@ -6,6 +6,7 @@
 #   - the Debian packages below whose command is missing, if it may (root or sudo); it never upgrades one
 #   - Go, if `go` is missing or too old for go.mod: into build/tools
 #   - the Python packages of scripts/requirements.txt: into .venv
+#   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
 #   - with `scripts/setup.sh lint`: golangci-lint, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
@@ -114,6 +115,14 @@ go_toolchain
 python_packages
 case ${1:-} in
   '') ;;
+  multinode)
+    if ! cmp -s test/tasks/requirements.txt "$tools/multinode/requirements.txt"; then
+      say "installing multinode into build/tools"
+      python3 -m venv "$tools/multinode"
+      "$tools/multinode/bin/python" -m pip install -q --disable-pip-version-check -r test/tasks/requirements.txt
+      cp test/tasks/requirements.txt "$tools/multinode/"
+    fi
+    ;;
   lint) go_tool golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint "$golangci_lint" ;;
   ray)
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
@@ -124,5 +133,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [lint|ray|generate]" ;;
+  *) die "usage: scripts/setup.sh [lint|multinode|ray|generate]" ;;
 esac

@@ -37,6 +37,7 @@ RACE = [
     "./pkg/supervise/...",
     "./pkg/peer/...",
     "./pkg/durable/...",
+    "./pkg/tasks/home",
     "./master/table/...",
 ]
 NOT_UNIT = {"test", "build"}
@@ -117,6 +118,7 @@ STEPS = [
     pytest("python", "sdk/python/tests", seconds=300),
     go_test("system", "-count=1", "./test", "./test/harness/...", seconds=600),
     go_test("nodes", "-count=1", "-parallel=3", "./test/several", seconds=400),
+    pytest("tasks", "test/tasks", seconds=400),
     pytest("conformance", "test/conformance/python", seconds=300),
     pytest("examples", "examples/python", seconds=300),
 ]

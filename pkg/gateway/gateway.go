@@ -36,6 +36,7 @@ import (
 	"yr/pkg/jobs"
 	"yr/pkg/packages"
 	"yr/pkg/services"
+	"yr/pkg/tasks/home"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
 )
@@ -94,6 +95,8 @@ type Options struct {
 	Frontend, MetaService string // ip:port of the ports for services; "" where there is none
 	MetaStore             string // ip:port of etcd; "" while it listens on no port
 
+	Tasks *home.Seat // nil: not offered
+
 	Metrics prometheus.Gatherer // for /metrics; nil: not offered
 	Log     zerolog.Logger
 }
@@ -110,6 +113,8 @@ type Gateway struct {
 	servers  []*http.Server
 	stop     context.CancelFunc // ends followed logs
 	serving  sync.WaitGroup
+
+	multinode http.Handler // nil: not offered
 }
 
 // New makes a closed Gateway.
@@ -249,6 +254,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	scheduler.New(views).Register(mux)
 	g.frontend.Register(mux)
 	ofServices := prometheus.NewRegistry()
+	g.registerTasks(mux, ofServices)
 	if o.Services != nil {
 		meta.Door{Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
@@ -263,7 +269,7 @@ func (g *Gateway) routes() *http.ServeMux {
 
 func (g *Gateway) serve(life context.Context, l net.Listener, h http.Handler, local bool) {
 	s := &http.Server{
-		Handler:           withBodyLimit(h),
+		Handler:           g.withMultinode(withBodyLimit(h)),
 		MaxHeaderBytes:    maxHeaderBytes,
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,
@@ -284,11 +290,11 @@ func (g *Gateway) serve(life context.Context, l net.Listener, h http.Handler, lo
 	})
 }
 
-// withBodyLimit bounds what a request brings. Calls and packages have larger limits of their own.
+// withBodyLimit bounds what a request brings. Calls, tasks and packages have larger limits of their own.
 func withBodyLimit(next http.Handler) http.Handler {
 	limited := http.MaxBytesHandler(next, maxBodyBytes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if frontend.IsCall(r) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
+		if frontend.IsCall(r) || forTasks(r) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
 			next.ServeHTTP(w, r)
 			return
 		}

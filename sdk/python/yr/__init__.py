@@ -132,6 +132,10 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "AlarmInfo": ("yr.metrics", "AlarmInfo"),
     "AlarmSeverity": ("yr.metrics", "AlarmSeverity"),
     "trace": ("yr.trace", None),
+    # Durable tasks
+    "tasks": ("yr.tasks", None),
+    "task": ("yr.tasks", "task"),
+    "step": ("yr.tasks", "step"),
     # Sandbox and debugger
     "sandbox": ("yr.sandbox", None),
     "DebugServer": ("yr.debugger", "DebugServer"),
@@ -153,6 +157,9 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
 
 # `from yr import *` leaves out what openYuanrong's leaves out.
 _NOT_IN_STAR = {
+    "tasks",
+    "task",
+    "step",
     "cpp_function",
     "java_function",
     "go_function",
@@ -188,6 +195,7 @@ if TYPE_CHECKING:
         fcc as fcc,
         runtime_holder as runtime_holder,
         sandbox as sandbox,
+        tasks as tasks,
         trace as trace,
     )
     from yr.affinity import (
@@ -316,3 +324,4 @@ if TYPE_CHECKING:
         query_global_consumers_num as query_global_consumers_num,
         query_global_producers_num as query_global_producers_num,
     )
+    from yr.tasks import step as step, task as task

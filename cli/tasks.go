@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"yr/pkg/gateway/client"
+	door "yr/pkg/gateway/tasks"
+	"yr/pkg/tasks"
+	"yr/pkg/yr"
+)
+
+func taskTime(t tasks.Time) string { return t.Time().Format(time.RFC3339) }
+
+// ListTasks shows durable tasks, the newest first.
+func ListTasks(ctx context.Context, c *client.Client, f client.TaskFilter, out *Output) error {
+	page, err := c.Tasks(ctx, f)
+	if err != nil {
+		return err
+	}
+	return out.Value(page, func() {
+		var rows [][]any
+		for _, t := range page.Items {
+			v := t.Invocation
+			rows = append(rows, []any{v.ID, brief(t.Project, 24), brief(t.Function, 32), string(v.State), len(v.Attempts), taskTime(v.Created), brief(t.Reason, 60)})
+		}
+		out.Table([]any{"ID", "PROJECT", "NAME", "STATE", "ATTEMPTS", "STARTED", "REASON"}, rows)
+		if page.Next != "" {
+			out.Printf("there are older ones; --limit shows more\n")
+		}
+	})
+}
+
+// ShowTask shows one with its attempts.
+func ShowTask(t tasks.View, out *Output) error {
+	return out.Value(t, func() {
+		var b strings.Builder
+		v := t.Invocation
+		fmt.Fprintf(&b, "task %s is %s: %s\n", v.ID, v.State, t.Reason)
+		line(&b, 2, "project", t.Project)
+		line(&b, 2, "name", t.Function)
+		line(&b, 2, "version", t.Version)
+		line(&b, 2, "started", taskTime(v.Created))
+		line(&b, 2, "key", v.Key)
+		line(&b, 2, "parent", string(v.Parent))
+		for i, a := range v.Attempts {
+			line(&b, 2, fmt.Sprint("attempt ", i+1), a.Explain())
+			line(&b, 4, "error", strings.ReplaceAll(strings.TrimSpace(a.Error), "\n", "\n    "))
+		}
+		out.Printf("%s", Plain(b.String()))
+	})
+}
+
+// explain answers `yr why`. Tasks are known to their home, all else to the agents.
+func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, error) {
+	if !tasks.ID(id).Valid() {
+		return c.Why(ctx, id)
+	}
+	t, err := c.Task(ctx, id)
+	if err != nil {
+		return yr.Explanation{}, err
+	}
+	return yr.Explanation{ID: id, Kind: "task", State: string(t.Invocation.State), Reason: Plain(t.Reason), Worker: t.Invocation.Last().Worker}, nil
+}
+
+// TaskLog shows what the attempts of a task have printed; with follow until it has ended.
+func TaskLog(ctx context.Context, c *client.Client, id string, follow bool, out *Output) error {
+	const lookEvery = 200 * time.Millisecond
+	return out.Relay(func(w io.Writer) (err error) {
+		for part := (door.Log{}); ; {
+			part, err = c.TaskLog(ctx, id, part)
+			if follow && ctx.Err() != nil {
+				return nil //nolint:nilerr // Ctrl-C is how following ends
+			}
+			if err == nil {
+				_, err = w.Write(part.Text)
+			}
+			if err != nil || len(part.Text) == 0 && (part.Ended || !follow) {
+				return err
+			}
+			if len(part.Text) == 0 {
+				time.Sleep(lookEvery)
+			}
+		}
+	})
+}
+
+// ShowProjects shows projects of tasks.
+func ShowProjects(out *Output, projects ...tasks.Project) error {
+	return out.Value(projects, func() {
+		var rows [][]any
+		for _, p := range projects {
+			state, schedules := "ready", []string{}
+			if p.Deleted != 0 {
+				state = "being deleted"
+			}
+			for _, name := range sortedKeys(p.Schedules) {
+				s := p.Schedules[name]
+				schedules = append(schedules, fmt.Sprintf("%s: %s, next at %s", brief(name, 32), s.Cron, taskTime(s.Next)))
+			}
+			rows = append(rows, []any{brief(p.Name, tasks.MaxProjectName), state, time.Duration(p.Retention) * time.Second, strings.Join(schedules, "\n")})
+		}
+		out.Table([]any{"PROJECT", "STATE", "RETENTION", "SCHEDULES"}, rows)
+	})
+}

@@ -1,0 +1,119 @@
+package cmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"yr/cli"
+	"yr/pkg/gateway/client"
+	"yr/pkg/tasks"
+)
+
+func (a *app) tasks() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "tasks",
+		Short: "Look after durable tasks",
+		Example: `  yr tasks list --state failed
+  yr tasks logs -f ID
+  yr tasks retry ID
+  yr tasks retain shop --for 720h`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return usagef("unknown command %q%s; `yr tasks --help` lists the commands", args[0], didYouMean(c.SuggestionsFor(args[0])))
+		},
+		RunE:                       func(c *cobra.Command, _ []string) error { return c.Help() },
+		SuggestionsMinimumDistance: 2,
+	}
+	c.AddCommand(
+		a.tasksList(), a.tasksLogs(), a.tasksProjects(), a.tasksRetain(),
+		a.aboutTask("show ID", "Show a task with its attempts and their errors", (*client.Client).Task),
+		a.aboutTask("cancel ID", "End a task, and those that it has started", (*client.Client).CancelTask),
+		a.aboutTask("retry ID", "Begin again a task that has ended badly", (*client.Client).RetryTask),
+		a.aboutProject("undeploy PROJECT", "Cancel the tasks of a project, and delete it with its results", (*client.Client).DeleteProject),
+	)
+	return c
+}
+
+func (a *app) tasksCommand(use, short string, args cobra.PositionalArgs, do func(context.Context, *client.Client, []string) error) *cobra.Command {
+	var t target
+	return t.longFlags(&cobra.Command{Use: use, Short: short, Args: args, RunE: func(c *cobra.Command, args []string) error {
+		return a.ask(&t, func(at *client.Client) error { return do(c.Context(), at, args) })
+	}})
+}
+
+func (a *app) aboutTask(use, short string, do func(*client.Client, context.Context, string) (tasks.View, error)) *cobra.Command {
+	return a.formatFlag(a.tasksCommand(use, short, taskArg, func(ctx context.Context, at *client.Client, args []string) error {
+		v, err := do(at, ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return cli.ShowTask(v, a.out)
+	}))
+}
+
+func taskArg(c *cobra.Command, args []string) error {
+	if len(args) == 1 && !tasks.ID(args[0]).Valid() {
+		return usagef("%.80q is no ID of a task; `yr tasks list` shows them", args[0])
+	}
+	return oneArg("the ID of a task")(c, args)
+}
+
+func (a *app) aboutProject(use, short string, do func(*client.Client, context.Context, string) (tasks.Project, error)) *cobra.Command {
+	return a.formatFlag(a.tasksCommand(use, short, oneArg("the name of a project"), func(ctx context.Context, at *client.Client, args []string) error {
+		p, err := do(at, ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return cli.ShowProjects(a.out, p)
+	}))
+}
+
+func (a *app) tasksList() *cobra.Command {
+	var f client.TaskFilter
+	c := a.tasksCommand("list", "List tasks, the newest first", noArgs, func(ctx context.Context, at *client.Client, _ []string) error {
+		return cli.ListTasks(ctx, at, f, a.out)
+	})
+	flags := c.Flags()
+	flags.StringVar(&f.Project, "project", "", "only those of this `project`")
+	flags.StringVar(&f.Name, "name", "", "only those of this `function`")
+	flags.StringVar(&f.State, "state", "", "only in this `state`: waiting, running, succeeded, failed, cancelled, timed_out")
+	flags.StringVar(&f.Parent, "parent", "", "only those that the task with this `ID` has started")
+	flags.StringVar(&f.Search, "search", "", "only those with this `text` in their key or last error")
+	flags.IntVar(&f.Limit, "limit", 50, "at most this `number`")
+	return a.formatFlag(c)
+}
+
+func (a *app) tasksLogs() *cobra.Command {
+	var follow bool
+	c := a.tasksCommand("logs [-f] ID", "Show what a task printed", taskArg, func(ctx context.Context, at *client.Client, args []string) error {
+		return cli.TaskLog(ctx, at, args[0], follow, a.out)
+	})
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on until the task has ended")
+	return c
+}
+
+func (a *app) tasksProjects() *cobra.Command {
+	return a.formatFlag(a.tasksCommand("projects", "List projects with their retention and schedules", noArgs, func(ctx context.Context, at *client.Client, _ []string) error {
+		all, err := at.Projects(ctx)
+		if err != nil {
+			return err
+		}
+		return cli.ShowProjects(a.out, all...)
+	}))
+}
+
+func (a *app) tasksRetain() *cobra.Command {
+	var kept time.Duration
+	c := a.aboutProject("retain PROJECT --for TIME", "Say how long a project keeps tasks that have ended", func(at *client.Client, ctx context.Context, name string) (tasks.Project, error) {
+		if kept == 0 {
+			return tasks.Project{}, usagef("yr tasks retain wants a time, as in --for 720h")
+		}
+		return at.Retain(ctx, name, kept.Seconds())
+	})
+	durationVar(c.Flags(), &kept, "for", 0, "the `time` after a task's end")
+	return c
+}

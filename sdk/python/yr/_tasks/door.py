@@ -1,0 +1,115 @@
+"""Requests to the home of tasks, by way of this process's node."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import os
+import time
+from typing import Any
+from urllib.parse import urlencode
+
+import msgpack
+
+from yr._core.current import current, require
+from yr._core.http import Connection
+from yr.exception import YRError, YRRuntimeError, YRValueError
+from yr.runtime_holder import global_runtime
+
+from . import errors
+
+PATIENCE = 60.0  # seconds for which a request is made again: longer than it takes to replace a master
+_ANSWER_WITHIN = 45.0
+_HEADERS = {"Content-Type": "application/msgpack"}
+_PASSING = (3002, 4002, 9000, 9008, 9010)  # codes of a cluster that may be back soon
+_KINDS: dict[int, type[YRError]] = {
+    errors.INVALID: YRValueError,
+    errors.CONFLICT: errors.TaskError,
+    errors.NOT_FOUND: errors.NotFound,
+}
+
+_idle: list[tuple[tuple[int, Any], Connection]] = []  # with the process and the node that each is for
+
+
+class Away(YRRuntimeError):
+    """The cluster did not answer in time."""
+
+
+def session() -> Any:
+    """That of this process."""
+    runtime = global_runtime.get_runtime()
+    try:
+        return runtime.session
+    except RuntimeError:
+        raise YRRuntimeError("tasks need a cluster; in local mode call the function itself") from None
+
+
+def tenant() -> str:
+    """That of this process."""
+    return require().tenant
+
+
+def blocking() -> Any:
+    """A context for waiting, in which a worker lends its CPU share to what it waits for."""
+    return (getattr(current(), "blocking", None) or contextlib.nullcontext)()
+
+
+def get(path: str, **query: Any) -> Any:
+    """Read something."""
+    return _ask("GET", f"{path}?{urlencode(query)}", None, PATIENCE)
+
+
+def post(path: str, body: dict[str, Any], patience: float = PATIENCE) -> Any:
+    """Have something done. When it has to be sent again, ``body["again"]`` says so."""
+    return _ask("POST", path, body, patience)
+
+
+def _ask(method: str, path: str, body: dict[str, Any] | None, patience: float) -> Any:
+    where, deadline, pause = session().path, time.monotonic() + patience, 0.0
+    while True:
+        packed = None if body is None else msgpack.packb(body, unicode_errors="backslashreplace")
+        try:
+            status, answer = _exchange(where, method, path, packed, min(_ANSWER_WITHIN, patience))
+        except (OSError, http.client.HTTPException) as e:
+            why = f"the node does not answer ({e}); see `yr status`"
+        else:
+            if status == 200:
+                return msgpack.unpackb(answer)
+            refusal = json.loads(answer)
+            code, why = refusal["code"], refusal["message"]
+            if code not in _PASSING:
+                raise _KINDS.get(code, YRRuntimeError)(code, message=why)
+        if time.monotonic() + pause > deadline:
+            raise Away(3002, message=f"no answer about tasks within {patience:.0f} s: {why}")
+        if body is not None:
+            body["again"] = True
+        time.sleep(pause)
+        pause = min(0.5, 2 * pause + 0.01)
+
+
+def _exchange(where: Any, method: str, path: str, body: bytes | None, timeout: float) -> tuple[int, bytes]:
+    owner = (os.getpid(), where)
+    connection = _take(owner) or Connection(where, timeout)
+    try:
+        if connection.sock is not None and connection.timeout != timeout:
+            getattr(connection.sock, "carrier", connection).sock.settimeout(timeout)
+        connection.timeout = timeout
+        connection.request(method, "/yr/v1/tasks" + path, body, _HEADERS)
+        response = connection.getresponse()
+        answer = response.read()
+    except BaseException:
+        connection.close()
+        raise
+    _idle.append((owner, connection))
+    return response.status, answer
+
+
+def _take(owner: tuple[int, Any]) -> Connection | None:
+    with contextlib.suppress(IndexError):
+        while True:
+            whose, connection = _idle.pop()
+            if whose == owner:
+                return connection
+            connection.close()
+    return None

@@ -1,0 +1,33 @@
+"""How tasks end badly."""
+
+from __future__ import annotations
+
+from yr.exception import YRError
+
+INVALID, RAISED, CONFLICT, NOT_FOUND = 1001, 2002, 4206, 4299
+
+
+class TaskError(YRError):
+    """A task has no result, or cannot be changed as was asked."""
+
+
+class Failed(TaskError):
+    """Its last attempt has raised, or was lost. The text has the traceback."""
+
+
+class Cancelled(TaskError):
+    """It was cancelled. Raised in the task, and where its result is asked for."""
+
+
+class TimedOut(TaskError):
+    """An attempt took longer than its ``timeout``. Raised in the task, and where its result is asked for."""
+
+
+class NotFound(TaskError, LookupError):
+    """There is no such task, or its retention is over."""
+
+
+def of_state(state: str, text: str) -> TaskError:
+    """The exception for a task that ends in ``state``."""
+    kind, code = {"cancelled": (Cancelled, 9008), "timed_out": (TimedOut, 9010)}.get(state, (Failed, RAISED))
+    return kind(code, message=text)

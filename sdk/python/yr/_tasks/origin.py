@@ -1,0 +1,76 @@
+"""Where a task's function comes from: a declaration in this program, or a name in the cluster."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import sys
+from typing import Any, Callable
+
+from yr.exception import YRValueError
+
+from . import attempt, door, errors, values
+
+
+@dataclasses.dataclass
+class Origin:
+    """Finds the queue of a function, once for each session."""
+
+    name: str
+    project: str
+    function: Callable[..., Any] | None = None
+    policy: dict[str, Any] = dataclasses.field(default_factory=dict)
+    needs: dict[str, Any] = dataclasses.field(default_factory=dict)
+    cron: str = ""
+    found: tuple[Any, dict[str, Any]] | None = None  # the session, and the cluster's answer
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "found": None}
+
+    def find(self) -> dict[str, Any]:
+        """Return ``queue`` and ``runner``."""
+        session, found, host = door.session(), self.found, attempt.host
+        if found and found[0] is session:
+            return found[1]
+        if self.function is None:
+            answer: dict[str, Any] = door.get("/functions", project=self._project(), name=self.name)
+        elif host and self.function is getattr(host.runner, "function", None):  # it starts itself
+            answer = {"queue": host.function["queue"], "runner": "native"}
+        else:
+            return self.declare(deploy=False)
+        self.found = session, answer
+        return answer
+
+    def declare(self, deploy: bool) -> dict[str, Any]:
+        """Store the function as it is now."""
+        if self.function is None:
+            raise YRValueError(errors.INVALID, message=f"task {self.name} was found by its name; deploy its definition")
+        environment = {**_inherited(), **self.needs}
+        function = {"project": self._project(), "name": self.name, "policy": self.policy, "environment": environment}
+        code = values.dumps(self.function, f"the code of task {self.name}", values.MAX_VALUE)
+        body = {"function": function, "code": code, "deploy": deploy, "cron": self.cron}
+        answer: dict[str, Any] = door.post("/functions", body)
+        self.found = door.session(), answer
+        return answer
+
+    def _project(self) -> str:
+        host = attempt.host
+        return self.project or (host.function["project"] if host else door.tenant())
+
+
+def _inherited() -> dict[str, Any]:
+    """The workers of a task are made like those of the program, or of the task, that declares it."""
+    if attempt.host:
+        return dict(attempt.host.function["environment"])
+    hello = door.session().hello
+    given = json.loads(hello["runtime_env"] or "{}")
+    pip = given.get("pip", [])
+    return {
+        "tenant": door.tenant(),
+        "interpreter": "" if hello["apart"] else hello["interpreter"],
+        "runtime": "python{}.{}".format(*sys.version_info),
+        "code_paths": hello["code_paths"],
+        "working_dir": given.get("working_dir", ""),
+        "pip": pip.get("packages", []) if isinstance(pip, dict) else pip,
+        "variables": {**hello["env_vars"], **given.get("env_vars", {})},
+    }

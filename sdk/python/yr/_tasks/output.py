@@ -1,0 +1,38 @@
+"""What a worker's attempts print, by whatever means: standard output and error are one file without a name."""
+
+from __future__ import annotations
+
+import os
+import sys
+import tempfile
+from typing import Any
+
+MAX_LOG = 4 << 20  # bytes of an attempt
+_FULL = b"\nyr: the log of this attempt has reached 4 MiB; the rest is left out\n"
+
+
+class Output:
+    """A file never makes a writer wait, as a pipe would. One thread at a time may use this."""
+
+    def __init__(self) -> None:
+        with tempfile.TemporaryFile("a+b") as file:
+            self._fd = os.open(f"/proc/self/fd/{file.fileno()}", os.O_RDWR | os.O_APPEND)
+        streams: tuple[Any, ...] = (sys.stdout, sys.stderr)
+        for number, stream in enumerate(streams, 1):
+            stream.reconfigure(line_buffering=True)
+            os.dup2(self._fd, number)
+        self._taken = 0
+
+    def take(self, news: dict[str, Any], last: bool) -> None:
+        """hot: add what is new to ``news``. After the ``last`` time the next attempt's log begins."""
+        size = os.lseek(self._fd, 0, os.SEEK_END)
+        if self._taken < size and self._taken <= MAX_LOG:
+            text = os.pread(self._fd, min(size, MAX_LOG) - self._taken, self._taken)
+            if size > MAX_LOG:
+                text += _FULL
+            self._taken += len(text)
+            news["log"], news["log_end"] = text, self._taken
+        if size and (last or self._taken > MAX_LOG):
+            os.ftruncate(self._fd, 0)
+        if last:
+            self._taken = 0

@@ -1,0 +1,170 @@
+"""A task that was started: waiting for it, looking at it, changing it."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import datetime
+import math
+import re
+import time
+from collections.abc import Generator, Iterable, Iterator
+from typing import Any, Generic, TypeVar
+
+from yr.exception import GetTimeoutError, YRValueError
+
+from . import door, errors, values
+
+R = TypeVar("R")
+
+_AT_ONCE = 1000  # tasks of one request
+_LONGEST = 10.0  # seconds that one request waits
+_SLACK = 2.0  # seconds beyond a caller's timeout that an answer may take
+_OPEN = ("waiting", "running")
+_is_id = re.compile("inv-[0-9a-f]{32}").fullmatch
+
+
+@dataclasses.dataclass(frozen=True)
+class Status:
+    """How far a task is."""
+
+    id: str
+    project: str
+    name: str
+    state: str  # waiting, running, succeeded, failed, cancelled, timed_out
+    reason: str
+    attempts: int
+    error: str  # of the last attempt
+    key: str
+    started: datetime.datetime
+
+
+def _status(view: dict[str, Any]) -> Status:
+    task = view["invocation"]
+    attempts = task.get("attempts", [])
+    return Status(
+        id=task["id"],
+        project=view["project"],
+        name=view["function"],
+        state=task["state"],
+        reason=view["reason"],
+        attempts=len(attempts),
+        error=attempts[-1].get("error", "") if attempts else "",
+        key=task.get("key", ""),
+        started=datetime.datetime.fromtimestamp(task["created"] / 1e6, datetime.timezone.utc),
+    )
+
+
+class Run(Generic[R]):
+    """A task that was started. ``Run(id)`` is the same one in any program; ``await run`` is its result."""
+
+    def __init__(self, id: str) -> None:
+        if not _is_id(id):
+            raise YRValueError(errors.INVALID, message=f"{id!r:.80} is no ID of a task; `yr tasks list` shows them")
+        self.id = id
+
+    def __repr__(self) -> str:
+        return f"Run({self.id!r})"
+
+    def result(self, timeout: float | None = None) -> R:
+        """Wait for the end, and return what the function has returned.
+
+        Raises:
+            Failed, Cancelled, TimedOut: it has ended so.
+            yr.GetTimeoutError: it has not ended within ``timeout`` seconds, and goes on.
+        """
+        return results([self], timeout)[0]
+
+    def __await__(self) -> Generator[Any, None, R]:
+        return self._result().__await__()
+
+    async def _result(self) -> Any:
+        pause = 0.0  # short requests, so that many can wait on the few threads of a loop
+        with door.blocking():
+            while not (ended := await asyncio.to_thread(door.post, "/wait", {"ids": [self.id], "seconds": 0.01})):
+                await asyncio.sleep(pause)
+                pause = min(0.5, 1.2 * pause + 0.005)
+        return _value(ended[0])
+
+    def progress(self) -> Iterator[Any]:
+        """Go through what the task yields or gives to ``progress``, until it ends. Of quick values the latest comes."""
+        seen = 0
+        while True:
+            with door.blocking():
+                answer = door.post("/wait", {"ids": [self.id], "seconds": _LONGEST, "outputs": seen})
+            for now in answer:
+                if now["state"] not in _OPEN:
+                    return
+                seen = now["outputs"]
+                if now["output"]:
+                    yield values.loads(now["output"])
+
+    def status(self) -> Status:
+        """Say how far it is."""
+        return _status(door.get(f"/{self.id}"))
+
+    def logs(self) -> str:
+        """Return what its attempts have printed until now."""
+        parts, part = [], door.get(f"/{self.id}/log")
+        while part["text"]:
+            parts.append(part["text"])
+            part = door.get(f"/{self.id}/log", **{"attempt": part["attempt"], "from": part["from"]})
+        return b"".join(parts).decode(errors="replace")
+
+    def cancel(self) -> bool:
+        """Ask for its end, and for that of the tasks that it has started. ``False``: it has ended before."""
+        try:
+            door.post(f"/{self.id}/cancel", {})
+        except errors.TaskError as e:
+            if e.code != errors.CONFLICT:
+                raise
+            return False
+        return True
+
+    def retry(self) -> Run[R]:
+        """Begin again after a bad end, with all retries. Steps that were taken stay so."""
+        return Run(door.post(f"/{self.id}/retry", {})["invocation"]["id"])
+
+
+def results(runs: Iterable[Run[R]], timeout: float | None = None) -> list[R]:
+    """``Run.result`` of many, in their order and with few requests."""
+    ids = [run.id for run in runs]
+    deadline = math.inf if timeout is None else time.monotonic() + timeout
+    ended: dict[str, Any] = {}
+    with door.blocking():
+        for at in range(0, len(ids), _AT_ONCE):
+            while missing := [id for id in ids[at : at + _AT_ONCE] if id not in ended]:
+                news = _wait(missing, max(0.0, deadline - time.monotonic()))
+                if not news and time.monotonic() >= deadline:
+                    text = f"task {missing[0]} has not ended within {timeout} s; see `yr why {missing[0]}`"
+                    raise GetTimeoutError(4005, message=text)
+                ended.update((now["id"], now) for now in news)
+    return [_value(ended[id]) for id in ids]
+
+
+def _wait(ids: list[str], left: float) -> Any:
+    try:
+        return door.post("/wait", {"ids": ids, "seconds": min(left, _LONGEST)}, min(left + _SLACK, door.PATIENCE))
+    except door.Away:
+        if left + _SLACK > door.PATIENCE:
+            raise
+        return []
+
+
+def _value(ended: dict[str, Any]) -> Any:
+    state = ended["state"]
+    if state == "succeeded":
+        return values.loads(ended["output"])
+    text = f"task {ended['id']} {state.replace('_', ' ')}"
+    raise errors.of_state(state, f"{text}: {ended['error']}" if "error" in ended else text)
+
+
+def search(text: str = "", *, project: str = "", name: str = "", state: str = "", parent: str = "") -> Iterator[Status]:
+    """Go through tasks, the newest first: all, or those that match and have ``text`` in their key or last error."""
+    query = {"search": text, "project": project, "name": name, "state": state, "parent": parent}
+    while True:
+        page = door.get("", **query)
+        yield from map(_status, page["items"])
+        if "next" not in page:
+            return
+        query["from"] = page["next"]

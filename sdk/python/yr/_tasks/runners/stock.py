@@ -1,0 +1,109 @@
+"""Attempts of functions that ``multinode`` has deployed: its own worker, in a process for each.
+
+The process is forked from this one, which has the client imported. It tells the home of its start, progress and
+result itself.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import gc
+import importlib
+import os
+import pathlib
+import select
+import signal
+import tempfile
+import time
+import traceback
+from typing import Any, NoReturn
+
+from yr._tasks import attempt as attempts, door
+from yr._tasks.attempt import Attempt
+from yr._worker.ending import leave
+from yr.sandbox import _guard
+
+_LOOK_EVERY = 0.02  # seconds
+_MAX_SKEW = 30.0  # seconds by which this node's clock may be behind the home's
+
+
+class Runner:
+    """Lives in the project's folder and environment."""
+
+    def __init__(self, function: dict[str, Any], code: bytes, key: str) -> None:
+        self._folder = pathlib.Path.cwd()
+        self._worker, self._config, self._api, imports = (
+            importlib.import_module(f"multinode.{name}")
+            for name in ("worker.runner", "config", "utils.api", "utils.dynamic_imports")
+        )
+        os.environ.update(
+            MULTINODE_API_URL=f"http://{os.environ['POSIX_LISTEN_ADDR']}/multinode",
+            MULTINODE_API_KEY=key,
+            MULTINODE_PROJECT_NAME=function["project"],
+            MULTINODE_VERSION_ID=function["version"],
+            MULTINODE_FUNCTION_NAME=function["name"],
+            PYTHONPATH=os.pathsep.join(filter(None, [str(self._folder), os.environ.get("PYTHONPATH")])),
+            PYTHONUNBUFFERED="1",
+        )
+        if not key:
+            _try(imports, self._folder)
+        _guard.adopt_orphans()
+        gc.freeze()  # the end of a child need not go through all this
+
+    def run(self, attempt: Attempt) -> dict[str, Any]:
+        """Return when no process of the attempt is left. What this says counts if the attempt has said nothing."""
+        with tempfile.TemporaryDirectory(prefix="yr_task_") as scratch:
+            pid = os.fork()
+            if not pid:
+                self._be_worker(attempt, scratch)
+            code = _watch(pid, attempt)
+            _guard.end_all()
+        how = f"was ended by signal {-code}" if code < 0 else f"ended with status {code}"
+        return {"outcome": "lost", "error": f"its process {how} and left no result"}
+
+    def stop(self) -> None:
+        """Nothing: ``run`` looks for itself."""
+
+    def _be_worker(self, attempt: Attempt, scratch: str) -> NoReturn:
+        code = 1
+        try:
+            attempts.host = None
+            os.environ["TMPDIR"] = tempfile.tempdir = scratch
+            os.environ["MULTINODE_INVOCATION_ID"] = attempt.id
+            os.environ["MULTINODE_EXECUTION_ID"] = f"exe-{attempt.number:08x}{attempt.id[12:]}"
+            client = self._api.get_authenticated_client(self._config.load_config_from_env())
+            self._worker.WorkerRunner(client, self._worker.WorkerContext.from_env(), self._folder).run_worker()
+            code = 0
+        except BaseException:
+            traceback.print_exc()
+        finally:
+            try:
+                leave(code, lambda: None)
+            finally:
+                os._exit(code)
+
+
+def _try(imports: Any, folder: pathlib.Path) -> None:
+    try:
+        imports.import_multinode_object_from_dir(folder)
+    except Exception as e:
+        if type(e).__name__ != "MissingEnvironmentVariableError" and getattr(e, "status", 0) != 403:
+            raise  # those two say that main.py looks for a deployed function, for which only a real worker has a key
+
+
+def _watch(pid: int, attempt: Attempt) -> int:
+    """Wait for a process, pass on the order to stop, and return its exit code."""
+    told = lent = False
+    with contextlib.ExitStack() as stack:
+        fd = os.pidfd_open(pid)
+        stack.callback(os.close, fd)
+        while not select.select([fd], [], [], _LOOK_EVERY)[0]:
+            if attempt._children and not lent:  # or parents would fill the cluster and wait for ever
+                lent = True
+                stack.enter_context(door.blocking())
+            # The worker tells a time-out from a cancellation by its own clock.
+            early = attempt._stop == "timed_out" and 0 < attempt._work["deadline"] / 1e6 - time.time() < _MAX_SKEW
+            if attempt._stop and not told and not early:
+                told = True
+                os.kill(pid, signal.SIGTERM)
+    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])

@@ -1,0 +1,205 @@
+"""Declaring and starting tasks."""
+
+from __future__ import annotations
+
+import os
+import typing
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, overload
+
+from yr.exception import YRTypeError, YRValueError
+
+from . import attempt, door, errors, values
+from .origin import Origin
+from .run import Run
+
+R = TypeVar("R")
+if TYPE_CHECKING:
+    from collections.abc import Coroutine, Generator
+    from typing import ParamSpec, Protocol
+
+    P = ParamSpec("P")
+
+    class _Decorator(Protocol):
+        @overload
+        def __call__(self, function: Callable[P, Coroutine[Any, Any, R]], /) -> Task[P, R]: ...
+        @overload
+        def __call__(self, function: Callable[P, Generator[Any, Any, Any]], /) -> Task[P, Any]: ...
+        @overload
+        def __call__(self, function: Callable[P, R], /) -> Task[P, R]: ...
+
+else:
+    P = getattr(typing, "ParamSpec", TypeVar)("P")  # Python 3.9 has none
+
+_BATCH, _BATCH_BYTES, _BATCH_VALUES = 250, (256 << 10) - values.INLINE, 8
+
+
+class Task(Generic[P, R]):
+    """A function that can be started durably. ``yr.task`` and ``yr.tasks.find`` make one."""
+
+    def __init__(self, origin: Origin, options: dict[str, Any]) -> None:
+        self._origin = origin
+        self._options = options
+
+    def __repr__(self) -> str:
+        return f"<task {self._origin.name}>"
+
+    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """Call the plain function, here and now."""
+        if self._origin.function is None:
+            raise YRTypeError(errors.INVALID, message=f"{self} was found by its name; use start()")
+        return self._origin.function(*args, **kwargs)
+
+    def options(self, *, key: str | None = None, priority: int | None = None, delay: float | None = None) -> Task[P, R]:
+        """Return the same task with options for its starts.
+
+        Args:
+            key: a further start with this key returns the first one's run, as long as that is kept.
+            priority: -100 to 100; among the waiting tasks of this function the higher one runs first.
+            delay: seconds before it may run.
+        """
+        given = {"key": key, "priority": priority, "delay": delay}
+        return Task(self._origin, {**self._options, **{k: v for k, v in given.items() if v is not None}})
+
+    def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
+        """Start it, and return when that is on disk."""
+        inputs = self._inputs()
+        return self._send([inputs.of(args, kwargs)], inputs)[0]
+
+    def map(self, *iterables: Iterable[Any]) -> list[Run[R]]:
+        """Start it as the built-in ``map`` would call it, with one write to the disk for up to 250."""
+        if "key" in self._options:
+            raise YRValueError(errors.INVALID, message="a key names one task; use start() with it, not map()")
+        runs: list[Run[R]] = []
+        batch, size, inputs = [], 0, self._inputs()
+        for args in zip(*iterables):
+            batch.append(inputs.of(args, {}))
+            size += len(batch[-1])
+            if len(batch) == _BATCH or size > _BATCH_BYTES or len(inputs.values) > _BATCH_VALUES or inputs.plain:
+                runs += self._send(batch, inputs)
+                batch, size, inputs = [], 0, self._inputs()
+        return runs + self._send(batch, inputs) if batch else runs
+
+    def deploy(self) -> None:
+        """Make this the function that ``find`` finds, and its ``cron`` the schedule; without one, end the schedule."""
+        self._origin.declare(deploy=True)
+
+    def _inputs(self) -> values.Inputs:
+        return values.Inputs(plain=self._origin.find()["runner"] != "native")
+
+    def _send(self, batch: list[bytes], inputs: values.Inputs) -> list[Run[R]]:
+        body = {**self._options, "inputs": batch, "values": list(inputs.values), "request": os.urandom(16).hex()}
+        if parent := attempt.current():
+            body["parent"] = parent.id
+        try:
+            return self._post(body, inputs)
+        except errors.NotFound:  # the version was not used for long, or its project was deleted
+            self._origin.found = None
+            return self._post(body, inputs)
+
+    def _post(self, body: dict[str, Any], inputs: values.Inputs) -> list[Run[R]]:
+        body["queue"] = queue = self._origin.find()["queue"]
+        try:
+            ids = door.post("", body)
+        except errors.NotFound:
+            for value in inputs.values.values():
+                door.post("/values", {"queue": queue, "value": value})
+            ids = door.post("", body)
+        return list(map(Run, ids))
+
+
+def find(name: str, project: str = "") -> Task[..., Any]:
+    """The latest version of a task that some program has deployed or started. Raises ``NotFound``."""
+    origin = Origin(name, project)
+    origin.find()
+    return Task(origin, {})
+
+
+@overload
+def task(function: Callable[P, Coroutine[Any, Any, R]], /) -> Task[P, R]: ...
+@overload
+def task(function: Callable[P, Generator[Any, Any, Any]], /) -> Task[P, Any]: ...
+@overload
+def task(function: Callable[P, R], /) -> Task[P, R]: ...
+@overload
+def task(
+    *,
+    name: str = ...,
+    project: str = ...,
+    retries: int = ...,
+    backoff: float = ...,
+    max_backoff: float = ...,
+    jitter: float = ...,
+    crashes: int = ...,
+    timeout: float | None = ...,
+    grace: float = ...,
+    concurrency: int = ...,
+    priority: int = ...,
+    cron: str = ...,
+    cpu: float = ...,
+    memory: float = ...,
+    resources: Mapping[str, float] | None = ...,
+    pip: Sequence[str] | None = ...,
+) -> _Decorator: ...
+def task(
+    function: Any = None,
+    /,
+    *,
+    name: str = "",
+    project: str = "",
+    retries: int = 0,
+    backoff: float = 1.0,
+    max_backoff: float = 600.0,
+    jitter: float = 0.5,
+    crashes: int = 10,
+    timeout: float | None = None,
+    grace: float = 30.0,
+    concurrency: int = 1000,
+    priority: int = 0,
+    cron: str = "",
+    cpu: float = 500,
+    memory: float = 128,
+    resources: Mapping[str, float] | None = None,
+    pip: Sequence[str] | None = None,
+) -> Any:
+    """Make a function, a coroutine function or a generator a durable task. Times are seconds.
+
+    Args:
+        function: with ``@yr.task`` alone.
+        name: in lists, and for ``find``, keys and ``concurrency``; the function's own if none is given.
+        project: what is kept and deleted together; by default called like the tenant.
+        retries: further attempts after it has raised or timed out.
+        backoff: the pause before the first retry, which doubles.
+        max_backoff: the longest pause.
+        jitter: the share of a pause that may be left out by chance.
+        crashes: further attempts after its worker, its node or the cluster went down.
+        timeout: of each attempt; then ``TimedOut`` is raised in it.
+        grace: from ``Cancelled`` or ``TimedOut`` until the worker is killed.
+        concurrency: how many run at once in the whole cluster.
+        priority: see ``Task.options``.
+        cron: when it starts by itself, without arguments, after ``Task.deploy``; in UTC.
+        cpu: millicores of each worker.
+        memory: MB of each worker.
+        resources: others that each worker needs.
+        pip: packages to install for it.
+    """
+    policy = {
+        "retries": retries,
+        "backoff": backoff,
+        "max_backoff": max_backoff,
+        "jitter": jitter,
+        "crashes": crashes,
+        "timeout": timeout or 0,
+        "grace": grace,
+        "concurrency": concurrency,
+    }
+    needs: dict[str, Any] = {"cpu": cpu, "memory": memory, "resources": dict(resources or {})}
+    if pip is not None:
+        needs["pip"] = [pip] if isinstance(pip, str) else list(pip)
+
+    def declare(function: Any) -> Any:
+        if not callable(function):
+            raise YRTypeError(errors.INVALID, message=f"yr.task takes a function, or options by name: {function!r:.80}")
+        return Task(Origin(name or function.__name__, project, function, policy, needs, cron), {"priority": priority})
+
+    return declare if function is None else declare(function)

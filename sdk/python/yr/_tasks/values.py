@@ -1,0 +1,105 @@
+"""Arguments and results as they are stored: pickles, or JSON where somebody else than ``yr.task`` has started it."""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import json
+import pickle
+from typing import Any
+
+from yr import _code, apis
+from yr._core.serialization import SCALARS
+from yr.exception import YRValueError
+from yr.object_ref import ObjectRef
+
+from . import door, errors
+
+INLINE = 64 << 10  # bytes of arguments; larger ones are a stored value
+MAX_VALUE = 60 << 20
+MAX_OUTPUT = 8 << 20
+
+
+def is_pickle(data: bytes) -> bool:
+    """Tell it from JSON."""
+    return data[:1] == pickle.PROTO
+
+
+def dumps(value: Any, what: str, most: int) -> bytes:
+    """Pickle ``value``, with the definitions that it needs."""
+    data, references = (pickle.dumps(value, 5), ()) if type(value) in SCALARS else _code._dumps(value)
+    if references:
+        advice = "objects end with their program; give a task an ObjectRef as an argument of its own, or its value"
+        raise YRValueError(errors.INVALID, message=f"{what} holds an ObjectRef: {advice}")
+    return _bounded(data, what, most)
+
+
+def as_json(value: Any, what: str, most: int) -> bytes:
+    """Write plain data for those who read no pickles."""
+    return _bounded(json.dumps(value).encode(), what, most)
+
+
+def _bounded(data: bytes, what: str, most: int) -> bytes:
+    if len(data) > most:
+        advice = "keep it in a file or under a key, and pass the name"
+        raise YRValueError(errors.INVALID, message=f"{what} has {len(data)} bytes, and at most {most} fit; {advice}")
+    return data
+
+
+def loads(data: bytes) -> Any:
+    """Read a result."""
+    return pickle.loads(data) if is_pickle(data) else json.loads(data or b"null")
+
+
+class Inputs:
+    """Makes the inputs of tasks, and collects the values that they refer to."""
+
+    def __init__(self, plain: bool) -> None:
+        self.plain = plain  # JSON, for a function of multinode
+        self.values: dict[str, bytes] = {}  # by SHA-256
+        self._objects: dict[ObjectRef[Any], Stored] = {}
+
+    def of(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
+        """hot: one input."""
+        if self.plain:
+            return as_json([args, kwargs], "the input of a task", MAX_VALUE)
+        if not kwargs and SCALARS.issuperset(map(type, args)):
+            data = pickle.dumps((args, kwargs), 5)
+            if len(data) <= INLINE:
+                return data
+        both = tuple(map(self._kept, args)), {name: self._kept(arg) for name, arg in kwargs.items()}
+        data = dumps(both, "the input of a task", MAX_VALUE)
+        return data if len(data) <= INLINE else pickle.dumps(self._store(data), 5)
+
+    def _kept(self, arg: Any) -> Any:
+        if not isinstance(arg, ObjectRef):
+            return arg
+        if arg not in self._objects:
+            self._objects[arg] = self._store(dumps(apis.get(arg), "an object for a task", MAX_VALUE))
+        return self._objects[arg]
+
+    def _store(self, data: bytes) -> Stored:
+        digest = hashlib.sha256(data).hexdigest()
+        self.values[digest] = data
+        return Stored(digest)
+
+
+class Stored:
+    """Stands in an input for a value of the task's queue, and is that value when a worker unpickles it."""
+
+    queue = 0  # of this worker
+
+    def __init__(self, digest: str) -> None:
+        self._digest = digest
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _stored, (self._digest,)
+
+
+def _stored(digest: str) -> Any:
+    return pickle.loads(_fetch(digest))
+
+
+@functools.lru_cache(maxsize=2)
+def _fetch(digest: str) -> Any:
+    return door.get("/values", queue=Stored.queue, sha256=digest)

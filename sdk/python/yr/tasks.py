@@ -1,0 +1,35 @@
+"""Durable tasks: functions whose calls are on disk before ``start`` returns, and run until they have ended.
+
+    @yr.task(retries=3)
+    def invoice(order: int) -> str:
+        ...
+
+    run = invoice.start(7)      # the program may end now, and the cluster may be restarted
+    print(run.result())
+
+docs/tasks.md has the whole of it.
+"""
+
+from yr._tasks.attempt import Attempt, current, progress, step
+from yr._tasks.errors import Cancelled, Failed, NotFound, TaskError, TimedOut
+from yr._tasks.run import Run, Status, results, search
+from yr._tasks.task import Task, find, task
+
+__all__ = [
+    "Attempt",
+    "Cancelled",
+    "Failed",
+    "NotFound",
+    "Run",
+    "Status",
+    "Task",
+    "TaskError",
+    "TimedOut",
+    "current",
+    "find",
+    "progress",
+    "results",
+    "search",
+    "step",
+    "task",
+]
