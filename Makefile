@@ -66,7 +66,7 @@ bench-streams: build ## streams beside NATS
 	bench/streams.sh $(ARGS)
 
 .PHONY: bench-tasks
-bench-tasks: build ## durable tasks beside Celery with Redis and DBOS (ARGS="yr backlog" for some parts)
+bench-tasks: build ## durable tasks beside Celery with Redis and Temporal (ARGS="yr backlog" for some parts)
 	bench/tasks.sh $(ARGS)
 
 .PHONY: bench-go

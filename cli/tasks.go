@@ -44,6 +44,7 @@ func ShowTask(t tasks.View, out *Output) error {
 		line(&b, 2, "name", t.Function)
 		line(&b, 2, "version", t.Version)
 		line(&b, 2, "started", taskTime(v.Created))
+		line(&b, 2, "home", string(t.Home))
 		line(&b, 2, "key", v.Key)
 		line(&b, 2, "parent", string(v.Parent))
 		for i, a := range v.Attempts {
@@ -63,7 +64,7 @@ func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, 
 	if err != nil {
 		return yr.Explanation{}, err
 	}
-	return yr.Explanation{ID: id, Kind: "task", State: string(t.Invocation.State), Reason: Plain(t.Reason), Worker: t.Invocation.Last().Worker}, nil
+	return yr.Explanation{ID: id, Kind: "task", Node: t.Home, State: string(t.Invocation.State), Reason: Plain(t.Reason), Worker: t.Invocation.Last().Worker}, nil
 }
 
 // TaskLog shows what the attempts of a task have printed; with follow until it has ended.

@@ -146,6 +146,7 @@ type View struct {
 	Project    string      `json:"project"`
 	Version    string      `json:"version"`
 	Function   string      `json:"function"`
+	Home       yr.Node     `json:"home"` // the master that runs tasks now
 	Reason     string      `json:"reason"`
 	Invocation *Invocation `json:"invocation"`
 }

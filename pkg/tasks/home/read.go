@@ -25,10 +25,13 @@ func (h *Home) Get(ctx context.Context, id tasks.ID) (v *tasks.Invocation, err e
 
 // View shows an invocation to people.
 func (h *Home) View(v *tasks.Invocation) tasks.View {
+	f, obstacle := new(tasks.Function), "its project is gone"
 	if q := h.queue(v.ID.Queue()); q != nil {
-		return tasks.ViewOf(q.f, v, q.obstacle.Load().(string))
+		f, obstacle = q.f, q.obstacle.Load().(string)
 	}
-	return tasks.ViewOf(new(tasks.Function), v, "its project is gone")
+	view := tasks.ViewOf(f, v, obstacle)
+	view.Home = h.opt.Node
+	return view
 }
 
 // Step returns what a step has returned in an earlier attempt; nothing if it has not.

@@ -1,0 +1,117 @@
+package tasks
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+)
+
+// story is an invocation, and what can happen to it.
+type story struct {
+	Invocation
+	p   Policy
+	now Time
+}
+
+func begin(p Policy) *story {
+	s := &story{p: p, now: 1e15}
+	s.ID = NewID(1, s.now, 7)
+	s.Begin(&p, s.now)
+	return s
+}
+
+func (s *story) happens(event string) {
+	passed, err := time.ParseDuration(event)
+	switch {
+	case err == nil:
+		s.now = s.now.Add(passed.Seconds())
+	case event == "cancel":
+		s.Cancel(s.now)
+	case event == "retry":
+		_ = s.Retry(&s.p, s.now)
+	case event == "hand":
+		if s.Ready() {
+			s.Hand(&s.p, "worker", s.now)
+		}
+	case s.State != Running:
+	case event == "back":
+		s.TakeBack()
+	default:
+		s.End(&s.p, State(event), "why", s.now)
+	}
+	s.Advance(&s.p, s.now)
+}
+
+func TestWhatBecomesOfAnInvocation(t *testing.T) {
+	for name, row := range map[string]struct {
+		p        Policy
+		events   string
+		state    State
+		attempts int
+	}{
+		"a failure is final without retries": {Policy{Crashes: 9}, "hand failed hand", Failed, 1},
+		"a retry waits for its pause":        {Policy{Retries: 2, Backoff: 2, MaxBackoff: 9}, "hand failed 2s hand failed 3s hand", Waiting, 2},
+		"a pause has its bound":              {Policy{Retries: 2, Backoff: 2, MaxBackoff: 3}, "hand failed 2s hand failed 3s hand", Running, 3},
+		"a crash costs no retry, no pause":   {Policy{Crashes: 1, Backoff: 9}, "hand lost hand succeeded", Succeeded, 2},
+		"crashes have their bound":           {Policy{Crashes: 1, Retries: 9}, "hand lost hand lost", Failed, 2},
+		"crashes may count as failures":      {Policy{Retries: 1, CrashesFail: true}, "hand lost hand failed", Failed, 2},
+		"what comes back was no attempt":     {Policy{}, "hand back hand failed", Failed, 1},
+		"cancelled while it waits":           {Policy{}, "cancel hand", Cancelled, 0},
+		"cancelled, it runs until it ends":   {Policy{}, "hand cancel", Running, 1},
+		"a success beats a cancellation":     {Policy{}, "hand cancel succeeded", Succeeded, 1},
+		"cancelled, it is not retried":       {Policy{Retries: 9}, "hand cancel failed hand", Cancelled, 1},
+		"a timeout is of each attempt":       {Policy{Retries: 1, Timeout: 5}, "1h hand 5s stopped hand 5s lost", TimedOut, 2},
+		"a lifetime includes waiting":        {Policy{Lifetime: 5}, "5s hand", TimedOut, 0},
+		"a lifetime includes retries":        {Policy{Retries: 9, Lifetime: 5}, "hand 5s stopped hand", TimedOut, 1},
+		"a retry by hand has all again":      {Policy{Retries: 1, Lifetime: 5}, "hand failed cancel 1h retry hand failed hand", Running, 3},
+		"a success is not retried":           {Policy{}, "hand succeeded retry", Succeeded, 1},
+		"retries by hand have their bound":   {Policy{}, strings.Repeat("hand failed retry ", MaxAttempts+1), Failed, MaxAttempts},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := begin(row.p)
+			for event := range strings.FieldsSeq(row.events) {
+				s.happens(event)
+			}
+			require.Equal(t, row.state, s.State)
+			require.Len(t, s.Attempts, row.attempts)
+		})
+	}
+}
+
+func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		few := func(name string) int { return rapid.IntRange(0, 3).Draw(t, name) }
+		s := begin(Policy{Retries: few("retries"), Crashes: few("crashes"), Backoff: 1, Timeout: Seconds(few("timeout")), Lifetime: Seconds(9 * few("lifetime"))})
+		for _, event := range rapid.SliceOfN(rapid.SampledFrom(strings.Fields("hand hand hand failed lost stopped succeeded back cancel 2s 2s 1h -1h")), 30, 60).Draw(t, "events") {
+			before := s.Clone()
+			if s.happens(event); before.Ended != 0 {
+				before.Cancelled = s.Cancelled
+				require.Equal(t, before, &s.Invocation)
+			}
+			require.LessOrEqual(t, len(s.Attempts), 1+s.p.Retries+s.p.Crashes)
+			require.True(t, s.State != Waiting || s.Ready() || s.Due() > s.now, "nothing waits for nothing")
+		}
+	})
+}
+
+func TestJitterSpreadsPauses(t *testing.T) {
+	p, seen := Policy{Backoff: 10, Jitter: 0.5}, map[int]bool{}
+	for n := range uint32(100) {
+		seen[int(p.pause(NewID(1, 1, n), 1))] = true
+	}
+	require.Equal(t, map[int]bool{5: true, 6: true, 7: true, 8: true, 9: true}, seen)
+}
+
+func TestSchedules(t *testing.T) {
+	friday := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
+	s, err := Schedule{Cron: "30 4 * * mon"}.After(TimeOf(friday))
+	require.NoError(t, err)
+	require.Equal(t, time.Date(2027, 1, 4, 4, 30, 0, 0, time.UTC), s.Next.Time())
+	for _, bad := range []string{"TZ=UTC", "* * *", "0 0 30 2 *", "CRON_TZ=Nowhere * * * * *"} {
+		_, err := Schedule{Cron: bad}.After(TimeOf(friday))
+		require.ErrorContains(t, err, bad)
+	}
+}
