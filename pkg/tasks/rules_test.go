@@ -97,6 +97,17 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 	})
 }
 
+func TestEveryFieldIsStored(t *testing.T) {
+	v := &Invocation{NewID(1, 3, 1), Failed, []byte("in"), "key", -1, "parent", 1, 2, 3, 4, 5, []Attempt{
+		{"worker", 6, 7, 8, 9, TimedOut, 10, 11, Stopped, []byte("out"), "error"}, {},
+	}, 12, 13, true, true}
+	packed, err := v.Pack(nil)
+	require.NoError(t, err)
+	back, err := Unpack(v.ID, packed)
+	require.NoError(t, err)
+	require.Equal(t, v, back)
+}
+
 func TestJitterSpreadsPauses(t *testing.T) {
 	p, seen := Policy{Backoff: 10, Jitter: 0.5}, map[int]bool{}
 	for n := range uint32(100) {

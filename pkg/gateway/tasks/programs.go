@@ -41,7 +41,7 @@ type waiting struct {
 }
 
 type result struct {
-	ID      tasks.ID    `json:"id"`
+	ID      string      `json:"id"`
 	State   tasks.State `json:"state"`
 	Output  []byte      `json:"output"`
 	Outputs int         `json:"outputs"`
@@ -57,7 +57,7 @@ func wait(r way.Request, w waiting) (any, error) {
 	})
 	results := make([]result, len(found))
 	for i, v := range found {
-		results[i] = result{v.ID, v.State, v.Last().Output, v.Outputs, v.Last().Error}
+		results[i] = result{string(v.ID), v.State, v.Last().Output, v.Outputs, v.Last().Error}
 	}
 	return results, err
 }

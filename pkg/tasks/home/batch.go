@@ -3,6 +3,8 @@ package home
 import (
 	"errors"
 	"iter"
+	"slices"
+	"strings"
 
 	"yr/pkg/durable"
 )
@@ -52,6 +54,8 @@ func (h *Home) commit() {
 		h.put(tallyPrefix+q.f.Queue.Prefix(), encode(q.tally))
 	}
 	if len(b.writes) > 0 && h.life.Err() == nil {
+		// The records seek each key, which is quicker in order.
+		slices.SortFunc(b.writes, func(x, y durable.Write) int { return strings.Compare(x.Key, y.Key) })
 		result, err := h.opt.Records.Apply(h.life, durable.Txn{If: []durable.Condition{{Key: seatKey, Revision: h.seat}}, Do: b.writes})
 		if h.check(err) && !result.OK {
 			h.end(errDeposed)

@@ -40,7 +40,8 @@ func (h *Home) save(old, v *tasks.Invocation) {
 		v.Cancel(h.now)
 	}
 	v.Advance(&q.f.Policy, h.now)
-	encoded := encode(v)
+	encoded, err := v.Pack([]byte{format})
+	h.check(err)
 	h.put(taskKey(v.ID), encoded)
 	if old.Ready() {
 		h.dequeue(q, old)

@@ -88,9 +88,10 @@ func (h *Home) List(ctx context.Context, s Search) (found []tasks.View, next *ta
 		if newest == nil {
 			return found, nil, nil
 		}
-		r, v := newest.page.Records[0], new(tasks.Invocation)
+		var v *tasks.Invocation
+		r := newest.page.Records[0]
 		newest.from, newest.page.Records = r.Key+"\x00", newest.page.Records[1:]
-		if err := decode(r, v); err != nil {
+		if err := decode(r, &v); err != nil {
 			return nil, nil, err
 		}
 		if match := s.Match(v); scanned == maxScanned || match && len(found) == s.Limit {

@@ -12,7 +12,8 @@ import (
 	"yr/pkg/tasks"
 )
 
-// What lies where. Code, values, steps and logs are the user's bytes; the rest is a byte for the format, then MessagePack.
+// What lies where. Code, values, steps and logs are the user's bytes; the rest is a byte for the format, then MessagePack,
+// or for an invocation protobuf.
 const (
 	format = 1
 
@@ -72,16 +73,20 @@ func digest(parts ...string) string {
 
 // encode returns nil for what has text that is not UTF-8.
 func encode(v any) []byte {
-	b, err := portable.Append(append(make([]byte, 0, 320), format), v, nil)
+	b, err := portable.Append([]byte{format}, v, nil)
 	if err != nil {
 		return nil
 	}
 	return b
 }
 
-func decode(r durable.Record, into any) error {
+func decode(r durable.Record, into any) (err error) {
 	if len(r.Value) == 0 || r.Value[0] != format {
 		return fmt.Errorf("record %s was written by a later yr: %w", r.Key, durable.ErrFormat)
+	}
+	if v, ok := into.(**tasks.Invocation); ok {
+		*v, err = tasks.Unpack(idIn(r.Key), r.Value[1:])
+		return err
 	}
 	return portable.Decode(r.Value[1:], into, nil)
 }

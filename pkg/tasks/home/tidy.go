@@ -68,8 +68,9 @@ func (h *Home) sweepPage(q *queue, from string) string {
 	page := h.page(taskPrefix+q.f.Queue.Prefix(), from, atOnce)
 	for _, r := range page.Records {
 		from = r.Key + "\x00"
-		switch v := new(tasks.Invocation); {
-		case !h.check(decode(r, v)):
+		var v *tasks.Invocation
+		switch {
+		case !h.check(decode(r, &v)):
 		case v.Ended != 0 && (over || v.Ended < old):
 			h.forget(q, v)
 		case v.Ended == 0 && v.Cancelled == 0 && p.Deleted != 0:

@@ -93,8 +93,8 @@ func (h *Home) offerStored(ctx context.Context, w *waiter, ids []tasks.ID) error
 				continue
 			}
 			hits++
-			v := new(tasks.Invocation)
-			if err := decode(r, v); err != nil {
+			var v *tasks.Invocation
+			if err := decode(r, &v); err != nil {
 				return err
 			}
 			h.waiters.mu.Lock()
