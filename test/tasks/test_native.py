@@ -11,9 +11,8 @@ import sys
 import time
 
 import pytest
-from node import PATIENCE, YR, Node, until
-
 import yr
+from node import PATIENCE, YR, Node, until
 from yr import tasks
 
 

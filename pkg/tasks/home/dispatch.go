@@ -34,7 +34,7 @@ func (h *Home) dispatch(q *queue) {
 		q.obstacle.Store("as many run as the function's concurrency allows")
 		return
 	case q.crowded != nil:
-		q.obstacle.Store("it waits for room: " + q.crowded.Error())
+		q.obstacle.Store("no further worker can be started: " + q.crowded.Error())
 	default:
 		q.obstacle.Store("a worker is being started")
 	}

@@ -8,8 +8,8 @@ import (
 
 // Hosts makes the processes that run attempts.
 type Hosts interface {
-	// Start makes one, which shows key with what it says. With the codes ResourceNotEnough and
-	// ResourceConfigError there is no room for it; any other error fails an attempt.
+	// Start makes one, which shows key with what it says. An error fails an attempt,
+	// unless its code says that the cluster is full or in trouble.
 	Start(ctx context.Context, f *tasks.Function, code []byte, key string) (Host, error)
 	// Try says why the code of an environment cannot be loaded.
 	Try(ctx context.Context, e tasks.Environment) error

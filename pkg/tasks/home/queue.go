@@ -28,9 +28,11 @@ type queue struct {
 	rest string // the key from which on the records have more than head; empty: they have not
 
 	workers   []*worker
-	share     int       // invocations that a worker is handed at once
-	notBefore time.Time // of the next start of a worker
-	crowded   error     // why the last one found no room
+	share     int           // invocations that a worker is handed at once
+	notBefore time.Time     // of the next start of a worker
+	askAfter  time.Time     // for room, of other queues
+	askPause  time.Duration // grows while that does not help
+	crowded   error         // why the last one found no room
 }
 
 type tally struct {

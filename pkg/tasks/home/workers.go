@@ -19,6 +19,8 @@ const (
 	keepIdle     = 2 * time.Second
 	keepLastIdle = time.Minute // the last worker of a function
 	crowdedPause = 200 * time.Millisecond
+	givingPause  = time.Second // in which a queue does not take back the room that it gave
+	maxAskPause  = 10 * time.Second
 )
 
 // worker is a host as the loop knows it.
@@ -69,7 +71,7 @@ func (h *Home) live(ctx context.Context, w *worker) error {
 		return err
 	}
 	defer host.Close()
-	h.post(func() { w.id, w.since, w.q.crowded = host.ID(), time.Now(), nil })
+	h.post(func() { w.id, w.since, w.q.crowded, w.q.askPause = host.ID(), time.Now(), nil, 0 })
 	for {
 		select {
 		case <-ctx.Done():
@@ -100,14 +102,14 @@ func (h *Home) attempt(w *worker, id tasks.ID) *tasks.Invocation {
 	return nil
 }
 
-// settle ends the attempts that a worker still has, as lost.
+// settle ends the attempts that a worker still has: as lost, unless it is known that they have not begun.
 func (h *Home) settle(w *worker, why string) {
 	if w.handed == nil {
 		return
 	}
 	unsent := len(w.work) > 0
 	for _, id := range w.handed {
-		if v := h.attempt(w, id); v != nil && unsent {
+		if v := h.attempt(w, id); v != nil && (unsent || v.Last().Started == 0) {
 			h.change(v, (*tasks.Invocation).TakeBack)
 		} else if v != nil {
 			h.change(v, func(v *tasks.Invocation) { v.End(&w.q.f.Policy, tasks.Lost, why, h.now) })
@@ -115,6 +117,7 @@ func (h *Home) settle(w *worker, why string) {
 	}
 	h.release(w.q)
 	if w.handed, w.since = nil, time.Now(); w.leaving {
+		w.q.notBefore = later(w.q.notBefore, givingPause)
 		w.stop(nil)
 	}
 }
@@ -123,6 +126,11 @@ func (h *Home) release(q *queue) {
 	if h.busy[q.limit]--; h.busy[q.limit] == 0 {
 		delete(h.busy, q.limit)
 	}
+}
+
+// passing are the failures to start a worker that are the cluster's, not the function's. Even a node that is large enough may yet join.
+var passing = []yr.Code{
+	yr.ResourceConfigError, yr.Communication, yr.InitConnection, yr.Finalized, yr.ScheduleCancelled, yr.InstanceEvicted, yr.RateLimited, yr.StoreFull,
 }
 
 func (h *Home) gone(w *worker, why error) {
@@ -136,11 +144,12 @@ func (h *Home) gone(w *worker, why error) {
 	case w.leaving:
 	case errors.Is(why, yr.ResourceNotEnough):
 		q.crowded, q.notBefore = why, later(q.notBefore, crowdedPause)
-		if h.fill(q) {
+		if h.fill(q) && time.Now().After(q.askAfter) {
+			q.askPause = min(2*q.askPause+crowdedPause, maxAskPause)
+			q.askAfter = time.Now().Add(q.askPause)
 			h.makeRoom(q)
 		}
-	case errors.Is(why, yr.ResourceConfigError), // such a node may yet join
-		slices.ContainsFunc(q.workers, func(other *worker) bool { return other.id != "" }):
+	case slices.Contains(passing, yr.CodeOf(why)), slices.ContainsFunc(q.workers, func(other *worker) bool { return other.id != "" }):
 		q.crowded, q.notBefore = why, later(q.notBefore, time.Second)
 	case h.fill(q):
 		for _, v := range h.first(q, atOnce) {
@@ -171,7 +180,7 @@ func (h *Home) makeRoom(needy *queue) {
 	}
 	if !freed && giver != nil && needy != nil && (len(needy.workers) == 0 || len(giver.q.workers) > len(needy.workers)+1) {
 		giver.retire()
-		giver.q.notBefore = later(giver.q.notBefore, 5*crowdedPause)
+		giver.q.notBefore = later(giver.q.notBefore, givingPause)
 	}
 }
 

@@ -39,8 +39,8 @@ func (in Instances) Start(ctx context.Context, f *tasks.Function, code []byte, k
 		if err == nil {
 			return h, nil
 		}
-		lost := errors.Is(err, yr.WorkerLost) || errors.Is(err, yr.Communication) || errors.Is(err, yr.InstanceExited) || errors.Is(err, core.InstanceEvicted)
-		if !lost || attempt == startAttempts {
+		lost := errors.Is(err, yr.WorkerLost) || errors.Is(err, yr.InstanceExited)
+		if !lost || attempt == startAttempts || !home.Pause(ctx, time.Second) {
 			return nil, err
 		}
 	}

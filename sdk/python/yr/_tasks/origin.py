@@ -64,6 +64,8 @@ def _inherited() -> dict[str, Any]:
         return dict(attempt.host.function["environment"])
     hello = door.session().hello
     given = json.loads(hello["runtime_env"] or "{}")
+    if "conda" in given:
+        raise YRValueError(errors.INVALID, message="tasks cannot have the conda of runtime_env; name packages with pip")
     pip = given.get("pip", [])
     return {
         "tenant": door.tenant(),

@@ -11,11 +11,11 @@ import gc
 import importlib
 import os
 import pathlib
-import select
 import signal
 import tempfile
 import time
 import traceback
+from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any, NoReturn
 
 from yr._tasks import attempt as attempts, door
@@ -94,10 +94,9 @@ def _try(imports: Any, folder: pathlib.Path) -> None:
 def _watch(pid: int, attempt: Attempt) -> int:
     """Wait for a process, pass on the order to stop, and return its exit code."""
     told = lent = False
-    with contextlib.ExitStack() as stack:
-        fd = os.pidfd_open(pid)
-        stack.callback(os.close, fd)
-        while not select.select([fd], [], [], _LOOK_EVERY)[0]:
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as beside:
+        ended = beside.submit(os.waitid, os.P_PID, pid, os.WEXITED | os.WNOWAIT)  # the pid stays its own
+        while not wait([ended], _LOOK_EVERY).done:
             if attempt._children and not lent:  # or parents would fill the cluster and wait for ever
                 lent = True
                 stack.enter_context(door.blocking())
