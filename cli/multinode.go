@@ -64,7 +64,7 @@ func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 	if err != nil {
 		return err
 	}
-	text, _ := json.Marshal(login)
+	text, _ := json.Marshal(login) //nolint:gosec // the file is there for the key
 	if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), session.WriteAtomic(path, text, 0o600)); err != nil {
 		return yr.Wrap("log in", yr.DiskFailed, err)
 	}

@@ -59,9 +59,12 @@ run dscli --version
 heading "Start a cluster of one node"
 trap stop EXIT
 rm -rf "$sessions"
-# What it says about adding nodes is long, and not for here.
-run yr start --master --log-dir-prefix "$sessions" -s 'values.host_ip="127.0.0.1"' -s 'values.cpu_num=8000' \
-  -s 'values.memory_num=8192' -s 'function_agent.args.custom_resources="{\"ssd\":1}"' | sed '/^To add a worker/,/command line\.$/d'
+start() {
+  # What it says about adding nodes is long, and not for here.
+  run yr start --master --log-dir-prefix "$sessions" -s 'values.host_ip="127.0.0.1"' -s 'values.cpu_num=8000' \
+    -s 'values.memory_num=8192' -s 'function_agent.args.custom_resources="{\"ssd\":1}"' | sed '/^To add a worker/,/command line\.$/d'
+}
+start
 
 for example in 01_tour 02_counter_resources 03_pass_handle 04_named_instance 05_streams 06_keys 07_generators 08_state \
   monte_carlo_pi word_count image_pipeline; do
@@ -84,6 +87,13 @@ run yr job submit --log-dir-prefix "$sessions" --working-dir $examples -- python
 heading "Look at it"
 run yr status --log-dir-prefix "$sessions"
 run yr list instances --log-dir-prefix "$sessions"
+
+heading "A task that survives a stop of the cluster"
+run python $examples/durable_task.py --leave
+run yr stop --log-dir-prefix "$sessions"
+start
+run python $examples/durable_task.py
+run yr tasks list --log-dir-prefix "$sessions"
 
 heading "Stop it"
 run yr stop --log-dir-prefix "$sessions"

@@ -64,6 +64,12 @@ OUTPUT = {
         after its process was killed: 100
         the twin and the account: \\[101, 100\\]
     """,
+    "durable_task.py": """
+        packed 1 of 3
+        packed 2 of 3
+        packed 3 of 3
+        order 7: paid in attempt 1, sent in attempt 1
+    """,
     "monte_carlo_pi.py": """
         \\d+ batches in [1-9]\\d* processes
         every batch threw its own darts: True

@@ -31,7 +31,8 @@ class Node:
         settings = ['host_ip="127.0.0.1"', f"cpu_num={cpu}", "memory_num=8192", "frontend.port=0"]
         settings.append(f'packages.dir="{self.prefix}/envs"')
         self.yr("start", "--master", *(word for setting in settings for word in ("-s", f"values.{setting}")))
-        self.address = json.loads(self.yr("status", "-o", "json"))["master"]["frontend_address"]
+        master = json.loads(self.yr("status", "-o", "json"))["master"]
+        self.address, self.bus = master["frontend_address"], master["master_address"]
         self.token = (self.prefix / "data" / "token").read_text().strip()
 
     def run(self, *argv, status: int = 0, stdin: str = "") -> str:

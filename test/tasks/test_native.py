@@ -290,6 +290,18 @@ def test_json_over_http_needs_the_token(node):
     assert base64.b64decode(ended["output"]) == b"[1]"
 
 
+def test_a_program_on_another_machine(node):
+    program = f"""
+import sys
+sys.path.insert(0, {os.path.dirname(yr.__path__[0])!r})
+import yr
+yr.init(yr.Config(server_address={node.bus!r}, auth_token={node.token!r}, enable_tls=False, in_cluster=False))
+run = yr.task(name="far")(lambda data: len(data)).start(bytes(1 << 20))
+print(run.result(), run.result(30))
+"""
+    assert node.run(sys.executable, "-c", program) == "1048576 1048576\n"
+
+
 def test_the_tasks_of_a_job_have_its_code_and_variables(node, tmp_path):
     (tmp_path / "main.py").write_text(
         "import os, yr\n"

@@ -129,7 +129,7 @@ func TestInvalidFieldsAreListedWithoutTheirValues(t *testing.T) {
 func TestKeys(t *testing.T) {
 	s := open(t)
 	v := s.invoke("plain", "null")
-	for auth, detail := range map[string]string{
+	for auth, detail := range map[string]string{ //nolint:gosec // wrong keys
 		"": "Not authenticated", "Basic secret": "Invalid authentication credentials", "Bearer": "Invalid authentication credentials",
 		"Bearer wrong": "The API key is invalid", "Bearer wrk-wrong": "The API key is invalid",
 	} {

@@ -120,7 +120,7 @@ func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, to hom
 			}
 		}
 	}).Stop()
-	out, err := http.NewRequestWithContext(ctx, r.Method, "http://"+to.Address+r.URL.RequestURI(), bytes.NewReader(body))
+	out, err := http.NewRequestWithContext(ctx, r.Method, "http://"+to.Address+r.URL.RequestURI(), bytes.NewReader(body)) //nolint:gosec // the host is from the records
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ class Inputs:
     def __init__(self, plain: bool) -> None:
         self.plain = plain  # JSON, for a function of multinode
         self.values: dict[str, bytes] = {}  # by SHA-256
-        self._objects: dict[ObjectRef[Any], Stored] = {}
+        self._objects: dict[ObjectRef, Stored] = {}
 
     def of(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         """hot: one input."""

@@ -1,0 +1,93 @@
+"""yr's side: one node, as many workers as there are cores."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+import statistics
+import time
+import urllib.request
+from pathlib import Path
+
+import yr
+from node import ROOT, YR, Node
+
+CORES = len(os.sched_getaffinity(0))
+CLIENT = ROOT / "build" / "tools" / "multinode" / "bin"
+
+
+@contextlib.contextmanager
+def cluster(folder: Path):
+    node = Node(folder, YR_PYTHON=str(CLIENT / "python"))
+    node.start(cpu=1000 * CORES)
+    try:
+        os.environ["YR_MASTER_INFO_PATH"] = str(folder / "yr_current_master_info")
+        yr.init()
+        yield node
+    finally:
+        yr.finalize()
+        node.yr("stop")
+
+
+@yr.task(concurrency=CORES)
+def echo(n):
+    return n
+
+
+@contextlib.contextmanager
+def mapped(folder: Path):
+    with cluster(folder):
+        yield lambda count: yr.tasks.results(echo.map(range(count)))
+
+
+@contextlib.contextmanager
+def singly(folder: Path):
+    with cluster(folder):
+        yield lambda count: yr.tasks.results([echo.start(n) for n in range(count)])
+
+
+def memory(node: Node) -> str:
+    def ask(method: str, path: str) -> str:
+        request = urllib.request.Request(f"http://{node.address}{path}", None, {"X-Auth": node.token}, method=method)
+        return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).read().decode()
+
+    ask("POST", "/yr/v1/debug/gc")
+    resident = re.search(r"^process_resident_memory_bytes (\S+)", ask("GET", "/metrics"), re.M)[1]
+    return f"{float(resident) / 2**20:.0f} MiB"
+
+
+def backlog(folder: Path) -> None:
+    """The only worker is held while a queue grows; at each length it is let through 20 000 of the oldest."""
+
+    @yr.task(concurrency=1)
+    def held(gate):
+        while gate and not os.path.exists(gate):
+            time.sleep(0.005)
+
+    step, lengths = 20_000, (100_000, 300_000, 1_000_000)
+    gates = [folder / f"gate{n}" for n in range(len(lengths) + 1)]
+    with cluster(folder) as node:
+        lasts = [held.map([str(gate)] + [""] * (step - 1))[-1] for gate in gates]
+        waiting = step * len(gates)
+        for length, gate, last in zip(lengths, gates, lasts):
+            began = time.perf_counter()
+            for _ in range(waiting, length, step):
+                held.map([""] * step)
+            start, size = (time.perf_counter() - began) / (length - waiting), memory(node)
+            began = time.perf_counter()
+            gate.touch()
+            last.result()
+            run, waiting = (time.perf_counter() - began) / step, length - step
+            print(f"{length:9} waiting: a start {start * 1e6:.0f} us, a run {run * 1e6:.0f} us, the daemon has {size}")
+
+
+def multinode(folder: Path) -> None:
+    """From before the client's start() to the first line of the function."""
+    project = Path(__file__).parent / "project"
+    with cluster(folder) as node:
+        node.yr("multinode", "login")
+        node.run(YR, "multinode", "--", CLIENT / "multinode", "deploy", project, "--project-name=bench")
+        cold, *warm = json.loads(node.run(CLIENT / "python", project / "main.py"))
+    print(f"multinode: the first task begins after {cold:.0f} ms, later ones after {statistics.median(warm):.0f} ms")
