@@ -50,10 +50,10 @@ def timed_out():
 
     def heard():  # on a busy machine the time may be over before the function runs
         id = slow.start()
-        raised(errors.InvocationTimedOutError, slow.await_result, id)
-        return slow.get(id).result == "as far as it got"
+        until(lambda: slow.get(id).terminated)
+        return slow.get(id).result == "as far as it got" and id
 
-    until(heard)
+    raised(errors.InvocationTimedOutError, slow.await_result, until(heard))
 
 
 def failures():

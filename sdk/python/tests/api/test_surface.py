@@ -22,6 +22,10 @@ NAMES = """
   exit                          function
   Config                        class     function_id='', cpp_function_id='', cpp_auto_function_name='', function_name='', server_address='', ds_address='', is_driver=True, log_level='', invoke_timeout=900, local_mode=False, code_dir='', connection_nums=100, recycle_time=2, in_cluster=None, job_id='', tls_config=None, auto=False, deployment_config=None, rt_server_address='', log_dir='./', env_file='', log_file_size_max=0, log_file_num_max=0, log_flush_interval=5, logger=None, runtime_id='driver', max_task_instance_num=-1, load_paths=..., rpc_timeout=1800, enable_mtls=None, enable_tls=None, private_key_path='', certificate_file_path='', verify_file_path='', private_key_paaswd='', http_ioc_threads_num=400, server_name='', ns='', tenant_id='', enable_metrics=True, bypass_datasystem=None, custom_envs=..., master_addr_list=..., working_dir='', enable_ds_encrypt=False, ds_public_key_path='', runtime_public_key_path='', runtime_private_key_path='', num_cpus=None, runtime_env=None, log_to_driver=False, dedup_logs=True, auth_token=''
   UserTLSConfig                 class     root_cert_path, module_cert_path, module_key_path, server_name=None
+# Durable tasks, which are yr's own
+- tasks                         module
+- task                          function
+- step                          function  function
 # Objects
   put                           function  obj, create_param=CreateParam()
   get                           function  obj_refs, timeout=300, allow_partial=False
