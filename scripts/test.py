@@ -37,6 +37,7 @@ RACE = [
     "./pkg/supervise/...",
     "./pkg/peer/...",
     "./pkg/durable/...",
+    "./pkg/tasks/home",
     "./master/table/...",
 ]
 NOT_UNIT = {"test", "build"}
@@ -118,6 +119,7 @@ STEPS = [
     pytest("python", "sdk/python/tests", seconds=1200),
     go_test("system", "-count=1", "./test", "./test/harness/...", seconds=1500),
     go_test("nodes", "-count=1", "-parallel=3", "./test/several", seconds=1500),
+    pytest("tasks", "test/tasks", seconds=1200),
     pytest("conformance", "test/conformance/python", seconds=1200),
     pytest("examples", "examples/python", seconds=900),
 ]
