@@ -1,0 +1,164 @@
+// Package actors keeps virtual actors: where each one is active, its mailbox, its revisions, and the
+// messages that wait in the records. It knows no protocol of hosts or callers. DESIGN.md has the reasons.
+package actors
+
+import (
+	"context"
+	"crypto/cipher"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"golang.org/x/sync/errgroup"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+const (
+	lookEvery  = 5 * time.Second // for types, while the cluster has none
+	closeGrace = 5 * time.Second // for mailboxes when the node stops
+	retryPause = 20 * time.Millisecond
+)
+
+// Options configure Actors.
+type Options struct {
+	Node    yr.Node
+	Address string // where other nodes reach this one
+	Records durable.Store
+	Cipher  cipher.AEAD // of snapshots and letters; nil: none
+
+	Revisions int           // that are kept of an actor
+	Timeout   time.Duration // of an action
+	Lease     time.Duration // after which the actors of a silent node go elsewhere
+
+	Reach     func(Program) Host
+	Workers   Host                        // runs the types that have code
+	Published func(topic string, v Value) // tells those who are no actors
+
+	// Peers yields the connections that other nodes make with their Dial.
+	Peers net.Listener
+	Dial  func(ctx context.Context, address string) (net.Conn, error)
+
+	Log zerolog.Logger
+}
+
+// Actors is one node's part in the cluster's actors. New, Open, Close.
+type Actors struct {
+	opt   Options
+	store store
+	post  *post
+	peers *peers
+
+	// Close ends taking, then running, then the store's life.
+	taking, running               context.Context
+	endTaking, endRunning, endAll context.CancelFunc
+	working                       sync.WaitGroup
+	needed                        chan struct{}
+	need                          func() // closes needed
+
+	catalog    atomic.Pointer[catalog]
+	refreshing sync.Mutex // orders changes of catalog
+	term       atomic.Pointer[term]
+
+	turns, failures, snapshots, dropped atomic.Uint64
+
+	mu       sync.Mutex // of all below, and of every mailbox
+	closed   bool
+	busy     int // mailboxes
+	active   map[seat]*activation
+	changing map[yr.Actor]chan struct{} // being looked up or deactivated; closed when that is over
+	seen     map[yr.Actor]durable.Lease // where actors of other nodes were last found
+}
+
+// New makes Actors that do nothing yet.
+func New(opt Options) *Actors {
+	a := &Actors{
+		opt: opt, store: store{records: opt.Records, cipher: opt.Cipher}, needed: make(chan struct{}),
+		active: map[seat]*activation{}, changing: map[yr.Actor]chan struct{}{}, seen: map[yr.Actor]durable.Lease{},
+	}
+	a.need = sync.OnceFunc(func() { close(a.needed) })
+	a.store.life, a.endAll = context.WithCancel(context.Background())
+	a.running, a.endRunning = context.WithCancel(a.store.life)
+	a.taking, a.endTaking = context.WithCancel(a.running)
+	a.catalog.Store(&catalog{})
+	a.term.Store(&term{})
+	a.post, a.peers = newPost(a), newPeers(a)
+	return a
+}
+
+// Open has the node take part as soon as the cluster has a type of actors.
+func (a *Actors) Open(context.Context) error {
+	a.start(func() {
+		for {
+			_, _ = a.refresh()
+			select {
+			case <-a.taking.Done():
+				return
+			case <-time.After(lookEvery):
+			case <-a.needed:
+				a.start(a.peers.serve)
+				a.start(a.followCatalog)
+				a.start(a.post.follow)
+				a.keepLease()
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// Stopping reports whether Close has begun.
+func (a *Actors) Stopping() bool { return a.taking.Err() != nil }
+
+// Close gives mailboxes a moment, saves all states and what is left in mailboxes, and leaves the actors to other nodes.
+func (a *Actors) Close(ctx context.Context) error {
+	defer context.AfterFunc(ctx, a.endAll)()
+	defer time.AfterFunc(closeGrace+storeTimeout, a.endAll).Stop()
+	defer time.AfterFunc(closeGrace, a.endRunning).Stop()
+	a.endTaking()
+	a.mu.Lock()
+	for a.busy > 0 {
+		a.mu.Unlock()
+		time.Sleep(retryPause)
+		a.mu.Lock()
+	}
+	left := a.active
+	a.active, a.closed = map[seat]*activation{}, true
+	a.mu.Unlock()
+
+	var saving errgroup.Group
+	saving.SetLimit(256)
+	for _, act := range left {
+		saving.Go(act.flush)
+	}
+	if err := saving.Wait(); err != nil {
+		a.opt.Log.Error().Err(err).Msg("actors have lost the changes since their last snapshot")
+	}
+	a.endAll()
+	a.peers.close()
+	a.working.Wait()
+	a.leave(ctx)
+	return nil
+}
+
+// start runs f in a goroutine that Close waits for, unless it is too late for that.
+func (a *Actors) start(f func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.closed {
+		a.working.Go(f)
+	}
+}
+
+// pause reports whether ctx has lasted for d.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

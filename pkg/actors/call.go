@@ -1,0 +1,148 @@
+package actors
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"yr/pkg/yr"
+)
+
+// A message's way to the node where its actor is active.
+
+const (
+	defaultPatience = time.Minute
+	registerGrace   = time.Second // a caller may be ahead of the program that hosts its actor
+)
+
+// errMoved: nothing was done, and the actor is to be looked for again.
+var errMoved = errors.New("the actor is not here")
+
+// verb says what a turn is for. Nodes send these numbers to each other.
+type verb int
+
+const (
+	verbAct     verb = iota
+	verbWake         // activate, and run the init action
+	verbHold         // make sure that the activation is the only one
+	verbRestore      // Revision
+	verbDelete
+)
+
+// request is what waits in a mailbox.
+type request struct {
+	Message
+	Verb     verb     `json:"verb,omitempty"`
+	OneWay   bool     `json:"one_way,omitempty"` // answered when it is in the mailbox
+	Receipt  *receipt `json:"receipt,omitempty"` // of a letter
+	Revision uint64   `json:"revision,omitempty"`
+
+	forwarded bool
+	deadline  time.Time  // by which its turn must begin
+	done      chan reply // of a caller who waits in a mailbox
+}
+
+type reply struct {
+	Result   Value    `json:"result,omitzero"`
+	Next     *Message `json:"next,omitempty"`
+	Revision uint64   `json:"revision,omitempty"`
+
+	err error
+}
+
+// Call runs an action at most once and returns its result, or that of the last actor that it was passed on to.
+func (a *Actors) Call(ctx context.Context, m Message) (Value, error) {
+	r, err := a.route(ctx, &request{Message: m})
+	if err != nil {
+		return Value{}, err
+	}
+	return a.passOn(ctx, r)
+}
+
+func (a *Actors) passOn(ctx context.Context, r reply) (_ Value, err error) {
+	for hops := 0; r.Next != nil && err == nil; hops++ {
+		if hops == MaxHops {
+			return Value{}, Errorf(r.Next.To, yr.InvokeUsage, "a call was forwarded or piped %d times, which is the limit; look for a circle", MaxHops)
+		}
+		r, err = a.route(ctx, &request{Message: *r.Next})
+	}
+	return r.Result, err
+}
+
+// Send returns when a message is in its actor's mailbox; one for a topic or with a time, when it is in the records.
+func (a *Actors) Send(ctx context.Context, m Message) error {
+	r := &request{Message: m, OneWay: true}
+	if !m.published() && m.Due.IsZero() {
+		_, err := a.route(ctx, r)
+		return err
+	}
+	writes, err := a.letters(m)
+	if err == nil && !m.published() {
+		_, _, err = a.lookUp(r)
+	}
+	if err != nil {
+		return err
+	}
+	a.need()
+	return a.store.write(writes...)
+}
+
+// hot: once per message.
+func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
+	if err := r.check(); err != nil {
+		return reply{}, err
+	}
+	patience, begun := min(r.Patience, MaxPatience), time.Now()
+	if patience <= 0 {
+		patience = defaultPatience
+	}
+	r.deadline = begun.Add(patience)
+	for wait := time.Duration(0); ; wait = min(2*wait+time.Millisecond, 10*retryPause) {
+		answer, err := a.try(ctx, r)
+		switch {
+		case err == nil, r.forwarded:
+			return answer, err
+		case errors.Is(err, yr.InstanceNotFound) && r.Receipt == nil && time.Since(begun) < min(patience, registerGrace):
+		case !errors.Is(err, errMoved):
+			return answer, err
+		case a.Stopping():
+			return answer, Errorf(r.To, yr.Finalized, "node %s is stopping; the action did not run. Call another node", a.opt.Node)
+		case time.Now().After(r.deadline):
+			return answer, Errorf(r.To, yr.Communication, "its node was not reached for %v; the action did not run. See `yr nodes`", patience)
+		}
+		if !pause(ctx, wait) {
+			return answer, Errorf(r.To, yr.Interrupted, "the caller has gone")
+		}
+	}
+}
+
+func (a *Actors) try(ctx context.Context, r *request) (reply, error) {
+	act, owner, err := a.find(r)
+	if err != nil {
+		return reply{}, err
+	}
+	if act != nil {
+		return act.take(ctx, r)
+	}
+	answer, err := reply{}, errMoved
+	if !r.forwarded {
+		answer, err = a.peers.forward(ctx, owner, r)
+	}
+	if err != nil {
+		a.mu.Lock()
+		delete(a.seen, r.To)
+		a.mu.Unlock()
+	}
+	return answer, err
+}
+
+// finish ends a message whose result nobody waits for.
+func (a *Actors) finish(m *Message, r reply) {
+	if r.err == nil {
+		_, r.err = a.passOn(a.running, r)
+	}
+	if r.err != nil {
+		a.dropped.Add(1)
+		a.opt.Log.Warn().Stringer("actor", m.To).Str("action", m.Action).Err(r.err).Msg("a message that nobody waits for has failed")
+	}
+}

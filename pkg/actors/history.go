@@ -1,0 +1,133 @@
+package actors
+
+import (
+	"context"
+	"iter"
+	"strconv"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// Snapshot is one revision of an actor's state.
+type Snapshot struct {
+	State
+	From     uint64    `json:"from,omitempty"` // the revision that it restores
+	Revision uint64    `json:"-"`
+	Time     time.Time `json:"-"`
+	Err      error     `json:"-"` // why State cannot be read
+}
+
+func (s *store) sealSnapshot(id yr.Actor, snap Snapshot) durable.Write {
+	data := snap.Data
+	snap.Data = nil
+	return s.seal(stateKey(id, snap.Revision), snap.Time, snap, data)
+}
+
+func (s *store) readSnapshot(r durable.Record) Snapshot {
+	inverted, _ := strconv.ParseUint(r.Key[len(r.Key)-16:], 16, 64)
+	snap := Snapshot{Revision: ^inverted, Time: stamp(r)}
+	data, err := s.unseal(r, &snap)
+	snap.Data, snap.Err = data, err
+	return snap
+}
+
+func (s *store) snapshot(id yr.Actor, revision uint64) (Snapshot, error) {
+	r, err := s.get(stateKey(id, revision))
+	if err != nil {
+		return Snapshot{}, err
+	}
+	if r.Revision == 0 {
+		return Snapshot{}, Errorf(id, yr.ObjectNotFound, "it has no revision %d; `yr actors history` lists those that are kept", revision)
+	}
+	snap := s.readSnapshot(r)
+	return snap, yr.Wrap("actor "+id.String(), yr.Deserialization, snap.Err)
+}
+
+// History yields an actor's revisions before one (0: all), the newest first, or an error as the last thing.
+func (a *Actors) History(id yr.Actor, before uint64) iter.Seq2[Snapshot, error] {
+	return func(yield func(Snapshot, error) bool) {
+		v, err := a.Describe(id)
+		if err != nil {
+			yield(Snapshot{}, err)
+			return
+		}
+		for page, err := range a.store.pages(key(statesPrefix, id), stateKey(id, min(v.Revision, before-1))) {
+			if err != nil {
+				yield(Snapshot{}, err)
+			}
+			for _, r := range page.Records {
+				if !yield(a.store.readSnapshot(r), nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// RevisionAt is the last revision that was saved by a time.
+func (a *Actors) RevisionAt(id yr.Actor, at time.Time) (uint64, error) {
+	for snap, err := range a.History(id, 0) {
+		if err != nil || !snap.Time.After(at) {
+			return snap.Revision, err
+		}
+	}
+	return 0, Errorf(id, yr.ObjectNotFound, "it has no revision as old as %s; `yr actors history` lists those that are kept", at.Format(time.RFC3339))
+}
+
+// Restore saves the state of a revision as the newest one, and returns its number. It takes a turn
+// like a message; without wait it returns when it is in the mailbox.
+func (a *Actors) Restore(ctx context.Context, id yr.Actor, revision uint64, wait bool) (uint64, error) {
+	if _, err := a.Describe(id); err != nil {
+		return 0, err
+	}
+	r, err := a.route(ctx, &request{Message: Message{To: id}, Verb: verbRestore, Revision: revision, OneWay: !wait})
+	return r.Revision, err
+}
+
+func (act *activation) restore(revision uint64) (reply, error) {
+	snap, err := act.a.store.snapshot(act.Actor, revision)
+	if err == nil && act.dirty() { // so that the restore can be undone
+		err = act.save()
+	}
+	if err != nil {
+		return reply{}, err
+	}
+	act.state, act.from, act.saveBy = snap.State, revision, time.Now()
+	err = act.save()
+	act.from, act.saveBy, act.loaded, act.begun = 0, time.Time{}, false, false // the next turn begins with what is stored
+	return reply{Revision: act.head.Revision}, err
+}
+
+// Delete removes an actor with its revisions, timers, subscriptions and letters.
+func (a *Actors) Delete(ctx context.Context, id yr.Actor) error {
+	_, err := a.Describe(id)
+	if err == nil {
+		_, err = a.route(ctx, &request{Message: Message{To: id}, Verb: verbDelete})
+	}
+	return err
+}
+
+// erase leaves an actor without state if it breaks off, and can be repeated.
+func (act *activation) erase() error {
+	defer act.forget()
+	s := &act.a.store
+	var writes []durable.Write
+	if t := act.a.catalog.Load().typeOf(act.Actor, act.typeName, ""); t != nil {
+		for topic := range t.Topics {
+			writes = append(writes, removal(key(subscribers(topic), act.Actor)))
+		}
+	}
+	act.head.Revision, act.head.Dropped, act.saveBy = 0, 0, time.Time{}
+	if err := act.save(writes...); err != nil {
+		return err
+	}
+	for _, prefix := range []string{lettersPrefix, statesPrefix} {
+		if err := s.purge(key(prefix, act.Actor), act.save); err != nil {
+			return err
+		}
+	}
+	_, err := s.swap(act.head.at, removal(key(headsPrefix, act.Actor)))
+	return err
+}

@@ -1,0 +1,99 @@
+package actors
+
+import (
+	"cmp"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// Which host runs a turn.
+
+const (
+	listenGrace = 30 * time.Second // a program may register before it listens
+	shunTime    = 5 * time.Minute  // others are preferred to a host that did not answer
+)
+
+// program is a registered host.
+type program struct {
+	Program
+	key  string
+	at   durable.Revision
+	host Host // nil: it is on another node
+
+	running  atomic.Int64
+	answered atomic.Bool
+	shunned  atomic.Int64 // until this Unix time
+}
+
+// cost prefers hosts that answer, then those of this node, then those with little to do.
+func (p *program) cost(now int64) int64 {
+	cost := p.running.Load()
+	if p.host == nil {
+		cost += 1 << 20
+	}
+	if now < p.shunned.Load() {
+		cost += 1 << 21
+	}
+	return cost
+}
+
+// hostedElsewhere reports whether a type has hosts, and none on this node.
+func (c *catalog) hostedElsewhere(t *Type) (elsewhere bool) {
+	for _, p := range c.hosts[t.id()] {
+		if p.host != nil {
+			return false
+		}
+		elsewhere = elsewhere || c.nodes[p.Node] != nil
+	}
+	return elsewhere
+}
+
+// run gives a turn to the first host that takes it; ErrBusy: none has.
+func (a *Actors) run(t *Turn, anywhere bool) (Outcome, error) {
+	now, c := time.Now(), a.catalog.Load()
+	if t.Deadline = now.Add(a.opt.Timeout); t.Type.Code != nil {
+		return a.opt.Workers.Run(a.running, t)
+	}
+	hosts := c.hosts[t.Type.id()]
+	if len(hosts) > 1 {
+		first := rand.IntN(len(hosts)) //nolint:gosec // among equals
+		hosts = slices.Concat(hosts[first:], hosts[:first])
+		slices.SortStableFunc(hosts, func(p, q *program) int { return cmp.Compare(p.cost(now.Unix()), q.cost(now.Unix())) })
+	}
+	for _, p := range hosts {
+		out, err := Outcome{}, ErrBusy
+		if p.host != nil {
+			out, err = a.runHere(p, t)
+		} else if m := c.nodes[p.Node]; anywhere && m != nil {
+			out, err = a.peers.relay(m, t)
+		}
+		if !errors.Is(err, ErrBusy) {
+			return out, err
+		}
+	}
+	return Outcome{}, ErrBusy
+}
+
+func (a *Actors) runHere(p *program, t *Turn) (Outcome, error) {
+	p.running.Add(1)
+	defer p.running.Add(-1)
+	out, err := p.host.Run(a.running, t)
+	switch {
+	case err == nil:
+		p.answered.Store(true)
+	case errors.Is(err, yr.DeadlineExceeded):
+		p.shunned.Store(time.Now().Add(shunTime).Unix())
+	case errors.Is(err, ErrGone):
+		if p.answered.Load() || time.Since(p.Since) > listenGrace {
+			_, _ = a.store.swap(p.at, removal(p.key)) // or the next turn does
+		}
+		err = ErrBusy
+	}
+	return out, err
+}

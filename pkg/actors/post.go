@@ -1,0 +1,243 @@
+package actors
+
+import (
+	"cmp"
+	"container/heap"
+	"errors"
+	"sync"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+const (
+	maxCarriers = 128 // letters that a node delivers at a time
+	maxBackoff  = 30 * time.Second
+)
+
+// post knows when every letter of the cluster is due, and delivers this node's share.
+type post struct {
+	a *Actors
+
+	mu       sync.Mutex
+	limit    int
+	slips    map[string]*slip
+	lanes    map[yr.Actor]*lane
+	ready    []*lane
+	carriers int
+	epoch    int // counts changes of the catalog
+}
+
+// slip stands for a letter.
+type slip struct {
+	key         string
+	due         time.Time
+	at, created durable.Revision
+	lane        *lane
+	index       int
+}
+
+// lane has the letters of one recipient, which are delivered one after the other. It is a heap.
+type lane struct {
+	to      yr.Actor
+	slips   []*slip
+	taken   bool // it is ready, or with a carrier
+	backoff time.Duration
+	retryAt time.Time
+	alarm   *time.Timer
+}
+
+func newPost(a *Actors) *post {
+	return &post{a: a, limit: MaxLetters, slips: map[string]*slip{}, lanes: map[yr.Actor]*lane{}}
+}
+
+func (p *post) admit(more int) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if more > 0 && len(p.slips)+more > p.limit {
+		return yr.E("actors", yr.StoreFull, "%d timers and messages are stored, and at most %d are possible; start the hosts that they wait for, or delete actors", len(p.slips), p.limit)
+	}
+	return nil
+}
+
+func (p *post) follow() {
+	defer p.reconsider() // which stops the alarms
+	for wait := time.Duration(0); pause(p.a.running, wait); wait = 10 * retryPause {
+		if revision, err := p.load(); err == nil {
+			p.a.watch(lettersPrefix, revision, p.changed)
+		}
+	}
+}
+
+func slipOf(r durable.Record) *slip {
+	return &slip{key: r.Key, due: stamp(r), at: r.Revision, created: r.Created}
+}
+
+// load replaces all slips by those of one revision; what is newer comes from the watch, in order.
+func (p *post) load() (revision durable.Revision, _ error) {
+	var all []*slip
+	for page, err := range p.a.store.pages(lettersPrefix, "") {
+		if err != nil {
+			return 0, err
+		}
+		revision = cmp.Or(revision, page.Revision)
+		for _, r := range page.Records {
+			if r.Created <= revision {
+				all = append(all, slipOf(r))
+			}
+		}
+	}
+	defer p.reconsider()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	clear(p.slips)
+	for _, l := range p.lanes {
+		l.slips = nil
+	}
+	for _, s := range all {
+		p.add(s)
+	}
+	return revision, nil
+}
+
+func (p *post) changed(events []durable.Event) error {
+	slips := make([]*slip, len(events))
+	for i, e := range events {
+		if !e.Deleted && e.Value == nil { // too large for a watch
+			var err error
+			if e.Record, err = p.a.store.get(e.Key); err != nil {
+				return err
+			}
+		}
+		if !e.Deleted && e.Revision != 0 {
+			slips[i] = slipOf(e.Record)
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, e := range events {
+		if old := p.slips[e.Key]; old != nil {
+			p.remove(old)
+			p.plan(old.lane)
+		}
+		if s := slips[i]; s != nil {
+			p.add(s)
+			p.plan(s.lane)
+		}
+	}
+	return nil
+}
+
+func (p *post) add(s *slip) {
+	to := actorOf(s.key, lettersPrefix)
+	if s.lane = p.lanes[to]; s.lane == nil {
+		s.lane = &lane{to: to}
+		p.lanes[to] = s.lane
+	}
+	p.slips[s.key] = s
+	heap.Push(s.lane, s)
+}
+
+func (p *post) remove(s *slip) {
+	if p.slips[s.key] == s {
+		delete(p.slips, s.key)
+		heap.Remove(s.lane, s.index)
+	}
+}
+
+// reconsider looks at every lane again: hosts or members have changed.
+func (p *post) reconsider() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.epoch++
+	for _, l := range p.lanes {
+		l.backoff, l.retryAt = 0, time.Time{}
+		p.plan(l)
+	}
+}
+
+// plan has a lane's first letter delivered when it is due, if that is for this node to do.
+func (p *post) plan(l *lane) {
+	if l.alarm != nil {
+		l.alarm.Stop()
+	}
+	if l.taken || p.lanes[l.to] != l || p.a.Stopping() {
+		return
+	}
+	if len(l.slips) == 0 {
+		delete(p.lanes, l.to)
+		return
+	}
+	if m := p.a.catalog.Load().anyMember(l.to.String()); m == nil || m.Node != p.a.opt.Node {
+		return
+	}
+	if wait := max(time.Until(l.slips[0].due), time.Until(l.retryAt)); wait > 0 {
+		l.alarm = time.AfterFunc(wait, func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.plan(l)
+		})
+		return
+	}
+	l.taken, p.ready = true, append(p.ready, l)
+	if p.carriers < maxCarriers {
+		p.carriers++
+		p.a.start(p.carry)
+	}
+}
+
+func (p *post) carry() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.ready) > 0 && !p.a.Stopping() {
+		l := p.ready[0]
+		if p.ready = p.ready[1:]; len(l.slips) > 0 && time.Until(l.slips[0].due) <= 0 {
+			p.deliver(l, l.slips[0])
+		}
+		l.taken = false
+		p.plan(l)
+	}
+	p.carriers--
+}
+
+func (p *post) deliver(l *lane, s *slip) {
+	epoch := p.epoch
+	p.mu.Unlock()
+	err := p.a.deliver(s.key, s.at)
+	p.mu.Lock()
+	switch {
+	case err == nil:
+		p.remove(s)
+		l.backoff = 0
+	case epoch == p.epoch:
+		if l.backoff == 0 && !errors.Is(err, yr.ResourceNotEnough) && !p.a.Stopping() {
+			p.a.opt.Log.Warn().Stringer("actor", l.to).Err(err).Msg("stored messages have to wait")
+		}
+		l.backoff = min(2*l.backoff+retryPause, maxBackoff)
+		l.retryAt = time.Now().Add(l.backoff)
+	}
+}
+
+func (l *lane) Len() int { return len(l.slips) }
+
+func (l *lane) Less(i, j int) bool {
+	s, t := l.slips[i], l.slips[j]
+	return cmp.Or(s.due.Compare(t.due), cmp.Compare(s.created, t.created), cmp.Compare(s.key, t.key)) < 0
+}
+
+func (l *lane) Swap(i, j int) {
+	l.slips[i], l.slips[j] = l.slips[j], l.slips[i]
+	l.slips[i].index, l.slips[j].index = i, j
+}
+
+func (l *lane) Push(s any) {
+	s.(*slip).index = len(l.slips)
+	l.slips = append(l.slips, s.(*slip))
+}
+
+func (l *lane) Pop() any {
+	last := len(l.slips) - 1
+	l.slips[last], l.slips = nil, l.slips[:last]
+	return nil
+}

@@ -1,0 +1,113 @@
+package actors
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// How types, hosts and actors come to be known.
+
+// Register adds or replaces types; active actors have them from their next turn on. A program
+// that hosts them says its Port, Dialect and System, and replaces the one that had the port.
+func (a *Actors) Register(types []*Type, p *Program) error {
+	for _, t := range types {
+		if err := t.check(); err != nil {
+			return err
+		}
+	}
+	var names []string
+	for _, t := range types {
+		if err := a.store.write(asJSON(key(typesPrefix, t.id()), t)); err != nil {
+			return err
+		}
+		names = append(names, t.Name)
+	}
+	if p != nil && len(types) > 0 { // a program without actors only calls
+		p.Node, p.Types, p.Since = a.opt.Node, names, time.Now()
+		if err := a.store.write(asJSON(fmt.Sprintf("%s%s/%d", programsPrefix, p.Node, p.Port), p)); err != nil {
+			return err
+		}
+	}
+	if _, err := a.refresh(); err != nil {
+		return err
+	}
+	for _, t := range types {
+		if t.Kind == Named && t.Durable {
+			if err := a.enlist(t.id(), t); err != nil {
+				return err
+			}
+			a.start(func() { _, _ = a.route(a.taking, &request{Message: Message{To: t.id()}, Verb: verbWake}) }) // or its first call does
+		}
+	}
+	return nil
+}
+
+// Unregister forgets the types and hosts of a system, which ends its timers. States stay.
+func (a *Actors) Unregister(system string) error {
+	c, err := a.refresh()
+	if err != nil {
+		return err
+	}
+	err = yr.E("actors", yr.InstanceNotFound, "no system %.40q is registered; see `yr actors types`", system)
+	for id := range c.types {
+		if id.System == system {
+			err = a.store.purge(typesPrefix+system+sep, a.store.write)
+			break
+		}
+	}
+	for key, p := range c.programs {
+		if p.System == system && err == nil {
+			err = a.store.write(removal(key))
+		}
+	}
+	if err == nil {
+		_, err = a.refresh()
+	}
+	return err
+}
+
+// Spawn makes an actor known, unless it is. It activates nothing, and waits for no actor.
+func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
+	if err := checkActor(id); err != nil {
+		return err
+	}
+	t, err := a.typeOf(id, "", parent)
+	for begun := time.Now(); errors.Is(err, yr.InstanceNotFound) && time.Since(begun) < registerGrace && pause(ctx, 5*retryPause); {
+		t, err = a.typeOf(id, "", parent)
+	}
+	if err != nil {
+		return err
+	}
+	if _, err = a.store.setHead(id, head{Type: t.Name}); errors.Is(err, errMoved) {
+		return nil
+	}
+	return err
+}
+
+// enlist gives an actor the timers and subscriptions of its type. A timer that it has keeps its phase.
+func (a *Actors) enlist(id yr.Actor, t *Type) error {
+	var writes []durable.Write
+	for action, every := range t.Timers {
+		at := key(lettersPrefix, id) + "timer/" + action
+		r, err := a.store.get(at)
+		if err != nil {
+			return err
+		}
+		if l, err := a.store.readLetter(r); err != nil || l.Every != every {
+			tick := Message{To: id, Action: action, Payload: Value{Type: Nothing}, Caller: id, Due: time.Now().Add(every)}
+			writes = append(writes, a.store.sealLetter(at, letter{Message: tick, Every: every}))
+		}
+	}
+	if err := a.post.admit(len(writes)); err != nil {
+		return err
+	}
+	for topic := range t.Topics {
+		writes = append(writes, durable.Write{Key: key(subscribers(topic), id), Value: []byte(t.Name)})
+	}
+	return a.store.write(writes...)
+}

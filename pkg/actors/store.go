@@ -1,0 +1,223 @@
+package actors
+
+import (
+	"bytes"
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// What lies where in the records, and in which form.
+const (
+	catalogPrefix  = "actors/catalog/"
+	typesPrefix    = catalogPrefix + "types/"
+	programsPrefix = catalogPrefix + "programs/"
+	membersPrefix  = catalogPrefix + "members/"
+	headsPrefix    = "actors/heads/"
+	statesPrefix   = "actors/states/"
+	lettersPrefix  = "actors/letters/"
+	topicsPrefix   = "actors/topics/"
+
+	sep = "\x1f" // ends each name in a key; no name has it
+
+	storeTimeout = 10 * time.Second
+)
+
+func key(prefix string, id yr.Actor) string { return prefix + id.System + sep + id.Name + sep }
+
+func actorOf(key, prefix string) yr.Actor {
+	system, rest, _ := strings.Cut(key[len(prefix):], sep)
+	name, _, _ := strings.Cut(rest, sep)
+	return yr.Actor{System: system, Name: name}
+}
+
+// stateKey sorts the newest revision first.
+func stateKey(id yr.Actor, revision uint64) string {
+	return fmt.Sprintf("%s%016x", key(statesPrefix, id), ^revision)
+}
+
+func subscribers(topic string) string { return topicsPrefix + topic + sep }
+
+// head is the record that every write for an actor is conditional on.
+type head struct {
+	Type     string        `json:"type"`
+	Lease    durable.Lease `json:"lease,omitempty"`    // of the node where it is active
+	Revision uint64        `json:"revision,omitempty"` // the newest
+	Dropped  uint64        `json:"dropped,omitempty"`  // revisions up to this one are gone
+
+	at durable.Revision // of the record; 0: there is none
+}
+
+// store is the records, with a bound on every wait.
+type store struct {
+	records durable.Store
+	cipher  cipher.AEAD
+	life    context.Context
+}
+
+func (s *store) get(key string) (durable.Record, error) {
+	ctx, cancel := context.WithTimeout(s.life, storeTimeout)
+	defer cancel()
+	r, _, err := s.records.Get(ctx, key)
+	return r, storeError(err)
+}
+
+func (s *store) page(prefix, from string, limit int) (durable.Page, error) {
+	ctx, cancel := context.WithTimeout(s.life, storeTimeout)
+	defer cancel()
+	page, err := s.records.Range(ctx, max(prefix, from), durable.PrefixEnd(prefix), limit)
+	return page, storeError(err)
+}
+
+// pages yields all records under a prefix from a key on, or an error as the last thing.
+func (s *store) pages(prefix, from string) iter.Seq2[durable.Page, error] {
+	return func(yield func(durable.Page, error) bool) {
+		for {
+			page, err := s.page(prefix, from, 500)
+			if !yield(page, err) || err != nil || !page.More {
+				return
+			}
+			from = page.Records[len(page.Records)-1].Key + "\x00"
+		}
+	}
+}
+
+func (s *store) apply(t durable.Txn) (durable.Result, error) {
+	ctx, cancel := context.WithTimeout(s.life, storeTimeout)
+	defer cancel()
+	result, err := s.records.Apply(ctx, t)
+	return result, storeError(err)
+}
+
+func (s *store) write(writes ...durable.Write) error {
+	if len(writes) == 0 {
+		return nil
+	}
+	_, err := s.apply(durable.Txn{Do: writes})
+	return err
+}
+
+// swap writes if the record of the first write is still at a revision.
+func (s *store) swap(at durable.Revision, writes ...durable.Write) (durable.Result, error) {
+	return s.apply(durable.Txn{If: []durable.Condition{{Key: writes[0].Key, Revision: at}}, Do: writes})
+}
+
+func (s *store) purge(prefix string, write func(...durable.Write) error) error {
+	for page, err := range s.pages(prefix, "") {
+		var writes []durable.Write
+		for _, r := range page.Records {
+			writes = append(writes, removal(r.Key))
+		}
+		if err := errors.Join(err, write(writes...)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func storeError(err error) error {
+	if err == nil || errors.Is(err, durable.ErrLimit) {
+		return err
+	}
+	return yr.E("actors", yr.Communication, "the masters cannot be used (%v); see `yr nodes`", err)
+}
+
+func removal(key string) durable.Write { return durable.Write{Key: key, Delete: true} }
+
+func asJSON(key string, v any) durable.Write {
+	value, _ := json.Marshal(v) // of this package's own types
+	return durable.Write{Key: key, Value: value}
+}
+
+func (s *store) head(id yr.Actor) (head, error) {
+	r, err := s.get(key(headsPrefix, id))
+	h := head{at: r.Revision}
+	if err != nil || h.at == 0 {
+		return h, err
+	}
+	err = json.Unmarshal(r.Value, &h)
+	return h, err
+}
+
+// setHead writes h and more, if nobody has written the head since h was read; else the error is errMoved.
+func (s *store) setHead(id yr.Actor, h head, more ...durable.Write) (head, error) {
+	result, err := s.swap(h.at, append([]durable.Write{asJSON(key(headsPrefix, id), h)}, more...)...)
+	if err == nil && !result.OK {
+		err = errMoved
+	}
+	h.at = result.Revision
+	return h, err
+}
+
+// A snapshot or a letter is a byte for its format, a time in microseconds, and then, encrypted
+// or not, a line of JSON and the user's bytes.
+const (
+	formatClear, formatEncrypted = 1, 2
+	stampBytes                   = 9
+)
+
+// KeyVariable names the variable of a node's environment that has the key.
+const KeyVariable = "SPAWN_STATESTORE_KEY"
+
+// NewCipher makes Options.Cipher of the text of KeyVariable.
+func NewCipher(text string) (cipher.AEAD, error) {
+	if text == "" {
+		return nil, nil
+	}
+	secret, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || len(secret) != 32 {
+		return nil, invalid("%s must be 32 bytes in base64; `openssl rand -base64 32` makes a key", KeyVariable)
+	}
+	block, err := aes.NewCipher(secret)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+func (s *store) seal(key string, at time.Time, about any, data []byte) durable.Write {
+	line := asJSON(key, about).Value
+	value := append(make([]byte, 0, stampBytes+len(line)+1+len(data)), formatClear)
+	value = binary.BigEndian.AppendUint64(value, uint64(at.UnixMicro())) //nolint:gosec // stamp turns it back
+	value = append(append(append(value, line...), '\n'), data...)
+	if s.cipher != nil {
+		value[0] = formatEncrypted
+		value = s.cipher.Seal(value[:stampBytes:stampBytes], nil, value[stampBytes:], []byte(key))
+	}
+	return durable.Write{Key: key, Value: value}
+}
+
+func stamp(r durable.Record) time.Time {
+	if len(r.Value) < stampBytes {
+		return time.Time{}
+	}
+	return time.UnixMicro(int64(binary.BigEndian.Uint64(r.Value[1:]))).UTC() //nolint:gosec // as seal wrote it
+}
+
+func (s *store) unseal(r durable.Record, about any) (data []byte, err error) {
+	if len(r.Value) < stampBytes || r.Value[0] != formatClear && r.Value[0] != formatEncrypted {
+		return nil, yr.E("read", yr.VersionMismatch, "record %q has a format that this version does not know", r.Key)
+	}
+	body := r.Value[stampBytes:]
+	if r.Value[0] == formatEncrypted {
+		if s.cipher != nil {
+			body, err = s.cipher.Open(nil, nil, body, []byte(r.Key))
+		}
+		if s.cipher == nil || err != nil {
+			return nil, yr.E("read", yr.Deserialization, "what is stored is encrypted with a key that this node lacks; start every node with the same %s", KeyVariable)
+		}
+	}
+	line, data, _ := bytes.Cut(body, []byte{'\n'})
+	return data, yr.Wrap("read", yr.Deserialization, json.Unmarshal(line, about))
+}

@@ -1,0 +1,182 @@
+package actors
+
+import (
+	"errors"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// What an actor does with one request.
+
+// hot: once per message.
+func (act *activation) turn(r *request) reply {
+	act.mu.Lock()
+	defer act.mu.Unlock()
+	answer, err := act.serve(r)
+	answer.err = err
+	now, c := time.Now(), act.a.catalog.Load()
+	act.idleBy = now.Add(retryPause)
+	if t := c.typeOf(act.Actor, act.typeName, ""); t != nil {
+		if !act.pooled() && c.hostedElsewhere(t) {
+			act.idleBy = now // it follows its hosts
+		} else {
+			act.idleBy = now.Add(max(t.Idle, time.Millisecond))
+		}
+	}
+	act.setAlarm(now)
+	return answer
+}
+
+func (act *activation) serve(r *request) (reply, error) {
+	if act.a.running.Err() != nil {
+		return reply{}, errMoved
+	}
+	if err := act.hold(r.deadline); err != nil {
+		if r.OneWay {
+			err = errMoved
+		}
+		return reply{}, err
+	}
+	switch r.Verb {
+	case verbHold:
+		return reply{}, nil
+	case verbRestore:
+		return act.restore(r.Revision)
+	case verbDelete:
+		return reply{}, act.erase()
+	}
+	t, err := act.a.typeFor(r, act.typeName)
+	if err == nil {
+		err = act.prepare(r, t)
+	}
+	if err != nil || r.Verb == verbWake {
+		return reply{}, err
+	}
+	if r.Receipt != nil {
+		if r.Receipt.Again != nil && t.Timers[r.Action] == 0 {
+			return reply{}, Errorf(r.To, yr.FunctionNotFound, "%s is a timer no more", r.Action)
+		}
+		if stored, err := act.a.store.get(r.Receipt.Key); err != nil || stored.Revision != r.Receipt.At {
+			return reply{}, err // or it has had its turn
+		}
+	}
+	out := Outcome{State: act.state, Result: act.state.Value}
+	if t.runs(r.Action) {
+		if out, err = act.run(r.Message, t, r.hostBy(t)); err != nil {
+			return reply{}, err
+		}
+	}
+	if err := act.commit(t, &out, r.Receipt); err != nil {
+		return reply{}, err
+	}
+	return reply{Result: out.Result, Next: out.Next}, nil
+}
+
+// hostBy is how long a request waits for a host. A letter does so in the records, and a getter needs none.
+func (r *request) hostBy(t *Type) time.Time {
+	if r.Receipt != nil || r.Verb == verbAct && !t.runs(r.Action) {
+		return time.Time{}
+	}
+	return r.deadline
+}
+
+// prepare does what is still missing of an activation.
+func (act *activation) prepare(r *request, t *Type) error {
+	if !act.loaded {
+		if act.state = t.Initial; t.Durable && act.head.Revision > 0 {
+			saved, err := act.a.store.snapshot(act.Actor, act.head.Revision)
+			if err != nil {
+				return err
+			}
+			act.state = saved.State
+		}
+		act.loaded = true
+	}
+	if act.enlisted != t {
+		if err := act.a.enlist(act.Actor, t); err != nil {
+			return err
+		}
+		act.enlisted = t
+	}
+	if act.begun || t.Init == "" {
+		return nil
+	}
+	init := Message{To: act.Actor, Action: t.Init, Payload: Value{Type: Nothing}, Caller: act.Actor}
+	out, err := act.run(init, t, r.hostBy(t))
+	switch {
+	case errors.Is(err, yr.ResourceNotEnough) && !t.runs(r.Action):
+		return nil
+	case errors.Is(err, yr.ResourceNotEnough), errors.Is(err, errMoved):
+		return err
+	case err != nil:
+		act.a.finish(&init, reply{err: err})
+		out.State = act.state
+	}
+	err = act.commit(t, &Outcome{State: out.State}, nil)
+	act.begun = err == nil
+	return err
+}
+
+// run has a host run an action, and waits for one until a time.
+func (act *activation) run(m Message, t *Type, by time.Time) (Outcome, error) {
+	a, turn := act.a, &Turn{Message: m, Type: t, State: act.state}
+	for wait := time.Millisecond; ; wait = min(2*wait, 10*retryPause) {
+		act.mu.Unlock()
+		out, err := a.run(turn, true)
+		again := errors.Is(err, ErrBusy) && time.Now().Before(by) && pause(a.taking, wait)
+		act.mu.Lock()
+		switch {
+		case again:
+			if err := act.hold(by); err != nil {
+				return out, err
+			}
+			continue
+		case errors.Is(err, ErrBusy) && t.Code != nil:
+			return out, Errorf(m.To, yr.ResourceNotEnough, "no process for its class is ready, so %s did not run; `yr list instances` shows whether it waits for room or for packages", m.Action)
+		case errors.Is(err, ErrBusy):
+			return out, Errorf(m.To, yr.ResourceNotEnough, "no program hosts its type %s, so %s did not run; start the application, as in `yr actors run -- python main.py`", t.Name, m.Action)
+		case err != nil && a.running.Err() != nil:
+			err = Errorf(m.To, yr.Communication, "node %s stopped while %s ran; the state is as before", a.opt.Node, m.Action)
+		}
+		if a.turns.Add(1); err != nil {
+			a.failures.Add(1)
+		}
+		return out, err
+	}
+}
+
+// commit makes an outcome the actor's, whole or not at all.
+func (act *activation) commit(t *Type, out *Outcome, of *receipt) error {
+	if size := max(len(out.State.Data), len(out.Result.Data)); size > MaxValue {
+		return Errorf(act.Actor, yr.ParamInvalid, "the action made a state or result of %d bytes, and at most %d are possible; the state is as before", size, MaxValue)
+	}
+	writes, err := act.a.letters(out.Effects...)
+	if err != nil {
+		return err
+	}
+	if of != nil {
+		writes = append(writes, of.write())
+	}
+	now := time.Now()
+	if err = act.hold(now.Add(storeTimeout)); err == nil {
+		state, saveBy := act.state, act.saveBy
+		if t.Durable && !act.pooled() && !act.dirty() && !state.equal(out.State) {
+			act.saveBy = now.Add(t.Snapshot)
+		}
+		act.state = out.State
+		if len(writes) > 0 || act.dirty() && (out.Checkpoint || t.Snapshot <= 0) {
+			if err = act.save(writes...); err != nil {
+				act.state, act.saveBy = state, saveBy
+			}
+		}
+	}
+	switch {
+	case errors.Is(err, errMoved):
+		return Errorf(act.Actor, yr.Communication, "it went to another node while the action ran, whose changes are dropped; call again")
+	case errors.Is(err, durable.ErrLimit):
+		return Errorf(act.Actor, yr.ParamInvalid, "the action sent too much at once, and the state is as before: %s", yr.Reason(err))
+	}
+	return err
+}

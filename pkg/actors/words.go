@@ -1,0 +1,198 @@
+package actors
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"yr/pkg/yr"
+)
+
+// Limits; docs/limits.md has them too.
+const (
+	MaxName         = 200     // bytes of the name of a system, type, actor, action or topic
+	MaxValue        = 8 << 20 // bytes of a payload, a result or a state
+	MaxHops         = 64      // times that a call is passed on
+	MaxMailbox      = 10_000  // messages that wait for one actor
+	MaxMailboxBytes = 64 << 20
+	MaxEffects      = 256       // messages that one action sends
+	MaxLetters      = 1_000_000 // timers and stored messages in the cluster
+	MaxPool         = 256       // instances of a pooled actor on one node
+	MinPeriod       = 10 * time.Millisecond
+	MaxPatience     = time.Hour
+)
+
+// Types of a Value that all front doors know.
+const (
+	JSON    = "json"
+	Nothing = "nothing" // said to be none, as of a timer
+)
+
+// Value is bytes that only hosts and callers read. Without a Type it is no value.
+type Value struct {
+	Type string `json:"type,omitempty"`
+	Data []byte `json:"data,omitempty"`
+}
+
+// State is what an actor keeps. Its bytes and tags are replaced, never changed.
+type State struct {
+	Value
+	Tags map[string]string `json:"tags,omitempty"`
+}
+
+func (s State) equal(other State) bool {
+	return s.Type == other.Type && bytes.Equal(s.Data, other.Data) && maps.Equal(s.Tags, other.Tags)
+}
+
+// Kind says which actors a type has.
+type Kind string
+
+// The kinds.
+const (
+	Named   Kind = "named"   // one, called like the type
+	Unnamed Kind = "unnamed" // those that were spawned
+	Pooled  Kind = "pooled"  // one name for many instances, whose state is never saved
+	Class   Kind = "class"   // every name of the system, which is called like the type
+)
+
+// Type is what actors have in common. It never changes once it is registered.
+type Type struct {
+	System  string   `json:"system"`
+	Name    string   `json:"name"`
+	Kind    Kind     `json:"kind"`
+	Actions []string `json:"actions"`
+	Getters []string `json:"getters,omitempty"` // answered with the state, unless they are among Actions
+	Init    string   `json:"init,omitempty"`    // the action that begins every activation
+
+	Timers map[string]time.Duration `json:"timers,omitempty"` // by action
+	Topics map[string][]string      `json:"topics,omitempty"` // and the actions that get their messages
+
+	Initial  State         `json:"initial"`
+	Durable  bool          `json:"durable"`
+	Snapshot time.Duration `json:"snapshot"` // how long a change may stay unsaved
+	Idle     time.Duration `json:"idle"`
+	Pool     int           `json:"pool,omitempty"` // 0: MaxPool
+
+	Code   json.RawMessage `json:"code,omitempty"` // for Options.Workers; nil: hosts register themselves
+	CodeID string          `json:"code_id,omitempty"`
+}
+
+func (t *Type) id() yr.Actor { return yr.Actor{System: t.System, Name: t.Name} }
+
+func (t *Type) runs(action string) bool { return slices.Contains(t.Actions, action) }
+
+func (t *Type) offers(action string) bool {
+	return t.runs(action) || slices.Contains(t.Getters, action)
+}
+
+func (t *Type) check() error {
+	errs := []error{checkActor(t.id())}
+	for _, action := range t.Actions {
+		errs = append(errs, checkName("action", action))
+	}
+	for topic := range t.Topics {
+		errs = append(errs, checkName("topic", topic))
+	}
+	for action, every := range t.Timers {
+		if every < MinPeriod || !t.runs(action) {
+			errs = append(errs, invalid("timer %.40q has a period of %v; it must name an action and have at least %v", action, every, MinPeriod))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Message asks an actor for an action, or with Topic and without To all that subscribe to it.
+type Message struct {
+	To       yr.Actor          `json:"to,omitzero"`
+	Topic    string            `json:"topic,omitempty"`
+	Spawn    string            `json:"spawn,omitempty"` // the type that To gets if it has none
+	Action   string            `json:"action,omitempty"`
+	Payload  Value             `json:"payload,omitzero"`
+	Caller   yr.Actor          `json:"caller,omitzero"`
+	Metadata map[string]string `json:"metadata,omitempty"`
+	Due      time.Time         `json:"due,omitzero"`
+	Patience time.Duration     `json:"patience,omitempty"` // how long it may wait for its turn and a host; 0: a minute
+}
+
+func (m *Message) published() bool { return m.Topic != "" && m.To == yr.Actor{} }
+
+func (m *Message) check() error {
+	switch {
+	case len(m.Payload.Data) > MaxValue:
+		return invalid("a payload has %d bytes, and at most %d are possible; send the key of a large value", len(m.Payload.Data), MaxValue)
+	case m.Due.Year() > 9999 || m.Due.Year() < 1:
+		return invalid("a message is due in the year %d; check the unit of its time", m.Due.Year())
+	case m.published():
+		return checkName("topic", m.Topic)
+	}
+	return checkActor(m.To)
+}
+
+// Turn is one action for a host to run.
+type Turn struct {
+	Message
+	Type     *Type `json:"-"`
+	State    State
+	Deadline time.Time `json:"-"`
+}
+
+// Outcome is what an action has done.
+type Outcome struct {
+	State      State
+	Result     Value
+	Checkpoint bool      // the state is saved before the caller is answered
+	Effects    []Message // stored together with the state
+	Next       *Message  // whose result is the caller's
+}
+
+// A Host runs actions and keeps nothing between them.
+type Host interface {
+	// Run returns by the turn's deadline. After every error but ErrBusy and ErrGone the action may have run.
+	Run(ctx context.Context, t *Turn) (Outcome, error)
+}
+
+// What a host says of a turn that it has not begun.
+var (
+	ErrBusy = errors.New("the host takes no turn now")
+	ErrGone = errors.New("the host does not listen")
+)
+
+// Program is a host that has registered itself with a node.
+type Program struct {
+	Node    yr.Node   `json:"node"`
+	Port    int       `json:"port"`    // on that node's loopback
+	Dialect string    `json:"dialect"` // for Options.Reach
+	System  string    `json:"system"`
+	Types   []string  `json:"types"`
+	Since   time.Time `json:"since"`
+}
+
+func checkActor(id yr.Actor) error {
+	if err := checkName("system", id.System); err != nil {
+		return err
+	}
+	return checkName("actor", id.Name)
+}
+
+func checkName(what, name string) error {
+	if name == "" || name == "." || name == ".." || len(name) > MaxName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return invalid("%s name %.40q cannot be used: a name is 1 to %d bytes of text without control characters, and not . or ..", what, name, MaxName)
+	}
+	return nil
+}
+
+func invalid(format string, args ...any) error {
+	return yr.E("actors", yr.ParamInvalid, format, args...)
+}
+
+// Errorf makes an error about an actor.
+func Errorf(id yr.Actor, code yr.Code, format string, args ...any) error {
+	return yr.E("actor "+id.String(), code, format, args...)
+}
