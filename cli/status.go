@@ -49,6 +49,7 @@ func (v statusView) String() string {
 		line(&b, 4, "meta_store", v.Master.MetaStoreAddress)
 		line(&b, 4, "frontend", v.Master.Frontend)
 		line(&b, 4, "meta_service", v.Master.MetaService)
+		line(&b, 4, "actors", v.Master.Actors)
 	}
 	if members := v.Master.ScheduleTopo.Members; len(members) > 0 {
 		b.WriteString("  Topology:\n")

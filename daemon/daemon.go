@@ -231,10 +231,15 @@ func (d *Daemon) Open(ctx context.Context) error {
 
 	// The front doors.
 	served := d.newServices(logs, registered)
+	virtual, err := d.newActors(logs)
+	if err != nil {
+		return err
+	}
 	front := gateway.New(gateway.Options{
 		Source: d.agent, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
-		Sessions:  d.agent.Accept,
+		Sessions: d.agent.Accept,
+		Actors:   virtual, SpawnPorts: d.listenSpawn(),
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),
@@ -255,6 +260,11 @@ func (d *Daemon) Open(ctx context.Context) error {
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
 		return err
+	}
+	if virtual != nil { // closed before the gateway too, and after the services that call them
+		if err := d.open(ctx, "actors", virtual); err != nil {
+			return err
+		}
 	}
 	if served != nil { // closed before the gateway, which waits for their requests
 		if err := d.open(ctx, "services", served); err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/actors"
 	"yr/pkg/config"
 	"yr/pkg/session"
 )
@@ -89,6 +90,7 @@ func workerEnv(own []string, s *config.Settings) []string {
 		name, value, _ := strings.Cut(pair, "=")
 		configured, ok := env[name]
 		switch {
+		case name == actors.KeyVariable: // the daemon's alone
 		case !ok:
 			out = append(out, pair)
 		case value != "" && (name == "LD_LIBRARY_PATH" || name == "LD_PRELOAD"):

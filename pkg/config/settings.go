@@ -31,6 +31,7 @@ type Settings struct {
 	WorkerEnv     map[string]string   // for every worker, besides what the daemon has
 	Services      Services            // functions that are known from the start
 	Packages      Packages            // environments that workers ask for with runtime_env
+	Actors        Actors
 	Ports         Ports
 	Fsync         bool   // etcd waits for the disk
 	TablePrefix   string // before every key in etcd
@@ -100,6 +101,7 @@ func (c *Config) Settings() (Settings, error) {
 		Token:        r.text("values", "token"),
 		Insecure:     r.truth("values", "insecure"),
 		TokenAlways:  r.truth("values", "frontend", "enable_function_token_auth"),
+		Actors:       r.actors(),
 		LogLevel:     r.level("values", "log_level"),
 		TablePrefix:  r.text("values", "etcd", "table_prefix"),
 		Fsync:        !r.truth("etcd", "args", "unsafe-no-fsync"),

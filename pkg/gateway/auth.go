@@ -49,7 +49,7 @@ func withToken(o Options, next http.Handler) http.Handler {
 			known = true
 		}
 		switch {
-		case known, !o.TokenAlways && forServices(r) && ofOwnUser(r):
+		case known, !o.TokenAlways && (forServices(r) || forActors(r)) && ofOwnUser(r):
 			next.ServeHTTP(w, r)
 		case public(r):
 			next.ServeHTTP(w, r.WithContext(scheduler.Stranger(r.Context())))

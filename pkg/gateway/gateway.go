@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/rs/zerolog"
 
+	"yr/pkg/actors"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/gateway/answer"
@@ -32,6 +33,7 @@ import (
 	"yr/pkg/gateway/meta"
 	packagesdoor "yr/pkg/gateway/packages"
 	"yr/pkg/gateway/scheduler"
+	"yr/pkg/gateway/spawn"
 	"yr/pkg/gateway/within"
 	"yr/pkg/jobs"
 	"yr/pkg/packages"
@@ -94,6 +96,9 @@ type Options struct {
 	Frontend, MetaService string // ip:port of the ports for services; "" where there is none
 	MetaStore             string // ip:port of etcd; "" while it listens on no port
 
+	Actors     *actors.Actors // nil: not offered
+	SpawnPorts []spawn.Port
+
 	Metrics prometheus.Gatherer // for /metrics; nil: not offered
 	Log     zerolog.Logger
 }
@@ -136,7 +141,9 @@ func (g *Gateway) Open(context.Context) error {
 	g.frontend = frontend.New(life, frontend.Options{
 		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Clients: g.clients, Dial: o.Dial, Access: o.Access, Log: o.Log,
 	})
-	routes := g.frontend.InFront(jsonErrors(g.routes()))
+	mux := g.routes()
+	g.openActors(life, mux)
+	routes := g.frontend.InFront(jsonErrors(mux))
 	if o.Unix != nil {
 		local := http.NewServeMux()
 		local.Handle("/", routes)
@@ -246,9 +253,11 @@ func (g *Gateway) routes() *http.ServeMux {
 			return api.Evict(ctx, o.Cluster, node, grace)
 		}
 	}
+	views.Actors = spawn.Addresses(o.SpawnPorts)
 	scheduler.New(views).Register(mux)
 	g.frontend.Register(mux)
 	ofServices := prometheus.NewRegistry()
+	ofServices.MustRegister(g.actorMetrics()...)
 	if o.Services != nil {
 		meta.Door{Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
@@ -288,7 +297,7 @@ func (g *Gateway) serve(life context.Context, l net.Listener, h http.Handler, lo
 func withBodyLimit(next http.Handler) http.Handler {
 	limited := http.MaxBytesHandler(next, maxBodyBytes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if frontend.IsCall(r) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
+		if frontend.IsCall(r) || strings.HasPrefix(r.URL.Path, "/actors/") || strings.HasPrefix(r.URL.Path, "/api/packages/") {
 			next.ServeHTTP(w, r)
 			return
 		}

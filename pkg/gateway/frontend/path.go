@@ -36,7 +36,7 @@ func invoked(r *http.Request) (name string, ok bool) {
 	}
 	rest, ok := strings.CutSuffix(strings.TrimPrefix(path, "/"), "/")
 	switch first, _, _ := strings.Cut(rest, "/"); first {
-	case "yr", "api", "app", "apps", "admin", "serverless", "frontend", "global-scheduler":
+	case "yr", "actors", "api", "app", "apps", "admin", "serverless", "frontend", "global-scheduler":
 		return "", false
 	}
 	return rest, ok && strings.Count(rest, "/") == 2

@@ -27,6 +27,7 @@ type Options struct {
 	Source                Source
 	MasterAddress         string // ip:port of this interface; "" where this node is no master
 	Frontend, MetaService string // ip:port; "" where there is none
+	Actors                string // where Spawn's SDKs connect
 	MetaStore             string // ip:port[,...] of etcd; "" while it listens on no port
 
 	// Of several nodes; nil: there is only this one.
@@ -100,6 +101,7 @@ type MasterInfo struct {
 	MasterAddress    string   `json:"master_address"`
 	MetaStoreAddress string   `json:"meta_store_address"`
 	Frontend         string   `json:"frontend_address,omitempty"` // of the node that answers
+	Actors           string   `json:"actors,omitempty"`
 	MetaService      string   `json:"meta_service_address,omitempty"`
 	Masters          []string `json:"masters"` // where to join: the leader first
 	ScheduleTopo     Topology `json:"schedule_topo"`
@@ -146,6 +148,7 @@ func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Context().Value(strangerKey{}) == nil {
 		info.Frontend, info.MetaService = s.options.Frontend, s.options.MetaService
+		info.Actors = s.options.Actors
 		for _, n := range nodes {
 			info.ScheduleTopo.Members = append(info.ScheduleTopo.Members, TopologyMember{string(n.ID), n.Address})
 		}

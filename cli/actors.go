@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"yr/pkg/gateway/actors"
+	"yr/pkg/gateway/client"
+	"yr/pkg/yr"
+)
+
+// What `yr actors` shows.
+
+func actorSystems(ctx context.Context, c *client.Client) (systems []string, _ error) {
+	types, err := c.ActorTypes(ctx)
+	for _, t := range types.Items {
+		systems = append(systems, t.System)
+	}
+	return slices.Compact(systems), err
+}
+
+// FindActor reads SYSTEM/NAME, or a NAME that leaves no doubt about its system.
+func FindActor(ctx context.Context, c *client.Client, text string) (yr.Actor, error) {
+	system, name, both := strings.Cut(text, "/")
+	if system == "" || both && name == "" || slices.Contains([]string{".", ".."}, name) || strings.Trim(system, ".") == "" {
+		return yr.Actor{}, yr.E("find actor", yr.ParamInvalid, "%q is neither NAME nor SYSTEM/NAME", text)
+	}
+	if both {
+		return yr.Actor{System: system, Name: name}, nil
+	}
+	systems, err := actorSystems(ctx, c)
+	if err != nil {
+		return yr.Actor{}, err
+	}
+	var found []yr.Actor
+	for _, system := range systems {
+		id := yr.Actor{System: system, Name: text}
+		if _, err := c.Actor(ctx, id); err == nil || len(systems) == 1 {
+			found = append(found, id)
+		} else if !errors.Is(err, yr.InstanceNotFound) {
+			return id, err
+		}
+	}
+	if len(found) != 1 {
+		return yr.Actor{}, yr.E("find actor", yr.InstanceNotFound, "%d systems have an actor %q; write SYSTEM/NAME as `yr actors list` shows them", len(found), text)
+	}
+	return found[0], nil
+}
+
+func actorTable[T any](out *Output, page actors.Page[T], err error, more string, row func(T) []any, header ...any) error {
+	if err != nil {
+		return err
+	}
+	return out.Value(page, func() {
+		var rows [][]any
+		for _, v := range page.Items {
+			rows = append(rows, row(v))
+		}
+		if out.Table(header, rows); page.More {
+			out.Printf("there are more; see %s and --limit\n", more)
+		}
+	})
+}
+
+// ActorTypes shows what is registered, and who hosts it.
+func ActorTypes(ctx context.Context, c *client.Client, out *Output) error {
+	page, err := c.ActorTypes(ctx)
+	return actorTable(out, page, err, "", func(v yr.ActorTypeView) []any {
+		return []any{v.System, v.Name, v.Kind, strings.Join(v.Hosts, " "), brief(strings.Join(v.Actions, " "), 80)}
+	}, "SYSTEM", "TYPE", "KIND", "HOSTS", "ACTIONS")
+}
+
+// ListActors shows up to limit actors of each system; without systems, of all.
+func ListActors(ctx context.Context, c *client.Client, systems []string, after string, limit int, out *Output) (err error) {
+	if len(systems) == 0 {
+		systems, err = actorSystems(ctx, c)
+	}
+	all := actors.Page[yr.ActorView]{Items: []yr.ActorView{}}
+	for _, system := range systems {
+		page, err := c.Actors(ctx, yr.Actor{System: system, Name: after}, limit)
+		if err != nil {
+			return err
+		}
+		all.Items, all.More = append(all.Items, page.Items...), all.More || page.More
+	}
+	return actorTable(out, all, err, "--after", func(v yr.ActorView) []any {
+		return []any{v.String(), v.Type, v.Revision, v.Node}
+	}, "ACTOR", "TYPE", "REVISION", "ACTIVE ON")
+}
+
+// ActorHistory shows revisions, the newest first.
+func ActorHistory(ctx context.Context, c *client.Client, id yr.Actor, before uint64, limit int, out *Output) error {
+	page, err := c.ActorHistory(ctx, id, before, limit)
+	return actorTable(out, page, err, "--before", func(v yr.ActorRevision) []any {
+		note := v.Error
+		if v.From != 0 {
+			note = fmt.Sprint("restores ", v.From)
+		}
+		// Rounded up, so that --at with this time finds the revision.
+		saved := v.Time.Add(time.Millisecond - 1).Local().Format("2006-01-02T15:04:05.000Z07:00")
+		return []any{v.Revision, saved, brief(string(v.State), 100), note}
+	}, "REVISION", "SAVED", "STATE", "NOTE")
+}
+
+// ActorResult shows what an action has returned.
+func ActorResult(result json.RawMessage, out *Output) error {
+	return out.Value(result, func() { out.Printf("%s\n", Plain(string(result))) })
+}

@@ -1,0 +1,197 @@
+package cmd
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"yr/cli"
+	"yr/pkg/gateway/client"
+	"yr/pkg/yr"
+)
+
+func (a *app) actors() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "actors",
+		Short: "Run, call and restore virtual actors",
+		Example: `  yr actors run -- python main.py
+  yr actors call Account/ada deposit '{"amount": 5}'
+  yr actors history ada
+  yr actors restore ada --at 10m`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return usagef("unknown command %q%s; `yr actors --help` lists the commands", args[0], didYouMean(c.SuggestionsFor(args[0])))
+		},
+		RunE:                       func(c *cobra.Command, _ []string) error { return c.Help() },
+		SuggestionsMinimumDistance: 2,
+	}
+	c.AddCommand(
+		a.actorsRun(), a.actorsList(), a.actorsCall(), a.actorsHistory(), a.actorsRestore(), a.actorsSchema(),
+		a.aboutActors("types", "List registered types and their hosts", 0, 0, func(ctx context.Context, at *client.Client, _ []string) error {
+			return cli.ActorTypes(ctx, at, a.out)
+		}),
+		a.aboutActor("delete [SYSTEM/]NAME", "Remove an actor with its history, timers and stored messages", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
+			if err := at.DeleteActor(ctx, id); err != nil {
+				return err
+			}
+			return a.out.Value(id, func() { a.out.Printf("actor %s is deleted\n", id) })
+		}),
+		a.aboutActors("unregister SYSTEM", "Forget the types of a system and end its timers; states stay", 1, 1, func(ctx context.Context, at *client.Client, args []string) error {
+			if err := at.UnregisterActors(ctx, args[0]); err != nil {
+				return err
+			}
+			return a.out.Value(map[string]string{"system": args[0]}, func() { a.out.Printf("system %s is unregistered\n", args[0]) })
+		}),
+	)
+	return c
+}
+
+// aboutActors makes a command with least to most arguments.
+func (a *app) aboutActors(use, short string, least, most int, do func(context.Context, *client.Client, []string) error) *cobra.Command {
+	var t target
+	return a.formatFlag(t.longFlags(&cobra.Command{
+		Use: use, Short: short,
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) < least || len(args) > most {
+				return usagef("write `yr actors %s`", use)
+			}
+			return a.ask(&t, func(at *client.Client) error { return do(c.Context(), at, args) })
+		},
+	}))
+}
+
+// aboutActor makes one whose first argument is an actor.
+func (a *app) aboutActor(use, short string, least, most int, do func(context.Context, *client.Client, yr.Actor, []string) error) *cobra.Command {
+	return a.aboutActors(use, short, least, most, func(ctx context.Context, at *client.Client, args []string) error {
+		id, err := cli.FindActor(ctx, at, args[0])
+		if err != nil {
+			return err
+		}
+		return do(ctx, at, id, args[1:])
+	})
+}
+
+func (a *app) actorsRun() *cobra.Command {
+	var host cli.ActorHost
+	c := &cobra.Command{
+		Use:   "run [flags] [--] COMMAND [ARG...]",
+		Short: "Run a program that uses an SDK of Spawn, beside this machine's node",
+		RunE: func(c *cobra.Command, args []string) error {
+			if host.Command = args; len(args) == 0 {
+				return usagef("yr actors run wants a command, as in `yr actors run -- python main.py`")
+			}
+			where, err := a.resolve(&target{})
+			if err != nil {
+				return err
+			}
+			return exitStatus(host.Run(c.Context(), where))
+		},
+	}
+	c.Flags().SetInterspersed(false)
+	c.Flags().IntVar(&host.Port, "port", 0, "the `port` on which the program listens (default: a free one)")
+	c.Flags().IntVar(&host.ProxyPort, "proxy-port", 0, "the `port` at which it looks for its proxy (default: a free one)")
+	return c
+}
+
+func (a *app) actorsList() *cobra.Command {
+	var after string
+	var limit int
+	c := a.aboutActors("list [SYSTEM]", "List actors, and where they are active", 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
+		return cli.ListActors(ctx, at, args, after, limit, a.out)
+	})
+	c.Flags().StringVar(&after, "after", "", "begin after this `name`")
+	c.Flags().IntVar(&limit, "limit", 100, "at most so many of each system, up to 1000")
+	return c
+}
+
+func (a *app) actorsCall() *cobra.Command {
+	var parent string
+	var async bool
+	var delay time.Duration
+	c := a.aboutActor("call [SYSTEM/]NAME ACTION [JSON]", "Call an actor and show the result", 2, 3, func(ctx context.Context, at *client.Client, id yr.Actor, args []string) error {
+		q := url.Values{"parent": {parent}, "async": {fmt.Sprint(async)}}
+		if delay != 0 {
+			q.Set("delay", fmt.Sprint(delay.Seconds()))
+		}
+		result, err := at.CallActor(ctx, id, args[0], []byte(strings.Join(args[1:], "")), q)
+		if err != nil {
+			return err
+		}
+		return cli.ActorResult(result, a.out)
+	})
+	c.Flags().StringVar(&parent, "parent", "", "spawn it from this `type` if it is not known")
+	c.Flags().BoolVar(&async, "async", false, "return when the message is in the mailbox")
+	c.Flags().DurationVar(&delay, "delay", 0, "store the message, and deliver it so much later")
+	return c
+}
+
+func (a *app) actorsHistory() *cobra.Command {
+	var before uint64
+	var limit int
+	c := a.aboutActor("history [SYSTEM/]NAME", "Show the revisions of an actor's state", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
+		return cli.ActorHistory(ctx, at, id, before, limit, a.out)
+	})
+	c.Flags().Uint64Var(&before, "before", 0, "begin before this `revision`")
+	c.Flags().IntVar(&limit, "limit", 20, "at most so many")
+	return c
+}
+
+func (a *app) actorsRestore() *cobra.Command {
+	var revision uint64
+	var text string
+	var when time.Time
+	c := a.aboutActor("restore [SYSTEM/]NAME (--revision N | --at TIME)", "Go back to an earlier state, as a new revision", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
+		r, err := at.RestoreActor(ctx, id, revision, when)
+		if err != nil {
+			return err
+		}
+		return a.out.Value(r, func() {
+			a.out.Printf("actor %s has the state of revision %d, as revision %d\n", id, r.From, r.Revision)
+		})
+	})
+	c.PreRunE = func(*cobra.Command, []string) (err error) {
+		if (revision == 0) == (text == "") {
+			return usagef("yr actors restore wants either --revision N or --at TIME; `yr actors history` shows both")
+		}
+		if text != "" {
+			when, err = pastTime(text)
+		}
+		return err
+	}
+	c.Flags().Uint64Var(&revision, "revision", 0, "the `number` of the revision")
+	c.Flags().StringVar(&text, "at", "", "the last revision by this `time`: 2030-01-31T12:00:00Z, local \"2030-01-31 12:00:00\", or 10m for so long ago")
+	return c
+}
+
+func pastTime(text string) (time.Time, error) {
+	if ago, err := time.ParseDuration(text); err == nil {
+		return time.Now().Add(-ago.Abs()), nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateTime} {
+		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+			return at, nil
+		}
+	}
+	return time.Time{}, usagef("--at %q is no time; write 2030-01-31T12:00:00Z, \"2030-01-31 12:00:00\" or 10m", text)
+}
+
+func (a *app) actorsSchema() *cobra.Command {
+	return a.aboutActors("schema FILE", "Make protobuf types known for JSON, from `protoc --include_imports -o FILE`", 1, 1, func(ctx context.Context, at *client.Client, args []string) error {
+		set, err := os.ReadFile(args[0])
+		if err != nil {
+			return yr.Wrap("read the schema", yr.ParamInvalid, err)
+		}
+		known, err := at.AddActorSchema(ctx, set)
+		if err != nil {
+			return err
+		}
+		return a.out.Value(known, func() { a.out.Printf("%s\n", strings.Join(known.Items, "\n")) })
+	})
+}

@@ -1,0 +1,109 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"yr/pkg/gateway/actors"
+	"yr/pkg/yr"
+)
+
+// Virtual actors.
+
+// turnTimeout is longer than a request waits in a mailbox.
+const turnTimeout = 2 * time.Minute
+
+func actorPath(id yr.Actor) string {
+	return "/actors/" + url.PathEscape(id.System) + "/" + url.PathEscape(id.Name)
+}
+
+// ActorTypes lists what is registered.
+func (c *Client) ActorTypes(ctx context.Context) (page actors.Page[yr.ActorTypeView], err error) {
+	return page, c.at.Get(ctx, "/actors", nil, &page)
+}
+
+// Actors lists those of a system whose names come after one.
+func (c *Client) Actors(ctx context.Context, after yr.Actor, limit int) (page actors.Page[yr.ActorView], err error) {
+	return page, c.at.Get(ctx, "/actors/"+url.PathEscape(after.System), url.Values{"after": {after.Name}, "limit": {strconv.Itoa(limit)}}, &page)
+}
+
+// Actor shows one.
+func (c *Client) Actor(ctx context.Context, id yr.Actor) (v yr.ActorView, err error) {
+	return v, c.at.Get(ctx, actorPath(id), nil, &v)
+}
+
+// CallActor returns the result of an action. Payload and result are JSON; q has the options of docs/actors.md.
+func (c *Client) CallActor(ctx context.Context, id yr.Actor, action string, payload []byte, q url.Values) (result json.RawMessage, err error) {
+	return result, c.sendBytes(ctx, http.MethodPost, actorPath(id)+"/"+url.PathEscape(action), q, payload, &result)
+}
+
+// ActorHistory lists revisions before one (0: all), the newest first.
+func (c *Client) ActorHistory(ctx context.Context, id yr.Actor, before uint64, limit int) (page actors.Page[yr.ActorRevision], err error) {
+	q := url.Values{"limit": {strconv.Itoa(limit)}}
+	if before > 0 {
+		q.Set("before", strconv.FormatUint(before, 10))
+	}
+	return page, c.at.Get(ctx, actorPath(id)+"/history", q, &page)
+}
+
+// RestoreActor goes back to a revision, or if that is 0, to a time.
+func (c *Client) RestoreActor(ctx context.Context, id yr.Actor, revision uint64, at time.Time) (r actors.Restored, err error) {
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	defer cancel()
+	q := url.Values{"revision": {strconv.FormatUint(revision, 10)}}
+	if revision == 0 {
+		q = url.Values{"at": {at.Format(time.RFC3339Nano)}}
+	}
+	return r, c.at.Do(ctx, http.MethodPut, actorPath(id)+"/state", q, &r)
+}
+
+// DeleteActor removes an actor and its history.
+func (c *Client) DeleteActor(ctx context.Context, id yr.Actor) error {
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	defer cancel()
+	return c.at.Do(ctx, http.MethodDelete, actorPath(id), nil, nil)
+}
+
+// UnregisterActors forgets the types of a system.
+func (c *Client) UnregisterActors(ctx context.Context, system string) error {
+	return c.at.Do(ctx, http.MethodDelete, "/actors/"+url.PathEscape(system), nil, nil)
+}
+
+// AddActorSchema makes the messages of a FileDescriptorSet known, and lists them.
+func (c *Client) AddActorSchema(ctx context.Context, set []byte) (page actors.Page[string], err error) {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	return page, c.sendBytes(ctx, http.MethodPut, "/yr/v1/actors/schema", nil, set, &page)
+}
+
+// SpawnPort has the node serve a port (0: any) for a program that listens on host, until held is closed or at its end.
+func (c *Client) SpawnPort(ctx context.Context, port, host int) (_ int, held io.ReadCloser, _ error) {
+	resp, err := c.at.Stream(ctx, http.MethodPost, "/yr/v1/actors/port", url.Values{"port": {strconv.Itoa(port)}, "host": {strconv.Itoa(host)}})
+	if err != nil {
+		return 0, nil, err
+	}
+	var opened struct{ Port int }
+	if err := json.NewDecoder(resp.Body).Decode(&opened); err != nil {
+		_ = resp.Body.Close()
+		return 0, nil, yr.Wrap("open a port for actors", yr.Communication, err)
+	}
+	return opened.Port, resp.Body, nil
+}
+
+func (c *Client) sendBytes(ctx context.Context, method, path string, q url.Values, body []byte, into any) error {
+	resp, err := c.at.Send(ctx, method, path, q, body)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
+	if err == nil {
+		err = json.Unmarshal(text, into)
+	}
+	return yr.Wrap("read the answer", yr.Communication, err)
+}

@@ -1,0 +1,183 @@
+"""Classes of actors, and how they come to the cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import inspect
+import json
+import sys
+import typing
+from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
+
+from yr import _code, _job, _runtime_env, _settings
+from yr.config import Config
+
+from . import _node, _shapes
+from ._calls import Reference
+
+State = TypeVar("State")
+Self = TypeVar("Self", bound="Actor[Any]")
+Function = TypeVar("Function", bound=Callable[..., Any])
+
+
+class Actor(Generic[State]):
+    """The base of a class of actors. ``Actor[X]`` begins with the state ``X()``; plain ``Actor`` with ``{}``.
+
+    Every public method can be called. Only ``state`` lasts from one call to the next, and a method
+    that raises leaves it as it was.
+
+    Attributes:
+        snapshot_after: seconds that a change may stay unsaved; 0 saves it before the caller is answered.
+        deactivate_after: seconds without a call after which the actor leaves its node's memory.
+    """
+
+    snapshot_after: ClassVar[float] = 0.0
+    deactivate_after: ClassVar[float] = 60.0
+
+    state: State
+    _address: tuple[str, str]
+    _checkpoint = False
+
+    @classmethod
+    def named(cls: type[Self], name: str) -> Self:
+        """A reference to the actor of this name. It asks nobody, and can be passed to functions."""
+        return cast(Self, Reference(cls.__name__, name, cls))
+
+    @classmethod
+    def migrate(cls, stored: Any) -> Any:
+        """Override it to turn a state that an earlier class has stored, and that does not fit, into one that does."""
+        return stored
+
+    @property
+    def name(self) -> str:
+        """This actor's name."""
+        return self._address[1]
+
+    def checkpoint(self) -> None:
+        """Have the state saved before this call is answered, whatever ``snapshot_after`` says."""
+        self._checkpoint = True
+
+
+def timer(*, every: float) -> Callable[[Function], Function]:
+    """Have a method called every so many seconds, from an actor's first call until it is deleted."""
+
+    def mark(function: Function) -> Function:
+        vars(function)["_yr_every"] = float(every)
+        return function
+
+    return mark
+
+
+def topic(name: str) -> Callable[[Function], Function]:
+    """Have a method called with each value that is published, from an actor's first call until it is deleted."""
+    if not isinstance(name, str):
+        raise TypeError('a topic has a name: write @actors.topic("name")')
+
+    def mark(function: Function) -> Function:
+        vars(function).setdefault("_yr_topics", []).append(name)
+        return function
+
+    return mark
+
+
+def state_of(cls: type) -> Any:
+    """The ``X`` of ``Actor[X]``."""
+    for ancestor in cls.__mro__:
+        for base in vars(ancestor).get("__orig_bases__", ()):
+            origin, arguments = typing.get_origin(base), typing.get_args(base)
+            if origin is not None and issubclass(origin, Actor) and not isinstance(arguments[0], TypeVar):
+                return arguments[0]
+    return dict
+
+
+def first_state(hint: Any) -> Any:
+    """What an actor begins with."""
+    return (typing.get_origin(hint) or hint)()
+
+
+def methods(cls: type) -> dict[str, Any]:
+    """What can be called, by name."""
+    found = {name: inspect.getattr_static(cls, name) for name in dir(cls) if not hasattr(Actor, name)}
+    return {
+        name: f
+        for name, f in found.items()
+        if inspect.isfunction(f) and (name[0] != "_" or hasattr(f, "_yr_every") or hasattr(f, "_yr_topics"))
+    }
+
+
+def register(
+    *classes: type[Actor[Any]],
+    runtime_env: dict[str, Any] | None = None,
+    processes: int = 1,
+    cpu: int = 300,
+    memory: int = 128,
+) -> None:
+    """Give classes to the cluster, in place of those that had their names. States stay.
+
+    Args:
+        classes: they share their processes.
+        runtime_env: of these processes, as in ``yr.InvokeOptions``.
+        processes: on each node, at most. Each runs many actors, in threads.
+        cpu: millicores of each.
+        memory: MB of each.
+
+    Raises:
+        TypeError: a class cannot be one of actors.
+        ValueError: a number is out of its range.
+        ActorError: the cluster has refused.
+    """
+    if not (1 <= processes <= 256 and 300 <= cpu <= 16000 and memory >= 128):
+        raise ValueError("processes is 1 to 256, cpu 300 to 16000, and memory at least 128")
+    described = [_describe(cls) for cls in classes]
+    code = {
+        "pickle": _pickle(classes),
+        "runtime": "python{}.{}".format(*sys.version_info),
+        "runtime_env": json.loads(_job.runtime_env(_runtime_env.on_wire(runtime_env)) or "{}"),
+        "paths": _job.code_paths(_settings.code_paths(Config())),
+        "tenant": _node.runtime().tenant,
+        "processes": processes,
+        "cpu": cpu,
+        "memory": memory,
+    }
+    _node.ask("PUT", (), _shapes.encode({"code": code, "classes": described}))
+
+
+def _describe(cls: Any) -> dict[str, Any]:
+    if not (isinstance(cls, type) and issubclass(cls, Actor)):
+        raise TypeError(f"{cls!r:.80} is no class that derives from actors.Actor")
+    if cls.__init__ is not Actor.__init__:
+        raise TypeError(f"{cls.__name__} has an __init__, but an actor keeps only its state; give that its defaults")
+    found, topics = methods(cls), dict[str, list[str]]()
+    try:
+        _shapes.resolve(state_of(cls))
+        _shapes.encode(first_state(state_of(cls)))
+        for name, function in found.items():
+            _shapes.hints(function)
+            for subscribed in getattr(function, "_yr_topics", ()):
+                topics.setdefault(subscribed, []).append(name)
+    except (TypeError, NameError) as e:
+        text = "its state needs a default for every field, and its annotations must name what its module has"
+        raise TypeError(f"{cls.__name__} cannot be registered ({e}): {text}") from None
+    return {
+        "name": cls.__name__,
+        "actions": list(found),
+        "timers": {name: f._yr_every for name, f in found.items() if hasattr(f, "_yr_every")},
+        "topics": topics,
+        "snapshot": cls.snapshot_after,
+        "idle": cls.deactivate_after,
+    }
+
+
+def _pickle(classes: tuple[type, ...]) -> bytes:
+    """The classes with what they use of their own modules, which other machines need not have."""
+    import cloudpickle
+
+    def load() -> tuple[type, ...]:
+        return classes
+
+    with contextlib.ExitStack() as undo:
+        for name in {cls.__module__ for cls in classes} - cloudpickle.list_registry_pickle_by_value():
+            if name in sys.modules:
+                cloudpickle.register_pickle_by_value(sys.modules[name])
+                undo.callback(cloudpickle.unregister_pickle_by_value, sys.modules[name])
+        return _code.encode(load).blob

@@ -1,0 +1,84 @@
+"""Asking this process's node about actors, over HTTP."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import select
+import socket
+import threading
+from http.client import HTTPException
+from typing import Any
+from urllib.parse import quote, urlencode
+
+from yr._core import http
+from yr._core.runtime import Runtime
+from yr.exception import YRRuntimeError
+from yr.runtime_holder import global_runtime
+
+PARAM_INVALID, USER_EXCEPTION, COMMUNICATION, DESERIALIZATION, USAGE = 1001, 2002, 3002, 4003, 4008
+
+_TIMEOUT = 3600.0  # seconds; the node bounds every wait itself, unless it hangs
+_kept = threading.local()
+
+
+class ActorError(YRRuntimeError):
+    """A call of an actor has failed; ``code`` says how (docs/actors.md)."""
+
+
+class _Connection(http.Connection):
+    """One that is kept for the next request of its thread."""
+
+    def __init__(self, where: Any) -> None:
+        super().__init__(where, _TIMEOUT)
+        self._owner = os.getpid()
+
+    def serves(self, where: Any) -> bool:
+        if self._owner != os.getpid() or self._where != where or self.sock is None:
+            return False
+        hung_up = select.poll()
+        hung_up.register(self.sock if isinstance(self.sock, socket.socket) else self.sock.carrier.sock, select.POLLIN)
+        return not hung_up.poll(0)
+
+    def __del__(self) -> None:
+        self.close()
+
+
+def runtime() -> Runtime:
+    """That of this process, which has a node."""
+    found: Any = global_runtime.get_runtime()
+    if not isinstance(found, Runtime):
+        raise ActorError(USAGE, message="actors need a cluster; call yr.init() without local_mode")
+    return found
+
+
+def ask(method: str, names: tuple[str, ...], body: bytes | None = None, **query: Any) -> Any:
+    """Send one request to ``/actors/NAMES``, once, and return its answer."""
+    for name in names:
+        if not isinstance(name, str) or name in ("", ".", ".."):
+            raise ActorError(
+                PARAM_INVALID, message=f"{name!r:.60} cannot be used as a name; write 1 to 200 bytes of text"
+            )
+    target = "/".join(["/actors", *(quote(name, safe="") for name in names)])
+    own = runtime()
+    connection = vars(_kept).pop("connection", None)  # an interrupted request does not give it back
+    if connection is None or not connection.serves(own.session.path):
+        connection = _Connection(own.session.path)
+    try:
+        with own.blocked():
+            status, answer = _exchange(connection, method, f"{target}?{urlencode(query)}", body)
+    except (OSError, HTTPException, ValueError) as e:
+        text = f"the node did not answer {target} ({e!r}), which may have been done or not; see `yr status`"
+        raise ActorError(COMMUNICATION, message=text) from e
+    _kept.connection = connection
+    if status != 200:
+        raise ActorError(answer["code"], message=answer["message"])
+    return answer
+
+
+def _exchange(connection: _Connection, method: str, target: str, body: bytes | None) -> tuple[int, Any]:
+    with contextlib.suppress(BrokenPipeError):  # a body that is too large is answered before its end
+        connection.request(method, target, body)
+    response = connection.getresponse()
+    return response.status, json.loads(response.read())
