@@ -73,6 +73,10 @@ bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with
 	@scripts/setup.sh http
 	bench/http.sh
 
+.PHONY: bench-actors
+bench-actors: build ## virtual actors beside their hosts alone (YR_ROUNDS=5; YR_TEST_SPAWN=a Python with Spawn's SDK adds that)
+	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/actors
+
 .PHONY: soak
 soak: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
 	$(PYTHON) bench/soak.py

@@ -80,6 +80,7 @@ func (a *app) aboutActor(use, short string, least, most int, do func(context.Con
 
 func (a *app) actorsRun() *cobra.Command {
 	var host cli.ActorHost
+	var where cli.Where
 	c := &cobra.Command{
 		Use:   "run [flags] [--] COMMAND [ARG...]",
 		Short: "Run a program that uses an SDK of Spawn, beside this machine's node",
@@ -87,17 +88,13 @@ func (a *app) actorsRun() *cobra.Command {
 			if host.Command = args; len(args) == 0 {
 				return usagef("yr actors run wants a command, as in `yr actors run -- python main.py`")
 			}
-			where, err := a.resolve(&target{})
-			if err != nil {
-				return err
-			}
 			return exitStatus(host.Run(c.Context(), where))
 		},
 	}
 	c.Flags().SetInterspersed(false)
 	c.Flags().IntVar(&host.Port, "port", 0, "the `port` on which the program listens (default: a free one)")
 	c.Flags().IntVar(&host.ProxyPort, "proxy-port", 0, "the `port` at which it looks for its proxy (default: a free one)")
-	return c
+	return a.whereFlags(c, &where)
 }
 
 func (a *app) actorsList() *cobra.Command {

@@ -37,6 +37,7 @@ RACE = [
     "./pkg/supervise/...",
     "./pkg/peer/...",
     "./pkg/durable/...",
+    "./pkg/actors",
     "./master/table/...",
 ]
 NOT_UNIT = {"test", "build"}

@@ -25,6 +25,7 @@ type Classes struct {
 // code is how a process with these classes is made.
 type code struct {
 	Pickle     []byte         `json:"pickle"`
+	Python     string         `json:"python"` // of the program that registered them; where it is missing, Runtime
 	Runtime    string         `json:"runtime"`
 	RuntimeEnv map[string]any `json:"runtime_env"`
 	Paths      []string       `json:"paths"`

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -184,8 +185,11 @@ func (h *Hosts) start(t *actors.Type) {
 	p := &process{id: t.CodeID, most: c.Processes, stop: stop, ready: make(chan struct{}), used: time.Now()}
 	h.processes[p.id] = append(h.processes[p.id], p)
 	h.working.Go(func() {
+		if _, err := os.Stat(c.Python); err != nil {
+			c.Python = ""
+		}
 		var in *yr.Instance
-		client, err := yr.Open(ctx, yr.Options{Node: h.node, Tenant: c.Tenant, CodePaths: c.Paths})
+		client, err := yr.Open(ctx, yr.Options{Node: h.node, Tenant: c.Tenant, CodePaths: c.Paths, Python: c.Python})
 		if err == nil {
 			defer client.Close()
 			in, err = create(ctx, client, &c)

@@ -35,7 +35,7 @@ func (d *Door) route(c *fasthttp.RequestCtx, hostPort int) {
 			c.SetStatusCode(http.StatusServiceUnavailable)
 			c.SetBodyString(`{"status":"down"}`)
 		}
-	case !d.Admit(c.Conn()) || forOthers(&c.Request.Header):
+	case !d.Admit(c.Conn().(unclosed).Conn) || forOthers(&c.Request.Header):
 		refuse(c, http.StatusForbidden, "this port serves programs of the daemon's user and of root, and no browser or proxy; others call /actors/ with the cluster's token")
 	case path == "/metrics":
 		fasthttpadaptor.NewFastHTTPHandler(d.Metrics)(c)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strconv"
@@ -63,6 +64,11 @@ func Addresses(ports []Port) string {
 	return strings.Join(all, ", ")
 }
 
+// unclosed is a connection that its server cannot close.
+type unclosed struct{ net.Conn }
+
+func (unclosed) Close() error { return nil }
+
 // silent: what a client did wrong is told to the client.
 type silent struct{}
 
@@ -99,7 +105,11 @@ func (d *Door) Serve(ctx context.Context, p Port) {
 		conns.Go(func() {
 			const lastAnswer = 100 * time.Millisecond
 			defer context.AfterFunc(ctx, func() { time.AfterFunc(lastAnswer, func() { _ = conn.Close() }) })()
-			_ = s.ServeConn(conn)
+			defer conn.Close()
+			if errors.Is(s.ServeConn(unclosed{conn}), fasthttp.ErrBodyTooLarge) { // clients read the refusal when they have sent all
+				_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+				_, _ = io.Copy(io.Discard, conn)
+			}
 		})
 	}
 }

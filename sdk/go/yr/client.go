@@ -67,6 +67,8 @@ type Options struct {
 	// CodePaths are the directories where workers look for modules, first first. They exist
 	// on every node.
 	CodePaths []string
+	// Python is the path of the workers' interpreter, on every node. Empty: each node's own.
+	Python string
 	// Env is the environment of workers, beside the node's own.
 	Env map[string]string
 	// IdleTime is how long an idle worker stays for the next call. 0: 2 s.
@@ -97,6 +99,9 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	hello := session.Hello(core.RoleDriver, o.Tenant, o.Token)
 	hello.Namespace, hello.CodePaths, hello.EnvVars = o.Namespace, o.CodePaths, o.Env
 	hello.RecycleMs, hello.MaxWorkers = o.IdleTime.Milliseconds(), int64(o.MaxWorkers)
+	if o.Python != "" {
+		hello.Language, hello.Interpreter = "python", o.Python
+	}
 	node := o.Node
 	if node == nil {
 		node = &session.Local{Address: o.Address, Socket: o.Socket}

@@ -136,6 +136,8 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "sandbox": ("yr.sandbox", None),
     "DebugServer": ("yr.debugger", "DebugServer"),
     "set_trace": ("yr.debugger", "set_trace"),
+    # Virtual actors
+    "actors": ("yr.actors", None),
     # Exceptions
     "YRError": ("yr.exception", "YRError"),
     "YRRuntimeError": ("yr.exception", "YRRuntimeError"),
@@ -153,6 +155,7 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
 
 # `from yr import *` leaves out what openYuanrong's leaves out.
 _NOT_IN_STAR = {
+    "actors",
     "cpp_function",
     "java_function",
     "go_function",
@@ -184,6 +187,7 @@ def __dir__() -> list[str]:
 
 if TYPE_CHECKING:
     from yr import (
+        actors as actors,
         cluster_mode_runtime as cluster_mode_runtime,
         fcc as fcc,
         runtime_holder as runtime_holder,

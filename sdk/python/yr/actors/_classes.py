@@ -131,6 +131,7 @@ def register(
     described = [_describe(cls) for cls in classes]
     code = {
         "pickle": _pickle(classes),
+        "python": _job.interpreter(),
         "runtime": "python{}.{}".format(*sys.version_info),
         "runtime_env": json.loads(_job.runtime_env(_runtime_env.on_wire(runtime_env)) or "{}"),
         "paths": _job.code_paths(_settings.code_paths(Config())),

@@ -1,0 +1,2 @@
+// Package actors measures virtual actors through Spawn's protocol: make bench-actors.
+package actors

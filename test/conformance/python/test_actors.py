@@ -1,0 +1,159 @@
+"""yr.actors, on one node and on three."""
+
+from __future__ import annotations
+
+import enum
+import os
+import time
+import uuid
+from dataclasses import dataclass, field
+from datetime import datetime, timezone
+from decimal import Decimal
+from typing import Any, Callable, Optional
+
+import pytest
+
+import yr
+from yr import actors
+
+
+class Unit(enum.Enum):
+    BOX = "box"
+
+
+@dataclass
+class Item:
+    name: str
+    price: Decimal = Decimal(0)
+    unit: Optional[Unit] = None  # noqa: UP045  it is evaluated
+    marks: dict[int, tuple[bytes, datetime]] = field(default_factory=dict)
+
+
+@dataclass
+class Contents:
+    items: list[Item] = field(default_factory=list)
+
+
+class Cart(actors.Actor[Contents]):
+    def add(self, item: Item, times: int = 1) -> Contents:
+        self.state.items += [item] * times
+        return self.state
+
+    async def names(self) -> list[str]:
+        return [item.name for item in self.state.items]
+
+    @actors.topic("gifts")
+    def _gift(self, item: Item) -> None:
+        self.add(item)
+
+    def share(self, other: str, then: str = "") -> list[str]:
+        self.add(Item("shared"))
+        actors.tell(Cart.named(other).add, Item("told"))
+        actors.after(0.01, self.add, Item("later"))
+        if then == "raise":
+            raise KeyError("no")
+        if then == "die":
+            os._exit(1)
+        if then == "spoil":
+            self.state.items = 3
+        return Cart.named(self.name if then == "circle" else other).names()
+
+
+def new_cart() -> Cart:
+    return Cart.named(f"ä/{uuid.uuid4()} ?")
+
+
+@pytest.fixture
+def cart(driver: Any) -> Cart:
+    actors.register(Cart, processes=2)
+    return new_cart()
+
+
+def until(done: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + 60
+    while not done():
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+def fails(code: int, text: str, call: Callable[..., Any], *args: Any) -> None:
+    with pytest.raises(actors.ActorError, match=text) as caught:
+        call(*args)
+    assert caught.value.code == yr.err_type.named(code)
+
+
+def test_values_keep_their_types(cart: Cart) -> None:
+    item = Item("pen", Decimal("1.10"), Unit.BOX, {1: (b"\xff", datetime.now(timezone.utc))})
+    assert cart.add(item, times=2) == Contents([item, item])
+    fails(1001, "item.name is 5, which is no str", cart.add, {"name": 5})
+    fails(1001, "missing a required argument", cart.add)
+    fails(1001, "too large", cart.add, Item("x" * (9 << 20)))
+    fails(1015, "no action", actors.ref("Cart", "c").checkpoint)
+    fails(1001, "name", Cart.named("..").names)
+    with pytest.raises(TypeError, match="no form in JSON"):
+        cart.add(object())
+
+
+def test_functions_share_an_actor_and_keep_their_order(cart: Cart) -> None:
+    @yr.invoke
+    def fill(cart: Cart, who: str) -> None:
+        for n in range(10):
+            actors.tell(cart.add, Item(f"{who}{n}"))
+
+    yr.get([fill.invoke(cart, who) for who in "abc"])
+    assert sorted(cart.names(), key=lambda name: name[0]) == [f"{who}{n}" for who in "abc" for n in range(10)]
+
+
+def test_a_method_changes_and_sends_all_or_nothing(cart: Cart) -> None:
+    other = str(uuid.uuid4())
+    fails(2002, "(?s)KeyError.*in share", cart.share, other, "raise")
+    fails(2002, "state.items is 3", cart.share, other, "spoil")
+    fails(2002, "wait for itself", cart.share, other, "circle")
+    fails(3001, "process ended", cart.share, other, "die")
+    assert cart.share(other) == []
+    until(lambda: cart.names() == ["shared", "later"] and Cart.named(other).names() == ["told"])
+
+
+def test_a_topic_reaches_actors_and_a_stream(cart: Cart) -> None:
+    cart.names()
+    consumer = yr.create_stream_consumer("actors:gifts", yr.SubscriptionConfig("test"))
+    for name in "ab":
+        actors.publish("gifts", {"name": name})
+    until(lambda: cart.names() == ["a", "b"])
+    assert [e.data for e in consumer.receive(30_000, 2)] == [b'{"name":"a"}', b'{"name":"b"}']
+
+
+def test_history_from_a_machine_without_a_node(far: yr.Config) -> None:
+    yr.init(far)
+    actors.register(Cart, processes=2)
+    cart = new_cart()
+    for name in "abc":
+        cart.add(Item(name))
+    assert actors.restore(cart, at=actors.history(cart)[1].time) == 4
+    assert cart.names() == ["a", "b"]
+    actors.restore(cart, revision=3)
+    assert [(r.revision, r.restored_from) for r in actors.history(cart, limit=3)] == [(5, 3), (4, 2), (3, None)]
+    actors.delete(cart)
+    assert cart.names() == []
+
+
+def test_a_state_that_a_new_class_cannot_read_is_kept(driver: Any) -> None:
+    def upgrade(state: type, **more: Any) -> None:
+        class Base(actors.Actor[state]):
+            def change(self, **values: Any) -> Any:
+                if values:
+                    self.state.update(values)
+                return self.state
+
+        actors.register(type("Shelf", (Base,), more))
+
+    upgrade(dict)
+    shelf = actors.ref("Shelf", "top")
+    shelf.change(things=["pen"])
+    upgrade(Contents)
+    fails(4003, "'things', which is no field of Contents", shelf.change)
+    assert shelf.get_state() == {"things": ["pen"]}
+    upgrade(Contents, migrate=lambda old: Contents([Item(name) for name in old["things"]]))
+    assert shelf.change()["items"][0]["name"] == "pen"
+    with pytest.raises(TypeError, match="default for every field"):
+        upgrade(Item)
