@@ -74,8 +74,9 @@ bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with
 	bench/http.sh
 
 .PHONY: bench-actors
-bench-actors: build ## virtual actors beside their hosts alone (YR_ROUNDS=5; YR_TEST_SPAWN=a Python with Spawn's SDK adds that)
+bench-actors: build ## virtual actors beside their hosts alone, and Proto.Actor (YR_ROUNDS=5; YR_TEST_SPAWN=a Python with Spawn's SDK adds that)
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/actors
+	bench/protoactor.sh
 
 .PHONY: soak
 soak: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat

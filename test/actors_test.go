@@ -171,6 +171,12 @@ with fails(yr.actors.ActorError, "took longer", within=60):
 	require.Contains(t, c.Yr("actors", "call", "c", "note", `"x"`).Err, actors.KeyVariable)
 }
 
+func TestTheExampleOfActorsOnATemporaryCluster(t *testing.T) {
+	t.Parallel()
+	said := harness.New(t).Command(harness.Python(t), filepath.Join(harness.Root(), "examples", "actors", "bank.py")).MustEnd()
+	require.Equal(t, "after a deposit: 500\nafter paying Grace: 300\nafter a mistake: 1000300\nrestored: 300\n", said)
+}
+
 // No package index has that SDK. It listens on fixed ports, so it runs in a network of its own.
 func TestSpawnsOwnPythonSDK(t *testing.T) {
 	python := os.Getenv("YR_TEST_SPAWN")

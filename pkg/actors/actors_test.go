@@ -87,7 +87,7 @@ func TestANodeThatWasCutOffIsFenced(t *testing.T) {
 	<-l.entered
 	a.line.cut.Store(true)
 	b := l.node("b").hosts()
-	l.until("the end of the lease", func() bool { return b.view("taken").Node == "" })
+	l.until("the end of the lease", func() bool { return b.catalog.Load().nodes["a"] == nil })
 	require.Equal(t, "12", b.call("taken", "save", "2"))
 	a.fails(yr.Communication, Message{To: id("left"), Action: "get", Patience: time.Millisecond})
 
@@ -166,6 +166,16 @@ func TestTimers(t *testing.T) {
 	require.Len(t, b.stored(lettersPrefix), 1)
 	b.hosts()
 	l.until("a timer ends with its declaration", func() bool { return len(b.stored(lettersPrefix)) == 0 })
+}
+
+func TestATickBehindADeletionDoesNotBringTheActorBack(t *testing.T) {
+	a := newLab(t).node("a").hosts(func(t *Type) { t.Timers = map[string]time.Duration{"tick": time.Hour} })
+	a.call("x", "save", "1")
+	timer := a.stored(lettersPrefix)[0]
+	require.NoError(t, a.Delete(t.Context(), id("x")))
+	_, err := a.route(t.Context(), &request{Message: message("x", "tick", ""), Receipt: &receipt{Key: timer.Key, At: timer.Revision, Again: timer.Value}})
+	require.NoError(t, err)
+	require.Empty(t, append(a.stored(headsPrefix), a.stored(lettersPrefix)...))
 }
 
 func TestRestore(t *testing.T) {

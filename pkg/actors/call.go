@@ -100,6 +100,8 @@ func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
 	for wait := time.Duration(0); ; wait = min(2*wait+time.Millisecond, 10*retryPause) {
 		answer, err := a.try(ctx, r)
 		switch {
+		case errors.Is(err, errDelivered):
+			return reply{}, nil
 		case err == nil, r.forwarded:
 			return answer, err
 		case errors.Is(err, yr.InstanceNotFound) && r.Receipt == nil && time.Since(begun) < min(patience, registerGrace):

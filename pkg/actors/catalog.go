@@ -15,6 +15,7 @@ import (
 // catalog is the types, hosts and members as of a revision or later. It is replaced, never changed.
 type catalog struct {
 	revision durable.Revision
+	newest   durable.Revision // of its records
 	written  map[string]durable.Revision
 	types    map[yr.Actor]*Type
 	programs map[string]*program
@@ -93,7 +94,7 @@ func (a *Actors) refresh() (*catalog, error) {
 
 // enter adds a record to c. What has not changed is shared with the old catalog.
 func (a *Actors) enter(c, old *catalog, r durable.Record) (err error) {
-	c.written[r.Key] = r.Revision
+	c.written[r.Key], c.newest = r.Revision, max(c.newest, r.Revision)
 	changed := old.written[r.Key] != r.Revision
 	switch {
 	case strings.HasPrefix(r.Key, typesPrefix):

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"time"
 
@@ -25,6 +26,21 @@ type receipt struct {
 
 func (r *receipt) write() durable.Write {
 	return durable.Write{Key: r.Key, Value: r.Again, Delete: r.Again == nil}
+}
+
+// errDelivered: a letter has had its turn, or went with its actor.
+var errDelivered = errors.New("the letter is gone")
+
+// stillThere is nil of a request that is no letter.
+func (s *store) stillThere(r *receipt) error {
+	if r == nil {
+		return nil
+	}
+	stored, err := s.get(r.Key)
+	if err == nil && stored.Revision != r.At {
+		return errDelivered
+	}
+	return err
 }
 
 func (s *store) sealLetter(key string, l letter) durable.Write {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/durable"
 	"yr/pkg/yr"
 )
 
@@ -26,6 +27,8 @@ type peerQuestion struct {
 	Request *request `json:"request,omitempty"`
 	Turn    *Turn    `json:"turn,omitempty"`
 	Type    string   `json:"type,omitempty"` // of Turn
+
+	Known durable.Revision `json:"known"` // of the catalog: a call that follows a registration finds it on every node
 }
 
 type peerAnswer struct {
@@ -82,6 +85,7 @@ func (p *peers) ask(ctx context.Context, to *member, about yr.Actor, patience ti
 	ctx, cancel := context.WithTimeout(ctx, patience+p.a.opt.Timeout+storeTimeout)
 	defer cancel()
 	defer context.AfterFunc(to.life, cancel)()
+	q.Known = p.a.catalog.Load().newest
 	connected := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { connected = false }, // a POST gets a second connection only if nothing was written to the first
@@ -122,6 +126,9 @@ func (p *peers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var q peerQuestion
 	var answer peerAnswer
 	err := json.NewDecoder(r.Body).Decode(&q)
+	if err == nil && q.Known > p.a.catalog.Load().revision {
+		_, err = p.a.refresh()
+	}
 	switch {
 	case err != nil:
 	case q.Request != nil:

@@ -66,6 +66,9 @@ func (a *Actors) lookUp(r *request) (h head, t *Type, err error) {
 
 func (a *Actors) place(r *request) (*activation, *member, error) {
 	h, t, err := a.lookUp(r)
+	if err == nil && h.at == 0 { // a tick that was under way must not bring a deleted actor back
+		err = a.store.stillThere(r.Receipt)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -48,19 +48,17 @@ func (act *activation) serve(r *request) (reply, error) {
 		return reply{}, act.erase()
 	}
 	t, err := act.a.typeFor(r, act.typeName)
-	if err == nil {
-		err = act.prepare(r, t)
-	}
-	if err != nil || r.Verb == verbWake {
+	if err != nil {
 		return reply{}, err
 	}
-	if r.Receipt != nil {
-		if r.Receipt.Again != nil && t.Timers[r.Action] == 0 {
-			return reply{}, Errorf(r.To, yr.FunctionNotFound, "%s is a timer no more", r.Action)
-		}
-		if stored, err := act.a.store.get(r.Receipt.Key); err != nil || stored.Revision != r.Receipt.At {
-			return reply{}, err // or it has had its turn
-		}
+	if r.Receipt != nil && r.Receipt.Again != nil && t.Timers[r.Action] == 0 {
+		return reply{}, Errorf(r.To, yr.FunctionNotFound, "%s is a timer no more", r.Action)
+	}
+	if err := act.prepare(r, t); err != nil || r.Verb == verbWake {
+		return reply{}, err
+	}
+	if err := act.a.store.stillThere(r.Receipt); err != nil {
+		return reply{}, err
 	}
 	out := Outcome{State: act.state, Result: act.state.Value}
 	if t.runs(r.Action) {

@@ -21,7 +21,7 @@ const (
 	hostModule, hostClass = "yr.actors._host", "Host"
 
 	maxTurns       = 1000 // at once in one process
-	idleTime       = time.Minute
+	idleTime       = 10 * time.Second
 	roomTimeout    = time.Second // after which idle processes give their room
 	installTimeout = 30 * time.Minute
 )

@@ -89,6 +89,15 @@ def cluster(
         yield made
 
 
+@pytest.fixture(scope="module", params=[1, 3], ids=["one-node", "three-nodes"])
+def own_cluster(
+    request: pytest.FixtureRequest, binary: Path, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Cluster]:
+    """Clusters for the tests of one file, which leave workers behind."""
+    with _made(binary, tmp_path_factory, [32000] * request.param) as made:
+        yield made
+
+
 @pytest.fixture
 def fragile(
     binary: Path, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch

@@ -64,6 +64,11 @@ def new_cart() -> Cart:
 
 
 @pytest.fixture
+def cluster(own_cluster: Any) -> Any:
+    return own_cluster
+
+
+@pytest.fixture
 def cart(driver: Any) -> Cart:
     actors.register(Cart, processes=2)
     return new_cart()
