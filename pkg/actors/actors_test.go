@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -176,6 +177,25 @@ func TestATickBehindADeletionDoesNotBringTheActorBack(t *testing.T) {
 	_, err := a.route(t.Context(), &request{Message: message("x", "tick", ""), Receipt: &receipt{Key: timer.Key, At: timer.Revision, Again: timer.Value}})
 	require.NoError(t, err)
 	require.Empty(t, append(a.stored(headsPrefix), a.stored(lettersPrefix)...))
+}
+
+func TestSwapsThatShareATransactionFailAlone(t *testing.T) {
+	a := newLab(t).node("a")
+	var all sync.WaitGroup
+	var winners [300]atomic.Int32
+	for n := range 4 * len(winners) {
+		all.Go(func() {
+			if _, err := a.store.setHead(id(strconv.Itoa(n/4)), head{}); err == nil {
+				winners[n/4].Add(1)
+			} else {
+				assert.ErrorIs(t, err, errMoved)
+			}
+		})
+	}
+	all.Wait()
+	for n := range winners {
+		require.EqualValues(t, 1, winners[n].Load())
+	}
 }
 
 func TestRestore(t *testing.T) {

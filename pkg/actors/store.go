@@ -64,6 +64,7 @@ type store struct {
 	records durable.Store
 	cipher  cipher.AEAD
 	life    context.Context
+	batches batches
 }
 
 func (s *store) get(key string) (durable.Record, error) {
@@ -152,7 +153,7 @@ func (s *store) head(id yr.Actor) (head, error) {
 
 // setHead writes h and more, if nobody has written the head since h was read; else the error is errMoved.
 func (s *store) setHead(id yr.Actor, h head, more ...durable.Write) (head, error) {
-	result, err := s.swap(h.at, append([]durable.Write{asJSON(key(headsPrefix, id), h)}, more...)...)
+	result, err := s.swapTogether(h.at, append([]durable.Write{asJSON(key(headsPrefix, id), h)}, more...))
 	if err == nil && !result.OK {
 		err = errMoved
 	}

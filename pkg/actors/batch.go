@@ -1,0 +1,118 @@
+package actors
+
+import (
+	"sync"
+
+	"yr/pkg/durable"
+)
+
+// Writes for many actors share a transaction: a request to the masters costs more than the writes in it.
+
+const (
+	maxBatches  = 2   // under way at once
+	maxBatch    = 100 // swaps
+	smallWrites = durable.MaxTxn/maxBatch - 1
+	smallBytes  = durable.MaxTxnBytes/maxBatch - durable.MaxKey
+)
+
+// batches are the swaps that wait while others are under way. A lone one waits for nobody.
+type batches struct {
+	mu      sync.Mutex
+	waiting []*headSwap
+	sending int
+}
+
+// headSwap writes an actor's head first, and then only what no other actor writes.
+type headSwap struct {
+	at     durable.Revision
+	writes []durable.Write
+	wake   chan []*headSwap // with a batch to send, or with nil when the next two are set
+	result durable.Result
+	err    error
+}
+
+// hot: once per activation and snapshot.
+func (s *store) swapTogether(at durable.Revision, writes []durable.Write) (durable.Result, error) {
+	size := 0
+	for _, w := range writes {
+		size += len(w.Key) + len(w.Value)
+	}
+	if len(writes) > smallWrites || size > smallBytes {
+		return s.swap(at, writes...)
+	}
+	own := &headSwap{at: at, writes: writes, wake: make(chan []*headSwap, 1)}
+	s.batches.add(own)
+	for batch := <-own.wake; batch != nil; batch = <-own.wake {
+		s.batches.sent(s.send(batch))
+	}
+	return own.result, own.err
+}
+
+func (b *batches) add(one *headSwap) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting = append(b.waiting, one)
+	b.next()
+}
+
+// sent fails those that wait if the masters have, so that their time-outs do not add up.
+func (b *batches) sent(err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.sending--; err != nil {
+		settle(b.waiting, durable.Result{}, err)
+		b.waiting = nil
+	}
+	b.next()
+}
+
+// next has the first that waits send a batch, in which no actor is twice.
+func (b *batches) next() {
+	if len(b.waiting) == 0 || b.sending == maxBatches {
+		return
+	}
+	heads, n := make(map[string]bool, min(len(b.waiting), maxBatch)), 0
+	for ; n < min(len(b.waiting), maxBatch) && !heads[b.waiting[n].writes[0].Key]; n++ {
+		heads[b.waiting[n].writes[0].Key] = true
+	}
+	batch := b.waiting[:n:n]
+	b.waiting = b.waiting[n:]
+	b.sending++
+	batch[0].wake <- batch
+}
+
+// send settles every swap of a batch. Those whose head has changed fail alone.
+func (s *store) send(batch []*headSwap) error {
+	for len(batch) > 0 {
+		t := durable.Txn{If: make([]durable.Condition, 0, len(batch)), Do: make([]durable.Write, 0, 3*len(batch))}
+		for _, one := range batch {
+			t.If, t.Do = append(t.If, durable.Condition{Key: one.writes[0].Key, Revision: one.at}), append(t.Do, one.writes...)
+		}
+		result, err := s.apply(t)
+		if err != nil || result.OK || len(batch) == 1 {
+			settle(batch, result, err)
+			return err
+		}
+		var changed, rest []*headSwap
+		for i, one := range batch {
+			if i < len(result.Current) && result.Current[i].Revision != one.at {
+				changed = append(changed, one)
+			} else {
+				rest = append(rest, one)
+			}
+		}
+		if settle(changed, durable.Result{}, nil); len(changed) == 0 { // the answer does not say which
+			_ = s.send(rest[:1])
+			rest = rest[1:]
+		}
+		batch = rest
+	}
+	return nil
+}
+
+func settle(swaps []*headSwap, result durable.Result, err error) {
+	for _, one := range swaps {
+		one.result, one.err = result, err
+		one.wake <- nil
+	}
+}
