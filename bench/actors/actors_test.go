@@ -129,7 +129,7 @@ func BenchmarkMillion(b *testing.B) {
 	require.NoError(b, err)
 	_, rest, _ := strings.Cut(string(status), "VmHWM:")
 	var peak float64
-	fmt.Sscan(rest, &peak)
+	_, _ = fmt.Sscan(rest, &peak)
 	table.Row("spawning 1 000 000", "/s", []float64{spawned * 100}, nil, "")
 	table.Row("activating and saving 100 000 of them", "/s", []float64{activated}, nil, "")
 	table.Row("the daemon's peak of memory", "MB", []float64{peak * 1024 / 1e6}, nil, "< 1000")
@@ -183,7 +183,7 @@ func BenchmarkSpawnsPythonSDK(b *testing.B) {
 func BenchmarkClasses(b *testing.B) {
 	c, table := harness.Start(b), figures.NewTable(os.Stdout)
 	compare(table, row{"a call of yr.actors from Python, saved, p50", "us", "", func() (took float64) {
-		fmt.Sscan(c.Run(`
+		_, _ = fmt.Sscan(c.Run(`
 import statistics, timeit
 class Counter(yr.actors.Actor[int]):
     def add(self) -> int:

@@ -32,7 +32,7 @@ func TestOneMessageAtATimeInEachCallersOrderWhileTheActorComesAndGoes(t *testing
 	var next [3]int
 	for line := range strings.Lines(nodes[2].call("x", "get", "")) {
 		var who, i int
-		fmt.Sscan(line, &who, &i)
+		_, _ = fmt.Sscan(line, &who, &i)
 		require.Equal(t, next[who], i)
 		next[who]++
 	}

@@ -63,7 +63,7 @@ func newLab(t *testing.T) *lab {
 	t.Parallel()
 	l := &lab{T: t, records: durable.NewMemory(), entered: make(chan struct{}, 100), gate: make(chan struct{})}
 	require.NoError(t, l.records.Open(t.Context()))
-	t.Cleanup(func() { l.records.Close(context.WithoutCancel(t.Context())) })
+	t.Cleanup(func() { _ = l.records.Close(context.WithoutCancel(t.Context())) })
 	return l
 }
 
@@ -84,7 +84,7 @@ func (l *lab) node(name yr.Node, change ...func(*Options)) *node {
 		f(&o)
 	}
 	n.Actors = New(o)
-	n.stop = sync.OnceFunc(func() { n.Close(context.Background()) })
+	n.stop = sync.OnceFunc(func() { _ = n.Close(context.Background()) })
 	l.Cleanup(n.stop)
 	require.NoError(l, n.Open(l.Context()))
 	return n

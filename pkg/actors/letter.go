@@ -102,7 +102,7 @@ func (a *Actors) deliver(key string, at durable.Revision) error {
 	}
 	done := &receipt{Key: key, At: at}
 	if next := l; l.Every > 0 {
-		next.Due = l.Due.Add((max(time.Since(l.Due), 0)/l.Every + 1) * l.Every) // ticks that were missed are one
+		next.Due = l.Due.Add(max(time.Since(l.Due), 0).Truncate(l.Every) + l.Every) // ticks that were missed are one
 		done.Again = a.store.sealLetter(key, next).Value
 	}
 	answer, err := a.route(a.running, &request{Message: l.Message, Receipt: done})

@@ -190,11 +190,11 @@ func NewCipher(text string) (cipher.AEAD, error) {
 func (s *store) seal(key string, at time.Time, about any, data []byte) durable.Write {
 	line := asJSON(key, about).Value
 	value := append(make([]byte, 0, stampBytes+len(line)+1+len(data)), formatClear)
-	value = binary.BigEndian.AppendUint64(value, uint64(at.UnixMicro())) //nolint:gosec // stamp turns it back
+	value = binary.BigEndian.AppendUint64(value, uint64(at.UnixMicro()))
 	value = append(append(append(value, line...), '\n'), data...)
 	if s.cipher != nil {
 		value[0] = formatEncrypted
-		value = s.cipher.Seal(value[:stampBytes:stampBytes], nil, value[stampBytes:], []byte(key))
+		value = s.cipher.Seal(value[:stampBytes:stampBytes], nil, value[stampBytes:], []byte(key)) //nolint:gosec // this cipher draws its own nonce
 	}
 	return durable.Write{Key: key, Value: value}
 }

@@ -59,7 +59,7 @@ func (h *counting) call(ctx context.Context, n *harness.Node, name string) func(
 			var result struct {
 				Value uint64 `json:"value,string"`
 			}
-			json.Unmarshal(text, &result)
+			_ = json.Unmarshal(text, &result)
 			op := porcupine.Operation{Input: action, Call: int64(began.Sub(h.begun)), Output: result.Value, Return: int64(time.Since(h.begun))}
 			if err != nil {
 				op.Output = unanswered

@@ -1,4 +1,4 @@
-"""Everything that Spawn's Python SDK can ask of its proxy: `spawn_app.py host [PROXY_PORT]`, then `spawn_app.py call`."""
+"""What Spawn's Python SDK can ask of its proxy: `spawn_app.py host [PROXY_PORT]`, then `spawn_app.py call`."""
 
 from __future__ import annotations
 
@@ -68,7 +68,12 @@ def host() -> None:
     if sys.argv[2:]:
         app.port(8091).proxy_port(int(sys.argv[2]))
     app.actor_system(SYSTEM).add_actor(joe).add_actor(person).add_actor(pool).start()
-    print("ready", os.getpid(), *("127.0.0.1:" + os.environ[v] for v in ("PROXY_HTTP_PORT", "USER_FUNCTION_PORT")), flush=True)
+    print(
+        "ready",
+        os.getpid(),
+        *("127.0.0.1:" + os.environ[v] for v in ("PROXY_HTTP_PORT", "USER_FUNCTION_PORT")),
+        flush=True,
+    )
 
 
 def ask(name: str, action: str, word: str = "", **how: Any) -> str:

@@ -71,10 +71,10 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 	var serving sync.WaitGroup
 	serving.Go(func() { door.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
 	t.Cleanup(func() {
-		a.Close(context.WithoutCancel(t.Context()))
+		_ = a.Close(context.WithoutCancel(t.Context()))
 		serving.Wait()
 		host.Close()
-		records.Close(context.WithoutCancel(t.Context()))
+		_ = records.Close(context.WithoutCancel(t.Context()))
 	})
 	return p
 }
@@ -107,7 +107,7 @@ func TestWhatThePythonSDKSends(t *testing.T) {
 	p := newProxy(t, func(w http.ResponseWriter, turn *pb.Turn) {
 		turns.Store(turn.Actor.Name+" "+turn.Action, turn)
 		w.Header().Set("Connection", "close")
-		w.Write(sent["answer "+turn.Action])
+		_, _ = w.Write(sent["answer "+turn.Action])
 	})
 	next := func(name string) (turn *pb.Turn) {
 		require.Eventually(t, func() bool {
@@ -142,10 +142,10 @@ func TestBadHostsAndBadRequests(t *testing.T) {
 	bad := map[string]func(http.ResponseWriter){
 		"status 500":       func(w http.ResponseWriter) { http.Error(w, "<html>", 500) },
 		"status 400":       func(w http.ResponseWriter) { w.WriteHeader(400) },
-		"failed.":          func(w http.ResponseWriter) { w.Write(encode(&pb.Outcome{Checkpoint: true})) },
+		"failed.":          func(w http.ResponseWriter) { _, _ = w.Write(encode(&pb.Outcome{Checkpoint: true})) },
 		"no whole answer":  func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
-		"no ActorInvocati": func(w http.ResponseWriter) { w.Write([]byte("<garbage>")) },
-		"with more than":   func(w http.ResponseWriter) { w.Write(make([]byte, maxOutcome+1)) },
+		"no ActorInvocati": func(w http.ResponseWriter) { _, _ = w.Write([]byte("<garbage>")) },
+		"with more than":   func(w http.ResponseWriter) { _, _ = w.Write(make([]byte, maxOutcome+1)) },
 	}
 	var runs atomic.Int64
 	p := newProxy(t, func(w http.ResponseWriter, turn *pb.Turn) {
@@ -154,7 +154,7 @@ func TestBadHostsAndBadRequests(t *testing.T) {
 			misbehave(w)
 			return
 		}
-		w.Write(encode(&pb.Outcome{Context: &pb.Context{State: &pb.Packed{Type: "old", Data: []byte("kept")}}}))
+		_, _ = w.Write(encode(&pb.Outcome{Context: &pb.Context{State: &pb.Packed{Type: "old", Data: []byte("kept")}}}))
 	})
 	x := &pb.Definition{Actions: []*pb.Text{{Text: "do"}}, Settings: &pb.Settings{Stateful: true}}
 	registration := &pb.Registration{System: &pb.Registration_System{Name: "s", Definitions: &pb.Registration_Definitions{ByName: map[string]*pb.Definition{"x": x}}}}

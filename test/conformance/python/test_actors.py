@@ -12,7 +12,6 @@ from decimal import Decimal
 from typing import Any, Callable, Optional
 
 import pytest
-
 import yr
 from yr import actors
 
