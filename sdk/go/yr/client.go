@@ -67,7 +67,7 @@ type Options struct {
 	// CodePaths are the directories where workers look for modules, first first. They exist
 	// on every node.
 	CodePaths []string
-	// Python is the path of the workers' interpreter, on every node. Empty: each node's own.
+	// Python is the path of the interpreter of workers. Empty: the node's.
 	Python string
 	// Env is the environment of workers, beside the node's own.
 	Env map[string]string
@@ -100,7 +100,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	hello.Namespace, hello.CodePaths, hello.EnvVars = o.Namespace, o.CodePaths, o.Env
 	hello.RecycleMs, hello.MaxWorkers = o.IdleTime.Milliseconds(), int64(o.MaxWorkers)
 	if o.Python != "" {
-		hello.Language, hello.Interpreter = "python", o.Python
+		hello.Language, hello.Interpreter = python, o.Python
 	}
 	node := o.Node
 	if node == nil {

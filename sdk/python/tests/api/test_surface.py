@@ -132,6 +132,8 @@ NAMES = """
   sandbox                       module
   DebugServer                   class     host='0.0.0.0', port=5555
   set_trace                     function
+# Virtual actors, which are yr's own
+- actors                        module
 # Exceptions
   YRError                       exception
   YRRuntimeError                exception YRError, RuntimeError
