@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"yr/pkg/gateway/actors"
 	"yr/pkg/gateway/client"
 	"yr/pkg/yr"
 )
@@ -52,7 +51,7 @@ func FindActor(ctx context.Context, c *client.Client, text string) (yr.Actor, er
 	return found[0], nil
 }
 
-func actorTable[T any](out *Output, page actors.Page[T], err error, more string, row func(T) []any, header ...any) error {
+func actorTable[T any](out *Output, page yr.ActorPage[T], err error, more string, row func(T) []any, header ...any) error {
 	if err != nil {
 		return err
 	}
@@ -80,7 +79,7 @@ func ListActors(ctx context.Context, c *client.Client, systems []string, after s
 	if len(systems) == 0 {
 		systems, err = actorSystems(ctx, c)
 	}
-	all := actors.Page[yr.ActorView]{Items: []yr.ActorView{}}
+	all := yr.ActorPage[yr.ActorView]{Items: []yr.ActorView{}}
 	for _, system := range systems {
 		page, err := c.Actors(ctx, yr.Actor{System: system, Name: after}, limit)
 		if err != nil {

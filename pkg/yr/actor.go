@@ -39,3 +39,15 @@ type ActorTypeView struct {
 	Actions []string `json:"actions"`
 	Hosts   []string `json:"hosts"` // NODE:PORT, or "workers"
 }
+
+// ActorPage is a part of a list whose length is not known.
+type ActorPage[T any] struct {
+	Items []T  `json:"items"`
+	More  bool `json:"more"`
+}
+
+// ActorRestored answers a restore.
+type ActorRestored struct {
+	Revision uint64 `json:"revision"`
+	From     uint64 `json:"restored_from"`
+}

@@ -21,12 +21,6 @@ import (
 // maxHistoryBytes ends a page of history early.
 const maxHistoryBytes = 4 << 20
 
-// Page is a part of a list whose length is not known.
-type Page[T any] struct {
-	Items []T  `json:"items"`
-	More  bool `json:"more"`
-}
-
 type door struct {
 	actors *actors.Actors
 	schema *schema
@@ -68,7 +62,7 @@ func invalid(format string, args ...any) error {
 
 func (d door) types(*http.Request, yr.Actor) (any, error) {
 	types, err := d.actors.Types()
-	return Page[yr.ActorTypeView]{Items: types}, err
+	return yr.ActorPage[yr.ActorTypeView]{Items: types}, err
 }
 
 func (d door) register(r *http.Request, _ yr.Actor) (any, error) {
@@ -84,7 +78,7 @@ func (d door) unregister(_ *http.Request, id yr.Actor) (any, error) {
 }
 
 func (d door) list(r *http.Request, id yr.Actor) (any, error) {
-	var page Page[yr.ActorView]
+	var page yr.ActorPage[yr.ActorView]
 	limit, err := answer.Number(r.URL.Query(), "limit", durable.MaxPage, 1, durable.MaxPage)
 	if err == nil {
 		page.Items, page.More, err = d.actors.List(id.System, r.URL.Query().Get("after"), limit)
@@ -160,7 +154,7 @@ func (d door) history(r *http.Request, id yr.Actor) (any, error) {
 	if err = errors.Join(badLimit, err); err != nil {
 		return nil, err
 	}
-	page, size := Page[yr.ActorRevision]{Items: []yr.ActorRevision{}}, 0
+	page, size := yr.ActorPage[yr.ActorRevision]{Items: []yr.ActorRevision{}}, 0
 	for s, err := range d.actors.History(id, before) {
 		if page.More = len(page.Items) == limit || size > maxHistoryBytes; page.More || err != nil {
 			return page, err
@@ -172,12 +166,6 @@ func (d door) history(r *http.Request, id yr.Actor) (any, error) {
 		page.Items, size = append(page.Items, v), size+len(v.State)
 	}
 	return page, nil
-}
-
-// Restored answers a restore.
-type Restored struct {
-	Revision uint64 `json:"revision"`
-	From     uint64 `json:"restored_from"`
 }
 
 func (d door) restore(r *http.Request, id yr.Actor) (any, error) {
@@ -197,7 +185,7 @@ func (d door) restore(r *http.Request, id yr.Actor) (any, error) {
 		return nil, err
 	}
 	revision, err := d.actors.Restore(r.Context(), id, from, true)
-	return Restored{revision, from}, err
+	return yr.ActorRestored{Revision: revision, From: from}, err
 }
 
 func (d door) describeTypes(r *http.Request, _ yr.Actor) (any, error) {
@@ -206,5 +194,5 @@ func (d door) describeTypes(r *http.Request, _ yr.Actor) (any, error) {
 		return nil, err
 	}
 	names, err := d.schema.add(r.Context(), body)
-	return Page[string]{Items: names}, err
+	return yr.ActorPage[string]{Items: names}, err
 }

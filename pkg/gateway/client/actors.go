@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"yr/pkg/gateway/actors"
 	"yr/pkg/yr"
 )
 
@@ -23,12 +22,12 @@ func actorPath(id yr.Actor) string {
 }
 
 // ActorTypes lists what is registered.
-func (c *Client) ActorTypes(ctx context.Context) (page actors.Page[yr.ActorTypeView], err error) {
+func (c *Client) ActorTypes(ctx context.Context) (page yr.ActorPage[yr.ActorTypeView], err error) {
 	return page, c.at.Get(ctx, "/actors", nil, &page)
 }
 
 // Actors lists those of a system whose names come after one.
-func (c *Client) Actors(ctx context.Context, after yr.Actor, limit int) (page actors.Page[yr.ActorView], err error) {
+func (c *Client) Actors(ctx context.Context, after yr.Actor, limit int) (page yr.ActorPage[yr.ActorView], err error) {
 	return page, c.at.Get(ctx, "/actors/"+url.PathEscape(after.System), url.Values{"after": {after.Name}, "limit": {strconv.Itoa(limit)}}, &page)
 }
 
@@ -43,7 +42,7 @@ func (c *Client) CallActor(ctx context.Context, id yr.Actor, action string, payl
 }
 
 // ActorHistory lists revisions before one (0: all), the newest first.
-func (c *Client) ActorHistory(ctx context.Context, id yr.Actor, before uint64, limit int) (page actors.Page[yr.ActorRevision], err error) {
+func (c *Client) ActorHistory(ctx context.Context, id yr.Actor, before uint64, limit int) (page yr.ActorPage[yr.ActorRevision], err error) {
 	q := url.Values{"limit": {strconv.Itoa(limit)}}
 	if before > 0 {
 		q.Set("before", strconv.FormatUint(before, 10))
@@ -52,7 +51,7 @@ func (c *Client) ActorHistory(ctx context.Context, id yr.Actor, before uint64, l
 }
 
 // RestoreActor goes back to a revision, or if that is 0, to a time.
-func (c *Client) RestoreActor(ctx context.Context, id yr.Actor, revision uint64, at time.Time) (r actors.Restored, err error) {
+func (c *Client) RestoreActor(ctx context.Context, id yr.Actor, revision uint64, at time.Time) (r yr.ActorRestored, err error) {
 	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
 	defer cancel()
 	q := url.Values{"revision": {strconv.FormatUint(revision, 10)}}
@@ -75,7 +74,7 @@ func (c *Client) UnregisterActors(ctx context.Context, system string) error {
 }
 
 // AddActorSchema makes the messages of a FileDescriptorSet known, and lists them.
-func (c *Client) AddActorSchema(ctx context.Context, set []byte) (page actors.Page[string], err error) {
+func (c *Client) AddActorSchema(ctx context.Context, set []byte) (page yr.ActorPage[string], err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	return page, c.sendBytes(ctx, http.MethodPut, "/yr/v1/actors/schema", nil, set, &page)
