@@ -27,6 +27,9 @@ import (
 // readyTimeout is how long a daemon may take to be ready.
 const readyTimeout = 120 * time.Second
 
+// signalDelay is how long a signal may take to end a context, on a busy machine.
+const signalDelay = 500 * time.Millisecond
+
 // StartOptions say what to start.
 type StartOptions struct {
 	Master    bool
@@ -368,6 +371,13 @@ func (s *Started) await(ctx context.Context, starter *os.File) (*session.Greetin
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = starter.SetReadDeadline(time.Now()) })()
 	g, err := greet(starter)
+	if errors.Is(err, errNeverReady) {
+		// A Ctrl-C also ends a parent that has not left this process group yet, and that may be heard of first.
+		select {
+		case <-ctx.Done():
+		case <-time.After(signalDelay):
+		}
+	}
 	if err != nil && ctx.Err() != nil {
 		return nil, yr.E("start", yr.Internal, "the daemon was not ready within %v", readyTimeout)
 	}

@@ -203,7 +203,7 @@ func TestAnInterruptedStartLeavesNothing(t *testing.T) {
 				t.Skip("it was ready before the signal came")
 			}
 			require.Equal(t, 1, c.ProcessState.ExitCode(), out)
-			require.NoDirExists(t, prefix)
+			require.NoDirExists(t, prefix, out)
 			eventually(t, "no process is left", func() bool {
 				return len(processesOf(&session.File{Dir: session.Dir{Path: prefix}})) == 0
 			})
