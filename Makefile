@@ -78,6 +78,11 @@ bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with
 	@scripts/setup.sh http
 	bench/http.sh
 
+.PHONY: bench-actors
+bench-actors: build ## virtual actors beside their hosts alone, and Proto.Actor (YR_ROUNDS=5; YR_TEST_SPAWN=a Python with Spawn's SDK adds that)
+	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/actors
+	bench/protoactor.sh
+
 .PHONY: soak
 soak: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
 	$(PYTHON) bench/soak.py
@@ -115,6 +120,7 @@ fuzz: setup ## every Go fuzz target for FUZZTIME (20s) each
 generate: ## the Go code of every .proto file
 	@scripts/setup.sh generate
 	protoc --go_out=. --go_opt=module=yr pkg/wire/control.proto pkg/tasks/invocation.proto
+	protoc --go_out=. --go_opt=module=yr pkg/gateway/spawn/spawn.proto
 	protoc --go_out=. --go_opt=module=yr --go-grpc_out=. --go-grpc_opt=module=yr master/master.proto
 	protoc --go_out=. --go_opt=module=yr --go-grpc_out=. --go-grpc_opt=module=yr pkg/durable/durable.proto
 

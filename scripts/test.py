@@ -38,6 +38,7 @@ RACE = [
     "./pkg/peer/...",
     "./pkg/durable/...",
     "./pkg/tasks/home",
+    "./pkg/actors",
     "./master/table/...",
 ]
 NOT_UNIT = {"test", "build"}
