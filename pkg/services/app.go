@@ -18,6 +18,9 @@ const (
 	tunnelTimeout = 10 * time.Second
 )
 
+// deathNotice is how long the news of a process's end may take.
+const deathNotice = 2 * time.Second
+
 // App is an instance of a web application.
 type App struct {
 	Instance string
@@ -50,6 +53,12 @@ func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, erro
 		return true, BadRequest.Errorf("%s is no web application; POST its events to /invocations/%s/%s/%s/", r.URN, r.URN.Tenant, service, name)
 	}
 	reached, err := visit(&App{Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Life: in.life, s: s, in: in})
+	if reached && errors.Is(err, Lost) { // a socket closes before its process is known to be dead: nobody else is to get this slot
+		select {
+		case <-in.Done():
+		case <-time.After(deathNotice):
+		}
+	}
 	if !reached || errors.Is(err, Timeout) {
 		s.discard(in, r.pin)
 	}
