@@ -169,6 +169,7 @@ func TestBadDirectories(t *testing.T) {
 func brokenMember(t *testing.T, pattern string) cluster.MemberOptions {
 	t.Helper()
 	dir := t.TempDir()
+	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // once more: an etcd that failed may still make its next log file
 	m := cluster.NewMember(cluster.MemberOptions{Dir: dir})
 	require.NoError(t, m.Open(t.Context()))
 	_, err := m.Commit(t.Context(), nil, []cluster.Write{{Key: "k", Value: []byte("v")}})

@@ -108,6 +108,15 @@ def test_functions_share_an_actor_and_keep_their_order(cart: Cart) -> None:
     assert sorted(cart.names(), key=lambda name: name[0]) == [f"{who}{n}" for who in "abc" for n in range(10)]
 
 
+def test_a_durable_task_calls_an_actor(cart: Cart) -> None:
+    @yr.task
+    def order(cart: Cart) -> None:
+        cart.add(Item("tea"))
+
+    order.start(cart).result(60)
+    assert cart.names() == ["tea"]
+
+
 def test_a_method_changes_and_sends_all_or_nothing(cart: Cart) -> None:
     other = str(uuid.uuid4())
     fails(2002, "(?s)KeyError.*in share", cart.share, other, "raise")
