@@ -77,7 +77,14 @@ class Echo:
 @contextlib.contextmanager
 def temporal(folder: Path):
     async def begin(address: str):
-        client = await Client.connect(address)
+        for _ in range(100):  # it listens before it is ready
+            try:
+                client = await Client.connect(address)
+                break
+            except RuntimeError:
+                await asyncio.sleep(0.1)
+        else:
+            client = await Client.connect(address)
         runner = UnsandboxedWorkflowRunner()
         worker = Worker(client, task_queue="q", workflows=[Echo], activities=[echo], workflow_runner=runner)
         return client, await worker.__aenter__()
