@@ -17,7 +17,7 @@ const KeyPrefix = "wrk-"
 
 const (
 	keepIdle     = 2 * time.Second
-	keepLastIdle = time.Minute // the last worker of a function
+	keepLastIdle = 10 * time.Second // the last worker of a function; less than calls and requests wait for room
 	crowdedPause = 200 * time.Millisecond
 	givingPause  = time.Second // in which a queue does not take back the room that it gave
 	maxAskPause  = 10 * time.Second
