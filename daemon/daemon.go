@@ -276,6 +276,9 @@ func (d *Daemon) Open(ctx context.Context) error {
 			return err
 		}
 	}
+	if d.masters != nil {
+		d.awaitVote(ctx)
+	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}

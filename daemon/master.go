@@ -219,6 +219,31 @@ func pause(ctx context.Context, how time.Duration) {
 	}
 }
 
+// voteTimeout bounds a new master's wait for its vote: it has all records to fetch first.
+const voteTimeout = 15 * time.Second
+
+// awaitVote waits until this master votes in the records. Whoever has started three masters
+// counts on any two of them from that moment.
+func (d *Daemon) awaitVote(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
+	defer cancel()
+	for !d.masters.votes(d.plan.Settings.NodeID) {
+		if pause(ctx, 10*time.Millisecond); ctx.Err() != nil {
+			d.warn("this master does not vote yet, and cannot stand in for another; `yr masters list` shows it as ready when it does")
+			return
+		}
+	}
+}
+
+// votes reports whether the node is a voter of the records, as far as this master knows.
+func (m *masters) votes(node yr.Node) bool {
+	if !(leadership{m}).open() {
+		return false
+	}
+	members, err := m.records.Members()
+	return err == nil && slices.ContainsFunc(members, func(v durable.Member) bool { return v.Node == node && v.Voter })
+}
+
 // watchMaster notices when the registry or the records can go on no longer.
 func (d *Daemon) watchMaster(life context.Context) {
 	m := d.masters

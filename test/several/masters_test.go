@@ -58,6 +58,16 @@ func TestLeaderFails(t *testing.T) {
 	}
 }
 
+// TestLeaderFailsRightAfterTheStart counts on any two of three masters from the moment that `yr start` has returned.
+func TestLeaderFailsRightAfterTheStart(t *testing.T) {
+	t.Parallel()
+	c := harness.NewComputer(t, 3)
+	c.StartMasters(3)
+	leader := c.Leader()
+	leader.PowerOff()
+	c.WholeFor(c.Others(leader)...)
+}
+
 // TestNoMasterForAWhile stops all masters; what runs on the other nodes must not be lost, and all is well afterwards.
 func TestNoMasterForAWhile(t *testing.T) {
 	t.Parallel()
