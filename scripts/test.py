@@ -70,6 +70,11 @@ def read_pytest(output: str) -> Outcome:
     return Outcome(count(r"(\d+) passed"), count(r"(\d+) (?:failed|errors?)\b"), output, failure)
 
 
+def before_logs(said: str) -> str:
+    """What a failed test said itself: the logs of its nodes follow that, and are long."""
+    return re.split(r"(?m)^ *cluster\.go:\d+: --- ", said, maxsplit=1)[0]
+
+
 def read_go(output: str) -> Outcome:
     """Reads the events of `go test -json`; what is no event comes from the compiler."""
     outcome, said, results = Outcome(), defaultdict(list), {}
@@ -86,7 +91,7 @@ def read_go(output: str) -> Outcome:
         if event["Action"] in ("pass", "fail") and event.get("Test"):
             results[test] = event["Action"]
         if event["Action"] in ("fail", "build-fail"):
-            outcome.failure += "".join(said[test]).splitlines()[-SHOWN:]
+            outcome.failure += before_logs("".join(said[test])).splitlines()[-SHOWN:]
     # A test that has subtests is counted by them.
     parents = {(package, name.rpartition("/")[0]) for package, name in results}
     leaves = [result for test, result in results.items() if test not in parents]
