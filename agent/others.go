@@ -77,6 +77,19 @@ func (o *others) ScheduleGroup(ctx context.Context, g scheduler.Group) (schedule
 }
 
 func (o *others) Fetch(ctx context.Context, node yr.Node, id yr.ID, room func(size int64) ([]byte, error)) error {
+	for until := time.Now().Add(restartPatience); ; {
+		err := o.fetchOnce(ctx, node, id, room) // it pauses between its own attempts
+		if !errors.Is(err, peer.ErrNotReady) || time.Now().After(until) {
+			return err
+		}
+	}
+}
+
+// restartPatience is how long a transfer waits for a daemon that is being restarted: the bytes
+// are still in its node's memory.
+const restartPatience = 15 * time.Second
+
+func (o *others) fetchOnce(ctx context.Context, node yr.Node, id yr.ID, room func(size int64) ([]byte, error)) error {
 	n, err := o.client.LocateNode(ctx, node)
 	if errors.Is(err, client.ErrGone) {
 		return yr.E("fetch "+id.String(), yr.Communication, "node %s was lost", node)

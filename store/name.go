@@ -112,6 +112,8 @@ type Names[W any] struct {
 	// again: Value.Place is then dead, Waiters (if any) will never be served.
 	// It may call the table, but must not keep the pointer.
 	OnFree func(*Name[W])
+	// OnLast is told of each name that has lost all references but one. It must not change the table.
+	OnLast func(*Name[W])
 
 	names   map[yr.ID]*Name[W]
 	holders map[yr.ID]*Holder[W]
@@ -284,7 +286,10 @@ func (t *Names[W]) add(id yr.ID) *Name[W] {
 // settle frees n if nothing refers to it any more, and then what only n kept
 // alive. Iterative, because values nest as deep as users like.
 func (t *Names[W]) settle(n *Name[W]) {
-	if n.owned|n.borrowed|n.holds|n.inside != 0 {
+	if left := n.References(); left > 0 {
+		if left == 1 && t.OnLast != nil {
+			t.OnLast(n)
+		}
 		return
 	}
 	t.unlink(n)

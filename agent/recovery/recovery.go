@@ -10,6 +10,7 @@
 package recovery
 
 import (
+	"maps"
 	"time"
 
 	"yr/pkg/yr"
@@ -94,12 +95,15 @@ func (r *Restart[C, W, V]) Over(now time.Time) bool {
 	return len(r.workers)+len(r.drivers)+len(r.nodes) == 0 || r.Late(now)
 }
 
+// ProcessesBack reports whether only other nodes are waited for, if anybody.
+func (r *Restart[C, W, V]) ProcessesBack() bool { return len(r.workers)+len(r.drivers) == 0 }
+
 // Late reports whether nobody is waited for any more.
 func (r *Restart[C, W, V]) Late(now time.Time) bool { return !now.Before(r.until) }
 
 // Missing are those who did not come back.
 func (r *Restart[C, W, V]) Missing() Before {
-	b := Before{Workers: r.workers}
+	b := Before{Workers: maps.Clone(r.workers)}
 	for id := range r.drivers {
 		b.Sessions = append(b.Sessions, id)
 	}

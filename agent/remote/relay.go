@@ -278,6 +278,16 @@ func (r *Relay[V]) Left() {
 	}
 }
 
+// OwnerRestarted is told that the owner's daemon crashed. The next one hears of the tasks that the
+// process has, and numbers its own from Last on, so those that wait here must never be given. Nor
+// does it know that the process has stopped.
+func (r *Relay[V]) OwnerRestarted() {
+	r.Left()
+	if r.deaf {
+		r.pass(wire.Header{Type: wire.Yielded}, nil)
+	}
+}
+
 // End lets go of everything: the process is gone.
 func (r *Relay[V]) End() {
 	r.Left()

@@ -187,3 +187,19 @@ func TestTheOwnerEndsAProcess(t *testing.T) {
 	p.send(wire.AppendEmpty(nil, wire.Shutdown, 0))
 	require.True(t, p.ending)
 }
+
+func TestARestartedOwnerNumbersItsTasksFromTheLastThatWasGiven(t *testing.T) {
+	slow := yr.NewID()
+	p := &process{t: t, objects: map[yr.ID]*object{slow: {}}}
+	p.relay = remote.NewRelay[*object](p)
+	p.send(task(1, yr.NewID()))
+	p.send(task(2, yr.NewID(), slow))
+	p.stopped = true
+	p.relay.Stopped(1)
+
+	p.relay.OwnerRestarted()
+	p.send(task(p.relay.Last()+1, yr.NewID()))
+	p.objects[slow].arrive()
+	require.Equal(t, []uint64{1, 2}, p.got)
+	require.Zero(t, p.objects[slow].held)
+}

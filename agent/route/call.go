@@ -303,10 +303,9 @@ func (r *Router) complete(c *call, values []wire.Value, maker *Session) {
 			v = &values[k]
 		}
 		n := r.names.Get(c.id.Return(k))
-		if n == nil || n.State != store.Pending { // nobody refers to it any more
-			if v.Kind == wire.Placed || v.Kind == wire.Away || maker != nil && maker.node != nil {
-				r.discard(c.id.Return(k), values[k:k+1], maker)
-				*v = wire.Value{}
+		if n == nil || n.State != store.Pending {
+			if k < len(values) {
+				r.superfluous(c.id.Return(k), v, maker)
 			}
 			continue
 		}
@@ -343,6 +342,25 @@ func (r *Router) complete(c *call, values []wire.Value, maker *Session) {
 		}
 	}
 	r.end(c)
+}
+
+// superfluous gives back a result that nobody refers to any more, or whose object has its value
+// already, and makes of it what the caller is told.
+func (r *Router) superfluous(id yr.ID, v *wire.Value, maker *Session) {
+	if v.Kind != wire.Placed && v.Kind != wire.Away && (maker == nil || maker.node == nil) {
+		return
+	}
+	n := r.names.Get(id)
+	if n == nil || v.Kind != wire.Placed || v.Place != n.Value.Place {
+		r.discard(id, []wire.Value{*v}, maker)
+	}
+	switch {
+	case v.Kind == wire.Failed:
+	case n == nil:
+		*v = wire.Value{}
+	default:
+		*v = withContains(r.wireValue(n), n)
+	}
 }
 
 // discard gives back blobs that were never published.

@@ -214,9 +214,27 @@ func (n *neighbour) forget(body []byte) error {
 	return nil
 }
 
+// forgetCopies gives up the copies of a node's objects: its daemon was restarted, and does not
+// know any more whom to tell when they are gone.
+func (n *neighbour) forgetCopies() {
+	var copies []yr.ID
+	n.r.cache.Each(func(name *store.Name[waiter], _ uint32) bool {
+		if name.ID.Tag() == n.tag && !n.r.keyring.Copied(name.ID) {
+			copies = append(copies, name.ID)
+		}
+		return true
+	})
+	for _, id := range copies {
+		_ = n.r.cache.Release(id, 1) // it was found there just now
+	}
+}
+
 // Bytes opens an object for another node's transfer. It may wait for the disk.
 // release is called when the transfer is over.
 func (r *Router) Bytes(ctx context.Context, id yr.ID) (f *os.File, offset, length int64, release func(), err error) {
+	if err := r.awaitRecovery(ctx); err != nil { // whoever holds the object may not have said so yet
+		return nil, 0, 0, nil, err
+	}
 	return r.bytes(ctx, id, r.names.Get)
 }
 

@@ -33,6 +33,7 @@ type neighbour struct {
 	corr      uint64
 	sent      recovery.Answers // results of calls that it forwarded, in case it forgets them
 	limbo     bool             // its daemon was restarted; whether it remembers us is not known yet
+	untold    bool             // it waits to be told what it had here, which this restarted daemon is still finding out
 	streams   *streams.Peer
 }
 
@@ -58,7 +59,7 @@ func (n *neighbour) clear() {
 	n.calls, n.instances = make(map[yr.ID]*call), make(map[yr.ID]*instance)
 	n.requests = make(map[uint64]func(wire.Header, []byte, error))
 	n.beginStreams()
-	n.limbo, n.sent = false, recovery.Answers{}
+	n.limbo, n.untold, n.sent = false, false, recovery.Answers{}
 }
 
 // beginStreams is for a node that knows of no producers and consumers.
@@ -87,7 +88,7 @@ func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
 	r.turn(func() {
 		n := r.neighbour(node)
 		n.life = incarnation
-		if !fresh && n.link.met {
+		if !fresh && (n.link.met || n.limbo) {
 			return
 		}
 		if n.link.met || n.limbo {
@@ -213,6 +214,9 @@ func (n *neighbour) greeted(m *wirepb.Greet) error {
 	n.r.tagged[tag] = n
 	n.r.remember(n)
 	switch {
+	case m.GetRecovering() && n.r.recovery != nil:
+		n.untold = true
+		n.r.soon()
 	case n.limbo && m.GetRecovering():
 		n.rejoin()
 	case n.limbo:

@@ -414,7 +414,7 @@ func (r *Router) WorkerStarted(id yr.ID, pid int, err error) {
 func (r *Router) WorkerExited(e launch.Exit) {
 	r.turn(func() {
 		if rec := r.recovery; rec != nil {
-			rec.WorkerBack(e.Worker) // nobody waits for it any more
+			r.neverBack(rec, e.Worker)
 		}
 		w := r.workers[e.Worker]
 		if w == nil {

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"context"
 	"os"
 	"slices"
 
@@ -50,18 +51,22 @@ func (r *Router) Recover(workers []launch.Survivor, sessions []yr.ID, nodes []yr
 // recover ends the restart when everybody is back or out of time.
 func (r *Router) recover() {
 	rec := r.recovery
-	if rec == nil || !rec.Over(r.now) || r.announcing() && !rec.Late(r.now) {
+	if rec == nil || (!rec.ProcessesBack() || r.announcing()) && !rec.Late(r.now) {
+		return
+	}
+	for _, n := range r.neighbours {
+		if n.untold {
+			n.tellRecovered()
+		}
+	}
+	if !rec.Over(r.now) {
 		return
 	}
 	r.recovery = nil
 	missing := rec.Missing()
 	for id := range missing.Workers {
 		r.opt.Launcher.Kill(id)
-		if by, ok := rec.WantedBy(id); ok {
-			if n := r.neighbours[by.Node]; n != nil {
-				n.relayLost(by.Number)
-			}
-		}
+		r.neverBack(rec, id)
 	}
 	r.unearth()
 	r.names.EndRecovery(func(n *store.Name[waiter]) {
@@ -116,7 +121,39 @@ func (r *Router) recover() {
 	}
 	rec.End()
 	r.opt.Log.Info().Int("lost_workers", len(missing.Workers)).Int("lost_drivers", len(missing.Sessions)).Msg("recovered from a restart")
+	r.kick()
 	r.hungry = true
+}
+
+// neverBack stops waiting for a worker of before the restart, and tells the node that wants it.
+func (r *Router) neverBack(rec *restart, worker yr.ID) {
+	if _, expected := rec.Expected(worker); !expected {
+		return
+	}
+	rec.WorkerBack(worker)
+	if by, ok := rec.WantedBy(worker); ok && r.neighbours[by.Node] != nil {
+		r.neighbours[by.Node].relayLost(by.Number)
+	}
+}
+
+// awaitRecovery returns when no restart is under way. It is called outside of the lock.
+func (r *Router) awaitRecovery(ctx context.Context) error {
+	over := make(chan struct{})
+	r.turn(func() {
+		if r.recovery == nil {
+			close(over)
+			return
+		}
+		r.recovery.Afterwards(func() { close(over) })
+	})
+	select {
+	case <-over:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-r.ctx.Done():
+		return r.ctx.Err()
+	}
 }
 
 // buildRemote goes on with an instance whose remote worker was never told to build
@@ -148,6 +185,7 @@ func (r *Router) announcing() bool {
 // announced is told that a resuming session has said all that it holds.
 func (s *Session) announced() {
 	s.announcing = false
+	s.r.soon()
 	if w := s.worker; w != nil && w.relay != nil {
 		s.r.relayReturned(w)
 		return
@@ -163,7 +201,6 @@ func (s *Session) announced() {
 				"the node's daemon was restarted before its constructor had begun; create it again")))
 		}
 	}
-	s.r.soon()
 }
 
 // resumes reports whether a driver continues a session of before the restart.
@@ -387,7 +424,7 @@ func (s *Session) announce(id yr.ID, v *wire.Value) error {
 		return s.holder.Retain(id, 1) // another session made it
 	}
 	if n.State != store.Pending {
-		return nil
+		return r.announceCopy(n, v)
 	}
 	if v.Kind == wire.Placed {
 		if err := r.opt.Store.Announce(v.Place); err != nil {
@@ -396,6 +433,19 @@ func (s *Session) announce(id yr.ID, v *wire.Value) error {
 		}
 	}
 	if err := r.names.Set(n, ownValue(v), ids(v.Contains)); err != nil {
+		return err
+	}
+	r.spill.Placed(n)
+	r.serve(n)
+	return nil
+}
+
+// announceCopy keeps the copy that a session reads, of an object that another node told of first.
+func (r *Router) announceCopy(n *store.Name[waiter], v *wire.Value) error {
+	if n.Value.Kind != store.Away || v.Kind != wire.Placed || r.opt.Store.Announce(v.Place) != nil {
+		return nil //nolint:nilerr // the other node has the bytes
+	}
+	if err := r.names.Move(n, store.Value{Kind: store.Shared, Place: v.Place, Source: n.Value.Source}); err != nil {
 		return err
 	}
 	r.spill.Placed(n)

@@ -51,6 +51,26 @@ func (r *Router) borrow(id yr.ID) *store.Name[waiter] {
 	return r.names.Get(id) // it has an error and is gone if no node can have made it
 }
 
+// lastReference breaks a cycle. The bytes of a result stay where they were made, held by the node
+// that asked for it; whoever reads it there has that node borrow it in turn. When only the hold is
+// left, each would keep the object for the other.
+//
+// hot: about once per object.
+func (r *Router) lastReference(n *store.Name[waiter]) {
+	if n.Value.Kind != store.Shared && n.Value.Kind != store.Away {
+		return
+	}
+	if from, _ := r.references.From(n.ID); !r.references.Has(n.ID) || from != nil && from.tag != n.ID.Tag() {
+		return
+	}
+	for _, other := range r.neighbours {
+		if other.peer.holder.References(n) > 0 {
+			r.references.GiveBack(n.ID)
+			return
+		}
+	}
+}
+
 // borrowed takes a BORROW frame: the node has a reference to each from now on, and
 // is sent their values when they are ready.
 func (n *neighbour) borrowed(body []byte) error {
@@ -60,7 +80,11 @@ func (n *neighbour) borrowed(body []byte) error {
 	}
 	var lent, gone []yr.ID
 	for _, id := range ids(list) {
-		if err := n.peer.holder.Retain(id, 1); err != nil {
+		more := uint32(1)
+		if name := n.r.names.Get(id); name != nil && n.r.recovery != nil && n.peer.holder.References(name) > 0 {
+			more = 0 // it asks again for what it had, and a restarted daemon has heard of that already
+		}
+		if err := n.peer.holder.Retain(id, more); err != nil {
 			gone = append(gone, id)
 		} else {
 			lent = append(lent, id)
@@ -290,6 +314,9 @@ func (r *Router) valueFor(to *neighbour, n *store.Name[waiter]) wire.Value {
 // returnValues gives back what a node kept for us in vain.
 func (r *Router) returnValues(from *neighbour, id yr.ID, values []wire.Value) {
 	for k := range values {
+		if at, _ := r.references.From(id.Return(k)); at == from {
+			continue // said again after a restart: it is kept there once, and in use
+		}
 		if v := &values[k]; v.Kind == wire.Away || v.Contains.Len() > 0 {
 			from.Release(id.Return(k))
 		}

@@ -28,11 +28,16 @@ import (
 // suspend keeps everything that concerns n as it is until it says whether it
 // remembers its processes.
 func (n *neighbour) suspend() {
-	n.limbo = true
+	n.limbo, n.untold = true, false
 	n.link.met, n.link.early = false, nil // for its former life; what is queued from now on waits
 	for _, w := range n.workers.All() {
 		w.joined = false
 	}
+	for _, w := range n.relays {
+		w.relay.OwnerRestarted()
+	}
+	n.r.requests.Withdraw(func(q workerRequest) bool { return q.from == n })
+	n.forgetCopies()
 	n.streams.Lost(fmt.Sprintf("the daemon of node %s was restarted; open the producer or consumer again", n.node))
 	n.beginStreams()
 	requests := n.requests
@@ -51,22 +56,20 @@ func (n *neighbour) rejoin() {
 	n.link.early = nil
 	n.link.meet()
 
-	for _, j := range r.jobs {
-		if j.home == n {
-			info := r.info(j)
-			n.queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.JobKept, 0, info) })
-		}
-	}
+	n.tellJobs()
 	n.r.groups.Rejoin(n.node)
 	for _, w := range n.relays {
 		n.tellKept(w)
 	}
 	for _, w := range n.workers.All() {
+		if w.joined {
+			continue // its new daemon has told of it
+		}
 		m := &wirepb.WantedWorker{Number: w.number, WorkerId: w.id[:]}
 		n.queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.Wanted, 0, m) })
 	}
-	n.tellHeld()
 	n.askAgain()
+	n.tellHeld() // after it has heard which bytes are in its own memory
 	n.bindAgain()
 	for _, j := range r.jobs {
 		if _, ok := j.nodes[n]; ok && j.ended {
@@ -75,6 +78,39 @@ func (n *neighbour) rejoin() {
 		}
 	}
 	n.queue(func(dst []byte) []byte { return append(wire.AppendEmpty(dst, wire.Reunited, 0), held...) })
+}
+
+// tellRecovered is for two daemons that were restarted at about the same time. Neither can ask for
+// the workers that the other runs for it, so each tells of them when its own processes are back.
+func (n *neighbour) tellRecovered() {
+	n.untold = false
+	var unclaimed []*worker
+	for _, w := range n.relays {
+		if !w.relay.joined {
+			w.relay.joined = true
+			unclaimed = append(unclaimed, w)
+		}
+	}
+	if n.limbo {
+		n.rejoin()
+		return
+	}
+	n.tellJobs()
+	for _, w := range unclaimed {
+		n.tellKept(w)
+	}
+	n.tellHeld()
+	n.queue(func(dst []byte) []byte { return wire.AppendEmpty(dst, wire.Reunited, 0) })
+}
+
+// tellJobs tells n of its jobs that this node does something for.
+func (n *neighbour) tellJobs() {
+	for _, j := range n.r.jobs {
+		if j.home == n {
+			info := n.r.info(j)
+			n.queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.JobKept, 0, info) })
+		}
+	}
 }
 
 // tellKept tells of a worker that this node runs for n, and its last results.
@@ -162,6 +198,17 @@ func (r *Router) remember(n *neighbour) {
 	}
 }
 
+// callBack connects to the nodes that a restarted daemon waits for: they may be pausing between
+// attempts of their own, or have been restarted too.
+func (r *Router) callBack() {
+	if r.recovery == nil || r.alone() {
+		return
+	}
+	for _, node := range r.recovery.Missing().Nodes {
+		r.opt.Cluster.Link(node)
+	}
+}
+
 // rejoined is told that a node has said everything, or has nothing to say.
 func (r *Router) rejoined(n *neighbour) {
 	if rec := r.recovery; rec != nil {
@@ -221,6 +268,9 @@ func (n *neighbour) kept(m *wirepb.KeptWorker) error {
 	id, err := yr.ParseID(string(h.GetWorkerId()))
 	if err != nil {
 		return yr.Wrap("kept worker", yr.ParamInvalid, err)
+	}
+	if r.workers[id] != nil {
+		return nil // the node's daemon before has told of it
 	}
 	if r.recovery == nil {
 		d := &wirepb.Dismiss{Number: h.GetNumber(), Reason: "the node that it ran for has forgotten it"}
@@ -376,20 +426,27 @@ func (r *Router) toOwner(g *relay, add func(dst []byte) []byte) {
 // node's daemon: what it neither runs nor has answered, it never got.
 func (n *neighbour) resumed(m *wirepb.ResumedWorker) error {
 	r, w := n.r, n.workers.Get(m.GetNumber())
-	if w == nil {
+	if w == nil || w.joined { // it answers a question of this node's daemon before
 		return nil
 	}
 	running := make(map[string]bool, len(m.GetRunning()))
 	for _, id := range m.GetRunning() {
 		running[string(id)] = true
 	}
+	if w.ending != "" { // the word may have been lost with the daemon
+		r.endAgain(w)
+		return nil
+	}
 	if !w.everJoined {
 		r.joined(w)
 		return nil
 	}
 	w.joined = true
+	clear(w.defined) // so may the last definitions
 	w.recalled, w.blockedAt = false, time.Time{}
-	var back []dispatch.Task[*call]
+	back := slices.DeleteFunc(r.resumedAt(w), func(t dispatch.Task[*call]) bool { return running[t.Call.id.String()] })
+	slices.SortFunc(back, func(a, b dispatch.Task[*call]) int { return slices.Compare(a.Call.id[:], b.Call.id[:]) })
+	w.resumed = w.resumed && len(back) < len(r.resumedAt(w))
 	for _, t := range w.load.Tasks() {
 		c := t.Call
 		if c != nil && running[c.id.String()] || c == nil && w.in != nil && running[w.in.id.String()] {
@@ -415,4 +472,13 @@ func (n *neighbour) resumed(m *wirepb.ResumedWorker) error {
 		r.pump(w.in)
 	}
 	return nil
+}
+
+// endAgain tells a remote worker once more to end; an instance keeps what is left of its grace.
+func (r *Router) endAgain(w *worker) {
+	if in := w.in; in != nil && in.killAt.After(r.now) {
+		r.shutDown(w, w.ending, in.killAt.Sub(r.now), false)
+		return
+	}
+	r.dismissRemote(w, false)
 }

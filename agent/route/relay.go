@@ -137,13 +137,13 @@ func (n *neighbour) startWorker(m *wirepb.Hire) (waits string, err error) {
 // started tells the owner what became of its request.
 func (n *neighbour) started(w *worker, err error) {
 	r, g, j := n.r, w.relay, w.job
+	r.took(w.id) // also if it is refused: then its room is free for the next one
 	if err != nil {
 		n.refuse(g.number, err)
 		r.jobMayEnd(j)
 		return
 	}
 	n.relays[g.number] = w
-	r.took(w.id)
 	if !g.options.GetDetached() {
 		j.workers++
 	}
@@ -335,6 +335,9 @@ func (r *Router) keepFor(n *neighbour, id yr.ID, maker *Session, v *wire.Value) 
 		if v.Kind == wire.Placed && v.Place != name.Value.Place {
 			r.discard(id, []wire.Value{*v}, maker)
 		}
+		if r.recovery != nil { // a reader has told of it first
+			r.holdFor(n, name)
+		}
 		*v = withContains(r.valueFor(n, name), name)
 		return
 	}
@@ -343,11 +346,19 @@ func (r *Router) keepFor(n *neighbour, id yr.ID, maker *Session, v *wire.Value) 
 		*v = errorValue(err)
 		_ = r.set(name, yr.ID{}, v)
 	}
-	if err := n.peer.holder.Retain(id, 1); err != nil {
-		r.opt.Log.Error().Err(err).Msg("a value could not be kept for another node")
-	}
+	r.holdFor(n, name)
 	*v = withContains(r.valueFor(n, name), name)
 	r.names.Unhold(name)
+}
+
+// holdFor gives a node a reference, unless it has asked a restarted daemon for that one already.
+func (r *Router) holdFor(n *neighbour, name *store.Name[waiter]) {
+	if r.recovery != nil && n.peer.holder.References(name) > 0 {
+		return
+	}
+	if err := n.peer.holder.Retain(name.ID, 1); err != nil {
+		r.opt.Log.Error().Err(err).Msg("a value could not be kept for another node")
+	}
 }
 
 // relayBlocked, relayUnblocked and relayYielded do here what concerns this node's
@@ -403,7 +414,7 @@ func (r *Router) relayGone(w *worker, text string, started uint64, known bool) {
 	}
 	if n := g.owner; n != nil {
 		delete(n.relays, g.number)
-		if !g.joined {
+		if !w.everJoined {
 			n.refuse(g.number, yr.E("start worker", cmp.Or(w.endCode, yr.WorkerLost), "worker %s ended before it could connect: %s; see %s/runtime-%s.err on node %s", w.id, text, r.opt.LogDir, w.id, r.opt.Node))
 		} else {
 			m := &wirepb.Gone{Number: g.number, Text: text + " (node " + string(r.opt.Node) + ")", Started: started, Known: known, Code: int32(w.endCode), Moves: w.moves}

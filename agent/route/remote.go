@@ -174,7 +174,11 @@ func (r *Router) refused(w *worker, cause error, available yr.Resources) {
 
 // gone takes the news that a remote worker has ended.
 func (n *neighbour) gone(m *wirepb.Gone) error {
-	if w := n.workers.Get(m.GetNumber()); w != nil {
+	switch w := n.workers.Get(m.GetNumber()); {
+	case w == nil:
+	case !w.everJoined: // the daemon there crashed while it started, which says nothing about the next start
+		n.r.refused(w, yr.E("start worker", yr.ResourceNotEnough, "%s", m.GetText()), nil)
+	default:
 		w.endCode, w.moves = yr.Code(m.GetCode()), m.GetMoves()
 		n.r.remoteWorkerGone(w, m.GetText(), m.GetStarted(), m.GetKnown())
 	}
@@ -255,7 +259,7 @@ func (n *neighbour) fromWorker(number uint32, frames []byte) error {
 
 // unwanted gives back what a dismissed worker still returned.
 func (n *neighbour) unwanted(h wire.Header, body []byte) error {
-	if h.Type != wire.ResultType {
+	if h.Type != wire.ResultType || n.r.recovery != nil { // a restarted daemon will hear of the worker, and this again
 		return nil
 	}
 	if h.Flags&wire.Item != 0 {

@@ -204,6 +204,7 @@ func New(opt Options) *Router {
 	r.references = references.New(referencesHost{r})
 	r.lineage = lineage.New[call](lineageObjects{r})
 	r.names = store.NewNames(r.freed)
+	r.names.OnLast = r.lastReference
 	r.cache = r.names.Join(yr.NewID(), "")
 	r.spill = r.newSpill()
 	r.transfers = fetch.New(r.names, fetchHost{r})
@@ -225,6 +226,7 @@ func (r *Router) Open(context.Context) error {
 		return err
 	}
 	r.registry.open()
+	r.turn(r.callBack)
 	r.wg.Add(2)
 	go r.run()
 	go r.runRegistry()

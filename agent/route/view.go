@@ -190,13 +190,21 @@ func (r *Router) Objects() []yr.ObjectView {
 func objectView(n *store.Name[waiter]) yr.ObjectView {
 	v := yr.ObjectView{
 		ID: n.ID, Job: n.Job(), State: n.State.String(), Size: n.Size(),
-		Refs: n.References(), Owner: n.Owner().String(), Contains: len(n.Contains),
+		Refs: n.References(), Contains: len(n.Contains),
 	}
-	if n.State == store.Ready {
+	if !n.Owner().IsZero() {
+		v.Owner = n.Owner().String()
+	}
+	switch {
+	case n.State != store.Ready:
+	case n.Value.Kind == store.Shared:
+		v.Where = "shm"
+	case n.Value.Kind != store.Away:
 		v.Where = "inline"
-		if n.Value.Kind == store.Shared {
-			v.Where = "shm"
-		}
+	case n.Value.Source.Node == "":
+		v.Where = "disk"
+	default:
+		v.Where = "remote"
 	}
 	return v
 }

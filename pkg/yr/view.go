@@ -98,7 +98,7 @@ type ObjectView struct {
 	Job      Job    `json:"job"`
 	Node     Node   `json:"node,omitempty"`
 	State    string `json:"state"` // "pending", "ready", "failed"
-	Where    string `json:"where"` // "inline", "shm"
+	Where    string `json:"where"` // "inline", "shm", "disk", "remote" (on another node)
 	Size     uint64 `json:"size"`
 	Refs     int    `json:"refs"`
 	Owner    string `json:"owner"`

@@ -6,7 +6,9 @@
 #   create    a new instance up to its first answer: is there anybody who places things?
 #   name      the same, under a name, and found by it: does the leader answer?
 #   object    a value made here, read where things run, and read here again
+#   result    large values made where things run, and read there and here a while later
 
+import collections
 import json
 import threading
 
@@ -31,6 +33,12 @@ def double(x):
 @yr.invoke
 def size(data):
     return len(data), data[:16]
+
+
+@yr.instance
+class Maker:
+    def large(self, number):
+        return number.to_bytes(16, "little") + bytes(300_000)
 
 
 @yr.instance
@@ -93,7 +101,7 @@ def ask(kind, began, result, check):
 
 
 def text(e):
-    return f"{type(e).__name__}: {str(e)[:300]}"
+    return f"{type(e).__name__}: {str(e)[-300:]}"
 
 
 def equal(want):
@@ -210,7 +218,22 @@ def objects():
         time.sleep(pause)
 
 
-work = {"call": calls, "instance": instances, "create": creations, "name": names, "object": objects}
+def results():
+    size.options(options(retry_times=retries, max_instances=workers))
+    maker = Maker.options(options(recover_retry_times=retries)).invoke()
+    number, made = 0, collections.deque()
+    while time.monotonic() < stop_at:
+        began, number = time.monotonic(), number + 1
+        made.append((number.to_bytes(16, "little"), maker.large.invoke(number)))
+        if len(made) > 8:
+            head, ref = made.popleft()
+            ask("result", began, lambda ref=ref: yr.get(size.invoke(ref), timeout=patience), equal((300_016, head)))
+            ask("result", began, lambda ref=ref: yr.get(ref, timeout=patience)[:16], equal(head))
+        time.sleep(pause)
+    maker.terminate()
+
+
+work = {"call": calls, "instance": instances, "create": creations, "name": names, "object": objects, "result": results}
 
 
 def kept(kind):

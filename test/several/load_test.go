@@ -62,3 +62,32 @@ func (l *load) tally(faults []fault.Event) *tally.Tally {
 	}
 	return counted
 }
+
+// mustHoldNothing waits until no node has anything of programs that have ended.
+func mustHoldNothing(t *testing.T, c *harness.Computer) {
+	t.Helper()
+	for _, n := range c.Nodes {
+		harness.Eventually(t, "nothing left on "+n.Name, func() (bool, string) {
+			held, err := n.Footprint()
+			if err == nil && held["objects"]+held["jobs"]+held["instances"]+held["workers"] == 0 {
+				return true, ""
+			}
+			return false, fmt.Sprint(held, err, "\n", n.Yr("list", "objects").Out)
+		})
+	}
+}
+
+// TestResultsThatAreReadWhereTheyWereMadeAreFreed has two nodes hold each object for the other.
+func TestResultsThatAreReadWhereTheyWereMadeAreFreed(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 1)
+	run(c.Nodes[0], `
+yr.init()
+make = yr.invoke(lambda: bytes(1 << 20)).options(on("b"))
+size = yr.invoke(lambda data: len(data)).options(on("b"))
+for _ in range(5):
+    assert yr.get(size.invoke(make.invoke())) == 1 << 20
+yr.finalize()
+`)
+	mustHoldNothing(t, c)
+}

@@ -1,6 +1,7 @@
 package several
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -193,6 +194,73 @@ func TestDaemonsDieUnderLoad(t *testing.T) {
 	require.Zero(t, counted.ByKind["call"]["failed"], "calls with retries")
 	c.Whole()
 	c.MustReturnTo(before)
+}
+
+// TestResultsElsewhereOutliveEitherDaemonAndBoth reads large results, and goes on with their maker,
+// after each kind of crash.
+func TestResultsElsewhereOutliveEitherDaemonAndBoth(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 2)
+	p := driver(c.Nodes[1], `
+@yr.instance
+class Maker:
+    made = 0
+
+    def make(self):
+        self.made += 1
+        return bytes([self.made]) * 300_000
+
+yr.init()
+maker = Maker.options(on("c")).invoke()
+for number in (1, 2, 3):
+    ref = maker.make.invoke()
+    yr.wait([ref])
+    say(f"made {number}")
+    input()
+    assert yr.get(ref) == bytes([number]) * 300_000
+yr.finalize()
+`)
+	for i, nodes := range [][]*harness.Node{c.Nodes[1:2], c.Nodes[2:], c.Nodes[1:]} {
+		p.Says(fmt.Sprint("made ", i+1))
+		for _, n := range nodes {
+			n.Kill()
+		}
+		p.Tell("killed")
+	}
+	p.MustEnd()
+	mustHoldNothing(t, c)
+}
+
+// TestDaemonsDieAtAnyMoment kills the daemon of a program's node, and that of its workers, as soon as
+// they are back: while workers start and end, and while arguments are on their way.
+func TestDaemonsDieAtAnyMoment(t *testing.T) {
+	onlyLong(t)
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 2)
+	s := fault.Schedule{
+		Seed: fault.Seed(), Count: 6, Pauses: [2]time.Duration{0, time.Second},
+		Lasts: [2]time.Duration{time.Second, 1200 * time.Millisecond}, Settled: func() error { return c.Ready(c.Nodes...) },
+	}
+	for i, n := range c.Nodes[1:] {
+		other := c.Nodes[2-i]
+		s.Menu = append(s.Menu,
+			fault.Fault{Name: "kill the daemon of " + n.Name, Begin: func() error { n.Kill(); return nil }},
+			fault.Fault{Name: "kill that of " + other.Name + " while that of " + n.Name + " recovers", Begin: func() error {
+				was := n.Child()
+				n.Kill()
+				n.Restarted(was)
+				other.Kill()
+				return nil
+			}})
+	}
+	t.Log(s)
+	l := startLoad(t, c.Nodes[1], 9, "c", "call", "create", "create", "instance", "object", "result")
+	faults, err := s.Run(t.Context())
+	require.NoError(t, err)
+	counted := l.tally(faults)
+	require.NoError(t, counted.Err(missed))
+	require.Empty(t, counted.Failures())
+	mustHoldNothing(t, c)
 }
 
 // TestPausedNode stops a machine for less and for more than it takes to be missed.
