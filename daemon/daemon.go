@@ -18,10 +18,6 @@ import (
 
 	"yr/agent"
 	"yr/agent/launch"
-	"yr/agent/launch/language"
-	"yr/agent/launch/program"
-	"yr/agent/launch/pyenv"
-	"yr/agent/launch/python"
 	"yr/master/client"
 	"yr/pkg/config"
 	"yr/pkg/devices"
@@ -130,13 +126,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 	launcher := launch.New(launch.Options{
 		Socket: p.Dir.Socket(), LogDir: p.Dir.Logs(), RunDir: p.Dir.Workers(),
 		Env: workerEnv(os.Environ(), s), Log: logs.For("function_agent"),
-		Languages: []language.Language{
-			python.New(python.Options{
-				SDKDir:   sdk,
-				Packages: pyenv.Options{Dir: s.Packages.Dir, MaxBytes: s.Packages.MaxBytes, MaxIdle: s.Packages.MaxIdle},
-			}),
-			program.New("program"), program.New("go"),
-		},
+		Languages:  languages(s, sdk),
 		SharedDirs: filepath.Join(s.DataDir, "shared"),
 		Unpack:     func(ctx context.Context, uri string) (string, error) { return d.packages.Dir(ctx, uri) },
 		OnStarted:  func(worker yr.ID, pid int, err error) { d.agent.WorkerStarted(worker, pid, err) },

@@ -218,7 +218,7 @@ func (l *Launcher) make(w *worker, packages *os.File) error {
 	}
 	w.order = o
 	forked, ok := speaks.(language.Forked)
-	if !ok {
+	if !ok || len(o.Command) > 0 {
 		l.running.Go(func() { l.execute(w, packages) })
 		return nil
 	}

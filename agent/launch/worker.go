@@ -159,6 +159,9 @@ func (l *Launcher) watch(w *worker) {
 	if moved := l.oom.moved(); moved && exit.Signal == unix.SIGKILL && !killed {
 		exit.Text += " (possibly the kernel's out-of-memory killer)"
 	}
+	if w.order.QuoteOutput && !killed {
+		exit.Text += lastOutput(&w.order)
+	}
 	if w.why != "" {
 		exit.Text = w.why
 	}

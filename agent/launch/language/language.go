@@ -99,8 +99,12 @@ type Order struct {
 	Paths       []string          `json:"paths"` // where it looks for code
 	Title       string            `json:"title"` // what ps shows
 
-	// Command is the program that is the worker, with its arguments, for languages without a template.
+	// Command is the program that is the worker, with its arguments. With one, no template is asked.
 	Command []string `json:"-"`
+
+	// QuoteOutput adds the worker's last output to what callers are told of its death: native
+	// code has no other way to say why it crashed.
+	QuoteOutput bool `json:"-"`
 }
 
 // Template is what a template process is made from. Equal keys fork interchangeable workers.

@@ -1,0 +1,43 @@
+package launch
+
+import (
+	"os"
+	"strings"
+
+	"yr/agent/launch/language"
+)
+
+// What a worker wrote last, for the error that its death gives its callers.
+
+// So much is quoted of each stream: room for a short stack trace and what came before it.
+const (
+	quotedLines = 30
+	quotedBytes = 4096
+)
+
+// lastOutput continues the text of an exit; it is empty if the worker wrote nothing.
+func lastOutput(o *language.Order) string {
+	lines := lastLines(o.Out) + lastLines(o.Err)
+	if lines == "" {
+		return ""
+	}
+	return "; its last output:\n" + lines
+}
+
+// lastLines is the end of a log as valid UTF-8, each line with its newline.
+func lastLines(path string) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil || info.Size() == 0 {
+		return ""
+	}
+	end := make([]byte, min(info.Size(), quotedBytes))
+	n, _ := f.ReadAt(end, info.Size()-int64(len(end)))
+	lines := strings.Split(strings.TrimRight(string(end[:n]), "\n"), "\n")
+	lines = lines[max(0, len(lines)-quotedLines):]
+	return strings.ToValidUTF8(strings.Join(lines, "\n"), "?") + "\n"
+}

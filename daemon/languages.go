@@ -1,0 +1,23 @@
+package daemon
+
+import (
+	"yr/agent/launch/cpp"
+	"yr/agent/launch/language"
+	"yr/agent/launch/program"
+	"yr/agent/launch/pyenv"
+	"yr/agent/launch/python"
+	"yr/pkg/config"
+)
+
+// languages are those whose workers this node can make; the first is for functions that name none.
+func languages(s *config.Settings, pythonSDK string) []language.Language {
+	return []language.Language{
+		python.New(python.Options{
+			SDKDir:   pythonSDK,
+			Packages: pyenv.Options{Dir: s.Packages.Dir, MaxBytes: s.Packages.MaxBytes, MaxIdle: s.Packages.MaxIdle},
+		}),
+		cpp.New(cpp.Options{}),
+		program.New("program"),
+		program.New("go"),
+	}
+}
