@@ -1,0 +1,24 @@
+# yr-core is an object library, so that a shared library which links it has the whole C interface.
+file(GLOB sources CONFIGURE_DEPENDS *.cpp)
+add_library(yr-core OBJECT ${sources})
+set_target_properties(yr-core PROPERTIES CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
+target_include_directories(yr-core PUBLIC ../include PRIVATE .. ${YR_JSON_INCLUDE})
+target_compile_definitions(yr-core PRIVATE YR_VERSION="${YR_VERSION}")
+target_link_libraries(yr-core PUBLIC Threads::Threads ${CMAKE_DL_LIBS})
+
+# The C interface alone, for SDKs in other languages.
+add_library(yr-core-shared SHARED)
+set_target_properties(yr-core-shared PROPERTIES OUTPUT_NAME yr-core)
+target_link_libraries(yr-core-shared PRIVATE yr-core)
+yr_ship(yr-core-shared)
+
+# The same for those who link it into a library of their own: core/libyr-core.a in the build directory.
+add_library(yr-core-static STATIC)
+set_target_properties(yr-core-static PROPERTIES OUTPUT_NAME yr-core)
+target_link_libraries(yr-core-static PUBLIC yr-core)
+
+file(GLOB tests CONFIGURE_DEPENDS tests/*_test.cpp)
+if(YR_TESTS AND tests)
+  yr_test(core-test ${tests})
+  target_link_libraries(core-test PRIVATE yr-core)
+endif()

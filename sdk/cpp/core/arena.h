@@ -1,0 +1,66 @@
+// The allocator of a session's slabs. It does no I/O and takes no lock.
+#pragma once
+
+#include <map>
+#include <unordered_map>
+
+#include "core/wire.h"
+
+namespace yr::core {
+
+class Mapping;
+
+using SegmentKey = std::pair<uint32_t, uint32_t>;  // segment and generation
+
+inline SegmentKey SegmentOf(const Place &place) { return {place.segment, place.generation}; }
+
+// A large blob has a slab to itself, so that its memory goes back exactly. Small ones share slabs, with a free list
+// for each size class; a slab that becomes empty starts afresh.
+class Arena {
+public:
+    static constexpr size_t kLarge = 1 << 20;
+
+    struct Slab {
+        Place place;  // all of it
+        std::shared_ptr<Mapping> mapping;
+        bool single = false;
+        size_t top = 0;      // where unused space begins
+        size_t touched = 0;  // the highest top so far
+        size_t uses = 0;
+        std::unordered_map<uint64_t, uint32_t> holders;          // of each live blob, by offset
+        std::unordered_map<size_t, std::vector<uint64_t>> free;  // offsets by size class
+        Time empty_since;
+    };
+    struct Block {
+        Slab *slab = nullptr;  // null: there is no room
+        Place place;
+        bool cold = false;  // never written before
+    };
+
+    // The space that a blob takes: a multiple of 64, at most an eighth more than a size above 512.
+    static size_t SizeClass(size_t size);
+    // The size of slab to ask for when there is no room for this blob.
+    size_t Wish(size_t size) const;
+    // Adds a slab that was leased for a blob of this size.
+    void Add(const Place &whole, std::shared_ptr<Mapping> mapping, size_t size);
+
+    // A block has one holder at first, and is free when the last has dropped it. Drop says whether that emptied its
+    // slab, and ignores a place that is not taken.
+    Block Take(size_t size);
+    void Share(const Place &place);
+    bool Drop(const Place &place);
+
+    // Removes the slabs that have been empty since then or longer.
+    std::vector<Place> RemoveEmpty(Time since);
+    const Slab *Find(const Place &place) const;
+    const std::map<SegmentKey, Slab> &slabs() const { return slabs_; }
+
+private:
+    static Block TakeFrom(Slab &slab, size_t size);
+
+    std::map<SegmentKey, Slab> slabs_;
+    std::vector<Slab *> shared_;
+    std::multimap<size_t, Slab *> spare_;  // empty single slabs by size
+};
+
+}  // namespace yr::core

@@ -1,0 +1,120 @@
+// What all of the core uses: errors and their way across the C interface, time, descriptors.
+#pragma once
+
+#include <unistd.h>
+
+#include <chrono>
+#include <mutex>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "yr/core/types.h"
+
+namespace yr::core {
+
+using namespace std::chrono_literals;
+
+using Bytes = std::string_view;
+using Lock = std::unique_lock<std::mutex>;
+using Clock = std::chrono::steady_clock;
+using Time = Clock::time_point;
+
+constexpr Time kNever = Time::max();
+
+// The end of a timeout of the C interface.
+inline Time After(int64_t ms) {
+    constexpr int64_t kLongest = int64_t{1} << 41;  // 70 years; much more would overflow
+    return ms < 0 || ms > kLongest ? kNever : Clock::now() + std::chrono::milliseconds(ms);
+}
+
+inline Bytes Of(yr_bytes bytes) { return {static_cast<const char *>(bytes.data), bytes.size}; }
+inline Bytes Of(const char *text) { return text ? text : ""; }
+
+struct Error : std::runtime_error {
+    Error(yr_code code, const std::string &text) : std::runtime_error(text), code(code) {}
+    yr_code code;
+};
+
+// "what: the text of errno".
+Error SystemError(yr_code code, const std::string &what);
+
+// Sets yr_error() and returns the code.
+yr_code Fail(yr_code code, Bytes text) noexcept;
+yr_code Fail(const std::exception &e) noexcept;
+
+// Runs the body of a C function, which returns nothing or a code.
+template <typename Body>
+yr_code Guard(Body &&body) noexcept {
+    try {
+        if constexpr (std::is_void_v<decltype(body())>) {
+            body();
+            return YR_OK;
+        } else {
+            return body();
+        }
+    } catch (const std::exception &e) {
+        return Fail(e);
+    }
+}
+
+// Runs a function at the end of the scope.
+template <typename F>
+class Defer {
+public:
+    explicit Defer(F f) : f_(std::move(f)) {}
+    Defer(const Defer &) = delete;
+    ~Defer() { f_(); }
+
+private:
+    F f_;
+};
+
+// Lets go of a lock until the end of the scope.
+class Unlocked {
+public:
+    explicit Unlocked(Lock &lock) : lock_(lock) { lock_.unlock(); }
+    Unlocked(const Unlocked &) = delete;
+    ~Unlocked() { lock_.lock(); }
+
+private:
+    Lock &lock_;
+};
+
+// Owns a file descriptor.
+class Fd {
+public:
+    explicit Fd(int fd = -1) : fd_(fd) {}
+    Fd(Fd &&other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+    Fd &operator=(Fd other) noexcept {
+        std::swap(fd_, other.fd_);
+        return *this;
+    }
+    ~Fd() {
+        if (fd_ >= 0) close(fd_);
+    }
+    int get() const { return fd_; }
+    explicit operator bool() const { return fd_ >= 0; }
+
+private:
+    int fd_;
+};
+
+// What yr_view::hold points to. Release is called without the session's lock.
+struct Hold {
+    virtual void Release() noexcept { delete this; }
+    virtual ~Hold() = default;
+};
+
+// A view of bytes without an envelope, and one of a copy of them.
+inline yr_view PlainView(Bytes bytes, Hold *hold) {
+    return {bytes.data(), bytes.size(), YR_KIND_NONE, 0, {bytes.data(), bytes.size()}, hold};
+}
+yr_view CopiedView(Bytes bytes);
+
+std::string Env(const char *name);
+std::string RandomBytes(size_t count);
+std::string Hex(Bytes bytes);
+
+}  // namespace yr::core

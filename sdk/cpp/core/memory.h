@@ -1,0 +1,88 @@
+// Shared memory of one session: the slabs that it has leased and writes, and the segments of others that it reads.
+// With a node on another machine the same calls move the bytes in frames.
+#pragma once
+
+#include "core/arena.h"
+#include "core/session.h"
+
+namespace yr::core {
+
+// Bytes that stay mapped as long as `keep` is held. Whether they stay the same is up to the protocol.
+struct Mapped {
+    Bytes bytes;
+    std::shared_ptr<const void> keep;
+};
+
+// Room for one blob. It is used again when this is gone and, if it was published, the node has said FREED.
+// Used and destroyed WITHOUT the lock, so declare it before the Lock.
+class Space {
+public:
+    Space() = default;
+    Space(Space &&) = default;
+    Space &operator=(Space other) noexcept;
+    ~Space();
+
+    // Fill it with Write, which knows the fastest way for the size, or through data().
+    void Write(size_t offset, Bytes bytes);
+    char *data();
+    // The bytes are final, and the node has them when this returns. The caller must name the place in a frame.
+    Place Publish();
+
+    const Place &place() const { return place_; }
+    explicit operator bool() const { return session_ != nullptr; }
+
+private:
+    friend class Memory;
+    std::shared_ptr<Session> session_;
+    std::shared_ptr<Mapping> mapping_;
+    char *data_ = nullptr;
+    Place place_;
+    bool cold_ = false;  // its pages are not mapped yet
+};
+
+class Memory : public Part {
+public:
+    explicit Memory(Session &session);
+
+    // Without the lock. Leases a slab if need be, and waits a while if the store is full; then throws YR_NO_MEMORY.
+    Space Reserve(size_t size);
+    // The bytes at a place, which the node must be keeping there for this session.
+    Mapped Map(Lock &lock, const Place &place);
+
+    // Locked.
+    bool Owns(const Place &place) const { return arena_.Find(place) != nullptr; }
+    // Locked: adds a function that is told, like a handler, of each place in FREED.
+    void OnFreed(std::function<void(const Place &)> freed) { on_freed_.push_back(std::move(freed)); }
+    // Locked: the node is short of memory, so for a while slabs go back as soon as they are empty.
+    void Shortage();
+    // Locked: adds the slabs to the HELLO that resumes.
+    void DescribeLeases(ProtoWriter &hello) const;
+
+    Time Tick(Time now) override;
+    void End() override;
+
+private:
+    friend class Space;
+    struct Segment {
+        std::shared_ptr<Mapping> mapping;
+        bool used = true;  // since the last tick
+    };
+
+    Arena::Block Grow(Lock &lock, size_t size);
+    void Lease(Lock &lock, size_t size);
+    void Drop(const Place &place);
+    void ReturnEmpty(Time idle_since);
+    Fd OpenSegment(Lock &lock, const Place &place, bool writable);
+    void Upload(Lock &lock, const Place &place, const char *data);
+    Mapped Download(Lock &lock, const Place &place);
+
+    Session &session_;
+    const bool remote_;
+    Arena arena_;
+    bool leasing_ = false;
+    std::map<SegmentKey, Segment> segments_;
+    std::vector<std::function<void(const Place &)>> on_freed_;
+    Time short_until_, last_freed_, next_trim_;
+};
+
+}  // namespace yr::core

@@ -1,0 +1,114 @@
+// The table of what a session refers to: counts, values, views, and who waits for them. All of it is called locked.
+#pragma once
+
+#include <unordered_map>
+
+#include "core/blob.h"
+#include "core/envelope.h"
+#include "core/memory.h"
+
+namespace yr::core {
+
+// Is told, locked, when an object has a value or has failed.
+struct Watcher {
+    virtual void Settled(bool failed) = 0;
+    bool fetch = true;  // a value on disk or on another node does not do
+
+protected:
+    ~Watcher() = default;
+};
+
+class Objects : public Part {
+public:
+    enum State : uint8_t {
+        kUnasked,   // somebody else's; nothing comes without GET
+        kAsked,     // OBJECT will come
+        kCalled,    // RESULT will come
+        kPromised,  // this process will make it; the node does not know it yet
+        kAway,      // ready, but not in the node's memory
+        kFetching,  // the same, and OBJECT will come
+        kInline,
+        kPlaced,
+        kFailed,
+    };
+    // What few objects need.
+    struct Extra {
+        Place place;  // also while it is leaving one of our slabs
+        uint32_t views = 0;
+        yr_code code = YR_OK;
+        bool serialized = false;
+        std::string contains;
+        std::vector<Id> pins;  // what its call depends on: a restarted daemon learns of them from us
+        std::vector<Watcher *> watchers;
+    };
+    struct Entry {
+        uint32_t count = 0;  // references, views and pins; an unfinished call is one more
+        State state = kUnasked;
+        bool budgeted = false;  // counts against the budget of inline puts
+        Blob::Ptr bytes;        // the value, the error, or while kCalled the CALL
+        std::unique_ptr<Extra> extra;
+
+        Extra &More() { return *(extra ? extra : extra = std::make_unique<Extra>()); }
+    };
+
+    explicit Objects(Session &session);
+
+    // Values of keys. The node counts a reference for each place in an answer. The handler notes it with Lend, before
+    // an EVICT can be read; it goes back with Unlend, or with the view that ViewLent makes of it (also if that throws).
+    void Lend(const Id &id, const Place &place);
+    void Unlend(const Id &id);
+    yr_view ViewLent(Lock &lock, const Id &id, const Place &place);
+
+    Entry &Retain(const Id &id);
+    void Release(const Id &id);
+    Entry *Find(const Id &id);
+    // Adds an object of this session's making, with one reference.
+    Entry &Add(const Id &id, State state);
+    // Gives an object its value, and tells those who wait.
+    void Settle(const Id &id, Entry &entry, const Value &value);
+
+    // These make the object `id`, which is new or promised.
+    void Put(Lock &lock, const Id &id, const Envelope &envelope, Bytes contains);
+    void Publish(const Id &id, const Value &value);
+    // Before ids are named to the node: checks them, and waits for those that are promised.
+    void Introduce(Lock &lock, const Id *ids, size_t count);
+
+    yr_code Get(Lock &lock, const Id &id, int64_t timeout_ms, yr_view &view);
+    void Wait(Lock &lock, const Id *ids, size_t count, size_t least, uint32_t flags, Time deadline, uint8_t *states);
+    // Has the watcher told once; false, and it is not, if the object is settled already.
+    bool Watch(const Id &id, Entry &entry, Watcher &watcher);
+    // A view that counts as a reference, and keeps the object at its place.
+    yr_view View(Lock &lock, const Id &id, Place place);
+
+    // GET and RELEASE are gathered, and written behind all else: a RELEASE never overtakes a frame that names its id.
+    bool gathered() const { return !wanted_.empty() || !released_.empty(); }
+    void WriteGathered(Writer &out);
+    // The CALLs that have no result yet, oldest first.
+    std::vector<Bytes> Unfinished();
+
+    void Resume(Writer &out) override;
+    // Frees the table, when no thread can be using it.
+    void Clear() { table_.clear(); }
+
+private:
+    struct Loan {
+        Place place;
+        size_t count = 0;
+    };
+    struct SharedView;
+
+    void Want(const Id &id, Entry &entry, bool fetch);
+    void Unview(const Id &id);
+    void OnObject(const Frame &frame);
+    void OnEvict(const Frame &frame);
+    void OnFreed(const Place &place);
+
+    Session &session_;
+    std::unordered_map<Id, Entry, IdHash> table_;  // an entry stays at its address while it is counted
+    std::unordered_map<Id, Loan, IdHash> lent_;
+    std::map<Place, Id> leaving_;  // evicted from our slabs, and not FREED yet
+    std::vector<Id> wanted_, released_;
+    size_t inline_bytes_ = 0;
+};
+
+}  // namespace yr::core

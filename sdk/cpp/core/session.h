@@ -1,0 +1,280 @@
+// One session: its frames, which thread reads and writes them, and what happens when the connection breaks.
+//
+// One mutex guards a session and all its parts; it is never held over a system call that can wait. A function that
+// takes a Lock needs it held and may let go of it meanwhile. "Locked" marks those that need it and keep it.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <condition_variable>
+#include <functional>
+#include <map>
+#include <memory>
+#include <thread>
+
+#include "core/proto.h"
+#include "core/wire.h"
+
+// The C interface's name for a Session.
+struct yr_session {};
+
+namespace yr::core {
+
+class Calls;
+class Connection;
+class Memory;
+class Objects;
+class Session;
+class Worker;
+struct Config;
+struct Node;
+
+// How long the node may take to answer what it need not wait for; longer than a restart of its daemon.
+constexpr int64_t kAnswerMs = 30'000;
+
+// Something that keeps state in a session and lives as long. Its constructor and these are called locked.
+class Part {
+public:
+    virtual ~Part() = default;
+    // The daemon was restarted, and what was queued is dropped: write what it has to know. Parts do so in the order
+    // in which they were made; open requests follow.
+    virtual void Resume(Writer &) {}
+    // Called by the background thread after Session::TickAt, maybe early. Returns when to be called next.
+    virtual Time Tick(Time /*now*/) { return kNever; }
+    // The session has ended.
+    virtual void End() {}
+};
+
+// A question to the node. A restarted daemon is asked again. Made, used and destroyed locked.
+class Request {
+public:
+    explicit Request(Session &session);
+    Request(const Request &) = delete;
+    virtual ~Request();
+
+    // Begins the frame; the caller writes its body, then calls Send, which queues it.
+    Writer &Begin(uint8_t type, uint8_t flags = 0) { return frame_.Begin(type, flags, corr_); }
+    void Send();
+    // As Session::Wait.
+    bool Wait(Lock &lock, Time deadline);
+
+    bool answered() const { return answered_; }
+    uint8_t answer_type = 0;
+    std::string answer;
+
+protected:
+    // Takes a frame of the answer, like a handler; false if more are to come. This one fills `answer`.
+    virtual bool OnAnswer(const Frame &frame);
+    // The whole answer will come again.
+    virtual void OnResume() {}
+
+private:
+    friend class Session;
+    Session &session_;
+    uint64_t corr_;
+    Writer frame_;
+    bool answered_ = false;
+};
+
+// Around a wait that may be long: a worker lends its CPU share and its queue to others. Made and destroyed locked.
+class Blocked {
+public:
+    explicit Blocked(Session &session);
+    Blocked(const Blocked &) = delete;
+    ~Blocked();
+
+private:
+    Worker *worker_;
+};
+
+// What WELCOME said at first.
+struct Welcome {
+    std::string job, node, node_ip, prefix, server_version, log_dir, assignment;
+    uint64_t inline_put_budget = 0, inline_put_max = 0, inline_result_max = 0, store_capacity = 0;
+};
+
+class Session : public yr_session, public std::enable_shared_from_this<Session> {
+public:
+    using Handler = std::function<void(const Frame &)>;
+
+    // The session keeps itself until Free; what must outlive that holds shared_from_this().
+    static Session *Open(Config config);
+    void Close() noexcept;
+    void Free() noexcept;
+    ~Session();
+
+    // Takes the lock. Throws YR_CLOSED or YR_LOST if the session has ended.
+    Lock Enter();
+    // Takes the lock whatever became of the session, for those who clean up.
+    Lock EnterAnyway() { return Lock(mutex_); }
+    // Locked.
+    bool ended() const { return end_code_ != YR_OK; }
+    void Check() const;
+
+    // Locked: where frames are queued. Follow it with Send, Flush, FlushSoon or a wait.
+    Writer &out() { return out_; }
+    // Writes now if the connection has been quiet or much is queued, else with what follows.
+    void Send(Lock &lock);
+    // Writes now, unless another thread is writing, which then takes it along.
+    void Flush(Lock &lock);
+    // Locked: the background thread writes within a millisecond. Handlers and Tick need not call it.
+    void FlushSoon();
+
+    // Writes what is queued and waits until done(); false if the deadline came first. Throws if the session ends.
+    // done() is called locked, also by other threads, after every read and Notify.
+    template <typename Done>
+    bool Wait(Lock &lock, Time deadline, const Done &done) {
+        return Await(lock, deadline, {&done, [](const void *f) -> bool { return (*static_cast<const Done *>(f))(); }});
+    }
+    // Locked: something other than a frame has changed what a thread may be waiting for.
+    void Notify();
+    // Handles what has arrived, without waiting.
+    void Poll(Lock &lock);
+    // A whole Request. Returns the body of the answer; throws YR_TIMEOUT.
+    std::string Ask(Lock &lock, uint8_t type, Bytes body, Time deadline, uint8_t flags = 0);
+
+    // Locked: sets the handler of a type of frame. It is called locked by the thread that reads, may write to out(),
+    // and must not wait. If it throws, the session ends. Frames without a handler go to Answer.
+    void On(uint8_t type, Handler handler) { handlers_[type] = std::move(handler); }
+    // Locked: gives a frame to the request that has its corr; false if nobody waits for it any more.
+    bool Answer(const Frame &frame);
+    // Locked: has Part::Tick called by then.
+    void TickAt(Time time);
+    // Locked: counts those who wait for frames without a thread; the background thread reads for them.
+    void Listen(int change);
+
+    // Locked: the part of this type, made as T(session) at first use.
+    template <typename T>
+    T &Get() {
+        static char key;
+        for (auto &[known, part] : parts_) {
+            if (known == &key) return static_cast<T &>(*part);
+        }
+        auto part = std::make_unique<T>(*this);
+        return static_cast<T &>(*parts_.emplace_back(&key, std::move(part)).second);
+    }
+
+    // Locked.
+    Id NewId() { return MakeId(welcome_.prefix, ++sequence_); }
+    uint64_t NewCorr() { return ++corr_; }
+    uint32_t credit() const { return credit_; }
+    const std::string &resume_token() const { return resume_token_; }
+    // How often the session was resumed.
+    uint64_t epoch() const { return epoch_; }
+
+    // These never change, and need no lock.
+    Memory &memory() { return *memory_; }
+    Objects &objects() { return *objects_; }
+    Calls &calls() { return *calls_; }
+    Worker *worker() { return worker_; }
+    const Config &config() const { return *config_; }
+    const Node &node() const { return *node_; }
+    const Welcome &welcome() const { return welcome_; }
+    // This process is a child of the one that opened the session.
+    bool forked() const { return forked_; }
+
+    // See yr_info. Takes the lock.
+    const char *Info(Bytes name, size_t index);
+    // Has Part::Tick called now. Safe in a signal handler.
+    void Interrupt() noexcept;
+
+private:
+    friend class Request;
+
+    struct Condition {
+        const void *context;
+        bool (*holds)(const void *);
+        bool operator()() const { return holds(context); }
+    };
+    struct Sleeper {
+        Condition done;
+        std::condition_variable wake;
+        bool woken = false;
+    };
+
+    Session();
+
+    // session.cpp
+    bool Await(Lock &lock, Time deadline, Condition done);
+    void Sleep(Lock &lock, Time deadline, Condition done);
+    void Read(Lock &lock, Time deadline, const Condition *done);
+    void Dispatch();
+    void WakeSatisfied();
+    void PassReading();
+    bool Unsent() const;
+    void Write(Lock &lock);
+    void AwaitRoom(Lock &lock);
+    void Break();
+    void End(yr_code code, const std::string &text);
+
+    // background.cpp
+    void Background();
+    void Doze(Lock &lock, Time until, bool listen);
+    void Reconnect(Lock &lock);
+    void Resume(Lock &lock);
+
+    // lifecycle.cpp
+    void Start();
+    void Greet(Lock &lock);
+    void Describe();
+    void SayGoodbye(Lock &lock);
+    static void WatchForks();
+
+    std::shared_ptr<Session> self_;
+    std::unique_ptr<Config> config_;
+    std::unique_ptr<Node> node_;
+    Welcome welcome_;
+    Memory *memory_ = nullptr;
+    Objects *objects_ = nullptr;
+    Calls *calls_ = nullptr;
+    Worker *worker_ = nullptr;
+    Fd wake_reader_, wake_background_;  // eventfds
+    std::thread background_;
+    std::atomic<bool> interrupted_{false};
+    bool forked_ = false;
+    std::mutex closing_;  // held throughout Close; taken before mutex_
+
+    std::mutex mutex_;
+    std::unique_ptr<Connection> connection_;  // replaced only while nobody reads or writes
+    std::string resume_token_;
+    uint32_t credit_ = 1;
+    uint64_t sequence_ = 0, corr_ = 0, epoch_ = 0;
+    bool broken_ = false;   // the background thread is reconnecting
+    bool leaving_ = false;  // GOODBYE was said
+    yr_code end_code_ = YR_OK;
+    std::string end_text_;
+    std::map<std::string, std::vector<std::string>, std::less<>> info_;
+
+    Writer out_;
+    Writer sending_;  // belongs to the thread that writes
+    size_t sent_ = 0;
+    bool writing_ = false;
+    bool waited_ = true;  // somebody has waited since the last write
+    Time last_write_;
+
+    std::vector<char> in_;  // belongs to the thread that reads
+    size_t received_ = 0;
+    bool reading_ = false;
+    const Condition *reader_done_ = nullptr;
+    uint64_t reads_ = 0;
+    std::vector<Sleeper *> sleepers_;
+
+    bool armed_ = false;   // the background thread looks at out_ every millisecond
+    bool parked_ = false;  // it sleeps until the thread that reads stops doing so
+    int listeners_ = 0;
+    Time next_tick_ = kNever;
+
+    std::array<Handler, 256> handlers_;
+    std::map<uint64_t, Request *> requests_;  // without an answer
+    std::vector<std::pair<const void *, std::unique_ptr<Part>>> parts_;
+};
+
+inline Session &From(yr_session *session) {
+    if (!session) throw Error(YR_INVALID, "the session is NULL; open one with yr_open");
+    return *static_cast<Session *>(session);
+}
+
+// Starts a thread that takes none of the program's signals.
+std::thread StartThread(const char *name, std::function<void()> run);
+
+}  // namespace yr::core

@@ -1,0 +1,78 @@
+/* Sessions. A process may have several. One outlives a crash of the node's daemon and a broken network connection:
+ * callers notice a pause. In the child of a fork the parent's sessions are closed; the child may open its own. */
+#ifndef YR_CORE_SESSION_H
+#define YR_CORE_SESSION_H
+
+#include "yr/core/types.h"
+
+/* Finds a node and opens a session with it.
+ *
+ * The node is the first of: `socket`; `address`; $YR_SERVER_ADDRESS; $YR_MASTER_INFO; $YR_AGENT_SOCKET; the file
+ * $YR_MASTER_INFO_PATH or /tmp/yr_sessions/yr_current_master_info; for a driver, a temporary cluster that ends with
+ * the session. A node on another machine is reached over TCP, and views are then of private copies.
+ *
+ *   role               "driver" (default): begins a job; "worker": see worker.h; "data": keys and streams only
+ *   language           required: "cpp", "java"; that of functions which name none
+ *   language_version
+ *   socket             the node's Unix socket; of a worker: $YR_AGENT_SOCKET
+ *   address            host:port. "grpc://" may precede it; "http://" sets `remote`, "https://" also `tls`
+ *   remote             use TCP even if the node is on this machine
+ *   temporary          "false": fail rather than start a cluster
+ *   connect_timeout_ms for each step of connecting; 10000
+ *   memory_timeout_ms  how long a write may wait for room in shared memory; 60000
+ *   token              the cluster's: $YR_JWT_TOKEN; a worker's: $YR_WORKER_TOKEN
+ *   worker_id          $YR_WORKER_ID
+ *   tls, tls.authorities, tls.certificate, tls.key, tls.password, tls.server_name
+ *                      a switch, three PEM files, the key's password, the name in the node's certificate
+ *   job                "job-" and 8 random hexadecimal digits
+ *   tenant, namespace  whose names the session sees; the namespace of instances that give none
+ *   command            what lists call this program; the name of the process
+ * For the workers of a driver's job:
+ *   code_path *        where they look for code
+ *   env.NAME           a variable of their environment
+ *   function           URN of the registered function whose code and environment they have
+ *   interpreter        the program that runs the language
+ *   runtime_env        JSON
+ *   working_dir        the current directory
+ *   recycle_ms         idle time after which a stateless one ends; 2000
+ *   max_workers        stateless ones; no limit
+ */
+YR_C_API yr_code yr_open(const yr_setting *settings, size_t count, yr_session **session);
+
+/* Sends what is queued and ends the session; a driver's job ends with it, except for detached instances. Whoever waits
+ * gets YR_CLOSED, as does every later call. May be called again. */
+YR_C_API void yr_close(yr_session *session);
+
+/* Closes the session and frees it. No thread may use it any more; views and buffers may still be released. */
+YR_C_API void yr_free(yr_session *session);
+
+/* YR_OK while the session can be used; else YR_CLOSED or YR_LOST. */
+YR_C_API yr_code yr_check(yr_session *session);
+
+/* A fact about the session, valid until yr_free; NULL if there is none. `index` counts those marked *, else it is 0.
+ *
+ *   job, tenant, namespace, node, node_ip, server_version, log_dir, remote
+ *   address            host:port of the node
+ *   prefix             of every id that this session makes
+ * In a worker:
+ *   concurrency        how many threads should take tasks
+ *   code_path *
+ *   instance           its id; NULL in a stateless worker
+ *   restarts           processes that the instance had before this one
+ *   name, function, handler, runtime, cpu, memory, ordered, recover_retry_times, extension.NAME: its options
+ */
+YR_C_API const char *yr_info(yr_session *session, const char *name, size_t index);
+
+/* Sends what is queued now. Otherwise it leaves with the next wait, or within about a millisecond. */
+YR_C_API yr_code yr_flush(yr_session *session);
+
+/* Makes a request to the node's HTTP API (docs/http.md); `json` is the body, if any. An error of the API is returned
+ * as its code and text. */
+YR_C_API yr_code yr_http(yr_session *session, const char *method, const char *path, const char *json,
+                         int64_t timeout_ms, yr_view *answer);
+
+/* The nodes of the cluster, as JSON: [{"id": "n1", "alive": true, "capacity": {"CPU": 2000, "Memory": 4096},
+ * "available": {...}, "labels": {"zone": ["a"]}}]. */
+YR_C_API yr_code yr_nodes(yr_session *session, int64_t timeout_ms, yr_view *json);
+
+#endif
