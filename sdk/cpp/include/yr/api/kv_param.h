@@ -1,0 +1,67 @@
+// The options with which keys are written, read and deleted. All are aggregates: the order of fields is fixed.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+namespace YR {
+
+/// What a write does to a key that exists: NONE replaces the value, NX fails with code 4206.
+enum class ExistenceOpt : int { NONE = 0, NX = 1 };
+
+/// Whether a value also goes to the second level, and whether it may be evicted. A key keeps its mode until deleted.
+enum class WriteMode : int {
+    NONE_L2_CACHE = 0,
+    WRITE_THROUGH_L2_CACHE = 1,
+    WRITE_BACK_L2_CACHE = 2,
+    NONE_L2_CACHE_EVICT = 3,
+};
+
+/// Where the bytes of a value lie.
+enum class CacheType : int { MEMORY = 0, DISK = 1 };
+
+/// When other nodes see a new value: soon (PRAM), or as soon as the write has returned (CAUSAL).
+enum class ConsistencyType : int { PRAM = 0, CAUSAL = 1 };
+
+struct SetParam {
+    WriteMode writeMode = WriteMode::NONE_L2_CACHE;
+    uint32_t ttlSecond = 0;  ///< 0: the key never expires
+    ExistenceOpt existence = ExistenceOpt::NONE;
+    std::string traceId{};  ///< made of the characters of a key; quoted in errors
+};
+
+struct SetParamV2 {
+    WriteMode writeMode = WriteMode::NONE_L2_CACHE;
+    uint32_t ttlSecond = 0;
+    ExistenceOpt existence = ExistenceOpt::NONE;
+    std::string traceId{};
+    CacheType cacheType = CacheType::MEMORY;
+    std::unordered_map<std::string, std::string> extendParams{};  ///< ignored
+};
+
+struct MSetParam {
+    WriteMode writeMode = WriteMode::NONE_L2_CACHE;
+    uint32_t ttlSecond = 0;
+    ExistenceOpt existence = ExistenceOpt::NX;  ///< must be NX
+    CacheType cacheType = CacheType::MEMORY;
+    std::unordered_map<std::string, std::string> extendParams{};  ///< ignored
+};
+
+struct DelParam {
+    std::string traceId{};
+};
+
+/// A part of a value, in bytes. Size 0 reads to the end.
+struct GetParam {
+    uint64_t offset = 0;
+    uint64_t size = 0;
+};
+
+struct GetParams {
+    std::vector<GetParam> getParams{};  ///< one for each key
+    std::string traceId{};
+};
+
+}  // namespace YR
