@@ -28,7 +28,7 @@ build() {
 }
 
 sources() {
-  git ls-files -z --cached --others --exclude-standard '*.c' '*.cpp' '*.h'
+  git ls-files -z --cached --others --exclude-standard '*.c' '*.cpp' '*.h' ':!sdk/python'
 }
 
 case ${1:-} in

@@ -8,7 +8,8 @@
 namespace {
 
 // Ends the program with what went wrong.
-void Check(const datasystem::Status &status, const char *what) {
+void Check(const datasystem::Status &status, const char *what)
+{
     if (status.IsError()) {
         std::cerr << what << ": " << status.ToString() << std::endl;
         std::exit(1);
@@ -17,7 +18,8 @@ void Check(const datasystem::Status &status, const char *what) {
 
 }  // namespace
 
-int main(int argc, char *argv[]) {
+int main(int argc, char *argv[])
+{
     if (argc != 3) {
         std::cerr << "usage: " << argv[0] << " HOST PORT" << std::endl;
         return 2;
