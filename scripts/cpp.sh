@@ -28,7 +28,7 @@ build() {
 }
 
 sources() {
-  git ls-files -z --cached --others --exclude-standard '*.c' '*.cpp' '*.h' ':!sdk/python'
+  git ls-files -z --cached --others --exclude-standard '*.c' '*.cpp' '*.h' ':!configs'
 }
 
 case ${1:-} in
