@@ -1,0 +1,31 @@
+// Bytes that travel as they are, and are read where they lie.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+namespace YR {
+
+/// A read-only view of bytes. One from Get keeps them alive; one that is a parameter is valid until the call returns.
+class Buffer {
+public:
+    Buffer() = default;
+    /// The bytes stay the caller's.
+    Buffer(void *data, uint64_t size) : data_(data), size_(size) {}
+    /// The buffer and its copies share `owner`, which keeps the bytes valid.
+    Buffer(const void *data, uint64_t size, std::shared_ptr<const void> owner) : data_(data), size_(size), owner_(std::move(owner)) {}
+    Buffer(const Buffer &) = default;
+    Buffer &operator=(const Buffer &) = default;
+    virtual ~Buffer() = default;
+
+    virtual uint64_t GetSize() const { return size_; }
+    virtual const void *ImmutableData() const { return data_; }
+
+private:
+    const void *data_ = nullptr;
+    uint64_t size_ = 0;
+    std::shared_ptr<const void> owner_;
+};
+
+}  // namespace YR
