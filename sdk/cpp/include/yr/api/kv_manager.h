@@ -51,10 +51,14 @@ public:
     }
 
     /// Sets up to 8 new keys; existence must be NX. If one fails, the others are deleted again before this throws.
-    static void MSetTx(const std::vector<std::string> &keys, const std::vector<char *> &vals, const std::vector<size_t> &lens, ExistenceOpt existence);
-    static void MSetTx(const std::vector<std::string> &keys, const std::vector<char *> &vals, const std::vector<size_t> &lens, const MSetParam &mSetParam);
-    static void MSetTx(const std::vector<std::string> &keys, const std::vector<std::string> &vals, ExistenceOpt existence);
-    static void MSetTx(const std::vector<std::string> &keys, const std::vector<std::string> &vals, const MSetParam &mSetParam);
+    static void MSetTx(const std::vector<std::string> &keys, const std::vector<char *> &vals,
+                       const std::vector<size_t> &lens, ExistenceOpt existence);
+    static void MSetTx(const std::vector<std::string> &keys, const std::vector<char *> &vals,
+                       const std::vector<size_t> &lens, const MSetParam &mSetParam);
+    static void MSetTx(const std::vector<std::string> &keys, const std::vector<std::string> &vals,
+                       ExistenceOpt existence);
+    static void MSetTx(const std::vector<std::string> &keys, const std::vector<std::string> &vals,
+                       const MSetParam &mSetParam);
 
     template <typename T>
     static void MWriteTx(const std::vector<std::string> &keys, const std::vector<T> &vals, ExistenceOpt existence) {
@@ -68,13 +72,16 @@ public:
 
     static std::string Get(const std::string &key, int timeout = DEFAULT_GET_TIMEOUT_SEC);
     /// With allowPartial a missing key gives "", unless all are missing.
-    static std::vector<std::string> Get(const std::vector<std::string> &keys, int timeout = DEFAULT_GET_TIMEOUT_SEC, bool allowPartial = false);
+    static std::vector<std::string> Get(const std::vector<std::string> &keys, int timeout = DEFAULT_GET_TIMEOUT_SEC,
+                                        bool allowPartial = false);
     /// The value where it lies. The buffer shows the same bytes as long as it and the session live.
     static std::shared_ptr<Buffer> ReadBuffer(const std::string &key, int timeout = DEFAULT_GET_TIMEOUT_SEC);
     /// The value and a NUL behind it, valid until this thread's next ReadRaw.
     static const void *ReadRaw(const std::string &key, int timeout = DEFAULT_GET_TIMEOUT_SEC);
     /// A part of each value. A missing key gives nullptr, unless all are missing.
-    static std::vector<std::shared_ptr<Buffer>> GetWithParam(const std::vector<std::string> &keys, const GetParams &params, int timeout = DEFAULT_GET_TIMEOUT_SEC);
+    static std::vector<std::shared_ptr<Buffer>> GetWithParam(const std::vector<std::string> &keys,
+                                                             const GetParams &params,
+                                                             int timeout = DEFAULT_GET_TIMEOUT_SEC);
 
     /// Throws code 4003 if the value is no T.
     template <typename T>
@@ -84,7 +91,8 @@ public:
 
     /// With allowPartial a missing key gives nullptr, unless all are missing.
     template <typename T>
-    static std::vector<std::shared_ptr<T>> Read(const std::vector<std::string> &keys, int timeout = DEFAULT_GET_TIMEOUT_SEC, bool allowPartial = false) {
+    static std::vector<std::shared_ptr<T>> Read(const std::vector<std::string> &keys,
+                                                int timeout = DEFAULT_GET_TIMEOUT_SEC, bool allowPartial = false) {
         std::vector<std::shared_ptr<T>> values;
         for (const auto &buffer : ReadBuffers(keys, timeout, allowPartial)) {
             values.push_back(buffer ? std::make_shared<T>(internal::Deserialize<T>(buffer)) : nullptr);
@@ -100,7 +108,8 @@ public:
     static std::vector<bool> Exist(const std::vector<std::string> &keys);
 
 private:
-    static std::vector<std::shared_ptr<Buffer>> ReadBuffers(const std::vector<std::string> &keys, int timeout, bool allowPartial);
+    static std::vector<std::shared_ptr<Buffer>> ReadBuffers(const std::vector<std::string> &keys, int timeout,
+                                                            bool allowPartial);
 
     template <typename T>
     static std::vector<std::string> Pack(const std::vector<T> &values) {

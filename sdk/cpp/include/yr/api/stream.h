@@ -26,13 +26,13 @@ struct Element {
 
 /// The settings of a stream. All of its producers give the same.
 struct ProducerConf {
-    int64_t delayFlushTime = 5;            ///< ignored: an element leaves within a millisecond
-    int64_t pageSize = 1 << 20;            ///< a multiple of 4 KiB, up to 16 MiB
-    uint64_t maxStreamSize = 100 << 20;    ///< unacknowledged bytes that the stream holds; 64 KiB and two pages at least
-    bool autoCleanup = false;              ///< delete the stream when its last producer and consumer have closed
+    int64_t delayFlushTime = 5;          ///< ignored: an element leaves within a millisecond
+    int64_t pageSize = 1 << 20;          ///< a multiple of 4 KiB, up to 16 MiB
+    uint64_t maxStreamSize = 100 << 20;  ///< unacknowledged bytes that the stream holds; 64 KiB and two pages at least
+    bool autoCleanup = false;            ///< delete the stream when its last producer and consumer have closed
     bool encryptStream = false;
-    uint64_t retainForNumConsumers = 0;    ///< keep all elements until so many consumers have subscribed
-    uint64_t reserveSize = 0;              ///< a multiple of pageSize; 0 is one page
+    uint64_t retainForNumConsumers = 0;  ///< keep all elements until so many consumers have subscribed
+    uint64_t reserveSize = 0;            ///< a multiple of pageSize; 0 is one page
     /// "STREAM_MODE": "MPMC", "MPSC" or "SPSC". "durable": "true" keeps the elements on disk.
     std::unordered_map<std::string, std::string> extendConfig{};
     std::string traceId{};
@@ -86,7 +86,8 @@ public:
 std::shared_ptr<Producer> CreateProducer(const std::string &streamName, ProducerConf producerConf = {});
 
 /// Opens a consumer. With autoAck each Receive acknowledges what the one before returned.
-std::shared_ptr<Consumer> Subscribe(const std::string &streamName, const SubscriptionConfig &config, bool autoAck = false);
+std::shared_ptr<Consumer> Subscribe(const std::string &streamName, const SubscriptionConfig &config,
+                                    bool autoAck = false);
 
 /// Deletes a stream that nobody has open.
 void DeleteStream(const std::string &streamName);

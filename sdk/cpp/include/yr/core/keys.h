@@ -1,0 +1,101 @@
+/* Keys: names that all sessions of a tenant bind to bytes. They outlive sessions and a crash of the daemon.
+ *
+ * A key has 1 to 1024 letters, digits and .-_!@#%^*()+=:;~/& and a value at least one byte.
+ *
+ * A call takes any number of keys, each of which succeeds or fails by itself. It returns YR_OK if all succeed, else
+ * the code of the first that failed. Unlike elsewhere its output arrays, of `count` entries, are always written;
+ * `codes` may be NULL. A timeout is the time that the cluster may take; a restart of the daemon may add 7 s to it. */
+#ifndef YR_CORE_KEYS_H
+#define YR_CORE_KEYS_H
+
+#include "yr/core/types.h"
+
+enum { YR_KEY_EXISTS = 4206, YR_NO_KEY = 4299, YR_OUT_OF_RANGE = 420012, YR_SEALED = 422000 };
+
+/* Write modes: whether a value also goes to the second level, and whether it may be evicted. */
+enum { YR_MEMORY_ONLY, YR_WRITE_THROUGH, YR_WRITE_BACK, YR_MEMORY_EVICT, YR_WRITE_BACK_EVICT };
+
+/* A key keeps its write_mode, pram and disk until it is deleted: a write with others is YR_INVALID. */
+typedef struct yr_key_options {
+    uint32_t ttl_s; /* 0: it never expires */
+    uint8_t write_mode;
+    uint8_t pram;     /* other nodes may see the old value for a moment after the write has returned */
+    uint8_t disk;     /* cache type DISK */
+    uint8_t only_new; /* a key that exists keeps its value: YR_KEY_EXISTS */
+    uint8_t seal;     /* later writes are YR_SEALED */
+} yr_key_options;
+
+/* Memory that the program fills itself. One thread uses it at a time. */
+typedef struct yr_draft yr_draft;
+
+typedef struct yr_key_write {
+    yr_bytes key;
+    yr_bytes value;
+    yr_draft *draft;        /* instead of value */
+    const yr_bytes *nested; /* keys that live at least as long as this one */
+    size_t nnested;
+} yr_key_write;
+
+/* A part of a value; size 0 reads to the end. */
+typedef struct yr_range {
+    uint64_t offset, size;
+} yr_range;
+
+YR_C_API yr_code yr_keys_set(yr_session *session, const yr_key_write *writes, size_t count,
+                             const yr_key_options *options, int64_t timeout_ms, yr_code *codes);
+
+/* Sets new keys; if one fails, the others are deleted again. Readers may see them meanwhile. */
+YR_C_API yr_code yr_keys_set_all(yr_session *session, const yr_key_write *writes, size_t count,
+                                 const yr_key_options *options, int64_t timeout_ms);
+
+/* Gives views of values, or of a part of each if `ranges` is not NULL. Waits up to wait_ms for keys that do not exist,
+ * which then are YR_NO_KEY. The view of a key that failed is zero. Release the views whatever is returned. */
+YR_C_API yr_code yr_keys_get(yr_session *session, const yr_bytes *keys, const yr_range *ranges, size_t count,
+                             int64_t wait_ms, yr_view *views, yr_code *codes);
+
+/* Deleting a key that does not exist succeeds. */
+YR_C_API yr_code yr_keys_delete(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms,
+                                yr_code *codes);
+
+/* Lets keys expire ttl_s seconds from now; 0 changes nothing. */
+YR_C_API yr_code yr_keys_expire(yr_session *session, const yr_bytes *keys, size_t count, uint32_t ttl_s,
+                                int64_t timeout_ms, yr_code *codes);
+
+/* The bytes of each value; 0, and no failure, for a key that does not exist. */
+YR_C_API yr_code yr_keys_sizes(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms,
+                               uint64_t *sizes);
+
+/* A session refers to a key, which need not exist yet, once or not at all, and until it ends at the latest. A key that
+ * loses its last reference is deleted. */
+YR_C_API yr_code yr_keys_refer(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms,
+                               yr_code *codes);
+YR_C_API yr_code yr_keys_unrefer(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms,
+                                 yr_code *codes);
+YR_C_API yr_code yr_keys_references(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms,
+                                    uint64_t *sessions);
+
+typedef struct yr_key_facts {
+    uint64_t size;
+    yr_key_options options; /* write_mode, pram and seal */
+    char node[256];         /* the id of the node that has the bytes */
+} yr_key_facts;
+
+YR_C_API yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_key_facts *facts);
+
+/* Takes back the value that this node wrote. */
+YR_C_API yr_code yr_key_invalidate(yr_session *session, yr_bytes key, int64_t timeout_ms);
+
+/* An advisory readers-writer lock on a key, granted in the order asked; YR_INTERNAL when the time is over. `owner`
+ * tells the holders in one session apart. It ends with the session or the daemon. */
+YR_C_API yr_code yr_key_latch(yr_session *session, yr_bytes key, uint64_t owner, int write, int64_t timeout_ms);
+YR_C_API yr_code yr_key_unlatch(yr_session *session, yr_bytes key, uint64_t owner, int write, int64_t timeout_ms);
+
+/* A draft of 1 MiB and more lies in shared memory, and its first yr_keys_set copies nothing. A key gets the bytes as
+ * they are then: later writes change the draft alone. What was never written is unspecified. */
+YR_C_API yr_code yr_draft_new(yr_session *session, size_t size, yr_draft **draft);
+YR_C_API yr_code yr_draft_write(yr_draft *draft, size_t offset, yr_bytes bytes);
+/* The address is valid until yr_draft_free, which may follow yr_free. */
+YR_C_API yr_code yr_draft_data(yr_draft *draft, void **data);
+YR_C_API void yr_draft_free(yr_draft *draft);
+
+#endif
