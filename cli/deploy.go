@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"debug/elf"
 	"fmt"
 	"maps"
 	"os"
@@ -15,10 +16,11 @@ import (
 
 // DeployOptions say all that a function is: what is zero has the cluster's default, also in an update.
 type DeployOptions struct {
-	Entry  string // FILE.py:OBJECT or MODULE:OBJECT
-	Name   string // empty: that of the module
-	Tenant yr.Tenant
-	Code   Code // without a Source, the folder of the entry
+	Entry   string // FILE.py:OBJECT, MODULE:OBJECT, FILE.jar:CLASS::METHOD, or the path of a program
+	Runtime string // empty: as the entry says
+	Name    string // empty: that of the module
+	Tenant  yr.Tenant
+	Code    Code // without a Source, the folder of the entry
 
 	yr.Service
 	CPU, Memory int
@@ -29,13 +31,12 @@ type DeployOptions struct {
 
 // Deploy uploads a function or a web application, registers or updates it, and says where it answers.
 func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error {
-	file, object, _ := strings.Cut(opt.Entry, ":")
-	folder, module, err := locate(file, opt.Code.Source)
+	e, err := readEntry(opt.Entry, opt.Code.Source)
 	if err != nil {
 		return err
 	}
-	opt.Code.Source = folder
-	last := module[strings.LastIndexByte(module, '.')+1:]
+	opt.Code.Source = e.folder
+	last := e.module[strings.LastIndexAny(e.module, "./$")+1:]
 	u, err := FunctionName(cmp.Or(opt.Name, strings.ToLower(strings.ReplaceAll(last, "_", "-"))), opt.Tenant)
 	if err != nil {
 		return err
@@ -59,7 +60,7 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	if len(pip) > 0 {
 		fmt.Fprintln(out.Err, "installing packages, unless the node has them")
 	}
-	d, err := c.Deploy(ctx, u, opt.describe(module, cmp.Or(object, "handler"), uri, pip), true)
+	d, err := c.Deploy(ctx, u, opt.describe(e, uri, pip), true)
 	if err != nil {
 		return err
 	}
@@ -77,12 +78,50 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	return out.Value(d, func() { out.Printf("%s is deployed; %s\n%s\n", shortName(u), callers, d["url"]) })
 }
 
+// entry is code to deploy.
+type entry struct {
+	folder           string // to upload
+	module           string // a Python module, a Java class or a program
+	runtime, handler string
+}
+
+// readEntry tells the language by the file. given is the folder to upload, if the user has named one.
+func readEntry(text, given string) (entry, error) {
+	file, object, _ := strings.Cut(text, ":")
+	jar := strings.HasSuffix(file, ".jar")
+	if !jar && (object != "" || !isProgram(file)) {
+		folder, module, err := locate(file, given)
+		return entry{folder, module, "python3", module + "." + cmp.Or(object, "handler")}, err
+	}
+	if _, err := os.Stat(file); err != nil {
+		return entry{}, yr.E("deploy", yr.ParamInvalid, "%v; build it first", err)
+	}
+	folder := cmp.Or(given, filepath.Dir(file))
+	name, ok := inside(folder, file)
+	if !ok {
+		return entry{}, yr.E("deploy", yr.ParamInvalid, "%q must lie in %q, which is uploaded", file, folder)
+	}
+	if !jar {
+		return entry{folder, name, yr.RuntimeProgram, name}, nil
+	}
+	class, method, _ := strings.Cut(object, "::")
+	if class == "" {
+		return entry{}, yr.E("deploy", yr.ParamInvalid, "%q names no handler; write %s:com.example.Greeter::serve", text, file)
+	}
+	return entry{folder, class, "java8", class + "::" + cmp.Or(method, "handler")}, nil
+}
+
+func isProgram(file string) bool {
+	f, err := elf.Open(file)
+	return err == nil && f.Close() == nil
+}
+
 // locate finds the folder to upload, unless it is given, and the name by which a file is imported from there.
 // A file in a Python package takes the package along, but nothing above the current directory.
 func locate(file, given string) (folder, module string, err error) {
 	if !strings.HasSuffix(file, ".py") {
 		if file == "" || strings.Contains(file, "/") || strings.HasPrefix(file, ".") {
-			return "", "", yr.E("deploy", yr.ParamInvalid, "%q is neither a Python file nor a module; write app.py:handler or shop.web:app", file)
+			return "", "", yr.E("deploy", yr.ParamInvalid, "%q is neither a Python file nor a module; write app.py:handler or shop.web:app, or name a jar or a program that is built", file)
 		}
 		return cmp.Or(given, "."), file, nil
 	}
@@ -108,18 +147,18 @@ func isPackageBelow(folder string) bool {
 }
 
 // describe has every field, and none as null: what an update leaves out would stay as it was.
-func (opt *DeployOptions) describe(module, object, uri string, pip []string) client.Description {
+func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Description {
 	named := func(function string) string {
 		if function == "" || strings.ContainsAny(function, ".:") {
-			return strings.NewReplacer(".py:", ".", ":", ".", "/", ".").Replace(function)
+			return strings.NewReplacer(".py:", ".", "::", ".", ":", ".", "/", ".").Replace(function)
 		}
-		return module + "." + function
+		return e.module + "." + function
 	}
 	env, resources := map[string]string{}, map[string]float64{}
 	maps.Copy(env, opt.Env)
 	maps.Copy(resources, opt.Resources)
 	return client.Description{
-		"kind": yr.KindService, "runtime": "python3", "handler": module + "." + object, "description": opt.Description,
+		"kind": yr.KindService, "runtime": cmp.Or(opt.Runtime, e.runtime), "handler": e.handler, "description": opt.Description,
 		"storageType": "working_dir", "codePath": uri, "pip": append([]string{}, pip...), "environment": env,
 		"cpu": opt.CPU, "memory": opt.Memory, "customResources": resources,
 		"minInstance": opt.Instances.Min, "maxInstance": opt.Instances.Max, "concurrentNum": opt.Concurrency,

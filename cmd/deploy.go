@@ -11,15 +11,18 @@ func (a *app) deploy() *cobra.Command {
 	var t target
 	opt := cli.DeployOptions{Service: yr.Service{}.WithDefaults()}
 	c := &cobra.Command{
-		Use:   "deploy FILE.py:OBJECT [--name SERVICE/NAME]",
-		Short: "Put a Python function or web application behind a URL",
+		Use:   "deploy FILE[:OBJECT] [--name SERVICE/NAME]",
+		Short: "Put a function or web application behind a URL",
 		Long: `Uploads the folder of the file, loads the code in a worker, and registers it.
-OBJECT is a handler(event, context), or an ASGI or WSGI application.
+In a Python file OBJECT is a handler(event, context), or an ASGI or WSGI
+application. In a jar it is CLASS::METHOD. A C++ program needs none.
 
 Deploying a name again replaces its code and its options: an option that is
 left out has its default again. Published versions do not change.`,
 		Example: `  yr deploy app.py:handler --name demo/hello
-  yr deploy shop.web:app --name shop -r requirements.txt --min 1 --public`,
+  yr deploy shop.web:app --name shop -r requirements.txt --min 1 --public
+  yr deploy target/app.jar:com.example.Greeter::serve
+  yr deploy build/greeter`,
 		Args: oneArg("such as app.py:handler"),
 		RunE: func(c *cobra.Command, args []string) error {
 			opt.Entry = args[0]
@@ -33,6 +36,7 @@ left out has its default again. Published versions do not change.`,
 	flags := c.Flags()
 	flags.StringVar(&opt.Name, "name", "", "`SERVICE/NAME`, or NAME in the service default (default: the module's name)")
 	flags.StringVar((*string)(&opt.Tenant), "tenant", "", "the `tenant` whose function it is")
+	flags.StringVar(&opt.Runtime, "runtime", "", "its `runtime`, such as python3.12 or java21 (default: python3 or java8)")
 	flags.StringVar(&opt.Description, "description", "", "a `text` to keep with it")
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "the `folder` or zip to upload, or the URI of a package (default: the file's folder)")
 	codeFlags(flags, &opt.Code)

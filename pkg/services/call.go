@@ -111,7 +111,7 @@ func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, dea
 	case err != nil:
 	case in.Err() != nil:
 		err = in.Err()
-	case r.Emit != nil:
+	case r.Emit != nil && in.job.class.streams:
 		var emitted bool
 		emitted, err = stream(ctx, caller, r, args, reply)
 		safe = service.Idempotent && !emitted
@@ -135,7 +135,7 @@ func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, dea
 
 // arguments are those of the host's methods handle and stream. event is set if it is an object.
 func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event *yr.Ref, err error) {
-	args = append(make([]any, 0, 4), r.Trace, r.Properties, r.Event)
+	args = []any{r.Trace, r.Properties, r.Event, nil}
 	w := wishes{ID: r.ID, Tail: r.Tail}
 	if r.pin != nil && r.in.job.f.Service.Sessions {
 		if err := s.open(ctx, r.pin); err != nil {
@@ -144,7 +144,7 @@ func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event
 		w.Session = r.pin.number
 	}
 	if w.Session != 0 || w.Tail || r.Emit != nil {
-		args = append(args, w)
+		args[3] = w
 	}
 	if len(r.Event) >= largeEvent {
 		client, _ := r.in.job.client()

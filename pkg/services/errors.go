@@ -36,6 +36,7 @@ func (k Kind) Error() string { return string(k) }
 // Failure is an error of a kind.
 type Failure struct {
 	Kind      Kind   `json:"kind"`
+	Code      int    `json:"code"` // that the handler has chosen; 0: that of the kind
 	Message   string `json:"message"`
 	Traceback string `json:"traceback"` // for whoever runs the function, not for its caller
 }

@@ -11,8 +11,25 @@ import (
 	"yr/sdk/go/yr"
 )
 
-// The class of the Python SDK that loads a function's code and calls it. DESIGN.md lists its methods.
-const hostModule, hostClass = "yr._service.host", "Host"
+// hostClass is the class of an SDK that loads a function's code and calls it. DESIGN.md lists its methods.
+type hostClass struct {
+	language          yr.Language
+	module, name      string
+	streams, sessions bool // whether its handlers have them
+}
+
+// hostOf returns the class for a runtime; the zero one if there is none.
+func hostOf(runtime string) hostClass {
+	switch {
+	case strings.HasPrefix(runtime, "python"):
+		return hostClass{language: yr.Python, module: "yr._service.host", name: "Host", streams: true, sessions: true}
+	case strings.HasPrefix(runtime, "java"):
+		return hostClass{language: yr.Java, module: "org.yuanrong.services.host.Host", streams: true, sessions: true}
+	case runtime == core.RuntimeProgram, runtime == "cpp11":
+		return hostClass{language: yr.Cpp, name: "ServiceHost::Create"}
+	}
+	return hostClass{}
+}
 
 // installTimeout bounds the making of a process, with the packages that it needs.
 const installTimeout = 30 * time.Minute
@@ -75,8 +92,18 @@ func (j *job) load(ctx context.Context, o yr.InvokeOptions, method string) (*hos
 }
 
 func (j *job) create(ctx context.Context, o yr.InvokeOptions) (*host, error) {
-	if !strings.HasPrefix(j.f.Runtime, "python") {
-		return nil, LoadFailed.Errorf("%s has the runtime %s, and this version runs services in Python only", j.f.URN, j.f.Runtime)
+	var args []any
+	switch j.class.language {
+	case "":
+		return nil, LoadFailed.Errorf("%s has the runtime %s; services run in Python, Java and C++ (%s)", j.f.URN, j.f.Runtime, core.RuntimeProgram)
+	case yr.Python:
+		args = []any{o.Runtime, o.RuntimeEnv, j.f.Service.Concurrency}
+	case yr.Cpp:
+		o.Runtime, o.Handler = core.RuntimeProgram, j.f.Handler
+	case yr.Java:
+	}
+	if j.f.Service.Sessions && !j.class.sessions {
+		return nil, LoadFailed.Errorf("%s has enableAgentSession, which only handlers in Python and Java can use; register it without", j.f.URN)
 	}
 	client, err := j.client()
 	if err != nil {
@@ -84,7 +111,7 @@ func (j *job) create(ctx context.Context, o yr.InvokeOptions) (*host, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, installTimeout)
 	defer cancel()
-	in, err := client.Class(hostModule, hostClass).With(o).Create(ctx, o.Runtime, o.RuntimeEnv, j.f.Service.Concurrency)
+	in, err := client.ClassIn(j.class.language, j.class.module, j.class.name).With(o).Create(ctx, args...)
 	switch yr.CodeOf(err) {
 	case core.OK:
 		return &host{Instance: in, grace: o.Grace}, nil

@@ -25,6 +25,7 @@ const leastCPU, leastMemory = 300, 128
 type job struct {
 	s      *Services
 	f      *core.Function
+	class  hostClass
 	client func() (*yr.Client, error)
 	users  atomic.Int32
 	over   chan struct{}
@@ -32,11 +33,11 @@ type job struct {
 
 // newJob makes a job with one user.
 func (s *Services) newJob(f *core.Function) *job {
-	j := &job{s: s, f: f, over: make(chan struct{})}
+	j := &job{s: s, f: f, class: hostOf(f.Runtime), over: make(chan struct{})}
 	j.users.Store(1)
 	j.client = sync.OnceValues(func() (*yr.Client, error) {
 		u, _ := core.ParseURN(f.URN)
-		return yr.Open(s.life, yr.Options{Node: s.opt.Agent, Tenant: string(u.Tenant), CodePaths: f.CodePaths(), Env: environment(u, f)})
+		return yr.Open(s.life, yr.Options{Node: s.opt.Agent, Tenant: string(u.Tenant), CodePaths: f.CodePaths(), Package: f.Package, Env: environment(u, f)})
 	})
 	s.working.Go(func() {
 		<-j.over

@@ -56,6 +56,9 @@ const (
 	KindService = "faas"
 )
 
+// RuntimeProgram is the runtime of functions whose handler is a program.
+const RuntimeProgram = "posix-custom-runtime"
+
 // A Function is registered code: where it lies on every node, and what its workers find.
 type Function struct {
 	URN         string             `json:"urn"`
@@ -135,7 +138,7 @@ func (f *Function) Check(name string) error {
 // Runs reports whether workers of the function are in that language. A program of its own can be
 // in any, and may just be called a program.
 func (f *Function) Runs(language string) bool {
-	return strings.HasPrefix(f.Runtime, language) || f.Runtime == "posix-custom-runtime" || language == "program"
+	return strings.HasPrefix(f.Runtime, language) || f.Runtime == RuntimeProgram || language == "program"
 }
 
 // CodePaths is where workers look for the function's modules, first first.

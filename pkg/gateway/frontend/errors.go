@@ -73,6 +73,9 @@ func (c *call) failureOf(err error) failure {
 			break
 		}
 	}
+	if own := (*services.Failure)(nil); errors.As(err, &own) && own.Code != 0 {
+		f.Code = own.Code
+	}
 	return f
 }
 

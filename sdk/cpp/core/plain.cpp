@@ -60,8 +60,8 @@ bool Calls(const Node &node, std::string_view package, std::string_view function
 
 std::string ClassOf(const Node &node) {
     const Node &maker = node.type == Type::Call ? node[0] : node;
-    if (Calls(maker, "cloudpickle.", "_make_skeleton_class")) {
-        return std::string(maker[1][1].text);
+    if (Calls(maker, "yr.", "_known")) {
+        return std::string(maker[1][3].text);
     }
     return maker.type == Type::Global ? std::string(maker[0].text) + "." + std::string(maker[1].text) : "object";
 }

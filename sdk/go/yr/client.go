@@ -1,5 +1,5 @@
 // Package yr lets a Go program use a yr cluster: it calls functions written in
-// Python, makes and calls instances of their classes, shares objects, and keeps
+// Python, C++ or Java, makes and calls instances of their classes, shares objects, and keeps
 // keys, streams and records.
 //
 //	client, err := yr.Open(ctx, yr.Options{CodePaths: []string{"/srv/shop"}})
@@ -38,6 +38,7 @@ package yr
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"time"
 
@@ -67,6 +68,8 @@ type Options struct {
 	// CodePaths are the directories where workers look for modules, first first. They exist
 	// on every node.
 	CodePaths []string
+	// Package, ds://NAME, is code that the cluster keeps and unpacks for the workers.
+	Package string
 	// Python is the path of the interpreter of workers. Empty: the node's.
 	Python string
 	// Env is the environment of workers, beside the node's own.
@@ -100,7 +103,11 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	hello.Namespace, hello.CodePaths, hello.EnvVars = o.Namespace, o.CodePaths, o.Env
 	hello.RecycleMs, hello.MaxWorkers = o.IdleTime.Milliseconds(), int64(o.MaxWorkers)
 	if o.Python != "" {
-		hello.Language, hello.Interpreter = python, o.Python
+		hello.Language, hello.Interpreter = string(Python), o.Python
+	}
+	if o.Package != "" {
+		env, _ := json.Marshal(map[string]string{"working_dir": o.Package})
+		hello.RuntimeEnv = string(env)
 	}
 	node := o.Node
 	if node == nil {

@@ -3,6 +3,7 @@ package yr
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"yr/pkg/wire"
@@ -11,27 +12,46 @@ import (
 	"yr/sdk/go/session"
 )
 
-// Function is a function of a Python module. It is made without asking anybody: that there is
-// no such module or name shows in its calls, with the code [UserCodeLoad].
+// Language is that of a function or class. It says what their module and name are.
+type Language string
+
+// The languages that have an SDK.
+const (
+	Python Language = "python" // a module as it is imported, and a name in it
+	Cpp    Language = "cpp"    // no module; the function, or the factory of a class, as YR_INVOKE has it
+	Java   Language = "java"   // the full name of a class, and its static method; no name for the class itself
+)
+
+// qualified is what errors call a function or class.
+func qualified(module, name string) string { return strings.Trim(module+"."+name, ".") }
+
+// Function is a function in another language. It is made without asking anybody: that there is
+// no such module or name shows in its calls, from Python with the code [UserCodeLoad].
 type Function struct {
-	c       *Client
-	module  string
-	symbol  string // in the module
-	name    string // of both, for errors
-	options InvokeOptions
-	number  atomic.Uint32 // of the client; 0: the first call asks for one
+	c        *Client
+	language Language
+	module   string
+	symbol   string // in the module
+	name     string // of both, for errors
+	options  InvokeOptions
+	number   atomic.Uint32 // of the client; 0: the first call asks for one
 }
 
 // Function names a function: its module, as Python imports it, and its name there. Workers look for
 // modules in [Options].CodePaths.
 func (c *Client) Function(module, name string) *Function {
-	return &Function{c: c, module: module, symbol: name, name: module + "." + name}
+	return c.FunctionIn(Python, module, name)
+}
+
+// FunctionIn names a function of any language.
+func (c *Client) FunctionIn(language Language, module, name string) *Function {
+	return &Function{c: c, language: language, module: module, symbol: name, name: qualified(module, name)}
 }
 
 // With returns the same function with options. Calls with different options run in workers of
 // their own: keep the Function.
 func (f *Function) With(o InvokeOptions) *Function {
-	return &Function{c: f.c, module: f.module, symbol: f.symbol, name: f.name, options: o}
+	return &Function{c: f.c, language: f.language, module: f.module, symbol: f.symbol, name: f.name, options: o}
 }
 
 // Call starts the function. It returns at once, but while 32 768 calls of this client have not

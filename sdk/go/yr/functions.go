@@ -11,9 +11,6 @@ import (
 	core "yr/pkg/yr"
 )
 
-// python is the language of every function and class that this package calls.
-const python = "python"
-
 // functions are those that a client has called. The daemon knows each by a number, and is told
 // again when it was restarted.
 type functions struct {
@@ -31,7 +28,7 @@ func (fs *functions) number(f *Function) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	m := &wirepb.Function{Language: python, Symbol: &wirepb.Symbol{Module: f.module, Name: f.symbol}, Options: options}
+	m := &wirepb.Function{Language: string(f.language), Symbol: &wirepb.Symbol{Module: f.module, Name: f.symbol}, Options: options}
 	key, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
 		return 0, core.E(f.name, core.ParamInvalid, "a name or an option is not UTF-8")

@@ -11,22 +11,28 @@ import (
 	"yr/sdk/go/session"
 )
 
-// Class is a class of a Python module. Like a [Function] it is made without asking anybody.
+// Class is a class in another language. Like a [Function] it is made without asking anybody.
 type Class struct {
-	c       *Client
-	module  string
-	symbol  string
-	options InvokeOptions
+	c        *Client
+	language Language
+	module   string
+	symbol   string
+	options  InvokeOptions
 }
 
 // Class names a class: its module, as Python imports it, and its name there.
 func (c *Client) Class(module, name string) *Class {
-	return &Class{c: c, module: module, symbol: name}
+	return c.ClassIn(Python, module, name)
+}
+
+// ClassIn names a class of any language.
+func (c *Client) ClassIn(language Language, module, name string) *Class {
+	return &Class{c: c, language: language, module: module, symbol: name}
 }
 
 // With returns the same class with options for its instances.
 func (k *Class) With(o InvokeOptions) *Class {
-	return &Class{c: k.c, module: k.module, symbol: k.symbol, options: o}
+	return &Class{c: k.c, language: k.language, module: k.module, symbol: k.symbol, options: o}
 }
 
 // Instance is an object of a class that lives in a process of its own, somewhere in the cluster.
@@ -38,7 +44,7 @@ type Instance struct {
 
 // Create makes an instance and returns when its constructor has. When ctx ends before, so does the instance.
 func (k *Class) Create(ctx context.Context, args ...any) (*Instance, error) {
-	m := k.c.fresh(k.module + "." + k.symbol)
+	m := k.c.fresh(k.language, qualified(k.module, k.symbol))
 	i := k.c.handle(m)
 	if err := k.begin(ctx, m, args); err != nil {
 		return nil, core.Wrap("create "+m.name, core.CodeOf(err), err)
@@ -77,7 +83,7 @@ func (k *Class) begin(ctx context.Context, m *made, args []any) error {
 		os.seq++
 		m.id, m.deps = os.prefix.ID(os.seq), a.held
 		create := &wirepb.Create{
-			Number: m.number, InstanceId: m.id[:], Language: python, Symbol: &wirepb.Symbol{Module: k.module, Name: k.symbol}, Options: options,
+			Number: m.number, InstanceId: m.id[:], Language: string(k.language), Symbol: &wirepb.Symbol{Module: k.module, Name: k.symbol}, Options: options,
 			Args: a.inline, ArgsBlob: a.flags&wire.ArgsBlob != 0, Nvals: uint32(a.values), //nolint:gosec // at most MaxRefs
 		}
 		for at := range a.deps.Len() {
@@ -114,7 +120,7 @@ func (c *Client) InstanceOf(ctx context.Context, namespace, name string) (*Insta
 		}
 		id := found.GetInstanceId()
 		if found.GetFound() && len(id) == core.IDLen {
-			return c.bind(what, core.ID(id)), nil
+			return c.bind(Language(found.GetLanguage()), what, core.ID(id)), nil
 		}
 		if len(id) == 0 || core.InstanceState(found.GetState()).Ended() { //nolint:gosec // a small number
 			return nil, core.E(what, core.InstanceNotFound, "nobody has this name; `yr list instances` shows who is there")
@@ -128,8 +134,8 @@ func (c *Client) InstanceOf(ctx context.Context, namespace, name string) (*Insta
 }
 
 // bind makes the handle of an instance that runs.
-func (c *Client) bind(name string, id core.ID) *Instance {
-	m := c.fresh(name)
+func (c *Client) bind(language Language, name string, id core.ID) *Instance {
+	m := c.fresh(language, name)
 	m.id, m.ready = id, closed
 	c.instances.add(m)
 	c.session.Send(0, m.bind)
@@ -152,9 +158,12 @@ func (i *Instance) Err() error {
 	return i.why
 }
 
-// PortableValue is the handle that Python makes of an instance in a value.
+// PortableValue is the handle that other languages make of an instance in a value.
 func (i *Instance) PortableValue() any {
-	return map[string]any{"instanceKey": i.ID(), "instanceID": i.ID(), "className": i.name, "functionUrn": "", "needOrder": "true"}
+	return map[string]any{
+		"instanceKey": i.ID(), "instanceID": i.ID(), "className": i.name, "functionUrn": "", "needOrder": "true",
+		"targetLanguage": string(i.language),
+	}
 }
 
 // Call starts a method. Calls of one client run in the order in which they are made. For the rest see

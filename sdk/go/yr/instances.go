@@ -12,8 +12,9 @@ import (
 
 // made is what a client knows of an instance that it made or found.
 type made struct {
-	name   string // of its class, for errors
-	number uint32 // by which calls name it
+	language Language
+	name     string // of its class, for errors
+	number   uint32 // by which calls name it
 
 	ready chan struct{} // closed when it runs, or never will; the next two do not change after that
 	id    core.ID
@@ -39,8 +40,8 @@ type instances struct {
 }
 
 // fresh is an instance of which the daemon knows nothing yet.
-func (c *Client) fresh(name string) *made {
-	m := &made{name: name, number: c.numbers.take(), ready: make(chan struct{}), over: make(chan struct{})}
+func (c *Client) fresh(language Language, name string) *made {
+	m := &made{language: language, name: name, number: c.numbers.take(), ready: make(chan struct{}), over: make(chan struct{})}
 	m.users.Store(1)
 	return m
 }

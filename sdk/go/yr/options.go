@@ -20,6 +20,7 @@ type InvokeOptions struct {
 	RuntimeEnv map[string]any    // "pip": packages, "working_dir", "env_vars", "shared_dir"
 	Registered string            // URN of the registered function whose code path and environment the worker has
 	Runtime    string            // such as "python3.12", unless Registered says it; empty: the node's Python
+	Handler    string            // the command line of workers that are a program of their own
 	Ports      []uint16          // TCP ports of the worker that others may reach, under the address of its node
 
 	Labels              []string // "key" or "key:value", of the instance
@@ -111,7 +112,7 @@ func (o *InvokeOptions) common() (*wirepb.Options, error) {
 	w := &wirepb.Options{
 		Cpu: o.CPU, Memory: o.Memory, CustomResources: o.CustomResources, Concurrency: uint32(max(1, o.Concurrency)), //nolint:gosec // checked below
 		EnvVars: o.EnvVars, Labels: o.Labels, Priority: int32(o.InstancePriority), Preemptible: o.PreemptedAllowed, //nolint:gosec // checked below
-		Runtime: o.Runtime, Function: o.Registered, ResourceGroup: o.ResourceGroup, Bundle: uint32(max(0, o.ResourceGroupBundle)), CustomExtensions: o.CustomExtensions, //nolint:gosec // not negative
+		Runtime: o.Runtime, Handler: o.Handler, Function: o.Registered, ResourceGroup: o.ResourceGroup, Bundle: uint32(max(0, o.ResourceGroupBundle)), CustomExtensions: o.CustomExtensions, //nolint:gosec // not negative
 	}
 	if w.Cpu == 0 {
 		w.Cpu = defaultCPU

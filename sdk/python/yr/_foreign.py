@@ -3,8 +3,7 @@
     square = yr.cpp_function("Square", "sn:cn:yrk:default:function:0-yr-mycpp:$latest")
     yr.get(square.invoke(2))
 
-A declaration needs no cluster. Arguments must have a form that every language reads. Where the node has no workers for
-the language, the result of a call is an error with code 2001.
+A declaration needs no cluster. Arguments must have a form that every language reads: see docs/languages.md.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from yr import _signature
+from yr import _signature, group
 from yr._core import portable, serialization
 from yr._core.code import Symbol
 from yr.config import InvokeOptions
@@ -234,8 +233,13 @@ class _Class:
         wire = global_runtime.options.for_instance(options, False, global_runtime.namespace)
         wire["function"] = self.info.function_urn
         given = serialization.Portable.of(args, kwargs)
-        target, id = runtime.create(self.info.symbol, given, {}, wire, self.descriptor.to_bytes())
         name = (options.name, options.namespace) if options.name else None
+        if options.group_name:
+            id, start = runtime.prepare(self.info.symbol, given, {}, b"")
+            handle = InstanceProxy(self.descriptor, id, wire["ordered"], name)
+            group.register(options.group_name, handle, wire, start)
+            return handle
+        target, id = runtime.create(self.info.symbol, given, {}, wire, b"")
         return InstanceProxy(self.descriptor, id, wire["ordered"], name, runtime, target)
 
 
@@ -252,13 +256,14 @@ def _handle_to_map(obj: Any) -> Any:
         "className": obj._descriptor.class_name,
         "functionUrn": "",
         "needOrder": "true" if obj.need_order else "false",
+        "targetLanguage": obj._descriptor.target_language,
     }
 
 
 def _handle_from_map(found: Any) -> Any:
     if not isinstance(found, dict) or not {"instanceKey", "instanceID", "className", "needOrder"} <= found.keys():
         return found
-    descriptor = ClassDescriptor("", found["className"], False, None)
+    descriptor = ClassDescriptor("", found["className"], False, None, found.get("targetLanguage") or "python")
     return InstanceProxy(descriptor, found["instanceID"], found["needOrder"] == "true")
 
 

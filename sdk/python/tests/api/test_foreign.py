@@ -96,6 +96,7 @@ def test_a_handle_is_the_map_that_cpp_and_java_know(runtime):
             "className": "test_a_handle_is_the_map_that_cpp_and_java_know.<locals>.Counter",
             "functionUrn": "",
             "needOrder": "true",
+            "targetLanguage": "python",
         }
     ]
     back = portable.loads(body)[0]

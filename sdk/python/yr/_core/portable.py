@@ -9,6 +9,7 @@ C++ and Java know too. What has none is refused in the caller.
 
 from __future__ import annotations
 
+import sys
 from functools import cache, partial
 from struct import error as StructError
 from typing import Any, Callable, NoReturn
@@ -42,10 +43,23 @@ def dumps(value: Any) -> tuple[bytes, list[bytes]]:
             form = hook(obj)
             if form is not obj:
                 return form
+        if is_array(obj, "generic") or is_array(obj):
+            return obj.tolist()
         _refuse(obj)
 
     packed: bytes = msgpack.Packer(default=other, datetime=True).pack(value)
     return packed, list(dict.fromkeys(references))
+
+
+def is_array(obj: Any, kind: str = "ndarray") -> bool:
+    """Whether ``obj`` is a NumPy array, or with "generic" a NumPy scalar, of numbers that C++ and Java have too."""
+    numpy = sys.modules.get("numpy")
+    return isinstance(obj, getattr(numpy, kind, ())) and obj.dtype.char in "?bBhHiIlLqQfd" and not hasattr(obj, "mask")
+
+
+def in_c_order(array: Any) -> Any:
+    """Return an array as other languages read it in place; it is copied only if it is laid out otherwise."""
+    return sys.modules["numpy"].asarray(array, array.dtype.newbyteorder("="), "C")
 
 
 def _refuse(obj: Any) -> NoReturn:

@@ -398,19 +398,21 @@ class Runtime(Values):
     def pack_args(self, args: tuple, kwargs: dict, most: int | None = None) -> tuple:
         """Serialise arguments of every kind, of ``most`` bytes if that is said.
 
-        Returns ``(inline bytes, dependencies, nvals, CALL flags, reference to the blob)``; the last
+        Returns ``(inline bytes, dependencies, nvals, CALL flags, objects made for them)``; the last
         must live until the frame is queued.
         """
+        if type(args) is serialization.Portable:
+            args = args.with_arrays_stored(self.put)
         packed, deps, contains = serialization.encode_args(args, kwargs, _is_ref)
         if most is not None and packed.size > most:
             raise remote_error(1001, too_large("arguments", packed.size).encode(), False, "failed to invoke instance")
         if packed.size <= INLINE_ARGS_MAX:
             nvals = len(deps)
-            return packed.to_bytes(), deps + [i for i in contains if i not in deps], nvals, 0, None
+            return packed.to_bytes(), deps + [i for i in contains if i not in deps], nvals, 0, args
         id = self._sequence.one()
         blob = self._publish(id, serialization.name_blob(packed, id), ())
         deps.append(id)
-        return b"", deps + [i for i in contains if i not in deps], len(deps), wire.FLAG_ARGS_BLOB, blob
+        return b"", deps + [i for i in contains if i not in deps], len(deps), wire.FLAG_ARGS_BLOB, (blob, args)
 
     def _wait_credit(self) -> None:
         self._check_open("failed to invoke instance")

@@ -182,6 +182,8 @@ def encode_portable(obj: Any) -> bytes | Serialized:
     raw = _RAW_KINDS.get(type(obj))
     if raw is not None:
         return _encode_raw(raw, obj)
+    if type(obj) not in SCALARS and portable.is_array(obj):
+        return encode(portable.in_c_order(obj))  # C++ and Java find the elements in its pickle, without a copy
     body, contains = portable.dumps(obj)
     if not contains and len(body) < JOINED:
         return _pack_head(PORTABLE, 0, len(body)) + body
@@ -249,6 +251,16 @@ class Portable(tuple):
     def of(cls, args: tuple, kwargs: dict) -> Portable:
         """Return arguments without keywords: as openYuanrong sends them, name and value one after the other."""
         return cls((*args, *(part for pair in kwargs.items() for part in pair)))
+
+    def with_arrays_stored(self, put: Callable[[Any], ObjectRef]) -> Portable:
+        """Return them with arrays and large bytes as objects of their own, which a worker reads in place."""
+
+        def stored(arg: Any) -> Any:
+            if type(arg) in _RAW_KINDS:
+                return put(arg) if memoryview(arg).nbytes >= JOINED else arg
+            return put(portable.in_c_order(arg)) if portable.is_array(arg) else arg
+
+        return Portable(map(stored, self))
 
 
 def encode_args(args: tuple, kwargs: dict, is_ref: Callable[[Any], bool]) -> tuple:

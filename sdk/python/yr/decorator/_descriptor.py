@@ -100,7 +100,7 @@ class ClassDescriptor:
     @classmethod
     def from_bytes(cls, data: bytes, language: str = "python") -> ClassDescriptor:
         """The inverse of to_bytes; empty data describes a class of which nothing is known."""
-        if not data:
+        if not data or language != "python":
             return cls("", "", False, None, language)
         fields: dict[str, Any] = json.loads(data)
         methods = {
