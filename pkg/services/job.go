@@ -93,6 +93,7 @@ func (j *job) options(key Pool, spread bool) (o yr.InvokeOptions, err error) {
 		Grace:       seconds(f.Service.PreStopTimeout) + 2*time.Second,
 	}
 	o.EnvVars = map[string]string{"RUNTIME_CPU": strconv.Itoa(int(o.CPU)), "RUNTIME_MEMORY": strconv.Itoa(int(o.Memory))}
+	o.EnvVars["RUNTIME_INSTANCE_LABEL"] = key.Label
 	o.EnvVars["YR_LAZY_THREADS"] = "1" // a cold start cannot wait for that many
 	if f.Service.Contexts {
 		o.EnvVars["YR_SESSION_CTX_ID"] = key.Context
