@@ -1,7 +1,10 @@
 package daemon
 
 import (
+	"path/filepath"
+
 	"yr/agent/launch/cpp"
+	"yr/agent/launch/java"
 	"yr/agent/launch/language"
 	"yr/agent/launch/program"
 	"yr/agent/launch/pyenv"
@@ -17,6 +20,7 @@ func languages(s *config.Settings, pythonSDK string) []language.Language {
 			Packages: pyenv.Options{Dir: s.Packages.Dir, MaxBytes: s.Packages.MaxBytes, MaxIdle: s.Packages.MaxIdle},
 		}),
 		cpp.New(cpp.Options{}),
+		java.New(java.Options{CacheDir: filepath.Join(s.DataDir, "java")}),
 		program.New("program"),
 		program.New("go"),
 	}

@@ -47,22 +47,33 @@ func (l *Launcher) execute(w *worker, packages *os.File) {
 	}
 	pid := cmd.Process.Pid
 	_ = cmd.Process.Release() // watch reaps it
-	_ = os.WriteFile(filepath.Join("/proc", strconv.Itoa(pid), "oom_score_adj"), []byte(oomScore), 0)
+	preferForOOM(pid)
 	l.enter([]*worker{w}, []int{pid}, nil)
 }
 
 // command is how a program is started that is told o.
 func (l *Launcher) command(o *language.Order) *exec.Cmd {
 	cmd := exec.Command(o.Command[0], o.Command[1:]...)
-	cmd.Env = language.FormatEnv(language.Overlay(language.Overlay(l.env, o.Env), map[string]string{
-		socketVariable: o.Socket, workerVariable: o.Worker, tokenVariable: o.Token,
-	}))
-	cmd.Dir = o.FallbackDir
-	if info, err := os.Stat(o.Dir); err == nil && info.IsDir() {
-		cmd.Dir = o.Dir
-	}
+	cmd.Env = language.FormatEnv(language.Overlay(l.env, variables(o)))
+	cmd.Dir = workingDir(o)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a group of its own: it is killed with all its children
 	return cmd
+}
+
+// variables are what a program is told beside those that it inherits.
+func variables(o *language.Order) map[string]string {
+	return language.Overlay(o.Env, map[string]string{socketVariable: o.Socket, workerVariable: o.Worker, tokenVariable: o.Token})
+}
+
+func workingDir(o *language.Order) string {
+	if info, err := os.Stat(o.Dir); err == nil && info.IsDir() {
+		return o.Dir
+	}
+	return o.FallbackDir
+}
+
+func preferForOOM(pid int) {
+	_ = os.WriteFile(filepath.Join("/proc", strconv.Itoa(pid), "oom_score_adj"), []byte(oomScore), 0)
 }
 
 // openLog opens a worker's log. A full disk must not keep work from running: nil is the null device.

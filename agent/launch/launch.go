@@ -97,10 +97,13 @@ type Launcher struct {
 	mu        sync.Mutex
 	closed    bool
 	templates map[string]*template // by language and key
-	pids      map[int]bool         // of templates: these are reaped by their owner
+	pids      map[int]bool         // of templates and spares: these are reaped by their owner
 	workers   map[yr.ID]*worker    // from Start or Adopt to the exit
 	byPID     map[int]*worker      // those that run
 	unnamed   int                  // children being made whose pid is not known here yet
+	spares    []*spare             // the oldest first
+
+	refilling sync.Mutex // held from counting spares until a new one is among them; before mu
 }
 
 // New returns a launcher that has done nothing yet.
@@ -124,7 +127,7 @@ func New(opt Options) *Launcher {
 		byPID:     map[int]*worker{},
 	}
 	for _, speaks := range opt.Languages {
-		speaks.Open(language.Host{Env: l.env, Run: l.run})
+		speaks.Open(language.Host{Env: l.env, Run: l.run, Go: l.running.Go})
 	}
 	return l
 }
@@ -217,6 +220,10 @@ func (l *Launcher) make(w *worker, packages *os.File) error {
 		return err
 	}
 	w.order = o
+	if ahead, ok := speaks.(language.Ahead); ok {
+		l.running.Go(func() { l.startAhead(ahead, w) })
+		return nil
+	}
 	forked, ok := speaks.(language.Forked)
 	if !ok || len(o.Command) > 0 {
 		l.running.Go(func() { l.execute(w, packages) })

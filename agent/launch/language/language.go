@@ -2,8 +2,8 @@
 // made, kept warm, forked, and told what to load.
 //
 // Every language says what a worker is told (Language). One whose processes are slow to
-// start also has a template, from which workers are forked (Forked), and one with packages
-// of its own installs them (Installer).
+// start also has a template, from which workers are forked (Forked), or spares (Ahead). One
+// with packages of its own installs them (Installer).
 package language
 
 import (
@@ -65,6 +65,9 @@ type Host struct {
 
 	// Run runs a command to its end, in a session of its own, and kills all of it when ctx ends.
 	Run func(ctx context.Context, cmd *exec.Cmd) error
+
+	// Go runs f in a goroutine that the launcher waits for when it closes.
+	Go func(f func())
 }
 
 // Spec describes one worker.
