@@ -1,0 +1,7 @@
+package org.yuanrong.affinity;
+
+/** How near an instance must be to count. A node is one pod, so both mean the same. */
+public enum AffinityScope {
+  POD,
+  NODE
+}

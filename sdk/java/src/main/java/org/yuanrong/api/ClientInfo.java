@@ -1,0 +1,12 @@
+package org.yuanrong.api;
+
+import lombok.Data;
+
+/** What {@code YR.init} has opened. */
+@Data
+public class ClientInfo {
+  private String jobID;
+
+  /** For {@code YR.setContext}; empty without {@code enableSetContext}. */
+  private String context = "";
+}

@@ -1,0 +1,218 @@
+package org.yuanrong.api;
+
+import com.google.gson.Gson;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.List;
+import org.yuanrong.Config;
+import org.yuanrong.CreateParam;
+import org.yuanrong.YRCall;
+import org.yuanrong.errorcode.ErrorCode;
+import org.yuanrong.exception.YRException;
+import org.yuanrong.jni.Core;
+import org.yuanrong.jni.Tasks;
+import org.yuanrong.runtime.ClusterModeRuntime;
+import org.yuanrong.runtime.Errors;
+import org.yuanrong.runtime.Runtime;
+import org.yuanrong.runtime.Session;
+import org.yuanrong.runtime.client.ObjectRef;
+import org.yuanrong.runtime.config.RuntimeContext;
+import org.yuanrong.runtime.server.Instance;
+import org.yuanrong.runtime.util.Constants;
+import org.yuanrong.storage.WaitResult;
+
+/**
+ * Runs functions and instances on a cluster.
+ *
+ * <pre>{@code
+ * YR.init();
+ * ObjectRef square = YR.function(Maths::square).invoke(3);
+ * InstanceHandler counter = YR.instance(Counter::new).invoke();
+ * int nine = (int) YR.get(counter.function(Counter::add).invoke(square));
+ * YR.Finalize();
+ * }</pre>
+ *
+ * <p>All methods are safe for concurrent use, and work inside workers without {@code init}.
+ * Elsewhere they throw 4001 before it. Timeouts are seconds; 0 looks once, and -1 is no limit.
+ */
+public class YR extends YRCall {
+  private static final int STATE_TIMEOUT_SEC = 30;
+
+  /** Joins the node of this machine, or starts a temporary one. */
+  public static ClientInfo init() throws YRException {
+    return init(new Config());
+  }
+
+  /**
+   * Joins a cluster, and begins a job there.
+   *
+   * @throws YRException 4001 for a second {@code init} or an invalid configuration; 4002 if no node
+   *     answers
+   */
+  public static ClientInfo init(Config config) throws YRException {
+    ClientInfo info = new ClientInfo();
+    info.setJobID(Session.open(config).config().getJobId());
+    if (config.isEnableSetContext()) {
+      info.setContext(RuntimeContext.RUNTIME_CONTEXT.get());
+    }
+    return info;
+  }
+
+  /**
+   * Ends this thread's job, with all its instances that are not detached.
+   *
+   * @throws YRException 9000 if there is none
+   */
+  public static void Finalize() throws YRException {
+    Session session = Session.find();
+    if (session == null) {
+      throw Errors.of(
+          ErrorCode.ERR_FINALIZED, "there is nothing to finalize, please init YR first");
+    }
+    session.close();
+    RuntimeContext.RUNTIME_CONTEXT.remove();
+  }
+
+  /** Ends the job of a context. */
+  public static void finalize(String context) throws YRException {
+    Session.of(context).close();
+  }
+
+  /**
+   * @deprecated use {@link #finalize(String)}
+   */
+  @Deprecated
+  public static void Finalize(String context) throws YRException {
+    finalize(context);
+  }
+
+  /** Makes this thread use the job that {@code init} began with {@code enableSetContext}. */
+  public static void setContext(String context) throws YRException {
+    Session.of(context);
+    RuntimeContext.RUNTIME_CONTEXT.set(context);
+  }
+
+  /**
+   * Ends this worker in an orderly way. Does nothing in a driver.
+   *
+   * @throws YRException 4006 outside the cluster
+   */
+  public static void exit() throws YRException {
+    Session session = Session.current();
+    if (!session.config().isInCluster()) {
+      throw Errors.of(ErrorCode.ERR_INCORRECT_FUNCTION_USAGE, "Not support exit out of cluster");
+    }
+    String instance = session.info("instance");
+    if (!instance.isEmpty()) {
+      session.instances().terminate(instance, false);
+    } else if (session.isWorker()) {
+      Tasks.retire(session.handle());
+    }
+  }
+
+  /**
+   * @deprecated use {@link #exit}
+   */
+  @Deprecated
+  public static void Exit() throws YRException {
+    exit();
+  }
+
+  /** Returns the same operations in terms of IDs. */
+  public static Runtime getRuntime() throws YRException {
+    Session.current();
+    return new ClusterModeRuntime();
+  }
+
+  /**
+   * Makes an object. Of a heap buffer it takes all bytes, of a direct one those before its limit.
+   *
+   * @throws YRException 1001 for null, and for what cannot be serialized
+   */
+  public static <T> ObjectRef put(T value) throws YRException {
+    return Session.current().objects().put(value);
+  }
+
+  public static <T> ObjectRef put(T value, CreateParam param) throws YRException {
+    return put(value);
+  }
+
+  /** Waits up to 300 seconds for a value. */
+  public static Object get(ObjectRef ref) throws YRException {
+    return get(ref, Constants.DEFAULT_GET_TIMEOUT_SEC);
+  }
+
+  /**
+   * Waits for a value, and reads it as the reference's type.
+   *
+   * @throws YRException the error of the call; 4005 after the timeout, or if the value is of
+   *     another type
+   */
+  public static Object get(ObjectRef ref, int timeoutSec) throws YRException {
+    return Session.current().objects().get(ref, timeoutSec);
+  }
+
+  /** Waits for all values, or for the first failure. */
+  public static List<Object> get(List<ObjectRef> refs, int timeoutSec) throws YRException {
+    return get(refs, timeoutSec, false);
+  }
+
+  /**
+   * Waits for all values. With {@code allowPartial} those that fail or are late are null, if any
+   * succeeds.
+   */
+  public static List<Object> get(List<ObjectRef> refs, int timeoutSec, boolean allowPartial)
+      throws YRException {
+    return Session.current().objects().get(refs, timeoutSec, allowPartial);
+  }
+
+  /**
+   * Waits until {@code waitNum} objects are ready or the time is over.
+   *
+   * @throws YRException the error of one that has failed
+   */
+  public static WaitResult wait(List<ObjectRef> refs, int waitNum, int timeoutSec)
+      throws YRException {
+    return Session.current().objects().await(refs, waitNum, timeoutSec);
+  }
+
+  /**
+   * Cancels a call and the calls that it made; its result is error 3003. A function that runs ends
+   * with its worker, a method runs on.
+   */
+  public static void cancel(ObjectRef result) throws YRException {
+    Session session = Session.current();
+    Core.cancel(session.handle(), ObjectRef.idsOf(Collections.singletonList(result), session));
+  }
+
+  public static void saveState() throws YRException {
+    saveState(STATE_TIMEOUT_SEC);
+  }
+
+  /** In a method of an instance: saves its fields, for {@link #loadState} and for a restart. */
+  public static void saveState(int timeoutSec) throws YRException {
+    Instance.current("saveState").save(Session.millis(timeoutSec, "saveState"));
+  }
+
+  public static void loadState() throws YRException {
+    loadState(STATE_TIMEOUT_SEC);
+  }
+
+  /**
+   * In a method of an instance: later calls go to the saved object, whose {@code yrRecover} runs
+   * now.
+   */
+  public static void loadState(int timeoutSec) throws YRException {
+    Instance.current("loadState").load(Session.millis(timeoutSec, "loadState"));
+  }
+
+  /** Returns the nodes of the cluster. */
+  public static List<Node> nodes() throws YRException {
+    Session session = Session.current();
+    return new ArrayList<>(
+        Arrays.asList(
+            new Gson()
+                .fromJson(Core.nodes(session.handle(), session.requestTimeout()), Node[].class)));
+  }
+}

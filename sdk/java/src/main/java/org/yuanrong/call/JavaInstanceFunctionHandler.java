@@ -1,0 +1,47 @@
+package org.yuanrong.call;
+
+import lombok.Getter;
+import org.yuanrong.InvokeOptions;
+import org.yuanrong.exception.YRException;
+import org.yuanrong.function.JavaInstanceMethod;
+import org.yuanrong.runtime.Callee;
+import org.yuanrong.runtime.client.ObjectRef;
+
+/** Calls a method of a Java instance by its name. */
+public class JavaInstanceFunctionHandler<R> {
+  @Getter private final JavaInstanceMethod<R> javaInstanceMethod;
+  @Getter private final String instanceId;
+  @Getter private final String functionId;
+  @Getter private final String className;
+  private final Callee callee;
+  private InvokeOptions options; // null: the defaults
+
+  JavaInstanceFunctionHandler(JavaInstanceMethod<R> method, Handle instance) {
+    javaInstanceMethod = method;
+    instanceId = instance.instanceId;
+    functionId = instance.functionId;
+    className = instance.className;
+    callee = new Callee("java", className, method.methodName, null, method.returnType);
+  }
+
+  /**
+   * Starts the call, and returns a reference to its result. An argument that is a reference arrives
+   * as its value.
+   */
+  public ObjectRef invoke(Object... args) throws YRException {
+    return callee.callOn(instanceId, options, args);
+  }
+
+  /** Takes a copy of the options. */
+  public JavaInstanceFunctionHandler<R> options(InvokeOptions options) {
+    this.options = new InvokeOptions(options);
+    return this;
+  }
+
+  public InvokeOptions getOptions() {
+    if (options == null) {
+      options = new InvokeOptions();
+    }
+    return options;
+  }
+}

@@ -1,0 +1,44 @@
+package org.yuanrong.call;
+
+import org.yuanrong.InvokeOptions;
+import org.yuanrong.exception.YRException;
+import org.yuanrong.function.PyFunction;
+import org.yuanrong.runtime.Callee;
+import org.yuanrong.runtime.client.ObjectRef;
+
+/** Calls a Python function by its name. */
+public class PyFunctionHandler<R> {
+  private final PyFunction<R> function;
+  private Callee callee;
+  private InvokeOptions options; // null: the defaults
+
+  public PyFunctionHandler(PyFunction<R> function) {
+    this.function = function;
+    callee = callee(null);
+  }
+
+  /**
+   * Starts the call, and returns a reference to its result. An argument that is a reference arrives
+   * as its value.
+   */
+  public ObjectRef invoke(Object... args) throws YRException {
+    return callee.call(options, args);
+  }
+
+  /** Names the registered function that has the code. */
+  public PyFunctionHandler<R> setUrn(String urn) {
+    callee = callee(urn);
+    return this;
+  }
+
+  /** Takes a copy of the options. */
+  public PyFunctionHandler<R> options(InvokeOptions options) {
+    this.options = new InvokeOptions(options);
+    return this;
+  }
+
+  private Callee callee(String urn) {
+    return new Callee(
+        "python", function.moduleName, function.functionName, urn, function.returnType);
+  }
+}

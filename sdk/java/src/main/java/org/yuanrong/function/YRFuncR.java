@@ -1,0 +1,4 @@
+package org.yuanrong.function;
+
+/** A remote function with a result. */
+public interface YRFuncR<R> extends YRFunc {}

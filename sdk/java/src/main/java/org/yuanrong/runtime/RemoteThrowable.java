@@ -1,0 +1,160 @@
+package org.yuanrong.runtime;
+
+import java.lang.reflect.Constructor;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import lombok.Getter;
+import org.yuanrong.errorcode.ErrorCode;
+import org.yuanrong.exception.YRException;
+import org.yuanrong.runtime.config.RuntimeContext;
+
+/**
+ * Stands for a throwable of a worker whose class the caller lacks or cannot make.
+ *
+ * <p>Throwables travel as a printed stack trace, which every language can show and Java reads back.
+ */
+public final class RemoteThrowable extends Exception {
+  private static final long serialVersionUID = 1L;
+
+  private static final String WORKER = "\n\nin the Java worker ";
+  private static final String CAUSE = "\nCaused by: ";
+  private static final String FRAME = "\n\tat ";
+
+  /** Goes on with a message, so that none of its lines is taken for one of the above. */
+  private static final String MORE = "\n\t| ";
+
+  private static final int MAX_CAUSES = 10;
+  private static final int MAX_FRAMES = 64;
+  private static final int MAX_MESSAGE = 8192;
+
+  /** The name of the class that was thrown. */
+  @Getter private final String className;
+
+  private RemoteThrowable(String className, String message, Throwable cause) {
+    super(message, cause);
+    this.className = className;
+  }
+
+  @Override
+  public String toString() {
+    return getMessage() == null ? className : className + ": " + getMessage();
+  }
+
+  /**
+   * For the SDK: the text of what user code threw. If that is the failure of a nested call, of what
+   * was thrown there.
+   */
+  public static String format(Throwable thrown) {
+    Throwable first = thrown;
+    List<StackTraceElement> frames = userFrames(thrown);
+    if (thrown instanceof YRException
+        && thrown.getCause() != null
+        && ((YRException) thrown).getErrorCode() == ErrorCode.ERR_USER_FUNCTION_EXCEPTION) {
+      first = thrown.getCause();
+      frames.addAll(0, userFrames(first));
+    }
+    StringBuilder text =
+        new StringBuilder("throwable: ")
+            .append(cut(first.toString()))
+            .append(WORKER)
+            .append(RuntimeContext.runtimeId)
+            .append(":\n");
+    append(text, first, frames);
+    Throwable cause = first.getCause();
+    for (int i = 0; cause != null && i < MAX_CAUSES; i++, cause = cause.getCause()) {
+      append(text.append(CAUSE), cause, userFrames(cause));
+    }
+    return text.toString();
+  }
+
+  /** Makes the throwable that a text describes; a plain exception if it describes none. */
+  static Throwable parse(String text) {
+    int worker = text.lastIndexOf(WORKER);
+    if (worker < 0) {
+      return new Exception(text);
+    }
+    String[] chain = text.substring(text.indexOf('\n', worker + WORKER.length()) + 1).split(CAUSE);
+    Throwable thrown = null;
+    for (int i = chain.length - 1; i >= 0; i--) {
+      String[] lines = chain[i].split(FRAME);
+      String[] head = lines[0].replace(MORE, "\n").split(": ", 2);
+      thrown = rebuild(head[0], head.length > 1 ? head[1] : null, thrown);
+      thrown.setStackTrace(parseFrames(lines));
+    }
+    return thrown;
+  }
+
+  private static void append(StringBuilder text, Throwable thrown, List<StackTraceElement> frames) {
+    text.append(
+        thrown instanceof RemoteThrowable
+            ? ((RemoteThrowable) thrown).className
+            : thrown.getClass().getName());
+    if (thrown.getMessage() != null) {
+      text.append(": ").append(cut(thrown.getMessage()).replace("\n", MORE));
+    }
+    for (StackTraceElement frame : frames) { // without loader and module
+      text.append(FRAME)
+          .append(
+              new StackTraceElement(
+                  frame.getClassName(),
+                  frame.getMethodName(),
+                  frame.getFileName(),
+                  frame.getLineNumber()));
+    }
+  }
+
+  private static String cut(String message) {
+    return message.substring(0, Math.min(message.length(), MAX_MESSAGE)).replace('\0', ' ');
+  }
+
+  private static List<StackTraceElement> userFrames(Throwable thrown) {
+    Pattern ours =
+        Pattern.compile(
+            "(org\\.yuanrong\\.(api|call|jni|runtime|serialization)|(sun|jdk\\.internal|java\\.lang)\\.reflect)\\.");
+    List<StackTraceElement> frames = new ArrayList<>();
+    for (StackTraceElement frame : thrown.getStackTrace()) {
+      if (frames.size() < MAX_FRAMES && !ours.matcher(frame.getClassName()).lookingAt()) {
+        frames.add(frame);
+      }
+    }
+    return frames;
+  }
+
+  private static StackTraceElement[] parseFrames(String[] lines) {
+    Pattern pattern = Pattern.compile("([^(]+)\\.([^.(]+)\\(([^:)]*)(?::(\\d{1,9}))?\\)");
+    List<StackTraceElement> frames = new ArrayList<>();
+    for (int i = 1; i < lines.length; i++) {
+      Matcher m = pattern.matcher(lines[i]);
+      if (m.lookingAt()) {
+        frames.add(
+            new StackTraceElement(
+                m.group(1),
+                m.group(2),
+                m.group(3),
+                m.group(4) == null ? -1 : Integer.parseInt(m.group(4))));
+      }
+    }
+    return frames.toArray(new StackTraceElement[0]);
+  }
+
+  private static Throwable rebuild(String className, String message, Throwable cause) {
+    try {
+      // Not initialized before it is known to be a throwable.
+      Class<? extends Throwable> type =
+          Class.forName(className, false, Thread.currentThread().getContextClassLoader())
+              .asSubclass(Throwable.class);
+      try {
+        return type.getConstructor(String.class, Throwable.class).newInstance(message, cause);
+      } catch (NoSuchMethodException | IllegalAccessException e) {
+        Constructor<? extends Throwable> constructor = type.getDeclaredConstructor(String.class);
+        constructor.setAccessible(true);
+        Throwable made = constructor.newInstance(message);
+        return cause == null ? made : made.initCause(cause);
+      }
+    } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
+      return new RemoteThrowable(className, message, cause);
+    }
+  }
+}

@@ -1,0 +1,149 @@
+package org.yuanrong.runtime;
+
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import lombok.Getter;
+import lombok.experimental.Accessors;
+import org.yuanrong.Config;
+import org.yuanrong.ConfigManager;
+import org.yuanrong.errorcode.ErrorCode;
+import org.yuanrong.exception.YRException;
+import org.yuanrong.jni.Core;
+import org.yuanrong.runtime.config.RuntimeContext;
+import org.yuanrong.runtime.util.Constants;
+
+/** A session of the core, and the table of those that this process has. Not for programs. */
+@Accessors(fluent = true)
+public final class Session {
+  /** By context. Sessions are added with the lock of the class held. */
+  private static final Map<String, Session> OPEN = new ConcurrentHashMap<>();
+
+  private static boolean flushesAtExit;
+
+  /** Stays valid for ever: a closed session answers 9000 to threads that still have it. */
+  @Getter private final long handle;
+
+  @Getter private final boolean isWorker;
+  @Getter private final ConfigManager config = new ConfigManager();
+  @Getter private final ObjectStore objects = new ObjectStore(this);
+  @Getter private final Instances instances = new Instances(this);
+
+  private Session(long handle, Config given, boolean isWorker) {
+    this.handle = handle;
+    this.isWorker = isWorker;
+    config.init(given);
+    config.setJobId(info("job"));
+    config.setRuntimeId(RuntimeContext.runtimeId);
+  }
+
+  /** Returns this thread's session, or null. */
+  public static Session find() {
+    return OPEN.get(RuntimeContext.RUNTIME_CONTEXT.get());
+  }
+
+  /** Returns this thread's session, or throws 4001. */
+  public static Session current() throws YRException {
+    return of(RuntimeContext.RUNTIME_CONTEXT.get());
+  }
+
+  /** Returns the session of a context, or throws 4001. */
+  public static Session of(String context) throws YRException {
+    Session session = context == null ? null : OPEN.get(context);
+    if (session == null) {
+      throw Errors.of(
+          ErrorCode.ERR_INCORRECT_INIT_USAGE,
+          "the current yr init status is abnormal, please init YR first");
+    }
+    return session;
+  }
+
+  /** Opens a driver's session and makes it this thread's. A worker goes on with its own. */
+  public static synchronized Session open(Config config) throws YRException {
+    String context = contextFor(config);
+    Session session = OPEN.get(context);
+    if (session == null) {
+      session = new Session(Driver.connect(config), config, false);
+      OPEN.put(context, session);
+      flushAtExit();
+    } else if (!session.isWorker) {
+      throw Errors.of(
+          ErrorCode.ERR_INCORRECT_INIT_USAGE, "Cannot init YR twice; call YR.Finalize() first");
+    }
+    RuntimeContext.RUNTIME_CONTEXT.set(context);
+    return session;
+  }
+
+  /** Opens the session of a worker, as its environment says. */
+  public static synchronized Session openWorker() throws YRException {
+    long handle =
+        Core.open(
+            new Settings()
+                .add("role", "worker")
+                .add("language", "java")
+                .add("language_version", System.getProperty("java.version"))
+                .toArray());
+    Config config = new Config();
+    config.setDriver(false);
+    config.setFunctionURN(Core.info(handle, "function"));
+    config.setNs(Core.info(handle, "namespace"));
+    config.setTenantId(Core.info(handle, "tenant"));
+    Session session = new Session(handle, config, true);
+    OPEN.put("", session);
+    return session;
+  }
+
+  /** Ends a driver's session and its job. That of a worker ends with the worker. */
+  public void close() {
+    if (!isWorker && OPEN.values().remove(this)) {
+      Core.close(handle);
+    }
+  }
+
+  /** Returns a fact that {@code yr_info} knows, or the empty text. */
+  public String info(String name) {
+    return Core.info(handle, name);
+  }
+
+  /** Returns the milliseconds that a question to the node may take. */
+  public long requestTimeout() {
+    return config.getRpcTimeout() == 0 ? Constants.NO_TIMEOUT : config.getRpcTimeout() * 1000L;
+  }
+
+  /** Turns the seconds that a program gives to an operation into the core's timeout. */
+  public static long millis(int timeoutSec, String operation) throws YRException {
+    if (timeoutSec < Constants.NO_TIMEOUT) {
+      throw Errors.invalid(
+          operation
+              + " config timeout ("
+              + timeoutSec
+              + ") is invalid: it must be 0 or greater, or -1 for no limit");
+    }
+    return timeoutSec < 0 ? Constants.NO_TIMEOUT : timeoutSec * 1000L;
+  }
+
+  private static String contextFor(Config config) throws YRException {
+    if (config == null) {
+      throw Errors.invalid("the Config cannot be null");
+    }
+    if (config.isThreadLocal() && config.isEnableSetContext()) {
+      throw Errors.invalid(
+          "isThreadLocal and enableSetContext cannot be set to true at the same time");
+    }
+    if (config.isEnableSetContext()) {
+      return UUID.randomUUID().toString();
+    }
+    return config.isThreadLocal() ? Long.toString(Thread.currentThread().getId()) : "";
+  }
+
+  /** Sessions are not closed then: the program's own hooks may still be using them. */
+  private static void flushAtExit() {
+    if (!flushesAtExit) {
+      flushesAtExit = true;
+      java.lang.Runtime.getRuntime()
+          .addShutdownHook(
+              new Thread(
+                  () -> OPEN.values().forEach(session -> Core.flush(session.handle)), "yr-flush"));
+    }
+  }
+}

@@ -1,0 +1,16 @@
+package org.yuanrong.runtime.config;
+
+/** Which session a thread uses. */
+public class RuntimeContext {
+  /** The key of this thread's session; that of the global one is empty. */
+  public static final ThreadLocal<String> RUNTIME_CONTEXT =
+      new ThreadLocal<String>() {
+        @Override
+        protected String initialValue() {
+          return "";
+        }
+      };
+
+  /** The ID of this worker, or {@code driver}. */
+  public static String runtimeId = "driver";
+}

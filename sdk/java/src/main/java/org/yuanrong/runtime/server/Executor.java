@@ -1,0 +1,128 @@
+package org.yuanrong.runtime.server;
+
+import java.io.IOException;
+import java.lang.reflect.InvocationTargetException;
+import java.nio.ByteBuffer;
+import java.util.Collections;
+import java.util.Iterator;
+import org.yuanrong.errorcode.ErrorCode;
+import org.yuanrong.exception.YRException;
+import org.yuanrong.jni.Tasks;
+import org.yuanrong.runtime.Errors;
+import org.yuanrong.runtime.RemoteThrowable;
+import org.yuanrong.serialization.Decoder;
+import org.yuanrong.serialization.Encoder;
+
+/**
+ * A thread that runs tasks. Each that it takes gets a result or an error, or else the process ends.
+ */
+final class Executor extends Thread {
+  private static final int MAX_NAME = 4096;
+
+  private final Worker worker;
+  private final long session;
+  private final ByteBuffer name = ByteBuffer.allocate(MAX_NAME);
+  private final Decoder arguments = new Decoder();
+
+  Executor(Worker worker, int number) {
+    super("yr-task-" + number);
+    this.worker = worker;
+    session = worker.session.handle();
+    setContextClassLoader(worker.loader);
+  }
+
+  @Override
+  public void run() {
+    Runtime jvm = Runtime.getRuntime();
+    try {
+      for (long task = Tasks.next(session); task != 0; task = Tasks.next(session)) {
+        worker.begin();
+        execute(task);
+        worker.end();
+        Thread.interrupted(); // not the next task's business
+      }
+    } catch (Throwable e) { // not even an error could be sent: the node tells the callers
+      try {
+        e.printStackTrace();
+      } finally {
+        jvm.halt(1);
+      }
+    }
+  }
+
+  // hot
+  private void execute(long task) {
+    try (Encoder result = Encoder.open(worker.session)) {
+      Tasks.succeed(session, task, result.value(call(task)));
+    } catch (InvocationTargetException e) {
+      fail(task, ErrorCode.ERR_USER_FUNCTION_EXCEPTION, e.getCause());
+    } catch (ExceptionInInitializerError e) {
+      fail(task, ErrorCode.ERR_USER_FUNCTION_EXCEPTION, e);
+    } catch (Throwable e) {
+      fail(task, ErrorCode.ERR_INNER_SYSTEM_ERROR, e);
+    }
+  }
+
+  private Object call(long task) throws ReflectiveOperationException, IOException, YRException {
+    try {
+      name.limit(Tasks.read(task, name.array(), arguments));
+      if (constructs()) {
+        if (!worker.instance.restore()) {
+          worker.instance.begin(worker.routine(name).run(task, arguments));
+        }
+        return null;
+      }
+      Object result = worker.routine(name).run(task, arguments);
+      return Tasks.wantsItems(task) ? give(task, result) : result;
+    } finally {
+      arguments.close();
+    }
+  }
+
+  /**
+   * Sends the elements of an iterator as items, and returns their number. One that can be closed
+   * is.
+   */
+  private long give(long task, Object result) throws InvocationTargetException {
+    Iterator<?> items =
+        result instanceof Iterator
+            ? (Iterator<?>) result
+            : Collections.singleton(result).iterator();
+    long count = 0;
+    try {
+      try {
+        for (; items.hasNext(); count++) {
+          try (Encoder item = Encoder.open(worker.session)) {
+            if (!Tasks.give(session, task, item.value(items.next()))) {
+              break;
+            }
+          }
+        }
+      } finally {
+        if (items instanceof AutoCloseable) {
+          ((AutoCloseable) items).close();
+        }
+      }
+    } catch (Exception e) {
+      throw new InvocationTargetException(e);
+    }
+    return count;
+  }
+
+  private void fail(long task, ErrorCode code, Throwable thrown) {
+    if (thrown instanceof OutOfMemoryError || thrown instanceof ExceptionInInitializerError) {
+      Tasks.retire(session);
+    }
+    String text = RemoteThrowable.format(thrown);
+    if (constructs()) {
+      Tasks.fail(
+          session, task, ErrorCode.ERR_USER_FUNCTION_EXCEPTION.getValue(), Errors.CREATION + text);
+    } else {
+      Tasks.fail(session, task, code.getValue(), text);
+    }
+  }
+
+  private boolean constructs() {
+    return name.get(0) == Tasks.CONSTRUCT;
+  }
+}

@@ -1,0 +1,181 @@
+package org.yuanrong.runtime.server;
+
+import java.io.IOException;
+import java.lang.reflect.Method;
+import java.util.Objects;
+import org.yuanrong.errorcode.ErrorCode;
+import org.yuanrong.errorcode.ModuleCode;
+import org.yuanrong.exception.YRException;
+import org.yuanrong.jni.Tasks;
+import org.yuanrong.runtime.Errors;
+import org.yuanrong.runtime.Session;
+import org.yuanrong.serialization.Decoder;
+import org.yuanrong.serialization.Encoder;
+
+/**
+ * The user's object in a worker, its saved state and its hooks. Not for programs.
+ *
+ * <p>State is an array: whether it is what the constructor made, the name of the class, the object.
+ */
+public final class Instance {
+  private static final long TIMEOUT_MS = 30_000;
+
+  private static volatile Instance current;
+
+  private final Session session;
+  private final UserLoader loader;
+  private final String id;
+  private volatile Object object; // null in a worker of functions
+
+  Instance(Session session, UserLoader loader) {
+    this.session = session;
+    this.loader = loader;
+    id = session.info("instance");
+  }
+
+  /** Returns the instance of this process, or throws 4006. */
+  public static Instance current(String operation) throws YRException {
+    Session.current();
+    if (current == null) {
+      throw Errors.of(
+          ErrorCode.ERR_INCORRECT_FUNCTION_USAGE,
+          operation + " can only be called in a method of an instance");
+    }
+    return current;
+  }
+
+  public void save(long timeoutMs) throws YRException {
+    save(false, timeoutMs);
+  }
+
+  /** Puts the saved object in the place of the instance, and runs its {@code yrRecover}. */
+  public void load(long timeoutMs) throws YRException {
+    Object saved = read(timeoutMs);
+    if (saved == null) {
+      throw Errors.of(ErrorCode.ERR_INNER_SYSTEM_ERROR, "Failed to load state: none was saved");
+    }
+    set(saved);
+    hook("yrRecover");
+  }
+
+  Object get() {
+    return object;
+  }
+
+  /**
+   * In a restarted instance, goes on from the saved state. Returns false if the constructor must
+   * run.
+   */
+  boolean restore() throws YRException {
+    Object saved = isPositive("restarts") ? read(TIMEOUT_MS) : null;
+    if (saved != null) {
+      set(saved);
+      hook("yrRecover");
+    }
+    return saved != null;
+  }
+
+  /** Takes what the constructor has made. */
+  void begin(Object made) throws YRException {
+    set(Objects.requireNonNull(made, "the factory of the instance returned null"));
+    if (isPositive("restarts")) {
+      hook("yrRecover");
+    } else if (isPositive("recover_retry_times")) {
+      try {
+        save(true, TIMEOUT_MS);
+      } catch (YRException e) {
+        System.err.println("yr: a restart will run the constructor again. " + e.getErrorMessage());
+      }
+    }
+  }
+
+  /** Runs the shutdown hook. Failures go to the worker's log: there is no caller. */
+  void end(int graceSec, boolean goesOn) {
+    if (object == null) {
+      return;
+    }
+    try {
+      try {
+        if (goesOn) {
+          save(TIMEOUT_MS);
+        }
+      } finally {
+        hook("yrShutdown", graceSec);
+      }
+    } catch (YRException e) {
+      e.printStackTrace();
+    }
+  }
+
+  private void set(Object value) {
+    object = value;
+    current = this;
+  }
+
+  private void save(boolean initial, long timeoutMs) throws YRException {
+    Object value = object;
+    try (Encoder state = Encoder.open(session)) {
+      Tasks.saveState(
+          session.handle(),
+          id,
+          state.arguments(new Object[] {initial, value.getClass().getName(), value}, true),
+          timeoutMs);
+    } catch (YRException e) {
+      throw Errors.in("Failed to save state", e);
+    }
+  }
+
+  /**
+   * Returns the saved object; null if there is none, or only the constructor's and that cannot be
+   * read.
+   */
+  private Object read(long timeoutMs) throws YRException {
+    boolean initial = false;
+    try (Decoder state = Decoder.open(Object.class, false)) {
+      Tasks.loadState(session.handle(), id, state, timeoutMs);
+      if (state.elements() == 0) {
+        return null;
+      }
+      initial = (Boolean) state.read(boolean.class);
+      return state.read(loader.require((String) state.read(String.class)));
+    } catch (YRException e) {
+      throw Errors.in("Failed to load state", e);
+    } catch (IOException | ClassNotFoundException e) {
+      if (initial) {
+        return null;
+      }
+      Throwable cause = e.getCause() == null ? e : e.getCause();
+      throw Errors.of(
+          ErrorCode.ERR_INNER_SYSTEM_ERROR,
+          "Failed to load state: Catch "
+              + cause.getClass().getSimpleName()
+              + " while running LoadInstance: "
+              + cause.getMessage()
+              + "; the class needs a constructor without arguments, and a field for each getter");
+    }
+  }
+
+  private void hook(String name, Object... arguments) throws YRException {
+    Object target = object;
+    try {
+      Method method =
+          arguments.length == 0
+              ? target.getClass().getMethod(name)
+              : target.getClass().getMethod(name, int.class);
+      method.setAccessible(true);
+      method.invoke(target, arguments);
+    } catch (NoSuchMethodException ignored) {
+      // Hooks are optional.
+    } catch (ReflectiveOperationException e) {
+      throw new YRException(
+          ErrorCode.ERR_INNER_SYSTEM_ERROR,
+          ModuleCode.RUNTIME,
+          "Failed to invoke user " + name + " function: " + e.getCause(),
+          e.getCause());
+    }
+  }
+
+  private boolean isPositive(String fact) {
+    return Integer.parseInt("0" + session.info(fact)) > 0;
+  }
+}

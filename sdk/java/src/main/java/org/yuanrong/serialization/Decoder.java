@@ -1,0 +1,264 @@
+package org.yuanrong.serialization;
+
+import java.io.EOFException;
+import java.io.IOException;
+import java.lang.reflect.Type;
+import java.lang.reflect.TypeVariable;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import org.msgpack.core.MessageFormat;
+import org.msgpack.core.MessagePack;
+import org.msgpack.core.MessagePack.Code;
+import org.msgpack.core.MessageUnpacker;
+import org.yuanrong.jni.Core;
+import org.yuanrong.runtime.Cleaner;
+import org.yuanrong.runtime.Errors;
+
+/**
+ * A value, or the arguments of a task, as the core has given it. The counterpart of {@link
+ * Encoder}; not for programs.
+ */
+public final class Decoder implements AutoCloseable {
+  private static final ThreadLocal<Decoder> OWN = new ThreadLocal<>();
+  private static final Object COMPOUND = new Object();
+
+  private final byte[] small = new byte[4096];
+  private boolean inUse;
+  private int position;
+
+  // Read by jni/values.cpp.
+  private boolean wantsBytes;
+  private boolean wantsView;
+
+  // Written there.
+  private byte[] data = small;
+  private int size;
+  private boolean raw;
+  private ByteBuffer view;
+  private long hold;
+
+  /** Returns this thread's decoder, or a new one if that is in use, for a value of this type. */
+  public static Decoder open(Type type, boolean inPlace) {
+    Decoder decoder = OWN.get();
+    if (decoder == null || decoder.inUse) {
+      decoder = new Decoder();
+      OWN.set(decoder);
+    }
+    decoder.inUse = true;
+    decoder.wantsBytes = type == ByteBuffer.class || type == byte[].class;
+    decoder.wantsView = type == ByteBuffer.class && inPlace;
+    return decoder;
+  }
+
+  @Override
+  public void close() {
+    inUse = false;
+    data = small;
+    view = null;
+    raw = false;
+    size = 0;
+    position = 0;
+  }
+
+  /**
+   * Goes to the first element of an array, and returns their number. No bytes are an empty array.
+   */
+  public int elements() throws IOException {
+    position = 0;
+    if (size == 0) {
+      return 0;
+    }
+    byte code = (byte) number(1);
+    if (!raw && (code & 0xf0) == 0x90) {
+      return code & 0x0f;
+    }
+    if (!raw && (code == Code.ARRAY16 || code == Code.ARRAY32)) {
+      return length(code == Code.ARRAY16 ? 2 : 4);
+    }
+    throw new IOException("the arguments are no array");
+  }
+
+  /** Reads the ID of a reference if one is next, and returns null otherwise. */
+  public byte[] reference() throws IOException {
+    if (size - position < 3
+        || data[position] != Code.EXT8
+        || data[position + 1] != Core.ID_SIZE
+        || data[position + 2] != Serializer.REFERENCE) {
+      return null;
+    }
+    position += 3;
+    return take(Core.ID_SIZE);
+  }
+
+  /** Returns what comes next, in the words that all languages use. */
+  public String kind() {
+    if (raw || view != null) {
+      return "bytes";
+    }
+    if (position >= size) {
+      return "nothing";
+    }
+    switch (MessageFormat.valueOf(data[position]).getValueType()) {
+      case NIL:
+        return "nil";
+      case BOOLEAN:
+        return "bool";
+      case INTEGER:
+        return "int";
+      case FLOAT:
+        return "float";
+      case STRING:
+        return "str";
+      case BINARY:
+        return "bytes";
+      case ARRAY:
+        return "list";
+      case MAP:
+        return "map";
+      default:
+        return data[position] == Code.EXT8 && data[position + 1] == Core.ID_SIZE
+            ? "reference"
+            : "time";
+    }
+  }
+
+  /**
+   * Reads the next value.
+   *
+   * @throws IOException naming the type and what came instead
+   */
+  public Object read(Type type) throws IOException {
+    if (view != null) {
+      return shared();
+    }
+    if (type == void.class || type == Void.class) {
+      return null;
+    }
+    if (raw) {
+      return bytes(type);
+    }
+    int start = position;
+    Object value = scalar(type);
+    if (value != COMPOUND) {
+      return value;
+    }
+    position = start;
+    try {
+      int length = start == 0 ? size : lengthOfNext();
+      value = Serializer.read(data, start, length, type);
+      position += length;
+      return value;
+    } catch (IOException e) {
+      throw mismatch(type, ": " + Errors.shorten(e.getMessage()), e);
+    }
+  }
+
+  private IOException mismatch(Type type, String detail, Exception cause) {
+    String name = type.getTypeName();
+    String words = "Cannot deserialize value of type";
+    return new IOException(
+        "expected "
+            + name
+            + ", got "
+            + kind()
+            + (detail.contains(words) ? "" : ": " + words + " `" + name + "`")
+            + detail,
+        cause);
+  }
+
+  private ByteBuffer shared() {
+    long held = hold;
+    Cleaner.register(view, () -> Core.releaseView(held)); // every slice refers to view
+    Cleaner.weigh(view.capacity());
+    return view.asReadOnlyBuffer();
+  }
+
+  private Object bytes(Type type) throws IOException {
+    if (type == ByteBuffer.class) {
+      return ByteBuffer.wrap(data);
+    }
+    if (type == byte[].class || type == Object.class || type instanceof TypeVariable) {
+      return data;
+    }
+    throw mismatch(type, "", null);
+  }
+
+  // hot: whatever needs a conversion is left to Jackson.
+  private Object scalar(Type type) throws IOException {
+    byte code = (byte) number(1);
+    boolean any = type == Object.class;
+    if (code >= -32) {
+      return integer(code, type);
+    }
+    if (code >= Code.UINT8 && code <= Code.UINT64) {
+      long n = number(1 << code - Code.UINT8);
+      return n < 0 ? COMPOUND : integer(n, type);
+    }
+    if (code >= Code.INT8 && code <= Code.INT64) {
+      int bytes = 1 << code - Code.INT8;
+      int spare = 64 - 8 * bytes;
+      return integer(number(bytes) << spare >> spare, type);
+    }
+    if (code == Code.NIL && (any || type == String.class)) {
+      return null;
+    }
+    if ((code == Code.TRUE || code == Code.FALSE)
+        && (any || type == boolean.class || type == Boolean.class)) {
+      return code == Code.TRUE;
+    }
+    if (code == Code.FLOAT64 && (any || type == double.class || type == Double.class)) {
+      return Double.longBitsToDouble(number(8));
+    }
+    if (code >= Code.BIN8 && code <= Code.BIN32 && (any || type == byte[].class)) {
+      return take(length(1 << code - Code.BIN8));
+    }
+    boolean fixed = (code & 0xe0) == 0xa0;
+    if ((fixed || code >= Code.STR8 && code <= Code.STR32) && (any || type == String.class)) {
+      int length = fixed ? code & 0x1f : length(1 << code - Code.STR8);
+      return new String(data, skip(length), length, StandardCharsets.UTF_8);
+    }
+    return COMPOUND;
+  }
+
+  private static Object integer(long n, Type type) {
+    if (n == (int) n && (type == int.class || type == Integer.class || type == Object.class)) {
+      return (int) n;
+    }
+    return type == long.class || type == Long.class || type == Object.class ? n : COMPOUND;
+  }
+
+  private int lengthOfNext() throws IOException {
+    try (MessageUnpacker unpacker =
+        MessagePack.newDefaultUnpacker(data, position, size - position)) {
+      unpacker.skipValue();
+      return (int) unpacker.getTotalReadBytes();
+    }
+  }
+
+  private long number(int bytes) throws IOException {
+    long n = 0;
+    for (int i = skip(bytes); i < position; i++) {
+      n = n << 8 | data[i] & 0xff;
+    }
+    return n;
+  }
+
+  private int length(int bytes) throws IOException {
+    return (int) Math.min(number(bytes), Integer.MAX_VALUE);
+  }
+
+  private byte[] take(int count) throws IOException {
+    int from = skip(count);
+    return Arrays.copyOfRange(data, from, position);
+  }
+
+  /** Passes so many bytes, and returns where they begin. */
+  private int skip(int count) throws IOException {
+    if (count > size - position) {
+      throw new EOFException("the value ends too early");
+    }
+    position += count;
+    return position - count;
+  }
+}
