@@ -20,14 +20,18 @@ class Arena {
 public:
     static constexpr size_t kLarge = 1 << 20;
 
+    enum Holder { kWriter = 1, kNode = 2 };
+    struct Taken {
+        size_t space;
+        int holders;
+    };
     struct Slab {
         Place place;  // all of it
         std::shared_ptr<Mapping> mapping;
         bool single = false;
-        size_t top = 0;      // where unused space begins
-        size_t touched = 0;  // the highest top so far
-        size_t uses = 0;
-        std::unordered_map<uint64_t, uint32_t> holders;          // of each live blob, by offset
+        size_t top = 0;                                          // where unused space begins
+        size_t touched = 0;                                      // the highest top so far
+        std::unordered_map<uint64_t, Taken> live;                // by offset
         std::unordered_map<size_t, std::vector<uint64_t>> free;  // offsets by size class
         Time empty_since;
     };
@@ -44,11 +48,11 @@ public:
     // Adds a slab that was leased for a blob of this size.
     void Add(const Place &whole, std::shared_ptr<Mapping> mapping, size_t size);
 
-    // A block has one holder at first, and is free when the last has dropped it. Drop says whether that emptied its
-    // slab, and ignores a place that is not taken.
+    // A block is its writer's, after Share also the node's, and free when they have dropped it. Drop says whether that
+    // emptied its slab, and ignores a place that is not taken.
     Block Take(size_t size);
     void Share(const Place &place);
-    bool Drop(const Place &place);
+    bool Drop(const Place &place, Holder holder);
 
     // Removes the slabs that have been empty since then or longer.
     std::vector<Place> RemoveEmpty(Time since);

@@ -40,6 +40,13 @@ struct Error : std::runtime_error {
 // "what: the text of errno".
 Error SystemError(yr_code code, const std::string &what);
 
+// What a caller of the C interface must not leave NULL.
+template <typename T>
+T &Required(T *pointer, const char *name) {
+    if (!pointer) throw Error(YR_INVALID, std::string(name) + " is NULL");
+    return *pointer;
+}
+
 // Sets yr_error() and returns the code.
 yr_code Fail(yr_code code, Bytes text) noexcept;
 yr_code Fail(const std::exception &e) noexcept;

@@ -69,8 +69,8 @@ private:
     };
 
     Arena::Block Grow(Lock &lock, size_t size);
-    void Lease(Lock &lock, size_t size);
-    void Drop(const Place &place);
+    bool Lease(Lock &lock, size_t size, bool patient);
+    void Drop(const Place &place, Arena::Holder holder);
     void ReturnEmpty(Time idle_since);
     Fd OpenSegment(Lock &lock, const Place &place, bool writable);
     void Upload(Lock &lock, const Place &place, const char *data);
@@ -79,7 +79,8 @@ private:
     Session &session_;
     const bool remote_;
     Arena arena_;
-    bool leasing_ = false;
+    bool leasing_ = false;      // one thread at a time
+    uint64_t lease_epoch_ = 0;  // of the session, when that thread was answered
     std::map<SegmentKey, Segment> segments_;
     std::vector<std::function<void(const Place &)>> on_freed_;
     Time short_until_, last_freed_, next_trim_;

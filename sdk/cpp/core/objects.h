@@ -9,10 +9,9 @@
 
 namespace yr::core {
 
-// Is told, locked, when an object has a value or has failed.
+// Is told, locked, when an object is in the node's memory or has failed.
 struct Watcher {
-    virtual void Settled(bool failed) = 0;
-    bool fetch = true;  // a value on disk or on another node does not do
+    virtual void Settled() = 0;
 
 protected:
     ~Watcher() = default;
@@ -20,6 +19,7 @@ protected:
 
 class Objects : public Part {
 public:
+    // In the order of how far an object has come.
     enum State : uint8_t {
         kUnasked,   // somebody else's; nothing comes without GET
         kAsked,     // OBJECT will come
@@ -45,6 +45,7 @@ public:
         uint32_t count = 0;  // references, views and pins; an unfinished call is one more
         State state = kUnasked;
         bool budgeted = false;  // counts against the budget of inline puts
+        bool marked = false;    // for a moment, to count distinct entries
         Blob::Ptr bytes;        // the value, the error, or while kCalled the CALL
         std::unique_ptr<Extra> extra;
 
@@ -61,6 +62,14 @@ public:
 
     Entry &Retain(const Id &id);
     void Release(const Id &id);
+    void Release(const Id &id, Entry &entry) {
+        if (entry.count > 1) {
+            entry.count--;
+        } else {
+            Release(id);
+        }
+    }
+    bool Promised(const Id &id);
     Entry *Find(const Id &id);
     // Adds an object of this session's making, with one reference.
     Entry &Add(const Id &id, State state);
@@ -70,6 +79,7 @@ public:
     // These make the object `id`, which is new or promised.
     void Put(Lock &lock, const Id &id, const Envelope &envelope, Bytes contains);
     void Publish(const Id &id, const Value &value);
+    void PutCopy(Lock &lock, const Id &id, Bytes serialised, Bytes contains);
     // Before ids are named to the node: checks them, and waits for those that are promised.
     void Introduce(Lock &lock, const Id *ids, size_t count);
 
@@ -97,7 +107,12 @@ private:
     };
     struct SharedView;
 
+    bool FitsInline(size_t size) const;
+    template <typename Source>
+    void PutFrom(Lock &lock, const Id &id, const Source &source, Bytes contains);
     void Want(const Id &id, Entry &entry, bool fetch);
+    template <typename Done>
+    bool Await(Lock &lock, Time deadline, const Id &id, const Done &done);
     void Unview(const Id &id);
     void OnObject(const Frame &frame);
     void OnEvict(const Frame &frame);
@@ -108,7 +123,10 @@ private:
     std::unordered_map<Id, Loan, IdHash> lent_;
     std::map<Place, Id> leaving_;  // evicted from our slabs, and not FREED yet
     std::vector<Id> wanted_, released_;
+    Writer scratch_;
     size_t inline_bytes_ = 0;
+    uint64_t settled_ = 0, failed_ = 0;  // so far; they tell a waiter when a look is worth while
+    Time silent_until_;
 };
 
 }  // namespace yr::core

@@ -43,6 +43,10 @@ public:
     virtual Time Tick(Time /*now*/) { return kNever; }
     // The session has ended.
     virtual void End() {}
+    // Something is about to be written, or the session closes: add what was held back.
+    virtual void Gather(Writer &) {}
+    // Called without the lock when the session is closed: wait for the part's threads.
+    virtual void Join() {}
 };
 
 // A question to the node. A restarted daemon is asked again. Made, used and destroyed locked.
@@ -109,16 +113,23 @@ public:
     Lock EnterAnyway() { return Lock(mutex_); }
     // Locked.
     bool ended() const { return end_code_ != YR_OK; }
+    bool broken() const { return broken_; }
     void Check() const;
 
     // Locked: where frames are queued. Follow it with Send, Flush, FlushSoon or a wait.
     Writer &out() { return out_; }
-    // Writes now if the connection has been quiet or much is queued, else with what follows.
+    // Writes now if the connection has been quiet or much is queued, else with what follows. Waits while the node is
+    // megabytes behind. Never throws because the session ends.
     void Send(Lock &lock);
-    // Writes now, unless another thread is writing, which then takes it along.
+    // Writes now, unless another thread is writing, which then takes it along. What the connection has no room for
+    // is left to the background thread.
     void Flush(Lock &lock);
+    // Waits until all is written, as Wait does.
+    bool Drain(Lock &lock, Time deadline);
     // Locked: the background thread writes within a millisecond. Handlers and Tick need not call it.
-    void FlushSoon();
+    void FlushSoon() {
+        if (!std::exchange(armed_, true)) Signal(wake_background_);
+    }
 
     // Writes what is queued and waits until done(); false if the deadline came first. Throws if the session ends.
     // done() is called locked, also by other threads, after every read and Notify.
@@ -159,7 +170,7 @@ public:
     uint64_t NewCorr() { return ++corr_; }
     uint32_t credit() const { return credit_; }
     const std::string &resume_token() const { return resume_token_; }
-    // How often the session was resumed.
+    // Changes when the session begins to resume.
     uint64_t epoch() const { return epoch_; }
 
     // These never change, and need no lock.
@@ -175,6 +186,8 @@ public:
 
     // See yr_info. Takes the lock.
     const char *Info(Bytes name, size_t index);
+    // Locked: the same, or empty.
+    Bytes Fact(Bytes name) const;
     // Has Part::Tick called now. Safe in a signal handler.
     void Interrupt() noexcept;
 
@@ -190,6 +203,11 @@ private:
         Condition done;
         std::condition_variable wake;
         bool woken = false;
+
+        void Wake() {
+            woken = true;
+            wake.notify_one();
+        }
     };
 
     Session();
@@ -197,24 +215,27 @@ private:
     // session.cpp
     bool Await(Lock &lock, Time deadline, Condition done);
     void Sleep(Lock &lock, Time deadline, Condition done);
-    void Read(Lock &lock, Time deadline, const Condition *done);
+    bool Read(Lock &lock, Time deadline, const Condition *done);
     void Dispatch();
     void WakeSatisfied();
     void PassReading();
     bool Unsent() const;
-    void Write(Lock &lock);
-    void AwaitRoom(Lock &lock);
+    bool NextBatch();
+    static void Signal(const Fd &event) noexcept;
+    bool AwaitEvent(short events, const Fd &event, Time deadline);
     void Break();
     void End(yr_code code, const std::string &text);
 
     // background.cpp
     void Background();
-    void Doze(Lock &lock, Time until, bool listen);
+    void Tick(Time now);
+    void AwaitIdle(Lock &lock);
     void Reconnect(Lock &lock);
     void Resume(Lock &lock);
 
     // lifecycle.cpp
     void Start();
+    std::string Hello();
     void Greet(Lock &lock);
     void Describe();
     void SayGoodbye(Lock &lock);
@@ -239,8 +260,7 @@ private:
     std::string resume_token_;
     uint32_t credit_ = 1;
     uint64_t sequence_ = 0, corr_ = 0, epoch_ = 0;
-    bool broken_ = false;   // the background thread is reconnecting
-    bool leaving_ = false;  // GOODBYE was said
+    bool broken_ = false;  // the background thread is reconnecting
     yr_code end_code_ = YR_OK;
     std::string end_text_;
     std::map<std::string, std::vector<std::string>, std::less<>> info_;
@@ -249,6 +269,8 @@ private:
     Writer sending_;  // belongs to the thread that writes
     size_t sent_ = 0;
     bool writing_ = false;
+    bool stalled_ = false;  // the connection had no room
+    int draining_ = 0;
     bool waited_ = true;  // somebody has waited since the last write
     Time last_write_;
 

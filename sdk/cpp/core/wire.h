@@ -79,6 +79,8 @@ constexpr size_t kMaxReferences = 65535;
 constexpr size_t kMaxPiece = 256 << 10;
 constexpr size_t kMaxDirect = 100 << 20;
 
+constexpr int64_t kStateRunning = 3;  // of an instance
+
 using Id = yr_id;
 
 inline Bytes Of(const Id &id) { return {id.text, sizeof id}; }
@@ -87,6 +89,8 @@ inline std::string Text(const Id &id) { return std::string(Of(id)); }
 Id MakeId(Bytes prefix, uint64_t sequence);
 Id ParseId(Bytes bytes);
 bool IsId(const Id &id);
+// Throws YR_INVALID for what a program gave that is no id.
+void CheckIds(const Id *ids, size_t count);
 
 // Ids that were made one after the other hash to neighbours, which keeps a table of a million in the cache.
 struct IdHash {

@@ -11,7 +11,7 @@
  *   cpu, memory         millicores, MiB; 500 each
  *   resource.NAME       an amount
  *   env.NAME, runtime_env (JSON), label *, priority, preemptible, schedule_timeout_ms (30000; -1: no limit)
- *   concurrency         1 to 1000
+ *   concurrency         calls that a worker runs at a time; 1
  *   pod_label.NAME      only checked: a node has no pods
  *   extension.NAME      passed on. The core checks and applies Concurrency, lifecycle, idle_timeout,
  *                       GRACEFUL_SHUTDOWN_TIME, RECOVER_RETRY_TIMEOUT and DELEGATE_DIRECTORY_QUOTA
@@ -55,8 +55,8 @@ typedef struct yr_invocation {
     const char *trace;
     uint8_t direct; /* arguments and result may have 100 MiB each, else YR_INVALID */
     /* Retries that the caller decides on, instead of the option retry_times: after a failure `retry` is asked, at most
-     * `retries` times and like a callback of yr_when_ready, and non-zero calls again. Passing the result to another
-     * call, or inside a value, waits for the last attempt. */
+     * `retries` times and like a callback of yr_when_ready, and non-zero calls again. Whoever puts a reference to the
+     * result into a value, or passes it to a constructor, waits for the last attempt. */
     uint32_t retries;
     int (*retry)(void *context, yr_code code, const char *text);
     void *retry_context;
@@ -74,7 +74,8 @@ enum {
     YR_CANCEL_RECURSIVE = 2 /* also the calls that it made */
 };
 
-/* Cancels the calls with these results, unless they have ended. */
+/* Cancels the calls with these results, unless they have ended; the results are YR_INTERNAL then. Without force a call
+ * that has begun runs on. With force, calls of instances are left alone. */
 YR_C_API yr_code yr_cancel(yr_session *session, const yr_id *ids, size_t count, uint32_t flags);
 
 /* Starts making an instance, which can be called at once. If it cannot be made, its calls fail with the reason.
@@ -89,7 +90,7 @@ YR_C_API yr_code yr_bind(yr_session *session, const yr_id *instance, yr_target *
  * get_if_exists that of the instance which was there. */
 YR_C_API yr_code yr_instance_wait(yr_session *session, const yr_id *instance, int64_t timeout_ms, yr_id *real);
 
-/* The pointers are valid until this thread's next yr_lookup. */
+/* The pointers are valid until yr_free. */
 typedef struct yr_found {
     yr_id instance;
     const char *language;

@@ -59,7 +59,8 @@ YR_C_API yr_code yr_check(yr_session *session);
  *   code_path *
  *   instance           its id; NULL in a stateless worker
  *   restarts           processes that the instance had before this one
- *   name, function, handler, runtime, cpu, memory, ordered, recover_retry_times, extension.NAME: its options
+ *   name, function, handler, runtime, runtime_env, cpu, memory, ordered, recover_retry_times, extension.NAME:
+ *                      its options
  */
 YR_C_API const char *yr_info(yr_session *session, const char *name, size_t index);
 

@@ -1,0 +1,98 @@
+#include "core/arena.h"
+
+#include <algorithm>
+
+namespace yr::core {
+
+size_t Arena::SizeClass(size_t size) {
+    size_t step = size < 1024 ? 64 : size_t{1} << (60 - __builtin_clzll(size));
+    return std::max(step, (size + step - 1) & ~(step - 1));
+}
+
+size_t Arena::Wish(size_t size) const {
+    constexpr size_t kDoublings = 6;  // up to 64 MiB
+    return size >= kLarge ? SizeClass(size) : kLarge << std::min(shared_.size(), kDoublings);
+}
+
+void Arena::Add(const Place &whole, std::shared_ptr<Mapping> mapping, size_t size) {
+    Slab &slab = slabs_[SegmentOf(whole)];
+    slab.place = whole;
+    slab.mapping = std::move(mapping);
+    slab.single = size >= kLarge;
+    slab.empty_since = Clock::now();
+    if (slab.single) {
+        spare_.emplace(size, &slab);
+    } else {
+        shared_.push_back(&slab);
+    }
+}
+
+Arena::Block Arena::Take(size_t size) {
+    if (size >= kLarge) {
+        auto fit = spare_.lower_bound(size);
+        if (fit == spare_.end() || fit->first / 2 > size) return {};
+        return TakeFrom(*spare_.extract(fit).mapped(), size);
+    }
+    for (Slab *slab : shared_) {
+        if (Block block = TakeFrom(*slab, size); block.slab) return block;
+    }
+    return {};
+}
+
+Arena::Block Arena::TakeFrom(Slab &slab, size_t size) {
+    size_t space = slab.single ? size : SizeClass(size);
+    Block block{&slab, {slab.place.segment, slab.place.generation, slab.top, size}, false};
+    if (auto list = slab.free.find(space); list != slab.free.end() && !list->second.empty()) {
+        block.place.offset = list->second.back();
+        list->second.pop_back();
+    } else if (space <= slab.place.length - slab.top) {
+        slab.top += space;
+        block.cold = slab.top > slab.touched;
+        slab.touched = std::max(slab.touched, slab.top);
+    } else {
+        return {};
+    }
+    slab.live[block.place.offset] = {space, kWriter};
+    return block;
+}
+
+void Arena::Share(const Place &place) { slabs_.at(SegmentOf(place)).live.at(place.offset).holders |= kNode; }
+
+bool Arena::Drop(const Place &place, Holder holder) {
+    auto found = slabs_.find(SegmentOf(place));
+    if (found == slabs_.end()) return false;
+    Slab &slab = found->second;
+    auto blob = slab.live.find(place.offset);
+    if (blob == slab.live.end() || (blob->second.holders &= ~holder)) return false;
+    size_t space = blob->second.space;
+    slab.live.erase(blob);
+    if (!slab.live.empty()) {
+        slab.free[space].push_back(place.offset);
+        return false;
+    }
+    slab.free.clear();
+    slab.top = 0;
+    slab.empty_since = Clock::now();
+    if (slab.single) spare_.emplace(slab.place.length, &slab);
+    return true;
+}
+
+std::vector<Place> Arena::RemoveEmpty(Time since) {
+    std::vector<Place> removed;
+    auto goes = [&](const Slab *slab) {
+        if (!slab->live.empty() || slab->empty_since > since) return false;
+        removed.push_back(slab->place);
+        return true;
+    };
+    shared_.erase(std::remove_if(shared_.begin(), shared_.end(), goes), shared_.end());
+    for (auto it = spare_.begin(); it != spare_.end();) it = goes(it->second) ? spare_.erase(it) : std::next(it);
+    for (const Place &place : removed) slabs_.erase(SegmentOf(place));
+    return removed;
+}
+
+const Arena::Slab *Arena::Find(const Place &place) const {
+    auto found = slabs_.find(SegmentOf(place));
+    return found == slabs_.end() ? nullptr : &found->second;
+}
+
+}  // namespace yr::core

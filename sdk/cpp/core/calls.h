@@ -1,0 +1,108 @@
+// What a session calls, and its calls until they have a result. All of it is called locked.
+#pragma once
+
+#include <deque>
+#include <list>
+#include <optional>
+
+#include "core/objects.h"
+#include "core/options.h"
+#include "yr/core/calls.h"
+
+namespace yr::core {
+
+// Arguments as they travel. Whoever has them holds a reference to each dependency.
+struct Arguments {
+    Bytes bytes;  // valid while the lock is kept
+    std::vector<Id> deps;
+    uint16_t nvals = 0;
+    bool blob = false;
+};
+
+// All that CREATE says but who it is.
+struct Blueprint {
+    Options options;
+    ProtoWriter create;
+    std::vector<Id> deps;
+};
+
+struct Instance {
+    enum State { kHeld, kCreating, kRunning, kEnded };
+    struct Description {
+        std::string language, title, descriptor;
+    };
+
+    Id id, real;  // they differ if its name was taken
+    yr_target target;
+    State state;
+    bool has_run = false;
+    bool refuses = false;  // its calls fail here, with `failure`
+    std::optional<Error> failure;
+    std::string create;    // the message, while kCreating
+    std::vector<Id> pins;  // what that depends on
+    std::vector<Instance *> aliases;
+    size_t deferred = 0;  // of its calls
+    std::function<void()> on_end;
+    std::unique_ptr<const Description> described;  // once it was looked up
+};
+
+class Calls : public Part {
+public:
+    explicit Calls(Session &session);
+
+    // calls.cpp
+    yr_target Define(const Options &options);
+    Id Call(Lock &lock, const yr_invocation &call);
+    void Cancel(const Id *ids, size_t count, uint32_t flags);
+    void Pin(const std::vector<Id> &ids);
+    void Unpin(std::vector<Id> &ids);
+    void Resume(Writer &out) override;
+
+    // instances.cpp
+    // The caller unpins the blueprint's dependencies when it has made what it wants of it.
+    Blueprint Prepare(Lock &lock, Options options, const yr_arguments &arguments);
+    // An instance that the node does not know yet. Its calls wait here for Create or Refuse.
+    Instance &Reserve();
+    void Create(Instance &instance, const Blueprint &blueprint, Bytes more_options = {});
+    void Refuse(Instance &instance, const Error &why);
+    Instance &Bind(const Id &id);
+    // Waits until the instance has run, or throws.
+    void Await(Lock &lock, const Instance &instance, Time deadline);
+    void Kill(Lock &lock, const Id &id, bool wait, Time deadline);
+
+private:
+    struct Retry {
+        yr_invocation policy;  // its pointers into the caller's memory are stale
+        Blob::Ptr frame;
+        std::vector<Id> deps;
+        Id attempt;
+    };
+
+    Arguments Pack(Lock &lock, const yr_arguments &given, bool direct);
+    void AwaitCredit(Lock &lock);
+    void Submit(const Id &id, yr_target target, Blob::Ptr frame, std::vector<Id> deps);
+    bool MustWait(const Objects::Entry &call, const Instance *instance);
+    void Start(const Id &id, Objects::Entry &call, const Instance *instance);
+    void StartDeferred();
+    void Finish(const Id &id, Objects::Entry &call, const Value &result);
+    void Attempt(const Id &id, Retry &retry);
+    void Attempted(const Id &id);
+    void OnResult(const Frame &frame);
+
+    Instance &AddInstance(const Id &id, Instance::State state);
+    void Change(Instance &instance, const std::optional<Error> &end);
+    void OnInstance(const Frame &frame);
+    void ResumeInstances(Writer &out);
+
+    Session &session_;
+    Objects &objects_;
+    std::vector<Instance *> targets_{nullptr};              // by number; null for a function
+    std::unordered_map<std::string, yr_target> functions_;  // by their Function message without the number
+    std::unordered_map<Id, Instance, IdHash> instances_;
+    size_t unfinished_ = 0;
+    std::list<std::pair<Id, Instance *>> deferred_;  // calls that name something which the node does not know yet
+    std::unordered_map<Id, Retry, IdHash> retries_;  // by the result that was promised
+    Writer arguments_, frame_;                       // scratch
+};
+
+}  // namespace yr::core

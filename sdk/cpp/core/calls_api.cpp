@@ -1,0 +1,150 @@
+// The functions of yr/core/calls.h.
+#include "core/fields.h"
+#include "core/groups.h"
+
+using namespace yr::core;
+
+namespace {
+
+// The node would end a data session that calls.
+Lock EnterCaller(yr_session *session) {
+    if (From(session).config().role == Config::kData)
+        throw Error(YR_MISUSE, "a session of the role \"data\" makes no calls");
+    return From(session).Enter();
+}
+
+// Asks until an instance of this name runs, and returns the Found.
+std::string Find(Session &session, Lock &lock, Bytes name, Bytes name_space, Time deadline) {
+    ProtoWriter lookup;
+    lookup.Text(pb::Lookup::kName, Utf8(name, "the name"))
+        .Text(pb::Lookup::kNamespace, Utf8(name_space, "the namespace"));
+    Blocked blocked(session);
+    for (auto pause = 2ms;; pause = std::min(2 * pause, 500ms)) {
+        std::string answer = session.Ask(lock, kLookup, lookup.bytes(), After(kAnswerMs));
+        ProtoReader found(answer);
+        const std::string id(found.Text(pb::Found::kInstanceId));
+        if (!id.empty() && id == session.Fact("instance")) throw Error(YR_INVALID, "an instance cannot look itself up");
+        if (!id.empty() && found.Int(pb::Found::kState) == kStateRunning) return answer;
+        if (Clock::now() >= deadline) {
+            std::string hint = id.empty() ? "`yr list instances` shows what there is" : "see `yr why " + id + "`";
+            throw Error(YR_NO_INSTANCE, "no instance named \"" + std::string(name) + "\" runs; " + hint);
+        }
+        session.Wait(lock, std::min(deadline, Clock::now() + pause), [] { return false; });
+    }
+}
+
+}  // namespace
+
+yr_code yr_define(yr_session *session, const yr_setting *options, size_t count, yr_target *target) {
+    return Guard([&] {
+        const Options parsed(Options::kFunction, options, count);
+        Lock lock = EnterCaller(session);
+        Required(target, "target") = From(session).calls().Define(parsed);
+    });
+}
+
+yr_code yr_call(yr_session *session, const yr_invocation *call, yr_id *result) {
+    return Guard([&] {
+        Required(result, "result");
+        Lock lock = From(session).Enter();
+        *result = From(session).calls().Call(lock, Required(call, "call"));
+    });
+}
+
+yr_code yr_cancel(yr_session *session, const yr_id *ids, size_t count, uint32_t flags) {
+    return Guard([&] {
+        Lock lock = EnterCaller(session);
+        From(session).calls().Cancel(ids, count, flags);
+        From(session).Flush(lock);
+    });
+}
+
+yr_code yr_create(yr_session *handle, const yr_setting *options, size_t count, const yr_arguments *arguments,
+                  yr_id *instance, yr_target *target) {
+    return Guard([&] {
+        Required(instance, "instance");
+        Options parsed(Options::kInstance, options, count);
+        Lock lock = EnterCaller(handle);
+        Session &session = From(handle);
+        Calls &calls = session.calls();
+        Blueprint blueprint = calls.Prepare(lock, std::move(parsed), arguments ? *arguments : yr_arguments{});
+        Defer unpin([&] { calls.Unpin(blueprint.deps); });
+        session.Check();
+        const bool alone = blueprint.options.group.empty();
+        Instance &made = alone ? calls.Reserve() : session.Get<Groups>().Add(blueprint);
+        if (alone) calls.Create(made, blueprint);
+        *instance = made.id;
+        if (target) *target = made.target;
+        session.Flush(lock);
+    });
+}
+
+yr_code yr_bind(yr_session *session, const yr_id *instance, yr_target *target) {
+    return Guard([&] {
+        Lock lock = EnterCaller(session);
+        Required(target, "target") = From(session).calls().Bind(Required(instance, "instance")).target;
+    });
+}
+
+yr_code yr_instance_wait(yr_session *session, const yr_id *instance, int64_t timeout_ms, yr_id *real) {
+    return Guard([&] {
+        Lock lock = EnterCaller(session);
+        const Instance &bound = From(session).calls().Bind(Required(instance, "instance"));
+        From(session).calls().Await(lock, bound, After(timeout_ms));
+        if (real) *real = bound.real;
+    });
+}
+
+yr_code yr_lookup(yr_session *session, const char *name, const char *name_space, int64_t timeout_ms, yr_found *found) {
+    return Guard([&] {
+        namespace F = pb::Found;
+        Required(found, "found");
+        if (Of(name).empty()) throw Error(YR_INVALID, "name should not be empty");
+        Lock lock = EnterCaller(session);
+        const std::string answer = Find(From(session), lock, name, Of(name_space), After(timeout_ms));
+        const ProtoReader message(answer);
+        Instance &instance = From(session).calls().Bind(ParseId(message.Text(F::kInstanceId)));
+        if (!instance.described) {
+            instance.described.reset(new Instance::Description{std::string(message.Text(F::kLanguage)),
+                                                               std::string(message.Text(F::kClass)),
+                                                               std::string(message.Text(F::kDescriptor))});
+        }
+        const auto &[language, title, descriptor] = *instance.described;
+        *found = {instance.id,
+                  language.c_str(),
+                  title.c_str(),
+                  {descriptor.data(), descriptor.size()},
+                  message.Int(F::kOrdered) != 0};
+    });
+}
+
+yr_code yr_kill(yr_session *session, const yr_id *instance, int wait, int64_t timeout_ms) {
+    return Guard([&] {
+        Lock lock = EnterCaller(session);
+        From(session).calls().Kill(lock, Required(instance, "instance"), wait, After(timeout_ms));
+    });
+}
+
+yr_code yr_group_start(yr_session *session, const char *group, const yr_setting *settings, size_t count) {
+    return Guard([&] {
+        Lock lock = EnterCaller(session);
+        From(session).Get<Groups>().Start(std::string(Of(group)), GroupOptions(settings, count));
+        From(session).Flush(lock);
+    });
+}
+
+yr_code yr_group_wait(yr_session *session, const char *group, int64_t timeout_ms, yr_id *members, size_t *count) {
+    return Guard([&] {
+        Lock lock = EnterCaller(session);
+        std::vector<Id> ids = From(session).Get<Groups>().Wait(lock, std::string(Of(group)), After(timeout_ms));
+        if (members) std::copy(ids.begin(), ids.end(), members);
+        if (count) *count = ids.size();
+    });
+}
+
+yr_code yr_group_end(yr_session *session, const char *group) {
+    return Guard([&] {
+        Lock lock = EnterCaller(session);
+        From(session).Get<Groups>().Terminate(lock, std::string(Of(group)));
+    });
+}

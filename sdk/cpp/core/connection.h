@@ -1,0 +1,70 @@
+// Streams of bytes to a node: a socket, TLS over one, or a line over either.
+#pragma once
+
+#include <atomic>
+#include <memory>
+
+#include "core/wire.h"
+
+namespace yr::core {
+
+struct Config;
+
+// The other end could not be reached, or hung up. Unlike a refusal, this may pass.
+struct Disconnected : Error {
+    explicit Disconnected(const std::string &text, bool absent = false) : Error(YR_UNREACHABLE, text), absent(absent) {}
+    bool absent;  // nobody even listens
+};
+
+// One thread may send while another receives.
+class Connection {
+public:
+    static constexpr ssize_t kBroken = -1;
+
+    virtual ~Connection() = default;
+
+    // These never wait. They return how many bytes they took or gave, which may be none, or kBroken.
+    virtual ssize_t Send(Bytes bytes) = 0;
+    virtual ssize_t Receive(char *to, size_t size) = 0;
+    // It has something to write of its own, which any Send does.
+    virtual bool Owes() { return false; }
+    // It may have received something that a poll does not tell of.
+    virtual bool Buffered() { return false; }
+    // Goes on where it broke; false if it cannot. Throws Disconnected: try again.
+    virtual bool Mend() { return false; }
+    // Nobody will come back to it.
+    virtual void Farewell() {}
+    // The DER of the other end's certificate.
+    virtual std::string Certificate() { return {}; }
+
+    // The descriptor to poll.
+    int fd() const { return fd_; }
+
+    // These wait, and throw Disconnected. ReceiveSome returns 0 at the end of the stream.
+    void SendAll(Bytes bytes, Time deadline);
+    size_t ReceiveSome(char *to, size_t size, Time deadline);
+    std::string ReceiveAll(size_t size, Time deadline);
+
+protected:
+    std::atomic<int> fd_{-1};
+};
+
+struct Address {
+    std::string host, port;
+
+    std::string Text() const { return (host.find(':') == host.npos ? host : "[" + host + "]") + ":" + port; }
+};
+
+// False if the deadline came first.
+bool AwaitReady(int fd, short events, Time deadline);
+
+std::unique_ptr<Connection> DialUnix(const std::string &path, Time deadline);
+std::unique_ptr<Connection> DialTcp(const Address &address, Time deadline);
+
+// Sends HELLO, with a descriptor unless that is -1. Returns the body of WELCOME, or throws the refusal.
+std::string Handshake(Connection &connection, Bytes hello, int descriptor, Time deadline);
+
+// Sends MAP over a connection of its own, and returns the segment's descriptor.
+Fd FetchSegment(const std::string &socket, Bytes request, Time deadline);
+
+}  // namespace yr::core

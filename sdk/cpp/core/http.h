@@ -1,0 +1,25 @@
+// As much of HTTP as it takes to talk to a node.
+#pragma once
+
+#include <map>
+
+#include "core/connection.h"
+
+namespace yr::core {
+
+struct HttpRequest {
+    Bytes method, path;
+    std::string headers = {};  // whole lines
+    Bytes body = {};
+    bool upgrade = false;  // the connection is used further
+};
+
+struct HttpResponse {
+    int status = 0;
+    std::map<std::string, std::string> headers;  // names in lower case
+    std::string body;
+};
+
+HttpResponse Exchange(Connection &connection, const std::string &host, const HttpRequest &request, Time deadline);
+
+}  // namespace yr::core

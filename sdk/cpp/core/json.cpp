@@ -1,0 +1,89 @@
+#include "core/json.h"
+
+#include <nlohmann/json.hpp>
+
+#include "core/config.h"
+#include "core/wire.h"
+#include "yr/core/plain.h"
+
+namespace yr::core {
+namespace {
+
+using Json = nlohmann::json;
+
+Json ParseObject(Bytes text) {
+    Json json = Json::parse(text.data(), text.data() + text.size(), nullptr, false);
+    return json.is_object() ? json : Json::object();
+}
+
+std::string TextOf(const Json &json) { return json.is_string() ? json.get<std::string>() : ""; }
+
+Json Describe(Json &view) {
+    Json node;
+    node["id"] = view["id"];
+    node["alive"] = TextOf(view["state"]) != "lost";
+    for (const char *amounts : {"capacity", "available"}) {
+        node[amounts] = view[amounts].is_object() ? view[amounts] : Json::object();
+    }
+    node["labels"] = Json::object();
+    for (const auto &label : view["labels"].items()) {
+        std::string values = TextOf(label.value());
+        Json &list = node["labels"][label.key()] = Json::array();
+        for (Bytes rest = values; !rest.empty();) list.push_back(std::string(Cut(rest, ',')));
+    }
+    return node;
+}
+
+}  // namespace
+
+std::string JsonText(Bytes json, const char *member) { return TextOf(ParseObject(json)[member]); }
+
+Error ApiError(int status, Bytes body) {
+    Json json = ParseObject(body);
+    if (yr_code code = json["code"].is_number_integer() ? json["code"].get<yr_code>() : 0) {
+        return {code, TextOf(json["message"])};
+    }
+    return {YR_UNREACHABLE, "HTTP status " + std::to_string(status) + ": " + std::string(Trim(body.substr(0, 500)))};
+}
+
+std::string ListNodes(const std::function<std::string(size_t)> &page) {
+    Json nodes = Json::array();
+    for (;;) {
+        Json answer = ParseObject(page(nodes.size()));
+        for (Json &view : answer["items"]) nodes.push_back(Describe(view));
+        if (answer["items"].empty() || nodes.size() >= answer["total"].get<size_t>()) return nodes.dump();
+    }
+}
+
+std::string NodeAddress(Bytes page, const std::string &id) {
+    Json answer = ParseObject(page);
+    for (Json &view : answer["items"]) {
+        if (TextOf(view["id"]) == id) return TextOf(view["address"]);
+    }
+    return {};
+}
+
+std::string Hindrance(Bytes json) {
+    Json answer = ParseObject(json);
+    if (TextOf(answer["state"]) == "queued") return TextOf(answer["reason"]);
+    for (const Json &step : answer["trail"]) {
+        std::string line = TextOf(step);
+        if (line.find(" is queued: ") != line.npos) return std::string(Trim(line));
+    }
+    return {};
+}
+
+std::string PythonException(Bytes pickle) {
+    Writer value;
+    value.U64(YR_KIND_PICKLE).U64(pickle.size()).Append(pickle);
+    char *packed = nullptr;
+    size_t size = 0;
+    Defer forget([&] { std::free(packed); });
+    if (yr_plain_msgpack(value.bytes().data(), value.size(), &packed, &size) == YR_OK) {
+        Json fields = Json::from_msgpack(packed, packed + size, true, false);  // format, exception, summary, traceback
+        if (fields.is_array() && fields.size() == 4) return TextOf(fields[2]) + "\n\n" + TextOf(fields[3]);
+    }
+    return "a Python function raised an exception that only Python can read";
+}
+
+}  // namespace yr::core

@@ -1,0 +1,28 @@
+// All that the core reads with nlohmann/json, which is slow to compile and therefore included once.
+#pragma once
+
+#include <functional>
+
+#include "core/base.h"
+
+namespace yr::core {
+
+// A string member of an object; empty if this is no object or has none.
+std::string JsonText(Bytes json, const char *member);
+
+// The error in an answer of the HTTP API.
+Error ApiError(int status, Bytes body);
+
+// The result of yr_nodes, from the pages of /yr/v1/nodes.
+std::string ListNodes(const std::function<std::string(size_t offset)> &page);
+
+// The address of a node in such a page.
+std::string NodeAddress(Bytes page, const std::string &id);
+
+// From an answer of /yr/v1/why: what keeps a call from running; empty if nothing does.
+std::string Hindrance(Bytes json);
+
+// The summary and traceback of an exception that Python's SDK has serialised.
+std::string PythonException(Bytes pickle);
+
+}  // namespace yr::core

@@ -1,0 +1,331 @@
+#include "core/memory.h"
+
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#include <deque>
+
+#include "core/config.h"
+#include "core/fields.h"
+#include "core/node.h"
+#include "core/objects.h"
+
+namespace yr::core {
+
+// A mapped segment, or without a descriptor private memory.
+class Mapping {
+public:
+    Mapping(const Fd &fd, size_t size, bool writable) : size_(std::max<size_t>(size, 1)) {
+        int flags = fd ? MAP_SHARED : MAP_PRIVATE | MAP_ANONYMOUS;
+        address_ = mmap(nullptr, size_, PROT_READ | (writable ? PROT_WRITE : 0), flags, fd.get(), 0);
+        if (address_ == MAP_FAILED) throw SystemError(YR_NO_MEMORY, "cannot map " + std::to_string(size) + " bytes");
+    }
+    Mapping(const Mapping &) = delete;
+    ~Mapping() { munmap(address_, size_); }
+
+    char *data() const { return static_cast<char *>(address_); }
+    Bytes At(const Place &place) const {
+        if (place.offset > size_ || place.length > size_ - place.offset) Malformed("a place is outside its segment");
+        return {data() + place.offset, place.length};
+    }
+
+private:
+    void *address_;
+    size_t size_;
+};
+
+namespace {
+
+constexpr auto kSpareFor = 2s;      // empty slabs and unused mappings are kept so long
+constexpr auto kFullPatience = 5s;  // for a full store in which nothing is freed
+constexpr auto kMapPatience = 10s;  // for a daemon that is being restarted
+constexpr auto kRetryPause = 20ms;
+constexpr size_t kPiecesAhead = 16;
+constexpr size_t kBytesPerThread = 8 << 20;
+constexpr size_t kCopyThreads = 4;
+
+// Maps pages with one system call instead of a fault each. Before Linux 5.14 it fails, and the faults happen.
+void Populate(char *data, size_t size) {
+    constexpr int kPopulateWrite = 23;
+    constexpr size_t kWorthWhile = 16 << 10;
+    if (size < kWorthWhile) return;
+    size_t lead = reinterpret_cast<uintptr_t>(data) % getpagesize();
+    madvise(data - lead, size + lead, kPopulateWrite);
+}
+
+// Cold pages go in steps, so that what the kernel has zeroed is still in the cache.
+void Copy(char *to, Bytes from, bool cold) {
+    size_t step = cold ? 256 << 10 : from.size();
+    for (size_t at = 0; at < from.size(); at += step) {
+        if (cold) Populate(to + at, std::min(step, from.size() - at));
+        from.copy(to + at, step, at);
+    }
+}
+
+void CopyOnSeveralCores(char *to, Bytes from, bool cold) {
+    static const size_t cores = std::max(1u, std::thread::hardware_concurrency());
+    size_t count = std::min({from.size() / kBytesPerThread, kCopyThreads, cores}), share = from.size() / count;
+    std::vector<std::thread> threads;
+    threads.reserve(count);
+    try {
+        for (; threads.size() + 1 < count; to += share, from.remove_prefix(share)) {
+            threads.push_back(StartThread("yr.copy", [=] { Copy(to, from.substr(0, share), cold); }));
+        }
+    } catch (const std::exception &) {
+        // The process may have no more threads: this one does the rest.
+    }
+    Copy(to, from, cold);
+    for (std::thread &thread : threads) thread.join();
+}
+
+void Pause(Session &session, Lock &lock) {
+    session.Wait(lock, Clock::now() + kRetryPause, [] { return false; });
+}
+
+void WriteReturn(Writer &out, const Place &slab) { out.Begin(kReturn).U32(slab.segment).U32(slab.generation).End(); }
+
+Place SlabOf(const ProtoReader &lease) {
+    return {static_cast<uint32_t>(lease.Int(pb::Lease::kSegment)),
+            static_cast<uint32_t>(lease.Int(pb::Lease::kGeneration)), 0,
+            static_cast<uint64_t>(lease.Int(pb::Lease::kSize))};
+}
+
+yr_code CodeOf(const ProtoReader &lease) { return ProtoReader(lease.Text(pb::Lease::kStatus)).Int(pb::Status::kCode); }
+
+// Asks about a place piece by piece, several ahead. Both functions also get the piece's offset within the place.
+template <typename Ask, typename Take>
+void InPieces(Session &session, Lock &lock, const Place &place, const Ask &ask, const Take &take) {
+    std::deque<Request> ahead;
+    for (size_t asked = 0, taken = 0; taken < place.length; taken += kMaxPiece) {
+        for (; asked < place.length && ahead.size() < kPiecesAhead; asked += kMaxPiece) {
+            Place piece{place.segment, place.generation, place.offset + asked,
+                        std::min(kMaxPiece, place.length - asked)};
+            ask(ahead.emplace_back(session), piece, asked);
+            ahead.back().Send();
+        }
+        ahead.front().Wait(lock, kNever);
+        take(ahead.front().answer, taken);
+        ahead.pop_front();
+    }
+}
+
+}  // namespace
+
+Space &Space::operator=(Space other) noexcept {
+    std::swap(session_, other.session_);
+    std::swap(mapping_, other.mapping_);
+    std::swap(place_, other.place_);
+    data_ = other.data_;
+    cold_ = other.cold_;
+    return *this;
+}
+
+Space::~Space() {
+    if (!session_) return;
+    Lock lock = session_->EnterAnyway();
+    if (!session_->ended()) session_->memory().Drop(place_, Arena::kWriter);
+}
+
+void Space::Write(size_t offset, Bytes bytes) {
+    (bytes.size() < 2 * kBytesPerThread ? Copy : CopyOnSeveralCores)(data_ + offset, bytes, cold_);
+}
+
+char *Space::data() {
+    if (std::exchange(cold_, false)) Populate(data_, place_.length);
+    return data_;
+}
+
+Place Space::Publish() {
+    Lock lock = session_->Enter();
+    Memory &memory = session_->memory();
+    if (memory.remote_) memory.Upload(lock, place_, data_);
+    session_->Check();
+    memory.arena_.Share(place_);
+    return place_;
+}
+
+Memory::Memory(Session &session) : session_(session), remote_(session.node().remote()) {
+    session.On(kFreed, [this](const Frame &frame) {
+        last_freed_ = Clock::now();
+        for (const Place &place : ReadFreed(frame.body)) {
+            for (const auto &freed : on_freed_) freed(place);
+            Drop(place, Arena::kNode);
+        }
+    });
+    session.On(kReclaim, [this](const Frame &) { Shortage(); });
+    session.On(kLeased, [this](const Frame &frame) {
+        ProtoReader lease(frame.body);
+        if (session_.Answer(frame)) {
+            lease_epoch_ = session_.epoch();
+        } else if (CodeOf(lease) == YR_OK) {
+            WriteReturn(session_.out(), SlabOf(lease));
+        }
+    });
+}
+
+Space Memory::Reserve(size_t size) {
+    if (size >> 62) throw Error(YR_NO_MEMORY, "the value is larger than any memory");
+    Space space;
+    Lock lock = session_.Enter();
+    Arena::Block block = arena_.Take(size);
+    if (!block.slab) block = Grow(lock, size);
+    space.session_ = session_.shared_from_this();
+    space.place_ = block.place;
+    space.cold_ = block.cold || remote_;
+    space.mapping_ = remote_ ? std::make_shared<Mapping>(Fd(), size, true) : block.slab->mapping;
+    space.data_ = space.mapping_->data() + (remote_ ? 0 : block.place.offset);
+    return space;
+}
+
+Arena::Block Memory::Grow(Lock &lock, size_t size) {
+    const Time began = Clock::now(), limit = After(session_.config().memory_timeout_ms);
+    // Learn what our releases have freed: a round trip costs less than pages that were never touched.
+    if (!arena_.slabs().empty()) {
+        session_.objects().WriteGathered(session_.out());
+        session_.Ask(lock, kPing, {}, After(kAnswerMs));
+    }
+    for (;;) {
+        session_.Wait(lock, kNever, [this] { return !leasing_; });
+        if (Arena::Block block = arena_.Take(size); block.slab) return block;
+        Time patience = std::min(limit, std::max(began, last_freed_) + kFullPatience);
+        if (!Lease(lock, size, Clock::now() < patience)) {
+            ReturnEmpty(kNever);
+            Pause(session_, lock);
+        } else if (Arena::Block block = arena_.Take(size); block.slab) {
+            return block;
+        }
+    }
+}
+
+// False if it is worth asking again.
+bool Memory::Lease(Lock &lock, size_t size, bool patient) {
+    leasing_ = true;
+    Defer done([this] {
+        leasing_ = false;
+        session_.Notify();
+    });
+    size_t least = size >= Arena::kLarge ? size : Arena::SizeClass(size);
+    ProtoWriter request;
+    request.Int(pb::LeaseRequest::kSize, least).Int(pb::LeaseRequest::kWish, arena_.Wish(size));
+    std::string answer = session_.Ask(lock, kLease, request.bytes(), After(kAnswerMs));
+    ProtoReader lease(answer);
+    Place slab = SlabOf(lease);
+    bool never = slab.length > 0 && slab.length < least;  // a refusal says how much there could ever be
+    if (CodeOf(lease) == YR_NO_MEMORY && patient && !never) return false;
+    CheckStatus(lease.Text(pb::Lease::kStatus));
+    if (slab.length < least) Malformed("a slab is smaller than was asked for");
+
+    // A lease that a resuming HELLO did not name has gone with the daemon.
+    auto lost = [this] { return lease_epoch_ != session_.epoch(); };
+    std::shared_ptr<Mapping> mapping;
+    try {
+        if (!remote_) mapping = std::make_shared<Mapping>(OpenSegment(lock, slab, true), slab.length, true);
+    } catch (const Error &) {
+        if (lost()) return false;
+        WriteReturn(session_.out(), slab);
+        session_.FlushSoon();
+        throw;
+    }
+    session_.Check();
+    if (lost()) return false;
+    arena_.Add(slab, std::move(mapping), size);
+    session_.TickAt(Clock::now() + kSpareFor);
+    return true;
+}
+
+Mapped Memory::Map(Lock &lock, const Place &place) {
+    if (remote_) return Download(lock, place);
+    if (const Arena::Slab *own = arena_.Find(place)) return {own->mapping->At(place), own->mapping};
+    auto known = segments_.find(SegmentOf(place));
+    if (known == segments_.end()) {
+        Fd fd = OpenSegment(lock, place, false);
+        struct stat status;
+        if (fstat(fd.get(), &status) != 0) throw SystemError(YR_STORE_ERROR, "cannot read shared memory");
+        known =
+            segments_.emplace(SegmentOf(place), Segment{std::make_shared<Mapping>(fd, status.st_size, false)}).first;
+        session_.TickAt(Clock::now() + kSpareFor);
+    }
+    known->second.used = true;
+    return {known->second.mapping->At(place), known->second.mapping};
+}
+
+Fd Memory::OpenSegment(Lock &lock, const Place &place, bool writable) {
+    for (const Time limit = Clock::now() + kMapPatience;; Pause(session_, lock)) {
+        namespace F = pb::MapRequest;
+        const uint64_t epoch = session_.epoch();
+        ProtoWriter request;
+        request.Text(F::kResumeToken, session_.resume_token()).Int(F::kWritable, writable);
+        request.Int(F::kSegment, place.segment).Int(F::kGeneration, place.generation);
+        try {
+            Unlocked unlocked(lock);
+            return FetchSegment(session_.node().socket, request.bytes(), After(kAnswerMs));
+        } catch (const Disconnected &e) {
+            if (Clock::now() > limit) throw Error(YR_STORE_ERROR, std::string("cannot map shared memory: ") + e.what());
+        } catch (const Error &) {
+            // A restarted daemon refuses until this session is back. A round trip tells whether that was the reason.
+            bool resuming = session_.broken();
+            session_.Ask(lock, kPing, {}, After(kAnswerMs));
+            if (!resuming && epoch == session_.epoch()) throw;
+        }
+    }
+}
+
+void Memory::Upload(Lock &lock, const Place &place, const char *data) {
+    auto ask = [&](Request &request, const Place &piece, size_t at) {
+        request.Begin(kWrite).Write(piece).Append({data + at, piece.length});
+    };
+    InPieces(session_, lock, place, ask, [](Bytes answer, size_t) { CheckStatus(answer); });
+}
+
+Mapped Memory::Download(Lock &lock, const Place &place) {
+    auto copy = std::make_shared<Mapping>(Fd(), place.length, true);
+    auto ask = [](Request &request, const Place &piece, size_t) { request.Begin(kRead).Write(piece); };
+    InPieces(session_, lock, place, ask, [&](Bytes answer, size_t at) {
+        Reader in(answer);
+        if (auto code = in.Read<yr_code>()) throw Error(code, std::string(in.rest()));
+        Copy(copy->data() + at, in.Take(std::min(kMaxPiece, place.length - at)), true);
+    });
+    return {{copy->data(), place.length}, copy};
+}
+
+void Memory::Drop(const Place &place, Arena::Holder holder) {
+    if (arena_.Drop(place, holder) && Clock::now() < short_until_) session_.TickAt(Clock::now());
+}
+
+void Memory::Shortage() {
+    short_until_ = Clock::now() + kSpareFor;
+    session_.TickAt(Clock::now());
+}
+
+void Memory::ReturnEmpty(Time idle_since) {
+    if (session_.broken()) return;  // the RETURN might be dropped
+    for (const Place &slab : arena_.RemoveEmpty(idle_since)) WriteReturn(session_.out(), slab);
+}
+
+void Memory::DescribeLeases(ProtoWriter &hello) const {
+    for (const auto &[key, slab] : arena_.slabs()) {
+        ProtoWriter lease;
+        lease.Int(pb::Lease::kSegment, key.first).Int(pb::Lease::kGeneration, key.second);
+        hello.Item(pb::Hello::kLeases, lease.Int(pb::Lease::kSize, slab.place.length).bytes());
+    }
+}
+
+Time Memory::Tick(Time now) {
+    if (now < short_until_) ReturnEmpty(kNever);
+    if (now >= next_trim_) {
+        next_trim_ = now + kSpareFor / 2;
+        ReturnEmpty(now - kSpareFor);
+        for (auto it = segments_.begin(); it != segments_.end();) {
+            bool used = std::exchange(it->second.used, false) || it->second.mapping.use_count() > 1;
+            it = used ? std::next(it) : segments_.erase(it);
+        }
+    }
+    return arena_.slabs().empty() && segments_.empty() ? kNever : next_trim_;
+}
+
+void Memory::End() {
+    arena_ = Arena();
+    segments_.clear();
+}
+
+}  // namespace yr::core

@@ -1,0 +1,119 @@
+#include "core/node.h"
+
+#include <fstream>
+
+#include "core/json.h"
+#include "core/line.h"
+#include "core/tls.h"
+
+namespace yr::core {
+namespace {
+
+constexpr char kMasterInfoPath[] = "/tmp/yr_sessions/yr_current_master_info";
+
+std::string FirstLine(const std::string &path) {
+    std::string line;
+    std::getline(std::ifstream(path), line);
+    return line;
+}
+
+bool Exists(const std::string &path) { return access(path.c_str(), F_OK) == 0; }
+
+Address ParseAddress(Bytes text) {
+    size_t colon = text.rfind(':');
+    Bytes host = text.substr(0, colon);
+    std::string port(colon == text.npos ? "" : text.substr(colon + 1));
+    if (host.size() > 2 && host.front() == '[' && host.back() == ']') host = host.substr(1, host.size() - 2);
+    int number = port.size() <= 5 && port.find_first_not_of("0123456789") == port.npos ? std::atoi(port.c_str()) : 0;
+    if (host.empty() || number < 1 || number > UINT16_MAX) {
+        throw Error(YR_INVALID, "invalid address \"" + std::string(text) + "\", expected host:port");
+    }
+    return {std::string(host), port};
+}
+
+// The address in "local_ip:10.0.0.1,bus:22773,..."; empty if there is none.
+std::string AddressIn(Bytes master_info) {
+    std::string host, port;
+    while (!master_info.empty()) {
+        Bytes value = Cut(master_info, ','), key = Trim(Cut(value, ':'));
+        if (key == "local_ip" && host.empty()) host = Trim(value);
+        if (key == "bus" && port.empty()) port = Trim(value);
+    }
+    return host.empty() || port.empty() ? "" : host + ":" + port;
+}
+
+}  // namespace
+
+Node::Node(const Config &config) : config(config), socket(config.socket) {
+    if (!socket.empty()) return;
+    if (!config.address.empty()) {
+        Locate(config.address);
+    } else if (std::string info = Env("YR_MASTER_INFO"); !info.empty()) {
+        if (AddressIn(info).empty()) throw Error(YR_INVALID, "YR_MASTER_INFO needs local_ip and bus, and is " + info);
+        Locate(AddressIn(info));
+    } else if (std::string inherited = Env("YR_AGENT_SOCKET"); Exists(inherited)) {
+        socket = inherited;
+    } else if (!LocateCurrent()) {
+        if (config.role != Config::kDriver || !config.temporary) {
+            throw Error(YR_UNREACHABLE, "there is no cluster on this machine; start one with `yr start --master`");
+        }
+        std::string started = temporary.Start();
+        socket = JsonText(started, "socket");
+        address = ParseAddress(JsonText(started, "server_address"));
+    }
+}
+
+bool Node::LocateCurrent() {
+    std::string path = Env("YR_MASTER_INFO_PATH");
+    if (path.empty()) path = kMasterInfoPath;
+    std::string where = AddressIn(FirstLine(path));
+    if (where.empty()) return false;
+    try {
+        Locate(where);
+        return true;
+    } catch (const Disconnected &) {
+        std::fprintf(stderr, "yr: %s is left from a cluster that is gone (%s)\n", path.c_str(), where.c_str());
+        return false;
+    }
+}
+
+// Asks the node for its socket. Nothing is proved here: the answer is public, and the socket has permissions.
+void Node::Locate(Bytes where) {
+    address = ParseAddress(where);
+    if (config.remote) return;
+    const Time deadline = After(config.connect_timeout_ms);
+    const HttpRequest request{"GET", "/yr/v1/endpoint"};
+    HttpResponse response = Exchange(*DialTcp(address, deadline), address.Text(), request, deadline);
+    if (response.status == 400 && response.body.find("TLS") != std::string::npos) {
+        auto secure = Secure(DialTcp(address, deadline), address, {}, false, deadline);
+        response = Exchange(*secure, address.Text(), request, deadline);
+    }
+    std::string path = JsonText(response.body, "socket");
+    if (path.empty()) {
+        throw Error(YR_UNREACHABLE, "what answers at " + address.Text() + " is no yr daemon; check the address");
+    }
+    if (JsonText(response.body, "boot_id") == FirstLine("/proc/sys/kernel/random/boot_id") && Exists(path))
+        socket = path;
+}
+
+std::unique_ptr<Connection> Node::Dial() const {
+    return remote() ? OpenLine(address, config) : DialUnix(socket, After(config.connect_timeout_ms));
+}
+
+HttpResponse Node::Http(const HttpRequest &request, Time deadline) const {
+    try {
+        auto connection = remote() ? DialRemote(address, config, "yr-http")
+                                   : DialUnix(socket.substr(0, socket.rfind('/') + 1) + "api.sock", deadline);
+        return Exchange(*connection, "yr", request, deadline);
+    } catch (const Disconnected &e) {
+        throw Error(Clock::now() < deadline ? YR_LOST : YR_TIMEOUT, e.what());
+    }
+}
+
+std::string Node::Api(const HttpRequest &request, Time deadline) const {
+    HttpResponse response = Http(request, deadline);
+    if (response.status / 100 != 2) throw ApiError(response.status, response.body);
+    return std::move(response.body);
+}
+
+}  // namespace yr::core

@@ -1,0 +1,47 @@
+// Finding the node of a session, and the ways to it.
+#pragma once
+
+#include "core/http.h"
+
+namespace yr::core {
+
+// `yr start --temporary`. It ends with this object or, since it watches it, with the process.
+class TemporaryCluster {
+public:
+    TemporaryCluster() = default;
+    TemporaryCluster(const TemporaryCluster &) = delete;
+    ~TemporaryCluster() { Stop(); }
+
+    // Returns the JSON that the command prints when the cluster is ready.
+    std::string Start();
+    void Stop() noexcept;
+
+private:
+    pid_t pid_ = 0;
+    Fd output_;
+    std::string directory_;
+};
+
+struct Node {
+    // Searches as yr_open says. It borrows the configuration.
+    explicit Node(const Config &config);
+
+    bool remote() const { return socket.empty(); }
+    std::string Name() const { return remote() ? address.Text() : socket; }
+    // A connection for frames.
+    std::unique_ptr<Connection> Dial() const;
+    // Asks the HTTP API. Api returns the body, and throws what is no success.
+    HttpResponse Http(const HttpRequest &request, Time deadline) const;
+    std::string Api(const HttpRequest &request, Time deadline) const;
+
+    const Config &config;
+    std::string socket;
+    Address address;  // empty if only the socket was known
+    TemporaryCluster temporary;
+
+private:
+    void Locate(Bytes where);
+    bool LocateCurrent();
+};
+
+}  // namespace yr::core

@@ -1,0 +1,35 @@
+#include "core/results.h"
+
+#include <algorithm>
+
+namespace yr::core {
+
+void KeptResults::Keep(Bytes frame, const Value *values, size_t count) {
+    constexpr size_t kEnough = 4096, kEnoughBytes = 1 << 20;
+    for (size_t i = 0; i < count; i++) {
+        if (values[i].kind != Value::kPlace) continue;
+        placed_[values[i].place] = frame;
+        return;
+    }
+    newer_.Append(frame);
+    if (++count_ < kEnough && newer_.size() < kEnoughBytes) return;
+    std::swap(older_, newer_);
+    newer_.Clear();
+    count_ = 0;
+}
+
+void KeptResults::WriteTo(Writer &out) const {
+    std::multimap<uint64_t, Frame> frames;  // the items of a call in their order, and before its end
+    auto add = [&](Bytes bytes) {
+        for (Frame frame; NextFrame(bytes, frame);) {
+            frames.emplace(frame.flags & kFlagItem ? Reader(frame.body.substr(sizeof(Id) + 4)).U64() : UINT64_MAX,
+                           frame);
+        }
+    };
+    add(older_.bytes());
+    add(newer_.bytes());
+    for (const auto &placed : placed_) add(placed.second);
+    for (const auto &[index, frame] : frames) out.Begin(kResult, frame.flags, frame.corr).Append(frame.body).End();
+}
+
+}  // namespace yr::core
