@@ -287,11 +287,12 @@ yr_code yr_flush(yr_session *session) {
     });
 }
 
-yr_code yr_http(yr_session *session, const char *method, const char *path, const char *json, int64_t timeout_ms,
-                yr_view *answer) {
+yr_code yr_http(yr_session *session, const char *method, const char *path, const char *headers, const char *json,
+                int64_t timeout_ms, yr_view *answer) {
     return Guard([&] {
         From(session).Enter();
-        HttpRequest request{Of(method), Of(path), "Content-Type: application/json\r\n", Of(json)};
+        HttpRequest request{Of(method), Of(path), std::string(Of(headers)) + "Content-Type: application/json\r\n",
+                            Of(json)};
         Required(answer, "answer");
         *answer = CopiedView(From(session).node().Api(request, After(timeout_ms)));
     });

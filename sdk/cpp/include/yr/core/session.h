@@ -67,10 +67,10 @@ YR_C_API const char *yr_info(yr_session *session, const char *name, size_t index
 /* Sends what is queued now. Otherwise it leaves with the next wait, or within about a millisecond. */
 YR_C_API yr_code yr_flush(yr_session *session);
 
-/* Makes a request to the node's HTTP API (docs/http.md); `json` is the body, if any. An error of the API is returned
- * as its code and text. */
-YR_C_API yr_code yr_http(yr_session *session, const char *method, const char *path, const char *json,
-                         int64_t timeout_ms, yr_view *answer);
+/* Makes a request to the node's HTTP API (docs/http.md); `headers` are lines that end in "\r\n", `json` is the body.
+ * An error of the API is returned as its code and text. */
+YR_C_API yr_code yr_http(yr_session *session, const char *method, const char *path, const char *headers,
+                         const char *json, int64_t timeout_ms, yr_view *answer);
 
 /* The nodes of the cluster, as JSON: [{"id": "n1", "alive": true, "capacity": {"CPU": 2000, "Memory": 4096},
  * "available": {...}, "labels": {"zone": ["a"]}}]. */
