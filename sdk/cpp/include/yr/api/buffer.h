@@ -7,7 +7,7 @@
 
 namespace YR {
 
-/// A read-only view of bytes. One from Get keeps them alive; one that is a parameter is valid until the call returns.
+/// A read-only view of bytes. One that comes from Get or as a parameter keeps them alive.
 class Buffer {
 public:
     Buffer() = default;

@@ -1,0 +1,97 @@
+// Starting and cancelling calls in the cluster.
+#include "api/cluster.h"
+#include "api/errors.h"
+#include "api/values.h"
+
+namespace YR::internal {
+namespace {
+
+// Failures that another attempt may not have.
+bool MayRetry(int code) {
+    switch (code) {
+        case ERR_USER_FUNCTION_EXCEPTION:
+        case ERR_REQUEST_BETWEEN_RUNTIME_BUS:
+        case ERR_INNER_COMMUNICATION:
+        case ERR_INSTANCE_NOT_FOUND:
+        case ERR_INSTANCE_EXITED:
+        case ERR_SHARED_MEMORY_LIMITED:
+        case ERR_OPERATE_DISK_FAILED:
+        case ERR_INSUFFICIENT_DISK_SPACE:
+            return true;
+        default:
+            return false;
+    }
+}
+
+int AskChecker(void *checker, yr_code code, const char *text) {
+    return MayRetry(code) && reinterpret_cast<decltype(InvokeOptions::retryChecker)>(checker)(Translate(code, text));
+}
+
+// hot
+Ref Start(std::shared_ptr<Runtime> runtime, yr_invocation &call, const std::string &name, const SharedOptions &options, const Arguments &args) {
+    const ArgumentsValue value(args);
+    call.arguments = *value.get();
+    if (options) {
+        call.timeout_ms = ToMilliseconds(options->timeout);
+        call.trace = options->traceId.c_str();
+        call.direct = options->bypassDatasystem;
+        if (options->retryChecker) {
+            call.retries = static_cast<uint32_t>(options->retryTimes);
+            call.retry = AskChecker;
+            call.retry_context = reinterpret_cast<void *>(options->retryChecker);
+        }
+    }
+    yr_id result;
+    Require(yr_call(runtime->session(), &call, &result));
+    if (runtime->log().Wants(Log::kDebug)) runtime->log().Write(Log::kDebug, "call " + FormatId(result) + " of " + name);
+    return Adopt(std::move(runtime), result);
+}
+
+}  // namespace
+
+FuncMeta Describe(FunctionLanguage language, const std::string &scope, const std::string &funcName) {
+    FuncMeta meta;
+    meta.language = language;
+    (language == FUNC_LANG_PYTHON ? meta.moduleName : meta.className) = scope;
+    meta.funcName = funcName;
+    return meta;
+}
+
+FuncMeta Describe(const CrossLangClass &cls) {
+    FuncMeta meta;
+    meta.language = cls.GetLangType();
+    meta.moduleName = cls.GetModuleName();
+    meta.className = cls.GetClassName();
+    meta.funcName = cls.GetFuncName();
+    return meta;
+}
+
+Ref InvokeFunction(const FuncMeta &meta, const SharedOptions &options, const Arguments &args) {
+    auto runtime = GetRuntime();
+    yr_invocation call{};
+    call.target = runtime->Define(meta, options);
+    return Start(std::move(runtime), call, meta.funcName, options, args);
+}
+
+Ref InvokeMember(const std::string &instance, const std::string &method, const SharedOptions &options, const Arguments &args) {
+    auto runtime = GetRuntime();
+    if (method.empty()) throw Exception(YR_INVALID, FUNCTION_NOT_REGISTERED_ERROR_MSG);
+    const yr_id id = runtime->InstanceId(instance);
+    yr_invocation call{};
+    Require(yr_bind(runtime->session(), &id, &call.target));
+    call.method = {method.data(), method.size()};
+    return Start(std::move(runtime), call, method, options, args);
+}
+
+void CancelCalls(const std::vector<Ref> &refs, bool isForce, bool isRecursive) {
+    CheckInitialized();
+    if (refs.empty()) throw Exception(YR_INVALID, "Cancel does not accept empty object list");
+    for (const Ref &ref : refs) {
+        if (IsLocalMode() || (ref && ref->local)) throw Exception(YR_MISUSE, "local mode does not support cancel");
+    }
+    const auto ids = IdsOf(refs);
+    const uint32_t flags = (isForce ? YR_CANCEL_FORCE : 0) | (isRecursive ? YR_CANCEL_RECURSIVE : 0);
+    Require(yr_cancel(GetRuntime()->session(), ids.data(), ids.size(), flags));
+}
+
+}  // namespace YR::internal

@@ -1,0 +1,72 @@
+// A session with the cluster, and the little that this layer keeps beside it.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+
+#include "api/log.h"
+#include "yr/api/runtime.h"
+#include "yr/core/calls.h"
+
+namespace YR {
+
+/// Finalize closes it; it is freed with the last reference or call that has it. Safe for concurrent use.
+class Runtime {
+public:
+    explicit Runtime(const Config &resolved);
+
+    yr_session *session() const { return session_.get(); }
+    const Config &config() const { return config_; }
+    internal::Log &log() { return log_; }
+    /// As yr_info; empty if there is no such fact.
+    std::string Info(const char *name) const;
+
+    yr_target Define(const internal::FuncMeta &meta, const internal::SharedOptions &options);
+
+    /// The node's id for what a program calls an instance: that id, or "<namespace>-<name>". Throws 1003.
+    yr_id InstanceId(const std::string &text);
+
+    // Instances that wait for their Group::Invoke.
+    void Record(const std::string &group, const std::string &instance);
+    bool IsRecorded(const std::string &instance);
+    std::vector<std::string> TakeRecorded(const std::string &group);
+
+private:
+    const std::unique_ptr<yr_session, void (*)(yr_session *)> session_;
+    Config config_;
+    internal::Log log_;
+
+    std::mutex mutex_;
+    std::unordered_map<std::string, yr_target> plainFunctions_;  // those without options
+    std::map<std::string, std::string> recorded_;  // instance -> group
+};
+
+namespace internal {
+
+/// One of the references that a session counts.
+struct ClusterReference : Reference {
+    ClusterReference(std::shared_ptr<Runtime> counter, std::string text);
+    ~ClusterReference();
+
+    const std::shared_ptr<Runtime> runtime;  // null if the text is no id
+};
+
+/// Takes over a reference that the C interface has handed out.
+Ref Adopt(std::shared_ptr<Runtime> runtime, const yr_id &id);
+
+std::optional<yr_id> ParseId(const std::string &text);
+inline std::string FormatId(const yr_id &id) { return {id.text, YR_ID_SIZE}; }
+
+/// Both throw 1001 for a reference that is empty or local.
+yr_id IdOf(const Ref &ref);
+std::vector<yr_id> IdsOf(const std::vector<Ref> &refs);
+
+inline int64_t ToMilliseconds(int seconds) { return seconds < 0 ? YR_FOREVER : int64_t{seconds} * S_TO_MS; }
+
+/// Whether the end of the process has finalised the library. Static destructors that tidy up then have nothing to do.
+bool ProcessIsEnding();
+
+}  // namespace internal
+}  // namespace YR

@@ -1,0 +1,56 @@
+#include "yr/api/exception.h"
+
+#include "api/errors.h"
+#include "api/text.h"
+
+namespace YR {
+
+Exception::Exception(const std::string &msg) : Exception(0, msg) {}
+Exception::Exception(int code, const std::string &msg) : Exception(code, RUNTIME_, msg) {}
+Exception::Exception(int code, int moduleCode, const std::string &msg)
+    : code_(code), module_(moduleCode), msg_(msg),
+      what_("ErrCode: " + std::to_string(code) + ", ModuleCode: " + std::to_string(moduleCode) + ", ErrMsg: " + msg) {}
+
+const char *Exception::what() const noexcept { return what_.c_str(); }
+
+Exception Exception::InvalidParamException(const std::string &msg) { return {YR_INVALID, msg}; }
+Exception Exception::UserCodeException(const std::string &msg) { return {YR_USER_ERROR, msg}; }
+Exception Exception::InnerSystemException(const std::string &msg) { return {YR_INTERNAL, msg}; }
+Exception Exception::DeserializeException(const std::string &msg) { return {YR_MALFORMED, msg}; }
+Exception Exception::InstanceIdEmptyException(const std::string &msg) { return {internal::kInstanceIdEmpty, msg}; }
+Exception Exception::GetException(const std::string &msg) { return {YR_TIMEOUT, msg}; }
+Exception Exception::IncorrectFunctionUsageException(const std::string &msg) { return {YR_MISUSE, msg}; }
+Exception Exception::IncorrectInvokeUsageException(const std::string &msg) { return {internal::kInvokeUsage, msg}; }
+
+Exception Exception::RegisterRecoverFunctionException() { return {internal::kInitUsage, "YR_RECOVER only supported member function"}; }
+
+Exception Exception::RegisterShutdownFunctionException() { return {internal::kInitUsage, "YR_SHUTDOWN only supported member function"}; }
+
+Exception Exception::RegisterFunctionException(const std::string &funcName) {
+    return {internal::kInvokeUsage, RUNTIME_INVOKE_, "YR_INVOKE function is duplicated, function name: " + funcName};
+}
+
+namespace internal {
+
+// The node has one code for a process that ended; this interface tells the causes apart.
+Exception Translate(yr_code code, const std::string &text) {
+    switch (code) {
+        case ERR_REQUEST_BETWEEN_RUNTIME_BUS:
+        case ERR_INSTANCE_EXITED:
+            if (Contains(text, "of its group has ended")) return {kGroupExit, CORE_, "instance occurs fatal error: " + text};
+            if (Contains(text, "(killed by SIG")) return {ERR_USER_FUNCTION_EXCEPTION, CORE_, text};
+            return {Contains(text, "(exit code ") ? ERR_INSTANCE_EXITED : code, CORE_, text};
+        case YR_CLOSED:
+            return {code, Contains(text, "group ins had been terminated") ? text : "already finalized: " + text};
+        default:
+            break;
+    }
+    if (code >= ERR_ROCKSDB_FAILED && code <= ERR_DATASYSTEM_FAILED) return {code, DATASYSTEM_, text};
+    if (code > ERR_PARAM_INVALID && code < YR_CODE_LOAD) {  // of scheduling
+        return {code, CORE_, StartsWith(text, "create ") ? kCreationFailed + text : text};
+    }
+    return {code, text};
+}
+
+}  // namespace internal
+}  // namespace YR

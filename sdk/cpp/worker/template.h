@@ -1,0 +1,7 @@
+// The template: a process with one thread and no user code, which forks workers as its node orders.
+// agent/launch/DESIGN.md has what the two say to each other.
+#pragma once
+
+/// Returns only in a worker, which then has its environment, directory, output files and title (over `argv`).
+/// The template itself ends when the node closes `control`.
+void ServeForks(int control, int argc, char **argv);
