@@ -50,7 +50,9 @@ void *MutableBuffer::MutableData() { return nullptr; }
 
 int64_t MutableBuffer::GetSize() { return 0; }
 
-ObjectRef<MutableBuffer> MutableBuffer::Publish() { throw Exception(YR_MISUSE, "only a buffer from CreateBuffer can be published"); }
+ObjectRef<MutableBuffer> MutableBuffer::Publish() {
+    throw Exception(YR_MISUSE, "only a buffer from CreateBuffer can be published");
+}
 
 std::shared_ptr<MutableBuffer> CreateBuffer(uint64_t size) {
     if (internal::IsLocalMode()) throw Exception(YR_MISUSE, "local mode does not support CreateBuffer");

@@ -28,7 +28,8 @@ int AskChecker(void *checker, yr_code code, const char *text) {
 }
 
 // hot
-Ref Start(std::shared_ptr<Runtime> runtime, yr_invocation &call, const std::string &name, const SharedOptions &options, const Arguments &args) {
+Ref Start(std::shared_ptr<Runtime> runtime, yr_invocation &call, const std::string &name, const SharedOptions &options,
+          const Arguments &args) {
     const ArgumentsValue value(args);
     call.arguments = *value.get();
     if (options) {
@@ -43,7 +44,8 @@ Ref Start(std::shared_ptr<Runtime> runtime, yr_invocation &call, const std::stri
     }
     yr_id result;
     Require(yr_call(runtime->session(), &call, &result));
-    if (runtime->log().Wants(Log::kDebug)) runtime->log().Write(Log::kDebug, "call " + FormatId(result) + " of " + name);
+    if (runtime->log().Wants(Log::kDebug))
+        runtime->log().Write(Log::kDebug, "call " + FormatId(result) + " of " + name);
     return Adopt(std::move(runtime), result);
 }
 
@@ -73,7 +75,8 @@ Ref InvokeFunction(const FuncMeta &meta, const SharedOptions &options, const Arg
     return Start(std::move(runtime), call, meta.funcName, options, args);
 }
 
-Ref InvokeMember(const std::string &instance, const std::string &method, const SharedOptions &options, const Arguments &args) {
+Ref InvokeMember(const std::string &instance, const std::string &method, const SharedOptions &options,
+                 const Arguments &args) {
     auto runtime = GetRuntime();
     if (method.empty()) throw Exception(YR_INVALID, FUNCTION_NOT_REGISTERED_ERROR_MSG);
     const yr_id id = runtime->InstanceId(instance);

@@ -23,7 +23,8 @@ yr_session *OpenSession(const Config &config) {
 
 }  // namespace
 
-Runtime::Runtime(const Config &resolved) : session_(OpenSession(resolved), yr_free), config_(resolved), log_(resolved, Info("job")) {
+Runtime::Runtime(const Config &resolved)
+    : session_(OpenSession(resolved), yr_free), config_(resolved), log_(resolved, Info("job")) {
     explicit_bzero(config_.privateKeyPaaswd, sizeof config_.privateKeyPaaswd);
     // What a worker calls is in the same code as what it runs.
     if (!config_.isDriver) config_.functionUrn = Info("function");
@@ -54,10 +55,13 @@ yr_target Runtime::Define(const internal::FuncMeta &meta, const internal::Shared
 
 yr_id Runtime::InstanceId(const std::string &text) {
     if (auto id = internal::ParseId(text)) return *id;
-    if (text.empty()) throw Exception::InstanceIdEmptyException("this handle has no instance; assign one from YR::Instance or YR::GetInstance");
+    if (text.empty())
+        throw Exception::InstanceIdEmptyException(
+            "this handle has no instance; assign one from YR::Instance or YR::GetInstance");
     for (size_t dash = text.find('-'); dash != text.npos; dash = text.find('-', dash + 1)) {
         yr_found found{};
-        if (yr_lookup(session(), text.c_str() + dash + 1, text.substr(0, dash).c_str(), 0, &found) == YR_OK) return found.instance;
+        if (yr_lookup(session(), text.c_str() + dash + 1, text.substr(0, dash).c_str(), 0, &found) == YR_OK)
+            return found.instance;
     }
     throw Exception(ERR_INSTANCE_NOT_FOUND, CORE_, "there is no instance " + text);
 }
@@ -100,7 +104,8 @@ std::vector<Node> Nodes() {
 
 namespace internal {
 
-ClusterReference::ClusterReference(std::shared_ptr<Runtime> counter, std::string text) : Reference{std::move(text), false}, runtime(std::move(counter)) {}
+ClusterReference::ClusterReference(std::shared_ptr<Runtime> counter, std::string text)
+    : Reference{std::move(text), false}, runtime(std::move(counter)) {}
 
 ClusterReference::~ClusterReference() {
     if (!runtime) return;
@@ -109,7 +114,9 @@ ClusterReference::~ClusterReference() {
     yr_release(runtime->session(), &counted, 1);
 }
 
-Ref Adopt(std::shared_ptr<Runtime> runtime, const yr_id &id) { return std::make_shared<ClusterReference>(std::move(runtime), FormatId(id)); }
+Ref Adopt(std::shared_ptr<Runtime> runtime, const yr_id &id) {
+    return std::make_shared<ClusterReference>(std::move(runtime), FormatId(id));
+}
 
 Ref Refer(const std::string &id, bool local) {
     CheckInitialized();
@@ -137,7 +144,8 @@ std::optional<yr_id> ParseId(const std::string &text) {
 yr_id IdOf(const Ref &ref) {
     if (!ref) throw Exception(YR_INVALID, "this ObjectRef is empty; assign one from Invoke or Put");
     if (ref->local) throw Exception(YR_INVALID, "cannot serialize local object ref");
-    if (!static_cast<const ClusterReference &>(*ref).runtime) throw Exception(YR_INVALID, "\"" + ref->id + "\" is no id of an object");
+    if (!static_cast<const ClusterReference &>(*ref).runtime)
+        throw Exception(YR_INVALID, "\"" + ref->id + "\" is no id of an object");
     yr_id id;
     ref->id.copy(id.text, YR_ID_SIZE);
     return id;

@@ -40,7 +40,7 @@ private:
 
     std::mutex mutex_;
     std::unordered_map<std::string, yr_target> plainFunctions_;  // those without options
-    std::map<std::string, std::string> recorded_;  // instance -> group
+    std::map<std::string, std::string> recorded_;                // instance -> group
 };
 
 namespace internal {

@@ -128,13 +128,15 @@ bool IsAddress(const std::string &address) {
 
 void Validate(const Config &c) {
     if (c.recycleTime < 1 || c.recycleTime > kMaxRecycleTime) {
-        throw Exception(YR_INVALID, "invalid recycleTime: " + std::to_string(c.recycleTime) + ", please set it to 1 to 3000");
+        throw Exception(YR_INVALID,
+                        "invalid recycleTime: " + std::to_string(c.recycleTime) + ", please set it to 1 to 3000");
     }
     if (c.maxConcurrencyCreateNum <= 0) throw Exception(kInitUsage, "maxConcurrencyCreateNum is required to be > 0");
     if (c.mode != Config::CLUSTER_MODE) return;
     for (const auto &urn : {c.functionUrn, c.pythonFunctionUrn, c.javaFunctionUrn}) CheckUrn(urn);
     if (!IsAddress(c.serverAddr) || !IsAddress(c.dataSystemAddr)) {
-        throw Exception(YR_INVALID, "Invalid address of datasystem or function system, \"" + c.dataSystemAddr + "\" and \"" + c.serverAddr + "\"; each is host:port, or empty");
+        throw Exception(YR_INVALID, "Invalid address of datasystem or function system, \"" + c.dataSystemAddr +
+                                        "\" and \"" + c.serverAddr + "\"; each is host:port, or empty");
     }
     if (c.enableMTLS && c.inCluster && !c.enableServerMode && !StartsWith(c.serverAddr, "http")) {
         throw Exception(YR_INVALID, "enableMTLS needs enableServerMode inside the cluster");
@@ -174,10 +176,13 @@ void AddJob(SettingList &s, const Config &c) {
     for (const auto &path : c.loadPaths) s.Add("code_path", path);
     s.Add("working_dir", "");  // C++ workers work where their code is
     if (!c.workingDir.empty()) {
-        const std::string dir = Contains(c.workingDir, "://") ? c.workingDir : std::filesystem::absolute(c.workingDir).string();
+        const std::string dir =
+            Contains(c.workingDir, "://") ? c.workingDir : std::filesystem::absolute(c.workingDir).string();
         s.Add("runtime_env", nlohmann::json{{"working_dir", dir}}.dump());
     }
-    s.Each("env.", {{kLoadPathsVariable, Join(c.loadPaths, ":")}, {kPoolVariable, std::to_string(c.threadPoolSize)}, {kLocalPoolVariable, std::to_string(c.localThreadPoolSize)}});
+    s.Each("env.", {{kLoadPathsVariable, Join(c.loadPaths, ":")},
+                    {kPoolVariable, std::to_string(c.threadPoolSize)},
+                    {kLocalPoolVariable, std::to_string(c.localThreadPoolSize)}});
     s.Text("env.YR_PYTHON_FUNCID", c.pythonFunctionUrn);
     s.Text("env.YR_JAVA_FUNCID", c.javaFunctionUrn);
     s.Each("env.", c.customEnvs);
@@ -226,7 +231,9 @@ SettingList SessionSettings(const Config &config) {
 void CheckUrn(const std::string &urn) {
     const size_t parts = Split(urn, ':').size();
     if (!urn.empty() && parts != kUrnParts) {
-        throw Exception(YR_INVALID, "Failed to split functionUrn: split num " + std::to_string(parts) + " is expected to be 7; \"" + urn + "\" is not like sn:cn:yrk:default:function:0-service-name:$latest");
+        throw Exception(YR_INVALID, "Failed to split functionUrn: split num " + std::to_string(parts) +
+                                        " is expected to be 7; \"" + urn +
+                                        "\" is not like sn:cn:yrk:default:function:0-service-name:$latest");
     }
 }
 

@@ -17,7 +17,8 @@ void OnCrash(int number) {
     void *frames[kHandlerFrames + kTraceFrames];
     const int count = backtrace(frames, kHandlerFrames + kTraceFrames);
     constexpr char heading[] = "stack trace:\n";
-    if (write(STDERR_FILENO, heading, sizeof heading - 1) > 0) backtrace_symbols_fd(frames + kHandlerFrames, count - kHandlerFrames, STDERR_FILENO);
+    if (write(STDERR_FILENO, heading, sizeof heading - 1) > 0)
+        backtrace_symbols_fd(frames + kHandlerFrames, count - kHandlerFrames, STDERR_FILENO);
     alarm(0);
     raise(number);
 }

@@ -8,7 +8,9 @@ namespace YR {
 Exception::Exception(const std::string &msg) : Exception(0, msg) {}
 Exception::Exception(int code, const std::string &msg) : Exception(code, RUNTIME_, msg) {}
 Exception::Exception(int code, int moduleCode, const std::string &msg)
-    : code_(code), module_(moduleCode), msg_(msg),
+    : code_(code),
+      module_(moduleCode),
+      msg_(msg),
       what_("ErrCode: " + std::to_string(code) + ", ModuleCode: " + std::to_string(moduleCode) + ", ErrMsg: " + msg) {}
 
 const char *Exception::what() const noexcept { return what_.c_str(); }
@@ -22,9 +24,13 @@ Exception Exception::GetException(const std::string &msg) { return {YR_TIMEOUT, 
 Exception Exception::IncorrectFunctionUsageException(const std::string &msg) { return {YR_MISUSE, msg}; }
 Exception Exception::IncorrectInvokeUsageException(const std::string &msg) { return {internal::kInvokeUsage, msg}; }
 
-Exception Exception::RegisterRecoverFunctionException() { return {internal::kInitUsage, "YR_RECOVER only supported member function"}; }
+Exception Exception::RegisterRecoverFunctionException() {
+    return {internal::kInitUsage, "YR_RECOVER only supported member function"};
+}
 
-Exception Exception::RegisterShutdownFunctionException() { return {internal::kInitUsage, "YR_SHUTDOWN only supported member function"}; }
+Exception Exception::RegisterShutdownFunctionException() {
+    return {internal::kInitUsage, "YR_SHUTDOWN only supported member function"};
+}
 
 Exception Exception::RegisterFunctionException(const std::string &funcName) {
     return {internal::kInvokeUsage, RUNTIME_INVOKE_, "YR_INVOKE function is duplicated, function name: " + funcName};
@@ -37,7 +43,8 @@ Exception Translate(yr_code code, const std::string &text) {
     switch (code) {
         case ERR_REQUEST_BETWEEN_RUNTIME_BUS:
         case ERR_INSTANCE_EXITED:
-            if (Contains(text, "of its group has ended")) return {kGroupExit, CORE_, "instance occurs fatal error: " + text};
+            if (Contains(text, "of its group has ended"))
+                return {kGroupExit, CORE_, "instance occurs fatal error: " + text};
             if (Contains(text, "(killed by SIG")) return {ERR_USER_FUNCTION_EXCEPTION, CORE_, text};
             return {Contains(text, "(exit code ") ? ERR_INSTANCE_EXITED : code, CORE_, text};
         case YR_CLOSED:

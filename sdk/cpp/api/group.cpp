@@ -10,7 +10,8 @@ namespace YR {
 void Group::Invoke() {
     const auto runtime = internal::GetRuntime();
     if (options_.timeout < NO_TIMEOUT) {
-        throw Exception(YR_INVALID, "invalid timeout of group " + name_ + ": " + std::to_string(options_.timeout) + ", please set the timeout >= -1.");
+        throw Exception(YR_INVALID, "invalid timeout of group " + name_ + ": " + std::to_string(options_.timeout) +
+                                        ", please set the timeout >= -1.");
     }
     internal::SettingList settings;
     settings.Number("timeout_ms", internal::ToMilliseconds(options_.timeout));
@@ -23,12 +24,15 @@ void Group::Invoke() {
 
 void Group::Wait() {
     const auto runtime = internal::GetRuntime();
-    const yr_code code = yr_group_wait(runtime->session(), name_.c_str(), internal::ToMilliseconds(options_.timeout), nullptr, nullptr);
+    const yr_code code =
+        yr_group_wait(runtime->session(), name_.c_str(), internal::ToMilliseconds(options_.timeout), nullptr, nullptr);
     const bool noRoom = code == YR_TIMEOUT || code == internal::kGroupFailed || code == ERR_RESOURCE_NOT_ENOUGH;
     // Nothing is made in no time, however late the program comes to ask.
     const bool late = code == YR_OK ? options_.timeout == 0 : noRoom && options_.timeout != NO_TIMEOUT;
     if (!late) return internal::Require(code);
-    throw Exception(ERR_USER_FUNCTION_EXCEPTION, CORE_, "group create timeout, unready obj ids is [" + internal::Join(members_, ", ") + "] " + (code == YR_OK ? "" : yr_error()));
+    throw Exception(ERR_USER_FUNCTION_EXCEPTION, CORE_,
+                    "group create timeout, unready obj ids is [" + internal::Join(members_, ", ") + "] " +
+                        (code == YR_OK ? "" : yr_error()));
 }
 
 void Group::Terminate() {

@@ -19,7 +19,9 @@ constexpr char kLanguageKey[] = "targetLanguage";
 
 std::string NamedId(const std::string &name, const std::string &ns) {
     const std::string id = ns + "-" + name;
-    if (id.size() > kMaxNamedId) throw Exception(YR_INVALID, "the instance id " + id + " has " + std::to_string(id.size()) + " bytes, and may have 64");
+    if (id.size() > kMaxNamedId)
+        throw Exception(YR_INVALID,
+                        "the instance id " + id + " has " + std::to_string(id.size()) + " bytes, and may have 64");
     return id;
 }
 
@@ -31,7 +33,9 @@ void Kill(Runtime &runtime, const std::string &instance, bool wait) {
     if (code != YR_NO_INSTANCE && code != YR_EXITED && code != YR_CLOSED) Require(code);
 }
 
-bool IsText(const msgpack::object &value) { return value.type == msgpack::type::STR || value.type == msgpack::type::BIN; }
+bool IsText(const msgpack::object &value) {
+    return value.type == msgpack::type::STR || value.type == msgpack::type::BIN;
+}
 
 }  // namespace
 
@@ -77,7 +81,8 @@ Handle Handle::Create(const FuncMeta &meta, const SharedOptions &shared, const A
 
 Handle Handle::CreateLocal(const FuncMeta &meta, const SharedOptions &options, LocalCall factory) {
     if (IsRange(OrDefault(options))) throw Exception(YR_MISUSE, "local mode does not support instanceRange");
-    Handle handle(GetLocalModeRuntime()->Create(std::move(factory), meta.name.empty() ? "" : NamedId(meta.name, meta.ns)));
+    Handle handle(
+        GetLocalModeRuntime()->Create(std::move(factory), meta.name.empty() ? "" : NamedId(meta.name, meta.ns)));
     handle.local_ = true;
     return handle;
 }
@@ -94,7 +99,8 @@ Handle Handle::Find(const std::string &name, const std::string &ns, int timeoutS
         return handle;
     }
     yr_found found{};
-    const yr_code code = yr_lookup(GetRuntime()->session(), name.c_str(), space.c_str(), ToMilliseconds(timeoutSec), &found);
+    const yr_code code =
+        yr_lookup(GetRuntime()->session(), name.c_str(), space.c_str(), ToMilliseconds(timeoutSec), &found);
     if (code == YR_NO_INSTANCE) throw notFound;
     Require(code);
     handle.id_ = FormatId(found.instance);
@@ -117,7 +123,8 @@ std::string Handle::Await() const {
     if (runtime->IsRecorded(id_)) return id_;
     const yr_id id = runtime->InstanceId(Callee());
     yr_id real = id;
-    if (runtime->Info("instance") != FormatId(id)) Require(yr_instance_wait(runtime->session(), &id, YR_FOREVER, &real));
+    if (runtime->Info("instance") != FormatId(id))
+        Require(yr_instance_wait(runtime->session(), &id, YR_FOREVER, &real));
     return FormatId(real);
 }
 
@@ -138,7 +145,9 @@ std::vector<std::string> Handle::MemberIds(int timeoutSec) const {
 
 std::vector<Handle> Handle::Members(int timeoutSec) const {
     THROW_WHEN_IS_NOT_RANGE(!range_.empty());
-    if (timeoutSec < NO_TIMEOUT) throw Exception(YR_INVALID, "invalid timeout of GetInstances: " + std::to_string(timeoutSec) + ", please set the timeout >= -1.");
+    if (timeoutSec < NO_TIMEOUT)
+        throw Exception(YR_INVALID, "invalid timeout of GetInstances: " + std::to_string(timeoutSec) +
+                                        ", please set the timeout >= -1.");
     Handle member = *this;
     member.range_.clear();
     member.members_.clear();
@@ -181,7 +190,9 @@ FormattedMap Handle::Export() const {
 
 FormattedMap Handle::Pack() const {
     if (local_ && !IsLocalMode()) throw Exception(YR_INVALID, "cannot serialize the handle of a local instance");
-    FormattedMap fields{{INSTANCE_KEY, key_}, {CLASS_NAME, class_}, {FUNCTION_URN, urn_}, {NEED_ORDER, ordered_ ? "true" : "false"}, {GROUP_NAME, range_}, {kLanguageKey, language_}};
+    FormattedMap fields{{INSTANCE_KEY, key_}, {CLASS_NAME, class_},
+                        {FUNCTION_URN, urn_}, {NEED_ORDER, ordered_ ? "true" : "false"},
+                        {GROUP_NAME, range_}, {kLanguageKey, language_}};
     if (range_.empty()) {
         fields[INSTANCE_ID] = mayBeAlias_ ? Await() : id_;
     } else {

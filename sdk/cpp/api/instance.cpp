@@ -25,7 +25,8 @@ void ReportFailure(const char *what, F &&run) {
 }  // namespace
 
 Exception NotRegistered(const std::string &name) {
-    return Exception::UserCodeException(name + " is not found in FunctionHelper, check if func is decorated by YR_INVOKE");
+    return Exception::UserCodeException(name +
+                                        " is not found in FunctionHelper, check if func is decorated by YR_INVOKE");
 }
 
 bool HostedInstance::Recover(const ClassType &type) {
@@ -35,8 +36,10 @@ bool HostedInstance::Recover(const ClassType &type) {
 void HostedInstance::Adopt(void *object, const ClassType &type) {
     if (!object) throw Exception::InstanceIdEmptyException("the factory of " + TypeName(type.type) + " returned null");
     Replace({object, &type});
-    if (std::atoi(runtime_.Info("recover_retry_times").c_str()) > 0 && FunctionManager::Singleton().GetCheckpointFunction(type.type)) {
-        ReportFailure("The new instance was not saved, so a restart runs its factory again", [&] { Save(DEFAULT_SAVE_LOAD_STATE_TIMEOUT); });
+    if (std::atoi(runtime_.Info("recover_retry_times").c_str()) > 0 &&
+        FunctionManager::Singleton().GetCheckpointFunction(type.type)) {
+        ReportFailure("The new instance was not saved, so a restart runs its factory again",
+                      [&] { Save(DEFAULT_SAVE_LOAD_STATE_TIMEOUT); });
     }
 }
 
@@ -44,10 +47,13 @@ void HostedInstance::Adopt(void *object, const ClassType &type) {
 HostedInstance::Method HostedInstance::Find(const std::string &name) {
     std::lock_guard lock(mutex_);
     if (auto known = methods_.find(name); known != methods_.end()) return known->second;
-    const auto *function = object_.type ? FunctionManager::Singleton().GetInstanceFunction(name, *object_.type) : nullptr;
+    const auto *function =
+        object_.type ? FunctionManager::Singleton().GetInstanceFunction(name, *object_.type) : nullptr;
     if (!function) throw NotRegistered(name);
     void *self = CastObject(object_.pointer, *object_.type, *function->owner);
-    if (!self) throw Exception::UserCodeException("failed to invoke " + name + ": this instance is a " + TypeName(object_.type->type));
+    if (!self)
+        throw Exception::UserCodeException("failed to invoke " + name + ": this instance is a " +
+                                           TypeName(object_.type->type));
     return methods_[name] = {function, self};
 }
 
@@ -56,13 +62,15 @@ void HostedInstance::Save(int timeoutSec) {
     const auto checkpoint = FunctionManager::Singleton().GetCheckpointFunction(object.type->type);
     if (!checkpoint) throw NotRegistered(TypeName(object.type->type) + " checkpoint func");
     Output state = checkpoint(object.pointer);
-    Require(yr_state_save(runtime_.session(), runtime_.Info("instance").c_str(), state.packed.data(), state.packed.size(), ToMilliseconds(timeoutSec)));
+    Require(yr_state_save(runtime_.session(), runtime_.Info("instance").c_str(), state.packed.data(),
+                          state.packed.size(), ToMilliseconds(timeoutSec)));
     std::lock_guard lock(mutex_);
     savedRefs_.swap(state.nested);
 }
 
 void HostedInstance::Load(int timeoutSec) {
-    if (!Restore(*Existing("LoadState").type, timeoutSec)) throw Exception(ERR_INSTANCE_NOT_FOUND, "this instance has saved no state; call YR::SaveState first");
+    if (!Restore(*Existing("LoadState").type, timeoutSec))
+        throw Exception(ERR_INSTANCE_NOT_FOUND, "this instance has saved no state; call YR::SaveState first");
 }
 
 bool HostedInstance::Restore(const ClassType &type, int timeoutSec) {
@@ -88,7 +96,8 @@ bool HostedInstance::Restore(const ClassType &type, int timeoutSec) {
 void HostedInstance::ShutDown(int graceSec, bool save) {
     const Object object = Current();
     if (!object.pointer) return;
-    if (save) ReportFailure("Failed to save the instance, which goes on elsewhere", [&] { Save(std::max(1, graceSec)); });
+    if (save)
+        ReportFailure("Failed to save the instance, which goes on elsewhere", [&] { Save(std::max(1, graceSec)); });
     ReportFailure("Failed to invoke shutdown function", [&] {
         RunHook(FunctionManager::Singleton().GetShutdownFunction(*object.type), object.pointer, *object.type, graceSec);
     });
@@ -101,7 +110,8 @@ HostedInstance::Object HostedInstance::Current() {
 
 HostedInstance::Object HostedInstance::Existing(const char *operation) {
     const Object object = Current();
-    if (!object.pointer) throw Exception(YR_MISUSE, std::string(operation) + " is only supported in member functions of an instance");
+    if (!object.pointer)
+        throw Exception(YR_MISUSE, std::string(operation) + " is only supported in member functions of an instance");
     return object;
 }
 

@@ -22,13 +22,15 @@ constexpr size_t kMaxSymbolBytes = 256 << 20;
 bool RegistersFunctions(const std::string &path) {
     std::ifstream file(path, std::ios::binary);
     const auto read = [&](void *into, size_t size, uint64_t offset) {
-        return bool(file.seekg(static_cast<std::streamoff>(offset)).read(static_cast<char *>(into), static_cast<std::streamsize>(size)));
+        return bool(file.seekg(static_cast<std::streamoff>(offset))
+                        .read(static_cast<char *>(into), static_cast<std::streamsize>(size)));
     };
     Elf64_Ehdr header{};
     if (!read(&header, sizeof header, 0) || std::memcmp(header.e_ident, ELFMAG, SELFMAG) != 0) return false;
     Elf64_Shdr section{};
     for (size_t i = 0; i < header.e_shnum && read(&section, sizeof section, header.e_shoff + i * sizeof section); ++i) {
-        if (section.sh_type != SHT_STRTAB || !(section.sh_flags & SHF_ALLOC) || section.sh_size > kMaxSymbolBytes) continue;
+        if (section.sh_type != SHT_STRTAB || !(section.sh_flags & SHF_ALLOC) || section.sh_size > kMaxSymbolBytes)
+            continue;
         std::string names(section.sh_size, '\0');
         return read(names.data(), names.size(), section.sh_offset) && Contains(names, kAbiPrefix);
     }
@@ -42,8 +44,10 @@ std::vector<std::string> LibrariesIn(const std::vector<std::string> &paths, Log 
     for (const std::string &path : paths) {
         std::error_code error;
         std::vector<std::string> files{path};
-        for (fs::directory_iterator entry(path, error), end; !error && entry != end; entry.increment(error)) files.push_back(entry->path());
-        if (error && error != std::errc::not_a_directory) log.Write(Log::kWarn, "code path " + path + ": " + error.message());
+        for (fs::directory_iterator entry(path, error), end; !error && entry != end; entry.increment(error))
+            files.push_back(entry->path());
+        if (error && error != std::errc::not_a_directory)
+            log.Write(Log::kWarn, "code path " + path + ": " + error.message());
         std::sort(files.begin(), files.end());
         for (const std::string &file : files) {
             if (EndsWith(file, ".so") && fs::is_regular_file(file, error)) libraries.push_back(file);
@@ -58,7 +62,9 @@ void LoadLibrary(const std::string &path) {
     if (!dlopen(path.c_str(), RTLD_LAZY | RTLD_GLOBAL)) error = dlerror();
     registrationError = nullptr;
     if (Contains(error, kAbiPrefix)) {
-        error += "; it was built for another ABI: compile it with this SDK's headers and libstdc++, without _GLIBCXX_USE_CXX11_ABI=0 and _GLIBCXX_DEBUG";
+        error +=
+            "; it was built for another ABI: compile it with this SDK's headers and libstdc++, without "
+            "_GLIBCXX_USE_CXX11_ABI=0 and _GLIBCXX_DEBUG";
     }
     if (!error.empty()) throw Exception(YR_CODE_LOAD, "path: " + path + ", error: " + error);
 }
@@ -74,14 +80,18 @@ void LoadLibraries(Runtime &runtime) {
         const auto paths = Split(Variable(variable), ':');
         libraries = LibrariesIn(paths, runtime.log());
         if (variable == jobPaths) {  // a Python or Java program has libraries that only its own language can load
-            libraries.erase(std::remove_if(libraries.begin(), libraries.end(), std::not_fn(RegistersFunctions)), libraries.end());
+            libraries.erase(std::remove_if(libraries.begin(), libraries.end(), std::not_fn(RegistersFunctions)),
+                            libraries.end());
         }
         for (const auto &path : paths) {
             if (std::find(searched.begin(), searched.end(), path) == searched.end()) searched.push_back(path);
         }
     }
     if (libraries.empty()) {
-        throw Exception(YR_CODE_LOAD, "cannot find shared library file. Node " + runtime.Info("node") + " has none in [" + Join(searched, ", ") + "]; build the functions as a shared library, and name its directory with --codePath, Config::loadPaths or codePath in services.yaml");
+        throw Exception(YR_CODE_LOAD, "cannot find shared library file. Node " + runtime.Info("node") +
+                                          " has none in [" + Join(searched, ", ") +
+                                          "]; build the functions as a shared library, and name its directory with "
+                                          "--codePath, Config::loadPaths or codePath in services.yaml");
     }
     for (const std::string &library : libraries) LoadLibrary(library);
 }

@@ -39,7 +39,9 @@ Process *&Self() {
     return process;
 }
 
-Exception NotInitialized() { return {internal::kInitUsage, "the current yr init status is abnormal, please init YR first"}; }
+Exception NotInitialized() {
+    return {internal::kInitUsage, "the current yr init status is abnormal, please init YR first"};
+}
 
 // `changing` is held.
 void EndJob(Process &p) {
@@ -79,7 +81,8 @@ ClientInfo Init(const Config &conf, int argc, char **argv) {
     if (config.mode == Config::CLUSTER_MODE) {
         cluster = std::make_shared<Runtime>(config);
         p.info = {cluster->Info("job"), yr_version(), cluster->Info("server_version")};
-        cluster->log().Write(config.isDriver ? internal::Log::kInfo : internal::Log::kDebug, "yr " + p.info.version + " is connected to node " + cluster->Info("node"));
+        cluster->log().Write(config.isDriver ? internal::Log::kInfo : internal::Log::kDebug,
+                             "yr " + p.info.version + " is connected to node " + cluster->Info("node"));
     } else {
         p.info = {"job-" + internal::RandomHex(), yr_version(), ""};
         internal::Log(config, p.info.jobId).Write(internal::Log::kInfo, "yr " + p.info.version + " is in local mode");
@@ -139,7 +142,8 @@ std::shared_ptr<Runtime> GetRuntime() {
     Process &p = *Self();
     std::lock_guard lock(p.mutex);
     if (p.cluster) return p.cluster;
-    if (p.local) throw Exception::IncorrectFunctionUsageException("local mode does not support this; it needs CLUSTER_MODE");
+    if (p.local)
+        throw Exception::IncorrectFunctionUsageException("local mode does not support this; it needs CLUSTER_MODE");
     throw NotInitialized();
 }
 

@@ -17,7 +17,8 @@
 namespace YR::internal {
 
 struct LocalObject : Reference {
-    LocalObject(std::string name, std::shared_ptr<LocalModeRuntime::State> owner) : Reference{std::move(name), true}, home(std::move(owner)) {}
+    LocalObject(std::string name, std::shared_ptr<LocalModeRuntime::State> owner)
+        : Reference{std::move(name), true}, home(std::move(owner)) {}
     ~LocalObject();
 
     const std::shared_ptr<LocalModeRuntime::State> home;
@@ -67,7 +68,8 @@ LocalObject &AsLocal(const Ref &ref) { return static_cast<LocalObject &>(*ref); 
 // Takes the call and the instance, so that both are let go before anybody sees the result.
 std::shared_ptr<void> Execute(LocalCall call, Ref instance) {
     const std::shared_ptr<void> self = instance ? LocalValue(instance) : nullptr;
-    if (instance && !self) throw Exception::InstanceIdEmptyException("the factory of instance " + instance->id + " returned null");
+    if (instance && !self)
+        throw Exception::InstanceIdEmptyException("the factory of instance " + instance->id + " returned null");
     for (LocalArgument &arg : call.args) {
         if (arg.ref) arg.value = arg.copy(LocalValue(arg.ref).get());
     }
@@ -78,7 +80,8 @@ std::shared_ptr<void> Execute(LocalCall call, Ref instance) {
 
 LocalObject::~LocalObject() {
     std::lock_guard lock(home->mutex);
-    if (auto entry = home->objects.find(id); entry != home->objects.end() && entry->second.expired()) home->objects.erase(entry);
+    if (auto entry = home->objects.find(id); entry != home->objects.end() && entry->second.expired())
+        home->objects.erase(entry);
 }
 
 std::shared_ptr<LocalObject> LocalModeRuntime::State::NewObject() {
@@ -100,9 +103,11 @@ void LocalModeRuntime::State::Settle(LocalObject &object, std::shared_ptr<void> 
 }
 
 void LocalModeRuntime::State::Admit(const LocalCall &call) const {
-    if (maxThreads == 0) throw Exception(YR_INVALID, "cannot submit task to empty thread pool; set Config::localThreadPoolSize");
+    if (maxThreads == 0)
+        throw Exception(YR_INVALID, "cannot submit task to empty thread pool; set Config::localThreadPoolSize");
     for (const LocalArgument &arg : call.args) {
-        if (arg.copy && !(arg.ref && arg.ref->local)) throw Exception(YR_INVALID, "cannot pass cluster object ref as local invoke args");
+        if (arg.copy && !(arg.ref && arg.ref->local))
+            throw Exception(YR_INVALID, "cannot pass cluster object ref as local invoke args");
     }
 }
 

@@ -26,9 +26,13 @@ void Gzip(const std::string &path) {
 }  // namespace
 
 Log::Log(const Config &config, const std::string &job)
-    : maxBytes_(static_cast<long>(config.maxLogSizeMb) << 20), maxFiles_(config.maxLogFileNum), compress_(config.logCompress), utc_(Variable("YR_LOG_USE_UTC_TIME") == "true") {
+    : maxBytes_(static_cast<long>(config.maxLogSizeMb) << 20),
+      maxFiles_(config.maxLogFileNum),
+      compress_(config.logCompress),
+      utc_(Variable("YR_LOG_USE_UTC_TIME") == "true") {
     const std::string prefix = Variable("YR_LOG_PREFIX");
-    const std::string name = (prefix.empty() ? "" : prefix + "_") + job + "-" + (config.isDriver ? "driver" : Variable("YR_RUNTIME_ID"));
+    const std::string name =
+        (prefix.empty() ? "" : prefix + "_") + job + "-" + (config.isDriver ? "driver" : Variable("YR_RUNTIME_ID"));
     std::error_code ignored;
     stem_ = std::filesystem::absolute(config.logDir.empty() ? "." : config.logDir, ignored) / name;
     for (Level level : {kDebug, kWarn, kError}) {

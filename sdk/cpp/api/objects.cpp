@@ -32,7 +32,8 @@ public:
     Buffer Bytes() override {
         const void *bytes = nullptr;
         size_t size = 0;
-        if (owned_.kind == YR_KIND_MSGPACK && !yr_plain_bytes(owned_.whole.data, owned_.whole.size, &bytes, &size)) return {owned_.data, owned_.size, Keep()};
+        if (owned_.kind == YR_KIND_MSGPACK && !yr_plain_bytes(owned_.whole.data, owned_.whole.size, &bytes, &size))
+            return {owned_.data, owned_.size, Keep()};
         return ViewInput::Bytes();
     }
 
@@ -56,7 +57,10 @@ struct Reading {
 
     // The node knows that these will never be there, so nobody has waited for the timeout.
     Exception Missing(const std::vector<Ref> &refs, const std::string &why) const {
-        return {YR_TIMEOUT, DATASYSTEM_, "Get timeout " + std::to_string(ToMilliseconds(timeoutSec)) + "ms. " + (refs.size() == count ? "all" : "partial") + " failed: (" + std::to_string(refs.size()) + "). " + Listed(refs) + " " + why};
+        return {YR_TIMEOUT, DATASYSTEM_,
+                "Get timeout " + std::to_string(ToMilliseconds(timeoutSec)) + "ms. " +
+                    (refs.size() == count ? "all" : "partial") + " failed: (" + std::to_string(refs.size()) + "). " +
+                    Listed(refs) + " " + why};
     }
 
     static std::string Listed(const std::vector<Ref> &refs) {
@@ -76,11 +80,13 @@ Exception DependencyFailed(yr_session *session, const std::string &text) {
         if (code != YR_OK && code != YR_TIMEOUT && code != YR_STORE_ERROR) inner = Translate(code, yr_error()).Code();
         yr_view_release(&view);
     }
-    return {kDependencyFailed, "dependency request failed, request id: " + (id ? argument : "unknown") + ", internal code: " + std::to_string(inner) + ", internal msg: " + text};
+    return {kDependencyFailed, "dependency request failed, request id: " + (id ? argument : "unknown") +
+                                   ", internal code: " + std::to_string(inner) + ", internal msg: " + text};
 }
 
 // hot. Without a decoder it only throws what the object has failed with. `failed` are those that share its fate.
-std::shared_ptr<void> Fetch(const Ref &ref, int64_t timeoutMs, Decoder decode, const Reading &reading, const std::vector<Ref> *failed = nullptr) {
+std::shared_ptr<void> Fetch(const Ref &ref, int64_t timeoutMs, Decoder decode, const Reading &reading,
+                            const std::vector<Ref> *failed = nullptr) {
     if (ref && ref->local) {
         if (AwaitLocal({ref}, 1, 0, timeoutMs)[0] == YR_PENDING) throw reading.Late({ref});
         return LocalValue(ref);
@@ -89,10 +95,14 @@ std::shared_ptr<void> Fetch(const Ref &ref, int64_t timeoutMs, Decoder decode, c
     const auto runtime = GetRuntime();
     yr_view view{};
     switch (const yr_code code = yr_get(runtime->session(), &id, timeoutMs, &view)) {
-        case YR_TIMEOUT: throw reading.Late({ref});
-        case YR_STORE_ERROR: throw reading.Missing(failed ? *failed : std::vector<Ref>{ref}, yr_error());
-        case kDependencyFailed: throw DependencyFailed(runtime->session(), yr_error());
-        default: Require(code);
+        case YR_TIMEOUT:
+            throw reading.Late({ref});
+        case YR_STORE_ERROR:
+            throw reading.Missing(failed ? *failed : std::vector<Ref>{ref}, yr_error());
+        case kDependencyFailed:
+            throw DependencyFailed(runtime->session(), yr_error());
+        default:
+            Require(code);
     }
     ObjectInput input(view);
     return decode ? decode(input) : nullptr;
@@ -111,7 +121,8 @@ std::vector<uint8_t> Await(const std::vector<Ref> &refs, size_t least, uint32_t 
 
 void CheckGetTimeout(int timeoutSec) {
     CheckInitialized();
-    if (timeoutSec < NO_TIMEOUT) throw Exception(YR_INVALID, "get config timeout (" + std::to_string(timeoutSec) + " s) is invalid");
+    if (timeoutSec < NO_TIMEOUT)
+        throw Exception(YR_INVALID, "get config timeout (" + std::to_string(timeoutSec) + " s) is invalid");
 }
 
 Exception BadWaitTimeout() { return {YR_INVALID, "timeout should be larger than 0 or be -1"}; }
@@ -131,11 +142,13 @@ std::shared_ptr<void> GetObject(const Ref &ref, int timeoutSec, Decoder decode) 
     return Fetch(ref, ToMilliseconds(timeoutSec), decode, {timeoutSec});
 }
 
-std::vector<std::shared_ptr<void>> GetObjects(const std::vector<Ref> &refs, int timeoutSec, bool allowPartial, Decoder decode) {
+std::vector<std::shared_ptr<void>> GetObjects(const std::vector<Ref> &refs, int timeoutSec, bool allowPartial,
+                                              Decoder decode) {
     CheckGetTimeout(timeoutSec);
     if (refs.empty()) throw Exception(YR_INVALID, "Get does not accept empty object list");
     const Reading reading{timeoutSec, allowPartial, refs.size()};
-    const auto states = Await(refs, refs.size(), YR_WAIT_FETCH | (allowPartial ? 0 : YR_WAIT_UNTIL_FAILURE), ToMilliseconds(timeoutSec));
+    const auto states = Await(refs, refs.size(), YR_WAIT_FETCH | (allowPartial ? 0 : YR_WAIT_UNTIL_FAILURE),
+                              ToMilliseconds(timeoutSec));
     std::vector<Ref> failed, late;
     for (size_t i = 0; i < refs.size(); ++i) {
         if (states[i] != YR_READY) (states[i] == YR_FAILED ? failed : late).push_back(refs[i]);
@@ -180,7 +193,9 @@ std::vector<Ref> WaitObjects(std::vector<Ref> &refs, size_t waitNum, int timeout
             (states[i] == YR_PENDING ? pending : ended).push_back(std::move(refs[i]));
         }
         refs = std::move(pending);
-        waitMs = timeoutSec == NO_TIMEOUT ? YR_FOREVER : std::max<int64_t>(0, ceil<milliseconds>(deadline - steady_clock::now()).count());
+        waitMs = timeoutSec == NO_TIMEOUT
+                     ? YR_FOREVER
+                     : std::max<int64_t>(0, ceil<milliseconds>(deadline - steady_clock::now()).count());
         if (waitMs == 0) break;
     }
     if (failed) Fetch(failed, YR_FOREVER, nullptr, {timeoutSec});
@@ -189,7 +204,8 @@ std::vector<Ref> WaitObjects(std::vector<Ref> &refs, size_t waitNum, int timeout
 
 bool HasRepeat(const std::vector<Ref> &refs) {
     std::unordered_set<std::string_view> seen(refs.size());
-    return !std::all_of(refs.begin(), refs.end(), [&](const Ref &ref) { return seen.insert(ref ? std::string_view(ref->id) : "").second; });
+    return !std::all_of(refs.begin(), refs.end(),
+                        [&](const Ref &ref) { return seen.insert(ref ? std::string_view(ref->id) : "").second; });
 }
 
 }  // namespace YR::internal

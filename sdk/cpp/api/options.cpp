@@ -8,7 +8,8 @@ namespace {
 
 void CheckLimit(const char *name, int limit, int request) {
     if (limit < 0 || (limit > 0 && limit < request)) {
-        throw Exception(YR_INVALID, std::string("invalid opts ") + name + "Limit: " + std::to_string(limit) + ", please set it to 0 or to at least " + name);
+        throw Exception(YR_INVALID, std::string("invalid opts ") + name + "Limit: " + std::to_string(limit) +
+                                        ", please set it to 0 or to at least " + name);
     }
 }
 
@@ -16,15 +17,21 @@ void CheckLimit(const char *name, int limit, int request) {
 
 void InvokeOptions::CheckOptionsValid() {
     if (retryTimes > MAX_OPTIONS_RETRY_TIME) {
-        throw Exception(YR_INVALID, "invalid opts retryTimes: " + std::to_string(retryTimes) + ", please set it to 0 to 10");
+        throw Exception(YR_INVALID,
+                        "invalid opts retryTimes: " + std::to_string(retryTimes) + ", please set it to 0 to 10");
     }
     if (retryChecker && retryTimes == 0) std::fputs("yr: retryChecker has no effect while retryTimes is 0\n", stderr);
     if (internal::IsRange(*this)) {
         if (instanceRange.min <= 0 || instanceRange.max < instanceRange.min) {
-            throw Exception(YR_INVALID, "invalid instanceRange, min is: " + std::to_string(instanceRange.min) + ", max is: " + std::to_string(instanceRange.max) + ", please set the min and the max as follows: max = min = -1 or max >= min > 0.");
+            throw Exception(YR_INVALID,
+                            "invalid instanceRange, min is: " + std::to_string(instanceRange.min) +
+                                ", max is: " + std::to_string(instanceRange.max) +
+                                ", please set the min and the max as follows: max = min = -1 or max >= min > 0.");
         }
         if (!groupName.empty()) {
-            throw Exception(YR_INVALID, "gang scheduling and range scheduling cannot be used at the same time, please set groupName or instanceRange");
+            throw Exception(YR_INVALID,
+                            "gang scheduling and range scheduling cannot be used at the same time, please set "
+                            "groupName or instanceRange");
         }
     }
     CheckLimit("cpu", cpuLimit, cpu);
@@ -56,13 +63,24 @@ std::string Respell(const std::string &word, Spellings spellings, const char *re
 void AddRule(SettingList &s, const Affinity &rule) {
     constexpr char unknown[] = "affinity kind or type not supported";
     const auto kind = Respell(rule.GetAffinityKind(), {{RESOURCE, "resource"}, {INSTANCE, "instance"}}, unknown);
-    const auto type = Respell(rule.GetAffinityType(), {{PREFERRED, "preferred"}, {PREFERRED_ANTI, "preferred_anti"}, {REQUIRED, "required"}, {REQUIRED_ANTI, "required_anti"}}, unknown);
+    const auto type = Respell(rule.GetAffinityType(),
+                              {{PREFERRED, "preferred"},
+                               {PREFERRED_ANTI, "preferred_anti"},
+                               {REQUIRED, "required"},
+                               {REQUIRED_ANTI, "required_anti"}},
+                              unknown);
     s.Add("affinity", kind + " " + type);
     if (const std::string scope = rule.GetAffinityScope(); !scope.empty()) {
-        s.Add("affinity.scope", Respell(scope, {{AFFINITYSCOPE_POD, "pod"}, {AFFINITYSCOPE_NODE, "node"}}, "affinity scope not supported"));
+        s.Add("affinity.scope", Respell(scope, {{AFFINITYSCOPE_POD, "pod"}, {AFFINITYSCOPE_NODE, "node"}},
+                                        "affinity scope not supported"));
     }
     for (const LabelOperator &test : rule.GetLabelOperators()) {
-        const auto op = Respell(test.GetOperatorType(), {{LABEL_IN, "in"}, {LABEL_NOT_IN, "not_in"}, {LABEL_EXISTS, "exists"}, {LABEL_DOES_NOT_EXIST, "not_exists"}}, "label type not supported");
+        const auto op = Respell(test.GetOperatorType(),
+                                {{LABEL_IN, "in"},
+                                 {LABEL_NOT_IN, "not_in"},
+                                 {LABEL_EXISTS, "exists"},
+                                 {LABEL_DOES_NOT_EXIST, "not_exists"}},
+                                "label type not supported");
         s.Add("affinity." + op, test.GetKey());
         for (const auto &value : test.GetValues()) s.Add("affinity.value", value);
     }
@@ -96,7 +114,8 @@ SettingList CommonSettings(const Config &config, const FuncMeta &meta, const Inv
     if (meta.funcName.empty()) throw Exception(YR_INVALID, FUNCTION_NOT_REGISTERED_ERROR_MSG);
     CheckUrn(meta.funcUrn);
     if (o.recoverRetryTimes < 0) {
-        throw Exception(YR_INVALID, "invalid opts recoverRetryTimes: " + std::to_string(o.recoverRetryTimes) + ", please set it to 0 or more");
+        throw Exception(YR_INVALID, "invalid opts recoverRetryTimes: " + std::to_string(o.recoverRetryTimes) +
+                                        ", please set it to 0 or more");
     }
     SettingList s;
     s.Add("language", LanguageName(meta.language));
@@ -118,7 +137,8 @@ std::string Extension(const InvokeOptions &o, const std::string &name) {
 }  // namespace
 
 SharedOptions CheckOptions(InvokeOptions options, bool stateful) {
-    if (stateful && options.retryChecker) throw Exception(YR_INVALID, "retry checker is not yet supported for stateful functions");
+    if (stateful && options.retryChecker)
+        throw Exception(YR_INVALID, "retry checker is not yet supported for stateful functions");
     options.CheckOptionsValid();
     return std::make_shared<InvokeOptions>(std::move(options));
 }
@@ -128,7 +148,9 @@ const InvokeOptions &OrDefault(const SharedOptions &options) {
     return options ? *options : *defaults;
 }
 
-bool IsRange(const InvokeOptions &o) { return o.instanceRange.min != DEFAULT_INSTANCE_RANGE_NUM || o.instanceRange.max != DEFAULT_INSTANCE_RANGE_NUM; }
+bool IsRange(const InvokeOptions &o) {
+    return o.instanceRange.min != DEFAULT_INSTANCE_RANGE_NUM || o.instanceRange.max != DEFAULT_INSTANCE_RANGE_NUM;
+}
 
 bool IsOrdered(const InvokeOptions &o) {
     const std::string concurrency = Extension(o, CONCURRENCY_KEY);
@@ -173,13 +195,16 @@ SettingList RangeSettings(const InvokeOptions &o) {
     const InstanceRange &range = o.instanceRange;
     const int64_t timeout = range.rangeOpts.timeout;
     if (range.step <= 0) {
-        throw Exception(YR_INVALID, "invalid instanceRange step, step is: " + std::to_string(range.step) + ", please set the step > 0.");
+        throw Exception(YR_INVALID, "invalid instanceRange step, step is: " + std::to_string(range.step) +
+                                        ", please set the step > 0.");
     }
     if (timeout < NO_TIMEOUT) {
-        throw Exception(YR_INVALID, "invalid instanceRange timeout, timeout is: " + std::to_string(timeout) + ", please set the timeout >= -1.");
+        throw Exception(YR_INVALID, "invalid instanceRange timeout, timeout is: " + std::to_string(timeout) +
+                                        ", please set the timeout >= -1.");
     }
     if (range.max > YR_GROUP_MAX) throw Exception(YR_INVALID, "invalid instanceRange, please set the max <= 256.");
-    if (Extension(o, "lifecycle") == "detached") throw Exception(YR_INVALID, "the instances of a range cannot be detached");
+    if (Extension(o, "lifecycle") == "detached")
+        throw Exception(YR_INVALID, "the instances of a range cannot be detached");
     SettingList s;
     s.Number("min", range.min);
     s.Number("max", range.max);

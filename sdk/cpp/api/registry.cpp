@@ -93,7 +93,8 @@ void FunctionManager::Add(RegisteredFunction function) {
     const std::string name = function.name;
     const std::type_index owner = function.owner ? function.owner->type : typeid(void);
     auto &table = function.owner ? tables_->members : tables_->functions;
-    if (table.count(name) != 0 || !tables_->names.try_emplace({function.address.words[0], function.address.words[1], owner}, name).second) {
+    if (table.count(name) != 0 ||
+        !tables_->names.try_emplace({function.address.words[0], function.address.words[1], owner}, name).second) {
         if (!registrationError) throw Exception::RegisterFunctionException(name);
         *registrationError = Exception::RegisterFunctionException(name).Msg();
         return;
@@ -127,9 +128,7 @@ const std::string &FunctionManager::NameOf(const std::type_info &owner, Address 
     return found == tables_->names.end() ? tables_->noName : found->second;
 }
 
-std::string FunctionManager::GetClassName(const std::type_info &type) const {
-return tables_->Of(type).name;
-}
+std::string FunctionManager::GetClassName(const std::type_info &type) const { return tables_->Of(type).name; }
 
 const RegisteredFunction *FunctionManager::GetNormalFunction(const std::string &name) const {
     std::shared_lock lock(tables_->mutex);
@@ -149,14 +148,20 @@ const RegisteredFunction *FunctionManager::GetInstanceFunction(const std::string
     std::shared_lock lock(tables_->mutex);
     const RegisteredFunction *nearest = nullptr;
     for (const auto &[key, member] : tables_->members) {
-        if (EndsWith(key, "::" + name) && Derives(type, *member.owner) && (!nearest || Derives(*member.owner, *nearest->owner))) nearest = &member;
+        if (EndsWith(key, "::" + name) && Derives(type, *member.owner) &&
+            (!nearest || Derives(*member.owner, *nearest->owner)))
+            nearest = &member;
     }
     return nearest;
 }
 
-CheckpointFunction FunctionManager::GetCheckpointFunction(const std::type_info &type) const { return tables_->Of(type).checkpoint; }
+CheckpointFunction FunctionManager::GetCheckpointFunction(const std::type_info &type) const {
+    return tables_->Of(type).checkpoint;
+}
 
-RecoverFunction FunctionManager::GetRecoverFunction(const std::type_info &type) const { return tables_->Of(type).recover; }
+RecoverFunction FunctionManager::GetRecoverFunction(const std::type_info &type) const {
+    return tables_->Of(type).recover;
+}
 
 const Hook *FunctionManager::GetRecoverCallbackFunction(const ClassType &type) const {
     std::shared_lock lock(tables_->mutex);

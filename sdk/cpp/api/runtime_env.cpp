@@ -37,7 +37,9 @@ bool Alphanumeric(unsigned char c) { return std::isalnum(c) != 0; }
 
 // Whether it begins with a letter or digit, and has only those and `others`.
 bool MadeOf(const std::string &text, std::string_view others) {
-    return Alphanumeric(text[0]) && std::all_of(text.begin(), text.end(), [&](char c) { return Alphanumeric(c) || others.find(c) != others.npos; });
+    return Alphanumeric(text[0]) && std::all_of(text.begin(), text.end(), [&](char c) {
+               return Alphanumeric(c) || others.find(c) != others.npos;
+           });
 }
 
 json Conda(const json &conda) {
@@ -85,9 +87,12 @@ void AddVenv(json &wire, const json &venv) {
     auto pip = dependencies.value("pypi", std::vector<std::string>());
     if (pip.empty()) return;
     for (const auto &requirement : pip) {
-        if (!MadeOf(requirement, "-_.[],<>=!~*+ ")) RefuseEnv("\"" + requirement + "\" is no requirement such as numpy>=2");
+        if (!MadeOf(requirement, "-_.[],<>=!~*+ "))
+            RefuseEnv("\"" + requirement + "\" is no requirement such as numpy>=2");
     }
-    for (const auto &[key, flag] : {std::pair{"trusted_host", "--trusted-host="}, {"trust_host", "--trusted-host="}, {"index_url", "--index-url="}}) {
+    for (const auto &[key, flag] : {std::pair{"trusted_host", "--trusted-host="},
+                                    {"trust_host", "--trusted-host="},
+                                    {"index_url", "--index-url="}}) {
         if (const std::string value = dependencies.value(key, ""); !value.empty()) pip.push_back(flag + value);
     }
     wire["pip"] = pip;
@@ -105,7 +110,8 @@ json SharedDir(const json &shared) {
 
 std::string RuntimeEnvJson(const RuntimeEnv &env, FunctionLanguage language) try {
     for (const auto &[one, other] : {std::pair{"pip", "conda"}, {"pip", "venv"}, {"conda", "venv"}}) {
-        if (env.Contains(one) && env.Contains(other)) RefuseEnv(std::string(one) + " and " + other + " cannot both be specified");
+        if (env.Contains(one) && env.Contains(other))
+            RefuseEnv(std::string(one) + " and " + other + " cannot both be specified");
     }
     json wire = json::object();
     if (env.Contains("env_vars")) wire["env_vars"] = env.Get<std::map<std::string, std::string>>("env_vars");

@@ -41,22 +41,32 @@ void ClearList() {
 // In the words that all languages use.
 const char *KindName(const msgpack::object &value) {
     switch (value.type) {
-        case msgpack::type::NIL: return "nil";
-        case msgpack::type::BOOLEAN: return "bool";
+        case msgpack::type::NIL:
+            return "nil";
+        case msgpack::type::BOOLEAN:
+            return "bool";
         case msgpack::type::POSITIVE_INTEGER:
-        case msgpack::type::NEGATIVE_INTEGER: return "int";
+        case msgpack::type::NEGATIVE_INTEGER:
+            return "int";
         case msgpack::type::FLOAT32:
-        case msgpack::type::FLOAT64: return "float";
-        case msgpack::type::STR: return "str";
-        case msgpack::type::BIN: return "bytes";
-        case msgpack::type::ARRAY: return "list";
-        case msgpack::type::MAP: return "map";
-        default: return IsReference(value) ? "reference" : "time";
+        case msgpack::type::FLOAT64:
+            return "float";
+        case msgpack::type::STR:
+            return "str";
+        case msgpack::type::BIN:
+            return "bytes";
+        case msgpack::type::ARRAY:
+            return "list";
+        case msgpack::type::MAP:
+            return "map";
+        default:
+            return IsReference(value) ? "reference" : "time";
     }
 }
 
 uint32_t PackedSize(size_t size) {
-    if (size > UINT32_MAX) throw Exception(YR_INVALID, "a string or vector must be below 4 GiB; use YR::Buffer for more");
+    if (size > UINT32_MAX)
+        throw Exception(YR_INVALID, "a string or vector must be below 4 GiB; use YR::Buffer for more");
     return static_cast<uint32_t>(size);
 }
 
@@ -64,7 +74,8 @@ uint32_t PackedSize(size_t size) {
 
 std::string TypeName(const std::type_info &type) {
     if (type == typeid(std::string)) return "std::string";
-    const std::unique_ptr<char, void (*)(void *)> name(abi::__cxa_demangle(type.name(), nullptr, nullptr, nullptr), std::free);
+    const std::unique_ptr<char, void (*)(void *)> name(abi::__cxa_demangle(type.name(), nullptr, nullptr, nullptr),
+                                                       std::free);
     return name ? name.get() : type.name();
 }
 
@@ -80,7 +91,10 @@ Buffer Input::Bytes() { return Object().as<Buffer>(); }
 
 void Input::Mismatch(const std::type_info &wanted, const std::exception &cause) {
     const bool parsed = dynamic_cast<const std::bad_cast *>(&cause) != nullptr;
-    throw Exception::DeserializeException(std::string("failed to deserialize input argument whose type=") + wanted.name() + " and len=" + std::to_string(Size()) + ", original exception message: " + cause.what() + " (" + Where() + "expected " + TypeName(wanted) + (parsed ? std::string(", got ") + KindName(Object()) : "") + ")");
+    throw Exception::DeserializeException(
+        std::string("failed to deserialize input argument whose type=") + wanted.name() +
+        " and len=" + std::to_string(Size()) + ", original exception message: " + cause.what() + " (" + Where() +
+        "expected " + TypeName(wanted) + (parsed ? std::string(", got ") + KindName(Object()) : "") + ")");
 }
 
 template <>
@@ -92,7 +106,8 @@ Buffer Read<Buffer>(Input &input) {
     }
 }
 
-PackedInput::PackedInput(const void *data, size_t size) : data_(data), size_(size), zone_(std::clamp<size_t>(size, 256, MSGPACK_ZONE_CHUNK_SIZE)) {}
+PackedInput::PackedInput(const void *data, size_t size)
+    : data_(data), size_(size), zone_(std::clamp<size_t>(size, 256, MSGPACK_ZONE_CHUNK_SIZE)) {}
 
 const msgpack::object &PackedInput::Object() {
     if (object_.is_nil()) object_ = Unpack(zone_, data_, size_);
@@ -119,7 +134,8 @@ Buffer ViewInput::Bytes() {
     const auto view = Keep();
     const void *bytes = view->data;
     size_t size = view->size;
-    if (view->kind == YR_KIND_BYTES || yr_plain_bytes(view->whole.data, view->whole.size, &bytes, &size)) return {bytes, size, view};
+    if (view->kind == YR_KIND_BYTES || yr_plain_bytes(view->whole.data, view->whole.size, &bytes, &size))
+        return {bytes, size, view};
     return Input::Bytes();
 }
 
@@ -143,7 +159,8 @@ void Nest(const Ref &ref) {
 Ref ReadReference(const msgpack::object &in) {
     if (in.is_nil()) return nullptr;
     const bool wrapped = in.type == msgpack::type::ARRAY && in.via.array.size == 1;
-    const std::string id = IsReference(in) ? std::string(in.via.ext.data(), in.via.ext.size) : (wrapped ? in.via.array.ptr[0] : in).as<std::string>();
+    const std::string id = IsReference(in) ? std::string(in.via.ext.data(), in.via.ext.size)
+                                           : (wrapped ? in.via.array.ptr[0] : in).as<std::string>();
     List(id);
     return Refer(id, false);
 }
@@ -179,7 +196,9 @@ void Arguments::AddReference(const Ref &ref) {
 }
 
 OutputValue::OutputValue(const Output &output)
-    : parts_{{output.packed.data(), output.packed.size()}, {output.borrowed.ImmutableData(), output.borrowed.GetSize()}}, contains_(IdsOf(output.nested)) {
+    : parts_{{output.packed.data(), output.packed.size()},
+             {output.borrowed.ImmutableData(), output.borrowed.GetSize()}},
+      contains_(IdsOf(output.nested)) {
     value_.kind = output.raw ? YR_KIND_BYTES : YR_KIND_MSGPACK;
     value_.parts = parts_;
     value_.nparts = parts_[1].size == 0 ? 1 : 2;
@@ -187,7 +206,8 @@ OutputValue::OutputValue(const Output &output)
     value_.ncontains = contains_.size();
 }
 
-ArgumentsValue::ArgumentsValue(const Arguments &args) : part_{args.packed.data(), args.packed.size()}, byValue_(IdsOf(args.byValue)), contains_(IdsOf(args.nested)) {
+ArgumentsValue::ArgumentsValue(const Arguments &args)
+    : part_{args.packed.data(), args.packed.size()}, byValue_(IdsOf(args.byValue)), contains_(IdsOf(args.nested)) {
     arguments_.value.kind = YR_KIND_MSGPACK;
     arguments_.value.parts = &part_;
     arguments_.value.nparts = 1;

@@ -8,7 +8,11 @@
 namespace YR::internal {
 
 Task::Task(Runtime &runtime, const yr_task &task)
-    : runtime_(runtime), task_(task), id_(task.id), constructs_(task.what == YR_TASK_CONSTRUCT), packed_(task.arguments.data, task.arguments.size) {}
+    : runtime_(runtime),
+      task_(task),
+      id_(task.id),
+      constructs_(task.what == YR_TASK_CONSTRUCT),
+      packed_(task.arguments.data, task.arguments.size) {}
 
 // hot
 void Task::Run(HostedInstance &instance) {
@@ -28,7 +32,8 @@ void Task::Construct(const RegisteredFunction &factory, HostedInstance &instance
     if (const int limit = std::atoi(runtime_.Info("extension.init_call_timeout").c_str()); limit > 0) {
         watchdog = std::async(std::launch::async, [&, limit, done = running.get_future()] {
             if (done.wait_for(std::chrono::seconds(limit)) == std::future_status::timeout) {
-                Fail(YR_USER_ERROR, "timeout: " + factory.name + " did not return within " + std::to_string(limit) + " s");
+                Fail(YR_USER_ERROR,
+                     "timeout: " + factory.name + " did not return within " + std::to_string(limit) + " s");
             }
         });
     }
@@ -47,7 +52,8 @@ void Task::Invoke(const RegisteredFunction &function, void *self) try {
         arguments_ = packed_.Object().via.array;
     }
     if (arguments_.size != function.parameters) {
-        throw Exception(YR_INVALID, function.name + " takes " + std::to_string(function.parameters) + " arguments, and was given " + std::to_string(arguments_.size));
+        throw Exception(YR_INVALID, function.name + " takes " + std::to_string(function.parameters) +
+                                        " arguments, and was given " + std::to_string(arguments_.size));
     }
     function.run(function.address, self, *this);
 } catch (const std::exception &e) {
@@ -58,10 +64,12 @@ void Task::Invoke(const RegisteredFunction &function, void *self) try {
 
 Exception Task::UserFailure(const RegisteredFunction &function, const char *what) const {
     if (!function.owner) {
-        return Exception::UserCodeException(what ? kUserFunctionFailed + std::string(what) : "unknown exception happens when executing user function");
+        return Exception::UserCodeException(what ? kUserFunctionFailed + std::string(what)
+                                                 : "unknown exception happens when executing user function");
     }
     const std::string cause = what ? ", exception: " + std::string(what) : " with unknown exception,";
-    return Exception::UserCodeException("failed to invoke " + function.name + cause + " return obj id is: " + FormatId(id_));
+    return Exception::UserCodeException("failed to invoke " + function.name + cause +
+                                        " return obj id is: " + FormatId(id_));
 }
 
 Input &Task::Argument(size_t index, bool reference) {
@@ -72,7 +80,9 @@ Input &Task::Argument(size_t index, bool reference) {
     const yr_view &value = task_.values[position];
     Dependency &dependency = dependencies_.emplace_front(*this, value);
     // A parameter that is an ObjectRef gets the reference itself, unless its value is another one.
-    if (reference && !(value.kind == YR_KIND_MSGPACK && value.size < 2 * YR_ID_SIZE && IsReference(dependency.Object()))) return *this;
+    if (reference &&
+        !(value.kind == YR_KIND_MSGPACK && value.size < 2 * YR_ID_SIZE && IsReference(dependency.Object())))
+        return *this;
     return dependency;
 }
 
@@ -97,7 +107,8 @@ void Task::ReturnObject(const void *object) {
 }
 
 void Task::Fail(int code, const std::string &text) {
-    if (!ended_.exchange(true)) yr_task_fail(runtime_.session(), &task_, code, (constructs_ ? kCreationFailed + text : text).c_str());
+    if (!ended_.exchange(true))
+        yr_task_fail(runtime_.session(), &task_, code, (constructs_ ? kCreationFailed + text : text).c_str());
 }
 
 }  // namespace YR::internal

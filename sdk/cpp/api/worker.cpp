@@ -23,7 +23,9 @@ constexpr int64_t kExitTimeoutMs = 5000;
 class Worker {
 public:
     explicit Worker(std::shared_ptr<Runtime> runtime)
-        : runtime_(std::move(runtime)), instance_(*runtime_), concurrency_(std::atoi(runtime_->Info("concurrency").c_str())) {}
+        : runtime_(std::move(runtime)),
+          instance_(*runtime_),
+          concurrency_(std::atoi(runtime_->Info("concurrency").c_str())) {}
 
     HostedInstance &instance() { return instance_; }
 
@@ -75,7 +77,8 @@ private:
             std::thread(&Worker::TakeTasks, this).detach();
             ++threads_;
         } catch (const std::system_error &e) {
-            runtime_->log().Write(Log::kWarn, std::string("calls wait, since no further thread can be started: ") + e.what());
+            runtime_->log().Write(Log::kWarn,
+                                  std::string("calls wait, since no further thread can be started: ") + e.what());
         }
     }
 
@@ -100,7 +103,8 @@ private:
         // Running calls have had a second. Only an instance that names a grace period gives them more, so that one
         // which hangs does not hold up the end of every job.
         if (!runtime_->Info("extension.GRACEFUL_SHUTDOWN_TIME").empty()) {
-            const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(stop.grace_ms) - kHookReserve;
+            const auto deadline =
+                std::chrono::steady_clock::now() + std::chrono::milliseconds(stop.grace_ms) - kHookReserve;
             while (running_ > 0 && std::chrono::steady_clock::now() < deadline) std::this_thread::sleep_for(kIdlePoll);
         }
         const bool busy = stop.busy && running_ > 0;
@@ -141,7 +145,8 @@ std::atomic<Worker *> thisWorker{nullptr};  // never freed: its threads are deta
 HostedInstance &InstanceFor(const std::string &operation, int timeout) {
     CheckInitialized();
     if (IsLocalMode()) throw Exception(YR_MISUSE, operation + " is not supported in local mode");
-    if (!IsOnCloud() || !thisWorker) throw Exception(YR_MISUSE, operation + " is only supported on cloud with posix api");
+    if (!IsOnCloud() || !thisWorker)
+        throw Exception(YR_MISUSE, operation + " is only supported on cloud with posix api");
     if (timeout <= 0 && timeout != NO_TIMEOUT) throw Exception(YR_INVALID, "timeout should be larger than 0 or be -1");
     return thisWorker.load()->instance();
 }

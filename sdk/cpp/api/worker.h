@@ -57,7 +57,7 @@ private:
     std::mutex mutex_;
     Object object_;
     std::unordered_map<std::string, Method> methods_;  // of object_, as callers have named them
-    std::vector<Ref> savedRefs_;  // kept alive for LoadState
+    std::vector<Ref> savedRefs_;                       // kept alive for LoadState
 };
 
 /// What a call of an unknown name fails with.

@@ -58,7 +58,8 @@ const json *ForkAll(int control, const json &orders) {
     }
     if (between > 0) {
         int status = 0;
-        if (TEMP_FAILURE_RETRY(waitpid(between, &status, 0)) < 0 || status != 0) throw std::runtime_error("the process that forks was killed");
+        if (TEMP_FAILURE_RETRY(waitpid(between, &status, 0)) < 0 || status != 0)
+            throw std::runtime_error("the process that forks was killed");
         return nullptr;
     }
     int error = 0;
@@ -101,7 +102,8 @@ void Become(const json &order) {
     setenv("YR_AGENT_SOCKET", Text(order.at("socket")), 1);
     setenv("YR_WORKER_ID", Text(order.at("worker")), 1);
     setenv("YR_WORKER_TOKEN", Text(order.at("token")), 1);
-    if (chdir(Text(order.at("dir"))) != 0 && chdir(Text(order.at("fallback_dir"))) != 0) std::perror("working directory");
+    if (chdir(Text(order.at("dir"))) != 0 && chdir(Text(order.at("fallback_dir"))) != 0)
+        std::perror("working directory");
 }
 
 // What every worker inherits.

@@ -16,7 +16,8 @@ namespace YR {
 class LabelOperator {
 public:
     LabelOperator() = delete;
-    LabelOperator(const std::string &type, const std::string &key, const std::list<std::string> &values) : type_(type), key_(key), values_(values) {}
+    LabelOperator(const std::string &type, const std::string &key, const std::list<std::string> &values)
+        : type_(type), key_(key), values_(values) {}
     LabelOperator(const std::string &type, const std::string &key) : type_(type), key_(key) {}
 
     std::string GetOperatorType() const { return type_; }
@@ -31,12 +32,14 @@ private:
 
 class LabelInOperator : public LabelOperator {
 public:
-    LabelInOperator(const std::string &key, const std::list<std::string> &values) : LabelOperator(LABEL_IN, key, values) {}
+    LabelInOperator(const std::string &key, const std::list<std::string> &values)
+        : LabelOperator(LABEL_IN, key, values) {}
 };
 
 class LabelNotInOperator : public LabelOperator {
 public:
-    LabelNotInOperator(const std::string &key, const std::list<std::string> &values) : LabelOperator(LABEL_NOT_IN, key, values) {}
+    LabelNotInOperator(const std::string &key, const std::list<std::string> &values)
+        : LabelOperator(LABEL_NOT_IN, key, values) {}
 };
 
 class LabelExistsOperator : public LabelOperator {
@@ -53,8 +56,11 @@ public:
 class Affinity {
 public:
     Affinity() = delete;
-    Affinity(const std::string &kind, const std::string &type, const std::list<LabelOperator> &operators) : kind_(kind), type_(type), operators_(operators) {}
-    Affinity(const std::string &kind, const std::string &type, const std::list<LabelOperator> &operators, const std::string &affinityScope) : kind_(kind), type_(type), operators_(operators), scope_(affinityScope) {}
+    Affinity(const std::string &kind, const std::string &type, const std::list<LabelOperator> &operators)
+        : kind_(kind), type_(type), operators_(operators) {}
+    Affinity(const std::string &kind, const std::string &type, const std::list<LabelOperator> &operators,
+             const std::string &affinityScope)
+        : kind_(kind), type_(type), operators_(operators), scope_(affinityScope) {}
 
     std::string GetAffinityKind() const { return kind_; }
     std::string GetAffinityType() const { return type_; }
@@ -69,10 +75,10 @@ private:
     std::string scope_;
 };
 
-#define YR_DEFINE_AFFINITY(Name, kind, type) \
-    class Name : public Affinity { \
-    public: \
-        Name(const LabelOperator &test) : Affinity(kind, type, {test}) {} \
+#define YR_DEFINE_AFFINITY(Name, kind, type)                                         \
+    class Name : public Affinity {                                                   \
+    public:                                                                          \
+        Name(const LabelOperator &test) : Affinity(kind, type, {test}) {}            \
         Name(const std::list<LabelOperator> &tests) : Affinity(kind, type, tests) {} \
     }
 

@@ -30,12 +30,18 @@ struct Signature {
 };
 
 // Overloads rather than specialisations: deduction sees through noexcept in every version of the language.
-template <typename R, typename... P> Signature<R, void, P...> Deduce(R (*)(P...));
-template <typename R, typename C, typename... P> Signature<R, C, P...> Deduce(R (C::*)(P...));
-template <typename R, typename C, typename... P> Signature<R, C, P...> Deduce(R (C::*)(P...) const);
-template <typename R, typename C, typename... P> Signature<R, C, P...> Deduce(R (C::*)(P...) &);
-template <typename R, typename C, typename... P> Signature<R, C, P...> Deduce(R (C::*)(P...) const &);
-template <typename F> auto Deduce(const F &) -> decltype(Deduce(&F::operator()));
+template <typename R, typename... P>
+Signature<R, void, P...> Deduce(R (*)(P...));
+template <typename R, typename C, typename... P>
+Signature<R, C, P...> Deduce(R (C::*)(P...));
+template <typename R, typename C, typename... P>
+Signature<R, C, P...> Deduce(R (C::*)(P...) const);
+template <typename R, typename C, typename... P>
+Signature<R, C, P...> Deduce(R (C::*)(P...) &);
+template <typename R, typename C, typename... P>
+Signature<R, C, P...> Deduce(R (C::*)(P...) const &);
+template <typename F>
+auto Deduce(const F &) -> decltype(Deduce(&F::operator()));
 
 template <typename F>
 using SignatureOf = decltype(Deduce(std::declval<std::decay_t<F>>()));
@@ -66,24 +72,24 @@ struct Fits<Types<>, Types<>> : std::true_type {};
 
 template <typename P, typename... Ps, typename A, typename... As>
 struct Fits<Types<P, Ps...>, Types<A, As...>>
-    : std::integral_constant<bool, std::is_constructible<std::decay_t<P>, typename Delivered<P, A>::Type>::value && Fits<Types<Ps...>, Types<As...>>::value> {};
+    : std::integral_constant<bool, std::is_constructible<std::decay_t<P>, typename Delivered<P, A>::Type>::value &&
+                                       Fits<Types<Ps...>, Types<As...>>::value> {};
 
 /// A pointer to a function or to a member function, without its type.
 struct Address {
     uintptr_t words[2];
 
     template <typename F>
-    static Address Of(F f)
-    {
-        static_assert(std::is_pointer<F>::value || std::is_member_function_pointer<F>::value, "only functions and member functions can be invoked; convert a lambda with +");
+    static Address Of(F f) {
+        static_assert(std::is_pointer<F>::value || std::is_member_function_pointer<F>::value,
+                      "only functions and member functions can be invoked; convert a lambda with +");
         Address address{};
         std::memcpy(address.words, &f, sizeof f);
         return address;
     }
 
     template <typename F>
-    F As() const
-    {
+    F As() const {
         F f;
         std::memcpy(&f, words, sizeof f);
         return f;
@@ -91,10 +97,14 @@ struct Address {
 };
 
 template <typename F, typename... A>
-decltype(auto) Apply(F *f, void *, A &&...args) { return f(std::forward<A>(args)...); }
+decltype(auto) Apply(F *f, void *, A &&...args) {
+    return f(std::forward<A>(args)...);
+}
 
 template <typename M, typename C, typename Self, typename... A>
-decltype(auto) Apply(M C::*f, Self *self, A &&...args) { return (static_cast<C *>(self)->*f)(std::forward<A>(args)...); }
+decltype(auto) Apply(M C::*f, Self *self, A &&...args) {
+    return (static_cast<C *>(self)->*f)(std::forward<A>(args)...);
+}
 
 }  // namespace internal
 

@@ -14,7 +14,8 @@ public:
     /// The bytes stay the caller's.
     Buffer(void *data, uint64_t size) : data_(data), size_(size) {}
     /// The buffer and its copies share `owner`, which keeps the bytes valid.
-    Buffer(const void *data, uint64_t size, std::shared_ptr<const void> owner) : data_(data), size_(size), owner_(std::move(owner)) {}
+    Buffer(const void *data, uint64_t size, std::shared_ptr<const void> owner)
+        : data_(data), size_(size), owner_(std::move(owner)) {}
     Buffer(const Buffer &) = default;
     Buffer &operator=(const Buffer &) = default;
     virtual ~Buffer() = default;

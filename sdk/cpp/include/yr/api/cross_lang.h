@@ -35,7 +35,10 @@ public:
 
 protected:
     CrossLangClass(FunctionLanguage language, std::string moduleName, std::string className, std::string funcName)
-        : language_(language), module_(std::move(moduleName)), class_(std::move(className)), function_(std::move(funcName)) {}
+        : language_(language),
+          module_(std::move(moduleName)),
+          class_(std::move(className)),
+          function_(std::move(funcName)) {}
 
 private:
     FunctionLanguage language_;
@@ -55,22 +58,32 @@ public:
 
 class PyInstanceClass : public internal::CrossLangClass {
 public:
-    PyInstanceClass(const std::string &moduleName, const std::string &className) : CrossLangClass(internal::FUNC_LANG_PYTHON, moduleName, className, "__init__") {}
-    static PyInstanceClass FactoryCreate(const std::string &moduleName, const std::string &className) { return {moduleName, className}; }
+    PyInstanceClass(const std::string &moduleName, const std::string &className)
+        : CrossLangClass(internal::FUNC_LANG_PYTHON, moduleName, className, "__init__") {}
+    static PyInstanceClass FactoryCreate(const std::string &moduleName, const std::string &className) {
+        return {moduleName, className};
+    }
 };
 
 class JavaInstanceClass : public internal::CrossLangClass {
 public:
     /// The name with its package.
-    explicit JavaInstanceClass(std::string className) : CrossLangClass(internal::FUNC_LANG_JAVA, "", std::move(className), "<init>") {}
+    explicit JavaInstanceClass(std::string className)
+        : CrossLangClass(internal::FUNC_LANG_JAVA, "", std::move(className), "<init>") {}
     static JavaInstanceClass FactoryCreate(const std::string &className) { return JavaInstanceClass(className); }
 };
 
-template <typename R> class CppFunctionHandler : public internal::CrossLangFunction<R> {};
-template <typename R> class PyFunctionHandler : public internal::CrossLangFunction<R> {};
-template <typename R> class JavaFunctionHandler : public internal::CrossLangFunction<R> {};
-template <typename R> class CppClassMethod : public internal::CrossLangFunction<R> {};
-template <typename R> class PyClassMethod : public internal::CrossLangFunction<R> {};
-template <typename R> class JavaClassMethod : public internal::CrossLangFunction<R> {};
+template <typename R>
+class CppFunctionHandler : public internal::CrossLangFunction<R> {};
+template <typename R>
+class PyFunctionHandler : public internal::CrossLangFunction<R> {};
+template <typename R>
+class JavaFunctionHandler : public internal::CrossLangFunction<R> {};
+template <typename R>
+class CppClassMethod : public internal::CrossLangFunction<R> {};
+template <typename R>
+class PyClassMethod : public internal::CrossLangFunction<R> {};
+template <typename R>
+class JavaClassMethod : public internal::CrossLangFunction<R> {};
 
 }  // namespace YR

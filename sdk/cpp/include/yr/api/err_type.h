@@ -42,7 +42,8 @@ class ErrorInfo {
 public:
     ErrorInfo() = default;
     ErrorInfo(ErrorCode code, const std::string &msg) : code_(code), msg_(msg) {}
-    ErrorInfo(ErrorCode code, ModuleCode moduleCode, const std::string &msg) : code_(code), module_(moduleCode), msg_(msg) {}
+    ErrorInfo(ErrorCode code, ModuleCode moduleCode, const std::string &msg)
+        : code_(code), module_(moduleCode), msg_(msg) {}
 
     ErrorCode Code() const { return code_; }
     ModuleCode MCode() const { return module_; }
@@ -51,8 +52,7 @@ public:
     void SetErrorCode(ErrorCode code) { code_ = code; }
     void SetModuleCode(ModuleCode moduleCode) { module_ = moduleCode; }
     void SetErrorMsg(const std::string &msg) { msg_ = msg; }
-    void SetCodeAndMsg(ErrorCode code, const std::string &msg)
-    {
+    void SetCodeAndMsg(ErrorCode code, const std::string &msg) {
         code_ = code;
         msg_ = msg;
     }

@@ -15,30 +15,30 @@ const std::string PY_PLACEHOLDER = "__YR_PLACEHOLDER__";
 template <typename F>
 class FunctionHandler {
 public:
-    explicit FunctionHandler(F f) : f_(f) { meta_.funcName = internal::FunctionManager::Singleton().GetFunctionName(f); }
+    explicit FunctionHandler(F f) : f_(f) {
+        meta_.funcName = internal::FunctionManager::Singleton().GetFunctionName(f);
+    }
     FunctionHandler(const internal::FuncMeta &meta, F f) : meta_(meta), f_(f) {}
 
     /// Starts a call and returns at once. An argument that is an ObjectRef<T> is awaited and arrives as the T.
     /// Throws 1001 for an unregistered function or bad options; what goes wrong later is thrown by Get and Wait.
     template <typename... Args>
-    ObjectRef<ReturnType<F>> Invoke(Args &&...args)
-    {
+    ObjectRef<ReturnType<F>> Invoke(Args &&...args) {
         using R = ReturnType<F>;
         if (internal::RunsLocally(options_)) {
-            return ObjectRef<R>(internal::GetLocalModeRuntime()->Invoke(internal::BindLocal<void, internal::KeepValue<R>>(f_, std::forward<Args>(args)...)));
+            return ObjectRef<R>(internal::GetLocalModeRuntime()->Invoke(
+                internal::BindLocal<void, internal::KeepValue<R>>(f_, std::forward<Args>(args)...)));
         }
         return ObjectRef<R>(internal::InvokeFunction(meta_, options_, internal::Arguments(args...)));
     }
 
     /// Names the registered function that has the code.
-    FunctionHandler<F> &SetUrn(const std::string &urn)
-    {
+    FunctionHandler<F> &SetUrn(const std::string &urn) {
         meta_.funcUrn = urn;
         return *this;
     }
 
-    FunctionHandler<F> &Options(InvokeOptions &&opts)
-    {
+    FunctionHandler<F> &Options(InvokeOptions &&opts) {
         options_ = internal::CheckOptions(std::move(opts), false);
         return *this;
     }
@@ -51,30 +51,26 @@ private:
 };
 
 template <typename F>
-FunctionHandler<F> Function(F f)
-{
+FunctionHandler<F> Function(F f) {
     CheckInitialized();
     return FunctionHandler<F>(f);
 }
 
 /// A function by the text in its YR_INVOKE. As with the next two, the compiler cannot check its arguments.
 template <typename R>
-FunctionHandler<CppFunctionHandler<R>> CppFunction(const std::string &funcName)
-{
+FunctionHandler<CppFunctionHandler<R>> CppFunction(const std::string &funcName) {
     CheckInitialized();
     return {internal::Describe(internal::FUNC_LANG_CPP, "", funcName), CppFunctionHandler<R>()};
 }
 
 template <typename R>
-FunctionHandler<PyFunctionHandler<R>> PyFunction(const std::string &moduleName, const std::string &functionName)
-{
+FunctionHandler<PyFunctionHandler<R>> PyFunction(const std::string &moduleName, const std::string &functionName) {
     CheckInitialized();
     return {internal::Describe(internal::FUNC_LANG_PYTHON, moduleName, functionName), PyFunctionHandler<R>()};
 }
 
 template <typename R>
-FunctionHandler<JavaFunctionHandler<R>> JavaFunction(const std::string &className, const std::string &functionName)
-{
+FunctionHandler<JavaFunctionHandler<R>> JavaFunction(const std::string &className, const std::string &functionName) {
     CheckInitialized();
     return {internal::Describe(internal::FUNC_LANG_JAVA, className, functionName), JavaFunctionHandler<R>()};
 }

@@ -11,7 +11,8 @@ namespace YR {
 namespace internal {
 
 // Code that registers functions refers to this variable, whose name says what the code was compiled for. So the loader
-// refuses a library that would not fit before any of it runs. The number changes with the layout of these headers' types.
+// refuses a library that would not fit before any of it runs. The number changes with the layout of these headers'
+// types.
 #if defined(_LIBCPP_VERSION)
 #define YR_ABI yr_abi_1_libcxx
 #elif defined(_GLIBCXX_DEBUG)
@@ -32,25 +33,28 @@ struct ClassType {
 };
 
 template <typename C>
-const ClassType &TypeOf()
-{
+const ClassType &TypeOf() {
     static const ClassType type{typeid(C), [](void *object) { throw static_cast<C *>(object); },
-        [](const ClassType &from, void *object) -> void * {
-            try {
-                from.raise(object);
-            } catch (C *base) {
-                return base;
-            }
-            return nullptr;
-        }};
+                                [](const ClassType &from, void *object) -> void * {
+                                    try {
+                                        from.raise(object);
+                                    } catch (C *base) {
+                                        return base;
+                                    }
+                                    return nullptr;
+                                }};
     return type;
 }
 
 template <typename R>
-const ClassType *ProductOf(Types<R>) { return nullptr; }
+const ClassType *ProductOf(Types<R>) {
+    return nullptr;
+}
 
 template <typename C>
-const ClassType *ProductOf(Types<C *>) { return &TypeOf<std::remove_const_t<C>>(); }
+const ClassType *ProductOf(Types<C *>) {
+    return &TypeOf<std::remove_const_t<C>>();
+}
 
 /// A call, as the function that runs it sees it.
 class Call {
@@ -68,7 +72,7 @@ protected:
 struct RegisteredFunction {
     std::string name;
     Address address;
-    const ClassType *owner;  // of a member function
+    const ClassType *owner;    // of a member function
     const ClassType *product;  // of a factory
     size_t parameters;
     void (*run)(Address address, void *self, Call &call);
@@ -84,11 +88,15 @@ struct Hook {
 using CheckpointFunction = Output (*)(const void *object);
 using RecoverFunction = void *(*)(const msgpack::object &state);
 
-template <typename T> struct IsObjectRef : std::false_type {};
-template <typename T> struct IsObjectRef<ObjectRef<T>> : std::true_type {};
+template <typename T>
+struct IsObjectRef : std::false_type {};
+template <typename T>
+struct IsObjectRef<ObjectRef<T>> : std::true_type {};
 
 template <typename T>
-T ReadArgument(Call &call, size_t index) { return Read<T>(call.Argument(index, IsObjectRef<T>::value)); }
+T ReadArgument(Call &call, size_t index) {
+    return Read<T>(call.Argument(index, IsObjectRef<T>::value));
+}
 
 /// Decodes the arguments of an F, calls it, and encodes its result.
 template <typename F, typename S = SignatureOf<F>, typename = typename S::Indices>
@@ -96,30 +104,30 @@ struct Runner;
 
 template <typename F, typename R, typename C, typename... P, size_t... I>
 struct Runner<F, Signature<R, C, P...>, std::index_sequence<I...>> {
-    static void Run(Address address, void *self, Call &call)
-    {
-        With(std::is_void<R>(), address.As<F>(), static_cast<C *>(self), call, ReadArgument<std::decay_t<P>>(call, I)...);
+    static void Run(Address address, void *self, Call &call) {
+        With(std::is_void<R>(), address.As<F>(), static_cast<C *>(self), call,
+             ReadArgument<std::decay_t<P>>(call, I)...);
     }
 
 private:
-    static void With(std::true_type, F f, C *self, Call &call, std::decay_t<P> &&...args)
-    {
+    static void With(std::true_type, F f, C *self, Call &call, std::decay_t<P> &&...args) {
         internal::Apply(f, self, static_cast<P &&>(args)...);
         call.Return(Output(msgpack::type::nil_t()));
     }
 
-    static void With(std::false_type, F f, C *self, Call &call, std::decay_t<P> &&...args)
-    {
+    static void With(std::false_type, F f, C *self, Call &call, std::decay_t<P> &&...args) {
         Give(call, internal::Apply(f, self, static_cast<P &&>(args)...));
     }
 
     template <typename T>
-    static void Give(Call &call, const T &value) { call.Return(Output(value)); }
+    static void Give(Call &call, const T &value) {
+        call.Return(Output(value));
+    }
 
     template <typename T>
-    static void Give(Call &call, T *object)
-    {
-call.ReturnObject(object); }
+    static void Give(Call &call, T *object) {
+        call.ReturnObject(object);
+    }
 
     static void Give(Call &call, const char *text) { call.Return(Output(text)); }
 };
@@ -132,33 +140,41 @@ public:
 
     /// Throws 4008 if the name or the function is there already.
     template <typename F>
-    bool RegisterInvokeFunction(const std::string &name, F f)
-    {
+    bool RegisterInvokeFunction(const std::string &name, F f) {
         using Class = typename SignatureOf<F>::Class;
-        Add({name, Address::Of(f), std::is_void<Class>::value ? nullptr : &TypeOf<Class>(), ProductOf(Types<ReturnType<F>>()), SignatureOf<F>::Indices::size(), &Runner<F>::Run});
+        Add({name, Address::Of(f), std::is_void<Class>::value ? nullptr : &TypeOf<Class>(),
+             ProductOf(Types<ReturnType<F>>()), SignatureOf<F>::Indices::size(), &Runner<F>::Run});
         RegisterState<Class>(std::is_default_constructible<Class>());
         return true;
     }
 
     /// The first of a class counts. Both throw 4001 for what is no member function.
     template <typename M, typename C>
-    bool RegisterRecoverFunction(const std::string &, M C::*f)
-    {
-        return AddRecover({Address::Of(f), &TypeOf<C>(), [](Address address, void *self, uint64_t) { internal::Apply(address.As<M C::*>(), static_cast<C *>(self)); }});
+    bool RegisterRecoverFunction(const std::string &, M C::*f) {
+        return AddRecover({Address::Of(f), &TypeOf<C>(), [](Address address, void *self, uint64_t) {
+                               internal::Apply(address.As<M C::*>(), static_cast<C *>(self));
+                           }});
     }
     template <typename F>
-    bool RegisterRecoverFunction(const std::string &, F *) { throw Exception::RegisterRecoverFunctionException(); }
+    bool RegisterRecoverFunction(const std::string &, F *) {
+        throw Exception::RegisterRecoverFunctionException();
+    }
 
     template <typename M, typename C>
-    bool RegisterShutdownFunctions(const std::string &, M C::*f)
-    {
-        return AddShutdown({Address::Of(f), &TypeOf<C>(), [](Address address, void *self, uint64_t seconds) { internal::Apply(address.As<M C::*>(), static_cast<C *>(self), seconds); }});
+    bool RegisterShutdownFunctions(const std::string &, M C::*f) {
+        return AddShutdown({Address::Of(f), &TypeOf<C>(), [](Address address, void *self, uint64_t seconds) {
+                                internal::Apply(address.As<M C::*>(), static_cast<C *>(self), seconds);
+                            }});
     }
     template <typename F>
-    bool RegisterShutdownFunctions(const std::string &, F *) { throw Exception::RegisterShutdownFunctionException(); }
+    bool RegisterShutdownFunctions(const std::string &, F *) {
+        throw Exception::RegisterShutdownFunctionException();
+    }
 
     template <typename F>
-    const std::string &GetFunctionName(F f) const { return NameOf(typeid(typename SignatureOf<F>::Class), Address::Of(f)); }
+    const std::string &GetFunctionName(F f) const {
+        return NameOf(typeid(typename SignatureOf<F>::Class), Address::Of(f));
+    }
 
     /// As it is spelled in the first of its members that was registered.
     std::string GetClassName(const std::type_info &type) const;
@@ -181,9 +197,9 @@ private:
     FunctionManager();
 
     template <typename C>
-    void RegisterState(std::true_type)
-    {
-        AddState(typeid(C), [](const void *object) { return Output(*static_cast<const C *>(object)); },
+    void RegisterState(std::true_type) {
+        AddState(
+            typeid(C), [](const void *object) { return Output(*static_cast<const C *>(object)); },
             [](const msgpack::object &state) -> void * {
                 auto *object = new C();  // like every instance it lives as long as its worker
                 state.convert(*object);

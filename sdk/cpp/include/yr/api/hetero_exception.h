@@ -13,9 +13,10 @@ namespace YR {
 class HeteroException : public std::exception {
 public:
     HeteroException() = default;
-    HeteroException(int code, int moduleCode, const std::string &msg, std::vector<std::string> failedList = {}) : error_(code, moduleCode, msg), failed_(std::move(failedList)) {}
+    HeteroException(int code, int moduleCode, const std::string &msg, std::vector<std::string> failedList = {})
+        : error_(code, moduleCode, msg), failed_(std::move(failedList)) {}
 
-    static HeteroException InvalidParamException(const std::string &msg);  // 1001
+    static HeteroException InvalidParamException(const std::string &msg);            // 1001
     static HeteroException IncorrectFunctionUsageException(const std::string &msg);  // 4006
 
     const char *what() const noexcept override { return error_.what(); }

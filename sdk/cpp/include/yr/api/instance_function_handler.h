@@ -13,23 +13,27 @@ namespace YR {
 template <typename F, typename T>
 class InstanceFunctionHandler {
 public:
-    InstanceFunctionHandler(F f, std::string id, bool isLocal) : f_(f), method_(internal::FunctionManager::Singleton().GetFunctionName(f)), instance_(std::move(id)), local_(isLocal) {}
-    InstanceFunctionHandler(const internal::FuncMeta &meta, const std::string &id, Runtime *) : method_(meta.funcName), instance_(id) {}
+    InstanceFunctionHandler(F f, std::string id, bool isLocal)
+        : f_(f),
+          method_(internal::FunctionManager::Singleton().GetFunctionName(f)),
+          instance_(std::move(id)),
+          local_(isLocal) {}
+    InstanceFunctionHandler(const internal::FuncMeta &meta, const std::string &id, Runtime *)
+        : method_(meta.funcName), instance_(id) {}
 
     /// As FunctionHandler::Invoke. The calls of one process run in order, unless the instance is concurrent or local.
     template <typename... Args>
-    ObjectRef<ReturnType<F>> Invoke(Args &&...args)
-    {
+    ObjectRef<ReturnType<F>> Invoke(Args &&...args) {
         using R = ReturnType<F>;
         if (local_ || internal::IsLocalMode()) {
-            return ObjectRef<R>(internal::GetLocalModeRuntime()->InvokeMember(instance_, internal::BindLocal<T, internal::KeepValue<R>>(f_, std::forward<Args>(args)...)));
+            return ObjectRef<R>(internal::GetLocalModeRuntime()->InvokeMember(
+                instance_, internal::BindLocal<T, internal::KeepValue<R>>(f_, std::forward<Args>(args)...)));
         }
         return ObjectRef<R>(internal::InvokeMember(instance_, method_, options_, internal::Arguments(args...)));
     }
 
     /// Of these, timeout, traceId and bypassDatasystem count.
-    InstanceFunctionHandler &Options(InvokeOptions &&opts)
-    {
+    InstanceFunctionHandler &Options(InvokeOptions &&opts) {
         options_ = internal::CheckOptions(std::move(opts), true);
         return *this;
     }

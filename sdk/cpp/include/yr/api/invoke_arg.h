@@ -25,8 +25,7 @@ private:
 /// A packed value. It borrows the bytes of a string, a byte vector or a Buffer, so that they are copied only once.
 struct Output {
     template <typename T>
-    explicit Output(const T &value)
-    {
+    explicit Output(const T &value) {
         NestedScope scope(nested);
         msgpack::pack(packed, value);
     }
@@ -44,8 +43,7 @@ struct Output {
 /// The arguments of a call, as one array.
 struct Arguments {
     template <typename... Args>
-    explicit Arguments(const Args &...args)
-    {
+    explicit Arguments(const Args &...args) {
         NestedScope scope(nested);
         msgpack::packer<PackBuffer>(packed).pack_array(sizeof...(args));
         (void)std::initializer_list<int>{(Add(args), 0)...};
@@ -57,9 +55,13 @@ struct Arguments {
 
 private:
     template <typename T>
-    void Add(const T &value) { msgpack::pack(packed, value); }
+    void Add(const T &value) {
+        msgpack::pack(packed, value);
+    }
     template <typename T>
-    void Add(const ObjectRef<T> &obj) { AddReference(obj.Untyped()); }
+    void Add(const ObjectRef<T> &obj) {
+        AddReference(obj.Untyped());
+    }
     void Add(const Buffer &buffer);
     void AddReference(const Ref &ref);
 };

@@ -20,8 +20,8 @@ struct BindOptions {
 };
 
 struct GroupOptions {
-    int timeout = NO_TIMEOUT;  // seconds until all members must run
-    bool sameLifecycle = true;  // all end when one does
+    int timeout = NO_TIMEOUT;       // seconds until all members must run
+    bool sameLifecycle = true;      // all end when one does
     std::string strategy = "None";  // or PACK, SPREAD, STRICT_PACK, STRICT_SPREAD
     BindOptions bind{};
 };
@@ -44,27 +44,27 @@ struct DebugConfig {
 };
 
 struct InvokeOptions {
-    int cpu = 500;  // millicores
-    int memory = 500;  // MiB
-    int cpuLimit = 0;  // only checked: 0, or at least cpu
+    int cpu = 500;        // millicores
+    int memory = 500;     // MiB
+    int cpuLimit = 0;     // only checked: 0, or at least cpu
     int memoryLimit = 0;  // likewise
     std::unordered_map<std::string, float> customResources{};
-    bool bypassDatasystem = false;  // limits arguments and result to 100 MiB each
+    bool bypassDatasystem = false;                                    // limits arguments and result to 100 MiB each
     std::unordered_map<std::string, std::string> customExtensions{};  // "Concurrency", "lifecycle" and others
-    std::unordered_map<std::string, std::string> podLabels{};  // only checked
-    std::vector<std::string> labels{};  // "key" or "key:value", for others' affinities
-    std::unordered_map<std::string, std::string> affinity{};  // older form: label of instances -> type
+    std::unordered_map<std::string, std::string> podLabels{};         // only checked
+    std::vector<std::string> labels{};                                // "key" or "key:value", for others' affinities
+    std::unordered_map<std::string, std::string> affinity{};          // older form: label of instances -> type
     std::list<Affinity> scheduleAffinities{};
-    bool requiredPriority = false;  // the first required rule that a node meets counts
-    bool preferredPriority = true;  // the first preferred rule that a node meets counts
+    bool requiredPriority = false;          // the first required rule that a node meets counts
+    bool preferredPriority = true;          // the first preferred rule that a node meets counts
     bool preferredAntiOtherLabels = false;  // fail if no node meets a preferred rule
-    size_t retryTimes = 0;  // further attempts of a stateless call, up to 10
-    int maxRetryTime = -1;  // no effect: a call that never began is always placed again
+    size_t retryTimes = 0;                  // further attempts of a stateless call, up to 10
+    int maxRetryTime = -1;                  // no effect: a call that never began is always placed again
     bool (*retryChecker)(const Exception &e) noexcept = nullptr;  // decides on each of those attempts
-    size_t priority = 0;  // of a stateless call; higher gets room first
-    bool alwaysLocalMode = false;  // run on a thread of this process
-    std::string groupName{};  // the instance is made by Group::Invoke
-    bool needOrder = false;  // implied by a concurrency of 1, an error with more
+    size_t priority = 0;                                          // of a stateless call; higher gets room first
+    bool alwaysLocalMode = false;                                 // run on a thread of this process
+    std::string groupName{};                                      // the instance is made by Group::Invoke
+    bool needOrder = false;                                       // implied by a concurrency of 1, an error with more
     InstanceRange instanceRange{};
     int recoverRetryTimes = 0;  // restarts of an instance whose process dies
     std::unordered_map<std::string, std::string> envVars{};

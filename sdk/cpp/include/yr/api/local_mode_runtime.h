@@ -54,32 +54,31 @@ private:
 };
 
 template <typename P, typename A>
-LocalArgument HoldArgument(std::false_type /*resolved*/, A &&arg)
-{
+LocalArgument HoldArgument(std::false_type /*resolved*/, A &&arg) {
     return {std::make_shared<std::decay_t<P>>(std::forward<A>(arg)), nullptr, nullptr};
 }
 
 template <typename P, typename T>
-LocalArgument HoldArgument(std::true_type /*resolved*/, const ObjectRef<T> &obj)
-{
+LocalArgument HoldArgument(std::true_type /*resolved*/, const ObjectRef<T> &obj) {
     return {nullptr, obj.Untyped(), [](const void *object) -> std::shared_ptr<void> {
-        using Value = typename Delivered<P, ObjectRef<T>>::Value;
-        return std::make_shared<std::decay_t<P>>(*static_cast<const Value *>(object));
-    }};
+                using Value = typename Delivered<P, ObjectRef<T>>::Value;
+                return std::make_shared<std::decay_t<P>>(*static_cast<const Value *>(object));
+            }};
 }
 
 /// How what a call returns becomes an object: as a value, or for a factory as the owner of the pointer.
 template <typename R>
 struct KeepValue {
     template <typename... A>
-    static std::shared_ptr<void> Of(A &&...call) { return std::make_shared<R>(internal::Apply(std::forward<A>(call)...)); }
+    static std::shared_ptr<void> Of(A &&...call) {
+        return std::make_shared<R>(internal::Apply(std::forward<A>(call)...));
+    }
 };
 
 template <>
 struct KeepValue<void> {
     template <typename... A>
-    static std::shared_ptr<void> Of(A &&...call)
-    {
+    static std::shared_ptr<void> Of(A &&...call) {
         internal::Apply(std::forward<A>(call)...);
         return nullptr;
     }
@@ -87,7 +86,9 @@ struct KeepValue<void> {
 
 struct KeepInstance {
     template <typename... A>
-    static std::shared_ptr<void> Of(A &&...call) { return std::shared_ptr<void>(internal::Apply(std::forward<A>(call)...)); }
+    static std::shared_ptr<void> Of(A &&...call) {
+        return std::shared_ptr<void>(internal::Apply(std::forward<A>(call)...));
+    }
 };
 
 /// Makes local calls of an F. Self is the class of the instance, or void.
@@ -97,30 +98,28 @@ struct LocalRunner;
 template <typename F, typename Self, typename Keep, typename R, typename C, typename... P, size_t... I>
 struct LocalRunner<F, Self, Keep, Signature<R, C, P...>, std::index_sequence<I...>> {
     template <typename... A>
-    static LocalCall Bind(std::false_type /*by name*/, F f, A &&...args)
-    {
+    static LocalCall Bind(std::false_type /*by name*/, F f, A &&...args) {
         static_assert(Fits<Types<P...>, Types<A...>>::value, "arguments type could not be constructed");
-        return {Address::Of(f), &Run, {HoldArgument<P>(typename Delivered<P, A>::Resolved(), std::forward<A>(args))...}};
+        return {
+            Address::Of(f), &Run, {HoldArgument<P>(typename Delivered<P, A>::Resolved(), std::forward<A>(args))...}};
     }
 
     template <typename... A>
-    static LocalCall Bind(std::true_type /*by name*/, A &&...)
-    {
+    static LocalCall Bind(std::true_type /*by name*/, A &&...) {
         throw Exception::IncorrectFunctionUsageException("local mode does not support calls by name");
     }
 
 private:
-    static std::shared_ptr<void> Run(Address address, void *self, LocalArgument *args)
-    {
+    static std::shared_ptr<void> Run(Address address, void *self, LocalArgument *args) {
         (void)args;  // there may be none
         using Object = std::conditional_t<std::is_convertible<Self *, C *>::value, Self, C>;
-        return Keep::Of(address.As<F>(), static_cast<Object *>(self), static_cast<P &&>(*static_cast<std::decay_t<P> *>(args[I].value.get()))...);
+        return Keep::Of(address.As<F>(), static_cast<Object *>(self),
+                        static_cast<P &&>(*static_cast<std::decay_t<P> *>(args[I].value.get()))...);
     }
 };
 
 template <typename Self, typename Keep, typename F, typename... A>
-LocalCall BindLocal(const F &f, A &&...args)
-{
+LocalCall BindLocal(const F &f, A &&...args) {
     return LocalRunner<F, Self, Keep>::Bind(IsByName<F>(), f, std::forward<A>(args)...);
 }
 

@@ -25,9 +25,11 @@
 #define YR_ASSERT(condition) CHECK_FAIL_THROW_EXCEPTION(condition, "Assertion " #condition " failed !!!")
 
 // Programs search for these texts as they are spelled.
-#define THROW_WHEN_IS_RANGE(isRange) \
-    YR_THROW_IF(isRange, ::YR::Exception::IncorrectInvokeUsageException( \
-        "unsupproted invoke type: range instance handler cannont be used to invoke directly, please execute 'GetInstances' first."))
-#define THROW_WHEN_IS_NOT_RANGE(isRange) \
-    YR_THROW_IF(!(isRange), ::YR::Exception::IncorrectFunctionUsageException( \
-        "unsupproted function type: this function can only be used for range instance handler, please check whether range is enabled in InvokeOptions."))
+#define THROW_WHEN_IS_RANGE(isRange)                                                                                \
+    YR_THROW_IF(isRange, ::YR::Exception::IncorrectInvokeUsageException(                                            \
+                             "unsupproted invoke type: range instance handler cannont be used to invoke directly, " \
+                             "please execute 'GetInstances' first."))
+#define THROW_WHEN_IS_NOT_RANGE(isRange)                                                                        \
+    YR_THROW_IF(!(isRange), ::YR::Exception::IncorrectFunctionUsageException(                                   \
+                                "unsupproted function type: this function can only be used for range instance " \
+                                "handler, please check whether range is enabled in InvokeOptions."))

@@ -76,7 +76,7 @@ private:
     std::string class_;
     std::string urn_;
     std::string language_ = "cpp";
-    std::string range_;  // name of the group, if it stands for a range
+    std::string range_;                 // name of the group, if it stands for a range
     std::vector<std::string> members_;  // of a range that another process made
     bool ordered_ = false;
     bool local_ = false;
@@ -94,21 +94,28 @@ public:
     explicit NamedInstance(Handle handle) : Handle(std::move(handle)) {}
 
     template <typename F>
-    InstanceFunctionHandler<F, InstanceType> Function(F memberFunc) const { return {memberFunc, Callee(), Local()}; }
+    InstanceFunctionHandler<F, InstanceType> Function(F memberFunc) const {
+        return {memberFunc, Callee(), Local()};
+    }
 
     /// A member by name: "&Counter::Add", or "Add".
     template <typename R>
-    InstanceFunctionHandler<CppClassMethod<R>, InstanceType> CppFunction(const std::string &name) const { return {internal::Describe(internal::FUNC_LANG_CPP, "", name), Callee(), nullptr}; }
+    InstanceFunctionHandler<CppClassMethod<R>, InstanceType> CppFunction(const std::string &name) const {
+        return {internal::Describe(internal::FUNC_LANG_CPP, "", name), Callee(), nullptr};
+    }
 
     template <typename R>
-    InstanceFunctionHandler<PyClassMethod<R>, InstanceType> PyFunction(const std::string &name) const { return {internal::Describe(internal::FUNC_LANG_PYTHON, "", name), Callee(), nullptr}; }
+    InstanceFunctionHandler<PyClassMethod<R>, InstanceType> PyFunction(const std::string &name) const {
+        return {internal::Describe(internal::FUNC_LANG_PYTHON, "", name), Callee(), nullptr};
+    }
 
     template <typename R>
-    InstanceFunctionHandler<JavaClassMethod<R>, InstanceType> JavaFunction(const std::string &name) const { return {internal::Describe(internal::FUNC_LANG_JAVA, "", name), Callee(), nullptr}; }
+    InstanceFunctionHandler<JavaClassMethod<R>, InstanceType> JavaFunction(const std::string &name) const {
+        return {internal::Describe(internal::FUNC_LANG_JAVA, "", name), Callee(), nullptr};
+    }
 
     /// Waits for the instances of a range. Throws 4006 for another handle, 4005 after the timeout.
-    std::vector<NamedInstance<InstanceType>> GetInstances(int timeoutSec = NO_TIMEOUT) const
-    {
+    std::vector<NamedInstance<InstanceType>> GetInstances(int timeoutSec = NO_TIMEOUT) const {
         const std::vector<Handle> members = Members(timeoutSec);
         return std::vector<NamedInstance<InstanceType>>(members.begin(), members.end());
     }
@@ -119,8 +126,7 @@ using InstanceHandler = NamedInstance<T>;
 
 /// Waits until an instance of this name runs. Throws 4005 after the timeout, and 1001 in that instance itself.
 template <typename F>
-NamedInstance<F> GetInstance(const std::string &name, const std::string &nameSpace = "", int timeoutSec = 60)
-{
+NamedInstance<F> GetInstance(const std::string &name, const std::string &nameSpace = "", int timeoutSec = 60) {
     return NamedInstance<F>(internal::Handle::Find(name, nameSpace, timeoutSec));
 }
 
@@ -128,23 +134,24 @@ NamedInstance<F> GetInstance(const std::string &name, const std::string &nameSpa
 
 namespace msgpack {
 MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
-namespace adaptor {
+    namespace adaptor {
 
-template <typename T>
-struct pack<YR::NamedInstance<T>> {
-    template <typename Stream>
-    msgpack::packer<Stream> &operator()(msgpack::packer<Stream> &out, const YR::NamedInstance<T> &handle) const { return out.pack(handle.Pack()); }
-};
+    template <typename T>
+    struct pack<YR::NamedInstance<T>> {
+        template <typename Stream>
+        msgpack::packer<Stream> &operator()(msgpack::packer<Stream> &out, const YR::NamedInstance<T> &handle) const {
+            return out.pack(handle.Pack());
+        }
+    };
 
-template <typename T>
-struct convert<YR::NamedInstance<T>> {
-    const msgpack::object &operator()(const msgpack::object &in, YR::NamedInstance<T> &handle) const
-    {
-        handle.Unpack(in);
-        return in;
-    }
-};
+    template <typename T>
+    struct convert<YR::NamedInstance<T>> {
+        const msgpack::object &operator()(const msgpack::object &in, YR::NamedInstance<T> &handle) const {
+            handle.Unpack(in);
+            return in;
+        }
+    };
 
-}  // namespace adaptor
+    }  // namespace adaptor
 }
 }  // namespace msgpack

@@ -10,7 +10,8 @@ namespace YR {
 struct Node {
     std::string id;
     bool alive;
-    std::unordered_map<std::string, float> resources;  // its capacity: "CPU" in millicores, "Memory" in MiB, custom ones
+    std::unordered_map<std::string, float>
+        resources;  // its capacity: "CPU" in millicores, "Memory" in MiB, custom ones
     std::unordered_map<std::string, std::vector<std::string>> labels;
 };
 

@@ -44,7 +44,8 @@ class ObjectRef {
 public:
     ObjectRef() = default;
     /// Refers to an object that somebody else keeps alive until now. It is always counted.
-    ObjectRef(const std::string &id, bool /*needIncre*/ = true, bool isLocal = false) : ref_(internal::Refer(id, isLocal)) {}
+    ObjectRef(const std::string &id, bool /*needIncre*/ = true, bool isLocal = false)
+        : ref_(internal::Refer(id, isLocal)) {}
     explicit ObjectRef(internal::Ref ref) : ref_(std::move(ref)) {}
 
     /// 20 characters; empty if it refers to nothing.
@@ -61,8 +62,7 @@ private:
 namespace internal {
 
 template <typename T>
-std::vector<Ref> Untyped(const std::vector<ObjectRef<T>> &objs)
-{
+std::vector<Ref> Untyped(const std::vector<ObjectRef<T>> &objs) {
     std::vector<Ref> refs;
     refs.reserve(objs.size());
     for (const auto &obj : objs) {
@@ -75,8 +75,7 @@ std::vector<Ref> Untyped(const std::vector<ObjectRef<T>> &objs)
 
 /// Whether two of them refer to the same object.
 template <typename T>
-bool CheckRepeat(const std::vector<ObjectRef<T>> &objs)
-{
+bool CheckRepeat(const std::vector<ObjectRef<T>> &objs) {
     return internal::HasRepeat(internal::Untyped(objs));
 }
 
@@ -84,32 +83,30 @@ bool CheckRepeat(const std::vector<ObjectRef<T>> &objs)
 
 namespace msgpack {
 MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
-namespace adaptor {
+    namespace adaptor {
 
-template <typename T>
-struct pack<YR::ObjectRef<T>> {
-    template <typename Stream>
-    msgpack::packer<Stream> &operator()(msgpack::packer<Stream> &out, const YR::ObjectRef<T> &obj) const
-    {
-        const YR::internal::Ref &ref = obj.Untyped();
-        if (!ref) {
-            return out.pack_nil();
+    template <typename T>
+    struct pack<YR::ObjectRef<T>> {
+        template <typename Stream>
+        msgpack::packer<Stream> &operator()(msgpack::packer<Stream> &out, const YR::ObjectRef<T> &obj) const {
+            const YR::internal::Ref &ref = obj.Untyped();
+            if (!ref) {
+                return out.pack_nil();
+            }
+            YR::internal::Nest(ref);
+            const auto size = static_cast<uint32_t>(ref->id.size());
+            return out.pack_ext(size, YR::internal::REFERENCE_EXTENSION).pack_ext_body(ref->id.data(), size);
         }
-        YR::internal::Nest(ref);
-        const auto size = static_cast<uint32_t>(ref->id.size());
-        return out.pack_ext(size, YR::internal::REFERENCE_EXTENSION).pack_ext_body(ref->id.data(), size);
-    }
-};
+    };
 
-template <typename T>
-struct convert<YR::ObjectRef<T>> {
-    const msgpack::object &operator()(const msgpack::object &in, YR::ObjectRef<T> &obj) const
-    {
-        obj = YR::ObjectRef<T>(YR::internal::ReadReference(in));
-        return in;
-    }
-};
+    template <typename T>
+    struct convert<YR::ObjectRef<T>> {
+        const msgpack::object &operator()(const msgpack::object &in, YR::ObjectRef<T> &obj) const {
+            obj = YR::ObjectRef<T>(YR::internal::ReadReference(in));
+            return in;
+        }
+    };
 
-}  // namespace adaptor
+    }  // namespace adaptor
 }
 }  // namespace msgpack

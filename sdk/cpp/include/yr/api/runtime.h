@@ -41,7 +41,8 @@ SharedOptions CheckOptions(InvokeOptions options, bool stateful);
 inline bool RunsLocally(const SharedOptions &options) { return (options && options->alwaysLocalMode) || IsLocalMode(); }
 
 Ref InvokeFunction(const FuncMeta &meta, const SharedOptions &options, const Arguments &args);
-Ref InvokeMember(const std::string &instance, const std::string &method, const SharedOptions &options, const Arguments &args);
+Ref InvokeMember(const std::string &instance, const std::string &method, const SharedOptions &options,
+                 const Arguments &args);
 
 }  // namespace internal
 }  // namespace YR

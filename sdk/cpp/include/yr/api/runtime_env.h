@@ -14,8 +14,7 @@ class RuntimeEnv {
 public:
     // Json is a parameter so that only programs which use these two pay for compiling it.
     template <typename T, typename Json = nlohmann::json>
-    void Set(const std::string &name, const T &value)
-    {
+    void Set(const std::string &name, const T &value) {
         try {
             std::string text = Json(value).dump();
             fields_[name] = std::move(text);
@@ -25,8 +24,7 @@ public:
     }
 
     template <typename T, typename Json = nlohmann::json>
-    T Get(const std::string &name) const
-    {
+    T Get(const std::string &name) const {
         const std::string text = GetJsonStr(name);
         try {
             return Json::parse(text).template get<T>();

@@ -20,8 +20,7 @@ public:
     PackBuffer() : msgpack::sbuffer(256) {}
 
     template <typename Bits, typename Float>
-    void WriteFloat(unsigned char tag, Float value)
-    {
+    void WriteFloat(unsigned char tag, Float value) {
         Bits bits;
         std::memcpy(&bits, &value, sizeof bits);
         char bytes[1 + sizeof bits] = {static_cast<char>(tag)};
@@ -43,15 +42,13 @@ using namespace YR;  // existing adaptors name our types without their namespace
 namespace v1 {
 
 template <>
-inline packer<YR::internal::PackBuffer> &packer<YR::internal::PackBuffer>::pack_double(double d)
-{
+inline packer<YR::internal::PackBuffer> &packer<YR::internal::PackBuffer>::pack_double(double d) {
     m_stream.WriteFloat<uint64_t>(0xcb, d);
     return *this;
 }
 
 template <>
-inline packer<YR::internal::PackBuffer> &packer<YR::internal::PackBuffer>::pack_float(float d)
-{
+inline packer<YR::internal::PackBuffer> &packer<YR::internal::PackBuffer>::pack_float(float d) {
     m_stream.WriteFloat<uint32_t>(0xca, d);
     return *this;
 }
@@ -59,31 +56,29 @@ inline packer<YR::internal::PackBuffer> &packer<YR::internal::PackBuffer>::pack_
 }  // namespace v1
 
 MSGPACK_API_VERSION_NAMESPACE(MSGPACK_DEFAULT_API_NS) {
-namespace adaptor {
+    namespace adaptor {
 
-/// A Buffer inside another value is a bin, and is copied.
-template <>
-struct pack<YR::Buffer> {
-    template <typename Stream>
-    msgpack::packer<Stream> &operator()(msgpack::packer<Stream> &out, const YR::Buffer &buffer) const
-    {
-        const uint32_t size = checked_get_container_size(buffer.GetSize());
-        out.pack_bin(size);
-        return size == 0 ? out : out.pack_bin_body(static_cast<const char *>(buffer.ImmutableData()), size);
-    }
-};
+    /// A Buffer inside another value is a bin, and is copied.
+    template <>
+    struct pack<YR::Buffer> {
+        template <typename Stream>
+        msgpack::packer<Stream> &operator()(msgpack::packer<Stream> &out, const YR::Buffer &buffer) const {
+            const uint32_t size = checked_get_container_size(buffer.GetSize());
+            out.pack_bin(size);
+            return size == 0 ? out : out.pack_bin_body(static_cast<const char *>(buffer.ImmutableData()), size);
+        }
+    };
 
-template <>
-struct convert<YR::Buffer> {
-    const msgpack::object &operator()(const msgpack::object &in, YR::Buffer &buffer) const
-    {
-        auto bytes = std::make_shared<std::string>(in.as<std::string>());
-        buffer = YR::Buffer(bytes->data(), bytes->size(), bytes);
-        return in;
-    }
-};
+    template <>
+    struct convert<YR::Buffer> {
+        const msgpack::object &operator()(const msgpack::object &in, YR::Buffer &buffer) const {
+            auto bytes = std::make_shared<std::string>(in.as<std::string>());
+            buffer = YR::Buffer(bytes->data(), bytes->size(), bytes);
+            return in;
+        }
+    };
 
-}  // namespace adaptor
+    }  // namespace adaptor
 }
 }  // namespace msgpack
 
@@ -128,8 +123,7 @@ private:
 
 /// Throws 4003 if the value is no T.
 template <typename T>
-T Read(Input &input)
-{
+T Read(Input &input) {
     try {
         return input.Object().as<T>();
     } catch (const std::exception &cause) {
@@ -141,29 +135,25 @@ template <>
 Buffer Read<Buffer>(Input &input);
 
 template <typename T>
-msgpack::sbuffer Serialize(const T &value)
-{
+msgpack::sbuffer Serialize(const T &value) {
     PackBuffer buffer;
     msgpack::pack(buffer, value);
     return msgpack::sbuffer(std::move(buffer));
 }
 
 template <typename T>
-T Deserialize(const void *data, size_t size)
-{
+T Deserialize(const void *data, size_t size) {
     PackedInput input(data, size);
     return Read<T>(input);
 }
 
 template <typename T>
-T Deserialize(const msgpack::sbuffer &data)
-{
+T Deserialize(const msgpack::sbuffer &data) {
     return Deserialize<T>(data.data(), data.size());
 }
 
 template <typename T>
-T Deserialize(const std::shared_ptr<Buffer> data)
-{
+T Deserialize(const std::shared_ptr<Buffer> data) {
     return data ? Deserialize<T>(data->ImmutableData(), data->GetSize()) : Deserialize<T>(nullptr, 0);
 }
 

@@ -20,7 +20,8 @@
 /// In the public part of a class: the members that are sent when it is a value, and saved when it is an instance.
 #define YR_STATE(...) MSGPACK_DEFINE(__VA_ARGS__)
 
-#define YR_REGISTER(function, ...) static const volatile int AUTO_VAR YR_UNUSED = ::YR::internal::YR_ABI + ::YR::function(__VA_ARGS__);
+#define YR_REGISTER(function, ...) \
+    static const volatile int AUTO_VAR YR_UNUSED = ::YR::internal::YR_ABI + ::YR::function(__VA_ARGS__);
 
 namespace YR {
 
@@ -28,25 +29,24 @@ namespace YR {
 std::vector<std::string> ParseFuncNames(const std::string &names);
 
 template <typename... Funcs>
-int RegisterInvokeFunctions(const std::string &names, Funcs... funcs)
-{
+int RegisterInvokeFunctions(const std::string &names, Funcs... funcs) {
     const std::vector<std::string> each = ParseFuncNames(names);
     size_t next = 0;
-    (void)std::initializer_list<bool>{internal::FunctionManager::Singleton().RegisterInvokeFunction(each.at(next++), funcs)...};
+    (void)std::initializer_list<bool>{
+        internal::FunctionManager::Singleton().RegisterInvokeFunction(each.at(next++), funcs)...};
     return 0;
 }
 
 template <typename... Funcs>
-int RegisterRecoverFunctions(const std::string &names, Funcs... funcs)
-{
+int RegisterRecoverFunctions(const std::string &names, Funcs... funcs) {
     (void)std::initializer_list<bool>{internal::FunctionManager::Singleton().RegisterRecoverFunction(names, funcs)...};
     return 0;
 }
 
 template <typename... Funcs>
-int RegisterShutdownFunctions(const std::string &names, Funcs... funcs)
-{
-    (void)std::initializer_list<bool>{internal::FunctionManager::Singleton().RegisterShutdownFunctions(names, funcs)...};
+int RegisterShutdownFunctions(const std::string &names, Funcs... funcs) {
+    (void)std::initializer_list<bool>{
+        internal::FunctionManager::Singleton().RegisterShutdownFunctions(names, funcs)...};
     return 0;
 }
 

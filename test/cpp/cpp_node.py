@@ -1,0 +1,92 @@
+"""Nodes on loopback, and C++ programs that use them."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+YR = os.environ.get("YR_BINARY") or str(ROOT / "build" / "yr")
+SDK = ROOT / "build" / "cpp" / "sdk"
+BUILD = ROOT / "build" / "cpp-tests"
+PATIENCE = 180
+
+
+def urn(name: str) -> str:
+    return f"sn:cn:yrk:default:function:0-test-{name}:$latest"
+
+
+def until(condition):
+    deadline = time.monotonic() + PATIENCE
+    while not (value := condition()):
+        assert time.monotonic() < deadline, "it did not happen"
+        time.sleep(0.02)
+    return value
+
+
+def run(*argv, timeout: float | None = PATIENCE, **how) -> str:
+    done = subprocess.run(argv, capture_output=True, text=True, errors="replace", timeout=timeout, **how)
+    assert done.returncode == 0, f"status {done.returncode}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def cmake(source: Path, build: Path, *options: str) -> Path:
+    if not (build / "build.ninja").exists():
+        cache = ["-DCMAKE_CXX_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
+        run("cmake", "-S", source, "-B", build, "-G", "Ninja", *cache, *options)
+    run("cmake", "--build", build, "-j", str(os.cpu_count()), timeout=None)
+    return build
+
+
+class Node:
+    """It has 16 cores and two of `ssd`. Programs find it through `env`."""
+
+    def __init__(self, prefix: Path) -> None:
+        self.prefix = prefix
+        self.env = {name: value for name, value in os.environ.items() if not name.startswith("YR")}
+        self.env.update(YR_MASTER_INFO_PATH=str(prefix / "master_info"), YR_PYTHON=sys.executable)
+
+    def start(self, *args: str) -> None:
+        functions = {
+            "cpp": {"runtime": "cpp11", "codePath": str(BUILD / "functions"), "environment": {"FROM_YAML": "yes"}},
+            "plugin": {"runtime": "cpp11", "codePath": str(BUILD / "plugin")},
+            "own": {"runtime": "cpp11", "codePath": str(BUILD), "handler": "own-worker"},
+            "py": {"runtime": "python3", "codePath": str(HERE / "modules")},
+        }
+        services = self.prefix / "services.yaml"
+        services.write_text(json.dumps([{"service": "test", "kind": "yrlib", "functions": functions}]))
+        values = ['host_ip="127.0.0.1"', "cpu_num=16000", "memory_num=65536", "shared_memory_num=512"]
+        settings = [f"values.{value}" for value in values]
+        settings.append(f'function_proxy.args.services_path="{services}"')
+        settings.append("function_agent.args.custom_resources='{\"ssd\":2}'")
+        self.yr("start", *(word for setting in settings for word in ("-s", setting)), *args)
+
+    def yr(self, *args: str) -> str:
+        return run(YR, *args, "--log-dir-prefix", self.prefix, env=self.env)
+
+    def test(self, name: str, cwd: Path) -> subprocess.Popen:
+        """Starts one test of the driver."""
+        return subprocess.Popen(
+            [BUILD / "driver", f"--gtest_filter={name}"],
+            env={**self.env, "YRFUNCID": urn("cpp")},
+            cwd=cwd,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+        )
+
+
+def passes(test: subprocess.Popen) -> str:
+    try:
+        output = test.communicate(timeout=PATIENCE)[0]
+    finally:
+        test.kill()
+    assert test.returncode == 0 and "[  PASSED  ] 1 test" in output, f"status {test.returncode}\n{output}"
+    return output
