@@ -48,6 +48,9 @@ public:
     Space Reserve(size_t size);
     // The bytes at a place, which the node must be keeping there for this session.
     Mapped Map(Lock &lock, const Place &place);
+    // The descriptor of the segment that has a place, unless the node is on another machine.
+    Fd OpenSegment(Lock &lock, const Place &place, bool writable);
+    bool remote() const { return remote_; }
 
     // Locked.
     bool Owns(const Place &place) const { return arena_.Find(place) != nullptr; }
@@ -72,7 +75,6 @@ private:
     bool Lease(Lock &lock, size_t size, bool patient);
     void Drop(const Place &place, Arena::Holder holder);
     void ReturnEmpty(Time idle_since);
-    Fd OpenSegment(Lock &lock, const Place &place, bool writable);
     void Upload(Lock &lock, const Place &place, const char *data);
     Mapped Download(Lock &lock, const Place &place);
 

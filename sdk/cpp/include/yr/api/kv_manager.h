@@ -29,6 +29,7 @@ public:
     static void Set(const std::string &key, const char *value, SetParamV2 setParam);
     static void Set(const std::string &key, const char *value, size_t len, SetParamV2 setParam);
     static void Set(const std::string &key, const std::string &str, SetParamV2 setParam);
+    /// As Set; in local mode as Write of a std::string.
     static void WriteRaw(const std::string &key, const char *value);
     static void WriteRaw(const std::string &key, const char *value, size_t len);
 

@@ -29,7 +29,7 @@ struct SetParam {
     WriteMode writeMode = WriteMode::NONE_L2_CACHE;
     uint32_t ttlSecond = 0;  ///< 0: the key never expires
     ExistenceOpt existence = ExistenceOpt::NONE;
-    std::string traceId{};  ///< made of the characters of a key; quoted in errors
+    std::string traceId{};  ///< made of the characters of a key; checked, not sent
 };
 
 struct SetParamV2 {

@@ -4,7 +4,8 @@
  *
  * A call takes any number of keys, each of which succeeds or fails by itself. It returns YR_OK if all succeed, else
  * the code of the first that failed. Unlike elsewhere its output arrays, of `count` entries, are always written;
- * `codes` may be NULL. A timeout is the time that the cluster may take; a restart of the daemon may add 7 s to it. */
+ * `codes` may be NULL. A timeout is the time that the cluster may take; a restart of the daemon may add 7 s to it.
+ * YR_FOREVER, here and in streams.h, is 49 days. */
 #ifndef YR_CORE_KEYS_H
 #define YR_CORE_KEYS_H
 

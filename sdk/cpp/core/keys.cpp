@@ -1,0 +1,436 @@
+// A question about keys is one frame and its answer; a batch that is too large for a frame takes several in turn.
+#include "core/keys.h"
+
+#include <unordered_set>
+
+#include "core/draft.h"
+#include "core/objects.h"
+#include "core/patience.h"
+
+namespace yr::core {
+namespace {
+
+constexpr size_t kFrameBytes = 4 << 20;
+// Values are published before more room than this is taken, so that a batch can make room by eviction.
+constexpr size_t kPlacedBytes = 16 << 20;
+// An answer may be so much later than its timeout: a node that dies with the question is given up after 5 s.
+constexpr int64_t kGraceMs = 7000;
+
+void CheckKey(yr_bytes key) {
+    if (key.size == 0 || key.size > kMaxKey) {
+        throw Error(YR_INVALID, "a key has 1 to 1024 bytes, not " + std::to_string(key.size));
+    }
+}
+
+// The node explains a failure only if all keys of a frame have failed.
+std::string Explain(yr_code code, yr_bytes key) {
+    std::string text = "key " + std::string(Of(key));
+    switch (code) {
+        case YR_NO_KEY:
+            return text + " does not exist";
+        case YR_KEY_EXISTS:
+            return text + ": key already exist";
+        case YR_SEALED:
+            return text + " is sealed: it can be read and deleted, not written";
+        case YR_NO_MEMORY:
+            return text + ": there is no memory left for it; delete keys, or give the node more";
+        case YR_INVALID:
+            return text +
+                   " has a forbidden character, is named twice, or exists with another write mode or consistency";
+        default:
+            return text + " failed with code " + std::to_string(code);
+    }
+}
+
+// What became of the keys of one call.
+class Outcomes {
+public:
+    Outcomes(size_t count, yr_code *codes) : count_(count), codes_(codes), first_(count) {
+        if (codes) std::fill_n(codes, count, YR_OK);
+    }
+
+    void Failed(size_t index, yr_bytes key, yr_code code, Bytes text) {
+        if (codes_) codes_[index] = code;
+        if (index >= first_) return;
+        first_ = index;
+        code_ = code;
+        text_ = text.empty() ? Explain(code, key) : std::string(text);
+    }
+
+    // Calls ask(first), which returns how many keys it has dealt with, until none is left. If it throws, all that are
+    // left have failed.
+    template <typename Ask>
+    yr_code Run(Ask ask) noexcept {
+        size_t done = 0;
+        yr_code stopped = Guard([&] {
+            while (done < count_) done += ask(done);
+        });
+        if (codes_) std::fill(codes_ + done, codes_ + count_, stopped);
+        return first_ < done ? Fail(code_, text_) : stopped;
+    }
+
+private:
+    size_t count_;
+    yr_code *codes_;
+    size_t first_;  // that failed
+    yr_code code_ = YR_OK;
+    std::string text_;
+};
+
+// Calls each(id, place) for the values of a KEY_VALUES that the node has lent to the session.
+template <typename Each>
+void ForPlaces(Bytes body, Each each) {
+    Reader in(body);
+    for (uint32_t left = ReadKeyHead(in).count; left > 0; left--) {
+        Id id = in.Read<Id>();
+        Value value = in.ReadValue();
+        if (value.kind == Value::kPlace) each(id, value.place);
+    }
+}
+
+// What a session keeps about keys between calls.
+class KeysPart : public Part {
+public:
+    explicit KeysPart(Session &session) : session_(session) {
+        session.On(kKeyValues, [&session](const Frame &frame) {
+            if (session.Answer(frame)) return;
+            ForPlaces(frame.body, [&](const Id &id, const Place &place) {  // who asked has given up
+                session.objects().Lend(id, place);
+                session.objects().Unlend(id);
+            });
+        });
+    }
+
+    void Resume(Writer &out) override {
+        std::vector<yr_bytes> keys;
+        for (const std::string &key : referred) keys.push_back(Borrow(key));
+        for (size_t first = 0; first < keys.size(); first += kMaxKeys) {
+            out.Begin(kKeyNames, 0, session_.NewCorr());
+            WriteKeyNames(out, KeyVerb::kRefer, 0, &keys[first], std::min(kMaxKeys, keys.size() - first));
+            out.End();
+        }
+    }
+
+    std::unordered_set<std::string> referred;
+
+private:
+    Session &session_;
+};
+
+// A KEY_GET. Small values stay in the frames that brought them; large ones are lent until they have a view.
+class GetRequest : public Request {
+public:
+    explicit GetRequest(Session &session) : Request(session), objects_(session.objects()) { session.Get<KeysPart>(); }
+    ~GetRequest() override { GetRequest::OnResume(); }
+
+    // Call it for each place, in the order of the frames.
+    yr_view View(Lock &lock, const Place &place) { return objects_.ViewLent(lock, lent_[viewed_++], place); }
+
+    std::vector<Blob::Ptr> frames;
+
+private:
+    bool OnAnswer(const Frame &frame) override {
+        frames.push_back(Blob::Copy(frame.body));
+        ForPlaces(frame.body, [&](const Id &id, const Place &place) {
+            objects_.Lend(id, place);
+            lent_.push_back(id);
+        });
+        return !(frame.flags & kFlagMore);
+    }
+
+    void OnResume() override {
+        while (viewed_ < lent_.size()) objects_.Unlend(lent_[viewed_++]);
+        frames.clear();
+    }
+
+    Objects &objects_;
+    std::vector<Id> lent_;
+    size_t viewed_ = 0;
+};
+
+void Exchange(Session &session, Lock &lock, Request &request, int64_t timeout_ms, bool waits_for_others = false) {
+    request.Send();
+    Time deadline = After(WireMs(timeout_ms) + kGraceMs);
+    if (!(waits_for_others ? WaitGivingWay(session, lock, request, deadline) : request.Wait(lock, deadline))) {
+        throw Error(YR_TIMEOUT,
+                    "node " + session.welcome().node +
+                        " gave no answer about keys in time, so a write may have happened or not; see `yr status`");
+    }
+}
+
+// Calls each(outcome, text) for the items of a KEY_DONE about `count` keys.
+template <typename Each>
+void ForOutcomes(Bytes body, size_t count, Each each) {
+    Reader in(body);
+    KeyHead head = ReadKeyHead(in);
+    if (head.code && head.count == 0) throw Error(head.code, std::string(head.text));
+    for (uint32_t left = head.count; left > 0; left--) {
+        auto outcome = in.Read<KeyOutcome>();
+        if (outcome.index >= count) Malformed("it tells of a key that nobody asked about");
+        each(outcome, outcome.code == head.code ? head.text : Bytes());
+    }
+}
+
+// The writes of one KEY_SET, with their large values in shared memory. Lives without the lock.
+class Staged {
+public:
+    // Takes as many as fit; throws if the first cannot be written.
+    Staged(Session &session, const yr_key_write *writes, size_t available) : session_(session), writes_(writes) {
+        for (; count < std::min(available, kMaxKeys) && framed_ < kFrameBytes && placed_ < kPlacedBytes; count++) {
+            try {
+                Add(writes[count]);
+            } catch (const std::exception &) {
+                if (count == 0) throw;
+                break;  // those before it are published, and have to be sent
+            }
+        }
+    }
+
+    Value operator[](size_t i) const {
+        return i < places_.size() && places_[i].length ? Value::At(places_[i]) : Value::Inline(BytesOf(writes_[i]));
+    }
+
+    size_t count = 0;
+
+private:
+    static Bytes BytesOf(const yr_key_write &write) {
+        auto *draft = static_cast<Draft *>(write.draft);
+        return draft ? Bytes(draft->Data(), draft->size()) : Of(write.value);
+    }
+
+    void Add(const yr_key_write &write) {
+        framed_ += write.key.size + 40;
+        for (size_t k = 0; k < write.nnested; k++) framed_ += write.nested[k].size + 2;
+        std::optional<Place> place;
+        if (write.draft) place = static_cast<Draft *>(write.draft)->Publish(session_);
+        if (!place) {
+            Bytes bytes = BytesOf(write);
+            if (bytes.size() <= session_.welcome().inline_put_max) {
+                framed_ += bytes.size();
+                return;
+            }
+            Space &space = spaces_.emplace_back(session_.memory().Reserve(bytes.size()));
+            space.Write(0, bytes);
+            place = space.Publish();
+            placed_ += bytes.size();
+        }
+        places_.resize(count);
+        places_.push_back(*place);
+    }
+
+    Session &session_;
+    const yr_key_write *writes_;
+    size_t framed_ = 0, placed_ = 0;
+    std::vector<Space> spaces_;
+    std::vector<Place> places_;
+};
+
+void CheckWrite(const yr_key_write &write) {
+    CheckKey(write.key);
+    if (!write.draft && (!write.value.data || write.value.size == 0)) {
+        throw Error(YR_INVALID, "the value of key " + std::string(Of(write.key)) + " is empty; give at least one byte");
+    }
+    if (write.nnested > kMaxKeys) throw Error(YR_INVALID, "at most 10000 keys are nested in one");
+    std::for_each(write.nested, write.nested + write.nnested, CheckKey);
+}
+
+// Asks a KeyAsk whose oneof has this field, and returns the KeyAnswer.
+std::string AskAbout(yr_session *handle, uint32_t field, Bytes question, int64_t timeout_ms, bool waits = false) {
+    Session &session = From(handle);
+    Lock lock = session.Enter();
+    Request request(session);
+    request.Begin(kKeyAsk).Append(ProtoWriter().Int(1, WireMs(timeout_ms)).Item(field, question).bytes());
+    Exchange(session, lock, request, timeout_ms, waits);
+    CheckStatus(ProtoReader(request.answer).Text(1));
+    return request.answer;
+}
+
+enum KeyAskField : uint32_t { kAskLatch = 2, kAskStat = 4, kAskInvalidate = 5 };
+
+yr_code Latch(yr_session *session, yr_bytes key, uint64_t owner, bool write, bool release, int64_t timeout_ms) {
+    return Guard([&] {
+        ProtoWriter latch;
+        latch.Text(1, Of(key)).Int(2, write).Int(3, release).Int(4, owner);
+        AskAbout(session, kAskLatch, latch.bytes(), timeout_ms, !release);
+    });
+}
+
+}  // namespace
+
+// hot: every write.
+yr_code Keys::Set(const yr_key_write *writes, size_t count, const yr_key_options &options, int64_t timeout_ms,
+                  yr_code *codes) const noexcept {
+    Outcomes outcomes(count, codes);
+    return outcomes.Run([&](size_t first) {
+        if (options.write_mode > YR_WRITE_BACK_EVICT) throw Error(YR_INVALID, "a write mode is between 0 and 4");
+        if (first == 0) std::for_each(writes, writes + count, CheckWrite);
+        Session &session = From(session_);
+        Staged staged(session, writes + first, count - first);
+        Lock lock = session.Enter();
+        Request request(session);
+        WriteKeySet(request.Begin(kKeySet, flags_), writes + first, staged.count, options, WireMs(timeout_ms),
+                    [&](size_t i) { return staged[i]; });
+        Exchange(session, lock, request, timeout_ms);
+        ForOutcomes(request.answer, staged.count, [&](const KeyOutcome &outcome, Bytes text) {
+            size_t i = first + outcome.index;
+            if (outcome.code) outcomes.Failed(i, writes[i].key, outcome.code, text);
+        });
+        return staged.count;
+    });
+}
+
+// hot: every read.
+yr_code Keys::Get(const yr_bytes *keys, const yr_range *ranges, size_t count, int64_t wait_ms, yr_view *views,
+                  yr_code *codes) const noexcept {
+    std::fill_n(views, count, yr_view{});
+    Time deadline = count > kMaxKeys ? After(wait_ms) : kNever;
+    Outcomes outcomes(count, codes);
+    return outcomes.Run([&](size_t first) {
+        size_t next = first, end = std::min(count, first + kMaxKeys);
+        std::for_each(keys + first, keys + end, CheckKey);
+        int64_t left = first == 0 ? wait_ms : MsUntil(deadline);
+        Session &session = From(session_);
+        Lock lock = session.Enter();
+        GetRequest request(session);
+        WriteKeyGet(request.Begin(kKeyGet, flags_ | (ranges ? kFlagParts : 0)), keys + first,
+                    ranges ? ranges + first : nullptr, end - first, WireMs(left));
+        Exchange(session, lock, request, left, left != 0);
+        for (Blob::Ptr &frame : request.frames) {
+            Reader in(frame->bytes());
+            KeyHead head = ReadKeyHead(in);
+            if (head.code && head.count == 0) throw Error(head.code, std::string(head.text));
+            if (head.count > end - next) Malformed("it has more values than there were keys");
+            for (size_t stop = next + head.count; next < stop; next++) {
+                in.Take(sizeof(Id));
+                Value value = in.ReadValue();
+                if (value.kind == Value::kInline) {
+                    views[next] = PlainView(value.data, frame->Share());
+                } else if (value.kind != Value::kPlace) {
+                    outcomes.Failed(next, keys[next], value.code, value.code == YR_NO_KEY ? Bytes() : value.data);
+                } else if (yr_code code = Guard([&] { views[next] = request.View(lock, value.place); })) {
+                    outcomes.Failed(next, keys[next], code, yr_error());
+                }
+            }
+        }
+        if (next != end) Malformed("it has fewer values than there were keys");
+        return end - first;
+    });
+}
+
+yr_code Keys::Names(KeyVerb verb, uint32_t argument, const yr_bytes *keys, size_t count, int64_t timeout_ms,
+                    yr_code *codes, uint64_t *numbers) const noexcept {
+    if (numbers) std::fill_n(numbers, count, 0);
+    Outcomes outcomes(count, codes);
+    return outcomes.Run([&](size_t first) {
+        if (first == 0) std::for_each(keys, keys + count, CheckKey);
+        size_t batch = std::min(count - first, kMaxKeys);
+        Session &session = From(session_);
+        Lock lock = session.Enter();
+        auto &referred = session.Get<KeysPart>().referred;
+        for (size_t i = first; i < first + batch; i++) {  // before the answer: a restart may come right behind it
+            if (verb == KeyVerb::kRefer) referred.emplace(Of(keys[i]));
+        }
+        Request request(session);
+        WriteKeyNames(request.Begin(kKeyNames, flags_), verb, argument, keys + first, batch);
+        Exchange(session, lock, request, timeout_ms);
+        for (size_t i = first; i < first + batch; i++) {
+            if (verb == KeyVerb::kUnrefer) referred.erase(std::string(Of(keys[i])));
+        }
+        ForOutcomes(request.answer, batch, [&](const KeyOutcome &outcome, Bytes text) {
+            size_t i = first + outcome.index;
+            if (outcome.code) {
+                outcomes.Failed(i, keys[i], outcome.code, text);
+            } else if (numbers) {
+                numbers[i] = outcome.number;
+            }
+        });
+        return batch;
+    });
+}
+
+}  // namespace yr::core
+
+using namespace yr::core;
+
+yr_code yr_keys_set(yr_session *session, const yr_key_write *writes, size_t count, const yr_key_options *options,
+                    int64_t timeout_ms, yr_code *codes) {
+    return Keys(session).Set(writes, count, options ? *options : yr_key_options{}, timeout_ms, codes);
+}
+
+yr_code yr_keys_set_all(yr_session *session, const yr_key_write *writes, size_t count, const yr_key_options *options,
+                        int64_t timeout_ms) {
+    return Guard([&] {
+        yr_key_options only_new = options ? *options : yr_key_options{};
+        only_new.only_new = true;
+        std::vector<yr_code> codes(count);
+        yr_code code = Keys(session).Set(writes, count, only_new, timeout_ms, codes.data());
+        if (code == YR_OK) return;
+        std::string text = yr_error();
+        std::vector<yr_bytes> written;
+        for (size_t i = 0; i < count; i++) {
+            if (codes[i] == YR_OK) written.push_back(writes[i].key);
+        }
+        if (yr_keys_delete(session, written.data(), written.size(), timeout_ms, nullptr) != YR_OK) {
+            text.append("; the other keys could not be deleted again: ").append(yr_error());
+        }
+        throw Error(code, text);
+    });
+}
+
+yr_code yr_keys_get(yr_session *session, const yr_bytes *keys, const yr_range *ranges, size_t count, int64_t wait_ms,
+                    yr_view *views, yr_code *codes) {
+    return Keys(session).Get(keys, ranges, count, wait_ms, views, codes);
+}
+
+yr_code yr_keys_delete(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms, yr_code *codes) {
+    return Keys(session).Names(KeyVerb::kDelete, 0, keys, count, timeout_ms, codes);
+}
+
+yr_code yr_keys_expire(yr_session *session, const yr_bytes *keys, size_t count, uint32_t ttl_s, int64_t timeout_ms,
+                       yr_code *codes) {
+    return Keys(session).Names(KeyVerb::kExpire, ttl_s, keys, count, timeout_ms, codes);
+}
+
+yr_code yr_keys_sizes(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms, uint64_t *sizes) {
+    return Keys(session).Names(KeyVerb::kExist, 0, keys, count, timeout_ms, nullptr, sizes);
+}
+
+yr_code yr_keys_refer(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms, yr_code *codes) {
+    return Keys(session).Names(KeyVerb::kRefer, 0, keys, count, timeout_ms, codes);
+}
+
+yr_code yr_keys_unrefer(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms, yr_code *codes) {
+    return Keys(session).Names(KeyVerb::kUnrefer, 0, keys, count, timeout_ms, codes);
+}
+
+yr_code yr_keys_references(yr_session *session, const yr_bytes *keys, size_t count, int64_t timeout_ms,
+                           uint64_t *sessions) {
+    return Keys(session).Names(KeyVerb::kReferences, 0, keys, count, timeout_ms, nullptr, sessions);
+}
+
+yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_key_facts *facts) {
+    enum { kSize = 2, kVersion, kMode, kConsistency, kSealed, kHome = 9, kKeeper };
+    return Guard([&] {
+        std::string answer = AskAbout(session, kAskStat, ProtoWriter().Item(1, Of(key)).bytes(), timeout_ms);
+        ProtoReader stat(ProtoReader(answer).Text(2));
+        if (stat.Int(kVersion) == 0) throw Error(YR_NO_KEY, Explain(YR_NO_KEY, key));
+        *facts = {};
+        facts->size = stat.Int(kSize);
+        facts->options.write_mode = stat.Int(kMode);
+        facts->options.pram = stat.Int(kConsistency) == 0;
+        facts->options.seal = stat.Int(kSealed);
+        stat.Text(stat.Text(kKeeper).empty() ? kHome : kKeeper).copy(facts->node, sizeof facts->node - 1);
+    });
+}
+
+yr_code yr_key_invalidate(yr_session *session, yr_bytes key, int64_t timeout_ms) {
+    return Guard([&] { AskAbout(session, kAskInvalidate, Of(key), timeout_ms); });
+}
+
+yr_code yr_key_latch(yr_session *session, yr_bytes key, uint64_t owner, int write, int64_t timeout_ms) {
+    return Latch(session, key, owner, write, false, timeout_ms);
+}
+
+yr_code yr_key_unlatch(yr_session *session, yr_bytes key, uint64_t owner, int write, int64_t timeout_ms) {
+    return Latch(session, key, owner, write, true, timeout_ms);
+}

@@ -1,0 +1,20 @@
+// How a value is kept. A key keeps all three until it is deleted.
+#pragma once
+
+namespace datasystem {
+
+/// Whether a value also goes to the second level, and whether it may be evicted when memory is short.
+enum class WriteMode : int {
+    NONE_L2_CACHE = 0,
+    WRITE_THROUGH_L2_CACHE = 1,
+    WRITE_BACK_L2_CACHE = 2,
+    NONE_L2_CACHE_EVICT = 3,
+    WRITE_BACK_L2_CACHE_EVICT = 4,
+};
+
+/// When other nodes see a new value: soon (PRAM), or as soon as the write has returned (CAUSAL).
+enum class ConsistencyType : int { PRAM = 0, CAUSAL = 1 };
+
+enum class CacheType : int { MEMORY = 0, DISK = 1 };
+
+}  // namespace datasystem
