@@ -140,6 +140,7 @@ install)
   install_as org.yuanrong yr-api-sdk 1.0.0
   install_as org.yuanrong yr-api-sdk v0.0.1
   install_as org.yuanrong faas-function-sdk 1.0.0
+  install_as org.yuanrong.datasystem datasystem 0.9.2
   ;;
 test) exec .venv/bin/python -m pytest -q -p no:cacheprovider test/java "${@:2}" 9>&- ;;
 lint)

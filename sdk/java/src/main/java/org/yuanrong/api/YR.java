@@ -16,11 +16,17 @@ import org.yuanrong.runtime.ClusterModeRuntime;
 import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.Runtime;
 import org.yuanrong.runtime.Session;
+import org.yuanrong.runtime.client.KVManager;
 import org.yuanrong.runtime.client.ObjectRef;
 import org.yuanrong.runtime.config.RuntimeContext;
 import org.yuanrong.runtime.server.Instance;
 import org.yuanrong.runtime.util.Constants;
 import org.yuanrong.storage.WaitResult;
+import org.yuanrong.stream.Consumer;
+import org.yuanrong.stream.Producer;
+import org.yuanrong.stream.ProducerConfig;
+import org.yuanrong.stream.Streams;
+import org.yuanrong.stream.SubscriptionConfig;
 
 /**
  * Runs functions and instances on a cluster.
@@ -214,5 +220,42 @@ public class YR extends YRCall {
         Arrays.asList(
             new Gson()
                 .fromJson(Core.nodes(session.handle(), session.requestTimeout()), Node[].class)));
+  }
+
+  /** Returns the cluster's keys. */
+  public static KVManager kv() throws YRException {
+    Session.current();
+    return KVManager.getSingleton();
+  }
+
+  public static Producer createProducer(String streamName) throws YRException {
+    return createProducer(streamName, new ProducerConfig());
+  }
+
+  /**
+   * Opens a producer, and makes the stream if it is new. A name has up to 255 of the characters of
+   * a key.
+   */
+  public static Producer createProducer(String streamName, ProducerConfig config)
+      throws YRException {
+    return Streams.createProducer(streamName, config);
+  }
+
+  public static Consumer subscribe(String streamName, SubscriptionConfig config)
+      throws YRException {
+    return subscribe(streamName, config, false);
+  }
+
+  /**
+   * Opens a consumer. With {@code autoAck} each receive acknowledges what the one before returned.
+   */
+  public static Consumer subscribe(String streamName, SubscriptionConfig config, boolean autoAck)
+      throws YRException {
+    return Streams.subscribe(streamName, config, autoAck);
+  }
+
+  /** Deletes a stream that nobody has open. */
+  public static void deleteStream(String streamName) throws YRException {
+    Streams.delete(streamName);
   }
 }

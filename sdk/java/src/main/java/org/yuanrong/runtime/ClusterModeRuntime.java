@@ -11,8 +11,11 @@ import java.util.stream.Collectors;
 import org.yuanrong.ConfigManager;
 import org.yuanrong.CreateParam;
 import org.yuanrong.FunctionWrapper;
+import org.yuanrong.GetParams;
 import org.yuanrong.GroupOptions;
 import org.yuanrong.InvokeOptions;
+import org.yuanrong.MSetParam;
+import org.yuanrong.SetParam;
 import org.yuanrong.api.InvokeArg;
 import org.yuanrong.api.Node;
 import org.yuanrong.api.YR;
@@ -21,9 +24,15 @@ import org.yuanrong.function.YRFuncVoid0;
 import org.yuanrong.jni.LibRuntimeConfig;
 import org.yuanrong.libruntime.generated.Libruntime.FunctionMeta;
 import org.yuanrong.libruntime.generated.Libruntime.LanguageType;
+import org.yuanrong.runtime.client.KVManager;
 import org.yuanrong.runtime.client.ObjectRef;
 import org.yuanrong.storage.InternalWaitResult;
 import org.yuanrong.storage.WaitResult;
+import org.yuanrong.stream.Consumer;
+import org.yuanrong.stream.Producer;
+import org.yuanrong.stream.ProducerConfig;
+import org.yuanrong.stream.Streams;
+import org.yuanrong.stream.SubscriptionConfig;
 import org.yuanrong.utils.SdkUtils;
 
 /**
@@ -236,5 +245,73 @@ public class ClusterModeRuntime implements Runtime {
         throw new IllegalStateException(e);
       }
     }
+  }
+
+  @Override
+  public KVManager getKVManager() {
+    return KVManager.getSingleton();
+  }
+
+  @Override
+  public void KVWrite(String key, byte[] value, SetParam param) throws YRException {
+    KeyStore.set(key, value, param);
+  }
+
+  @Override
+  public void KVMSetTx(List<String> keys, List<byte[]> values, MSetParam param) throws YRException {
+    KeyStore.setAll(keys, values, param);
+  }
+
+  @Override
+  public byte[] KVRead(String key, int timeoutMs) throws YRException {
+    return KeyStore.get(key, timeoutMs);
+  }
+
+  @Override
+  public List<byte[]> KVRead(List<String> keys, int timeoutMs, boolean allowPartial)
+      throws YRException {
+    return KeyStore.getAll(keys, timeoutMs, allowPartial);
+  }
+
+  @Override
+  public List<byte[]> KVGetWithParam(List<String> keys, GetParams params, int timeoutMs)
+      throws YRException {
+    return KeyStore.getParts(keys, params, timeoutMs);
+  }
+
+  @Override
+  public void KVDel(String key) throws YRException {
+    KeyStore.delete(key);
+  }
+
+  @Override
+  public List<String> KVDel(List<String> keys) throws YRException {
+    return KeyStore.deleteAll(keys);
+  }
+
+  @Override
+  public Producer createStreamProducer(String stream, ProducerConfig config) throws YRException {
+    return Streams.createProducer(stream, config);
+  }
+
+  @Override
+  public Consumer createStreamConsumer(String stream, SubscriptionConfig config, boolean autoAck)
+      throws YRException {
+    return Streams.subscribe(stream, config, autoAck);
+  }
+
+  @Override
+  public void deleteStream(String stream) throws YRException {
+    Streams.delete(stream);
+  }
+
+  @Override
+  public long queryGlobalProducersNum(String stream) throws YRException {
+    return Streams.producers(stream);
+  }
+
+  @Override
+  public long queryGlobalConsumersNum(String stream) throws YRException {
+    return Streams.consumers(stream);
   }
 }

@@ -3,15 +3,23 @@ package org.yuanrong.runtime;
 import java.util.List;
 import org.yuanrong.CreateParam;
 import org.yuanrong.FunctionWrapper;
+import org.yuanrong.GetParams;
 import org.yuanrong.GroupOptions;
 import org.yuanrong.InvokeOptions;
+import org.yuanrong.MSetParam;
+import org.yuanrong.SetParam;
 import org.yuanrong.api.InvokeArg;
 import org.yuanrong.api.Node;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.LibRuntimeConfig;
 import org.yuanrong.libruntime.generated.Libruntime.FunctionMeta;
+import org.yuanrong.runtime.client.KVManager;
 import org.yuanrong.runtime.client.ObjectRef;
 import org.yuanrong.storage.InternalWaitResult;
+import org.yuanrong.stream.Consumer;
+import org.yuanrong.stream.Producer;
+import org.yuanrong.stream.ProducerConfig;
+import org.yuanrong.stream.SubscriptionConfig;
 
 /**
  * The operations of {@code YR} in terms of IDs. A result that is returned as an ID lives until
@@ -80,4 +88,32 @@ public interface Runtime {
   void groupWait(String name) throws YRException;
 
   void groupTerminate(String name);
+
+  KVManager getKVManager();
+
+  void KVWrite(String key, byte[] value, SetParam param) throws YRException;
+
+  void KVMSetTx(List<String> keys, List<byte[]> values, MSetParam param) throws YRException;
+
+  byte[] KVRead(String key, int timeoutMs) throws YRException;
+
+  List<byte[]> KVRead(List<String> keys, int timeoutMs, boolean allowPartial) throws YRException;
+
+  List<byte[]> KVGetWithParam(List<String> keys, GetParams params, int timeoutMs)
+      throws YRException;
+
+  void KVDel(String key) throws YRException;
+
+  List<String> KVDel(List<String> keys) throws YRException;
+
+  Producer createStreamProducer(String stream, ProducerConfig config) throws YRException;
+
+  Consumer createStreamConsumer(String stream, SubscriptionConfig config, boolean autoAck)
+      throws YRException;
+
+  void deleteStream(String stream) throws YRException;
+
+  long queryGlobalProducersNum(String stream) throws YRException;
+
+  long queryGlobalConsumersNum(String stream) throws YRException;
 }

@@ -1,0 +1,51 @@
+package org.yuanrong;
+
+import lombok.Data;
+
+/** How several new keys are written together. */
+@Data
+public class MSetParam {
+  /** Must be NX. */
+  private ExistenceOpt existence = ExistenceOpt.NX;
+
+  /** A key keeps this and its cache type until it is deleted. */
+  private WriteMode writeMode = WriteMode.NONE_L2_CACHE;
+
+  /** Seconds until the key expires; 0 is never. */
+  private int ttlSecond;
+
+  private CacheType cacheType = CacheType.MEMORY;
+
+  public static Builder builder() {
+    return new Builder();
+  }
+
+  /** Builds a {@link MSetParam}. */
+  public static class Builder {
+    private final MSetParam built = new MSetParam();
+
+    public Builder existence(ExistenceOpt existence) {
+      built.existence = existence;
+      return this;
+    }
+
+    public Builder writeMode(WriteMode writeMode) {
+      built.writeMode = writeMode;
+      return this;
+    }
+
+    public Builder ttlSecond(int ttlSecond) {
+      built.ttlSecond = ttlSecond;
+      return this;
+    }
+
+    public Builder cacheType(CacheType cacheType) {
+      built.cacheType = cacheType;
+      return this;
+    }
+
+    public MSetParam build() {
+      return built;
+    }
+  }
+}

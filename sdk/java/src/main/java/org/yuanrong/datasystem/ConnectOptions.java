@@ -1,0 +1,48 @@
+package org.yuanrong.datasystem;
+
+import lombok.Getter;
+import lombok.Setter;
+
+/**
+ * Which node a client connects to, as whom, and how long its calls may take. It reaches the node
+ * through a Unix socket, so the keys and {@code enableCrossNodeConnection} have no effect.
+ */
+@Getter
+@Setter
+public class ConnectOptions {
+  private String host = "";
+  private int port;
+
+  /** Milliseconds; {@code DATASYSTEM_CONNECT_TIME_MS} overrides it. */
+  private int connectTimeout = 9000;
+
+  /** Milliseconds, and the longest wait for a missing key; 0 is the connect timeout. */
+  private int requestTimeout;
+
+  /** The cluster's, if it asks for one. */
+  private byte[] token;
+
+  /** Whose keys and streams; if empty, {@code DATASYSTEM_TENANT_ID} or the default tenant. */
+  private String tenantId = "";
+
+  private String clientPublicKey = "";
+  private byte[] clientPrivateKey;
+  private String serverPublicKey = "";
+  private String accessKey = "";
+  private byte[] secretKey;
+  private boolean enableCrossNodeConnection;
+
+  /** Takes the address from {@code DATASYSTEM_HOST} and {@code DATASYSTEM_PORT}. */
+  public ConnectOptions() {}
+
+  public ConnectOptions(String host, int port) {
+    this.host = host;
+    this.port = port;
+  }
+
+  public void setAkSkAuth(String accessKey, byte[] secretKey, String tenantId) {
+    this.accessKey = accessKey;
+    this.secretKey = secretKey;
+    this.tenantId = tenantId;
+  }
+}

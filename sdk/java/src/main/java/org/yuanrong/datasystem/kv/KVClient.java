@@ -1,0 +1,96 @@
+package org.yuanrong.datasystem.kv;
+
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import org.yuanrong.datasystem.ConnectOptions;
+import org.yuanrong.jni.DataSystem;
+import org.yuanrong.jni.NativeObject;
+import org.yuanrong.jni.Views;
+
+/**
+ * Keys and their values in the shared memory of a cluster. Safe for concurrent use; outlives a
+ * restart of the daemon.
+ *
+ * <p>A key has 1 to 1024 letters, digits and {@code .-_!@#%^*()+=:;} and a value at least one byte.
+ * A call takes up to 10 000 keys, and throws {@code DataSystemException} if it fails for all of
+ * them.
+ */
+public class KVClient implements AutoCloseable {
+  private static final SetParam DEFAULTS = new SetParam();
+
+  private final NativeObject client;
+
+  /** Connects to {@code DATASYSTEM_HOST} and {@code DATASYSTEM_PORT}. */
+  public KVClient() {
+    this(new ConnectOptions());
+  }
+
+  /** Connects. */
+  public KVClient(ConnectOptions options) {
+    client = DataSystem.connect(DataSystem.KV, options, false);
+  }
+
+  public void set(String key, ByteBuffer value) {
+    set(key, value, DEFAULTS);
+  }
+
+  /** Sets a key to the bytes from 0 to the limit, whatever the position. */
+  public void set(String key, ByteBuffer value, SetParam param) {
+    int writeMode = DataSystem.given(param, "SetParam").getWriteMode().ordinal();
+    Views.withRoom(
+        () -> {
+          DataSystem.set(
+              client, key, Views.source(value), value.limit(), writeMode, param.getTtlSecond());
+          return null;
+        });
+  }
+
+  public ByteBuffer get(String key) {
+    return get(key, 0);
+  }
+
+  /**
+   * Returns a value, waiting up to {@code timeoutMs} for the key. Below 64 KiB it is a copy on the
+   * heap. Else it is read-only, on shared memory, and shows the same bytes as long as it is
+   * reachable.
+   */
+  public ByteBuffer get(String key, int timeoutMs) {
+    return Views.wrap(DataSystem.get(client, key, timeoutMs));
+  }
+
+  public List<ByteBuffer> get(List<String> keys) {
+    return get(keys, 0);
+  }
+
+  /** Returns values in the order asked, with null for a missing key. */
+  public List<ByteBuffer> get(List<String> keys, int timeoutMs) {
+    Object[] found = DataSystem.getAll(client, DataSystem.array(keys), timeoutMs);
+    List<ByteBuffer> values = new ArrayList<>(found.length);
+    for (Object value : found) {
+      values.add(Views.wrap(value));
+    }
+    return values;
+  }
+
+  /** Deletes a key. That it does not exist is no error. */
+  public void del(String key) {
+    DataSystem.delete(client, new String[] {key});
+  }
+
+  /** Deletes keys, and returns those that could not be deleted. */
+  public List<String> del(List<String> keys) {
+    return new ArrayList<>(Arrays.asList(DataSystem.delete(client, DataSystem.array(keys))));
+  }
+
+  /** Returns a random UUID. */
+  public String generateKey() {
+    return DataSystem.generateKey(client);
+  }
+
+  @Override
+  public void close() {
+    client.release(() -> DataSystem.shutDown(DataSystem.KV, client));
+  }
+}

@@ -1,0 +1,47 @@
+package org.yuanrong.datasystem.stream;
+
+import java.math.BigInteger;
+import java.util.List;
+import org.yuanrong.jni.Endpoints;
+import org.yuanrong.jni.NativeObject;
+
+/** The consumer that {@link StreamClient} makes. The collector closes one that is forgotten. */
+public class ConsumerImpl implements Consumer {
+  private final NativeObject consumer;
+
+  ConsumerImpl(long number) {
+    consumer = new NativeObject(number);
+  }
+
+  @Override
+  public List<Element> receive(long expectNum, int timeoutMs) {
+    return Endpoints.receive(
+        consumer, Endpoints.expected(expectNum), timeoutMs, true, Element::new);
+  }
+
+  @Override
+  public List<Element> receive(int timeoutMs) {
+    return Endpoints.receive(consumer, 0, timeoutMs, true, Element::new);
+  }
+
+  @Override
+  public void ack(long elementId) {
+    Endpoints.ack(consumer, elementId);
+  }
+
+  @Override
+  public void getStatisticsMessage(org.yuanrong.datasystem.stream.StatisticsMessage statistics) {
+    long[] numbers = Endpoints.statistics(consumer);
+    statistics.setTotalElements(BigInteger.valueOf(numbers[0]));
+    statistics.setNotProcessedElements(BigInteger.valueOf(numbers[1]));
+  }
+
+  @Override
+  public void close() {
+    consumer.release(() -> Endpoints.closeConsumer(consumer));
+  }
+
+  /** Declared for programs that call it. It is empty, so the JVM runs no finalizer. */
+  @Override
+  protected void finalize() {}
+}

@@ -1,0 +1,19 @@
+package org.yuanrong.datasystem.stream;
+
+import java.nio.ByteBuffer;
+
+/** Adds elements to a stream. One thread uses it at a time, but any may close it. */
+public interface Producer extends AutoCloseable {
+  /**
+   * Copies the bytes from 0 to the limit. If the stream is full the status is 6: at once, or from
+   * 64 KiB on after a minute.
+   */
+  void send(ByteBuffer element);
+
+  /** Waits up to {@code timeoutMs} for room. */
+  void send(ByteBuffer element, int timeoutMs);
+
+  /** Sends what is left. Every later call fails with status 3009, this one too. */
+  @Override
+  void close();
+}
