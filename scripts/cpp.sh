@@ -1,20 +1,35 @@
 #!/usr/bin/env bash
-# The C++ SDK: scripts/cpp.sh build [TARGET...] | test | lint | format
-# It is built in build/cpp, with the installed layout in build/cpp/sdk. YR_CPP_BUILD_TYPE=None does not optimise.
+# The C++ SDK: scripts/cpp.sh COMMAND
+#   build [TARGET...]   into build/cpp; build/cpp/sdk has the installed layout. YR_CPP_BUILD_TYPE=None does not optimise
+#   install DIRECTORY   a copy of the SDK that can be moved anywhere
+#   package [DIRECTORY] the SDK and the yr binary as a tar and, with dpkg-deb, a deb; into dist
+#   test                the unit tests, against nodes of $YR_BIN or build/yr
+#   sanitize [KIND...]  the core's under the sanitizers: address,undefined and thread
+#   fuzz [SECONDS]      the decoders under libFuzzer; needs clang
+#   lint | format
 set -euo pipefail
+caller=$PWD
 cd "$(dirname "$0")/.."
+export CCACHE_BASEDIR=$PWD
 
 # configure DIRECTORY OPTION...: runs CMake unless it has run with these options.
 configure() {
   local dir=$1
   shift
-  if command -v ccache >/dev/null; then
-    export CCACHE_BASEDIR=$PWD
-    set -- "$@" -DCMAKE_CXX_COMPILER_LAUNCHER=ccache
-  fi
+  ! command -v ccache >/dev/null || set -- "$@" -DCMAKE_CXX_COMPILER_LAUNCHER=ccache
+  # Warnings are errors with the compiler that the project is checked with: every other has its own.
+  [[ $("${CXX:-c++}" -dumpversion) != 12 ]] || set -- "$@" -DYR_WERROR=ON
   [[ -f $dir/options && $(<"$dir/options") == "$*" ]] && return
-  cmake -S sdk/cpp -B "$dir" -G Ninja -DYR_TESTS=ON -DYR_WERROR=ON "$@" >/dev/null
+  ! command -v ninja >/dev/null || export CMAKE_GENERATOR=Ninja
+  cmake -S sdk/cpp -B "$dir" "$@" >/dev/null
   echo "$*" >"$dir/options"
+}
+
+# compile DIRECTORY TARGET...: silent unless it fails.
+compile() {
+  cmake --build "$1" -j "$(nproc)" --target "${@:2}" >"$1/log" 2>&1 && return
+  grep -v '^\[' "$1/log" >&2
+  return 1
 }
 
 # Suites that run side by side all begin with this, hence the lock.
@@ -23,24 +38,113 @@ build() {
   (
     flock 9
     configure build/cpp -DCMAKE_BUILD_TYPE="${YR_CPP_BUILD_TYPE:-Release}"
-    ninja -C build/cpp -j "$(nproc)" --quiet "$@"
+    compile build/cpp "${@:-all}"
   ) 9>build/cpp/lock
+}
+
+copy_sdk() {
+  build
+  mkdir -p "$1"
+  cp -RL --remove-destination build/cpp/sdk/. "$1"
+}
+
+# prefix DIRECTORY: what a package puts under /usr.
+prefix() {
+  copy_sdk "$1/lib/yr/cpp"
+  [[ -n ${YR_BIN:-} ]] || scripts/build.sh
+  install -D "${YR_BIN:-build/yr}" "$1/bin/yr"
+  for name in yrcli dscli dsbench datasystem_worker datasystem_coordinator; do ln -s yr "$1/bin/$name"; done
+  mkdir "$1"/lib/{cmake,pkgconfig}
+  for config in "$1"/lib/yr/cpp/lib/cmake/*; do ln -sr "$config" "$1/lib/cmake"; done
+  sed '/^prefix=/s|/\.\.$|/yr/cpp|' build/cpp/sdk/lib/pkgconfig/yr.pc >"$1/lib/pkgconfig/yr.pc"
+}
+
+# deb ROOT DIRECTORY
+deb() {
+  mkdir "$1/DEBIAN"
+  cat >"$1/DEBIAN/control" <<END
+Package: yr
+Version: $(<VERSION)
+Architecture: $(dpkg --print-architecture)
+Maintainer: The yr authors
+Section: devel
+Priority: optional
+Depends: libc6 (>= $(getconf GNU_LIBC_VERSION | cut -d' ' -f2)), libstdc++6 (>= $(g++ -dumpversion))
+Recommends: libssl3 | libssl1.1
+Description: turns machines into one computer
+ The yr command, and the SDK for programs in C and C++.
+END
+  dpkg-deb --root-owner-group -Zgzip -z4 --build "$1" "$2" >/dev/null
+}
+
+package() {
+  local name
+  name=yr-$(<VERSION)-linux-$(uname -m)
+  umask 022
+  stage=$(mktemp -d)
+  trap 'rm -rf "$stage"' EXIT
+  mkdir -p "$1"
+  prefix "$stage/root/usr"
+  ! command -v dpkg-deb >/dev/null || deb "$stage/root" "$1"
+  mv "$stage/root/usr" "$stage/$name"
+  mkdir -p "$stage/$name/runtime/sdk"
+  ln -s ../../lib/yr/cpp "$stage/$name/runtime/sdk/cpp" # where projects for openYuanrong's archive look
+  tar -C "$stage" --owner=0 --group=0 -I 'gzip -4' -cf "$1/$name.tar.gz" "$name"
+}
+
+run_tests() {
+  PATH=$PWD/.venv/bin:$PATH ctest --test-dir "$1" --output-on-failure --no-tests=error
+}
+
+sanitize() {
+  (($#)) || set -- address,undefined thread
+  for kind; do
+    local dir=build/cpp-${kind%%,*}
+    configure "$dir" -DCMAKE_BUILD_TYPE=None -DYR_CORE_ONLY=ON -DYR_SANITIZE="$kind"
+    compile "$dir" tests
+    # Reports go to files, so that those of workers count too.
+    rm -f "$dir"/report.*
+    local log=log_path=$PWD/$dir/report status=0
+    ASAN_OPTIONS=$log UBSAN_OPTIONS=$log TSAN_OPTIONS=$log run_tests "$dir" || status=$?
+    ! grep -hs -B200 SUMMARY "$dir"/report.* || status=1
+    ((status == 0))
+  done
+}
+
+fuzz() {
+  local dir=build/cpp-fuzz
+  CC=clang CXX=clang++ configure $dir -DYR_CORE_ONLY=ON -DYR_SANITIZE=fuzzer-no-link,address,undefined
+  compile $dir core-fuzz
+  mkdir -p $dir/corpus
+  sed -n 's/.*"hex": "\(.*\)".*/\U\1/p' testdata/wire/*.json | cat -n | while read -r number hex; do
+    basenc -d --base16 <<<"$hex" >"$dir/corpus/vector-$number"
+  done
+  $dir/core/core-fuzz -max_total_time="$1" -verbosity=0 -print_final_stats=1 -artifact_prefix=$dir/ $dir/corpus
 }
 
 sources() {
   git ls-files -z --cached --others --exclude-standard '*.c' '*.cpp' '*.h' ':!configs'
 }
 
+absolute() { (cd "$caller" && realpath -m "$1"); }
+
 case ${1:-} in
 build) build "${@:2}" ;;
-test)
-  build all tests
-  ctest --test-dir build/cpp --output-on-failure
+install)
+  target=$(absolute "${2:?name a directory}")
+  copy_sdk "$target"
   ;;
+package) package "$(absolute "${2:-$PWD/dist}")" ;;
+test)
+  build tests
+  run_tests build/cpp
+  ;;
+sanitize) sanitize "${@:2}" ;;
+fuzz) fuzz "${2:-20}" ;;
 lint) sources | xargs -0 clang-format --dry-run -Werror ;;
 format) sources | xargs -0 clang-format -i ;;
 *)
-  sed -n '2s/^# //p' "$0" >&2
+  sed -n '2,9s/^# //p' "$0" >&2
   exit 2
   ;;
 esac

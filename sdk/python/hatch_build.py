@@ -1,7 +1,11 @@
-"""Builds the static yr binary and puts it into the wheel, so that `pip install` brings the commands along."""
+"""Builds the static yr binary and the C++ SDK and puts them into the wheel, so that `pip install` brings them along.
+
+The C++ SDK is left out where it cannot be built. YR_WHEEL_CPP=yes makes that an error; YR_WHEEL_CPP=no does not try.
+"""
 
 from __future__ import annotations
 
+import os
 import platform
 import shutil
 import subprocess
@@ -42,8 +46,12 @@ class CarryBinary(BuildHookInterface):
             scripts[str(made / name)] = name
         self.describe(root, made, build_data["force_include"])
         # The binary is static: any libc will do. The Python code is the same for every version.
-        machine = platform.machine()
-        platforms = ".".join(f"{name}_{machine}" for name in ("manylinux2014", "musllinux_1_1"))
+        systems = ["manylinux2014", "musllinux_1_1"]
+        if build_cpp(root, made / "cpp"):
+            build_data["force_include"][str(made / "cpp")] = "yr/cpp"
+            libc, release = platform.libc_ver()  # the libraries need a system as new as this one
+            systems = ["_".join(["manylinux", *release.split(".")[:2]]) if libc == "glibc" else "linux"]
+        platforms = ".".join(f"{name}_{platform.machine()}" for name in systems)
         build_data["pure_python"] = False
         build_data["tag"] = f"py3-none-{platforms}"
 
@@ -58,6 +66,21 @@ class CarryBinary(BuildHookInterface):
         include[str(root / "VERSION")] = "yr/datasystem/VERSION"
         for file in sorted((root / "configs" / "datasystem").glob("*.json")):
             include[str(file)] = f"yr/datasystem/{file.name}"
+
+
+def build_cpp(root: Path, target: Path) -> bool:
+    """Builds the C++ SDK into ``target``; false if the wheel is to be without it."""
+    wanted = os.environ.get("YR_WHEEL_CPP", "")
+    if wanted == "no":
+        return False
+    shutil.rmtree(target, ignore_errors=True)
+    if not subprocess.run([root / "scripts" / "cpp.sh", "install", target], check=False).returncode:
+        return True
+    failure = "the C++ SDK could not be built; it needs g++, cmake, libmsgpack-cxx-dev and nlohmann-json3-dev"
+    if wanted == "yes":
+        sys.exit(failure)
+    print(f"{failure}. The wheel is without it.", file=sys.stderr)
+    return False
 
 
 def build(root: Path) -> None:

@@ -73,6 +73,13 @@ std::string Hindrance(Bytes json) {
     return {};
 }
 
+std::string WithOwnDirectory(Bytes runtime_env, const std::string &parent, int64_t quota_mib) {
+    Json env = ParseObject(runtime_env);
+    env["own_dir"]["parent"] = parent;
+    env["own_dir"]["quota_mb"] = quota_mib;
+    return env.dump();
+}
+
 std::string PythonException(Bytes pickle) {
     Writer value;
     value.U64(YR_KIND_PICKLE).U64(pickle.size()).Append(pickle);

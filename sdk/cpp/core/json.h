@@ -22,6 +22,9 @@ std::string NodeAddress(Bytes page, const std::string &id);
 // From an answer of /yr/v1/why: what keeps a call from running; empty if nothing does.
 std::string Hindrance(Bytes json);
 
+// A runtime_env, which may be empty, that also asks for a directory of the worker's own.
+std::string WithOwnDirectory(Bytes runtime_env, const std::string &parent, int64_t quota_mib);
+
 // The summary and traceback of an exception that Python's SDK has serialised.
 std::string PythonException(Bytes pickle);
 

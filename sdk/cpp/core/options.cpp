@@ -1,6 +1,9 @@
 #include "core/options.h"
 
+#include <optional>
+
 #include "core/fields.h"
+#include "core/json.h"
 
 namespace yr::core {
 namespace {
@@ -38,7 +41,7 @@ constexpr std::pair<Bytes, uint32_t> kTexts[] = {
     {"function", F::kFunction},
     {"handler", F::kHandler},
     {"runtime", F::kRuntime},
-    {"runtime_env", F::kRuntimeEnv},
+
     {"resource_group", F::kResourceGroup},
     {"label", F::kLabels},
 };
@@ -51,7 +54,7 @@ constexpr std::pair<Bytes, int> kTests[] = {{"in", 1}, {"not_in", 2}, {"exists",
 
 constexpr double kDefaultAmount = 500;
 constexpr int64_t kScheduleTimeoutMs = 30'000, kRecoverTimeoutMs = 600'000;
-constexpr int64_t kMaxConcurrency = 1000, kMaxQuotaMiB = 1 << 20;
+constexpr int64_t kMaxConcurrency = 1000, kDefaultQuotaMiB = 512, kMaxQuotaMiB = 1 << 20;
 constexpr size_t kMaxPodLabels = 5, kMaxPodLabel = 63;
 
 bool IsPodLabel(Bytes text) {
@@ -69,14 +72,10 @@ public:
     }
 
     void Apply(const Setting &setting) {
-        const std::pair<Bytes, std::string *> kept[] = {{"language", &options_.language},
-                                                        {"title", &options_.title},
-                                                        {"descriptor", &options_.descriptor},
-                                                        {"group", &options_.group},
-                                                        {"name", &options_.name},
-                                                        {"namespace", &options_.name_space},
-                                                        {"module", &module_},
-                                                        {"symbol", &symbol_}};
+        const std::pair<Bytes, std::string *> kept[] = {
+            {"language", &options_.language}, {"title", &options_.title}, {"descriptor", &options_.descriptor},
+            {"group", &options_.group},       {"name", &options_.name},   {"namespace", &options_.name_space},
+            {"runtime_env", &runtime_env_},   {"module", &module_},       {"symbol", &symbol_}};
         if (auto text = Lookup(kept, setting.name)) {
             **text = setting.value;
         } else if (auto field = Lookup(kTexts, setting.name)) {
@@ -111,6 +110,8 @@ public:
             options_.title = module_ + (module_.empty() || symbol_.empty() ? "" : ".") + symbol_;
 
         ProtoWriter &wire = options_.wire;
+        if (own_directory_) runtime_env_ = WithOwnDirectory(runtime_env_, *own_directory_, quota_mib_);
+        wire.Text(F::kRuntimeEnv, runtime_env_);
         options_.concurrency = numbers_[F::kConcurrency];
         if (scope_ == kInstances) {
             options_.ordered = numbers_.emplace(F::kOrdered, options_.concurrency == 1).first->second;
@@ -152,8 +153,10 @@ private:
             Set({F::kGraceMs, kInstances}, std::max<int64_t>(-1, setting.Integer() * 1000));
         } else if (key == "RECOVER_RETRY_TIMEOUT") {
             Set({F::kRecoverTimeoutMs, kInstances}, setting.Integer());
-        } else if (key == "DELEGATE_DIRECTORY_QUOTA" && setting.value != "-1") {
-            setting.Integer(1, kMaxQuotaMiB);
+        } else if (key == "DELEGATE_DIRECTORY_QUOTA") {
+            quota_mib_ = setting.value == "-1" ? -1 : setting.Integer(1, kMaxQuotaMiB);
+        } else if (key == "DELEGATE_DIRECTORY_INFO") {
+            own_directory_ = setting.value;
         }
     }
 
@@ -190,7 +193,9 @@ private:
 
     Options &options_;
     const Scope scope_;
-    std::string module_, symbol_;
+    std::string module_, symbol_, runtime_env_;
+    std::optional<std::string> own_directory_;
+    int64_t quota_mib_ = kDefaultQuotaMiB;
     double cpu_ = kDefaultAmount, memory_ = kDefaultAmount;
     std::map<uint32_t, int64_t> numbers_{{F::kConcurrency, 1}, {F::kScheduleTimeoutMs, kScheduleTimeoutMs}};
     std::vector<Rule> rules_;

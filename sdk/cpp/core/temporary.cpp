@@ -22,7 +22,7 @@ std::string FindCommand() {
     std::string directories = Env("PATH");
     if (Dl_info library; dladdr(&kStartTimeout, &library) && std::strchr(library.dli_fname, '/')) {
         std::string here(library.dli_fname, std::strrchr(library.dli_fname, '/'));
-        directories += ":" + here + "/../bin";
+        if (here.find("/lib/yr/cpp/") != here.npos) directories += ":" + here + "/../../../../bin";
         if (here.find("-packages/yr/cpp/") != here.npos) directories += ":" + here + "/../../../../../../bin";
     }
     for (Bytes rest = directories; !rest.empty();) {

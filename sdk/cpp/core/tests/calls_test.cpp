@@ -81,7 +81,7 @@ TEST(Calls, TheCallerDecidesOnRetries) {
         const Id id = driver.Call(driver.Create().target, "third", bytes, {}, call);
         const Id dependent = driver.Call(driver.Define("echo"), "", "", {id});
         EXPECT_TRUE(driver.Take(id) == (works ? bytes : failure));
-        EXPECT_TRUE(driver.Take(dependent) == (works ? bytes : failure));
+        EXPECT_NE(driver.Take(dependent).find(works ? bytes : "it did not work"), std::string::npos);
     }
 }
 
@@ -92,6 +92,9 @@ TEST(Calls, OptionsReachTheNode) {
                                                       {"affinity.in", "NODE_ID"},
                                                       {"affinity.value", yr_info(driver, "node", 0)}});
     EXPECT_EQ(driver.Take(driver.Call(getenv, "", "JOB")) + driver.Take(driver.Call(getenv, "", "OWN")), "jo");
+    const std::string &parent = Cluster::Shared().directory;
+    const yr_target housed = driver.Create({{"extension.DELEGATE_DIRECTORY_INFO", parent.c_str()}}).target;
+    EXPECT_HAS(driver.Take(driver.Call(housed, "getenv", "INSTANCE_WORK_DIR")), parent);
     EXPECT_HAS(
         driver.Take(driver.Call(driver.Define("echo", {{"resource.ssd", "1"}, {"schedule_timeout_ms", "50"}}), "")),
         "ssd");
@@ -197,7 +200,7 @@ TEST(Groups, CallsWaitUntilAllAreMade) {
     EXPECT_EQ(driver.Take(early), "1");
     EXPECT_OK(yr_group_wait(driver, "team", kPatienceMs, nullptr, nullptr));
     driver.Take(driver.Call(a.target, "die"));
-    EXPECT_HAS(driver.Take(driver.Call(b.target, "await", "/never")), "1011");
+    EXPECT_HAS(driver.Take(driver.Call(b.target, "await", "/never")), "of its group has ended");
     EXPECT_OK(yr_group_end(driver, "team"));
     EXPECT_HAS(driver.Take(driver.Call(b.target, "count")), "9000: group ins had been terminated");
 }

@@ -70,11 +70,12 @@ Cluster::Cluster(bool tls) : directory("/tmp/yr-core-" + Hex(RandomBytes(4))) {
     std::string start = yr + " start --master --temporary -o json --owner-pid " + std::to_string(getpid()) +
                         " --log-dir-prefix " + directory + "/node --token " + kToken +
                         " -s values.cpu_num=4000 -s values.memory_num=8192 -s values.shared_memory_num=64";
+    start += " -s 'ds_worker.args.spill_directory=\"" + directory + "/spill\"'";
     if (tls) {
         Shell(yr + " cert init && " + yr + " cert issue --host 127.0.0.1 n1");
         start += " -s values.fs.tls.enable=true -s 'values.fs.tls.base_path=\"" + directory + "/certs/n1\"'";
     }
-    const std::string started = Shell(start);
+    const std::string started = Shell(start + " 2>errors || { cat errors; false; }");
     address = JsonText(started, "server_address");
     keeper_ = std::to_string(std::stoi(started.substr(started.find("\"pid\":") + 6)));
 }

@@ -27,13 +27,14 @@ def install(source: str, target: Path, **environment: str) -> subprocess.Complet
 
 def test_the_url_is_enough(tmp_path):
     target = tmp_path / "here"
-    done = install(f"git+file://{ROOT}", target)
+    done = install(f"git+file://{ROOT}", target, CXX="/no/compiler")  # Go and Python are all that it takes
     assert done.returncode == 0, done.stdout + done.stderr
     version = (ROOT / "VERSION").read_text().strip()
     for name in ("yr", "yrcli", "dscli"):
         said = subprocess.run([target / "bin" / name, "--version"], capture_output=True, text=True, timeout=30)
         assert said.stdout.split()[-1] == version, said
     assert (target / "yr" / "py.typed").exists()
+    assert not (target / "yr" / "cpp").exists()
 
 
 @pytest.mark.parametrize(
