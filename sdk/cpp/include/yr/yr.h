@@ -83,3 +83,4 @@
 #include "yr/api/stream.h"
 #include "yr/api/yr_core.h"
 #include "yr/api/yr_invoke.h"
+#include "yr/collective/collective.h"

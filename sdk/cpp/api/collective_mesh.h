@@ -1,0 +1,98 @@
+// A TCP connection from one rank to each other, and tagged messages on them. Keys serve only to find each other:
+// connections give back-pressure, and tell at once that a rank has died.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "yr/api/exception.h"
+
+namespace YR::Collective {
+
+// Throws 1001 unless it holds.
+void Require(bool holds, std::string_view message);
+
+// 64 bits from the system's generator.
+uint64_t Random();
+
+struct Span {
+    char *data = nullptr;
+    size_t size = 0;
+};
+
+// Owns a descriptor.
+class Socket {
+public:
+    explicit Socket(int fd = -1) : fd_(fd) {}
+    Socket(Socket &&other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+    Socket &operator=(Socket other) {
+        std::swap(fd_, other.fd_);
+        return *this;
+    }
+    ~Socket();
+
+    int fd() const { return fd_; }
+    explicit operator bool() const { return fd_ >= 0; }
+
+private:
+    int fd_;
+};
+
+class Mesh {
+public:
+    using Clock = std::chrono::steady_clock;
+
+    Mesh(std::string name, int rank, int size) : name_(std::move(name)), rank_(rank), peers_(size) {}
+
+    // Begins an operation; every other method needs the lock that this returns. Tags below 2^32 are users' and may
+    // overtake each other. The others must come in the order in which they are asked for.
+    std::unique_lock<std::mutex> Begin(uint64_t tag, int timeoutMs);
+
+    void Connect(const std::string &prefix);
+
+    // Sends and receives at the same time, so that a ring of large messages does not lock up.
+    void Exchange(int to, Span out, int from, Span in);
+    void Send(int to, Span out) { Exchange(to, out, kNobody, {}); }
+    void Receive(int from, Span in) { Exchange(kNobody, {}, from, in); }
+
+private:
+    static constexpr int kNobody = -1;
+
+    struct Peer {
+        Socket socket;
+        std::multimap<uint64_t, std::string> early;  // by tag: messages that came before they were asked for
+    };
+    struct Address;
+    struct Transfer;
+
+    Socket Listen(Address &own);
+    Socket Dial(const std::string &key);
+    void Accept(const Socket &listener, const Address &own, int awaited);
+
+    bool TakeEarly(int from, Span in);
+    bool Push(Transfer &message);
+    bool Pull(Transfer &message, Span in);
+    bool Advance(Transfer &message, ssize_t moved);
+    void CheckSize(int from, size_t sent, size_t wanted);
+    void CheckTime(int awaited);
+    [[noreturn]] void Fail(int code, const std::string &why);
+
+    const std::string name_;
+    const int rank_;
+
+    std::mutex mutex_;
+    std::vector<Peer> peers_;
+    std::optional<Exception> failure_;  // after which the connections are closed
+    uint64_t tag_ = 0;
+    int timeoutMs_ = 0;
+    Clock::time_point deadline_;
+};
+
+}  // namespace YR::Collective
