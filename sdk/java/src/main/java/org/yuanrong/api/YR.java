@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import org.yuanrong.Config;
 import org.yuanrong.CreateParam;
 import org.yuanrong.YRCall;
@@ -12,6 +13,9 @@ import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Core;
 import org.yuanrong.jni.Tasks;
+import org.yuanrong.jobexecutor.YRJobInfo;
+import org.yuanrong.jobexecutor.YRJobParam;
+import org.yuanrong.jobexecutor.YRJobStatus;
 import org.yuanrong.runtime.ClusterModeRuntime;
 import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.Runtime;
@@ -211,6 +215,41 @@ public class YR extends YRCall {
    */
   public static void loadState(int timeoutSec) throws YRException {
     Instance.current("loadState").load(Session.millis(timeoutSec, "loadState"));
+  }
+
+  /**
+   * Starts a program on some node, and returns its ID once it has room. It ends with this session
+   * at the latest.
+   */
+  public static String submitJob(YRJobParam job) throws YRException {
+    return JobExecutorCaller.submitJob(job);
+  }
+
+  /** Returns when the job has ended: by SIGTERM, or SIGKILL 3 s later. */
+  public static void stopJob(String id) throws YRException {
+    JobExecutorCaller.stopJob(id);
+  }
+
+  public static YRJobStatus getJobStatus(String id) throws YRException {
+    return JobExecutorCaller.getJobStatus(id);
+  }
+
+  public static YRJobInfo getJobInfo(String id) throws YRException {
+    return JobExecutorCaller.getYrJobInfo(id);
+  }
+
+  /** Returns the jobs that this session has submitted, by ID. */
+  public static Map<String, YRJobInfo> listJobs() throws YRException {
+    return JobExecutorCaller.listJobs();
+  }
+
+  public static Map<String, YRJobInfo> listJobs(String... ids) throws YRException {
+    return JobExecutorCaller.listJobs(ids);
+  }
+
+  /** Stops a job and forgets it. */
+  public static void deleteJob(String id) throws YRException {
+    JobExecutorCaller.deleteJob(id);
   }
 
   /** Returns the nodes of the cluster. */
