@@ -1,0 +1,55 @@
+package org.yuanrong.function.common;
+
+import com.google.gson.JsonParseException;
+import com.google.gson.JsonParser;
+import java.util.Objects;
+import java.util.regex.Pattern;
+import org.yuanrong.errorcode.ErrorInfo;
+import org.yuanrong.function.runtime.exception.InvokeException;
+
+/** Checks of a call of a function service. A bad argument is error 4040. */
+public class Util {
+  private static final Pattern NAME = Pattern.compile("[a-zA-Z]([\\w-]{0,58}[a-zA-Z0-9])?");
+  private static final Pattern VERSION =
+      Pattern.compile("!?[a-zA-Z0-9]([\\w.-]{0,30}[a-zA-Z0-9])?");
+
+  /** Returns the name, and the version or {@code !alias}. */
+  public static String[] checkFuncName(String name) {
+    String[] parts = Objects.toString(name, "").split(":", 2);
+    String version = parts.length > 1 ? parts[1] : "latest";
+    require(
+        NAME.matcher(parts[0]).matches() && VERSION.matcher(version).matches(),
+        "invalid funcName \""
+            + name
+            + "\": write name, name:version or name:!alias, with up to 60 and 32 characters");
+    return new String[] {parts[0], version};
+  }
+
+  public static void checkPayload(String payload) {
+    try {
+      require(
+          payload != null && JsonParser.parseString(payload).isJsonObject(),
+          "the payload is no JSON object");
+    } catch (JsonParseException e) {
+      throw RspErrorCode.INVALID_PARAMETER.error("the payload is no JSON: " + e.getMessage());
+    }
+  }
+
+  public static void checkDynamicResource(int cpu, int memory) {
+    require(cpu >= 0 && memory >= 0, "cpu and memory must not be negative");
+  }
+
+  /** Throws the error, if it is one. */
+  public static void checkErrorAndThrow(ErrorInfo error, String operation) throws InvokeException {
+    if (error != null && error.getErrorCode().getValue() != 0) {
+      throw new InvokeException(
+          error.getErrorCode().getValue(), operation + ": " + error.getErrorMessage());
+    }
+  }
+
+  private static void require(boolean holds, String message) {
+    if (!holds) {
+      throw RspErrorCode.INVALID_PARAMETER.error(message);
+    }
+  }
+}
