@@ -1,0 +1,22 @@
+package java
+
+import (
+	"os"
+	"path/filepath"
+
+	"yr/pkg/yr"
+)
+
+// InstalledSDK returns the jar, with the SDK and its dependencies, that a node started by this process would use.
+func InstalledSDK() (string, error) {
+	binary, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	jars, err := New(Options{Binary: binary}).workerJars(map[string]string{runtimeVariable: os.Getenv(runtimeVariable)}, nil)
+	if err != nil || missing(jars[0]) {
+		return "", yr.E("find the Java SDK", yr.UserCodeLoad, "there is no %s for %s; build it with `make java`, or set %s to its path",
+			runtimeJar, binary, runtimeVariable)
+	}
+	return filepath.Abs(jars[0])
+}
