@@ -1,0 +1,35 @@
+"""The SDKs under test are those of this tree, and all tests share one node."""
+
+import ctypes
+import subprocess
+import sys
+
+import pytest
+from peers import CPP_SDK, HERE, ROOT, Node
+
+sys.path[:0] = [str(ROOT / "sdk" / "python"), str(HERE / "python")]
+
+
+@pytest.fixture(scope="session")
+def core():
+    subprocess.run([ROOT / "scripts" / "cpp.sh", "build"], check=True)
+    return ctypes.CDLL(str(CPP_SDK / "lib" / "libyr-api.so"))
+
+
+@pytest.fixture(scope="session")
+def node(core, tmp_path_factory):
+    subprocess.run([ROOT / "scripts" / "java.sh", "build"], check=True)
+    subprocess.run(["make", "-s", "-j2", "-C", HERE], check=True)
+    node = Node(tmp_path_factory.mktemp("node"))
+    node.start()
+    yield node
+    node.yr("stop")
+
+
+@pytest.fixture(scope="module")
+def driver(node):
+    import yr
+
+    yr.init(yr.Config(server_address=node.address, load_paths=[str(HERE / "python")], recycle_time=10))
+    yield
+    yr.finalize()
