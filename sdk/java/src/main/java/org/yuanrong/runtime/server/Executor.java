@@ -18,8 +18,12 @@ import org.yuanrong.serialization.Encoder;
  */
 final class Executor extends Thread {
   private static final int MAX_NAME = 4096;
+private static final ErrorCode USER_ERROR = ErrorCode.ERR_USER_FUNCTION_EXCEPTION;
 
-  private final Worker worker;
+  /** Given up when the heap is full, so that there is room to say so. */
+private static volatile byte[] reserve = new byte[512 << 10];
+
+private final Worker worker;
   private final long session;
   private final ByteBuffer name = ByteBuffer.allocate(MAX_NAME);
   private final Decoder arguments = new Decoder();
@@ -55,9 +59,9 @@ final class Executor extends Thread {
     try (Encoder result = Encoder.open(worker.session)) {
       Tasks.succeed(session, task, result.value(call(task)));
     } catch (InvocationTargetException e) {
-      fail(task, ErrorCode.ERR_USER_FUNCTION_EXCEPTION, e.getCause());
-    } catch (ExceptionInInitializerError e) {
-      fail(task, ErrorCode.ERR_USER_FUNCTION_EXCEPTION, e);
+      fail(task, USER_ERROR, e.getCause());
+    } catch (ExceptionInInitializerError | OutOfMemoryError e) {
+      fail(task, USER_ERROR, e);
     } catch (Throwable e) {
       fail(task, ErrorCode.ERR_INNER_SYSTEM_ERROR, e);
     }
@@ -111,12 +115,12 @@ final class Executor extends Thread {
 
   private void fail(long task, ErrorCode code, Throwable thrown) {
     if (thrown instanceof OutOfMemoryError || thrown instanceof ExceptionInInitializerError) {
-      Tasks.retire(session);
+      reserve = null; Tasks.retire(session);
     }
     String text = RemoteThrowable.format(thrown);
     if (constructs()) {
       Tasks.fail(
-          session, task, ErrorCode.ERR_USER_FUNCTION_EXCEPTION.getValue(), Errors.CREATION + text);
+          session, task, USER_ERROR.getValue(), Errors.CREATION + text);
     } else {
       Tasks.fail(session, task, code.getValue(), text);
     }

@@ -1,0 +1,54 @@
+"""Whole programs, compiled and started as users do."""
+
+from __future__ import annotations
+
+import os
+import select
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+EXAMPLES = {
+    "CounterExample": "counter: 1 2 3\n",
+    "ResourcesExample": "first: 1\nsecond waits for the ssd: true\nsecond: 10\n",
+    "HandleExample": "total: 55\n",
+    "FunctionsExample": "squares: [1, 4, 9, 16]\nsum: 30\ncaught: java.lang.ArithmeticException: / by zero\n",
+}
+
+
+@pytest.fixture(scope="module")
+def examples(node):
+    classes, jar = node.home / "examples", node.home / "jars" / "examples.jar"
+    sources = sorted(ROOT.glob("examples/java/*.java"))
+    assert {file.stem for file in sources} == {"Counter", *EXAMPLES}
+    node.run("javac", "--release", "8", "-cp", ROOT / "build/java/yr-api-sdk-1.0.0.jar", "-d", classes, *sources)
+    Path(shutil.make_archive(str(jar), "zip", classes)).rename(jar)
+    return jar
+
+
+@pytest.mark.parametrize("name", EXAMPLES)
+def test_example(node, examples, name):
+    command = node.java(f"-Dyr.codePath={examples.parent}", "-Djava.library.path=", name, class_path=examples)
+    assert node.run(*command) == EXAMPLES[name]
+
+
+def test_a_program_needs_only_the_binary(node, examples):
+    """No node runs, no code path is named, and no jar is installed with the binary."""
+    alone = node.home / "bin"
+    alone.mkdir()
+    shutil.copy(shutil.which("yr", path=node.env["PATH"]), alone)
+    env = {"YR_MASTER_INFO_PATH": str(alone / "none"), "PATH": f"{alone}:{node.env['PATH']}"}
+    assert node.run(*node.java("CounterExample", class_path=examples), **env) == EXAMPLES["CounterExample"]
+
+
+def test_a_killed_driver_leaves_no_worker(node):
+    command = node.java("org.yuanrong.test.Tally")
+    with subprocess.Popen(command, env=node.env, cwd=node.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as driver:
+        worker = os.pidfd_open(int(driver.stdout.readline()))
+        driver.kill()
+    ended, _, _ = select.select([worker], [], [], 120)
+    os.close(worker)
+    assert ended
