@@ -18,7 +18,7 @@ TESTS = [
 
 @pytest.fixture(scope="module")
 def junit(node):
-    command = node.java("org.yuanrong.test.Runner")
+    command = node.java(f"-Dtestdata={Path(__file__).resolve().parents[2]}/testdata", "org.yuanrong.test.Runner")
     with subprocess.Popen(
         command, env=node.env, cwd=node.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1
     ) as jvm:

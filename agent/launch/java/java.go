@@ -135,7 +135,11 @@ func heapOptions(need yr.Resources, env map[string]string) []string {
 // findJVM takes $YR_JAVA, else the first of: the command that is called like the function's
 // runtime, the driver's, that of $JAVA_HOME, java.
 func findJVM(spec *language.Spec, env map[string]string) (string, error) {
-	names := []string{spec.Runtime, spec.Interpreter, filepath.Join(env["JAVA_HOME"], "bin/java"), "java"}
+	names := []string{spec.Runtime, spec.Interpreter}
+	if home := env["JAVA_HOME"]; home != "" {
+		names = append(names, filepath.Join(home, "bin/java"))
+	}
+	names = append(names, "java")
 	if chosen := env[javaVariable]; chosen != "" {
 		names = []string{chosen}
 	}

@@ -1,5 +1,9 @@
 package org.yuanrong.test;
 
+import static org.junit.Assert.assertArrayEquals;
+import com.google.gson.Gson;
+import com.google.gson.JsonObject;
+
 import static org.junit.Assert.assertEquals;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
@@ -47,6 +51,18 @@ assertEquals("9301a17001", hex(new Point()));
 assertEquals("ca3fc00000", hex(1.5f));
 assertEquals("8101c3", hex(Collections.singletonMap(1, true)));
 assertEquals("d6ff00000002", hex(Instant.ofEpochSecond(2)));
+}
+@Test public void theVectorsOfAllLanguages() throws Exception {
+leave(); // their references are to nothing
+byte[] json = Files.readAllBytes(Paths.get(System.getProperty("testdata"), "values", "portable.json"));
+for (JsonObject vector : new Gson().fromJson(new String(json, "UTF-8"), JsonObject[].class)) {
+byte[] whole = new BigInteger(vector.get("hex").getAsString(), 16).toByteArray();
+if (whole[0] != 1) { continue; // raw bytes are the core's
+}
+byte[] body = Arrays.copyOfRange(whole, 16, whole.length);
+Object value = Serializer.deserialize(body, Object.class);
+if (!vector.has("read_only")) { assertArrayEquals(vector.toString(), body, Serializer.serialize(value)); }
+}
 }
 @Test public void scalarsAreTheSameWithAndWithoutJackson() throws Exception {
 List<Object> values = new ArrayList<>(Arrays.asList(true, false, -0.0, Double.NaN, "é\0😀", Long.MIN_VALUE, Long.MAX_VALUE));
