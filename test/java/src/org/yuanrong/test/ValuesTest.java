@@ -1,5 +1,7 @@
 package org.yuanrong.test;
 
+import org.yuanrong.serialization.strategy.Strategy;
+
 import static org.junit.Assert.assertArrayEquals;
 import com.google.gson.Gson;
 import com.google.gson.JsonObject;
@@ -51,6 +53,8 @@ assertEquals("9301a17001", hex(new Point()));
 assertEquals("ca3fc00000", hex(1.5f));
 assertEquals("8101c3", hex(Collections.singletonMap(1, true)));
 assertEquals("d6ff00000002", hex(Instant.ofEpochSecond(2)));
+byte[] seven = Strategy.GENERAL_SERIALIZATION_STRATEGY.serialize(7).array();
+assertEquals(Arrays.asList(7L), Strategy.getObjects(Arrays.asList(seven), Arrays.asList(new ObjectRef("", long.class))));
 }
 @Test public void theVectorsOfAllLanguages() throws Exception {
 leave(); // their references are to nothing
@@ -61,7 +65,7 @@ if (whole[0] != 1) { continue; // raw bytes are the core's
 }
 byte[] body = Arrays.copyOfRange(whole, 16, whole.length);
 Object value = Serializer.deserialize(body, Object.class);
-if (!vector.has("read_only")) { assertArrayEquals(vector.toString(), body, Serializer.serialize(value)); }
+if (vector.get("name").getAsString().contains("keys of other types")) { assertEquals("keys without a declared type are text", "one", ((Map<?, ?>) value).get("1")); } else if (!vector.has("read_only")) { assertArrayEquals(vector.toString(), body, Serializer.serialize(value)); }
 }
 }
 @Test public void scalarsAreTheSameWithAndWithoutJackson() throws Exception {
