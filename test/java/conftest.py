@@ -42,7 +42,7 @@ def node() -> Iterator[Node]:
     subprocess.run([ROOT / "scripts" / "java.sh", "build-tests"], check=True)
     home = Path(tempfile.mkdtemp(prefix="yr-java-"))  # short enough for a socket
     env = {name: value for name, value in os.environ.items() if not name.startswith("YR")}
-    env |= {"YR_MASTER_INFO_PATH": str(home / "master.info"), "PATH": f"{YR.parent}:{env['PATH']}", "LC_ALL": "C.UTF-8"}
+    env |= {"YR_MASTER_INFO_PATH": str(home / "yr_current_master_info"), "PATH": f"{YR.parent}:{env['PATH']}", "LC_ALL": "C.UTF-8"}
     paths = {"java": BUILD / "tests", "one": home / "one", "two": home / "two"}
     functions = {name: {"runtime": "java1.8", "codePath": str(path)} for name, path in paths.items()}
     (home / "services.yaml").write_text(json.dumps([{"service": "test", "kind": "yrlib", "functions": functions}]))

@@ -3,6 +3,7 @@ package org.yuanrong.test;
 import static org.junit.Assert.assertEquals;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
+
 import java.io.File;
 import java.util.Collections;
 import java.util.concurrent.Callable;
@@ -11,57 +12,87 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.junit.Before;
+import org.junit.function.ThrowingRunnable;
 import org.yuanrong.api.YR;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.client.ObjectRef;
 import org.yuanrong.runtime.config.RuntimeContext;
 
-import org.junit.function.ThrowingRunnable;
-/** Tests with a session on the node of conftest.py. Those of one class share a job, and so its workers. */
+/**
+ * Tests with a session on the node of conftest.py. Those of one class share a job, and so its
+ * workers.
+ */
 public abstract class ClusterTest {
-/** Seconds; far more than anything takes. */
-protected static final int PATIENCE = 120;
-/** A registered function that has these classes, and not JUnit. */
-protected static final String URN = urn("java");
+  /** Seconds; far more than anything takes. */
+  protected static final int PATIENCE = 120;
 
-private static Class<?> joined;
+  /** A registered function that has these classes, and not JUnit. */
+  protected static final String URN = urn("java");
 
-@Before public void join() throws YRException {
-if (joined != getClass() || Session.find() == null) { leave(); YR.init(); joined = getClass(); }
-}
+  private static Class<?> joined;
 
-/** Ends the job. The next test has a new one. */
-protected static void leave() throws YRException {
-joined = null;
-RuntimeContext.RUNTIME_CONTEXT.remove();
-if (Session.find() != null) { YR.Finalize(); }
-}
+  @Before
+  public void join() throws YRException {
+    if (joined != getClass() || Session.find() == null) {
+      leave();
+      YR.init();
+      joined = getClass();
+    }
+  }
 
-protected static String urn(String function) { return "sn:cn:yrk:default:function:0-test-" + function + ":$latest"; }
+  /** Ends the job. The next test has a new one. */
+  protected static void leave() throws YRException {
+    joined = null;
+    RuntimeContext.RUNTIME_CONTEXT.remove();
+    if (Session.find() != null) {
+      YR.Finalize();
+    }
+  }
 
-protected static Object get(ObjectRef ref) throws YRException { return YR.get(ref, PATIENCE); }
+  protected static String urn(String function) {
+    return "sn:cn:yrk:default:function:0-test-" + function + ":$latest";
+  }
 
-protected static YRException assertFails(int code, String text, ThrowingRunnable action) {
-YRException e = assertThrows(YRException.class, action);
-assertEquals(e.getMessage(), Integer.toString(code), e.getErrorCode().toString());
-assertTrue(e.getMessage(), e.getMessage().contains(text));
-return e;
-}
+  protected static Object get(ObjectRef ref) throws YRException {
+    return YR.get(ref, PATIENCE);
+  }
 
-protected static YRException assertFails(int code, String text, ObjectRef result) { return assertFails(code, text, () -> get(result)); }
+  protected static YRException assertFails(int code, String text, ThrowingRunnable action) {
+    YRException e = assertThrows(YRException.class, action);
+    assertEquals(e.getMessage(), Integer.toString(code), e.getErrorCode().toString());
+    assertTrue(e.getMessage(), e.getMessage().contains(text));
+    return e;
+  }
 
-protected static void eventually(String what, Callable<Boolean> condition) throws Exception {
-long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(PATIENCE);
-while (!condition.call()) { assertTrue("never: " + what, System.nanoTime() < deadline); Thread.sleep(10); }
-}
+  protected static YRException assertFails(int code, String text, ObjectRef result) {
+    return assertFails(code, text, () -> get(result));
+  }
 
-protected static void awaitEnd(Object pid) throws Exception { eventually("process " + pid + " ends", () -> !new File("/proc/" + pid).exists()); }
+  protected static void eventually(String what, Callable<Boolean> condition) throws Exception {
+    long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(PATIENCE);
+    while (!condition.call()) {
+      assertTrue("never: " + what, System.nanoTime() < deadline);
+      Thread.sleep(10);
+    }
+  }
 
-protected static void signal(String name, Object pid) throws Exception { assertEquals(0, new ProcessBuilder("sh", "-c", "kill -" + name + " " + pid).start().waitFor()); }
+  protected static void awaitEnd(Object pid) throws Exception {
+    eventually("process " + pid + " ends", () -> !new File("/proc/" + pid).exists());
+  }
 
-protected static void inThreads(int count, Callable<Object> work) throws Exception {
-ExecutorService threads = Executors.newFixedThreadPool(count);
-try { for (Future<Object> done : threads.invokeAll(Collections.nCopies(count, work))) { done.get(); } } finally { threads.shutdown(); }
-}
+  protected static void signal(String name, Object pid) throws Exception {
+    assertEquals(0, new ProcessBuilder("sh", "-c", "kill -" + name + " " + pid).start().waitFor());
+  }
+
+  protected static void inThreads(int count, Callable<Object> work) throws Exception {
+    ExecutorService threads = Executors.newFixedThreadPool(count);
+    try {
+      for (Future<Object> done : threads.invokeAll(Collections.nCopies(count, work))) {
+        done.get();
+      }
+    } finally {
+      threads.shutdown();
+    }
+  }
 }

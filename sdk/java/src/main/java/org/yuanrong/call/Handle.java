@@ -1,6 +1,6 @@
 package org.yuanrong.call;
 
-
+import com.fasterxml.jackson.annotation.JsonFormat;
 import com.fasterxml.jackson.annotation.JsonValue;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -15,6 +15,7 @@ import org.yuanrong.runtime.util.Constants;
 import org.yuanrong.utils.SdkUtils;
 
 /** What the handles of all languages share. One can be an argument, a result, or part of either. */
+@JsonFormat(shape = JsonFormat.Shape.OBJECT)
 abstract class Handle {
   private static final String FUNCTION_URN = "functionUrn";
 

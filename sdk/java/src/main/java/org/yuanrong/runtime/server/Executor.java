@@ -18,12 +18,12 @@ import org.yuanrong.serialization.Encoder;
  */
 final class Executor extends Thread {
   private static final int MAX_NAME = 4096;
-private static final ErrorCode USER_ERROR = ErrorCode.ERR_USER_FUNCTION_EXCEPTION;
+  private static final ErrorCode USER_ERROR = ErrorCode.ERR_USER_FUNCTION_EXCEPTION;
 
   /** Given up when the heap is full, so that there is room to say so. */
-private static volatile byte[] reserve = new byte[512 << 10];
+  private static volatile byte[] reserve = new byte[512 << 10];
 
-private final Worker worker;
+  private final Worker worker;
   private final long session;
   private final ByteBuffer name = ByteBuffer.allocate(MAX_NAME);
   private final Decoder arguments = new Decoder();
@@ -115,12 +115,12 @@ private final Worker worker;
 
   private void fail(long task, ErrorCode code, Throwable thrown) {
     if (thrown instanceof OutOfMemoryError || thrown instanceof ExceptionInInitializerError) {
-      reserve = null; Tasks.retire(session);
+      reserve = null;
+      Tasks.retire(session);
     }
     String text = RemoteThrowable.format(thrown);
     if (constructs()) {
-      Tasks.fail(
-          session, task, USER_ERROR.getValue(), Errors.CREATION + text);
+      Tasks.fail(session, task, USER_ERROR.getValue(), Errors.CREATION + text);
     } else {
       Tasks.fail(session, task, code.getValue(), text);
     }
