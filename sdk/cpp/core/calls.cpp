@@ -261,6 +261,16 @@ void Calls::Cancel(const Id *ids, size_t count, uint32_t flags) {
     StartDeferred();
 }
 
+void Calls::Clear() {
+    targets_ = decltype(targets_)();
+    functions_.clear();
+    instances_.clear();
+    deferred_.clear();
+    retries_.clear();
+    arguments_ = Writer();
+    frame_ = Writer();
+}
+
 void Calls::Resume(Writer &out) {
     for (const auto &[function, number] : functions_) WriteDefine(out, number, function);
     ResumeInstances(out);

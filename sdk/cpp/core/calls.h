@@ -28,9 +28,6 @@ struct Blueprint {
 
 struct Instance {
     enum State { kHeld, kCreating, kRunning, kEnded };
-    struct Description {
-        std::string language, title, descriptor;
-    };
 
     Id id, real;  // they differ if its name was taken
     yr_target target;
@@ -43,7 +40,6 @@ struct Instance {
     std::vector<Instance *> aliases;
     size_t deferred = 0;  // of its calls
     std::function<void()> on_end;
-    std::unique_ptr<const Description> described;  // once it was looked up
 };
 
 class Calls : public Part {
@@ -57,6 +53,8 @@ public:
     void Pin(const std::vector<Id> &ids);
     void Unpin(std::vector<Id> &ids);
     void Resume(Writer &out) override;
+    // Frees the tables, when no thread can be using them.
+    void Clear();
 
     // instances.cpp
     // The caller unpins the blueprint's dependencies when it has made what it wants of it.

@@ -1,4 +1,6 @@
 // The functions of yr/core/calls.h.
+#include <set>
+
 #include "core/fields.h"
 #include "core/groups.h"
 
@@ -6,11 +8,17 @@ using namespace yr::core;
 
 namespace {
 
+// What yr_found points to.
+struct Descriptions : Part {
+    explicit Descriptions(Session &) {}
+    std::set<std::string> texts;
+};
+
 // The node would end a data session that calls.
-Lock EnterCaller(yr_session *session) {
+Visit EnterCaller(yr_session *session) {
     if (From(session).config().role == Config::kData)
         throw Error(YR_MISUSE, "a session of the role \"data\" makes no calls");
-    return From(session).Enter();
+    return Visit(From(session));
 }
 
 // Asks until an instance of this name runs, and returns the Found.
@@ -38,7 +46,7 @@ std::string Find(Session &session, Lock &lock, Bytes name, Bytes name_space, Tim
 yr_code yr_define(yr_session *session, const yr_setting *options, size_t count, yr_target *target) {
     return Guard([&] {
         const Options parsed(Options::kFunction, options, count);
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         Required(target, "target") = From(session).calls().Define(parsed);
     });
 }
@@ -46,14 +54,14 @@ yr_code yr_define(yr_session *session, const yr_setting *options, size_t count, 
 yr_code yr_call(yr_session *session, const yr_invocation *call, yr_id *result) {
     return Guard([&] {
         Required(result, "result");
-        Lock lock = From(session).Enter();
+        Visit lock(From(session));
         *result = From(session).calls().Call(lock, Required(call, "call"));
     });
 }
 
 yr_code yr_cancel(yr_session *session, const yr_id *ids, size_t count, uint32_t flags) {
     return Guard([&] {
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         From(session).calls().Cancel(ids, count, flags);
         From(session).Flush(lock);
     });
@@ -64,7 +72,7 @@ yr_code yr_create(yr_session *handle, const yr_setting *options, size_t count, c
     return Guard([&] {
         Required(instance, "instance");
         Options parsed(Options::kInstance, options, count);
-        Lock lock = EnterCaller(handle);
+        Visit lock = EnterCaller(handle);
         Session &session = From(handle);
         Calls &calls = session.calls();
         Blueprint blueprint = calls.Prepare(lock, std::move(parsed), arguments ? *arguments : yr_arguments{});
@@ -81,14 +89,14 @@ yr_code yr_create(yr_session *handle, const yr_setting *options, size_t count, c
 
 yr_code yr_bind(yr_session *session, const yr_id *instance, yr_target *target) {
     return Guard([&] {
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         Required(target, "target") = From(session).calls().Bind(Required(instance, "instance")).target;
     });
 }
 
 yr_code yr_instance_wait(yr_session *session, const yr_id *instance, int64_t timeout_ms, yr_id *real) {
     return Guard([&] {
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         const Instance &bound = From(session).calls().Bind(Required(instance, "instance"));
         From(session).calls().Await(lock, bound, After(timeout_ms));
         if (real) *real = bound.real;
@@ -100,34 +108,31 @@ yr_code yr_lookup(yr_session *session, const char *name, const char *name_space,
         namespace F = pb::Found;
         Required(found, "found");
         if (Of(name).empty()) throw Error(YR_INVALID, "name should not be empty");
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         const std::string answer = Find(From(session), lock, name, Of(name_space), After(timeout_ms));
+        From(session).Check();
         const ProtoReader message(answer);
-        Instance &instance = From(session).calls().Bind(ParseId(message.Text(F::kInstanceId)));
-        if (!instance.described) {
-            instance.described.reset(new Instance::Description{std::string(message.Text(F::kLanguage)),
-                                                               std::string(message.Text(F::kClass)),
-                                                               std::string(message.Text(F::kDescriptor))});
-        }
-        const auto &[language, title, descriptor] = *instance.described;
-        *found = {instance.id,
-                  language.c_str(),
-                  title.c_str(),
-                  {descriptor.data(), descriptor.size()},
-                  message.Int(F::kOrdered) != 0};
+        auto keep = [&](uint32_t field) {
+            return From(session).Get<Descriptions>().texts.emplace(message.Text(field)).first->c_str();
+        };
+        found->instance = ParseId(message.Text(F::kInstanceId));
+        found->language = keep(F::kLanguage);
+        found->title = keep(F::kClass);
+        found->descriptor = {keep(F::kDescriptor), message.Text(F::kDescriptor).size()};
+        found->ordered = message.Int(F::kOrdered) != 0;
     });
 }
 
 yr_code yr_kill(yr_session *session, const yr_id *instance, int wait, int64_t timeout_ms) {
     return Guard([&] {
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         From(session).calls().Kill(lock, Required(instance, "instance"), wait, After(timeout_ms));
     });
 }
 
 yr_code yr_group_start(yr_session *session, const char *group, const yr_setting *settings, size_t count) {
     return Guard([&] {
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         From(session).Get<Groups>().Start(std::string(Of(group)), GroupOptions(settings, count));
         From(session).Flush(lock);
     });
@@ -135,7 +140,7 @@ yr_code yr_group_start(yr_session *session, const char *group, const yr_setting 
 
 yr_code yr_group_wait(yr_session *session, const char *group, int64_t timeout_ms, yr_id *members, size_t *count) {
     return Guard([&] {
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         std::vector<Id> ids = From(session).Get<Groups>().Wait(lock, std::string(Of(group)), After(timeout_ms));
         if (members) std::copy(ids.begin(), ids.end(), members);
         if (count) *count = ids.size();
@@ -144,7 +149,7 @@ yr_code yr_group_wait(yr_session *session, const char *group, int64_t timeout_ms
 
 yr_code yr_group_end(yr_session *session, const char *group) {
     return Guard([&] {
-        Lock lock = EnterCaller(session);
+        Visit lock = EnterCaller(session);
         From(session).Get<Groups>().Terminate(lock, std::string(Of(group)));
     });
 }

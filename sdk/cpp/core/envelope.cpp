@@ -5,7 +5,7 @@
 namespace yr::core {
 namespace {
 
-struct Head {
+struct ValueHead {
     uint32_t kind;  // and three zeros
     uint32_t nbuffers;
     uint64_t body_size;
@@ -23,7 +23,7 @@ size_t Aligned(size_t offset) { return (offset + kAlign - 1) & ~(kAlign - 1); }
 
 size_t BodyOffset(uint32_t kind, size_t nbuffers, size_t body_size) {
     if (kind >= YR_KIND_BYTES && body_size >= kAlignedBytesFrom) return kAlign;
-    return sizeof(Head) + nbuffers * sizeof(Extent);
+    return sizeof(ValueHead) + nbuffers * sizeof(Extent);
 }
 
 size_t Sum(size_t a, size_t b) {
@@ -38,7 +38,8 @@ Bytes Range(Bytes whole, Extent extent) {
 }
 
 Bytes BufferOf(Bytes whole, size_t index) {
-    return Range(whole, Reader(Range(whole, {sizeof(Head) + index * sizeof(Extent), sizeof(Extent)})).Read<Extent>());
+    return Range(whole,
+                 Reader(Range(whole, {sizeof(ValueHead) + index * sizeof(Extent), sizeof(Extent)})).Read<Extent>());
 }
 
 }  // namespace
@@ -59,7 +60,7 @@ Envelope::Envelope(const yr_value &value, const Id *name)
 }
 
 void Envelope::WriteHead(char *to) const {
-    Head head{value_.kind, static_cast<uint32_t>(nbuffers_), body_size_};
+    ValueHead head{value_.kind, static_cast<uint32_t>(nbuffers_), body_size_};
     std::memcpy(to, &head, sizeof head);
     if (body_offset_ == sizeof head) return;
     std::memset(to + sizeof head, 0, body_offset_ - sizeof head);
@@ -98,7 +99,7 @@ void Envelope::WriteTo(Space &space) const {
 }
 
 yr_view OpenEnvelope(Bytes whole) {
-    auto head = Reader(whole).Read<Head>();
+    auto head = Reader(whole).Read<ValueHead>();
     uint32_t kind = head.kind & 0xff;
     if (kind == YR_KIND_NONE || kind > kLastKind) Malformed("a serialised value is of an unknown kind");
     Bytes body = Range(whole, {BodyOffset(kind, head.nbuffers, head.body_size), head.body_size});

@@ -211,19 +211,34 @@ void Session::Close() noexcept {
     }
     AwaitIdle(lock);
     connection_->Farewell();
-    connection_.reset();
-    in_ = {};
+    Shrink(lock);
     lock.unlock();
     node_->temporary.Stop();
+}
+
+// Gives back all that is large or scarce: a language with a garbage collector may never know when to call Free.
+void Session::Shrink(Lock &lock) {
+    connection_.reset();
+    wake_reader_ = Fd();
+    if (!worker_) wake_background_ = Fd();  // a worker's signal handler writes to it without the lock
+    for (const Time limit = After(kLastWordsMs); visitors_;) {
+        if (Clock::now() > limit) return;
+        Unlocked unlocked(lock);
+        std::this_thread::sleep_for(100us);
+    }
+    in_ = std::vector<char>();
+    out_ = Writer();
+    sending_ = Writer();
+    objects_->Clear();
+    calls_->Clear();
 }
 
 void Session::Free() noexcept {
     if (forked_) return;  // its threads do not exist here, so it cannot be taken apart
     Close();
     std::shared_ptr<Session> last = std::move(self_);
-    Lock all(Sessions().mutex), lock(mutex_);
+    Lock all(Sessions().mutex);
     Sessions().all.erase(this);
-    objects_->Clear();
 }
 
 // A child gets every session unlocked and ended. It lets go of the sockets, or the node would not see the parent die.

@@ -98,7 +98,7 @@ public:
 
     void Resume(Writer &out) override;
     // Frees the table, when no thread can be using it.
-    void Clear() { table_.clear(); }
+    void Clear() { table_ = decltype(table_)(); }
 
 private:
     struct Loan {

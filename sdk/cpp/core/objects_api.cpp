@@ -7,7 +7,7 @@ using namespace yr::core;
 namespace {
 
 // What yr_buffer::hold points to.
-struct Draft {
+struct OpenBuffer {
     Session &session;  // kept by the space
     Space space;
     std::atomic<bool> published{false};
@@ -45,7 +45,7 @@ void yr_release(yr_session *handle, const yr_id *ids, size_t count) {
 
 yr_code yr_get(yr_session *session, const yr_id *id, int64_t timeout_ms, yr_view *view) {
     return Guard([&] {
-        Lock lock = From(session).Enter();
+        Visit lock(From(session));
         return From(session).objects().Get(lock, Required(id, "id"), timeout_ms, Required(view, "view"));
     });
 }
@@ -53,7 +53,7 @@ yr_code yr_get(yr_session *session, const yr_id *id, int64_t timeout_ms, yr_view
 yr_code yr_wait(yr_session *session, const yr_id *ids, size_t count, size_t least, uint32_t flags, int64_t timeout_ms,
                 uint8_t *states) {
     return Guard([&] {
-        Lock lock = From(session).Enter();
+        Visit lock(From(session));
         if (count == 0) return;
         From(session).objects().Wait(lock, &Required(ids, "ids"), count, least, flags, After(timeout_ms),
                                      &Required(states, "states"));
@@ -63,7 +63,7 @@ yr_code yr_wait(yr_session *session, const yr_id *ids, size_t count, size_t leas
 yr_code yr_when_ready(yr_session *session, const yr_id *id, void (*ready)(void *), void *context) {
     return Guard([&] {
         Required(ready, "ready");
-        Lock lock = From(session).Enter();
+        Visit lock(From(session));
         From(session).Get<Callbacks>().WhenReady(Required(id, "id"), [=] { ready(context); });
     });
 }
@@ -74,7 +74,7 @@ yr_code yr_buffer_create(yr_session *session, uint32_t kind, size_t size, yr_buf
         const yr_bytes body{nullptr, size};
         const yr_value value{kind, &body, 1, nullptr, 0, nullptr, 0};
         Envelope envelope(value);
-        auto *draft = new Draft{From(session), From(session).memory().Reserve(envelope.size())};
+        auto *draft = new OpenBuffer{From(session), From(session).memory().Reserve(envelope.size())};
         envelope.WriteHead(draft->space.data());
         *buffer = {draft->space.data() + envelope.body_offset(), size, draft};
     });
@@ -82,7 +82,7 @@ yr_code yr_buffer_create(yr_session *session, uint32_t kind, size_t size, yr_buf
 
 yr_code yr_publish(const yr_buffer *buffer, const yr_id *contains, size_t ncontains, yr_id *id) {
     return Guard([&] {
-        Draft &draft = Required(static_cast<Draft *>(Required(buffer, "buffer").hold), "the buffer's hold");
+        OpenBuffer &draft = Required(static_cast<OpenBuffer *>(Required(buffer, "buffer").hold), "the buffer's hold");
         Required(id, "id");
         CheckIds(contains, ncontains);
         if (ncontains > kMaxReferences) throw Error(YR_INVALID, "a value may hold 65535 references");
@@ -99,5 +99,5 @@ yr_code yr_publish(const yr_buffer *buffer, const yr_id *contains, size_t nconta
 }
 
 void yr_buffer_release(yr_buffer *buffer) {
-    if (buffer) delete static_cast<Draft *>(std::exchange(*buffer, {}).hold);
+    if (buffer) delete static_cast<OpenBuffer *>(std::exchange(*buffer, {}).hold);
 }

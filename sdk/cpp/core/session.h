@@ -91,6 +91,18 @@ private:
     Worker *worker_;
 };
 
+// Session::Enter for a thread that points into the tables of objects or instances while it waits. Closing frees them
+// when such threads have left.
+class Visit : public Lock {
+public:
+    explicit Visit(Session &session);
+    Visit(const Visit &) = delete;
+    ~Visit();
+
+private:
+    Session &session_;
+};
+
 // What WELCOME said at first.
 struct Welcome {
     std::string job, node, node_ip, prefix, server_version, log_dir, assignment;
@@ -193,6 +205,7 @@ public:
 
 private:
     friend class Request;
+    friend class Visit;
 
     struct Condition {
         const void *context;
@@ -239,6 +252,7 @@ private:
     void Greet(Lock &lock);
     void Describe();
     void SayGoodbye(Lock &lock);
+    void Shrink(Lock &lock);
     static void WatchForks();
 
     std::shared_ptr<Session> self_;
@@ -263,6 +277,7 @@ private:
     bool broken_ = false;  // the background thread is reconnecting
     yr_code end_code_ = YR_OK;
     std::string end_text_;
+    int visitors_ = 0;
     std::map<std::string, std::vector<std::string>, std::less<>> info_;
 
     Writer out_;
@@ -290,6 +305,10 @@ private:
     std::map<uint64_t, Request *> requests_;  // without an answer
     std::vector<std::pair<const void *, std::unique_ptr<Part>>> parts_;
 };
+
+inline Visit::Visit(Session &session) : Lock(session.Enter()), session_(session) { session.visitors_++; }
+
+inline Visit::~Visit() { session_.visitors_--; }
 
 inline Session &From(yr_session *session) {
     if (!session) throw Error(YR_INVALID, "the session is NULL; open one with yr_open");

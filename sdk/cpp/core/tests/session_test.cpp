@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <sys/wait.h>
 
+#include <filesystem>
 #include <fstream>
 
 #include "core/connection.h"
@@ -96,7 +97,9 @@ TEST(Sessions, ServeSixtyFourThreads) {
     });
 }
 
-TEST(Sessions, ClosingWakesEverybody) {
+TEST(Sessions, ClosingWakesEverybodyAndKeepsNoDescriptor) {
+    auto descriptors = [] { return std::distance(std::filesystem::directory_iterator("/proc/self/fd"), {}); };
+    const auto before = descriptors();
     Driver driver;
     const Id never = driver.Call(driver.Create({{"group", "unstarted"}}).target, "echo");
     InThreads(8, [&](int i) {
@@ -104,6 +107,7 @@ TEST(Sessions, ClosingWakesEverybody) {
         EXPECT_EQ(driver.Get(never, YR_FOREVER), "9000: already finalized");
     });
     EXPECT_EQ(Guard([&] { driver.Put("x"); }), YR_CLOSED);
+    EXPECT_EQ(descriptors(), before);
 }
 
 TEST(Sessions, AForkedChildLeavesThemAlone) {

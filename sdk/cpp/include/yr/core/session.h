@@ -40,7 +40,7 @@
 YR_C_API yr_code yr_open(const yr_setting *settings, size_t count, yr_session **session);
 
 /* Sends what is queued and ends the session; a driver's job ends with it, except for detached instances. Whoever waits
- * gets YR_CLOSED, as does every later call. May be called again. */
+ * gets YR_CLOSED, as does every later call. May be called again. About 10 KiB remain until yr_free. */
 YR_C_API void yr_close(yr_session *session);
 
 /* Closes the session and frees it. No thread may use it any more; views and buffers may still be released. */
