@@ -63,12 +63,19 @@ class Node:
         services.write_text(json.dumps([{"service": "test", "kind": "yrlib", "functions": functions}]))
         values = ['host_ip="127.0.0.1"', "cpu_num=16000", "memory_num=65536", "shared_memory_num=512"]
         settings = [f"values.{value}" for value in values]
-        settings.append(f'function_proxy.args.services_path="{services}"')
+        settings.append(f'function_master.args.services_path="{services}"')
         settings.append("function_agent.args.custom_resources='{\"ssd\":2}'")
         self.yr("start", *(word for setting in settings for word in ("-s", setting)), *args)
 
     def yr(self, *args: str) -> str:
         return run(YR, *args, "--log-dir-prefix", self.prefix, env=self.env)
+
+    def daemon(self) -> int:
+        """The process that the node's parent starts again when it dies."""
+        parent = json.loads(next(self.prefix.glob("*/session.json")).read_text())["daemon"]["pid"]
+        children = " ".join(file.read_text() for file in Path(f"/proc/{parent}/task").glob("*/children")).split()
+        [pid] = [child for child in children if b"daemon" in Path(f"/proc/{child}/cmdline").read_bytes().split(b"\0")]
+        return int(pid)
 
     def test(self, name: str, cwd: Path) -> subprocess.Popen:
         """Starts one test of the driver."""

@@ -1,0 +1,62 @@
+"""What needs somebody outside the C++ program: killed processes, a second node, a caller in Python."""
+
+import json
+import os
+import shutil
+import signal
+import sys
+from pathlib import Path
+
+from cpp_node import BUILD, ROOT, passes, run, until
+
+CALLER = """
+import sys, yr
+yr.init(yr.Config(load_paths=sys.argv[1:]))
+cube = yr.cpp_function("Cube", "sn:cn:yrk:default:function:0-defaultservice-cpp:$latest")
+for argument in ("two", 1 << 40, yr.put([2]), yr.put(2)):
+    try:
+        print("got", yr.get(cube.invoke(argument)))
+    except Exception as error:
+        print(error)
+"""
+
+
+def written(path: Path) -> str:
+    return until(lambda: path.exists() and path.read_text())
+
+
+def test_workers_end_with_a_killed_driver(node, tmp_path):
+    with node.test("Scenario.DriverIsKilled", tmp_path) as driver:
+        try:
+            workers = [Path("/proc", written(tmp_path / name)) for name in ("instance", "function")]
+            assert all(worker.exists() for worker in workers)
+        finally:
+            driver.kill()
+    until(lambda: not any(worker.exists() for worker in workers))
+
+
+def test_calls_resume_after_the_daemon_is_killed(start_node, tmp_path):
+    with start_node("--master") as node:
+        driver = node.test("Scenario.DaemonIsKilled", tmp_path)
+        written(tmp_path / "loaded")
+        os.kill(node.daemon(), signal.SIGKILL)
+        (tmp_path / "killed").touch()
+        passes(driver)
+
+
+def test_two_nodes(start_node, tmp_path):
+    with start_node("--master") as first:
+        address = json.loads(first.yr("status", "-o", "json"))["master"]["master_address"]
+        label = """function_agent.env.INIT_LABELS='{"zone":"far"}'"""
+        with start_node("--join", address, "--token-file", first.prefix / "data" / "token", "-s", label):
+            passes(first.test("Scenario.TwoNodes", tmp_path))
+
+
+def test_python_passes_the_wrong_types(node, tmp_path):
+    shutil.copy(BUILD / "plugin" / "libplugin.so", tmp_path)
+    (tmp_path / "extension.so").write_text("only Python could load it")
+    env = {**node.env, "PYTHONPATH": str(ROOT / "sdk" / "python")}
+    output = run(sys.executable, "-c", CALLER, tmp_path, env=env, cwd=tmp_path)
+    for kind in ("str", "int", "list"):
+        assert f"std::bad_cast (argument 1: expected int, got {kind})" in output
+    assert "got 8" in output
