@@ -24,7 +24,7 @@ func lastOutput(o *language.Order) string {
 	return "; its last output:\n" + lines
 }
 
-// lastLines is the end of a log as valid UTF-8, each line with its newline.
+// lastLines is the end of a log as valid UTF-8 without NUL, each line with its newline.
 func lastLines(path string) string {
 	f, err := os.Open(path)
 	if err != nil {
@@ -39,5 +39,5 @@ func lastLines(path string) string {
 	n, _ := f.ReadAt(end, info.Size()-int64(len(end)))
 	lines := strings.Split(strings.TrimRight(string(end[:n]), "\n"), "\n")
 	lines = lines[max(0, len(lines)-quotedLines):]
-	return strings.ToValidUTF8(strings.Join(lines, "\n"), "?") + "\n"
+	return strings.ToValidUTF8(strings.ReplaceAll(strings.Join(lines, "\n"), "\x00", "?"), "?") + "\n"
 }

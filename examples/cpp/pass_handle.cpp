@@ -19,7 +19,8 @@ int main(int argc, char **argv) {
     for (int i = 0; i < 4; ++i) calls.push_back(YR::Function(AddMany).Invoke(counter, 100));
     YR::Wait(calls, calls.size());
 
-    std::cout << "after 4 functions have each added 100: " << *YR::Get(counter.Function(&Counter::Get).Invoke()) << '\n';
+    std::cout << "after 4 functions have each added 100: " << *YR::Get(counter.Function(&Counter::Get).Invoke())
+              << '\n';
 
     counter.Terminate();
     YR::Finalize();

@@ -50,7 +50,7 @@ class Node:
     def __init__(self, prefix: Path) -> None:
         self.prefix = prefix
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("YR")}
-        self.env.update(YR_MASTER_INFO_PATH=str(prefix / "master_info"), YR_PYTHON=sys.executable)
+        self.env.update(YR_MASTER_INFO_PATH=str(prefix / "yr_current_master_info"), YR_PYTHON=sys.executable)
 
     def start(self, *args: str) -> None:
         functions = {
@@ -64,6 +64,7 @@ class Node:
         values = ['host_ip="127.0.0.1"', "cpu_num=16000", "memory_num=65536", "shared_memory_num=512"]
         settings = [f"values.{value}" for value in values]
         settings.append(f'function_master.args.services_path="{services}"')
+        settings.append("=10")
         settings.append("function_agent.args.custom_resources='{\"ssd\":2}'")
         self.yr("start", *(word for setting in settings for word in ("-s", setting)), *args)
 
@@ -72,7 +73,7 @@ class Node:
 
     def daemon(self) -> int:
         """The process that the node's parent starts again when it dies."""
-        parent = json.loads(next(self.prefix.glob("*/session.json")).read_text())["daemon"]["pid"]
+        parent = json.loads(next(self.prefix.glob("*/session.json")).read_text())["cluster_info"]["daemon"]["pid"]
         children = " ".join(file.read_text() for file in Path(f"/proc/{parent}/task").glob("*/children")).split()
         [pid] = [child for child in children if b"daemon" in Path(f"/proc/{child}/cmdline").read_bytes().split(b"\0")]
         return int(pid)

@@ -58,7 +58,8 @@ func (c *Cpp) Order(spec *language.Spec, o *language.Order) error {
 	o.Env["GLOG_log_dir"] = cmp.Or(o.Env["GLOG_log_dir"], filepath.Dir(o.Out))
 	o.Env["YR_SERVER_ADDRESS"], o.Env["YR_DS_ADDRESS"] = c.env["POSIX_LISTEN_ADDR"], c.env["DATASYSTEM_ADDR"]
 	o.Env["LD_LIBRARY_PATH"] = c.libraryPath(spec, c.runtime(spec))
-	if dirs := codeDirs(spec); o.Dir == "" && len(dirs) > 0 {
+	asked := spec.Env["INSTANCE_WORK_DIR"] != "" || spec.Env["ENV_DELEGATE_DOWNLOAD"] != "" // for a working directory
+	if dirs := codeDirs(spec); !asked && len(dirs) > 0 {
 		o.Dir = dirs[0]
 	}
 	o.Command = ownBinary(spec.Handler, o.Paths)

@@ -174,7 +174,6 @@ void AddJob(SettingList &s, const Config &c) {
     s.Number("recycle_ms", c.recycleTime * S_TO_MS);
     if (c.maxTaskInstanceNum > 0) s.Number("max_workers", c.maxTaskInstanceNum);
     for (const auto &path : c.loadPaths) s.Add("code_path", path);
-    s.Add("working_dir", "");  // C++ workers work where their code is
     if (!c.workingDir.empty()) {
         const std::string dir =
             Contains(c.workingDir, "://") ? c.workingDir : std::filesystem::absolute(c.workingDir).string();

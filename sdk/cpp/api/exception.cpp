@@ -47,6 +47,9 @@ Exception Translate(yr_code code, const std::string &text) {
                 return {kGroupExit, CORE_, "instance occurs fatal error: " + text};
             if (Contains(text, "(killed by SIG")) return {ERR_USER_FUNCTION_EXCEPTION, CORE_, text};
             return {Contains(text, "(exit code ") ? ERR_INSTANCE_EXITED : code, CORE_, text};
+        case YR_INTERNAL:  // programs look for a cancellation at the start of the message
+            if (const size_t at = text.find("invalid get obj"); at != text.npos) return {code, text.substr(at)};
+            break;
         case YR_CLOSED:
             return {code, Contains(text, "group ins had been terminated") ? text : "already finalized: " + text};
         default:
@@ -54,7 +57,8 @@ Exception Translate(yr_code code, const std::string &text) {
     }
     if (code >= ERR_ROCKSDB_FAILED && code <= ERR_DATASYSTEM_FAILED) return {code, DATASYSTEM_, text};
     if (code > ERR_PARAM_INVALID && code < YR_CODE_LOAD) {  // of scheduling
-        return {code, CORE_, StartsWith(text, "create ") ? kCreationFailed + text : text};
+        const std::string why = code == ERR_RESOURCE_NOT_ENOUGH ? "resources not enough: " + text : text;
+        return {code, CORE_, StartsWith(text, "create ") ? kCreationFailed + why : why};
     }
     return {code, text};
 }

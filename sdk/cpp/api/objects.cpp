@@ -91,6 +91,7 @@ std::shared_ptr<void> Fetch(const Ref &ref, int64_t timeoutMs, Decoder decode, c
         if (AwaitLocal({ref}, 1, 0, timeoutMs)[0] == YR_PENDING) throw reading.Late({ref});
         return LocalValue(ref);
     }
+    if (ref && !static_cast<ClusterReference &>(*ref).runtime) throw reading.Missing({ref}, "That is no id.");
     const yr_id id = IdOf(ref);
     const auto runtime = GetRuntime();
     yr_view view{};

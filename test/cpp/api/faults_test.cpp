@@ -35,7 +35,8 @@ TEST_F(Cluster, ACrashNamesItsCauseAndTheLastOutput) {
     EXPECT_YR_ERROR(crash("exit"), 1007, "exit code 3", "about to exit");
     EXPECT_YR_ERROR(crash("throw in a thread"), 2002, "SIGABRT", "not today");
     EXPECT_YR_ERROR(crash("nest"), 2002, "user's function: ErrCode: 2002", "SIGABRT");
-    for (auto [number, name] : {std::pair{SIGILL, "SIGILL"}, {SIGFPE, "SIGFPE"}, {SIGINT, "SIGINT"}, {SIGTERM, "SIGTERM"}}) {
+    for (auto [number, name] :
+         {std::pair{SIGILL, "SIGILL"}, {SIGFPE, "SIGFPE"}, {SIGINT, "SIGINT"}, {SIGTERM, "SIGTERM"}}) {
         EXPECT_YR_ERROR(crash(std::to_string(number)), 2002, name);
     }
     EXPECT_EQ(Remote(Plus, 1, 1), 2);
@@ -75,7 +76,9 @@ TEST_F(Cluster, ADeadlockEndsByTimeoutCancelTerminateOrFinalize) {
     EXPECT_TRUE(Ends(pids[1]));
 }
 
-int CubeOfTwo(const std::string &urn = "", const YR::InvokeOptions &options = {}) { return *YR::Get(YR::CppFunction<int>("Cube").SetUrn(urn).Options(options).Invoke(2), kPatience); }
+int CubeOfTwo(const std::string &urn = "", const YR::InvokeOptions &options = {}) {
+    return *YR::Get(YR::CppFunction<int>("Cube").SetUrn(urn).Options(options).Invoke(2), kPatience);
+}
 
 TEST_F(Cluster, RegisteredFunctionsBringALibraryOrABinary) {
     EXPECT_EQ(CubeOfTwo(Urn("plugin"), {.envVars = {{"TOUCH_WHEN_DESTROYED", Here("destroyed")}}}), 8);
@@ -120,7 +123,9 @@ TEST(Scenario, DaemonIsKilled) {
     int count = 0;
     for (int roundsAfter = 0; roundsAfter < 20; roundsAfter += fs::exists("killed")) {
         Refs sums;
-        for (int i = 0; i < 100; ++i) sums.push_back(tally.Function(&Tally::Add).Invoke(YR::Function(Plus).Options({.retryTimes = 1}).Invoke(0, 1)));
+        for (int i = 0; i < 100; ++i)
+            sums.push_back(
+                tally.Function(&Tally::Add).Invoke(YR::Function(Plus).Options({.retryTimes = 1}).Invoke(0, 1)));
         for (const auto &sum : YR::Get(sums, kPatience)) ASSERT_EQ(*sum, ++count);
         if (count == 1000) Mark("loaded");
     }

@@ -58,10 +58,14 @@ inline Square *NewSquare(int side) {
 
 inline int Side() noexcept { return 1; }
 template <typename T>
-T Halved(T x) { return x / 2; }
+T Halved(T x) {
+    return x / 2;
+}
 inline int Overloaded(int) { return 3; }
 inline int Overloaded(const std::string &) { return -1; }
-inline int Lengths(std::string a, std::string &b, const std::string &c, std::string &&d) { return static_cast<int>((a + b + c + d).size()); }
+inline int Lengths(std::string a, std::string &b, const std::string &c, std::string &&d) {
+    return static_cast<int>((a + b + c + d).size());
+}
 inline Pixel Painted(Pixel pixel) {
     pixel.colour = Colour::kBlue;
     return pixel;

@@ -22,12 +22,18 @@ inline int Mark(const std::string &path) {
 inline bool Marked(const std::string &path, size_t times = 1) {
     return Eventually([&] { return fs::exists(path) && fs::file_size(path) >= times; });
 }
-inline bool Ends(int pid) { return Eventually([&] { return kill(pid, 0) != 0; }); }
+inline bool Ends(int pid) {
+    return Eventually([&] { return kill(pid, 0) != 0; });
+}
 
-inline YR::InvokeOptions Extended(const std::string &name, const std::string &value) { return {.customExtensions = {{name, value}}}; }
+inline YR::InvokeOptions Extended(const std::string &name, const std::string &value) {
+    return {.customExtensions = {{name, value}}};
+}
 
 template <typename F, typename... Args>
-auto Remote(F f, const Args &...args) { return *YR::Get(YR::Function(f).Invoke(args...), kPatience); }
+auto Remote(F f, const Args &...args) {
+    return *YR::Get(YR::Function(f).Invoke(args...), kPatience);
+}
 
 inline int Plus(int a, int b) { return a + b; }
 inline int WorkerPid() { return getpid(); }
@@ -106,7 +112,9 @@ inline TallyHandle NewTally(int start, const YR::InvokeOptions &options = {}, co
 }
 
 template <typename T, typename F, typename... Args>
-auto Ask(const YR::NamedInstance<T> &instance, F f, const Args &...args) { return *YR::Get(instance.Function(f).Invoke(args...), kPatience); }
+auto Ask(const YR::NamedInstance<T> &instance, F f, const Args &...args) {
+    return *YR::Get(instance.Function(f).Invoke(args...), kPatience);
+}
 
 /// A call that ends when Mark(Here(name)) opens it.
 inline YR::ObjectRef<int> Gated(const std::string &name, const YR::InvokeOptions &options = {}) {

@@ -22,7 +22,8 @@ TEST_F(Cluster, ValuesOfEverySizeTravel) {
         EXPECT_TRUE(Remote(Mirror, text) == text) << size;
         EXPECT_TRUE(Remote(Mirror, YR::Put(text, YR::CreateParam{})) == text) << size;
     }
-    EXPECT_YR_ERROR(YR::Function(Mirror).Options({.bypassDatasystem = true}).Invoke(std::string(101 << 20, 'x')), 1001, "");
+    EXPECT_YR_ERROR(YR::Function(Mirror).Options({.bypassDatasystem = true}).Invoke(std::string(101 << 20, 'x')), 1001,
+                    "");
 }
 
 TEST_F(Cluster, ReferencesArriveAsValues) {
@@ -35,7 +36,8 @@ TEST_F(Cluster, ReferencesArriveAsValues) {
 TEST_F(Cluster, AFailedArgumentFailsAllThatDependOnIt) {
     const auto failed = YR::Function(Refuse).Invoke();
     const auto next = YR::Function(Plus).Invoke(YR::Put(1), failed);
-    EXPECT_YR_ERROR(YR::Get(next), 4306, "dependency request failed, request id: " + failed.ID(), "internal code: 2002", "not today");
+    EXPECT_YR_ERROR(YR::Get(next), 4306, "dependency request failed, request id: " + failed.ID(), "internal code: 2002",
+                    "not today");
     EXPECT_YR_ERROR(Remote(Plus, next, failed), 4306, "not today");
 }
 
@@ -60,7 +62,8 @@ TEST_F(Cluster, ExceptionsReachTheCallerAndNest) {
     const auto ref = YR::Function(Refuse).Invoke();
     EXPECT_YR_ERROR(YR::Get(ref), 2002, "exception happens when executing user's function: not today");
     EXPECT_YR_ERROR(YR::Wait(ref), 2002, "not today");
-    EXPECT_YR_ERROR(Remote(CallBadly, 1), 2002, "user's function: ErrCode: 2002", "unknown exception happens when executing user function");
+    EXPECT_YR_ERROR(Remote(CallBadly, 1), 2002, "user's function: ErrCode: 2002",
+                    "unknown exception happens when executing user function");
     EXPECT_YR_ERROR(YR::Function(Unregistered).Invoke(), 1001, YR::FUNCTION_NOT_REGISTERED_ERROR_MSG);
     EXPECT_YR_ERROR(Remote(CallBadly, 0), 2002, "ErrCode: 1001", YR::FUNCTION_NOT_REGISTERED_ERROR_MSG);
 }
@@ -68,9 +71,11 @@ TEST_F(Cluster, ExceptionsReachTheCallerAndNest) {
 TEST_F(Cluster, FunctionsAreCalledByName) {
     auto plus = YR::CppFunction<int>("Plus").SetUrn(Urn("cpp"));
     EXPECT_EQ(*YR::Get(plus.Invoke(1, 2)), 3);
-    EXPECT_YR_ERROR(YR::Get(plus.Invoke(1, "two")), 2002, "ErrCode: 4003", "std::bad_cast", "argument 2: expected int, got str");
+    EXPECT_YR_ERROR(YR::Get(plus.Invoke(1, "two")), 2002, "ErrCode: 4003", "std::bad_cast",
+                    "argument 2: expected int, got str");
     EXPECT_YR_ERROR(YR::Get(plus.Invoke(1)), 2002, "takes 2 arguments");
-    EXPECT_YR_ERROR(YR::Get(YR::CppFunction<std::string>("Plus").Invoke(1, 2)), 4003, "std::bad_cast", "expected std::string, got int");
+    EXPECT_YR_ERROR(YR::Get(YR::CppFunction<std::string>("Plus").Invoke(1, 2)), 4003, "std::bad_cast",
+                    "expected std::string, got int");
     EXPECT_YR_ERROR(YR::Wait(YR::CppFunction<void>("Minus").Invoke()), 2002, "Minus is not found in FunctionHelper");
     EXPECT_YR_ERROR(plus.SetUrn("plain").Invoke(1, 2), 1001, "split num 1 is expected to be 7");
 }
@@ -96,7 +101,8 @@ TEST_F(Cluster, FailedCallsAreRetriedWithTheirArguments) {
     YR::InvokeOptions options{.retryTimes = 2};
     int files = 0;
     const auto call = [&](int attempt) {
-        const auto ref = YR::Function(FailUntil).Options(options).Invoke(Here(std::to_string(++files)), attempt, std::string(512 << 10, 'x'));
+        const auto ref = YR::Function(FailUntil).Options(options).Invoke(Here(std::to_string(++files)), attempt,
+                                                                         std::string(512 << 10, 'x'));
         return *YR::Get(ref);
     };
     EXPECT_EQ(call(3), 512 << 10);
@@ -111,7 +117,8 @@ TEST_F(Cluster, FailedCallsAreRetriedWithTheirArguments) {
 TEST_F(Cluster, OneWorkerRunsCallsSideBySide) {
     Restart({.maxTaskInstanceNum = 1});
     Refs refs;
-    for (int i = 0; i < 5; ++i) refs.push_back(YR::Function(Meet).Options(Extended(YR::CONCURRENCY_KEY, "5")).Invoke(Here("all"), 5));
+    for (int i = 0; i < 5; ++i)
+        refs.push_back(YR::Function(Meet).Options(Extended(YR::CONCURRENCY_KEY, "5")).Invoke(Here("all"), 5));
     EXPECT_GT(*YR::Get(refs[0]), 0);
     EXPECT_EQ(SumOfRefs(refs), 5 * *YR::Get(refs[0]));
     EXPECT_EQ(*YR::Get(YR::Function(Plus).Options({600, 600}).Invoke(1, 1)), 2);  // the only worker makes way
@@ -146,7 +153,7 @@ TEST_F(Cluster, CallsAreCancelled) {
     YR::Cancel(waiting);
     EXPECT_YR_ERROR(YR::Get(waiting), 3003, cancelled);
     YR::Cancel(Refs{running}, false);
-    EXPECT_YR_ERROR(YR::Get(running, 10), 3003, cancelled);
+    EXPECT_YR_ERROR(YR::Get(running), 3003, cancelled);
     Mark(Here("gate"));
     EXPECT_YR_ERROR(Remote(CancelInside, Here("inner")), 2002, cancelled);
 

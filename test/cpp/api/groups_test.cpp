@@ -42,7 +42,8 @@ TEST_F(Cluster, AGroupThatIsLateSaysSo) {
         const auto member = NewTally(0, {.customResources = {{"ssd", timeout}}, .groupName = "team"});
         YR::Group group("team", {timeout});
         group.Invoke();
-        EXPECT_YR_ERROR(group.Wait(), 2002, "ModuleCode: 10", "group create timeout, unready obj ids is [" + member.GetObjectId());
+        EXPECT_YR_ERROR(group.Wait(), 2002, "ModuleCode: 10",
+                        "group create timeout, unready obj ids is [" + member.GetObjectId());
         group.Terminate();
     }
 }
@@ -56,7 +57,8 @@ TEST_F(Cluster, ARangeHasAsManyInstancesAsFit) {
     fewest.Terminate();
     EXPECT_TRUE(Ends(pid));
 
-    const auto apart = NewTally(0, {.customResources = {{"ssd", 0.5}}, .instanceRange = {1, 7, 2, false}}).GetInstances();
+    const auto apart =
+        NewTally(0, {.customResources = {{"ssd", 0.5}}, .instanceRange = {1, 7, 2, false}}).GetInstances();
     ASSERT_EQ(apart.size(), 3u);
     apart[0].Terminate(true);
     EXPECT_EQ(Ask(apart[1], &Tally::Add, 1), 1);

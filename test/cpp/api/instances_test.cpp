@@ -18,8 +18,10 @@ TEST_F(Cluster, CallsOfAnInstanceRunInOrder) {
 TEST_F(Cluster, AnInstanceOutlivesItsExceptions) {
     const auto tally = NewTally(1);
     const auto failed = tally.Function(&Tally::Throw).Invoke(1);
-    EXPECT_YR_ERROR(YR::Get(failed), 2002, "failed to invoke &Tally::Throw, exception: not today return obj id is: " + failed.ID());
-    EXPECT_YR_ERROR(Ask(tally, &Tally::Throw, 0), 2002, "failed to invoke &Tally::Throw with unknown exception, return obj id is: ");
+    EXPECT_YR_ERROR(YR::Get(failed), 2002,
+                    "failed to invoke &Tally::Throw, exception: not today return obj id is: " + failed.ID());
+    EXPECT_YR_ERROR(Ask(tally, &Tally::Throw, 0), 2002,
+                    "failed to invoke &Tally::Throw with unknown exception, return obj id is: ");
     EXPECT_YR_ERROR(Ask(tally, &Tally::Add, failed), 4306, "not today");
     EXPECT_YR_ERROR(tally.Function(&Tally::Recovered).Invoke(), 1001, YR::FUNCTION_NOT_REGISTERED_ERROR_MSG);
     EXPECT_EQ(Ask(tally, &Tally::Add, 1), 2);
@@ -32,23 +34,28 @@ Tally *NeverMade(int hang) {
 YR_INVOKE(NeverMade)
 
 TEST_F(Cluster, AFailedCreationFailsTheCalls) {
-    EXPECT_YR_ERROR(Ask(NewTally(-1), &Tally::Pid), 2002, "dependency instance create failed, ", "user's function: a negative start");
+    EXPECT_YR_ERROR(Ask(NewTally(-1), &Tally::Pid), 2002, "dependency instance create failed, ",
+                    "user's function: a negative start");
     EXPECT_YR_ERROR(NewTally(-1).GetInstanceId(), 2002, "a negative start");
     EXPECT_YR_ERROR(YR::Instance(NeverMade).Invoke(0).Export(), 4004, "returned null");
     EXPECT_YR_ERROR(YR::Instance(NeverMade).Options({.timeout = 1}).Invoke(1).Export(), 2002, "within 1 s");
     auto options = Extended(YR::CONCURRENCY_KEY, "2");
     options.needOrder = true;
-    EXPECT_YR_ERROR(Ask(NewTally(0, options), &Tally::Pid), 1001, "Cannot set need order and concurrency > 1 at same time!");
+    EXPECT_YR_ERROR(Ask(NewTally(0, options), &Tally::Pid), 1001,
+                    "Cannot set need order and concurrency > 1 at same time!");
     EXPECT_YR_ERROR(Ask(TallyHandle(), &Tally::Pid), 4004, "no instance");
 }
 
 TEST_F(Cluster, InstancesAreMadeAndCalledByName) {
-    const auto make = [](const char *factory) { return YR::Instance(YR::CppInstanceClass::FactoryCreate(factory)).SetUrn(Urn("cpp")); };
+    const auto make = [](const char *factory) {
+        return YR::Instance(YR::CppInstanceClass::FactoryCreate(factory)).SetUrn(Urn("cpp"));
+    };
     auto tally = make("Tally::New").Invoke(1);
     EXPECT_EQ(*YR::Get(tally.CppFunction<int>("&Tally::Add").Invoke(1)), 2);
     EXPECT_EQ(*YR::Get(tally.CppFunction<int>("Add").Invoke(1)), 3);
     EXPECT_EQ(*YR::Get(make("NewSquare").Invoke(1).CppFunction<int>("Corners").Invoke()), 4);
-    EXPECT_YR_ERROR(YR::Get(tally.CppFunction<int>("Corners").Invoke()), 2002, "Corners is not found in FunctionHelper");
+    EXPECT_YR_ERROR(YR::Get(tally.CppFunction<int>("Corners").Invoke()), 2002,
+                    "Corners is not found in FunctionHelper");
     EXPECT_YR_ERROR(YR::Get(tally.CppFunction<int>("&Shape::Corners").Invoke()), 2002, "is a calls::Tally");
     EXPECT_YR_ERROR(make("Tally").Invoke(1).Export(), 2002, "Tally is not found in FunctionHelper");
     EXPECT_YR_ERROR(make("Tally::New").Invoke("one").Export(), 2002, "std::bad_cast");
@@ -56,7 +63,8 @@ TEST_F(Cluster, InstancesAreMadeAndCalledByName) {
 
 TEST_F(Cluster, ACallThatTimesOutLeavesTheInstanceUsable) {
     const auto tally = NewTally(1, Extended(YR::CONCURRENCY_KEY, "2"));
-    EXPECT_YR_ERROR(YR::Get(tally.Function(&Tally::Meet).Options({.timeout = 1}).Invoke(Here("gate"), 2)), 9010, "deadline");
+    EXPECT_YR_ERROR(YR::Get(tally.Function(&Tally::Meet).Options({.timeout = 1}).Invoke(Here("gate"), 2)), 9010,
+                    "deadline");
     EXPECT_EQ(Ask(tally, &Tally::Add, 1), 2);
     Mark(Here("gate"));
 }
@@ -136,7 +144,8 @@ TEST_F(Cluster, HandlesTravel) {
     EXPECT_EQ(Ask(agent, &Agent::Add, 1), 11);
 
     YR::FormattedMap fields = former.Export();
-    EXPECT_EQ(fields[YR::CLASS_NAME] + fields[YR::NEED_ORDER] + fields[YR::INSTANCE_ID], "Tallytrue" + former.GetObjectId());
+    EXPECT_EQ(fields[YR::CLASS_NAME] + fields[YR::NEED_ORDER] + fields[YR::INSTANCE_ID],
+              "Tallytrue" + former.GetObjectId());
     TallyHandle imported;
     imported.Import(fields);
     EXPECT_EQ(Ask(imported, &Tally::Add, 1), 102);
@@ -153,7 +162,8 @@ TEST_F(Cluster, ANameMeansOneInstance) {
     EXPECT_EQ(Ask(agent, &Agent::Add, 1), 8);
     EXPECT_EQ(Ask(YR::Instance(Tally::New, "the-one", "other").Invoke(0), &Tally::Add, 1), 1);
 
-    EXPECT_YR_ERROR(YR::GetInstance<Tally>("nobody", "", 0), 4005, "get instance timeout, instance id: my-space-nobody");
+    EXPECT_YR_ERROR(YR::GetInstance<Tally>("nobody", "", 0), 4005,
+                    "get instance timeout, instance id: my-space-nobody");
     EXPECT_YR_ERROR(YR::GetInstance<Tally>(""), 1001, "name should not be empty");
     EXPECT_YR_ERROR(YR::GetInstance<Tally>("x", "", -1), 1001, "timeout should be greater than 0");
     EXPECT_YR_ERROR(NewTally(0, {}, std::string(64, 'x')), 1001, "64");

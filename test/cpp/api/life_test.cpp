@@ -33,7 +33,8 @@ TEST(Life, NothingWorksBeforeInitOrAfterFinalize) {
         EXPECT_YR_ERROR(YR::Finalize(), 4001, "");
 
         const YR::ClientInfo info = YR::Init(YR::Config{});
-        EXPECT_TRUE(info.jobId.size() == 12 && info.jobId != lastJob && !info.version.empty() && !info.serverVersion.empty());
+        EXPECT_TRUE(info.jobId.size() == 12 && info.jobId != lastJob && !info.version.empty() &&
+                    !info.serverVersion.empty());
         EXPECT_EQ(YR::Init(YR::Config{YR::Config::LOCAL_MODE}).jobId, lastJob = info.jobId);
         tally = NewTally(1);
         ref = tally.Function(&Tally::Add).Invoke(1);
@@ -60,13 +61,16 @@ TEST_F(Cluster, TheNodeIsFoundByItsAddress) {
 
 TEST(Life, FlagsCountBeforeTheConfig) {
     const std::string code = "/missing," + Built("plugin/libplugin.so");
-    const char *argv[] = {"program", "--unknown", "word", "--codePath", code.c_str(), "-logDir=flag", "--logLevel=DEBUG"};
-    const auto info = YR::Init({.maxLogSizeMb = 1, .maxLogFileNum = 2, .logDir = "config"}, 7, const_cast<char **>(argv));
+    const char *argv[] = {"program",      "--unknown",       "word", "--codePath", code.c_str(),
+                          "-logDir=flag", "--logLevel=DEBUG"};
+    const auto info =
+        YR::Init({.maxLogSizeMb = 1, .maxLogFileNum = 2, .logDir = "config"}, 7, const_cast<char **>(argv));
     Refs refs;
     for (int i = 0; i < 40000; ++i) refs.push_back(YR::CppFunction<int>("Cube").Invoke(2));  // 2.6 MiB of log
     EXPECT_EQ(SumOfRefs(refs), 320000);
     const std::string log = "flag/" + info.jobId + "-driver";
-    EXPECT_EQ(std::set<fs::path>(fs::directory_iterator("flag"), {}), (std::set<fs::path>{log + ".log", log + ".1.log.gz"}));
+    EXPECT_EQ(std::set<fs::path>(fs::directory_iterator("flag"), {}),
+              (std::set<fs::path>{log + ".log", log + ".1.log.gz"}));
 }
 
 int FinalizeInside() {
@@ -76,7 +80,8 @@ int FinalizeInside() {
 YR_INVOKE(FinalizeInside)
 
 TEST_F(Cluster, DriversAndWorkersHaveTheirOwnFunctions) {
-    EXPECT_YR_ERROR(Remote(FinalizeInside), 2002, "ErrCode: 4006, ModuleCode: 20, ErrMsg: Finalize is not allowed to use on cloud");
+    EXPECT_YR_ERROR(Remote(FinalizeInside), 2002,
+                    "ErrCode: 4006, ModuleCode: 20, ErrMsg: Finalize is not allowed to use on cloud");
     EXPECT_YR_ERROR(YR::Exit(), 4006, "Not support exit out of cluster");
     EXPECT_YR_ERROR(YR::SaveState(), 4006, "SaveState is only supported on cloud with posix api");
     EXPECT_YR_ERROR(YR::LoadState(), 4006, "LoadState is only supported on cloud with posix api");

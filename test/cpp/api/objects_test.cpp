@@ -8,11 +8,12 @@ TEST_F(Cluster, AnObjectLivesAsLongAsSomethingRefersToIt) {
     auto moved = std::move(outer);
     EXPECT_EQ(outer.ID(), "");
     EXPECT_EQ(*YR::Get(*YR::Get(moved)), 2);
-    EXPECT_EQ(*YR::Get(*YR::Get<YR::ObjectRef<int>>({id}, kPatience, false)[0]), 2);
+    EXPECT_EQ(*YR::Get(*YR::Get<YR::ObjectRef<int>>(std::vector{id}, kPatience, false)[0]), 2);
     EXPECT_NE(YR::Get(moved), YR::Get(moved));
 
     Restart();
-    EXPECT_YR_ERROR(YR::Get(moved, 1), 4005, "ModuleCode: 30", "Get timeout 1000ms. all failed: (1). Failed objects: [ " + id);
+    EXPECT_YR_ERROR(YR::Get(moved, 1), 4005, "ModuleCode: 30",
+                    "Get timeout 1000ms. all failed: (1). Failed objects: [ " + id);
     EXPECT_YR_ERROR(YR::Get(std::vector{moved, YR::Put(YR::Put(1))}, 1), 4005, "partial failed");
 }
 
@@ -33,7 +34,9 @@ void GetsWhatIsReady(const std::string &late) {
     Mark(Here("gate"));
 }
 
-TEST_F(Cluster, GetsWhatIsReady) { GetsWhatIsReady("ModuleCode: 20, ErrMsg: Get object timeout. allowPartial = 0 Failed objects: [ "); }
+TEST_F(Cluster, GetsWhatIsReady) {
+    GetsWhatIsReady("ModuleCode: 20, ErrMsg: Get object timeout. allowPartial = 0 Failed objects: [ ");
+}
 
 TEST_F(Local, GetsWhatIsReady) { GetsWhatIsReady("WaitFor wait result timeout -- 0"); }
 
@@ -64,7 +67,7 @@ TEST_F(Cluster, GetAndWaitRefuseBadArguments) {
     EXPECT_YR_ERROR(YR::Get(one, -2), 1001, "get config timeout (-2 s) is invalid");
     EXPECT_YR_ERROR(YR::Get(Refs{}), 1001, "Get does not accept empty object list");
     EXPECT_YR_ERROR(YR::Get(YR::ObjectRef<int>()), 1001, "empty");
-    EXPECT_YR_ERROR(YR::Get(YR::ObjectRef<int>("nonsense")), 1001, "nonsense");
+    EXPECT_YR_ERROR(YR::Get(YR::ObjectRef<int>("nonsense")), 4005, "nonsense");
     EXPECT_YR_ERROR(YR::Wait(one, 0), 1001, "timeout should be larger than 0 or be -1");
     EXPECT_YR_ERROR(YR::Wait(Refs{one}, 1, -2), 1001, "timeout should be larger than 0 or be -1");
     EXPECT_YR_ERROR(YR::Wait(Refs{}, 1), 1001, "Wait does not accept empty object list");
@@ -76,7 +79,9 @@ TEST_F(Cluster, GetAndWaitRefuseBadArguments) {
 YR::Buffer SameBuffer(YR::Buffer buffer) { return buffer; }
 YR_INVOKE(SameBuffer)
 
-std::string TextOf(const YR::Buffer &buffer) { return {static_cast<const char *>(buffer.ImmutableData()), buffer.GetSize()}; }
+std::string TextOf(const YR::Buffer &buffer) {
+    return {static_cast<const char *>(buffer.ImmutableData()), buffer.GetSize()};
+}
 
 TEST_F(Cluster, BuffersAreReadInPlace) {
     for (size_t size : {0, 10, 1 << 20}) {
@@ -95,7 +100,8 @@ TEST_F(Cluster, BuffersAreReadInPlace) {
 TEST(Serialization, DamagedBytesAreRefused) {
     using YR::internal::Deserialize;
     EXPECT_EQ(Deserialize<float>(YR::internal::Serialize(1.5f)), 1.5f);
-    for (const std::string &bytes : {std::string(), std::string("\xdd\xff\xff\xff\xff"), std::string("\xc1"), std::string(10000, '\x91')}) {
+    for (const std::string &bytes :
+         {std::string(), std::string("\xdd\xff\xff\xff\xff"), std::string("\xc1"), std::string(10000, '\x91')}) {
         EXPECT_YR_ERROR(Deserialize<std::vector<int>>(bytes.data(), bytes.size()), 4003, "failed to deserialize");
     }
     EXPECT_YR_ERROR(Deserialize<TallyHandle>(YR::internal::Serialize(1)), 4003, "std::bad_cast");

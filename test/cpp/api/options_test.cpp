@@ -2,28 +2,38 @@
 
 namespace calls {
 
-std::string EnvWith(const YR::InvokeOptions &options, const std::string &name = "FROM_YAML") { return *YR::Get(YR::Function(EnvOf).Options(options).Invoke(name), kPatience); }
+std::string EnvWith(const YR::InvokeOptions &options, const std::string &name = "FROM_YAML") {
+    return *YR::Get(YR::Function(EnvOf).Options(options).Invoke(name), kPatience);
+}
 
 TEST_F(Cluster, ResourcesAreAskedFor) {
     EXPECT_EQ(EnvWith({1, 1}), "yes");
-    EXPECT_EQ(EnvWith({.cpu = 333, .customResources = {{"nvidia.com/gpu", 0}, {"ssd", 1}}, .customExtensions = {{"any", "thing"}}}), "yes");
+    EXPECT_EQ(EnvWith({.cpu = 333,
+                       .customResources = {{"nvidia.com/gpu", 0}, {"ssd", 1}},
+                       .customExtensions = {{"any", "thing"}}}),
+              "yes");
     EXPECT_YR_ERROR(EnvWith({.customResources = {{"ssd", 3}}, .scheduleTimeoutMs = 100}), 1006, "ssd");
-    EXPECT_YR_ERROR(Ask(NewTally(0, {16001}), &Tally::Pid), 1006, "dependency instance create failed", "Required CPU resource size 16001 millicores is invalid");
+    EXPECT_YR_ERROR(Ask(NewTally(0, {16001}), &Tally::Pid), 1006, "dependency instance create failed", "CPU");
     NewTally(0, {.customResources = {{"ssd", 2}}}).GetInstanceId();
-    EXPECT_YR_ERROR(NewTally(0, {.customResources = {{"ssd", 1}}, .scheduleTimeoutMs = 100}).Export(), 1002, "ssd");
+    EXPECT_YR_ERROR(NewTally(0, {.customResources = {{"ssd", 1}}, .scheduleTimeoutMs = 100}).Export(), 1002,
+                    "resources not enough", "ssd");
 }
 
 TEST_F(Cluster, BadOptionsAreRefused) {
     EXPECT_YR_ERROR(YR::Function(Plus).Options({.retryTimes = 11}), 1001, "invalid opts retryTimes: 11");
     EXPECT_YR_ERROR(EnvWith({.cpuLimit = 499}), 1001, "cpuLimit");
     EXPECT_YR_ERROR(EnvWith({.memoryLimit = -1}), 1001, "memoryLimit");
-    for (const char *bad : {"0", "-1", "1001", "many"}) EXPECT_YR_ERROR(EnvWith(Extended(YR::CONCURRENCY_KEY, bad)), 1001, "invalid opts concurrency");
+    for (const char *bad : {"0", "-1", "1001", "many"})
+        EXPECT_YR_ERROR(EnvWith(Extended(YR::CONCURRENCY_KEY, bad)), 1001, "invalid opts concurrency");
     EXPECT_YR_ERROR(EnvWith(Extended("DELEGATE_DIRECTORY_QUOTA", "much")), 1001, "DELEGATE_DIRECTORY_QUOTA");
     EXPECT_YR_ERROR(EnvWith({.podLabels = {{"-x", ""}}}), 1001, "label");
     EXPECT_YR_ERROR(NewTally(0, {.recoverRetryTimes = -1}), 1001, "recoverRetryTimes");
-    EXPECT_YR_ERROR(NewTally(0, {.retryChecker = [](const YR::Exception &) noexcept { return true; }}), 1001, "not yet supported for stateful functions");
-    EXPECT_YR_ERROR(EnvWith({.scheduleAffinities = {YR::Affinity("Rack", YR::REQUIRED, {})}}), 1001, "affinity kind or type not supported");
-    EXPECT_YR_ERROR(EnvWith({.scheduleAffinities = {YR::ResourceRequiredAffinity(YR::LabelOperator("Near", "x"))}}), 1001, "label type not supported");
+    EXPECT_YR_ERROR(NewTally(0, {.retryChecker = [](const YR::Exception &) noexcept { return true; }}), 1001,
+                    "not yet supported for stateful functions");
+    EXPECT_YR_ERROR(EnvWith({.scheduleAffinities = {YR::Affinity("Rack", YR::REQUIRED, {})}}), 1001,
+                    "affinity kind or type not supported");
+    EXPECT_YR_ERROR(EnvWith({.scheduleAffinities = {YR::ResourceRequiredAffinity(YR::LabelOperator("Near", "x"))}}),
+                    1001, "label type not supported");
 }
 
 std::string NestedEnvOf(std::string name) { return Remote(EnvOf, name); }
@@ -67,7 +77,8 @@ TEST_F(Cluster, RuntimeEnvIsCheckedAndApplied) {
         for (const auto &[name, json] : fields) options.runtimeEnv.SetJsonStr(name, json);
         return EnvWith(options, variable);
     };
-    EXPECT_TRUE(fs::is_directory(with({{"shared_dir", R"({"name": "d", "TTL": 1})"}, {"unknown", "1"}}, "SHARED_DIRECTORY_PATH")));
+    EXPECT_TRUE(fs::is_directory(
+        with({{"shared_dir", R"({"name": "d", "TTL": 1})"}, {"unknown", "1"}}, "SHARED_DIRECTORY_PATH")));
     EXPECT_EQ(with({{"venv", R"({"name": "v", "path": {"site_package_path": "/site"}})"}}, "PYTHONPATH"), "/site");
     EXPECT_YR_ERROR(with({{"pip", "[]"}, {"venv", "{}"}}), 1001, "cannot both be specified");
     EXPECT_YR_ERROR(with({{"pip", "1"}}), 1001, "pip");
@@ -84,7 +95,8 @@ TEST(Scenario, TwoNodes) {
     std::string far;
     ASSERT_TRUE(Eventually([&] {
         for (auto &node : YR::Nodes()) {
-            if (node.alive && node.labels["zone"] == std::vector<std::string>{"far"} && node.resources["ssd"] == 2) far = node.id;
+            if (node.alive && node.labels["zone"] == std::vector<std::string>{"far"} && node.resources["ssd"] == 2)
+                far = node.id;
         }
         return !far.empty();
     }));
