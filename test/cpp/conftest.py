@@ -5,13 +5,16 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from cpp_node import BUILD, HERE, ROOT, SDK, Node, cmake, run
+from cpp_node import BUILD, HERE, ROOT, SANITIZE, SDK, Node, cmake, run
 
 
 @pytest.fixture(scope="session")
 def start_node():
     """Gives a context manager for a node, whose arguments are those of `yr start`."""
-    run(ROOT / "scripts" / "cpp.sh", "build", timeout=None)
+    if SANITIZE:
+        cmake(ROOT / "sdk" / "cpp", SDK.parent, "-DCMAKE_BUILD_TYPE=None", target="runtime")
+    else:
+        run(ROOT / "scripts" / "cpp.sh", "build", timeout=None)
     cmake(HERE, BUILD, f"-DSDK={SDK}")
 
     @contextlib.contextmanager
@@ -23,6 +26,8 @@ def start_node():
                 yield node
             finally:
                 node.yr("stop")
+            reports = "".join(file.read_text() for file in node.prefix.glob("report.*"))
+            assert "SUMMARY" not in reports, reports
 
     return start
 

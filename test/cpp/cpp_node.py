@@ -13,8 +13,10 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 YR = os.environ.get("YR_BINARY") or str(ROOT / "build" / "yr")
-SDK = ROOT / "build" / "cpp" / "sdk"
-BUILD = ROOT / "build" / "cpp-tests"
+SANITIZE = os.environ.get("YR_CPP_SANITIZE", "")  # what to pass to -fsanitize=
+OUT = ROOT / "build" / SANITIZE.partition(",")[0]
+SDK = OUT / "cpp" / "sdk"
+BUILD = OUT / "cpp-tests"
 PATIENCE = 180
 
 
@@ -36,11 +38,12 @@ def run(*argv, timeout: float | None = PATIENCE, **how) -> str:
     return done.stdout
 
 
-def cmake(source: Path, build: Path, *options: str) -> Path:
+def cmake(source: Path, build: Path, *options: str, target: str = "all") -> Path:
     if not (build / "build.ninja").exists():
         cache = ["-DCMAKE_CXX_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
-        run("cmake", "-S", source, "-B", build, "-G", "Ninja", *cache, *options)
-    run("cmake", "--build", build, "-j", str(os.cpu_count()), timeout=None)
+        flags = [f"-DCMAKE_CXX_FLAGS=-fsanitize={SANITIZE} -fno-sanitize-recover=all -g1"] if SANITIZE else []
+        run("cmake", "-S", source, "-B", build, "-G", "Ninja", *cache, *flags, *options)
+    run("cmake", "--build", build, "--target", target, "-j", str(os.cpu_count()), timeout=None)
     return build
 
 
@@ -51,6 +54,9 @@ class Node:
         self.prefix = prefix
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("YR")}
         self.env.update(YR_MASTER_INFO_PATH=str(prefix / "yr_current_master_info"), YR_PYTHON=sys.executable)
+        if SANITIZE:  # reports go to files, so that those of workers count too; workers never free their instances
+            options = f"log_path={prefix}/report:handle_segv=0:handle_sigfpe=0:detect_leaks=0:die_after_fork=0"
+            self.env.update(ASAN_OPTIONS=options, TSAN_OPTIONS=options, YR_CPP_SDK=str(SDK))
 
     def start(self, *args: str) -> None:
         functions = {
@@ -64,7 +70,7 @@ class Node:
         values = ['host_ip="127.0.0.1"', "cpu_num=16000", "memory_num=65536", "shared_memory_num=512"]
         settings = [f"values.{value}" for value in values]
         settings.append(f'function_master.args.services_path="{services}"')
-        settings.append("=10")
+        settings.append("function_master.args.max_priority=10")
         settings.append("function_agent.args.custom_resources='{\"ssd\":2}'")
         self.yr("start", *(word for setting in settings for word in ("-s", setting)), *args)
 

@@ -4,7 +4,7 @@ import os
 from pathlib import Path
 
 import pytest
-from cpp_node import ROOT, SDK, YR, cmake, run
+from cpp_node import OUT, ROOT, SDK, YR, cmake, run
 
 OUTPUT = {
     "counter": "counters: 1 2 3\ntotal: 6\n",
@@ -15,7 +15,7 @@ OUTPUT = {
 
 @pytest.fixture(scope="module")
 def examples(start_node):
-    return cmake(ROOT / "examples" / "cpp", ROOT / "build" / "cpp-examples", f"-DYR_SDK={SDK}")
+    return cmake(ROOT / "examples" / "cpp", OUT / "cpp-examples", f"-DYR_SDK={SDK}")
 
 
 @pytest.mark.parametrize("name", OUTPUT)

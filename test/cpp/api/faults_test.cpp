@@ -6,7 +6,7 @@ int Descend(int depth) { return depth < 0 ? 0 : Descend(depth + 1) + 1; }
 
 int Misbehave(std::string how) {
     std::printf("about to %s\n", how.c_str());
-    int *volatile nowhere = nullptr;
+    int *volatile nowhere = reinterpret_cast<int *>(16);
     if (how == "segfault") return *nowhere;
     if (how == "overflow") return Descend(0);
     if (how == "abort") std::abort();
