@@ -37,19 +37,21 @@ std::string Runtime::Info(const char *name) const {
 
 // hot: once for each call.
 yr_target Runtime::Define(const internal::FuncMeta &meta, const internal::SharedOptions &options) {
-    const bool plain = !options && meta.language == internal::FUNC_LANG_CPP && meta.funcUrn.empty();
-    if (plain) {
+    const bool own = meta.language == internal::FUNC_LANG_CPP && meta.funcUrn.empty();
+    const std::string qualified =
+        own ? "" : meta.funcUrn + '\n' + meta.moduleName + '\n' + meta.className + '\n' + meta.funcName;
+    const std::string &name = own ? meta.funcName : qualified;
+    {
         std::lock_guard lock(mutex_);
-        if (auto known = plainFunctions_.find(meta.funcName); known != plainFunctions_.end()) return known->second;
+        const auto known = functions_.find(name);
+        if (known != functions_.end() && known->second.first == options) return known->second.second;
     }
     const internal::SettingList settings = internal::FunctionSettings(config_, meta, internal::OrDefault(options));
     const auto view = settings.View();
     yr_target target = 0;
     internal::Require(yr_define(session(), view.data(), view.size(), &target));
-    if (plain) {
-        std::lock_guard lock(mutex_);
-        plainFunctions_[meta.funcName] = target;
-    }
+    std::lock_guard lock(mutex_);
+    functions_[name] = {options, target};
     return target;
 }
 

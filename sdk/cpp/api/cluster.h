@@ -39,8 +39,9 @@ private:
     internal::Log log_;
 
     std::mutex mutex_;
-    std::unordered_map<std::string, yr_target> plainFunctions_;  // those without options
-    std::map<std::string, std::string> recorded_;                // instance -> group
+    // By name: the options of its last call, which a FunctionHandler that is kept passes again, and its number.
+    std::unordered_map<std::string, std::pair<internal::SharedOptions, yr_target>> functions_;
+    std::map<std::string, std::string> recorded_;  // instance -> group
 };
 
 namespace internal {

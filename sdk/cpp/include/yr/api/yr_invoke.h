@@ -1,4 +1,4 @@
-// The macros that make functions and classes callable. Each needs a line of its own; the semicolon is optional.
+// The macros that make functions and classes callable. A semicolon after them is optional.
 #pragma once
 
 #include <string>
@@ -20,8 +20,9 @@
 /// In the public part of a class: the members that are sent when it is a value, and saved when it is an instance.
 #define YR_STATE(...) MSGPACK_DEFINE(__VA_ARGS__)
 
-#define YR_REGISTER(function, ...) \
-    static const volatile int AUTO_VAR YR_UNUSED = ::YR::internal::YR_ABI + ::YR::function(__VA_ARGS__);
+#define YR_REGISTER(function, ...)                                                   \
+    static const volatile int COMBINE_WRAPPER(yrRegistered, __COUNTER__) YR_UNUSED = \
+        ::YR::internal::YR_ABI + ::YR::function(__VA_ARGS__);
 
 namespace YR {
 
