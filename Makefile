@@ -20,8 +20,27 @@ setup: ## install what is missing on this machine (scripts/setup.sh lists it)
 build: setup ## build/yr, one static binary
 	scripts/build.sh
 
+.PHONY: cpp
+cpp: ## build/cpp/sdk: headers, libraries and the worker for C++
+	@scripts/setup.sh cpp
+	scripts/cpp.sh build
+
+.PHONY: java
+java: ## build/java: the jars, with sources and javadoc
+	@scripts/setup.sh java
+	scripts/java.sh package
+
+.PHONY: sdks
+sdks: cpp
+	@scripts/setup.sh java
+	scripts/java.sh build
+
+.PHONY: packages
+packages: cpp ## dist/*.tar.gz and *.deb: the binary and the SDK for C++
+	scripts/cpp.sh package
+
 .PHONY: wheel
-wheel: setup ## dist/openyuanrong-*.whl: the Python SDK and the binary
+wheel: sdks ## dist/openyuanrong-*.whl: the binary and the SDKs
 	@rm -f dist/openyuanrong-*.whl
 	@$(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w dist .
 	@ls -sh dist/openyuanrong-*.whl
@@ -31,7 +50,7 @@ demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
 	@scripts/demo.sh
 
 .PHONY: test
-test: build ## every test: Go, Python, the whole system, the examples (ONLY=name for one step)
+test: build sdks ## every test: Go, Python, C++, Java, the whole system, the examples (ONLY=name for one step)
 	@scripts/setup.sh multinode
 	@$(PYTHON) scripts/test.py $(ONLY)
 
@@ -41,13 +60,15 @@ test-ray: build ## jobs submitted by Ray's own client, which it installs
 	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr go test ./test -run TestRaysOwnClient -count=1
 
 .PHONY: lint
-lint: setup ## golangci-lint, gofmt, ruff, mypy
+lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-format, javac -Xlint
 	@scripts/setup.sh lint
 	golangci-lint run ./...
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -d $$(git ls-files '*.go'); exit 1; }
 	ruff check
 	ruff format --check
 	@$(PYTHON) scripts/typecheck.py
+	scripts/cpp.sh lint
+	scripts/java.sh lint
 
 .PHONY: bench
 bench: build ## our own benchmarks, each with its floor (ARGS="--quick call-sync")
@@ -72,6 +93,16 @@ bench-tasks: build ## durable tasks beside Celery with Redis and Temporal (ARGS=
 .PHONY: bench-go
 bench-go: build ## calls of Python functions from a Go program, beside an echo between two (YR_ROUNDS=5)
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/client
+
+.PHONY: bench-cpp
+bench-cpp: build cpp ## calls, objects and keys from C++, beside an echo, memcpy, Ray and Redis
+	@scripts/setup.sh redis
+	bench/cpp.sh $(ARGS)
+
+.PHONY: bench-java
+bench-java: build sdks ## calls and keys from Java, beside an echo and Redis
+	@scripts/setup.sh redis
+	bench/java.sh $(ARGS)
 
 .PHONY: bench-http
 bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with FastAPI, and Ray Serve (YR_ROUNDS=5)

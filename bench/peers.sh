@@ -20,4 +20,4 @@ export PYTHONPATH=$root/sdk/python
 export YR_BINARY=${YR_BINARY:-$root/build/yr}
 
 # Both sides run on the interpreter, and with the numpy, of that environment.
-exec "$venv/bin/python" "$root/bench/peers/compare.py" --peer-python "$venv/bin/python" "$@"
+exec "$root/bench/offline.sh" "$venv/bin/python" "$root/bench/peers/compare.py" --peer-python "$venv/bin/python" "$@"

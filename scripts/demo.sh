@@ -75,6 +75,21 @@ done
 heading "A Go program whose model is written in Python"
 run go run ./examples/go/detect
 
+heading "Programs in C++, built with the SDK in the wheel"
+sdk=$(python -c 'import yr; print(yr.__path__[0])')/cpp
+run cmake -S examples/cpp -B $demo/cpp -G Ninja --log-level=WARNING -DYR_SDK="$sdk" | sed '/^-- /d'
+run cmake --build $demo/cpp -- --quiet
+for example in counter resources pass_handle; do
+  YR_LOG_LEVEL=WARN run $demo/cpp/$example --codePath=$demo/cpp/libcounter.so
+done
+
+heading "The same in Java"
+jar=build/java/yr-api-sdk-1.0.0.jar
+run javac -cp $jar -d $demo/java examples/java/*.java
+for example in Counter Resources Handle Functions; do
+  run java -cp $jar:$demo/java ${example}Example
+done
+
 heading "A function behind a URL"
 run yr deploy examples/services/hello.py:handler --name demo/hello --log-dir-prefix "$sessions"
 url=http://$(yr status --log-dir-prefix "$sessions" | sed -n 's/^ *frontend: //p')/invocations/default/demo/hello/

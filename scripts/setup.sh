@@ -6,10 +6,13 @@
 #   - the Debian packages below whose command is missing, if it may (root or sudo); it never upgrades one
 #   - Go, if `go` is missing or too old for go.mod: into build/tools
 #   - the Python packages of scripts/requirements.txt: into .venv
+#   - with `scripts/setup.sh cpp` and `java`: the Debian packages below that those SDKs are built with; Maven keeps its
+#     libraries in ~/.m2
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
-#   - with `scripts/setup.sh lint`: golangci-lint, into build/tools
+#   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
+#   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
 #   - with `scripts/setup.sh http`: Debian's wrk; vegeta, Ray Serve and uvicorn, into build/tools
 # Nothing else is changed, and pip never installs outside of .venv and build/tools.
 set -euo pipefail
@@ -25,6 +28,15 @@ packages=(
   strace:strace         # tests count system calls
   etcd:etcd-server      # tests of workers whose membership is in an etcd of somebody else
 )
+# command or file:package
+cpp=(
+  g++:g++ cmake:cmake ninja:ninja-build pkg-config:pkgconf
+  /usr/include/msgpack.hpp:libmsgpack-cxx-dev
+  /usr/include/nlohmann/json.hpp:nlohmann-json3-dev
+  /usr/include/gtest/gtest.h:libgtest-dev
+  /usr/include/gmock/gmock.h:libgmock-dev
+)
+java=(javac:default-jdk-headless mvn:maven)
 golangci_lint=v2.15.0
 ray=2.61.0
 vegeta=v12.13.0
@@ -50,15 +62,19 @@ apt_install() {
     die "could not install: $*" "As root, type:  apt-get update && apt-get install $*"
 }
 
-debian_packages() {
+# need WHAT:PACKAGE...: installs each package whose command or file is missing.
+need() {
   local missing=() pair
-  for pair in "${packages[@]}"; do
-    command -v "${pair%%:*}" >/dev/null || missing+=("${pair##*:}")
+  for pair; do
+    command -v "${pair%%:*}" >/dev/null || [ -f "${pair%%:*}" ] || missing+=("${pair##*:}")
   done
-  [ ! -x .venv/bin/python ] && ! python3 -c 'import ensurepip, venv' 2>/dev/null && missing+=(python3-venv)
-  # Only the race detector compiles C, and it needs the headers that --no-install-recommends leaves out.
-  [ -e /usr/include/stdlib.h ] || missing+=(libc6-dev)
   [ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
+}
+
+debian_packages() {
+  # The race detector needs the headers that --no-install-recommends leaves out.
+  need "${packages[@]}" /usr/include/stdlib.h:libc6-dev
+  [ -x .venv/bin/python ] || python3 -c 'import ensurepip, venv' 2>/dev/null || apt_install python3-venv
   python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' || die "python3 is older than 3.9"
 }
 
@@ -118,6 +134,9 @@ go_toolchain
 python_packages
 case ${1:-} in
   '') ;;
+  cpp) need "${cpp[@]}" ;;
+  java) need "${cpp[@]}" "${java[@]}" ;;
+  redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
   multinode)
     if ! cmp -s test/tasks/requirements.txt "$tools/multinode/requirements.txt"; then
       say "installing multinode into build/tools"
@@ -126,7 +145,10 @@ case ${1:-} in
       cp test/tasks/requirements.txt "$tools/multinode/"
     fi
     ;;
-  lint) go_tool golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint "$golangci_lint" ;;
+  lint)
+    need clang-format:clang-format "${cpp[@]}" "${java[@]}"
+    go_tool golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint "$golangci_lint"
+    ;;
   ray)
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
     "$tools/ray/bin/python" -m pip install -q --disable-pip-version-check "ray[default]==$ray"
@@ -142,5 +164,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [lint|multinode|ray|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|redis|lint|multinode|ray|http|generate]" ;;
 esac

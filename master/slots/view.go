@@ -33,7 +33,7 @@ func View(m *yr.SlotMap) yr.DataView {
 		switch n.State {
 		case Starting:
 			w.Lifecycle, w.Health, w.State = "start", "STARTING", "JOINING"
-		case Draining:
+		case Draining, Keyless:
 			w.Lifecycle, w.Health, w.State = "exiting", "DRAINING", "LEAVING"
 		default:
 			w.Lifecycle, w.Health = "ready", "HEALTHY"
