@@ -39,7 +39,7 @@ print(tiny.SAYS, *yr.get(there.invoke(sys.argv[1])))
 	broken := a.Submit("--pip=--no-index", "--pip", "no-such-package", "true")
 	require.Contains(t, b.JobIs(broken, yr.SubmissionFailed).Reason, "No matching distribution")
 	require.Equal(t, yr.Node("a"), a.JobIs(id, yr.SubmissionSucceeded).Node)
-	require.Equal(t, "installed hello True True\n", a.JobSays(id, ""))
+	require.Contains(t, a.JobSays(id, ""), "installed hello True True\n") // a slow installation is explained before
 }
 
 func TestJobsOfNodesThatFail(t *testing.T) {
