@@ -54,9 +54,11 @@ func (r *Router) claim(in *instance) {
 	r.named[key] = in
 	in.set(yr.StateNew, "its name is being claimed")
 	record := r.recordOf(in.id, 0)
+	unpin := r.pinArguments(in.ctor)
 	r.registry.add(func() {
 		holder, err := r.claimRecord(key, in.id, record)
 		r.turn(func() {
+			defer unpin()
 			switch {
 			case err == nil && holder.Node != "":
 				delete(r.named, key)
@@ -74,6 +76,19 @@ func (r *Router) claim(in *instance) {
 			}
 		})
 	})
+}
+
+// pinArguments keeps the dependencies of a call that cannot be submitted yet: its caller may release them at once.
+func (r *Router) pinArguments(c *call) (unpin func()) {
+	pin := &call{}
+	for i := range c.deps.Len() {
+		id := c.deps.At(i)
+		if n := r.names.Get(id); n != nil {
+			r.names.Hold(n)
+			pin.held = append(pin.held, id[:]...)
+		}
+	}
+	return func() { r.letGo(pin) }
 }
 
 // differs refuses to make the instance a second handle of one whose class has
@@ -126,7 +141,9 @@ func (r *Router) bindElsewhere(in *instance, key nameKey, holder nameRecord) {
 	if err != nil {
 		panic("route: " + err.Error()) // a struct of strings
 	}
+	unpin := r.pinArguments(in.ctor)
 	r.findAt(holder.Node, key, func(id yr.ID, f *wirepb.Found, err error) {
+		defer unpin()
 		switch {
 		case in.state != yr.StateNew:
 		case id.IsZero() && err == nil && in.claims < maxClaims: // that node does not know it: its name is free

@@ -34,6 +34,14 @@ def named(name, value=0, **options):
     return Counter.options(yr.InvokeOptions(name=name, **options)).invoke(value)
 
 
+def test_arguments_outlive_their_references_while_the_name_is_claimed():
+    for k, large in enumerate([False, True] * 3):
+        value = [1] * 100_000 if large else [1]
+        counter = named(f"given-{k}", value if large else yr.put(value))
+        assert yr.get(counter.add.invoke([])) == value
+        counter.terminate()
+
+
 def test_a_name_that_exists_gives_the_existing_instance():
     first = named("one", 5)
     assert yr.get(first.add.invoke()) == 6
