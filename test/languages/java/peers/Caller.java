@@ -72,6 +72,7 @@ public class Caller {
     ByteBuffer block = Peer.block(8 << 20);
     for (ObjectRef ref :
         Arrays.asList(start(ByteBuffer.class, "block", block.capacity()), YR.put(block))) {
+      ref.setByteBuffer(false); // else what was put from the heap is read back onto it
       ByteBuffer view = (ByteBuffer) YR.get(ref);
       same(block, view);
       expect(Peer.where(view), "where", ref);

@@ -6,6 +6,7 @@ import java.util.Map;
 import java.util.Objects;
 import org.yuanrong.services.runtime.action.ContextImpl;
 import org.yuanrong.services.runtime.action.ContextInvokeParams;
+import org.yuanrong.services.runtime.action.ExtendedMetaData;
 import org.yuanrong.services.runtime.action.FunctionMetaData;
 import org.yuanrong.services.runtime.utils.Json;
 import org.yuanrong.services.session.ManagedSessionObj;
@@ -24,18 +25,27 @@ final class Contexts {
     function.setFuncName(variable("RUNTIME_FUNC_NAME"));
     function.setVersion(variable("RUNTIME_FUNC_VERSION"));
     function.setHandler(variable("RUNTIME_HANDLER"));
-    function.setTimeout(Integer.parseInt(variable("RUNTIME_TIMEOUT")));
+    function.setTimeout(number("RUNTIME_TIMEOUT"));
     function.setUserData(
         Json.GSON.fromJson(
             variable("RUNTIME_USERDATA"), new TypeToken<Map<String, String>>() {}.getType()));
-    instance.getResourceMetaData().setCpu(Integer.parseInt(variable("RUNTIME_CPU")));
-    instance.getResourceMetaData().setMemory(Integer.parseInt(variable("RUNTIME_MEMORY")));
+    instance.getResourceMetaData().setCpu(number("RUNTIME_CPU"));
+    instance.getResourceMetaData().setMemory(number("RUNTIME_MEMORY"));
+    ExtendedMetaData hooks = instance.getExtendedMetaData();
+    hooks.getInitializer().setInitializerHandler(variable("RUNTIME_INITIALIZER_HANDLER"));
+    hooks.getInitializer().setInitializerTimeout(number("RUNTIME_INITIALIZER_TIMEOUT"));
+    hooks.getPreStop().setPreStopHandler(variable("PRE_STOP_HANDLER"));
+    hooks.getPreStop().setPreStopTimeout(number("PRE_STOP_TIMEOUT"));
     instance.setInstanceID(variable("INSTANCE_ID"));
     instance.setInstanceLabel(variable("RUNTIME_INSTANCE_LABEL"));
   }
 
   static String variable(String name) {
     return Objects.toString(System.getenv(name), "");
+  }
+
+  private static int number(String name) {
+    return Integer.parseInt(variable(name));
   }
 
   /** Reads lines {@code Name:value}; the last one with a name counts. */

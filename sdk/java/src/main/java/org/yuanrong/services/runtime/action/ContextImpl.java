@@ -16,6 +16,8 @@ import org.yuanrong.services.session.SessionService;
 public class ContextImpl implements Context {
   private FunctionMetaData funcMetaData = new FunctionMetaData();
   private ResourceMetaData resourceMetaData = new ResourceMetaData();
+  private ExtendedMetaData extendedMetaData = new ExtendedMetaData();
+  private DelegateDecrypt delegateDecrypt;
   private String instanceID = "";
   private String instanceLabel = "";
   private UserFunctionLogger logger = new UserFunctionLogger();
@@ -33,6 +35,8 @@ public class ContextImpl implements Context {
   public ContextImpl(ContextImpl other) {
     funcMetaData = other.funcMetaData;
     resourceMetaData = other.resourceMetaData;
+    extendedMetaData = other.extendedMetaData;
+    delegateDecrypt = other.delegateDecrypt;
     instanceID = other.instanceID;
     instanceLabel = other.instanceLabel;
     logger = other.logger;

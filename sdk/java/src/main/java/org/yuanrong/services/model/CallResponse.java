@@ -1,0 +1,4 @@
+package org.yuanrong.services.model;
+
+/** A response with any body. */
+public class CallResponse extends Response {}

@@ -1,0 +1,4 @@
+package org.yuanrong.services.model;
+
+/** A response whose body is a JSON object. */
+public class CallResponseJsonObject extends Response {}
