@@ -54,7 +54,9 @@ def dumps(value: Any) -> tuple[bytes, list[bytes]]:
 def is_array(obj: Any, kind: str = "ndarray") -> bool:
     """Whether ``obj`` is a NumPy array, or with "generic" a NumPy scalar, of numbers that C++ and Java have too."""
     numpy = sys.modules.get("numpy")
-    return isinstance(obj, getattr(numpy, kind, ())) and obj.dtype.char in "?bBhHiIlLqQfd" and not hasattr(obj, "mask")
+    if not issubclass(type(obj), getattr(numpy, kind, ())):
+        return False
+    return obj.dtype.char in "?bBhHiIlLqQfd" and not hasattr(obj, "mask")  # a mask would be lost
 
 
 def in_c_order(array: Any) -> Any:
