@@ -10,32 +10,28 @@ parts=" ${*:-calls ray keys} "
 venv=${RAY_VENV:-$PWD/build/venv-ray}
 sdk=$PWD/build/java/yr-api-sdk-1.0.0.jar
 work=$(mktemp -d)
-head=
+trap 'rm -rf "$work"' EXIT
 
-stop_ray() {
-  [[ -z $head ]] || { kill "$head" && wait "$head"; } || true
-  head=
-}
-trap 'stop_ray; rm -rf "$work"' EXIT
-
+# Ray has a network of its own, with loopback only, and its processes end with the shell. Without the file and the
+# variables it would ask for cloud metadata and for a public route.
 measure_ray() {
   [[ -x $venv/bin/ray ]] || { "${PYTHON:-python3}" -m venv "$venv" && "$venv/bin/python" -m pip install --quiet ray; }
-  local jar port
+  local jar
   jar=$(echo "$venv"/lib/python*/site-packages/ray/jars/ray_dist.jar)
-  port=$("$venv/bin/python" -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
   javac -proc:none -cp "$jar" -d "$work/peer" bench/java/{Timing,RayCalls}.java
-  export RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER=0 RAY_USAGE_STATS_ENABLED=0 # the first keeps it on loopback
-  "$venv/bin/ray" start --head --block --node-ip-address 127.0.0.1 --port "$port" --include-dashboard false \
-    --disable-usage-stats --temp-dir "$work/ray" >"$work/ray.log" 2>&1 &
-  head=$!
-  for _ in {1..600}; do [[ -f $work/ray/ray_current_cluster ]] || sleep 0.1; done
-  java -cp "$jar:$work/peer" -Dray.address="127.0.0.1:$port" -Dray.node-ip=127.0.0.1 -Dray.job.code-search-path="$work/peer" \
-    RayCalls "$work/ray.figures" >>"$work/ray.log" 2>&1 || tail -n 20 "$work/ray.log" >&2
-  stop_ray
+  echo '{}' >"$work/ray_bootstrap_config.yaml"
+  HOME=$work PATH=$venv/bin:$PATH RAY_USAGE_STATS_ENABLED=0 RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER=0 jar=$jar \
+    unshare --map-root-user --net --pid --kill-child --mount-proc bash -e >"$work/ray.log" 2>&1 <<'END'
+ip link set lo up
+ray start --head --node-ip-address 127.0.0.1 --include-dashboard false --disable-usage-stats \
+  --object-store-memory 1000000000 --temp-dir "$HOME/ray" </dev/null
+timeout 120 java -cp "$jar:$HOME/peer" -Dray.address=127.0.0.1:6379 -Dray.node-ip=127.0.0.1 \
+  -Dray.job.code-search-path="$HOME/peer" RayCalls "$HOME/ray.figures"
+END
 }
 
 scripts/java.sh build
-[[ $parts != *" ray "* ]] || measure_ray
+[[ $parts != *" ray "* ]] || measure_ray || tail -n 20 "$work/ray.log" >&2
 if [[ $parts == *" calls "* || $parts == *" ray "* ]]; then
   javac -cp "$sdk" -d "$work/ours" bench/java/{Timing,Echo,Allocations,Calls}.java
   # No node is found there, so the program starts a temporary one.

@@ -14,6 +14,7 @@ TESTS = [
     for file in sorted(Path(__file__).parent.glob("src/org/yuanrong/test/*Test.java"))
     for method in re.findall(r"@Test\b.*?\bvoid\s+(\w+)\(", file.read_text(), re.DOTALL)
 ]
+TESTS.sort(key=lambda name: "Daemon" in name)  # last: for a while, a restarted daemon waits for unknown objects
 
 
 @pytest.fixture(scope="module")

@@ -134,6 +134,8 @@ public class ValuesTest extends ClusterTest {
     BigInteger largest = BigInteger.ONE.shiftLeft(64).subtract(BigInteger.ONE);
     assertEquals(largest, get(YR.function(ValuesTest::echo).invoke(largest)));
     assertFails(3003, "expected int, got int", YR.function(Tally::twice).invoke(YR.put(1L << 40)));
+assertFails(3003, "expected int, got float", YR.function(Tally::twice).invoke(YR.put(1.5)));
+assertThrows(IOException.class, () -> Serializer.deserialize(Serializer.serialize(Arrays.asList(largest)), long[].class));
   }
 
   @Test

@@ -87,7 +87,9 @@ public final class Callee {
     InvokeOptions given = options == null ? DEFAULTS : options;
     Settings settings = settings(session, given).add("ordered", isOrdered(given));
     try (Encoder encoder = Encoder.open(session)) {
-      return session
+      if (given.getRecoverRetryTimes() < 0) { // programs search for this spelling
+throw Errors.invalid("recoverRetryTimes " + given.getRecoverRetryTimes() + " is invalid, which must be non-nagative"); }
+return session
           .instances()
           .create(
               settings,

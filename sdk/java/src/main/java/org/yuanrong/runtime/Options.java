@@ -39,7 +39,7 @@ final class Options {
         .add("preemptible", o.isPreemptedAllowed())
         .add("schedule_timeout_ms", o.getScheduleTimeoutMs())
         .add("retry_times", o.getRetryTimes())
-        .add("recover_retry_times", o.getRecoverRetryTimes())
+        .add("recover_retry_times", Math.max(0, o.getRecoverRetryTimes()))
         .add("preferred_in_order", o.isPreferredPriority())
         .add("required_in_order", o.isRequiredPriority())
         .add("preferred_or_fail", o.isPreferredAntiOtherLabels());

@@ -1,5 +1,7 @@
 package org.yuanrong.serialization;
 
+import com.fasterxml.jackson.core.JsonParser;
+
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
 import com.fasterxml.jackson.annotation.PropertyAccessor;
 import com.fasterxml.jackson.core.JsonProcessingException;
@@ -48,8 +50,7 @@ public class Serializer {
   }
 
   static Object read(byte[] bytes, int offset, int size, Type type) throws IOException {
-    try {
-      return MAPPER.readValue(bytes, offset, size, MAPPER.constructType(type));
+    try (JsonParser parser = new ExactNumbers(MAPPER.createParser(bytes, offset, size))) { return MAPPER.readValue(parser, MAPPER.constructType(type));
     } catch (RuntimeException e) { // how the MessagePack parser reports bad input
       throw new IOException(e.toString(), e);
     }
