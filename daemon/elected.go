@@ -51,7 +51,7 @@ func (d *Daemon) openEtcd(ctx context.Context, logs *telemetry.Logs) error {
 	s.Token = token
 	d.elected = &elected{etcd: etcd, seen: cluster.NewPresence(cluster.PresenceOptions{
 		KV: etcd, Prefix: s.TablePrefix, Address: address(s.HostIP, s.Ports.Bus), HostID: s.Data.HostID, Timeout: s.Data.Timeout,
-		Log: logs.For("function_master"),
+		Node: s.NodeID, Log: logs.For("function_master"),
 	})}
 	return session.WriteAtomic(filepath.Join(s.DataDir, "token"), []byte(token), 0o600)
 }

@@ -26,6 +26,7 @@ const (
 type PresenceOptions struct {
 	KV      KV            // an etcd that clients reach
 	Prefix  string        // of the cluster, as Options.TablePrefix
+	Node    yr.Node       // by which the locations of a value name the worker
 	Address string        // host:port where clients reach the worker
 	HostID  string        // of the machine, for clients that look for a worker beside them; may be ""
 	Timeout time.Duration // 0: DefaultPresence
@@ -34,7 +35,7 @@ type PresenceOptions struct {
 }
 
 // Presence tells clients that look into an etcd that a worker of the data system is
-// there: <prefix>/datasystem/cluster/<host:port> holds {"state","host_id","time"} as
+// there: <prefix>/datasystem/cluster/<host:port> holds {"state","host_id","node","time"} as
 // long as the worker renews its lease. Nothing inside the cluster depends on it.
 type Presence struct {
 	options PresenceOptions
@@ -46,6 +47,7 @@ type Presence struct {
 type presence struct {
 	State  string    `json:"state"`
 	HostID string    `json:"host_id"`
+	Node   yr.Node   `json:"node,omitempty"`
 	Time   time.Time `json:"time"` // when it was written
 }
 
@@ -96,7 +98,7 @@ func (p *Presence) Close(context.Context) error {
 // write puts the worker's key under a lease, a new one if it has none.
 func (p *Presence) write(ctx context.Context, lease LeaseID, state string) (LeaseID, error) {
 	o := &p.options
-	value, err := json.Marshal(presence{state, o.HostID, o.Now().UTC()})
+	value, err := json.Marshal(presence{state, o.HostID, o.Node, o.Now().UTC()})
 	if err != nil {
 		return lease, yr.Wrap("tell clients of this worker", yr.ParamInvalid, err)
 	}

@@ -21,16 +21,18 @@ struct StreamSessions {
 // Never destroyed, since static destructors may use streams. The child of a fork begins with a new one.
 StreamSessions *stream_sessions;
 
-void CheckName(const char *what, Bytes name) {
-    if (name.size() > kMaxStreamName) {
+void CheckStreamName(const std::string &what, Bytes name) {
+    constexpr Bytes kAllowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789~.-/_!@#%^&*()+=:;";
+    if (name.size() > kMaxStreamName) throw Error(YR_INVALID, "the name of the " + what + " is too long");
+    if (name.find_first_not_of(kAllowed) != name.npos) {
         throw Error(YR_INVALID,
-                    std::string("the name of a ") + what + " is too long: " + std::to_string(name.size()) + " bytes");
+                    "invalid " + what + " name " + std::string(name) + ": use letters, digits and ~.-/_!@#%^&*()+=:;");
     }
 }
 
 yr_code AskAboutStream(yr_session *handle, StreamVerb verb, yr_bytes stream, uint64_t *number) {
     return Guard([&] {
-        CheckName("stream", Of(stream));
+        CheckStreamName("stream", Of(stream));
         Session &session = From(handle);
         Lock lock = session.Enter();
         Streams &streams = Streams::Of(session, lock);
@@ -152,8 +154,8 @@ uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription) {
         }
         Endpoint &endpoint;
     };
-    CheckName("stream", stream_);
-    CheckName("subscription", subscription);
+    CheckStreamName("stream", stream_);
+    CheckStreamName("subscription", subscription);
     Lock lock = session_->Enter();
     streams_ = &Streams::Of(*session_, lock);
     streams_->SettleOthers(lock);

@@ -10,6 +10,8 @@ namespace datasystem {
 
 using namespace detail;
 
+Client &detail::ClientOf(KVClient &client) { return *client.client_; }
+
 Status detail::NoDevice() {
     return {K_RUNTIME_ERROR,
             "this version of yr moves no device memory; copy to host memory and use KVClient or ObjectClient"};

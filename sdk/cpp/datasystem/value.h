@@ -72,14 +72,17 @@ public:
     Status Get(Client &client, const std::string &key, int32_t waitMs);
     Status Get(Client &client, const Keys &keys, int32_t waitMs, const yr_range *ranges = nullptr);
 
+    const std::vector<yr_view> &views() const { return views_; }
+    // The keys of Get must still be there.
+    std::shared_ptr<Value> Take(size_t i) { return std::make_shared<Value>(link_, keys_[i], views_[i]); }
+
     void CopyTo(size_t i, std::string &to) const {
         to = std::string_view(static_cast<const char *>(views_[i].data), views_[i].size);
     }
 
     template <typename Buffer>
     void CopyTo(size_t i, Optional<Buffer> &to) {
-        to =
-            views_[i].data ? Optional<Buffer>(std::make_shared<Value>(link_, keys_[i], views_[i])) : Optional<Buffer>();
+        to = views_[i].data ? Optional<Buffer>(Take(i)) : Optional<Buffer>();
     }
 
     // Get, and CopyTo for each key.

@@ -1,10 +1,15 @@
 #include "data.h"
 
+#include <algorithm>
 #include <mutex>
 #include <unordered_map>
 
 namespace yr::jni {
 namespace {
+
+jfieldID FieldOf(JNIEnv *env, jobject object, const char *name, const char *type) {
+    return Made(env->GetFieldID(env->GetObjectClass(object), name, type));
+}
 
 struct OwnedTable {
     // Never destroyed: threads of the JVM run on during exit.
@@ -43,7 +48,7 @@ jlong Own(std::shared_ptr<void> object, const std::type_info &type) {
 }
 
 std::shared_ptr<void> FindOwned(JNIEnv *env, jobject owner, const std::type_info &type) {
-    static jfieldID field = Made(env->GetFieldID(env->GetObjectClass(owner), "number", "J"));
+    static jfieldID field = FieldOf(env, owner, "number", "J");
     jlong number = env->GetLongField(owner, field);
     OwnedTable &table = OwnedTable::Instance();
     std::lock_guard lock(table.mutex);
@@ -80,6 +85,39 @@ jobject NewView(JNIEnv *env, const void *data, size_t size, std::shared_ptr<void
     }
     env->DeleteLocalRef(direct);
     return view;
+}
+
+std::vector<std::string> BatchKeys(JNIEnv *env, jobject batch) {
+    static jfieldID field = FieldOf(env, batch, "keys", "[B");
+    auto array = static_cast<jbyteArray>(env->GetObjectField(batch, field));
+    Source joined(env, array, env->GetArrayLength(array));
+    const char *next = joined.data(), *end = next + joined.size();
+    std::vector<std::string> keys;
+    keys.reserve(std::count(next, end, 0));
+    while (next < end) next += keys.emplace_back(next).size() + 1;
+    return keys;
+}
+
+void FillBatch(JNIEnv *env, jobject batch, const std::vector<yr_view> &views,
+               const std::function<jobject(size_t)> &large) {
+    constexpr size_t kLargestPacked = 1024, kMostPacked = 16 << 20;
+    static jfieldID largeField = FieldOf(env, batch, "large", "[Ljava/lang/Object;");
+    static jfieldID endsField = FieldOf(env, batch, "ends", "[I"), smallField = FieldOf(env, batch, "small", "[B");
+    auto objects = static_cast<jobjectArray>(env->GetObjectField(batch, largeField));
+    std::string packed;
+    std::vector<jint> ends(views.size());
+    for (size_t i = 0; i < views.size(); ends[i++] = packed.size()) {
+        if (!views[i].data) continue;
+        if (views[i].size <= kLargestPacked && packed.size() < kMostPacked) {
+            packed.append(static_cast<const char *>(views[i].data), views[i].size);
+        } else {
+            jobject value = large(i);
+            env->SetObjectArrayElement(objects, i, value);
+            env->DeleteLocalRef(value);
+        }
+    }
+    env->SetIntArrayRegion(static_cast<jintArray>(env->GetObjectField(batch, endsField)), 0, ends.size(), ends.data());
+    env->SetObjectField(batch, smallField, NewBytes(env, packed.data(), packed.size()));
 }
 
 jclass KeepClass(JNIEnv *env, const char *name) {

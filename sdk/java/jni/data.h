@@ -1,6 +1,7 @@
 // What the native methods of keys, streams and the data system share.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <typeinfo>
 
@@ -81,6 +82,11 @@ enum class Access { kRead, kWrite, kReadElement };  // an element's buffer keeps
 
 // A direct ByteBuffer, which has `keep` until it is unreachable.
 jobject NewView(JNIEnv *env, const void *data, size_t size, std::shared_ptr<void> keep, Access access);
+
+// The two halves of org.yuanrong.jni.Batch. large(i) makes the object for a value that is not worth packing.
+std::vector<std::string> BatchKeys(JNIEnv *env, jobject batch);
+void FillBatch(JNIEnv *env, jobject batch, const std::vector<yr_view> &views,
+               const std::function<jobject(size_t)> &large);
 
 // A global reference.
 jclass KeepClass(JNIEnv *env, const char *name);

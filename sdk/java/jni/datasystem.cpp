@@ -4,6 +4,7 @@
 #include "datasystem/kv_client.h"
 #include "datasystem/object_client.h"
 #include "datasystem/stream_client.h"
+#include "datasystem/value.h"
 
 namespace yr::jni {
 
@@ -53,12 +54,10 @@ ds::Status Fill(ds::Buffer &buffer, Source &source) {
     return source.CopyWith([&](const void *data) { return buffer.MemoryCopy(data, source.size()); });
 }
 
-jobject CopyOrView(JNIEnv *env, ds::Optional<ds::Buffer> &value) {
-    if (!value) return nullptr;
-    const void *data = value->ImmutableData();
-    size_t size = value->GetSize();
-    if (size < kDirectFrom) return NewBytes(env, data, size);
-    return NewView(env, data, size, std::make_shared<ds::Buffer>(std::move(*value)), Access::kRead);
+jobject CopyOrView(JNIEnv *env, ds::detail::Found &found, size_t i) {
+    const yr_view view = found.views()[i];
+    if (view.size < kDirectFrom) return NewBytes(env, view.data, view.size);
+    return NewView(env, view.data, view.size, found.Take(i), Access::kRead);
 }
 
 }  // namespace
@@ -108,17 +107,19 @@ YR_JNI(void, DataSystem, set)
 
 YR_JNI(jobject, DataSystem, get)(JNIEnv *env, jclass, jobject client, jstring key, jint timeoutMs) {
     return GuardStatus(env, [&] {
-        ds::Optional<ds::Buffer> value;
-        Check(env, KVClientOf(env, client)->Get(Text(env, key), value, timeoutMs));
-        return CopyOrView(env, value);
+        std::string name = Text(env, key);
+        ds::detail::Found found;
+        Check(env, found.Get(ds::detail::ClientOf(*KVClientOf(env, client)), name, timeoutMs));
+        return CopyOrView(env, found, 0);
     });
 }
 
-YR_JNI(jobjectArray, DataSystem, getAll)(JNIEnv *env, jclass, jobject client, jobjectArray keys, jint timeoutMs) {
-    return GuardStatus(env, [&] {
-        std::vector<ds::Optional<ds::Buffer>> values;
-        Check(env, KVClientOf(env, client)->Get(Texts(env, keys), values, timeoutMs));
-        return NewArray(env, "java/lang/Object", values.size(), [&](size_t i) { return CopyOrView(env, values[i]); });
+YR_JNI(void, DataSystem, getAll)(JNIEnv *env, jclass, jobject client, jobject batch, jint timeoutMs) {
+    GuardStatus(env, [&] {
+        std::vector<std::string> keys = BatchKeys(env, batch);
+        ds::detail::Found found;
+        Check(env, found.Get(ds::detail::ClientOf(*KVClientOf(env, client)), keys, timeoutMs));
+        FillBatch(env, batch, found.views(), [&](size_t i) { return CopyOrView(env, found, i); });
     });
 }
 

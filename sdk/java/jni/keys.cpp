@@ -38,10 +38,8 @@ struct ReleaseViews {
     size_t count;
 };
 
-jbyteArray ValueOrNull(JNIEnv *env, yr_code code, const yr_view &view) {
-    if (code == YR_NO_KEY || code == YR_OUT_OF_RANGE) return nullptr;
-    Check(env, code);
-    return NewBytes(env, view.data, view.size);
+void CheckUnlessMissing(JNIEnv *env, yr_code code) {
+    if (code != YR_NO_KEY && code != YR_OUT_OF_RANGE) Check(env, code);
 }
 
 }  // namespace
@@ -92,14 +90,14 @@ YR_JNI(jbyteArray, Keys, get)(JNIEnv *env, jclass, jlong session, jstring key, j
         yr_view view;
         yr_code code = yr_keys_get(Session(session), &name, nullptr, 1, waitMs, &view, nullptr);
         ReleaseViews release{&view, 1};
-        return ValueOrNull(env, code, view);
+        CheckUnlessMissing(env, code);
+        return view.data ? NewBytes(env, view.data, view.size) : nullptr;
     });
 }
 
-YR_JNI(jobjectArray, Keys, getAll)
-(JNIEnv *env, jclass, jlong session, jobjectArray keys, jlongArray parts, jlong waitMs) {
-    return Guard(env, [&] {
-        std::vector<std::string> texts = Texts(env, keys);
+YR_JNI(void, Keys, getAll)(JNIEnv *env, jclass, jlong session, jobject batch, jlongArray parts, jlong waitMs) {
+    Guard(env, [&] {
+        std::vector<std::string> texts = BatchKeys(env, batch);
         size_t count = texts.size();
         std::vector<yr_range> ranges(parts ? count : 0);
         if (parts) env->GetLongArrayRegion(parts, 0, 2 * count, reinterpret_cast<jlong *>(ranges.data()));
@@ -108,7 +106,8 @@ YR_JNI(jobjectArray, Keys, getAll)
         yr_keys_get(Session(session), KeyNames(texts).data(), parts ? ranges.data() : nullptr, count, waitMs,
                     views.data(), codes.data());
         ReleaseViews release{views.data(), count};
-        return NewArray(env, "[B", count, [&](size_t i) { return ValueOrNull(env, codes[i], views[i]); });
+        for (yr_code code : codes) CheckUnlessMissing(env, code);
+        FillBatch(env, batch, views, [&](size_t i) { return NewBytes(env, views[i].data, views[i].size); });
     });
 }
 

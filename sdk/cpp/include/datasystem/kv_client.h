@@ -19,8 +19,11 @@
 
 namespace datasystem {
 
+class KVClient;
+
 namespace detail {
 class HealthMonitor;
+Client &ClientOf(KVClient &client);
 /// What a call gives that would move device memory.
 Status NoDevice();
 }  // namespace detail
@@ -130,6 +133,8 @@ public:
     Status SetWorkerHealthCallback(std::function<void(const Status &)> callback, uint32_t intervalMs = 3000);
 
 private:
+    friend detail::Client &detail::ClientOf(KVClient &client);
+
     std::unique_ptr<detail::Client> client_;
     std::shared_ptr<detail::HealthMonitor> monitor_;
 };

@@ -85,7 +85,7 @@ public final class DataSystem {
 
   public static native Object get(NativeObject client, String key, int timeoutMs);
 
-  public static native Object[] getAll(NativeObject client, String[] keys, int timeoutMs);
+  public static native void getAll(NativeObject client, Batch batch, int timeoutMs);
 
   public static native String[] delete(NativeObject client, String[] keys);
 

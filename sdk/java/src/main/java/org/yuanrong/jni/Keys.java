@@ -28,10 +28,8 @@ public final class Keys {
   /** Returns null if the key is missing. */
   public static native byte[] get(long session, String key, long waitMs) throws YRException;
 
-  /**
-   * Gives null for a missing key; {@code ranges} is null, or has an offset and a size for each key.
-   */
-  public static native byte[][] getAll(long session, String[] keys, long[] ranges, long waitMs)
+  /** Fills the batch; {@code ranges} is null, or has an offset and a size for each key. */
+  public static native void getAll(long session, Batch batch, long[] ranges, long waitMs)
       throws YRException;
 
   public static native void delete(long session, String key) throws YRException;

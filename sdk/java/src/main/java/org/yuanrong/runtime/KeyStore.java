@@ -14,6 +14,7 @@ import org.yuanrong.WriteMode;
 import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.errorcode.ModuleCode;
 import org.yuanrong.exception.YRException;
+import org.yuanrong.jni.Batch;
 import org.yuanrong.jni.Keys;
 
 /**
@@ -53,7 +54,7 @@ public final class KeyStore {
     }
     Keys.setAll(
         session(),
-        array(keys),
+        notEmpty(keys).toArray(new String[0]),
         values.toArray(new byte[0][]),
         param.getTtlSecond(),
         param.getWriteMode().ordinal(),
@@ -70,7 +71,7 @@ public final class KeyStore {
 
   public static List<byte[]> getAll(List<String> keys, long waitMs, boolean allowPartial)
       throws YRException {
-    return read(array(keys), null, waitMs, allowPartial);
+    return read(keys, null, waitMs, allowPartial);
   }
 
   public static List<byte[]> getParts(List<String> keys, GetParams params, long waitMs)
@@ -85,7 +86,7 @@ public final class KeyStore {
       ranges[next++] = part.getOffset();
       ranges[next++] = part.getSize();
     }
-    return read(array(keys), ranges, waitMs, true);
+    return read(keys, ranges, waitMs, true);
   }
 
   public static void delete(String key) throws YRException {
@@ -106,19 +107,23 @@ public final class KeyStore {
     }
   }
 
-  private static List<byte[]> read(String[] keys, long[] ranges, long waitMs, boolean allowPartial)
-      throws YRException {
-    byte[][] values = Keys.getAll(session(), keys, ranges, waitMs);
+  private static List<byte[]> read(
+      List<String> keys, long[] ranges, long waitMs, boolean allowPartial) throws YRException {
+    Batch batch = new Batch(notEmpty(keys));
+    Keys.getAll(session(), batch, ranges, waitMs);
+    List<byte[]> values = new ArrayList<>(keys.size());
     List<String> missing = new ArrayList<>();
-    for (int i = 0; i < keys.length; i++) {
-      if (values[i] == null) {
-        missing.add(keys[i]);
+    for (String key : keys) {
+      byte[] value = (byte[]) batch.value(values.size());
+      values.add(value);
+      if (value == null) {
+        missing.add(key);
       }
     }
-    if (allowPartial ? missing.size() == keys.length : !missing.isEmpty()) {
-      throw timeout(missing, keys.length, waitMs);
+    if (allowPartial ? missing.size() == keys.size() : !missing.isEmpty()) {
+      throw timeout(missing, keys.size(), waitMs);
     }
-    return new ArrayList<>(Arrays.asList(values));
+    return values;
   }
 
   private static YRException timeout(List<String> missing, int asked, long waitMs) {
@@ -147,11 +152,11 @@ public final class KeyStore {
     }
   }
 
-  private static String[] array(List<String> keys) throws YRException {
+  private static List<String> notEmpty(List<String> keys) throws YRException {
     if (keys == null || keys.isEmpty()) {
       throw Errors.invalid("KV does not accept empty key list");
     }
-    return keys.toArray(new String[0]);
+    return keys;
   }
 
   private static long session() throws YRException {

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import org.yuanrong.datasystem.ConnectOptions;
+import org.yuanrong.jni.Batch;
 import org.yuanrong.jni.DataSystem;
 import org.yuanrong.jni.NativeObject;
 import org.yuanrong.jni.Views;
@@ -66,10 +67,11 @@ public class KVClient implements AutoCloseable {
 
   /** Returns values in the order asked, with null for a missing key. */
   public List<ByteBuffer> get(List<String> keys, int timeoutMs) {
-    Object[] found = DataSystem.getAll(client, DataSystem.array(keys), timeoutMs);
-    List<ByteBuffer> values = new ArrayList<>(found.length);
-    for (Object value : found) {
-      values.add(Views.wrap(value));
+    Batch batch = new Batch(DataSystem.given(keys, "the list of keys"));
+    DataSystem.getAll(client, batch, timeoutMs);
+    List<ByteBuffer> values = new ArrayList<>(keys.size());
+    for (int i = 0; i < keys.size(); i++) {
+      values.add(Views.wrap(batch.value(i)));
     }
     return values;
   }
