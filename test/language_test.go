@@ -236,8 +236,8 @@ func TestAProgramInGoIsAWorker(t *testing.T) {
 	require.Equal(t, number(6), d.call(counter, "add", 0x91, 1).Data)
 	require.Equal(t, number(8), d.call(counter, "add", 0x91, 2).Data)
 
-	nobody := d.define(&wirepb.Function{Language: "cpp", Symbol: &wirepb.Symbol{Name: "Square"}})
-	mustFail(t, d.call(nobody, "", 0x91, 2), yr.UserCodeLoad, `language "cpp"`, "this node has no workers for it", "python")
+	nobody := d.define(&wirepb.Function{Language: "cobol", Symbol: &wirepb.Symbol{Name: "Square"}})
+	mustFail(t, d.call(nobody, "", 0x91, 2), yr.UserCodeLoad, `language "cobol"`, "this node has no workers for it", "python")
 	unsaid := d.define(&wirepb.Function{Language: "program", Symbol: &wirepb.Symbol{Name: "add"}})
 	mustFail(t, d.call(unsaid, "", 0x90), yr.ParamInvalid, "does not say which program")
 
@@ -267,7 +267,7 @@ counter.terminate(is_sync=True)
 
 with fails(yr.exception.YRInvokeError, "no"):
     yr.get(yr.go_function("fail", urn).invoke(1))
-with fails(RuntimeError, "2001", "language \"cpp\"", "no workers for it"):
+with fails(RuntimeError, "1001", "called as code in cpp", "run go1"):
     yr.get(yr.cpp_function("Square", urn).invoke(2))
 with fails(TypeError, "a set cannot be passed to another language"):
     add.invoke({1})
