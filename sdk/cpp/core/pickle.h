@@ -44,7 +44,8 @@ private:
 
 class Reader {
 public:
-    Reader(std::string_view pickle, std::vector<std::string_view> buffers) : in_(pickle), buffers_(std::move(buffers)) {}
+    Reader(std::string_view pickle, std::vector<std::string_view> buffers)
+        : in_(pickle), buffers_(std::move(buffers)) {}
 
     // The result is valid as long as the reader and its input are.
     Node Read();

@@ -177,19 +177,25 @@ private:
             out_ += node[1][0].text;
         } else if (Calls(node, "yr.", "_handle_from")) {
             Handle(node[1][1].text, node[1][2].text, node[1][3].bits != 0);
-        } else if ((Calls(node, "collections", "OrderedDict") || Calls(node, "collections", "defaultdict")) && node.size() % 2 == 0) {
+        } else if ((Calls(node, "collections", "OrderedDict") || Calls(node, "collections", "defaultdict")) &&
+                   node.size() % 2 == 0) {
             Map(node.size() / 2 - 1);
             Items(node, 2, depth);
         } else {
-            throw Unreadable("it holds a " + ClassOf(node) +
-                             ", which only Python reads; use None, bool, int, float, str, bytes, lists, dicts or NumPy arrays");
+            throw Unreadable(
+                "it holds a " + ClassOf(node) +
+                ", which only Python reads; use None, bool, int, float, str, bytes, lists, dicts or NumPy arrays");
         }
     }
 
     void Handle(std::string_view language, std::string_view id, bool ordered) {
         const std::string_view entries[][2] = {
-            {"instanceKey", id}, {"instanceID", id}, {"className", ""}, {"functionUrn", ""},
-            {"needOrder", ordered ? "true" : "false"}, {"targetLanguage", language},
+            {"instanceKey", id},
+            {"instanceID", id},
+            {"className", ""},
+            {"functionUrn", ""},
+            {"needOrder", ordered ? "true" : "false"},
+            {"targetLanguage", language},
         };
         Map(std::size(entries));
         for (const auto &[key, value] : entries) {
