@@ -3,7 +3,7 @@
 #
 #   bench/cpp.sh [build] [yr] [ray] [report] [more]      all of them by default; YR_ROUNDS=3
 #
-# Ray is installed in build/venv-ray on the first run. It needs 5 GiB of memory.
+# Ray is installed in build/venv-ray on the first run. The whole needs 5 GiB of memory.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 out=$PWD/build/bench-cpp
@@ -27,7 +27,7 @@ build() {
   rm -f "$out"/*.tsv
   if ! compgen -G "$venv/lib/*/site-packages/ray/cpp/lib" >/dev/null; then
     "${PYTHON:-python3}" -m venv "$venv"
-    "$venv/bin/pip" install --quiet 'ray[cpp]'
+    "$venv/bin/pip" install --quiet "ray[cpp]==$(sed -n 's/^ray=//p' scripts/setup.sh)"
   fi
   local ray=("$venv"/lib/*/site-packages/ray/cpp)
   both ray "${ray[0]}/include" "${ray[0]}/lib/libray_api.so" -D_GLIBCXX_USE_CXX11_ABI=0
@@ -44,13 +44,11 @@ on_yr() (
   done 3>"$out/floor.tsv" >"$out/yr.tsv"
 )
 
-# Ray runs in namespaces of its own: it has loopback only, and all its processes end with the first.
+# All of Ray's processes end with the first of their namespace.
 on_ray() {
-  # Without this file it asks the metadata services of clouds where it is, also with usage statistics turned off.
-  echo '{}' >"$scratch/ray_bootstrap_config.yaml"
-  HOME=$scratch PATH=$venv/bin:$PATH RAY_USAGE_STATS_ENABLED=0 RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER=0 out=$out rounds=$rounds \
-    unshare --map-root-user --net --pid --kill-child --mount-proc bash -e >"$out/ray.tsv" <<'END'
-ip link set lo up
+  RAY_AUTH_MODE=token PATH=$venv/bin:$PATH out=$out rounds=$rounds \
+    bench/offline.sh unshare --pid --kill-child --mount-proc bash -e >"$out/ray.tsv" <<'END'
+ray get-auth-token --generate >/dev/null
 ray start --head --node-ip-address 127.0.0.1 --include-dashboard false --disable-usage-stats \
   --object-store-memory 1000000000 --temp-dir "$HOME/ray" </dev/null >&2
 for _ in $rounds; do

@@ -97,7 +97,13 @@ run_tests() {
 }
 
 sanitize() {
-  (($#)) || set -- address,undefined thread
+  if (($# == 0)); then
+    scripts/cpp.sh sanitize thread &
+    local failed=0
+    scripts/cpp.sh sanitize address,undefined || failed=$?
+    wait $!
+    return $failed
+  fi
   for kind; do
     local dir=build/cpp-${kind%%,*}
     configure "$dir" -DCMAKE_BUILD_TYPE=None -DYR_CORE_ONLY=ON -DYR_SANITIZE="$kind"

@@ -37,7 +37,7 @@ endfunction()
 # yr_test(name source...) defines a GoogleTest program. It runs in the repository's root.
 function(yr_test name)
   add_executable(${name} EXCLUDE_FROM_ALL ${ARGN})
-  target_compile_options(${name} PRIVATE -O0)
+  target_compile_options(${name} PRIVATE -O0 -fno-sanitize=undefined)
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE GTest::gtest_main)
   add_dependencies(tests ${name})

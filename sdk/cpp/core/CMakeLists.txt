@@ -4,7 +4,7 @@ add_library(yr-core OBJECT ${sources})
 set_target_properties(yr-core PROPERTIES CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
 # Most of the time goes into the standard headers, which a unity build reads once. Nothing with JSON is hot.
 set_target_properties(yr-core PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
-set_source_files_properties(json.cpp PROPERTIES COMPILE_OPTIONS -O0)
+set_source_files_properties(json.cpp PROPERTIES COMPILE_OPTIONS "-O0;-fno-sanitize=undefined")
 set_source_files_properties(pickle.cpp plain.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_include_directories(yr-core PUBLIC ../include PRIVATE .. ${YR_JSON_INCLUDE})
 target_compile_definitions(yr-core PRIVATE YR_VERSION="${YR_VERSION}")

@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "core/proto.h"
+#include "core/spinner.h"
 #include "core/wire.h"
 
 // The C interface's name for a Session.
@@ -290,6 +291,7 @@ private:
     Time last_write_;
 
     std::vector<char> in_;  // belongs to the thread that reads
+    Spinner spinner_;       // likewise
     size_t received_ = 0;
     bool reading_ = false;
     const Condition *reader_done_ = nullptr;

@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include <climits>
+
 #include "core/config.h"
 #include "core/json.h"
 #include "core/node.h"
@@ -20,8 +22,9 @@ constexpr auto kStartTimeout = 30s, kStopTimeout = 10s;
 // On PATH, or where the package that has this library put it.
 std::string FindCommand() {
     std::string directories = Env("PATH");
-    if (Dl_info library; dladdr(&kStartTimeout, &library) && std::strchr(library.dli_fname, '/')) {
-        std::string here(library.dli_fname, std::strrchr(library.dli_fname, '/'));
+    Dl_info library;
+    if (char file[PATH_MAX]; dladdr(&kStartTimeout, &library) && realpath(library.dli_fname, file)) {
+        std::string here(file, std::strrchr(file, '/'));
         if (here.find("/lib/yr/cpp/") != here.npos) directories += ":" + here + "/../../../../bin";
         if (here.find("-packages/yr/cpp/") != here.npos) directories += ":" + here + "/../../../../../../bin";
     }
