@@ -12,21 +12,17 @@ sdk=$PWD/build/java/yr-api-sdk-1.0.0.jar
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# Ray has a network of its own, with loopback only, and its processes end with the shell. Without the file and the
-# variables it would ask for cloud metadata and for a public route.
+# Ray's processes end with the shell that starts them.
 measure_ray() {
   [[ -x $venv/bin/ray ]] || { "${PYTHON:-python3}" -m venv "$venv" && "$venv/bin/python" -m pip install --quiet ray; }
   local jar
   jar=$(echo "$venv"/lib/python*/site-packages/ray/jars/ray_dist.jar)
   javac -proc:none -cp "$jar" -d "$work/peer" bench/java/{Timing,RayCalls}.java
-  echo '{}' >"$work/ray_bootstrap_config.yaml"
-  HOME=$work PATH=$venv/bin:$PATH RAY_USAGE_STATS_ENABLED=0 RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER=0 jar=$jar \
-    unshare --map-root-user --net --pid --kill-child --mount-proc bash -e >"$work/ray.log" 2>&1 <<'END'
-ip link set lo up
+  PATH=$venv/bin:$PATH jar=$jar work=$work bench/offline.sh unshare --pid --kill-child --mount-proc bash -e >"$work/ray.log" 2>&1 <<'END'
 ray start --head --node-ip-address 127.0.0.1 --include-dashboard false --disable-usage-stats \
-  --object-store-memory 1000000000 --temp-dir "$HOME/ray" </dev/null
-timeout 120 java -cp "$jar:$HOME/peer" -Dray.address=127.0.0.1:6379 -Dray.node-ip=127.0.0.1 \
-  -Dray.job.code-search-path="$HOME/peer" RayCalls "$HOME/ray.figures"
+  --object-store-memory 1000000000 --temp-dir "$work/ray" </dev/null
+timeout 120 java -cp "$jar:$work/peer" -Dray.address=127.0.0.1:6379 -Dray.node-ip=127.0.0.1 \
+  -Dray.job.code-search-path="$work/peer" RayCalls "$work/ray.figures"
 END
 }
 

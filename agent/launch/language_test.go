@@ -15,7 +15,7 @@ import (
 )
 
 // Further languages need nothing of the launcher but the interfaces of package language. These two
-// are as small as can be, and shaped like C++ and Java.
+// are as small as can be.
 
 // shell starts one program that loads libraries, as C++ does: it finds them in the code paths, has
 // a setting and a variable of its own, and gives its heap the size of the worker's memory.
@@ -58,7 +58,7 @@ func TestALanguageThatLoadsLibraries(t *testing.T) {
 	require.ErrorContains(t, err, "load shell5: there is no library in /nowhere")
 }
 
-// machine has processes that are slow to start and cannot fork, as Java does: its template has one
+// machine has processes that are slow to start and cannot fork: its template has one
 // started ahead and gives it an order.
 type machine struct{ python string }
 

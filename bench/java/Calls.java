@@ -13,11 +13,11 @@ import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /**
- * Empty calls and new instances, as medians. The argument is the file that RayCalls wrote, if it
+ * Empty calls and new instances. The argument is the file that RayCalls wrote, if it
  * has run.
  */
 public class Calls {
-  private static final int BATCH = 10_000;
+  private static final int BATCH = 1000;
   private static final Properties RAY = new Properties();
 
   public static int function() {
@@ -51,20 +51,22 @@ public class Calls {
 
     YR.get(instance.function(Allocations::begin).invoke());
     Allocations.begin();
-    for (int i = 0; i < 50; i++) {
+    for (int i = 0; i < 500; i++) {
       batch(method);
     }
-    System.out.println("the driver allocates " + Allocations.end(50 * BATCH));
+    System.out.println("the driver allocates " + Allocations.end(500 * BATCH));
     System.out.println(
-        "the worker allocates " + YR.get(instance.function(Allocations::end).invoke(50 * BATCH)));
+        "the worker allocates " + YR.get(instance.function(Allocations::end).invoke(500 * BATCH)));
     YR.Finalize();
   }
 
   private static void calls(String what, Callable<ObjectRef> call, double relayed)
       throws Exception {
-    double async = Timing.median(2, () -> batch(call)) / BATCH;
+    double async = Timing.mean(2, () -> batch(call)) / BATCH;
     report("async " + what, async, String.format("%.0f a second", 1e6 / async));
-    double sync = Timing.median(1, () -> YR.get(call.call()));
+    double released = Timing.mean(1, () -> batch(call).forEach(ObjectRef::release)) / BATCH;
+report("  with release()", released, String.format("%.0f a second", 1e6 / released));
+double sync = Timing.median(1, () -> YR.get(call.call()));
     report("sync " + what, sync, String.format("%.2f x the floor and a hop", sync / relayed));
   }
 
@@ -99,12 +101,12 @@ public class Calls {
     return Timing.median(times);
   }
 
-  private static void batch(Callable<ObjectRef> call) throws Exception {
+  private static List<ObjectRef> batch(Callable<ObjectRef> call) throws Exception {
     List<ObjectRef> results = new ArrayList<>(BATCH);
     for (int i = 0; i < BATCH; i++) {
       results.add(call.call());
     }
-    YR.get(results, -1);
+    YR.get(results, -1); return results;
   }
 
   private static void report(String name, double micros, String remark) {

@@ -28,8 +28,8 @@ public class RayCalls {
     function.call().get();
     method.call().get();
     Properties figures = new Properties();
-    figures.put("async function", "" + Timing.median(2, () -> batch(function)) / BATCH);
-    figures.put("async method", "" + Timing.median(2, () -> batch(method)) / BATCH);
+    figures.put("async function", "" + Timing.mean(2, () -> batch(function)) / BATCH);
+    figures.put("async method", "" + Timing.mean(2, () -> batch(method)) / BATCH);
     figures.put("sync function", "" + Timing.median(1, () -> function.call().get()));
     figures.put("sync method", "" + Timing.median(1, () -> method.call().get()));
     List<Double> starts = new ArrayList<>();

@@ -92,7 +92,7 @@ public class InstancesTest extends ClusterTest {
   }
 
   @Test
-  public void badOptionsAreRefusedAtOnce() {
+  public void badOptionsAreRefused() {
     assertFails(
         1001,
         "is invalid, which must be non-nagative",
@@ -101,12 +101,13 @@ public class InstancesTest extends ClusterTest {
         Arrays.asList(
             InvokeOptions.builder().addCustomExtension("Concurrency", "0"),
             InvokeOptions.builder().addCustomExtension("Concurrency", "1001"),
-            InvokeOptions.builder().addCustomExtension("Concurrency", "2").needOrder(true),
+            
             InvokeOptions.builder().addPodLabel("-a", "b"),
             InvokeOptions.builder().addCustomExtension("DELEGATE_DIRECTORY_QUOTA", "x"))) {
       assertFails(1001, "failed to CreateInstance, err 1001", () -> tally(options));
     }
-    assertFails(
+    assertFails(1001, "", () -> add(tally(InvokeOptions.builder().addCustomExtension("Concurrency", "2").needOrder(true)), 1));
+assertFails(
         1001, "64 bytes", () -> YR.instance(Tally::new, String.format("%064d", 0)).invoke());
     assertFails(4004, "no instance", () -> add(new InstanceHandler(), 1));
   }

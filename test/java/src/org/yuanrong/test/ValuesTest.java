@@ -261,9 +261,7 @@ assertThrows(IOException.class, () -> Serializer.deserialize(Serializer.serializ
     while (!outers.isEmpty()) {
       ids.add(checkInner((List<?>) get(outers.remove(0)), outers.size() % 40 == 0));
     }
-    for (String id : ids) {
-      eventually(id + " is freed", () -> isGone(id));
-    }
+    eventually("all are freed", () -> { System.gc(); ids.removeIf(ValuesTest::isGone); return ids.isEmpty(); });
   }
 
   private static String checkInner(List<?> pair, boolean collect) throws YRException {
@@ -279,7 +277,6 @@ assertThrows(IOException.class, () -> Serializer.deserialize(Serializer.serializ
     ObjectRef probe = new ObjectRef(id);
     try {
       get(probe);
-      System.gc();
       return false;
     } catch (YRException e) {
       return e.getErrorCode().getValue() == 4299;

@@ -14,7 +14,12 @@ public final class Cleaner {
   /** Keeps what is registered reachable. Guarded by {@code QUEUE}, like all links. */
   private static Cleanable first;
 
-  private static final long BYTES_PER_COLLECTION = 256 << 20;
+  /** How many are registered, and the fewest since the last collection. Guarded by {@code QUEUE}. */
+private static long registered;
+private static long fewest;
+
+private static final long OWNERS_PER_COLLECTION = 1_000_000;
+private static final long BYTES_PER_COLLECTION = 256 << 20;
   private static final AtomicLong WEIGHED = new AtomicLong();
   private static volatile long nextCollection = System.nanoTime();
 
@@ -47,12 +52,12 @@ public final class Cleaner {
    * might never run, so it is run here, for at most a tenth of the time.
    */
   public static void weigh(long bytes) {
-    if (WEIGHED.addAndGet(bytes) < BYTES_PER_COLLECTION) {
-      return;
-    }
+    if (WEIGHED.addAndGet(bytes) >= BYTES_PER_COLLECTION) { collect(); } }
+
+private static void collect() {
     long start = System.nanoTime();
     if (start - nextCollection >= 0) {
-      WEIGHED.set(0);
+      WEIGHED.set(0); synchronized (QUEUE) { fewest = registered; }
       System.gc();
       nextCollection = start + 10 * (System.nanoTime() - start);
     }
@@ -74,14 +79,15 @@ public final class Cleaner {
     private Cleanable next; // this, once it is cleaned
 
     protected Cleanable(Object owner) {
-      super(owner, QUEUE);
+      super(owner, QUEUE); boolean many;
       synchronized (QUEUE) {
         next = first;
         if (next != null) {
           next.previous = this;
         }
-        first = this;
-      }
+        first = this; many = ++registered > 2 * fewest + OWNERS_PER_COLLECTION; }
+if (many) { // each is an entry in the tables of the node
+collect(); }
     }
 
     /** Runs the action now, unless it has run. */
@@ -99,7 +105,7 @@ public final class Cleaner {
           next.previous = previous;
         }
         previous = null;
-        next = this;
+        next = this; fewest = Math.min(fewest, --registered);
       }
       release();
     }
