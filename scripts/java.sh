@@ -83,7 +83,8 @@ jars() {
 documentation() {
   jar cf "$sdk-sources.jar" -C "$source" .
   rm -rf "$out/expanded" "$out/javadoc"
-  java "${brief[@]}" -jar "$out"/lib/provided/lombok-*.jar delombok -q "$source" -d "$out/expanded" -c "$out/lib/unpacked" -f pretty
+  java "${brief[@]}" -jar "$out"/lib/provided/lombok-*.jar delombok -q "$source" -d "$out/expanded" -f pretty \
+    -c "$out/lib/unpacked:$(echo "$out"/lib/provided/lombok-*.jar)"
   javadoc "${brief[@]/#/-J}" -quiet -Xdoclint:all,-missing -cp "$out/lib/compile/*:$out/lib/provided/*" -sourcepath "$out/expanded" \
     -subpackages org.yuanrong -exclude org.yuanrong.jni:org.yuanrong.runtime.server -d "$out/javadoc"
   jar cf "$sdk-javadoc.jar" -C "$out/javadoc" .

@@ -12,10 +12,7 @@ import org.yuanrong.api.YR;
 import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.runtime.client.ObjectRef;
 
-/**
- * Empty calls and new instances. The argument is the file that RayCalls wrote, if it
- * has run.
- */
+/** Empty calls and new instances. The argument is the file that RayCalls wrote, if it has run. */
 public class Calls {
   private static final int BATCH = 1000;
   private static final Properties RAY = new Properties();
@@ -65,8 +62,8 @@ public class Calls {
     double async = Timing.mean(2, () -> batch(call)) / BATCH;
     report("async " + what, async, String.format("%.0f a second", 1e6 / async));
     double released = Timing.mean(1, () -> batch(call).forEach(ObjectRef::release)) / BATCH;
-report("  with release()", released, String.format("%.0f a second", 1e6 / released));
-double sync = Timing.median(1, () -> YR.get(call.call()));
+    report("  with release()", released, String.format("%.0f a second", 1e6 / released));
+    double sync = Timing.median(1, () -> YR.get(call.call()));
     report("sync " + what, sync, String.format("%.2f x the floor and a hop", sync / relayed));
   }
 
@@ -106,7 +103,8 @@ double sync = Timing.median(1, () -> YR.get(call.call()));
     for (int i = 0; i < BATCH; i++) {
       results.add(call.call());
     }
-    YR.get(results, -1); return results;
+    YR.get(results, -1);
+    return results;
   }
 
   private static void report(String name, double micros, String remark) {

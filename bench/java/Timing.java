@@ -16,12 +16,16 @@ final class Timing {
    * Repeats the work for so long to warm up, as long again to measure, and returns its median in
    * microseconds.
    */
-  static double median(int seconds, Work work) throws Exception { return median(repeat(seconds, work)); }
+  static double median(int seconds, Work work) throws Exception {
+    return median(repeat(seconds, work));
+  }
 
-/** The same with the mean, for rates: the collector's pauses count. */
-static double mean(int seconds, Work work) throws Exception { return repeat(seconds, work).stream().mapToDouble(time -> time).average().orElseThrow(); }
+  /** The same with the mean, for rates: the collector's pauses count. */
+  static double mean(int seconds, Work work) throws Exception {
+    return repeat(seconds, work).stream().mapToDouble(time -> time).average().orElseThrow();
+  }
 
-private static List<Double> repeat(int seconds, Work work) throws Exception {
+  private static List<Double> repeat(int seconds, Work work) throws Exception {
     List<Double> times = new ArrayList<>();
     for (int round = 0; round < 2; round++) {
       times.clear();

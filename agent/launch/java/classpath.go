@@ -22,9 +22,9 @@ func userClassPath(spec *language.Spec, paths []string) (entries []string) {
 	_, javaDriver := spec.Env[sdkVariable]
 	for _, path := range paths {
 		deep := javaDriver || slices.Contains(spec.CodePaths, path) || !slices.Contains(spec.JobPaths, path)
-		_ = fs.WalkDir(os.DirFS(path), ".", func(name string, d fs.DirEntry, err error) error {
+		_ = fs.WalkDir(os.DirFS(path), ".", func(name string, d fs.DirEntry, _ error) error {
 			switch {
-			case err != nil: // a jar, or nothing: a class that is not found names all entries
+			case d == nil: // a jar, or nothing: a class that is not found names all entries
 			case d.IsDir() && name != "." && !deep:
 				return fs.SkipDir
 			case !d.IsDir() && strings.HasSuffix(name, ".jar"):

@@ -34,7 +34,7 @@ func newMachine(t *testing.T) *machine {
 func (m *machine) file(name string, entries ...string) string {
 	path := filepath.Join(m.root, name)
 	require.NoError(m.t, os.MkdirAll(filepath.Dir(path), 0o700))
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o700)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o700) //nolint:gosec // it may stand for a command
 	require.NoError(m.t, err)
 	defer f.Close()
 	jar := zip.NewWriter(f)

@@ -101,13 +101,19 @@ public class InstancesTest extends ClusterTest {
         Arrays.asList(
             InvokeOptions.builder().addCustomExtension("Concurrency", "0"),
             InvokeOptions.builder().addCustomExtension("Concurrency", "1001"),
-            
             InvokeOptions.builder().addPodLabel("-a", "b"),
             InvokeOptions.builder().addCustomExtension("DELEGATE_DIRECTORY_QUOTA", "x"))) {
       assertFails(1001, "failed to CreateInstance, err 1001", () -> tally(options));
     }
-    assertFails(1001, "", () -> add(tally(InvokeOptions.builder().addCustomExtension("Concurrency", "2").needOrder(true)), 1));
-assertFails(
+    assertFails(
+        1001,
+        "",
+        () ->
+            add(
+                tally(
+                    InvokeOptions.builder().addCustomExtension("Concurrency", "2").needOrder(true)),
+                1));
+    assertFails(
         1001, "64 bytes", () -> YR.instance(Tally::new, String.format("%064d", 0)).invoke());
     assertFails(4004, "no instance", () -> add(new InstanceHandler(), 1));
   }
@@ -185,7 +191,7 @@ assertFails(
       Object pid = pid(tally);
       end.apply(tally);
       awaitEnd(pid);
-      assertTrue("way " + ways.indexOf(end), new File(birth + ".ended.77").exists());
+      assertEquals("way " + ways.indexOf(end), 77, YR.kv().read((String) birth, PATIENCE, int.class));
     }
   }
 

@@ -1,5 +1,7 @@
 package org.yuanrong.test;
 
+import org.yuanrong.ExistenceOpt;
+
 import java.io.File;
 import java.io.IOException;
 import java.util.UUID;
@@ -7,8 +9,7 @@ import org.yuanrong.api.YR;
 import org.yuanrong.exception.YRException;
 
 /**
- * The instance of most tests. Its hooks leave files in the working directory, which workers have
- * from their driver.
+ * The instance of most tests. Its shutdown hook writes a key.
  */
 public class Tally {
   private String birth = UUID.randomUUID().toString();
@@ -41,7 +42,7 @@ public class Tally {
   }
 
   public void yrShutdown(int graceSec) throws Exception {
-    new File(birth + ".ended." + YR.get(YR.put(graceSec))).createNewFile();
+    YR.kv().write(birth, graceSec, ExistenceOpt.NONE);
   }
 
   public static int twice(int n) {

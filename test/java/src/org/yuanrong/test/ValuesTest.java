@@ -134,8 +134,10 @@ public class ValuesTest extends ClusterTest {
     BigInteger largest = BigInteger.ONE.shiftLeft(64).subtract(BigInteger.ONE);
     assertEquals(largest, get(YR.function(ValuesTest::echo).invoke(largest)));
     assertFails(3003, "expected int, got int", YR.function(Tally::twice).invoke(YR.put(1L << 40)));
-assertFails(3003, "expected int, got float", YR.function(Tally::twice).invoke(YR.put(1.5)));
-assertThrows(IOException.class, () -> Serializer.deserialize(Serializer.serialize(Arrays.asList(largest)), long[].class));
+    assertFails(3003, "expected int, got float", YR.function(Tally::twice).invoke(YR.put(1.5)));
+    assertThrows(
+        IOException.class,
+        () -> Serializer.deserialize(Serializer.serialize(Arrays.asList(largest)), long[].class));
   }
 
   @Test
@@ -261,7 +263,13 @@ assertThrows(IOException.class, () -> Serializer.deserialize(Serializer.serializ
     while (!outers.isEmpty()) {
       ids.add(checkInner((List<?>) get(outers.remove(0)), outers.size() % 40 == 0));
     }
-    eventually("all are freed", () -> { System.gc(); ids.removeIf(ValuesTest::isGone); return ids.isEmpty(); });
+    eventually(
+        "all are freed",
+        () -> {
+          System.gc();
+          ids.removeIf(ValuesTest::isGone);
+          return ids.isEmpty();
+        });
   }
 
   private static String checkInner(List<?> pair, boolean collect) throws YRException {

@@ -88,8 +88,12 @@ public final class Callee {
     Settings settings = settings(session, given).add("ordered", isOrdered(given));
     try (Encoder encoder = Encoder.open(session)) {
       if (given.getRecoverRetryTimes() < 0) { // programs search for this spelling
-throw Errors.invalid("recoverRetryTimes " + given.getRecoverRetryTimes() + " is invalid, which must be non-nagative"); }
-return session
+        throw Errors.invalid(
+            "recoverRetryTimes "
+                + given.getRecoverRetryTimes()
+                + " is invalid, which must be non-nagative");
+      }
+      return session
           .instances()
           .create(
               settings,

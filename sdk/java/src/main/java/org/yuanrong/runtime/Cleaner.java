@@ -14,12 +14,15 @@ public final class Cleaner {
   /** Keeps what is registered reachable. Guarded by {@code QUEUE}, like all links. */
   private static Cleanable first;
 
-  /** How many are registered, and the fewest since the last collection. Guarded by {@code QUEUE}. */
-private static long registered;
-private static long fewest;
+  /**
+   * How many are registered, and the fewest since the last collection. Guarded by {@code QUEUE}.
+   */
+  private static long registered;
 
-private static final long OWNERS_PER_COLLECTION = 1_000_000;
-private static final long BYTES_PER_COLLECTION = 256 << 20;
+  private static long fewest;
+
+  private static final long OWNERS_PER_COLLECTION = 1_000_000;
+  private static final long BYTES_PER_COLLECTION = 256 << 20;
   private static final AtomicLong WEIGHED = new AtomicLong();
   private static volatile long nextCollection = System.nanoTime();
 
@@ -52,12 +55,18 @@ private static final long BYTES_PER_COLLECTION = 256 << 20;
    * might never run, so it is run here, for at most a tenth of the time.
    */
   public static void weigh(long bytes) {
-    if (WEIGHED.addAndGet(bytes) >= BYTES_PER_COLLECTION) { collect(); } }
+    if (WEIGHED.addAndGet(bytes) >= BYTES_PER_COLLECTION) {
+      collect();
+    }
+  }
 
-private static void collect() {
+  private static void collect() {
     long start = System.nanoTime();
     if (start - nextCollection >= 0) {
-      WEIGHED.set(0); synchronized (QUEUE) { fewest = registered; }
+      WEIGHED.set(0);
+      synchronized (QUEUE) {
+        fewest = registered;
+      }
       System.gc();
       nextCollection = start + 10 * (System.nanoTime() - start);
     }
@@ -79,15 +88,19 @@ private static void collect() {
     private Cleanable next; // this, once it is cleaned
 
     protected Cleanable(Object owner) {
-      super(owner, QUEUE); boolean many;
+      super(owner, QUEUE);
+      boolean many;
       synchronized (QUEUE) {
         next = first;
         if (next != null) {
           next.previous = this;
         }
-        first = this; many = ++registered > 2 * fewest + OWNERS_PER_COLLECTION; }
-if (many) { // each is an entry in the tables of the node
-collect(); }
+        first = this;
+        many = ++registered > 2 * fewest + OWNERS_PER_COLLECTION;
+      }
+      if (many) { // each is an entry in the tables of the node
+        collect();
+      }
     }
 
     /** Runs the action now, unless it has run. */
@@ -105,7 +118,8 @@ collect(); }
           next.previous = previous;
         }
         previous = null;
-        next = this; fewest = Math.min(fewest, --registered);
+        next = this;
+        fewest = Math.min(fewest, --registered);
       }
       release();
     }

@@ -134,9 +134,8 @@ public final class ObjectStore {
           ? timedOut(ref, timeoutSec)
           : ofGet(e);
     } finally {
-      ref
-          .isReleased(); // a volatile read: until here the collector leaves the object, and those
-                         // inside it
+      ref.isReleased(); // a volatile read: until here the collector leaves the object, and those
+      // inside it
     }
   }
 

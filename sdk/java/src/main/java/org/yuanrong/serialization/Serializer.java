@@ -1,9 +1,8 @@
 package org.yuanrong.serialization;
 
-import com.fasterxml.jackson.core.JsonParser;
-
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
 import com.fasterxml.jackson.annotation.PropertyAccessor;
+import com.fasterxml.jackson.core.JsonParser;
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.module.SimpleModule;
@@ -50,7 +49,8 @@ public class Serializer {
   }
 
   static Object read(byte[] bytes, int offset, int size, Type type) throws IOException {
-    try (JsonParser parser = new ExactNumbers(MAPPER.createParser(bytes, offset, size))) { return MAPPER.readValue(parser, MAPPER.constructType(type));
+    try (JsonParser parser = new ExactNumbers(MAPPER.createParser(bytes, offset, size))) {
+      return MAPPER.readValue(parser, MAPPER.constructType(type));
     } catch (RuntimeException e) { // how the MessagePack parser reports bad input
       throw new IOException(e.toString(), e);
     }

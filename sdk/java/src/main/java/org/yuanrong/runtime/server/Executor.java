@@ -69,7 +69,8 @@ final class Executor extends Thread {
 
   private Object call(long task) throws ReflectiveOperationException, IOException, YRException {
     try {
-      name.limit(Tasks.read(task, name.array(), arguments));
+      name.put(0, Tasks.FUNCTION); // for constructs(), if the name cannot be read
+name.limit(Tasks.read(task, name.array(), arguments));
       if (constructs()) {
         if (!worker.instance.restore()) {
           worker.instance.begin(worker.routine(name).run(task, arguments));
