@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import secrets
 import shutil
 import subprocess
 import tempfile
@@ -42,7 +43,11 @@ def node() -> Iterator[Node]:
     subprocess.run([ROOT / "scripts" / "java.sh", "build-tests"], check=True)
     home = Path(tempfile.mkdtemp(prefix="yr-java-"))  # short enough for a socket
     env = {name: value for name, value in os.environ.items() if not name.startswith("YR")}
-    env |= {"YR_MASTER_INFO_PATH": str(home / "yr_current_master_info"), "PATH": f"{YR.parent}:{env['PATH']}", "LC_ALL": "C.UTF-8"}
+    env |= {
+        "YR_MASTER_INFO_PATH": str(home / "yr_current_master_info"),
+        "PATH": f"{YR.parent}:{env['PATH']}",
+        "LC_ALL": "C.UTF-8",
+    }
     paths = {"java": BUILD / "tests", "one": home / "one", "two": home / "two"}
     functions = {name: {"runtime": "java1.8", "codePath": str(path)} for name, path in paths.items()}
     (home / "services.yaml").write_text(json.dumps([{"service": "test", "kind": "yrlib", "functions": functions}]))
@@ -55,6 +60,8 @@ def node() -> Iterator[Node]:
         "function_agent.env.INIT_LABELS": json.dumps({"zone": "a"}),
     }
     options = [word for name, value in settings.items() for word in ("-s", f"{name}={json.dumps(value)}")]
+    env["CLUSTER_TOKEN"] = secrets.token_hex(16)
+    options += ["--token", env["CLUSTER_TOKEN"]]
     started = Node(home, env)
     started.run(YR, "start", "--master", "--log-dir-prefix", home, "-p", home / "services.yaml", *options)
     yield started

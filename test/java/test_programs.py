@@ -46,7 +46,9 @@ def test_a_program_needs_only_the_binary(node, examples):
 
 def test_a_killed_driver_leaves_no_worker(node):
     command = node.java("org.yuanrong.test.Tally")
-    with subprocess.Popen(command, env=node.env, cwd=node.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as driver:
+    with subprocess.Popen(
+        command, env=node.env, cwd=node.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as driver:
         worker = os.pidfd_open(int(driver.stdout.readline()))
         driver.kill()
     ended, _, _ = select.select([worker], [], [], 120)

@@ -5,7 +5,6 @@ import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
-import java.io.File;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -191,7 +190,8 @@ public class InstancesTest extends ClusterTest {
       Object pid = pid(tally);
       end.apply(tally);
       awaitEnd(pid);
-      assertEquals("way " + ways.indexOf(end), 77, YR.kv().read((String) birth, PATIENCE, int.class));
+      assertEquals(
+          "way " + ways.indexOf(end), 77, YR.kv().read((String) birth, PATIENCE, int.class));
     }
   }
 

@@ -1,10 +1,12 @@
 package org.yuanrong.test;
 
 import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
 import java.io.File;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Paths;
 import java.util.Arrays;
@@ -68,6 +70,18 @@ public class SessionsTest extends ClusterTest {
     YR.init(config);
     assertFails(4006, "Not support exit out of cluster", YR::exit);
     assertFails(1015, "invalid function", YR.function(CppFunction.of("Add")).invoke(1));
+  }
+
+  @Test
+  public void anAddressWithASchemeIsReachedOverTcp() throws Exception {
+    Config.Builder remote = addressed().serverAddress("http://127.0.0.1").dataSystemAddress("");
+    assertThrows(YRException.class, () -> YR.init(remote.iamAuthToken("wrong").build()));
+    Config config = remote.iamAuthToken(System.getenv("CLUSTER_TOKEN")).build();
+    YR.init(config);
+    assertFalse(config.isInCluster());
+    assertEquals("127.0.0.1", config.getDataSystemAddress());
+    ByteBuffer sent = ByteBuffer.allocateDirect(2 << 20).putLong(1 << 20, 42);
+    assertEquals(sent, get(YR.function(ValuesTest::same).invoke(sent, true)));
   }
 
   @Test

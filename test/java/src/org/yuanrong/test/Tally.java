@@ -1,16 +1,13 @@
 package org.yuanrong.test;
 
-import org.yuanrong.ExistenceOpt;
-
 import java.io.File;
 import java.io.IOException;
 import java.util.UUID;
+import org.yuanrong.ExistenceOpt;
 import org.yuanrong.api.YR;
 import org.yuanrong.exception.YRException;
 
-/**
- * The instance of most tests. Its shutdown hook writes a key.
- */
+/** The instance of most tests. Its shutdown hook writes a key. */
 public class Tally {
   private String birth = UUID.randomUUID().toString();
   private int total;

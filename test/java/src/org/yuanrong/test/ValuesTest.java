@@ -25,6 +25,7 @@ import org.junit.Test;
 import org.yuanrong.CreateParam;
 import org.yuanrong.api.InvokeArg;
 import org.yuanrong.api.YR;
+import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.function.JavaFunction;
 import org.yuanrong.function.YRFunc0;
@@ -254,9 +255,10 @@ public class ValuesTest extends ClusterTest {
 
   @Test
   public void referencesAreCollectedInAnyOrder() throws Exception {
+    InstanceHandler tally = YR.instance(Tally::new).invoke();
     List<ObjectRef> outers = new ArrayList<>();
     for (int i = 0; i < 200; i++) {
-      outers.add(YR.put(Arrays.asList(i, YR.function(Tally::twice).invoke(i))));
+      outers.add(YR.put(Arrays.asList(i, tally.function(Tally::twice).invoke(i))));
     }
     Collections.shuffle(outers, new Random(1));
     List<String> ids = new ArrayList<>();

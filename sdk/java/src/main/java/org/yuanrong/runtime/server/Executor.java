@@ -70,7 +70,7 @@ final class Executor extends Thread {
   private Object call(long task) throws ReflectiveOperationException, IOException, YRException {
     try {
       name.put(0, Tasks.FUNCTION); // for constructs(), if the name cannot be read
-name.limit(Tasks.read(task, name.array(), arguments));
+      name.limit(Tasks.read(task, name.array(), arguments));
       if (constructs()) {
         if (!worker.instance.restore()) {
           worker.instance.begin(worker.routine(name).run(task, arguments));
