@@ -17,6 +17,15 @@ final class Timing {
    * microseconds.
    */
   static double median(int seconds, Work work) throws Exception {
+    return median(repeat(seconds, work));
+  }
+
+  /** The same with the mean, for rates: the collector's pauses count. */
+  static double mean(int seconds, Work work) throws Exception {
+    return repeat(seconds, work).stream().mapToDouble(time -> time).average().orElseThrow();
+  }
+
+  private static List<Double> repeat(int seconds, Work work) throws Exception {
     List<Double> times = new ArrayList<>();
     for (int round = 0; round < 2; round++) {
       times.clear();
@@ -24,7 +33,7 @@ final class Timing {
         times.add(once(work));
       }
     }
-    return median(times);
+    return times;
   }
 
   static double median(List<Double> times) {

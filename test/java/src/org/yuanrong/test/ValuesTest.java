@@ -25,6 +25,7 @@ import org.junit.Test;
 import org.yuanrong.CreateParam;
 import org.yuanrong.api.InvokeArg;
 import org.yuanrong.api.YR;
+import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.function.JavaFunction;
 import org.yuanrong.function.YRFunc0;
@@ -134,8 +135,10 @@ public class ValuesTest extends ClusterTest {
     BigInteger largest = BigInteger.ONE.shiftLeft(64).subtract(BigInteger.ONE);
     assertEquals(largest, get(YR.function(ValuesTest::echo).invoke(largest)));
     assertFails(3003, "expected int, got int", YR.function(Tally::twice).invoke(YR.put(1L << 40)));
-assertFails(3003, "expected int, got float", YR.function(Tally::twice).invoke(YR.put(1.5)));
-assertThrows(IOException.class, () -> Serializer.deserialize(Serializer.serialize(Arrays.asList(largest)), long[].class));
+    assertFails(3003, "expected int, got float", YR.function(Tally::twice).invoke(YR.put(1.5)));
+    assertThrows(
+        IOException.class,
+        () -> Serializer.deserialize(Serializer.serialize(Arrays.asList(largest)), long[].class));
   }
 
   @Test
@@ -252,18 +255,23 @@ assertThrows(IOException.class, () -> Serializer.deserialize(Serializer.serializ
 
   @Test
   public void referencesAreCollectedInAnyOrder() throws Exception {
+    InstanceHandler tally = YR.instance(Tally::new).invoke();
     List<ObjectRef> outers = new ArrayList<>();
     for (int i = 0; i < 200; i++) {
-      outers.add(YR.put(Arrays.asList(i, YR.function(Tally::twice).invoke(i))));
+      outers.add(YR.put(Arrays.asList(i, tally.function(Tally::twice).invoke(i))));
     }
     Collections.shuffle(outers, new Random(1));
     List<String> ids = new ArrayList<>();
     while (!outers.isEmpty()) {
       ids.add(checkInner((List<?>) get(outers.remove(0)), outers.size() % 40 == 0));
     }
-    for (String id : ids) {
-      eventually(id + " is freed", () -> isGone(id));
-    }
+    eventually(
+        "all are freed",
+        () -> {
+          System.gc();
+          ids.removeIf(ValuesTest::isGone);
+          return ids.isEmpty();
+        });
   }
 
   private static String checkInner(List<?> pair, boolean collect) throws YRException {
@@ -279,7 +287,6 @@ assertThrows(IOException.class, () -> Serializer.deserialize(Serializer.serializ
     ObjectRef probe = new ObjectRef(id);
     try {
       get(probe);
-      System.gc();
       return false;
     } catch (YRException e) {
       return e.getErrorCode().getValue() == 4299;

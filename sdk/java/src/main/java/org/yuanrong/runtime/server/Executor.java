@@ -69,6 +69,7 @@ final class Executor extends Thread {
 
   private Object call(long task) throws ReflectiveOperationException, IOException, YRException {
     try {
+      name.put(0, Tasks.FUNCTION); // for constructs(), if the name cannot be read
       name.limit(Tasks.read(task, name.array(), arguments));
       if (constructs()) {
         if (!worker.instance.restore()) {
