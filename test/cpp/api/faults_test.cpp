@@ -30,7 +30,10 @@ YR_INVOKE(Misbehave, Deadlock)
 TEST_F(Cluster, ACrashNamesItsCauseAndTheLastOutput) {
     const auto crash = [](const std::string &how) { Remote(Misbehave, how); };
     EXPECT_YR_ERROR(crash("segfault"), 2002, "SIGSEGV", "about to segfault", "calls9Misbehave");
-    EXPECT_YR_ERROR(crash("overflow"), 2002, "SIGSEGV", "Descend");
+    
+#ifndef __SANITIZE_THREAD__  // its own record of the stack overflows first
+EXPECT_YR_ERROR(crash("overflow"), 2002, "SIGSEGV", "Descend");
+#endif
     EXPECT_YR_ERROR(crash("abort"), 2002, "SIGABRT", "about to abort");
     EXPECT_YR_ERROR(crash("exit"), 1007, "exit code 3", "about to exit");
     EXPECT_YR_ERROR(crash("throw in a thread"), 2002, "SIGABRT", "not today");
