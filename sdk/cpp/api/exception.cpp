@@ -38,6 +38,19 @@ Exception Exception::RegisterFunctionException(const std::string &funcName) {
 
 namespace internal {
 
+namespace {
+
+// The node's advice names options as Python spells them.
+std::string WithOurOptions(std::string text) {
+    for (auto [theirs, ours] : {std::pair<std::string_view, const char *>{"set retry_times", "set retryTimes"},
+                                {"set recover_retry_times", "set recoverRetryTimes"}}) {
+        if (const size_t at = text.rfind(theirs); at != text.npos) text.replace(at, theirs.size(), ours);
+    }
+    return text;
+}
+
+}  // namespace
+
 // The node has one code for a process that ended; this interface tells the causes apart.
 Exception Translate(yr_code code, const std::string &text) {
     switch (code) {
@@ -45,8 +58,8 @@ Exception Translate(yr_code code, const std::string &text) {
         case ERR_INSTANCE_EXITED:
             if (Contains(text, "of its group has ended"))
                 return {kGroupExit, CORE_, "instance occurs fatal error: " + text};
-            if (Contains(text, "(killed by SIG")) return {ERR_USER_FUNCTION_EXCEPTION, CORE_, text};
-            return {Contains(text, "(exit code ") ? ERR_INSTANCE_EXITED : code, CORE_, text};
+            if (Contains(text, "(killed by SIG")) return {ERR_USER_FUNCTION_EXCEPTION, CORE_, WithOurOptions(text)};
+            return {Contains(text, "(exit code ") ? ERR_INSTANCE_EXITED : code, CORE_, WithOurOptions(text)};
         case YR_INTERNAL:  // programs look for a cancellation at the start of the message
             if (const size_t at = text.find("invalid get obj"); at != text.npos) return {code, text.substr(at)};
             break;

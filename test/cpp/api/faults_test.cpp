@@ -25,16 +25,18 @@ int Deadlock(std::string path) {
     return 0;
 }
 
-YR_INVOKE(Misbehave, Deadlock)
+int NestedDeadlock(std::string path) { return Remote(Deadlock, path); }
+
+YR_INVOKE(Misbehave, Deadlock, NestedDeadlock)
 
 TEST_F(Cluster, ACrashNamesItsCauseAndTheLastOutput) {
     const auto crash = [](const std::string &how) { Remote(Misbehave, how); };
     EXPECT_YR_ERROR(crash("segfault"), 2002, "SIGSEGV", "about to segfault", "calls9Misbehave");
-    
+
 #ifndef __SANITIZE_THREAD__  // its own record of the stack overflows first
-EXPECT_YR_ERROR(crash("overflow"), 2002, "SIGSEGV", "Descend");
+    EXPECT_YR_ERROR(crash("overflow"), 2002, "SIGSEGV", "Descend");
 #endif
-    EXPECT_YR_ERROR(crash("abort"), 2002, "SIGABRT", "about to abort");
+    EXPECT_YR_ERROR(crash("abort"), 2002, "SIGABRT", "about to abort", "set retryTimes");
     EXPECT_YR_ERROR(crash("exit"), 1007, "exit code 3", "about to exit");
     EXPECT_YR_ERROR(crash("throw in a thread"), 2002, "SIGABRT", "not today");
     EXPECT_YR_ERROR(crash("nest"), 2002, "user's function: ErrCode: 2002", "SIGABRT");
@@ -63,10 +65,10 @@ TEST_F(Cluster, ADeadlockEndsByTimeoutCancelTerminateOrFinalize) {
         return pid;
     };
     const auto timed = YR::Function(Deadlock).Options({.timeout = 1}).Invoke(Here("timed"));
-    const auto cancelled = YR::Function(Deadlock).Invoke(Here("cancelled"));
+    const auto cancelled = YR::Function(NestedDeadlock).Invoke(Here("cancelled"));
     const auto left = YR::Function(Deadlock).Invoke(Here("left"));
     const int pids[] = {stuck("cancelled"), stuck("left")};
-    YR::Cancel(cancelled);
+    YR::Cancel(cancelled, true, true);
     EXPECT_TRUE(Ends(pids[0]));
 
     const auto tally = NewTally(0);

@@ -117,6 +117,7 @@ struct Agent {
         Ask(NewTally(0, {}, name), &Tally::Add, 1);
         return Ask(YR::GetInstance<Tally>(name), &Tally::Add, 1);
     }
+    TallyHandle Find(std::string name) { return YR::GetInstance<Tally>(name); }
     int Hire(int count) {
         team = NewTally(0, {.instanceRange = {count, count}});
         YR::SaveState();
@@ -136,6 +137,7 @@ struct Agent {
     YR_STATE(tally, team)
 };
 YR_INVOKE(Agent::New, &Agent::Swap, &Agent::Add, &Agent::AddByName, &Agent::Hire, &Agent::AddToTeam, &Agent::Dismiss)
+YR_INVOKE(&Agent::Find)
 
 TEST_F(Cluster, HandlesTravel) {
     const auto agent = YR::Instance(Agent::New).Invoke();
@@ -162,6 +164,8 @@ TEST_F(Cluster, ANameMeansOneInstance) {
     EXPECT_EQ(Ask(agent, &Agent::Add, 1), 8);
     EXPECT_EQ(Ask(YR::Instance(Tally::New, "the-one", "other").Invoke(0), &Tally::Add, 1), 1);
 
+    EXPECT_YR_ERROR(Ask(YR::Instance(Agent::New, "self").Invoke(), &Agent::Find, std::string("self")), 2002,
+                    "ErrCode: 1001");
     EXPECT_YR_ERROR(YR::GetInstance<Tally>("nobody", "", 0), 4005,
                     "get instance timeout, instance id: my-space-nobody");
     EXPECT_YR_ERROR(YR::GetInstance<Tally>(""), 1001, "name should not be empty");

@@ -57,6 +57,15 @@ TEST_F(Cluster, TheNodeIsFoundByItsAddress) {
     const std::string server = Remote(EnvOf, std::string("YR_SERVER_ADDRESS"));
     Restart({.serverAddr = server, .dataSystemAddr = Remote(EnvOf, std::string("YR_DS_ADDRESS"))});
     EXPECT_EQ(Remote(EnvOf, std::string("YR_SERVER_ADDRESS")), server);
+
+    // As from another machine: over TCP, with the cluster's token.
+    YR::Finalize();
+    std::string token;
+    std::ifstream(fs::path(EnvOf("YR_MASTER_INFO_PATH")).replace_filename("data/token")) >> token;
+    setenv("YR_JWT_TOKEN", token.c_str(), 1);
+    YR::Init({.serverAddr = server, .inCluster = false});
+    const std::string large(1 << 20, 'x');
+    EXPECT_TRUE(Remote(Mirror, large) == large);
 }
 
 TEST(Life, FlagsCountBeforeTheConfig) {
