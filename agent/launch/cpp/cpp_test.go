@@ -18,7 +18,7 @@ func executable(t *testing.T, elements ...string) string {
 	t.Helper()
 	path := filepath.Join(elements...)
 	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
-	require.NoError(t, os.WriteFile(path, nil, 0o700))
+	require.NoError(t, os.WriteFile(path, nil, 0o700)) //nolint:gosec // it must be executable
 	return path
 }
 
