@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Calls, instances and objects from C++, beside the machine's floors and Ray's C++ API; then the scripts in bench/cpp.
 #
-#   bench/cpp.sh [build] [yr] [ray] [report] [more]      all of them by default; YR_ROUNDS=3
+#   bench/cpp.sh [build] [yr] [ray] [report] [profile] [more]      all of them by default; YR_ROUNDS=3
 #
 # Ray is installed in build/venv-ray on the first run. The whole needs 5 GiB of memory.
 set -euo pipefail
@@ -33,16 +33,30 @@ build() {
   both ray "${ray[0]}/include" "${ray[0]}/lib/libray_api.so" -D_GLIBCXX_USE_CXX11_ABI=0
 }
 
-on_yr() (
-  export YR_MASTER_INFO_PATH=$scratch/yr/yr_current_master_info
+# with_node FUNCTION
+with_node() (
+  export YR_LOG_PATH=$scratch YR_MASTER_INFO_PATH=$scratch/yr/yr_current_master_info
   unset YR_SERVER_ADDRESS YR_MASTER_INFO
   "$yr" start --master --log-dir-prefix "$scratch/yr" -s 'values.host_ip="127.0.0.1"' -s values.shared_memory_num=4096 >/dev/null
   trap '"$yr" stop --log-dir-prefix "$scratch/yr" >/dev/null' EXIT
+  "$1"
+)
+
+on_yr() {
   for _ in $rounds; do
     "$out/floor" >&3
     "$out/on_yr" --codePath="$out/yr"
   done 3>"$out/floor.tsv" >"$out/yr.tsv"
-)
+}
+
+# Where the node's time goes while one driver calls as fast as it can.
+profile() {
+  "$out/on_yr" --codePath="$out/yr" flood &
+  sleep 1
+  curl -sf --unix-socket "$scratch/yr/latest/run/api.sock" 'http://yr/debug/pprof/profile?seconds=5' -o "$out/node.pprof"
+  wait $!
+  go tool pprof -top -cum -nodecount=25 "$out/node.pprof"
+}
 
 # All of Ray's processes end with the first of their namespace.
 on_ray() {
@@ -60,11 +74,12 @@ END
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 shopt -s nullglob
-(($#)) || set -- build yr ray report more
+(($#)) || set -- build yr ray report profile more
 for step; do
   case $step in
   build) build ;;
-  yr) on_yr ;;
+  yr) with_node on_yr ;;
+  profile) with_node profile ;;
   ray) on_ray 2>"$out/ray.log" || echo "Ray did not run to its end; see $out/ray.log" >&2 ;;
   report) python3 bench/cpp/report.py "$out" ;;
   more) for script in bench/cpp/*.sh; do "$script"; done ;;

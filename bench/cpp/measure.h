@@ -46,7 +46,7 @@ double Median(
 // is sent in batches does.
 template <typename Run>
 double MedianOfSize(size_t size, Run run) {
-    const size_t repeats = std::clamp<size_t>((64 << 20) / size, 1, 2000);
+    const size_t repeats = size >= 64 << 20 ? 1 : std::clamp(20e3 / Median(0, run), 1.0, 2000.0);
     return Median(0.2,
                   [&] {
                       for (size_t i = 0; i < repeats; i++) run();

@@ -1,4 +1,4 @@
-// The workloads through yr's C++ API. An argument "calls" or "objects" runs only those.
+// The workloads through yr's C++ API. With a last argument "flood" it only makes calls, for 7 s.
 #include "measure.h"
 #include "yr/yr.h"
 
@@ -42,12 +42,19 @@ static void Buffers() {
 
 int main(int argc, char **argv) {
     YR::Init(YR::Config{}, argc, argv);
-    const std::string only = argv[argc - 1];
-    if (only != "objects") {
+    if (argv[argc - 1] == std::string("flood")) {
+        const double began = Now();
+        double calls = 0;
+        for (; Now() < began + 7; calls += 100'000) {
+            std::vector<YR::ObjectRef<int>> refs(100'000);
+            std::generate(refs.begin(), refs.end(), [] { return Yr::Call(); });
+            YR::Get(refs);
+        }
+        Report("function calls", calls / (Now() - began), "/s");
+        Report("processor time of the driver for each", std::clock() * 1e6 / CLOCKS_PER_SEC / calls, "us");
+    } else {
         Report("round trip to the node", Median(0.5, [] { Expect(!YR::KV().Exist({"none"})[0]); }), "us");
         Calls<Yr>(100'000);
-    }
-    if (only != "calls") {
         Strings<Yr>();
         Buffers();
     }
