@@ -14,7 +14,7 @@ import org.yuanrong.runtime.client.ObjectRef;
 
 /** Empty calls and new instances. The argument is the file that RayCalls wrote, if it has run. */
 public class Calls {
-  private static final int BATCH = 1000;
+  private static final int BATCH = 5000;
   private static final Properties RAY = new Properties();
 
   public static int function() {
@@ -48,12 +48,12 @@ public class Calls {
 
     YR.get(instance.function(Allocations::begin).invoke());
     Allocations.begin();
-    for (int i = 0; i < 500; i++) {
+    for (int i = 0; i < 100; i++) {
       batch(method);
     }
-    System.out.println("the driver allocates " + Allocations.end(500 * BATCH));
+    System.out.println("the driver allocates " + Allocations.end(100 * BATCH));
     System.out.println(
-        "the worker allocates " + YR.get(instance.function(Allocations::end).invoke(500 * BATCH)));
+        "the worker allocates " + YR.get(instance.function(Allocations::end).invoke(100 * BATCH)));
     YR.Finalize();
   }
 

@@ -10,7 +10,7 @@ import java.util.concurrent.Callable;
 
 /** The workloads of Calls on Ray. Writes their microseconds to the file that it is given. */
 public class RayCalls {
-  private static final int BATCH = 1000;
+  private static final int BATCH = 5000;
 
   public static int function() {
     return 0;

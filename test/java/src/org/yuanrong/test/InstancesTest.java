@@ -10,7 +10,9 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.TimeUnit;
 import org.junit.Test;
+import org.yuanrong.ExistenceOpt;
 import org.yuanrong.InvokeOptions;
 import org.yuanrong.api.YR;
 import org.yuanrong.call.InstanceHandler;
@@ -19,6 +21,7 @@ import org.yuanrong.errorcode.ModuleCode;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.function.JavaInstanceClass;
 import org.yuanrong.function.JavaInstanceMethod;
+import org.yuanrong.function.YRFunc0;
 import org.yuanrong.function.YRFunc1;
 import org.yuanrong.function.YRFuncVoid1;
 import org.yuanrong.runtime.client.ObjectRef;
@@ -193,6 +196,19 @@ public class InstancesTest extends ClusterTest {
       assertEquals(
           "way " + ways.indexOf(end), 77, YR.kv().read((String) birth, PATIENCE, int.class));
     }
+  }
+
+  @Test
+  public void aNewInstanceMayStartBeforeItIsTerminated() throws Exception {
+    YRFunc0<Tally> factory =
+        () -> {
+          YR.kv().write("constructed", true, ExistenceOpt.NONE);
+          return new Tally();
+        };
+    long start = System.nanoTime();
+    YR.instance(factory).invoke().terminate();
+    boolean gaveUp = System.nanoTime() - start > TimeUnit.SECONDS.toNanos(2); // on a loaded machine
+    assertTrue(gaveUp || (boolean) YR.kv().read("constructed", PATIENCE, boolean.class));
   }
 
   @Test

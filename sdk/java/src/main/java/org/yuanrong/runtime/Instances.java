@@ -5,6 +5,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import lombok.AccessLevel;
 import lombok.RequiredArgsConstructor;
 import org.yuanrong.GroupOptions;
@@ -19,6 +20,7 @@ import org.yuanrong.serialization.Encoder;
 public final class Instances {
   private static final String DEFAULT_NAMESPACE = "yr_defalut_namespace";
   private static final int MAX_NAME_BYTES = 64;
+  private static final long START_SEC = 3;
   private static final long KILL_TIMEOUT_MS = 30_000;
   private static final long DEFAULT_GROUP_TIMEOUT_MS = 30_000;
 
@@ -29,6 +31,9 @@ public final class Instances {
 
   /** The timeouts of those that are started. */
   private final Map<String, Long> started = new HashMap<>();
+
+  /** Until when, by {@link System#nanoTime}, the newest instance may still be starting. */
+  private volatile long startingUntil = System.nanoTime();
 
   String create(Settings settings, String name, String namespace, String group, Encoder arguments)
       throws YRException {
@@ -47,6 +52,7 @@ public final class Instances {
       settings.add("name", name).add("namespace", space).add("get_if_exists", true);
     }
     String id = Core.create(session.handle(), settings.add("group", group).toArray(), arguments);
+    startingUntil = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_SEC);
     if (group != null && !group.isEmpty()) {
       synchronized (this) {
         groups.add(group);
@@ -64,7 +70,19 @@ public final class Instances {
     return Core.awaitInstance(session.handle(), checked(id), session.requestTimeout());
   }
 
+  /**
+   * Ends an instance. One that was just created gets a moment to start, so that its shutdown hook
+   * runs.
+   */
   public void terminate(String id, boolean wait) throws YRException {
+    long moment = TimeUnit.NANOSECONDS.toMillis(startingUntil - System.nanoTime());
+    if (moment > 0) {
+      try {
+        Core.awaitInstance(session.handle(), checked(id), moment);
+      } catch (YRException ignored) {
+        // It has failed or still waits for room, and is ended all the same.
+      }
+    }
     Core.kill(
         session.handle(), checked(id), wait, wait ? session.requestTimeout() : KILL_TIMEOUT_MS);
   }
