@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"slices"
 	"time"
 
 	"yr/agent/values"
@@ -96,12 +97,45 @@ func (h valuesHost) copy(ctx context.Context, object yr.ID) (yr.Place, error) {
 //
 // hot: every large value.
 func (s *Session) keep(tenant yr.Tenant, key []byte, v *wire.Value) (yr.ID, error) {
-	if err := s.r.opt.Store.Publish(s.id, v.Place); err != nil {
+	place := v.Place
+	err := s.r.opt.Store.Publish(s.id, place)
+	switch {
+	case s.announcing && err != nil:
+		place, err = s.duplicate(place)
+	case s.announcing: // an earlier write of the same key, also sent again, may just have freed it
+		s.freed = slices.DeleteFunc(s.freed, func(p yr.Place) bool { return p == place })
+	}
+	if err != nil {
 		return yr.ID{}, err
 	}
-	id, err := s.r.keyring.Keep(tenant, key, v.Place, ids(v.Contains))
+	id, err := s.r.keyring.Keep(tenant, key, place, ids(v.Contains))
 	if err != nil {
-		s.r.freePlace(v.Place)
+		s.r.freePlace(place)
 	}
 	return id, err
+}
+
+// duplicate copies a live blob of the session's. It is for a write that is sent again because its
+// answer was lost in a crash: the place belongs to the value that the first one made.
+func (s *Session) duplicate(p yr.Place) (yr.Place, error) {
+	memory := s.r.opt.Store
+	leased, err := memory.File(p.Segment, p.Generation, true, s.id) // only the lessee gets it
+	if err != nil {
+		return yr.Place{}, err
+	}
+	defer leased.Close()
+	f, offset, err := memory.Section(p)
+	if err != nil {
+		return yr.Place{}, err
+	}
+	defer f.Close()
+	room, err := memory.Reserve(p.Length)
+	if err != nil {
+		return yr.Place{}, err
+	}
+	defer room.Discard() // nothing after Publish
+	if _, err := f.ReadAt(room.Bytes(), offset); err != nil {
+		return yr.Place{}, err
+	}
+	return room.Place, room.Publish()
 }
