@@ -28,9 +28,11 @@ func (n *Node) nextVersion() uint64 { return max(n.version+1, n.seats.version()<
 //
 // hot: every key that is written.
 func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byte) yr.Code {
-	old, exists := n.lookup(slot, key)
+	old, exists := n.table.Get(slot, key)
+	exists = exists && !n.lapsed(slot, key, &old)
 	r := &n.home.record
-	*r = Record{Mode: t.mode, Consistency: t.consistency, Flags: t.flags, Value: b.Value, Object: b.Object, Size: b.Size, Extra: r.Extra[:0]}
+	r.Version, r.Expires, r.Mode, r.Consistency, r.Flags = 0, 0, t.mode, t.consistency, t.flags
+	r.Value, r.Object, r.Size, r.Extra = b.Value, b.Object, b.Size, r.Extra[:0]
 	if exists {
 		if code := refuses(&old, r, t); code != yr.OK {
 			n.look(slot, key) // who wrote before may not be answered yet
@@ -132,23 +134,36 @@ func (n *Node) put(slot yr.Slot, key []byte, r *Record) error {
 // hot: every key of every request.
 func (n *Node) lookup(slot yr.Slot, key []byte) (Record, bool) {
 	r, ok := n.table.Get(slot, key)
-	if ok && r.Expires != 0 && r.Expires <= n.now {
-		n.remove(slot, key, &r)
-		return Record{}, false
-	}
+	ok = ok && !n.lapsed(slot, key, &r)
 	return r, ok
 }
 
-// read is the binding of a key.
+// lapsed reports whether a key has expired; then it removes the key and empties r. The hot
+// paths call it instead of lookup, whose copy of the record costs as much as finding it.
+func (n *Node) lapsed(slot yr.Slot, key []byte, r *Record) bool {
+	if r.Expires == 0 || r.Expires > n.now {
+		return false
+	}
+	n.remove(slot, key, r)
+	*r = Record{}
+	return true
+}
+
+// read fills an empty f with the binding of a key.
 //
 // hot: every key that is read.
-func (n *Node) read(slot yr.Slot, key []byte) Found {
-	r, ok := n.lookup(slot, key)
+func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
+	r, ok := n.table.Get(slot, key)
+	ok = ok && !n.lapsed(slot, key, &r)
 	n.look(slot, key)
-	if !ok {
-		return Found{Code: yr.ObjectNotFound}
+	switch {
+	case !ok:
+		f.Code = yr.ObjectNotFound
+	case r.Object == yr.ID{}:
+		f.Value, f.Size, f.Version, f.expires = r.Value, uint64(len(r.Value)), r.Version, r.Expires
+	default:
+		f.Binding, f.expires = bindingOf(&r), r.Expires
 	}
-	return Found{Binding: bindingOf(&r), expires: r.Expires}
 }
 
 // remove unbinds a key for good.

@@ -320,7 +320,8 @@ func (n *Node) serve(r *reader, last bool) {
 	for rest := r.items; len(rest) > 0; {
 		var i wire.KeyItem
 		rest = next(rest, &i)
-		f := n.read(yr.SlotOf("", i.Key), i.Key)
+		var f Found
+		n.read(yr.SlotOf("", i.Key), i.Key, &f)
 		said := wire.KeyItem{Index: i.Index, Code: int32(f.Code), Number: f.Version, Object: f.Object, Size: f.Size}
 		if f.Stored {
 			said.Object = storedOnly

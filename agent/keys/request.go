@@ -140,20 +140,21 @@ func (n *Node) Get(g *Get, done func([]Found)) {
 	found := n.asking.found[:0]
 	n.asking.found = nil // a callback may come back here
 	waits := !g.Deadline.IsZero() && g.Deadline.After(n.clock)
-	for _, k := range g.Keys {
-		f := Found{Code: yr.ParamInvalid}
-		if yr.CheckKey(k) == nil {
-			key, slot := n.key(g.Tenant, k)
-			var ok bool
-			if f, ok = n.readHere(slot, key); !ok || waits && f.Code == yr.ObjectNotFound {
-				n.asking.found = found
-				n.promise.forget()
-				n.askReads(g, waits, done)
-				n.settle()
-				return
-			}
+	found = append(found, make([]Found, len(g.Keys))...)
+	for i, k := range g.Keys {
+		f := &found[i]
+		if yr.CheckKey(k) != nil {
+			f.Code = yr.ParamInvalid
+			continue
 		}
-		found = append(found, f)
+		key, slot := n.key(g.Tenant, k)
+		if !n.readHere(slot, key, f) || waits && f.Code == yr.ObjectNotFound {
+			n.asking.found = found
+			n.promise.forget()
+			n.askReads(g, waits, done)
+			n.settle()
+			return
+		}
 	}
 	if n.promise.none() {
 		done(found)
@@ -175,15 +176,17 @@ func (n *Node) Get(g *Get, done func([]Found)) {
 	n.settle()
 }
 
-// readHere is what a key is bound to, if this node knows it: as its home, or
+// readHere fills f with what a key is bound to, if this node knows it: as its home, or
 // because the home has lent it the binding for a moment.
 //
 // hot: every key that is read.
-func (n *Node) readHere(slot yr.Slot, key []byte) (f Found, ok bool) {
+func (n *Node) readHere(slot yr.Slot, key []byte, f *Found) (ok bool) {
 	if n.here(slot) {
-		return n.read(slot, key), true
+		n.read(slot, key, f)
+		return true
 	}
-	return n.leased(slot, key)
+	*f, ok = n.leased(slot, key)
+	return ok
 }
 
 func (n *Node) askReads(g *Get, waits bool, done func([]Found)) {

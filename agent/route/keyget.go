@@ -88,6 +88,10 @@ func (a *keyAnswer) Answer(list []values.Value[waiter]) {
 		a.s.queue(func(dst []byte) []byte {
 			dst, at := wire.AppendKeyValues(dst, flags, a.corr, &h)
 			for i := from; i < to; i++ {
+				if small := &list[i]; small.Code == yr.OK && small.Object == nil && a.parts == nil {
+					dst = wire.AppendKeyValue(dst, yr.ID{}, &wire.Value{Data: small.Small})
+					continue
+				}
 				id, v := a.value(i, &list[i])
 				dst = wire.AppendKeyValue(dst, id, &v)
 			}

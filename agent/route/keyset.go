@@ -27,14 +27,16 @@ func (s *Session) keySet(flags uint8, corr uint64, body []byte) error {
 		if rest, err = wire.NextKeyWrite(rest, h.Flags, &w); err != nil {
 			break
 		}
-		write := keys.Write{Key: w.Key}
-		if write.Binding, err = s.keyBinding(tenant, &w); err != nil {
+		writes = append(writes, keys.Write{})
+		write := &writes[len(writes)-1]
+		write.Key = w.Key
+		if err = s.keyBinding(tenant, &w, &write.Binding); err != nil {
+			writes = writes[:len(writes)-1]
 			break
 		}
 		large = large || !write.Object.IsZero()
 		w.Nested.Each(func(key []byte) { write.Nested = append(write.Nested, key) })
 		w.Nested = nil
-		writes = append(writes, write)
 	}
 	if err != nil {
 		for i := range writes {
@@ -73,22 +75,22 @@ func (s *Session) tryAgain(corr uint64, set *keys.Set, failed []keys.Outcome) bo
 	return s.r.keyring.Again(set, failed, func() bool { return s.closed }, func(failed []keys.Outcome, err error) { s.keyDone(corr, failed, err) })
 }
 
-// keyBinding is what a written key will be bound to.
+// keyBinding fills an empty b with what a written key will be bound to.
 //
 // hot: every key that is written.
-func (s *Session) keyBinding(tenant yr.Tenant, w *wire.KeyWrite) (b keys.Binding, err error) {
+func (s *Session) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Binding) (err error) {
 	switch v := &w.Value; {
 	case v.Kind == wire.Inline && len(v.Data) <= wire.MaxInlinePut:
 		b.Value = v.Data
 	case v.Kind == wire.Inline:
-		return b, yr.E("set "+string(w.Key), yr.ParamInvalid, "%d bytes are over the limit of %d for a value inside its message; write it to a slab", len(v.Data), wire.MaxInlinePut)
+		return yr.E("set "+string(w.Key), yr.ParamInvalid, "%d bytes are over the limit of %d for a value inside its message; write it to a slab", len(v.Data), wire.MaxInlinePut)
 	case v.Kind == wire.Placed:
 		b.Size = v.Place.Length
 		b.Object, err = s.keep(tenant, w.Key, v)
 	default:
-		return b, yr.E("set "+string(w.Key), yr.ParamInvalid, "a key cannot be bound to an error")
+		return yr.E("set "+string(w.Key), yr.ParamInvalid, "a key cannot be bound to an error")
 	}
-	return b, err
+	return err
 }
 
 // keyDone answers a question whose answer has no values.

@@ -82,6 +82,7 @@ func New(nc *net.UnixConn) (*Conn, error) {
 	}
 	c := Remote(nc)
 	c.unix, c.raw = nc, raw
+	_ = nc.SetWriteBuffer(WriteAt) // the kernel doubles it; with less, such a write needs a goroutine to finish it
 	return c, nil
 }
 

@@ -2,6 +2,7 @@ package values
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"yr/agent/keys"
@@ -78,13 +79,13 @@ func cloneKeys(list [][]byte) [][]byte {
 //
 // hot: every read of keys.
 func (n *Node[W]) found(r *Read[W], found []keys.Found) {
-	r.values = n.values[:0]
+	r.values = slices.Grow(n.values[:0], len(found))[:len(found)]
 	n.values = nil // an answer may lead to other questions
 	here := true
 	for i := range found {
-		v := n.value(&found[i])
+		v := &r.values[i]
+		n.fill(v, &found[i])
 		here = here && !v.stored && (v.id.IsZero() || v.Object != nil && v.Object.State == store.Ready && v.Object.Value.Kind != store.Away)
-		r.values = append(r.values, v)
 	}
 	if here {
 		r.answer()
@@ -98,16 +99,16 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 	n.gather(r)
 }
 
-// value is what a key is bound to, as this node has it. An object of another node is
+// fill makes v what a key is bound to, as this node has it. An object of another node is
 // borrowed.
 //
 // hot: every key that is read.
-func (n *Node[W]) value(f *keys.Found) Value[W] {
-	v := Value[W]{Small: f.Value, id: f.Object, version: f.Version, Code: f.Code, stored: f.Stored}
-	if !v.id.IsZero() {
+func (n *Node[W]) fill(v *Value[W], f *keys.Found) {
+	*v = Value[W]{}
+	v.Small, v.id, v.version, v.Code, v.stored = f.Value, f.Object, f.Version, f.Code, f.Stored
+	if !f.Object.IsZero() {
 		v.Object = n.host.Borrow(v.id)
 	}
-	return v
 }
 
 // hold makes a value good for later turns.
@@ -218,7 +219,7 @@ func (n *Node[W]) again(r *Read[W], lost []int) {
 	read := func() {
 		n.Get(&keys.Get{Tenant: r.Tenant, Session: r.Session, Keys: list}, func(found []keys.Found) {
 			for j, i := range lost {
-				r.values[i] = n.value(&found[j])
+				n.fill(&r.values[i], &found[j])
 				n.hold(&r.values[i])
 			}
 			n.gather(r)

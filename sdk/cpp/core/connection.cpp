@@ -128,6 +128,8 @@ std::unique_ptr<Connection> DialUnix(const std::string &path, Time deadline) {
     path.copy(to.sun_path, path.size());
     Fd fd(socket(AF_UNIX, kStream, 0));
     if (!fd) throw SystemError(YR_UNREACHABLE, "cannot make a socket");
+    const int room = 256 << 10;  // the kernel doubles it; a batch that does not fit needs the background thread
+    setsockopt(fd.get(), SOL_SOCKET, SO_SNDBUF, &room, sizeof room);
     while (connect(fd.get(), reinterpret_cast<sockaddr *>(&to), sizeof to) != 0) {
         if (errno != EAGAIN || Clock::now() > deadline) throw Unanswered(path, errno);
         poll(nullptr, 0, 1);  // its backlog is full, which cannot be polled for

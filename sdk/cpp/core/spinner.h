@@ -33,7 +33,7 @@ public:
     }
 
 private:
-    static constexpr auto kMoment = 60us;
+    static constexpr auto kMoment = 200us;  // a batch of keys takes that long
     static constexpr int kMaxPenalty = 4096;
 
     int skip_ = 0, penalty_ = 0;
