@@ -93,7 +93,8 @@ func Split(given []Setting) (coordinator, worker []Setting, err error) {
 var backends = []string{"coordinator_address", "etcd_address", "metastore_address"}
 
 // check refuses an order that could not become a service, or not safely.
-func (o *Order) check() error {
+// The settings named in free may hold any character.
+func (o *Order) check(free ...string) error {
 	for _, k := range o.Values {
 		if k.Name == "kv_events_config" && k.Value != "" {
 			if err := checkEvents(k.Value); err != nil {
@@ -101,7 +102,7 @@ func (o *Order) check() error {
 			}
 			continue
 		}
-		if err := CheckValue(k.Value); err != nil {
+		if err := CheckValue(k.Value); err != nil && !slices.Contains(free, k.Name) {
 			return err
 		}
 	}

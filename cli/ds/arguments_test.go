@@ -117,6 +117,14 @@ func TestSystemDirectoriesAreRefused(t *testing.T) {
 	}
 }
 
+func TestOnlyTheServiceTakesAnyCharacterInASecret(t *testing.T) {
+	o := Worker.complete([]Setting{{"etcd_address", "a:1"}, {"system_secret_key", "a*b!"}})
+	require.NoError(t, o.check(secrets...))
+	require.ErrorContains(t, o.check(), "command-injection")
+	o.set("log_dir", "a*b")
+	require.ErrorContains(t, o.check(secrets...), "command-injection")
+}
+
 func TestFlagsOfAService(t *testing.T) {
 	for _, row := range []struct {
 		name  string

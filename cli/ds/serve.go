@@ -51,7 +51,8 @@ func (s *Service) Serve(args []string, version string, out *cli.Output) int {
 }
 
 func (o *Order) serve(version string, begun time.Time, out *cli.Output) (int, error) {
-	if err := errors.Join(o.check(), o.refuse()); err != nil {
+	// A secret has arrived: no shell sees it from here on.
+	if err := errors.Join(o.check(secrets...), o.refuse()); err != nil {
 		return 0, err
 	}
 	c, err := o.config(out)
