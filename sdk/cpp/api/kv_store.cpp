@@ -12,6 +12,21 @@
 namespace YR::internal {
 namespace {
 
+// Programs read small values as C strings, so those are copies with a NUL behind them.
+std::shared_ptr<Buffer> TerminatedBuffer(std::string_view bytes) {
+    auto copy = std::make_shared<std::string>(bytes);
+    return std::make_shared<Buffer>(copy->c_str(), copy->size(), copy);
+}
+
+// Takes the view over.
+std::shared_ptr<Buffer> BufferOfView(yr_view view) {
+    constexpr size_t kLargestCopy = 4 << 10;
+    auto release = [view](const void *) mutable { yr_view_release(&view); };
+    std::unique_ptr<const void, decltype(release)> owner(view.data, release);
+    if (view.size <= kLargestCopy) return TerminatedBuffer({static_cast<const char *>(view.data), view.size});
+    return std::make_shared<Buffer>(view.data, view.size, std::move(owner));
+}
+
 class ClusterKeyStore final : public KeyStore {
 public:
     void Set(const yr_key_write *writes, size_t count, const yr_key_options &options) override {
@@ -27,10 +42,7 @@ public:
         Buffers found(keys.size());
         yr_keys_get(GetSession().get(), Names(keys).data(), ranges, keys.size(), waitMs, views.data(), codes.data());
         for (size_t i = 0; i < keys.size(); i++) {
-            if (!views[i].data) continue;
-            std::shared_ptr<const void> owner(views[i].data,
-                                              [view = views[i]](const void *) mutable { yr_view_release(&view); });
-            found[i] = std::make_shared<Buffer>(views[i].data, views[i].size, std::move(owner));
+            if (views[i].data) found[i] = BufferOfView(views[i]);
         }
         for (yr_code code : codes) {
             if (code != YR_NO_KEY && code != YR_OUT_OF_RANGE) CheckStore(code);
@@ -105,7 +117,7 @@ public:
             yr_range range = ranges ? ranges[i] : yr_range{};
             if (!value || range.offset >= value->size()) continue;
             auto part = std::string_view(*value).substr(range.offset, range.size ? range.size : value->size());
-            found[i] = std::make_shared<Buffer>(part.data(), part.size(), value);
+            found[i] = ranges ? TerminatedBuffer(part) : std::make_shared<Buffer>(part.data(), part.size(), value);
         }
         return found;
     }

@@ -17,6 +17,10 @@ yr_ship(datasystem)
 file(CONFIGURE OUTPUT ${YR_SDK}/lib/libds_router_client.so CONTENT "INPUT(-ldatasystem)\n")
 configure_file(DatasystemTargets.cmake ${YR_SDK}/lib/cmake/Datasystem/DatasystemTargets.cmake COPYONLY)
 configure_file(DatasystemTargets.cmake ${YR_SDK}/lib/cmake/Datasystem/DatasystemConfig.cmake COPYONLY)
+# The version is that of the interface, which projects ask for.
+include(CMakePackageConfigHelpers)
+write_basic_package_version_file(${YR_SDK}/lib/cmake/Datasystem/DatasystemConfigVersion.cmake
+  VERSION 0.9.2 COMPATIBILITY AnyNewerVersion)
 
 if(YR_TESTS)
   file(GLOB tests CONFIGURE_DEPENDS tests/*_test.cpp)

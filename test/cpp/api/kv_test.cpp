@@ -24,6 +24,7 @@ void CheckKeys() {
     auto parts = kv.GetWithParam(Strings{"kv/a", "kv/none"}, {{{1, 0}, {0, 0}}}, 0);
     EXPECT_EQ(std::string(static_cast<const char *>(parts[0]->ImmutableData()), parts[0]->GetSize()), "ne");
     EXPECT_EQ(parts[1], nullptr);
+    EXPECT_STREQ(static_cast<const char *>(kv.GetWithParam({"kv/a"}, {{{0, 2}}})[0]->ImmutableData()), "on");
 
     std::vector<double> numbers(100'000, 0.5);
     kv.Write("kv/numbers", numbers);
@@ -52,6 +53,7 @@ TEST_F(Cluster, KeysOutliveTheirDriver) {
     EXPECT_YR_ERROR(YR::KV().Get("a b"), 1001, "");
     Restart();
     EXPECT_EQ(*YR::KV().Read<int>("kv/c"), 3);
+    YR::KV().Del("kv/c");
     YR::Finalize();
     EXPECT_YR_ERROR(YR::KV(), 4001, "");
 }

@@ -76,6 +76,7 @@ public:
     static std::vector<std::string> Get(const std::vector<std::string> &keys, int timeout = DEFAULT_GET_TIMEOUT_SEC,
                                         bool allowPartial = false);
     /// The value where it lies. The buffer shows the same bytes as long as it and the session live.
+    /// Up to 4 KiB, here and in GetWithParam, it is a copy with a NUL behind it.
     static std::shared_ptr<Buffer> ReadBuffer(const std::string &key, int timeout = DEFAULT_GET_TIMEOUT_SEC);
     /// The value and a NUL behind it, valid until this thread's next ReadRaw.
     static const void *ReadRaw(const std::string &key, int timeout = DEFAULT_GET_TIMEOUT_SEC);

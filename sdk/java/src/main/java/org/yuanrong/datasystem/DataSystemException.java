@@ -11,8 +11,12 @@ public class DataSystemException extends RuntimeException {
   }
 
   public DataSystemException(String message, Throwable cause) {
+    this(-1, message, cause);
+  }
+
+  public DataSystemException(int errorCode, String message, Throwable cause) {
     super(message, cause);
-    errorCode = -1;
+    this.errorCode = errorCode;
   }
 
   public DataSystemException(int errorCode, String message) {

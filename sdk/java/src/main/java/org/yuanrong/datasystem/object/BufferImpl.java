@@ -96,8 +96,4 @@ public class BufferImpl implements Buffer {
   public void close() {
     buffer.release(() -> {});
   }
-
-  /** Declared for programs that call it. It is empty, so the JVM runs no finalizer. */
-  @Override
-  protected void finalize() {}
 }

@@ -107,8 +107,4 @@ public class ObjectClient implements AutoCloseable {
   private static int consistency(CreateParam param) {
     return DataSystem.given(param, "CreateParam").getConsistencyType().ordinal();
   }
-
-  /** Declared for programs that call it. It is empty, so the JVM runs no finalizer. */
-  @Override
-  protected void finalize() {}
 }

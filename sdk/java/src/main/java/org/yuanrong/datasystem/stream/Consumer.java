@@ -1,11 +1,20 @@
 package org.yuanrong.datasystem.stream;
 
+import java.math.BigInteger;
 import java.util.List;
+import lombok.Data;
 
 /** Receives the elements of a subscription. One thread uses it at a time, but any may close it. */
 public interface Consumer extends AutoCloseable {
-  /** The same class, for programs that name it as a member. */
-  class StatisticsMessage extends org.yuanrong.datasystem.stream.StatisticsMessage {}
+  /** How far a consumer has come. Both numbers are 0 before its first receive. */
+  @Data
+  class StatisticsMessage {
+    /** The id of the stream's newest element. */
+    private BigInteger totalElements = BigInteger.ZERO;
+
+    /** How many up to that one are not acknowledged. */
+    private BigInteger notProcessedElements = BigInteger.ZERO;
+  }
 
   /** Returns {@code expectNum} elements, or those that are there after {@code timeoutMs}. */
   List<Element> receive(long expectNum, int timeoutMs);
@@ -17,7 +26,7 @@ public interface Consumer extends AutoCloseable {
   void ack(long elementId);
 
   /** Fills {@code statistics}. */
-  void getStatisticsMessage(org.yuanrong.datasystem.stream.StatisticsMessage statistics);
+  void getStatisticsMessage(StatisticsMessage statistics);
 
   /** Ends the subscription. A second time does nothing. */
   @Override

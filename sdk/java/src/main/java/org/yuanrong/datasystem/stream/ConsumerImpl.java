@@ -30,7 +30,7 @@ public class ConsumerImpl implements Consumer {
   }
 
   @Override
-  public void getStatisticsMessage(org.yuanrong.datasystem.stream.StatisticsMessage statistics) {
+  public void getStatisticsMessage(StatisticsMessage statistics) {
     long[] numbers = Endpoints.statistics(consumer);
     statistics.setTotalElements(BigInteger.valueOf(numbers[0]));
     statistics.setNotProcessedElements(BigInteger.valueOf(numbers[1]));
@@ -40,8 +40,4 @@ public class ConsumerImpl implements Consumer {
   public void close() {
     consumer.release(() -> Endpoints.closeConsumer(consumer));
   }
-
-  /** Declared for programs that call it. It is empty, so the JVM runs no finalizer. */
-  @Override
-  protected void finalize() {}
 }

@@ -31,8 +31,4 @@ public class ProducerImpl implements Producer {
       throw new DataSystemException(DataSystem.ALREADY_CLOSED, "the producer has been closed");
     }
   }
-
-  /** Declared for programs that call it. It is empty, so the JVM runs no finalizer. */
-  @Override
-  protected void finalize() {}
 }

@@ -11,6 +11,10 @@ import org.yuanrong.jni.NativeObject;
 public class StreamClient implements AutoCloseable {
   private final NativeObject client;
 
+  public StreamClient(String host, int port) {
+    this(new ConnectOptions(host, port));
+  }
+
   public StreamClient(ConnectOptions options) {
     this(options, false);
   }
@@ -129,8 +133,4 @@ public class StreamClient implements AutoCloseable {
   public void close() {
     client.release(() -> DataSystem.shutDown(DataSystem.STREAM, client));
   }
-
-  /** Declared for programs that call it. It is empty, so the JVM runs no finalizer. */
-  @Override
-  protected void finalize() {}
 }
