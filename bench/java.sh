@@ -19,6 +19,8 @@ measure_ray() {
   jar=$(echo "$venv"/lib/python*/site-packages/ray/jars/ray_dist.jar)
   javac -proc:none -cp "$jar" -d "$work/peer" bench/java/{Timing,RayCalls}.java
   PATH=$venv/bin:$PATH jar=$jar work=$work bench/offline.sh unshare --pid --kill-child --mount-proc bash -e >"$work/ray.log" 2>&1 <<'END'
+ray get-auth-token --generate >/dev/null
+export RAY_AUTH_MODE=token
 ray start --head --node-ip-address 127.0.0.1 --include-dashboard false --disable-usage-stats \
   --object-store-memory 1000000000 --temp-dir "$work/ray" </dev/null
 timeout 120 java -cp "$jar:$work/peer" -Dray.address=127.0.0.1:6379 -Dray.node-ip=127.0.0.1 \
