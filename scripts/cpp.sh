@@ -51,6 +51,7 @@ copy_sdk() {
 # prefix DIRECTORY: what a package puts under /usr.
 prefix() {
   copy_sdk "$1/lib/yr/cpp"
+  [[ ! -f build/java/pom.xml ]] || scripts/java.sh copy "$1/lib/yr/java" # if the Java SDK was built here
   [[ -n ${YR_BIN:-} ]] || scripts/build.sh
   install -D "${YR_BIN:-build/yr}" "$1/bin/yr"
   for name in yrcli dscli dsbench datasystem_worker datasystem_coordinator; do ln -s yr "$1/bin/$name"; done
@@ -89,6 +90,7 @@ package() {
   mv "$stage/root/usr" "$stage/$name"
   mkdir -p "$stage/$name/runtime/sdk"
   ln -s ../../lib/yr/cpp "$stage/$name/runtime/sdk/cpp" # where projects for openYuanrong's archive look
+  [[ ! -d $stage/$name/lib/yr/java ]] || ln -s ../../lib/yr/java "$stage/$name/runtime/sdk/java"
   tar -C "$stage" --owner=0 --group=0 -I 'gzip -4' -cf "$1/$name.tar.gz" "$name"
 }
 

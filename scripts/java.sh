@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# The Java SDK: scripts/java.sh build | package | install | test [PYTEST ARGUMENT...] | lint | format [PATH...]
+# The Java SDK: scripts/java.sh build | package | install | copy DIRECTORY | test [PYTEST ARGUMENT...] | lint | format [PATH...]
 #   build    the jars and their pom in build/java, for this machine's architecture
 #   package  also arm64 if aarch64-linux-gnu-g++ is there, and the jars of sources and javadoc
 #   install  into the local Maven repository, under every name and version that projects use
+#   copy     the jars and the pom, for a wheel or a package
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [[ -z ${JAVA_HOME:-} ]] || PATH=$JAVA_HOME/bin:$PATH
@@ -143,6 +144,10 @@ install)
   install_as org.yuanrong faas-function-sdk 1.0.0
   install_as org.yuanrong.datasystem datasystem 0.9.2
   ;;
+copy)
+  build
+  install -Dm644 -t "$2" "$sdk.jar" "$runtime" "$out/faas-function-sdk-1.0.0.jar" "$out/pom.xml"
+  ;;
 test) exec .venv/bin/python -m pytest -q -p no:cacheprovider test/java "${@:2}" 9>&- ;;
 lint)
   format --dry-run --set-exit-if-changed
@@ -153,7 +158,7 @@ lint)
   ;;
 format) format --replace ;;
 *)
-  sed -n '2,5s/^# //p' "$0" >&2
+  sed -n '2,6s/^# //p' "$0" >&2
   exit 2
   ;;
 esac

@@ -1,6 +1,7 @@
 """Builds the static yr binary and the C++ SDK and puts them into the wheel, so that `pip install` brings them along.
 
 The C++ SDK is left out where it cannot be built. YR_WHEEL_CPP=yes makes that an error; YR_WHEEL_CPP=no does not try.
+The jars come with it if they were built in this checkout, or with YR_WHEEL_JAVA=yes.
 """
 
 from __future__ import annotations
@@ -49,6 +50,9 @@ class CarryBinary(BuildHookInterface):
         systems = ["manylinux2014", "musllinux_1_1"]
         if build_cpp(root, made / "cpp"):
             build_data["force_include"][str(made / "cpp")] = "yr/cpp"
+            if (root / "build" / "java" / "pom.xml").exists() or os.environ.get("YR_WHEEL_JAVA") == "yes":
+                subprocess.run([root / "scripts" / "java.sh", "copy", made / "java"], check=True)
+                build_data["shared_data"][str(made / "java")] = "lib/yr/java"
             libc, release = platform.libc_ver()  # the libraries need a system as new as this one
             systems = ["_".join(["manylinux", *release.split(".")[:2]]) if libc == "glibc" else "linux"]
         platforms = ".".join(f"{name}_{platform.machine()}" for name in systems)

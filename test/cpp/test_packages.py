@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from cpp_node import ROOT, YR, run
 
+JAR = "java/yr-runtime-1.0.0.jar"  # is packed if it was built
 PROGRAM = """
 #include <msgpack.hpp>
 #include <iostream>
@@ -43,6 +44,7 @@ def flags(prefix: Path, which: str) -> list[str]:
 def test_the_wheel_brings_all_that_a_program_needs(tmp_path):
     pip = [sys.executable, "-m", "pip", "install", "--no-deps", "--no-build-isolation", "--ignore-installed"]
     run(*pip, "--no-compile", "--prefix", tmp_path, ROOT, env={**os.environ, "YR_WHEEL_CPP": "yes"}, timeout=None)
+    assert (tmp_path / "lib/yr" / JAR).exists() == (ROOT / "build" / JAR).exists()
     (sdk,) = tmp_path.glob("lib/*/*-packages/yr/cpp")
     (wheel,) = sdk.parents[1].glob("*.dist-info/WHEEL")
     glibc = platform.libc_ver()[1].replace(".", "_")
@@ -76,6 +78,7 @@ def test_the_documented_c_program_builds_against_a_package(packages, tmp_path, k
         assert (prefix / "runtime/sdk/cpp/bin/runtime").is_file()
     else:
         run("dpkg-deb", "-x", next(packages.glob("*.deb")), tmp_path)
+    assert (prefix / "lib/yr" / JAR).exists() == (ROOT / "build" / JAR).exists()
     assert all(path.resolve().is_relative_to(prefix) for path in prefix.rglob("*"))
 
     (tmp_path / "add.c").write_text(re.findall(r"```c\n(.*?)```", (ROOT / "sdk/cpp/DESIGN.md").read_text(), re.S)[0])

@@ -83,7 +83,7 @@ public class JobsTest extends ClusterTest {
   @Test
   public void mistakesAreRefusedAtOnce() throws Exception {
     YRJobParam job = job("sh", "");
-    assertFails(50001, "cpu", () -> job.setCpu(299));
+    assertFails(50001, "CPU", () -> job.setCpu(299));
     assertFails(50001, "memory", () -> job.setMemory(65537));
     assertFails(50001, "entryPoint", () -> YR.submitJob(new YRJobParam()));
     assertFails(

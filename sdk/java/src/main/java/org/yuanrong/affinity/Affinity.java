@@ -54,6 +54,6 @@ public class Affinity {
   /** Returns 1 for a pod, 2 for a node, 0 if the scope is not set. */
   @JsonIgnore
   public int getAffinityScopeValue() {
-    return affinityScope == null ? 0 : affinityScope.ordinal() + 1;
+    return affinityScope == null ? 0 : affinityScope.getScope();
   }
 }

@@ -3,5 +3,9 @@ package org.yuanrong.affinity;
 /** How near an instance must be to count. A node is one pod, so both mean the same. */
 public enum AffinityScope {
   POD,
-  NODE
+  NODE;
+
+  int getScope() {
+    return ordinal() + 1;
+  }
 }

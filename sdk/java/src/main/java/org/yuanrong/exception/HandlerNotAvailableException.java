@@ -5,6 +5,6 @@ public class HandlerNotAvailableException extends Exception {
   private static final long serialVersionUID = 1L;
 
   public HandlerNotAvailableException(Exception cause) {
-    super(cause.getMessage(), cause);
+    super(cause == null ? null : cause.getMessage(), cause);
   }
 }

@@ -40,10 +40,10 @@ public class RuntimeEnv {
    * manager.
    */
   public String toCommand() throws YRException {
-    boolean unused = packages.length == 0 && (packageManager == null || packageManager.isEmpty());
+
     YRJobParam.require(
-        unused || PIP.equals(packageManager),
-        "the package manager must be " + PIP + ", not " + packageManager);
+        packages.length == 0 || PIP.equals(packageManager),
+        "Only " + PIP + " is supported currently. The package manager is " + packageManager);
     if (packages.length == 0) {
       return "";
     }

@@ -69,18 +69,20 @@ public class YRJobParam {
   }
 
   public void setCpu(int cpu) throws YRException {
-    require(cpu >= 300 && cpu <= 16000, "cpu must be in [300, 16000], not " + cpu);
+    require(cpu >= 300 && cpu <= 16000, "The CPU value must be in [300, 16000], not " + cpu);
     this.cpu = cpu;
   }
 
   public void setMemory(int memory) throws YRException {
-    require(memory >= 128 && memory <= 65536, "memory must be in [128, 65536], not " + memory);
+    require(
+        memory >= 128 && memory <= 65536,
+        "The memory value must be in [128, 65536], not " + memory);
     this.memory = memory;
   }
 
   /** Is ignored if there are OBS options. */
   public void setLocalCodePath(String path) throws YRException {
-    require(path != null && !path.isEmpty(), "localCodePath must not be empty");
+    require(path != null && !path.isEmpty(), "localCodePath cannot be an empty String.");
     if (isOnlySource(obsOptions)) {
       localCodePath = path;
     }
@@ -121,8 +123,8 @@ public class YRJobParam {
 
   /** Returns the entry point with the path of its code file. */
   public ArrayList<String> getLocalEntryPoint() throws YRException {
+    require(entryPoint != null, "Failed to get entryPoint. EntryPoint should be set.");
     checkEntryPoint(entryPoint);
-    checkSource();
     ArrayList<String> command = new ArrayList<>(entryPoint);
     if (localCodePath != null && !command.get(1).startsWith("-")) {
       command.set(1, Paths.get(localCodePath).resolve(command.get(1)).toAbsolutePath().toString());
@@ -152,13 +154,16 @@ public class YRJobParam {
   }
 
   private void checkSource() throws YRException {
-    require(localCodePath != null || obsOptions != null, "a job needs a localCodePath");
+    require(
+        localCodePath != null || obsOptions != null,
+        "Either YRJobParam.obsOptions or YRJobParam.localCodePath should be set");
   }
 
   private static void checkEntryPoint(List<String> words) throws YRException {
     require(
         words != null && words.size() >= 2,
-        "entryPoint needs a program and a code file, such as [python3, train.py]");
+        "Length of the entryPoint is below 2: it needs a program and a code file, such as [python3,"
+            + " train.py]");
   }
 
   private static boolean isOnlySource(Object other) {

@@ -11,6 +11,6 @@ public class RuntimeContext {
         }
       };
 
-  /** The ID of this worker, or {@code driver}. */
-  public static String runtimeId = "driver";
+  /** The ID of this worker; empty in a driver. */
+  public static String runtimeId = "";
 }

@@ -34,6 +34,9 @@ public class Strategy {
   public static List<Object> getObjects(List<byte[]> values, List<ObjectRef> refs)
       throws YRException {
     List<Object> objects = new ArrayList<>();
+    if (values == null) {
+      return objects;
+    }
     for (byte[] bytes : values) {
       objects.add(bytes == null ? null : read(bytes, refs.get(objects.size())));
     }

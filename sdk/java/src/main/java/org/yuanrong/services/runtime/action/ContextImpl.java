@@ -1,6 +1,7 @@
 package org.yuanrong.services.runtime.action;
 
 import java.util.Map;
+import lombok.EqualsAndHashCode;
 import lombok.Getter;
 import lombok.NoArgsConstructor;
 import lombok.Setter;
@@ -13,6 +14,7 @@ import org.yuanrong.services.session.SessionService;
 @Getter
 @Setter
 @NoArgsConstructor
+@EqualsAndHashCode
 public class ContextImpl implements Context {
   private FunctionMetaData funcMetaData = new FunctionMetaData();
   private ResourceMetaData resourceMetaData = new ResourceMetaData();

@@ -1,11 +1,13 @@
 package org.yuanrong.services.runtime.action;
 
 import lombok.Getter;
+import lombok.NoArgsConstructor;
 import lombok.Setter;
 
 /** What the headers of one request say. */
 @Getter
 @Setter
+@NoArgsConstructor
 public class ContextInvokeParams {
   private String requestID = "";
   private String invokeID = "";
@@ -21,4 +23,21 @@ public class ContextInvokeParams {
   private String workflowStateID = "";
   private String reqStreamName = "";
   private String respStreamName = "";
+
+  public ContextInvokeParams(ContextInvokeParams other) {
+    requestID = other.requestID;
+    invokeID = other.invokeID;
+    alias = other.alias;
+    accessKey = other.accessKey;
+    secretKey = other.secretKey;
+    securityAccessKey = other.securityAccessKey;
+    securitySecretKey = other.securitySecretKey;
+    token = other.token;
+    securityToken = other.securityToken;
+    workflowID = other.workflowID;
+    workflowRunID = other.workflowRunID;
+    workflowStateID = other.workflowStateID;
+    reqStreamName = other.reqStreamName;
+    respStreamName = other.respStreamName;
+  }
 }
