@@ -36,7 +36,7 @@ sdks: cpp
 	scripts/java.sh build
 
 .PHONY: packages
-packages: cpp ## dist/*.tar.gz and *.deb: the binary and the SDK for C++
+packages: sdks ## dist/*.tar.gz and *.deb: the binary and the SDKs for C++ and Java
 	scripts/cpp.sh package
 
 .PHONY: wheel
@@ -100,7 +100,7 @@ bench-cpp: build cpp ## calls, objects and keys from C++, beside an echo, memcpy
 	bench/cpp.sh $(ARGS)
 
 .PHONY: bench-java
-bench-java: build sdks ## calls and keys from Java, beside an echo and Redis
+bench-java: build sdks ## calls and keys from Java, beside an echo, Ray and Redis
 	@scripts/setup.sh redis
 	bench/java.sh $(ARGS)
 
