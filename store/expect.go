@@ -6,7 +6,7 @@ import "yr/pkg/yr"
 // none: for an object of another node that is being borrowed, or a copy of one.
 // Whoever expects it refers to it before the table is asked to settle anything.
 func (t *Names[W]) Expect(id yr.ID) *Name[W] {
-	if n := t.names[id]; n != nil {
+	if n := t.names.Get(id); n != nil {
 		return n
 	}
 	return t.add(id)

@@ -37,7 +37,7 @@ func (h *Holder[W]) Bind(id yr.ID) (*Name[W], error) {
 	if h.ended {
 		return nil, over("bind", id)
 	}
-	if h.table.names[id] != nil {
+	if h.table.names.Get(id) != nil {
 		return nil, yr.E("bind object "+id.String(), yr.ParamInvalid, "the id is in use; a session never uses an id twice")
 	}
 	n := h.table.add(id)
@@ -49,7 +49,7 @@ func (h *Holder[W]) Bind(id yr.ID) (*Name[W], error) {
 // Claim is Bind for a session that resumes: it also takes over a name that others
 // spoke of first, and finds the one that h has bound already.
 func (h *Holder[W]) Claim(id yr.ID) (*Name[W], error) {
-	n := h.table.names[id]
+	n := h.table.names.Get(id)
 	if n == nil || h.ended {
 		return h.Bind(id)
 	}
@@ -77,7 +77,7 @@ func (h *Holder[W]) Retain(id yr.ID, k uint32) error {
 	if h.ended {
 		return over("retain", id)
 	}
-	n := h.table.names[id]
+	n := h.table.names.Get(id)
 	if n == nil {
 		if !h.table.recovering || k == 0 {
 			return notFound("retain", id)
@@ -115,7 +115,7 @@ func (h *Holder[W]) retainOwn(n *Name[W], k uint32) error {
 //
 // hot: every object that a program drops.
 func (h *Holder[W]) Release(id yr.ID, k uint32) error {
-	n := h.table.names[id]
+	n := h.table.names.Get(id)
 	if n == nil {
 		return notFound("release", id)
 	}

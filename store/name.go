@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"math"
 
+	"yr/pkg/idmap"
 	"yr/pkg/yr"
 )
 
@@ -115,7 +116,7 @@ type Names[W any] struct {
 	// OnLast is told of each name that has lost all references but one. It must not change the table.
 	OnLast func(*Name[W])
 
-	names   map[yr.ID]*Name[W]
+	names   idmap.Map[Name[W]]
 	holders map[yr.ID]*Holder[W]
 	stats   NameStats
 
@@ -140,7 +141,6 @@ type NameStats struct {
 func NewNames[W any](onFree func(*Name[W])) *Names[W] {
 	return &Names[W]{
 		OnFree:  onFree,
-		names:   make(map[yr.ID]*Name[W]),
 		holders: make(map[yr.ID]*Holder[W]),
 	}
 }
@@ -148,10 +148,10 @@ func NewNames[W any](onFree func(*Name[W])) *Names[W] {
 // Get returns the name, or nil if there is none.
 //
 // hot: every result, get and dependency.
-func (t *Names[W]) Get(id yr.ID) *Name[W] { return t.names[id] }
+func (t *Names[W]) Get(id yr.ID) *Name[W] { return t.names.Get(id) }
 
 // Len is the number of names.
-func (t *Names[W]) Len() int { return len(t.names) }
+func (t *Names[W]) Len() int { return t.names.Len() }
 
 // Stats returns the sizes of the table.
 func (t *Names[W]) Stats() NameStats { return t.stats }
@@ -159,7 +159,7 @@ func (t *Names[W]) Stats() NameStats { return t.stats }
 // Each calls f for every name, in no order, until f returns false. f must not
 // change the table.
 func (t *Names[W]) Each(f func(*Name[W]) bool) {
-	for _, n := range t.names {
+	for n := range t.names.Values() {
 		if !f(n) {
 			return
 		}
@@ -190,7 +190,7 @@ func (t *Names[W]) Set(n *Name[W], v Value, contains []yr.ID) error {
 func (t *Names[W]) contain(outer *Name[W], ids []yr.ID) []yr.ID {
 	kept := ids[:0]
 	for _, id := range ids {
-		inner := t.names[id]
+		inner := t.names.Get(id)
 		if inner == nil && t.recovering {
 			inner = t.add(id)
 		}
@@ -255,7 +255,7 @@ func (t *Names[W]) BeginRecovery() { t.recovering = true }
 func (t *Names[W]) EndRecovery(lost func(*Name[W])) {
 	t.recovering = false
 	var unclaimed []*Name[W]
-	for _, n := range t.names {
+	for n := range t.names.Values() {
 		if n.owner == nil && n.State == Pending {
 			n.holds++ // lost may free others
 			unclaimed = append(unclaimed, n)
@@ -277,7 +277,7 @@ func (t *Names[W]) add(id yr.ID) *Name[W] {
 		n = new(Name[W])
 	}
 	n.ID = id
-	t.names[id] = n
+	t.names.Set(id, n)
 	t.stats.Names++
 	t.stats.Pending++
 	return n
@@ -301,7 +301,7 @@ func (t *Names[W]) settle(n *Name[W]) {
 
 // unlink takes n out of the table; from here on nobody finds it.
 func (t *Names[W]) unlink(n *Name[W]) {
-	delete(t.names, n.ID)
+	t.names.Delete(n.ID)
 	t.stats.Names--
 	if n.State == Pending {
 		t.stats.Pending--
@@ -326,7 +326,7 @@ func (t *Names[W]) sweep() {
 // uncontain takes back one reference to each contained object.
 func (t *Names[W]) uncontain(ids []yr.ID) {
 	for _, id := range ids {
-		inner := t.names[id]
+		inner := t.names.Get(id)
 		inner.inside--
 		t.settle(inner)
 	}

@@ -13,15 +13,16 @@ func (t *Names[W]) Check() error {
 	var sum NameStats
 	inside := make(map[*Name[W]]uint32)
 	inline := make(map[*Holder[W]]uint64)
-	for id, n := range t.names {
-		if n.ID != id {
-			return fmt.Errorf("name %s is filed under %s", n.ID, id)
+	for n := range t.names.Values() {
+		id := n.ID
+		if t.names.Get(id) != n {
+			return fmt.Errorf("name %s is filed under another id", id)
 		}
 		if n.References() == 0 {
 			return fmt.Errorf("name %s is referred to by nobody and still there", id)
 		}
 		for _, c := range n.Contains {
-			inner := t.names[c]
+			inner := t.names.Get(c)
 			if inner == nil {
 				return fmt.Errorf("name %s contains %s, which is gone", id, c)
 			}
@@ -34,7 +35,8 @@ func (t *Names[W]) Check() error {
 	if sum != t.stats {
 		return fmt.Errorf("stats say %+v, the table holds %+v", t.stats, sum)
 	}
-	for id, n := range t.names {
+	for n := range t.names.Values() {
+		id := n.ID
 		if n.inside != inside[n] {
 			return fmt.Errorf("name %s counts %d containers, has %d", id, n.inside, inside[n])
 		}
@@ -69,7 +71,7 @@ func (t *Names[W]) checkHolders(inline map[*Holder[W]]uint64) error {
 		}
 		count := 0
 		for n := h.first; n != nil; n = n.next {
-			if n.owner != h || n.owned == 0 || t.names[n.ID] != n {
+			if n.owner != h || n.owned == 0 || t.names.Get(n.ID) != n {
 				return fmt.Errorf("holder %s lists %s (%d references), which is not its own", id, n.ID, n.owned)
 			}
 			listed[n] = true
@@ -79,13 +81,14 @@ func (t *Names[W]) checkHolders(inline map[*Holder[W]]uint64) error {
 			return fmt.Errorf("holder %s counts %d names, lists %d", id, h.owned, count)
 		}
 		for n, k := range h.borrowed {
-			if k == 0 || n.owner == h || t.names[n.ID] != n {
+			if k == 0 || n.owner == h || t.names.Get(n.ID) != n {
 				return fmt.Errorf("holder %s borrows %d of %s", id, k, n.ID)
 			}
 			borrowed[n] += k
 		}
 	}
-	for id, n := range t.names {
+	for n := range t.names.Values() {
+		id := n.ID
 		if n.borrowed != borrowed[n] {
 			return fmt.Errorf("name %s counts %d borrowed references, holders have %d", id, n.borrowed, borrowed[n])
 		}
@@ -109,7 +112,7 @@ func (t *Names[W]) Collect() int {
 		}
 	}
 	ring := false
-	for _, n := range t.names {
+	for n := range t.names.Values() {
 		if n.owned|n.borrowed|n.holds != 0 {
 			visit(n)
 		} else {
@@ -123,7 +126,7 @@ func (t *Names[W]) Collect() int {
 		n := next[len(next)-1]
 		next = next[:len(next)-1]
 		for _, id := range n.Contains {
-			visit(t.names[id])
+			visit(t.names.Get(id))
 		}
 	}
 	return t.cut(reached)
@@ -132,7 +135,7 @@ func (t *Names[W]) Collect() int {
 // cut frees every name that was not reached.
 func (t *Names[W]) cut(reached map[*Name[W]]struct{}) int {
 	var lost []*Name[W]
-	for _, n := range t.names {
+	for n := range t.names.Values() {
 		if _, ok := reached[n]; !ok {
 			n.holds++ // so that none goes before all are cut
 			lost = append(lost, n)

@@ -103,7 +103,7 @@ func (s *Session) call(flags uint8, body []byte) error {
 	if flags&wire.Items != 0 {
 		c.items = &items{}
 	}
-	if known := r.calls[m.ID]; known != nil {
+	if known := r.calls.Get(m.ID); known != nil {
 		if flags&wire.Resent == 0 {
 			return yr.E("call "+m.ID.String(), yr.ParamInvalid, "the call is under way already; a session uses an id once")
 		}
@@ -152,7 +152,7 @@ func (s *Session) call(flags uint8, body []byte) error {
 		}
 	}
 	s.unfinished++
-	r.calls[c.id] = c
+	r.calls.Set(c.id, c)
 	if c.items != nil {
 		r.generators++
 	}
@@ -404,7 +404,7 @@ func (r *Router) end(c *call) {
 	if queued && c.fn != nil {
 		c.fn.pool.queue.Dropped(c)
 	}
-	delete(r.calls, c.id)
+	r.calls.Delete(c.id)
 	if c.items != nil {
 		r.generators--
 	}

@@ -20,12 +20,12 @@ func (s *Session) cancelCalls(m *wirepb.Cancel) {
 		if err != nil {
 			continue
 		}
-		if s.node != nil && m.GetRecursive() && s.r.calls[id] == nil { // of a task that runs here for another node
+		if s.node != nil && m.GetRecursive() && s.r.calls.Get(id) == nil { // of a task that runs here for another node
 			for _, child := range s.r.children(id) {
 				s.r.cancelCall(child, m.GetForce(), true)
 			}
 		}
-		if c := s.r.calls[id]; c != nil && (s.node != nil || c.job == s.job) {
+		if c := s.r.calls.Get(id); c != nil && (s.node != nil || c.job == s.job) {
 			s.r.cancelCall(c, m.GetForce(), m.GetRecursive())
 		}
 	}
@@ -72,7 +72,7 @@ func (n *neighbour) cancel(id yr.ID, force, recursive bool) {
 // children are the calls that the function running as id has made.
 func (r *Router) children(id yr.ID) []*call {
 	var list []*call
-	for _, c := range r.calls {
+	for c := range r.calls.Values() {
 		if c.parent == id {
 			list = append(list, c)
 		}

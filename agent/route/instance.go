@@ -411,7 +411,7 @@ func (r *Router) failInstance(in *instance, state yr.InstanceState, v wire.Value
 
 // failCalls ends every call that is not at the worker.
 func (r *Router) failCalls(in *instance) {
-	for _, c := range r.calls {
+	for c := range r.calls.Values() {
 		if c.in != in || c.state == callRunning {
 			continue
 		}

@@ -127,7 +127,7 @@ func (r *Router) workerItem(w *worker, body []byte, maker *Session) error {
 	if err != nil {
 		return err
 	}
-	c := r.calls[id]
+	c := r.calls.Get(id)
 	switch {
 	case c != nil && c.items != nil && c.state == callRunning && c.worker == w:
 		r.item(c, index, &v, maker)
@@ -146,7 +146,7 @@ func (s *Session) taken(body []byte) error {
 		return err
 	}
 	r := s.r
-	c := r.calls[id]
+	c := r.calls.Get(id)
 	switch {
 	case c != nil && c.items != nil && c.caller == s:
 		c.items.taken = max(c.items.taken, count)
@@ -160,7 +160,7 @@ func (s *Session) taken(body []byte) error {
 // droppedCall is told that a session drops a reference: if that is to a call which gives
 // items, it wants no more of them.
 func (s *Session) droppedCall(id yr.ID) {
-	if c := s.r.calls[id]; c != nil && c.items != nil && c.caller == s && s.node == nil {
+	if c := s.r.calls.Get(id); c != nil && c.items != nil && c.caller == s && s.node == nil {
 		s.r.unwanted(c)
 	}
 }
@@ -195,7 +195,7 @@ func (c *call) tellTaken(count uint64) {
 
 // orphan leaves the calls of a session that is gone without a caller.
 func (r *Router) orphan(s *Session) {
-	for _, c := range r.calls {
+	for c := range r.calls.Values() {
 		if c.caller != s {
 			continue
 		}
@@ -222,7 +222,7 @@ func (r *Router) loosen(w *worker) {
 
 // failBegun ends, after a restart, the calls with items whose producer did not survive.
 func (r *Router) failBegun() {
-	for _, c := range r.calls {
+	for c := range r.calls.Values() {
 		if c.begun() && c.state != callRunning {
 			r.fail(c, yr.E("call "+c.name(), yr.WorkerLost, "its worker was lost after it had given %d items; a second run would repeat them", c.items.given))
 		}

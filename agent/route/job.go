@@ -98,7 +98,7 @@ func (r *Router) endJob(j *job, why string) {
 	}
 	j.ended = true
 	cause := yr.E("job "+string(j.id), yr.ScheduleCancelled, "%s", why)
-	for _, c := range r.calls {
+	for c := range r.calls.Values() {
 		if c.job != j || c.in != nil && c.in.detached() {
 			continue
 		}

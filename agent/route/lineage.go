@@ -85,7 +85,7 @@ func (r *Router) runDue() {
 		c := o.Call
 		c.since = r.now
 		c.attempt, c.retries = c.fn.retries-o.Left(), o.Left()
-		r.calls[c.id] = &c
+		r.calls.Set(c.id, &c)
 		r.counters.retries.Add(1)
 		r.opt.Log.Info().Stringer("call", c.id).Str("function", c.fn.name).Str("cause", o.Cause).Msg("a call runs again, for its result is lost")
 		r.submit(&c)

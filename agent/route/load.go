@@ -39,7 +39,7 @@ func (r *Router) Load() Load {
 		l.Pending += p.queue.Len()
 	}
 	l.Pending += len(r.creating)
-	l.Empty = len(r.workers) == 0 && !r.groups.Has() && len(r.instances) == 0 && len(r.calls) == 0 && !r.driven() && !r.keyring.Needed()
+	l.Empty = len(r.workers) == 0 && !r.groups.Has() && len(r.instances) == 0 && r.calls.Len() == 0 && !r.driven() && !r.keyring.Needed()
 	return l
 }
 

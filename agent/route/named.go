@@ -172,7 +172,7 @@ func (r *Router) bindTo(in, first *instance) {
 	delete(in.job.instances, in)
 	delete(r.instances, in.id)
 	var moved []*call
-	for _, c := range r.calls {
+	for c := range r.calls.Values() {
 		if c.in == in {
 			moved = append(moved, c)
 		}

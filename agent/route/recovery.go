@@ -457,7 +457,7 @@ func (r *Router) announceCopy(n *store.Name[waiter], v *wire.Value) error {
 type recoveryHost struct{ r *Router }
 
 func (h recoveryHost) Sent(task yr.ID) (*call, bool) {
-	c := h.r.calls[task]
+	c := h.r.calls.Get(task)
 	return c, c != nil && c.state != callRunning
 }
 
@@ -502,7 +502,7 @@ func (h recoveryHost) Ended(c *call, o outcome) { h.r.complete(c, o.values, o.ma
 
 // recoveredResult takes a result whose delivery belongs to the daemon before.
 func (r *Router) recoveredResult(w *worker, id yr.ID, values []wire.Value, s *Session) bool {
-	if c := r.calls[id]; c != nil && c.state == callRunning && c.worker == w && c.delivery == 0 {
+	if c := r.calls.Get(id); c != nil && c.state == callRunning && c.worker == w && c.delivery == 0 {
 		r.complete(c, values, s)
 		if w.resumed && len(r.resumedAt(w)) == 0 {
 			w.resumed, w.idleSince, r.hungry = false, r.now, true
@@ -524,7 +524,7 @@ func (r *Router) recoveredResult(w *worker, id yr.ID, values []wire.Value, s *Se
 // deliveries that it started.
 func (r *Router) resumedAt(w *worker) []dispatch.Task[*call] {
 	var list []dispatch.Task[*call]
-	for _, c := range r.calls {
+	for c := range r.calls.Values() {
 		if c.state == callRunning && c.worker == w && c.delivery == 0 {
 			list = append(list, dispatch.Task[*call]{Call: c})
 		}

@@ -24,6 +24,7 @@ import (
 	"yr/agent/remote"
 	"yr/agent/spill"
 	"yr/agent/streams"
+	"yr/pkg/idmap"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/scheduler"
@@ -126,7 +127,7 @@ type Router struct {
 	now        time.Time // of the current turn
 	sessions   map[yr.Prefix]*Session
 	jobs       map[yr.Job]*job
-	calls      map[yr.ID]*call
+	calls      idmap.Map[call]
 	names      *store.Names[waiter]
 	functions  uint32 // last number given to a function
 	pools      map[poolKey]*pool
@@ -188,7 +189,6 @@ func New(opt Options) *Router {
 		opt:       opt,
 		sessions:  make(map[yr.Prefix]*Session),
 		jobs:      make(map[yr.Job]*job),
-		calls:     make(map[yr.ID]*call),
 		pools:     make(map[poolKey]*pool),
 		workers:   make(map[yr.ID]*worker),
 		instances: make(map[yr.ID]*instance),

@@ -132,7 +132,7 @@ func (h spillHost) Call(w waiter) spill.Call {
 
 func (h spillHost) Undelivered() map[yr.ID]int {
 	held := make(map[yr.ID]int)
-	for _, c := range h.r.calls {
+	for c := range h.r.calls.Values() {
 		if c.state != callWaiting && c.state != callQueued {
 			continue
 		}

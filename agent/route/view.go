@@ -105,8 +105,8 @@ func (r *Router) workerView(w *worker) yr.InstanceView {
 func (r *Router) Calls() []yr.CallView {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	list := make([]yr.CallView, 0, len(r.calls))
-	for _, c := range r.calls {
+	list := make([]yr.CallView, 0, r.calls.Len())
+	for c := range r.calls.Values() {
 		list = append(list, r.callView(c))
 	}
 	slices.SortFunc(list, func(a, b yr.CallView) int { return slices.Compare(a.ID[:], b.ID[:]) })
@@ -232,7 +232,7 @@ func (r *Router) Why(id string) (yr.Explanation, bool) {
 	if err != nil {
 		return yr.Explanation{}, false
 	}
-	if c := r.calls[parsed]; c != nil {
+	if c := r.calls.Get(parsed); c != nil {
 		return r.whyCall(c), true
 	}
 	if in := r.instances[parsed]; in != nil {
@@ -276,12 +276,12 @@ func (r *Router) blocker(c *call) *call {
 	case c.waiting > 0:
 		for i := range c.deps.Len() {
 			if n := r.names.Get(c.deps.At(i)); n != nil && n.State == store.Pending {
-				return r.calls[n.ID]
+				return r.calls.Get(n.ID)
 			}
 		}
 	case c.state == callRunning && c.worker == nil:
 	case c.state == callRunning && !c.worker.blockedAt.IsZero():
-		for _, child := range r.calls {
+		for child := range r.calls.Values() {
 			if child.parent == c.id {
 				return child
 			}
@@ -301,7 +301,7 @@ func (r *Router) Counters() map[string]uint64 {
 	defer r.mu.Unlock()
 	n := func(v int) uint64 { return uint64(v) } //nolint:gosec // lengths are not negative
 	list := map[string]uint64{
-		"sessions": n(len(r.sessions)), "jobs": n(len(r.jobs)), "calls": n(len(r.calls)), "pools": n(len(r.pools)),
+		"sessions": n(len(r.sessions)), "jobs": n(len(r.jobs)), "calls": n(r.calls.Len()), "pools": n(len(r.pools)),
 		"workers": n(len(r.workers)), "instances": n(len(r.instances)), "objects": n(s.Objects),
 		"segments": n(s.Segments), "store_live_bytes": s.Live, "store_leased_bytes": s.Leased, "inline_bytes": s.Inline,
 		"calls_total": r.counters.calls.Load(), "puts_total": r.counters.puts.Load(),
@@ -345,8 +345,9 @@ func (r *Router) Check() error {
 	if err := r.streams.Check(); err != nil {
 		return err
 	}
-	for id, c := range r.calls {
-		if c.id != id || c.state == callEnded {
+	for c := range r.calls.Values() {
+		id := c.id
+		if r.calls.Get(id) != c || c.state == callEnded {
 			return fmt.Errorf("call %s is %s and still listed", id, c.state)
 		}
 	}

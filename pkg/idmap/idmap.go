@@ -1,0 +1,101 @@
+// Package idmap is a map by ID for tables that every call passes through.
+//
+// A session numbers its IDs, and uses them in about that order. Go's map scatters them, so
+// with a hundred thousand calls under way each lookup misses the processor's cache. Here
+// sixteen neighbours share a page. An entry without neighbours costs the whole page, 144 bytes.
+package idmap
+
+import (
+	"iter"
+
+	"yr/pkg/yr"
+)
+
+const pageLen = 16
+
+// Map is ready to use when zero. It is not safe for concurrent use.
+type Map[V any] struct {
+	pages   map[yr.ID]*page[V]
+	len     int
+	emptied yr.ID // the page that was emptied last stays: its next entry may come at once
+}
+
+type page[V any] struct {
+	values [pageLen]*V
+	len    int
+}
+
+// locate splits an ID, which need not be well-formed, into the key of its page and its place there.
+func locate(id yr.ID) (key yr.ID, at byte) {
+	const gap = 'a' - ('9' + 1)
+	last := id[yr.IDLen-1]
+	switch { // a to f change places with the six characters after 9
+	case 'a' <= last && last <= 'f':
+		last -= gap
+	case 'a'-gap <= last && last <= 'f'-gap:
+		last += gap
+	}
+	id[yr.IDLen-1] = last / pageLen
+	return id, last % pageLen
+}
+
+// Len is the number of entries.
+func (m *Map[V]) Len() int { return m.len }
+
+// Get returns nil if there is no such entry.
+func (m *Map[V]) Get(id yr.ID) *V {
+	key, at := locate(id)
+	if p := m.pages[key]; p != nil {
+		return p.values[at]
+	}
+	return nil
+}
+
+// Set adds or replaces an entry; v is not nil.
+func (m *Map[V]) Set(id yr.ID, v *V) {
+	key, at := locate(id)
+	p := m.pages[key]
+	if p == nil {
+		if m.pages == nil {
+			m.pages = make(map[yr.ID]*page[V])
+		}
+		p = new(page[V])
+		m.pages[key] = p
+	}
+	if p.values[at] == nil {
+		p.len++
+		m.len++
+	}
+	p.values[at] = v
+}
+
+// Delete removes an entry, if there is one.
+func (m *Map[V]) Delete(id yr.ID) {
+	key, at := locate(id)
+	p := m.pages[key]
+	if p == nil || p.values[at] == nil {
+		return
+	}
+	p.values[at] = nil
+	m.len--
+	if p.len--; p.len > 0 || key == m.emptied {
+		return
+	}
+	if before := m.pages[m.emptied]; before != nil && before.len == 0 {
+		delete(m.pages, m.emptied)
+	}
+	m.emptied = key
+}
+
+// Values yields all of them, in no order. The map may be changed meanwhile, as Go's may.
+func (m *Map[V]) Values() iter.Seq[*V] {
+	return func(yield func(*V) bool) {
+		for _, p := range m.pages {
+			for at := range p.values {
+				if v := p.values[at]; v != nil && !yield(v) {
+					return
+				}
+			}
+		}
+	}
+}
