@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,12 +18,14 @@ import (
 // slow lets transactions gather.
 type slow struct {
 	durable.Store
-	mu   sync.Mutex
-	sent int
-	gate chan struct{}
+	mu    sync.Mutex
+	sent  int
+	gate  chan struct{}
+	taken atomic.Int64 // changes that have come to the gate
 }
 
 func (s *slow) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
+	s.taken.Add(int64(len(t.If)))
 	<-s.gate
 	s.mu.Lock()
 	s.sent++
@@ -58,7 +61,7 @@ func TestWritesThatWaitGoTogether(t *testing.T) {
 	require.Eventually(t, func() bool {
 		r.batcher.mu.Lock()
 		defer r.batcher.mu.Unlock()
-		return len(r.batcher.waiting) > 300 // the first senders may have taken many
+		return len(r.batcher.waiting)+int(store.taken.Load()) == 600
 	}, 10*time.Second, time.Millisecond)
 	given, over := context.WithCancel(t.Context())
 	over()
