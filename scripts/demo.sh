@@ -80,7 +80,7 @@ sdk=$(python -c 'import yr; print(yr.__path__[0])')/cpp
 run cmake -S examples/cpp -B $demo/cpp -G Ninja --log-level=WARNING -DYR_SDK="$sdk" | sed '/^-- /d'
 run cmake --build $demo/cpp -- --quiet
 for example in counter resources pass_handle; do
-  YR_LOG_LEVEL=WARN run $demo/cpp/$example --codePath=$demo/cpp/libcounter.so
+  YR_LOG_LEVEL=WARN run $demo/cpp/$example --codePath=$demo/cpp/lib$example.so
 done
 
 heading "The same in Java"
