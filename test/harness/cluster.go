@@ -29,6 +29,7 @@ type Cluster struct {
 	t       testing.TB
 	name    string // value of the marker
 	Prefix  string
+	Env     []string      // NAME=VALUE for all its programs; these win
 	Session *session.File // of the last Start
 	shm     []string      // of /dev/shm before
 
@@ -276,7 +277,7 @@ func (c *Cluster) environ() []string {
 	if c.host == nil {
 		env = append(env, "YR_IP_ADDRESS=127.0.0.1") // a test listens where nobody else gets to
 	}
-	return env
+	return append(env, c.Env...)
 }
 
 // Command starts a program of this cluster.

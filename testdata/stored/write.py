@@ -27,6 +27,7 @@ def records() -> None:
 
 def later() -> None:
     """Write what is in no backup: another key, and a stream of whose subscriptions one has acknowledged a part."""
+    yr.kv_read(shop.REPLACED, timeout=10)  # d82a33a may refuse a write until it has taken over the restored keys
     yr.kv_write(shop.LATER, b"7", write_mode=yr.WriteMode.WRITE_THROUGH_L2_CACHE)
     shipping = yr.create_stream_consumer(shop.STREAM, yr.SubscriptionConfig("shipping"))
     billing = yr.create_stream_consumer(shop.STREAM, yr.SubscriptionConfig("billing"))
@@ -42,7 +43,7 @@ def later() -> None:
 
 # The record of an instance names the interpreter and the paths of its program, which other machines do not have.
 sys.executable = ""
-sys.path[:] = [path for path in sys.path if path.startswith((sys.prefix, sys.base_prefix))]
+sys.path[:] = [path for path in sys.path if path.startswith(("/srv/", sys.base_prefix))]
 yr.init()
 {"records": records, "later": later}[sys.argv[1]]()
 yr.finalize()
