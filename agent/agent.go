@@ -56,6 +56,8 @@ type Options struct {
 	LogDir    string // logs of workers
 	RunDir    string // files about live sessions, for a restart
 	StreamDir string // durable streams; "": none are kept here
+	Access    Access
+	TLS       bool // between nodes; sessions are told
 	Master    bool
 	Listener  *net.UnixListener
 	Store     *store.Store
@@ -334,6 +336,9 @@ func (a *Agent) serve(c *session.Conn, full bool, opened func()) {
 	if err == nil {
 		err = a.authorize(hello)
 	}
+	if err == nil {
+		err = a.opt.Access.check(c, hello)
+	}
 	if err == nil && !c.Local() && !c.IsWithin() {
 		err = a.receive(hello)
 	}
@@ -344,7 +349,7 @@ func (a *Agent) serve(c *session.Conn, full bool, opened func()) {
 	}
 	a.awaitFunction(hello.GetFunction())
 	opened()
-	s, err := a.router.Join(route.Peer{Conn: c, Version: version, PID: pid, Page: fd}, hello)
+	s, err := a.router.Join(route.Peer{Conn: c, Version: version, PID: pid, Page: fd, ChecksKeys: len(a.opt.Access.Keys) > 0, TLS: a.opt.TLS}, hello)
 	if err != nil {
 		a.refuse(c, err)
 		return

@@ -87,9 +87,10 @@ call, which has -b keys.`,
 	f.IntVar(&s.Sources, "source-worker-num", 0, "how many nodes wrote the keys that are only read or deleted now")
 	f.StringSliceVarP(&s.Set, "set-worker-addresses", "S", nil, "`HOST:PORT` of the nodes that write, with commas")
 	f.StringSliceVarP(&s.Get, "get-worker-addresses", "G", nil, "`HOST:PORT` of the nodes that read; the first deletes")
-	for _, option := range []string{"owner-worker", "enable-local-cache", "data-placement-policy", "access-key", "secret-key"} {
+	for _, option := range []string{"owner-worker", "enable-local-cache", "data-placement-policy"} {
 		f.StringVar(&ignored, option, "", "accepted and ignored")
 	}
+	accessFlags(f, "", "")
 	return c
 }
 
@@ -132,10 +133,11 @@ func (a *app) dsbenchWork() *cobra.Command {
 	f.StringVarP(&w.Size, "size", "s", "1024", "`size` of a value: n, nB, nKB, nMB or nGB")
 	f.IntVarP(&w.Workers, "worker-num", "W", 0, "set: the number of this node; else how many nodes wrote")
 	f.IntVar(&w.SkipLocal, "skip-worker", -1, "leave out what the node of this `number` wrote")
-	for _, option := range []string{"owner-worker o", "perf-path f", "perf-workers P", "access-key k", "secret-key K"} {
+	for _, option := range []string{"owner-worker o", "perf-path f", "perf-workers P"} {
 		name, short, _ := strings.Cut(option, " ")
 		f.StringVarP(&ignored, name, short, "", "accepted and ignored")
 	}
+	accessFlags(f, "k", "K")
 	return c
 }
 

@@ -1,9 +1,11 @@
 package cmd
 
 import (
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"yr/cli"
 	"yr/pkg/yr"
@@ -25,7 +27,17 @@ func (a *app) keyFlags(c *cobra.Command, t *keyTarget) *cobra.Command {
 	a.whereFlags(c, &t.Where)
 	c.Flags().StringVar(&t.Address, "address", "", "ask the daemon of this machine that answers at `HOST:PORT`")
 	c.Flags().StringVar(&t.tenant, "tenant", "", "whose keys are meant")
+	accessFlags(c.Flags(), "", "")
 	return a.formatFlag(c)
+}
+
+// accessFlags put the data system's access keys into the environment. Clients find them there,
+// also those of child processes, whose command lines every user can read.
+func accessFlags(f *pflag.FlagSet, shortAccess, shortSecret string) {
+	f.FuncP("access-key", shortAccess, "access `key`, for a node that has some (default $"+yr.AccessKeyVariable+")",
+		func(key string) error { return os.Setenv(yr.AccessKeyVariable, key) })
+	f.FuncP("secret-key", shortSecret, "its secret `key` (default $"+yr.SecretKeyVariable+", which ps does not show)",
+		func(key string) error { return os.Setenv(yr.SecretKeyVariable, key) })
 }
 
 func (a *app) useKeys(c *cobra.Command, t *keyTarget, f func(*datasystem.Client) error) error {

@@ -206,6 +206,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Client: d.client, Peers: d.peers, Records: d.records,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
+		Access: access(s), TLS: s.TLS.Enabled,
 		Log: logs.For("function_proxy"),
 	})
 	if err := d.open(ctx, "agent", d.agent); err != nil {

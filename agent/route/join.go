@@ -17,6 +17,8 @@ type Peer struct {
 	Version uint16
 	PID     int // as the kernel says
 	Page    int // descriptor that came with HELLO, -1 if none; the router closes it
+
+	ChecksKeys, TLS bool // for its WELCOME
 }
 
 // Join makes a session of a HELLO and queues the WELCOME. The caller then serves
@@ -100,7 +102,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (*Session, 
 			r.opt.Log.Warn().Err(err).Stringer("session", s.id).Msg("a slab of a resuming session is lost")
 		}
 	}
-	s.welcome(p.Version, w, resumed)
+	s.welcome(p, w, resumed)
 	if w != nil {
 		if resumed {
 			r.reconnect(w, s, page)
@@ -112,14 +114,14 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (*Session, 
 }
 
 // welcome queues the WELCOME frame.
-func (s *Session) welcome(version uint16, w *worker, resumed bool) {
+func (s *Session) welcome(p Peer, w *worker, resumed bool) {
 	r := s.r
 	m := &wirepb.Welcome{
-		Version: uint32(version), Job: string(s.job.id), Node: string(r.opt.Node), NodeIp: r.opt.NodeIP,
+		Version: uint32(p.Version), Job: string(s.job.id), Node: string(r.opt.Node), NodeIp: r.opt.NodeIP,
 		ResumeToken: r.resumeToken(s.id), Credit: creditDriver,
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
-		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.prefix.String(),
+		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.prefix.String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS,
 	}
 	if w != nil {
 		m.Credit = creditWorker

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/config"
 	"yr/pkg/suggest"
 	"yr/pkg/yr"
 )
@@ -20,7 +21,7 @@ func ParseArguments(args []string) ([]Setting, error) {
 	for i := 0; i < len(args); i++ {
 		name, dashed := strings.CutPrefix(args[i], "--")
 		if !dashed || name == "" {
-			return nil, yr.E(readArguments, yr.ParamInvalid, "No parameter name specified: %s", args[i])
+			return nil, yr.E(readArguments, yr.ParamInvalid, "No parameter name specified: %s", shown(args, i))
 		}
 		name, value, whole := strings.Cut(name, "=")
 		if !whole {
@@ -34,6 +35,19 @@ func ParseArguments(args []string) ([]Setting, error) {
 		keys = append(keys, Setting{name, value})
 	}
 	return keys, nil
+}
+
+// shown is an argument that is out of place, as an error may show it: not if it may be a secret, or the rest of one.
+func shown(args []string, i int) string {
+	for _, arg := range slices.Backward(args[:i+1]) {
+		if name, _, _ := strings.Cut(arg, "="); slices.Contains(secrets, strings.TrimLeft(name, "-")) {
+			return "(hidden, at " + name + ")"
+		}
+		if strings.HasPrefix(arg, "--") {
+			break
+		}
+	}
+	return args[i]
 }
 
 // Order is a service with everything that it is told.
@@ -103,6 +117,13 @@ func (o *Order) check(free ...string) error {
 			continue
 		}
 		if err := CheckValue(k.Value); err != nil && !slices.Contains(free, k.Name) {
+			if slices.Contains(secrets, k.Name) {
+				return yr.E(readArguments, yr.ParamInvalid,
+					"Input contains potential command-injection characters: in %s; pass this secret as %s instead", k.Name, variable(k.Name))
+			}
+			if config.IsSecret(k.Name) { // misspelt
+				return o.Service.unknown(k.Name)
+			}
 			return err
 		}
 	}

@@ -77,8 +77,17 @@ func (p *program) there(ctx context.Context, host, self string, args []string) (
 	if p.numa != "" {
 		line = "taskset -c " + quote(p.numa) + " bash -c " + quote(line)
 	}
-	return exec.CommandContext(ctx, "ssh", "-o", "BatchMode=yes", "-i", filepath.Join(me.HomeDir, ".ssh", "id_rsa"), me.Username+"@"+host,
-		"bash -c "+quote(line)), nil
+	// The keys go by standard input: ssh passes no environment, and the command line is logged.
+	var keys strings.Builder
+	for _, name := range []string{yr.AccessKeyVariable, yr.SecretKeyVariable} {
+		if value := os.Getenv(name); value != "" {
+			keys.WriteString("export " + name + "=" + quote(value) + "\n")
+		}
+	}
+	cmd := exec.CommandContext(ctx, "ssh", "-o", "BatchMode=yes", "-i", filepath.Join(me.HomeDir, ".ssh", "id_rsa"), me.Username+"@"+host,
+		"bash -c "+quote(`eval "$(cat)"; `+line))
+	cmd.Stdin = strings.NewReader(keys.String())
+	return cmd, nil
 }
 
 func shellLine(self string, args []string) string {

@@ -32,18 +32,21 @@ func ParseSet(options []string) (map[string]any, error) {
 	// Every option alone is right, so two of them contradict each other.
 	row, _ := de.Position()
 	return nil, yr.E("read -s", yr.ParamInvalid, "-s %s contradicts an earlier -s: %s; give each key once",
-		shellQuote(optionAt(options, row)), strings.TrimPrefix(de.Error(), "toml: "))
+		shown(optionAt(options, row)), strings.TrimPrefix(de.Error(), "toml: "))
 }
 
 func checkAssignment(o string) error {
 	trimmed := strings.TrimSpace(o)
 	key, value, assigned := strings.Cut(trimmed, "=")
 	if !assigned || strings.HasPrefix(trimmed, "[") || strings.HasPrefix(trimmed, "#") {
-		return yr.E("read -s", yr.ParamInvalid, "-s %s is not KEY=VALUE; for example: -s 'values.cpu_num=4000'", shellQuote(o))
+		return yr.E("read -s", yr.ParamInvalid, "-s %s is not KEY=VALUE; for example: -s 'values.cpu_num=4000'", shown(o))
 	}
 	err := toml.Unmarshal([]byte(o), &map[string]any{})
 	if err == nil {
 		return nil
+	}
+	if IsSecret(o) { // the parser's words may quote it
+		return yr.E("read -s", yr.ParamInvalid, `-s %s is not TOML; a text needs quotes that the shell leaves: -s 'KEY="..."'`, shown(o))
 	}
 	where := ""
 	var de *toml.DecodeError
@@ -101,6 +104,15 @@ func optionAt(options []string, row int) string {
 		}
 	}
 	return strings.Join(options, " ")
+}
+
+// shown is an option as an error shows it: only its key, if it may hold a secret.
+func shown(o string) string {
+	o = strings.TrimSpace(o)
+	if at := strings.IndexAny(o, "=: "); at >= 0 && IsSecret(o) {
+		o = o[:at+1] + "..."
+	}
+	return shellQuote(o)
 }
 
 func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -48,6 +48,8 @@ type Settings struct {
 	MaxPriority int  // of functions and instances; 0: priorities mean nothing
 	Preemption  bool // work may be ended for what is more important, if it allows that
 
+	AccessKeys []yr.AccessKey // of which a client of the data system must show one; none: it need not
+
 	Data *Data // of a service of the data system; nil: a node for functions
 
 	Missing []string // components that are switched on and that this version does not have
@@ -146,6 +148,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.Services = r.services()
 	s.Packages = r.packages()
 	s.Missing = r.missing()
+	s.AccessKeys = r.accessKeys()
 	s.Spill = r.spill()
 	s.SecondLevel = r.secondLevel()
 	s.TLS = r.tls(r.truth("values", "fs", "tls", "enable"), "values", "fs", "tls")

@@ -16,7 +16,10 @@ import (
 // A tree is a TOML document: tables are map[string]any, with their keys as they were written.
 
 // secret is the name of a key whose value is for the node alone, also among users' own words.
-var secret = regexp.MustCompile(`(?i)secret|pass(word|phrase|wd)|token$|data_key$`)
+var secret = regexp.MustCompile(`(?i)secret|pass(word|phrase|wd)|token\b|data_key\b`)
+
+// IsSecret reports whether the value of a setting with this name must never be shown.
+func IsSecret(name string) bool { return secret.MatchString(name) }
 
 // ReadPublic reads the tree of a configuration that Save has written, without its secrets.
 func ReadPublic(path string) (map[string]any, error) {

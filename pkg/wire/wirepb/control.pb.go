@@ -52,6 +52,8 @@ type Hello struct {
 	Function        string                 `protobuf:"bytes,24,opt,name=function,proto3" json:"function,omitempty"`                                                                                        // URN of the registered function whose code path and environment this job's workers have
 	RuntimeEnv      string                 `protobuf:"bytes,25,opt,name=runtime_env,json=runtimeEnv,proto3" json:"runtime_env,omitempty"`                                                                  // JSON; for functions and instances that name none
 	Apart           bool                   `protobuf:"varint,26,opt,name=apart,proto3" json:"apart,omitempty"`                                                                                             // on another machine: it maps nothing, and reads and writes shared memory with READ and WRITE
+	AccessKey       string                 `protobuf:"bytes,27,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`                                                                     // of the data system, for a node that has access keys; sent over Unix sockets only
+	SecretKey       []byte                 `protobuf:"bytes,28,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -268,6 +270,20 @@ func (x *Hello) GetApart() bool {
 	return false
 }
 
+func (x *Hello) GetAccessKey() string {
+	if x != nil {
+		return x.AccessKey
+	}
+	return ""
+}
+
+func (x *Hello) GetSecretKey() []byte {
+	if x != nil {
+		return x.SecretKey
+	}
+	return nil
+}
+
 type WorkerState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Assignment    []byte                 `protobuf:"bytes,1,opt,name=assignment,proto3" json:"assignment,omitempty"` // WorkerAssignment as it was received in Welcome, unchanged
@@ -353,6 +369,8 @@ type Welcome struct {
 	Assignment      []byte                 `protobuf:"bytes,13,opt,name=assignment,proto3" json:"assignment,omitempty"`                             // workers: a WorkerAssignment; kept and given back when resuming
 	StoreCapacity   uint64                 `protobuf:"varint,14,opt,name=store_capacity,json=storeCapacity,proto3" json:"store_capacity,omitempty"` // bytes of shared memory of this node
 	Prefix          string                 `protobuf:"bytes,15,opt,name=prefix,proto3" json:"prefix,omitempty"`                                     // of this session, if its HELLO named none
+	ChecksKeys      bool                   `protobuf:"varint,16,opt,name=checks_keys,json=checksKeys,proto3" json:"checks_keys,omitempty"`          // the node has access keys; a client that was given some warns if not
+	Tls             bool                   `protobuf:"varint,17,opt,name=tls,proto3" json:"tls,omitempty"`                                          // what this node sends to other nodes is encrypted
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -490,6 +508,20 @@ func (x *Welcome) GetPrefix() string {
 		return x.Prefix
 	}
 	return ""
+}
+
+func (x *Welcome) GetChecksKeys() bool {
+	if x != nil {
+		return x.ChecksKeys
+	}
+	return false
+}
+
+func (x *Welcome) GetTls() bool {
+	if x != nil {
+		return x.Tls
+	}
+	return false
 }
 
 type WorkerAssignment struct {
@@ -4990,7 +5022,7 @@ var File_pkg_wire_control_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/control.proto\x12\ayr.wire\"\xe8\x06\n" +
+	"\x16pkg/wire/control.proto\x12\ayr.wire\"\xa6\a\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\rR\x04role\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1a\n" +
@@ -5024,7 +5056,11 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\bfunction\x18\x18 \x01(\tR\bfunction\x12\x1f\n" +
 	"\vruntime_env\x18\x19 \x01(\tR\n" +
 	"runtimeEnv\x12\x14\n" +
-	"\x05apart\x18\x1a \x01(\bR\x05apart\x1a:\n" +
+	"\x05apart\x18\x1a \x01(\bR\x05apart\x12\x1d\n" +
+	"\n" +
+	"access_key\x18\x1b \x01(\tR\taccessKey\x12\x1d\n" +
+	"\n" +
+	"secret_key\x18\x1c \x01(\fR\tsecretKey\x1a:\n" +
 	"\fEnvVarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x01\n" +
@@ -5034,7 +5070,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"assignment\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
-	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\xd4\x03\n" +
+	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\x87\x04\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -5053,7 +5089,10 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"assignment\x18\r \x01(\fR\n" +
 	"assignment\x12%\n" +
 	"\x0estore_capacity\x18\x0e \x01(\x04R\rstoreCapacity\x12\x16\n" +
-	"\x06prefix\x18\x0f \x01(\tR\x06prefix\"\xb9\x03\n" +
+	"\x06prefix\x18\x0f \x01(\tR\x06prefix\x12\x1f\n" +
+	"\vchecks_keys\x18\x10 \x01(\bR\n" +
+	"checksKeys\x12\x10\n" +
+	"\x03tls\x18\x11 \x01(\bR\x03tls\"\xb9\x03\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1f\n" +

@@ -23,8 +23,11 @@
 package datasystem
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"log/slog"
+	"os"
 
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
@@ -56,6 +59,9 @@ type Options struct {
 	// Token of the cluster. The daemon knows its own user without one; it is there to
 	// notice a wrong cluster.
 	Token string
+	// AccessKey and SecretKey admit the client to a node that has access keys. Empty:
+	// DATASYSTEM_ACCESS_KEY and DATASYSTEM_SECRET_KEY. If the node has none, Dial logs a warning.
+	AccessKey, SecretKey string
 }
 
 // Client is one session with the daemon of this machine. All methods may be called
@@ -68,13 +74,16 @@ type Client struct {
 
 // Dial opens a session. ctx bounds the opening only.
 func Dial(ctx context.Context, o Options) (*Client, error) {
-	s := session.New(session.Options{
-		Node:  &session.Local{Address: o.Address, Socket: o.Socket},
-		Hello: session.Hello(yr.RoleData, o.Tenant, o.Token),
-	})
+	hello := session.Hello(yr.RoleData, o.Tenant, o.Token)
+	hello.AccessKey = cmp.Or(o.AccessKey, os.Getenv(yr.AccessKeyVariable))
+	hello.SecretKey = []byte(cmp.Or(o.SecretKey, os.Getenv(yr.SecretKeyVariable)))
+	s := session.New(session.Options{Node: &session.Local{Address: o.Address, Socket: o.Socket}, Hello: hello})
 	c := Over(s)
 	if err := s.Open(ctx); err != nil {
 		return nil, err
+	}
+	if (hello.AccessKey != "" || len(hello.SecretKey) > 0) && !s.Welcome().GetChecksKeys() {
+		slog.WarnContext(ctx, "the access key and secret key have no effect: the node checks none; start it with tenant_access_key and tenant_secret_key")
 	}
 	return c, nil
 }

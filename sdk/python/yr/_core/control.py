@@ -91,6 +91,8 @@ HELLO: dict = {
     24: ("function", "s"),
     25: ("runtime_env", "s"),
     26: ("apart", "b"),
+    27: ("access_key", "s"),
+    28: ("secret_key", "y"),
 }
 WELCOME: dict = {
     1: ("version", "u"),
@@ -108,6 +110,8 @@ WELCOME: dict = {
     13: ("assignment", "y"),
     14: ("store_capacity", "u"),
     15: ("prefix", "s"),
+    16: ("checks_keys", "b"),
+    17: ("tls", "b"),
 }
 ASSIGNMENT: dict = {
     1: ("job", "s"),

@@ -9,10 +9,8 @@ from __future__ import annotations
 
 import ctypes
 import os
-import sys
 import threading
 import time
-import warnings
 from collections import deque
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Callable
@@ -24,6 +22,7 @@ from .ending import rest
 from .serialization import Serialized
 from .session import Session
 from .shm import Memory
+from .warn import warn
 from .wire import Place
 
 FLUSH_BYTES = 64 << 10  # a block of this size leaves at once
@@ -409,7 +408,7 @@ class Producer(_Endpoint):
             f"what is sent to stream {self.stream} is dropped: it has no subscription. "
             "Subscribe before, or keep elements for those who come later with retain_for_num_consumers"
         )
-        warnings.warn(text, RuntimeWarning, stacklevel=_depth_of_user())
+        warn(text)
 
     def finish(self) -> None:
         """The session has ended: nobody calls again."""
@@ -566,14 +565,6 @@ class Consumer(_Endpoint):
                 self._streams.session.send(wire.frame(frames.ACK, frames.ONE.pack(self.number, id)))
         finally:
             self._busy.release()
-
-
-def _depth_of_user() -> int:
-    """How many frames up the first one outside this package is, for a warning of the caller."""
-    depth, frame = 1, sys._getframe(1)
-    while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] == "yr":
-        depth, frame = depth + 1, frame.f_back
-    return depth
 
 
 def _name(text: str) -> bytes:

@@ -118,11 +118,11 @@ class ObjectClient:
         port: any port on which the node speaks HTTP, 31501 by default.
         connect_timeout_ms: how long :meth:`init` may take; ``DATASYSTEM_CONNECT_TIME_MS`` overrides it.
         token: what the cluster asks of its clients, if anything.
-        client_public_key: accepted; the connection is a Unix socket, which needs no encryption.
+        client_public_key: no effect, with a warning; the connection is a Unix socket, which needs no encryption.
         client_private_key: likewise.
         server_public_key: likewise.
-        access_key: accepted.
-        secret_key: accepted.
+        access_key: for a node that has access keys; empty is ``DATASYSTEM_ACCESS_KEY``.
+        secret_key: its secret; empty is ``DATASYSTEM_SECRET_KEY``.
         tenant_id: whose objects these are; the same key of two tenants is two objects.
         req_timeout_ms: how long other calls may take; 0 is ``connect_timeout_ms``.
     """

@@ -104,7 +104,7 @@ class StreamClient:
     Args:
         host: address of the node; empty, with ``port`` 0: what DATASYSTEM_HOST and DATASYSTEM_PORT say.
         port: where it listens, 31501 unless it was told otherwise.
-        client_public_key, client_private_key, server_public_key, access_key, secret_key: accepted, and not needed.
+        client_public_key, client_private_key, server_public_key, access_key, secret_key: as for ``KVClient``.
         token: the cluster's token, if it has one.
         tenant_id: whose streams these are; tenants do not see each other's.
     """

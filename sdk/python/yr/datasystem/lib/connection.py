@@ -19,6 +19,7 @@ from yr._core.keys import Keys
 from yr._core.runtime import Runtime, finish_leaving
 from yr._core.session import ROLE_DATA, SessionLost
 from yr._core.streams import Streams
+from yr._core.warn import USE_TLS, no_effect
 from yr._core.wire import Place
 from yr._settings import check_address
 from yr.exception import YRError, info_of
@@ -44,6 +45,9 @@ class Options:
         tenant_id: str = "",
         req_timeout_ms: int = 0,
         discovery: Any = None,
+        *,
+        access: tuple[str, str] = ("", ""),
+        curve: tuple[str, str, str] = ("", "", ""),
     ) -> None:
         if not port and discovery is None:
             host = os.environ.get("DATASYSTEM_HOST", host)
@@ -55,6 +59,11 @@ class Options:
         self.request_ms = min(req_timeout_ms if req_timeout_ms > 0 else self.connect_ms, MAX_INT32)
         self.token = token
         self.tenant = tenant_id or os.environ.get("DATASYSTEM_TENANT_ID", "")
+        self.access_key = access[0] or os.environ.get("DATASYSTEM_ACCESS_KEY", "")
+        self.secret_key = access[1] or os.environ.get("DATASYSTEM_SECRET_KEY", "")
+        for name, key in zip(("client_public_key", "client_private_key", "server_public_key"), curve):
+            if key or os.environ.get(f"DATASYSTEM_{name.upper()}"):
+                no_effect(name, f"access_key and secret_key admit a client, and {USE_TLS}")
 
 
 class Connection:
@@ -77,6 +86,8 @@ class Connection:
             _open.add(self)
             at_exit(_close_all)
             self.keys = runtime.keys
+        if (self.options.access_key or self.options.secret_key) and not runtime.session.welcome["checks_keys"]:
+            no_effect("access_key", "the node checks none; start it with tenant_access_key and tenant_secret_key")
 
     def ready(self) -> Keys:
         """Return the keys of an open connection, opening it again if it was lost."""
@@ -132,6 +143,8 @@ class Connection:
                 role=ROLE_DATA,
                 tenant=options.tenant,
                 token=options.token,
+                access_key=options.access_key,
+                secret_key=options.secret_key,
                 command=_program(),
                 patience=options.request_ms / 1000,
             )

@@ -66,7 +66,10 @@ class HeteroClient(KVClient):
         req_timeout_ms: int = 0,
         enable_remote_h2d: bool = False,
     ) -> None:
-        super(KVClient, self).__init__(Options(host, port, connect_timeout_ms, token, tenant_id, req_timeout_ms))
+        access, curve = (access_key, secret_key), (client_public_key, client_private_key, server_public_key)
+        super(KVClient, self).__init__(
+            Options(host, port, connect_timeout_ms, token, tenant_id, req_timeout_ms, access=access, curve=curve)
+        )
 
     def init(self) -> Status:
         """Connect to the node."""

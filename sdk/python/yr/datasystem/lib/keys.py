@@ -137,7 +137,12 @@ class KVClient(Client):
         fast_transport_mem_size: int = 0,
         discovery: Any = None,
     ) -> None:
-        super().__init__(Options(host, port, connect_timeout_ms, token, tenant_id, req_timeout_ms, discovery))
+        access, curve = (access_key, secret_key), (client_public_key, client_private_key, server_public_key)
+        super().__init__(
+            Options(
+                host, port, connect_timeout_ms, token, tenant_id, req_timeout_ms, discovery, access=access, curve=curve
+            )
+        )
 
     def Init(self) -> Status:
         """Connect."""

@@ -33,7 +33,10 @@ class ObjectClient(Client):
         tenant_id: str = "",
         req_timeout_ms: int = 0,
     ) -> None:
-        super().__init__(Options(host, port, connect_timeout_ms, token, tenant_id, req_timeout_ms))
+        access, curve = (access_key, secret_key), (client_public_key, client_private_key, server_public_key)
+        super().__init__(
+            Options(host, port, connect_timeout_ms, token, tenant_id, req_timeout_ms, access=access, curve=curve)
+        )
 
     def init(self) -> Status:
         """Connect."""

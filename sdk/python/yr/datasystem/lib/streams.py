@@ -105,7 +105,8 @@ class StreamClient(_Client):
         token: str = "",
         tenant_id: str = "",
     ) -> None:
-        super().__init__(Connection(Options(host, port, token=token, tenant_id=tenant_id)))
+        access, curve = (access_key, secret_key), (client_public_key, client_private_key, server_public_key)
+        super().__init__(Connection(Options(host, port, token=token, tenant_id=tenant_id, access=access, curve=curve)))
 
     def init(self) -> Status:
         """Connect."""

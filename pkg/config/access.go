@@ -1,0 +1,18 @@
+package config
+
+import "yr/pkg/yr"
+
+// accessKeys reads the pairs of which a data client must show one. system_secret_key without
+// system_access_key is no pair: it is only the secret that a cluster's workers share.
+func (r *reader) accessKeys() (keys []yr.AccessKey) {
+	for _, whose := range []string{"system", "tenant"} {
+		key := yr.AccessKey{Name: r.text("ds_worker", "args", whose+"_access_key"), Secret: r.text("ds_worker", "args", whose+"_secret_key")}
+		if key.Name != "" && key.Secret != "" {
+			keys = append(keys, key)
+		}
+	}
+	if skip, _ := r.c.truth("ds_worker", "args", "skip_authenticate"); skip {
+		return nil
+	}
+	return keys
+}
