@@ -56,6 +56,7 @@ type Options struct {
 	LogDir    string // logs of workers
 	RunDir    string // files about live sessions, for a restart
 	StreamDir string // durable streams; "": none are kept here
+	Guests    bool   // the socket's permissions say who may connect
 	Access    Access
 	TLS       bool // between nodes; sessions are told
 	Master    bool
@@ -383,13 +384,13 @@ func (a *Agent) awaitFunction(urn string) {
 
 const functionPatience = 5 * time.Second
 
-// admit lets in processes of the daemon's own user, and root.
+// admit lets in processes of the daemon's own user, root and guests.
 func (a *Agent) admit(c *session.Conn) (pid int, err error) {
 	pid, uid, err := c.Peer()
 	if err != nil {
 		return 0, yr.Wrap("session", yr.Unauthorized, err)
 	}
-	if own := uint32(os.Getuid()); uid != own && uid != 0 { //nolint:gosec // user ids fit
+	if own := uint32(os.Getuid()); uid != own && uid != 0 && !a.opt.Guests { //nolint:gosec // user ids fit
 		return 0, yr.E("session", yr.Unauthorized, "user %d may not use a node of user %d; run the program as that user", uid, own)
 	}
 	return pid, nil

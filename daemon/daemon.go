@@ -206,7 +206,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Client: d.client, Peers: d.peers, Records: d.records,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
-		Access: access(s), TLS: s.TLS.Enabled,
+		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled,
 		Log: logs.For("function_proxy"),
 	})
 	if err := d.open(ctx, "agent", d.agent); err != nil {
@@ -233,8 +233,8 @@ func (d *Daemon) Open(ctx context.Context) error {
 	front := gateway.New(gateway.Options{
 		Source: d.agent, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
-		Sessions: d.agent.Accept,
-		Actors:   virtual, SpawnPorts: d.listenSpawn(),
+		Sessions: d.agent.Accept, Guests: s.HasGuests() && s.Data == nil,
+		Actors: virtual, SpawnPorts: d.listenSpawn(),
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),

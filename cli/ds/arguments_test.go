@@ -166,7 +166,7 @@ func TestWhatYrDoesNotHaveIsRefused(t *testing.T) {
 }
 
 func TestTemplatesAreComplete(t *testing.T) {
-	require.Len(t, Worker.Keys(), 194)
+	require.Len(t, Worker.Keys(), 196)
 	require.Len(t, Coordinator.Keys(), 29)
 	for _, name := range pathKeys {
 		_, ofWorker := Worker.Default(name)

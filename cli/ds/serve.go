@@ -150,6 +150,9 @@ func (o *Order) config(out *cli.Output) (*config.Config, error) {
 		config.Put(tree, []string{"values", "host_ip"}, host)
 	}
 	config.Put(tree, []string{"values", "deploy_path"}, filepath.Join(o.home(), "session"))
+	for _, name := range []string{"allowed_users", "allowed_groups"} {
+		config.Put(tree, []string{"values", name}, o.Get(name))
+	}
 	token := cmp.Or(o.Get("system_secret_key"), os.Getenv("YR_TOKEN"))
 	if token == "" && o.Get("etcd_address") == "" {
 		token = openToken

@@ -74,9 +74,6 @@ func (c *Config) Master() (Settings, error) {
 	s.Ports.Master = Port{Number: masters[own].Port, Chosen: true}
 	s.Ports.EtcdPeer = Port{Number: masters[own].PeerPort, Chosen: true}
 	s.Ports.Etcd.Number = masters[own].EtcdPort
-	if !c.SetByUser("etcd", "args", "unsafe-no-fsync") {
-		s.Fsync = true // what a majority has acknowledged outlives a power failure
-	}
 	return s, nil
 }
 

@@ -33,7 +33,8 @@ type Settings struct {
 	Packages      Packages            // environments that workers ask for with runtime_env
 	Actors        Actors
 	Ports         Ports
-	Fsync         bool   // etcd waits for the disk
+	Fsync         bool // etcd waits for the disk
+	Registry      Registry
 	TablePrefix   string // before every key in etcd
 
 	Join        []string // masters' host:port, of the cluster that this node joins
@@ -47,6 +48,8 @@ type Settings struct {
 
 	MaxPriority int  // of functions and instances; 0: priorities mean nothing
 	Preemption  bool // work may be ended for what is more important, if it allows that
+
+	AllowedUsers, AllowedGroups []string // names or numbers of those who may use the Unix sockets too
 
 	AccessKeys []yr.AccessKey // of which a client of the data system must show one; none: it need not
 
@@ -148,6 +151,8 @@ func (c *Config) Settings() (Settings, error) {
 	s.Services = r.services()
 	s.Packages = r.packages()
 	s.Missing = r.missing()
+	s.Registry = r.registry()
+	s.AllowedUsers, s.AllowedGroups = r.texts("values", "allowed_users"), r.texts("values", "allowed_groups")
 	s.AccessKeys = r.accessKeys()
 	s.Spill = r.spill()
 	s.SecondLevel = r.secondLevel()
@@ -157,6 +162,9 @@ func (c *Config) Settings() (Settings, error) {
 	s.Label()
 	return s, r.err
 }
+
+// HasGuests reports whether other users than the daemon's are admitted.
+func (s *Settings) HasGuests() bool { return len(s.AllowedUsers)+len(s.AllowedGroups) > 0 }
 
 // Label sets the labels that every node has; it is called again when NodeID or
 // HostIP change.

@@ -120,8 +120,11 @@ func rememberPeer(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// samePeer lets the daemon's own user and root pass.
-func samePeer(next http.Handler) http.Handler {
+// samePeer lets the daemon's own user and root pass; with guests, whoever could connect.
+func samePeer(guests bool, next http.Handler) http.Handler {
+	if guests {
+		return next
+	}
 	own := uint32(os.Geteuid()) //nolint:gosec // a user id
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		uid, ok := r.Context().Value(peerKey{}).(uint32)

@@ -77,6 +77,7 @@ type Options struct {
 	Insecure  bool   // TCP asks for no token
 	// TokenAlways: the daemon's own user too needs it for services and jobs.
 	TokenAlways bool
+	Guests      bool // the permissions of the Unix socket say who may use it
 
 	Jobs      func(yr.Job) (api.Job, bool) // that have workers or a driver here
 	Endpoint  api.Endpoint
@@ -152,7 +153,7 @@ func (g *Gateway) Open(context.Context) error {
 		local := http.NewServeMux()
 		local.Handle("/", routes)
 		registerProfiles(local)
-		g.serve(life, o.Unix, samePeer(local), true)
+		g.serve(life, o.Unix, samePeer(o.Guests, local), true)
 	}
 	sessions, err := newDoor(o)
 	if err != nil {
