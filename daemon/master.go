@@ -57,6 +57,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	log := logs.For("function_master")
 	m.cluster = cluster.New(cluster.Options{
 		Dir: filepath.Join(s.DataDir, "etcd"), Node: s.NodeID, Fsync: s.Fsync && !d.plan.Temporary,
+		QuotaBytes: s.Registry.QuotaBytes, Compaction: cluster.Compaction{Mode: s.Registry.CompactMode, Retention: s.Registry.CompactRetention},
 		TablePrefix: s.TablePrefix, Peers: peers, Standby: true, Log: log,
 	})
 	if err := d.open(ctx, "etcd", m.cluster); err != nil {

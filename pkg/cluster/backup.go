@@ -24,6 +24,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -97,13 +98,13 @@ func Restore(ctx context.Context, r io.Reader, dir string) (err error) {
 	if err := refound(work); err != nil {
 		return err
 	}
-	if err := errors.Join(syncDir(datadir.ToSnapDir(work)), syncDir(datadir.ToMemberDir(work))); err != nil {
+	if err := errors.Join(disk.SyncDir(datadir.ToSnapDir(work)), disk.SyncDir(datadir.ToMemberDir(work))); err != nil {
 		return err
 	}
 	if err := os.Rename(datadir.ToMemberDir(work), datadir.ToMemberDir(dir)); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(work), syncDir(dir))
+	return errors.Join(os.Remove(work), disk.SyncDir(dir))
 }
 
 // copyDatabase takes the database out of a backup and checks it.
@@ -152,7 +153,7 @@ func (r reader) Read(b []byte) (int, error) {
 // writes the log with which such a cluster begins.
 func refound(dir string) error {
 	shrinkWAL()
-	p := lonePlan()
+	p := lonePlan(true)
 	urls, err := types.NewURLsMap(p.cluster)
 	if err != nil {
 		return err

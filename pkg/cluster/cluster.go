@@ -26,15 +26,11 @@ type Options struct {
 	TablePrefix string // before every key (values.etcd.table_prefix), so that clusters can share an etcd
 
 	// Fsync makes every commit wait for the disk (etcd.args.unsafe-no-fsync=false).
-	// Off by default with one master, as upstream: what a power failure costs, the
-	// last registrations, dies with the machine anyway. A killed daemon loses
-	// nothing. With several masters it is always on.
+	// Without it a power failure may break the registry. With several masters it is always on.
 	Fsync bool
 
-	// QuotaBytes bounds the database (etcd.args.quota-backend-bytes),
-	// CompactRevisions the history (etcd.args.auto-compaction-retention).
-	QuotaBytes       int64 // 0: DefaultQuotaBytes
-	CompactRevisions int64 // 0: DefaultCompactRevisions
+	QuotaBytes int64 // of the database; 0: DefaultQuotaBytes
+	Compaction Compaction
 
 	// Standby leaves it to the caller who leads (Leader.TakeOver). Otherwise Open
 	// takes over, which only an only master may do; with Peers.Voters, or if Peers
@@ -82,7 +78,7 @@ func (c *Cluster) Open(ctx context.Context) (err error) {
 	if kv == nil {
 		c.member = NewMember(MemberOptions{
 			Dir: o.Dir, SocketDir: o.SocketDir, Fsync: o.Fsync, Peers: o.Peers,
-			QuotaBytes: o.QuotaBytes, CompactRevisions: o.CompactRevisions, Log: o.Log,
+			QuotaBytes: o.QuotaBytes, Compaction: o.Compaction, Log: o.Log,
 		})
 		if err := c.member.Open(ctx); err != nil {
 			return err

@@ -1,15 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
@@ -31,10 +30,9 @@ const (
 // defaults (64 MB log segments, 10 000 entries kept in memory) are far too large.
 const (
 	// DefaultQuotaBytes bounds the database file; past it writes fail with DiskFull.
-	DefaultQuotaBytes = 1 << 30
-	// DefaultCompactRevisions is how many revisions of history are kept.
-	DefaultCompactRevisions = 10_000
+	DefaultQuotaBytes = 8 << 30
 
+	keptRevisions   = "100000"
 	walSegmentBytes = 4 << 20
 	snapshotEvery   = 2_000
 	catchUpEntries  = 500
@@ -68,6 +66,8 @@ type engine struct {
 	reign   atomic.Pointer[reign]   // of the leader that etcd has, or had last
 	closing atomic.Bool             // what etcd complains about from now on is that it was closed
 	work    sync.WaitGroup          // our goroutines
+
+	shrunkAt int64 // the revision at which lift last rewrote the database
 }
 
 func newEngine(m *Member, p plan) *engine {
@@ -182,8 +182,8 @@ func (e *engine) config() (*embed.Config, error) {
 	c.Name = e.plan.name
 	c.Dir = o.Dir
 	c.InitialElectionTickAdvance = true
-	c.AutoCompactionMode = embed.CompactorModeRevision
-	c.AutoCompactionRetention = strconv.FormatInt(o.CompactRevisions, 10)
+	c.AutoCompactionMode = cmp.Or(o.Compaction.Mode, embed.CompactorModeRevision)
+	c.AutoCompactionRetention = cmp.Or(o.Compaction.Retention, keptRevisions)
 	c.QuotaBackendBytes = o.QuotaBytes
 	c.SnapshotCount, c.SnapshotCatchUpEntries = snapshotEvery, catchUpEntries
 	c.MaxRequestBytes = maxRequestBytes
@@ -224,15 +224,8 @@ func (e *engine) settle() {
 			e.stopped()
 			return
 		}
-	} else {
-		select {
-		case <-server.ReadyNotify():
-		case <-server.StopNotify():
-			e.stopped()
-			return
-		case <-e.life.Done():
-			return
-		}
+	} else if !e.awaitElection() {
+		return
 	}
 	e.lift()
 	close(e.ready)
@@ -241,10 +234,16 @@ func (e *engine) settle() {
 		e.stopped()
 		return
 	}
-	select {
-	case <-server.StopNotify():
-		e.stopped()
-	case <-e.life.Done():
+	for {
+		select {
+		case <-server.StopNotify():
+			e.stopped()
+			return
+		case <-e.life.Done():
+			return
+		case <-time.After(quotaEvery):
+			e.lift()
+		}
 	}
 }
 
@@ -297,24 +296,6 @@ func (e *engine) answers(ctx context.Context) (bool, error) {
 	return err == nil, nil // not yet is no error: requests that wait say who is missing
 }
 
-// lift ends the refusal of writes that reaching the quota once has begun and that
-// etcd keeps until told, if this member's database is below the quota again: it was
-// raised, or old revisions are gone.
-func (e *engine) lift() {
-	server, limit := e.etcd.Server, e.member.options.QuotaBytes
-	for _, alarm := range server.Alarms() {
-		if alarm.GetAlarm() != etcdserverpb.AlarmType_NOSPACE || alarm.GetMemberID() != uint64(server.MemberID()) || server.Backend().SizeInUse() > limit/10*9 {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(e.life, requestTimeout)
-		_, err := e.client.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: alarm.GetMemberID(), Alarm: alarm.GetAlarm()})
-		cancel()
-		if err != nil {
-			e.member.options.Log.Warn().Err(err).Msg("the registry still refuses writes although its quota is not reached; restart this master")
-		}
-	}
-}
-
 // announce corrects the address under which the cluster knows this member: a
 // master that was alone had none, and one that has moved has another.
 func (e *engine) announce(ctx context.Context) (bool, error) {
@@ -362,7 +343,7 @@ func (e *engine) self() *membership.Member {
 func (e *engine) close(ctx context.Context) error {
 	e.closing.Store(true)
 	e.end(errStopping)
-	dead := e.member.Err() != nil && !errors.Is(e.member.Err(), ErrRemoved)
+	dead := e.member.Err() != nil && !errors.Is(e.member.Err(), ErrRemoved) && !errors.Is(e.member.Err(), errNoMember)
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)

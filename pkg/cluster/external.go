@@ -16,7 +16,7 @@ import (
 
 // An endpoint that does not answer pings for this long is left for another.
 const (
-	pingEvery = 2 * time.Second
+	pingEvery = 10 * time.Second // the least that gRPC allows
 	pingWait  = 3 * time.Second
 )
 

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -28,14 +29,14 @@ func (m *Member) preflight() error {
 	if dir == "" {
 		return yr.E("start etcd", yr.ParamInvalid, "no directory is configured; set values.data_dir")
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := disk.MakeDir(dir); err != nil {
 		return m.broken(err)
 	}
 	if err := unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
 		return m.broken(fmt.Errorf("%s: %w", dir, err))
 	}
-	var disk unix.Statfs_t
-	if err := unix.Statfs(dir, &disk); err != nil {
+	free, err := disk.Free(dir)
+	if err != nil {
 		return m.broken(err)
 	}
 	database := filepath.Join(dir, "member", "snap", "db")
@@ -43,7 +44,7 @@ func (m *Member) preflight() error {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return m.broken(err)
 		}
-		if free := disk.Bavail * uint64(disk.Bsize); free < minFreeBytes { //nolint:gosec // a block size is positive
+		if free < minFreeBytes {
 			return m.broken(fmt.Errorf("%d MiB are free, %d MiB are needed: %w", free>>20, minFreeBytes>>20, syscall.ENOSPC))
 		}
 		return nil
@@ -120,7 +121,7 @@ func (m *Member) requestError(op string, err error) error {
 	}
 	if errors.Is(err, rpctypes.ErrNoSpace) {
 		return &yr.Error{Op: op, Code: yr.DiskFull, Err: err,
-			Msg: fmt.Sprintf("the registry has reached its quota of %d MiB; raise etcd.args.quota-backend-bytes", m.options.QuotaBytes>>20)}
+			Msg: fmt.Sprintf("the registry has reached its quota of %d MiB; it gives up old revisions now, and if that is not enough, raise etcd.args.quota-backend-bytes", m.options.QuotaBytes>>20)}
 	}
 	if e := m.engine.Load(); e == nil || !e.plan.several || !unanswered(err) {
 		return requestError(op, err)

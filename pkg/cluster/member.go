@@ -15,14 +15,17 @@ import (
 
 // MemberOptions say where an embedded etcd member lives and who else votes.
 type MemberOptions struct {
-	Dir              string
-	SocketDir        string // "" serves no socket
-	Fsync            bool   // always on with several voters
-	QuotaBytes       int64  // 0: DefaultQuotaBytes
-	CompactRevisions int64  // 0: DefaultCompactRevisions
-	Peers            *Peers // nil: alone for ever
-	Log              zerolog.Logger
+	Dir        string
+	SocketDir  string // "" serves no socket
+	Fsync      bool   // always on with several voters
+	QuotaBytes int64  // 0: DefaultQuotaBytes
+	Compaction Compaction
+	Peers      *Peers // nil: alone for ever
+	Log        zerolog.Logger
 }
+
+// Compaction is how much history etcd keeps, as its auto-compaction-mode and -retention say it; empty: the defaults.
+type Compaction struct{ Mode, Retention string }
 
 // Member is an etcd server inside this process. This process talks to it by
 // function calls; the other masters reach it at its peer address, which an only
@@ -49,9 +52,6 @@ func NewMember(o MemberOptions) *Member {
 	if o.QuotaBytes == 0 {
 		o.QuotaBytes = DefaultQuotaBytes
 	}
-	if o.CompactRevisions == 0 {
-		o.CompactRevisions = DefaultCompactRevisions
-	}
 	m := &Member{options: o, ready: make(chan struct{}), failed: make(chan struct{})}
 	m.etcdKV = etcdKV{connect: m.connect, explain: m.requestError, slow: m.surveyLater}
 	m.life, m.end = context.WithCancel(context.Background())
@@ -66,10 +66,16 @@ func (m *Member) Open(ctx context.Context) error {
 	if err := m.checkOptions(); err != nil {
 		return err
 	}
+	if err := m.forgetFounding(); err != nil {
+		return err
+	}
 	if err := m.preflight(); err != nil {
 		return err
 	}
 	plan, err := m.plan(ctx)
+	if err == nil && !plan.several {
+		err = m.beginFounding()
+	}
 	if err != nil {
 		return err
 	}
@@ -84,7 +90,10 @@ func (m *Member) Open(ctx context.Context) error {
 	if plan.several {
 		return nil
 	}
-	if err := m.WaitReady(ctx); err != nil {
+	if err = m.WaitReady(ctx); err == nil {
+		err = m.endFounding()
+	}
+	if err != nil {
 		m.engine.Store(nil)
 		return errors.Join(err, e.close(context.WithoutCancel(ctx)))
 	}
@@ -93,8 +102,8 @@ func (m *Member) Open(ctx context.Context) error {
 
 func (m *Member) checkOptions() error {
 	o := &m.options
-	if o.QuotaBytes < 0 || o.CompactRevisions < 0 {
-		return yr.E("start etcd", yr.ParamInvalid, "etcd.args.quota-backend-bytes (%d) and etcd.args.auto-compaction-retention (%d) cannot be negative", o.QuotaBytes, o.CompactRevisions)
+	if o.QuotaBytes < 0 {
+		return yr.E("start etcd", yr.ParamInvalid, "etcd.args.quota-backend-bytes (%d) cannot be negative", o.QuotaBytes)
 	}
 	if o.Peers == nil {
 		return nil

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -15,9 +16,12 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
 
 	"yr/pkg/cluster"
 	"yr/pkg/yr"
@@ -270,6 +274,37 @@ func TestTheQuotaIsATypedError(t *testing.T) {
 
 	m = cluster.NewMember(cluster.MemberOptions{Dir: dir, QuotaBytes: -1})
 	require.Equal(t, yr.ParamInvalid, yr.CodeOf(m.Open(t.Context())))
+}
+
+func TestARegistryFullOfOldRevisionsMakesRoom(t *testing.T) {
+	m := cluster.NewMember(cluster.MemberOptions{Dir: t.TempDir(), QuotaBytes: 1 << 20})
+	require.NoError(t, m.Open(t.Context()))
+	defer m.Close(t.Context())
+	write := func() error {
+		_, err := m.Commit(t.Context(), nil, []cluster.Write{{Key: "k", Value: make([]byte, cluster.MaxRecord)}})
+		return err
+	}
+	require.Eventually(t, func() bool { return errors.Is(write(), yr.DiskFull) && errors.Is(write(), yr.DiskFull) }, 20*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return write() == nil }, 20*time.Second, 50*time.Millisecond)
+}
+
+func TestALogWithoutMembers(t *testing.T) {
+	for _, founding := range []bool{true, false} {
+		dir := t.TempDir()
+		identity, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(uint64(1)), ClusterID: new(uint64(2))})
+		require.NoError(t, err)
+		log, err := wal.Create(nil, filepath.Join(dir, "member", "wal"), identity)
+		require.NoError(t, err)
+		require.NoError(t, log.Close())
+		m := cluster.NewMember(cluster.MemberOptions{Dir: dir, Fsync: true})
+		if !founding {
+			require.ErrorContains(t, m.Open(t.Context()), "names no member", "it may have lost what it acknowledged")
+			continue
+		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "founding"), nil, 0o600))
+		require.NoError(t, m.Open(t.Context()), "a first start that was cut off is repeated")
+		require.NoError(t, m.Close(t.Context()))
+	}
 }
 
 func TestCancelWhileStarting(t *testing.T) {

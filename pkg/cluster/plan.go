@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -56,7 +57,7 @@ func (m *Member) plan(ctx context.Context) (plan, error) {
 		if grown {
 			return plan{}, yr.E("start etcd", yr.ParamInvalid, "%s belongs to one of several masters, and no peer address is configured for it; set values.etcd.address", m.options.Dir)
 		}
-		return lonePlan(), nil
+		return lonePlan(fresh), nil
 	}
 	configured := len(peers.Voters) > 1
 	switch {
@@ -69,13 +70,13 @@ func (m *Member) plan(ctx context.Context) (plan, error) {
 		p.fresh = false
 		return p, nil
 	default:
-		return lonePlan(), nil
+		return lonePlan(fresh), nil
 	}
 }
 
-func lonePlan() plan {
+func lonePlan(fresh bool) plan {
 	// A token of its own keeps clusters apart that began alone and meet later.
-	return plan{name: loneName, cluster: loneName + "=" + lonePeer.String(), token: newClaim(), state: embed.ClusterStateFlagNew}
+	return plan{fresh: fresh, name: loneName, cluster: loneName + "=" + lonePeer.String(), token: newClaim(), state: embed.ClusterStateFlagNew}
 }
 
 func severalPlan(p *Peers, cluster, state string) plan {
@@ -246,16 +247,8 @@ func (m *Member) markGrown() error {
 		return m.broken(err)
 	}
 	_, err = f.WriteString(m.options.Peers.Address + "\n")
-	if err = errors.Join(err, f.Sync(), f.Close(), syncDir(m.options.Dir)); err != nil {
+	if err = errors.Join(err, f.Sync(), f.Close(), disk.SyncDir(m.options.Dir)); err != nil {
 		return m.broken(err)
 	}
 	return nil
-}
-
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -238,18 +238,21 @@ func (g *Group) startRaft() error {
 
 // configured makes the group if it is to be made here, and reads who votes.
 func (g *Group) configured(config *raft.Config) (raft.Configuration, error) {
-	exists, err := raft.HasExistingState(g.log, g.log, g.snapshots)
-	if err != nil {
-		return raft.Configuration{}, err
+	known, err := lastConfiguration(g.log, g.snapshots)
+	if err != nil || len(known.Servers) > 0 || !g.options.Bootstrap {
+		return known, err
 	}
-	if !exists {
-		if !g.options.Bootstrap {
-			return raft.Configuration{}, nil
+	// Raft writes term 1 and then the first entry. A start that was cut off in between begins again.
+	if term, err := g.log.CurrentTerm(); err == nil && term == 1 {
+		if err := g.log.SetUint64([]byte("CurrentTerm"), 0); err != nil {
+			return known, err
 		}
-		first := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(g.options.Address)}}}
-		return first, raft.BootstrapCluster(config, g.log, g.log, g.snapshots, g.transport, first)
 	}
-	return lastConfiguration(g.log, g.snapshots)
+	if exists, err := raft.HasExistingState(g.log, g.log, g.snapshots); exists || err != nil {
+		return known, err
+	}
+	first := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(g.options.Address)}}}
+	return first, raft.BootstrapCluster(config, g.log, g.log, g.snapshots, g.transport, first)
 }
 
 // lastConfiguration is the newest in the log or the snapshot, as Raft will find it.

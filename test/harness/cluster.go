@@ -126,6 +126,23 @@ func (c *Cluster) Stop() {
 	}
 }
 
+// PowerOff ends every process at once: none sees another one die.
+func (c *Cluster) PowerOff() {
+	for all := c.Processes(); len(all) > 0; all = c.Processes() {
+		for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
+			for _, p := range all {
+				_ = syscall.Kill(p.PID, signal)
+			}
+		}
+		for _, p := range all {
+			Eventually(c.t, "end of a process", func() (bool, string) { return session.Started(p.PID) == 0, p.String() })
+		}
+	}
+	for _, file := range c.left() {
+		c.ruins[file] = true
+	}
+}
+
 // Parent and Child are the two processes of the daemon; after a crash of the
 // child, Child changes.
 func (c *Cluster) Parent() int { return c.Session.ClusterInfo.Daemon.PID }

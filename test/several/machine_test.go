@@ -114,7 +114,7 @@ func TestMasterWithAFullDisk(t *testing.T) {
 	c.Lab.After("umount -l '" + dir + "' 2>/dev/null")
 	t.Cleanup(func() { _ = disk.Unmount() })
 	a.MayCrash()
-	c.StartMasters(1, "-s", "etcd.args.unsafe-no-fsync=false")
+	c.StartMasters(1)
 	b.Join()
 	c.Whole()
 	told := memory{}
@@ -149,7 +149,7 @@ func TestMasterWhoseDiskFails(t *testing.T) {
 	c := harness.NewComputer(t, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
 	a.MayCrash()
-	c.StartMasters(1, "-s", "etcd.args.unsafe-no-fsync=false") // a single master does not wait for its disk by itself
+	c.StartMasters(1)
 	b.Join()
 	c.Whole()
 	told := memory{false: true}

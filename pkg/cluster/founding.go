@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"go.etcd.io/etcd/server/v3/storage/datadir"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+
+	"yr/pkg/disk"
+)
+
+// foundingFile marks the directory of a lone voter from before etcd's first file until it is ready. etcd makes
+// its log before it writes who votes, so a first start that is cut off can leave a cluster without members,
+// which never elects. Nothing has been acknowledged by then, and the next start begins anew.
+const foundingFile = "founding"
+
+// memberPatience is how long a lone voter waits for its election before it looks whether its log has any entry.
+const memberPatience = time.Second
+
+var errNoMember = errors.New("its log names no member, as after a power failure with etcd.args.unsafe-no-fsync=true")
+
+func (m *Member) foundingMark() string { return filepath.Join(m.options.Dir, foundingFile) }
+
+// forgetFounding removes what an unfinished first start has left.
+func (m *Member) forgetFounding() error {
+	if _, err := os.Stat(m.foundingMark()); err != nil || m.options.Dir == "" {
+		return nil //nolint:nilerr // preflight finds a directory that cannot be read
+	}
+	if err := errors.Join(os.RemoveAll(datadir.ToMemberDir(m.options.Dir)), disk.SyncDir(m.options.Dir)); err != nil {
+		return m.broken(err)
+	}
+	return m.endFounding()
+}
+
+// beginFounding marks the directory if etcd has nothing in it.
+func (m *Member) beginFounding() error {
+	dir := m.options.Dir
+	if _, err := os.Stat(datadir.ToBackendFileName(dir)); err == nil || wal.Exist(datadir.ToWALDir(dir)) {
+		return nil
+	}
+	if err := errors.Join(os.WriteFile(m.foundingMark(), nil, 0o600), disk.SyncDir(dir)); err != nil {
+		return m.broken(err)
+	}
+	return nil
+}
+
+func (m *Member) endFounding() error {
+	err := os.Remove(m.foundingMark())
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err = errors.Join(err, disk.SyncDir(m.options.Dir)); err != nil {
+		return m.broken(err)
+	}
+	return nil
+}
+
+// awaitElection waits until a lone voter leads; false means that it never will.
+func (e *engine) awaitElection() bool {
+	for patience := time.After(memberPatience); ; {
+		select {
+		case <-e.etcd.Server.ReadyNotify():
+			return true
+		case <-e.etcd.Server.StopNotify():
+			e.stopped()
+			return false
+		case <-e.life.Done():
+			return false
+		case <-patience:
+			state, err := wal.Verify(nil, datadir.ToWALDir(e.member.options.Dir), &walpb.Snapshot{})
+			if !e.plan.fresh && err == nil && state.GetCommit() == 0 {
+				e.member.fail(errNoMember)
+			}
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// quotaEvery is how often a member looks whether it has reached its quota.
+const quotaEvery = 2 * time.Second
+
+// lift ends the refusal of writes that etcd begins at its quota and keeps until told. It gives up old revisions,
+// and succeeds if what is left fits.
+func (e *engine) lift() {
+	server, room := e.etcd.Server, e.member.options.QuotaBytes/10*9
+	alarm := &clientv3.AlarmMember{MemberID: uint64(server.MemberID()), Alarm: etcdserverpb.AlarmType_NOSPACE}
+	if !slices.ContainsFunc(server.Alarms(), func(a *etcdserverpb.AlarmMember) bool {
+		return a.GetAlarm() == alarm.Alarm && a.GetMemberID() == alarm.MemberID
+	}) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(e.life, requestTimeout)
+	defer cancel()
+	var err error
+	if server.Backend().Size() > room {
+		_, err = e.client.Compact(ctx, server.KV().Rev(), clientv3.WithCompactPhysical())
+		compacted := errors.Is(err, rpctypes.ErrCompacted) // by another master, or the last time
+		if compacted && e.shrunkAt == server.KV().Rev() {
+			return
+		}
+		if err == nil || compacted {
+			e.shrunkAt, err = server.KV().Rev(), server.Defragment()
+		}
+	}
+	if err == nil && server.Backend().Size() <= room {
+		_, err = e.client.AlarmDisarm(ctx, alarm)
+	}
+	if err != nil && e.life.Err() == nil {
+		e.member.options.Log.Warn().Err(err).Msg("the registry has reached its quota, and its old revisions could not be given up")
+	}
+}
