@@ -190,6 +190,9 @@ func size(n uint64) string {
 	for v >= 1024 && u < len(units)-1 {
 		v, u = v/1024, u+1
 	}
+	if v >= 100 { // %g would write 1000 with an exponent
+		return fmt.Sprintf("%.0f%ciB", v, units[u])
+	}
 	return fmt.Sprintf("%.3g%ciB", v, units[u])
 }
 

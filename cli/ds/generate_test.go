@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"text/template"
@@ -82,10 +83,14 @@ func TestChart(t *testing.T) {
 	values["image"], values["etcdAddress"] = "yr:1", "e:2379"
 	values["flags"], values["nodeSelector"] = []any{"--l2_cache_type=sfs"}, map[string]any{"disk": "ssd"}
 
+	values["allowedUsers"], values["sharedClaim"] = []any{1000.0, 1000660000.0}, "checkpoints" // Helm reads numbers as floats
+	whole := func(n any) int { return int(reflect.ValueOf(n).Convert(reflect.TypeFor[int]()).Int()) }
+
 	body, err := os.ReadFile(filepath.Join(chart, "templates", "daemonset.yaml"))
 	require.NoError(t, err)
 	chartTemplate, err := template.New("").Funcs(template.FuncMap{
-		"add": func(a, b int) int { return a + b },
+		"add": func(a, b any) int { return whole(a) + whole(b) },
+		"int": whole, "toJson": whole,
 		"required": func(why string, v any) (any, error) {
 			if v == "" {
 				return nil, fmt.Errorf("%s", why)
@@ -96,6 +101,9 @@ func TestChart(t *testing.T) {
 	require.NoError(t, err)
 	var out bytes.Buffer
 	require.NoError(t, chartTemplate.Execute(&out, map[string]any{"Values": values, "Release": map[string]any{"Name": "ds"}}))
+
+	require.Contains(t, out.String(), "--allowed_users=1000,1000660000")
+	require.Contains(t, out.String(), `claimName: "checkpoints"`)
 
 	var set struct {
 		Kind string

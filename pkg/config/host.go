@@ -18,6 +18,7 @@ type Host struct {
 	IP        string
 	Addresses []string // all that this machine has
 	CPUs      int
+	CPUQuota  int64 // of its cgroup, in millicores; 0: none
 	MemoryMB  int64 // what this process may use: the cgroup's limit, else the machine's memory
 }
 
@@ -29,8 +30,18 @@ func Detect() Host {
 	}
 	return Host{
 		Name: name, PID: os.Getpid(), IP: outboundIP(), Addresses: interfaceIPs(),
-		CPUs: runtime.NumCPU(), MemoryMB: memoryMB("/"),
+		CPUs: runtime.NumCPU(), CPUQuota: cpuQuota("/"), MemoryMB: memoryMB("/"),
 	}
+}
+
+// Millicores is the CPU that a node offers by default. Under a quota of less than one core it offers one,
+// or no call with the default options could ever run.
+func (h Host) Millicores() int64 {
+	cores := int64(h.CPUs) * 1000
+	if h.CPUQuota == 0 {
+		return cores
+	}
+	return min(cores, max(h.CPUQuota, 1000))
 }
 
 // tree is the layer of found-out values; an unknown one is absent.
@@ -43,7 +54,7 @@ func (h Host) tree() map[string]any {
 		values["host_ip"] = h.IP
 	}
 	if h.CPUs > 0 {
-		values["cpu_num"] = int64(h.CPUs) * 1000
+		values["cpu_num"] = h.Millicores()
 	}
 	if h.MemoryMB > 0 {
 		values["memory_num"] = h.MemoryMB
@@ -56,7 +67,7 @@ func (h Host) tree() map[string]any {
 // root is "/" but in tests.
 func memoryMB(root string) int64 {
 	limit := int64(math.MaxInt64)
-	for _, file := range limitFiles(root) {
+	for _, file := range limitFiles(root, "memory", "memory.max", "memory.limit_in_bytes") {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			continue
@@ -75,7 +86,25 @@ func memoryMB(root string) int64 {
 	return limit >> 20
 }
 
-func limitFiles(root string) []string {
+// cpuQuota is the smallest CPU quota of this process's cgroups in millicores; 0 if there is none.
+func cpuQuota(root string) (least int64) {
+	for _, file := range limitFiles(root, "cpu", "cpu.max", "cpu.cfs_quota_us") {
+		// v2 has both numbers in one file. No quota is "max" there, and -1 in v1.
+		first, _ := os.ReadFile(file)
+		second, _ := os.ReadFile(filepath.Join(filepath.Dir(file), "cpu.cfs_period_us"))
+		var quota, period int64
+		if _, err := fmt.Sscan(string(first)+" "+string(second), &quota, &period); err != nil || quota <= 0 || period <= 0 {
+			continue
+		}
+		if n := quota * 1000 / period; least == 0 || n < least {
+			least = n
+		}
+	}
+	return least
+}
+
+// limitFiles lists a controller's file, by its names in v2 and v1, in every cgroup from this process's up.
+func limitFiles(root, controller, v2, v1 string) []string {
 	f, err := os.Open(filepath.Join(root, "proc/self/cgroup"))
 	if err != nil {
 		return nil
@@ -90,9 +119,9 @@ func limitFiles(root string) []string {
 		var base, file string
 		switch {
 		case parts[0] == "0" && parts[1] == "":
-			base, file = "sys/fs/cgroup", "memory.max"
-		case hasController(parts[1], "memory"):
-			base, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			base, file = "sys/fs/cgroup", v2
+		case hasController(parts[1], controller):
+			base, file = "sys/fs/cgroup/"+controller, v1
 		default:
 			continue
 		}

@@ -36,14 +36,44 @@ func TestMemoryLimit(t *testing.T) {
 		{"nothing is known", nil, 0},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			root := t.TempDir()
-			for name, text := range row.files {
-				path := filepath.Join(root, name)
-				require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o750))
-				require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-			}
-			require.Equal(t, row.want, memoryMB(root))
+			require.Equal(t, row.want, memoryMB(rootWith(t, row.files)))
 		})
+	}
+}
+
+func rootWith(t *testing.T, files map[string]string) string {
+	t.Helper()
+	root := t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(root, name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o750))
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	}
+	return root
+}
+
+func TestCPUQuota(t *testing.T) {
+	v2 := func(own, above string) map[string]string {
+		return map[string]string{"proc/self/cgroup": "0::/a\n", "sys/fs/cgroup/a/cpu.max": own + " 100000\n", "sys/fs/cgroup/cpu.max": above + " 100000\n"}
+	}
+	v1 := func(quota string) map[string]string {
+		return map[string]string{"proc/self/cgroup": "3:cpuset:/\n2:cpu,cpuacct:/pod\n",
+			"sys/fs/cgroup/cpu/cpu.cfs_quota_us": quota + "\n", "sys/fs/cgroup/cpu/cpu.cfs_period_us": "50000\n"}
+	}
+	for name, row := range map[string]struct {
+		files map[string]string
+		want  int64
+	}{
+		"no cgroup":                 {nil, 8000},
+		"v2 without a quota":        {v2("max", "max"), 8000},
+		"v2":                        {v2("250000", "max"), 2500},
+		"a tighter one further up":  {v2("250000", "150000"), 1500},
+		"more than the machine has": {v2("1600000", "max"), 8000},
+		"less than a core":          {v2("20000", "max"), 1000},
+		"v1":                        {v1("150000"), 3000},
+		"v1 without a quota":        {v1("-1"), 8000},
+	} {
+		require.Equal(t, row.want, Host{CPUs: 8, CPUQuota: cpuQuota(rootWith(t, row.files))}.Millicores(), name)
 	}
 }
 

@@ -101,7 +101,7 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	set(storeObjects, float64(node.Store.Objects))
 	set(storeSegments, float64(node.Store.Segments))
-	c.instances(set)
+	c.instances(out, set)
 	c.counters(out)
 	for operation, l := range c.source.KeyLatencies() {
 		out <- latency(keySeconds, &l, operation)
@@ -118,7 +118,7 @@ func latency(d *prometheus.Desc, l *yr.Latency, labels ...string) prometheus.Met
 	return prometheus.MustNewConstHistogram(d, l.Count, l.Sum.Seconds(), buckets, labels...)
 }
 
-func (c nodeCollector) instances(set func(*prometheus.Desc, float64, ...string)) {
+func (c nodeCollector) instances(out chan<- prometheus.Metric, set func(*prometheus.Desc, float64, ...string)) {
 	byState := make(map[string]int)
 	for s := yr.StateNew; s <= yr.StatePaused; s++ {
 		byState[s.String()] = 0
@@ -135,10 +135,14 @@ func (c nodeCollector) instances(set func(*prometheus.Desc, float64, ...string))
 			live++
 		}
 	}
-	for state, n := range byState {
-		set(instanceCount, float64(n), state)
+	// The interface fixes these two names, whose endings Prometheus allows no gauge.
+	untyped := func(d *prometheus.Desc, n int, labels ...string) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.UntypedValue, float64(n), labels...)
 	}
-	set(clusterInstances, float64(live))
+	for state, n := range byState {
+		untyped(instanceCount, n, state)
+	}
+	untyped(clusterInstances, live)
 	set(queueSize, float64(byState[yr.StateNew.String()]+byState[yr.StateScheduling.String()]))
 }
 

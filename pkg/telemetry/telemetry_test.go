@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -184,6 +185,9 @@ func TestMetrics(t *testing.T) {
 		latencies: map[string]yr.Latency{"set": set},
 	}
 	got := scrape(t, s)
+	problems, err := promlint.New(strings.NewReader(got)).Lint()
+	require.NoError(t, err)
+	require.Empty(t, problems, "what promtool would object to")
 	for _, line := range []string{
 		"yr_cluster_cpu_capacity 2000",
 		"yr_cluster_cpu_allocatable 0", // overcommitted while a blocked worker wakes up

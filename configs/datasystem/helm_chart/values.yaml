@@ -16,6 +16,11 @@ socketDir: /var/run/datasystem
 stateDir: /var/lib/datasystem
 # Seconds that a worker may take to hand over its data.
 gracePeriod: 240
-# More flags of datasystem_worker, as in ["--l2_cache_type=sfs", "--sfs_path=/mnt/shared"].
+# The numbers of users and groups, besides root, whose pods may connect, as in [1000].
+allowedUsers: []
+allowedGroups: []
+# A ReadWriteMany PersistentVolumeClaim that keeps write-through and write-back keys.
+sharedClaim: ""
+# More flags of datasystem_worker, as in ["--minloglevel=1"].
 flags: []
 nodeSelector: {}

@@ -15,7 +15,8 @@ spec:
     spec:
       # Other workers and clients reach it at the node's own address, and clients of the node through a socket.
       hostNetwork: true
-      terminationGracePeriodSeconds: {{ .Values.gracePeriod }}
+      dnsPolicy: ClusterFirstWithHostNet
+      terminationGracePeriodSeconds: {{ int .Values.gracePeriod }}
       {{- if .Values.nodeSelector }}
       nodeSelector:
         {{- range $name, $value := .Values.nodeSelector }}
@@ -30,13 +31,23 @@ spec:
             - --worker_address=$(HOST_IP):{{ .Values.port }}
             - {{ required "set etcdAddress, HOST:PORT" .Values.etcdAddress | printf "--etcd_address=%s" | printf "%q" }}
             - {{ printf "--cluster_name=%s" .Values.clusterName | printf "%q" }}
-            - --shared_memory_size_mb={{ .Values.sharedMemoryMB }}
+            - --shared_memory_size_mb={{ int .Values.sharedMemoryMB }}
             - --unix_domain_socket_dir={{ .Values.socketDir }}
             - --rocksdb_store_dir={{ .Values.stateDir }}
             - --log_dir={{ .Values.stateDir }}/logs
             - --health_check_path=/tmp/healthy
             - --ready_check_path=/tmp/ready
             - --enable_lossless_data_exit_mode=true
+            {{- with .Values.allowedUsers }}
+            - "--allowed_users={{ range $i, $id := . }}{{ if $i }},{{ end }}{{ toJson $id }}{{ end }}"
+            {{- end }}
+            {{- with .Values.allowedGroups }}
+            - "--allowed_groups={{ range $i, $id := . }}{{ if $i }},{{ end }}{{ toJson $id }}{{ end }}"
+            {{- end }}
+            {{- if .Values.sharedClaim }}
+            - --l2_cache_type=sfs
+            - --sfs_path=/mnt/shared
+            {{- end }}
             {{- range .Values.flags }}
             - {{ printf "%q" . }}
             {{- end }}
@@ -57,7 +68,7 @@ spec:
           resources:
             requests:
               cpu: {{ .Values.cpu }}
-              memory: {{ .Values.sharedMemoryMB }}Mi
+              memory: {{ int .Values.sharedMemoryMB }}Mi
             limits:
               memory: {{ add .Values.sharedMemoryMB .Values.otherMemoryMB }}Mi
           volumeMounts:
@@ -65,7 +76,16 @@ spec:
               mountPath: {{ .Values.socketDir }}
             - name: state
               mountPath: {{ .Values.stateDir }}
+            {{- if .Values.sharedClaim }}
+            - name: shared
+              mountPath: /mnt/shared
+            {{- end }}
       volumes:
+        {{- with .Values.sharedClaim }}
+        - name: shared
+          persistentVolumeClaim:
+            claimName: {{ printf "%q" . }}
+        {{- end }}
         - name: sockets
           hostPath:
             path: {{ .Values.socketDir }}
