@@ -27,6 +27,7 @@ import (
 	"yr/agent/route"
 	"yr/agent/session"
 	"yr/master/client"
+	"yr/pkg/descriptors"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/peer"
@@ -339,6 +340,9 @@ func (a *Agent) serve(c *session.Conn, full bool, opened func()) {
 	}
 	if err == nil {
 		err = a.opt.Access.check(c, hello)
+	}
+	if err == nil && !c.IsWithin() && hello.GetRole() != uint32(yr.RoleWorker) && len(hello.GetResumeToken()) == 0 {
+		err = descriptors.Check("session", descriptors.ForSession)
 	}
 	if err == nil && !c.Local() && !c.IsWithin() {
 		err = a.receive(hello)

@@ -83,7 +83,7 @@ func (f *sessionFiles) alive() []yr.ID {
 		name, num, _ := strings.Cut(e.Name(), ".")
 		id, err := yr.ParseID(name)
 		pid, perr := strconv.Atoi(num)
-		if err != nil || perr != nil || pid != 0 && unix.Kill(pid, 0) != nil { // 0: on another machine, and may live
+		if err != nil || perr != nil || pid != 0 && errors.Is(unix.Kill(pid, 0), unix.ESRCH) { // 0: on another machine, and may live
 			_ = os.Remove(filepath.Join(f.dir, e.Name()))
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/datadir"
 	"yr/pkg/session"
 )
 
@@ -27,6 +28,7 @@ type startedView struct {
 	ServerAddress string         `json:"server_address"`
 	MasterAddress string         `json:"master_address"`
 	Logs          string         `json:"logs"`
+	Data          string         `json:"data"`
 	Temporary     bool           `json:"temporary"`
 	Timing        []session.Step `json:"timing"`
 }
@@ -44,7 +46,7 @@ func Announce(s *Started, out *Output) error {
 			Socket: f.Socket, APISocket: f.APISocket,
 			ServerAddress: join["agent.ip"] + ":" + join["function_proxy.grpc_port"],
 			MasterAddress: join["function_master.ip"] + ":" + join["function_master.port"],
-			Logs:          f.Dir.Logs(), Temporary: f.Temporary, Timing: s.Timing,
+			Logs:          f.Dir.Logs(), Data: f.DataDir, Temporary: f.Temporary, Timing: s.Timing,
 		})
 	}
 	rows := make([][]any, 0, len(f.Components))
@@ -56,9 +58,13 @@ func Announce(s *Started, out *Output) error {
 	case f.Mode == "agent":
 		out.Printf("\nNode %s has joined the cluster of %s. `yr nodes` lists its nodes.\n", f.Node, masterOf(join))
 	case !f.Temporary:
-		out.Printf("%s%s", reach(join), joinHelp(f))
+		out.Printf("%s%s", reach(join), joinHelp(f, out.Verbose))
 	}
-	out.Printf("\nLogs are in %s\n", f.Dir.Logs())
+	out.Printf("\nData is in %s\n", f.DataDir)
+	if risk := datadir.Risk(f.DataDir); risk != "" && !f.Temporary {
+		out.Printf("  It may not last: %s. values.data_dir names another place.\n", risk)
+	}
+	out.Printf("Logs are in %s\n", f.Dir.Logs())
 	out.Printf("Run a program:  python your_program.py     End it:  %s\n", stopCommand(f.Dir.Prefix))
 	return nil
 }
@@ -74,11 +80,14 @@ func reach(join map[string]string) string {
 	return text + "\nFunction services and jobs are at " + net.JoinHostPort(ip, join["frontend.port"]) + ".\n"
 }
 
-// joinHelp says how another machine joins: in one line, and in the three ways
+// joinHelp says how another machine joins: in one line, and if verbose in the three ways
 // that scripts know from openYuanrong.
-func joinHelp(f *session.File) string {
+func joinHelp(f *session.File, verbose bool) string {
 	j := f.ClusterInfo.ForJoin
 	token := readToken(f)
+	if !verbose {
+		return fmt.Sprintf("\nTo add a worker node, run this on it (whoever has the token may do everything):\n\n  yr start --join %s --token %s\n%s", masterOf(j), token, tlsHelp(f))
+	}
 	return fmt.Sprintf(`
 To add a worker node, run one of these on it:
 

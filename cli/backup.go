@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"yr/pkg/config"
+	"yr/pkg/datadir"
+	"yr/pkg/disk"
 	"yr/pkg/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -40,7 +40,7 @@ func Backup(ctx context.Context, c *client.Client, path string, out *Output) err
 	if err = errors.Join(err, syncClose(file, err)); err != nil {
 		return err
 	}
-	if err := errors.Join(os.Rename(file.Name(), path), syncDir(filepath.Dir(path))); err != nil {
+	if err := errors.Join(os.Rename(file.Name(), path), disk.SyncDir(filepath.Dir(path))); err != nil {
 		return yr.Wrap("backup", yr.DiskFailed, err)
 	}
 	out.Printf("%s written, %s; it holds the cluster's state, so keep it as carefully as the token\n", path, size(uint64(n))) //nolint:gosec // a length
@@ -63,7 +63,9 @@ func Restore(opt RestoreOptions, out *Output) error {
 	}
 	dataDir := settings.DataDir
 	if dataDir == "" {
-		dataDir = filepath.Join(opt.Prefix, "data")
+		if dataDir, err = placeData(opt.Prefix, "", out); err != nil {
+			return err
+		}
 	}
 	from, err := os.Open(opt.File)
 	if err != nil {
@@ -73,7 +75,7 @@ func Restore(opt RestoreOptions, out *Output) error {
 	if st, err := from.Stat(); err != nil || !st.Mode().IsRegular() || st.Size() == 0 {
 		return yr.E("restore", yr.ParamInvalid, "%s is not a backup: it is empty, or no file", opt.File)
 	}
-	lock, err := lockData(dataDir)
+	lock, err := datadir.Lock(dataDir)
 	if err != nil {
 		return err
 	}
@@ -118,7 +120,7 @@ func copyFile(from io.Reader, path string) error {
 	if err = errors.Join(err, syncClose(to, err)); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(to.Name(), path), syncDir(filepath.Dir(path)))
+	return errors.Join(os.Rename(to.Name(), path), disk.SyncDir(filepath.Dir(path)))
 }
 
 // syncClose waits for the disk, unless what was written is of no use anyway.
@@ -127,16 +129,4 @@ func syncClose(f *os.File, failed error) error {
 		return f.Close()
 	}
 	return errors.Join(f.Sync(), f.Close())
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = dir.Close() }()
-	if err := dir.Sync(); err != nil && !errors.Is(err, unix.EINVAL) {
-		return err
-	}
-	return nil
 }

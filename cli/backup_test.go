@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/datadir"
 	"yr/pkg/gateway"
 	"yr/pkg/gateway/answer"
 	"yr/pkg/gateway/api"
@@ -99,7 +100,7 @@ func TestRestore(t *testing.T) {
 	require.Equal(t, yr.KeyExists, yr.CodeOf(err))
 	require.ErrorContains(t, err, "etcd")
 
-	lock, err := lockData(other)
+	lock, err := datadir.Lock(other)
 	require.NoError(t, err)
 	defer func() { _ = lock.Close() }()
 	err = Restore(RestoreOptions{File: file, Config: configured(t, `values.data_dir="`+other+`"`)}, out)

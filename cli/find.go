@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/config"
+	"yr/pkg/discovery"
 	"yr/pkg/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
@@ -30,6 +31,8 @@ type Where struct {
 	Token     string         // of the cluster, for Address; empty: of TokenFile, or of Config
 	TokenFile string         // holds it
 	Config    *config.Config // the token and the certificates of this machine
+
+	Own bool // the command ends the session, so it must be this user's
 }
 
 // Ask returns a client of the daemon. The caller closes it.
@@ -108,6 +111,9 @@ func (w Where) Find() (*session.File, error) {
 		return nil, yr.E("find the session", yr.InitConnection,
 			"no session under %s; start one with `yr start --master`, or name another place with --log-dir-prefix", w.Prefix)
 	}
+	if err == nil && errors.Is(unix.Access(f.APISocket, unix.W_OK), fs.ErrPermission) {
+		return nil, yr.E("find the session", yr.Unauthorized, "the node under %s %s", f.Dir.Prefix, discovery.NotAdmitted)
+	}
 	return f, err
 }
 
@@ -126,10 +132,11 @@ func (w Where) FindAlive() (*session.File, error) {
 }
 
 func (w Where) load() (*session.File, error) {
-	if w.File != "" {
-		return session.Load(w.File)
+	path := cmp.Or(w.File, filepath.Join(w.Prefix, session.LatestLink, "session.json"))
+	if !w.Own {
+		return session.Visit(path)
 	}
-	return session.Latest(w.Prefix)
+	return session.Load(path)
 }
 
 // ClearStale removes what dead daemons left under prefix.

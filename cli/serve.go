@@ -21,7 +21,7 @@ type ServeOptions struct {
 // container's first process is. It returns when the node has ended, with an error
 // only if that was before it was ready. SIGTERM and SIGINT end the node.
 func Serve(ctx context.Context, opt ServeOptions, out *Output) (status int, err error) {
-	plan, undo, lock, err := opt.draft(ctx)
+	plan, undo, lock, err := opt.draft(ctx, out)
 	if err != nil {
 		return 1, err
 	}

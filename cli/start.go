@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/config"
+	"yr/pkg/datadir"
+	"yr/pkg/discovery"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -34,8 +35,9 @@ const signalDelay = 500 * time.Millisecond
 type StartOptions struct {
 	Master    bool
 	Temporary bool
-	OwnerPID  int // the cluster ends with this process; 0: none
-	Prefix    string
+	OwnerPID  int    // the cluster ends with this process; 0: none
+	Prefix    string // of sessions; empty: this user's
+	StateDir  string // for the data, unless values.data_dir is set
 	FixPorts  bool
 	InfoFile  string // also write the master info line here
 	MasterURL string // ask here where to join
@@ -63,7 +65,7 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 	if err := loopbackIsUp(); err != nil {
 		return nil, err
 	}
-	plan, undo, lock, err := opt.draft(ctx)
+	plan, undo, lock, err := opt.draft(ctx, out)
 	if err != nil {
 		return nil, err
 	}
@@ -130,12 +132,12 @@ func loopbackIsUp() error {
 
 // draft says what the daemon will be, and puts everything in place for it: its
 // directories, its plan, and the lock that its parent must hold. undo removes them.
-func (opt *StartOptions) draft(ctx context.Context) (plan *session.Plan, undo func(), lock *os.File, err error) {
+func (opt *StartOptions) draft(ctx context.Context, out *Output) (plan *session.Plan, undo func(), lock *os.File, err error) {
 	settings, err := opt.settings(ctx)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	dir, undo, lock, err := prepare(opt, &settings)
+	dir, undo, lock, err := prepare(opt, &settings, out)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -155,7 +157,8 @@ func (opt *StartOptions) draft(ctx context.Context) (plan *session.Plan, undo fu
 }
 
 // prepare makes the directories and takes the data directory's lock. undo removes what it made.
-func prepare(opt *StartOptions, settings *config.Settings) (dir session.Dir, undo func(), lock *os.File, err error) {
+func prepare(opt *StartOptions, settings *config.Settings, out *Output) (dir session.Dir, undo func(), lock *os.File, err error) {
+	chosen := opt.Prefix
 	if err := choosePrefix(opt); err != nil {
 		return dir, nil, nil, err
 	}
@@ -163,6 +166,11 @@ func prepare(opt *StartOptions, settings *config.Settings) (dir session.Dir, und
 	ClearStale(opt.Prefix)
 	if err := refuseSecond(opt); err != nil {
 		return dir, nil, nil, err
+	}
+	if settings.DataDir == "" && !opt.Temporary {
+		if settings.DataDir, err = placeData(chosen, opt.StateDir, out); err != nil {
+			return dir, nil, nil, err
+		}
 	}
 	deploy := opt.Config.DeployPath()
 	if opt.Temporary {
@@ -173,12 +181,13 @@ func prepare(opt *StartOptions, settings *config.Settings) (dir session.Dir, und
 	if err != nil {
 		return dir, nil, nil, err
 	}
-	switch {
-	case opt.Temporary:
+	if opt.Temporary {
 		settings.HostIP, settings.LocalIP = "127.0.0.1", "127.0.0.1"
 		settings.DataDir = dir.TemporaryData()
-	case settings.DataDir == "":
-		settings.DataDir = filepath.Join(opt.Prefix, "data")
+	}
+	// The daemon runs in the session's directory, where d82a33a kept data with a relative path.
+	if abs, err := filepath.Abs(settings.DataDir); err == nil && !exists(filepath.Join(dir.Path, settings.DataDir)) {
+		settings.DataDir = abs
 	}
 	opt.Config = opt.Config.
 		With(settings.DataDir, "values", "data_dir").
@@ -201,7 +210,7 @@ func prepare(opt *StartOptions, settings *config.Settings) (dir session.Dir, und
 			_ = os.Remove(opt.Prefix)
 		}
 	}
-	lock, err = lockData(settings.DataDir)
+	lock, err = datadir.Lock(settings.DataDir)
 	if err != nil {
 		removeDeploy() // the data directory is another's
 		return dir, nil, nil, err
@@ -215,18 +224,18 @@ func prepare(opt *StartOptions, settings *config.Settings) (dir session.Dir, und
 // choosePrefix gives a temporary cluster a directory of its own, so that it
 // never takes the place of the machine's cluster.
 func choosePrefix(opt *StartOptions) error {
-	if opt.Prefix == "" {
-		opt.Prefix = session.DefaultPrefix
-		if opt.Temporary {
-			opt.Prefix = filepath.Join("/tmp", fmt.Sprintf("yr_temporary_%d", os.Getuid()))
-			if err := os.MkdirAll(opt.Prefix, 0o700); err != nil {
-				return err
-			}
-			if err := session.OwnDir(opt.Prefix); err != nil {
-				return err
-			}
-			pruneTemporary(opt.Prefix)
+	if opt.Prefix == "" && opt.Temporary {
+		opt.Prefix = filepath.Join("/tmp", fmt.Sprintf("yr_temporary_%d", os.Getuid()))
+		if err := os.MkdirAll(opt.Prefix, 0o700); err != nil {
+			return err
 		}
+		if err := session.OwnDir(opt.Prefix); err != nil {
+			return err
+		}
+		pruneTemporary(opt.Prefix)
+	}
+	if opt.Prefix == "" {
+		opt.Prefix = discovery.ClaimPrefix()
 	}
 	abs, err := filepath.Abs(opt.Prefix)
 	opt.Prefix = abs
@@ -269,36 +278,10 @@ func refuseSecond(opt *StartOptions) error {
 }
 
 func stopCommand(prefix string) string {
-	if prefix == session.DefaultPrefix {
+	if prefix == discovery.OwnPrefix() {
 		return "yr stop"
 	}
 	return "yr stop --log-dir-prefix " + prefix
-}
-
-// lockData takes the data directory for one daemon. The lock belongs to the open
-// file, which the parent holds as long as it lives.
-func lockData(dataDir string) (*os.File, error) {
-	if err := os.MkdirAll(dataDir, 0o700); err != nil {
-		return nil, yr.E("open data directory", yr.ParamInvalid,
-			"%v; choose one of your own with -s 'values.data_dir=\"DIR\"' or --log-dir-prefix", err)
-	}
-	if err := session.OwnedByUs(dataDir, "-s 'values.data_dir=\"DIR\"'"); err != nil {
-		return nil, err
-	}
-	path := filepath.Join(dataDir, "LOCK")
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, yr.E("open data directory", yr.ParamInvalid,
-			"%v; it belongs to %s: choose one of your own with -s 'values.data_dir=\"DIR\"' or --log-dir-prefix", err, ownerName(dataDir))
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		defer func() { _ = f.Close() }()
-		holder, _ := os.ReadFile(path)
-		return nil, yr.E("start", yr.AlreadyRunning,
-			"data directory %s belongs to a running daemon (%s); stop it with `yr stop`, or choose another -s 'values.data_dir=\"DIR\"'",
-			dataDir, strings.TrimSpace(string(holder)))
-	}
-	return f, nil
 }
 
 // sign writes into the lock who holds it.
@@ -310,24 +293,10 @@ func sign(lock *os.File, pid int, dir session.Dir) error {
 	return err
 }
 
-func ownerName(path string) string {
-	st, err := os.Stat(path)
-	if err != nil {
-		return "somebody else"
-	}
-	if sys, ok := st.Sys().(*syscall.Stat_t); ok {
-		if u, err := user.LookupId(fmt.Sprint(sys.Uid)); err == nil {
-			return "user " + u.Username
-		}
-		return fmt.Sprintf("user %d", sys.Uid)
-	}
-	return "somebody else"
-}
-
 // launch starts the parent, detached, with the lock and the pipe through which
 // the daemon says that it is ready.
 func launch(plan *session.Plan, lock *os.File) (*Started, *os.File, error) {
-	log, err := os.OpenFile(plan.Dir.DaemonLog(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644) //nolint:gosec // everybody may read logs, as openYuanrong's
+	log, err := os.OpenFile(plan.Dir.DaemonLog(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, nil, err
 	}

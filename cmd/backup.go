@@ -1,8 +1,6 @@
 package cmd
 
 import (
-	"path/filepath"
-
 	"github.com/spf13/cobra"
 
 	"yr/cli"
@@ -42,13 +40,10 @@ then, and ` + "`yr masters add`" + ` makes some of them masters.`,
 			if opt.Config, err = a.loadConfig(set, nil); err != nil {
 				return err
 			}
-			if opt.Prefix, err = filepath.Abs(opt.Prefix); err != nil {
-				return err
-			}
 			return cli.Restore(opt, a.out)
 		},
 	}
-	c.Flags().StringVar(&opt.Prefix, "log-dir-prefix", defaultPrefix, "`directory` of sessions, logs and data, as it will be given to yr start")
+	c.Flags().StringVar(&opt.Prefix, "log-dir-prefix", "", "`directory` of sessions, logs and data, as it will be given to yr start")
 	c.Flags().StringArrayVarP(&set, "set", "s", nil, "set a configuration `KEY=VALUE` (TOML), as it will be given to yr start")
 	return c
 }

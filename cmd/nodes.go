@@ -83,7 +83,7 @@ that can be recovered come back on other nodes; the others are gone.`,
 }
 
 func (a *app) leave() *cobra.Command {
-	var where cli.Where
+	where := cli.Where{Own: true}
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "leave [--timeout TIME]",

@@ -17,7 +17,7 @@ import (
 
 	"yr/cli"
 	"yr/cli/dsbench"
-	"yr/pkg/session"
+	"yr/pkg/discovery"
 	"yr/pkg/yr"
 )
 
@@ -28,7 +28,7 @@ const (
 	exitUsage  = 2
 )
 
-const defaultPrefix = session.DefaultPrefix
+var defaultPrefix = discovery.CurrentPrefix()
 
 // otherNames are the programs that this binary will also be, by the name under
 // which it is called.

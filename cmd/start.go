@@ -10,6 +10,7 @@ import (
 
 	"yr/cli"
 	"yr/pkg/config"
+	"yr/pkg/discovery"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -19,7 +20,7 @@ type startFlags struct {
 	master, temporary, insecure     bool
 	set                             []string
 	masterAddress, masterInfo, join string
-	masters                         string
+	masters, stateDir               string
 	token                           tokenFlags
 	prefix, policy, block, output   string
 	owner                           int
@@ -55,7 +56,8 @@ environment, that over the file, and that over the built-in values, which
 	flags.StringArrayVarP(&f.set, "set", "s", nil, "set a configuration `KEY=VALUE` (TOML); may be repeated")
 	flags.StringVar(&f.policy, "port-policy", "RANDOM", "`policy` for a default port that is busy: RANDOM takes a free one, FIX fails")
 	flags.StringVar(&f.block, "block", "false", "`true`: stay until the cluster ends; Ctrl-C leaves it running, SIGTERM ends it")
-	flags.StringVar(&f.prefix, "log-dir-prefix", "", "`directory` of sessions, logs and data (default "+defaultPrefix+")")
+	flags.StringVar(&f.prefix, "log-dir-prefix", "", "`directory` of sessions, logs and data (default "+discovery.OwnPrefix()+", with the data in this user's place for state)")
+	flags.StringVar(&f.stateDir, "state-dir", "", "keep the data in this `directory` unless values.data_dir is set, and move it there from the directory of sessions")
 	flags.BoolVar(&f.temporary, "temporary", false, "a cluster on loopback that ends, with its data, when its owner does")
 	flags.BoolVar(&f.insecure, "insecure", false, "ask for no token over TCP: whoever reaches the ports may do everything")
 	flags.IntVar(&f.owner, "owner-pid", 0, "the `process` that owns a temporary cluster (default: the one that called yr)")
@@ -119,7 +121,7 @@ func (a *app) startOptions(f *startFlags, given map[string]any) (cli.StartOption
 		return opt, err
 	}
 	cfg, err := a.loadConfig(f.set, given)
-	opt.MasterURL = f.masterAddress
+	opt.MasterURL, opt.StateDir = f.masterAddress, f.stateDir
 	opt.Master, opt.Temporary, opt.OwnerPID, opt.Prefix = f.master, f.temporary, f.owner, f.prefix
 	opt.Config, opt.Version, opt.Begun = cfg, a.version, a.begun
 	return opt, err

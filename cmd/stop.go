@@ -7,7 +7,7 @@ import (
 )
 
 func (a *app) stop() *cobra.Command {
-	var where cli.Where
+	where := cli.Where{Own: true}
 	var force bool
 	c := &cobra.Command{
 		Use:   "stop [--force]",

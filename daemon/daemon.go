@@ -98,10 +98,8 @@ func (d *Daemon) Open(ctx context.Context) error {
 	}
 
 	// Sockets first: whoever connects while the rest opens waits in the backlog.
-	if err := p.Dir.MakeSocketDir(); err != nil {
-		return err
-	}
-	sockets, err := d.listen()
+	d.holdDirectories()
+	sockets, err := d.openSockets()
 	if err != nil {
 		return err
 	}

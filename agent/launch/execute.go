@@ -78,7 +78,7 @@ func preferForOOM(pid int) {
 
 // openLog opens a worker's log. A full disk must not keep work from running: nil is the null device.
 func openLog(path string) *os.File {
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec // logs may be read by everybody
+	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil
 	}

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/language"
+	"yr/pkg/descriptors"
 	"yr/pkg/yr"
 )
 
@@ -136,7 +137,7 @@ func New(opt Options) *Launcher {
 // Its context is not kept.
 func (l *Launcher) Open(context.Context) error {
 	for _, dir := range []string{l.opt.LogDir, l.opt.RunDir} {
-		if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // logs may be read by everybody
+		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return yr.Wrap("open launcher", yr.Internal, err)
 		}
 	}
@@ -209,6 +210,9 @@ func (l *Launcher) Start(spec Spec) {
 func (l *Launcher) make(w *worker, packages *os.File) error {
 	if l.closed || l.ctx == nil {
 		return yr.Wrap("start worker", yr.Finalized, errClosed)
+	}
+	if err := descriptors.Check("start worker", descriptors.ForWorker); err != nil {
+		return err
 	}
 	speaks, err := l.language(w.spec.Language)
 	if err != nil {

@@ -152,7 +152,7 @@ func (l *Launcher) tellWaiting(w *worker, line string) {
 			l.opt.Log.Warn().Err(err).Msg("drivers will not see what this worker waits for")
 		}
 	})
-	if f, err := os.OpenFile(l.logPath(id)+".out", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644); err == nil { //nolint:gosec // logs may be read by everybody
+	if f, err := os.OpenFile(l.logPath(id)+".out", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600); err == nil {
 		_, _ = f.WriteString("runtime_env: " + line + "\n")
 		_ = f.Close()
 	}

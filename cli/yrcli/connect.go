@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"yr/cli"
+	"yr/pkg/discovery"
 	"yr/pkg/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -30,7 +31,7 @@ const connecting = "connect"
 // Connect returns a client, which the caller closes.
 func (s Server) Connect() (*client.Client, error) {
 	if s.Address == "" {
-		info := cmp.Or(os.Getenv("YR_MASTER_INFO_PATH"), filepath.Join(session.DefaultPrefix, session.MasterInfo))
+		info := cmp.Or(os.Getenv("YR_MASTER_INFO_PATH"), filepath.Join(discovery.CurrentPrefix(), session.MasterInfo))
 		c, err := cli.Where{Prefix: filepath.Dir(info)}.Ask()
 		if err != nil {
 			return nil, yr.E(connecting, yr.InitConnection, "no cluster runs under %s; name one with --server-address HOST:PORT", filepath.Dir(info))

@@ -15,16 +15,17 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"yr/pkg/discovery"
 	"yr/pkg/yr"
 )
 
 const (
-	// DefaultPrefix is the root of all sessions when --log-dir-prefix says nothing.
-	DefaultPrefix = "/tmp/yr_sessions"
 	// MasterInfo is the name of the file, in the prefix, by which SDKs find a cluster.
-	MasterInfo = "yr_current_master_info"
+	MasterInfo = discovery.MasterInfo
 	// LatestLink names the newest session in the prefix.
-	LatestLink = "latest"
+	LatestLink = discovery.LatestLink
 
 	// maxSocketPath leaves room below the kernel's 108 bytes for what clients append.
 	maxSocketPath = 100
@@ -34,7 +35,7 @@ const (
 	marker = ".yr_session"
 
 	// publicDir is the mode of directories that everybody may look into, for the
-	// logs and the master info; what is nobody else's business lies in Run.
+	// master info and session.json. Logs and Run are private.
 	publicDir = 0o755
 )
 
@@ -52,11 +53,7 @@ type Dir struct {
 // after the time; starts within one second get a suffix. A path that somebody
 // chose must be new, empty, or a session's directory: files in it will be removed.
 func Create(prefix, path string, now time.Time) (Dir, error) {
-	if err := os.MkdirAll(prefix, publicDir); err != nil {
-		return Dir{}, yr.E("make session directory", yr.ParamInvalid,
-			"%v; choose a directory of your own with --log-dir-prefix", err)
-	}
-	if err := OwnedByUs(prefix, "--log-dir-prefix"); err != nil {
+	if err := MakePrefix(prefix); err != nil {
 		return Dir{}, err
 	}
 	if path != "" {
@@ -81,6 +78,14 @@ func Create(prefix, path string, now time.Time) (Dir, error) {
 		return Dir{}, yr.E("make session directory", yr.ParamInvalid,
 			"%v; choose a directory of your own with --log-dir-prefix", err)
 	}
+}
+
+// MakePrefix makes a directory for sessions, unless it is there and may be used.
+func MakePrefix(prefix string) error {
+	if err := os.MkdirAll(prefix, publicDir); err != nil {
+		return yr.E("make session directory", yr.ParamInvalid, "%v; choose a directory of your own with --log-dir-prefix", err)
+	}
+	return OwnedByUs(prefix, "--log-dir-prefix")
 }
 
 func mayBecomeSession(path string) error {
@@ -119,6 +124,9 @@ func makeTree(path string) error {
 		if err := os.MkdirAll(filepath.Join(path, sub), publicDir); err != nil {
 			return err
 		}
+	}
+	if err := unix.Chmod(filepath.Join(path, "logs"), 0o700); err != nil {
+		return err
 	}
 	if err := os.WriteFile(filepath.Join(path, marker), nil, 0o600); err != nil {
 		return err
@@ -201,13 +209,40 @@ func (d Dir) SocketDir() string {
 	return filepath.Join("/tmp", fmt.Sprintf("yr-%d-%s", os.Getuid(), hex.EncodeToString(sum[:4])))
 }
 
-// MakeSocketDir creates SocketDir, for this user alone.
-func (d Dir) MakeSocketDir() error {
+// MakeSocketDir creates SocketDir, for this user and the guests alone.
+func (d Dir) MakeSocketDir(guests Guests) error {
 	dir := d.SocketDir()
+	if err := makeWay(filepath.Dir(dir), guests); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return OwnDir(dir)
+	if _, err := unix.Lgetxattr(dir, aclAttribute, nil); err == nil { // guests of an earlier start
+		_ = unix.Chmod(dir, 0o700)
+	}
+	if err := OwnDir(dir); err != nil {
+		return err
+	}
+	return guests.allow(dir, unix.X_OK)
+}
+
+// makeWay creates a directory and its parents so that guests get through, whatever the umask.
+func makeWay(dir string, guests Guests) error {
+	if _, err := os.Lstat(dir); err == nil || guests.none() {
+		return nil
+	}
+	return errors.Join(makeWay(filepath.Dir(dir), guests), os.MkdirAll(dir, publicDir), os.Chmod(dir, publicDir))
+}
+
+// ClosedParent returns a directory above SocketDir that only its owner can enter, or "".
+func (d Dir) ClosedParent() string {
+	for dir := filepath.Dir(d.SocketDir()); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if st, err := os.Stat(dir); err == nil && st.Mode().Perm()&0o011 == 0 {
+			return dir
+		}
+	}
+	return ""
 }
 
 // OwnDir checks that dir is a real directory of this user that nobody else may

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"yr/pkg/config"
+	"yr/pkg/discovery"
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -92,7 +94,7 @@ func (f *File) Write() error {
 }
 
 // WriteAtomic writes a file so that a reader, and a machine that loses power,
-// sees the old content or the new.
+// sees the old content or the new; the new once it has returned.
 func WriteAtomic(path string, content []byte, mode os.FileMode) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".")
 	if err != nil {
@@ -102,7 +104,7 @@ func WriteAtomic(path string, content []byte, mode os.FileMode) error {
 	if err := errors.Join(tmp.Chmod(mode), write(tmp, content), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
-	return os.Rename(tmp.Name(), path)
+	return errors.Join(os.Rename(tmp.Name(), path), disk.SyncDir(filepath.Dir(path)))
 }
 
 func write(f *os.File, content []byte) error {
@@ -113,7 +115,15 @@ func write(f *os.File, content []byte) error {
 // Load reads a session.json of this user. It says which processes are to be
 // killed and which files removed, so nobody else's is believed, and what it says
 // of its own place is not either.
-func Load(path string) (*File, error) {
+func Load(path string) (*File, error) { return load(path, false) }
+
+// Visit reads the session.json of any user, to find the socket. Its permissions decide who may ask.
+// Anybody can make this user's numbered prefix first, so only the user's own session counts there.
+func Visit(path string) (*File, error) {
+	return load(path, !strings.HasPrefix(path, discovery.NumberedPrefix()+"/"))
+}
+
+func load(path string, anybodys bool) (*File, error) {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return nil, err
@@ -122,7 +132,7 @@ func Load(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if owner := ownerOf(st); owner != os.Getuid() && st.Mode().IsRegular() {
+	if owner := ownerOf(st); !anybodys && owner != os.Getuid() && st.Mode().IsRegular() {
 		return nil, yr.E("read session", yr.Unauthorized, "%s belongs to user %d; run the command as that user", path, owner)
 	}
 	text, err := os.ReadFile(path)

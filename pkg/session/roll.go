@@ -42,7 +42,7 @@ func AddToRoll(dir, job string, e RollEntry) error {
 	if err != nil {
 		return err
 	}
-	file, err := os.OpenFile(Roll(dir, job), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec // like the logs
+	file, err := os.OpenFile(Roll(dir, job), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}

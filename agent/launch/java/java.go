@@ -102,7 +102,7 @@ func (j *Java) Program(ctx context.Context, spec *language.Spec, o *language.Ord
 	o.Env[classPathVariable] = strings.Join(user, ":")
 
 	crashes := filepath.Join(filepath.Dir(o.Out), "exception")
-	_ = os.MkdirAll(crashes, 0o755) //nolint:gosec // logs may be read by everybody
+	_ = os.MkdirAll(crashes, 0o700)
 	options := append(heapOptions(spec.Need, env), "-XX:ErrorFile="+filepath.Join(crashes, "BackTrace_%p.log"))
 	p.Command = c.command(append(options, strings.Fields(env[optionsVariable])...)...)
 	p.Hints = c.sharing()

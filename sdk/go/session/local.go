@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,13 +14,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/discovery"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
-
-// defaultMasterInfo is where a daemon leaves a line about itself for the SDKs.
-const defaultMasterInfo = "/tmp/yr_sessions/yr_current_master_info"
 
 // bootID tells machines apart, and containers are told by the socket.
 const bootID = "/proc/sys/kernel/random/boot_id"
@@ -161,8 +158,11 @@ func (l *Local) socket(ctx context.Context) (string, error) {
 
 // current is the address of the daemon that this machine's master info names.
 func current() (string, error) {
-	path := cmp.Or(os.Getenv("YR_MASTER_INFO_PATH"), defaultMasterInfo)
-	text, err := os.ReadFile(path) //nolint:gosec // the user's own choice
+	path := discovery.MasterInfoPath()
+	if path == "" {
+		return "", yr.E(op, yr.InitConnection, "no cluster runs on this machine for this user; start one with `yr start --master`, or name its address")
+	}
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return "", yr.E(op, yr.InitConnection, "no cluster runs on this machine (%v); start one with `yr start --master`, or name its address", err)
 	}
@@ -202,7 +202,11 @@ func askEndpoint(ctx context.Context, address string) (string, error) {
 		return "", yr.E(op, yr.InitConnection, "what answers at %s is no yr daemon (HTTP %s)", address, resp.Status)
 	}
 	boot, _ := os.ReadFile(bootID)
-	if _, err := os.Stat(endpoint.Socket); err != nil || strings.TrimSpace(string(boot)) != endpoint.BootID {
+	here := strings.TrimSpace(string(boot)) == endpoint.BootID
+	if _, err = os.Stat(endpoint.Socket); here && errors.Is(err, os.ErrPermission) {
+		return "", yr.E(op, yr.InitConnection, "the node at %s %s", address, discovery.NotAdmitted)
+	}
+	if err != nil || !here {
 		return "", yr.E(op, yr.InitConnection,
 			"the daemon at %s runs on another machine, or in another container; start one here with `yr start --join`", address)
 	}

@@ -47,6 +47,10 @@ class AnotherMachine(YRValueError):
     """The daemon runs on another machine, so that its Unix socket is of no use here."""
 
 
+class NotAdmitted(AnotherMachine):
+    """The daemon is another user's, so it too can be used only over TCP, with its token."""
+
+
 class Undiscovered(YRValueError, RuntimeError):
     """A server outside cannot be reached: for openYuanrong's programs that is a ``RuntimeError``."""
 
@@ -64,8 +68,29 @@ def inherited() -> Endpoint | None:
 
 
 def master_info_path() -> str:
-    """The file that names the current cluster of this machine."""
-    return os.environ.get("YR_MASTER_INFO_PATH") or DEFAULT_MASTER_INFO_PATH
+    """The file that names this user's node, else root's; root takes anybody's. Empty if there is none."""
+    if chosen := os.environ.get("YR_MASTER_INFO_PATH"):
+        return chosen
+    me = os.getuid()
+    own = f"/tmp/yr_sessions_{me}/yr_current_master_info"
+    if _owner(own) == me:
+        return own
+    return DEFAULT_MASTER_INFO_PATH if me == 0 or _owner(DEFAULT_MASTER_INFO_PATH) in (me, 0) else ""
+
+
+def _owner(path: str) -> int | None:
+    try:
+        return os.lstat(path).st_uid
+    except OSError:
+        return None
+
+
+def _is_forbidden(path: str) -> bool:
+    try:
+        os.stat(path)
+    except OSError as e:
+        return isinstance(e, PermissionError)
+    return False
 
 
 def read_master_info(path: str) -> MasterInfo | None:
@@ -103,6 +128,7 @@ def ask(server: Address, timeout: float = _TIMEOUT) -> Endpoint:
     Raises:
         NobodyListens: (4002) the connection is refused or times out.
         AnotherMachine: (4002) the daemon is on another machine, or in another container.
+        NotAdmitted: (4002) this user may not use its socket.
         YRValueError: (4002) something else answers.
     """
     answer = _get(server, timeout)
@@ -110,6 +136,12 @@ def ask(server: Address, timeout: float = _TIMEOUT) -> Endpoint:
         socket, boot = answer["socket"], answer["boot_id"]
     except (TypeError, KeyError):
         raise connection_error(f"what answers at {server} is no yr daemon; check the address") from None
+    if boot == _boot_id() and _is_forbidden(socket):
+        raise connection_error(
+            f"the node at {server} belongs to another user, who can admit you (user {os.getuid()}) with "
+            "values.allowed_users or values.allowed_groups; `yr start --master` starts your own",
+            NotAdmitted,
+        )
     if boot != _boot_id() or not os.path.exists(socket):
         raise connection_error(
             f"the daemon at {server} runs on another machine (or in another container). A driver needs a daemon "

@@ -69,6 +69,11 @@ def _find(conf: Config) -> tuple[Endpoint | Remote, TemporaryCluster | None]:
     if info is not None:
         try:
             return _discovery.ask(info.server), None
+        except _discovery.NotAdmitted as e:
+            if os.environ.get("YR_MASTER_INFO_PATH"):
+                raise
+            get_logger().info("%s", e)
+            print(f"yr: the node at {info.server} belongs to another user, and is not used", file=sys.stderr)
         except _discovery.NobodyListens:
             get_logger().info("%s is stale: nobody answers at %s", path, info.server)
             print(f"yr: {path} is left from a cluster that is gone ({info.server})", file=sys.stderr)

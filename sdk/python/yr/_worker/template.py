@@ -209,7 +209,7 @@ def _entitle(title: str) -> None:
 def _redirect(path: str, fd: int) -> None:
     flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC
     try:
-        file = os.open(path, flags, 0o644)
+        file = os.open(path, flags, 0o600)
     except OSError as e:  # a full disk must not keep work from running
         print(f"worker output is lost: {e}", file=sys.stderr, flush=True)
         file = os.open(os.devnull, os.O_WRONLY | os.O_CLOEXEC)

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"errors"
+	"path/filepath"
+
+	"yr/pkg/datadir"
+	"yr/pkg/discovery"
+	"yr/pkg/session"
+)
+
+// placeData returns the data directory of a node without values.data_dir, given --log-dir-prefix and --state-dir.
+// If that is outside of the prefix, it moves there what lies inside.
+func placeData(prefix, stateDir string, out *Output) (string, error) {
+	chosen := prefix != ""
+	if !chosen {
+		prefix = discovery.ClaimPrefix()
+	}
+	prefix, err := filepath.Abs(prefix)
+	old := datadir.In(prefix)
+	if err != nil || chosen && stateDir == "" {
+		return old, err
+	}
+	if err := session.MakePrefix(prefix); err != nil {
+		return "", err
+	}
+	settle := func(dir string) (string, error) {
+		return datadir.Settle(old, dir, func() { out.Printf("Moving the data from %s to %s\n", old, dir) })
+	}
+	if stateDir != "" {
+		dir, err := filepath.Abs(stateDir)
+		if err != nil {
+			return "", err
+		}
+		return settle(dir)
+	}
+	dir, err := datadir.Default(prefix)
+	if err == nil {
+		if dir, err = settle(dir); !errors.Is(err, datadir.ErrUnusable) {
+			return dir, err
+		}
+	}
+	out.Warnf("the data stays in %s, which a reboot may empty; --state-dir DIR moves it. About the usual place for state: %v", old, err)
+	return old, nil
+}

@@ -1,0 +1,132 @@
+// Package datadir says where a node's data directory is, locks it, and moves it out of the temporary directory.
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"yr/pkg/disk"
+	"yr/pkg/session"
+	"yr/pkg/yr"
+)
+
+// Option is how a user names a data directory, for messages.
+const Option = `-s 'values.data_dir="DIR"'`
+
+const (
+	op       = "open data directory"
+	lockFile = "LOCK"
+)
+
+// In is the data directory inside a directory of sessions, or the link to it.
+func In(prefix string) string { return filepath.Join(prefix, "data") }
+
+// Default is where the data of a node belongs whose user has named neither it nor the prefix:
+// in that user's place for state, unless the prefix was made to last.
+func Default(prefix string) (string, error) {
+	state, err := stateDir()
+	dir := filepath.Join(state, "yr", "data")
+	if disk.KindOf(dir) == disk.Network { // one home for many machines
+		host, _ := os.Hostname()
+		dir += "-" + host
+	}
+	if old := In(prefix); !isLink(old) && disk.KindOf(old) != disk.Memory {
+		volume := disk.KindOf(dir) == disk.Container && disk.KindOf(old) != disk.Container
+		if volume || isLink(prefix) || disk.IsMount(prefix) || disk.IsMount(old) {
+			return old, nil
+		}
+	}
+	return dir, err
+}
+
+func stateDir() (string, error) {
+	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) && !errors.Is(session.OwnedByUs(dir, ""), yr.Unauthorized) { // sudo may pass on another's
+		return dir, nil
+	}
+	if os.Getuid() == 0 {
+		return "/var/lib", nil
+	}
+	home := os.Getenv("HOME")
+	if unix.Access(home, unix.W_OK) != nil {
+		if u, err := user.Current(); err == nil {
+			home = u.HomeDir
+		}
+	}
+	if !filepath.IsAbs(home) {
+		return "", errors.New("this user has no home directory")
+	}
+	return filepath.Join(home, ".local", "state"), nil
+}
+
+// Risk says why files in dir may vanish; "" if nothing is known against it.
+func Risk(dir string) string {
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = resolved
+	}
+	switch disk.KindOf(dir) {
+	case disk.Memory:
+		return "it is in memory, and ends with a reboot"
+	case disk.Container:
+		return "it is on no volume, and ends with the container"
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if dir == "/tmp" || dir == "/var/tmp" {
+			return "the system may empty " + dir
+		}
+		if disk.IsMount(dir) {
+			break
+		}
+	}
+	return ""
+}
+
+// Lock takes the data directory for one daemon, and makes it if needed. The lock belongs to the open file.
+func Lock(dir string) (*os.File, error) {
+	if exists(filepath.Join(dir, copyingFile)) {
+		return nil, yr.E(op, yr.DiskFailed, "%s is an unfinished copy; the start that began to move the data there finishes it when it is repeated", dir)
+	}
+	return lock(dir)
+}
+
+func lock(dir string) (*os.File, error) {
+	unusable := func(err error) error {
+		return yr.E(op, yr.ParamInvalid, "%v; choose one of your own with %s or --log-dir-prefix", err, Option)
+	}
+	if err := disk.MakeDir(dir); err != nil {
+		return nil, unusable(err)
+	}
+	if err := session.OwnedByUs(dir, Option); err != nil {
+		return nil, err
+	}
+	path := filepath.Join(dir, lockFile)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, unusable(err)
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		defer f.Close()
+		if !errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, unusable(fmt.Errorf("lock %s: %w", path, err))
+		}
+		holder, _ := os.ReadFile(path)
+		return nil, yr.E("start", yr.AlreadyRunning,
+			"data directory %s belongs to a running daemon (%s); stop it with `yr stop`, or choose another %s", dir, strings.TrimSpace(string(holder)), Option)
+	}
+	return f, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+func isLink(path string) bool {
+	_, err := os.Readlink(path)
+	return err == nil
+}
