@@ -32,7 +32,7 @@ func TestLoneMasterLosesPower(t *testing.T) {
 	earlier.MustYr("cordon", "one")
 	backup, token := filepath.Join(t.TempDir(), "backup"), earlier.Frontend().Token()
 	earlier.MustYr("backup", backup)
-	earlier.Stop()
+	earlier.PowerOff() // a node that stops in order leaves its cordon behind
 
 	for round := range rounds {
 		origin := []string{"empty", "backup", "moved"}[round%3]

@@ -174,6 +174,9 @@ func (g *Group) openDisk() error {
 	if err := g.fsm.open(g.snapshots); err != nil {
 		return err
 	}
+	if err := g.dropOvertakenLog(); err != nil {
+		return err
+	}
 	g.fetch = newFetcher(g)
 	g.hub = newHub(g.fsm.m, g.fsm.view)
 	g.fsm.m.changed = g.hub.publish
@@ -194,6 +197,21 @@ func (g *Group) openDisk() error {
 		return err
 	}
 	return g.fetch.wantMissing()
+}
+
+// dropOvertakenLog empties a log that ends before the snapshot. Raft does so itself after it has installed
+// one, unless it is cut off in between; and the log takes no entry behind a gap.
+func (g *Group) dropOvertakenLog() error {
+	newest, err := g.snapshots.List()
+	if err != nil || len(newest) == 0 {
+		return err
+	}
+	first, errFirst := g.log.FirstIndex()
+	last, errLast := g.log.LastIndex()
+	if err := errors.Join(errFirst, errLast); err != nil || last == 0 || last >= newest[0].Index {
+		return err
+	}
+	return g.log.DeleteRange(first, last)
 }
 
 func (g *Group) startRaft() error {

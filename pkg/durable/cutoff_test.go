@@ -1,0 +1,40 @@
+package durable
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft-wal/fs"
+	"github.com/stretchr/testify/require"
+)
+
+func TestAFirstStartCutOffAfterItsTerm(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	log := must(openLog(filepath.Join(dir, "log"), fs.New(), segmentBytes, hclog.NewNullLogger()))
+	require.NoError(t, log.SetUint64([]byte("CurrentTerm"), 1))
+	require.NoError(t, log.Close())
+	apply(t, openLone(t, Options{Dir: dir}), Txn{Do: []Write{put("a", "1")}})
+}
+
+func TestARestoreCutOffBeforeTheLogWasEmptied(t *testing.T) {
+	t.Parallel()
+	dir, ctx := t.TempDir(), t.Context()
+	log, earlier := filepath.Join(dir, "log"), filepath.Join(t.TempDir(), "log")
+	g := openLone(t, Options{Dir: dir})
+	apply(t, g, Txn{Do: []Write{put("a", "1")}})
+	var backup bytes.Buffer
+	require.NoError(t, g.Backup(ctx, &backup))
+	require.NoError(t, os.CopyFS(earlier, os.DirFS(log)))
+	require.NoError(t, g.Restore(ctx, &backup))
+	require.NoError(t, g.Close(ctx))
+	require.NoError(t, os.RemoveAll(log))
+	require.NoError(t, os.Rename(earlier, log))
+
+	g = openLone(t, Options{Dir: dir})
+	apply(t, g, Txn{Do: []Write{put("b", "2")}})
+	require.Len(t, must(g.Range(ctx, "", "", 0)).Records, 2)
+}
