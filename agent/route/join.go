@@ -121,7 +121,7 @@ func (s *Session) welcome(p Peer, w *worker, resumed bool) {
 		ResumeToken: r.resumeToken(s.id), Credit: creditDriver,
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
-		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.prefix.String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS,
+		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.prefix.String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
 	}
 	if w != nil {
 		m.Credit = creditWorker

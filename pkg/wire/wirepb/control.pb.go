@@ -371,6 +371,7 @@ type Welcome struct {
 	Prefix          string                 `protobuf:"bytes,15,opt,name=prefix,proto3" json:"prefix,omitempty"`                                     // of this session, if its HELLO named none
 	ChecksKeys      bool                   `protobuf:"varint,16,opt,name=checks_keys,json=checksKeys,proto3" json:"checks_keys,omitempty"`          // the node has access keys; a client that was given some warns if not
 	Tls             bool                   `protobuf:"varint,17,opt,name=tls,proto3" json:"tls,omitempty"`                                          // what this node sends to other nodes is encrypted
+	MemoryOnly      bool                   `protobuf:"varint,18,opt,name=memory_only,json=memoryOnly,proto3" json:"memory_only,omitempty"`          // the node has no second level: write modes that ask for one have no effect
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -520,6 +521,13 @@ func (x *Welcome) GetChecksKeys() bool {
 func (x *Welcome) GetTls() bool {
 	if x != nil {
 		return x.Tls
+	}
+	return false
+}
+
+func (x *Welcome) GetMemoryOnly() bool {
+	if x != nil {
+		return x.MemoryOnly
 	}
 	return false
 }
@@ -5070,7 +5078,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"assignment\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
-	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\x87\x04\n" +
+	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\xa8\x04\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -5092,7 +5100,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06prefix\x18\x0f \x01(\tR\x06prefix\x12\x1f\n" +
 	"\vchecks_keys\x18\x10 \x01(\bR\n" +
 	"checksKeys\x12\x10\n" +
-	"\x03tls\x18\x11 \x01(\bR\x03tls\"\xb9\x03\n" +
+	"\x03tls\x18\x11 \x01(\bR\x03tls\x12\x1f\n" +
+	"\vmemory_only\x18\x12 \x01(\bR\n" +
+	"memoryOnly\"\xb9\x03\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1f\n" +

@@ -26,7 +26,7 @@ func (c *Client) Create(ctx context.Context, key string, size int, options ...Se
 	if err := yr.CheckKey(raw(key)); err != nil {
 		return nil, err
 	}
-	head, err := settings(options)
+	head, err := c.settings(options)
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"sync/atomic"
 
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
@@ -70,6 +71,7 @@ type Client struct {
 	session *session.Session
 	views   *views
 	streams *streams
+	warned  atomic.Bool // of a write mode without effect
 }
 
 // Dial opens a session. ctx bounds the opening only.

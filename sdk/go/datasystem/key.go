@@ -36,7 +36,7 @@ func (c *Client) Set(ctx context.Context, key string, value []byte, options ...S
 // SetMany binds many keys, each for itself: if some fail, the error is a [Failures]
 // that names them, and the others are written.
 func (c *Client) SetMany(ctx context.Context, pairs []Pair, options ...SetOption) error {
-	head, err := settings(options)
+	head, err := c.settings(options)
 	if err != nil {
 		return err
 	}

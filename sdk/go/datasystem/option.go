@@ -2,6 +2,7 @@ package datasystem
 
 import (
 	"context"
+	"log/slog"
 	"math"
 	"time"
 
@@ -26,10 +27,13 @@ type setting struct {
 	err error // of an option that cannot be
 }
 
-func settings(options []SetOption) (wire.KeySet, error) {
+func (c *Client) settings(options []SetOption) (wire.KeySet, error) {
 	s := setting{KeySet: wire.KeySet{Consistency: yr.Causal}}
 	for _, option := range options {
 		option(&s)
+	}
+	if s.Mode != MemoryOnly && s.Mode != MemoryEvict && c.session.Welcome().GetMemoryOnly() && !c.warned.Swap(true) {
+		slog.Warn(s.Mode.String() + " has no effect: the node keeps values in memory only; give it an l2_cache_type such as sfs")
 	}
 	return s.KeySet, s.err
 }

@@ -12,6 +12,7 @@ import re
 from typing import Any
 
 from yr import _placement, _runtime_env, port_forwarding
+from yr._core.warn import no_effect
 from yr.config import InvokeOptions
 from yr.exception import refusal
 
@@ -149,6 +150,10 @@ def _common(options: InvokeOptions, prefix: str) -> Wire:
         value = getattr(options, limit)
         if value and value < getattr(options, request):
             raise refusal(prefix, f"invalid {limit}: {value}, please set it to 0 or to at least {request}.")
+        if value:
+            no_effect(f"InvokeOptions.{limit}", "nothing limits a worker; limit the node's cgroup or container")
+    if "rootfs" in (options.custom_extensions or ()):
+        no_effect('custom_extensions["rootfs"]', "workers are plain processes; run the node in a container")
     if options.schedule_timeout_ms < -1:
         raise refusal(
             prefix, f"invalid schedule_timeout_ms: {options.schedule_timeout_ms}, please set it to -1 or more."

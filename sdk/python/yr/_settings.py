@@ -16,6 +16,7 @@ import sys
 from dataclasses import dataclass
 from typing import Any
 
+from yr._core.warn import USE_TLS, no_effect
 from yr._runtime_env import is_package
 from yr.config import Config
 from yr.err_type import ErrorCode
@@ -100,6 +101,10 @@ def fill(conf: Config) -> None:
         for name in _KEY_FIELDS:
             if not getattr(conf, name):
                 raise ValueError(f"enable_ds_encrypt needs {name}")
+    for name in ("enable_ds_encrypt", *_KEY_FIELDS):
+        if getattr(conf, name):
+            no_effect(f"Config.{name}", f"the key files are not read, and {USE_TLS}")
+            break
 
 
 def without_data_system() -> bool:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from yr import _discovery, _job, _runtime_env, _settings
 from yr._core.runtime import Runtime
+from yr._core.warn import no_effect
 from yr._discovery import Endpoint
 from yr._temporary import TemporaryCluster
 from yr.config import Config
@@ -58,6 +59,9 @@ def _find(conf: Config) -> tuple[Endpoint | Remote, TemporaryCluster | None]:
             return _discovery.ask(server), None
         except _discovery.AnotherMachine:
             return _remote(conf, server), None
+    if conf.enable_tls or conf.enable_mtls:
+        name = "enable_mtls" if conf.enable_mtls else "enable_tls"
+        no_effect(f"Config.{name}", "a node of this machine is reached by a Unix socket; set server_address for TLS")
     line = os.environ.get("YR_MASTER_INFO")
     if line:
         return _discovery.ask(_discovery.parse_master_info(line).server), None
@@ -87,6 +91,9 @@ def _remote(conf: Config, server: _settings.Address) -> Remote:
 
     files = conf.tls_config
     certificate = conf.certificate_file_path or (files.module_cert_path if files else "")
+    if (files or certificate or conf.verify_file_path) and not (conf.enable_tls or conf.enable_mtls):
+        name = "tls_config" if files else "certificate_file_path" if certificate else "verify_file_path"
+        no_effect(f"Config.{name}", "the connection is not encrypted; set enable_tls, or use an https:// address")
     if conf.enable_mtls and not certificate:
         raise _discovery.connection_error(
             "enable_mtls needs a certificate of this program: set certificate_file_path and private_key_path "

@@ -110,7 +110,7 @@ class Config:
         custom_envs: ``LD_LIBRARY_PATH`` of workers; other keys are ignored.
         master_addr_list: addresses of masters.
         working_dir: directory with code that exists on all nodes; ``YR_WORKING_DIR``.
-        enable_ds_encrypt: data system authentication, needs the three key paths below.
+        enable_ds_encrypt: no effect, with a warning; needs the three key paths below, which are not read.
         ds_public_key_path, runtime_public_key_path, runtime_private_key_path: key files.
         num_cpus: cores of the temporary cluster; None is all of the machine.
         runtime_env: what ``InvokeOptions.runtime_env`` is, for functions and instances that say nothing else.
@@ -343,9 +343,9 @@ class InvokeOptions:
 
     Attributes:
         cpu: at least 300; what no node has is refused when the result is read.
-        cpu_limit: 0, or at least ``cpu``; for container executors.
+        cpu_limit: 0, or at least ``cpu``; no effect, with a warning.
         memory: at least 128.
-        mem_limit: 0, or at least ``memory``; for container executors.
+        mem_limit: 0, or at least ``memory``; no effect, with a warning.
         concurrency: 1 to 1000 requests at once in one worker; None is 1, or 1000 for a class
             with coroutine methods.
         custom_resources: name to amount, ``{"ssd": 1}``.

@@ -112,6 +112,7 @@ WELCOME: dict = {
     15: ("prefix", "s"),
     16: ("checks_keys", "b"),
     17: ("tls", "b"),
+    18: ("memory_only", "b"),
 }
 ASSIGNMENT: dict = {
     1: ("job", "s"),

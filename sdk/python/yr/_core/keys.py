@@ -19,9 +19,11 @@ from .references import Ending
 from .serialization import Serialized
 from .session import Session
 from .shm import Memory
+from .warn import no_effect
 from .wire import Failure, Place
 
 PARAM_INVALID, NOT_FOUND, KEY_EXISTS, TIMEOUT, COMMUNICATION = 1001, 4299, 4206, 9010, 3002
+_SECOND_LEVEL = {1: "WRITE_THROUGH_L2_CACHE", 2: "WRITE_BACK_L2_CACHE", 4: "WRITE_BACK_L2_CACHE_EVICT"}  # write modes
 BATCH_BYTES = 4 << 20  # a longer list of keys and values travels in several frames
 GRACE = 7.0  # seconds that an answer may come later: a node that dies with what was asked is given up after 5
 
@@ -66,6 +68,8 @@ class Keys:
         flags: int = 0,
     ) -> Answer:
         """hot: bind ``key`` to bytes, or to a :class:`Place` that was written before; ``timeout`` in milliseconds."""
+        if mode:
+            self._check_mode(mode)
         if type(value) is not Place and len(value) > self.inline_max:
             value = self.place(value)
         if type(value) is Place:
@@ -89,6 +93,8 @@ class Keys:
         flags: int = 0,
     ) -> Answer:
         """Bind many keys, each :class:`Write` by itself; the answer names those that failed."""
+        if mode:
+            self._check_mode(mode)
         frames = []
         batch: list = []
         first = size = 0
@@ -114,9 +120,15 @@ class Keys:
         size = sum(map(len, values)) + sum(map(len, keys)) + 16 * len(keys)
         if size > BATCH_BYTES or max(map(len, values)) > self.inline_max:
             return None
+        if mode:
+            self._check_mode(mode)
         corr = self._number()
         frame = keyframes.key_set_small(corr, keys, values, ttl, timeout, mode, existence, 1)
         return self._ask(corr, frame, timeout, self._take_done)
+
+    def _check_mode(self, mode: int) -> None:
+        if self._session.welcome["memory_only"] and mode in _SECOND_LEVEL:
+            no_effect(_SECOND_LEVEL[mode], "the node keeps values in memory only; give it an l2_cache_type such as sfs")
 
     def get(self, key: bytes, timeout: int) -> Answer:
         """hot: ask for one value; wait ``timeout`` milliseconds if the key is missing."""

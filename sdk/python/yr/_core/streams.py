@@ -22,7 +22,7 @@ from .ending import rest
 from .serialization import Serialized
 from .session import Session
 from .shm import Memory
-from .warn import warn
+from .warn import USE_TLS, no_effect, warn
 from .wire import Place
 
 FLUSH_BYTES = 64 << 10  # a block of this size leaves at once
@@ -87,6 +87,8 @@ class Streams:
         durable: bool = False,
     ) -> Producer:
         """Open a producer."""
+        if encrypt and not self.session.welcome["tls"]:
+            no_effect("encrypt_stream", USE_TLS)
         flags = frames.CLEAN_UP * clean_up | frames.ENCRYPT * encrypt | frames.DURABLE * durable
         sizes = {"page": page_size, "most": max_size, "reserve": reserve, "retain": retain}
         producer = Producer(self, stream, max_size)

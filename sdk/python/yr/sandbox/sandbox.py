@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 from yr import apis
+from yr._core.warn import no_effect
 from yr.checkpoint import restore_from_checkpoint
 from yr.config import InvokeOptions, PortForwarding
 from yr.err_type import ErrorCode
@@ -80,6 +81,8 @@ class Sandbox:
         for what, wanted in container.items():
             if wanted:
                 raise _missing(what, "a container executor; commands run as plain processes here")
+        if sandbox_type:
+            no_effect("sandbox_type", "commands are plain processes of the node's user; run the node in a container")
         if upstream:
             raise _missing("upstream", "a gateway for its reverse tunnel")
         options = InvokeOptions(name=name or "", idle_timeout=idle_timeout, concurrency=_COMMANDS, skip_serialize=True)
