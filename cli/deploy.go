@@ -183,5 +183,5 @@ func frontendURL(ctx context.Context, w Where, c *client.Client) (string, error)
 		scheme = "https://"
 	}
 	info, err := c.MasterInfo(ctx)
-	return scheme + cmp.Or(info.Frontend, info.MasterAddress), err
+	return cmp.Or(info.FrontendURL, scheme+cmp.Or(info.Frontend, info.MasterAddress)), err
 }

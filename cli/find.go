@@ -44,7 +44,8 @@ func (w Where) Ask() (*client.Client, error) {
 		}
 		return client.Unix(f.APISocket), nil
 	}
-	address, err := nodeAddress(w.Address)
+	host, https := strings.CutPrefix(w.Address, "https://")
+	address, err := nodeAddress(host)
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +54,9 @@ func (w Where) Ask() (*client.Client, error) {
 		if token, err = ReadToken(w.TokenFile); err != nil {
 			return nil, err
 		}
+	}
+	if w.Config == nil && https {
+		return client.TLS(address, token, webTLS(config.TLS{})), nil
 	}
 	if w.Config == nil {
 		return client.TCP(address, token), nil
@@ -63,6 +67,9 @@ func (w Where) Ask() (*client.Client, error) {
 	}
 	if token == "" {
 		token = s.Token
+	}
+	if https {
+		return client.TLS(address, token, webTLS(w.ownFiles())), nil
 	}
 	if !s.TLS.Enabled {
 		return client.TCP(address, token), nil

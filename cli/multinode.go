@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"net"
 	"net/url"
 	"os"
 	"os/exec"
@@ -30,13 +29,6 @@ func multinodeFile() (string, error) {
 	return filepath.Join(home, ".multinode", "config.json"), err
 }
 
-func multinodeHint(address string) string {
-	if address == "" {
-		return ""
-	}
-	return "http://" + address + multinode.Path + " (log in with `yr multinode login`)"
-}
-
 // MultinodeLogin makes a cluster that of this user's multinode commands and programs.
 func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 	c, err := w.Ask()
@@ -47,11 +39,7 @@ func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 	if _, err := c.Projects(ctx); err != nil { // the token is right, and the node has tasks
 		return err
 	}
-	info, err := c.MasterInfo(ctx)
-	if err != nil {
-		return err
-	}
-	address, err := nodeAddress(cmp.Or(w.Address, info.Frontend, info.MasterAddress))
+	base, err := frontendURL(ctx, w, c)
 	if err != nil {
 		return err
 	}
@@ -59,7 +47,7 @@ func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 		s, _ := w.Config.Settings() // Ask has read them
 		w.Token = s.Token
 	}
-	login := multinodeLogin{"http://" + address + multinode.Path, w.ClusterToken()}
+	login := multinodeLogin{base + multinode.Path, w.ClusterToken()}
 	path, err := multinodeFile()
 	if err != nil {
 		return err
@@ -69,6 +57,9 @@ func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 		return yr.Wrap("log in", yr.DiskFailed, err)
 	}
 	out.Printf("multinode uses %s from now on; the cluster's token is in %s\n", login.URL, path)
+	if strings.HasPrefix(base, "https://") {
+		return keepAuthorities(w, path, out)
+	}
 	return nil
 }
 
@@ -104,12 +95,13 @@ func RunMultinode(ctx context.Context, w Where, named bool, argv []string, out *
 		return err
 	}
 	u, err := url.Parse(strings.TrimRight(login.URL, "/"))
-	if err != nil || u.Scheme != "http" || !strings.HasSuffix(u.Path, multinode.Path) {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !strings.HasSuffix(u.Path, multinode.Path) {
 		return yr.E("multinode", yr.ParamInvalid, "it is logged in to %.100q, which is no node of yr; `yr multinode login` changes that", login.URL)
 	}
+	engine, err := engineAt(u)
 	noProxy := strings.TrimPrefix(cmp.Or(os.Getenv("no_proxy"), os.Getenv("NO_PROXY"))+","+u.Hostname(), ",")
 	for name, value := range map[string]string{
-		"DOCKER_HOST":       "tcp://" + net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")) + u.Path + multinode.EnginePath,
+		"DOCKER_HOST":       engine,
 		"DOCKER_TLS_VERIFY": "", "DOCKER_CERT_PATH": "", "no_proxy": noProxy, "NO_PROXY": noProxy,
 	} {
 		err = cmp.Or(err, os.Setenv(name, value))

@@ -49,7 +49,8 @@ func (v statusView) String() string {
 		line(&b, 4, "meta_store", v.Master.MetaStoreAddress)
 		line(&b, 4, "frontend", v.Master.Frontend)
 		line(&b, 4, "meta_service", v.Master.MetaService)
-		line(&b, 4, "multinode", multinodeHint(v.Master.Frontend))
+		line(&b, 4, "public", v.Master.PublicURL)
+		line(&b, 4, "multinode", multinodeURL(v.Master))
 		line(&b, 4, "actors", v.Master.Actors)
 	}
 	if members := v.Master.ScheduleTopo.Members; len(members) > 0 {

@@ -72,12 +72,15 @@ func TestWorkersOfSeveralMachines(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o700)) //nolint:gosec // a program, once
 		return path
 	}
-	write("worker_config.json", fmt.Sprintf(`{"metastore_address": {"value": %q}, "shared_memory_size_mb": {"value": 64}}`, membership))
+	write("worker_config.json", fmt.Sprintf(`{"metastore_address": {"value": %q}, "shared_memory_size_mb": {"value": 64}, "logfile_mode": {"value": 384}}`, membership))
 	file := write("cluster.json", fmt.Sprintf(`{"ssh_auth": {"ssh_user_name": "me"}, "worker_config_path": "worker_config.json",
 		"worker_nodes": [%q, %q], "worker_port": %s, "metastore_head_node": %q}`, one, two, port, one))
 
-	out := h.ok("up", "-f", file, "-t", "60", "-d", shared)
+	up := h.run("up", "-f", file, "-t", "60", "-d", shared)
+	require.Equal(t, 0, up.status, up.err)
+	out := up.out
 	for _, node := range []string{one, two} {
+		require.Contains(t, up.err, "[WARNING] "+node+": --logfile_mode has no effect")
 		require.Contains(t, out, "[INFO] Start worker service @ "+node+":"+port+" success.")
 		require.FileExists(t, filepath.Join(h.dir, node, "datasystem/probe/ready"))
 		st, err := os.Stat(filepath.Join(h.dir, node, ".worker_config_"+node+".json"))

@@ -97,6 +97,12 @@ func (d *Daemon) Open(ctx context.Context) error {
 		return err
 	}
 
+	if s.Data == nil { // a service of the data system has printed them before it started
+		for _, w := range s.Warnings {
+			d.warn("%s", w)
+		}
+	}
+
 	// Sockets first: whoever connects while the rest opens waits in the backlog.
 	d.holdDirectories()
 	sockets, err := d.openSockets()
@@ -247,10 +253,10 @@ func (d *Daemon) Open(ctx context.Context) error {
 		},
 		Config:        func() any { return publicConfig(p.Dir.Config()) },
 		MasterAddress: masterAddress(p),
-		Frontend:      addressIf(p.ServesFunctions(), s.HostIP, s.Ports.Frontend),
-		MetaService:   addressIf(p.ServesFunctions() && p.Master, s.HostIP, s.Ports.Meta),
-		Metrics:       telemetry.NewMetrics(d.agent, measures),
-		Log:           logs.For("frontend"),
+		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
+		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
+		Metrics: telemetry.NewMetrics(d.agent, measures),
+		Log:     logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
 		return err
@@ -326,7 +332,9 @@ type listeners struct {
 	bus      net.Listener      // where an SDK that knows only an address begins
 	data     net.Listener      // the same for clients of the data system; nil: it is the same port
 	local    net.Listener      // that port of this machine's 127.0.0.1; nil: data has it, or somebody else
-	services []net.Listener    // of function services and jobs
+
+	frontend, meta, public door
+	multinode              net.Listener // for its workers; nil: they use the bus port
 }
 
 // split takes what other nodes say out of what comes over TCP; HTTP is left.
@@ -336,13 +344,10 @@ func (l *listeners) split(peers *peer.Peers) {
 			*one = peers.Split(*one)
 		}
 	}
-	for i, one := range l.services {
-		l.services[i] = peers.Secure(one)
-	}
 }
 
 func (l listeners) tcp() []net.Listener {
-	all := append([]net.Listener{l.bus, l.master, l.data, l.local}, l.services...)
+	all := slices.Concat([]net.Listener{l.bus, l.master, l.data, l.local}, l.frontend.listeners, l.meta.listeners)
 	return slices.DeleteFunc(all, func(one net.Listener) bool { return one == nil })
 }
 
@@ -371,7 +376,9 @@ func (d *Daemon) listen() (l listeners, err error) {
 		}
 		l.local = d.listenLocal("data-local", ports.DSWorker.Number)
 	}
-	err = d.listenServices(&l)
+	if err = d.listenServices(&l); err == nil {
+		l.multinode, err = d.listenMultinode()
+	}
 	return l, err
 }
 

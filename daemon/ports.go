@@ -27,30 +27,6 @@ func (d *Daemon) listenTCP(p port) (net.Listener, error) {
 	return d.listenOrMove(p, d.plan.FixPorts || p.want.Chosen)
 }
 
-// listenServices opens the ports of function services. Every other port has their routes
-// too, so one that is busy never keeps the node from starting.
-func (d *Daemon) listenServices(l *listeners) error {
-	if !d.plan.ServesFunctions() {
-		return nil
-	}
-	ports := &d.plan.Settings.Ports
-	wanted := []port{{"frontend", "values.frontend.port", &ports.Frontend}}
-	if d.plan.Master {
-		wanted = append(wanted, port{"meta", "values.meta_service.port", &ports.Meta})
-	}
-	for _, p := range wanted {
-		ln, err := d.listenOrMove(p, false)
-		if err != nil {
-			return err
-		}
-		l.services = append(l.services, ln)
-		if local := d.listenLocal(p.name+"-local", p.want.Number); local != nil {
-			l.services = append(l.services, local)
-		}
-	}
-	return nil
-}
-
 // listenOrMove opens a port; if it is busy and not fixed, a free one.
 func (d *Daemon) listenOrMove(p port, fixed bool) (net.Listener, error) {
 	host := d.plan.Settings.HostIP

@@ -1,13 +1,18 @@
 package ds
 
 import (
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"yr/cli"
+	"yr/pkg/config"
 )
 
 func TestArgumentsArePairs(t *testing.T) {
@@ -182,4 +187,49 @@ func TestPatienceWithAWorkerThatEnds(t *testing.T) {
 	big := running{flags: map[string]string{"shared_memory_size_mb": "40960"}}
 	require.Equal(t, 1204*time.Second, Worker.patience(big, []Setting{{"shared_memory_size_mb", "1"}}), "the running one knows best")
 	require.Equal(t, 181*time.Second, Worker.patience(usual, []Setting{{"shared_memory_size_mb", "100"}, {"data_migrate_rate_limit_mb", "100"}}))
+}
+
+func TestEveryFlagHasAnEntry(t *testing.T) {
+	for _, k := range slices.Concat(Worker.Keys(), Coordinator.Keys(), moreFlags) {
+		_, ok := config.Explain("ds_worker.args." + k.Name)
+		require.True(t, ok, "pkg/config/settings.md has no row for --%s", k.Name)
+	}
+	require.Contains(t, string(described([]byte(`{"v": {"value": "0"}}`))), `"description": "1 or more: log details too."`)
+}
+
+func TestWarningsOfAService(t *testing.T) {
+	warnings := func(s *Service, flags ...string) string {
+		o, err := s.parseFlags(append(flags, "--coordinator_address=127.0.0.1:1"))
+		require.NoError(t, err)
+		c, err := o.config(&cli.Output{Err: io.Discard})
+		require.NoError(t, err)
+		settings, err := c.DataService()
+		require.NoError(t, err)
+		return strings.Join(settings.Warnings, "\n")
+	}
+	require.Empty(t, warnings(Worker))
+	require.Empty(t, warnings(Coordinator))
+	require.Empty(t, warnings(Worker, "--system_secret_key=s", "--tenant_access_key=a", "--tenant_secret_key=b", "--enable_lossless_data_exit_mode"))
+	for _, flag := range []string{
+		"--sc_encrypt_secret_key=hunter2", "--tenant_access_key=hunter2", "--tenant_secret_key=hunter2", "--system_data_key=hunter2", "--etcd_password=hunter2",
+		"--authorization_enable", "--logfile_mode=384", "--rocksdb_write_mode=sync", "--enable_meta_replica", "--enable_cloud_service_token_rotation",
+		"--sfs_path=/mnt/shared", "--obs_bucket=b", "--etcd_ca=ca.crt", "--bind_address=127.0.0.1:2",
+	} {
+		name, _, _ := strings.Cut(flag, "=")
+		require.Contains(t, warnings(Worker, flag), name+" has no effect: ")
+		require.NotContains(t, warnings(Worker, flag), "hunter2")
+	}
+	require.Contains(t, warnings(Worker, "--tenant_access_key=a", "--tenant_secret_key=b"), "set --system_secret_key too")
+}
+
+func TestNoErrorRepeatsASecret(t *testing.T) {
+	for _, name := range secrets {
+		_, split := ParseArguments([]string{"--" + name, "two", "hunter2"})
+		_, dash := ParseArguments([]string{"-" + name + "=hunter2"})
+		_, bare := Worker.parseFlags([]string{name + "=hunter2"})
+		for _, err := range []error{split, dash, bare, Worker.complete([]Setting{{name, "hunter2!"}}).check(), Worker.complete([]Setting{{"x" + name, "hunter2!"}}).check()} {
+			require.ErrorContains(t, err, name)
+			require.NotContains(t, err.Error(), "hunter2")
+		}
+	}
 }

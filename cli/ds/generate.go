@@ -1,12 +1,16 @@
 package ds
 
 import (
+	"encoding/json"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"yr/configs"
+	"yr/pkg/config"
 	"yr/pkg/yr"
 )
 
@@ -96,9 +100,25 @@ func unpack(name, to string, mode fs.FileMode) error {
 	if err != nil {
 		return yr.Wrap("write files", yr.ParamInvalid, err)
 	}
+	if strings.HasSuffix(name, "_config.json") {
+		text = described(text)
+	}
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return yr.Wrap("write files", yr.DiskFailed, err)
 	}
 	_ = os.Remove(to) // one that may not be written to
 	return yr.Wrap("write files", yr.DiskFailed, os.WriteFile(to, text, mode))
+}
+
+var templateLine = regexp.MustCompile(`"(\w+)": \{"value": (.*)\}`)
+
+// described adds to each setting of a template what the table of settings says of it.
+func described(template []byte) []byte {
+	return templateLine.ReplaceAllFunc(template, func(line []byte) []byte {
+		part := templateLine.FindSubmatch(line)
+		entry, _ := config.Explain("ds_worker.args." + string(part[1]))
+		text, _, _ := strings.Cut(entry.Text, " No effect with yr start")
+		quoted, _ := json.Marshal(text)
+		return fmt.Appendf(nil, "%q: {\n    \"value\": %s,\n    \"description\": %s\n  }", part[1], part[2], quoted)
+	})
 }

@@ -123,7 +123,7 @@ func (m *Machines) Up(ctx context.Context, up Up, log Log) error {
 		if node == head {
 			o.set("start_metastore_service", "true")
 		}
-		if err := m.startOn(ctx, node, home, o, up); err != nil {
+		if err := m.startOn(ctx, node, home, o, up, log); err != nil {
 			return err
 		}
 		log.Infof("Start worker service @ %s success.", m.address(node))
@@ -145,7 +145,7 @@ func (m *Machines) Up(ctx context.Context, up Up, log Log) error {
 
 // startOn puts the worker's configuration on a node and starts it from there. The
 // file is named after the node: home directories are often shared.
-func (m *Machines) startOn(ctx context.Context, node, home string, o *Order, up Up) error {
+func (m *Machines) startOn(ctx context.Context, node, home string, o *Order, up Up, log Log) error {
 	text, err := o.file()
 	if err != nil {
 		return err
@@ -169,7 +169,13 @@ func (m *Machines) startOn(ctx context.Context, node, home string, o *Order, up 
 		return err
 	}
 	command := append([]string{"dscli", "start", "-t", strconv.Itoa(int(up.Timeout.Seconds())), "-d", home}, up.Options...)
-	_, err = m.login(ctx, node, "cd "+quote(home)+" && "+words(append(command, "-f", remote)))
+	said, err := m.login(ctx, node, "cd "+quote(home)+" && "+words(append(command, "-f", remote))+" 2>&1 >/dev/null")
+	if err != nil && said != "" {
+		return yr.E("ssh", yr.Communication, "%s", strings.TrimSpace(said))
+	}
+	for _, w := range marked(strings.NewReader(said), "[WARNING] ") {
+		log.Warnf("%s: %s", node, w)
+	}
 	return err
 }
 

@@ -22,6 +22,9 @@ import (
 // errorMark begins a line by which a service says why it ends; dscli start shows it.
 const errorMark = "error: "
 
+// warningMark begins a line of cli.Output.Warnf, which dscli start shows too.
+const warningMark = "warning: "
+
 // openToken is what the nodes of a cluster without a secret prove to each other:
 // that they speak the same protocol. Whoever reaches their ports may join, as with
 // openYuanrong.
@@ -58,6 +61,11 @@ func (o *Order) serve(version string, begun time.Time, out *cli.Output) (int, er
 	c, err := o.config(out)
 	if err != nil {
 		return 0, err
+	}
+	if s, err := c.DataService(); err == nil { // now, since dscli start reads on only until the service is ready
+		for _, w := range s.Warnings {
+			out.Warnf("%s", w)
+		}
 	}
 	address := o.Get(o.Service.Address)
 	return cli.Serve(context.Background(), cli.ServeOptions{

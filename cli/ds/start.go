@@ -136,7 +136,10 @@ func (l Launch) start(ctx context.Context, o *Order, log Log) (*started, error) 
 	pid := p.cmd.Process.Pid
 	log.Infof("Starting %s service with PID: %d", s.Kind, pid)
 	if err := l.await(ctx, o, p); err != nil {
-		return nil, &Failed{s.Kind, address, cmp.Or(lastWords(said), err.Error()+"; its log is "+said.Name())}
+		return nil, &Failed{s.Kind, address, cmp.Or(strings.Join(marked(said, errorMark), "; "), err.Error()+"; its log is "+said.Name())}
+	}
+	for _, w := range marked(said, warningMark) {
+		log.Warnf("%s", w)
 	}
 	log.Infof("[  OK  ] Start %s service @ %s success, PID: %d", s.Kind, address, pid)
 	return p, nil
@@ -247,13 +250,13 @@ func (o *Order) ready() bool {
 	return err == nil && answer.StatusCode == http.StatusOK
 }
 
-// lastWords are the errors that a service printed before it ended.
-func lastWords(said *os.File) string {
+// marked are the lines that begin with a mark, without it.
+func marked(said io.Reader, mark string) []string {
 	var words []string
 	for lines := bufio.NewScanner(said); lines.Scan(); {
-		if text, ok := strings.CutPrefix(lines.Text(), errorMark); ok {
+		if text, ok := strings.CutPrefix(lines.Text(), mark); ok {
 			words = append(words, text)
 		}
 	}
-	return strings.Join(words, "; ")
+	return words
 }

@@ -171,8 +171,8 @@ func TestTLSFiles(t *testing.T) {
 	s := settings(t, Sources{Set: []string{"values.fs.tls.enable=true", `values.fs.tls.base_path="` + dir + `"`,
 		`values.fs.tls.key_file="` + filepath.Join(dir, "own.key") + `"`,
 		`values.etcd.auth_type="TLS"`, `values.etcd.auth.base_path="` + dir + `"`}})
-	require.Equal(t, TLS{true, filepath.Join(dir, "ca.crt"), filepath.Join(dir, "module.crt"), filepath.Join(dir, "own.key")}, s.TLS)
-	require.Equal(t, TLS{true, filepath.Join(dir, "ca.crt"), filepath.Join(dir, "server.crt"), filepath.Join(dir, "server.key")}, s.EtcdTLS)
+	require.Equal(t, TLS{true, filepath.Join(dir, "ca.crt"), filepath.Join(dir, "module.crt"), filepath.Join(dir, "own.key"), false}, s.TLS)
+	require.Equal(t, TLS{true, filepath.Join(dir, "ca.crt"), filepath.Join(dir, "server.crt"), filepath.Join(dir, "server.key"), false}, s.EtcdTLS)
 	require.False(t, settings(t, Sources{}).TLS.Enabled)
 
 	_, err := load(t, Sources{Set: []string{"values.fs.tls.enable=true", `values.fs.tls.base_path="/absent"`}}).Settings()

@@ -49,6 +49,7 @@ type Config struct {
 	chosen    map[string]any // what somebody set: file, environment, -s, flags
 	addresses []string       // of this machine
 	asked     asked          // grows while settings are read
+	dscli     bool           // it is read as that of a service of the data system
 }
 
 // Load merges the sources. An error is a *yr.Error whose text says which source

@@ -231,6 +231,8 @@ func TestTheSampleFileIsRight(t *testing.T) {
 	s := settings(t, Sources{File: "../../configs/config.toml"})
 	require.Equal(t, "/var/lib/yuanrong", s.DataDir)
 	require.True(t, s.Fsync)
+	require.True(t, s.TokenAlways)
+	require.Empty(t, s.Warnings)
 	require.Equal(t, 22773, s.Ports.Bus.Number)
 }
 

@@ -45,9 +45,11 @@ func (c *Config) DataService() (Settings, error) {
 	r := reader{c: c}
 	arg := func(name string) string { return r.text("ds_worker", "args", name) }
 	is := func(name string) bool { return r.truth("ds_worker", "args", name) }
-	read := c.Settings
+	service := *c
+	service.dscli = true
+	read := service.Settings
 	if is("start_metastore_service") {
-		read = c.Master // perhaps one of several
+		read = service.Master // perhaps one of several
 	}
 	s, err := read()
 	if err != nil {

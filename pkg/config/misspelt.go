@@ -27,7 +27,7 @@ func (c *Config) misspelt(at []string, chosen, known map[string]any) (found []st
 		case table && (ok || names[strings.ToLower(name)]):
 			t, _ := known[name].(map[string]any)
 			found = append(found, c.misspelt(path, below, t)...)
-		case !ok:
+		case !ok && !explained(strings.Join(path, "."), chosen[name]):
 			if near, ok := suggest.Nearest(strings.ToLower(name), maps.Keys(names)); ok {
 				found = append(found, fmt.Sprintf("%s means nothing; did you mean %s?", strings.Join(path, "."), strings.Join(append(at[:len(at):len(at)], near), ".")))
 			}
@@ -50,4 +50,16 @@ func (a asked) below(table []string) map[string]bool {
 		}
 	}
 	return names
+}
+
+// explained reports whether the table of settings has a key, or everything below it.
+func explained(key string, value any) bool {
+	below, table := value.(map[string]any)
+	for name, value := range below {
+		if !explained(key+"."+name, value) {
+			return false
+		}
+	}
+	_, ok := Explain(key)
+	return ok || table
 }

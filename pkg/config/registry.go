@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"strconv"
 	"time"
 )
@@ -12,19 +13,30 @@ type Registry struct {
 	CompactRetention string // revisions; for periodic, hours or a duration
 }
 
+// registry reads etcd.args. Released versions started whatever these said, so a value that is
+// wrong is a warning, and the built-in one is used.
 func (r *reader) registry() Registry {
-	mode, retention := []string{"etcd", "args", "auto-compaction-mode"}, []string{"etcd", "args", "auto-compaction-retention"}
-	g := Registry{
-		QuotaBytes:  int64(min(r.atLeast(0, "etcd", "args", "quota-backend-bytes"), 1<<62)),
-		CompactMode: r.text(mode...), CompactRetention: r.text(retention...),
-	}
-	if g.CompactMode != "revision" && g.CompactMode != "periodic" {
-		r.fail(wrong(mode, g.CompactMode, "revision or periodic"))
-	}
-	if _, err := strconv.ParseUint(g.CompactRetention, 10, 63); err != nil {
-		if d, err := time.ParseDuration(g.CompactRetention); err != nil || d < 0 || g.CompactMode != "periodic" {
-			r.fail(wrong(retention, g.CompactRetention, `a whole number, 0 or more; in periodic mode also a duration, as in "30m"`))
+	usual := r.c.defaults["etcd"].(map[string]any)["args"].(map[string]any)
+	read := func(name, want string, good func(string) bool) string {
+		text := r.text("etcd", "args", name)
+		if good(text) {
+			return text
 		}
+		if text != "" {
+			r.noEffect("etcd.args."+name, fmt.Sprintf("%.40q is not %s; %v is used", text, want, usual[name]))
+		}
+		return fmt.Sprint(usual[name])
 	}
+	whole := func(text string) bool {
+		_, err := strconv.ParseUint(text, 10, 63)
+		return err == nil
+	}
+	var g Registry
+	g.QuotaBytes, _ = strconv.ParseInt(read("quota-backend-bytes", "a whole number of bytes", whole), 10, 64)
+	g.CompactMode = read("auto-compaction-mode", "revision or periodic", func(text string) bool { return text == "revision" || text == "periodic" })
+	g.CompactRetention = read("auto-compaction-retention", "a whole number, or in periodic mode a duration", func(text string) bool {
+		d, err := time.ParseDuration(text)
+		return whole(text) || err == nil && d >= 0 && g.CompactMode == "periodic"
+	})
 	return g
 }

@@ -40,6 +40,9 @@ type serviceFunction struct {
 	Others map[string]any `yaml:",inline"`
 }
 
+// quotedValue is how an error of yaml shows a value, which may be a secret.
+var quotedValue = regexp.MustCompile("(?s) `.{0,10}`")
+
 var serviceName = regexp.MustCompile(`^[0-9a-z]{1,16}$`)
 
 const (
@@ -55,7 +58,7 @@ func ReadServices(path string) (functions []yr.Function, ignored []string, err e
 	}
 	var services []serviceEntry
 	if err := yaml.Unmarshal(text, &services); err != nil {
-		return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: %v", path, err)
+		return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: %s", path, quotedValue.ReplaceAllString(err.Error(), ""))
 	}
 	for _, s := range services {
 		kind, urn, err := s.names()

@@ -44,6 +44,8 @@ type Settings struct {
 	TLS     TLS // between nodes, and for HTTP over TCP
 	EtcdTLS TLS // between the masters' etcd members; not enabled: made from the token
 
+	FrontendTLS, MetaTLS HTTPS // the public port speaks as the frontend does
+
 	Grace time.Duration // for shutdown hooks
 
 	MaxPriority int  // of functions and instances; 0: priorities mean nothing
@@ -55,7 +57,8 @@ type Settings struct {
 
 	Data *Data // of a service of the data system; nil: a node for functions
 
-	Missing []string // components that are switched on and that this version does not have
+	Warnings []string // of settings that do not give the protection or durability that they promise
+	Missing  []string // components that are switched on and that this version does not have
 
 	GPUs bool   // look for NVIDIA cards
 	NPUs string // npu_collection_mode: all, count, hbm, sfmd, topo, off
@@ -87,6 +90,7 @@ type Ports struct {
 	EtcdPeer Port
 	Frontend Port // function services and jobs
 	Meta     Port // meta_service: the registry of functions
+	Public   Port // calls only; not Chosen: there is none
 }
 
 // DefaultGrace is the time for a worker's shutdown hook when
@@ -131,6 +135,7 @@ func (c *Config) Settings() (Settings, error) {
 			Agent:    r.port("values", "function_agent", "port"),
 			Frontend: r.port("values", "frontend", "port"),
 			Meta:     r.port("values", "meta_service", "port"),
+			Public:   r.publicPort(),
 			Etcd:     Port{Number: defaultEtcdPort},
 			EtcdPeer: Port{Number: defaultPeerPort},
 		},
@@ -160,6 +165,12 @@ func (c *Config) Settings() (Settings, error) {
 	s.EtcdTLS = r.tls(strings.EqualFold(r.text("values", "etcd", "auth_type"), "TLS"), "values", "etcd", "auth")
 	s.Labels = r.labels()
 	s.Label()
+	s.FrontendTLS, s.MetaTLS = r.https("frontend", s.TLS), r.https("meta_service", s.TLS)
+	r.warnOfKeys("", c.chosen)
+	r.warnOfTLS(&s)
+	r.warnOfAccess(&s)
+	r.warnOfStorage(&s)
+	s.Warnings = r.warnings
 	return s, r.err
 }
 
@@ -175,8 +186,9 @@ func (s *Settings) Label() {
 
 // reader keeps the first error, so that reading many keys reads like a list.
 type reader struct {
-	c   *Config
-	err error
+	c        *Config
+	err      error
+	warnings []string
 }
 
 func (r *reader) fail(err error) {
@@ -277,9 +289,9 @@ func amount(v any) (float64, bool) {
 }
 
 // laterComponents are switches of openYuanrong that this version accepts, and
-// whose components it does not have.
+// whose components it does not have. Those that promise protection are warned of by the table.
 var laterComponents = []string{
-	"runtime_launcher", "dashboard", "collector", "iam_server",
+	"dashboard", "collector",
 }
 
 func (r *reader) missing() []string {

@@ -2,7 +2,6 @@ package config
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 type TLS struct {
 	Enabled                   bool
 	CAFile, CertFile, KeyFile string // absolute
+	Named                     bool   // it is not enabled, but somebody said where they are
 }
 
 // TLSFiles are the files of values.fs.tls, whether or not TLS is enabled for this
@@ -25,20 +25,13 @@ func (c *Config) TLSFiles() (TLS, error) {
 
 // tls reads the files of one end of mutual TLS, and that they can be read.
 func (r *reader) tls(enabled bool, table ...string) TLS {
-	t := TLS{Enabled: enabled}
+	t := TLS{Enabled: enabled, Named: !enabled && len(r.changedFiles(table...)) > 0}
 	key := func(name string) []string { return append(slices.Clone(table), name) }
 	for _, f := range []struct {
 		name string
 		file *string
 	}{{"ca_file", &t.CAFile}, {"cert_file", &t.CertFile}, {"key_file", &t.KeyFile}} {
-		path := r.text(key(f.name)...)
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(r.text(key("base_path")...), path)
-		}
-		path, err := filepath.Abs(path)
-		if err != nil {
-			r.fail(err)
-		}
+		path := r.below(r.text(key("base_path")...), r.text(key(f.name)...))
 		*f.file = path
 		if !enabled {
 			continue
@@ -52,4 +45,15 @@ func (r *reader) tls(enabled bool, table ...string) TLS {
 		_ = open.Close()
 	}
 	return t
+}
+
+// changedFiles are the keys of such a table that name other files than the built-in ones.
+func (r *reader) changedFiles(table ...string) []string {
+	usual := r.c.defaults
+	for _, name := range table {
+		usual, _ = usual[name].(map[string]any)
+	}
+	return slices.DeleteFunc([]string{"base_path", "ca_file", "cert_file", "key_file"}, func(name string) bool {
+		return r.text(append(slices.Clone(table), name)...) == usual[name]
+	})
 }

@@ -22,34 +22,13 @@ import (
 // withToken lets a request pass that carries the cluster's token, that asks for what everybody
 // may know, or that the daemon's own user makes for a service or a job.
 func withToken(o Options, next http.Handler) http.Handler {
-	want := sha256.Sum256([]byte(o.Token))
-	isToken := func(said string) bool {
-		if said == "" {
-			return false
-		}
-		got := sha256.Sum256([]byte(said)) // digests have one length, so that comparing them takes one time
-		return subtle.ConstantTimeCompare(got[:], want[:]) == 1
-	}
+	takeToken := tokenTaker(o.Token)
 	refusal := yr.E("authorize", yr.Unauthorized,
 		"send the cluster's token as `Authorization: Bearer <token>`; `yr start` shows it, and on the master it is in %s", o.TokenFile)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if conn, ok := r.Context().Value(connKey{}).(*countedConn); ok {
-			if secured, ok := conn.Conn.(*peer.Secured); ok {
-				r.TLS = new(secured.ConnectionState())
-			}
-		}
-		known := o.Insecure
-		// The token goes no further: users' code reads the other headers.
-		if isToken(bearer(r.Header.Get("Authorization"))) {
-			r.Header.Del("Authorization")
-			known = true
-		}
-		if isToken(r.Header.Get("X-Auth")) {
-			r.Header.Del("X-Auth")
-			known = true
-		}
+		noteTLS(r)
 		switch {
-		case known, !o.TokenAlways && (forServices(r) || forActors(r)) && ofOwnUser(r):
+		case takeToken(r), o.Insecure, !o.TokenAlways && (forServices(r) || forActors(r)) && ofOwnUser(r):
 			next.ServeHTTP(w, r)
 		case public(r):
 			next.ServeHTTP(w, r.WithContext(scheduler.Stranger(r.Context())))
@@ -60,6 +39,38 @@ func withToken(o Options, next http.Handler) http.Handler {
 			answer.Fail(w, refusal)
 		}
 	})
+}
+
+// tokenTaker returns what tells whether a request carries the token. It takes the token out: users' code reads the other headers.
+func tokenTaker(token string) func(*http.Request) bool {
+	want := sha256.Sum256([]byte(token))
+	isToken := func(said string) bool {
+		if said == "" {
+			return false
+		}
+		got := sha256.Sum256([]byte(said)) // digests have one length, so that comparing them takes one time
+		return subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	}
+	return func(r *http.Request) (known bool) {
+		if isToken(bearer(r.Header.Get("Authorization"))) {
+			r.Header.Del("Authorization")
+			known = true
+		}
+		if isToken(r.Header.Get("X-Auth")) {
+			r.Header.Del("X-Auth")
+			known = true
+		}
+		return known
+	}
+}
+
+// noteTLS sets r.TLS, which net/http does only for connections of its own type.
+func noteTLS(r *http.Request) {
+	if conn, ok := r.Context().Value(connKey{}).(*countedConn); ok {
+		if secured, ok := conn.Conn.(*peer.Secured); ok {
+			r.TLS = new(secured.ConnectionState())
+		}
+	}
 }
 
 // forServices are the routes of services and jobs, whose clients have no Unix socket to go to.

@@ -47,16 +47,17 @@ const (
 
 // door is what sessions need of the gateway.
 type door struct {
-	key      []byte // of proofs
-	insecure bool
-	file     string // where a person finds the token
-	accept   func(net.Conn)
-	asking   *handedListener // takes the connections that go on with HTTP
+	key       []byte // of proofs
+	insecure  bool
+	certified bool   // a client's certificate does for the token
+	file      string // where a person finds the token
+	accept    func(net.Conn)
+	asking    *handedListener // takes the connections that go on with HTTP
 }
 
 func newDoor(o Options) (*door, error) {
 	key, err := hkdf.Key(sha256.New, []byte(o.Token), nil, "yr driver proof 1", sha256.Size)
-	return &door{key: key, insecure: o.Insecure, file: o.TokenFile, accept: o.Sessions, asking: newHandedListener()}, err
+	return &door{key: key, insecure: o.Insecure, certified: o.ClusterTLS, file: o.TokenFile, accept: o.Sessions, asking: newHandedListener()}, err
 }
 
 // inFront serves sessionPath and leaves the rest to next.
@@ -116,7 +117,7 @@ func (d *door) admit(conn *countedConn, h http.Header) ([]byte, error) {
 	_, _ = rand.Read(conn.nonce) // never fails
 	certificate, known := conn.certificates()
 	node := d.proof(proofOfNode, theirs, ours, certificate)
-	if d.insecure || known {
+	if d.insecure || known && d.certified {
 		return node, nil
 	}
 	scheme, text, _ := strings.Cut(h.Get("Authorization"), " ")

@@ -5,6 +5,7 @@
 // kernel says who asks: the daemon's user or root. On TCP every request carries
 // the cluster's token, with the exceptions of auth.go.
 // Other nodes have proved who they are before their connection gets here.
+// The public port has routes of its own, in public.go.
 package gateway
 
 import (
@@ -14,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -57,10 +59,12 @@ const (
 
 // Options of a Gateway.
 type Options struct {
-	Source api.Source     // what lists show of the agent
-	Node   session.Node   // the way to it for front doors that do what programs do
-	Unix   net.Listener   // api.sock; nil: none
-	TCP    []net.Listener // each serves everything but /debug/pprof
+	Source    api.Source     // what lists show of the agent
+	Node      session.Node   // the way to it for front doors that do what programs do
+	Unix      net.Listener   // api.sock; nil: none
+	TCP       []net.Listener // each serves everything but /debug/pprof
+	Public    []net.Listener // each serves nothing but calls
+	Multinode net.Listener   // serves nothing but that door; nil: none
 
 	Cluster Cluster // nil: this node is alone
 	// Peers yields the connections that other nodes make with their Dial. Who is at
@@ -77,6 +81,7 @@ type Options struct {
 	Insecure  bool   // TCP asks for no token
 	// TokenAlways: the daemon's own user too needs it for services and jobs.
 	TokenAlways bool
+	ClusterTLS  bool // clients' certificates are from the cluster's authority, so a driver with one needs no token
 	Guests      bool // the permissions of the Unix socket say who may use it
 
 	Jobs      func(yr.Job) (api.Job, bool) // that have workers or a driver here
@@ -94,9 +99,10 @@ type Options struct {
 	Access    zerolog.Logger // has a line for each request of a service
 	Submitted *jobs.Jobs     // nil: not offered
 
-	MasterAddress         string // ip:port of the function master's port; "" where there is none
-	Frontend, MetaService string // ip:port of the ports for services; "" where there is none
-	MetaStore             string // ip:port of etcd; "" while it listens on no port
+	MasterAddress          string // ip:port of the function master's port; "" where there is none
+	Frontend, MetaService  string // ip:port of the ports for services; "" where there is none
+	FrontendURL, PublicURL string // "" where there is none
+	MetaStore              string // ip:port of etcd; "" while it listens on no port
 
 	Tasks      *home.Seat     // nil: not offered
 	Actors     *actors.Actors // nil: not offered
@@ -162,6 +168,12 @@ func (g *Gateway) Open(context.Context) error {
 	}
 	for _, l := range o.TCP {
 		g.serve(life, l, sessions.inFront(withToken(o, withWriteTimeout(routes))), false)
+	}
+	for _, l := range o.Public {
+		g.serveOnly(life, l, g.publicRoutes(), false)
+	}
+	if o.Multinode != nil {
+		g.serve(life, o.Multinode, http.NotFoundHandler(), false)
 	}
 	g.serve(life, sessions.asking, withWriteTimeout(routes), false)
 	if o.Peers != nil {
@@ -230,14 +242,11 @@ func (g *Gateway) Close(ctx context.Context) error {
 }
 
 func (g *Gateway) closeListeners() {
-	if g.options.Unix != nil {
-		_ = g.options.Unix.Close()
-	}
-	if g.options.Peers != nil {
-		_ = g.options.Peers.Close()
-	}
-	for _, l := range g.options.TCP {
-		_ = l.Close()
+	o := g.options
+	for _, l := range slices.Concat([]net.Listener{o.Unix, o.Peers, o.Multinode}, o.TCP, o.Public) {
+		if l != nil {
+			_ = l.Close()
+		}
 	}
 }
 
@@ -262,6 +271,7 @@ func (g *Gateway) routes() *http.ServeMux {
 			return api.Evict(ctx, o.Cluster, node, grace)
 		}
 	}
+	views.FrontendURL, views.PublicURL = o.FrontendURL, o.PublicURL
 	views.Actors = spawn.Addresses(o.SpawnPorts)
 	scheduler.New(views).Register(mux)
 	g.frontend.Register(mux)
@@ -280,9 +290,14 @@ func (g *Gateway) routes() *http.ServeMux {
 	return mux
 }
 
+// serve puts multinode's door and the limit of bodies in front of h.
 func (g *Gateway) serve(life context.Context, l net.Listener, h http.Handler, local bool) {
+	g.serveOnly(life, l, g.withMultinode(withBodyLimit(h)), local)
+}
+
+func (g *Gateway) serveOnly(life context.Context, l net.Listener, h http.Handler, local bool) {
 	s := &http.Server{
-		Handler:           g.withMultinode(withBodyLimit(h)),
+		Handler:           h,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,

@@ -40,42 +40,6 @@ func (p *Peers) Split(ln net.Listener) net.Listener {
 	return s
 }
 
-// Secured is a connection inside TLS, of somebody who is no node.
-type Secured struct {
-	*tls.Conn
-	Certificate []byte // that this end has shown, DER
-}
-
-// Secure is Split for a port to which no node comes: nothing is sorted out, so that any
-// number of clients may connect at once. It speaks TLS if nodes do.
-func (p *Peers) Secure(ln net.Listener) net.Listener {
-	if p.opt.TLS == nil {
-		return ln
-	}
-	return securing{ln, p}
-}
-
-type securing struct {
-	net.Listener
-	peers *Peers
-}
-
-// Accept implements net.Listener. The handshake is part of the first read.
-func (s securing) Accept() (net.Conn, error) {
-	for {
-		conn, err := s.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		cfg, err := s.peers.opt.TLS.Server()
-		if err == nil {
-			return &Secured{Conn: tls.Server(conn, cfg), Certificate: cfg.Certificates[0].Certificate[0]}, nil
-		}
-		s.peers.noisy.Error().Err(err).Msg("there is no certificate to show to a client")
-		_ = conn.Close()
-	}
-}
-
 // split is the listener for what is no node.
 type split struct {
 	net.Listener
@@ -170,7 +134,7 @@ func (p *Peers) sort(s *split, st *stranger) {
 	case first == firstTLS:
 		p.hangUp(st, "This port does not speak TLS: use http.")
 	case p.opt.TLS != nil:
-		p.hangUp(st, "This port speaks TLS: use https.")
+		p.hangUp(st, useHTTPS)
 	default:
 		p.passOn(s, st, tcp)
 	}
@@ -202,14 +166,10 @@ func (p *Peers) sortTLS(s *split, st *stranger) {
 	p.host(st, sock)
 }
 
-// hangUp says why before it closes a connection. It reads what is still coming:
-// closing over unread bytes would take the answer back.
+// hangUp says why before it closes a connection.
 func (p *Peers) hangUp(st *stranger, why string) {
-	_, _ = io.WriteString(st.tcp, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n"+why+"\n")
-	_ = st.tcp.CloseWrite()
-	_, _ = io.Copy(io.Discard, io.LimitReader(st.tcp, 64<<10))
+	badRequest(st.tcp, why)
 	p.strangers.remove(st)
-	_ = st.tcp.Close()
 }
 
 // passOn gives a connection that is no node's to the returned listener. It counts

@@ -27,8 +27,8 @@ class Node:
         own = {name: value for name, value in os.environ.items() if not name.startswith(("MULTINODE_", "DOCKER_"))}
         self.env = {**own, "HOME": str(prefix), "TMPDIR": str(prefix), "PIP_NO_INDEX": "1", **env}
 
-    def start(self, cpu: int) -> None:
-        settings = ['host_ip="127.0.0.1"', f"cpu_num={cpu}", "memory_num=8192", "frontend.port=0"]
+    def start(self, cpu: int, *more: str) -> None:
+        settings = ['host_ip="127.0.0.1"', f"cpu_num={cpu}", "memory_num=8192", "frontend.port=0", *more]
         settings.append(f'packages.dir="{self.prefix}/envs"')
         self.yr("start", "--master", *(word for setting in settings for word in ("-s", f"values.{setting}")))
         master = json.loads(self.yr("status", "-o", "json"))["master"]

@@ -77,3 +77,21 @@ def test_logging_in_with_what_status_shows(node, tmp_path):
     assert "API key is invalid" in other.run("setsid", "-w", MULTINODE, "login", stdin=f"{url}\nwrong\n", status=1)
     other.run("setsid", "-w", MULTINODE, "login", stdin=f"{url}/\n{node.token}\n")
     assert (node.prefix / ".multinode" / "config.json").stat().st_mode & 0o777 == 0o600
+
+
+def test_a_cluster_with_tls(project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    node = Node(tmp_path, YR_PYTHON=str(PYTHON))
+    node.run(YR, "cert", "init")
+    node.run(YR, "cert", "issue", "--host", "127.0.0.1", "one")
+    program = 'import multinode; print(multinode.get_deployed_function("safe", "variable").call_remote("WORD"))'
+    (project / ".env").write_text("WORD=encrypted\n")
+    try:
+        node.start(3000, "fs.tls.enable=true", f'fs.tls.base_path="{tmp_path}/certs/one"')
+        assert f"multinode: https://{node.address}/multinode" in node.yr("status")
+        bundle = node.yr("multinode", "login").split("SSL_CERT_FILE=")[1].strip()
+        assert "successfully deployed" in deploy(node, project, "safe")
+        assert "CERTIFICATE_VERIFY_FAILED" in node.run(PYTHON, "-c", program, status=1)
+        assert node.run("env", f"SSL_CERT_FILE={bundle}", PYTHON, "-c", program) == "encrypted\n"
+    finally:
+        node.yr("stop")

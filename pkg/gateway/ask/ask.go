@@ -211,6 +211,11 @@ func (a *Asker) unreachable(ctx context.Context, err error) error {
 		return own // of a Dial that knows better
 	}
 	code, msg := yr.InitConnection, "no daemon answers at "+a.where+"; `yr health` shows whether one runs"
+	var unverified *tls.CertificateVerificationError
+	var alert *net.OpError
+	if errors.As(err, &unverified) || errors.As(err, &alert) && alert.Op == "remote error" {
+		msg = "TLS with " + a.where + " failed; values.fs.tls.base_path names the cluster's authority and this machine's certificate"
+	}
 	if ctx.Err() != nil {
 		code, msg = yr.GetTimeout, "the daemon at "+a.where+" did not answer in time"
 		if errors.Is(ctx.Err(), context.Canceled) {

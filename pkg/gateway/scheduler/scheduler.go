@@ -24,11 +24,12 @@ type Source interface {
 
 // Options of the interface.
 type Options struct {
-	Source                Source
-	MasterAddress         string // ip:port of this interface; "" where this node is no master
-	Frontend, MetaService string // ip:port; "" where there is none
-	Actors                string // where Spawn's SDKs connect
-	MetaStore             string // ip:port[,...] of etcd; "" while it listens on no port
+	Source                 Source
+	MasterAddress          string // ip:port of this interface; "" where this node is no master
+	FrontendURL, PublicURL string // "" where there is none
+	Frontend, MetaService  string // ip:port; "" where there is none
+	Actors                 string // where Spawn's SDKs connect
+	MetaStore              string // ip:port[,...] of etcd; "" while it listens on no port
 
 	// Of several nodes; nil: there is only this one.
 	Nodes     func(context.Context) ([]yr.NodeView, error)
@@ -101,6 +102,8 @@ type MasterInfo struct {
 	MasterAddress    string   `json:"master_address"`
 	MetaStoreAddress string   `json:"meta_store_address"`
 	Frontend         string   `json:"frontend_address,omitempty"` // of the node that answers
+	FrontendURL      string   `json:"frontend_url,omitempty"`
+	PublicURL        string   `json:"public_url,omitempty"`
 	Actors           string   `json:"actors,omitempty"`
 	MetaService      string   `json:"meta_service_address,omitempty"`
 	Masters          []string `json:"masters"` // where to join: the leader first
@@ -148,6 +151,7 @@ func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Context().Value(strangerKey{}) == nil {
 		info.Frontend, info.MetaService = s.options.Frontend, s.options.MetaService
+		info.FrontendURL, info.PublicURL = s.options.FrontendURL, s.options.PublicURL
 		info.Actors = s.options.Actors
 		for _, n := range nodes {
 			info.ScheduleTopo.Members = append(info.ScheduleTopo.Members, TopologyMember{string(n.ID), n.Address})

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"io"
@@ -189,6 +190,12 @@ func askEndpoint(ctx context.Context, address string) (string, error) {
 	}
 	transport := &http.Transport{DisableKeepAlives: true} // no proxy: the daemon is a neighbour
 	resp, err := transport.RoundTrip(req)
+	if err == nil && resp.StatusCode == http.StatusBadRequest { // the port speaks TLS
+		_ = resp.Body.Close()
+		req.URL.Scheme = "https"
+		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // nothing secret is sent, and the answer only names a socket of this machine
+		resp, err = transport.RoundTrip(req)
+	}
 	if err != nil {
 		return "", yr.E(op, yr.InitConnection, "no daemon answers at %s (%v); `yr status` shows where one does", address, err)
 	}

@@ -36,8 +36,9 @@ class Runner:
             importlib.import_module(f"multinode.{name}")
             for name in ("worker.runner", "config", "utils.api", "utils.dynamic_imports")
         )
+        node = os.environ.get("YR_MULTINODE_ADDR") or os.environ["POSIX_LISTEN_ADDR"]
         os.environ.update(
-            MULTINODE_API_URL=f"http://{os.environ['POSIX_LISTEN_ADDR']}/multinode",
+            MULTINODE_API_URL=f"http://{node}/multinode",
             MULTINODE_API_KEY=key,
             MULTINODE_PROJECT_NAME=function["project"],
             MULTINODE_VERSION_ID=function["version"],

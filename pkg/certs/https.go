@@ -1,0 +1,26 @@
+package certs
+
+import "crypto/tls"
+
+// httpsSuites are those of TLS 1.2 with forward secrecy and AES-GCM.
+var httpsSuites = []uint16{
+	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+	tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+}
+
+// HTTPS returns what gives a web server the configuration for its next connection. It follows the
+// files as Live does. The authority is not read unless clients are asked for certificates.
+func HTTPS(files Files, clients tls.ClientAuthType) (func() *tls.Config, error) {
+	if clients == tls.NoClientCert {
+		files.CA = files.Cert
+	}
+	live, err := Open(files, LiveOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return func() *tls.Config {
+		cfg, _ := live.Server() // once open, it has the last good files
+		cfg.ClientAuth, cfg.CipherSuites = clients, httpsSuites
+		return cfg
+	}, nil
+}
