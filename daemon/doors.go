@@ -60,6 +60,8 @@ func (d *Daemon) listenDoor(p port, https config.HTTPS, needed bool) (door, erro
 	opened := door{[]net.Listener{secure(ln)}, at, https.URL(at)}
 	if local := d.listenLocal(p.name+"-local", p.want.Number); local != nil {
 		opened.listeners = append(opened.listeners, secure(local))
+	} else if host := d.plan.Settings.HostIP; needed && host != "127.0.0.1" && !net.ParseIP(host).IsUnspecified() {
+		d.warn("port %d of 127.0.0.1 belongs to another program; publish %s (%s), not that one", p.want.Number, at, p.key)
 	}
 	return opened, nil
 }

@@ -50,7 +50,7 @@ func issued(t *testing.T) (dir string, browser, holder *tls.Config) {
 	require.NoError(t, err)
 	holder, err = live.Client()
 	require.NoError(t, err)
-	return dir, &tls.Config{RootCAs: holder.RootCAs, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12}, holder
+	return dir, &tls.Config{RootCAs: holder.RootCAs, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12}, holder //nolint:gosec // the oldest version that must work
 }
 
 // doorAt asks an address or URL, over TLS unless that is nil.
@@ -188,6 +188,10 @@ func TestThePublicPort(t *testing.T) {
 	r := harness.New(t).Yr("start", "--master", "-s", "values.frontend.public_port="+port)
 	require.NotZero(t, r.Code)
 	require.Contains(t, r.Err, "(values.frontend.public_port) is in use")
+	beside := harness.New(t)
+	r = beside.Yr("start", "--master", "-s", "values.frontend.public_port="+port, "-s", `values.host_ip="127.0.0.2"`)
+	beside.Attach()
+	require.Contains(t, r.Err, "of 127.0.0.1 belongs to another program")
 
 	daemon := c.Child()
 	require.NoError(t, syscall.Kill(daemon, syscall.SIGKILL))

@@ -21,12 +21,12 @@ func ParseArguments(args []string) ([]Setting, error) {
 	for i := 0; i < len(args); i++ {
 		name, dashed := strings.CutPrefix(args[i], "--")
 		if !dashed || name == "" {
-			return nil, yr.E(readArguments, yr.ParamInvalid, "No parameter name specified: %s", shown(args, i))
+			return nil, yr.E(readArguments, yr.ParamInvalid, "No parameter name specified: %s", shown(args[:i+1]))
 		}
 		name, value, whole := strings.Cut(name, "=")
 		if !whole {
 			i++
-			if i == len(args) || strings.HasPrefix(args[i], "--") {
+			if i >= len(args) || strings.HasPrefix(args[i], "--") {
 				return nil, yr.E(readArguments, yr.ParamInvalid,
 					"Param %s is missing a value; options of dscli start itself stand before -w, -c or -a", name)
 			}
@@ -37,9 +37,9 @@ func ParseArguments(args []string) ([]Setting, error) {
 	return keys, nil
 }
 
-// shown is an argument that is out of place, as an error may show it: not if it may be a secret, or the rest of one.
-func shown(args []string, i int) string {
-	for _, arg := range slices.Backward(args[:i+1]) {
+// shown is the last argument, which is out of place, as an error may show it: not if it may be a secret, or the rest of one.
+func shown(args []string) string {
+	for _, arg := range slices.Backward(args) {
 		if name, _, _ := strings.Cut(arg, "="); slices.Contains(secrets, strings.TrimLeft(name, "-")) {
 			return "(hidden, at " + name + ")"
 		}
@@ -47,7 +47,7 @@ func shown(args []string, i int) string {
 			break
 		}
 	}
-	return args[i]
+	return args[len(args)-1]
 }
 
 // Order is a service with everything that it is told.

@@ -203,7 +203,7 @@ func (s *Service) parseFlags(args []string) (*Order, error) {
 		off, negated := strings.CutPrefix(name, "no")
 		switch {
 		case !strings.HasPrefix(args[i], "-"):
-			return nil, yr.E(s.Name, yr.ParamInvalid, "%q is no flag; flags are --name=value", shown(args, i))
+			return nil, yr.E(s.Name, yr.ParamInvalid, "%q is no flag; flags are --name=value", shown(args[:i+1]))
 		case name == "help" || name == "h":
 			return nil, errHelp
 		case name == "version":

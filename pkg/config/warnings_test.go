@@ -65,7 +65,7 @@ func TestTheTableHasEverySetting(t *testing.T) {
 func TestWarnings(t *testing.T) {
 	require.Empty(t, settings(t, Sources{File: write(t, Defaults)}).Warnings, "the template as a file")
 	const pair = `ds_worker.args.tenant_access_key="a" ds_worker.args.tenant_secret_key="b"`
-	for set, want := range map[string]string{
+	for set, want := range map[string]string{ //nolint:gosec // no real secrets
 		`values.tls.enable=true`: "values.tls.enable has no effect: yr has no such setting; values.fs.tls.enable",
 		`values.tls.enable=false future.thing=1 function_agent.env.SSL_TOKEN="x"`:            "",
 		`values.frontend.client_auth_type="NoClientCert" etcd.args.auto-compaction-mode=""`:  "",
