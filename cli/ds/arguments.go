@@ -26,11 +26,11 @@ func ParseArguments(args []string) ([]Setting, error) {
 		name, value, whole := strings.Cut(name, "=")
 		if !whole {
 			i++
-			if i >= len(args) || strings.HasPrefix(args[i], "--") {
+			if i >= len(args) || strings.HasPrefix(args[i], "--") { //nolint:gosec // i is checked first
 				return nil, yr.E(readArguments, yr.ParamInvalid,
 					"Param %s is missing a value; options of dscli start itself stand before -w, -c or -a", name)
 			}
-			value = args[i]
+			value = args[i] //nolint:gosec // checked above
 		}
 		keys = append(keys, Setting{name, value})
 	}
