@@ -1,7 +1,9 @@
 package durable
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -26,7 +28,7 @@ func (g *Group) Backup(ctx context.Context, w io.Writer) error {
 	if err := g.checkpointForBackup(dir); err != nil {
 		return err
 	}
-	m, values, err := g.inspect(dir)
+	m, values, err := g.prune(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -70,9 +72,9 @@ func (g *Group) checkpointForBackup(dir string) error {
 	return nil
 }
 
-// inspect reads where other tables of this group are, and lists the large values of
-// their records.
-func (g *Group) inspect(dir string) (m meta, values []sum, err error) {
+// prune takes the past out of a checkpoint: a restore has no use for it, and what was replaced or deleted may
+// be secret. It returns where the tables are, and the large values of their records.
+func (g *Group) prune(ctx context.Context, dir string) (m meta, values []sum, err error) {
 	db, err := openTables(dir, tableOptions{fs: diskFS(nil), memTable: memTableBytes})
 	if err != nil {
 		return m, nil, diskError("open tables", err)
@@ -84,6 +86,10 @@ func (g *Group) inspect(dir string) (m meta, values []sum, err error) {
 	}()
 	if m, _, err = load(db, g.fsm.m.keys.meta(), decodeMeta); err != nil {
 		return m, nil, err
+	}
+	lower, upper := g.fsm.m.keys.bounds(tableHistory)
+	if err := errors.Join(db.DeleteRange(lower, upper, pebble.NoSync), db.Flush(), db.Compact(ctx, []byte{0}, bytes.Repeat([]byte{0xff}, len(upper)), false)); err != nil {
+		return m, nil, diskError("back up", err)
 	}
 	err = newMachine(db, g.options.Group).blobs(db, func(of sum, _ blobState) error {
 		values = append(values, of)

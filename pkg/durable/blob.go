@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 
+	"golang.org/x/sys/unix"
+
 	"yr/pkg/yr"
 )
 
@@ -27,6 +29,8 @@ import (
 type blobs struct {
 	dir   string
 	fault Fault
+
+	backlogs sync.Map // of a leader, by the address of a voter: a semaphore of backlogBytes
 
 	mu     sync.Mutex // protects what follows, and orders a removal against a new pin
 	pins   map[sum]pin
@@ -73,12 +77,33 @@ func (b *blobs) put(of sum, value []byte, p pin) error {
 	if b.has(of) {
 		return nil
 	}
+	if err := b.roomFor(len(value)); err != nil {
+		return diskError("write a large value", err)
+	}
 	err := writeDurably(b.path(of), b.fault, func(w io.Writer) error {
 		_, err := w.Write(value)
 		return err
 	})
 	if err != nil {
 		return diskError("write a large value", err)
+	}
+	return nil
+}
+
+// diskReserve is what large values leave free, or a quarter of a small disk. A log that cannot be
+// written stops the voter, and then nothing could be deleted either.
+const diskReserve = 512 << 20
+
+func (b *blobs) roomFor(size int) error {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(b.dir, &disk); err != nil || disk.Blocks == 0 {
+		return nil //nolint:nilerr // the write will tell
+	}
+	block := uint64(disk.Bsize) //nolint:gosec // never negative
+	free, reserve := disk.Bavail*block, min(diskReserve, disk.Blocks*block/4)
+	if free < reserve+uint64(size) { //nolint:gosec // a length
+		return fmt.Errorf("%w: %s has %d MiB free, and %d MiB are kept for the log; delete keys or checkpoints, or give the masters more disk",
+			unix.ENOSPC, b.dir, free>>20, reserve>>20)
 	}
 	return nil
 }
@@ -262,7 +287,7 @@ func (p *pinner) settled() uint64 {
 }
 
 // notStored is the error when a majority could not keep a large value. If this
-// voter's disk was the last to say no, its code is the public one.
+// voter's disk said no, its code is the public one.
 func notStored(last error) error {
 	code := ErrUnavailable.Code
 	if c := yr.CodeOf(last); c == yr.DiskFull || c == yr.DiskFailed {
@@ -281,6 +306,7 @@ func majority(ctx context.Context, wg *crew, places int, put func(place int) err
 		}
 	}
 	need, left := places/2+1, places
+	var cause error // a full disk, if there is one: that is worth no second try
 	for {
 		select {
 		case <-ctx.Done():
@@ -293,8 +319,11 @@ func majority(ctx context.Context, wg *crew, places int, put func(place int) err
 			if need == 0 {
 				return nil
 			}
+			if err != nil && yr.CodeOf(cause) != yr.DiskFull {
+				cause = err
+			}
 			if left < need {
-				return notStored(err)
+				return notStored(cause)
 			}
 		}
 	}

@@ -174,6 +174,8 @@ func (c *Client) ask(ctx context.Context, size int, try attempt) error {
 		switch {
 		case err == nil:
 			return nil
+		case errors.Is(err, ErrUnavailable) && yr.CodeOf(err) == yr.DiskFull && !sent:
+			return err // a majority has no room for a large value, and waiting makes none
 		case errors.Is(err, errForgotten) && !sent:
 			// New to the group, only numbered long ago: seen is fresh now.
 		case errors.Is(err, ErrUnknown) && !errors.Is(err, errForgotten),

@@ -87,6 +87,9 @@ func (f *fetcher) round() bool {
 			return false
 		}
 		if held && !f.g.blobs.has(of) {
+			if f.g.blobs.roomFor(MaxValue/16) != nil {
+				return false // rather than fetch everything in vain, round after round
+			}
 			value, err := f.from(f.g.life, of)
 			if err != nil || f.keep(of, value) != nil {
 				left++

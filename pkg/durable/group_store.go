@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"yr/pkg/yr"
 )
 
 // Get implements Store.
@@ -125,7 +127,10 @@ func (g *Group) large(ctx context.Context, of sum) ([]byte, error) {
 		}
 		return nil, detail(ErrUnavailable, "the large value %v is not on this voter, and no other gave it: %v", of, fetched)
 	}
-	return value, g.fetch.keep(of, value)
+	if err := g.fetch.keep(of, value); yr.CodeOf(err) != yr.DiskFull { // a full disk does not hinder reading
+		return value, err
+	}
+	return value, nil
 }
 
 func (g *Group) holds(of sum) (bool, error) {

@@ -271,19 +271,41 @@ func (g *Group) store(ctx context.Context, o *op, p pin) error {
 		if !w.large {
 			continue
 		}
-		value, of := w.Value, w.sum
-		err := majority(ctx, &g.wg, len(others)+1, func(place int) error {
-			if place == len(others) {
-				return g.blobs.put(of, value, p)
-			}
-			ctx, cancel := context.WithTimeout(g.life, blobTimeout)
-			defer cancel()
-			return g.streams.push(ctx, others[place], of, value, p)
-		})
-		if err != nil {
+		if err := g.spread(ctx, others, w.sum, w.Value, p); err != nil {
 			return err
 		}
 		w.Value = nil
 	}
 	return nil
+}
+
+// backlogBytes of large values may be on their way to one voter. A voter that is further behind
+// when a majority has a value is left out, and fetches it later.
+const backlogBytes = 32 << 20
+
+// spread returns when a majority of this voter and the others has a value.
+func (g *Group) spread(ctx context.Context, others []string, of sum, value []byte, p pin) error {
+	needed, enough := context.WithCancel(ctx)
+	defer enough()
+	size := min(int64(len(value)), backlogBytes)
+	return majority(ctx, &g.wg, len(others)+1, func(place int) error {
+		address := "" // this voter
+		if place < len(others) {
+			address = others[place]
+		}
+		known, _ := g.blobs.backlogs.LoadOrStore(address, semaphore.NewWeighted(backlogBytes))
+		backlog, _ := known.(*semaphore.Weighted)
+		if !backlog.TryAcquire(size) {
+			if err := backlog.Acquire(needed, size); err != nil {
+				return err
+			}
+		}
+		defer backlog.Release(size)
+		if address == "" {
+			return g.blobs.put(of, value, p)
+		}
+		ctx, cancel := context.WithTimeout(g.life, blobTimeout)
+		defer cancel()
+		return g.streams.push(ctx, address, of, value, p)
+	})
 }

@@ -2,6 +2,7 @@ package durable
 
 import (
 	"context"
+	"iter"
 	"time"
 )
 
@@ -147,6 +148,25 @@ func CompareAndSet(ctx context.Context, s Store, key string, at Revision, value 
 func Delete(ctx context.Context, s Store, key string) error {
 	_, err := s.Apply(ctx, Txn{Do: []Write{{Key: key, Delete: true}}})
 	return err
+}
+
+// All yields the records under a prefix in order, a page at a time. An error is the last thing that it yields.
+func All(ctx context.Context, s Store, prefix string) iter.Seq2[Record, error] {
+	return func(yield func(Record, error) bool) {
+		for from, more := prefix, true; more; {
+			page, err := s.Range(ctx, from, PrefixEnd(prefix), 0)
+			if err != nil {
+				yield(Record{}, err)
+				return
+			}
+			for _, r := range page.Records {
+				if from = r.Key + "\x00"; !yield(r, nil) {
+					return
+				}
+			}
+			more = page.More
+		}
+	}
 }
 
 // PrefixEnd is the `to` of a Range over all keys that begin with prefix.
