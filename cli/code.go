@@ -15,7 +15,7 @@ import (
 // Code is what a job or a function takes along from this machine.
 type Code struct {
 	Source       string   // a folder or a zip, or the URI of a package; empty: none
-	Exclude      []string // patterns of what is left out of a folder
+	Exclude      []string // patterns of what is left out, as in .gitignore
 	Pip          []string // requirements
 	Requirements string   // a file with more of them
 }
@@ -25,28 +25,38 @@ func (code Code) Upload(ctx context.Context, c *client.Client, out *Output) (uri
 	if pip, err = code.pip(); err != nil || code.Source == "" || packages.IsURI(code.Source) {
 		return code.Source, pip, err
 	}
-	zip, err := code.zip()
+	packed, err := code.pack()
 	if err != nil {
 		return "", nil, err
+	}
+	zip, named := packed.Zip, packages.MostNamed
+	if out.Verbose {
+		named = packages.MaxFiles
+	}
+	if warning := packed.Warning(named); warning != "" {
+		out.Warnf("%s", warning)
 	}
 	out.Debugf("%s is %s, %s", code.Source, packages.URIOf(zip), size(uint64(len(zip))))
 	uri, err = c.Upload(ctx, zip)
 	return uri, pip, err
 }
 
-func (code Code) zip() ([]byte, error) {
+func (code Code) pack() (none packages.Packed, _ error) {
 	const op = "upload code"
 	info, err := os.Stat(code.Source)
 	switch {
 	case err != nil:
-		return nil, yr.E(op, yr.ParamInvalid, "%v; name a folder or a zip of this machine, or file:///path for one that every node has", err)
+		return none, yr.E(op, yr.ParamInvalid, "%v; name a folder or a zip of this machine, or file:///path for one that every node has", err)
 	case info.IsDir():
-		return packages.Zip(code.Source, code.Exclude...)
+		return packages.Pack(code.Source, code.Exclude...)
 	case !info.Mode().IsRegular() || info.Size() > packages.MaxBytes:
-		return nil, yr.E(op, yr.ParamInvalid, "%q is no zip of up to %d MiB; leave data out of it", code.Source, packages.MaxBytes>>20)
+		return none, yr.E(op, yr.ParamInvalid, "%q is no zip of up to %d MiB; leave data out of it", code.Source, packages.MaxBytes>>20)
 	}
 	zip, err := os.ReadFile(code.Source)
-	return zip, yr.Wrap(op, yr.ParamInvalid, err)
+	if err != nil {
+		return none, yr.Wrap(op, yr.ParamInvalid, err)
+	}
+	return packages.Filter(zip, code.Exclude...)
 }
 
 // pip has the lines of the requirements file. Hashes are read from files only, so a file that has

@@ -74,9 +74,13 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	callers := "callers on other machines need the cluster's token"
 	if opt.Public {
 		callers = "everybody who reaches the cluster may call it"
+		fmt.Fprintln(out.Err, publishAdvice)
 	}
 	return out.Value(d, func() { out.Printf("%s is deployed; %s\n%s\n", shortName(u), callers, d["url"]) })
 }
+
+const publishAdvice = "Let a proxy or tunnel lead only to values.frontend.public_port: the other ports also take jobs, and trust callers on the node\n" +
+	"unless values.frontend.enable_function_token_auth is true. See docs/security.md."
 
 // entry is code to deploy.
 type entry struct {

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"yr/cli"
@@ -12,7 +13,7 @@ import (
 // Options that jobs and functions have alike.
 
 func codeFlags(flags *pflag.FlagSet, code *cli.Code) {
-	flags.StringArrayVar(&code.Exclude, "exclude", nil, "leave what matches this `pattern` out of the upload, such as '*.csv'; may be repeated")
+	flags.StringArrayVar(&code.Exclude, "exclude", nil, "leave what matches this `pattern` of gitignore out of the upload, such as '*.csv' or /.env; may be repeated")
 	flags.StringArrayVar(&code.Pip, "pip", nil, "a `requirement` to install; may be repeated")
 	flags.StringVarP(&code.Requirements, "requirements", "r", "", "a `file` of requirements to install")
 }
@@ -21,6 +22,19 @@ func codeFlags(flags *pflag.FlagSet, code *cli.Code) {
 type pairsFlag[V any] struct {
 	into  *map[string]V
 	parse func(string) (V, error)
+}
+
+// envFlag adds --env. What is wrong with it is said after parsing, since pflag would quote the argument.
+func envFlag(c *cobra.Command, into *map[string]string, usage string) {
+	pairs := c.Flags().StringArrayP("env", "e", nil, usage+", as `NAME=VALUE`; may be repeated")
+	c.PreRunE = func(*cobra.Command, []string) error {
+		for i, pair := range *pairs {
+			if err := textPairs(into).Set(pair); err != nil {
+				return usagef("--env number %d: %v", i+1, err)
+			}
+		}
+		return nil
+	}
 }
 
 func textPairs(into *map[string]string) pflag.Value {

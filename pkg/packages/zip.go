@@ -3,6 +3,7 @@ package packages
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"yr/pkg/yr"
@@ -24,66 +26,113 @@ var neverPacked = []string{".git", ".hg", ".svn", "__pycache__", ".mypy_cache", 
 // packedAt is the time of every file in a zip, the earliest that the format has.
 var packedAt = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC)
 
-var errTooLarge = fmt.Errorf("a package may have %d MiB, and %d MiB in %d files when it is unpacked; leave data out of it",
+var errTooLarge = fmt.Errorf("a package may have %d MiB, and %d MiB in %d files when it is unpacked; leave data out of it with --exclude or a .yrignore",
 	MaxBytes>>20, MaxUnpacked>>20, MaxFiles)
 
-// Zip packs a folder. Equal names, contents and permissions to execute make equal bytes. Links are followed.
+// Packed is the zip of a folder.
+type Packed struct {
+	Zip []byte
+	// GitIgnored are the files in it that a .gitignore lists.
+	GitIgnored []string
+}
+
+// MostNamed files make a warning that people still read.
+const MostNamed = 20
+
+// Warning names at most so many of GitIgnored, those nearest the top first. It is empty if there are none.
+func (p Packed) Warning(most int) string {
+	if len(p.GitIgnored) == 0 {
+		return ""
+	}
+	names := slices.SortedStableFunc(slices.Values(p.GitIgnored), func(a, b string) int { return strings.Count(a, "/") - strings.Count(b, "/") })
+	if len(names) > most {
+		names = append(names[:most], fmt.Sprintf("and %d more", len(names)-most))
+	}
+	return "uploaded although .gitignore lists them: " + strings.Join(names, ", ") + "; a .yrignore leaves files out"
+}
+
+// Pack packs a folder. Equal names, contents and permissions to execute make equal bytes. Links are followed.
 //
-// Left out are version control, caches, Python environments, and what a pattern of exclude matches
-// (see path.Match), by its name or by its path in the folder.
-func Zip(folder string, exclude ...string) ([]byte, error) {
-	op := fmt.Sprintf("pack %q", folder)
-	p := &packer{folder: folder, exclude: slices.Clone(neverPacked)}
-	for _, pattern := range exclude {
-		if _, err := path.Match(pattern, ""); err != nil {
-			return nil, yr.E(op, yr.ParamInvalid, "%q is no pattern of names, such as *.csv or data/raw", pattern)
-		}
-		p.exclude = append(p.exclude, path.Clean(pattern))
-	}
-	p.zip = zip.NewWriter(&p.out)
-	top, err := os.Stat(folder)
+// Left out are version control, caches, Python environments, and what exclude or a .yrignore names by the
+// rules of gitignore. A folder that is too large is refused before it is packed.
+func Pack(folder string, exclude ...string) (Packed, error) {
+	p := &packer{folder: folder}
+	err := p.survey(exclude)
 	if err == nil {
-		err = p.addFolder("", []fs.FileInfo{top})
-	}
-	if err == nil {
-		err = p.zip.Close()
+		err = p.write()
 	}
 	if err != nil {
-		return nil, yr.Wrap(op, yr.ParamInvalid, err)
+		return Packed{}, yr.Wrap(fmt.Sprintf("pack %q", folder), yr.ParamInvalid, err)
 	}
-	return p.out.bytes.Bytes(), nil
+	return Packed{Zip: p.out.bytes.Bytes(), GitIgnored: p.rules.gitIgnored}, nil
+}
+
+// Zip is Pack for those who have nobody to warn.
+func Zip(folder string, exclude ...string) ([]byte, error) {
+	p, err := Pack(folder, exclude...)
+	return p.Zip, err
 }
 
 type packer struct {
 	folder  string
-	exclude []string
+	rules   *rules
+	entries []entry
+	bytes   int64 // of all entries
 	out     boundedBuffer
-	zip     *zip.Writer
-	files   int
-	bytes   int64
+}
+
+// entry is a file or folder that is to be packed.
+type entry struct {
+	name string
+	mode fs.FileMode
+	size int64
+}
+
+// survey finds the entries, and checks them against the limits.
+func (p *packer) survey(exclude []string) error {
+	top, err := os.Stat(p.folder)
+	if err != nil {
+		return err
+	}
+	if p.rules, err = newRules(exclude); err != nil {
+		return err
+	}
+	if err := p.rules.inherit(p.folder); err != nil {
+		return err
+	}
+	if err := p.addFolder("", []fs.FileInfo{top}); err != nil {
+		return err
+	}
+	if p.bytes > MaxUnpacked || p.bytes > MaxBytes && p.leastPacked() > MaxBytes {
+		largest := slices.MaxFunc(p.entries, func(a, b entry) int { return cmp.Compare(a.size, b.size) })
+		return fmt.Errorf("it has %d MiB, and its largest file is %q with %d MiB: %w", p.bytes>>20, largest.name, largest.size>>20, errTooLarge)
+	}
+	return nil
 }
 
 // addFolder adds what is in a folder, the last of above. A link to one of those would never end.
 func (p *packer) addFolder(folder string, above []fs.FileInfo) error {
 	entries, err := os.ReadDir(filepath.Join(p.folder, folder))
+	if err == nil {
+		err = p.rules.enter(os.DirFS(filepath.Join(p.folder, folder)), folder)
+	}
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
 		name := path.Join(folder, e.Name())
-		if p.excluded(name) {
-			continue
-		}
 		full := filepath.Join(p.folder, name)
 		info, err := os.Stat(full)
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // a link to nothing, as editors make for locks
 			continue
+		case slices.Contains(neverPacked, e.Name()), !p.rules.admit(name, err == nil && info.IsDir()):
+			continue
 		case err != nil:
 		case info.Mode().IsRegular():
-			err = p.addFile(name, info)
+			err = p.add(entry{name, plainMode(info.Mode()), info.Size()})
 		case info.IsDir() && !isEnvironment(full) && !slices.ContainsFunc(above, func(a fs.FileInfo) bool { return os.SameFile(a, info) }):
-			if _, err = p.begin(name+"/", fs.ModeDir|0o755, 0); err == nil {
+			if err = p.add(entry{name + "/", fs.ModeDir | 0o755, 0}); err == nil {
 				err = p.addFolder(name, append(above, info))
 			}
 		}
@@ -94,44 +143,43 @@ func (p *packer) addFolder(folder string, above []fs.FileInfo) error {
 	return nil
 }
 
-func (p *packer) excluded(name string) bool {
-	return slices.ContainsFunc(p.exclude, func(pattern string) bool {
-		whole, _ := path.Match(pattern, name)
-		last, _ := path.Match(pattern, path.Base(name))
-		return whole || last
-	})
+func (p *packer) add(e entry) error {
+	if len(p.entries) == MaxFiles {
+		return fmt.Errorf("at %q: %w", e.name, errTooLarge)
+	}
+	p.entries, p.bytes = append(p.entries, e), p.bytes+e.size
+	return nil
 }
 
 // isEnvironment knows one of venv or conda by what it has, whatever it is called.
 func isEnvironment(folder string) bool {
-	return slices.ContainsFunc([]string{"pyvenv.cfg", "conda-meta"}, func(mark string) bool {
-		_, err := os.Stat(filepath.Join(folder, mark))
-		return err == nil
-	})
+	return exists(filepath.Join(folder, "pyvenv.cfg")) || exists(filepath.Join(folder, "conda-meta"))
 }
 
-func (p *packer) addFile(name string, info fs.FileInfo) error {
-	w, err := p.begin(name, plainMode(info.Mode()), info.Size())
-	if err != nil {
+func (p *packer) write() error {
+	out := zip.NewWriter(&p.out)
+	for _, e := range p.entries {
+		if err := p.writeEntry(out, e); err != nil {
+			return err
+		}
+	}
+	return out.Close()
+}
+
+func (p *packer) writeEntry(out *zip.Writer, e entry) error {
+	h := &zip.FileHeader{Name: e.name, Method: zip.Deflate, Modified: packedAt}
+	h.SetMode(e.mode)
+	w, err := out.CreateHeader(h)
+	if err != nil || e.mode.IsDir() {
 		return err
 	}
-	f, err := os.Open(filepath.Join(p.folder, name))
+	f, err := os.Open(filepath.Join(p.folder, e.name))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	_, err = io.Copy(w, io.LimitReader(f, info.Size()))
+	_, err = io.Copy(w, io.LimitReader(f, e.size))
 	return err
-}
-
-func (p *packer) begin(name string, mode fs.FileMode, size int64) (io.Writer, error) {
-	p.files++
-	if p.bytes += size; p.bytes > MaxUnpacked || p.files > MaxFiles {
-		return nil, fmt.Errorf("at %q: %w", name, errTooLarge)
-	}
-	h := &zip.FileHeader{Name: name, Method: zip.Deflate, Modified: packedAt}
-	h.SetMode(mode)
-	return p.zip.CreateHeader(h)
 }
 
 // plainMode keeps of a file's mode whether it may be executed.

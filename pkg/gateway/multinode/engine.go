@@ -107,9 +107,16 @@ func (d *Door) prepare(w http.ResponseWriter, r *http.Request, image string) (st
 		return stored, fmt.Errorf("the project's folder cannot be deployed: %w", err)
 	}
 	_ = controller.SetReadDeadline(time.Time{})
+	packed, err := packages.Filter(zip)
+	if err != nil {
+		return stored, err
+	}
+	if warning := packed.Warning(packages.MostNamed); warning != "" {
+		say(w, fields{"stream": warning + "\n"})
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), uploadTimeout)
 	defer cancel()
-	if stored, err = d.Way.Packages.Put(ctx, "", bytes.NewReader(zip)); err != nil {
+	if stored, err = d.Way.Packages.Put(ctx, "", bytes.NewReader(packed.Zip)); err != nil {
 		return stored, err
 	}
 	e.Source, e.WorkingDir = image, stored.URI
