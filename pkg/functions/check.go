@@ -68,7 +68,7 @@ func check(u yr.URN, f *yr.Function) error {
 	}
 	for variable, value := range f.Environment {
 		if strings.HasPrefix(variable, "FAAS_FUNCTION_") || strings.ContainsRune(value, 0) {
-			return fmt.Errorf("environment: %.40q: no name may begin with FAAS_FUNCTION_, and no value have a NUL", variable)
+			return fmt.Errorf("environment: %.40q: no name may begin with FAAS_FUNCTION_, and no value have a NUL", yr.VariableShown(variable))
 		}
 	}
 	if err := f.Check(name[1]); err != nil || f.Kind != yr.KindService {

@@ -61,7 +61,7 @@ func check(s *core.Submission) error {
 	}
 	for name, value := range s.Env {
 		if name == "" || strings.ContainsAny(name, "=\x00") || strings.ContainsRune(value, 0) {
-			return invalid("%.80q cannot be a variable: it needs a name without =, and no zero byte", name)
+			return invalid("%.80q cannot be a variable: it needs a name without =, and no zero byte", core.VariableShown(name))
 		}
 	}
 	for name, amount := range s.Resources {

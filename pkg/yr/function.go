@@ -111,7 +111,7 @@ func (f *Function) Check(name string) error {
 	bytes := 0
 	for key, value := range f.Environment {
 		if !variableName.MatchString(key) {
-			return fmt.Errorf("environment: %q is no name of a variable", key)
+			return fmt.Errorf("environment: %q is no name of a variable", VariableShown(key))
 		}
 		bytes += len(key) + len(value)
 	}
@@ -147,4 +147,12 @@ func (f *Function) CodePaths() []string {
 		return f.Layers
 	}
 	return append(append([]string(nil), f.Layers...), f.CodePath)
+}
+
+// VariableShown is what an error may quote of a wrong name of a variable, which may be NAME=VALUE by mistake.
+func VariableShown(name string) string {
+	if at := strings.IndexAny(name, "=: "); at >= 0 {
+		return name[:at+1] + "..."
+	}
+	return name
 }

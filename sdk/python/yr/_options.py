@@ -186,7 +186,7 @@ def _check_pod_labels(labels: dict[str, str], prefix: str) -> None:
         if not _POD_LABEL.fullmatch(key) or (value and not _POD_LABEL.fullmatch(value)):
             raise refusal(
                 prefix,
-                f"invalid pod_labels: {key!r}: {value!r}, please use 1 to 63 letters, digits and hyphens, "
+                f"invalid pod_labels: {key!r}: {type(value)}, please use 1 to 63 letters, digits and hyphens, "
                 "with no hyphen at an end; a value may be empty.",
             )
 

@@ -122,7 +122,7 @@ def _variables(env_vars: Any) -> dict[str, str]:
     for key, value in env_vars.items():
         if not isinstance(key, str) or not isinstance(value, str):
             raise TypeError(
-                f"invalid type for runtime_env['env_vars'], actual: {{{key!r}: {value!r}}}, expect: str to str"
+                f"invalid type for runtime_env['env_vars'], actual: {{{key!r}: {type(value)}}}, expect: str to str"
             )
     return env_vars
 

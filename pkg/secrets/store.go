@@ -1,0 +1,213 @@
+// Package secrets encrypts the records that may hold environments, so that a backup does not give them away.
+//
+// Store stands between a node and the cluster's records, and those who use it see plain values. A record is
+// encrypted as a whole: a node of a version without this package cannot read it at all, and so never
+// runs anything with a part of it missing.
+package secrets
+
+import (
+	"bytes"
+	"context"
+	"crypto/cipher"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// kind is a set of records that are encrypted.
+type kind struct {
+	prefix string
+	having string        // only keys with this in them
+	ttl    time.Duration // that such records are written with; reading does not tell it
+}
+
+// checkpoints is in the keys of checkpoints, whose heads have the options of their instances.
+const checkpoints = "~00~24checkpoint~2f"
+
+var kinds = []kind{
+	{prefix: "functions/"},
+	{prefix: "jobs/states/"},
+	{prefix: "tasks/versions/"},
+	{prefix: "tasks/sources/", ttl: 24 * time.Hour},
+	{prefix: "agent/instances/"},
+	{prefix: "actors/catalog/types/"},
+	{prefix: "packages/chunks/"}, // a zip may have a .env
+	{prefix: "keys/heads/", having: checkpoints},
+	{prefix: "keys/values/", having: checkpoints},
+}
+
+func (k kind) has(key string) bool {
+	return strings.HasPrefix(key, k.prefix) && strings.Contains(key, k.having)
+}
+
+func isSecret(key string) bool {
+	return slices.ContainsFunc(kinds, func(k kind) bool { return k.has(key) })
+}
+
+// magic begins an encrypted value. No JSON, protobuf or versioned record begins with a zero.
+// AES-256-GCM follows, nonce first, with the record's key as additional data.
+const magic = "\x00yrseal1"
+
+func isEncrypted(r *durable.Record) bool {
+	return bytes.HasPrefix(r.Value, []byte(magic)) && isSecret(r.Key)
+}
+
+// Options configure a Store.
+type Options struct {
+	Records durable.Store
+	Node    yr.Node
+	Nodes   func(context.Context) ([]yr.NodeView, error) // of the cluster
+	Token   string
+	KeyFile string // where this node remembers the cluster's key, so that the token can be changed
+	Master  bool   // this node encrypts what earlier versions have written; some node must
+	Discard bool   // Open deletes what cannot be decrypted, instead of failing
+	Log     zerolog.Logger
+}
+
+// Store is a durable.Store that encrypts. New, Open, Close.
+type Store struct {
+	durable.Store
+	opt Options
+	key atomic.Pointer[cipher.AEAD] // nil until the cluster is known to have one
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// New makes a closed Store.
+func New(o Options) *Store { return &Store{Store: o.Records, opt: o, stop: func() {}} }
+
+// Apply implements durable.Store. Values stay plain while the cluster has nodes that could not read them otherwise.
+func (s *Store) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
+	secret := func(w durable.Write) bool { return !w.Delete && isSecret(w.Key) }
+	for slices.ContainsFunc(t.Do, secret) {
+		key, err := s.establish(ctx)
+		if err != nil {
+			return durable.Result{}, err
+		}
+		if key != nil {
+			t.Do = slices.Clone(t.Do)
+			for i, w := range t.Do {
+				if secret(w) {
+					t.Do[i].Value = key.Seal([]byte(magic), nil, w.Value, []byte(w.Key)) //nolint:gosec // this cipher draws its own nonce
+				}
+			}
+			break
+		}
+		if len(t.If)+len(t.Do) == durable.MaxTxn {
+			break // there is no room for the condition below
+		}
+		// Once there is a key, nothing plain may arrive behind the back of whoever encrypts the old records.
+		result, err := s.Store.Apply(ctx, durable.Txn{If: append(slices.Clip(t.If), durable.Condition{Key: keyRecord}), Do: t.Do})
+		if err != nil || result.OK {
+			return result, err
+		}
+		if result.Current[len(t.If)].Revision == 0 {
+			result.Current = result.Current[:len(t.If)]
+			return result, nil
+		}
+	}
+	result, err := s.Store.Apply(ctx, t)
+	if err != nil {
+		return result, err
+	}
+	return result, s.decryptAll(ctx, result.Current)
+}
+
+// Get implements durable.Store.
+func (s *Store) Get(ctx context.Context, key string) (durable.Record, bool, error) {
+	r, ok, err := s.Store.Get(ctx, key)
+	if err == nil {
+		err = s.decrypt(ctx, &r)
+	}
+	return r, ok && err == nil, err
+}
+
+// Range implements durable.Store.
+func (s *Store) Range(ctx context.Context, from, to string, limit int) (durable.Page, error) {
+	page, err := s.Store.Range(ctx, from, to, limit)
+	if err != nil {
+		return page, err
+	}
+	return page, s.decryptAll(ctx, page.Records)
+}
+
+// Watch implements durable.Store.
+func (s *Store) Watch(ctx context.Context, prefix string, after durable.Revision) (<-chan durable.Changes, error) {
+	if !slices.ContainsFunc(kinds, func(k kind) bool { return strings.HasPrefix(k.prefix, prefix) || strings.HasPrefix(prefix, k.prefix) }) {
+		return s.Store.Watch(ctx, prefix, after)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	encrypted, err := s.Store.Watch(ctx, prefix, after)
+	if err != nil {
+		stop()
+		return nil, err
+	}
+	plain := make(chan durable.Changes)
+	go func() { // the watcher's, which sees it end by the channel
+		defer close(plain)
+		defer stop()
+		for step := range encrypted {
+			step = s.decryptChanges(ctx, step)
+			select {
+			case plain <- step:
+			case <-ctx.Done():
+				return
+			}
+			if step.Err != nil {
+				return
+			}
+		}
+	}()
+	return plain, nil
+}
+
+func (s *Store) decryptChanges(ctx context.Context, step durable.Changes) durable.Changes {
+	const overhead = int64(len(magic)) + 28 // nonce and tag
+	step.Events = slices.Clone(step.Events)
+	for i := range step.Events {
+		r := &step.Events[i].Record
+		if r.Size > durable.MaxInline && r.Size <= durable.MaxInline+overhead && isSecret(r.Key) {
+			// Only encryption has made it too large for a watch. The watcher reads everything anew.
+			return durable.Changes{Err: durable.ErrCompacted}
+		}
+		if err := s.decrypt(ctx, r); err != nil {
+			return durable.Changes{Err: err}
+		}
+	}
+	return step
+}
+
+func (s *Store) decryptAll(ctx context.Context, records []durable.Record) error {
+	for i := range records {
+		if err := s.decrypt(ctx, &records[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Store) decrypt(ctx context.Context, r *durable.Record) error {
+	if !isEncrypted(r) {
+		return nil
+	}
+	key, err := s.load(ctx)
+	if err != nil {
+		return err
+	}
+	if key != nil {
+		r.Value, err = key.Open(nil, nil, r.Value[len(magic):], []byte(r.Key))
+		r.Size = int64(len(r.Value))
+	}
+	if key == nil || err != nil {
+		return yr.E("read record "+r.Key, yr.Deserialization, "it is damaged, or not encrypted with the key that this node knows; after a restore, restart the node")
+	}
+	return nil
+}
