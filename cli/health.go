@@ -2,9 +2,11 @@ package cli
 
 import (
 	"context"
+	"strings"
 
 	"yr/pkg/gateway/client"
 	"yr/pkg/session"
+	"yr/pkg/yr"
 )
 
 type healthView struct {
@@ -12,6 +14,8 @@ type healthView struct {
 	StartTime  string            `json:"start_time"`
 	SessionID  string            `json:"session_id"`
 	Components []componentHealth `json:"components"`
+
+	SecondLevel yr.SecondLevelView `json:"second_level,omitzero"`
 }
 
 type componentHealth struct {
@@ -22,7 +26,8 @@ type componentHealth struct {
 }
 
 // Health shows whether the components run. They share a process, so they live or
-// die together, and they run when the daemon answers.
+// die together, and they run when the daemon answers. A second level that fails is shown
+// beside them; it leaves the node healthy, since a restart would not mend it.
 func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -38,10 +43,18 @@ func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, er
 		c := f.Components[name]
 		v.Components = append(v.Components, componentHealth{name, state, c.PID, c.RestartCount})
 	}
+	if data, err := c.DataSystem(ctx); err == nil {
+		v.SecondLevel = data.SecondLevel
+	}
 	return healthy, out.Value(v, func() {
 		out.Printf("System Status: %s\nStart Time: %s\nSession ID: %s\nComponents:\n", v.Status, v.StartTime, v.SessionID)
 		for _, c := range v.Components {
 			out.Printf("  %s  %s (PID: %d) (Restart Count: %d)\n", c.Name, c.Status, c.PID, c.RestartCount)
+		}
+		if l := v.SecondLevel; l.Error != "" {
+			out.Printf("Second Level: FAILING: %s\n", l.Error)
+		} else if l.Kind != "" {
+			out.Printf("Second Level: %s\n", strings.TrimSpace(l.Kind+" "+l.Place))
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"yr/pkg/cluster"
+	"yr/pkg/secrets"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -34,6 +35,11 @@ const tarBlock = 512
 // an archive says how long they are before it holds them.
 func (d *Daemon) writeBackup(ctx context.Context, w io.Writer) error {
 	m := d.masters
+	if encrypting, ok := d.records.(*secrets.Store); ok {
+		if err := encrypting.Settle(ctx); err != nil {
+			return err
+		}
+	}
 	dir, err := os.MkdirTemp(d.plan.Settings.DataDir, ".backup-")
 	if err != nil {
 		return yr.Wrap("back up", yr.DiskFailed, err)

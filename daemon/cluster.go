@@ -19,6 +19,7 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/durable"
 	"yr/pkg/peer"
+	"yr/pkg/secrets"
 	"yr/pkg/session"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
@@ -62,7 +63,7 @@ func (s source) Open(request []byte) (*os.File, int64, int64, func(), error) {
 // join makes this node a member of the cluster: its own, if it is the only master.
 func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	p, s := d.plan, &d.plan.Settings
-	identity, err := identityOf(s.DataDir)
+	identity, err := d.identity()
 	if err != nil {
 		return err
 	}
@@ -118,8 +119,15 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 			return d.peers.Dial(ctx, address, "records")
 		},
 	})
-	d.records = records
-	return d.open(ctx, "records client", records)
+	if err := d.open(ctx, "records client", records); err != nil {
+		return err
+	}
+	encrypting := secrets.New(secrets.Options{
+		Records: records, Node: s.NodeID, Nodes: d.client.Nodes, Token: s.Token, KeyFile: filepath.Join(s.DataDir, "secrets.key"),
+		Master: p.Master, Discard: os.Getenv(secrets.DiscardVariable) == "1", Log: logs.For("function_master"),
+	})
+	d.records = encrypting
+	return d.open(ctx, "secrets", encrypting)
 }
 
 // voters are where the records are asked for: at the masters, as last heard of.
@@ -212,10 +220,10 @@ func (d *Daemon) masterAddresses() []string {
 // leaveTimeout bounds saying goodbye to the leader.
 const leaveTimeout = 2 * time.Second
 
-// identityOf tells this data directory from any other, so that a restarted daemon
+// identity tells this data directory from any other, so that a restarted daemon
 // gets its place back and a second one with the same node id does not.
-func identityOf(dataDir string) (string, error) {
-	path := filepath.Join(dataDir, "identity")
+func (d *Daemon) identity() (string, error) {
+	path := filepath.Join(d.plan.Settings.DataDir, "identity")
 	text, err := os.ReadFile(path)
 	if err == nil && len(strings.TrimSpace(string(text))) > 0 {
 		return strings.TrimSpace(string(text)), nil
@@ -223,6 +231,7 @@ func identityOf(dataDir string) (string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", yr.Wrap("read the node's identity", yr.DiskFailed, err)
 	}
+	d.firstRun = true
 	var raw [16]byte
 	_, _ = rand.Read(raw[:]) // crypto/rand.Read never fails on Linux
 	identity := hex.EncodeToString(raw[:])

@@ -25,7 +25,9 @@ func (c commands) DataSystem() (yr.DataView, error) {
 	if m == nil {
 		return yr.DataView{}, yr.E("show the slots", yr.Communication, "this node has just started and has not heard of them; ask again in a second")
 	}
-	return slots.View(m), nil
+	v := slots.View(m)
+	v.SecondLevel = c.d.second.View()
+	return v, nil
 }
 
 func (c commands) SetCordoned(ctx context.Context, node yr.Node, cordoned bool) error {

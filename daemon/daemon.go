@@ -59,6 +59,8 @@ type Daemon struct {
 	client    *client.Client
 	records   durable.Store // nil: nothing outlives this node
 	packages  *packages.Store
+	second    *secondlevel.Configured
+	firstRun  bool       // on this data directory
 	jobs      *jobs.Jobs // nil: this node takes none
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
@@ -187,12 +189,9 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	beyond, err := secondlevel.New(s.SecondLevel, d.records)
+	beyond, err := d.openSecondLevel(ctx)
 	if err != nil {
 		return err
-	}
-	if beyond != nil {
-		d.closers = append(d.closers, closer{"second level", beyond.Close})
 	}
 	d.step("store")
 

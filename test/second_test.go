@@ -2,44 +2,161 @@ package test
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
+
+// withKeys begins a program that has a client of keys, and large values of which no two MB are alike.
+func withKeys(c *harness.Cluster) string {
+	megabytes := 70
+	if os.Getenv("YR_LONG") != "" {
+		megabytes = 1000
+	}
+	return fmt.Sprintf(`
+from yr.datasystem import KVClient
+from yr.datasystem.kv_client import WriteMode
+THROUGH, BACK = WriteMode.WRITE_THROUGH_L2_CACHE, WriteMode.WRITE_BACK_L2_CACHE
+host, port = %q.split(":")
+kv = KVClient(host, int(port))
+kv.init()
+
+def large(seed, megabytes=%d):
+    return b"".join(b"%%5d%%5d" %% (seed, i) * 100_000 for i in range(megabytes))
+
+def holds(key, value):
+    assert kv.get([key])[0] == value, key
+`, c.Address(), megabytes)
+}
+
+// bytesIn is the size of all files below a folder.
+func bytesIn(dir string) (size int64) {
+	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			if info, err := e.Info(); err == nil {
+				size += info.Size()
+			}
+		}
+		return nil
+	})
+	return size
+}
+
+func mustShrink(t *testing.T, dir string, below int64) {
+	t.Helper()
+	harness.Eventually(t, "the disk is given back", func() (bool, string) { return bytesIn(dir) < below, fmt.Sprint(bytesIn(dir)) })
+}
+
+func blobsOf(c *harness.Cluster) string { return filepath.Join(c.Prefix, "data", "records", "blobs") }
 
 // A cluster is stopped, and with it all memory is gone. The next one on the same data
 // directory has the keys that were written to the second level.
 func TestKeysOutliveTheCluster(t *testing.T) {
-	large := strings.Repeat("large ", 500_000)
-	file := filepath.Join(t.TempDir(), "large")
-	require.NoError(t, os.WriteFile(file, []byte(large), 0o600))
-	for _, row := range []struct {
-		name  string
-		share bool
-	}{{"in its records", false}, {"and large ones in a directory", true}} {
-		t.Run(row.name, func(t *testing.T) {
-			args := []string{}
-			if row.share {
-				args = append(args, "-s", fmt.Sprintf("ds_worker.args.sfs_path=%q", t.TempDir()))
+	for _, kind := range []string{"records", "directory"} {
+		t.Run(kind, func(t *testing.T) {
+			c := harness.New(t)
+			disk, args := blobsOf(c), []string{}
+			if kind == "directory" {
+				disk = t.TempDir()
+				args = append(args, "-s", "ds_worker.args.sfs_path="+quoted(disk))
 			}
-			c := harness.Start(t, args...)
-			ds := func(args ...string) harness.Result { return c.Yr(append([]string{"ds"}, args...)...) }
-			for _, write := range [][]string{{"safe", "value", "--mode", "WRITE_THROUGH"}, {"lost", "value"}, {"large", "--from", file, "--mode", "WRITE_THROUGH"}} {
-				r := ds(append([]string{"set"}, write...)...)
-				require.Zero(t, r.Code, "%s", r)
-			}
+			c.MustStart(args...)
+			c.Run(withKeys(c) + `
+kv.set("lost", "value")
+kv.set("small", "value", THROUGH)
+for key, mode in ("through", THROUGH), ("back", BACK):
+    kv.set(key, "first", mode)
+    kv.set(key, large(1, 3), mode)
+    kv.set(key, large(len(key)), mode)
+`)
 			c.Stop()
 			c.MustStart(args...)
-			require.Equal(t, "value", ds("get", "safe").Out)
-			require.Equal(t, 1, ds("get", "lost").Code, "it was in memory only")
-			if row.share {
-				require.Equal(t, large, ds("get", "large").Out)
-			}
+			c.Run(withKeys(c) + `
+with fails(RuntimeError, "keeps its write mode"):
+    kv.set("through", "in memory only")
+assert kv.get(["small", "lost"]) == [b"value", None]
+for key in "through", "back":
+    holds(key, large(len(key)))
+kv.set("through", "small again", THROUGH)
+kv.delete(["back"])
+`)
+			mustShrink(t, disk, 4<<20)
+			require.Contains(t, c.MustYr("health"), "Second Level: "+kind)
+		})
+	}
+}
+
+func TestALargeCheckpointComesBackFromABackup(t *testing.T) {
+	c, heir, backup := harness.Start(t), harness.New(t), filepath.Join(t.TempDir(), "backup")
+	c.Run(withKeys(c) + `
+yr.init()
+@yr.instance
+class Model:
+    def __init__(self):
+        self.weights = large(1)
+    def whole(self):
+        return self.weights == large(1)
+kv.set("id", Model.invoke().snapshot(), THROUGH)
+`)
+	c.MustYr("backup", backup)
+	c.Stop()
+	heir.MustYr("restore", backup)
+	heir.MustStart("--token-file", filepath.Join(c.Prefix, "data", "token"))
+	heir.Run(withKeys(heir) + `
+kv.set("first", "while the former master still counts as the home of all keys", THROUGH)
+yr.init()
+id = kv.get(["id"], True)[0]
+assert yr.get(yr.restore_from_checkpoint(id).whole.invoke())
+yr.delete_checkpoint(id)
+`)
+	mustShrink(t, blobsOf(heir), 1)
+}
+
+func TestAValueThatDoesNotFitTheDiskChangesNothing(t *testing.T) {
+	c := harness.New(t)
+	disk, err := fault.Mount(blobsOf(c), 16<<20)
+	if err != nil {
+		t.Skip(err)
+	}
+	t.Cleanup(func() { _ = disk.Unmount() })
+	c.MustStart()
+	c.Run(withKeys(c) + `
+kv.set("k", large(1, 1), THROUGH)
+with fails(RuntimeError, "nothing was changed", "more disk"):
+    kv.set("k", large(2, 20), THROUGH)
+holds("k", large(1, 1))
+`)
+	require.Contains(t, c.MustYr("health"), "FAILING")
+	mustShrink(t, blobsOf(c), 2<<20)
+	c.Stop()
+	c.MustStart()
+	c.Run(withKeys(c) + `holds("k", large(1, 1))`)
+}
+
+func TestASaveGoesOnAfterACrashOfTheDaemon(t *testing.T) {
+	for _, mode := range []string{"THROUGH", "BACK"} {
+		t.Run(mode, func(t *testing.T) {
+			c := harness.Start(t)
+			daemon := c.Child()
+			writer := c.Python(withKeys(c) + fmt.Sprintf(`
+kv.set("k", "old", %[1]s)
+kv.set("k", large(1), %[1]s)
+holds("k", large(1))
+`, mode))
+			harness.Eventually(t, "the first chunk", func() (bool, string) { return bytesIn(blobsOf(c)) > 0, "" })
+			require.NoError(t, syscall.Kill(daemon, syscall.SIGKILL))
+			c.Restarted(daemon)
+			writer.MustEnd()
+			c.Stop()
+			c.MustStart()
+			c.Run(withKeys(c) + `holds("k", large(1))`)
 		})
 	}
 }

@@ -15,6 +15,7 @@ type lone struct{ now time.Time }
 func (l *lone) Now() time.Time                          { return l.now }
 func (l *lone) Drop(yr.ID)                              {}
 func (l *lone) Send(_ yr.Node, add func([]byte) []byte) { add(nil) }
+func (l *lone) Met(yr.Node) bool                        { return true }
 func (l *lone) Authority() time.Time                    { return l.now.Add(time.Hour) }
 func (l *lone) SlotsInSync(uint64, []yr.Slot)           {}
 func (l *lone) SlotsAlone(uint64, []yr.Slot)            {}

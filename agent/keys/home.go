@@ -70,6 +70,7 @@ func (n *Node) admit(a *asked) {
 			moved = wire.AppendKeyItem(moved, &wire.KeyItem{Index: i.Index, Code: codeMoved})
 			returned++
 		case !s.open || s.queued > 0 || !authority:
+			n.hurry(yr.SlotOf("", i.Key))
 			s.queued++
 			later = append(later, raw...)
 		default:
@@ -174,6 +175,9 @@ func (n *Node) run(a *asked) {
 		case again && changes(a.What) && n.slots[slot].born > a.Map: // who knew whether it was done is gone
 			said.Code = int32(yr.Communication)
 		case again && n.seats.once.did(a, i.Index):
+			if a.What == askSet && n.durable(a.Mode) { // its writer has yet to save it
+				said.Number = n.versionBound(slot, &i)
+			}
 		default:
 			if remembered {
 				n.home.by = wire.KeyItem{Asked: true, Tag: a.from.tag, Order: a.Order, Index: i.Index}
@@ -247,7 +251,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	case askMove:
 		return n.move(slot, i)
 	case askSaved:
-		return n.markSaved(slot, i.Key, i.Number)
+		return n.markSaved(slot, i)
 	case askStat:
 		return n.stat(slot, i.Key, said)
 	}

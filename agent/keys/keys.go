@@ -270,6 +270,8 @@ func Explain(op string, key []byte, code yr.Code) error {
 		text = "the keys nested in it belong to it until it is deleted; name the same ones, or none"
 	case yr.StoreFull:
 		text = "there is no memory left for it; delete keys, or give the node more"
+	case yr.DiskFull, yr.DiskFailed, yr.Unauthorized:
+		text = "the second level is full, damaged or out of reach; see `yr health`"
 	case yr.DeadlineExceeded:
 		text = "the node that decides about it did not answer in time; a write may have happened or not"
 	case yr.Communication:

@@ -53,6 +53,7 @@ func (n *Node) move(at yr.Slot, i *wire.KeyItem) yr.Code {
 	// Whoever finds the old bytes gone says so of the old version, and ends nothing.
 	r := ownRecord(&old)
 	r.Object, r.Version = i.Object, n.nextVersion()
+	r.Flags &^= saved
 	if err := n.put(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}
@@ -60,5 +61,8 @@ func (n *Node) move(at yr.Slot, i *wire.KeyItem) yr.Code {
 	n.tell(at, copyPut, i.Key, &r)
 	n.recall(at, i.Key, r.Consistency)
 	n.release(old.Object, i.Key)
+	if i.Object.Tag() == n.self.tag {
+		n.SaveAgain(i.Key)
+	}
 	return yr.OK
 }

@@ -328,7 +328,7 @@ func (n *Node) hear(p *part, i, said *wire.KeyItem, told bool) {
 	case p.What == askSet:
 		n.keep(i, said.Number, &q.HomeAsk)
 	}
-	if p.What == askSet && code == yr.OK && n.durable(p.Mode) {
+	if p.What == askSet && code == yr.OK && said.Number != 0 && n.durable(p.Mode) {
 		n.save(q, *i, said.Number)
 	}
 	switch {
@@ -444,7 +444,7 @@ func (n *Node) askAgain(lost *peer) {
 			n.finish(p.question)
 			continue
 		}
-		p.again, p.said = true, nil
+		p.again, p.said = p.again || lost == n.self || n.cluster.Met(lost.node), nil
 		n.land(p, func(*wire.KeyItem) bool { return true })
 	}
 }

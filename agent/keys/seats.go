@@ -20,6 +20,8 @@ type Cluster interface {
 	// Send queues a frame: it arrives in order, exactly once, while both nodes live. If
 	// one does not, NodeLost says so, and what is sent after that is for its next life.
 	Send(to yr.Node, add func(dst []byte) []byte)
+	// Met reports whether this daemon has ever been linked with a node. If not, nothing has reached it.
+	Met(node yr.Node) bool
 	// Authority is until when this node may decide about the slots that are at home here
 	// by the last map it was given.
 	Authority() time.Time
@@ -53,6 +55,7 @@ type slot struct {
 	gather      uint64 // the same while keepers are heard, before it opens
 	gatherUntil int64  // ms
 	loading     bool   // what the second level has of it
+	hurried     uint64 // the gather for which it was loaded out of turn
 	heard       uint64 // the last that this node has told the home what it keeps for
 	since       uint64 // map in which home or replica changed last
 	stopped     uint64 // map with which the former home has stopped

@@ -16,9 +16,6 @@ import (
 // SecondLevel is the second level of keys (store/secondlevel) as a Node needs it. No method waits; what
 // they are given to call is called in a later turn, under the same lock as the Node.
 type SecondLevel interface {
-	// Most is the size of the largest value that can be saved. Larger ones are in memory only,
-	// however they were written.
-	Most() uint64
 	// Save keeps a value that was written on this node: r.Value, or the bytes of r.Object.
 	// Both are good until it has ended.
 	Save(key []byte, r *Record, done func(error))
@@ -39,6 +36,10 @@ const (
 	saveAgain = 1000
 	// saveTries bounds the attempts to save a value that was written with WriteBack.
 	saveTries = 60
+	// slowToSave is the size above which saving a value takes much longer than deleting one.
+	slowToSave = 256 << 10
+	// expirySlack is by how many ms the second level may be wrong about when a key expires.
+	expirySlack = 1000
 )
 
 // storedOnly stands for the object of a record whose value only the second level has.
@@ -70,33 +71,57 @@ func (n *Node) save(q *question, i wire.KeyItem, version uint64) {
 	if r.Object.IsZero() {
 		r.Size = uint64(len(r.Value))
 	}
-	if r.Size > n.secondLevel.Most() {
-		return
-	}
 	if yr.WriteMode(q.Mode) == yr.WriteThrough {
-		q.left++ // it is answered when the value is safe
-		if q.unsaved == nil {
-			q.unsaved = make(map[uint32]bool)
-		}
-		q.unsaved[i.Index] = true
 		n.saveThrough(q, i, r)
 		return
+	}
+	if r.Size > slowToSave { // if all memory is lost meanwhile, the value that it replaces must not come back
+		end := n.postpone(q, i.Index)
+		n.secondLevel.Delete(i.Key, version-1, func() {
+			n.turn()
+			end()
+			n.settle()
+		})
 	}
 	n.asking.saving++
 	n.saveBack(i.Key, r, saveTries)
 }
 
+// postpone keeps the answer about a key back until end is called.
+func (n *Node) postpone(q *question, index uint32) (end func()) {
+	q.left++
+	if q.unsaved == nil {
+		q.unsaved = make(map[uint32]bool)
+	}
+	q.unsaved[index] = true
+	return func() {
+		delete(q.unsaved, index)
+		if q.left--; q.left == 0 {
+			n.finish(q)
+		}
+	}
+}
+
+// Unsaved is how many values of this node wait to be written back.
+func (n *Node) Unsaved() int { return n.asking.saving }
+
+// SaveAgain has the large value of a key saved, unless that is known to be done: whoever was to
+// do it is gone. key is an internal name, and the bytes lie on this node.
+func (n *Node) SaveAgain(key []byte) {
+	r, ok := n.table.Get(yr.SlotOf("", key), key)
+	if ok && r.Version != 0 && r.Flags&saved == 0 && n.durable(r.Mode) {
+		own := ownRecord(&r)
+		n.asking.saving++
+		n.saveBack(bytes.Clone(key), &own, saveTries)
+	}
+}
+
 func (n *Node) saveThrough(q *question, i wire.KeyItem, r *Record) {
+	end := n.postpone(q, i.Index)
 	n.secondLevel.Save(i.Key, r, func(err error) {
 		n.turn()
-		end := func() {
-			delete(q.unsaved, i.Index)
-			if q.left--; q.left == 0 {
-				n.finish(q)
-			}
-		}
 		if err == nil {
-			n.tellSaved(i.Key, r.Version, end)
+			n.tellSaved(i.Key, r, end)
 			n.settle()
 			return
 		}
@@ -111,12 +136,15 @@ func (n *Node) saveThrough(q *question, i wire.KeyItem, r *Record) {
 func (n *Node) saveBack(key []byte, r *Record, tries int) {
 	n.secondLevel.Save(key, r, func(err error) {
 		n.turn()
+		if err != nil && tries == saveTries { // this may last, and the value that it replaces must not come back
+			n.secondLevel.Delete(key, r.Version-1, func() {})
+		}
 		if err != nil && tries > 1 {
 			n.late.add(n.now+saveAgain, func() { n.saveBack(key, r, tries-1) })
 			return
 		}
 		if n.asking.saving--; err == nil {
-			n.tellSaved(key, r.Version, func() {})
+			n.tellSaved(key, r, func() {})
 		}
 		n.settle()
 	})
@@ -124,7 +152,13 @@ func (n *Node) saveBack(key []byte, r *Record, tries int) {
 
 // tellSaved tells the home of a key that the second level has a version. If that is not
 // the key's any more, it goes.
-func (n *Node) tellSaved(key []byte, version uint64, then func()) {
+func (n *Node) tellSaved(key []byte, r *Record, then func()) {
+	at, version := yr.SlotOf("", key), r.Version
+	if note, ok := n.table.Get(at, key); ok && note.Version == version && n.slots[at].role == roleNone {
+		note = ownRecord(&note)
+		note.Flags |= saved
+		_ = n.put(at, key, &note) // or the next daemon saves it again
+	}
 	q := n.ask(askSaved, yr.ID{}, 1, n.clock.Add(forever), func(q *question) {
 		if len(q.outcomes) > 0 {
 			n.secondLevel.Delete(key, version, then)
@@ -132,15 +166,21 @@ func (n *Node) tellSaved(key []byte, version uint64, then func()) {
 		}
 		then()
 	})
-	q.add(&wire.KeyItem{Key: key, Number: version})
+	q.add(&wire.KeyItem{Key: key, Number: version, Record: true, Expires: r.Expires})
 	n.pose(q)
 }
 
 // markSaved notes at home that the second level has a version of a key.
-func (n *Node) markSaved(at yr.Slot, key []byte, version uint64) yr.Code {
+func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
+	key, version := i.Key, i.Number
 	old, ok := n.lookup(at, key)
-	if !ok || old.Version != version {
+	switch {
+	case ok && old.Version > version && yr.WriteMode(old.Mode) == yr.WriteThrough:
+		return yr.OK // its writer is told that it is safe, so it stays until the later one is
+	case !ok || old.Version != version:
 		return yr.ObjectNotFound
+	case i.Record && max(old.Expires-i.Expires, i.Expires-old.Expires) > expirySlack: // changed while it was saved
+		n.secondLevel.Expire(key, version, old.Expires)
 	}
 	r := ownRecord(&old)
 	r.Flags |= saved
@@ -218,6 +258,22 @@ func (n *Node) deleteStored(key []byte, version uint64) {
 		n.settled(r)
 		n.settle()
 	})
+}
+
+// hurry loads a slot that somebody waits for by itself, rather than in its turn among thousands.
+func (n *Node) hurry(at yr.Slot) {
+	if s := &n.slots[at]; s.loading && !s.open && s.hurried != s.gather {
+		s.hurried = s.gather
+		n.load(at)
+	}
+}
+
+// versionBound is the version that a write was given which is asked for again; 0 if it has been replaced since.
+func (n *Node) versionBound(at yr.Slot, i *wire.KeyItem) uint64 {
+	if r, ok := n.table.Get(at, i.Key); ok && r.Object == i.Object && bytes.Equal(r.Value, i.Value) {
+		return r.Version
+	}
+	return 0
 }
 
 // load learns what the second level has of a slot that begins from nothing.

@@ -20,8 +20,6 @@ type shelf struct {
 
 func newShelf() *shelf { return &shelf{kept: map[string]keys.Record{}} }
 
-func (s *shelf) Most() uint64 { return 1000 }
-
 func (s *shelf) Save(key []byte, r *keys.Record, done func(error)) {
 	s.work = append(s.work, func() {
 		if s.full {
@@ -103,13 +101,67 @@ func TestWriteThroughIsAnsweredWhenTheValueIsSafe(t *testing.T) {
 	want(t, "saved", string(s.kept["k"].Value), "v")
 }
 
-func TestAValueThatIsTooLargeIsInMemoryOnly(t *testing.T) {
+// step does the oldest piece of work only.
+func (s *shelf) step() {
+	f := s.work[0]
+	s.work = s.work[1:]
+	f()
+}
+
+func TestALargeWriteBackIsAnsweredWhenTheOldValueCannotReturn(t *testing.T) {
 	s := newShelf()
 	n := onShelf(t, s)
-	want(t, "answer", fmt.Sprint(*n.begin("k", strings.Repeat("v", 1001), yr.WriteThrough)), "[OK]")
+	n.begin("k", "old", yr.WriteBack)
 	s.do()
-	want(t, "saved", len(s.kept), 0)
-	want(t, "value", len(n.get("k")), 1001)
+	answer := n.begin("k", strings.Repeat("v", 300_000), yr.WriteBack)
+	want(t, "while the old one is kept", fmt.Sprint(*answer), "[]")
+	s.step()
+	want(t, "answer and what is kept", fmt.Sprint(*answer, len(s.kept)), "[OK] 0")
+	s.do()
+	want(t, "saved", len(s.kept["k"].Value), 300_000)
+}
+
+func TestAWriteBackThatFailsTakesTheOldValueAway(t *testing.T) {
+	s := newShelf()
+	n := onShelf(t, s)
+	n.begin("k", "old", yr.WriteBack)
+	s.do()
+	s.full = true
+	n.begin("k", "new", yr.WriteBack)
+	s.do()
+	want(t, "kept", len(s.kept), 0)
+}
+
+func TestAnAnsweredWriteThroughStaysUntilTheNextIsSafe(t *testing.T) {
+	s := newShelf()
+	n := onShelf(t, s)
+	answer := n.begin("k", "first", yr.WriteThrough)
+	n.begin("k", "second", yr.WriteThrough)
+	s.work = s.work[:1] // the second one is never saved
+	s.do()
+	want(t, "answer and what is kept", fmt.Sprint(*answer, string(s.kept["k"].Value)), "[OK]first")
+}
+
+func TestAnExpiryThatChangesDuringTheSaveIsKept(t *testing.T) {
+	s := newShelf()
+	n := onShelf(t, s)
+	n.begin("k", "v", yr.WriteBack)
+	n.names(keys.Names{What: keys.Expire, TTL: time.Hour}, "k")
+	s.do()
+	want(t, "expires", s.kept["k"].Expires, n.now.Add(time.Hour).UnixMilli())
+}
+
+func TestAReadDoesNotWaitForAllSlotsToLoad(t *testing.T) {
+	s := newShelf()
+	onShelf(t, s).begin("k", "v", yr.WriteThrough)
+	s.do()
+	n := &node{t: t, now: time.Unix(1_800_000_000, 0)}
+	n.Node = keys.New(keys.Options{Host: n, SecondLevel: s})
+	s.work = nil // that takes for ever
+	stored := false
+	n.Get(&keys.Get{Keys: list("k")}, func(f []keys.Found) { stored = f[0].Stored })
+	s.do()
+	want(t, "found", stored, true)
 }
 
 func TestWriteThroughThatFailsLeavesNothing(t *testing.T) {
@@ -252,8 +304,6 @@ func (r *reach) soon(ask func(s *shelf)) {
 		w.after(w.delay(), func() { r.m.act(r.life, s.do) })
 	})
 }
-
-func (r *reach) Most() uint64 { return r.m.w.shelf.Most() }
 
 func (r *reach) Save(key []byte, v *keys.Record, done func(error)) {
 	r.soon(func(s *shelf) { s.Save(key, v, done) })

@@ -264,6 +264,8 @@ func (m *member) Now() time.Time       { return m.w.now.Add(m.skew) }
 func (m *member) Drop(id yr.ID)        { m.dropped[id] = true }
 func (m *member) Authority() time.Time { return m.until }
 
+func (m *member) Met(yr.Node) bool { return true }
+
 func (m *member) Send(to yr.Node, add func([]byte) []byte) {
 	i := slices.IndexFunc(m.w.nodes, func(o *member) bool { return o.id == to })
 	o := m.w.nodes[i]

@@ -28,6 +28,7 @@ type keyring struct {
 	life   uint64         // incarnation of this node, 0: not known yet
 	slots  *yr.SlotMap    // the last one
 	counts keyCounts
+	met    map[yr.Node]bool // nodes that this daemon has been linked with
 
 	// Scratch, so that a batch of ten thousand keys allocates nothing for each.
 	writes []keys.Write
@@ -47,6 +48,7 @@ func (r *Router) openKeys() (err error) {
 		return err
 	}
 	r.now = r.opt.Now()
+	k.met = map[yr.Node]bool{}
 	k.next = r.now.Add(tickIdle)
 	o := keys.Options{Node: r.opt.Node, Tag: r.opt.Tag}
 	if r.opt.Cluster != nil {

@@ -65,6 +65,22 @@ func (s *Session) keyGet(flags uint8, corr uint64, body []byte) error {
 // Gone is documented at values.Reader.
 func (a *keyAnswer) Gone() bool { return a.s.closed }
 
+// comingEvery is how often a session is told that its values are still on their way.
+const comingEvery = 2 * time.Second
+
+// Slow is documented at values.Reader. The session is sent parts of the answer that have no values.
+func (a *keyAnswer) Slow() {
+	a.s.r.later(comingEvery, func() {
+		if a.Gone() || !a.Coming(a.s.r.now) {
+			return
+		}
+		a.s.queue(func(dst []byte) []byte {
+			return wire.EndKeys(wire.AppendKeyValues(dst, wire.KeyMore, a.corr, &wire.KeyHead{}))
+		})
+		a.Slow()
+	})
+}
+
 // Answer sends the values, in as many frames as it takes.
 //
 // hot: every read of keys.

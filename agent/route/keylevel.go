@@ -22,31 +22,39 @@ type secondLevel struct {
 	r     *Router
 	level secondlevel.Level
 	busy  chan struct{} // bounds what is asked of the level at a time
+	bulk  chan struct{} // the same for saving large values, which nothing else has to wait for
+
+	staged map[yr.ID]secondlevel.Staged // by object, until its key is bound; guarded by Router.mu
 }
 
 const (
 	levelThreads = 32
-	levelPause   = time.Second // after a failure
+	largeThreads = 8
+	// drainPatience is how long a node that stops goes on saving values.
+	drainPatience = 25 * time.Second
+	levelPause    = time.Second // after a failure
 )
 
 func newSecondLevel(r *Router, level secondlevel.Level) secondLevel {
-	return secondLevel{r: r, level: level, busy: make(chan struct{}, levelThreads)}
+	return secondLevel{
+		r: r, level: level, busy: make(chan struct{}, levelThreads), bulk: make(chan struct{}, largeThreads),
+		staged: map[yr.ID]secondlevel.Staged{},
+	}
 }
 
 // work runs f when the level has time for it.
-func (b secondLevel) work(f func(ctx context.Context)) {
+func (b secondLevel) work(f func(ctx context.Context)) { b.workIn(b.busy, f) }
+
+func (b secondLevel) workIn(lane chan struct{}, f func(ctx context.Context)) {
 	b.r.background(func(ctx context.Context) {
 		select {
-		case b.busy <- struct{}{}:
-			defer func() { <-b.busy }()
+		case lane <- struct{}{}:
+			defer func() { <-lane }()
 			f(ctx)
 		case <-ctx.Done():
 		}
 	})
 }
-
-// Most is documented at keys.SecondLevel.
-func (b secondLevel) Most() uint64 { return b.level.Most() }
 
 func secondKey(key []byte) secondlevel.Key {
 	return secondlevel.Key{Slot: yr.SlotOf("", key), Name: string(key)}
@@ -56,6 +64,13 @@ func secondKey(key []byte) secondlevel.Key {
 func (b secondLevel) Save(key []byte, v *keys.Record, done func(error)) {
 	r, k := b.r, secondKey(key)
 	m := secondlevel.Meta{Version: v.Version, Expires: v.Expires, Mode: v.Mode, Consistency: v.Consistency, Flags: v.Flags, Size: v.Size, Extra: v.Extra}
+	if staged := b.takeStaged(v.Object); staged != nil {
+		b.work(func(ctx context.Context) {
+			err := staged.Commit(ctx, m)
+			r.turn(func() { done(err) })
+		})
+		return
+	}
 	var object *store.Name[waiter]
 	if !v.Object.IsZero() {
 		if object = r.names.Get(v.Object); object == nil { // the key has been bound anew: its new value is saved
@@ -64,7 +79,11 @@ func (b secondLevel) Save(key []byte, v *keys.Record, done func(error)) {
 		}
 		r.names.Hold(object)
 	}
-	b.work(func(ctx context.Context) {
+	lane := b.busy
+	if v.Size > secondlevel.RecordsMost {
+		lane = b.bulk
+	}
+	b.workIn(lane, func(ctx context.Context) {
 		err := b.put(ctx, k, m, v)
 		r.turn(func() {
 			if object != nil {
@@ -79,13 +98,37 @@ func (b secondLevel) put(ctx context.Context, k secondlevel.Key, m secondlevel.M
 	if v.Object.IsZero() {
 		return b.level.Put(ctx, k, m, bytes.NewReader(v.Value))
 	}
-	f, offset, length, release, err := b.r.Bytes(ctx, v.Object)
+	return b.withBytes(ctx, v.Object, func(value io.ReaderAt) error { return b.level.Put(ctx, k, m, value) })
+}
+
+// withBytes lets use read an object where it lies.
+func (b secondLevel) withBytes(ctx context.Context, object yr.ID, use func(value io.ReaderAt) error) error {
+	f, offset, length, release, err := b.r.Bytes(ctx, object)
 	if err != nil {
 		return err
 	}
 	defer release()
 	defer f.Close()
-	return b.level.Put(ctx, k, m, io.NewSectionReader(f, offset, length))
+	return use(io.NewSectionReader(f, offset, length))
+}
+
+// awaitSaves waits until the second level has what was written back.
+func (r *Router) awaitSaves(ctx context.Context) {
+	ctx, stop := context.WithTimeout(ctx, drainPatience)
+	defer stop()
+	for r.keyring.Node != nil {
+		left := 0
+		r.turn(func() { left = r.keyring.Unsaved() })
+		if left == 0 {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			r.opt.Log.Error().Int("values", left).Msg("the node stops, and the second level has not taken all that was written back")
+			return
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
 }
 
 // Expire is documented at keys.SecondLevel.
@@ -128,6 +171,10 @@ func (b secondLevel) insist(ctx context.Context, f func() error) bool {
 func (b secondLevel) load(ctx context.Context, k secondlevel.Key, version uint64) (l values.Loaded, err error) {
 	var room *store.Reservation
 	m, err := b.level.Get(ctx, k, version, func(size uint64) (_ []byte, err error) {
+		if room != nil { // the value was replaced while it was read
+			room.Discard()
+			room = nil
+		}
 		if size <= wire.MaxInlinePut {
 			l.Value = make([]byte, size)
 			return l.Value, nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/config"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store/secondlevel"
@@ -19,8 +20,10 @@ func on(t *testing.T, level secondlevel.Level) *keyClient {
 }
 
 func TestValuesOutliveAllMemory(t *testing.T) {
-	level, err := secondlevel.NewDirectory(t.TempDir())
+	level, err := secondlevel.New(secondlevel.Options{Config: config.SecondLevel{Dir: t.TempDir()}, ID: "cluster"})
 	require.NoError(t, err)
+	require.NoError(t, level.Open(t.Context()))
+	t.Cleanup(func() { require.NoError(t, level.Close(t.Context())) })
 	a := on(t, level)
 	through := wire.KeySet{Mode: yr.WriteThrough}
 	head := a.answered(a.bind(through, "small", wire.Value{Data: []byte("value")}))

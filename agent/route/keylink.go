@@ -35,3 +35,6 @@ func (r *Router) keysReborn(incarnation uint64) {
 		k.Map(k.slots, incarnation)
 	}
 }
+
+// Met is documented at keys.Cluster.
+func (c keyCluster) Met(node yr.Node) bool { return c.r.keyring.met[node] }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"yr/agent/keys"
 	"yr/pkg/yr"
 	"yr/store/secondlevel"
@@ -24,6 +26,9 @@ type slotLoad struct {
 // loadPage is how many keys are told of in one turn.
 const loadPage = 1000
 
+// loadRanges is how many ranges of slots are read at a time.
+const loadRanges = 8
+
 // Load is documented at keys.SecondLevel. It succeeds in the end: what is damaged is left out.
 func (b secondLevel) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done func(error)) {
 	k := &b.r.keyring
@@ -37,21 +42,27 @@ func (b secondLevel) loadSlots(ctx context.Context) {
 	var loads []slotLoad
 	b.r.turn(func() { loads, b.r.keyring.loads = b.r.keyring.loads, nil })
 	slices.SortStableFunc(loads, func(x, y slotLoad) int { return cmp.Compare(x.slot, y.slot) })
-	for len(loads) > 0 {
+	var ranges errgroup.Group
+	ranges.SetLimit(loadRanges)
+	for len(loads) > 0 && ctx.Err() == nil {
 		n := 1
 		for n < len(loads) && loads[n].slot <= loads[n-1].slot+1 {
 			n++
 		}
-		if !b.insist(ctx, func() error { return b.loadRange(ctx, loads[:n]) }) {
-			return
-		}
-		b.r.turn(func() {
-			for _, l := range loads[:n] {
-				l.done(nil)
-			}
-		})
+		adjoining := loads[:n]
 		loads = loads[n:]
+		ranges.Go(func() error {
+			if b.insist(ctx, func() error { return b.loadRange(ctx, adjoining) }) {
+				b.r.turn(func() {
+					for _, l := range adjoining {
+						l.done(nil)
+					}
+				})
+			}
+			return nil
+		})
 	}
+	_ = ranges.Wait()
 }
 
 // loadRange reads slots that adjoin.

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"slices"
 	"time"
 
 	"yr/agent/keys"
@@ -51,14 +52,18 @@ func (s *Session) keySet(flags uint8, corr uint64, body []byte) error {
 		Disk: h.Flags&wire.SetDisk != 0, Seal: h.Flags&wire.SetSeals != 0, TTL: time.Duration(h.TTL) * time.Second,
 		Deadline: r.now.Add(time.Duration(h.Timeout) * time.Millisecond), Writes: writes,
 	}
-	now := true
-	k.Set(set, func(failed []keys.Outcome, err error) {
-		if len(failed) > 0 && now && s.tryAgain(corr, set, failed) {
-			return
-		}
-		s.keyDone(corr, failed, err)
-	})
-	now = false
+	if large && h.Mode == yr.WriteThrough && r.opt.Second != nil && slices.ContainsFunc(writes, stages) {
+		s.stageSet(corr, set)
+	} else {
+		now := true
+		k.Set(set, func(failed []keys.Outcome, err error) {
+			if len(failed) > 0 && now && s.tryAgain(corr, set, failed) {
+				return
+			}
+			s.keyDone(corr, failed, err)
+		})
+		now = false
+	}
 	if large && !r.spill.MayWrite() {
 		k.Evict(r.opt.Store.Crowded()) // before somebody has to wait for it
 	}

@@ -87,7 +87,7 @@ func (n *neighbour) expect(answer func(h wire.Header, body []byte, err error)) u
 func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
 	r.turn(func() {
 		n := r.neighbour(node)
-		n.life = incarnation
+		n.life, r.keyring.met[node] = incarnation, true
 		if !fresh && (n.link.met || n.limbo) {
 			return
 		}

@@ -259,6 +259,7 @@ func (r *Router) Close(ctx context.Context) error {
 	})
 	r.closeStreams(ctx)
 	r.registry.close(ctx)
+	r.awaitSaves(ctx)
 	r.cancel()
 	r.wg.Wait()
 	return nil

@@ -154,7 +154,6 @@ type second struct {
 	values map[string]int
 }
 
-func (s *second) Most() uint64 { return 1 << 40 }
 func (s *second) Save(key []byte, r *keys.Record, done func(error)) {
 	s.values[string(key)] = s.n.value(r.Object)
 	s.n.later = append(s.n.later, func() { done(nil) })

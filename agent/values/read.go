@@ -29,6 +29,8 @@ type Reader[W any] interface {
 	Answer(values []Value[W])
 	// Gone reports whether nobody waits for them any more.
 	Gone() bool
+	// Slow is called once if so many bytes have to come here that it may take seconds. See Read.Coming.
+	Slow()
 }
 
 // Read is a question for the values of keys.
@@ -41,6 +43,7 @@ type Read[W any] struct {
 
 	values   []Value[W]
 	until    time.Time // values that move are run after until then
+	due      time.Time // by when the bytes of a slow read should be here
 	waits    int       // for values that are to come here
 	cause    error     // why one of them did not
 	answered bool
@@ -51,7 +54,12 @@ const (
 	readPatience = time.Minute
 	// readAgain is how long a node that does not answer is left alone.
 	readAgain = 100 * time.Millisecond
+	// slowestRate is the bytes a second that a disk or a line is expected to bring at least.
+	slowestRate = 10_000_000
 )
+
+// Coming reports whether a slow read is still worth waiting for.
+func (r *Read[W]) Coming(now time.Time) bool { return !r.answered && now.Before(r.due) }
 
 // Read answers a question, now if all is here, and else when it is. It reports whether it
 // has answered; the slices of the question are not needed after the turn in either case.
@@ -93,8 +101,15 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 		n.values = r.values
 		return
 	}
+	size := uint64(0)
 	for i := range r.values {
 		n.hold(&r.values[i])
+		size += found[i].Size
+	}
+	if takes := time.Duration(size/slowestRate) * time.Second; takes > 0 { //nolint:gosec // a size of memory
+		r.due = n.host.Now().Add(takes)
+		r.until = r.due.Add(readPatience)
+		r.Reader.Slow()
 	}
 	n.gather(r)
 }
@@ -190,6 +205,11 @@ func (n *Node[W]) gathered(r *Read[W]) {
 	if len(lost) > 0 && n.host.Now().Before(r.until) && !r.Reader.Gone() {
 		n.again(r, lost)
 		return
+	}
+	for _, i := range lost {
+		if v := &r.values[i]; v.Code == yr.OK { // it was reloaded too late, which must not look like an empty value
+			v.Code = yr.DeadlineExceeded
+		}
 	}
 	r.answer()
 	for i := range r.values {

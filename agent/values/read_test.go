@@ -20,6 +20,8 @@ type reader struct {
 	gone     bool
 }
 
+func (r *reader) Slow() {}
+
 func (r *reader) Gone() bool { return r.gone }
 
 func (r *reader) Answer(list []values.Value[waiter]) {

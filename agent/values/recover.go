@@ -25,8 +25,8 @@ func (n *Node[W]) eachNote(f func(object yr.ID, r *keys.Record)) {
 	}
 }
 
-// recover finds the objects of an earlier daemon again.
-func (n *Node[W]) recover() {
+// recover finds the objects of an earlier daemon again, and returns the keys that are bound to them.
+func (n *Node[W]) recover() (bound [][]byte) {
 	type found struct {
 		orphan
 		place yr.Place
@@ -46,11 +46,14 @@ func (n *Node[W]) recover() {
 		}
 		if r, ok := n.bound.Get(yr.SlotOf("", f.key), f.key); !ok || r.Object != f.object {
 			n.orphans = append(n.orphans, f.orphan)
+		} else {
+			bound = append(bound, f.key)
 		}
 	}
 	if len(list) > 0 {
 		n.log.Info().Int("values", len(list)).Int("orphans", len(n.orphans)).Msg("the values of keys survived the restart")
 	}
+	return bound
 }
 
 // revive gives an object its bytes back.

@@ -118,6 +118,7 @@ type Node[W any] struct {
 	evictNext time.Time // no key is asked to leave memory before
 	leaving   leaving
 	stats     Stats
+	reloads   map[reloading][]func(error) // who waits for each
 
 	copies map[yr.ID]bool // of other nodes' values, with a reference there
 	cache  *store.Holder[W]
@@ -133,10 +134,14 @@ func New[W any](o Options[W]) *Node[W] {
 	n := &Node[W]{
 		host: o.Host, names: o.Names, log: o.Log, tag: o.Keys.Tag, holder: o.Names.Join(id, ""), prefix: id.Prefix(),
 		places: o.Places, bound: o.Bound, copies: make(map[yr.ID]bool), cache: o.Copies,
+		reloads: make(map[reloading][]func(error)),
 	}
-	n.recover()
+	revived := n.recover()
 	o.Keys.Host, o.Keys.Table = n, o.Bound
 	n.Node = keys.New(o.Keys)
+	for _, key := range revived {
+		n.SaveAgain(key)
+	}
 	return n
 }
 
@@ -157,15 +162,15 @@ func (n *Node[W]) Tick() time.Duration {
 	return n.Node.Tick()
 }
 
-// fullName appends a key as it is called on the whole node: with its tenant.
-func fullName(dst []byte, tenant yr.Tenant, key []byte) []byte {
+// FullName appends a key as it is called on the whole node: with its tenant.
+func FullName(dst []byte, tenant yr.Tenant, key []byte) []byte {
 	if tenant != "" && tenant != yr.DefaultTenant {
 		dst = append(append(dst, tenant...), '$')
 	}
 	return append(dst, key...)
 }
 
-// cutName is the inverse of fullName.
+// cutName is the inverse of FullName.
 func cutName(full []byte) (yr.Tenant, []byte) {
 	if tenant, key, ok := bytes.Cut(full, []byte("$")); ok {
 		return yr.Tenant(tenant), key
@@ -193,7 +198,7 @@ func (n *Node[W]) Keep(tenant yr.Tenant, key []byte, place yr.Place, contains []
 		return yr.ID{}, err
 	}
 	n.host.Placed(name)
-	n.record.Extra = fullName(n.record.Extra[:0], tenant, key)
+	n.record.Extra = FullName(n.record.Extra[:0], tenant, key)
 	n.note(id, place)
 	return id, nil
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"path/filepath"
 	"strings"
 )
@@ -13,6 +14,8 @@ type SecondLevel struct {
 	All    bool
 	Dir    string // that all nodes share; empty: none
 	Bucket Bucket
+	// Cluster tells this cluster from others in Dir or the bucket; it may be empty.
+	Cluster string
 }
 
 // Bucket is one of an S3-compatible store; without Endpoint there is none.
@@ -26,7 +29,8 @@ type Bucket struct {
 func (r *reader) secondLevel() SecondLevel {
 	arg := func(name string) string { return r.text("ds_worker", "args", name) }
 	s := SecondLevel{
-		Dir: arg("sfs_path"),
+		Dir:     arg("sfs_path"),
+		Cluster: cmp.Or(arg("cluster_name"), strings.Trim(r.text("values", "etcd", "table_prefix"), "/")),
 		Bucket: Bucket{
 			Endpoint: arg("obs_endpoint"), Name: arg("obs_bucket"), AccessKey: arg("obs_access_key"), SecretKey: arg("obs_secret_key"),
 			HTTPS: r.truth("ds_worker", "args", "obs_https_enabled"),

@@ -46,6 +46,15 @@ type LoadView struct {
 type DataView struct {
 	Version uint64           `json:"topology_version"` // of the slot map
 	Workers []DataWorkerView `json:"workers"`
+
+	SecondLevel SecondLevelView `json:"second_level,omitzero"` // of the node that answers
+}
+
+// SecondLevelView shows where a node keeps the values of keys beyond memory.
+type SecondLevelView struct {
+	Kind  string `json:"kind"`            // where large values go: "records", "directory", "bucket" or "none"
+	Place string `json:"place,omitempty"` // which directory or bucket
+	Error string `json:"error,omitempty"` // why the last look at it, or the last write, has failed
 }
 
 // DataWorkerView shows a node in the words of openYuanrong's data system.

@@ -3,6 +3,7 @@ package secondlevel
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"yr/pkg/durable"
@@ -14,7 +15,7 @@ import (
 
 const (
 	batches    = 3         // on their way at a time
-	batchMost  = 256       // changes of one: three operations each, of durable.MaxTxn
+	batchMost  = 256       // changes of one: four operations each, of durable.MaxTxn
 	batchBytes = 768 << 10 // of one with several changes, of durable.MaxTxnBytes
 )
 
@@ -25,6 +26,8 @@ type change struct {
 	path string
 	size uint64 // about
 	was  seen
+	// guards must hold, or the change fails with errAbandoned.
+	guards []durable.Condition
 	// next says by what, given the latest version: the record of the head, and that of
 	// the value if it is apart. None means that nothing is to be done.
 	next func(latest uint64) []durable.Write
@@ -41,12 +44,12 @@ type batcher struct {
 }
 
 // change returns when the records are durable.
-func (r *records) change(ctx context.Context, k Key, size uint64, next func(latest uint64) []durable.Write) error {
+func (r *records) change(ctx context.Context, k Key, size uint64, next func(latest uint64) []durable.Write, guards ...durable.Condition) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	path := k.path()
-	c := &change{ctx: ctx, key: k, path: path, size: size + uint64(3*len(path)) + 128, was: r.recall(path), next: next, done: make(chan error, 1)}
+	c := &change{ctx: ctx, key: k, path: path, size: size + uint64(3*len(path)) + 128, was: r.recall(path), next: next, guards: guards, done: make(chan error, 1)}
 	b := &r.batcher
 	b.mu.Lock()
 	b.waiting = append(b.waiting, c)
@@ -69,7 +72,7 @@ func (r *records) send() {
 		if len(batch) == 0 {
 			return
 		}
-		ctx, stop := context.WithTimeout(context.Background(), sweeping)
+		ctx, stop := context.WithTimeout(r.life, sweeping)
 		r.apply(ctx, batch)
 		stop()
 	}
@@ -122,6 +125,7 @@ func (r *records) apply(ctx context.Context, batch []*change) {
 			}
 			c.head = writes[0]
 			txn.If = append(txn.If, durable.Condition{Key: headsPrefix + c.path, Revision: c.was.revision})
+			txn.If = append(txn.If, c.guards...)
 			txn.Do = append(txn.Do, writes...)
 			sent = append(sent, c)
 		}
@@ -146,17 +150,31 @@ func (r *records) apply(ctx context.Context, batch []*change) {
 			}
 			return
 		}
-		for i, c := range sent {
-			c.was = seenNow(c.was.hash, &result.Current[i])
-		}
-		batch = sent
+		batch = reconsider(sent, result.Current)
 	}
+}
+
+// reconsider tells the changes of a refused transaction what it saw, and returns those that can be tried again.
+func reconsider(sent []*change, current []durable.Record) (again []*change) {
+	for _, c := range sent {
+		c.was = seenNow(c.was.hash, &current[0])
+		guarded := current[1 : 1+len(c.guards)]
+		current = current[1+len(c.guards):]
+		if slices.EqualFunc(c.guards, guarded, func(g durable.Condition, r durable.Record) bool { return g.Revision == r.Revision }) {
+			again = append(again, c)
+		} else {
+			c.done <- errAbandoned
+		}
+	}
+	return again
 }
 
 func (r *records) changed(c *change, revision durable.Revision) {
 	is := c.was.after(&c.head, revision)
 	r.remember(is)
-	if c.was.size > RecordsMost && is.size <= RecordsMost {
+	if c.was.upload != "" {
+		r.dropUpload(c.was.upload)
+	} else if c.was.size > RecordsMost && is.size <= RecordsMost {
 		r.dropLarge(context.Background(), c.key, c.was.version)
 	}
 	c.done <- nil
@@ -167,6 +185,9 @@ func seenNow(hash uint64, current *durable.Record) seen {
 	s := seen{hash: hash, revision: current.Revision}
 	if h, err := parse(current.Value); err == nil {
 		s.version, s.size = h.Version, h.Size
+		if h.Size > RecordsMost {
+			s.upload = string(current.Value[h.length():])
+		}
 	} else if current.Revision != 0 {
 		s.size = withHead + 1 // perhaps; it is damaged, and may go
 	}

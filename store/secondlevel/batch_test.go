@@ -38,7 +38,7 @@ func TestWritesThatWaitGoTogether(t *testing.T) {
 	require.NoError(t, memory.Open(t.Context()))
 	defer func() { require.NoError(t, memory.Close(context.Background())) }()
 	store := &slow{Store: memory, gate: make(chan struct{})}
-	l, other := NewRecords(store, nil), NewRecords(memory, nil)
+	l, other := newRecords(store, nil), newRecords(memory, nil)
 	for i := range 20 { // this node does not know of these
 		put(t, other, key(fmt.Sprint(i)), 5, "former")
 	}
@@ -57,11 +57,10 @@ func TestWritesThatWaitGoTogether(t *testing.T) {
 		write(i, 9, 1000*(i%20))
 		write(i, 8, 10)
 	}
-	r, _ := l.(*records)
 	require.Eventually(t, func() bool {
-		r.batcher.mu.Lock()
-		defer r.batcher.mu.Unlock()
-		return len(r.batcher.waiting)+int(store.taken.Load()) == 600
+		l.batcher.mu.Lock()
+		defer l.batcher.mu.Unlock()
+		return len(l.batcher.waiting)+int(store.taken.Load()) == 600
 	}, 10*time.Second, time.Millisecond)
 	given, over := context.WithCancel(t.Context())
 	over()

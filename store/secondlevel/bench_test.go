@@ -21,10 +21,10 @@ func BenchmarkPut(b *testing.B) {
 		g := durable.New(durable.Options{Dir: b.TempDir(), Node: "n1", Bootstrap: true})
 		require.NoError(b, g.Open(context.Background()))
 		defer func() { require.NoError(b, g.Close(context.Background())) }()
-		writers(b, NewRecords(g, nil))
+		writers(b, newRecords(g, nil))
 	})
 	b.Run("directory", func(b *testing.B) {
-		l, err := NewDirectory(b.TempDir())
+		l, err := directoryLevel(b.TempDir())
 		require.NoError(b, err)
 		writers(b, l)
 	})

@@ -1,12 +1,12 @@
 package secondlevel
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"net"
 	"net/http"
 	"slices"
@@ -19,33 +19,79 @@ import (
 	"yr/pkg/yr"
 )
 
-// bucket is a shelf in an S3-compatible store: an object for each version, named
-// datasystem/<slot>/<name>/<version>.
+// bucket is the storage in an S3-compatible store, and with an area a shelf there: an object for each
+// version, named <area>/<slot>/<name>/<version>.
 type bucket struct {
-	core minio.Core
-	name string
+	core      minio.Core
+	transport *http.Transport
+	name      string
+	area      string // with its slash
 }
 
-const bucketPrefix = "datasystem/"
+// bucketTries is how often a request is made. The library's ten take longer than clients wait.
+const bucketTries = 4
 
-// NewBucket returns the Level of a bucket; without keys, requests are not signed.
-// transport may be nil. It makes no request: a store that is away fails the first call
-// that needs it.
-func NewBucket(o config.Bucket, transport http.RoundTripper) (Level, error) {
+// newBucket makes no request. Without keys, requests are not signed.
+func newBucket(o config.Bucket) (*bucket, error) {
 	op := "open the second level at " + o.Endpoint
 	if o.Name == "" {
 		return nil, yr.E(op, yr.ParamInvalid, "no bucket is named; set ds_worker.args.obs_bucket")
 	}
+	transport, err := minio.DefaultTransport(o.HTTPS)
+	if err != nil {
+		return nil, yr.Wrap(op, yr.ParamInvalid, err)
+	}
 	signer := credentials.NewStaticV4(o.AccessKey, o.SecretKey, "")
-	client, err := minio.New(o.Endpoint, &minio.Options{Creds: signer, Secure: o.HTTPS, Transport: transport})
+	client, err := minio.New(o.Endpoint, &minio.Options{Creds: signer, Secure: o.HTTPS, Transport: transport, MaxRetries: bucketTries})
 	if err != nil {
 		return nil, yr.E(op, yr.ParamInvalid, "%v; ds_worker.args.obs_endpoint is HOST or HOST:PORT", err)
 	}
-	return newVersions(&bucket{core: minio.Core{Client: client}, name: o.Name}, math.MaxInt64), nil
+	return &bucket{core: minio.Core{Client: client}, transport: transport, name: o.Name}, nil
+}
+
+func (b *bucket) String() string {
+	return fmt.Sprintf("bucket %s at %s", b.name, b.core.EndpointURL().Host)
+}
+
+func (b *bucket) shelf(area string) shelf {
+	within := *b
+	within.area = area + "/"
+	return &within
+}
+
+func (b *bucket) readOwner(ctx context.Context, area string) ([]byte, error) {
+	body, _, _, err := b.core.GetObject(ctx, b.name, area+"/"+ownerFile, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, b.failed(err)
+	}
+	defer body.Close()
+	return io.ReadAll(io.LimitReader(body, ahead))
+}
+
+func (b *bucket) writeOwner(ctx context.Context, area string, text []byte, first bool) error {
+	var opt minio.PutObjectOptions
+	if first {
+		opt.SetMatchETagExcept("*")
+	}
+	_, err := b.core.Client.PutObject(ctx, b.name, area+"/"+ownerFile, bytes.NewReader(text), int64(len(text)), opt)
+	if first {
+		switch minio.ToErrorResponse(err).StatusCode {
+		case http.StatusPreconditionFailed, http.StatusConflict:
+			return fs.ErrExist
+		case http.StatusNotImplemented, http.StatusBadRequest: // not every store has conditional writes
+			return b.writeOwner(ctx, area, text, false)
+		}
+	}
+	return b.failed(err)
+}
+
+// draft makes none: an object cannot be renamed.
+func (b *bucket) draft(context.Context, yr.Slot, string, *io.SectionReader) (*draft, error) {
+	return nil, nil //nolint:nilnil // as shelf says
 }
 
 func (b *bucket) prefix(slot yr.Slot, name string) string {
-	return bucketPrefix + slotName(slot) + "/" + name + "/"
+	return b.area + slotName(slot) + "/" + name + "/"
 }
 
 func (b *bucket) write(ctx context.Context, slot yr.Slot, name string, version uint64, from *io.SectionReader) error {
@@ -106,7 +152,7 @@ func (o *object) ReadAt(p []byte, at int64) (int, error) {
 }
 
 func (b *bucket) list(ctx context.Context, slot yr.Slot, name string) (found []uint64, err error) {
-	err = b.each(ctx, b.prefix(slot, name), func(_, _ string, version uint64) bool {
+	err = b.each(ctx, b.prefix(slot, name), "", func(_, _ string, version uint64) bool {
 		found = append(found, version)
 		return true
 	})
@@ -117,11 +163,11 @@ func (b *bucket) all(ctx context.Context, first, last yr.Slot, f func(slot yr.Sl
 	var at yr.Slot
 	var of string
 	var found []uint64
-	prefix := bucketPrefix
+	prefix := b.area
 	if first == last {
 		prefix += slotName(first) + "/"
 	}
-	err := b.each(ctx, prefix, func(slot, name string, version uint64) bool {
+	err := b.each(ctx, prefix, b.area+slotName(first), func(slot, name string, version uint64) bool {
 		now, ok := parseSlot(slot)
 		if (name != of || now != at) && len(found) > 0 {
 			f(at, of, slices.Clone(found))
@@ -138,16 +184,16 @@ func (b *bucket) all(ctx context.Context, first, last yr.Slot, f func(slot yr.Sl
 	return err
 }
 
-// each calls f for all versions under a prefix, in the order of slots, names and
+// each calls f for all versions under a prefix and after a path, in the order of slots, names and
 // versions, until it returns false.
-func (b *bucket) each(ctx context.Context, prefix string, f func(slot, name string, version uint64) bool) error {
+func (b *bucket) each(ctx context.Context, prefix, after string, f func(slot, name string, version uint64) bool) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, StartAfter: after, Recursive: true}) {
 		if o.Err != nil {
 			return b.failed(o.Err)
 		}
-		parts := strings.Split(strings.TrimPrefix(o.Key, bucketPrefix), "/")
+		parts := strings.Split(strings.TrimPrefix(o.Key, b.area), "/")
 		if version, ok := parseVersion(parts[len(parts)-1]); ok && len(parts) == 3 && !f(parts[0], parts[1], version) {
 			return nil
 		}
@@ -170,7 +216,7 @@ func (b *bucket) failed(err error) error {
 		return nil
 	}
 	answer := minio.ToErrorResponse(err)
-	op := fmt.Sprintf("bucket %s at %s", b.name, b.core.EndpointURL().Host)
+	op := b.String()
 	var network net.Error
 	switch {
 	case answer.Code == minio.NoSuchKey:

@@ -15,10 +15,13 @@ func bucketOptions(server *s3) config.Bucket {
 	return config.Bucket{Endpoint: server.URL, Name: "bucket", AccessKey: s3Key, SecretKey: "secret"}
 }
 
-func transport(t testing.TB) http.RoundTripper {
-	transport := &http.Transport{}
-	t.Cleanup(transport.CloseIdleConnections)
-	return transport
+func bucketLevel(t testing.TB, o config.Bucket) (Level, error) {
+	b, err := newBucket(o)
+	if err != nil {
+		return nil, err
+	}
+	t.Cleanup(b.transport.CloseIdleConnections)
+	return newVersions(b.shelf(firstArea)), nil
 }
 
 func TestABucketThatRefuses(t *testing.T) {
@@ -41,7 +44,7 @@ func TestABucketThatRefuses(t *testing.T) {
 				row.change(&o)
 			}
 			server.refuse = func(*http.Request) int { return row.refuse }
-			l, err := NewBucket(o, transport(t))
+			l, err := bucketLevel(t, o)
 			require.NoError(t, err)
 			err = l.Put(t.Context(), key("k"), Meta{Version: 1, Size: 1}, strings.NewReader("v"))
 			require.Equal(t, row.want, yr.CodeOf(err), "%v", err)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -33,22 +32,6 @@ type directory struct {
 // longer than any write, and than clocks of nodes differ.
 const staleAfter = time.Hour
 
-// NewDirectory returns the Level of a directory that all nodes share. What it keeps
-// lies under "datasystem" in path, which has to be there: a share that is not
-// mounted must not be mistaken for an empty one.
-func NewDirectory(path string) (Level, error) {
-	op := "open the second level in " + path
-	d := &directory{path: filepath.Join(path, "datasystem")}
-	err := os.Mkdir(d.path, 0o700)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, yr.E(op, yr.ParamInvalid, "there is no such directory; mount it on every node, or name another one in ds_worker.args.sfs_path")
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return nil, failed(context.Background(), op, err)
-	}
-	return newVersions(d, math.MaxInt64), nil
-}
-
 func (d *directory) slot(slot yr.Slot) string { return filepath.Join(d.path, slotName(slot)) }
 
 func (d *directory) name(slot yr.Slot, name string) string { return filepath.Join(d.slot(slot), name) }
@@ -58,28 +41,60 @@ func (d *directory) file(slot yr.Slot, name string, version uint64) string {
 }
 
 func (d *directory) write(ctx context.Context, slot yr.Slot, name string, version uint64, from *io.SectionReader) error {
-	f, err := d.create(slot, name)
+	written, err := d.draft(ctx, slot, name, from)
 	if err != nil {
 		return err
 	}
-	err = copyAll(ctx, f, from)
+	return written.publish(version, nil)
+}
+
+// draft is a file that is synced and has no version's name yet.
+type draft struct{ path string }
+
+func (d *directory) draft(ctx context.Context, slot yr.Slot, name string, from *io.SectionReader) (*draft, error) {
+	f, err := d.create(slot, name)
+	if err != nil {
+		return nil, err
+	}
+	written := &draft{f.Name()}
+	if err := syncClose(f, copyAll(ctx, f, from)); err != nil {
+		written.Discard()
+		return nil, err
+	}
+	return written, nil
+}
+
+// publish makes the draft a version. head, unless it is nil, replaces one of the same length.
+func (d *draft) publish(version uint64, head []byte) (err error) {
+	if head != nil {
+		var f *os.File
+		if f, err = os.OpenFile(d.path, os.O_WRONLY, 0); err == nil {
+			_, err = f.Write(head)
+			err = syncClose(f, err)
+		}
+	}
+	dir := filepath.Dir(d.path)
+	if err == nil {
+		err = os.Rename(d.path, filepath.Join(dir, versionName(version)))
+	}
+	if err != nil {
+		d.Discard()
+		return err
+	}
+	if err := syncDir(dir); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(dir)) // costs nothing unless the name is new
+}
+
+func (d *draft) Discard() { _ = os.Remove(d.path) }
+
+// syncClose closes a file, which is synced first unless writing it has failed.
+func syncClose(f *os.File, err error) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if closing := f.Close(); err == nil {
-		err = closing
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), d.file(slot, name, version))
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return err
-	}
-	if err := syncDir(d.name(slot, name)); err != nil {
-		return err
-	}
-	return syncDir(d.slot(slot)) // costs nothing unless the name is new
+	return errors.Join(err, f.Close())
 }
 
 // create makes the file to write to, and the directories that it needs.
@@ -187,6 +202,12 @@ func (d *directory) remove(_ context.Context, slot yr.Slot, name string, version
 }
 
 func (d *directory) all(ctx context.Context, first, last yr.Slot, f func(slot yr.Slot, name string, versions []uint64)) error {
+	if first == last {
+		if _, err := os.Stat(d.path); err != nil {
+			return err
+		}
+		return d.names(ctx, first, f)
+	}
 	slots, err := os.ReadDir(d.path)
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ import (
 // A node may have died at any step of a write or a deletion.
 func TestWhatCrashesLeaveInADirectoryGoes(t *testing.T) {
 	dir := t.TempDir()
-	l, err := NewDirectory(dir)
+	l, err := directoryLevel(dir)
 	require.NoError(t, err)
 	k := Key{5, "k"}
 	put(t, l, k, 2, "value")
@@ -36,7 +36,7 @@ func TestWhatCrashesLeaveInADirectoryGoes(t *testing.T) {
 	leave("k/.0123", 2*staleAfter)               // torn
 	leave("k/.4567", time.Minute)                // perhaps somebody is writing it
 	require.NoError(t, os.Mkdir(of("j"), 0o700)) // made for a file that never came
-	l, err = NewDirectory(dir)
+	l, err = directoryLevel(dir)
 	require.NoError(t, err)
 	all, err := found(t, l, 5)
 	require.NoError(t, err)
@@ -57,7 +57,7 @@ func TestAFullDirectorySaysSoAndKeepsWhatItHas(t *testing.T) {
 	}
 	require.NoError(t, err)
 	defer func() { require.NoError(t, disk.Unmount()) }()
-	l, err := NewDirectory(dir)
+	l, err := directoryLevel(dir)
 	require.NoError(t, err)
 	put(t, l, key("k"), 1, "value")
 	require.NoError(t, disk.Fill())
@@ -77,7 +77,7 @@ func TestAWriteThatCannotBeSyncedFails(t *testing.T) {
 	if _, err := exec.LookPath("strace"); err != nil {
 		t.Skip(err)
 	}
-	l, err := NewDirectory(t.TempDir())
+	l, err := directoryLevel(t.TempDir())
 	require.NoError(t, err)
 	put(t, l, key("k"), 1, "value")
 	stop, err := fault.FailSync(os.Getpid())

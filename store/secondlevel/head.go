@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"yr/pkg/yr"
 )
@@ -18,7 +19,7 @@ import (
 //	16  u64  version
 //	24  i64  expiry
 //	32  u64  size of the value
-//	40  u8   mode, u8 consistency, u8 flags, u8 0
+//	40  u8   mode, u8 consistency, u8 flags, u8 1 if the owner of an area wrote it
 //	44  u32  length of the name
 //	48       name, extra
 const (
@@ -32,12 +33,22 @@ type head struct {
 	Meta
 	name string
 	sum  uint32 // of the value
+	// owned is false in what was written before there were areas.
+	owned bool
 }
 
 // ErrDamaged is in errors of what is kept and is not what was written.
 var ErrDamaged = errors.New("it is damaged: its checksum does not match")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checksum takes a large value in steps: the garbage collector, and with it the whole daemon, waits for each.
+func checksum(b []byte) (sum uint32) {
+	for step := range slices.Chunk(b, 1<<20) {
+		sum = crc32.Update(sum, castagnoli, step)
+	}
+	return sum
+}
 
 func (h *head) length() uint64 { return headSize + uint64(len(h.name)) + uint64(len(h.Extra)) }
 
@@ -52,6 +63,9 @@ func (h *head) append(b []byte) []byte {
 	b = le.AppendUint64(b, uint64(h.Expires)) //nolint:gosec // and back
 	b = le.AppendUint64(b, h.Size)
 	b = append(b, h.Mode, h.Consistency, h.Flags, 0)
+	if h.owned {
+		b[len(b)-1] = 1
+	}
 	b = le.AppendUint32(b, uint32(len(h.name))) //nolint:gosec // as above
 	b = append(b, h.name...)
 	b = append(b, h.Extra...)
@@ -87,7 +101,7 @@ func parse(b []byte) (h head, err error) {
 	h.sum = le.Uint32(b[12:])
 	h.Version, h.Expires = le.Uint64(b[16:]), int64(le.Uint64(b[24:])) //nolint:gosec // as written
 	h.Size = le.Uint64(b[32:])
-	h.Mode, h.Consistency, h.Flags = b[40], b[41], b[42]
+	h.Mode, h.Consistency, h.Flags, h.owned = b[40], b[41], b[42], b[43] == 1
 	h.name, h.Extra = string(b[headSize:headSize+name]), b[headSize+name:]
 	return h, nil
 }
@@ -131,7 +145,7 @@ func readValue(h *head, rest []byte, r io.Reader, room func(uint64) ([]byte, err
 	if _, err := io.ReadFull(r, b[copy(b, rest):]); err != nil {
 		return noEnd(err)
 	}
-	if crc32.Checksum(b, castagnoli) != h.sum {
+	if checksum(b) != h.sum {
 		return ErrDamaged
 	}
 	return nil
@@ -147,7 +161,7 @@ func noEnd(err error) error {
 
 // seal makes the head of a value, for which it reads it once.
 func seal(k Key, m Meta, value io.ReaderAt) (*head, error) {
-	h := &head{Meta: m, name: k.Name}
+	h := &head{Meta: m, name: k.Name, owned: true}
 	r := io.NewSectionReader(value, 0, int64(m.Size)) //nolint:gosec // a size of memory
 	sum := crc32.New(castagnoli)
 	n, err := io.CopyBuffer(sum, r, make([]byte, min(m.Size+1, 256<<10)))
@@ -165,6 +179,11 @@ func seal(k Key, m Meta, value io.ReaderAt) (*head, error) {
 type sealed struct {
 	head  []byte
 	value io.ReaderAt
+}
+
+// before returns the head with a value behind it.
+func (h *head) before(value io.ReaderAt) *io.SectionReader {
+	return io.NewSectionReader(&sealed{head: h.append(nil), value: value}, 0, int64(h.length()+h.Size)) //nolint:gosec // a size of memory
 }
 
 // ReadAt makes them readable as one.

@@ -27,9 +27,13 @@ type Level interface {
 	// Earlier versions are removed; if there is a later one, that stays and Put succeeds.
 	Put(ctx context.Context, k Key, m Meta, value io.ReaderAt) error
 
+	// Stage does the slow part of Put for a value over RecordsMost that has no version yet, and will have no Extra.
+	// The key stays as it is. A bucket cannot do that, and returns nil.
+	Stage(ctx context.Context, k Key, size uint64, value io.ReaderAt) (Staged, error)
+
 	// Get reads that version, or a later one if it is gone; 0: the latest. room is
-	// called at most once, for where the value is to lie; it is whole and undamaged when Get
-	// returns without an error.
+	// called for where the value is to lie, and again if the value is replaced meanwhile. It is
+	// whole and undamaged in the last room when Get returns without an error.
 	Get(ctx context.Context, k Key, version uint64, room func(size uint64) ([]byte, error)) (Meta, error)
 
 	// Expire changes when a version expires. Nothing here goes by itself: whoever
@@ -44,11 +48,15 @@ type Level interface {
 	// are left out and are the error at the end; an error of f ends it.
 	Load(ctx context.Context, first, last yr.Slot, f func(k Key, m Meta) error) error
 
-	// Most is the size of the largest value that it takes.
-	Most() uint64
-
 	// Close ends what goes on in the background.
 	Close(ctx context.Context) error
+}
+
+// Staged is a value that is on disk and not yet its key's. One of its methods is called, once.
+type Staged interface {
+	// Commit does the rest of Put.
+	Commit(ctx context.Context, m Meta) error
+	Discard()
 }
 
 // Key is the full name of a key, its tenant included, and the slot that it hashes to.

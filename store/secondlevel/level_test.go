@@ -37,7 +37,7 @@ var places = map[string]func(t testing.TB) place{
 	"records and directory": func(t testing.TB) place {
 		dir := t.TempDir()
 		return recordsPlace(t, func() Level {
-			l, err := NewDirectory(dir)
+			l, err := directoryLevel(dir)
 			require.NoError(t, err)
 			return l
 		})
@@ -46,7 +46,7 @@ var places = map[string]func(t testing.TB) place{
 		dir := t.TempDir()
 		return place{
 			open: func(t testing.TB) Level {
-				l, err := NewDirectory(dir)
+				l, err := directoryLevel(dir)
 				require.NoError(t, err)
 				return l
 			},
@@ -83,7 +83,7 @@ func recordsPlace(t testing.TB, large func() Level) place {
 	require.NoError(t, store.Open(context.Background()))
 	t.Cleanup(func() { require.NoError(t, store.Close(context.Background())) })
 	return place{
-		open: func(testing.TB) Level { return NewRecords(store, large()) },
+		open: func(testing.TB) Level { return newRecords(store, large()) },
 		flip: func(t testing.TB, k Key) {
 			path := headsPrefix + k.path()
 			r, ok, err := store.Get(t.Context(), path)
@@ -96,8 +96,12 @@ func recordsPlace(t testing.TB, large func() Level) place {
 	}
 }
 
+func directoryLevel(dir string) (Level, error) {
+	return newVersions(share(dir).shelf(firstArea)), os.MkdirAll(filepath.Join(dir, firstArea), 0o700)
+}
+
 func openBucket(t testing.TB, server *s3) Level {
-	l, err := NewBucket(bucketOptions(server), transport(t))
+	l, err := bucketLevel(t, bucketOptions(server))
 	require.NoError(t, err)
 	return l
 }
@@ -162,9 +166,6 @@ func TestWhatIsWrittenIsThereForEveryNode(t *testing.T) {
 	everywhere(t, func(t *testing.T, p place, l Level) {
 		lacks(t, l, key("k"), 0)
 		for i, size := range []int{0, 1, withHead, withHead + 1, 100_000, RecordsMost, RecordsMost + 1, 3 << 20} {
-			if uint64(size) > l.Most() { //nolint:gosec // small
-				continue
-			}
 			k := Key{yr.Slot(i % 2), fmt.Sprintf("tenant$%d/%s", i, strings.Repeat("x", i*200))}
 			value := strings.Repeat("0123456789", size/10+1)[:size]
 			want := Meta{Version: uint64(i) + 1, Expires: -5, Mode: 1, Consistency: 1, Flags: 7, Size: uint64(size), Extra: bytes.Repeat([]byte("e"), i*2000)} //nolint:gosec // small

@@ -1,25 +1,222 @@
 package secondlevel
 
 import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
 	"yr/pkg/config"
 	"yr/pkg/durable"
+	"yr/pkg/yr"
 )
 
-// New returns the Level that was configured; nil if there is to be none. records are
-// the cluster's; nil: it has none, and a directory or bucket takes small values too.
-func New(o config.SecondLevel, records durable.Store) (Level, error) {
-	var outside Level
-	var err error
+// clusterKey is the record with the random ID under which a cluster owns its area.
+const clusterKey = "keys/cluster"
+
+// Options say which second level a node has.
+type Options struct {
+	Config  config.SecondLevel
+	Records durable.Store // nil: the cluster has none, and a directory or bucket takes small values too
+
+	ID      string // of a cluster without Records
+	Veteran bool   // the node has run before
+	Tidies  bool   // this node removes what crashes leave in the records; some node must
+	// Resumed says that programs already depend on the node, so Open does not wait for the storage.
+	Resumed bool
+	Warn    func(format string, args ...any)
+}
+
+// Configured is the Level of a node. It knows how well it works.
+type Configured struct {
+	Level
+	opt     Options
+	records *records // nil: every value is in the directory or bucket
+	tenancy tenancy  // without a storage, every value is in the records
+	area    string   // empty until it is claimed; Open's, then the watcher's
+	gate    gate
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	mu                  sync.Mutex
+	lastLook, lastWrite error
+}
+
+// New returns the closed Level that was configured; nil if there is to be none.
+func New(o Options) (c *Configured, err error) {
+	c = &Configured{opt: o, tenancy: tenancy{veteran: o.Veteran, period: lookEvery, warn: o.Warn}, stop: func() {}}
 	switch {
-	case o.Off:
+	case o.Config.Off, o.Config.Dir == "" && o.Config.Bucket.Endpoint == "" && o.Records == nil:
 		return nil, nil //nolint:nilnil // no level is no error
-	case o.Dir != "":
-		outside, err = NewDirectory(o.Dir)
-	case o.Bucket.Endpoint != "":
-		outside, err = NewBucket(o.Bucket, nil)
+	case o.Config.Dir != "":
+		c.tenancy.storage = share(o.Config.Dir)
+	case o.Config.Bucket.Endpoint != "":
+		if c.tenancy.storage, err = newBucket(o.Config.Bucket); err != nil {
+			return nil, err
+		}
 	}
-	if err != nil || o.All || records == nil {
-		return outside, err
+	if c.tenancy.storage != nil {
+		c.Level = newVersions(&c.gate)
 	}
-	return NewRecords(records, outside), nil
+	if o.Records != nil && !o.Config.All {
+		c.records = newRecords(o.Records, c.Level)
+		c.Level = c.records
+	}
+	return c, nil
+}
+
+// Open claims the cluster's area of a directory or bucket, and fails if that cannot be used.
+func (c *Configured) Open(ctx context.Context) error {
+	life, stop := context.WithCancel(context.Background())
+	c.stop = stop
+	if c.records != nil && c.opt.Tidies {
+		c.running.Go(func() {
+			for again := true; again; again = pause(life, tidyEvery) {
+				_ = c.records.tidy(life) // or the next time
+			}
+		})
+	}
+	if c.tenancy.storage == nil {
+		return nil
+	}
+	if c.opt.Resumed {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Second)
+		defer cancel()
+	}
+	if err := c.look(ctx); err != nil && !c.opt.Resumed {
+		return err
+	}
+	c.running.Go(func() {
+		for pause(life, c.tenancy.period) {
+			_ = c.look(life) // View tells
+		}
+	})
+	return nil
+}
+
+// Close implements Level.
+func (c *Configured) Close(ctx context.Context) error {
+	c.stop()
+	c.running.Wait()
+	err := c.Level.Close(ctx)
+	if b, ok := c.tenancy.storage.(*bucket); ok {
+		b.transport.CloseIdleConnections()
+	}
+	return err
+}
+
+// look claims the area, or defends it.
+func (c *Configured) look(ctx context.Context) (err error) {
+	if c.area == "" {
+		err = c.claim(ctx)
+	} else {
+		err = c.tenancy.defend(ctx, c.area)
+	}
+	err = failed(ctx, "the second level of keys", err)
+	switch _, closed := c.gate.pass(); {
+	case c.area == "", errors.Is(err, yr.KeyExists):
+		c.gate.set(nil, yr.E("storage", yr.DiskFailed, "%v", err))
+	case err == nil && closed != nil:
+		c.gate.set(c.tenancy.shelf(c.area), nil)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastLook = err
+	return err
+}
+
+func (c *Configured) claim(ctx context.Context) error {
+	t := &c.tenancy
+	id, err := c.identify(ctx)
+	if err != nil {
+		return err
+	}
+	name, other := cmp.Or(c.opt.Config.Cluster, "default"), id
+	if c.records != nil { // without the heads in these records the values are of no use, so nobody succeeds this cluster
+		name, other = other, name
+	}
+	t.self, t.areas = owner{ID: id, Name: name}, []string{firstArea, firstArea + "-" + fold(name), firstArea + "-" + fold(other)}
+	area, err := t.claim(ctx)
+	if err == nil {
+		c.area = area
+		c.gate.set(t.shelf(area), nil)
+	}
+	return err
+}
+
+// identify returns the cluster's ID, which the first node that asks makes up.
+func (c *Configured) identify(ctx context.Context) (string, error) {
+	store := c.opt.Records
+	if store == nil {
+		return c.opt.ID, nil
+	}
+	ctx, stop := context.WithTimeout(ctx, chunkPatience)
+	defer stop()
+	if c.records != nil { // they know better than this node, which may be new or restored
+		heads, err := store.Range(ctx, headsPrefix, durable.PrefixEnd(headsPrefix), 1)
+		if err != nil {
+			return "", err
+		}
+		c.tenancy.veteran = len(heads.Records) > 0
+	}
+	for {
+		if id, ok, err := store.Get(ctx, clusterKey); ok || err != nil {
+			return string(id.Value), err
+		}
+		if _, _, err := durable.CompareAndSet(ctx, store, clusterKey, 0, []byte(rand.Text())); err != nil {
+			return "", err
+		}
+	}
+}
+
+// Put implements Level.
+func (c *Configured) Put(ctx context.Context, k Key, m Meta, value io.ReaderAt) error {
+	return c.wrote(ctx, c.Level.Put(ctx, k, m, value))
+}
+
+// Stage implements Level. Storage that is known to fail is not tried, so that the key keeps its value.
+func (c *Configured) Stage(ctx context.Context, k Key, size uint64, value io.ReaderAt) (Staged, error) {
+	c.mu.Lock()
+	err := c.lastLook
+	c.mu.Unlock()
+	if err != nil {
+		return nil, yr.E("keep "+k.String(), yr.DiskFailed, "%v", err)
+	}
+	staged, err := c.Level.Stage(ctx, k, size, value)
+	return staged, c.wrote(ctx, err)
+}
+
+// wrote notes how a write has ended, unless its writer gave up.
+func (c *Configured) wrote(ctx context.Context, err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ctx.Err() == nil {
+		c.lastWrite = err
+	}
+	return err
+}
+
+// View says where large values go, and what is wrong there. c may be nil.
+func (c *Configured) View() yr.SecondLevelView {
+	if c == nil {
+		return yr.SecondLevelView{Kind: "none"}
+	}
+	v := yr.SecondLevelView{Kind: "records"}
+	switch s := c.tenancy.storage.(type) {
+	case share:
+		v.Kind, v.Place = "directory", string(s)
+	case *bucket:
+		v.Kind, v.Place = "bucket", s.name+" at "+c.opt.Config.Bucket.Endpoint
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := cmp.Or(c.lastLook, c.lastWrite); err != nil {
+		v.Error = err.Error()
+	}
+	return v
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
@@ -25,8 +26,8 @@ import (
 // Both change in one transaction, on the condition that nobody else has changed the
 // first since: so an earlier version never replaces a later one.
 //
-// Values that are too large for records are in another Level, if there is one, and only
-// their heads are here. That level has the bytes before the head tells of them, and until
+// Values that are too large for records are in chunks (chunks.go), and the ID of their upload
+// follows the head. Or they are in another Level, if there is one, and only their heads are here. That level has the bytes before the head tells of them, and until
 // no head does. Bytes of a write that a crash cut short stay there until the key has
 // another large value.
 type records struct {
@@ -36,6 +37,11 @@ type records struct {
 	batcher batcher
 
 	sweep errgroup.Group // removes large values that no head tells of any more
+
+	moving     *semaphore.Weighted // chunks on their way
+	collecting sync.WaitGroup      // removes uploads, until life ends
+	life       context.Context     //nolint:containedctx // ends with Close
+	end        context.CancelFunc
 
 	mu   sync.Mutex
 	seed maphash.Seed
@@ -49,35 +55,32 @@ type seen struct {
 	revision durable.Revision // 0: there is none
 	version  uint64           // the latest that there was
 	size     uint64           // of the value
+	upload   string           // that has the value, if it is in chunks
 }
 
 const (
 	headsPrefix  = "keys/heads/"
 	valuesPrefix = "keys/values/"
 
-	// RecordsMost is the largest value that records take.
+	// RecordsMost is the largest value that lies in one record.
 	RecordsMost = durable.MaxInline
 	// withHead is the size up to which a value lies with its head.
 	withHead = 4 << 10
 )
 
-// NewRecords returns the Level of a cluster's records. Values over RecordsMost go to
-// large, which it closes; nil refuses them. The store is the caller's.
-func NewRecords(store durable.Store, large Level) Level {
-	r := &records{store: store, large: large, seed: maphash.MakeSeed()}
+// newRecords returns the Level of a cluster's records. Values over RecordsMost go to
+// large, which it closes, or into chunks if that is nil. The store is the caller's.
+func newRecords(store durable.Store, large Level) *records {
+	r := &records{store: store, large: large, seed: maphash.MakeSeed(), moving: semaphore.NewWeighted(chunksAtOnce)}
+	r.life, r.end = context.WithCancel(context.Background())
 	r.sweep.SetLimit(sweepers)
 	return r
 }
 
-func (r *records) Most() uint64 {
-	if r.large != nil {
-		return r.large.Most()
-	}
-	return RecordsMost
-}
-
 func (r *records) Close(ctx context.Context) error {
+	r.end()
 	r.batcher.running.Wait()
+	r.collecting.Wait()
 	err := r.sweep.Wait()
 	if r.large != nil {
 		err = errors.Join(err, r.large.Close(ctx))
@@ -93,8 +96,11 @@ func (r *records) Put(ctx context.Context, k Key, m Meta, value io.ReaderAt) err
 	case m.Size > RecordsMost && r.large != nil:
 		return r.putLarge(ctx, k, m, value)
 	case m.Size > RecordsMost:
-		return yr.E(op, yr.ParamInvalid, "it has %d bytes, records take values of up to %d; "+
-			"for larger ones configure ds_worker.args.sfs_path or obs_endpoint", m.Size, RecordsMost)
+		staged, err := r.writeChunks(ctx, k, m.Size, value)
+		if err != nil {
+			return err
+		}
+		return staged.Commit(ctx, m)
 	}
 	b := make([]byte, m.Size)
 	if n, err := value.ReadAt(b, 0); n < len(b) {
@@ -118,12 +124,43 @@ func (r *records) putLarge(ctx context.Context, k Key, m Meta, value io.ReaderAt
 		return err
 	}
 	h := head{Meta: m, name: k.Name}
-	return failed(ctx, "keep "+k.String(), r.change(ctx, k, h.length(), func(latest uint64) []durable.Write {
-		if latest > m.Version {
+	return r.putHead(ctx, k, m.Version, h.append(nil))
+}
+
+// putHead writes the record of a value whose bytes are elsewhere, unless there is a later version.
+func (r *records) putHead(ctx context.Context, k Key, version uint64, record []byte, guards ...durable.Condition) error {
+	return failed(ctx, "keep "+k.String(), r.change(ctx, k, uint64(len(record)), func(latest uint64) []durable.Write {
+		if latest > version {
 			return nil
 		}
-		return []durable.Write{{Value: h.append(nil)}}
-	}))
+		return []durable.Write{{Value: record}}
+	}, guards...))
+}
+
+func (r *records) Stage(ctx context.Context, k Key, size uint64, value io.ReaderAt) (Staged, error) {
+	if r.large == nil {
+		return r.writeChunks(ctx, k, size, value)
+	}
+	staged, err := r.large.Stage(ctx, k, size, value)
+	if staged == nil {
+		return nil, err
+	}
+	return stagedLarge{staged, r, k}, nil
+}
+
+// stagedLarge is a value that is staged in the level for large ones.
+type stagedLarge struct {
+	Staged
+	r   *records
+	key Key
+}
+
+func (s stagedLarge) Commit(ctx context.Context, m Meta) error {
+	if err := s.Staged.Commit(ctx, m); err != nil {
+		return err
+	}
+	h := head{Meta: m, name: s.key.Name}
+	return s.r.putHead(ctx, s.key, m.Version, h.append(nil))
 }
 
 // apart reports whether the value has a record of its own.
@@ -147,8 +184,7 @@ func (s seen) after(w *durable.Write, revision durable.Revision) seen {
 	if w.Delete {
 		return seen{hash: s.hash, version: s.version}
 	}
-	h, _ := parse(w.Value)
-	return seen{hash: s.hash, revision: revision, version: h.Version, size: h.Size}
+	return seenNow(s.hash, &durable.Record{Revision: revision, Value: w.Value})
 }
 
 func (r *records) recall(path string) seen {
@@ -176,6 +212,16 @@ func (r *records) Get(ctx context.Context, k Key, version uint64, room func(uint
 		}
 		if err != nil {
 			return Meta{}, failed(ctx, op, err)
+		}
+		if h.Size > RecordsMost && len(rest) > 0 {
+			if revision == last {
+				return Meta{}, failed(ctx, op, ErrDamaged)
+			}
+			if err := r.readChunks(ctx, &h, string(rest), room); !errors.Is(err, fs.ErrNotExist) {
+				return h.Meta, failed(ctx, op, err)
+			}
+			last = revision // it may have been replaced meanwhile
+			continue
 		}
 		if h.Size > RecordsMost {
 			m, err := r.getLarge(ctx, k, &h, room)

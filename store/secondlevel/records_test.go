@@ -7,22 +7,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"yr/pkg/yr"
 )
-
-func TestRecordsRefuseWhatIsTooLarge(t *testing.T) {
-	l := places["records"](t).open(t)
-	err := l.Put(t.Context(), key("k"), Meta{Version: 1, Size: RecordsMost + 1}, strings.NewReader(""))
-	require.Equal(t, yr.ParamInvalid, yr.CodeOf(err))
-	require.ErrorContains(t, err, "sfs_path")
-}
 
 // Whether a value is small or large may change with each version.
 func TestLargeValuesComeAndGo(t *testing.T) {
 	dir := t.TempDir()
 	p := recordsPlace(t, func() Level {
-		l, err := NewDirectory(dir)
+		l, err := directoryLevel(dir)
 		require.NoError(t, err)
 		return l
 	})

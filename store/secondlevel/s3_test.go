@@ -62,7 +62,7 @@ func (s *s3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case query.Has("location"):
 		fmt.Fprint(w, `<LocationConstraint xmlns="http://s3.amazonaws.com/doc/2006-03-01/"></LocationConstraint>`)
 	case key == "":
-		s.list(w, query.Get("prefix"), query.Get("continuation-token"))
+		s.list(w, query.Get("prefix"), max(query.Get("continuation-token"), query.Get("start-after")))
 	case query.Has("uploads"), query.Has("uploadId"):
 		s.multipart(w, r, key, body)
 	case r.Method == http.MethodPut:

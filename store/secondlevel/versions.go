@@ -20,13 +20,12 @@ import (
 // Since nothing is ever changed, nobody needs a lock, on whatever node.
 type versions struct {
 	shelf
-	most uint64
 
 	sweep errgroup.Group // removes what was outlived, behind the back of who wrote
 }
 
-func newVersions(s shelf, most uint64) *versions {
-	v := &versions{shelf: s, most: most}
+func newVersions(s shelf) *versions {
+	v := &versions{shelf: s}
 	v.sweep.SetLimit(sweepers)
 	return v
 }
@@ -36,6 +35,8 @@ func newVersions(s shelf, most uint64) *versions {
 type shelf interface {
 	// write keeps a version, all of it or nothing, durable when it returns.
 	write(ctx context.Context, slot yr.Slot, name string, version uint64, from *io.SectionReader) error
+	// draft writes what is to become a version; nil if the shelf cannot.
+	draft(ctx context.Context, slot yr.Slot, name string, from *io.SectionReader) (*draft, error)
 	// open is for reading about that many bytes, or the whole of it.
 	open(ctx context.Context, slot yr.Slot, name string, version uint64, most int64) (kept, error)
 	// list returns the versions of a name in ascending order.
@@ -61,8 +62,6 @@ const (
 	ahead = 64 << 10      // enough for nearly every head
 )
 
-func (v *versions) Most() uint64 { return v.most }
-
 func (v *versions) Close(context.Context) error { return v.sweep.Wait() }
 
 func (v *versions) Put(ctx context.Context, k Key, m Meta, value io.ReaderAt) error {
@@ -74,21 +73,49 @@ func (v *versions) Put(ctx context.Context, k Key, m Meta, value io.ReaderAt) er
 }
 
 func (v *versions) put(ctx context.Context, k Key, h *head, value io.ReaderAt) error {
-	op, name := "keep "+k.String(), fold(k.Name)
-	body := &sealed{head: h.append(nil), value: value}
-	size := int64(len(body.head)) + int64(h.Size) //nolint:gosec // a size of memory
-	if err := v.write(ctx, k.Slot, name, h.Version, io.NewSectionReader(body, 0, size)); err != nil {
-		return failed(ctx, op, err)
+	return v.written(ctx, k, v.write(ctx, k.Slot, fold(k.Name), h.Version, h.before(value)))
+}
+
+// written follows the write of a version.
+func (v *versions) written(ctx context.Context, k Key, err error) error {
+	if err != nil {
+		return failed(ctx, "keep "+k.String(), err)
 	}
 	v.sweep.Go(func() error {
 		ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), sweeping)
 		defer stop()
+		name := fold(k.Name)
 		if found, err := v.list(ctx, k.Slot, name); err == nil {
 			v.outlived(ctx, k.Slot, name, found)
 		}
 		return nil
 	})
 	return nil
+}
+
+func (v *versions) Stage(ctx context.Context, k Key, size uint64, value io.ReaderAt) (Staged, error) {
+	h, err := seal(k, Meta{Size: size}, value)
+	if err != nil {
+		return nil, err
+	}
+	d, err := v.draft(ctx, k.Slot, fold(k.Name), h.before(value))
+	if d == nil {
+		return nil, failed(ctx, "keep "+k.String(), err)
+	}
+	return &stagedVersion{draft: d, v: v, key: k, head: h}, nil
+}
+
+// stagedVersion is a draft whose head is not filled in.
+type stagedVersion struct {
+	*draft
+	v    *versions
+	key  Key
+	head *head
+}
+
+func (s *stagedVersion) Commit(ctx context.Context, m Meta) error {
+	s.head.Meta = m
+	return s.v.written(ctx, s.key, s.publish(m.Version, s.head.append(nil)))
 }
 
 // outlived removes all versions but the last. Those that stay, because of an error or a

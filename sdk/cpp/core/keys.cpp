@@ -15,6 +15,8 @@ constexpr size_t kFrameBytes = 4 << 20;
 constexpr size_t kPlacedBytes = 16 << 20;
 // An answer may be so much later than its timeout: a node that dies with the question is given up after 5 s.
 constexpr int64_t kGraceMs = 7000;
+// The time that writing through takes at this rate is added to a timeout.
+constexpr int64_t kSlowestBytesPerMs = 10'000;
 
 void CheckKey(yr_bytes key) {
     if (key.size == 0 || key.size > kMaxKey) {
@@ -148,10 +150,17 @@ private:
     size_t viewed_ = 0;
 };
 
-void Exchange(Session &session, Lock &lock, Request &request, int64_t timeout_ms, bool waits_for_others = false) {
+void Exchange(Session &session, Lock &lock, Request &request, int64_t timeout_ms, bool waits_for_others = false,
+              const std::vector<Blob::Ptr> *parts = nullptr) {
     request.Send();
     Time deadline = After(WireMs(timeout_ms) + kGraceMs);
-    if (!(waits_for_others ? WaitGivingWay(session, lock, request, deadline) : request.Wait(lock, deadline))) {
+    size_t seen = 0;
+    while (!(waits_for_others ? WaitGivingWay(session, lock, request, deadline) : request.Wait(lock, deadline))) {
+        if (parts && parts->size() != seen) {  // empty parts of the answer say that large values are on their way
+            seen = parts->size();
+            deadline = After(kGraceMs);
+            continue;
+        }
         throw Error(YR_TIMEOUT,
                     "node " + session.welcome().node +
                         " gave no answer about keys in time, so a write may have happened or not; see `yr status`");
@@ -188,6 +197,12 @@ public:
 
     Value operator[](size_t i) const {
         return i < places_.size() && places_[i].length ? Value::At(places_[i]) : Value::Inline(BytesOf(writes_[i]));
+    }
+
+    int64_t LargeBytes() const {
+        int64_t bytes = 0;
+        for (const Place &place : places_) bytes += place.length;
+        return bytes;
     }
 
     size_t count = 0;
@@ -266,11 +281,14 @@ yr_code Keys::Set(const yr_key_write *writes, size_t count, const yr_key_options
         if (first == 0) std::for_each(writes, writes + count, CheckWrite);
         Session &session = From(session_);
         Staged staged(session, writes + first, count - first);
+        int64_t patience_ms = WireMs(timeout_ms);
+        if (options.write_mode == YR_WRITE_THROUGH && patience_ms > 0)
+            patience_ms += staged.LargeBytes() / kSlowestBytesPerMs;
         Lock lock = session.Enter();
         Request request(session);
-        WriteKeySet(request.Begin(kKeySet, flags_), writes + first, staged.count, options, WireMs(timeout_ms),
+        WriteKeySet(request.Begin(kKeySet, flags_), writes + first, staged.count, options, WireMs(patience_ms),
                     [&](size_t i) { return staged[i]; });
-        Exchange(session, lock, request, timeout_ms);
+        Exchange(session, lock, request, patience_ms);
         ForOutcomes(request.answer, staged.count, [&](const KeyOutcome &outcome, Bytes text) {
             size_t i = first + outcome.index;
             if (outcome.code) outcomes.Failed(i, writes[i].key, outcome.code, text);
@@ -294,7 +312,7 @@ yr_code Keys::Get(const yr_bytes *keys, const yr_range *ranges, size_t count, in
         GetRequest request(session);
         WriteKeyGet(request.Begin(kKeyGet, flags_ | (ranges ? kFlagParts : 0)), keys + first,
                     ranges ? ranges + first : nullptr, end - first, WireMs(left));
-        Exchange(session, lock, request, left, left != 0);
+        Exchange(session, lock, request, left, left != 0, &request.frames);
         for (Blob::Ptr &frame : request.frames) {
             Reader in(frame->bytes());
             KeyHead head = ReadKeyHead(in);

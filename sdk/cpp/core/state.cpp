@@ -13,8 +13,11 @@
 namespace yr::core {
 namespace {
 
-constexpr size_t kPiece = 256 << 10;  // the largest record
-constexpr size_t kPiecesAtOnce = 16;
+constexpr size_t kPiece = 256 << 10;      // the largest record
+constexpr size_t kSmallState = 64 << 20;  // up to here a state has such pieces, which nodes of every version keep
+constexpr size_t kLargePiece = 8 << 20;
+constexpr size_t kBytesAtOnce = 4 << 20;
+constexpr size_t kSlowestRate = 10'000'000;  // bytes a second
 constexpr size_t kHeadSize = 20;
 constexpr uint8_t kHeadVersion = 1;
 constexpr uint8_t kInHead = 255;               // instead of a holder
@@ -37,6 +40,8 @@ uint32_t Checksum(Bytes bytes) {
     return ~crc;
 }
 
+size_t PieceSize(size_t state) { return state <= kSmallState ? kPiece : kLargePiece; }
+
 struct Head {
     uint8_t holder;
     uint16_t pieces;
@@ -57,13 +62,14 @@ public:
             throw Error(YR_INVALID, "the state has " + std::to_string(state.size()) + " bytes, the most is " +
                                         std::to_string(YR_MAX_STATE) + "; keep large data in keys or files");
         }
+        AllowFor(state.size());
         std::optional<Head> old = ReadHead();
         Head head{kInHead, 0, Checksum(state), state.size(), {}};
         if (kHeadSize + state.size() <= kPiece) {
             head.rest = state;
         } else {
             head.holder = old && old->holder == 0;
-            head.pieces = (state.size() + kPiece - 1) / kPiece;
+            head.pieces = (state.size() - 1) / PieceSize(state.size()) + 1;
             head.rest = Hex(RandomBytes(6));
             WritePieces(head, state);
         }
@@ -78,6 +84,7 @@ public:
             std::optional<Head> head = ReadHead();
             if (!head) return {};
             std::string state = head->holder == kInHead ? head->rest : "";
+            AllowFor(head->size);
             for (const std::string &piece : Pieces(*head)) AppendValue(piece, state);
             if (state.size() == head->size && Checksum(state) == head->checksum) return CopiedView(state);
         }
@@ -89,6 +96,10 @@ private:
 
     static void Must(yr_code code) {
         if (code) throw Error(code, yr_error());
+    }
+
+    void AllowFor(size_t bytes) {
+        if (deadline_ != kNever) deadline_ += std::chrono::seconds(bytes / kSlowestRate);
     }
 
     std::string Holder(const Head &head) const { return name_ + "/" + std::to_string(head.holder); }
@@ -105,11 +116,13 @@ private:
         std::vector<yr_bytes> nested;
         for (const std::string &piece : pieces) nested.push_back(Borrow(piece));
         Delete(holder);  // with what a writer left that ended too early
-        Set({{Borrow(holder), Borrow(head.rest), nullptr, nested.data(), nested.size()}}, kUnfinishedSeconds);
+        Set({{Borrow(holder), Borrow(head.rest), nullptr, nested.data(), nested.size()}},
+            kUnfinishedSeconds + state.size() / kSlowestRate);
+        size_t size = PieceSize(state.size());
         std::vector<yr_key_write> batch;
         for (size_t i = 0; i < pieces.size(); i++) {
-            batch.push_back(Write(pieces[i], state.substr(i * kPiece, kPiece)));
-            if (batch.size() == kPiecesAtOnce || i + 1 == pieces.size()) Set(std::exchange(batch, {}), 0);
+            batch.push_back(Write(pieces[i], state.substr(i * size, size)));
+            if (batch.size() * size >= kBytesAtOnce || i + 1 == pieces.size()) Set(std::exchange(batch, {}), 0);
         }
         Set({Write(holder, head.rest)}, kLifeSeconds);
     }

@@ -85,7 +85,7 @@ func (c *Client) setBatch(ctx context.Context, head wire.KeySet, pairs []Pair, s
 		if len(rooms) > 0 {
 			life = rooms[0].Life()
 		}
-		head.Timeout = timeout(ctx)
+		head.Timeout = writeTimeout(ctx, head.Mode, pairs)
 		a, err := c.session.Ask(ctx, life, func(dst []byte, corr uint64) []byte {
 			dst, at := wire.AppendKeySet(slices.Grow(dst, size+pairOverhead), corr, &head)
 			next := 0
@@ -423,4 +423,16 @@ func keyError(code yr.Code, text string) error {
 		e.Msg = code.String()
 	}
 	return e
+}
+
+// writeTimeout is timeout, with a second more for each 10 MB that are written through if ctx has no deadline.
+func writeTimeout(ctx context.Context, mode yr.WriteMode, pairs []Pair) uint32 {
+	if _, bounded := ctx.Deadline(); bounded || mode != yr.WriteThrough {
+		return timeout(ctx)
+	}
+	left := defaultTimeout
+	for i := range pairs {
+		left += time.Duration(len(pairs[i].Value)) * (time.Second / 10_000_000)
+	}
+	return milliseconds(left)
 }

@@ -3,7 +3,7 @@
     id = counter.snapshot(leave_running=True)
     again = Counter.snapstart(id)           # another instance, which begins where that one was
 
-A checkpoint holds the object and its class, 64 MiB at most. Hooks of the class, if it has them, run before and
+A checkpoint holds the object and its class, 64 GiB at most. Hooks of the class, if it has them, run before and
 after: ``__yr_before_snapshot__(self)`` and ``__yr_after_snapstart__(self)``.
 """
 

@@ -28,7 +28,7 @@ _WITHOUT_LIMIT = 24 * 3600
 def save_state(timeout_sec: int = DEFAULT_TIMEOUT) -> None:
     """Save the whole instance whose method calls this, in the place of what it saved before.
 
-    Everything that its attributes hold must be picklable, and have 64 MiB at most. A reference among them keeps
+    Everything that its attributes hold must be picklable, and have 64 GiB at most. A reference among them keeps
     its object only as long as the instance's process lives.
 
     Args:

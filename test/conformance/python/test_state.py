@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from unittest import mock
 
 import pytest
 import yr
@@ -79,13 +80,27 @@ def test_without_saved_state_load_fails():
 
 
 def test_state_beyond_the_limit_is_refused_and_what_was_saved_stays():
-    ledger = Ledger.invoke(1)
-    ledger.save.invoke()
-    ledger.hold.invoke(bytes(65 << 20))
-    with pytest.raises(RuntimeError, match=r"Failed to save state.*1001.*67108864"):
-        yr.get(ledger.save.invoke())
-    ledger.load.invoke()
-    assert yr.get(ledger.add.invoke(0)) == 1
+    @yr.instance
+    class Limited:
+        data = b""
+
+        def save(self, size):
+            self.data = bytes(size)
+            with mock.patch("yr._core.durable.MAX_SIZE", 1000):  # no test has 64 GiB
+                yr.save_state()
+
+        def load(self):
+            yr.load_state()
+
+        def size(self):
+            return len(self.data)
+
+    limited = Limited.invoke()
+    limited.save.invoke(1)
+    with pytest.raises(RuntimeError, match=r"Failed to save state.*1001.*the most is 1000"):
+        yr.get(limited.save.invoke(1000))
+    limited.load.invoke()
+    assert yr.get(limited.size.invoke()) == 1
 
 
 def test_what_cannot_be_pickled_is_named():

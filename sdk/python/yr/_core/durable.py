@@ -7,6 +7,7 @@ head names them; a new value takes the other one of two places for pieces, so th
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
 import zlib
@@ -16,13 +17,14 @@ from typing import Any, Callable
 
 from . import keyframes
 from .keyframes import Answer, Write
-from .keys import NOT_FOUND, TIMEOUT, Keys
+from .keys import NOT_FOUND, SLOWEST_RATE, TIMEOUT, WRITE_THROUGH, Keys
 from .wire import Failure, Place
 
-MAX_SIZE = 64 << 20  # bytes of a value: the records of the cluster hold them all, on every master
-PIECE = 256 << 10  # what the records take
+MAX_SIZE = 64 << 30  # bytes of a value: its pieces are nested in one key
+PIECE = 256 << 10  # what one record takes
+SMALL = 64 << 20  # a value up to this size has such pieces, which nodes of every version keep
+LARGE_PIECE = 8 << 20  # of a larger one
 HIDDEN = 0x80  # header flag: a question about keys of the SDK
-WRITE_THROUGH = 1
 UNFINISHED_TTL = 3600  # seconds after which pieces go whose writer ended before it wrote the head
 
 _HEAD = Struct("<BBHIQI")  # version, place of the pieces, how many, CRC-32 of the value, its size, size of the note
@@ -59,7 +61,7 @@ class Durable(Keys):
             data: bytes-like, :data:`MAX_SIZE` at most.
             note: a few bytes that :meth:`notes` reads without the value.
             ttl: seconds until it ends; 0 is never.
-            timeout: seconds that this may take.
+            timeout: seconds that this may take, and one more for each 10 MB.
 
         Raises:
             Unsaved: it is too large, or the cluster did not take it in time.
@@ -67,30 +69,40 @@ class Durable(Keys):
         data = memoryview(data).cast("B")
         if data.nbytes > MAX_SIZE:
             raise Unsaved(1001, f"it has {data.nbytes} bytes, the most is {MAX_SIZE}; keep large data in keys or files")
-        end = time.monotonic() + timeout
+        end = time.monotonic() + timeout + data.nbytes / SLOWEST_RATE
         crc = zlib.crc32(data)
+        old = self._head(name, end)
         if _HEAD.size + len(note) + data.nbytes <= PIECE:
             head = _HEAD.pack(_VERSION, _INLINE, 0, crc, data.nbytes, len(note))
             self._set(end, [Write(name.encode(), b"".join((head, note, data)))], ttl)
-            return
-        old = self._head(name, end)
-        place = 1 if old is not None and old[1] == 0 else 0
-        holder = f"{name}/{place}".encode()
-        token = os.urandom(6).hex()
-        count = -(-data.nbytes // PIECE)
-        pieces = [b"%b/%b/%d" % (holder, token.encode(), k) for k in range(count)]
-        self._delete(end, [holder])  # what a writer left there that ended too early
-        self._set(end, [Write(holder, token.encode(), pieces)], UNFINISHED_TTL)
-        for k in range(0, count, _AT_ONCE):
-            batch = range(k, min(k + _AT_ONCE, count))
-            self._set(end, [Write(pieces[i], bytes(data[i * PIECE : (i + 1) * PIECE])) for i in batch])
-        self._set(end, [Write(holder, token.encode())], ttl)
-        head = _HEAD.pack(_VERSION, place, count, crc, data.nbytes, len(note))
-        self._set(end, [Write(name.encode(), head + note + token.encode())], ttl)
+        else:
+            place = 1 if old is not None and old[1] == 0 else 0
+            token, count = self._write_pieces(end, f"{name}/{place}".encode(), data, ttl)
+            head = _HEAD.pack(_VERSION, place, count, crc, data.nbytes, len(note))
+            self._set(end, [Write(name.encode(), head + note + token)], ttl)
         if old is not None and old[1] != _INLINE:
-            self._delete(end, [f"{name}/{1 - place}".encode()])
+            self._delete(end, [f"{name}/{old[1]}".encode()])
 
-    def read(self, name: str, timeout: float = 60) -> bytes | None:
+    def _write_pieces(self, end: float, holder: bytes, data: memoryview, ttl: int) -> tuple[bytes, int]:
+        """Write ``data`` to keys that are nested in ``holder``; return the token in their names, and their number."""
+        token = os.urandom(6).hex().encode()
+        size = PIECE if data.nbytes <= SMALL else LARGE_PIECE
+        count, step = -(-data.nbytes // size), max(1, _AT_ONCE // size)
+        pieces = [b"%b/%b/%d" % (holder, token, k) for k in range(count)]
+        self._delete(end, [holder])  # what a writer left there that ended too early
+        self._set(end, [Write(holder, token, pieces)], UNFINISHED_TTL + data.nbytes // SLOWEST_RATE)
+        try:
+            for k in range(0, count, step):
+                batch = range(k, min(k + step, count))
+                self._set(end, [Write(pieces[i], bytes(data[i * size : (i + 1) * size])) for i in batch])
+        except Unsaved:
+            with contextlib.suppress(Unsaved):  # the disk may be full of them
+                self._delete(end, [holder])
+            raise
+        self._set(end, [Write(holder, token)], ttl)
+        return token, count
+
+    def read(self, name: str, timeout: float = 60) -> bytes | bytearray | None:
         """Return the value ``name``, ``None`` if there is none.
 
         Raises:
@@ -103,11 +115,15 @@ class Durable(Keys):
                 return None
             _, place, count, crc, size, nnote, rest = head
             if place == _INLINE:
-                data = bytes(rest[nnote:])
+                data: bytes | bytearray = bytes(rest[nnote:])
             else:
                 token = bytes(rest[nnote:]).decode()
                 pieces = [f"{name}/{place}/{token}/{k}".encode() for k in range(count)]
-                data = b"".join(v for v in self._get(end, pieces) if v is not None)
+                data, step = bytearray(), max(1, _AT_ONCE * count // (size + 1))
+                end += size / SLOWEST_RATE
+                for k in range(0, count, step):  # so that the value need not fit into shared memory
+                    for piece in self._get(end, pieces[k : k + step]):
+                        data += piece or b""
             if len(data) == size and zlib.crc32(data) == crc:
                 return data  # else it was replaced meanwhile
         raise Unsaved(NOT_FOUND, "parts of it are missing")
@@ -182,7 +198,7 @@ class Durable(Keys):
             raise Unsaved(answer.code, answer.text)
 
 
-_AT_ONCE = 16  # pieces that are written together
+_AT_ONCE = 4 << 20  # bytes of pieces that are written or read together; a large piece goes alone
 
 
 def _hidden(frame: bytes) -> bytes:

@@ -24,6 +24,8 @@ from .wire import Failure, Place
 PARAM_INVALID, NOT_FOUND, KEY_EXISTS, TIMEOUT, COMMUNICATION = 1001, 4299, 4206, 9010, 3002
 BATCH_BYTES = 4 << 20  # a longer list of keys and values travels in several frames
 GRACE = 7.0  # seconds that an answer may come later: a node that dies with what was asked is given up after 5
+WRITE_THROUGH = 1
+SLOWEST_RATE = 10_000_000  # bytes a second: the time that writing through takes at this rate is added to a timeout
 
 DONE = Answer(0, "", [])
 _PACK_SET = keyframes.SET_HEAD.pack
@@ -69,6 +71,8 @@ class Keys:
         if type(value) is not Place and len(value) > self.inline_max:
             value = self.place(value)
         if type(value) is Place:
+            if mode == WRITE_THROUGH:
+                timeout = _longer(timeout, value)
             size, value, bound = 24, b"", _PACK_PLACE(wire.PLACE, 0, 0, 0, *value)
         else:
             size = len(value)
@@ -97,6 +101,8 @@ class Keys:
             if type(value) is not Place and len(value) > self.inline_max:
                 value = self.place(value)
                 write = write._replace(value=value)
+            if mode == WRITE_THROUGH and type(value) is Place:
+                timeout = _longer(timeout, value)
             size += len(write.key) + (48 if type(value) is Place else 16 + len(value))
             size += sum(len(name) + 2 for name in write.nested or ())
             batch.append(write)
@@ -240,6 +246,9 @@ class Keys:
         session, values = self._session, self._values
         session.flush()
         session.wait(lambda: values.get(corr) is not None, deadline, (corr,))
+        while corr in session.coming:
+            session.coming.discard(corr)
+            session.wait(lambda: values.get(corr) is not None, time.monotonic() + GRACE, (corr,))
         reply = values.get(corr)
         if reply is not None:
             return reply
@@ -273,11 +282,17 @@ class Keys:
             self._session.dropped.extend(id for id, value in answer.items if type(value) is Place)
         elif flags & keyframes.FLAG_MORE:
             begun.setdefault(corr, []).extend(answer.items)
+            self._session.coming.add(corr)
         else:
             if corr in begun:
                 answer = answer._replace(items=begun.pop(corr) + answer.items)
             self._requests.pop(corr, None)
             self._objects.set(corr, answer)
+
+
+def _longer(timeout: int, place: Place) -> int:
+    """Add to a timeout in milliseconds what writing a value through may take."""
+    return min(timeout + place.length * 1000 // SLOWEST_RATE, 2**31 - 1) if timeout else 0
 
 
 def _batches(keys: list) -> list:

@@ -72,6 +72,7 @@ class Session(Incoming):
         self.generators: dict = {}  # id of a call that gives items -> Items, as long as somebody wants them
         self.requests: dict = {}  # corr -> frame of every request without an answer
         self.begun: dict = {}  # corr -> (id, value) of answers about keys of which a part has come
+        self.coming: set[int] = set()  # corr of those whose values, the node has said, are still on their way
         self.referred: set = set()  # keys to which this session refers; a restarted daemon must be told
         self.out: list = []  # frames to be written; append and slicing are atomic
         self.credit = 1

@@ -130,6 +130,6 @@ def _own_class() -> type:
     return _loading.own
 
 
-def _loads(data: bytes, own: type) -> Any:
+def _loads(data: bytes | bytearray, own: type) -> Any:
     _loading.own = own
     return pickle.loads(data)

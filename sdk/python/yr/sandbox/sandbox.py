@@ -216,7 +216,7 @@ class Sandbox:
     # ---- its life
 
     def checkpoint(self, ttl: int = -1, leave_running: bool = False) -> str:
-        """Keep the files of the working directory, 64 MiB at most, but no processes; see ``yr.sandbox.restore``."""
+        """Keep the files of the working directory, 64 GiB at most, but no processes; see ``yr.sandbox.restore``."""
         checkpoint_id: str = self._instance.snapshot(ttl, leave_running)
         return checkpoint_id
 

@@ -5,7 +5,7 @@
 
 #include "yr/core/types.h"
 
-#define YR_MAX_STATE (64 << 20)
+#define YR_MAX_STATE (64ULL << 30)
 
 /* Replaces the state as a whole; after a failure it is the old or the new one. YR_INVALID above YR_MAX_STATE bytes. */
 YR_C_API yr_code yr_state_save(yr_session *session, const char *instance, const void *data, size_t size,

@@ -1,0 +1,31 @@
+package daemon
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+
+	"yr/store/secondlevel"
+)
+
+// openSecondLevel opens the place where values of keys outlive memory; nil if there is none.
+func (d *Daemon) openSecondLevel(ctx context.Context) (_ secondlevel.Level, err error) {
+	s := &d.plan.Settings
+	id := sha256.Sum256([]byte("second level " + s.SecondLevel.Cluster + " " + s.Token))
+	d.second, err = secondlevel.New(secondlevel.Options{
+		Config: s.SecondLevel, Records: d.records,
+		ID:      hex.EncodeToString(id[:4]), // too short to give the token away
+		Veteran: !d.firstRun, Tidies: d.plan.Master, Resumed: d.child.Restarts() > 0,
+		Warn: func(format string, args ...any) {
+			if d.child.Restarts() > 0 { // it may come from the background then, and no start command listens
+				logf(format, args...)
+				return
+			}
+			d.warn(format, args...)
+		},
+	})
+	if d.second == nil {
+		return nil, err
+	}
+	return d.second, d.open(ctx, "second level", d.second)
+}
