@@ -108,7 +108,7 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 	root.PersistentFlags().BoolVarP(&a.out.Verbose, "verbose", "v", false, "say more")
 	root.CompletionOptions.HiddenDefaultCmd = false
 	root.AddCommand(
-		a.start(), a.stop(), a.status(), a.health(), a.versionCommand(), a.configCommand(),
+		a.start(), a.stop(), a.status(), a.health(), a.doctor(), a.versionCommand(), a.configCommand(),
 		a.list(), a.stream(), a.why(), a.logs(), a.bench(), a.supervise(), a.daemon(),
 		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.cert(), a.dataSystem(), a.top(),
 		a.tasks(), a.multinode(),

@@ -1,0 +1,83 @@
+// Package doctor checks a machine and its node, and says what to do about each finding. It changes nothing.
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"yr/cli"
+	"yr/pkg/config"
+)
+
+// patience bounds each question to the node or to an interpreter.
+const patience = 10 * time.Second
+
+// Options say what to check.
+type Options struct {
+	Where        cli.Where
+	PrefixChosen bool                           // by --log-dir-prefix
+	Config       func() (*config.Config, error) // what a start would read; used if no node runs
+	Version      string
+}
+
+type status string
+
+const (
+	fine    status = "ok"
+	warning status = "warning" // it works, at a risk
+	problem status = "problem" // something does not work
+)
+
+type finding struct {
+	Check  string `json:"check"`
+	Status status `json:"status"`
+	Found  string `json:"found"`
+	Advice string `json:"advice,omitempty"`
+}
+
+type report struct {
+	Findings []finding `json:"findings"`
+}
+
+// A check adds findings to a report under its name.
+type check struct {
+	report *report
+	name   string
+}
+
+func (r *report) on(name string) check { return check{r, name} }
+
+func (c check) ok(format string, args ...any) { c.add(fine, fmt.Sprintf(format, args...), "") }
+
+func (c check) add(s status, found, advice string) {
+	c.report.Findings = append(c.report.Findings, finding{c.name, s, found, advice})
+}
+
+// Run prints the findings, and reports whether none of them is a problem.
+func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err error) {
+	r := &report{}
+	kernel(r.on("kernel"))
+	n := findNode(ctx, r.on("node"), o)
+	python(ctx, r, n.getenv)
+	openFiles(r.on("limits"), n.pid)
+	if s := n.settings; s != nil {
+		resources(r.on("limits"), s, n.pid)
+		data(r.on("data"), s.DataDir)
+		secondLevel(r.on("second level"), n.second)
+		access(r.on("access"), s)
+		for _, w := range s.Warnings {
+			r.on("settings").add(warning, w, "change the setting, and start the node again")
+		}
+	}
+	healthy = !slices.ContainsFunc(r.Findings, func(f finding) bool { return f.Status == problem })
+	return healthy, out.Value(r, func() {
+		for _, f := range r.Findings {
+			out.Printf("%-8s %-13s %s\n", f.Status, f.Check, cli.Plain(f.Found))
+			if f.Advice != "" {
+				out.Printf("%22s -> %s\n", "", cli.Plain(f.Advice))
+			}
+		}
+	})
+}

@@ -1,0 +1,99 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"yr/pkg/config"
+	"yr/pkg/datadir"
+	"yr/pkg/descriptors"
+	"yr/pkg/disk"
+	"yr/pkg/yr"
+)
+
+// Below these a node of some size runs short.
+const (
+	leastFiles     = 8192
+	leastProcesses = 4096
+	leastDisk      = 1 << 30
+)
+
+// kernel tries the system calls instead of trusting the version: vendors add them to old kernels, and sandboxes forbid them.
+func kernel(c check) {
+	var name unix.Utsname
+	_ = unix.Uname(&name)
+	release := "Linux " + unix.ByteSliceToString(name.Release[:])
+	closed := func(fd int, err error) error {
+		if err == nil {
+			unix.Close(fd)
+		}
+		return err
+	}
+	err := cmp.Or(
+		os.NewSyscallError("memfd_create", closed(unix.MemfdCreate("yr", unix.MFD_ALLOW_SEALING))),
+		os.NewSyscallError("pidfd_open", closed(unix.PidfdOpen(os.Getpid(), unix.PIDFD_NONBLOCK))),
+		os.NewSyscallError("close_range", unix.CloseRange(math.MaxInt32, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC)),
+	)
+	if err != nil {
+		c.add(problem, fmt.Sprintf("%s: %v", release, err), "use Linux 5.11 or newer; in a container, allow this call in the seccomp profile")
+		return
+	}
+	c.ok("%s", release)
+}
+
+// openFiles looks at the limits of the daemon with that pid; with 0, at those that one would get.
+func openFiles(c check, pid int) {
+	const raise = "start the node with a higher hard limit: ulimit -Hn 65536 as root, or LimitNOFILE in its unit"
+	var files, processes unix.Rlimit
+	if err := cmp.Or(unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &files), unix.Prlimit(pid, unix.RLIMIT_NPROC, nil, &processes)); err != nil {
+		c.add(warning, "the node's limits cannot be read: "+err.Error(), "run `yr doctor` as its user")
+		return
+	}
+	open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
+	found := fmt.Sprintf("%d of %d open files are in use", len(open), files.Max)
+	switch used := uint64(len(open)); {
+	case used+descriptors.ForWorker >= files.Max:
+		c.add(problem, found, raise)
+	case files.Max < leastFiles || used > files.Max/5*4:
+		c.add(warning, found+", and each worker takes about three", raise)
+	default:
+		c.ok("%s", found)
+	}
+	if processes.Cur < leastProcesses {
+		c.add(warning, fmt.Sprintf("only %d processes and threads are allowed", processes.Cur), "raise ulimit -u, or LimitNPROC in the node's unit")
+	}
+}
+
+func resources(c check, s *config.Settings, pid int) {
+	cpu, memory := int64(s.Resources[yr.CPU].Float()), int64(s.Resources[yr.Memory].Float())
+	found := fmt.Sprintf("%d millicores and %d MB are offered", cpu, memory)
+	ours, _ := os.ReadFile("/proc/self/cgroup")
+	theirs, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	host := config.Detect()
+	known := pid == 0 || string(ours) == string(theirs)
+	if known && (cpu > host.Millicores() || memory > host.MemoryMB) {
+		c.add(warning, fmt.Sprintf("%s, but there are %d and %d", found, host.Millicores(), host.MemoryMB),
+			"lower values.cpu_num and values.memory_num, or leave them out")
+		return
+	}
+	c.ok("%s", found)
+}
+
+func data(c check, dir string) {
+	const move = "stop the node, move the directory to a disk that lasts, and name it with " + datadir.Option
+	free, err := disk.Free(dir)
+	switch risk := datadir.Risk(dir); {
+	case err != nil:
+		c.add(problem, fmt.Sprintf("%s: %v", dir, err), "choose another with "+datadir.Option)
+	case risk != "":
+		c.add(warning, dir+" may not last: "+risk, move)
+	case free < leastDisk:
+		c.add(warning, fmt.Sprintf("%s has only %d MiB free", dir, free>>20), "free some space, or "+move)
+	default:
+		c.ok("%s, %d GiB free", dir, free>>30)
+	}
+}

@@ -1,0 +1,134 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"yr/pkg/config"
+	"yr/pkg/datadir"
+	"yr/pkg/gateway/client"
+	"yr/pkg/session"
+	"yr/pkg/yr"
+)
+
+// node is the one that runs, or the one that `yr start` would make.
+type node struct {
+	pid      int              // of its daemon; 0: none runs, or it cannot be looked into
+	settings *config.Settings // nil: unknown
+	second   yr.SecondLevelView
+}
+
+func findNode(ctx context.Context, c check, o Options) node {
+	f, err := o.Where.Find()
+	switch {
+	case errors.Is(err, yr.InitConnection):
+		c.ok("none runs under %s; the rest is about what `yr start` would make", o.Where.Prefix)
+	case err != nil:
+		c.add(warning, err.Error(), "run `yr doctor` as the node's user to check it")
+		return node{}
+	case !f.Alive():
+		c.add(problem, "session "+f.SessionID+" has ended without `yr stop`", "read "+f.Dir.DaemonLog()+", and start it again")
+	default:
+		return running(ctx, c, f, o.Version)
+	}
+	return planned(c, o)
+}
+
+func planned(c check, o Options) node {
+	var s config.Settings
+	merged, err := o.Config()
+	if err == nil {
+		s, err = merged.Settings()
+	}
+	if err != nil {
+		c.add(problem, err.Error(), "correct the configuration; `yr config template` shows every key")
+		return node{}
+	}
+	if s.DataDir == "" {
+		s.DataDir = datadir.In(o.Where.Prefix)
+		if dir, err := datadir.Default(o.Where.Prefix); err == nil && !o.PrefixChosen {
+			if old, err := os.Lstat(s.DataDir); err == nil && old.IsDir() && dir != s.DataDir {
+				c.add(warning, "an earlier node's data is still in "+s.DataDir, "start the node before the next reboot, which moves it to "+dir)
+			}
+			s.DataDir = dir
+		}
+	}
+	return node{settings: &s}
+}
+
+func running(ctx context.Context, c check, f *session.File, version string) (n node) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	api := client.Unix(f.APISocket)
+	defer api.Close()
+	view, err := api.DataSystem(ctx)
+	n.second = view.SecondLevel
+	switch {
+	case err != nil:
+		c.add(problem, fmt.Sprintf("%s does not answer: %v", f.Node, err), "read "+f.Dir.DaemonLog()+"; `yr stop --force` ends it")
+	case f.Version != version:
+		c.add(warning, fmt.Sprintf("%s runs version %s, and this command is %s", f.Node, f.Version, version), "stop and start it to use this one")
+	default:
+		c.ok("%s runs as %s, version %s", f.Node, f.Mode, f.Version)
+	}
+	plan, err := session.ReadPlan(f.Dir.Plan())
+	if err != nil {
+		c.add(warning, "its settings cannot be read: "+err.Error(), "run `yr doctor` as the node's user to check them")
+		return n
+	}
+	n.pid, n.settings = f.ChildPID(), &plan.Settings
+	return n
+}
+
+// getenv reads the environment that workers start from.
+func (n node) getenv(name string) string {
+	if n.settings != nil && n.settings.WorkerEnv[name] != "" {
+		return n.settings.WorkerEnv[name]
+	}
+	environ, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", n.pid))
+	if err != nil {
+		return os.Getenv(name)
+	}
+	for pair := range strings.SplitSeq(string(environ), "\x00") {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+func secondLevel(c check, v yr.SecondLevelView) {
+	where := strings.TrimSpace(v.Kind + " " + v.Place)
+	switch {
+	case v.Kind == "": // only a running node knows
+	case v.Error != "":
+		c.add(problem, where+": "+v.Error, "make it usable again; until then write-through fails")
+	case v.Kind == "none":
+		c.add(warning, "there is none, so no key outlives memory", "leave out l2_cache_type=none, or name ds_worker.args.sfs_path or a bucket")
+	case v.Kind == "directory" && datadir.Risk(v.Place) != "":
+		c.add(warning, where+" may not last: "+datadir.Risk(v.Place), "name a lasting one in ds_worker.args.sfs_path")
+	default:
+		c.ok("write-through and write-back keys are kept in the %s", where)
+	}
+}
+
+func access(c check, s *config.Settings) {
+	switch {
+	case s.Insecure:
+		c.add(warning, "no token is asked for: whoever reaches "+s.HostIP+" may do everything", "start without --insecure; give a worker of the data system --system_secret_key")
+	case s.TokenAlways || s.Data != nil:
+		c.ok("requests over TCP need the token, except health checks and public functions")
+	default:
+		c.add(warning, "the node's user and root may run jobs without the token, and so may the clients of a tunnel or proxy that they start here",
+			"on a server set values.frontend.enable_function_token_auth=true, and publish only values.frontend.public_port")
+	}
+	if s.Ports.Public.Chosen {
+		c.ok("values.frontend.public_port is open, and is the only port to publish")
+	}
+	if s.HasGuests() {
+		c.ok("users %q and groups %q may use the node's socket without the token", s.AllowedUsers, s.AllowedGroups)
+	}
+}

@@ -1,0 +1,31 @@
+package cmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"yr/cli/doctor"
+	"yr/pkg/config"
+)
+
+func (a *app) doctor() *cobra.Command {
+	o := doctor.Options{Version: a.version, Config: func() (*config.Config, error) { return a.loadConfig(nil, nil) }}
+	c := &cobra.Command{
+		Use:   "doctor",
+		Short: "Check this machine and its node, and say what to do about each finding",
+		Long: `Check the kernel, Python and yr's files in it, limits, where the data is, the second
+level of keys, who may call without a token, and settings without effect. If no
+node runs, check what ` + "`yr start`" + ` would make. Nothing is changed.
+
+The exit status is 1 if there is a problem; warnings leave it at 0.`,
+		Args: noArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			o.PrefixChosen = c.Flags().Changed("log-dir-prefix")
+			healthy, err := doctor.Run(c.Context(), o, a.out)
+			if err == nil && !healthy {
+				return exitError(exitFailed)
+			}
+			return err
+		},
+	}
+	return a.formatFlag(a.whereFlags(c, &o.Where))
+}
