@@ -58,7 +58,7 @@ func Announce(s *Started, out *Output) error {
 	case f.Mode == "agent":
 		out.Printf("\nNode %s has joined the cluster of %s. `yr nodes` lists its nodes.\n", f.Node, masterOf(join))
 	case !f.Temporary:
-		out.Printf("%s%s", reach(join), joinHelp(f, out.Verbose))
+		out.Printf("%s%s", reach(join)+services(f), joinHelp(f, out.Verbose))
 	}
 	out.Printf("\nData is in %s\n", f.DataDir)
 	if risk := datadir.Risk(f.DataDir); risk != "" && !f.Temporary {
@@ -77,7 +77,18 @@ func reach(join map[string]string) string {
 	if net.ParseIP(ip).IsLoopback() {
 		text += " Only this machine gets there; to let others in, start it\nwith an address that they can reach: -s 'values.host_ip=\"ADDRESS\"'."
 	}
-	return text + "\nFunction services and jobs are at " + net.JoinHostPort(ip, join["frontend.port"]) + ".\n"
+	return text + "\n"
+}
+
+// services says where functions are called, as far as those ports are open.
+func services(f *session.File) (text string) {
+	if f.FrontendURL != "" {
+		text = "Function services and jobs are at " + strings.TrimPrefix(f.FrontendURL, "http://") + ".\n"
+	}
+	if f.PublicURL != "" {
+		text += "The port to publish is " + f.PublicURL + ".\n"
+	}
+	return text
 }
 
 // joinHelp says how another machine joins: in one line, and if verbose in the three ways

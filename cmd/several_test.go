@@ -194,7 +194,7 @@ func TestALifeOfSeveralNodes(t *testing.T) {
 func TestThePrintedWaysToJoinWork(t *testing.T) {
 	t.Parallel()
 	prefix := home(t)
-	r := run(t, append([]string{"start", "--master", "-s", `values.host_ip="127.0.0.1"`, "-s", "values.function_master.global_scheduler_port=0"},
+	r := run(t, append([]string{"start", "--master", "-v", "-s", `values.host_ip="127.0.0.1"`, "-s", "values.function_master.global_scheduler_port=0"},
 		nodeArgs(prefix, "m")...)...)
 	require.Equal(t, 0, r.status, r.err)
 	self, err := os.Executable()

@@ -281,7 +281,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := d.announce(); err != nil {
+	if err := d.announce(&sockets); err != nil {
 		return err
 	}
 	if s.Data != nil { // last: whoever waits for the ready file may ask anything then
@@ -383,9 +383,10 @@ func (d *Daemon) listen() (l listeners, err error) {
 
 // announce tells the world where this node is: session.json, the master info
 // line, the link to the newest session.
-func (d *Daemon) announce() error {
+func (d *Daemon) announce(sockets *listeners) error {
 	p := d.plan
 	d.file = describe(p, d.child.Restarts(), d.born)
+	d.file.FrontendURL, d.file.PublicURL = sockets.frontend.url, sockets.public.url
 	if err := session.WriteAtomic(filepath.Join(p.Dir.Prefix, session.MasterInfo), []byte(d.file.MasterInfo), 0o644); err != nil {
 		return err
 	}

@@ -39,6 +39,7 @@ start() {
     -s "values.data_dir=\"$1\"" -s 'ds_worker.args.sfs_path="/srv/share"' "${@:2}" >&2
 }
 stop() { yr stop --log-dir-prefix /srv/sessions >&2; }
+trap stop ERR
 
 if [ -d /srv/sdk/yr/actors ]; then
   "$python" -c 'import sys; print(*sys.version_info[:2], sep=".")' >"$here/$commit/python"
