@@ -174,6 +174,9 @@ func (g *Group) openDisk() error {
 	if err := g.fsm.open(g.snapshots); err != nil {
 		return err
 	}
+	if err := g.dropOvertakenLog(); err != nil {
+		return err
+	}
 	g.fetch = newFetcher(g)
 	g.hub = newHub(g.fsm.m, g.fsm.view)
 	g.fsm.m.changed = g.hub.publish
@@ -194,6 +197,21 @@ func (g *Group) openDisk() error {
 		return err
 	}
 	return g.fetch.wantMissing()
+}
+
+// dropOvertakenLog empties a log that ends before the snapshot. Raft does so itself after it has installed
+// one, unless it is cut off in between; and the log takes no entry behind a gap.
+func (g *Group) dropOvertakenLog() error {
+	newest, err := g.snapshots.List()
+	if err != nil || len(newest) == 0 {
+		return err
+	}
+	first, errFirst := g.log.FirstIndex()
+	last, errLast := g.log.LastIndex()
+	if err := errors.Join(errFirst, errLast); err != nil || last == 0 || last >= newest[0].Index {
+		return err
+	}
+	return g.log.DeleteRange(first, last)
 }
 
 func (g *Group) startRaft() error {
@@ -238,18 +256,21 @@ func (g *Group) startRaft() error {
 
 // configured makes the group if it is to be made here, and reads who votes.
 func (g *Group) configured(config *raft.Config) (raft.Configuration, error) {
-	exists, err := raft.HasExistingState(g.log, g.log, g.snapshots)
-	if err != nil {
-		return raft.Configuration{}, err
+	known, err := lastConfiguration(g.log, g.snapshots)
+	if err != nil || len(known.Servers) > 0 || !g.options.Bootstrap {
+		return known, err
 	}
-	if !exists {
-		if !g.options.Bootstrap {
-			return raft.Configuration{}, nil
+	// Raft writes term 1 and then the first entry. A start that was cut off in between begins again.
+	if term, err := g.log.CurrentTerm(); err == nil && term == 1 {
+		if err := g.log.SetUint64([]byte("CurrentTerm"), 0); err != nil {
+			return known, err
 		}
-		first := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(g.options.Address)}}}
-		return first, raft.BootstrapCluster(config, g.log, g.log, g.snapshots, g.transport, first)
 	}
-	return lastConfiguration(g.log, g.snapshots)
+	if exists, err := raft.HasExistingState(g.log, g.log, g.snapshots); exists || err != nil {
+		return known, err
+	}
+	first := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(g.options.Address)}}}
+	return first, raft.BootstrapCluster(config, g.log, g.log, g.snapshots, g.transport, first)
 }
 
 // lastConfiguration is the newest in the log or the snapshot, as Raft will find it.

@@ -29,6 +29,7 @@ type Cluster struct {
 	t       testing.TB
 	name    string // value of the marker
 	Prefix  string
+	Env     []string      // NAME=VALUE for all its programs; these win
 	Session *session.File // of the last Start
 	shm     []string      // of /dev/shm before
 
@@ -122,6 +123,23 @@ func (c *Cluster) Stop() {
 	c.t.Helper()
 	if r := c.Yr("stop"); r.Code != 0 {
 		c.t.Errorf("yr stop: %s", r)
+	}
+}
+
+// PowerOff ends every process at once: none sees another one die.
+func (c *Cluster) PowerOff() {
+	for all := c.Processes(); len(all) > 0; all = c.Processes() {
+		for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
+			for _, p := range all {
+				_ = syscall.Kill(p.PID, signal)
+			}
+		}
+		for _, p := range all {
+			Eventually(c.t, "end of a process", func() (bool, string) { return session.Started(p.PID) == 0, p.String() })
+		}
+	}
+	for _, file := range c.left() {
+		c.ruins[file] = true
 	}
 }
 
@@ -276,7 +294,7 @@ func (c *Cluster) environ() []string {
 	if c.host == nil {
 		env = append(env, "YR_IP_ADDRESS=127.0.0.1") // a test listens where nobody else gets to
 	}
-	return env
+	return append(env, c.Env...)
 }
 
 // Command starts a program of this cluster.
