@@ -43,7 +43,8 @@ func Backup(ctx context.Context, c *client.Client, path string, out *Output) err
 	if err := errors.Join(os.Rename(file.Name(), path), disk.SyncDir(filepath.Dir(path))); err != nil {
 		return yr.Wrap("backup", yr.DiskFailed, err)
 	}
-	out.Printf("%s written, %s; it holds the cluster's state, so keep it as carefully as the token\n", path, size(uint64(n))) //nolint:gosec // a length
+	out.Printf("%s written, %s; it holds the cluster's state, so keep it as carefully as the token.\n"+
+		"A restore needs the cluster's present token; keep that in another place.\n", path, size(uint64(n))) //nolint:gosec // a length
 	return nil
 }
 
@@ -87,7 +88,7 @@ func Restore(opt RestoreOptions, out *Output) error {
 		return yr.Wrap("restore", yr.DiskFailed, err)
 	}
 	out.Printf("%s lies in %s; `yr start --master` on this data directory begins from it.\n"+
-		"Give it the old token (--token-file), or tell the other nodes the new one.\n", opt.File, dataDir)
+		"Give it the old token (--token-file): environments and code in the backup are encrypted with it.\n", opt.File, dataDir)
 	return nil
 }
 

@@ -56,5 +56,8 @@ func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, er
 		} else if l.Kind != "" {
 			out.Printf("Second Level: %s\n", strings.TrimSpace(l.Kind+" "+l.Place))
 		}
+		if n := v.SecondLevel.Unsaved; n > 0 {
+			out.Printf("  %d written-back values could not be saved; write them again (the log names their keys)\n", n)
+		}
 	})
 }

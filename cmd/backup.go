@@ -13,7 +13,8 @@ func (a *app) backup() *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Write the durable state of the cluster to a file",
 		Long: `Write the durable state of the cluster to a file: names, records, configuration;
-not what is in memory. The cluster goes on meanwhile. "-" is standard output.`,
+not what is in memory. The cluster goes on meanwhile. "-" is standard output.
+A restore needs the cluster's present token, which is not in the file.`,
 		Example: `  yr backup /backup/yr-$(date +%F)`,
 		Args:    oneArg("the file to write"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -30,7 +31,8 @@ func (a *app) restore() *cobra.Command {
 		Short: "Put a backup into an empty data directory, for the next start",
 		Long: `Put a backup into an empty data directory. The next ` + "`yr start --master`" + ` on it
 begins a cluster of one master with the state of the backup; other nodes join it
-then, and ` + "`yr masters add`" + ` makes some of them masters.`,
+then, and ` + "`yr masters add`" + ` makes some of them masters. That start needs the
+token that the cluster had when the backup was made.`,
 		Example: `  yr restore /backup/yr-2026-11-21
   yr start --master --token-file token`,
 		Args: oneArg("the file that yr backup wrote"),

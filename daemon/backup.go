@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"yr/pkg/cluster"
+	"yr/pkg/disk"
 	"yr/pkg/secrets"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -138,7 +139,7 @@ func (r *restored) unpack(ctx context.Context, dir, name string, from io.Reader)
 	switch name {
 	case backupRegistry:
 		etcd := filepath.Join(dir, "etcd")
-		if _, err := os.Stat(etcd); err == nil { // of an earlier try
+		if _, err := os.Stat(filepath.Join(etcd, "member")); err == nil { // of an earlier try
 			return nil
 		}
 		return cluster.Restore(ctx, from, etcd)
@@ -171,5 +172,5 @@ func (r *restored) finish(ctx context.Context, m *masters) error {
 	if err := m.records.Restore(ctx, f); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(r.path), os.Remove(r.records))
+	return errors.Join(os.Remove(r.path), os.Remove(r.records), disk.SyncDir(filepath.Dir(r.path)))
 }

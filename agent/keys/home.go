@@ -222,6 +222,9 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 		code := n.bind(slot, i.Key, t, &Binding{Value: i.Value, Object: i.Object, Size: i.Size}, i.Nested)
 		if code == yr.OK && (!i.Object.IsZero() || n.durable(t.mode)) {
 			said.Number = n.version
+			if r, _ := n.table.Get(slot, i.Key); len(i.Nested) == 0 {
+				said.Nested = r.Extra // those of an earlier write stay, and are saved with this one
+			}
 		}
 		return code
 	case uint8(Refer):

@@ -321,6 +321,9 @@ func (n *Node) hear(p *part, i, said *wire.KeyItem, told bool) {
 	q := p.question
 	q.left--
 	code := yr.Code(said.Code)
+	if p.What == askSet && len(said.Nested) > 0 {
+		i.Nested = said.Nested
+	}
 	switch {
 	case i.Object.IsZero():
 	case code != yr.OK:

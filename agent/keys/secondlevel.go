@@ -19,6 +19,8 @@ type SecondLevel interface {
 	// Save keeps a value that was written on this node: r.Value, or the bytes of r.Object.
 	// Both are good until it has ended.
 	Save(key []byte, r *Record, done func(error))
+	// GaveUp is told of a value that was written with WriteBack, and is not tried again.
+	GaveUp(key []byte, cause error)
 	// Expire changes when a version ends. It is tried once.
 	Expire(key []byte, version uint64, expires int64)
 	// Delete removes what is kept of a key up to a version, trying until it succeeds.
@@ -145,6 +147,8 @@ func (n *Node) saveBack(key []byte, r *Record, tries int) {
 		}
 		if n.asking.saving--; err == nil {
 			n.tellSaved(key, r, func() {})
+		} else {
+			n.secondLevel.GaveUp(key, err)
 		}
 		n.settle()
 	})

@@ -13,9 +13,10 @@ import (
 
 // shelf is a second level whose work is done when the test says so.
 type shelf struct {
-	kept map[string]keys.Record // with the bytes, or the object
-	work []func()
-	full bool
+	kept    map[string]keys.Record // with the bytes, or the object
+	work    []func()
+	full    bool
+	givenUp []string
 }
 
 func newShelf() *shelf { return &shelf{kept: map[string]keys.Record{}} }
@@ -32,6 +33,8 @@ func (s *shelf) Save(key []byte, r *keys.Record, done func(error)) {
 		done(nil)
 	})
 }
+
+func (s *shelf) GaveUp(key []byte, _ error) { s.givenUp = append(s.givenUp, string(key)) }
 
 func (s *shelf) Expire(key []byte, version uint64, expires int64) {
 	if r := s.kept[string(key)]; r.Version == version {
@@ -130,6 +133,11 @@ func TestAWriteBackThatFailsTakesTheOldValueAway(t *testing.T) {
 	n.begin("k", "new", yr.WriteBack)
 	s.do()
 	want(t, "kept", len(s.kept), 0)
+	for range 60 {
+		n.after(time.Second)
+		s.do()
+	}
+	want(t, "given up", fmt.Sprint(s.givenUp, n.Unsaved()), "[k] 0")
 }
 
 func TestAnAnsweredWriteThroughStaysUntilTheNextIsSafe(t *testing.T) {
@@ -308,6 +316,8 @@ func (r *reach) soon(ask func(s *shelf)) {
 func (r *reach) Save(key []byte, v *keys.Record, done func(error)) {
 	r.soon(func(s *shelf) { s.Save(key, v, done) })
 }
+
+func (r *reach) GaveUp([]byte, error) {}
 
 func (r *reach) Expire(key []byte, version uint64, expires int64) {
 	r.m.w.shelf.Expire(key, version, expires)

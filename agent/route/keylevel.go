@@ -64,7 +64,8 @@ func secondKey(key []byte) secondlevel.Key {
 func (b secondLevel) Save(key []byte, v *keys.Record, done func(error)) {
 	r, k := b.r, secondKey(key)
 	m := secondlevel.Meta{Version: v.Version, Expires: v.Expires, Mode: v.Mode, Consistency: v.Consistency, Flags: v.Flags, Size: v.Size, Extra: v.Extra}
-	if staged := b.takeStaged(v.Object); staged != nil {
+	if staged := b.staged[v.Object]; staged != nil && len(v.Extra) == 0 {
+		delete(b.staged, v.Object)
 		b.work(func(ctx context.Context) {
 			err := staged.Commit(ctx, m)
 			r.turn(func() { done(err) })
@@ -129,6 +130,14 @@ func (r *Router) awaitSaves(ctx context.Context) {
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
+}
+
+// GaveUp is documented at keys.SecondLevel.
+func (b secondLevel) GaveUp(key []byte, cause error) {
+	if counting, ok := b.level.(*secondlevel.Configured); ok {
+		counting.GaveUp()
+	}
+	b.r.opt.Log.Error().Err(cause).Bytes("key", key).Msg("a value that was written back could not be saved, and is in memory only")
 }
 
 // Expire is documented at keys.SecondLevel.

@@ -154,6 +154,8 @@ type second struct {
 	values map[string]int
 }
 
+func (s *second) GaveUp([]byte, error) {}
+
 func (s *second) Save(key []byte, r *keys.Record, done func(error)) {
 	s.values[string(key)] = s.n.value(r.Object)
 	s.n.later = append(s.n.later, func() { done(nil) })

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -43,7 +44,7 @@ type pin struct{ term, id uint64 }
 const lastPin = ^uint64(0)
 
 func openBlobs(dir string, fault Fault) (*blobs, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := disk.MakeDir(dir); err != nil {
 		return nil, err
 	}
 	return &blobs{dir: dir, fault: fault, pins: make(map[sum]pin)}, nil
@@ -95,12 +96,12 @@ func (b *blobs) put(of sum, value []byte, p pin) error {
 const diskReserve = 512 << 20
 
 func (b *blobs) roomFor(size int) error {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(b.dir, &disk); err != nil || disk.Blocks == 0 {
+	var st unix.Statfs_t
+	if err := unix.Statfs(b.dir, &st); err != nil || st.Blocks == 0 {
 		return nil //nolint:nilerr // the write will tell
 	}
-	block := uint64(disk.Bsize) //nolint:gosec // never negative
-	free, reserve := disk.Bavail*block, min(diskReserve, disk.Blocks*block/4)
+	block := uint64(st.Bsize) //nolint:gosec // never negative
+	free, reserve := st.Bavail*block, min(diskReserve, st.Blocks*block/4)
 	if free < reserve+uint64(size) { //nolint:gosec // a length
 		return fmt.Errorf("%w: %s has %d MiB free, and %d MiB are kept for the log; delete keys or checkpoints, or give the masters more disk",
 			unix.ENOSPC, b.dir, free>>20, reserve>>20)

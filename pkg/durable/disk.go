@@ -21,6 +21,8 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/disk"
 )
 
 // Fault is asked before the disk is: "write", "sync", "create", "rename" or "remove"
@@ -86,7 +88,7 @@ func (f logFile) Sync() error {
 
 // openLog opens the Raft log and what Raft must not forget: term and vote.
 func openLog(dir string, files types.VFS, segmentSize int, log hclog.Logger) (*guardedLog, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := disk.MakeDir(dir); err != nil {
 		return nil, err
 	}
 	meta := &metadb.BoltMetaDB{}
@@ -258,7 +260,7 @@ func (l tableLog) Fatalf(format string, args ...any) {
 
 // lockDir makes dir this process's.
 func lockDir(dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := disk.MakeDir(dir); err != nil {
 		return nil, err
 	}
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
@@ -306,14 +308,5 @@ func writeDurably(path string, fault Fault, write func(io.Writer) error) (err er
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
-	return syncDir(dir)
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = d.Close() }()
-	return d.Sync()
+	return disk.SyncDir(dir)
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
+
+	"yr/pkg/disk"
 )
 
 // fsm is the state machine as Raft sees it: it owns the tables on disk, feeds
@@ -264,7 +266,7 @@ func (f *fsm) replace(stream io.Reader) error {
 	if err := os.Rename(filepath.Join(dir, tablesPart), f.tables()); err != nil {
 		return err
 	}
-	if err := syncDir(f.dir); err != nil {
+	if err := disk.SyncDir(f.dir); err != nil {
 		return err
 	}
 	db, err := f.openDB()

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"yr/pkg/disk"
 )
 
 // snapshots is where Raft keeps them. A voter's own snapshot is a Pebble
@@ -41,7 +43,7 @@ type snapshotRecord struct {
 const snapshotVersion = 1
 
 func openSnapshots(dir string, group uint32, fault Fault) (*snapshots, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := disk.MakeDir(dir); err != nil {
 		return nil, err
 	}
 	s := &snapshots{dir: dir, group: group, fault: fault, open: make(map[string]int)}
@@ -292,7 +294,7 @@ func (s *sink) finish() error {
 	if err != nil {
 		return err
 	}
-	return syncDir(s.of.dir)
+	return disk.SyncDir(s.of.dir)
 }
 
 // Cancel removes what was written.

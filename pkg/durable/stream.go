@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"yr/pkg/disk"
 )
 
 // A stream is how a group's state travels: to a voter that is far behind, and into
@@ -233,7 +235,7 @@ func unpack(r io.Reader, group uint32, dir string) (*streamHeader, error) {
 		return nil, err
 	}
 	for _, part := range []string{tablesPart, blobsPart, ""} {
-		if err := syncDir(filepath.Join(dir, part)); err != nil {
+		if err := disk.SyncDir(filepath.Join(dir, part)); err != nil {
 			return nil, err
 		}
 	}

@@ -55,6 +55,8 @@ type SecondLevelView struct {
 	Kind  string `json:"kind"`            // where large values go: "records", "directory", "bucket" or "none"
 	Place string `json:"place,omitempty"` // which directory or bucket
 	Error string `json:"error,omitempty"` // why the last look at it, or the last write, has failed
+	// Unsaved counts the values, since the daemon began, that were written back and could not be saved.
+	Unsaved int `json:"unsaved,omitempty"`
 }
 
 // DataWorkerView shows a node in the words of openYuanrong's data system.

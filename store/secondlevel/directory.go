@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -81,10 +82,10 @@ func (d *draft) publish(version uint64, head []byte) (err error) {
 		d.Discard()
 		return err
 	}
-	if err := syncDir(dir); err != nil {
+	if err := disk.SyncDir(dir); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(dir)) // costs nothing unless the name is new
+	return disk.SyncDir(filepath.Dir(dir)) // costs nothing unless the name is new
 }
 
 func (d *draft) Discard() { _ = os.Remove(d.path) }
@@ -103,7 +104,7 @@ func (d *directory) create(slot yr.Slot, name string) (*os.File, error) {
 		if err := os.Mkdir(d.slot(slot), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, err
 		}
-		if err := syncDir(d.path); err != nil {
+		if err := disk.SyncDir(d.path); err != nil {
 			return nil, err
 		}
 		d.known[slot].Store(true)
@@ -142,16 +143,6 @@ func copyAll(ctx context.Context, to io.Writer, from *io.SectionReader) error {
 			return err
 		}
 	}
-}
-
-// syncDir makes what happened to the names in a directory durable.
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }
 
 func (d *directory) open(_ context.Context, slot yr.Slot, name string, version uint64, _ int64) (kept, error) {
@@ -196,9 +187,9 @@ func (d *directory) remove(_ context.Context, slot yr.Slot, name string, version
 	}
 	dir := d.name(slot, name)
 	if os.Remove(dir) == nil {
-		return syncDir(d.slot(slot))
+		return disk.SyncDir(d.slot(slot))
 	}
-	return syncDir(dir) // something was written meanwhile
+	return disk.SyncDir(dir) // something was written meanwhile
 }
 
 func (d *directory) all(ctx context.Context, first, last yr.Slot, f func(slot yr.Slot, name string, versions []uint64)) error {

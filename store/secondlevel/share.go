@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -46,5 +47,5 @@ func (s share) writeOwner(_ context.Context, area string, text []byte, first boo
 	if !first || err != nil && !errors.Is(err, fs.ErrExist) { // not every file system has links
 		err = os.Rename(f.Name(), path)
 	}
-	return errors.Join(err, syncDir(dir), syncDir(string(s)))
+	return errors.Join(err, disk.SyncDir(dir), disk.SyncDir(string(s)))
 }

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 	"yr/stream"
 )
@@ -254,7 +255,7 @@ func (l *log) write(batch []byte, last uint64, state []byte) error {
 
 // begin makes the next file, which opens with the stream's state.
 func (l *log) begin(state []byte) error {
-	if err := os.MkdirAll(l.dir, 0o700); err != nil {
+	if err := disk.MakeDir(l.dir); err != nil {
 		return err
 	}
 	name := filepath.Join(l.dir, fileName(time.Now()))
@@ -268,7 +269,7 @@ func (l *log) begin(state []byte) error {
 		first = appendRecord(appendRecord(nil, r), r) // twice: without it the elements are nobody's
 	}
 	if _, err = f.Write(first); err == nil {
-		err = syncDir(l.dir)
+		err = disk.SyncDir(l.dir)
 	}
 	if err != nil {
 		_ = f.Close()
@@ -299,15 +300,6 @@ func (l *log) release() {
 
 // fileName sorts in the order in which files were begun.
 func fileName(now time.Time) string { return now.UTC().Format("20060102T150405.000000000") + ".log" }
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = d.Close() }()
-	return d.Sync()
-}
 
 func diskError(k stream.Key, err error) error {
 	op := "write stream " + k.Name + " to disk"

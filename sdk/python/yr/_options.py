@@ -186,7 +186,7 @@ def _check_pod_labels(labels: dict[str, str], prefix: str) -> None:
         if not _POD_LABEL.fullmatch(key) or (value and not _POD_LABEL.fullmatch(value)):
             raise refusal(
                 prefix,
-                f"invalid pod_labels: {key!r}: {type(value)}, please use 1 to 63 letters, digits and hyphens, "
+                f"invalid pod_labels: {key!r}: {value!r}, please use 1 to 63 letters, digits and hyphens, "
                 "with no hyphen at an end; a value may be empty.",
             )
 
@@ -253,7 +253,8 @@ def _strings(given: Any, name: str) -> dict[str, str]:
         raise TypeError(f"invalid type for '{name}', actual: {type(given)}, expect: {dict}")
     for key, value in given.items():
         if not isinstance(key, str) or not isinstance(value, str):
-            raise TypeError(f"invalid type for '{name}', actual: {{{key!r}: {value!r}}}, expect: str to str")
+            shown = type(value) if name == "env_vars" else value  # it may be a secret
+            raise TypeError(f"invalid type for '{name}', actual: {{{key!r}: {shown!r}}}, expect: str to str")
     return dict(given)
 
 

@@ -44,6 +44,7 @@ type Configured struct {
 
 	mu                  sync.Mutex
 	lastLook, lastWrite error
+	unsaved             int
 }
 
 // New returns the closed Level that was configured; nil if there is to be none.
@@ -201,6 +202,13 @@ func (c *Configured) wrote(ctx context.Context, err error) error {
 	return err
 }
 
+// GaveUp counts a value that was acknowledged and could not be saved.
+func (c *Configured) GaveUp() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.unsaved++
+}
+
 // View says where large values go, and what is wrong there. c may be nil.
 func (c *Configured) View() yr.SecondLevelView {
 	if c == nil {
@@ -215,6 +223,7 @@ func (c *Configured) View() yr.SecondLevelView {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	v.Unsaved = c.unsaved
 	if err := cmp.Or(c.lastLook, c.lastWrite); err != nil {
 		v.Error = err.Error()
 	}

@@ -1,0 +1,72 @@
+package test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/test/harness"
+)
+
+func TestABackupHasNoSecretsAndNeedsItsToken(t *testing.T) {
+	t.Parallel()
+	c, secret, control := harness.Start(t), rand.Text(), rand.Text()
+	code := harness.Folder(t, map[string]string{
+		"app.py": "import os\ndef handler(event, context):\n    return [os.environ['WORD'], os.path.exists('a.key'), os.path.exists('.env')]\n",
+		".env":   "", "a.key": "", ".gitignore": ".env\n*.key", ".yrignore": "**/*.key",
+		secret: "a zip does not compress names",
+	})
+	yr := commandLine(t, c.Yr)
+	yr("deploy "+code+"/app.py --public -e WORD="+secret, 0, `(?s)lists them: \.env;.*public_port.*enable_function_token_auth`)
+	yr("job submit -e WORD="+secret+" -- true", 0, "")
+	wrong := c.Yr("deploy", code+"/app.py", "-e", "WORD:"+secret)
+	require.Equal(t, 2, wrong.Code)
+	require.NotContains(t, wrong.Err, secret)
+	c.Run(`
+env = {"env_vars": {"WORD": sys.argv[1]}}
+yr.init(yr.Config(runtime_env=env))
+yr.kv_write("control", sys.argv[2].encode(), write_mode=yr.WriteMode.WRITE_THROUGH_L2_CACHE)
+
+@yr.instance
+class Kept:
+    pass
+options = yr.InvokeOptions(name="kept", recover_retry_times=3, custom_extensions={"lifecycle": "detached"}, **env)
+Kept.options(options).invoke().snapshot(leave_running=True)
+
+@yr.task
+def word():
+    return os.environ["WORD"]
+word.deploy()
+
+from yr import actors
+class Teller(actors.Actor[dict]):
+    def tell(self):
+        return "WORD" in os.environ
+actors.register(Teller, runtime_env=env)
+`, secret, control)
+	backup := filepath.Join(t.TempDir(), "backup")
+	c.MustYr("backup", backup)
+	c.Stop()
+	content, err := os.ReadFile(backup)
+	require.NoError(t, err)
+	require.True(t, showsPartOf(content, control), "what is not encrypted can be found")
+	require.False(t, showsPartOf(content, secret))
+
+	heir := harness.New(t)
+	heir.MustYr("restore", backup)
+	yr = commandLine(t, heir.Yr)
+	yr("start --master", 1, "another token.*--token-file")
+	heir.MustStart("--token-file", filepath.Join(c.Prefix, "data", "token"))
+	heir.Stop()
+	heir.MustStart("--token", rand.Text())
+	yr("invoke app", 0, secret+`",\s*false,\s*true`)
+}
+
+// showsPartOf looks for either half of a random text, since compression may break it up.
+func showsPartOf(content []byte, text string) bool {
+	return bytes.Contains(content, []byte(text[2:12])) || bytes.Contains(content, []byte(text[14:24]))
+}
