@@ -17,9 +17,11 @@ configure() {
   local dir=$1
   shift
   ! command -v ccache >/dev/null || set -- "$@" -DCMAKE_CXX_COMPILER_LAUNCHER=ccache
-  # Warnings are errors with the compiler that the project is checked with: every other has its own.
-  [[ $("${CXX:-c++}" -dumpversion) != 12 ]] || set -- "$@" -DYR_WERROR=ON
+  # Warnings are errors with the compilers that the project is checked with: every other has its own.
+  case $("${CXX:-c++}" -dumpversion) in 8.5.0 | 12) set -- "$@" -DYR_WERROR=ON ;; esac
+  set -- "$@" -DCMAKE_CXX_COMPILER="${CXX:-c++}"
   [[ -f $dir/options && $(<"$dir/options") == "$*" ]] && return
+  rm -rf "$dir"/{CMakeCache.txt,options} # CMake drops the other options when the compiler changes
   ! command -v ninja >/dev/null || export CMAKE_GENERATOR=Ninja
   cmake -S sdk/cpp -B "$dir" "$@" >/dev/null
   echo "$*" >"$dir/options"
@@ -37,6 +39,10 @@ build() {
   mkdir -p build/cpp
   (
     flock 9
+    if [[ -z ${CXX:-} && -f build/tools/gcc/specs ]]; then # from scripts/setup.sh; its output runs on old systems
+      prefix=$PWD/build/tools/gcc/bin/$(uname -m)-conda-linux-gnu
+      export CC=$prefix-gcc CXX=$prefix-g++
+    fi
     configure build/cpp -DCMAKE_BUILD_TYPE="${YR_CPP_BUILD_TYPE:-Release}"
     compile build/cpp "${@:-all}"
   ) 9>build/cpp/lock
@@ -62,6 +68,9 @@ prefix() {
 
 # deb ROOT DIRECTORY
 deb() {
+  local glibc gcc
+  glibc=$(objdump -p "$1"/usr/lib/yr/cpp/{bin/*,lib/lib{yr-*,datasystem,functionsdk}.so} | sed -n 's/.* GLIBC_2/2/p' | sort -V | tail -n 1)
+  gcc=$(readelf -p .comment "$1/usr/lib/yr/cpp/bin/runtime" | sed -n 's/.*GCC: ([^)]*) \([0-9]*\).*/\1/p' | sort -n | tail -n 1)
   mkdir "$1/DEBIAN"
   cat >"$1/DEBIAN/control" <<END
 Package: yr
@@ -70,7 +79,7 @@ Architecture: $(dpkg --print-architecture)
 Maintainer: The yr authors
 Section: devel
 Priority: optional
-Depends: libc6 (>= $(getconf GNU_LIBC_VERSION | cut -d' ' -f2)), libstdc++6 (>= $(g++ -dumpversion))
+Depends: libc6 (>= $glibc), libstdc++6 (>= $gcc)
 Recommends: libssl3 | libssl1.1
 Description: turns machines into one computer
  The yr command, and the SDK for programs in C and C++.

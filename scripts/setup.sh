@@ -7,13 +7,15 @@
 #   - Go, if `go` is missing or too old for go.mod: into build/tools
 #   - the Python packages of scripts/requirements.txt: into .venv
 #   - with `scripts/setup.sh cpp` and `java`: the Debian packages below that those SDKs are built with; Maven keeps its
-#     libraries in ~/.m2
+#     libraries in ~/.m2; conda-forge's GCC 8 and glibc 2.17, into build/tools
+#   - with `scripts/setup.sh pythons VERSION...`: conda-forge's Pythons, into build/tools
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
 #   - with `scripts/setup.sh http`: Debian's wrk; vegeta, Ray Serve and uvicorn, into build/tools
+# What conda-forge cannot deliver is skipped with a message. Its packages are cached in ~/.cache/rattler.
 # Nothing else is changed, and pip never installs outside of .venv and build/tools.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -37,6 +39,8 @@ cpp=(
   /usr/include/gmock/gmock.h:libgmock-dev
 )
 java=(javac:default-jdk-headless mvn:maven)
+# The oldest compiler for the SDK's C++17. Its libstdc++ decides on which systems the wheel installs.
+gcc=8.5
 golangci_lint=v2.15.0
 ray=2.61.0
 vegeta=v12.13.0
@@ -129,13 +133,49 @@ go_tool() {
   touch "$tools/$1-$3"
 }
 
+# conda_forge NAME SPEC...: installs packages into build/tools/NAME, whose file `specs` says that it is complete.
+conda_forge() {
+  local directory=$tools/$1
+  shift
+  [[ -f $directory/specs && $(<"$directory/specs") == "$*" ]] && return
+  say "installing from conda-forge: $*"
+  rm -rf "$directory"
+  timeout 900 .venv/bin/python scripts/conda.py "$directory" "$@" 2>&1 | tail -n 5 && echo "$*" >"$directory/specs"
+}
+
+portable_compiler() {
+  local platform=linux-64
+  [[ -z ${CXX:-} ]] || return 0
+  [[ $(uname -m) == x86_64 ]] || platform=linux-$(uname -m)
+  if conda_forge gcc "gxx_impl_$platform=$gcc" "libstdcxx-ng=$gcc" "libgcc-ng=$gcc" "sysroot_$platform=2.17"; then
+    sed -i 's/%{!static:-rpath [^}]*}//' "$tools"/gcc/lib/gcc/*/*/specs # or all that it links would search this checkout
+  else
+    say "SKIPPED conda-forge's compiler: the SDKs for C++ and Java will need a system as new as this one"
+  fi
+}
+
+pythons() {
+  local version
+  for version; do
+    conda_forge "python$version" "python $version.*" "python_abi $version.* *_cp${version/./}" ||
+      say "SKIPPED conda-forge's Python $version, and so are the tests on it"
+  done
+}
+
 debian_packages
 go_toolchain
 python_packages
 case ${1:-} in
   '') ;;
-  cpp) need "${cpp[@]}" ;;
-  java) need "${cpp[@]}" "${java[@]}" ;;
+  cpp)
+    need "${cpp[@]}"
+    portable_compiler
+    ;;
+  java)
+    need "${cpp[@]}" "${java[@]}"
+    portable_compiler
+    ;;
+  pythons) pythons "${@:2}" ;;
   redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
   multinode)
     if ! cmp -s test/tasks/requirements.txt "$tools/multinode/requirements.txt"; then
@@ -147,6 +187,7 @@ case ${1:-} in
     ;;
   lint)
     need clang-format:clang-format "${cpp[@]}" "${java[@]}"
+    portable_compiler
     go_tool golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint "$golangci_lint"
     ;;
   ray)
@@ -164,5 +205,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|redis|lint|multinode|ray|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|ray|http|generate]" ;;
 esac

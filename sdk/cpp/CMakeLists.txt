@@ -22,8 +22,17 @@ if(YR_SANITIZE)
 endif()
 
 find_package(Threads REQUIRED)
-find_path(YR_JSON_INCLUDE nlohmann/json.hpp REQUIRED)
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 9)
+  link_libraries(stdc++fs)
+endif()
 set(YR_SDK ${PROJECT_BINARY_DIR}/sdk)
+set(YR_PRIVATE_TEMPLATES LINKER:--version-script=${PROJECT_SOURCE_DIR}/cmake/private.map)
+
+# Through a link, because a compiler with a glibc of its own must not see the rest of /usr/include.
+find_path(YR_JSON_INCLUDE nlohmann/json.hpp REQUIRED)
+file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/json)
+file(CREATE_LINK ${YR_JSON_INCLUDE}/nlohmann ${PROJECT_BINARY_DIR}/json/nlohmann SYMBOLIC)
+include_directories(SYSTEM ${PROJECT_BINARY_DIR}/json)
 
 # yr_ship(target...) makes libraries and programs part of the SDK.
 function(yr_ship)
@@ -44,10 +53,19 @@ function(yr_test name)
   add_test(NAME ${name} COMMAND ${name} --gtest_brief=1 WORKING_DIRECTORY ${YR_ROOT})
 endfunction()
 
-# Without GoogleTest there is no target `tests`.
-find_package(GTest QUIET)
-set(YR_TESTS ${GTest_FOUND})
-if(YR_TESTS)
+# Without GoogleTest there is no target `tests`. A compiler with a glibc of its own cannot link the system's build.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-sysroot OUTPUT_VARIABLE sysroot ERROR_QUIET)
+set(gtest /usr/src/googletest/googletest)
+if(NOT sysroot MATCHES /)
+  find_package(GTest QUIET)
+elseif(EXISTS ${gtest})
+  add_library(gtest STATIC EXCLUDE_FROM_ALL ${gtest}/src/gtest-all.cc ${gtest}/src/gtest_main.cc)
+  target_compile_options(gtest PRIVATE -O0)
+  target_include_directories(gtest SYSTEM PUBLIC ${gtest}/include PRIVATE ${gtest})
+  add_library(GTest::gtest_main ALIAS gtest)
+endif()
+if(TARGET GTest::gtest_main)
+  set(YR_TESTS ON)
   enable_testing()
   add_custom_target(tests)
 endif()

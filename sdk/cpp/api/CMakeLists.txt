@@ -6,7 +6,7 @@ target_include_directories(yr-api SYSTEM PUBLIC ${YR_SDK}/include)
 target_compile_definitions(yr-api PUBLIC MSGPACK_NO_BOOST)
 target_link_libraries(yr-api PRIVATE yr-core PUBLIC Threads::Threads)
 # Symbols are bound once in the template, not in every worker, and never to a program's other version of a header library.
-target_link_options(yr-api PRIVATE LINKER:-z,now LINKER:-Bsymbolic-functions)
+target_link_options(yr-api PRIVATE LINKER:-z,now LINKER:-Bsymbolic-functions ${YR_PRIVATE_TEMPLATES})
 yr_ship(yr-api)
 
 # Parsing MessagePack's and JSON's headers takes longer than compiling most of these files, so they share that.

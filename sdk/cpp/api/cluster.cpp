@@ -3,6 +3,7 @@
 #include "api/config.h"
 #include "api/errors.h"
 #include "api/options.h"
+#include "core/base.h"
 #include "yr/api/node.h"
 #include "yr/core/objects.h"
 #include "yr/core/session.h"
@@ -25,7 +26,7 @@ yr_session *OpenSession(const Config &config) {
 
 Runtime::Runtime(const Config &resolved)
     : session_(OpenSession(resolved), yr_free), config_(resolved), log_(resolved, Info("job")) {
-    explicit_bzero(config_.privateKeyPaaswd, sizeof config_.privateKeyPaaswd);
+    yr::core::Wipe(config_.privateKeyPaaswd, sizeof config_.privateKeyPaaswd);
     // What a worker calls is in the same code as what it runs.
     if (!config_.isDriver) config_.functionUrn = Info("function");
 }

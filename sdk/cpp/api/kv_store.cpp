@@ -1,10 +1,10 @@
 #include "kv_store.h"
 
 #include <algorithm>
-#include <condition_variable>
 #include <mutex>
 #include <unordered_map>
 
+#include "core/steady.h"
 #include "yr/api/kv_manager.h"
 #include "yr/api/runtime_manager.h"
 #include "yr/core/streams.h"
@@ -158,7 +158,7 @@ private:
     }
 
     std::mutex mutex_;  // guards all below
-    std::condition_variable changed_;
+    yr::core::SteadyCondition changed_;
     std::unordered_map<std::string, Entry> entries_;
     uint64_t clears_ = 0;
 };

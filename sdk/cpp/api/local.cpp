@@ -12,6 +12,7 @@
 #include <thread>
 
 #include "api/errors.h"
+#include "core/steady.h"
 #include "yr/core/objects.h"
 
 namespace YR::internal {
@@ -47,8 +48,8 @@ struct LocalModeRuntime::State : std::enable_shared_from_this<State> {
     const size_t maxThreads;
 
     std::mutex mutex;
-    std::condition_variable work;     // there is a task, or it is stopped
-    std::condition_variable settled;  // an object has its value, or a thread has ended
+    std::condition_variable work;       // there is a task, or it is stopped
+    yr::core::SteadyCondition settled;  // an object has its value, or a thread has ended
     std::deque<Task> queue;
     size_t threads = 0;
     size_t idle = 0;

@@ -4,6 +4,7 @@
 #include <future>
 
 #include "api/errors.h"
+#include "core/steady.h"
 
 namespace YR::internal {
 
@@ -31,7 +32,7 @@ void Task::Construct(const RegisteredFunction &factory, HostedInstance &instance
     std::promise<void> running;  // its end wakes the watchdog, which is then joined
     if (const int limit = std::atoi(runtime_.Info("extension.init_call_timeout").c_str()); limit > 0) {
         watchdog = std::async(std::launch::async, [&, limit, done = running.get_future()] {
-            if (done.wait_for(std::chrono::seconds(limit)) == std::future_status::timeout) {
+            if (!yr::core::ReadyWithin(done, std::chrono::seconds(limit))) {
                 Fail(YR_USER_ERROR,
                      "timeout: " + factory.name + " did not return within " + std::to_string(limit) + " s");
             }

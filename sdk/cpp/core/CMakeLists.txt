@@ -6,7 +6,7 @@ set_target_properties(yr-core PROPERTIES CXX_VISIBILITY_PRESET hidden VISIBILITY
 set_target_properties(yr-core PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 set_source_files_properties(json.cpp PROPERTIES COMPILE_OPTIONS "-O0;-fno-sanitize=undefined")
 set_source_files_properties(pickle.cpp plain.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-target_include_directories(yr-core PUBLIC ../include PRIVATE .. ${YR_JSON_INCLUDE})
+target_include_directories(yr-core PUBLIC ../include PRIVATE ..)
 target_compile_definitions(yr-core PRIVATE YR_VERSION="${YR_VERSION}")
 target_link_libraries(yr-core PUBLIC Threads::Threads ${CMAKE_DL_LIBS})
 
@@ -14,6 +14,7 @@ target_link_libraries(yr-core PUBLIC Threads::Threads ${CMAKE_DL_LIBS})
 add_library(yr-core-shared SHARED)
 set_target_properties(yr-core-shared PROPERTIES OUTPUT_NAME yr-core)
 target_link_libraries(yr-core-shared PRIVATE yr-core)
+target_link_options(yr-core-shared PRIVATE ${YR_PRIVATE_TEMPLATES})
 yr_ship(yr-core-shared)
 
 # The same for those who link it into a library of their own: core/libyr-core.a in the build directory.

@@ -1,6 +1,6 @@
 #include "core/base.h"
 
-#include <sys/random.h>
+#include <sys/syscall.h>
 
 #include <system_error>
 
@@ -40,6 +40,11 @@ yr_code Fail(const std::exception &e) noexcept {
     return Fail(YR_INTERNAL, e.what());
 }
 
+Fd MemoryFile(const char *name) {
+    constexpr unsigned kCloseOnExec = 1;
+    return Fd(syscall(__NR_memfd_create, name, kCloseOnExec));
+}
+
 yr_view CopiedView(Bytes bytes) {
     Blob *blob = Blob::Copy(bytes).release();
     return PlainView(blob->bytes(), blob);
@@ -49,7 +54,9 @@ std::string Env(const char *name) { return std::string(Of(std::getenv(name))); }
 
 std::string RandomBytes(size_t count) {
     std::string bytes(count, '\0');
-    if (getentropy(bytes.data(), count) != 0) throw SystemError(YR_INTERNAL, "the kernel gives no random bytes");
+    if (syscall(__NR_getrandom, bytes.data(), count, 0) != static_cast<long>(count)) {
+        throw SystemError(YR_INTERNAL, "the kernel gives no random bytes");
+    }
     return bytes;
 }
 

@@ -108,6 +108,14 @@ private:
     int fd_;
 };
 
+// memfd_create, which glibc has only from 2.27 on. The descriptor is closed on exec.
+Fd MemoryFile(const char *name);
+
+// Zeroes a secret, even if it is never read again: explicit_bzero, which glibc has only from 2.25 on.
+inline void Wipe(volatile char *secret, size_t size) {
+    while (size > 0) secret[--size] = 0;
+}
+
 // What yr_view::hold points to. Release is called without the session's lock.
 struct Hold {
     virtual void Release() noexcept { delete this; }

@@ -6,7 +6,6 @@
 
 #include <array>
 #include <atomic>
-#include <condition_variable>
 #include <functional>
 #include <map>
 #include <memory>
@@ -14,6 +13,7 @@
 
 #include "core/proto.h"
 #include "core/spinner.h"
+#include "core/steady.h"
 #include "core/wire.h"
 
 // The C interface's name for a Session.
@@ -215,7 +215,7 @@ private:
     };
     struct Sleeper {
         Condition done;
-        std::condition_variable wake;
+        SteadyCondition wake;
         bool woken = false;
 
         void Wake() {

@@ -4,7 +4,6 @@
 #include <ftw.h>
 #include <poll.h>
 #include <spawn.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
@@ -53,7 +52,10 @@ pid_t Spawn(const std::string &command, const Fd &output, const Fd &errors) {
     posix_spawnattr_t attributes;
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+    constexpr short kSetSid = 0x80;  // POSIX_SPAWN_SETSID, from glibc 2.26 on
+    if (posix_spawnattr_setflags(&attributes, kSetSid | POSIX_SPAWN_SETSIGMASK) != 0) {
+        posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
+    }
     pid_t pid = 0;
     int error = posix_spawn(&pid, command.c_str(), &files, &attributes, const_cast<char **>(arguments), environ);
     posix_spawnattr_destroy(&attributes);
@@ -69,7 +71,7 @@ std::string TemporaryCluster::Start() {
     std::fputs("yr: there is no cluster on this machine, starting a temporary one that ends with this program\n",
                stderr);
     int ends[2];
-    Fd errors(memfd_create("yr-start", MFD_CLOEXEC));
+    Fd errors = MemoryFile("yr-start");
     if (!errors || pipe2(ends, O_CLOEXEC) != 0) throw SystemError(YR_UNREACHABLE, "cannot run " + command);
     output_ = Fd(ends[0]);
     pid_ = Spawn(command, Fd(ends[1]), errors);

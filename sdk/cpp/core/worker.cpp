@@ -29,7 +29,7 @@ Blocked::~Blocked() {
     if (worker_) worker_->Waiting(-1);
 }
 
-ProgressPage::ProgressPage() : fd_(memfd_create("yr-progress", MFD_CLOEXEC)) {
+ProgressPage::ProgressPage() : fd_(MemoryFile("yr-progress")) {
     bool sized = fd_ && ftruncate(fd(), kProgressSize) == 0;
     void *page = sized ? mmap(nullptr, kProgressSize, PROT_READ | PROT_WRITE, MAP_SHARED, fd(), 0) : MAP_FAILED;
     if (page == MAP_FAILED) throw SystemError(YR_NO_MEMORY, "cannot make the worker's progress page");

@@ -5,8 +5,10 @@
 #include <list>
 #include <optional>
 
+#include <condition_variable>
 #include "core/objects.h"
 #include "core/results.h"
+#include "core/steady.h"
 #include "yr/core/worker.h"
 
 namespace yr::core {
@@ -116,7 +118,7 @@ private:
     std::atomic<bool> stop_requested_{false};
     std::optional<yr_stop> stop_;
     std::string stop_reason_;
-    std::condition_variable stopping_;
+    SteadyCondition stopping_;
     std::thread watchdog_;
     bool closed_ = false;
 };

@@ -7,7 +7,7 @@ set_target_properties(yr-datasystem PROPERTIES UNITY_BUILD ON VISIBILITY_INLINES
 # None of this is hot, and JSON's templates take long to optimise.
 add_library(datasystem SHARED discovery.cpp members.cpp servers.cpp $<TARGET_OBJECTS:yr-datasystem>)
 target_compile_options(datasystem PRIVATE -O0)
-target_include_directories(datasystem PUBLIC ../include PRIVATE .. ${YR_JSON_INCLUDE})
+target_include_directories(datasystem PUBLIC ../include PRIVATE ..)
 target_link_libraries(datasystem PRIVATE yr-core)
 target_link_options(datasystem PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 set_target_properties(datasystem PROPERTIES UNITY_BUILD ON)

@@ -239,7 +239,8 @@ Status Failure(yr_code code) { return {CodeOf(code), yr_error()}; }
 bool IsKey(std::string_view key) {
     static constexpr auto kAllowed = [] {
         std::array<bool, 256> allowed{};
-        for (int c = 'a'; c <= 'z'; c++) allowed[c] = allowed[c - 'a' + 'A'] = true;
+        for (int c = 'a'; c <= 'z'; c++) allowed[c] = true;
+        for (int c = 'A'; c <= 'Z'; c++) allowed[c] = true;
         for (uint8_t c : std::string_view("0123456789.-_!@#%^*()+=:;")) allowed[c] = true;
         return allowed;
     }();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "core/steady.h"
 #include "datasystem/value.h"
 
 namespace datasystem {
@@ -41,7 +42,7 @@ private:
     }
 
     std::mutex mutex_;
-    std::condition_variable stop_;
+    yr::core::SteadyCondition stop_;
     bool stopped_ = false;
     std::thread thread_;
 };

@@ -45,7 +45,7 @@ struct PemFile {
             path = given.GetData();
             return;
         }
-        memory = core::Fd(memfd_create("pem", MFD_CLOEXEC));
+        memory = core::MemoryFile("pem");
         if (write(memory.get(), given.GetData(), given.GetSize()) < 0)
             throw core::SystemError(YR_INTERNAL, "cannot keep a certificate");
         path = "/proc/self/fd/" + std::to_string(memory.get());

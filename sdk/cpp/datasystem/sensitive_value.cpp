@@ -2,6 +2,7 @@
 
 #include <cstring>
 #include <utility>
+#include "core/base.h"
 
 namespace datasystem {
 
@@ -17,7 +18,7 @@ SensitiveValue::SensitiveValue(const char *text) : SensitiveValue(text, text ? s
 SensitiveValue::SensitiveValue(const std::string &text) : SensitiveValue(text.data(), text.size()) {}
 
 SensitiveValue::SensitiveValue(std::unique_ptr<char[]> data, size_t size) : SensitiveValue(data.get(), size) {
-    if (data) explicit_bzero(data.get(), size);
+    if (data) yr::core::Wipe(data.get(), size);
 }
 
 SensitiveValue::SensitiveValue(const SensitiveValue &other) : SensitiveValue(other.GetData(), other.size_) {}
@@ -40,7 +41,7 @@ bool SensitiveValue::MoveTo(std::unique_ptr<char[]> &outData, size_t &outSize) {
 }
 
 void SensitiveValue::Clear() {
-    if (data_) explicit_bzero(data_.get(), size_);
+    if (data_) yr::core::Wipe(data_.get(), size_);
     data_.reset();
     size_ = 0;
 }

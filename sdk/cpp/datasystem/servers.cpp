@@ -4,13 +4,13 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <condition_variable>
 #include <csignal>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "core/steady.h"
 #include "datasystem/coordinator_server.h"
 #include "datasystem/data_worker.h"
 #include "datasystem/kv_client.h"
@@ -137,7 +137,7 @@ private:
 
     const std::string name_;
     std::mutex mutex_;  // guards all below
-    std::condition_variable changed_;
+    yr::core::SteadyCondition changed_;
     Flags flags_;
     bool running_ = false;
     pid_t pid_ = 0;

@@ -1,11 +1,11 @@
 // What is behind a Buffer, and the reading and writing that KVClient and ObjectClient share.
 #pragma once
 
-#include <condition_variable>
 #include <optional>
 #include <thread>
 #include <unordered_set>
 
+#include "core/steady.h"
 #include "datasystem/client.h"
 #include "datasystem/utils/optional.h"
 
@@ -58,7 +58,7 @@ private:
     std::optional<yr_key_options> options_;  // of one that was read: asked for when it is published again
     bool published_, sealed_ = false;
     std::vector<Holder> holders_;
-    std::condition_variable unlatched_;
+    yr::core::SteadyCondition unlatched_;
 };
 
 // The values of one Get.

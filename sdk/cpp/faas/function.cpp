@@ -6,6 +6,7 @@
 #include <cctype>
 #include <thread>
 
+#include "core/steady.h"
 #include "json_text.h"
 #include "request_context.h"
 #include "yr/api/runtime_manager.h"
@@ -122,7 +123,7 @@ const std::string ObjectRef::Get() {
     if (!result_.valid()) {
         throw FunctionError(INVALID_PARAMETER, "the reference " + id_ + " does not come from Function::Invoke");
     }
-    if (result_.wait_for(kGetTimeout) != std::future_status::ready) {
+    if (!yr::core::ReadyWithin(result_, kGetTimeout)) {
         throw FunctionError(FUNCTION_EXCEPTION, "the called function has not answered within 300 s");
     }
     const std::string &result = result_.get();

@@ -72,10 +72,10 @@ TEST(Sessions, FindTheCurrentClusterOrStartOne) {
     for (const char *name : {"YR_SERVER_ADDRESS", "YR_MASTER_INFO", "YR_AGENT_SOCKET"}) unsetenv(name);
     setenv("YR_MASTER_INFO_PATH", info.c_str(), true);
     setenv("PATH", (command.substr(0, command.rfind('/')) + ":" + Env("PATH")).c_str(), true);
-    EXPECT_EQ(Guard([] { Driver({{"address", ""}, {"temporary", "false"}}); }), YR_UNREACHABLE);
+    EXPECT_EQ(Guard([] { Driver(Settings{{"address", ""}, {"temporary", "false"}}); }), YR_UNREACHABLE);
     EXPECT_EQ(Guard([] { Driver(Settings{{"address", "127.0.0.1"}}); }), YR_INVALID);
 
-    Driver alone({{"address", ""}, {"token", ""}});
+    Driver alone(Settings{{"address", ""}, {"token", ""}});
     Exercise(alone, 0);
     EXPECT_EQ(access(yr_info(alone, "log_dir", 0), F_OK), 0);
     yr_close(alone);
