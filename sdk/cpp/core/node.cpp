@@ -1,5 +1,7 @@
 #include "core/node.h"
 
+#include <sys/stat.h>
+
 #include <fstream>
 
 #include "core/json.h"
@@ -9,7 +11,15 @@
 namespace yr::core {
 namespace {
 
-constexpr char kMasterInfoPath[] = "/tmp/yr_sessions/yr_current_master_info";
+// Empty if there is none to trust: anybody can make files in /tmp.
+std::string DefaultMasterInfo() {
+    const uid_t user = geteuid();
+    const std::string own = "/tmp/yr_sessions_" + std::to_string(user) + "/yr_current_master_info";
+    const std::string common = "/tmp/yr_sessions/yr_current_master_info";
+    struct stat file;
+    if (lstat(own.c_str(), &file) == 0 && file.st_uid == user) return own;
+    return lstat(common.c_str(), &file) == 0 && (file.st_uid == user || file.st_uid == 0 || user == 0) ? common : "";
+}
 
 std::string FirstLine(const std::string &path) {
     std::string line;
@@ -65,12 +75,13 @@ Node::Node(const Config &config) : config(config), socket(config.socket) {
 
 bool Node::LocateCurrent() {
     std::string path = Env("YR_MASTER_INFO_PATH");
-    if (path.empty()) path = kMasterInfoPath;
+    const bool named = !path.empty();
+    if (!named) path = DefaultMasterInfo();
     std::string where = AddressIn(FirstLine(path));
     if (where.empty()) return false;
     try {
         Locate(where);
-        return true;
+        return named || !config.token.empty() || !std::exchange(foreign_, false);
     } catch (const Disconnected &) {
         std::fprintf(stderr, "yr: %s is left from a cluster that is gone (%s)\n", path.c_str(), where.c_str());
         return false;
@@ -92,12 +103,28 @@ void Node::Locate(Bytes where) {
     if (path.empty()) {
         throw Error(YR_UNREACHABLE, "what answers at " + address.Text() + " is no yr daemon; check the address");
     }
-    if (JsonText(response.body, "boot_id") == FirstLine("/proc/sys/kernel/random/boot_id") && Exists(path))
+    if (JsonText(response.body, "boot_id") != FirstLine("/proc/sys/kernel/random/boot_id")) return;
+    if (access(path.c_str(), W_OK) == 0) {
         socket = path;
+    } else {
+        foreign_ = errno == EACCES;
+    }
 }
 
 std::unique_ptr<Connection> Node::Dial() const {
-    return remote() ? OpenLine(address, config) : DialUnix(socket, After(config.connect_timeout_ms));
+    if (!remote()) return DialUnix(socket, After(config.connect_timeout_ms));
+    try {
+        return OpenLine(address, config);
+    } catch (const Disconnected &) {
+        throw;
+    } catch (const Error &refusal) {
+        if (!foreign_) throw;
+        throw Error(
+            refusal.code,
+            "the node at " + address.Text() +
+                " belongs to another user, who can admit you with values.allowed_users or values.allowed_groups (" +
+                refusal.what() + ")");
+    }
 }
 
 HttpResponse Node::Http(const HttpRequest &request, Time deadline) const {

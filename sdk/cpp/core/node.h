@@ -42,6 +42,8 @@ struct Node {
 private:
     void Locate(Bytes where);
     bool LocateCurrent();
+
+    bool foreign_ = false;  // it is on this machine, and this user may not open its socket
 };
 
 }  // namespace yr::core
