@@ -1,5 +1,6 @@
 """Keys and streams with Python at the other end."""
 
+import re
 import sys
 from pathlib import Path
 
@@ -24,3 +25,20 @@ def test_python_and_java_share_keys_and_streams(node):
     echo = node.java("-Xcheck:jni", "org.yuanrong.test.KvTest")
     sdk = Path(__file__).resolve().parents[2] / "sdk" / "python"
     assert "in native method" not in node.run(sys.executable, "-c", PYTHON_END, *echo, PYTHONPATH=str(sdk))
+
+
+def test_access_keys_are_sent_and_options_without_effect_are_named(node):
+    where = ("--log-dir-prefix", node.home / "guarded")
+    env = {"YR_MASTER_INFO_PATH": str(where[1] / "yr_current_master_info")}
+    keys = ("-s", 'ds_worker.args.tenant_access_key="ak"', "-s", 'ds_worker.args.tenant_secret_key="right"')
+    node.run("yr", "start", "--master", "-s", 'values.host_ip="127.0.0.1"', *keys, *where, **env)
+    try:
+        output = node.run(*node.java("org.yuanrong.test.Protection", "wrong", "right"), **env)
+    finally:
+        node.run("yr", "stop", *where, **env)
+    assert re.search("wrong: .*secret key is wrong.*\nright: admitted", output), output
+    assert re.findall(r"yr: (\S+) has no effect", output) == [
+        "enableDsAuth",
+        "CreateParam.writeMode",
+        "serverPublicKey",
+    ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import select
 import shutil
@@ -11,6 +12,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
+PIDFD_OPEN = 434  # conda's Python has no os.pidfd_open
 EXAMPLES = {
     "CounterExample": "counter: 1 2 3\n",
     "ResourcesExample": "first: 1\nsecond waits for the ssd: true\nsecond: 10\n",
@@ -49,7 +51,7 @@ def test_a_killed_driver_leaves_no_worker(node):
     with subprocess.Popen(
         command, env=node.env, cwd=node.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as driver:
-        worker = os.pidfd_open(int(driver.stdout.readline()))
+        worker = ctypes.CDLL(None).syscall(PIDFD_OPEN, int(driver.stdout.readline()), 0)
         driver.kill()
     ended, _, _ = select.select([worker], [], [], 120)
     os.close(worker)

@@ -9,6 +9,7 @@
 
 #include "api/errors.h"
 #include "api/text.h"
+#include "core/warn.h"
 #include "json.hpp"
 
 namespace YR::internal {
@@ -152,7 +153,25 @@ std::string StockWorker() {
     return error ? "" : library.parent_path().parent_path() / "bin/runtime";
 }
 
+void WarnOfUnusedProtection(const Config &c) {
+    using yr::core::kUseTls, yr::core::NoEffect;
+    constexpr char kUseFiles[] = "use enableMTLS with certificateFilePath, privateKeyPath and privateKeyPaaswd";
+    if (c.enableDsEncrypt) NoEffect("enableDsEncrypt", kUseTls);
+    if (!c.dsPublicKeyContextPath.empty()) NoEffect("dsPublicKeyContextPath", kUseTls);
+    if (!c.runtimePublicKeyContextPath.empty()) NoEffect("runtimePublicKeyContextPath", kUseTls);
+    if (!c.runtimePrivateKeyContextPath.empty()) NoEffect("runtimePrivateKeyContextPath", kUseTls);
+    if (c.enableDsAuth) {
+        NoEffect("enableDsAuth",
+                 "start the node with tenant_access_key and tenant_secret_key, and its data clients must show them");
+    }
+    if (c.tlsContext) NoEffect("tlsContext", kUseFiles);
+    if (!c.encryptPrivateKeyPasswd.empty()) NoEffect("encryptPrivateKeyPasswd", kUseFiles);
+    if (!c.primaryKeyStoreFile.empty()) NoEffect("primaryKeyStoreFile", kUseFiles);
+    if (!c.standbyKeyStoreFile.empty()) NoEffect("standbyKeyStoreFile", kUseFiles);
+}
+
 void AddConnection(SettingList &s, const Config &c) {
+    WarnOfUnusedProtection(c);
     s.Text("address", c.serverAddr);
     if (!c.inCluster && !c.serverAddr.empty() && !StartsWith(c.serverAddr, "grpc://")) s.Switch("remote", true);
     if (c.enableMTLS || Variable("YR_SSL_ENABLE") == "true") s.Switch("tls", true);

@@ -9,6 +9,7 @@
 #include "api/local.h"
 #include "api/text.h"
 #include "api/values.h"
+#include "core/warn.h"
 #include "yr/core/plain.h"
 
 namespace YR::internal {
@@ -129,6 +130,12 @@ void CheckGetTimeout(int timeoutSec) {
 Exception BadWaitTimeout() { return {YR_INVALID, "timeout should be larger than 0 or be -1"}; }
 
 }  // namespace
+
+void WarnIfDurable(const CreateParam &param) {
+    if (param.writeMode == WriteMode::WRITE_THROUGH_L2_CACHE || param.writeMode == WriteMode::WRITE_BACK_L2_CACHE) {
+        yr::core::NoEffect("CreateParam.writeMode", "objects end with their node; set a key with SetParam.writeMode");
+    }
+}
 
 Ref PutObject(const Output &value) {
     auto runtime = GetRuntime();

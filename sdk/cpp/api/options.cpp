@@ -1,6 +1,7 @@
 #include "api/options.h"
 
 #include "api/errors.h"
+#include "core/warn.h"
 #include "yr/core/calls.h"
 
 namespace YR {
@@ -36,6 +37,9 @@ void InvokeOptions::CheckOptionsValid() {
     }
     CheckLimit("cpu", cpuLimit, cpu);
     CheckLimit("memory", memoryLimit, memory);
+    constexpr char kUseCgroup[] = "nothing limits a worker; limit the node's cgroup";
+    if (cpuLimit > 0) yr::core::NoEffect("cpuLimit", kUseCgroup);
+    if (memoryLimit > 0) yr::core::NoEffect("memoryLimit", kUseCgroup);
 }
 
 InvokeOptions &InvokeOptions::AddAffinity(std::list<Affinity> affinities) {

@@ -50,7 +50,8 @@ Bytes Utf8(Bytes text, Bytes what) {
 }
 
 Setting::Setting(const yr_setting &given)
-    : name(Utf8(Of(given.name), "the name of a setting")), value(Utf8(Of(given.value), name)) {}
+    : name(Utf8(Of(given.name), "the name of a setting")),
+      value(name == "secret_key" ? Of(given.value) : Utf8(Of(given.value), name)) {}
 
 bool Setting::Switch() const {
     if (value != "true" && value != "false") Refuse("true or false");
@@ -102,6 +103,8 @@ void Config::Apply(const Setting &setting) {
                                                      {"address", &address},
                                                      {"token", &token},
                                                      {"worker_id", &worker_id},
+                                                     {"access_key", &access_key},
+                                                     {"secret_key", &secret_key},
                                                      {"job", &job},
                                                      {"tenant", &tenant},
                                                      {"namespace", &name_space},
@@ -156,6 +159,8 @@ void Config::FillDefaults() {
     }
     Default(address, Env("YR_SERVER_ADDRESS"));
     Default(token, Env("YR_JWT_TOKEN"));
+    Default(access_key, Env("DATASYSTEM_ACCESS_KEY"));
+    Default(secret_key, Env("DATASYSTEM_SECRET_KEY"));
     if (role == kDriver) Default(job, "job-" + Hex(RandomBytes(4)));
 }
 

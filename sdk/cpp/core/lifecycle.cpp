@@ -8,6 +8,7 @@
 #include "core/fields.h"
 #include "core/json.h"
 #include "core/node.h"
+#include "core/warn.h"
 #include "core/worker.h"
 #include "yr/core/session.h"
 
@@ -47,8 +48,17 @@ Welcome ReadWelcome(const ProtoReader &message) {
     welcome.inline_put_max = message.Int(F::kInlinePutMax);
     welcome.inline_result_max = message.Int(F::kInlineResultMax);
     welcome.store_capacity = message.Int(F::kStoreCapacity);
+    welcome.checks_keys = message.Int(F::kChecksKeys);
+    welcome.memory_only = message.Int(F::kMemoryOnly);
+    welcome.tls = message.Int(F::kTls);
     if (welcome.prefix.size() != kPrefixSize) Malformed("the node gave the session no prefix");
     return welcome;
+}
+
+void WarnOfUncheckedKeys(const Config &config, const Welcome &welcome) {
+    if (config.role == Config::kData && !config.access_key.empty() && !welcome.checks_keys) {
+        NoEffect("accessKey", "the node checks none; start it with tenant_access_key and tenant_secret_key");
+    }
 }
 
 }  // namespace
@@ -87,7 +97,15 @@ void Session::Start() {
     if (config_->role == Config::kWorker) worker_ = &Get<Worker>();
     Greet(lock);
     Describe();
+    WarnOfUncheckedKeys(*config_, welcome_);
     background_ = StartThread("yr.io", [this] { Background(); });
+}
+
+void Session::SetAccessKey(Bytes access_key, Bytes secret_key) {
+    Lock lock = Enter();
+    config_->access_key = Utf8(access_key, "the access key");
+    config_->secret_key = secret_key;
+    WarnOfUncheckedKeys(*config_, welcome_);
 }
 
 std::string Session::Hello() {
@@ -103,7 +121,10 @@ std::string Session::Hello() {
     hello.Text(F::kInterpreter, config.interpreter).Text(F::kWorkingDir, config.working_dir);
     hello.Text(F::kFunction, config.function).Text(F::kRuntimeEnv, config.runtime_env);
     hello.Int(F::kRecycleMs, config.recycle_ms).Int(F::kMaxWorkers, config.max_workers);
-    if (!node_->remote()) hello.Text(F::kToken, config.token);  // over the network it is proved, never sent
+    if (!node_->remote()) {  // over the network the token is proved, and no secret is sent
+        hello.Text(F::kToken, config.token);
+        hello.Text(F::kAccessKey, config.access_key).Text(F::kSecretKey, config.secret_key);
+    }
     for (const std::string &path : config.code_paths) hello.Item(F::kCodePaths, path);
     for (const auto &[name, value] : config.env) hello.Entry(F::kEnvVars, name, value);
     memory_->DescribeLeases(hello);
@@ -137,6 +158,7 @@ void Session::Describe() {
     add("server_version", welcome_.server_version);
     add("log_dir", welcome_.log_dir);
     add("prefix", welcome_.prefix);
+    add("cluster_tls", welcome_.tls ? "true" : "false");
     add("remote", node_->remote() ? "true" : "false");
     if (!node_->address.host.empty()) add("address", node_->address.Text());
 
@@ -282,6 +304,10 @@ void yr_close(yr_session *session) {
 
 void yr_free(yr_session *session) {
     if (session) From(session).Free();
+}
+
+yr_code yr_set_access_key(yr_session *session, const char *access_key, yr_bytes secret_key) {
+    return Guard([&] { From(session).SetAccessKey(Of(access_key), Of(secret_key)); });
 }
 
 yr_code yr_check(yr_session *session) {

@@ -2,6 +2,7 @@
 #include "core/memory.h"
 #include "core/patience.h"
 #include "core/streams.h"
+#include "core/warn.h"
 
 struct yr_producer {};
 
@@ -105,8 +106,10 @@ using namespace yr::core;
 
 yr_code yr_producer_open(yr_session *session, yr_bytes stream, const yr_stream_options *options,
                          yr_producer **producer) {
-    return Guard(
-        [&] { *producer = Opened(new Producer(From(session), Of(stream)), [&](Producer &p) { p.Open(*options); }); });
+    return Guard([&] {
+        if (options->encrypt && !From(session).welcome().tls) NoEffect("encryptStream", kUseTls);
+        *producer = Opened(new Producer(From(session), Of(stream)), [&](Producer &p) { p.Open(*options); });
+    });
 }
 
 yr_code yr_producer_send(yr_producer *producer, yr_bytes element, int64_t timeout_ms) {

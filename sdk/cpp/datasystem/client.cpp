@@ -8,6 +8,7 @@
 #include <set>
 #include <thread>
 
+#include "core/warn.h"
 #include "datasystem/context/context.h"
 
 namespace datasystem {
@@ -63,7 +64,15 @@ Status FindAddress(const ConnectOptions &options, std::string &address) {
     return Status::OK();
 }
 
+void WarnOfCurveKeys(const ConnectOptions &options) {
+    using yr::core::kUseTls, yr::core::NoEffect;
+    if (!options.clientPublicKey.empty()) NoEffect("clientPublicKey", kUseTls);
+    if (!options.clientPrivateKey.Empty()) NoEffect("clientPrivateKey", kUseTls);
+    if (!options.serverPublicKey.empty()) NoEffect("serverPublicKey", kUseTls);
+}
+
 Status OpenLink(const ConnectOptions &options, std::string tenant, Link &link) {
+    WarnOfCurveKeys(options);
     int connectMs = NumberVariable("DATASYSTEM_CONNECT_TIME_MS", options.connectTimeoutMs);
     if (connectMs <= 0) return {K_INVALID, "connectTimeoutMs, or DATASYSTEM_CONNECT_TIME_MS, must be above 0"};
     link.timeoutMs = options.requestTimeoutMs > 0 ? options.requestTimeoutMs : connectMs;
@@ -77,6 +86,8 @@ Status OpenLink(const ConnectOptions &options, std::string tenant, Link &link) {
         {"address", address.c_str()},
         {"tenant", tenant.c_str()},
         {"token", options.token.GetData()},
+        {"access_key", options.accessKey.c_str()},
+        {"secret_key", options.secretKey.GetData()},
         {"connect_timeout_ms", connect.c_str()},
         {"memory_timeout_ms", request.c_str()},
     };
@@ -188,7 +199,16 @@ Status Client::UpdateToken(SensitiveValue token) {
 }
 
 Status Client::UpdateAkSk(const std::string &accessKey, const SensitiveValue &secretKey) {
-    return accessKey.empty() || secretKey.Empty() ? Status(K_INVALID, "the access or secret key is empty") : Status();
+    if (accessKey.empty() || secretKey.Empty()) return {K_INVALID, "the access or secret key is empty"};
+    std::lock_guard lock(mutex_);
+    for (const auto &entry : links_) {
+        yr_code code =
+            yr_set_access_key(entry.second->session, accessKey.c_str(), {secretKey.GetData(), secretKey.GetSize()});
+        if (code == YR_INVALID) return Failure(code);  // a session that has ended is opened anew
+    }
+    options_.accessKey = accessKey;
+    options_.secretKey = secretKey;
+    return Status::OK();
 }
 
 // hot: every call.

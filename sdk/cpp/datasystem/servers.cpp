@@ -276,7 +276,13 @@ Status KVClient::InitEmbedded(const EmbeddedConfig &config) {
     std::string address = Flag(config.GetArgs(), "worker_address", "127.0.0.1:31501");
     KVClient &client = EmbeddedInstance();
     DS_TRY(client.ShutDown());
-    client.client_->Configure({HostOf(address), PortOf(address)});
+    ConnectOptions options{HostOf(address), PortOf(address)};
+    for (std::string owner : {"system", "tenant"}) {
+        std::string access = Flag(config.GetArgs(), (owner + "_access_key").c_str(), "");
+        std::string secret = Flag(config.GetArgs(), (owner + "_secret_key").c_str(), "");
+        if (!access.empty() && !secret.empty()) options.SetAkSkAuth(access, secret, "");
+    }
+    client.client_->Configure(options);
     return client.Init();
 }
 

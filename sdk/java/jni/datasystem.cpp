@@ -64,10 +64,10 @@ jobject CopyOrView(JNIEnv *env, ds::detail::Found &found, size_t i) {
 
 YR_JNI(jlong, DataSystem, open)
 (JNIEnv *env, jclass, jint kind, jstring host, jint port, jint connectMs, jint requestMs, jbyteArray token,
- jstring tenant, jboolean reportWorkerLost) {
+ jstring accessKey, jbyteArray secretKey, jstring tenant, jboolean reportWorkerLost) {
     return GuardStatus(env, [&] {
         ds::ConnectOptions options{Text(env, host), port, connectMs, requestMs, Secret(env, token)};
-        options.tenantId = Text(env, tenant);
+        options.SetAkSkAuth(Text(env, accessKey), Secret(env, secretKey), Text(env, tenant));
         if (kind == kKVClient) return Connected<ds::KVClient>(env, options);
         if (kind == kObjectClient) return Connected<ds::ObjectClient>(env, options);
         return Connected<ds::StreamClient>(env, options, reportWorkerLost);

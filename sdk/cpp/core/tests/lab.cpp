@@ -64,7 +64,7 @@ void InThreads(int count, const std::function<void(int)> &run) {
     for (std::thread &thread : threads) thread.join();
 }
 
-Cluster::Cluster(bool tls) : directory("/tmp/yr-core-" + Hex(RandomBytes(4))) {
+Cluster::Cluster(bool tls, const std::string &flags) : directory("/tmp/yr-core-" + Hex(RandomBytes(4))) {
     fs::create_directory(directory);
     const std::string yr = "cd " + directory + " && '" + Command() + "'";
     std::string start = yr + " start --master --temporary -o json --owner-pid " + std::to_string(getpid()) +
@@ -75,7 +75,7 @@ Cluster::Cluster(bool tls) : directory("/tmp/yr-core-" + Hex(RandomBytes(4))) {
         Shell(yr + " cert init && " + yr + " cert issue --host 127.0.0.1 n1");
         start += " -s values.fs.tls.enable=true -s 'values.fs.tls.base_path=\"" + directory + "/certs/n1\"'";
     }
-    const std::string started = Shell(start + " 2>errors || { cat errors; false; }");
+    const std::string started = Shell(start + " " + flags + " 2>errors || { cat errors; false; }");
     address = JsonText(started, "server_address");
     keeper_ = std::to_string(std::stoi(started.substr(started.find("\"pid\":") + 6)));
 }

@@ -30,7 +30,7 @@ void InThreads(int count, const std::function<void(int)> &run);
 // A cluster of one node on loopback, with 4 cores and 64 MiB of shared memory.
 class Cluster {
 public:
-    explicit Cluster(bool tls = false);
+    explicit Cluster(bool tls = false, const std::string &flags = "");
     ~Cluster();
     // For the tests that do it no harm.
     static Cluster &Shared();

@@ -34,9 +34,9 @@ TEST(KV, ABatchSucceedsIfOneKeyDoes) {
     Strings failed, values;
     EXPECT_DONE(client.MSet({"b1", "b 2", "b3", "b1"}, {"one", "two", "three", "again"}, failed));
     EXPECT_EQ(failed, (Strings{"b 2", "b1"}));
-    EXPECT_DONE(client.MSet(Strings{"b1", "b4"}, {"new", "four"}, failed, {.existence = ExistenceOpt::NX}));
+    EXPECT_DONE(client.MSet(Strings{"b1", "b4"}, {"new", "four"}, failed, MSetParam{.existence = ExistenceOpt::NX}));
     EXPECT_EQ(failed, Strings());
-    EXPECT_DONE(client.Set("b3", "new", {.existence = ExistenceOpt::NX}));
+    EXPECT_DONE(client.Set("b3", "new", SetParam{.existence = ExistenceOpt::NX}));
     EXPECT_CODE(client.Set("b3", "new", {WriteMode::NONE_L2_CACHE_EVICT}), K_INVALID);
     EXPECT_DONE(client.Get({"b1", "b2", "b3", "b4", "b1"}, values));
     EXPECT_EQ(values, (Strings{"one", "", "three", "four", "one"}));
@@ -47,7 +47,7 @@ TEST(KV, ABatchSucceedsIfOneKeyDoes) {
     EXPECT_CODE(client.Expire({"b2"}, 1, failed), K_NOT_FOUND);
     EXPECT_DONE(client.Expire({"b1", "b2", "b3"}, 1, failed));
     EXPECT_EQ(failed, Strings{"b2"});
-    EXPECT_DONE(client.Set("b4", "brief", {.ttlSecond = 1}));
+    EXPECT_DONE(client.Set("b4", "brief", SetParam{.ttlSecond = 1}));
     EXPECT_TRUE(Eventually([&] { return client.Get({"b1", "b3", "b4"}, values).IsError(); }));
     EXPECT_HAS(client.Get(Strings{"b1"}, values, 20).ToString(),
                "[Key not found], msg: [Cannot get objects from worker");
@@ -98,7 +98,7 @@ TEST(KV, CreatedBuffersAreSetTogether) {
     Connected<KVClient> client;
     EXPECT_DONE(client.Set("c1", "old"));
     std::vector<std::shared_ptr<Buffer>> buffers;
-    ASSERT_DONE(client.MCreate({"c1", "c2", "c3"}, {3, 3, 1 << 20}, {.existence = ExistenceOpt::NX}, buffers));
+    ASSERT_DONE(client.MCreate({"c1", "c2", "c3"}, {3, 3, 1 << 20}, SetParam{.existence = ExistenceOpt::NX}, buffers));
     EXPECT_EQ(buffers[0]->GetSize(), 0);
     EXPECT_CODE(buffers[1]->MemoryCopy("four", 4), K_INVALID);
     EXPECT_DONE(buffers[1]->MemoryCopy("two", 3));
@@ -123,10 +123,35 @@ TEST(KV, AThreadHasItsOwnTenantAndTraceId) {
     });
     ConnectOptions options = At();
     options.SetAkSkAuth("ak", "sk", "acme");
+    options.serverPublicKey = "curve";
+    testing::internal::CaptureStderr();
     Connected<DsClient> acme(options);
+    const std::string warnings = testing::internal::GetCapturedStderr();
+    EXPECT_HAS(warnings, "accessKey has no effect: the node checks none");
+    EXPECT_HAS(warnings, "serverPublicKey has no effect: only TLS");
     EXPECT_EQ(ValueOf(*acme.KV(), "whose"), "acme's");
     EXPECT_EQ(ValueOf(client, "whose"), "default");
     EXPECT_CODE(acme.Hetero()->MSetD2H({"whose"}, {}), K_RUNTIME_ERROR);
+}
+
+TEST(KV, AccessKeysAdmitAClientAlsoAfterARestart) {
+    Cluster guarded(false, R"(-s 'ds_worker.args.tenant_access_key="ak"' -s 'ds_worker.args.tenant_secret_key="sk"')");
+    KVClient client(At(guarded));
+    EXPECT_CODE(client.Init(), K_NOT_AUTHORIZED);
+    EXPECT_DONE(client.UpdateAkSk("ak", "wrong"));
+    EXPECT_CODE(client.Init(), K_NOT_AUTHORIZED);
+    EXPECT_DONE(client.UpdateAkSk("ak", "sk"));
+    ASSERT_DONE(client.Init());
+    guarded.Signal(SIGKILL);
+    EXPECT_DONE(client.Set("guarded", "yes"));
+    InChild([&] {
+        setenv("DATASYSTEM_ACCESS_KEY", "ak", 1);
+        setenv("DATASYSTEM_SECRET_KEY", "sk", 1);
+        EXPECT_DONE(KVClient(At(guarded)).Init());
+    });
+    EXPECT_DONE(client.UpdateAkSk("ak", "wrong"));
+    guarded.Signal(SIGKILL);
+    EXPECT_TRUE(Eventually([&] { return client.Set("guarded", "no").GetCode() == K_NOT_AUTHORIZED; }));
 }
 
 TEST(KV, AForkedChildConnectsAnew) {

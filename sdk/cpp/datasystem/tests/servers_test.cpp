@@ -76,14 +76,19 @@ TEST_F(Servers, AWorkerIsFoundThroughEtcd) {
     EXPECT_CODE(discovery->SelectSameNodeWorker(ip, port), K_INVALID);
 
     EmbeddedConfig config;
-    config.Address(worker).EtcdAddress(etcd).SharedMemorySizeMb(64).SetArgs(
-        {{"cluster_name", "c1"}, {"host_id_env_name", "TEST_HOST_ID"}});
+    config.Address(worker).EtcdAddress(etcd).SharedMemorySizeMb(64).SetArgs({{"cluster_name", "c1"},
+                                                                             {"host_id_env_name", "TEST_HOST_ID"},
+                                                                             {"system_access_key", "ak"},
+                                                                             {"system_secret_key", "sk"}});
     ASSERT_DONE(KVClient::InitEmbedded(config));
     EXPECT_CODE(KVClient::InitEmbedded(config), K_DUPLICATED);
-    EXPECT_DONE(KVClient::EmbeddedInstance().Set("found", "yes"));
+    testing::internal::CaptureStderr();
+    EXPECT_DONE(KVClient::EmbeddedInstance().Set("found", "yes", {WriteMode::WRITE_THROUGH_L2_CACHE}));
+    EXPECT_HAS(testing::internal::GetCapturedStderr(), "writeMode has no effect: the node keeps values in memory only");
     EXPECT_DONE(discovery->Init());
     EXPECT_EQ(discovery->GetHostId(), "here");
-    Connected<ObjectClient> client({.connectTimeoutMs = kPatienceMs, .serviceDiscovery = discovery});
+    Connected<ObjectClient> client(ConnectOptions{
+        .connectTimeoutMs = kPatienceMs, .accessKey = "ak", .secretKey = "sk", .serviceDiscovery = discovery});
     std::vector<ObjMetaInfo> infos;
     ASSERT_DONE(client.GetObjMetaInfo("", {"found", "lost", "found"}, infos));
     EXPECT_EQ(infos[0].objSize, 3u);

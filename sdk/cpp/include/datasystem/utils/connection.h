@@ -33,9 +33,9 @@ struct ConnectOptions {
     std::string clientPublicKey{};
     SensitiveValue clientPrivateKey{};
     std::string serverPublicKey{};
-    std::string accessKey{};
-    SensitiveValue secretKey{};
-    std::string tenantId{};  ///< whose keys and streams; empty: DATASYSTEM_TENANT_ID, else the default tenant's
+    std::string accessKey{};     ///< for a node that has access keys; empty: DATASYSTEM_ACCESS_KEY
+    SensitiveValue secretKey{};  ///< empty: DATASYSTEM_SECRET_KEY
+    std::string tenantId{};      ///< whose keys and streams; empty: DATASYSTEM_TENANT_ID, else the default tenant's
     bool enableCrossNodeConnection = false;
     bool enableLocalCache = true;
     DataPlacementPolicy dataPlacementPolicy = DataPlacementPolicy::PREFERRED_SAME_NODE;

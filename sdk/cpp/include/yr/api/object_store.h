@@ -30,6 +30,7 @@ std::shared_ptr<void> Decode(Input &input) {
     return std::make_shared<T>(Read<T>(input));
 }
 
+void WarnIfDurable(const CreateParam &param);
 Ref PutObject(const Output &value);
 std::shared_ptr<void> GetObject(const Ref &ref, int timeoutSec, Decoder decode);
 std::vector<std::shared_ptr<void>> GetObjects(const std::vector<Ref> &refs, int timeoutSec, bool allowPartial,
@@ -51,7 +52,8 @@ ObjectRef<T> Put(const T &val) {
 }
 
 template <typename T>
-ObjectRef<T> Put(const T &val, const CreateParam &) {
+ObjectRef<T> Put(const T &val, const CreateParam &param) {
+    internal::WarnIfDurable(param);
     return YR::Put(val);
 }
 

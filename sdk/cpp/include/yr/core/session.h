@@ -8,8 +8,9 @@
 /* Finds a node and opens a session with it.
  *
  * The node is the first of: `socket`; `address`; $YR_SERVER_ADDRESS; $YR_MASTER_INFO; $YR_AGENT_SOCKET; the file
- * $YR_MASTER_INFO_PATH or /tmp/yr_sessions/yr_current_master_info; for a driver, a temporary cluster that ends with
- * the session. A node on another machine is reached over TCP, and views are then of private copies.
+ * $YR_MASTER_INFO_PATH or yr_current_master_info in /tmp/yr_sessions_UID or /tmp/yr_sessions; for a driver, a temporary
+ * cluster that ends with the session. A node on another machine is reached over TCP, and views are then of private
+ * copies.
  *
  *   role               "driver" (default): begins a job; "worker": see worker.h; "data": keys and streams only
  *   language           required: "cpp", "java"; that of functions which name none
@@ -21,6 +22,8 @@
  *   connect_timeout_ms for each step of connecting; 10000
  *   memory_timeout_ms  how long a write may wait for room in shared memory; 60000
  *   token              the cluster's: $YR_JWT_TOKEN; a worker's: $YR_WORKER_TOKEN
+ *   access_key, secret_key
+ *                      for a node that has access keys: $DATASYSTEM_ACCESS_KEY, $DATASYSTEM_SECRET_KEY
  *   worker_id          $YR_WORKER_ID
  *   tls, tls.authorities, tls.certificate, tls.key, tls.password, tls.server_name
  *                      a switch, three PEM files, the key's password, the name in the node's certificate
@@ -46,6 +49,9 @@ YR_C_API void yr_close(yr_session *session);
 /* Closes the session and frees it. No thread may use it any more; views and buffers may still be released. */
 YR_C_API void yr_free(yr_session *session);
 
+/* Replaces the keys that the session shows when it resumes after a restart of the daemon. */
+YR_C_API yr_code yr_set_access_key(yr_session *session, const char *access_key, yr_bytes secret_key);
+
 /* YR_OK while the session can be used; else YR_CLOSED or YR_LOST. */
 YR_C_API yr_code yr_check(yr_session *session);
 
@@ -53,6 +59,7 @@ YR_C_API yr_code yr_check(yr_session *session);
  *
  *   job, tenant, namespace, node, node_ip, server_version, log_dir, remote
  *   address            host:port of the node
+ *   cluster_tls        "true" if the nodes talk TLS to each other
  *   prefix             of every id that this session makes
  * In a worker:
  *   concurrency        how many threads should take tasks

@@ -20,6 +20,7 @@ import org.yuanrong.runtime.ClusterModeRuntime;
 import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.Runtime;
 import org.yuanrong.runtime.Session;
+import org.yuanrong.runtime.Warnings;
 import org.yuanrong.runtime.client.KVManager;
 import org.yuanrong.runtime.client.ObjectRef;
 import org.yuanrong.runtime.config.RuntimeContext;
@@ -145,6 +146,7 @@ public class YR extends YRCall {
   }
 
   public static <T> ObjectRef put(T value, CreateParam param) throws YRException {
+    Warnings.check(param);
     return put(value);
   }
 

@@ -5,7 +5,8 @@ import lombok.Setter;
 
 /**
  * Which node a client connects to, as whom, and how long its calls may take. It reaches the node
- * through a Unix socket, so the keys and {@code enableCrossNodeConnection} have no effect.
+ * through a Unix socket, so the public and private keys and {@code enableCrossNodeConnection} have
+ * no effect.
  */
 @Getter
 @Setter
@@ -28,8 +29,13 @@ public class ConnectOptions {
   private String clientPublicKey = "";
   private byte[] clientPrivateKey;
   private String serverPublicKey = "";
+
+  /** For a node that has access keys; if empty, {@code DATASYSTEM_ACCESS_KEY}. */
   private String accessKey = "";
+
+  /** If empty, {@code DATASYSTEM_SECRET_KEY}. */
   private byte[] secretKey;
+
   private boolean enableCrossNodeConnection;
 
   /** Takes the address from {@code DATASYSTEM_HOST} and {@code DATASYSTEM_PORT}. */

@@ -4,6 +4,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import org.yuanrong.datasystem.ConnectOptions;
 import org.yuanrong.datasystem.DataSystemException;
+import org.yuanrong.runtime.Warnings;
 
 /**
  * The data system's C++ clients. Not for programs.
@@ -47,6 +48,7 @@ public final class DataSystem {
       throw invalid(
           "no address: give a host and a port, or set DATASYSTEM_HOST and DATASYSTEM_PORT");
     }
+    Warnings.check(options);
     return new NativeObject(
         open(
             kind,
@@ -55,6 +57,8 @@ public final class DataSystem {
             options.getConnectTimeout(),
             options.getRequestTimeout(),
             options.getToken(),
+            options.getAccessKey() == null ? "" : options.getAccessKey(),
+            options.getSecretKey(),
             options.getTenantId(),
             reportWorkerLost));
   }
@@ -66,6 +70,8 @@ public final class DataSystem {
       int connectMs,
       int requestMs,
       byte[] token,
+      String accessKey,
+      byte[] secretKey,
       String tenant,
       boolean reportWorkerLost);
 

@@ -68,6 +68,7 @@ final class Driver {
     if (config.isEnableDsEncrypt() && (keys.contains("") || keys.contains(null))) {
       throw Errors.invalid("enableDsEncrypt needs the paths of all three keys");
     }
+    Warnings.check(config);
   }
 
   private static void checkRange(String name, int value, int max) throws YRException {
