@@ -25,6 +25,7 @@ constexpr auto kHelloTimeout = 10s;    // after which a silent caller is taken f
 constexpr auto kRedialPause = 20ms;
 constexpr int kSocketFlags = SOCK_NONBLOCK | SOCK_CLOEXEC;
 
+// With the greeting in place of the secret it asks for TLS, in which the real one follows.
 struct Hello {
     uint64_t secret;
     int32_t rank, size;
@@ -43,15 +44,16 @@ void AwaitInput(const Socket &socket, Clock::time_point deadline) {
 }
 
 template <typename T>
-bool Read(const Socket &socket, T &value, Clock::duration timeout) {
+bool Read(Socket &socket, T &value, Clock::duration timeout) {
     auto deadline = Clock::now() + timeout;
     for (size_t done = 0; done < sizeof value;) {
-        AwaitInput(socket, deadline);
-        ssize_t n = recv(socket.fd(), reinterpret_cast<char *>(&value) + done, sizeof value - done, 0);
+        ssize_t n = socket.Receive({reinterpret_cast<char *>(&value) + done, sizeof value - done});
         if (n > 0) {
             done += n;
-        } else if (n == 0 || !WouldBlock() || Clock::now() >= deadline) {
+        } else if (n == Socket::kBroken || Clock::now() >= deadline) {
             return false;
+        } else {
+            AwaitInput(socket, deadline);
         }
     }
     return true;
@@ -59,10 +61,10 @@ bool Read(const Socket &socket, T &value, Clock::duration timeout) {
 
 // For the first few bytes of a connection, which always fit.
 template <typename T>
-bool WriteFirst(const Socket &socket, const T &value) {
+bool WriteFirst(Socket &socket, T value) {
     int on = 1;
     setsockopt(socket.fd(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    return send(socket.fd(), &value, sizeof value, MSG_NOSIGNAL) == sizeof value;
+    return socket.Send({&value, sizeof value}) == sizeof value;
 }
 
 std::string Rank(int rank) { return "rank " + std::to_string(rank); }
@@ -80,17 +82,14 @@ uint64_t Random() {
     return std::uniform_int_distribution<uint64_t>()(device);
 }
 
-Socket::~Socket() {
-    if (fd_ >= 0) {
-        close(fd_);
-    }
-}
-
 // The value of a rank's key while it listens. The listener speaks first, so nothing is sent to whoever has its port
 // later.
 struct Mesh::Address {
     sockaddr_storage where;
     uint64_t greeting, secret;
+    yr::core::SharedKey key{};  // zeros without TLS, and from an older SDK, whose value ends before it
+
+    bool OffersTls() const { return key != yr::core::SharedKey{}; }
 };
 
 // A message under way.
@@ -129,6 +128,9 @@ std::unique_lock<std::mutex> Mesh::Begin(uint64_t tag, int timeoutMs) {
 void Mesh::Connect(const std::string &prefix) {
     auto key = [&](int rank) { return "collective-rank/" + prefix + "/" + name_ + "/" + std::to_string(rank); };
     Address own{{}, Random(), Random()};
+    if (!internal::IsLocalMode() && yr::core::Of(yr_info(internal::GetSession().get(), "cluster_tls", 0)) == "true") {
+        yr::core::RandomBytes(own.key.size()).copy(own.key.data(), own.key.size());
+    }
     Socket listener = Listen(own);
     SetParam expiring;
     expiring.ttlSecond = timeoutMs_ / 1000 + 1;
@@ -145,6 +147,21 @@ void Mesh::Connect(const std::string &prefix) {
         }
     }
     KVManager::Del(key(rank_));
+    if (own.OffersTls()) {
+        WarnOfPlainPeers();
+    }
+}
+
+// A cluster is upgraded node by node, so its groups must go on working meanwhile.
+void Mesh::WarnOfPlainPeers() const {
+    for (size_t rank = 0; rank < peers_.size(); rank++) {
+        if (peers_[rank].socket && !peers_[rank].socket.encrypted()) {
+            std::fprintf(stderr,
+                         "yr: the connection to rank %zu of collective group %s is not encrypted; upgrade that rank's "
+                         "node and C++ SDK\n",
+                         rank, name_.c_str());
+        }
+    }
 }
 
 Socket Mesh::Listen(Address &own) {
@@ -182,8 +199,11 @@ Socket Mesh::Dial(const std::string &key) {
     uint64_t greeting = 0;
     bool met = (connect(peer.fd(), reinterpret_cast<sockaddr *>(&other.where), sizeof other.where) == 0 ||
                 errno == EINPROGRESS) &&
-               Read(peer, greeting, kGreetingTimeout) && greeting == other.greeting &&
-               WriteFirst(peer, Hello{other.secret, rank_, static_cast<int32_t>(peers_.size())});
+               Read(peer, greeting, kGreetingTimeout) && greeting == other.greeting;
+    if (met && other.OffersTls()) {
+        met = WriteFirst(peer, Hello{greeting, 0, 0}) && Encrypt(peer, other, yr::core::Side::kClient);
+    }
+    met = met && WriteFirst(peer, Hello{other.secret, rank_, static_cast<int32_t>(peers_.size())});
     return met ? std::move(peer) : Socket();
 }
 
@@ -196,7 +216,11 @@ void Mesh::Accept(const Socket &listener, const Address &own, int awaited) {
         Fail(ERR_INNER_COMMUNICATION, std::string("cannot accept a connection: ") + std::strerror(errno));
     }
     Hello hello{};
-    if (!peer || !WriteFirst(peer, own.greeting) || !Read(peer, hello, kHelloTimeout) || hello.secret != own.secret) {
+    bool met = peer && WriteFirst(peer, own.greeting) && Read(peer, hello, kHelloTimeout);
+    if (met && own.OffersTls() && hello.secret == own.greeting) {
+        met = Encrypt(peer, own, yr::core::Side::kServer) && Read(peer, hello, kHelloTimeout);
+    }
+    if (!met || hello.secret != own.secret) {
         return;
     }
     if (static_cast<size_t>(hello.size) != peers_.size()) {
@@ -207,6 +231,18 @@ void Mesh::Accept(const Socket &listener, const Address &own, int awaited) {
         Fail(ERR_PARAM_INVALID, "two members have " + Rank(hello.rank));
     }
     peers_[hello.rank].socket = std::move(peer);
+}
+
+// False if the other end does not have the listener's key.
+bool Mesh::Encrypt(Socket &peer, const Address &listener, yr::core::Side side) {
+    try {
+        peer.Encrypt(listener.key, side, Clock::now() + kHelloTimeout);
+        return true;
+    } catch (const yr::core::Disconnected &) {
+        return false;
+    } catch (const yr::core::Error &e) {
+        Fail(ERR_INNER_COMMUNICATION, e.what());
+    }
 }
 
 void Mesh::Exchange(int to, Span out, int from, Span in) {
@@ -239,19 +275,20 @@ bool Mesh::TakeEarly(int from, Span in) {
 
 // Push and Pull move what they can without waiting, and say whether that was all.
 bool Mesh::Push(Transfer &message) {
-    iovec parts[] = {message.Rest(), {message.body, message.header.size}};
-    msghdr all{};
-    all.msg_iov = parts;
-    all.msg_iovlen = message.InHeader() ? 2 : 1;
-    return Advance(message, sendmsg(peers_[message.peer].socket.fd(), &all, MSG_NOSIGNAL)) && message.Complete();
+    Socket &socket = peers_[message.peer].socket;
+    for (;;) {
+        iovec body{message.body, message.InHeader() ? message.header.size : 0};
+        if (!Advance(message, socket.Send(message.Rest(), body)) || message.Complete()) {
+            return message.Complete() && !socket.Owes();
+        }
+    }
 }
 
 bool Mesh::Pull(Transfer &message, Span in) {
     Peer &peer = peers_[message.peer];
     const auto &header = message.header;
     for (;;) {
-        iovec rest = message.Rest();
-        if (!Advance(message, recv(peer.socket.fd(), rest.iov_base, rest.iov_len, 0))) {
+        if (!Advance(message, peer.socket.Receive(message.Rest()))) {
             return false;
         }
         if (message.done == sizeof header) {
@@ -277,7 +314,7 @@ bool Mesh::Pull(Transfer &message, Span in) {
 bool Mesh::Advance(Transfer &message, ssize_t moved) {
     if (moved > 0) {
         message.done += moved;
-    } else if (moved == 0 || !WouldBlock()) {
+    } else if (moved == Socket::kBroken) {
         Fail(ERR_INNER_COMMUNICATION, Rank(message.peer) + " has ended, failed or left");
     }
     return moved > 0;

@@ -1,5 +1,8 @@
 // A TCP connection from one rank to each other, and tagged messages on them. Keys serve only to find each other:
 // connections give back-pressure, and tell at once that a rank has died.
+//
+// In a cluster with TLS each rank publishes a random key with its address, which thus travels over the nodes' encrypted
+// links, and its connections are TLS with that key.
 #pragma once
 
 #include <chrono>
@@ -12,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/collective_socket.h"
 #include "yr/api/exception.h"
 
 namespace YR::Collective {
@@ -25,24 +29,6 @@ uint64_t Random();
 struct Span {
     char *data = nullptr;
     size_t size = 0;
-};
-
-// Owns a descriptor.
-class Socket {
-public:
-    explicit Socket(int fd = -1) : fd_(fd) {}
-    Socket(Socket &&other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-    Socket &operator=(Socket other) {
-        std::swap(fd_, other.fd_);
-        return *this;
-    }
-    ~Socket();
-
-    int fd() const { return fd_; }
-    explicit operator bool() const { return fd_ >= 0; }
-
-private:
-    int fd_;
 };
 
 class Mesh {
@@ -75,6 +61,8 @@ private:
     Socket Listen(Address &own);
     Socket Dial(const std::string &key);
     void Accept(const Socket &listener, const Address &own, int awaited);
+    bool Encrypt(Socket &peer, const Address &listener, yr::core::Side side);
+    void WarnOfPlainPeers() const;
 
     bool TakeEarly(int from, Span in);
     bool Push(Transfer &message);

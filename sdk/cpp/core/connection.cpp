@@ -122,6 +122,8 @@ std::string Connection::ReceiveAll(size_t size, Time deadline) {
     return bytes;
 }
 
+std::unique_ptr<Connection> Adopt(Fd socket) { return std::make_unique<Socket>(std::move(socket)); }
+
 std::unique_ptr<Connection> DialUnix(const std::string &path, Time deadline) {
     sockaddr_un to{AF_UNIX, {}};
     if (path.size() >= sizeof to.sun_path) throw Unanswered(path, ENAMETOOLONG);

@@ -58,6 +58,8 @@ struct Address {
 // False if the deadline came first.
 bool AwaitReady(int fd, short events, Time deadline);
 
+// Takes over a connected socket that does not block.
+std::unique_ptr<Connection> Adopt(Fd socket);
 std::unique_ptr<Connection> DialUnix(const std::string &path, Time deadline);
 std::unique_ptr<Connection> DialTcp(const Address &address, Time deadline);
 

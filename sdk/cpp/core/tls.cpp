@@ -6,7 +6,8 @@ namespace yr::core {
 namespace {
 
 // From OpenSSL's headers; they are part of its ABI.
-constexpr int kVerifyPeer = 1, kPem = 1, kWantRead = 2, kSetServerName = 55, kSetMinVersion = 123, kTls12 = 0x0303;
+constexpr int kVerifyPeer = 1, kPem = 1, kWantRead = 2, kSetServerName = 55, kSetMinVersion = 123, kTls12 = 0x0303,
+              kTls13 = 0x0304;
 constexpr size_t kDigestSize = 32, kChunk = 64 << 10;
 
 void *Library() {
@@ -72,11 +73,41 @@ struct OpenSsl {
 
     std::string Reason() const { return std::string(Of(ERR_reason_error_string(ERR_peek_last_error()))); }
 };
+
+// Apart, because these need OpenSSL 1.1.1.
+struct OpenSslSharedKeys {
+    YR_IMPORT(void *, TLS_method, void);
+    YR_IMPORT(int, SSL_accept, void *);
+    YR_IMPORT(int, SSL_set_ciphersuites, void *, const char *);
+    YR_IMPORT(int, SSL_set_num_tickets, void *, size_t);
+    YR_IMPORT(int, SSL_set_ex_data, void *, int, const void *);
+    YR_IMPORT(void *, SSL_get_ex_data, void *, int);
+    YR_IMPORT(int, SSL_session_reused, void *);
+    YR_IMPORT(void, SSL_set_psk_server_callback, void *, unsigned (*)(void *, const char *, char *, unsigned));
+    YR_IMPORT(void, SSL_set_psk_client_callback, void *,
+              unsigned (*)(void *, const char *, char *, unsigned, char *, unsigned));
+};
 #undef YR_IMPORT
 
 const OpenSsl &Api() {
     static const OpenSsl api;
     return api;
+}
+
+const OpenSslSharedKeys &KeyApi() {
+    static const OpenSslSharedKeys api;
+    return api;
+}
+
+// OpenSSL's callbacks, which copy the key and return its size.
+unsigned ServerKey(void *ssl, const char * /*identity*/, char *to, unsigned room) {
+    const auto *key = static_cast<const SharedKey *>(KeyApi().SSL_get_ex_data(ssl, 0));
+    return key && room >= key->size() ? Bytes(key->data(), key->size()).copy(to, room) : 0;
+}
+
+unsigned ClientKey(void *ssl, const char * /*hint*/, char *identity, unsigned identity_room, char *to, unsigned room) {
+    std::snprintf(identity, identity_room, "yr");
+    return ServerKey(ssl, identity, to, room);
 }
 
 using Owned = std::unique_ptr<void, void (*)(void *)>;
@@ -120,15 +151,25 @@ public:
             api_.SSL_ctrl(ssl, kSetServerName, 0, name.c_str());
         }
         if (verify) api_.SSL_set_verify(ssl, kVerifyPeer, nullptr);
-        for (;;) {
-            api_.ERR_clear_error();
-            int outcome = api_.SSL_connect(ssl);
-            if (outcome != 1 && api_.SSL_get_error(ssl, outcome) != kWantRead) throw Refusal(address, verify);
-            SendAll({}, deadline);
-            if (outcome == 1) return;
-            size_t n = socket_->ReceiveSome(chunk_, kChunk, deadline);
-            if (n == 0) throw Disconnected("the node at " + address.Text() + " hung up during the TLS handshake");
-            api_.BIO_write(in_, chunk_, n);
+        if (!Negotiate(api_.SSL_connect, "the node at " + address.Text(), deadline)) throw Refusal(address, verify);
+    }
+
+    void Connect(const SharedKey &key, Side side, Time deadline) {
+        const OpenSslSharedKeys &keys = KeyApi();
+        void *ssl = ssl_.get();
+        // Such a key goes with SHA-256. Tickets would stay unread, and closing would then reset the connection.
+        if (api_.SSL_ctrl(ssl, kSetMinVersion, kTls13, nullptr) != 1 ||
+            keys.SSL_set_ciphersuites(ssl, "TLS_AES_128_GCM_SHA256") != 1 || keys.SSL_set_num_tickets(ssl, 0) != 1 ||
+            keys.SSL_set_ex_data(ssl, 0, &key) != 1) {
+            throw Error(YR_UNREACHABLE, "the system's OpenSSL does not allow TLS 1.3: " + api_.Reason());
+        }
+        Defer forget([&] { keys.SSL_set_ex_data(ssl, 0, nullptr); });
+        keys.SSL_set_psk_client_callback(ssl, ClientKey);
+        keys.SSL_set_psk_server_callback(ssl, ServerKey);
+        // "Reused" says that the key was used, and not a certificate.
+        if (!Negotiate(side == Side::kServer ? keys.SSL_accept : api_.SSL_connect, "the peer", deadline) ||
+            !keys.SSL_session_reused(ssl)) {
+            throw Disconnected("the peer does not have the key");
         }
     }
 
@@ -172,6 +213,20 @@ public:
     }
 
 private:
+    // Repeats a step of the handshake until that is done; false if it fails.
+    bool Negotiate(int (*step)(void *), const std::string &peer, Time deadline) {
+        for (;;) {
+            api_.ERR_clear_error();
+            int outcome = step(ssl_.get());
+            if (outcome != 1 && api_.SSL_get_error(ssl_.get(), outcome) != kWantRead) return false;
+            SendAll({}, deadline);
+            if (outcome == 1) return true;
+            size_t n = socket_->ReceiveSome(chunk_, kChunk, deadline);
+            if (n == 0) throw Disconnected(peer + " hung up during the TLS handshake");
+            api_.BIO_write(in_, chunk_, n);
+        }
+    }
+
     bool Push() {
         while (api_.BIO_ctrl_pending(out_)) unsent_.append(chunk_, api_.BIO_read(out_, chunk_, kChunk));
         ssize_t n = unsent_.empty() ? 0 : socket_->Send(unsent_);
@@ -206,6 +261,16 @@ std::unique_ptr<Connection> Secure(std::unique_ptr<Connection> socket, const Add
                                    bool verify, Time deadline) {
     auto tls = std::make_unique<Tls>(std::move(socket), NewSsl(config, verify));
     tls->Connect(address, config.server_name.empty() ? address.host : config.server_name, verify, deadline);
+    return tls;
+}
+
+std::unique_ptr<Connection> Secure(std::unique_ptr<Connection> socket, const SharedKey &key, Side side, Time deadline) {
+    const OpenSsl &api = Api();
+    Owned context(api.SSL_CTX_new(KeyApi().TLS_method()), api.SSL_CTX_free);
+    Owned ssl(context ? api.SSL_new(context.get()) : nullptr, api.SSL_free);
+    if (!ssl) throw Error(YR_UNREACHABLE, "TLS cannot use OpenSSL: " + api.Reason());
+    auto tls = std::make_unique<Tls>(std::move(socket), std::move(ssl));
+    tls->Connect(key, side, deadline);
     return tls;
 }
 

@@ -1,0 +1,50 @@
+"""Protection that a C++ program asks for is given, or it is told."""
+
+import json
+import re
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from cpp_node import BUILD, YR, passes, run
+
+
+def sent_over_tcp(node, rank, folder):
+    """Runs a rank, and returns what strace saw it write to TCP sockets."""
+    trace = folder / f"trace{rank}"
+    strace = ("strace", "-fyy", "-s100000", "-etrace=write,writev,sendto,sendmsg", "-o", trace)
+    env = {**node.env, "RANK": str(rank)}
+    assert "1 test." in run(*strace, BUILD / "driver", "--gtest_filter=Scenario.RankOfTwo", env=env, cwd=folder)
+    return "".join(line for line in trace.read_text().splitlines() if "<TCP" in line)
+
+
+@pytest.fixture
+def tls(tmp_path):
+    run(YR, "cert", "init", cwd=tmp_path)
+    run(YR, "cert", "issue", "--host", "127.0.0.1", "n1", cwd=tmp_path)
+    return "-s", "values.fs.tls.enable=true", "-s", f'values.fs.tls.base_path="{tmp_path}/certs/n1"'
+
+
+def test_collectives_are_unreadable_on_the_wire_of_a_tls_cluster(start_node, node, tls, tmp_path):
+    def readable(*nodes):
+        with ThreadPoolExecutor() as pool:
+            sent = list(pool.map(sent_over_tcp, nodes, (0, 1), (tmp_path, tmp_path)))
+        assert all(len(text) > 40_000 for text in sent)
+        return ["gradient" in text for text in sent]
+
+    assert readable(node, node) == [True, True]
+    with start_node("--master", *tls) as first:
+        address = json.loads(first.yr("status", "-o", "json"))["master"]["master_address"]
+        with start_node("--join", address, "--token-file", first.prefix / "data" / "token", *tls) as second:
+            assert readable(first, second) == [False, False]
+
+
+def test_collectives_behave_the_same_with_tls(start_node, tls, tmp_path):
+    with start_node("--master", *tls) as node:
+        for name in ("EveryOperationAtEverySize", "MessagesAreMatchedByTag", "NobodyWaitsForARankThatCannotCome"):
+            passes(node.test(f"Collectives.{name}", tmp_path))
+        assert "encryptStream" not in passes(node.test("Scenario.AsksForProtection", tmp_path))
+
+
+def test_options_without_effect_are_named_once(node, tmp_path):
+    warned = re.findall(r"yr: (\S+) has no effect: \w", passes(node.test("Scenario.AsksForProtection", tmp_path)))
+    assert warned == ["enableDsEncrypt", "enableDsAuth", "memoryLimit", "CreateParam.writeMode", "encryptStream"]
