@@ -236,8 +236,17 @@ def _field_names(exc: BaseException) -> list[str]:
         name
         for base in type(exc).__mro__
         for name, field in vars(base).items()
-        if isinstance(field, kinds) and name != "args" and not name.startswith("__")
+        if isinstance(field, kinds) and name != "args" and not name.startswith("__") and _is_set(field, exc)
     ]
+
+
+def _is_set(field: Any, exc: BaseException) -> bool:
+    """Ask the field itself: ``getattr`` would go on to ``__getattr__``, and that of 3.9's HTTPError raises KeyError."""
+    try:
+        field.__get__(exc)
+    except AttributeError:
+        return False
+    return True
 
 
 def _set_fields(exc: BaseException, fields: dict[str, Any]) -> None:

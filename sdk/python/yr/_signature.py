@@ -11,6 +11,8 @@ import inspect
 import sys
 from typing import Any, Callable
 
+from yr._core import deferred
+
 _NEVER = sys.maxsize
 _POSITIONAL = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 
@@ -82,7 +84,7 @@ def of(function: Callable[..., Any], bound: bool = False) -> Arguments:
     while not inspect.isfunction(function) and not inspect.isclass(function) and hasattr(function, "__wrapped__"):
         function = function.__wrapped__  # a cache, which takes what its function does
     try:
-        signature = inspect.signature(function, follow_wrapped=False)
+        signature = deferred.signature(function, follow_wrapped=False)
     except (TypeError, ValueError):
         return Arguments(None)
     parameters = list(signature.parameters.values())

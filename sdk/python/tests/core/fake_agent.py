@@ -17,6 +17,7 @@ from typing import Any, Callable
 
 from yr._core import control, serialization, wire
 from yr._core.connection import _read_exactly
+from yr._core.memfd import memfd
 
 WAIT = 10.0
 
@@ -191,7 +192,7 @@ class FakeAgent:
 
     def segment(self, size: int) -> int:
         """Make a segment and return its number."""
-        fd = os.memfd_create("fake-segment")
+        fd = memfd("fake-segment")
         os.ftruncate(fd, size)
         number = len(self.segments) + 1
         self.segments[number] = fd

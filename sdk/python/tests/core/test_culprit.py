@@ -65,5 +65,5 @@ def test_other_errors_stay_as_they_are():
         def __reduce__(self):
             raise ValueError("not now")
 
-    with pytest.raises(ValueError, match=r"^not now$"):
+    with pytest.raises(ValueError, match=r"^not now(\nwhen serializing .*)?$"):
         serialization.encode([Own()])

@@ -105,6 +105,7 @@ class At:
     def _function(self, frame, event, argument):
         if not frame.f_globals["__name__"].startswith("yr._core"):
             return None
+        frame.f_trace = self._instruction  # from 3.13 on, the next line does nothing without it
         frame.f_trace_opcodes, frame.f_trace_lines = True, False
         return self._instruction
 
@@ -165,6 +166,7 @@ def test_an_exception_at_any_moment_costs_nothing(runtime, echo, agent, freeing,
 RAISED = (TimeoutError, KeyboardInterrupt, ConnectionResetError, BlockingIOError, OSError, ValueError, SystemExit)
 
 
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="older Pythons run signal handlers inside our steps")
 @pytest.mark.parametrize("seed", range(3))
 def test_what_a_signal_handler_raises_reaches_the_caller(runtime, echo, agent, freeing, seed):
     chance = random.Random(seed)

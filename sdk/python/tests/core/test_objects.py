@@ -10,6 +10,7 @@ import threading
 
 import pytest
 from yr._core import control, memory, references, serialization, shm, wire
+from yr._core.memfd import memfd
 from yr._core.runtime import Code
 from yr._core.serialization import Serialized
 from yr._core.wire import Failure, Place
@@ -339,7 +340,7 @@ class FakeNode:
 
     def lease(self, size, wish):
         self.count += 1
-        fd = os.memfd_create("t")
+        fd = memfd("t")
         os.ftruncate(fd, max(size, wish))
         return self.count, 1, max(size, wish), memory.Descriptor(fd)
 
@@ -406,7 +407,7 @@ def test_memory_is_given_back_after_a_peak(arena, node, monkeypatch):
 
 
 def test_the_last_view_tells_of_its_end(tmp_path):
-    fd = os.memfd_create("t")
+    fd = memfd("t")
     os.ftruncate(fd, 4096)
     mapping = memory.Mapping(fd, 4096, False)
     os.close(fd)

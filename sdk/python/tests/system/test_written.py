@@ -1,7 +1,7 @@
 """Python as people write it: each program gives with yr what it gives without.
 
 The programs are in ``programs``. One is run as a cell of a notebook is, in a ``__main__`` of its own; it leaves what it
-got in ``got`` and what is right in ``right``.
+got in ``got`` and what is right in ``right``. A version behind its name is the oldest Python that runs it.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ PROGRAMS = {
     f"{file.stem}: {name}": code
     for file in sorted(Path(__file__).with_name("programs").glob("*.txt"))
     for name, code in re.findall(r"^--- (.*)\n((?:(?!---).*\n)*)", file.read_text(), re.MULTILINE)
+    if all(sys.version_info.minor >= int(minor) for minor in re.findall(r"\(3\.(\d+)\)$", name))
 }
 
 

@@ -43,6 +43,7 @@ _PARTS = {
 }
 _DESCRIBED = (
     "typing",
+    "annotationlib",
     "dataclasses",
     "_abc",
     "_collections",

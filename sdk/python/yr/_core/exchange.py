@@ -11,6 +11,7 @@ from time import monotonic
 from . import keyframes, wire
 from .origin import ours
 from .session import AT_ONCE, READ, WITHIN_TICK, WRITE, Session
+from .switching import SWITCHES_ANYWHERE
 
 _MOST = (8 << 10,)  # bytes read at once: most answers, and what the kernel copies without a larger buffer
 
@@ -29,7 +30,7 @@ def exchange(session: Session, frame: bytes, corr: int) -> bytes | None:
     size, mine = len(frame), False
     try:
         # At once: the socket is ours, both ways.
-        if not busy and not turns and not line:
+        if not busy and not turns and not line and not SWITCHES_ANYWHERE:
             mine = True
             turns[READ] = me
             turns[WRITE] = me

@@ -5,6 +5,7 @@ User code may come in between any two steps of this (see ``DESIGN.md``): the nex
 
 from __future__ import annotations
 
+import threading
 from collections import deque
 from typing import Any
 
@@ -12,6 +13,7 @@ from . import wire
 from .connection import HungUp
 from .origin import ours
 from .references import Objects
+from .switching import SWITCHES_ANYWHERE
 from .wire import FrameError
 
 RECV_SIZE = 64 << 10
@@ -32,6 +34,7 @@ class Incoming:
         # what there is, so we hold it as well until the result is here.
         self.pins: dict[Any, Any] = {}
         self.tasks: deque[Any] = deque()  # workers: TASKs not started
+        self._corr_lock = threading.RLock()
         self.yields_asked = 0  # workers: frames sent that YIELDED answers; changed under _corr_lock
         self.yields_done = 0  # YIELDED frames read; while fewer, TASKs are dropped
         self.last_task = 0  # highest delivery number that was accepted
@@ -153,7 +156,11 @@ class Incoming:
                 self._leave(data, pos, length + 16)
                 break
             if kind == 17:
-                self._file_task(data, pos, stop, flags, corr)
+                if SWITCHES_ANYWHERE:
+                    with self._corr_lock:
+                        self._file_task(data, pos, stop, flags, corr)
+                else:
+                    self._file_task(data, pos, stop, flags, corr)
                 continue
             handler = self.handlers.get(kind)
             if handler is None and kind not in wire.NAMES:

@@ -122,23 +122,27 @@ class Callback:
     If an exception comes in between it is called again.
     """
 
-    __slots__ = ("_call",)
+    __slots__ = ("_call", "_lock")
 
     def __init__(self, call: Callable[[], None]) -> None:
         self._call: Callable[[], None] | None = call
+        self._lock = threading.RLock()
 
     def notify(self, id: Any) -> None:
         """Run the callback, unless another thread does."""
-        # At once: it is this thread that calls.
-        call = self._call
-        self._call = None
+        call = None
+        try:
+            with self._lock:
+                # At once: it is this thread that calls.
+                call = self._call
+                self._call = None
 
-        if call is not None:
-            try:
+            if call is not None:
                 call()
-            except BaseException:
+        except BaseException:
+            if call is not None:
                 self._call = call
-                raise
+            raise
 
 
 class Objects:
@@ -334,11 +338,12 @@ class Objects:
     def set(self, id: Any, value: Any) -> None:
         """Record what an awaited identifier turned out to be, if anybody still wants to know."""
         values, watch, news = self.values, self.watch, self.news
-        # At once: it is there, and so is the news.
-        if id in values:
-            values[id] = value
-            if id in watch:
-                news.append(id)
+        with self.lock:
+            # At once: it is there, and so is the news.
+            if id in values:
+                values[id] = value
+                if id in watch:
+                    news.append(id)
 
         if news:
             self.tell()
@@ -346,15 +351,16 @@ class Objects:
     def tell(self) -> None:
         """Tell the watchers of what became ready. What an exception interrupts is told again."""
         news, watch = self.news, self.watch
-        while news:
-            id = news[0]
+        while first := news[:1]:  # another thread may take it
+            id = first[0]
             for watcher in tuple(watch.get(id, ())):
                 watcher.notify(id)
-            # At once: they know.
-            if news and news[0] is id:
-                del news[0]
-                if id in watch:
-                    del watch[id]
+            with self.lock:
+                # At once: they know.
+                if news and news[0] is id:
+                    del news[0]
+                    if id in watch:
+                        del watch[id]
 
     def is_ready(self, id: Any) -> bool:
         """Say whether a value or an error is known. Unknown identifiers count as ready: they fail."""
@@ -376,6 +382,7 @@ class Objects:
             watchers = watch.get(id)
             if watchers and watcher in watchers:
                 watchers.remove(watcher)
-                # At once: nobody else came.
-                if id in watch and not watch[id]:
-                    del watch[id]
+                with self.lock:
+                    # At once: nobody else came.
+                    if id in watch and not watch[id]:
+                        del watch[id]

@@ -19,6 +19,7 @@ from yr.exception import remote_error
 from . import control, wire
 from .connection import ConnectError, SessionLost
 from .line import Line
+from .memfd import memfd
 from .memory import Arena, Copy, Descriptor, Mapping, Room, Slab
 from .origin import ours
 from .remote import Refused, Remote
@@ -280,7 +281,7 @@ class RemoteMemory(Memory):
 
     def descriptor(self, place: Place) -> int:
         """Return a descriptor of memory in which the blob lies at its offset; the caller closes it."""
-        fd = os.memfd_create("yr-copy", os.MFD_CLOEXEC)
+        fd = memfd("yr-copy")
         try:
             view = memoryview(self.mapping(place).array(place.offset, place.length)).cast("B")
             done = 0

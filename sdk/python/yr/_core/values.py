@@ -23,6 +23,7 @@ from .memory import held_view
 from .references import AWAY, FOREIGN, Callback, Ending, Local, nested
 from .serialization import Serialized
 from .session import Session
+from .switching import SWITCHES_ANYWHERE
 from .wire import Failure, Place
 
 FINALIZED = "already finalized"
@@ -68,7 +69,7 @@ class Values:
         id = b"%b%011x" % (self._prefix, self._next())
         if type(data) is bytes:
             n, objects, values, out = len(data), self._objects, self._values, self._out
-            if n <= self._put_max and objects.inline_bytes + n <= self._put_budget:
+            if n <= self._put_max and objects.inline_bytes + n <= self._put_budget and not SWITCHES_ANYWHERE:
                 ref = ObjectRef(id)
                 frame = _PACK_PUT(28 + n, 19, 0, 0, 0, id, 0, 0, 0, n) + data
                 # At once: it is there, here and for the agent. See Objects.made.

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import importlib
-import inspect
 import os
 from typing import Any, Callable
+
+from yr._core import deferred
 
 from .failure import Failure, located
 
@@ -33,7 +34,7 @@ def find(name: str) -> Callable[..., Any]:
 def interface(name: str, code: Callable[..., Any]) -> str:
     """Tell by its parameters how code wants to be called."""
     try:
-        signature = inspect.signature(code, follow_wrapped=False)
+        signature = deferred.signature(code, follow_wrapped=False)
     except ValueError:
         return EVENT
     names = list(signature.parameters)

@@ -13,6 +13,9 @@ from yr._core.code import Code
 from yr._core.runtime import Runtime
 from yr._core.wire import Place
 
+if sys.version_info >= (3, 14):
+    import multiprocessing
+
 
 class LoadError(Exception):
     """A function, class or initializer could not be loaded (2001, USER_CODE_LOAD)."""
@@ -107,3 +110,6 @@ def show_program(loaded: dict) -> None:
         raise AttributeError(f"module '__main__' has no attribute {name!r}")
 
     sys.modules["__main__"].__getattr__ = find  # type: ignore[method-assign]
+    if sys.version_info >= (3, 14):
+        # Its new default, forkserver, starts children that lack all this. set_start_method stays free for the user.
+        multiprocessing.context._default_context._default_context = multiprocessing.get_context("fork")

@@ -19,6 +19,7 @@ from typing import Any
 from yr._core import wire
 from yr._core.runtime import Runtime
 from yr._core.session import Session
+from yr._core.switching import SWITCHES_ANYWHERE
 
 from .tasks import Tasks
 
@@ -49,14 +50,17 @@ class Serial:
         since = 0.0
         while pending:
             try:
-                task = pending[0]
+                task = pending.popleft() if SWITCHES_ANYWHERE else pending[0]
             except IndexError:  # given back by a RECALL that another thread read
                 return
             # At once: it runs.
-            if not pending or pending[0] is not task:
+            if SWITCHES_ANYWHERE:
+                self._running = task
+            elif pending and pending[0] is task:
+                self._running = task
+                del pending[0]
+            else:
                 continue
-            self._running = task
-            del pending[0]
 
             page[0] = task[0]
             if out:

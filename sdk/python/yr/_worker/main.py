@@ -17,6 +17,7 @@ from typing import Any, NoReturn
 
 from yr._core import control, references, runtime as core, wire
 from yr._core.instances import RUNNING
+from yr._core.memfd import memfd
 from yr._core.runtime import Runtime
 from yr._core.session import Dismissed
 
@@ -52,7 +53,7 @@ class Worker:
     """One worker process."""
 
     def __init__(self, worker_id: str, token: str, socket_path: str) -> None:
-        fd = os.memfd_create("yr-progress", os.MFD_CLOEXEC)
+        fd = memfd("yr-progress")
         os.ftruncate(fd, mmap.PAGESIZE)
         self._page_map = mmap.mmap(fd, mmap.PAGESIZE)
         self._page = memoryview(self._page_map).cast("Q")

@@ -7,6 +7,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Callable
 
+from yr._core import deferred
+
 from . import _node, _shapes
 
 if TYPE_CHECKING:
@@ -60,7 +62,7 @@ class Method:
             return args or kwargs
         if self.function is None:
             raise TypeError("without the actor's class, give arguments either all by position or all by name")
-        signature = inspect.signature(self.function)
+        signature = deferred.signature(self.function)
         signature.bind(None, *args, **kwargs)
         return {**dict(zip(list(signature.parameters)[1:], args)), **kwargs}
 

@@ -8,6 +8,8 @@ import pickle
 import traceback
 from typing import Any
 
+from yr._core import deferred
+
 from . import _calls, _shapes
 from ._classes import first_state, methods, state_of
 from ._node import DESERIALIZATION, PARAM_INVALID, USER_EXCEPTION
@@ -22,7 +24,7 @@ class _Failure(Exception):
 class _Class:
     def __init__(self, cls: Any) -> None:
         self.cls, self.state = cls, state_of(cls)
-        self.methods = {name: (f, inspect.signature(f), _shapes.hints(f)) for name, f in methods(cls).items()}
+        self.methods = {name: (f, deferred.signature(f), _shapes.hints(f)) for name, f in methods(cls).items()}
 
     def load(self, stored: bytes) -> Any:
         if not stored:

@@ -13,6 +13,8 @@ from collections.abc import Iterator
 from types import CodeType
 from typing import Any, ClassVar, Protocol
 
+from yr._core import deferred
+
 _SUPER = "__yr_super__"  # what methods that say ``super(Name, self)`` call in its place
 _PARTS = ("__func__", "__wrapped__", "func", "fget", "fset", "fdel")  # where members of a class keep their functions
 
@@ -58,7 +60,7 @@ class ClassName:
 
     @property
     def __signature__(self) -> inspect.Signature:
-        return inspect.signature(self._yr.user_class)
+        return deferred.signature(self._yr.user_class)
 
     # Classes are what they are when they are copied.
     def __copy__(self) -> Any:

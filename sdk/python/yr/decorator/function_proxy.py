@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from typing import Any, Callable, NamedTuple, overload
 
 from yr import _code, _members, _options, _signature
-from yr._core import runtime as core
+from yr._core import deferred, runtime as core
 from yr._core.code import Code
 from yr._core.runtime import Runtime
 from yr._reads import Reads
@@ -205,7 +205,7 @@ class FunctionProxy:
     def sig(self) -> inspect.Signature | None:
         """The function's signature, as ``inspect`` shows it."""
         try:
-            return inspect.signature(self.__original_func__)
+            return deferred.signature(self.__original_func__)
         except (TypeError, ValueError):
             return None
 
