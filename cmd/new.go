@@ -19,7 +19,7 @@ the SDK of this machine. DIR must be new or empty.`,
 			if len(args) != 2 {
 				return usagef("name a language and a folder, such as: yr new cpp solver")
 			}
-			return cli.NewProject(args[0], args[1], a.out)
+			return cli.NewProject(args[0], args[1], a.version, a.out)
 		},
 	}
 }

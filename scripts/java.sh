@@ -139,6 +139,7 @@ package)
   ;;
 install)
   build
+  install_as org.yuanrong yr-api-sdk "$(<VERSION)"
   install_as org.yuanrong yr-api-sdk 1.0.0
   install_as org.yuanrong yr-api-sdk v0.0.1
   install_as org.yuanrong faas-function-sdk 1.0.0

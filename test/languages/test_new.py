@@ -1,7 +1,7 @@
 """`yr new` writes projects that build and run by the commands that it prints."""
 
 import pytest
-from peers import YR
+from peers import ROOT, YR
 
 
 @pytest.mark.parametrize("language", ["cpp", "java"])
@@ -9,6 +9,9 @@ def test_a_new_project_runs(node, language, tmp_path):
     folder = tmp_path / "my project"
     _, commands = node.run(YR, "new", language, folder).split("\n", 1)
     assert node.run("sh", "-ec", commands, cwd=folder).endswith("1 + 4 + 9 + 16 = 30\n")
+    if language == "java":  # by the product's version, and in a scope that dependent projects inherit
+        version = (ROOT / "VERSION").read_text().strip()
+        assert f"org.yuanrong:yr-api-sdk:jar:{version}:compile" in node.run("mvn", "-B", "dependency:list", cwd=folder)
 
 
 def test_nothing_is_written_after_a_mistake(node, tmp_path):

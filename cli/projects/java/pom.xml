@@ -6,7 +6,7 @@
   <version>0.1.0</version>
 
   <properties>
-    <!-- The SDK with its dependencies. On another machine: mvn package -Dyr.jar=PATH -->
+    <!-- The SDK with its dependencies. On another machine: mvn install:install-file -Dyr.jar=PATH -->
     <yr.jar>@SDK@</yr.jar>
     <maven.compiler.source>8</maven.compiler.source>
     <maven.compiler.target>8</maven.compiler.target>
@@ -14,19 +14,50 @@
   </properties>
 
   <dependencies>
-    <!-- Once the SDK is in your Maven repository, drop scope and systemPath. -->
     <dependency>
       <groupId>org.yuanrong</groupId>
       <artifactId>yr-api-sdk</artifactId>
-      <version>1.0.0</version>
-      <scope>system</scope>
-      <systemPath>${yr.jar}</systemPath>
+      <version>@VERSION@</version>
     </dependency>
   </dependencies>
+
+  <profiles>
+    <!-- Until `mvn install:install-file` has put the SDK into your repository, it is taken from yr.jar,
+         and projects that depend on this one do not inherit it. -->
+    <profile>
+      <id>sdk-by-path</id>
+      <activation>
+        <file>
+          <missing>${user.home}/.m2/repository/org/yuanrong/yr-api-sdk/@VERSION@/yr-api-sdk-@VERSION@.jar</missing>
+        </file>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>org.yuanrong</groupId>
+          <artifactId>yr-api-sdk</artifactId>
+          <version>@VERSION@</version>
+          <scope>system</scope>
+          <systemPath>${yr.jar}</systemPath>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 
   <build>
     <finalName>app</finalName>
     <plugins>
+      <plugin>
+        <artifactId>maven-install-plugin</artifactId>
+        <version>3.1.3</version>
+        <configuration>
+          <file>${yr.jar}</file>
+          <groupId>org.yuanrong</groupId>
+          <artifactId>yr-api-sdk</artifactId>
+          <version>@VERSION@</version>
+          <packaging>jar</packaging>
+          <generatePom>true</generatePom>
+        </configuration>
+      </plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <version>3.13.0</version>
