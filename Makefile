@@ -7,6 +7,7 @@ SHELL := /bin/bash
 export PATH := $(CURDIR)/build/tools/bin:$(CURDIR)/.venv/bin:$(PATH)
 
 PYTHON := .venv/bin/python
+WHEEL := $(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w
 
 .PHONY: help
 help: ## list the targets
@@ -40,10 +41,11 @@ packages: sdks ## dist/*.tar.gz and *.deb: the binary and the SDKs for C++ and J
 	scripts/cpp.sh package
 
 .PHONY: wheel
-wheel: sdks ## dist/openyuanrong-*.whl: the binary and the SDKs
-	@rm -f dist/openyuanrong-*.whl
-	@$(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w dist .
-	@ls -sh dist/openyuanrong-*.whl
+wheel: sdks ## dist/*.whl with the binary and all SDKs; dist/python-only/*.whl for any Linux, without C++ and Java
+	@rm -f dist/{,python-only/}openyuanrong-*.whl
+	@YR_WHEEL_CPP=yes $(WHEEL) dist .
+	@YR_WHEEL_CPP=no $(WHEEL) dist/python-only .
+	@ls -1sh dist/{,python-only/}openyuanrong-*.whl
 
 .PHONY: demo
 demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
@@ -52,7 +54,13 @@ demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
 .PHONY: test
 test: build sdks ## every test: Go, Python, C++, Java, the whole system, the examples (ONLY=name for one step)
 	@scripts/setup.sh multinode
+	@scripts/setup.sh pythons 3.9 3.14
 	@$(PYTHON) scripts/test.py $(ONLY)
+
+.PHONY: test-pythons
+test-pythons: build ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
+	@scripts/setup.sh pythons $(filter 3.%,$(or $(ONLY),3.9 3.10 3.11 3.12 3.13 3.14))
+	YR_LONG=1 $(PYTHON) -m pytest -v -rfEs -p no:cacheprovider test/installs/test_pythons.py -k '$(ONLY)'
 
 .PHONY: test-ray
 test-ray: build ## jobs submitted by Ray's own client, which it installs

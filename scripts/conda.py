@@ -24,3 +24,4 @@ async def install(directory: str, specs: list[str]) -> None:
 
 if __name__ == "__main__":
     asyncio.run(install(sys.argv[1], sys.argv[2:]))
+    os._exit(0)  # the threads of rattler can crash an interpreter that shuts down

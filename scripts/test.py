@@ -133,6 +133,7 @@ STEPS = [
     pytest("tasks", "test/tasks", seconds=1200),
     pytest("conformance", "test/conformance/python", seconds=1200),
     pytest("examples", "examples/python", seconds=900),
+    pytest("installs", "-rfEs", "test/installs", seconds=1500),
 ]
 
 
@@ -164,6 +165,8 @@ def run(step: Step) -> Outcome:
         f"{outcome.passed:>5} passed {outcome.failed:>5} failed" if outcome.passed + outcome.failed else f"{'ok':>12}"
     )
     print(f"{counts:<25} {time.monotonic() - began:>7.1f} s", flush=True)
+    for reason in re.findall(r"(?m)^SKIPPED \S+ \S+ (.*)", output):
+        print(f"  skipped: {reason}", flush=True)
     if outcome.failed:
         print("\n".join(["", *outcome.failure, ""]))
         print(f"all of it: {log.relative_to(ROOT)}; again alone: make test ONLY={step.name}\n", flush=True)

@@ -53,8 +53,7 @@ class CarryBinary(BuildHookInterface):
             if (root / "build" / "java" / "pom.xml").exists() or os.environ.get("YR_WHEEL_JAVA") == "yes":
                 subprocess.run([root / "scripts" / "java.sh", "copy", made / "java"], check=True)
                 build_data["shared_data"][str(made / "java")] = "lib/yr/java"
-            libc, release = platform.libc_ver()  # the libraries need a system as new as this one
-            systems = ["_".join(["manylinux", *release.split(".")[:2]]) if libc == "glibc" else "linux"]
+            systems = [native_system(root)]
         platforms = ".".join(f"{name}_{platform.machine()}" for name in systems)
         build_data["pure_python"] = False
         build_data["tag"] = f"py3-none-{platforms}"
@@ -70,6 +69,14 @@ class CarryBinary(BuildHookInterface):
         include[str(root / "VERSION")] = "yr/datasystem/VERSION"
         for file in sorted((root / "configs" / "datasystem").glob("*.json")):
             include[str(file)] = f"yr/datasystem/{file.name}"
+
+
+def native_system(root: Path) -> str:
+    """Names the oldest system on which the C++ SDK of this checkout runs."""
+    if "/build/tools/gcc/" in (root / "build" / "cpp" / "options").read_text():
+        return "manylinux_2_27"  # glibc 2.17 would do, but older systems lack the libstdc++
+    libc, release = platform.libc_ver()
+    return "_".join(["manylinux", *release.split(".")[:2]]) if libc == "glibc" else "linux"
 
 
 def build_cpp(root: Path, target: Path) -> bool:

@@ -1,7 +1,6 @@
 """The SDK as it is shipped: programs are built against each package, and run with nothing but that package."""
 
 import os
-import platform
 import re
 import shlex
 import sys
@@ -11,17 +10,6 @@ import pytest
 from cpp_node import ROOT, YR, run
 
 JAR = "java/yr-runtime-1.0.0.jar"  # is packed if it was built
-PROGRAM = """
-#include <msgpack.hpp>
-#include <iostream>
-#include "yr/yr.h"
-int Twice(int n) { return 2 * n; }
-YR_INVOKE(Twice)
-int main(int argc, char **argv) {
-    YR::Init(argc, argv);
-    std::cout << *YR::Get(YR::Function(Twice).Invoke(21));
-}
-"""
 PROJECT = """
 cmake_minimum_required(VERSION 3.16)
 project(add C)
@@ -39,27 +27,6 @@ def alone(tmp_path: Path) -> dict[str, str]:
 def flags(prefix: Path, which: str) -> list[str]:
     env = {**os.environ, "PKG_CONFIG_PATH": str(prefix / "lib" / "pkgconfig")}
     return shlex.split(run("pkg-config", which, "yr", env=env))
-
-
-def test_the_wheel_brings_all_that_a_program_needs(tmp_path):
-    pip = [sys.executable, "-m", "pip", "install", "--no-deps", "--no-build-isolation", "--ignore-installed"]
-    run(*pip, "--no-compile", "--prefix", tmp_path, ROOT, env={**os.environ, "YR_WHEEL_CPP": "yes"}, timeout=None)
-    assert (tmp_path / "lib/yr" / JAR).exists() == (ROOT / "build" / JAR).exists()
-    (sdk,) = tmp_path.glob("lib/*/*-packages/yr/cpp")
-    (wheel,) = sdk.parents[1].glob("*.dist-info/WHEEL")
-    glibc = platform.libc_ver()[1].replace(".", "_")
-    assert re.findall("Tag: (.*)", wheel.read_text()) == [f"py3-none-manylinux_{glibc}_{platform.machine()}"]
-
-    library = sdk / "lib" / "libyr-api.so"
-    assert not re.findall(r"\b(?:grpc|protobuf|boost|absl|etcd)::", run("nm", "-C", library))
-    needed = set(re.findall(r"NEEDED +lib([^.]+)", run("objdump", "-p", library)))
-    assert needed <= {"c", "m", "dl", "pthread", "stdc++", "gcc_s"}
-
-    (tmp_path / "twice.cpp").write_text(PROGRAM)
-    run("c++", "-c", "-fPIC", "twice.cpp", *flags(sdk, "--cflags"), cwd=tmp_path)
-    run("c++", "twice.o", "-o", "twice", *flags(sdk, "--libs"), cwd=tmp_path)
-    run("c++", "twice.o", "-shared", "-o", "libtwice.so", *flags(sdk, "--libs"), cwd=tmp_path)
-    assert run(tmp_path / "twice", f"--codePath={tmp_path}/libtwice.so", env=alone(tmp_path), cwd=tmp_path) == "42"
 
 
 @pytest.fixture(scope="module")

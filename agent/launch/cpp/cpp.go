@@ -165,7 +165,7 @@ func (c *Cpp) Explain(f language.Failure) error {
 	switch {
 	case f.Program == "":
 		return yr.E(op, yr.UserCodeLoad, "this node has no C++ SDK (bin/runtime is in none of %s); "+
-			"install it, or set %s to its folder before yr start", strings.Join(c.sdks, ", "), sdkVariable)
+			"%s, or set %s to its folder before yr start", strings.Join(c.sdks, ", "), language.InstallNativeSDKs, sdkVariable)
 	case f.Killed > 0:
 		return yr.E(op, yr.WorkerLost, "%s was %s while it started, %d times in a row. %s", f.Program, f.Why, f.Killed, f.Words)
 	default:

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"yr/agent/launch/language"
 	"yr/pkg/yr"
 )
 
@@ -16,6 +17,6 @@ func InstalledSDK() (string, error) {
 			return filepath.Abs(folder)
 		}
 	}
-	return "", yr.E("find the C++ SDK", yr.UserCodeLoad, "it is in none of %s; install it, or set %s to its folder",
-		strings.Join(folders, ", "), sdkVariable)
+	return "", yr.E("find the C++ SDK", yr.UserCodeLoad, "it is in none of %s; %s, or set %s to its folder",
+		strings.Join(folders, ", "), language.InstallNativeSDKs, sdkVariable)
 }

@@ -53,8 +53,8 @@ func (j *Java) workerJars(env map[string]string, user []string) ([]string, error
 	if i := slices.IndexFunc(user, bundlesWorker); i >= 0 {
 		return user[i : i+1], nil
 	}
-	return nil, yr.E(op, yr.UserCodeLoad, "this node has no %s, which `make java` builds; put it at %s or into the code path, or name it in %s",
-		runtimeJar, installed, runtimeVariable)
+	return nil, yr.E(op, yr.UserCodeLoad, "this node has no %s; %s, put the jar at %s or into the code path, or name it in %s",
+		runtimeJar, language.InstallNativeSDKs, installed, runtimeVariable)
 }
 
 func missing(path string) bool {

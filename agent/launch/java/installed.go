@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"yr/agent/launch/language"
 	"yr/pkg/yr"
 )
 
@@ -15,8 +16,8 @@ func InstalledSDK() (string, error) {
 	}
 	jars, err := New(Options{Binary: binary}).workerJars(map[string]string{runtimeVariable: os.Getenv(runtimeVariable)}, nil)
 	if err != nil || missing(jars[0]) {
-		return "", yr.E("find the Java SDK", yr.UserCodeLoad, "there is no %s for %s; build it with `make java`, or set %s to its path",
-			runtimeJar, binary, runtimeVariable)
+		return "", yr.E("find the Java SDK", yr.UserCodeLoad, "there is no %s for %s; %s, or set %s to its path",
+			runtimeJar, binary, language.InstallNativeSDKs, runtimeVariable)
 	}
 	return filepath.Abs(jars[0])
 }

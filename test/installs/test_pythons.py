@@ -1,0 +1,44 @@
+"""The wheel on the Pythons that people have, each in an environment of uv. `make test-pythons` is the long form."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from machine import LONG, ROOT, TOOLS, Machine
+
+CONDA = ["3.9", "3.10", "3.11", "3.12", "3.13", "3.14"] if LONG else ["3.9", "3.14"]
+PYTEST = ("-m", "pytest", "-q", "-p", "no:cacheprovider")
+SUITE = ROOT / "sdk" / "python" / "tests"
+
+
+def interpreter(name: str) -> Path:
+    python = Path("/usr/bin/python3") if name == "system" else TOOLS / f"python{name}" / "bin" / "python"
+    if not python.exists():
+        pytest.skip(f"there is no {python}; `scripts/setup.sh pythons VERSION` installs those of conda-forge")
+    return python
+
+
+@pytest.mark.parametrize("name", [*CONDA, "system"])
+def test_the_first_program_of_the_readme(machine: Machine, python_wheel: Path, name: str) -> None:
+    python = machine.install(interpreter(name), python_wheel) / "python"
+    program = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)[0]
+    (machine.home / "first.py").write_text(program)
+    assert machine.run(python, "-W", "error", "first.py") == "[0, 1, 4, 9, 16]\n"
+
+
+@pytest.mark.parametrize("name", CONDA)
+def test_the_examples_and_the_forms_of_the_language(machine: Machine, python_wheel: Path, name: str) -> None:
+    python = machine.install(interpreter(name), python_wheel, "numpy", "pytest", "pytest-timeout") / "python"
+    machine.run(python, *PYTEST, ROOT / "examples" / "python", "-k", "running_cluster or named_instance")
+    machine.run(python, *PYTEST, SUITE / "system/test_written.py", SUITE / "system/test_switching.py")
+
+
+if LONG:
+
+    @pytest.mark.parametrize("name", [*CONDA, "system"])
+    def test_the_whole_suite(machine: Machine, name: str) -> None:
+        folder = machine.install(interpreter(name), "pip", "-r", ROOT / "scripts" / "requirements.txt")
+        path = f"{ROOT / 'build'}:{folder}:{machine.env['PATH']}"
+        machine.run(folder / "python", *PYTEST, SUITE, PATH=path, PYTHONPATH=SUITE.parent)
