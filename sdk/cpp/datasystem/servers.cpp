@@ -4,13 +4,13 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <condition_variable>
 #include <csignal>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "core/steady.h"
 #include "datasystem/coordinator_server.h"
 #include "datasystem/data_worker.h"
 #include "datasystem/kv_client.h"
@@ -137,7 +137,7 @@ private:
 
     const std::string name_;
     std::mutex mutex_;  // guards all below
-    std::condition_variable changed_;
+    yr::core::SteadyCondition changed_;
     Flags flags_;
     bool running_ = false;
     pid_t pid_ = 0;
@@ -276,7 +276,13 @@ Status KVClient::InitEmbedded(const EmbeddedConfig &config) {
     std::string address = Flag(config.GetArgs(), "worker_address", "127.0.0.1:31501");
     KVClient &client = EmbeddedInstance();
     DS_TRY(client.ShutDown());
-    client.client_->Configure({HostOf(address), PortOf(address)});
+    ConnectOptions options{HostOf(address), PortOf(address)};
+    for (std::string owner : {"system", "tenant"}) {
+        std::string access = Flag(config.GetArgs(), (owner + "_access_key").c_str(), "");
+        std::string secret = Flag(config.GetArgs(), (owner + "_secret_key").c_str(), "");
+        if (!access.empty() && !secret.empty()) options.SetAkSkAuth(access, secret, "");
+    }
+    client.client_->Configure(options);
     return client.Init();
 }
 
