@@ -6,6 +6,7 @@
 #include "core/draft.h"
 #include "core/objects.h"
 #include "core/patience.h"
+#include "core/warn.h"
 
 namespace yr::core {
 namespace {
@@ -280,6 +281,10 @@ yr_code Keys::Set(const yr_key_write *writes, size_t count, const yr_key_options
         if (options.write_mode > YR_WRITE_BACK_EVICT) throw Error(YR_INVALID, "a write mode is between 0 and 4");
         if (first == 0) std::for_each(writes, writes + count, CheckWrite);
         Session &session = From(session_);
+        const bool durable = options.write_mode != YR_MEMORY_ONLY && options.write_mode != YR_MEMORY_EVICT;
+        if (durable && session.welcome().memory_only) {
+            NoEffect("writeMode", "the node keeps values in memory only; give it an l2_cache_type such as sfs");
+        }
         Staged staged(session, writes + first, count - first);
         int64_t patience_ms = WireMs(timeout_ms);
         if (options.write_mode == YR_WRITE_THROUGH && patience_ms > 0)

@@ -30,6 +30,7 @@ from typing import Any, Callable
 
 from cloudpickle import Pickler, cloudpickle  # type: ignore[import-untyped]
 
+from . import deferred
 from .edition import UNSURE, edition_of
 
 _reduced = Pickler.reducer_override
@@ -48,6 +49,10 @@ _PLAIN = (type, abc.ABCMeta)  # metaclasses that take a class as it is
 def reducer_override(self: Any, obj: Any) -> Any:
     """How a pickler, which is one of cloudpickle's, writes ``obj``."""
     look_at(obj)
+    if deferred.ACTIVE and isinstance(obj, types.FunctionType):
+        if cloudpickle._should_pickle_by_reference(obj):
+            return NotImplemented
+        obj = deferred.evaluated(obj)
     reduced = _reduced(self, obj)
     if type(reduced) is not tuple or len(reduced) != 6:
         return reduced  # no definition, or one that has a name
@@ -203,6 +208,7 @@ def _class(cls: type, reduced: tuple[Any, ...], stands: _Stands) -> tuple[Any, .
         for name, value in own.items():  # cloudpickle leaves out what a base has too
             if name not in attributes and any(vars(base).get(name, _class) is value for base in cls.__mro__[1:]):
                 attributes[name] = value
+    attributes = deferred.with_annotations(cls, attributes)
     id = cloudpickle._get_or_create_tracker_id(cls)
     described = id, _home(cls), kind, cls.__name__, bases, body, members
     return _known, described, (fill, stands.each(attributes), slots), None, None, _fill_class
@@ -328,7 +334,8 @@ def _reduce_cached(function: Any) -> Any:
     """A cached function travels by its name if workers can import that, else anew, with an empty cache."""
     if function.__module__ != "__main__" and _found(function) is function:
         return function.__reduce__()
-    return _cached, (function.__wrapped__, *function.cache_parameters().values()), function.__dict__
+    attributes = deferred.with_annotations(function, function.__dict__)
+    return _cached, (function.__wrapped__, *function.cache_parameters().values()), attributes
 
 
 def _found(function: Any) -> Any:
@@ -388,8 +395,11 @@ TABLE: dict[type, Callable[[Any], Any]] = {
     for name, fields in _TYPING.items()
     if isinstance(kind := getattr(typing, name, None), type)
 }
+TABLE.update(deferred.REDUCERS)
 for _name in ("MISSING", "KW_ONLY", "_HAS_DEFAULT_FACTORY"):  # data classes compare them by identity
     if hasattr(dataclasses, _name):
         TABLE[type(getattr(dataclasses, _name))] = functools.partial(_of_dataclasses, _name)
 TABLE[dataclasses._FIELD_BASE] = lambda kind: _of_dataclasses(kind.name, kind)  # type: ignore[attr-defined]
 TABLE[functools.singledispatchmethod] = lambda method: (_method_that_dispatches, (method.dispatcher, method.func))
+if sys.version_info >= (3, 14):  # it can no longer be made without its function
+    TABLE[functools.partialmethod] = lambda method: (functools.partialmethod, (method.func,), vars(method))

@@ -37,6 +37,7 @@ from .connection import (
 from .incoming import Incoming
 from .origin import ours
 from .references import Waiter
+from .switching import new_turns
 from .wire import FrameError
 
 ROLE_DRIVER, ROLE_WORKER, ROLE_DATA = 1, 2, 3
@@ -86,14 +87,13 @@ class Session(Incoming):
         self.dead: str | None = None  # why the session ended
         self.closed = False
         self._down = False  # broken, being resumed
-        self._turns: dict = {}  # READ and WRITE -> the thread that does it
+        self._turns = new_turns()  # READ and WRITE -> the thread that does it
         self._sleepers: dict = {}  # Waiter -> None; ordered, handed the turn first come first served
         self._line: list = []  # the bytes that are being written, if any
         self._sent: deque = deque()  # how many of them the last system call took, until that is noted in _line
         self._last_send = 0.0
         self._sends = 0
         self.number = itertools.count(1).__next__  # of requests
-        self._corr_lock = threading.RLock()
         self._armed = False  # the background thread looks at out every millisecond
         self._parked = False
         self._thread: threading.Thread | None = None
@@ -281,10 +281,11 @@ class Session(Incoming):
         while retained:
             ids = retained[:_IDS_PER_FRAME]
             frame, taken = wire.ids_frame(wire.RETAIN, ids), slice(len(ids))
-            # At once: the frame stands for them.
-            if retained and retained[0] is ids[0]:
-                del retained[taken]
-                out.append(frame)
+            with self.objects.lock:
+                # At once: the frame stands for them.
+                if retained and retained[0] is ids[0]:
+                    del retained[taken]
+                    out.append(frame)
 
     def _await_room(self) -> None:
         """The agent must read before more can be written; read meanwhile if nobody else does."""
