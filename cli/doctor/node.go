@@ -106,6 +106,8 @@ func secondLevel(c check, v yr.SecondLevelView) {
 	case v.Kind == "": // only a running node knows
 	case v.Error != "":
 		c.add(problem, where+": "+v.Error, "make it usable again; until then write-through fails")
+	case v.Unsaved > 0:
+		c.add(warning, fmt.Sprintf("%d written-back values could not be saved in the %s", v.Unsaved, where), "write them again; the node's log names their keys")
 	case v.Kind == "none":
 		c.add(warning, "there is none, so no key outlives memory", "leave out l2_cache_type=none, or name ds_worker.args.sfs_path or a bucket")
 	case v.Kind == "directory" && datadir.Risk(v.Place) != "":

@@ -90,7 +90,8 @@ func TestChart(t *testing.T) {
 	require.NoError(t, err)
 	chartTemplate, err := template.New("").Funcs(template.FuncMap{
 		"add": func(a, b any) int { return whole(a) + whole(b) },
-		"int": whole, "toJson": whole,
+		"int": whole, "toJson": func(n any) string { return fmt.Sprint(whole(n)) },
+		"trimAll": func(cut, text string) string { return strings.Trim(text, cut) },
 		"required": func(why string, v any) (any, error) {
 			if v == "" {
 				return nil, fmt.Errorf("%s", why)

@@ -39,10 +39,10 @@ spec:
             - --ready_check_path=/tmp/ready
             - --enable_lossless_data_exit_mode=true
             {{- with .Values.allowedUsers }}
-            - "--allowed_users={{ range $i, $id := . }}{{ if $i }},{{ end }}{{ toJson $id }}{{ end }}"
+            - "--allowed_users={{ range $i, $id := . }}{{ if $i }},{{ end }}{{ toJson $id | trimAll "\"" }}{{ end }}"
             {{- end }}
             {{- with .Values.allowedGroups }}
-            - "--allowed_groups={{ range $i, $id := . }}{{ if $i }},{{ end }}{{ toJson $id }}{{ end }}"
+            - "--allowed_groups={{ range $i, $id := . }}{{ if $i }},{{ end }}{{ toJson $id | trimAll "\"" }}{{ end }}"
             {{- end }}
             {{- if .Values.sharedClaim }}
             - --l2_cache_type=sfs
