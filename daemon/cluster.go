@@ -63,7 +63,7 @@ func (s source) Open(request []byte) (*os.File, int64, int64, func(), error) {
 // join makes this node a member of the cluster: its own, if it is the only master.
 func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	p, s := d.plan, &d.plan.Settings
-	identity, err := d.identity()
+	identity, err := identityOf(s.DataDir)
 	if err != nil {
 		return err
 	}
@@ -220,10 +220,13 @@ func (d *Daemon) masterAddresses() []string {
 // leaveTimeout bounds saying goodbye to the leader.
 const leaveTimeout = 2 * time.Second
 
-// identity tells this data directory from any other, so that a restarted daemon
+// identityMark begins the identity of a data directory that was made since clusters have areas of their own on the second level.
+const identityMark = "v2-"
+
+// identityOf tells this data directory from any other, so that a restarted daemon
 // gets its place back and a second one with the same node id does not.
-func (d *Daemon) identity() (string, error) {
-	path := filepath.Join(d.plan.Settings.DataDir, "identity")
+func identityOf(dataDir string) (string, error) {
+	path := filepath.Join(dataDir, "identity")
 	text, err := os.ReadFile(path)
 	if err == nil && len(strings.TrimSpace(string(text))) > 0 {
 		return strings.TrimSpace(string(text)), nil
@@ -231,10 +234,9 @@ func (d *Daemon) identity() (string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", yr.Wrap("read the node's identity", yr.DiskFailed, err)
 	}
-	d.firstRun = true
 	var raw [16]byte
 	_, _ = rand.Read(raw[:]) // crypto/rand.Read never fails on Linux
-	identity := hex.EncodeToString(raw[:])
+	identity := identityMark + hex.EncodeToString(raw[:])
 	return identity, session.WriteAtomic(path, []byte(identity+"\n"), 0o600)
 }
 

@@ -60,7 +60,6 @@ type Daemon struct {
 	records   durable.Store // nil: nothing outlives this node
 	packages  *packages.Store
 	second    *secondlevel.Configured
-	firstRun  bool       // on this data directory
 	jobs      *jobs.Jobs // nil: this node takes none
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there

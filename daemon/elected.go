@@ -64,7 +64,7 @@ func (d *Daemon) openElected(ctx context.Context, logs *telemetry.Logs) error {
 	if err := d.open(ctx, "registry", registry); err != nil {
 		return err
 	}
-	identity, err := d.identity()
+	identity, err := identityOf(s.DataDir)
 	if err != nil {
 		return err
 	}

@@ -4,18 +4,23 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"strings"
 
 	"yr/store/secondlevel"
 )
 
 // openSecondLevel opens the place where values of keys outlive memory; nil if there is none.
-func (d *Daemon) openSecondLevel(ctx context.Context) (_ secondlevel.Level, err error) {
+func (d *Daemon) openSecondLevel(ctx context.Context) (secondlevel.Level, error) {
 	s := &d.plan.Settings
+	identity, err := identityOf(s.DataDir)
+	if err != nil {
+		return nil, err
+	}
 	id := sha256.Sum256([]byte("second level " + s.SecondLevel.Cluster + " " + s.Token))
 	d.second, err = secondlevel.New(secondlevel.Options{
 		Config: s.SecondLevel, Records: d.records,
 		ID:      hex.EncodeToString(id[:4]), // too short to give the token away
-		Veteran: !d.firstRun, Tidies: d.plan.Master, Resumed: d.child.Restarts() > 0,
+		Veteran: !strings.HasPrefix(identity, identityMark), Tidies: d.plan.Master, Resumed: d.child.Restarts() > 0,
 		Warn: func(format string, args ...any) {
 			if d.child.Restarts() > 0 { // it may come from the background then, and no start command listens
 				logf(format, args...)

@@ -427,3 +427,17 @@ func (c *skewedClock) Now() time.Time {
 func (c *skewedClock) After(d time.Duration) <-chan time.Time {
 	return time.After(min(d, 50*time.Millisecond))
 }
+
+func TestABackupHasNothingThatWasReplaced(t *testing.T) {
+	t.Parallel()
+	g := openCluster(t, 1, nil).leader()
+	const old, present = "QZXWJKVBNMPL7362", "h8d1f5s9a0g4ytre"
+	var backup bytes.Buffer
+	for _, value := range []string{old, present} { // the first backup brings the old one into a table
+		apply(t, g, Txn{Do: []Write{put("a", value)}})
+		backup.Reset()
+		require.NoError(t, g.Backup(t.Context(), &backup))
+		require.True(t, bytes.Contains(backup.Bytes(), []byte(value)))
+	}
+	require.False(t, bytes.Contains(backup.Bytes(), []byte(old)))
+}

@@ -23,7 +23,7 @@ type Options struct {
 	Records durable.Store // nil: the cluster has none, and a directory or bucket takes small values too
 
 	ID      string // of a cluster without Records
-	Veteran bool   // the node has run before
+	Veteran bool   // the node has run with a version that had no areas
 	Tidies  bool   // this node removes what crashes leave in the records; some node must
 	// Resumed says that programs already depend on the node, so Open does not wait for the storage.
 	Resumed bool

@@ -16,8 +16,8 @@ import (
 
 var jobs = stream.Key{Tenant: "t", Name: "jobs"}
 
-// disk is a journal in a directory of its own, and what it said.
-type disk struct {
+// testDisk is a journal in a directory of its own, and what it said.
+type testDisk struct {
 	*testing.T
 	dir string
 	j   *Journal
@@ -28,8 +28,8 @@ type disk struct {
 	err    error
 }
 
-func newDisk(t *testing.T, dir string) *disk {
-	d := &disk{T: t, dir: dir}
+func newDisk(t *testing.T, dir string) *testDisk {
+	d := &testDisk{T: t, dir: dir}
 	d.moved.L = &d.mu
 	d.j = New(Options{Dir: dir, Synced: func(_ stream.Key, last uint64, err error) {
 		d.mu.Lock()
@@ -43,19 +43,19 @@ func newDisk(t *testing.T, dir string) *disk {
 }
 
 // open begins to write, to a stream that is known.
-func (d *disk) open() {
+func (d *testDisk) open() {
 	require.NoError(d, d.j.Open(d.Context()))
 	d.j.Note(jobs, []byte("state"), 0)
 }
 
-func (d *disk) append(first uint64, elements ...string) {
+func (d *testDisk) append(first uint64, elements ...string) {
 	for i, e := range elements {
 		d.j.Append(jobs, stream.Record{First: first + uint64(i), Count: 1, Body: []byte(e)})
 	}
 }
 
 // await waits until an element is on disk, or for an error.
-func (d *disk) await(id uint64) error {
+func (d *testDisk) await(id uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for d.synced < id && d.err == nil {
@@ -64,7 +64,7 @@ func (d *disk) await(id uint64) error {
 	return d.err
 }
 
-func (d *disk) close() { require.NoError(d, d.j.Close(d.Context())) }
+func (d *testDisk) close() { require.NoError(d, d.j.Close(d.Context())) }
 
 // load says what another daemon finds.
 func load(t *testing.T, dir string) (state string, found []string) {
