@@ -15,7 +15,7 @@ import (
 func TestABackupHasNoSecretsAndNeedsItsToken(t *testing.T) {
 	t.Parallel()
 	c, secret, control := harness.Start(t), rand.Text(), rand.Text()
-	code := harness.Folder(t, map[string]string{
+	code := harness.Folder(t, map[string]string{ //nolint:gosec // no credential
 		"app.py": "import os\ndef handler(event, context):\n    return [os.environ['WORD'], os.path.exists('a.key'), os.path.exists('.env')]\n",
 		".env":   "", "a.key": "", ".gitignore": ".env\n*.key", ".yrignore": "**/*.key",
 		secret: "a zip does not compress names",

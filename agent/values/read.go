@@ -106,7 +106,7 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 		n.hold(&r.values[i])
 		size += found[i].Size
 	}
-	if takes := time.Duration(size/slowestRate) * time.Second; takes > 0 { //nolint:gosec // a size of memory
+	if takes := time.Duration(size/slowestRate) * time.Second; takes > 0 {
 		r.due = n.host.Now().Add(takes)
 		r.until = r.due.Add(readPatience)
 		r.Reader.Slow()
