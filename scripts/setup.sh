@@ -32,7 +32,7 @@ packages=(
 )
 # command or file:package
 cpp=(
-  g++:g++ cmake:cmake ninja:ninja-build pkg-config:pkgconf
+  g++:g++ cmake:cmake ninja:ninja-build pkg-config:pkgconf patchelf:patchelf
   /usr/include/msgpack.hpp:libmsgpack-cxx-dev
   /usr/include/nlohmann/json.hpp:nlohmann-json3-dev
   /usr/include/gtest/gtest.h:libgtest-dev

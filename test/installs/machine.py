@@ -35,7 +35,10 @@ class Machine:
     def install(self, python: str | Path, *packages: str | Path) -> Path:
         """Makes an environment with uv, and returns its `bin`."""
         self.run(*UV, "venv", "--python", python, "env")
-        self.run(*UV, "pip", "install", "--python", "env/bin/python", *packages)
+        install = (*UV, "pip", "install", "--python", "env/bin/python")
+        if wheels := [package for package in packages if str(package).endswith(".whl")]:
+            self.run(*install, "--no-cache", "--no-deps", *wheels)  # or the user's cache would keep every build
+        self.run(*install, *packages)
         return self.home / "env" / "bin"
 
     @contextlib.contextmanager

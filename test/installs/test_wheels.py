@@ -41,7 +41,7 @@ def install_and_compile(machine: Machine, wheel: Path, compiler: str | Path) -> 
     (sdk,) = machine.install(sys.executable, wheel).parent.glob("lib/*/site-packages/yr/cpp")
     flags = shlex.split(machine.run("pkg-config", "--cflags", "--libs", "yr", PKG_CONFIG_PATH=sdk / "lib/pkgconfig"))
     machine.run(compiler, "-c", "-fPIC", HERE / "programs" / "libc.cpp", *flags)
-    machine.run(compiler, "libc.o", "-no-pie", "-o", "program", *flags)  # 2.17's ld.so initialises a PIE twice
+    machine.run(compiler, "libc.o", "-o", "program", *flags)
     machine.run(compiler, "libc.o", "-shared", "-o", "functions.so", *flags)
     return sdk
 
@@ -86,9 +86,9 @@ def test_the_full_wheel_brings_all_that_a_program_needs(machine: Machine, full_w
 @portable
 def test_driver_and_worker_run_on_an_old_system(machine: Machine, full_wheel: Path) -> None:
     pip_accepts(machine, full_wheel, "manylinux_2_27")
-    worker = install_and_compile(machine, full_wheel, GCC / "bin" / f"{TARGET}-g++") / "bin" / "runtime"
+    sdk = install_and_compile(machine, full_wheel, GCC / "bin" / f"{TARGET}-g++")
     glibc = GCC / TARGET / "sysroot" / "lib64"
-    loader = [str(next(glibc.glob("ld-linux*"))), "--library-path", f"{glibc}:{GCC}/lib"]
-    worker.write_text(f'#!/bin/sh\nexec {shlex.join(loader)} {worker.rename(worker.with_name("real"))} "$@"\n')
-    worker.chmod(0o755)
-    assert machine.run(*loader, "./program", f"--codePath={machine.home}/functions.so") == "2.17 2.17"
+    for program in (machine.home / "program", sdk / "bin" / "runtime"):
+        libraries = ("--force-rpath", "--set-rpath", f"{glibc}:{GCC}/lib:{sdk}/lib")
+        machine.run("patchelf", "--set-interpreter", next(glibc.glob("ld-linux*")), *libraries, program)
+    assert machine.run("./program", f"--codePath={machine.home}/functions.so") == "2.17 2.17"

@@ -32,7 +32,7 @@ def test_the_url_is_enough(tmp_path):
     version = (ROOT / "VERSION").read_text().strip()
     for name in ("yr", "yrcli", "dscli"):
         said = subprocess.run([target / "bin" / name, "--version"], capture_output=True, text=True, timeout=30)
-        assert said.stdout.split()[-1] == version, said
+        assert version in said.stdout.split(), said  # dscli adds the commit
     assert (target / "yr" / "py.typed").exists()
     assert not (target / "yr" / "cpp").exists()
 
