@@ -90,6 +90,10 @@ bench-peers: build ## the same workloads on yr and on Ray, side by side (ARGS as
 bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--quick")
 	bench/keys.sh $(ARGS)
 
+.PHONY: bench-through
+bench-through: build ## large keys written through and read after a restart, beside a write and fsync (ARGS="100 1000", in MB)
+	PYTHONPATH=sdk/python $(PYTHON) bench/write_through.py $(ARGS)
+
 .PHONY: bench-streams
 bench-streams: build ## streams beside NATS
 	bench/streams.sh $(ARGS)

@@ -1,6 +1,6 @@
 """Large values written through on a node with default settings, beside a write and fsync of the same bytes.
 
-    PYTHONPATH=sdk/python python bench/write_through.py [--rounds N] [MEGABYTES ...]
+    make bench-through [ARGS="--rounds N MEGABYTES..."]
 
 Each round writes a value, restarts the node, reads the value back and deletes it. The data lies in TMPDIR.
 """

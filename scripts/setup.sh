@@ -27,6 +27,7 @@ packages=(
   curl:curl             # the demo calls a function
   ps:procps             # tests look at processes
   ip:iproute2           # tests of several nodes make network namespaces
+  mkfs.ext4:e2fsprogs   # tests cut the power of a disk
   strace:strace         # tests count system calls
   etcd:etcd-server      # tests of workers whose membership is in an etcd of somebody else
 )
