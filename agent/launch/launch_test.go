@@ -69,7 +69,7 @@ func newFixture(t testing.TB, edit ...func(*Options)) *fixture {
 	for _, e := range edit {
 		e(&opt)
 	}
-	before := descriptors(t)
+	before := openFiles(t)
 	f.l = New(opt)
 	require.NoError(t, f.l.Open(t.Context()))
 	t.Cleanup(func() {
@@ -77,7 +77,7 @@ func newFixture(t testing.TB, edit ...func(*Options)) *fixture {
 		defer cancel()
 		require.NoError(t, f.l.Close(ctx))
 		require.Empty(t, children(t), "processes are left")
-		require.LessOrEqual(t, len(descriptors(t)), len(before), "descriptors are left: %v, before: %v", descriptors(t), before)
+		require.LessOrEqual(t, len(openFiles(t)), len(before), "descriptors are left: %v, before: %v", openFiles(t), before)
 		left, _ := filepath.Glob(filepath.Join(opt.RunDir, "*"))
 		require.Empty(t, left, "run files are left")
 	})
@@ -233,7 +233,7 @@ func children(t testing.TB) []int {
 	return found
 }
 
-func descriptors(t testing.TB) []string {
+func openFiles(t testing.TB) []string {
 	entries, err := os.ReadDir("/proc/self/fd")
 	require.NoError(t, err)
 	var found []string

@@ -29,7 +29,7 @@ func kernel(c check) {
 	release := "Linux " + unix.ByteSliceToString(name.Release[:])
 	closed := func(fd int, err error) error {
 		if err == nil {
-			unix.Close(fd)
+			_ = unix.Close(fd)
 		}
 		return err
 	}

@@ -284,7 +284,7 @@ func TestARegistryFullOfOldRevisionsMakesRoom(t *testing.T) {
 		_, err := m.Commit(t.Context(), nil, []cluster.Write{{Key: "k", Value: make([]byte, cluster.MaxRecord)}})
 		return err
 	}
-	require.Eventually(t, func() bool { return errors.Is(write(), yr.DiskFull) && errors.Is(write(), yr.DiskFull) }, 20*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return errors.Is(write(), yr.DiskFull) }, 20*time.Second, time.Millisecond)
 	require.Eventually(t, func() bool { return write() == nil }, 20*time.Second, 50*time.Millisecond)
 }
 

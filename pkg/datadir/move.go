@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -49,7 +50,7 @@ func Settle(old, dir string, moving func()) (string, error) {
 		return "", err
 	}
 	defer held.Close()
-	m := move{old, dir}
+	m := move{from: old, to: dir}
 	if exists(old) && !isLink(old) {
 		original, err := lock(old)
 		if err != nil {
@@ -71,15 +72,21 @@ func same(a, b string) bool {
 }
 
 // move is of a directory that is locked to another one that is.
-type move struct{ from, to string }
+type move struct {
+	from, to string
+	names    []string // of what there is to move; steps finds them
+}
 
 func (m move) file(name string) string { return filepath.Join(m.to, name) }
 
 // steps returns what is left to do.
-func (m move) steps(moving func()) ([]func() error, error) {
+func (m move) steps(moving func()) (_ []func() error, err error) {
+	if m.names, err = contents(m.from); err != nil {
+		return nil, err
+	}
 	finish := []func() error{m.retire, m.link, m.forget}
 	copying := exists(m.file(copyingFile))
-	if len(m.names()) == 0 {
+	if len(m.names) == 0 {
 		if copying {
 			return nil, yr.E("move", yr.DiskFailed,
 				"%s is an unfinished copy of %s, which is gone; move it away, then begin anew or use `yr restore`", m.to, m.from)
@@ -93,7 +100,7 @@ func (m move) steps(moving func()) ([]func() error, error) {
 	if copied, _ := os.ReadFile(m.file(copiedFile)); string(copied) == digest {
 		return finish, nil
 	}
-	for _, name := range append(m.names(), "node_id", copiedFile) {
+	for _, name := range append([]string{"node_id", copiedFile}, m.names...) {
 		if !copying && exists(m.file(name)) {
 			return nil, yr.E("move", yr.KeyExists, "both %s and %s hold a node's data; move one away, or choose one with %s", m.from, m.to, Option)
 		}
@@ -108,18 +115,18 @@ func (m move) steps(moving func()) ([]func() error, error) {
 	return append([]func() error{begin, m.copy, m.commit}, finish...), nil
 }
 
-// names lists what there is to move.
-func (m move) names() (names []string) {
-	if isLink(m.from) {
-		return nil
+// contents lists a directory without its lock; nothing for a link.
+func contents(dir string) (names []string, _ error) {
+	entries, err := os.ReadDir(dir)
+	if isLink(dir) || errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	}
-	entries, _ := os.ReadDir(m.from)
 	for _, e := range entries {
 		if e.Name() != lockFile {
 			names = append(names, e.Name())
 		}
 	}
-	return names
+	return names, err
 }
 
 // digestOf changes when a file below dir does.
@@ -135,7 +142,7 @@ func digestOf(dir string) (string, error) {
 }
 
 func (m move) copy() error {
-	for _, name := range m.names() {
+	for _, name := range m.names {
 		if err := os.RemoveAll(m.file(name)); err != nil {
 			return err
 		}
@@ -153,7 +160,7 @@ func (m move) copy() error {
 
 // abandon removes a copy that could not be finished, on a full disk for one.
 func (m move) abandon(cause error) error {
-	for _, name := range append(m.names(), copyingFile) {
+	for _, name := range append(slices.Clone(m.names), copyingFile) {
 		if err := os.RemoveAll(m.file(name)); err != nil {
 			return errors.Join(cause, err)
 		}
@@ -190,7 +197,7 @@ func (m move) copyTree(from, to string) error {
 		case err != nil:
 			return err
 		case info.IsDir():
-			return os.Mkdir(twin, info.Mode().Perm()|0o700)
+			return os.Mkdir(twin, info.Mode().Perm()|0o700) //nolint:gosec // both directories are this user's, and locked
 		case info.Mode().IsRegular():
 			return copyFile(path, twin, info)
 		case info.Mode()&fs.ModeSymlink != 0:

@@ -24,7 +24,7 @@ var node = fstest.MapFS{
 
 func newMove(t *testing.T) move {
 	t.Helper()
-	m := move{In(t.TempDir()), t.TempDir()}
+	m := move{from: In(t.TempDir()), to: t.TempDir()}
 	require.NoError(t, os.CopyFS(m.from, node))
 	return m
 }
@@ -115,7 +115,9 @@ func TestDataStaysWhereTheNewPlaceIsTooSmall(t *testing.T) {
 	defer unix.Unmount(m.to, unix.MNT_DETACH)
 	require.ErrorIs(t, m.settle(), ErrUnusable)
 	mustBeWhole(t, m.from)
-	require.Empty(t, move{from: m.to}.names())
+	left, err := contents(m.to)
+	require.NoError(t, err)
+	require.Empty(t, left)
 	require.Contains(t, Risk(m.to), "in memory")
 }
 

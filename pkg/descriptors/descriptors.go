@@ -20,7 +20,7 @@ func Check(op string, reserve uint64) error {
 	var limit unix.Rlimit
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) // fails for bad arguments only
 	if fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC); err == nil {
-		unix.Close(fd)
+		_ = unix.Close(fd)
 		if uint64(fd)+reserve < limit.Cur { //nolint:gosec // a descriptor
 			return nil
 		}

@@ -16,9 +16,12 @@ type Machine struct {
 
 // Users of a Machine. Each has a group with the same number; Ada and Bob are also in Staff.
 const (
-	Admin, Ada, Bob, Eve = 0, 4001, 4002, 4003
-	Homeless             = 4004
-	Staff                = 4100
+	Admin    = 0
+	Ada      = 4001
+	Bob      = 4002
+	Eve      = 4003
+	Homeless = 4004
+	Staff    = 4100
 )
 
 const makeMachine = `
