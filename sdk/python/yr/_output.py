@@ -19,6 +19,7 @@ from urllib.parse import quote
 
 from yr._core.http import Connection
 from yr._core.runtime import Runtime
+from yr._core.switching import Lock
 from yr.log import get_logger
 
 WINDOW = 5.0  # seconds in which what others print too is merged
@@ -41,7 +42,7 @@ class Repeats:
         self._write = write
         self._window = window
         self._clock = clock
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self._seen: dict[tuple[str, str], list] = {}  # (stream, line) -> [process, until, prefix, times]; oldest first
         self._timer: threading.Timer | None = None
 

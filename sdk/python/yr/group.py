@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Callable
 
 from yr import _checkpoints
+from yr._core.switching import RLock
 from yr.config import MAX_INT32, GroupOptions
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
 from yr.exception import YRRuntimeError
@@ -49,7 +50,7 @@ class _Table:
         self.invoked: dict[str, Group] = {}
 
 
-_lock = threading.RLock()  # guards _table and what is in it
+_lock = RLock()  # guards _table and what is in it
 _table: _Table | None = None
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import logging
 import os
-import threading
 from typing import TYPE_CHECKING, Any
 
 from yr import _code, _options, log
 from yr._core import runtime as core
+from yr._core.switching import RLock
 from yr.exception import YRRuntimeError
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ class RuntimeHolder:
     """
 
     def __init__(self) -> None:
-        self.lock = threading.RLock()  # held while a round begins or ends
+        self.lock = RLock()  # held while a round begins or ends
         self.namespace = ""  # Config.ns of this round
         self.config: Config | None = None  # of this round, as yr.init has filled it
         self.was_initialized = False

@@ -16,11 +16,11 @@ import inspect
 import json
 import os
 import secrets
-import threading
 import time
 from types import TracebackType
 from typing import Any, Callable, TypeVar
 
+from yr._core.switching import RLock
 from yr.log import get_logger, get_trace_id
 
 __all__ = ["Span", "SpanContext", "Tracer", "get_tracer", "in_context_span"]
@@ -29,7 +29,7 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 
 _current: contextvars.ContextVar[Span | None] = contextvars.ContextVar("yr_span", default=None)
 _tracers: dict[str, Tracer] = {}
-_lock = threading.RLock()
+_lock = RLock()
 
 
 class Span:

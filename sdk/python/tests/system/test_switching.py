@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import yr
+from yr._core.switching import Lock, RLock
 
 ROUNDS = 1500 if sys.version_info < (3, 11) else 100  # the older ones switch in more places
 
@@ -33,3 +36,24 @@ def test_every_thread_gets_its_own_answers():
             list(pool.map(work, range(6)))
     finally:
         sys.setswitchinterval(before)
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="older Pythons run signal handlers inside our steps")
+@pytest.mark.parametrize("kind", [Lock, RLock])
+def test_a_signal_handler_that_raises_leaves_no_lock_held(kind):
+    lock = kind()
+
+    def spin():
+        signal.setitimer(signal.ITIMER_REAL, 5e-5)
+        while True:
+            with lock:
+                pass
+
+    before = signal.signal(signal.SIGALRM, signal.default_int_handler)
+    try:
+        for _ in range(2000):
+            with contextlib.suppress(KeyboardInterrupt):
+                spin()
+            assert not (lock._is_owned() if kind is RLock else lock.locked())
+    finally:
+        signal.signal(signal.SIGALRM, before)

@@ -7,12 +7,14 @@ import sys
 import threading
 from typing import Callable
 
+from .switching import RLock
+
 
 class Callbacks:
     """The thread starts with the first call."""
 
     def __init__(self) -> None:
-        self._lock = threading.RLock()  # never held while waiting: the thread that reads the session comes here
+        self._lock = RLock()  # never held while waiting: the thread that reads the session comes here
         self._calls: queue.SimpleQueue | None = None
 
     def run(self, call: Callable[[], None]) -> None:

@@ -32,12 +32,13 @@ from cloudpickle import Pickler, cloudpickle  # type: ignore[import-untyped]
 
 from . import deferred
 from .edition import UNSURE, edition_of
+from .switching import RLock
 
 _reduced = Pickler.reducer_override
 _ids = cloudpickle._DYNAMIC_CLASS_TRACKER_BY_CLASS  # class that travelled by value -> its identity in every process
 _classes = cloudpickle._DYNAMIC_CLASS_TRACKER_BY_ID
 
-_making = threading.RLock()
+_making = RLock()
 # Classes that were defined in another process -> the edition that they arrived in.
 _arrived: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
 

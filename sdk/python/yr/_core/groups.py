@@ -18,6 +18,7 @@ from . import control, wire
 from .connection import SessionLost
 from .ids import Sequence
 from .session import Session
+from .switching import RLock
 
 PENDING, CREATED, FAILED = 0, 1, 2
 ASK_TIMEOUT = 30.0
@@ -39,7 +40,7 @@ class Groups:
         self._session = session
         self._sequence = sequence
         self._blocked = blocked
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._asked: dict[str, _Asked] = {}
         self._numbers: set[int] = set()  # in the names of groups that stand for one call
         session.handlers[wire.GROUP_ANSWER] = session.file_reply

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import itertools
 import os
-import threading
 from collections import deque
 from collections.abc import Container
+
+from .switching import RLock
 
 ID_LEN = 20
 PREFIX_LEN = 9
@@ -45,7 +46,7 @@ class Sequence:
     def __init__(self, prefix: bytes) -> None:
         self.prefix = prefix
         self.next = itertools.count(1).__next__  # hot: Runtime.invoke calls it directly
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._run = self.SINGLE_END
         self._rooms = self.ROOMS
         self.left: deque = deque()  # (call, items that came) of generators that nobody has any more

@@ -5,7 +5,6 @@ User code may come in between any two steps of this (see ``DESIGN.md``): the nex
 
 from __future__ import annotations
 
-import threading
 from collections import deque
 from typing import Any
 
@@ -13,7 +12,7 @@ from . import wire
 from .connection import HungUp
 from .origin import ours
 from .references import Objects
-from .switching import SWITCHES_ANYWHERE
+from .switching import SWITCHES_ANYWHERE, RLock
 from .wire import FrameError
 
 RECV_SIZE = 64 << 10
@@ -34,7 +33,7 @@ class Incoming:
         # what there is, so we hold it as well until the result is here.
         self.pins: dict[Any, Any] = {}
         self.tasks: deque[Any] = deque()  # workers: TASKs not started
-        self._corr_lock = threading.RLock()
+        self._corr_lock = RLock()
         self.yields_asked = 0  # workers: frames sent that YIELDED answers; changed under _corr_lock
         self.yields_done = 0  # YIELDED frames read; while fewer, TASKs are dropped
         self.last_task = 0  # highest delivery number that was accepted

@@ -6,11 +6,11 @@ is being made, then its real id as bytes, or a ``Failure``. Waiting for it is wa
 
 from __future__ import annotations
 
-import threading
 from typing import Callable
 
 from . import control, wire
 from .session import Session
+from .switching import RLock
 from .wire import Failure
 
 RUNNING = 3
@@ -22,7 +22,7 @@ class Instances:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._numbers: dict = {}  # instance id -> number
         self._creating: dict = {}  # instance id -> CREATE frame, until it runs or fails
         self._waiting: dict = {}  # id of an existing instance that does not run yet -> ids bound to it

@@ -7,13 +7,13 @@ grew: a restarted daemon is told everything again.
 
 from __future__ import annotations
 
-import threading
 import time
 from bisect import bisect_left
 from typing import Any, Callable
 
 from . import control, wire
 from .session import Session
+from .switching import RLock
 
 GONE, GAUGE, COUNTER, HISTOGRAM, ALARM = 0, 1, 2, 3, 4
 INTERVAL, IDLE_INTERVAL = 1.0, 0.1  # seconds between two reports, while user code runs and after it
@@ -46,7 +46,7 @@ class Measures:
     def __init__(self, session: Session, also: Callable[[], bool]) -> None:
         self._session = session
         self._also = also  # what else the background thread does
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._series: dict = {}
         self._changed: list[Series] = []
         self._sent = 0.0

@@ -17,7 +17,6 @@ import ctypes
 import functools
 import mmap
 import os
-import threading
 import time
 import weakref
 from collections import deque
@@ -26,6 +25,7 @@ from typing import Any, Callable
 
 from . import copying
 from .serialization import Serialized
+from .switching import RLock
 from .wire import Place
 
 ALIGN = 64
@@ -271,9 +271,9 @@ class Arena:
         settle: Callable[[], None] = lambda: None,
         slab: Callable[..., Slab] = Slab,
     ) -> None:
-        self.lock = threading.RLock()
+        self.lock = RLock()
         self._make = slab
-        self._leasing = threading.RLock()
+        self._leasing = RLock()
         self._lease = lease
         self._give_back = give_back
         self._settle = settle
@@ -527,7 +527,7 @@ class Readers:
 
     def __init__(self, open_segment: Callable[[int, int], Descriptor]) -> None:
         self._open = open_segment
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._mapped: dict = {}  # (segment, generation) -> [Mapping, monotonic time of last use]
 
     def mapping(self, segment: int, generation: int) -> Mapping:

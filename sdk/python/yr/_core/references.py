@@ -18,6 +18,7 @@ from types import MethodType
 from typing import Any, Callable
 
 from .origin import ours
+from .switching import RLock
 from .wire import Place
 
 dropped: deque = deque()  # identifiers of references that died; process-wide, drained by the live session
@@ -126,7 +127,7 @@ class Callback:
 
     def __init__(self, call: Callable[[], None]) -> None:
         self._call: Callable[[], None] | None = call
-        self._lock = threading.RLock()
+        self._lock = RLock()
 
     def notify(self, id: Any) -> None:
         """Run the callback, unless another thread does."""
@@ -169,7 +170,7 @@ class Objects:
         self.contains: dict = {}  # id -> references inside its value, where there are any
         self.inline_puts: dict = {}  # id -> bytes held by the agent for an inline put
         self.inline_bytes = 0
-        self.lock = threading.RLock()
+        self.lock = RLock()
 
     def adopt(self, id: bytes, ref: Any = None) -> None:
         """Count one more local reference, ``ref`` if that is new; of the first the agent must be told."""

@@ -14,11 +14,11 @@ import json
 import os
 import socket
 import ssl
-import threading
 from dataclasses import dataclass
 from typing import Any
 
 from .origin import ours
+from .switching import RLock
 
 INIT_CONNECTION, UNAUTHORIZED = 4002, 1014
 CONNECT_SECONDS = 10.0
@@ -198,7 +198,7 @@ class Secure:
         self.certificate = b""
         self._in, self._out = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._in, self._out, server_hostname=server_name)
-        self._turn = threading.RLock()  # user code may come in between
+        self._turn = RLock()  # user code may come in between
         self._cipher = b""  # encrypted, not written
 
     def handshake(self) -> None:

@@ -8,6 +8,7 @@ from concurrent.futures import Future, InvalidStateError
 from typing import Any, Callable, NamedTuple
 
 from yr._core.execution import Mismatch, spread
+from yr._core.switching import Lock
 from yr.exception import YRInvokeError, innermost, remote_error
 from yr.object_ref import ObjectRef
 
@@ -110,7 +111,7 @@ class Call:
         self._args = args
         self._kwargs = kwargs
         self._values: dict[ObjectRef, Result] = {}
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self._begun = False
 
     def when_ready(self, find: Callable[[ObjectRef], Result], go: Callable[[], Any]) -> None:

@@ -13,6 +13,7 @@ from collections import deque
 from typing import Any, Callable
 
 from yr._core.execution import bound_method
+from yr._core.switching import Lock
 
 from .calls import ENDED, Call, Refused, Result, Value, here
 
@@ -34,7 +35,7 @@ class Instance:
         self._ordered = ordered
         self.made = Result()  # the constructor's outcome
         self._object: Any = None
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self._lanes: dict[Any, deque[Call]] = {}  # caller -> calls that wait for their turn or their arguments
         self._end: Refused | None = None
         self._loop = asyncio.new_event_loop() if is_async else None

@@ -9,7 +9,6 @@ from __future__ import annotations
 import functools
 import itertools
 import os
-import threading
 import time
 from concurrent.futures import FIRST_COMPLETED, TimeoutError, wait  # noqa: A004  of Python before 3.11
 from contextlib import AbstractContextManager
@@ -21,6 +20,7 @@ from yr._core.code import Code, Symbol
 from yr._core.ids import Sequence, new_prefix
 from yr._core.references import Local
 from yr._core.runtime import ROLE_DRIVER
+from yr._core.switching import Lock
 from yr.config import Config
 from yr.exception import remote_error
 from yr.generator import ObjectRefGenerator
@@ -56,7 +56,7 @@ class LocalRuntime:
         self._instances: dict[str, Instance] = {}
         self._results: dict[bytes, Result] = {}
         self._extra: dict[bytes, int] = {}  # references of one identifier beyond the first
-        self._lock = threading.Lock()  # held while references are forgotten
+        self._lock = Lock()  # held while references are forgotten
         self._threads = Threads(conf.num_cpus or max(LEAST_THREADS, os.cpu_count() or 1))
         self._callbacks = Callbacks()
 
@@ -225,7 +225,7 @@ class LocalRuntime:
         """Return the function, which calls the initializer before it runs for the first time."""
         if initializer is None:
             return function
-        lock, pending = threading.Lock(), [initializer]
+        lock, pending = Lock(), [initializer]
 
         @functools.wraps(function)
         def initialized(*args: Any, **kwargs: Any) -> Any:

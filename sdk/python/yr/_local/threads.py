@@ -12,6 +12,8 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from yr._core.switching import Lock
+
 from .calls import Call, Refused, here
 
 
@@ -23,7 +25,7 @@ class Threads:
 
     def __init__(self, most: int) -> None:
         self._most = most  # that run at once, or are kept for later
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self._given: queue.SimpleQueue = queue.SimpleQueue()
         self._later: deque[Call] = deque()  # for which there is no room yet
         self._working = 0  # calls that were given and do not wait for others

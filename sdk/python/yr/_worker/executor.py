@@ -19,7 +19,7 @@ from typing import Any
 from yr._core import wire
 from yr._core.runtime import Runtime
 from yr._core.session import Session
-from yr._core.switching import SWITCHES_ANYWHERE
+from yr._core.switching import SWITCHES_ANYWHERE, RLock
 
 from .tasks import Tasks
 
@@ -38,7 +38,7 @@ class Serial:
         self._tasks = tasks
         self._page = page
         self._running: tuple | None = None  # the task
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._waiting = 0  # threads that wait
         self._session.busy = lambda: self._running
         runtime.blocking = self._blocked
@@ -155,7 +155,7 @@ class Pool(Beside):
         self._session = runtime.session
         self._tasks = tasks
         self._page = page
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._queue: deque = deque()
         self._names = (f"yr-task-{k}" for k in range(n))  # of the threads that may still be made
         self._resting: list = []  # the lock that each idle thread waits for; the last one was busy last

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import threading
 from collections import deque
 from typing import Any, Callable
 
@@ -16,6 +15,7 @@ from yr._core import portable, serialization, wire
 from yr._core.execution import Mismatch, bound_method, spread
 from yr._core.runtime import Runtime, too_large
 from yr._core.serialization import HEAD_LEN, PLAIN_PICKLE, Serialized
+from yr._core.switching import RLock
 from yr._core.wire import Failure, Place
 from yr.exception import YRError, YRValueError
 from yr.generator import _End as End
@@ -50,12 +50,12 @@ class Tasks:
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)
         self._definitions: dict = {}
         self._loaded: dict = {}
-        self._load_lock = threading.RLock()
+        self._load_lock = RLock()
         # The last results, to be said again to an agent that was restarted. Small ones are bounded by number.
         self._kept: deque = deque(maxlen=KEPT_BYTES // KEPT_SMALL)
         self._kept_large: deque = deque()
         self._kept_bytes = 0  # of the large ones; changed under _keep_lock
-        self._keep_lock = threading.RLock()
+        self._keep_lock = RLock()
         self._kept_placed: dict = {}  # place -> frame, as long as the place is in use
         self._freed = runtime.session.handlers[wire.FREED]
         runtime.session.handlers[wire.FREED] = self._on_freed
