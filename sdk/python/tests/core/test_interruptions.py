@@ -140,6 +140,12 @@ def _listens(code, before, at):
     return listens and handlers[0] == handlers[1]
 
 
+def spin_until(filled):
+    """In a frame of its own: on Python 3.13 what is raised at a loop's jump back passes the `try` around it."""
+    while not filled:
+        pass
+
+
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="the names of instructions are those of Python 3.11")
 @pytest.mark.parametrize("action", [call, calls, small_object, large_object, argument])
 def test_an_exception_at_any_moment_costs_nothing(runtime, echo, agent, freeing, action):
@@ -186,8 +192,7 @@ def test_what_a_signal_handler_raises_reaches_the_caller(runtime, echo, agent, f
             try:
                 signal.setitimer(signal.ITIMER_REAL, chance.uniform(1e-6, 4e-4))
                 chance.choice(actions)(runtime, echo)
-                while not sent:
-                    pass
+                spin_until(sent)
             except BaseException as e:
                 got = e
             assert [got] == sent

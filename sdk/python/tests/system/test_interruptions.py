@@ -70,6 +70,12 @@ class Program:
         return bytes(self.client.get(["large"])[0]) == LARGE
 
 
+def spin_until(filled):
+    """In a frame of its own: on Python 3.13 what is raised at a loop's jump back passes the `try` around it."""
+    while not filled:
+        pass
+
+
 @pytest.mark.parametrize("seed", range(2))
 def test_a_time_limit_ends_a_step_and_nothing_else(connected, cluster, seed):
     chance = random.Random(seed)
@@ -88,8 +94,7 @@ def test_a_time_limit_ends_a_step_and_nothing_else(connected, cluster, seed):
             try:
                 signal.setitimer(signal.ITIMER_REAL, chance.uniform(1e-5, 2e-3))
                 assert step()
-                while not raised:
-                    pass
+                spin_until(raised)
             except BaseException as e:
                 got = e
             assert [got] == raised, step

@@ -98,7 +98,7 @@ class Groups:
     def remove(self, name: str) -> None:
         """End a group and what runs in it."""
         with self._lock:
-            for id in [id for id, asked in self._asked.items() if asked.name == name]:
+            for id in sorted(id for id, asked in self._asked.items() if asked.name == name):
                 asked = self._asked.pop(id)
                 self._session.requests.pop(asked.corr, None)
                 self._session.objects.values.pop(asked.corr, None)

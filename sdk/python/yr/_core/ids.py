@@ -74,8 +74,9 @@ class Sequence:
                     self.left.append((call, used))
                     continue
                 first = int(call[PREFIX_LEN:], 16) + used + self.ROOM_GAP
-                if self.ROOM - first % self.ROOM >= self.ROOM_LEAST:
-                    return b"%b%011x" % (self.prefix, first)
+                if self.ROOM - first % self.ROOM < self.ROOM_LEAST:
+                    continue
+                return b"%b%011x" % (self.prefix, first)
             first, self._rooms = self._rooms, self._rooms + self.ROOM
         if first >= self.END:
             raise OverflowError("this process has more generators than it can have unfinished calls; drop some")

@@ -366,8 +366,9 @@ class Arena:
                     if not slab.own:
                         self._current = slab
                     found = _bump(slab, size, space, taken)
-                if found:
-                    return found
+                if not found:
+                    continue
+                return found
 
     def _take(self, size: int, space: int, taken: list) -> tuple | None:
         if self._left:
@@ -536,7 +537,7 @@ class Readers:
         with self._lock:
             entry = self._mapped.get(key)
             if entry is None:
-                for stale in [k for k in self._mapped if k[0] == segment]:
+                for stale in sorted(k for k in self._mapped if k[0] == segment):
                     del self._mapped[stale]
                 descriptor = self._open(segment, generation)
                 entry = [Mapping(descriptor.fd, os.fstat(descriptor.fd).st_size, False), 0.0]
@@ -551,7 +552,7 @@ class Readers:
             return
         limit = time.monotonic() - SPARE_SECONDS
         with self._lock:
-            for key in [k for k, (_, used) in self._mapped.items() if used < limit]:
+            for key in sorted(k for k, (_, used) in self._mapped.items() if used < limit):
                 del self._mapped[key]
 
     def close(self) -> None:

@@ -251,7 +251,9 @@ class Secure:
             parts = []
             with self._turn:
                 try:
-                    while n and (part := self._tls.read(n)):
+                    while True:
+                        if not n or not (part := self._tls.read(n)):
+                            break
                         parts.append(part)
                         n -= len(part)
                     if not parts:
