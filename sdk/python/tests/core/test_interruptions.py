@@ -96,6 +96,7 @@ class At:
         self._before = {}
 
     def __enter__(self):
+        sys._getframe().f_trace_opcodes = True  # 3.12 traces instructions only if a frame has asked before
         sys.settrace(self._function)
         return self
 
