@@ -96,6 +96,7 @@ class At:
         self._before = {}
 
     def __enter__(self):
+        sys._getframe().f_trace_opcodes = True  # 3.12 traces instructions only if a frame has asked before
         sys.settrace(self._function)
         return self
 
@@ -138,6 +139,12 @@ def _listens(code, before, at):
     name = dis.opname[code.co_code[before]]
     listens = name.startswith(("CALL", "RESUME", "JUMP_BACKWARD", "POP_JUMP_BACKWARD"))
     return listens and handlers[0] == handlers[1]
+
+
+def spin_until(filled):
+    """In a frame of its own: on Python 3.13 what is raised at a loop's jump back passes the `try` around it."""
+    while not filled:
+        pass
 
 
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="the names of instructions are those of Python 3.11")
@@ -186,8 +193,7 @@ def test_what_a_signal_handler_raises_reaches_the_caller(runtime, echo, agent, f
             try:
                 signal.setitimer(signal.ITIMER_REAL, chance.uniform(1e-6, 4e-4))
                 chance.choice(actions)(runtime, echo)
-                while not sent:
-                    pass
+                spin_until(sent)
             except BaseException as e:
                 got = e
             assert [got] == sent

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import itertools
 import os
-import threading
 from collections import deque
 from collections.abc import Container
+
+from .switching import RLock
 
 ID_LEN = 20
 PREFIX_LEN = 9
@@ -45,7 +46,7 @@ class Sequence:
     def __init__(self, prefix: bytes) -> None:
         self.prefix = prefix
         self.next = itertools.count(1).__next__  # hot: Runtime.invoke calls it directly
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._run = self.SINGLE_END
         self._rooms = self.ROOMS
         self.left: deque = deque()  # (call, items that came) of generators that nobody has any more
@@ -73,8 +74,9 @@ class Sequence:
                     self.left.append((call, used))
                     continue
                 first = int(call[PREFIX_LEN:], 16) + used + self.ROOM_GAP
-                if self.ROOM - first % self.ROOM >= self.ROOM_LEAST:
-                    return b"%b%011x" % (self.prefix, first)
+                if self.ROOM - first % self.ROOM < self.ROOM_LEAST:
+                    continue
+                return b"%b%011x" % (self.prefix, first)
             first, self._rooms = self._rooms, self._rooms + self.ROOM
         if first >= self.END:
             raise OverflowError("this process has more generators than it can have unfinished calls; drop some")

@@ -17,7 +17,6 @@ import ctypes
 import functools
 import mmap
 import os
-import threading
 import time
 import weakref
 from collections import deque
@@ -26,6 +25,7 @@ from typing import Any, Callable
 
 from . import copying
 from .serialization import Serialized
+from .switching import RLock
 from .wire import Place
 
 ALIGN = 64
@@ -271,9 +271,9 @@ class Arena:
         settle: Callable[[], None] = lambda: None,
         slab: Callable[..., Slab] = Slab,
     ) -> None:
-        self.lock = threading.RLock()
+        self.lock = RLock()
         self._make = slab
-        self._leasing = threading.RLock()
+        self._leasing = RLock()
         self._lease = lease
         self._give_back = give_back
         self._settle = settle
@@ -366,8 +366,9 @@ class Arena:
                     if not slab.own:
                         self._current = slab
                     found = _bump(slab, size, space, taken)
-                if found:
-                    return found
+                if not found:
+                    continue
+                return found
 
     def _take(self, size: int, space: int, taken: list) -> tuple | None:
         if self._left:
@@ -527,7 +528,7 @@ class Readers:
 
     def __init__(self, open_segment: Callable[[int, int], Descriptor]) -> None:
         self._open = open_segment
-        self._lock = threading.RLock()
+        self._lock = RLock()
         self._mapped: dict = {}  # (segment, generation) -> [Mapping, monotonic time of last use]
 
     def mapping(self, segment: int, generation: int) -> Mapping:
@@ -536,7 +537,7 @@ class Readers:
         with self._lock:
             entry = self._mapped.get(key)
             if entry is None:
-                for stale in [k for k in self._mapped if k[0] == segment]:
+                for stale in sorted(k for k in self._mapped if k[0] == segment):
                     del self._mapped[stale]
                 descriptor = self._open(segment, generation)
                 entry = [Mapping(descriptor.fd, os.fstat(descriptor.fd).st_size, False), 0.0]
@@ -551,7 +552,7 @@ class Readers:
             return
         limit = time.monotonic() - SPARE_SECONDS
         with self._lock:
-            for key in [k for k, (_, used) in self._mapped.items() if used < limit]:
+            for key in sorted(k for k, (_, used) in self._mapped.items() if used < limit):
                 del self._mapped[key]
 
     def close(self) -> None:
