@@ -9,7 +9,6 @@ from __future__ import annotations
 import functools
 import os
 import sys
-import threading
 import time
 from typing import TYPE_CHECKING, Any, Callable
 
@@ -32,6 +31,7 @@ from .measures import Measures
 from .serialization import SCALARS
 from .session import ROLE_DRIVER, ROLE_WORKER, Session
 from .streams import Streams
+from .switching import RLock
 from .values import FINALIZED, Values
 from .wire import Failure
 
@@ -59,7 +59,7 @@ class Runtime(Values):
         self._groups: Groups | None = None
         self._instances = Instances(session)
         self._codes = Codes(self.put, self.adopt)
-        self._define_lock = threading.RLock()
+        self._define_lock = RLock()
         self._numbers = Sequence(b"").next  # targets of this session
         self._keys: Keys | None = None
         self._durable: Durable | None = None

@@ -37,7 +37,7 @@ from .connection import (
 from .incoming import Incoming
 from .origin import ours
 from .references import Waiter
-from .switching import new_turns
+from .switching import RLock, new_turns
 from .wire import FrameError
 
 ROLE_DRIVER, ROLE_WORKER, ROLE_DATA = 1, 2, 3
@@ -99,7 +99,7 @@ class Session(Incoming):
         self._thread: threading.Thread | None = None
         self._wake_r, self._wake_w = -1, -1
         self._callbacks = 0
-        self._ending = threading.RLock()
+        self._ending = RLock()
 
     # ---- life
 
@@ -336,7 +336,9 @@ class Session(Incoming):
         try:
             if turns.setdefault(READ, me) != me:
                 return False
-            while not done():
+            while True:  # the jump back must have no condition; see DESIGN.md
+                if done():
+                    break
                 if self.dead or self._down:
                     return False
                 if self.out or self._line or self.dropped:
@@ -364,7 +366,9 @@ class Session(Incoming):
                 objects.add_watch(waiter.pending, waiter)
             else:
                 conditions[waiter] = done
-            while not done():
+            while True:  # the jump back must have no condition; see DESIGN.md
+                if done():
+                    break
                 if self.dead:
                     return False
                 left = deadline - time.monotonic()

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import ctypes
 import os
-import threading
 import time
 from collections import deque
 from contextlib import AbstractContextManager, nullcontext
@@ -22,6 +21,7 @@ from .ending import rest
 from .serialization import Serialized
 from .session import Session
 from .shm import Memory
+from .switching import Lock
 from .warn import USE_TLS, no_effect, warn
 from .wire import Place
 
@@ -57,7 +57,7 @@ class Streams:
         self.memory = memory
         self._blocked = blocked
         self._numbers = 0
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self._endpoints: WeakValueDictionary = WeakValueDictionary()
         self._unsent: set = set()  # producers with elements that are in no frame yet
         self.busy = False  # something was sent since others settled it
@@ -240,7 +240,7 @@ class _Endpoint:
         self.open = False
         self.lost: StreamFailure | None = None
         self._streams = streams
-        self._busy = threading.Lock()
+        self._busy = Lock()
 
     def _enter(self) -> None:
         if self.lost is not None or not self.open or not self._busy.acquire(False):
@@ -257,7 +257,7 @@ class _Endpoint:
 
     def disown(self) -> None:
         """In a forked child: it is the parent's, whose threads may have held the lock."""
-        self._busy = threading.Lock()
+        self._busy = Lock()
         text = f"the {self._what} of stream {self.stream} belongs to the process that this one was forked from"
         self.lose(StreamFailure(CLOSED, f"{text}; connect here, and make a new one"))
 
@@ -299,7 +299,7 @@ class Producer(_Endpoint):
         self._easy = 0  # up to here an element may be sent without a look at anything else
         self._left = 0.0  # monotonic: when elements left last by themselves
         self._sent: deque = deque()  # (position behind it, frame) of what was not taken yet
-        self._packing = threading.Lock()
+        self._packing = Lock()
         self._dropped = 0  # elements that came while the stream had no subscription, and nobody was told of
         self._warned = False
 
@@ -419,7 +419,7 @@ class Producer(_Endpoint):
 
     def disown(self) -> None:
         """In a forked child: what is not sent yet is sent by the parent."""
-        self._packing = threading.Lock()
+        self._packing = Lock()
         self._elements = []
         super().disown()
 

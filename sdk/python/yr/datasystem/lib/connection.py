@@ -8,7 +8,6 @@ that this one was forked from, the next call opens another.
 from __future__ import annotations
 
 import os
-import threading
 import time
 import weakref
 from typing import Any
@@ -19,6 +18,7 @@ from yr._core.keys import Keys
 from yr._core.runtime import Runtime, finish_leaving
 from yr._core.session import ROLE_DATA, SessionLost
 from yr._core.streams import Streams
+from yr._core.switching import RLock
 from yr._core.warn import USE_TLS, no_effect
 from yr._core.wire import Place
 from yr._settings import check_address
@@ -74,7 +74,7 @@ class Connection:
         self.keys: Keys | None = None  # None: not open (yet, or any more)
         self._runtime: Runtime | None = None
         self._wanted = False  # open() was called
-        self._lock = threading.RLock()
+        self._lock = RLock()
 
     def open(self) -> None:
         """Connect; raises :class:`Failed`. Does nothing on an open connection."""
@@ -206,7 +206,7 @@ def _after_fork_in_child() -> None:
     global _open
     connections, _open = list(_open), weakref.WeakSet()
     for connection in connections:
-        connection._lock = threading.RLock()
+        connection._lock = RLock()
         if connection._runtime is not None:
             _inherited.append(connection._runtime)  # never collected: its mappings and locks are the parent's
             connection._runtime.session.abandon()
