@@ -107,6 +107,15 @@ run_tests() {
   PATH=$PWD/.venv/bin:$PATH ctest --test-dir "$1" --output-on-failure --no-tests=error
 }
 
+# instrument KIND...: builds the core's tests with each sanitizer.
+instrument() {
+  local kind
+  for kind; do
+    configure "build/cpp-${kind%%,*}" -DCMAKE_BUILD_TYPE=None -DYR_CORE_ONLY=ON -DYR_SANITIZE="$kind"
+    compile "build/cpp-${kind%%,*}" tests
+  done
+}
+
 sanitize() {
   if (($# == 0)); then
     scripts/cpp.sh sanitize thread &
@@ -117,8 +126,7 @@ sanitize() {
   fi
   for kind; do
     local dir=build/cpp-${kind%%,*}
-    configure "$dir" -DCMAKE_BUILD_TYPE=None -DYR_CORE_ONLY=ON -DYR_SANITIZE="$kind"
-    compile "$dir" tests
+    instrument "$kind"
     # Reports go to files, so that those of workers count too.
     rm -f "$dir"/report.*
     local log=log_path=$PWD/$dir/report status=0
@@ -156,7 +164,7 @@ test)
   build tests
   run_tests build/cpp
   ;;
-sanitize) sanitize "${@:2}" ;;
+instrument | sanitize) "$@" ;;
 fuzz) fuzz "${2:-20}" ;;
 lint) sources | xargs -0 clang-format --dry-run -Werror ;;
 format) sources | xargs -0 clang-format -i ;;

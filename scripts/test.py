@@ -121,20 +121,33 @@ def pytest(name: str, *paths: str, seconds: int) -> Step:
 STEPS = [
     Step("vet", ["go", "vet", "./..."], 900),
     go_test("go", *UNIT, seconds=1500),
-    go_test("race", "-race", "-short", *RACE, seconds=1800),
     pytest("python", "sdk/python/tests", seconds=1200),
+    go_test("race", "-race", "-short", *RACE, seconds=1800),
     go_test("system", "-count=1", "./test", "./test/harness/...", seconds=1500),
     go_test("nodes", "-count=1", "-parallel=3", "./test/several", seconds=1500),
     Step("native", ["scripts/cpp.sh", "test"], 1200),
-    Step("sanitizers", ["scripts/cpp.sh", "sanitize"], 1200),
     pytest("cpp", "test/cpp", seconds=1500),
     pytest("java", "test/java", seconds=1200),
     pytest("languages", "test/languages", seconds=1200),
     pytest("tasks", "test/tasks", seconds=1200),
     pytest("conformance", "test/conformance/python", seconds=1200),
+    Step("sanitizers", ["scripts/cpp.sh", "sanitize"], 1200),
     pytest("examples", "examples/python", seconds=900),
     pytest("installs", "-rfEs", "test/installs", seconds=1500),
 ]
+
+# These steps leave a core idle. In a whole run it compiles for a later step, which reports whatever fails in that.
+MEANWHILE = {
+    "python": ["go", "list", "-race", "-export", "-test", "-deps", *RACE],
+    "conformance": ["scripts/cpp.sh", "instrument", "thread", "address,undefined"],
+}
+
+
+def run_and_compile(step: Step) -> Outcome:
+    """Runs one step, and beside it what MEANWHILE names."""
+    command = ["nice", "-n", "19", *MEANWHILE.get(step.name, ["true"])]
+    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+        return run(step)
 
 
 def run(step: Step) -> Outcome:
@@ -184,7 +197,7 @@ def main() -> int:
     os.environ["PYTHONPATH"] = str(ROOT / "sdk" / "python")
     os.environ["PATH"] = f"{ROOT / 'build'}:{os.environ['PATH']}"
     os.environ["YR_BIN"] = str(ROOT / "build" / "yr")
-    outcomes = [run(step) for step in STEPS if not sys.argv[1:] or step.name in sys.argv[1:]]
+    outcomes = [run(step) for step in STEPS if step.name in sys.argv[1:]] or list(map(run_and_compile, STEPS))
     failed = sum(outcome.failed for outcome in outcomes)
     print(f"\n{sum(outcome.passed for outcome in outcomes)} passed, {failed} failed")
     return 1 if failed else 0
