@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"runtime"
+	"strings"
 	"sync/atomic"
 
 	"github.com/rs/zerolog"
@@ -17,6 +18,11 @@ var chatter = map[string]bool{
 	"Running http and grpc server on single port. This is not recommended for production.": true,
 	"Failed to detect schema version":  true,
 	"failed to update storage version": true,
+}
+
+// isChatter also knows raft's answer to a campaign that came a moment too early, and is repeated.
+func isChatter(message string) bool {
+	return chatter[message] || strings.HasSuffix(message, "pending configuration changes to apply")
 }
 
 // logger is etcd's logger: warnings and worse go to ours. Where zap would exit
@@ -69,7 +75,7 @@ func (c zerologCore) With(fields []zapcore.Field) zapcore.Core {
 
 // Check implements zapcore.Core.
 func (c zerologCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if !c.Enabled(entry.Level) || chatter[entry.Message] || c.closing.Load() {
+	if !c.Enabled(entry.Level) || isChatter(entry.Message) || c.closing.Load() {
 		return checked
 	}
 	return checked.AddCore(entry, c)

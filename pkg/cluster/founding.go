@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"yr/pkg/disk"
 )
@@ -70,11 +71,22 @@ func (e *engine) awaitElection() bool {
 			return false
 		case <-e.life.Done():
 			return false
+		case <-time.After(time.Millisecond):
+			e.campaign()
 		case <-patience:
 			state, err := wal.Verify(nil, datadir.ToWALDir(e.member.options.Dir), &walpb.Snapshot{})
 			if !e.plan.fresh && err == nil && state.GetCommit() == 0 {
 				e.member.fail(errNoMember)
 			}
 		}
+	}
+}
+
+// campaign has a lone voter elect itself as soon as it has read its log, by the message that hands leadership
+// over. Raft would first wait a random time for a leader, up to 50 ms of every start.
+func (e *engine) campaign() {
+	server := e.etcd.Server
+	if self := uint64(server.MemberID()); server.Leader() == 0 && server.AppliedIndex() > 0 {
+		_ = server.Process(e.life, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &self, To: &self}) // or it waits
 	}
 }
