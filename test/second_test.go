@@ -140,6 +140,34 @@ holds("k", large(1, 1))
 	c.Run(withKeys(c) + `holds("k", large(1, 1))`)
 }
 
+func TestASmallValueThatCannotBeSavedChangesNothing(t *testing.T) {
+	c, dir := harness.New(t), t.TempDir()
+	disk, err := fault.Mount(dir, 16<<20)
+	if err != nil {
+		t.Skip(err)
+	}
+	t.Cleanup(func() { _ = disk.Unmount() })
+	args := []string{"-s", "ds_worker.args.sfs_path=" + quoted(dir), "-s", `ds_worker.args.l2_cache_type="sfs"`}
+	c.MustStart(args...)
+	c.Run(withKeys(c) + `
+for size in 10, 100_000:
+    kv.set(str(size), b"o" * size, THROUGH)
+`)
+	require.NoError(t, disk.Fill())
+	const check = `
+assert kv.get(["10", "100000", "first"]) == [b"o" * 10, b"o" * 100_000, None]
+`
+	c.Run(withKeys(c) + `
+for key, size in ("10", 10), ("100000", 100_000), ("first", 10):
+    with fails(RuntimeError, "second level is full"):
+        kv.set(key, b"n" * size, THROUGH)
+` + check)
+	c.Stop()
+	require.NoError(t, disk.Free())
+	c.MustStart(args...)
+	c.Run(withKeys(c) + check)
+}
+
 func TestASaveGoesOnAfterACrashOfTheDaemon(t *testing.T) {
 	for _, mode := range []string{"THROUGH", "BACK"} {
 		t.Run(mode, func(t *testing.T) {

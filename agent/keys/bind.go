@@ -129,6 +129,16 @@ func (n *Node) put(slot yr.Slot, key []byte, r *Record) error {
 	return err
 }
 
+// rebind gives a key another record, of which the replica and those with a lease are told.
+func (n *Node) rebind(slot yr.Slot, key []byte, r *Record) error {
+	if err := n.put(slot, key, r); err != nil {
+		return err
+	}
+	n.tell(slot, copyPut, key, r)
+	n.recall(slot, key, r.Consistency)
+	return nil
+}
+
 // lookup finds the record of a key that has not expired.
 //
 // hot: every key of every request.
@@ -169,7 +179,7 @@ func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
 // remove unbinds a key for good.
 func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 	object, consistency, nested := r.Object, r.Consistency, bytes.Clone(r.Extra)
-	mode, version := r.Mode, r.Version
+	mode, version := r.Mode, max(r.Version, n.nextVersion()-1) // also what was rolled back, and saved all the same
 	n.table.Delete(slot, key)
 	n.tell(slot, copyDelete, key, nil)
 	n.recall(slot, key, consistency)
@@ -191,12 +201,10 @@ func (n *Node) rearm(slot yr.Slot, key []byte, old *Record, ttl int64) yr.Code {
 	extra := append(r.Extra[:0], old.Extra...)
 	*r = *old
 	r.Value, r.Extra, r.Expires = bytes.Clone(old.Value), extra, n.now+ttl
-	if err := n.put(slot, key, r); err != nil {
+	if err := n.rebind(slot, key, r); err != nil {
 		return yr.CodeOf(err)
 	}
 	n.home.timers.arm(slot, key, r.Expires)
-	n.tell(slot, copyPut, key, r)
-	n.recall(slot, key, r.Consistency)
 	if r.Flags&saved != 0 {
 		n.secondLevel.Expire(key, r.Version, r.Expires)
 	}

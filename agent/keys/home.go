@@ -23,10 +23,15 @@ type homeState struct {
 	recalls  map[string]*recall // keys whose leases are being ended
 	byNumber map[uint64]*recall // by STALE frame
 	recalled uint64
+
+	rollbacks map[string]*rollback
+	deleting  map[string]int    // deletions that the second level has yet to do
+	emptied   map[string]uint64 // keys that a rollback has left without a value, and from which version
 }
 
 func (h *homeState) init() {
 	h.recalls, h.byNumber = make(map[string]*recall), make(map[uint64]*recall)
+	h.rollbacks, h.deleting, h.emptied = make(map[string]*rollback), make(map[string]int), make(map[string]uint64)
 	h.timers.init()
 }
 
@@ -270,9 +275,10 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 		return n.rearm(slot, i.Key, &r, a.TTL)
 	case what == Evict:
 		return n.evict(slot, i.Key, &r)
-	case what == Lost && i.Number == r.Version && r.Flags&saved != 0:
-		return n.evict(slot, i.Key, &r)
-	case (what == Delete || what == Lost) && (i.Number == 0 || i.Number == r.Version):
+	case i.Number != 0 && i.Number != r.Version:
+	case what == Lost:
+		return n.bytesLost(slot, i.Key, &r)
+	case what == Delete:
 		n.remove(slot, i.Key, &r)
 	}
 	return yr.OK

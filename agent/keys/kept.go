@@ -26,7 +26,7 @@ func (n *Node) keep(i *wire.KeyItem, version uint64, ask *wire.HomeAsk) {
 // release lets go of an object that a key was bound to, wherever it is.
 func (n *Node) release(object yr.ID, key []byte) {
 	switch tag := object.Tag(); {
-	case object.IsZero(), object == storedOnly:
+	case !inMemory(object):
 	case n.cluster == nil || tag == n.self.tag:
 		n.host.Drop(object)
 	case n.seats.tags[tag] != nil:

@@ -76,7 +76,7 @@ const (
 	Unrefer    What = 5
 	References What = 6 // answers how many sessions refer to each that has any
 	Evict      What = 7 // memory is short: values that may go do; the others are yr.ResourceNotEnough
-	Lost       What = 8 // the bytes of these Versions are gone from memory: if nothing else has them, so are the keys
+	Lost       What = 8 // the bytes of these Versions are gone from memory: the keys have what the second level has, or end
 )
 
 // Names is a question about keys that needs no values.

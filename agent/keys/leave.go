@@ -27,7 +27,7 @@ func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray) {
 		return nil
 	}
 	n.each(slot, func(key []byte, r *Record) {
-		if r.Object.IsZero() || r.Object == storedOnly || !on(r.Object.Tag()) || r.Expires != 0 && r.Expires <= n.now {
+		if !inMemory(r.Object) || !on(r.Object.Tag()) || r.Expires != 0 && r.Expires <= n.now {
 			return
 		}
 		list = append(list, Stray{Key: bytes.Clone(key), Object: r.Object, Size: r.Size, Version: r.Version, Saved: r.Flags&saved != 0})
@@ -47,19 +47,17 @@ func (n *Node) Move(s *Stray, copied yr.ID, done func()) {
 
 func (n *Node) move(at yr.Slot, i *wire.KeyItem) yr.Code {
 	old, ok := n.lookup(at, i.Key)
-	if !ok || old.Version != i.Number || old.Object.IsZero() || old.Object == storedOnly {
+	if !ok || old.Version != i.Number || !inMemory(old.Object) {
 		return yr.ObjectNotFound
 	}
 	// Whoever finds the old bytes gone says so of the old version, and ends nothing.
 	r := ownRecord(&old)
 	r.Object, r.Version = i.Object, n.nextVersion()
 	r.Flags &^= saved
-	if err := n.put(at, i.Key, &r); err != nil {
+	if err := n.rebind(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}
 	n.version = r.Version
-	n.tell(at, copyPut, i.Key, &r)
-	n.recall(at, i.Key, r.Consistency)
 	n.release(old.Object, i.Key)
 	if i.Object.Tag() == n.self.tag {
 		n.SaveAgain(i.Key)

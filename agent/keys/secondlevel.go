@@ -81,7 +81,7 @@ func (n *Node) save(q *question, i wire.KeyItem, version uint64) {
 		end := n.postpone(q, i.Index)
 		n.secondLevel.Delete(i.Key, version-1, func() {
 			n.turn()
-			end()
+			end(yr.OK)
 			n.settle()
 		})
 	}
@@ -90,14 +90,17 @@ func (n *Node) save(q *question, i wire.KeyItem, version uint64) {
 }
 
 // postpone keeps the answer about a key back until end is called.
-func (n *Node) postpone(q *question, index uint32) (end func()) {
+func (n *Node) postpone(q *question, index uint32) (end func(yr.Code)) {
 	q.left++
 	if q.unsaved == nil {
 		q.unsaved = make(map[uint32]bool)
 	}
 	q.unsaved[index] = true
-	return func() {
+	return func(code yr.Code) {
 		delete(q.unsaved, index)
+		if code != yr.OK && q.done != nil {
+			q.outcomes = append(q.outcomes, Outcome{Index: int(index), Code: code})
+		}
 		if q.left--; q.left == 0 {
 			n.finish(q)
 		}
@@ -127,8 +130,7 @@ func (n *Node) saveThrough(q *question, i wire.KeyItem, r *Record) {
 			n.settle()
 			return
 		}
-		q.outcomes = append(q.outcomes, Outcome{Index: int(i.Index), Code: yr.CodeOf(err)})
-		undo := n.ask(uint8(Delete), q.Session, 1, n.clock.Add(forever), func(*question) { end() })
+		undo := n.ask(uint8(Lost), q.Session, 1, n.clock.Add(forever), func(*question) { end(yr.CodeOf(err)) })
 		undo.add(&wire.KeyItem{Key: i.Key, Number: r.Version})
 		n.pose(undo)
 		n.settle()
@@ -138,7 +140,7 @@ func (n *Node) saveThrough(q *question, i wire.KeyItem, r *Record) {
 func (n *Node) saveBack(key []byte, r *Record, tries int) {
 	n.secondLevel.Save(key, r, func(err error) {
 		n.turn()
-		if err != nil && tries == saveTries { // this may last, and the value that it replaces must not come back
+		if err != nil && tries == saveTries && !n.through(r.Mode) { // this may last, and the value that it replaces must not come back
 			n.secondLevel.Delete(key, r.Version-1, func() {})
 		}
 		if err != nil && tries > 1 {
@@ -146,7 +148,7 @@ func (n *Node) saveBack(key []byte, r *Record, tries int) {
 			return
 		}
 		if n.asking.saving--; err == nil {
-			n.tellSaved(key, r, func() {})
+			n.tellSaved(key, r, func(yr.Code) {})
 		} else {
 			n.secondLevel.GaveUp(key, err)
 		}
@@ -155,8 +157,8 @@ func (n *Node) saveBack(key []byte, r *Record, tries int) {
 }
 
 // tellSaved tells the home of a key that the second level has a version. If that is not
-// the key's any more, it goes.
-func (n *Node) tellSaved(key []byte, r *Record, then func()) {
+// the key's any more, it goes. then is told what the writer is to hear.
+func (n *Node) tellSaved(key []byte, r *Record, then func(yr.Code)) {
 	at, version := yr.SlotOf("", key), r.Version
 	if note, ok := n.table.Get(at, key); ok && note.Version == version && n.slots[at].role == roleNone {
 		note = ownRecord(&note)
@@ -164,11 +166,19 @@ func (n *Node) tellSaved(key []byte, r *Record, then func()) {
 		_ = n.put(at, key, &note) // or the next daemon saves it again
 	}
 	q := n.ask(askSaved, yr.ID{}, 1, n.clock.Add(forever), func(q *question) {
-		if len(q.outcomes) > 0 {
-			n.secondLevel.Delete(key, version, then)
+		if len(q.outcomes) == 0 {
+			then(yr.OK)
 			return
 		}
-		then()
+		code := yr.OK // it was deleted or replaced after it was written
+		if q.outcomes[0].Code == yr.DiskFailed {
+			code = yr.DiskFailed
+		}
+		n.secondLevel.Delete(key, version, func() {
+			n.turn()
+			then(code)
+			n.settle()
+		})
 	})
 	q.add(&wire.KeyItem{Key: key, Number: version, Record: true, Expires: r.Expires})
 	n.pose(q)
@@ -179,8 +189,14 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	key, version := i.Key, i.Number
 	old, ok := n.lookup(at, key)
 	switch {
-	case ok && old.Version > version && yr.WriteMode(old.Mode) == yr.WriteThrough:
+	case n.home.emptied[string(key)] >= version: // that rollback came too early to find it
+		return yr.DiskFailed
+	case ok && n.through(old.Mode) && (old.Version > version || old.Object == Withdrawn):
+		n.readAgain(key)
 		return yr.OK // its writer is told that it is safe, so it stays until the later one is
+	case ok && n.through(old.Mode) && old.Version < version: // a rollback has gone too far back
+		_ = n.withdraw(at, key, &old) // without room, it is found when the key is read from the second level
+		return yr.OK
 	case !ok || old.Version != version:
 		return yr.ObjectNotFound
 	case i.Record && max(old.Expires-i.Expires, i.Expires-old.Expires) > expirySlack: // changed while it was saved
@@ -240,11 +256,12 @@ func (n *Node) Restore(tenant yr.Tenant, key []byte, version uint64, b *Binding,
 
 func (n *Node) restore(at yr.Slot, i *wire.KeyItem) yr.Code {
 	old, ok := n.lookup(at, i.Key)
-	if !ok || old.Version != i.Number || old.Object != storedOnly {
+	if !ok || old.Version > i.Number || old.Object != storedOnly {
 		return yr.ObjectNotFound
 	}
-	r := ownRecord(&old)
-	r.Value, r.Object, r.Size = i.Value, i.Object, i.Size
+	r := ownRecord(&old) // a later version is of a write that was cut off after it had replaced this one there
+	r.Version, r.Value, r.Object, r.Size = i.Number, i.Value, i.Object, i.Size
+	n.version = max(n.version, r.Version)
 	if err := n.put(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}
@@ -255,10 +272,15 @@ func (n *Node) restore(at yr.Slot, i *wire.KeyItem) yr.Code {
 // deleteStored removes a key that is being unbound from the second level. The present
 // answer waits for it: else a key that was deleted could be there again.
 func (n *Node) deleteStored(key []byte, version uint64) {
-	r := &recall{}
+	r, name := &recall{}, string(key)
 	n.promise.recalls = append(n.promise.recalls, r)
+	n.home.deleting[name]++
 	n.secondLevel.Delete(key, version, func() {
 		n.turn()
+		if n.home.deleting[name]--; n.home.deleting[name] == 0 {
+			delete(n.home.deleting, name)
+		}
+		n.readAgain([]byte(name))
 		n.settled(r)
 		n.settle()
 	})

@@ -20,6 +20,11 @@ func bindingOf(r *Record) Binding {
 	return b
 }
 
+// inMemory reports whether the object of a record has bytes on some node.
+func inMemory(object yr.ID) bool {
+	return !object.IsZero() && object != storedOnly && object != Withdrawn
+}
+
 // Flags of a Record.
 const (
 	sealed = 1 << 0

@@ -55,8 +55,9 @@ func (s *Session) keySet(flags uint8, corr uint64, body []byte) error {
 	if large && h.Mode == yr.WriteThrough && r.opt.Second != nil && slices.ContainsFunc(writes, stages) {
 		s.stageSet(corr, set)
 	} else {
-		now := true
+		now, held := true, r.holdUnsaved(set)
 		k.Set(set, func(failed []keys.Outcome, err error) {
+			r.unholdAll(held)
 			if len(failed) > 0 && now && s.tryAgain(corr, set, failed) {
 				return
 			}

@@ -11,6 +11,7 @@ import (
 	"yr/agent/keys"
 	"yr/agent/values"
 	"yr/pkg/yr"
+	"yr/store"
 	"yr/store/secondlevel"
 )
 
@@ -82,7 +83,9 @@ func (s *Session) bindStaged(corr uint64, set *keys.Set, staged []secondlevel.St
 			k.second.staged[set.Writes[i].Object] = one
 		}
 	}
+	held := s.r.holdUnsaved(set)
 	done := func(failed []keys.Outcome, err error) {
+		s.r.unholdAll(held)
 		for i := range set.Writes {
 			if unused := k.second.takeStaged(set.Writes[i].Object); unused != nil {
 				s.r.background(func(context.Context) { unused.Discard() })
@@ -103,6 +106,23 @@ func (s *Session) bindStaged(corr uint64, set *keys.Set, staged []secondlevel.St
 		}
 	}
 	done(failed, yr.E("set", yr.CodeOf(err), "nothing was changed, because the second level did not take the value: %v", err))
+}
+
+// holdUnsaved keeps the objects of a write-through: another write may replace one before it is saved, and then fail.
+func (r *Router) holdUnsaved(set *keys.Set) (held []*store.Name[waiter]) {
+	for i := 0; set.Mode == yr.WriteThrough && i < len(set.Writes); i++ {
+		if object := r.names.Get(set.Writes[i].Object); object != nil {
+			r.names.Hold(object)
+			held = append(held, object)
+		}
+	}
+	return held
+}
+
+func (r *Router) unholdAll(held []*store.Name[waiter]) {
+	for _, object := range held {
+		r.names.Unhold(object)
+	}
 }
 
 // takeStaged hands over what was staged of an object; nil if nothing was.

@@ -121,7 +121,7 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 func (n *Node[W]) fill(v *Value[W], f *keys.Found) {
 	*v = Value[W]{}
 	v.Small, v.id, v.version, v.Code, v.stored = f.Value, f.Object, f.Version, f.Code, f.Stored
-	if !f.Object.IsZero() {
+	if !f.Object.IsZero() && f.Object != keys.Withdrawn {
 		v.Object = n.host.Borrow(v.id)
 	}
 }
@@ -207,7 +207,7 @@ func (n *Node[W]) gathered(r *Read[W]) {
 		return
 	}
 	for _, i := range lost {
-		if v := &r.values[i]; v.Code == yr.OK { // it was reloaded too late, which must not look like an empty value
+		if v := &r.values[i]; v.Code == yr.OK || v.id == keys.Withdrawn { // which must not look like an empty value, or none
 			v.Code = yr.DeadlineExceeded
 		}
 	}
@@ -221,7 +221,7 @@ func (n *Node[W]) gathered(r *Read[W]) {
 
 // again reads keys anew whose objects are not to be had. Most likely they were bound anew
 // while this node asked for the old bytes. If not, and the bytes are gone for good with the
-// node that had the only ones, the key ends here.
+// node that had the only ones, the key ends here or is rolled back.
 func (n *Node[W]) again(r *Read[W], lost []int) {
 	var gone keys.Names
 	list, reloaded := make([][]byte, len(lost)), true
