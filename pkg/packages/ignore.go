@@ -132,11 +132,15 @@ func newRules(exclude []string) (*rules, error) {
 func (r *rules) inherit(folder string) error {
 	_ = r.git.readAbove(folder) // it only serves a warning
 	err := r.ignore.readAbove(folder)
-	if r.ignore.base != "" && r.ignore.match("", true).Ignored { // it was asked for by name
-		r.ignore = newPatterns(ignoreFile)
+	// The folder was asked for by name, so a pattern that names it or one above it does not count. All others do.
+	for dir := r.ignore.base; dir != "" && dir != "."; dir = path.Dir(dir) {
+		r.ignore.AddPatterns([]byte("!/"+literal.Replace(dir)+"/"), "")
 	}
 	return err
 }
+
+// literal makes a pattern that matches a path.
+var literal = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "\n", "?")
 
 // enter reads the rules of a folder, after those of the folders above it.
 func (r *rules) enter(folder fs.FS, dir string) error {

@@ -80,6 +80,12 @@ func TestFilesAboveAndBelowTheFolderCount(t *testing.T) {
 	require.Contains(t, packed.Warning(1), ".env, and 1 more")
 }
 
+func TestAFolderThatIsListedAboveKeepsTheOtherPatterns(t *testing.T) {
+	top := folderOf(t, ".git/HEAD", "build/[x86]/.env", "build/[x86]/a.key", "build/[x86]/app", "build/[x86]/build/b")
+	writeIn(t, top, ignoreFile, "build/\n*x86*\n*.key\n.env")
+	require.Equal(t, "app", filesOf(t, zipOf(t, filepath.Join(top, "build/[x86]"))))
+}
+
 func TestTheSurveyTellsWhetherAZipCanFit(t *testing.T) {
 	folder, content := t.TempDir(), make([]byte, 10<<20)
 	for i := range 27 {
