@@ -53,6 +53,13 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	if err != nil {
 		return err
 	}
+	if opt.Public { // whoever is shown an address here publishes it
+		info, err := c.MasterInfo(ctx)
+		if err != nil {
+			return err
+		}
+		base = cmp.Or(info.PublicURL, base)
+	}
 	uri, pip, err := opt.Code.Upload(ctx, c, out)
 	if err != nil {
 		return err

@@ -160,6 +160,7 @@ func TestThePublicPort(t *testing.T) {
 	token := own.Token()
 
 	public.Run("open", "6*7").Is("42")
+	require.Contains(t, c.MustYr("deploy", own.Code+"/handlers.py:run", "--name", "demo/shown", "--public"), public.Address+"/invocations/default/demo/shown/")
 	public.Ask("GET /apps/demo/site/docs", nil).OK()
 	public.Run("closed", "6*7", token).Is("42")
 	for _, refused := range []harness.Answer{public.Run("closed", "1"), public.Run("absent", "1"), public.Run("open", "1", "X-Log-Type: tail")} {
