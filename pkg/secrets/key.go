@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"os"
+	"time"
 
 	"yr/pkg/durable"
 	"yr/pkg/session"
@@ -18,9 +19,13 @@ import (
 
 // The cluster has one random key. The records hold it encrypted with the token, which is in no backup.
 const (
-	keyRecord   = "secrets/key"    // a wrappedKey as JSON
-	nodesPrefix = "secrets/nodes/" // NODE: empty; that node can decrypt
-	keyBytes    = 32
+	keyRecord     = "secrets/key"      // a wrappedKey as JSON
+	nodesPrefix   = "secrets/nodes/"   // NODE: empty; that node can decrypt
+	awaitedPrefix = "secrets/awaited/" // NODE: empty; that node ran lately, and had not said so
+	keyBytes      = 32
+
+	awaitedFor = time.Hour // a reboot, or a repair
+	renewEvery = time.Minute
 )
 
 // DiscardVariable is the environment variable that sets Options.Discard.
@@ -130,27 +135,53 @@ func newKey() []byte {
 }
 
 // allAble reports whether the other nodes have said that they can decrypt. If not, this one says so.
+// One that has not counts for awaitedFor after it was last seen: it may only be restarting, and could read nothing then.
 func (s *Store) allAble(ctx context.Context) (bool, error) {
 	nodes, err := s.opt.Nodes(ctx)
 	if err != nil {
 		return false, err
 	}
-	able := map[yr.Node]bool{}
-	for r, err := range durable.All(ctx, s.Store, nodesPrefix) {
-		if err != nil {
+	able, err := s.named(ctx, nodesPrefix)
+	if err != nil {
+		return false, err
+	}
+	awaited, err := s.named(ctx, awaitedPrefix)
+	if err != nil {
+		return false, err
+	}
+	last := s.renewed.Load()
+	renew := last == nil || time.Since(*last) > renewEvery
+	for _, n := range nodes {
+		if n.ID == s.opt.Node || n.State == "lost" || able[n.ID] || awaited[n.ID] && !renew {
+			continue
+		}
+		if _, err := s.Store.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: awaitedPrefix + string(n.ID), TTL: awaitedFor}}}); err != nil {
 			return false, err
 		}
-		able[yr.Node(r.Key[len(nodesPrefix):])] = true
+		awaited[n.ID] = true
+		s.renewed.Store(new(time.Now()))
 	}
-	for _, n := range nodes {
-		if n.ID == s.opt.Node || n.State == "lost" || able[n.ID] {
+	for node := range awaited {
+		if node == s.opt.Node || able[node] {
 			continue
 		}
 		if !able[s.opt.Node] {
-			s.opt.Log.Info().Str("node", string(n.ID)).Msg("environments are not encrypted until this node runs a version that can decrypt them")
+			s.opt.Log.Warn().Str("node", string(node)).Msg("environments are not encrypted until this node runs a version that can decrypt them")
 			_, err = durable.Put(ctx, s.Store, nodesPrefix+string(s.opt.Node), nil)
 		}
 		return false, err
 	}
 	return true, nil
+}
+
+// named are the nodes that have a record under a prefix.
+func (s *Store) named(ctx context.Context, prefix string) (map[yr.Node]bool, error) {
+	nodes := map[yr.Node]bool{}
+	for r, err := range durable.All(ctx, s.Store, prefix) {
+		if err != nil {
+			return nil, err
+		}
+		nodes[yr.Node(r.Key[len(prefix):])] = true
+	}
+	return nodes, nil
 }

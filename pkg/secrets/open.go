@@ -87,6 +87,9 @@ func (s *Store) upgrade(ctx context.Context) bool {
 // Settle encrypts what is still plain, if the cluster's nodes allow it. A backup waits for it.
 func (s *Store) Settle(ctx context.Context) error {
 	if key, err := s.establish(ctx); key == nil {
+		if err == nil {
+			s.opt.Log.Warn().Msg("a backup is made with plain environments, because a node of an older version runs or has run within the last hour")
+		}
 		return err
 	}
 	return s.encryptPlain(ctx)

@@ -77,6 +77,8 @@ type Store struct {
 	opt Options
 	key atomic.Pointer[cipher.AEAD] // nil until the cluster is known to have one
 
+	renewed atomic.Pointer[time.Time] // when this node last wrote that another is awaited
+
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }

@@ -92,6 +92,20 @@ func TestRecordsStayPlainUntilTheLastNodeIsUpgraded(t *testing.T) {
 	require.Empty(t, get(t, a, function))
 }
 
+func TestAnOldNodeMayRestart(t *testing.T) {
+	nodes := []yr.NodeView{{ID: "a"}, {ID: "old"}}
+	o := nodeOf(t, nodes...)
+	put(t, open(t, o), function, password)
+
+	nodes[1].State = "lost"
+	a := open(t, o)
+	require.Equal(t, password, get(t, o.Records, function))
+
+	require.NoError(t, durable.Delete(t.Context(), o.Records, awaitedPrefix+"old")) // its time is over
+	require.NoError(t, a.Settle(t.Context()))
+	require.NotContains(t, get(t, o.Records, function), password)
+}
+
 func TestAnotherToken(t *testing.T) {
 	o := nodeOf(t)
 	open(t, o)
