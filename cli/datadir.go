@@ -32,6 +32,9 @@ func placeData(prefix, stateDir string, out *Output) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		if err := datadir.LeadsNowhereElse(old, dir); err != nil {
+			return "", err
+		}
 		return settle(dir)
 	}
 	dir, err := datadir.Default(prefix)

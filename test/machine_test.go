@@ -37,9 +37,10 @@ func TestDataOutlivesTheTemporaryDirectory(t *testing.T) {
 		require.Contains(t, said, "Moving the data from /tmp/yr_sessions/data to "+place)
 		require.Contains(t, said, "Data is in "+place+"\n")
 		require.Equal(t, 1, strings.Count(said, "yr start "), "one way to join")
+		require.Contains(t, m.Must(user, "yr stop; ! yr start --master --state-dir ~/other 2>&1"), "leads to "+place+", not to")
 
 		// A laptop comes back with an empty /tmp, and often with another address.
-		said = m.Must(user, "yr stop; rm -r /tmp/*; YR_IP_ADDRESS=127.0.0.2 yr -v start --master")
+		said = m.Must(user, "rm -r /tmp/*; YR_IP_ADDRESS=127.0.0.2 yr -v start --master")
 		require.Equal(t, 3, strings.Count(said, "\nOR\n"))
 		require.Contains(t, m.Must(user, "yr ds get k"), "kept")
 		require.Equal(t, token, m.Must(user, "cat /tmp/yr_sessions/data/token"))

@@ -32,7 +32,7 @@ func In(prefix string) string { return filepath.Join(prefix, "data") }
 func Default(prefix string) (string, error) {
 	state, err := stateDir()
 	dir := filepath.Join(state, "yr", "data")
-	if disk.KindOf(dir) == disk.Network { // one home for many machines
+	if disk.KindOf(state) == disk.Network { // one home for many machines; a volume mounted below it is this node's own
 		host, _ := os.Hostname()
 		dir += "-" + host
 	}

@@ -65,6 +65,16 @@ func Settle(old, dir string, moving func()) (string, error) {
 	return dir, yr.Wrap(op, yr.DiskFailed, err)
 }
 
+// LeadsNowhereElse fails if old is a link to another directory than dir, which a user has asked for. To follow it
+// would work until a reboot takes the link, and then the node would begin in dir with nothing.
+func LeadsNowhereElse(old, dir string) error {
+	target, err := os.Readlink(old)
+	if err != nil || target == dir || same(old, dir) {
+		return nil //nolint:nilerr // it is no link
+	}
+	return yr.E(op, yr.KeyExists, "%s leads to %s, not to %s; move that directory there if its data is wanted, and remove the link", old, target, dir)
+}
+
 func same(a, b string) bool {
 	sa, errA := os.Stat(a)
 	sb, errB := os.Stat(b)
