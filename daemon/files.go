@@ -28,8 +28,8 @@ func (d *Daemon) openSockets() (l listeners, err error) {
 	if err == nil && s.Data == nil { // guests who cannot run code here do not get to operate the node either
 		err = guests.Admit(dir.APISocket())
 	}
-	if closed := dir.ClosedParent(); closed != "" && s.HasGuests() {
-		d.warn("allowed users cannot pass through %s to the node's socket; run `chmod o+x` on it, or mount %s into their containers", closed, dir.SocketDir())
+	if closed := dir.ClosedParent(guests); closed != "" {
+		d.warn("allowed users may be unable to pass through %s to the node's socket; run `chmod o+x` on it, or mount %s into their containers", closed, dir.SocketDir())
 	}
 	return l, err
 }

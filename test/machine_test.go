@@ -80,8 +80,8 @@ with fails(ValueError, "token"):
 func TestAnOperatorAdmitsUsers(t *testing.T) {
 	t.Parallel()
 	m := harness.NewMachine(t)
-	require.Contains(t, m.Must(admin, `! yr start --master -s 'values.allowed_users=["no-such-user"]' 2>&1`), `"no-such-user"`)
-	m.Must(admin, `yr start --master -s 'values.allowed_groups=[4100]' -s 'values.allowed_users=["nobody", 4004]'`)
+	require.Contains(t, m.Must(admin, `umask 027; ! yr start --master -s 'values.allowed_users=["no-such-user"]' 2>&1`), `"no-such-user"`)
+	m.Must(admin, `umask 027; yr start --master -s 'values.allowed_groups=[4100]' -s 'values.allowed_users=["nobody", 4004]'`)
 	for _, user := range []int{ada, harness.Homeless} {
 		require.Equal(t, "0", m.Python(user, whoWorks+`assert yr.task(name="seven")(lambda: 7).start().result() == 7`))
 		m.Must(user, "yr list instances; yr ds set k v; ! cat /tmp/yr_sessions/latest/run/plan.json && ! yr stop")
@@ -89,6 +89,8 @@ func TestAnOperatorAdmitsUsers(t *testing.T) {
 	require.Equal(t, fmt.Sprint(eve), m.Python(eve, whoWorks))
 	m.Must(admin, "yr stop; yr start --master")
 	require.Equal(t, fmt.Sprint(ada), m.Python(ada, whoWorks))
+	require.Contains(t, m.Must(admin, `mkdir -m 750 /tmp/closed; yr start --master --log-dir-prefix /tmp/closed -s 'values.allowed_groups=[4100]' 2>&1
+		yr stop --log-dir-prefix /tmp/closed`), "unable to pass through /tmp/closed ")
 
 	m.Must(admin, `yr stop; ln -s yr /opt/bin/dscli; cd ~; dscli start -w --worker_address 127.0.0.1:31501 \
 		--start_metastore_service true --metastore_address 127.0.0.1:2379 --unix_domain_socket_dir /tmp/run/sockets --allowed_groups 4100`)

@@ -215,7 +215,7 @@ func (d Dir) MakeSocketDir(guests Guests) error {
 	if err := makeWay(filepath.Dir(dir), guests); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := errors.Join(os.MkdirAll(dir, 0o700), d.open(guests)); err != nil {
 		return err
 	}
 	if _, err := unix.Lgetxattr(dir, aclAttribute, nil); err == nil { // guests of an earlier start
@@ -235,10 +235,30 @@ func makeWay(dir string, guests Guests) error {
 	return errors.Join(makeWay(filepath.Dir(dir), guests), os.MkdirAll(dir, publicDir), os.Chmod(dir, publicDir))
 }
 
-// ClosedParent returns a directory above SocketDir that only its owner can enter, or "".
-func (d Dir) ClosedParent() string {
+// open lets guests through the directories that nobody has chosen, whatever the umask was. They are made anew
+// at each start or boot, so an operator could not open them for good.
+func (d Dir) open(guests Guests) error {
+	if guests.none() {
+		return nil
+	}
+	ours := []string{d.Path}
+	if d.Prefix == discovery.OwnPrefix() {
+		ours = append(ours, d.Prefix)
+	}
+	for _, dir := range ours {
+		if st, err := os.Stat(dir); err == nil && ownerOf(st) == os.Getuid() {
+			if err := os.Chmod(dir, st.Mode()|0o011); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// ClosedParent returns a directory above SocketDir whose mode does not let all guests through, or "".
+func (d Dir) ClosedParent(guests Guests) string {
 	for dir := filepath.Dir(d.SocketDir()); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if st, err := os.Stat(dir); err == nil && st.Mode().Perm()&0o011 == 0 {
+		if !guests.pass(dir) {
 			return dir
 		}
 	}

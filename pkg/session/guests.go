@@ -68,6 +68,15 @@ const (
 
 func (g Guests) none() bool { return len(g.users)+len(g.groups) == 0 }
 
+// pass reports whether the mode of a directory is sure to let every guest through.
+func (g Guests) pass(dir string) bool {
+	var st unix.Stat_t
+	if g.none() || unix.Stat(dir, &st) != nil || st.Mode&unix.S_IXOTH != 0 {
+		return true
+	}
+	return st.Mode&unix.S_IXGRP != 0 && len(g.users) == 0 && slices.Equal(g.groups, []uint32{st.Gid})
+}
+
 // Admit lets the guests connect to a socket.
 func (g Guests) Admit(socket string) error { return g.allow(socket, unix.R_OK|unix.W_OK) }
 
