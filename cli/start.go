@@ -20,6 +20,7 @@ import (
 
 	"yr/pkg/config"
 	"yr/pkg/datadir"
+	"yr/pkg/descriptors"
 	"yr/pkg/discovery"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -63,6 +64,9 @@ type Started struct {
 // first, nothing of it is left but, after a failure, its logs.
 func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error) {
 	if err := loopbackIsUp(); err != nil {
+		return nil, err
+	}
+	if err := descriptors.CheckStart(); err != nil {
 		return nil, err
 	}
 	plan, undo, lock, err := opt.draft(ctx, out)

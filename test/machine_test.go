@@ -107,6 +107,8 @@ assert client.get(["k"]) == [b"x" * 2**21]
 func TestRunningOutOfDescriptorsIsNamed(t *testing.T) {
 	t.Parallel()
 	c := harness.New(t)
+	r := c.Command("prlimit", "--nofile=24", harness.Binary(t), "start", "--master", "--log-dir-prefix", c.Prefix).Wait()
+	require.Contains(t, r.Err, "24 open files is too low")
 	c.Command("prlimit", "--nofile=128", harness.Binary(t), "start", "--master", "--log-dir-prefix", c.Prefix,
 		"-s", "values.cpu_num=100000", "-s", "values.memory_num=100000").MustEnd()
 	c.Attach()

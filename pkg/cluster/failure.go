@@ -70,6 +70,8 @@ func (m *Member) broken(err error) error {
 		return fail(yr.DiskFailed, "%s cannot be written; give it to this user, or point values.data_dir elsewhere", dir)
 	case errors.Is(err, bolterrors.ErrTimeout), errors.Is(err, syscall.EWOULDBLOCK):
 		return fail(yr.AlreadyRunning, "%s belongs to a live daemon; stop it with `yr stop`, or use another values.data_dir", dir)
+	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+		return fail(yr.ResourceNotEnough, "the node has run out of file descriptors; start it with a higher limit (ulimit -n, LimitNOFILE)")
 	case errors.Is(err, syscall.ENOTDIR):
 		return fail(yr.ParamInvalid, "%s is not a directory; point values.data_dir elsewhere", dir)
 	default:

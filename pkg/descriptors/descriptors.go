@@ -14,6 +14,18 @@ const (
 	ForSession = 16
 )
 
+// forStart is what a daemon opens before it is ready. With fewer it fails in any of its parts, or never gets ready.
+const forStart = 48
+
+// CheckStart fails if a daemon that this process starts would have too few descriptors to get ready.
+func CheckStart() error {
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil && limit.Max < forStart {
+		return yr.E("start", yr.ResourceNotEnough, "a limit of %d open files is too low for a node; raise it (ulimit -n, LimitNOFILE)", limit.Max)
+	}
+	return nil
+}
+
 // Check fails when this process has begun to use its last descriptors, as many as reserve.
 // The kernel hands out the lowest free number, so all below a new one are taken.
 func Check(op string, reserve uint64) error {
