@@ -32,6 +32,9 @@ func TestDoctor(t *testing.T) {
 	}
 	finds("", 0, "ok kernel", "ok node: none runs", "ok python", "ok package: .*/opt/yr", "data: /var/lib/yr/data")
 	require.Empty(t, m.Must(admin, "find /tmp /var/lib -mindepth 1"), "it changes nothing")
+	require.Contains(t, m.Must(harness.Homeless, "yr doctor || true"), "/data cannot be written")
+	finds("mkdir /tmp/yr_sessions; ln -s /home/0/disk /tmp/yr_sessions/data;", 1, "problem node: .*/home/0/disk, which is not there")
+	m.Must(admin, "rm -r /tmp/yr_sessions")
 	finds("YR_PYTHON=/bin/false", 1, "problem python: /bin/false")
 	finds("python3 -m venv --without-pip ~/bare; PYTHONPATH= YR_PYTHON=~/bare/bin/python", 1, "problem python: .*pip install cloudpickle msgpack")
 	finds("strace -f -o /dev/null -e inject=close_range:error=EPERM", 1, "problem kernel: .*close_range")
@@ -54,4 +57,9 @@ for name, text in {"openyuanrong": b"ours", "other": b"theirs"}.items():
 `)
 	finds("", 1, "problem package: .*/opt/yr/shared.py.*pip uninstall other")
 	finds("printf ours >/opt/yr/shared.py;", 0, "warning package: .*also belong to other")
+
+	m.Must(admin, "yr stop; rm -r /tmp/yr_sessions")
+	m.Must(ada, `printf '#!/bin/sh\ntouch ~/ran\nexec python3 "$@"' >~/python; chmod +x ~/python; YR_PYTHON=~/python yr start --master`)
+	finds("", 0, "ok node: .* runs as master", "warning python: .*another user's")
+	m.Must(admin, "test ! -e ~/ran")
 }

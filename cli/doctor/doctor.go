@@ -60,11 +60,11 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 	r := &report{}
 	kernel(r.on("kernel"))
 	n := findNode(ctx, r.on("node"), o)
-	python(ctx, r, n.getenv)
+	python(ctx, r, n)
 	openFiles(r.on("limits"), n.pid)
 	if s := n.settings; s != nil {
 		resources(r.on("limits"), s, n.pid)
-		data(r.on("data"), s.DataDir)
+		data(r.on("data"), s.DataDir, n.pid != 0)
 		secondLevel(r.on("second level"), n.second)
 		access(r.on("access"), s)
 		for _, w := range s.Warnings {

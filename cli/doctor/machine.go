@@ -2,9 +2,11 @@ package doctor
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
@@ -83,12 +85,14 @@ func resources(c check, s *config.Settings, pid int) {
 	c.ok("%s", found)
 }
 
-func data(c check, dir string) {
+func data(c check, dir string, running bool) {
 	const move = "stop the node, move the directory to a disk that lasts, and name it with " + datadir.Option
 	free, err := disk.Free(dir)
 	switch risk := datadir.Risk(dir); {
 	case err != nil:
 		c.add(problem, fmt.Sprintf("%s: %v", dir, err), "choose another with "+datadir.Option)
+	case !running && !writable(dir):
+		c.add(warning, dir+" cannot be written by this user", "give it to this user, or choose another with "+datadir.Option)
 	case risk != "":
 		c.add(warning, dir+" may not last: "+risk, move)
 	case free < leastDisk:
@@ -96,4 +100,13 @@ func data(c check, dir string) {
 	default:
 		c.ok("%s, %d GiB free", dir, free>>30)
 	}
+}
+
+// writable reports whether this user can write in a directory, or make it.
+func writable(dir string) bool {
+	err := unix.Access(dir, unix.W_OK|unix.X_OK)
+	if errors.Is(err, unix.ENOENT) && dir != filepath.Dir(dir) {
+		return writable(filepath.Dir(dir))
+	}
+	return err == nil
 }

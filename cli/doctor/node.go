@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/gateway/client"
@@ -19,6 +21,7 @@ type node struct {
 	pid      int              // of its daemon; 0: none runs, or it cannot be looked into
 	settings *config.Settings // nil: unknown
 	second   yr.SecondLevelView
+	foreign  bool // it is another user's
 }
 
 func findNode(ctx context.Context, c check, o Options) node {
@@ -55,8 +58,21 @@ func planned(c check, o Options) node {
 			}
 			s.DataDir = dir
 		}
+		s.DataDir = linked(c, datadir.In(o.Where.Prefix), s.DataDir)
 	}
 	return node{settings: &s}
+}
+
+// linked returns where a start takes its data from: dir, unless link leads to another place.
+func linked(c check, link, dir string) string {
+	target, err := os.Readlink(link)
+	if err != nil || target == dir {
+		return dir
+	}
+	if _, err := os.Stat(link); err != nil {
+		c.add(problem, link+" leads to "+target+", which is not there", "mount it, or remove the link to begin without its data")
+	}
+	return link
 }
 
 func running(ctx context.Context, c check, f *session.File, version string) (n node) {
@@ -66,6 +82,8 @@ func running(ctx context.Context, c check, f *session.File, version string) (n n
 	defer api.Close()
 	view, err := api.DataSystem(ctx)
 	n.second = view.SecondLevel
+	var st unix.Stat_t
+	n.foreign = unix.Stat(f.Dir.File(), &st) != nil || int(st.Uid) != os.Getuid()
 	switch {
 	case err != nil:
 		c.add(problem, fmt.Sprintf("%s does not answer: %v", f.Node, err), "read "+f.Dir.DaemonLog()+"; `yr stop --force` ends it")

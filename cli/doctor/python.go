@@ -45,12 +45,15 @@ func ask(ctx context.Context, program, modules string) (i interpreter, err error
 }
 
 // python checks the interpreter that the node takes for services and jobs, and our package in the user's.
-func python(ctx context.Context, r *report, getenv func(string) string) {
-	programs := onPath(getenv("PATH"))
-	if chosen := getenv("YR_PYTHON"); chosen != "" {
-		programs = []string{chosen}
+func python(ctx context.Context, r *report, n node) {
+	switch c, chosen := r.on("python"), n.getenv("YR_PYTHON"); {
+	case n.foreign: // root must not run a program that another user has chosen
+		c.add(warning, "the node is another user's, so its interpreter was not tried", "run `yr doctor` as the node's user to check it")
+	case chosen != "":
+		workers(ctx, c, []string{chosen}, n.getenv("PYTHONPATH"))
+	default:
+		workers(ctx, c, onPath(n.getenv("PATH")), n.getenv("PYTHONPATH"))
 	}
-	workers(ctx, r.on("python"), programs, getenv("PYTHONPATH"))
 	self, _ := os.Executable()
 	if users := onPath(filepath.Dir(self) + ":" + os.Getenv("PATH")); len(users) > 0 {
 		if i, err := ask(ctx, users[0], os.Getenv("PYTHONPATH")); err == nil && !i.TooOld {
