@@ -176,22 +176,6 @@ func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
 	}
 }
 
-// remove unbinds a key for good.
-func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
-	object, consistency, nested := r.Object, r.Consistency, bytes.Clone(r.Extra)
-	mode, version := r.Mode, max(r.Version, n.nextVersion()-1) // also what was rolled back, and saved all the same
-	n.table.Delete(slot, key)
-	n.tell(slot, copyDelete, key, nil)
-	n.recall(slot, key, consistency)
-	n.release(object, key)
-	if n.durable(mode) {
-		n.deleteStored(key, version)
-	}
-	if len(nested) > 0 {
-		n.embrace(askUnhold, key, nested)
-	}
-}
-
 // rearm makes a key expire that long from now. 0 leaves a timer that runs as it is.
 func (n *Node) rearm(slot yr.Slot, key []byte, old *Record, ttl int64) yr.Code {
 	if ttl <= 0 {

@@ -25,13 +25,13 @@ type homeState struct {
 	recalled uint64
 
 	rollbacks map[string]*rollback
-	deleting  map[string]int    // deletions that the second level has yet to do
+	deletions map[string]*deletion
 	emptied   map[string]uint64 // keys that a rollback has left without a value, and from which version
 }
 
 func (h *homeState) init() {
 	h.recalls, h.byNumber = make(map[string]*recall), make(map[uint64]*recall)
-	h.rollbacks, h.deleting, h.emptied = make(map[string]*rollback), make(map[string]int), make(map[string]uint64)
+	h.rollbacks, h.deletions, h.emptied = make(map[string]*rollback), make(map[string]*deletion), make(map[string]uint64)
 	h.timers.init()
 }
 
@@ -180,6 +180,9 @@ func (n *Node) run(a *asked) {
 		case again && changes(a.What) && n.slots[slot].born > a.Map: // who knew whether it was done is gone
 			said.Code = int32(yr.Communication)
 		case again && n.seats.once.did(a, i.Index):
+			if a.What == uint8(Delete) {
+				n.lookup(slot, i.Key) // the answer waits if it finds a tombstone
+			}
 			if a.What == askSet && n.durable(a.Mode) { // its writer has yet to save it
 				said.Number = n.versionBound(slot, &i)
 			}

@@ -71,7 +71,7 @@ func (n *Node) readBack(at yr.Slot, key []byte, back *rollback) {
 	var stored *Record
 	back.stale = false
 	n.secondLevel.Load(at, func(name []byte, r *Record) {
-		if bytes.Equal(name, key) {
+		if bytes.Equal(name, key) && n.through(r.Mode) {
 			stored = new(ownRecord(r))
 		}
 	}, func(err error) {
@@ -80,7 +80,7 @@ func (n *Node) readBack(at yr.Slot, key []byte, back *rollback) {
 		r, ok := n.table.Get(at, key)
 		switch {
 		case !ok || r.Object != Withdrawn || !n.slots[at].open:
-		case err != nil || !n.authority() || n.home.deleting[string(key)] > 0:
+		case err != nil || !n.authority() || n.home.deletions[string(key)] != nil:
 			n.late.add(n.now+saveAgain, func() { n.readBack(at, key, back) })
 			return
 		case back.stale:

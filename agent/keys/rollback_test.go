@@ -72,7 +72,7 @@ func TestAWriteThatWasCutOffOnTheSecondLevelCanBeRead(t *testing.T) {
 // TestRefusedWritesChangeNothing has writes and deletions of one key overlap, end in any order, and fail.
 func TestRefusedWritesChangeNothing(t *testing.T) {
 	for seed := range uint64(100) {
-		random, s := rand.New(rand.NewPCG(seed, 0)), newShelf() //nolint:gosec // not a secret
+		random, s := rand.New(rand.NewPCG(seed, 0)), newShelf()
 		n := onShelf(t, s)
 		var operations []porcupine.Operation
 		clock, open := int64(0), 0
@@ -113,6 +113,7 @@ func TestRefusedWritesChangeNothing(t *testing.T) {
 			}
 			want(t, "questions without an answer", open, 0)
 			value := n.fetch(s, "k")
+			want(t, "it exists", n.names(keys.Names{What: keys.Exist}, "k") != "", value != "")
 			want(t, "on the second level", string(s.kept["k"].Value), value)
 			begin(action{"get", "k", ""})(value, true)
 		}

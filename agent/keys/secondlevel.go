@@ -166,19 +166,14 @@ func (n *Node) tellSaved(key []byte, r *Record, then func(yr.Code)) {
 		_ = n.put(at, key, &note) // or the next daemon saves it again
 	}
 	q := n.ask(askSaved, yr.ID{}, 1, n.clock.Add(forever), func(q *question) {
-		if len(q.outcomes) == 0 {
+		switch {
+		case len(q.outcomes) == 0:
 			then(yr.OK)
-			return
+		case q.outcomes[0].Code == yr.ObjectNotFound:
+			n.secondLevel.Delete(key, version, func() { then(yr.OK) })
+		default:
+			then(q.outcomes[0].Code)
 		}
-		code := yr.OK // it was deleted or replaced after it was written
-		if q.outcomes[0].Code == yr.DiskFailed {
-			code = yr.DiskFailed
-		}
-		n.secondLevel.Delete(key, version, func() {
-			n.turn()
-			then(code)
-			n.settle()
-		})
 	})
 	q.add(&wire.KeyItem{Key: key, Number: version, Record: true, Expires: r.Expires})
 	n.pose(q)
@@ -190,6 +185,7 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	old, ok := n.lookup(at, key)
 	switch {
 	case n.home.emptied[string(key)] >= version: // that rollback came too early to find it
+		n.deleteStored(at, key, version)
 		return yr.DiskFailed
 	case ok && n.through(old.Mode) && (old.Version > version || old.Object == Withdrawn):
 		n.readAgain(key)
@@ -197,7 +193,13 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	case ok && n.through(old.Mode) && old.Version < version: // a rollback has gone too far back
 		_ = n.withdraw(at, key, &old) // without room, it is found when the key is read from the second level
 		return yr.OK
-	case !ok || old.Version != version:
+	case !ok && n.slots[at].born > version>>32: // home and replica have died since the write, which may have gone with them
+		n.deleteStored(at, key, version)
+		return yr.Communication
+	case !ok: // deleted since. The home sees to it, so that no rollback finds it
+		n.deleteStored(at, key, version)
+		return yr.OK
+	case old.Version != version:
 		return yr.ObjectNotFound
 	case i.Record && max(old.Expires-i.Expires, i.Expires-old.Expires) > expirySlack: // changed while it was saved
 		n.secondLevel.Expire(key, version, old.Expires)
@@ -267,23 +269,6 @@ func (n *Node) restore(at yr.Slot, i *wire.KeyItem) yr.Code {
 	}
 	n.tell(at, copyPut, i.Key, &r)
 	return yr.OK
-}
-
-// deleteStored removes a key that is being unbound from the second level. The present
-// answer waits for it: else a key that was deleted could be there again.
-func (n *Node) deleteStored(key []byte, version uint64) {
-	r, name := &recall{}, string(key)
-	n.promise.recalls = append(n.promise.recalls, r)
-	n.home.deleting[name]++
-	n.secondLevel.Delete(key, version, func() {
-		n.turn()
-		if n.home.deleting[name]--; n.home.deleting[name] == 0 {
-			delete(n.home.deleting, name)
-		}
-		n.readAgain([]byte(name))
-		n.settled(r)
-		n.settle()
-	})
 }
 
 // hurry loads a slot that somebody waits for by itself, rather than in its turn among thousands.

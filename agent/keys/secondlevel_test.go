@@ -16,6 +16,7 @@ type shelf struct {
 	kept    map[string]keys.Record // with the bytes, or the object
 	work    []func()
 	full    bool
+	slow    time.Duration // that a save takes in a simulated cluster
 	givenUp []string
 }
 
@@ -60,7 +61,7 @@ func (s *shelf) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done f
 				each([]byte(key), &r)
 			}
 		}
-		done(nil)
+		s.work = append(s.work, func() { done(nil) })
 	})
 }
 
@@ -314,7 +315,7 @@ func (r *reach) soon(ask func(s *shelf)) {
 }
 
 func (r *reach) Save(key []byte, v *keys.Record, done func(error)) {
-	r.soon(func(s *shelf) { s.Save(key, v, done) })
+	r.m.w.after(r.m.w.shelf.slow, func() { r.soon(func(s *shelf) { s.Save(key, v, done) }) })
 }
 
 func (r *reach) GaveUp([]byte, error) {}
@@ -332,8 +333,27 @@ func (r *reach) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done f
 	r.soon(func(s *shelf) { s.Load(slot, each, done) })
 }
 
-// TestWhatIsSafeOutlivesBothItsNodes has home and second of a key die together.
-func TestWhatIsSafeOutlivesBothItsNodes(t *testing.T) {
+func TestADeletionGoesOnAfterACrashOfItsHome(t *testing.T) {
+	s, memory := newShelf(), newMemory(t)
+	start := func(table keys.Table) *node {
+		n := &node{t: t, now: time.Unix(1_800_000_000, 0)}
+		s.work = nil
+		n.Node = keys.New(keys.Options{Host: n, Table: table, SecondLevel: s})
+		s.do()
+		return n
+	}
+	n := start(memory.open())
+	n.begin("k", "v", yr.WriteThrough)
+	s.do()
+	n.names(keys.Names{What: keys.Delete}, "k")
+
+	n = start(memory.crash())
+	n.after(time.Millisecond)
+	s.do()
+	want(t, "value, and keys on the second level", fmt.Sprint(n.get("k"), len(s.kept)), none+"0")
+}
+
+func fourOnShelf(t *testing.T) *world {
 	w := newWorld(1, 0)
 	w.shelf = newShelf()
 	w.log = t.Logf
@@ -343,6 +363,36 @@ func TestWhatIsSafeOutlivesBothItsNodes(t *testing.T) {
 	if !w.until(time.Minute, w.settled) {
 		t.Fatal("not settled", w.describe())
 	}
+	return w
+}
+
+// killBoth has home and second of a key die together.
+func killBoth(t *testing.T, w *world, key string) {
+	replica := w.leader.slots.At(w.leader.slots.Replica[yr.SlotOf("", []byte(key))]).ID
+	w.homeOf(key).kill()
+	w.nodes[slices.IndexFunc(w.nodes, func(m *member) bool { return m.id == replica })].kill()
+	if !w.until(time.Minute, w.settled) {
+		t.Fatal("not settled", w.describe())
+	}
+}
+
+func TestAWriteThatWasLostWithBothItsNodesIsNotAcknowledged(t *testing.T) {
+	w := fourOnShelf(t)
+	w.shelf.slow = 20 * time.Second
+	var answer error
+	m := w.others("k")[0]
+	m.act(m.life, func() {
+		writes := []keys.Write{{Key: []byte("k"), Binding: keys.Binding{Value: []byte("value")}}}
+		m.Set(&keys.Set{Mode: yr.WriteThrough, Deadline: m.Now().Add(time.Minute), Writes: writes}, func(_ []keys.Outcome, err error) { answer = err })
+	})
+	w.run(time.Second)
+	killBoth(t, w, "k")
+	w.run(w.shelf.slow)
+	want(t, "answer and what is kept", fmt.Sprint(yr.CodeOf(answer), len(w.shelf.kept)), fmt.Sprint(yr.Communication, 0))
+}
+
+func TestWhatIsSafeOutlivesBothItsNodes(t *testing.T) {
+	w := fourOnShelf(t)
 	answered := false
 	m := w.others("k")[0]
 	m.act(m.life, func() {
@@ -350,12 +400,7 @@ func TestWhatIsSafeOutlivesBothItsNodes(t *testing.T) {
 	})
 	w.until(5*time.Second, func() bool { return answered })
 	want(t, "the write is answered", answered, true)
-	replica := w.leader.slots.At(w.leader.slots.Replica[yr.SlotOf("", []byte("k"))]).ID
-	w.homeOf("k").kill()
-	w.nodes[slices.IndexFunc(w.nodes, func(m *member) bool { return m.id == replica })].kill()
-	if !w.until(time.Minute, w.settled) {
-		t.Fatal("not settled", w.describe())
-	}
+	killBoth(t, w, "k")
 	var found keys.Found
 	m = w.homeOf("k")
 	m.act(m.life, func() {
