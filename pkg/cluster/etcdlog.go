@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/rs/zerolog"
+	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 )
@@ -22,23 +23,35 @@ var chatter = map[string]bool{
 
 // isChatter also knows raft's answer to a campaign that came a moment too early, and is repeated.
 func isChatter(message string) bool {
-	return chatter[message] || strings.HasSuffix(message, "pending configuration changes to apply")
+	return chatter[message] || strings.HasSuffix(message, "pending configuration changes to apply") || isAppliedAlready(message)
+}
+
+// isAppliedAlready knows raft's panic when it campaigns during the replay of its log, and looks for changes of
+// members among entries that etcd has applied and dropped, but not yet told it of. It may go on: none is pending.
+func isAppliedAlready(message string) bool {
+	return strings.HasPrefix(message, "error scanning unapplied entries") && strings.HasSuffix(message, raft.ErrCompacted.Error())
 }
 
 // logger is etcd's logger: warnings and worse go to ours. Where zap would exit
 // the process or panic, the member fails instead (see fatalHook).
 func (e *engine) logger() *zap.Logger {
-	hook := fatalHook{e.member}
+	hook := fatalHook{e.member, !e.plan.several}
 	return zap.New(zerologCore{log: e.member.options.Log, closing: &e.closing}, zap.WithFatalHook(hook), zap.WithPanicHook(hook))
 }
 
 // fatalHook ends only the goroutine that hit the error. etcd answers a full disk
 // or a broken file with Fatal; in this process that would take the agent and
 // every session with it before anybody could say why.
-type fatalHook struct{ member *Member }
+type fatalHook struct {
+	member *Member
+	alone  bool
+}
 
-// OnWrite implements zapcore.CheckWriteHook; it does not return.
+// OnWrite implements zapcore.CheckWriteHook; it returns only if nothing is wrong.
 func (h fatalHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
+	if h.alone && isAppliedAlready(entry.Message) {
+		return
+	}
 	cause := errors.New(entry.Message)
 	for _, f := range fields {
 		if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"testing"
 
@@ -51,6 +52,19 @@ func TestKilledAtAnyMoment(t *testing.T) {
 		require.True(t, ok)
 		require.GreaterOrEqual(t, kept, acknowledged, "what was acknowledged is kept")
 		require.LessOrEqual(t, kept, acknowledged+1)
+		require.NoError(t, c.Close(context.Background()))
+	}
+}
+
+// An only voter campaigns while its log is replayed and compacted. One core makes the two meet.
+func TestStartsWithALogToReplay(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	dir := t.TempDir()
+	for range 10 {
+		c := open(t, dir)
+		for n := range 150 {
+			require.NoError(t, c.Config().Set(t.Context(), "n", n))
+		}
 		require.NoError(t, c.Close(context.Background()))
 	}
 }
