@@ -308,6 +308,7 @@ func (l *leaders) search() {
 // find asks all masters again and again until one says that it leads.
 func (l *leaders) find() {
 	for between := searchFirst; ; between = min(2*between, searchLast) {
+		next := time.Now().Add(jitter(between)) // waiting for a silent master counts as the pause
 		found := l.round()
 		l.mu.Lock()
 		if found && l.current != "" || l.life.Err() != nil {
@@ -316,7 +317,7 @@ func (l *leaders) find() {
 			return
 		}
 		l.mu.Unlock()
-		pause(l.life, jitter(between))
+		pause(l.life, time.Until(next))
 	}
 }
 
