@@ -30,16 +30,17 @@ char *Draft::Data() {
 }
 
 void Draft::Write(size_t offset, Bytes bytes) {
-    if (offset > size_ || bytes.size() > size_ - offset) {
-        throw Error(YR_INVALID, std::to_string(bytes.size()) + " bytes at offset " + std::to_string(offset) +
-                                    " do not fit into a value of " + std::to_string(size_));
-    }
-    if (!heap_ && !published_) CheckWritable();
-    if (heap_ || shown_ || published_) {
-        if (!bytes.empty()) std::memmove(Data() + offset, bytes.data(), bytes.size());
-    } else {
+    CheckWritable(offset, bytes.size());
+    if (InSlab()) {
         space_.Write(offset, bytes);
+    } else if (!bytes.empty()) {
+        std::memmove(Data() + offset, bytes.data(), bytes.size());
     }
+}
+
+char *Draft::Room(size_t size) {
+    CheckWritable(0, size);
+    return InSlab() ? space_.data() : Data();
 }
 
 std::optional<Place> Draft::Publish(const Session &publisher) {
@@ -54,8 +55,14 @@ std::optional<Place> Draft::Publish(const Session &publisher) {
     return space_.Publish();
 }
 
-// The slab of a session that has ended, or of the parent process, is no longer ours.
-void Draft::CheckWritable() const { Lock lock = session_->Enter(); }
+void Draft::CheckWritable(size_t offset, size_t size) const {
+    if (offset > size_ || size > size_ - offset) {
+        throw Error(YR_INVALID, std::to_string(size) + " bytes at offset " + std::to_string(offset) +
+                                    " do not fit into a value of " + std::to_string(size_));
+    }
+    // The slab of a session that has ended, or of the parent process, is no longer ours.
+    if (!heap_ && !published_) Lock lock = session_->Enter();
+}
 
 Draft::Pages Draft::Map(const Fd &slab, int flags) const {
     void *pages =
@@ -76,6 +83,10 @@ yr_code yr_draft_new(yr_session *session, size_t size, yr_draft **draft) {
 
 yr_code yr_draft_write(yr_draft *draft, size_t offset, yr_bytes bytes) {
     return Guard([&] { static_cast<Draft *>(draft)->Write(offset, Of(bytes)); });
+}
+
+yr_code yr_draft_room(yr_draft *draft, size_t size, void **room) {
+    return Guard([&] { *room = static_cast<Draft *>(draft)->Room(size); });
 }
 
 yr_code yr_draft_data(yr_draft *draft, void **data) {

@@ -19,6 +19,8 @@ public:
     size_t size() const { return size_; }
     char *Data();
     void Write(size_t offset, Bytes bytes);
+    // Data() for one write, which needs no mapping of its own.
+    char *Room(size_t size);
     // Makes the bytes final where they lie. Nothing if they have to be copied from Data() instead.
     std::optional<Place> Publish(const Session &publisher);
 
@@ -30,7 +32,8 @@ private:
     using Pages = std::unique_ptr<char, Unmap>;
 
     Pages Map(const Fd &slab, int flags) const;
-    void CheckWritable() const;
+    void CheckWritable(size_t offset, size_t size) const;
+    bool InSlab() const { return !heap_ && !shown_ && !published_; }
 
     std::shared_ptr<Session> session_;
     size_t size_;

@@ -68,6 +68,16 @@ Status Value::Copy(const void *data, uint64_t length) {
     return Outcome(yr_draft_write(draft_, 0, {data, length}));
 }
 
+Status Value::Fill(Buffer &buffer, uint64_t length, const std::function<void(void *room)> &copy) {
+    Value &value = *buffer.value_;
+    std::lock_guard lock(value.mutex_);
+    DS_TRY(value.MakeDraft());
+    void *room;
+    DS_TRY(value.Outcome(yr_draft_room(value.draft_, length, &room)));
+    copy(room);
+    return Status::OK();
+}
+
 Status Value::Publish(const Nested &nested, bool seal) {
     std::lock_guard lock(mutex_);
     DS_TRY(PrepareToPublish());

@@ -1,12 +1,14 @@
 // What is behind a Buffer, and the reading and writing that KVClient and ObjectClient share.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <thread>
 #include <unordered_set>
 
 #include "core/steady.h"
 #include "datasystem/client.h"
+#include "datasystem/object/buffer.h"
 #include "datasystem/utils/optional.h"
 
 namespace datasystem::detail {
@@ -26,6 +28,8 @@ public:
                          std::shared_ptr<Value> &value);
     // Publishes neighbours that have the same options in one batch.
     static Status PublishAll(const std::vector<Value *> &values);
+    // MemoryCopy for who copies the bytes itself.
+    static Status Fill(Buffer &buffer, uint64_t length, const std::function<void(void *room)> &copy);
 
     size_t size() const { return size_; }
     const void *Readable();

@@ -57,17 +57,10 @@ public:
     size_t size() const { return size_; }
     // An array is copied, since the collector must be free to move it during a call that may wait.
     const char *data();
-    // Whether it is worth writing it straight to shared memory with CopyWith.
+    // Whether it is worth writing it straight to shared memory with CopyTo.
     bool IsLargeArray() const { return !data_ && size_ >= 1 << 20; }
-
-    // Returns copy(bytes), which must not use JNI, and holds the collector up.
-    template <typename Copy>
-    auto CopyWith(Copy copy) {
-        if (!IsLargeArray()) return copy(data());
-        auto release = [this](void *bytes) { env_->ReleasePrimitiveArrayCritical(array_, bytes, JNI_ABORT); };
-        std::unique_ptr<void, decltype(release)> bytes(Made(env_->GetPrimitiveArrayCritical(array_, nullptr)), release);
-        return copy(bytes.get());
-    }
+    // Of a large array, which is not pinned: while threads pin arrays, the JVM fails others with OutOfMemoryError.
+    void CopyTo(void *to) const { env_->GetByteArrayRegion(array_, 0, size_, static_cast<jbyte *>(to)); }
 
 private:
     JNIEnv *env_;

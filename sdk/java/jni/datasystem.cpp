@@ -51,7 +51,8 @@ std::unordered_set<std::string> NestedKeys(JNIEnv *env, jobjectArray keys) {
 }
 
 ds::Status Fill(ds::Buffer &buffer, Source &source) {
-    return source.CopyWith([&](const void *data) { return buffer.MemoryCopy(data, source.size()); });
+    if (!source.IsLargeArray()) return buffer.MemoryCopy(source.data(), source.size());
+    return ds::detail::Value::Fill(buffer, source.size(), [&](void *room) { source.CopyTo(room); });
 }
 
 jobject CopyOrView(JNIEnv *env, ds::detail::Found &found, size_t i) {
@@ -205,8 +206,6 @@ YR_JNI(void, DataSystem, copy)(JNIEnv *env, jclass, jobject owner, jobject bytes
     RunChecked(env, [&] {
         auto buffer = BufferOf(env, owner);
         Source source(env, bytes, size);
-        // Whatever may wait for the node happens before the collector is held up.
-        if (source.IsLargeArray() && !buffer->MutableData()) return ds::Status(ds::K_OUT_OF_MEMORY, yr_error());
         return Fill(*buffer, source);
     });
 }

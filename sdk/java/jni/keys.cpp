@@ -55,9 +55,9 @@ YR_JNI(void, Keys, set)
         if (source.IsLargeArray()) {
             Check(env, yr_draft_new(Session(session), source.size(), &write.draft));
             draft.reset(write.draft);
-            Check(env, source.CopyWith([&](const void *data) {
-                return yr_draft_write(write.draft, 0, {data, source.size()});
-            }));
+            void *room;
+            Check(env, yr_draft_room(write.draft, source.size(), &room));
+            source.CopyTo(room);
         } else {
             write.value = {source.data(), source.size()};
         }

@@ -51,6 +51,7 @@ public:
 
 private:
     friend class KVClient;
+    friend class detail::Value;
 
     std::shared_ptr<detail::Value> value_;
 };

@@ -95,6 +95,8 @@ YR_C_API yr_code yr_key_unlatch(yr_session *session, yr_bytes key, uint64_t owne
  * they are then: later writes change the draft alone. What was never written is unspecified. */
 YR_C_API yr_code yr_draft_new(yr_session *session, size_t size, yr_draft **draft);
 YR_C_API yr_code yr_draft_write(yr_draft *draft, size_t offset, yr_bytes bytes);
+/* Where the caller writes the first `size` bytes itself, before anything else is done with the draft. */
+YR_C_API yr_code yr_draft_room(yr_draft *draft, size_t size, void **room);
 /* The address is valid until yr_draft_free, which may follow yr_free. */
 YR_C_API yr_code yr_draft_data(yr_draft *draft, void **data);
 YR_C_API void yr_draft_free(yr_draft *draft);
