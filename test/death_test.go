@@ -1,6 +1,7 @@
 package test
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"syscall"
@@ -72,19 +73,24 @@ func TestInvokesWhoseResultsNobodyReads(t *testing.T) {
 	c := harness.Start(t)
 	c.Run(warmUp)
 	before := c.Settled()
-	c.Run(`
+	p := c.Python(`
 @yr.invoke
 def f(x):
     return x
 
 yr.init()
-last = None
-for i in range(900_000):
-    last = f.invoke(i)
-assert yr.get(last) == 899_999
+for part in range(9):
+    for i in range(100_000):
+        last = f.invoke(i)
+    say(f"part {part}")
+assert yr.get(last) == 99_999
 kept = [f.invoke(i) for i in range(100_000)]
 assert yr.get(kept[-1]) == 99_999
 `)
+	for part := range 9 { // it must go on, however slow the machine is
+		p.Says(fmt.Sprint("part ", part))
+	}
+	p.MustEnd()
 	c.MustReturnTo(before)
 }
 
