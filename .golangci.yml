@@ -9,6 +9,7 @@ linters:
   enable:
     - bodyclose
     - copyloopvar
+    - depguard
     - durationcheck
     - errcheck
     - errorlint
@@ -26,6 +27,39 @@ linters:
     - usetesting
     - wastedassign
   settings:
+    depguard:
+      # The layers of docs/architecture.md. Tests may stand on whatever they need.
+      rules:
+        foundation:
+          files: ["${base-path}/pkg/**", "!$test"]
+          list-mode: lax
+          allow: [yr/pkg]
+          deny: [{pkg: yr/, desc: pkg imports nothing above it}]
+        parts:
+          files: ["${base-path}/{scheduler,store,stream}/**", "!$test"]
+          list-mode: lax
+          allow: [yr/pkg, yr/scheduler, yr/store, yr/stream]
+          deny: [{pkg: yr/, desc: the parts of a node stand on pkg alone}]
+        node:
+          files: ["${base-path}/{agent,master}/**", "!$test"]
+          list-mode: lax
+          allow: [yr/pkg, yr/scheduler, yr/store, yr/stream, yr/agent, yr/master]
+          deny: [{pkg: yr/, desc: a node knows no workload and no client}]
+        clients:
+          files: ["${base-path}/sdk/go/**", "!$test"]
+          list-mode: lax
+          allow: [yr/pkg, yr/sdk]
+          deny: [{pkg: yr/, desc: a client reaches its node through frames}]
+        workloads:
+          files: ["${base-path}/workloads/**", "!$test"]
+          list-mode: lax
+          allow: [yr/pkg, yr/sdk/go, yr/workloads]
+          deny: [{pkg: yr/, desc: a workload uses its node as any program does}]
+        gateway:
+          files: ["${base-path}/gateway/**", "!$test"]
+          list-mode: lax
+          allow: [yr/pkg, yr/sdk/go, yr/workloads, yr/gateway]
+          deny: [{pkg: yr/, desc: a front door translates and knows no inside}]
     errcheck:
       # What can only be logged, and is about to be gone anyway.
       exclude-functions:

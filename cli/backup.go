@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"yr/gateway/client"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/disk"
-	"yr/pkg/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )

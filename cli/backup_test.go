@@ -13,11 +13,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/gateway"
+	"yr/gateway/answer"
+	"yr/gateway/api"
+	"yr/gateway/client"
 	"yr/pkg/datadir"
-	"yr/pkg/gateway"
-	"yr/pkg/gateway/answer"
-	"yr/pkg/gateway/api"
-	"yr/pkg/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )

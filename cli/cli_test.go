@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/gateway/scheduler"
 	"yr/pkg/config"
-	"yr/pkg/gateway/scheduler"
 	"yr/pkg/yr"
 )
 

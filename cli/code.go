@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
 )

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

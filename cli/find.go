@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/gateway/client"
 	"yr/pkg/config"
 	"yr/pkg/discovery"
-	"yr/pkg/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
 	"yr/pkg/yr"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )

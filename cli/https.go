@@ -9,9 +9,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"yr/gateway/multinode"
+	"yr/gateway/scheduler"
 	"yr/pkg/config"
-	"yr/pkg/gateway/multinode"
-	"yr/pkg/gateway/scheduler"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )

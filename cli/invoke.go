@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"yr/pkg/gateway/client"
-	"yr/pkg/services/results"
+	"yr/gateway/client"
 	"yr/pkg/yr"
+	"yr/workloads/services/results"
 )
 
 // InvokeOptions say how a function is called.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

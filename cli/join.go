@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"yr/gateway/ask"
+	"yr/gateway/scheduler"
 	"yr/pkg/certs"
 	"yr/pkg/config"
-	"yr/pkg/gateway/ask"
-	"yr/pkg/gateway/scheduler"
 	"yr/pkg/yr"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/gateway"
 	"yr/pkg/config"
-	"yr/pkg/gateway"
 	"yr/pkg/yr"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"yr/pkg/gateway/answer"
-	"yr/pkg/gateway/client"
+	"yr/gateway/answer"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

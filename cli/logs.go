@@ -3,8 +3,8 @@ package cli
 import (
 	"context"
 
-	"yr/pkg/gateway/client"
-	"yr/pkg/gateway/logs"
+	"yr/gateway/client"
+	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"yr/pkg/gateway/multinode"
+	"yr/gateway/multinode"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"yr/pkg/gateway/answer"
-	"yr/pkg/gateway/api"
-	"yr/pkg/gateway/client"
+	"yr/gateway/answer"
+	"yr/gateway/api"
+	"yr/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )

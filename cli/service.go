@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"yr/pkg/gateway/client"
-	"yr/pkg/gateway/scheduler"
+	"yr/gateway/client"
+	"yr/gateway/scheduler"
 )
 
 // statusTimeout bounds what `yr status` and `yr health` wait for the daemon.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"yr/pkg/gateway/client"
-	door "yr/pkg/gateway/tasks"
-	"yr/pkg/tasks"
+	"yr/gateway/client"
+	door "yr/gateway/tasks"
 	"yr/pkg/yr"
+	"yr/workloads/tasks"
 )
 
 func taskTime(t tasks.Time) string { return t.Time().Format(time.RFC3339) }

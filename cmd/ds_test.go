@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"yr/pkg/gateway/api"
+	"yr/gateway/api"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli"
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 )
 
 func (a *app) job() *cobra.Command {

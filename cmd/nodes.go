@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli"
-	"yr/pkg/gateway/api"
-	"yr/pkg/gateway/client"
+	"yr/gateway/api"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli"
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

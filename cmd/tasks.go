@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli"
-	"yr/pkg/gateway/client"
-	"yr/pkg/tasks"
+	"yr/gateway/client"
+	"yr/workloads/tasks"
 )
 
 func (a *app) tasks() *cobra.Command {

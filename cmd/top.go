@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli"
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 )
 
 func (a *app) top() *cobra.Command {

@@ -5,7 +5,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"yr/cli"
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 )
 
 // tokenFlags are the two ways to give the cluster's token on the command line.

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli"
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 )
 
 func (a *app) why() *cobra.Command {

@@ -7,11 +7,11 @@ import (
 	"os"
 	"time"
 
-	"yr/pkg/actors"
-	"yr/pkg/actors/workers"
-	"yr/pkg/gateway/spawn"
-	"yr/pkg/gateway/within"
+	"yr/gateway/spawn"
+	"yr/gateway/within"
 	"yr/pkg/telemetry"
+	"yr/workloads/actors"
+	"yr/workloads/actors/workers"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"yr/agent"
+	"yr/gateway/api"
 	"yr/master/slots"
 	"yr/pkg/cluster"
-	"yr/pkg/gateway/api"
 	"yr/pkg/yr"
 )
 

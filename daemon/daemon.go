@@ -18,14 +18,13 @@ import (
 
 	"yr/agent"
 	"yr/agent/launch"
+	"yr/gateway"
+	"yr/gateway/api"
 	"yr/master/client"
 	"yr/pkg/config"
 	"yr/pkg/devices"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
-	"yr/pkg/gateway"
-	"yr/pkg/gateway/api"
-	"yr/pkg/jobs"
 	"yr/pkg/packages"
 	"yr/pkg/peer"
 	"yr/pkg/session"
@@ -35,6 +34,7 @@ import (
 	pythonsdk "yr/sdk/python"
 	"yr/store"
 	"yr/store/secondlevel"
+	"yr/workloads/jobs"
 )
 
 // Options say what to be and who watches.

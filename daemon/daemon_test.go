@@ -15,8 +15,8 @@ import (
 	"go.uber.org/goleak"
 	"golang.org/x/sync/errgroup"
 
+	"yr/gateway/within"
 	"yr/pkg/config"
-	"yr/pkg/gateway/within"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
 	"yr/pkg/yr"

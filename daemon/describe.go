@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"yr/pkg/actors"
 	"yr/pkg/config"
 	"yr/pkg/session"
+	"yr/workloads/actors"
 )
 
 // describe is session.json for this daemon.

@@ -3,9 +3,9 @@ package daemon
 import (
 	"context"
 
-	"yr/pkg/gateway/within"
-	"yr/pkg/jobs"
+	"yr/gateway/within"
 	"yr/pkg/telemetry"
+	"yr/workloads/jobs"
 )
 
 // openJobs opens submitted jobs, on a node that runs code and has records.

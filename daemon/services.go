@@ -5,9 +5,9 @@ import (
 	"net"
 
 	"yr/pkg/functions"
-	"yr/pkg/services"
 	"yr/pkg/telemetry"
 	"yr/scheduler"
+	"yr/workloads/services"
 )
 
 // tunnelProtocol names the streams between nodes that lead to web applications.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"yr/pkg/tasks/home"
-	"yr/pkg/tasks/hosts"
 	"yr/pkg/telemetry"
+	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/hosts"
 )
 
 // openTasks opens durable tasks, on a node that runs code and has records; elsewhere it returns nil.

@@ -37,8 +37,8 @@ RACE = [
     "./pkg/supervise/...",
     "./pkg/peer/...",
     "./pkg/durable/...",
-    "./pkg/tasks/home",
-    "./pkg/actors",
+    "./workloads/tasks/home",
+    "./workloads/actors",
     "./master/table/...",
 ]
 NOT_UNIT = {"test", "build"}

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"yr/pkg/actors"
 	"yr/test/harness"
 	"yr/test/harness/spawner"
+	"yr/workloads/actors"
 )
 
 func TestHostsOfActorsComeAndGo(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/jobs"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/test/harness"
+	"yr/workloads/jobs"
 )
 
 // family starts an instance, and a process that leaves its session and ignores SIGTERM.

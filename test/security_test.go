@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/gateway/scheduler"
 	"yr/pkg/certs"
-	"yr/pkg/gateway/scheduler"
 	"yr/sdk/go/datasystem"
 	"yr/test/harness"
 )
@@ -135,7 +135,7 @@ yr.kv_write("k", b"v", write_mode=yr.WriteMode.WRITE_THROUGH_L2_CACHE)
 func gatewayPaths(t *testing.T) map[string]bool {
 	literal, wildcard := regexp.MustCompile(`"(?:[A-Z]+ )?(/[\w/{}.$-]*)"`), regexp.MustCompile(`\{.*?\}`)
 	paths := map[string]bool{}
-	source := os.DirFS(filepath.Join(harness.Root(), "pkg", "gateway"))
+	source := os.DirFS(filepath.Join(harness.Root(), "gateway"))
 	require.NoError(t, fs.WalkDir(source, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err

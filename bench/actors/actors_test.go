@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"yr/bench/figures"
-	pb "yr/pkg/gateway/spawn/spawnpb"
+	pb "yr/gateway/spawn/spawnpb"
 	"yr/test/harness"
 	"yr/test/harness/spawner"
 )

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/gateway/client"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
-	"yr/pkg/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"yr/cli"
-	"yr/pkg/gateway/answer"
-	"yr/pkg/gateway/client"
+	"yr/gateway/answer"
+	"yr/gateway/client"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
 )

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"yr/cli"
+	"yr/gateway/client"
 	"yr/pkg/discovery"
-	"yr/pkg/gateway/client"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/session"
 	"yr/test/harness/lab"
 )

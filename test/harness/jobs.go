@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"yr/pkg/gateway/client"
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/gateway/api"
+	"yr/gateway/api"
 	"yr/test/harness"
 	"yr/test/harness/fault"
 )

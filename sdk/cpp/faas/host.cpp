@@ -1,4 +1,4 @@
-// The class that the daemon makes an instance of. pkg/services/DESIGN.md says what its methods take and give.
+// The class that the daemon makes an instance of. workloads/services/DESIGN.md says what its methods take and give.
 #include <sys/stat.h>
 
 #include <fstream>
@@ -19,7 +19,7 @@ constexpr off_t kTail = 2048;  // bytes of standard output, and of standard erro
 
 const Runtime *served = nullptr;
 
-// Its kinds are those of pkg/services/errors.go.
+// Its kinds are those of workloads/services/errors.go.
 struct Failure {
     std::string kind, message;
     int code = 0;

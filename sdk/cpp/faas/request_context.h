@@ -1,4 +1,4 @@
-// The context of a request: its headers, and the environment that pkg/services gives an instance.
+// The context of a request: its headers, and the environment that workloads/services gives an instance.
 #pragma once
 
 #include <chrono>

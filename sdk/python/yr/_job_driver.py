@@ -1,4 +1,4 @@
-"""The instance that runs the command of a submitted job. ``pkg/jobs`` makes and calls it.
+"""The instance that runs the command of a submitted job. ``workloads/jobs`` makes and calls it.
 
 The command runs below the guard of sandboxes, so no process of it outlives this one, however this one ends.
 """

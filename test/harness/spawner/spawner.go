@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	pb "yr/pkg/gateway/spawn/spawnpb"
+	pb "yr/gateway/spawn/spawnpb"
 )
 
 // System is that of the program in ./counter.

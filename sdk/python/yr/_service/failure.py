@@ -10,7 +10,7 @@ LONGEST = 8 << 10  # characters of a message, and of a traceback
 
 
 class Failure(Exception):
-    """Of a kind that pkg/services/errors.go lists."""
+    """Of a kind that workloads/services/errors.go lists."""
 
     def __init__(self, kind: str, message: str) -> None:
         super().__init__(message)

@@ -1,4 +1,4 @@
-"""The class that the daemon makes instances of. pkg/services/DESIGN.md says what its methods take and give."""
+"""The class that the daemon makes instances of. workloads/services/DESIGN.md says what its methods take and give."""
 
 from __future__ import annotations
 

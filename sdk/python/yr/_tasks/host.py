@@ -1,4 +1,4 @@
-"""The instance that runs attempts of one function. ``pkg/tasks/hosts`` makes and calls it.
+"""The instance that runs attempts of one function. ``workloads/tasks/hosts`` makes and calls it.
 
 Attempts run in the main thread, where a signal reaches them. When they take longer than a moment, a second thread
 tells the home what there is so far, gives back what has not begun, and learns whether to stop.

@@ -1,4 +1,4 @@
-"""The instance that runs methods of actors for a node (pkg/actors/workers). It keeps nothing between them."""
+"""The instance that runs methods of actors for a node (workloads/actors/workers). It keeps nothing between them."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
-	pb "yr/pkg/gateway/spawn/spawnpb"
+	pb "yr/gateway/spawn/spawnpb"
 	"yr/test/harness/spawner"
 )
 

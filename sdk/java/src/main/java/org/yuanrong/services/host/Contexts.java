@@ -12,7 +12,7 @@ import org.yuanrong.services.runtime.utils.Json;
 import org.yuanrong.services.session.ManagedSessionObj;
 
 /**
- * Makes contexts from the environment that pkg/services gives an instance, and from the headers of
+ * Makes contexts from the environment that workloads/services gives an instance, and from the headers of
  * a request.
  */
 final class Contexts {

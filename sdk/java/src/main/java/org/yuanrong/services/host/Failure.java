@@ -6,7 +6,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.util.HashMap;
 import java.util.Map;
 
-/** Why a request has no result. Its kinds are those of pkg/services/errors.go. */
+/** Why a request has no result. Its kinds are those of workloads/services/errors.go. */
 final class Failure extends Exception {
   private static final long serialVersionUID = 1;
   private static final int LONGEST = 8 << 10; // characters of a message, and of a stack trace

@@ -1,0 +1,198 @@
+// Package actors is the front door to actors in JSON: for curl, `yr actors` and the Python SDK.
+package actors
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+	"yr/workloads/actors"
+	"yr/workloads/actors/workers"
+)
+
+// maxHistoryBytes ends a page of history early.
+const maxHistoryBytes = 4 << 20
+
+type door struct {
+	actors *actors.Actors
+	schema *schema
+}
+
+// Register adds the routes.
+func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
+	d := door{a, &schema{records: records}}
+	for pattern, route := range map[string]func(*http.Request, yr.Actor) (any, error){
+		"GET /actors":                           d.types,
+		"PUT /actors":                           d.register,
+		"POST /actors":                          d.publish,
+		"GET /actors/{system}":                  d.list,
+		"DELETE /actors/{system}":               d.unregister,
+		"GET /actors/{system}/{name}":           d.describe,
+		"DELETE /actors/{system}/{name}":        d.delete,
+		"POST /actors/{system}/{name}/{action}": d.call,
+		"GET /actors/{system}/{name}/history":   d.history,
+		"PUT /actors/{system}/{name}/state":     d.restore,
+		"PUT /yr/v1/actors/schema":              d.describeTypes,
+	} {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			r.Body = http.MaxBytesReader(w, r.Body, actors.MaxValue)
+			switch v, err := route(r, yr.Actor{System: r.PathValue("system"), Name: r.PathValue("name")}); {
+			case err == nil:
+				answer.JSON(w, v)
+			case errors.Is(err, yr.FunctionNotFound):
+				answer.Write(w, http.StatusNotFound, answer.Error{Code: yr.FunctionNotFound, Message: err.Error()})
+			default:
+				answer.Fail(w, err)
+			}
+		})
+	}
+}
+
+func invalid(format string, args ...any) error {
+	return yr.E("request", yr.ParamInvalid, format, args...)
+}
+
+func (d door) types(*http.Request, yr.Actor) (any, error) {
+	types, err := d.actors.Types()
+	return yr.ActorPage[yr.ActorTypeView]{Items: types}, err
+}
+
+func (d door) register(r *http.Request, _ yr.Actor) (any, error) {
+	var classes workers.Classes
+	if err := json.NewDecoder(r.Body).Decode(&classes); err != nil {
+		return nil, yr.Wrap("read the classes", yr.ParamInvalid, err)
+	}
+	return nil, d.actors.Register(classes.Types(), nil)
+}
+
+func (d door) unregister(_ *http.Request, id yr.Actor) (any, error) {
+	return nil, d.actors.Unregister(id.System)
+}
+
+func (d door) list(r *http.Request, id yr.Actor) (any, error) {
+	var page yr.ActorPage[yr.ActorView]
+	limit, err := answer.Number(r.URL.Query(), "limit", durable.MaxPage, 1, durable.MaxPage)
+	if err == nil {
+		page.Items, page.More, err = d.actors.List(id.System, r.URL.Query().Get("after"), limit)
+	}
+	return page, err
+}
+
+func (d door) describe(_ *http.Request, id yr.Actor) (any, error) { return d.actors.Describe(id) }
+
+func (d door) delete(r *http.Request, id yr.Actor) (any, error) {
+	return nil, d.actors.Delete(r.Context(), id)
+}
+
+func seconds(q url.Values, name string) (time.Duration, error) {
+	if !q.Has(name) {
+		return 0, nil
+	}
+	n, err := strconv.ParseFloat(q.Get(name), 64)
+	if err != nil || !(n >= 0 && n <= 1e9) {
+		return 0, invalid("?%s=%.40q is not a number of seconds from 0 to 1e9", name, q.Get(name))
+	}
+	return time.Duration(n * float64(time.Second)), nil
+}
+
+func (d door) message(r *http.Request, q url.Values) (m actors.Message, _ error) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return m, err
+	}
+	delay, badDelay := seconds(q, "delay")
+	wait, badWait := seconds(q, "wait")
+	if m.Patience = wait; q.Has("delay") {
+		m.Due = time.Now().Add(delay)
+	}
+	m.Payload, err = d.schema.value(r.Context(), body)
+	return m, errors.Join(badDelay, badWait, err)
+}
+
+func (d door) call(r *http.Request, id yr.Actor) (any, error) {
+	q := r.URL.Query()
+	oneWay, badFlag := answer.Flag(q, "async")
+	m, err := d.message(r, q)
+	if err = errors.Join(badFlag, err); err != nil {
+		return nil, err
+	}
+	if m.To, m.Action, m.Spawn = id, r.PathValue("action"), q.Get("parent"); oneWay || !m.Due.IsZero() {
+		return nil, d.actors.Send(r.Context(), m)
+	}
+	result, err := d.actors.Call(r.Context(), m)
+	return d.schema.json(r.Context(), result), err
+}
+
+func (d door) publish(r *http.Request, _ yr.Actor) (any, error) {
+	q := r.URL.Query()
+	m, err := d.message(r, q)
+	if err != nil {
+		return nil, err
+	}
+	if m.Topic, m.Action = q.Get("topic"), q.Get("action"); m.Topic == "" {
+		return nil, invalid("POST /actors publishes, and needs ?topic=; a call goes to /actors/SYSTEM/NAME/ACTION")
+	}
+	return nil, d.actors.Send(r.Context(), m)
+}
+
+func revisionIn(q url.Values, name string) (uint64, error) {
+	n, err := answer.Number(q, name, 0, 1, math.MaxInt)
+	return uint64(n), err //nolint:gosec // not negative
+}
+
+func (d door) history(r *http.Request, id yr.Actor) (any, error) {
+	limit, badLimit := answer.Number(r.URL.Query(), "limit", 20, 1, answer.MaxLimit)
+	before, err := revisionIn(r.URL.Query(), "before")
+	if err = errors.Join(badLimit, err); err != nil {
+		return nil, err
+	}
+	page, size := yr.ActorPage[yr.ActorRevision]{Items: []yr.ActorRevision{}}, 0
+	for s, err := range d.actors.History(id, before) {
+		if page.More = len(page.Items) == limit || size > maxHistoryBytes; page.More || err != nil {
+			return page, err
+		}
+		v := yr.ActorRevision{Revision: s.Revision, Time: s.Time, From: s.From, State: d.schema.json(r.Context(), s.Value), Tags: s.Tags}
+		if s.Err != nil {
+			v.Error = yr.Reason(s.Err)
+		}
+		page.Items, size = append(page.Items, v), size+len(v.State)
+	}
+	return page, nil
+}
+
+func (d door) restore(r *http.Request, id yr.Actor) (any, error) {
+	q := r.URL.Query()
+	if q.Has("at") == q.Has("revision") {
+		return nil, invalid("a restore needs either ?revision=N or ?at=TIME")
+	}
+	from, err := revisionIn(q, "revision")
+	if q.Has("at") {
+		at, bad := time.Parse(time.RFC3339, q.Get("at"))
+		if bad != nil {
+			return nil, invalid("?at=%.40q is no time such as 2030-01-31T12:00:00Z", q.Get("at"))
+		}
+		from, err = d.actors.RevisionAt(id, at)
+	}
+	if err != nil {
+		return nil, err
+	}
+	revision, err := d.actors.Restore(r.Context(), id, from, true)
+	return yr.ActorRestored{Revision: revision, From: from}, err
+}
+
+func (d door) describeTypes(r *http.Request, _ yr.Actor) (any, error) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return nil, err
+	}
+	names, err := d.schema.add(r.Context(), body)
+	return yr.ActorPage[string]{Items: names}, err
+}

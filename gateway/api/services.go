@@ -1,0 +1,53 @@
+package api
+
+import (
+	"cmp"
+	"math"
+	"net/http"
+	"slices"
+
+	"yr/gateway/answer"
+	"yr/pkg/yr"
+)
+
+// Services are the functions whose queues this node has.
+type Services interface {
+	Views() []yr.ServiceView
+	Why(id string) (yr.Explanation, bool)
+}
+
+// services lists the versions of functions that take requests; ?tenant= and ?node= filter. With
+// ?local=1 it lists only those that this node runs.
+func (a *API) services(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	byURN := func(a, b yr.ServiceView) int { return cmp.Or(cmp.Compare(a.URN, b.URN), cmp.Compare(a.Node, b.Node)) }
+	var views []yr.ServiceView
+	if a.options.Services != nil {
+		views = slices.SortedFunc(slices.Values(a.options.Services.Views()), byURN)
+	}
+	if query.Has("local") || a.options.Functions == nil {
+		page(w, r, views)
+		return
+	}
+	others, missed := a.options.Fan.Others(r.Context())
+	active := gather(r.Context(), a.options.Fan, list[yr.ServiceView]{"/yr/v1/services", views, byURN}, others, missed, nil, 0, math.MaxInt32)
+	running := map[string][]yr.ServiceView{}
+	for _, v := range active.Items {
+		running[v.URN] = append(running[v.URN], v)
+	}
+	views = nil
+	for _, f := range a.options.Functions() {
+		if views = append(views, running[f.URN]...); f.Kind == yr.KindService && running[f.URN] == nil {
+			views = append(views, f.AtRest())
+		}
+	}
+	part, err := answer.Cut(query, slices.DeleteFunc(views, func(v yr.ServiceView) bool {
+		return differs(query.Get("tenant"), string(v.Tenant)) || differs(query.Get("node"), string(v.Node))
+	}))
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	part.Unreachable = active.Unreachable
+	answer.JSON(w, part)
+}

@@ -1,0 +1,39 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"yr/gateway/answer"
+	"yr/pkg/yr"
+)
+
+// streams lists streams by their names; ?name=, ?tenant=, ?state= and ?node=, where they
+// live, filter.
+func (a *API) streams(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	name, tenant, state, node := query.Get("name"), query.Get("tenant"), query.Get("state"), query.Get("node")
+	views := slices.DeleteFunc(a.options.Source.Streams(), func(v yr.StreamView) bool {
+		return differs(name, v.Name) || differs(tenant, string(v.Tenant)) || differs(state, v.State) || differs(node, string(v.Node))
+	})
+	byName := func(a, b yr.StreamView) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Tenant, b.Tenant))
+	}
+	slices.SortFunc(views, byName)
+	serve(a, w, r, list[yr.StreamView]{"/yr/v1/streams", views, byName})
+}
+
+// deleteStream deletes the stream ?name= of a ?tenant= if nobody has it open.
+func (a *API) deleteStream(w http.ResponseWriter, r *http.Request) {
+	name, tenant := r.URL.Query().Get("name"), cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)
+	if name == "" {
+		answer.Fail(w, yr.E("delete stream", yr.ParamInvalid, "say which: ?name=NAME"))
+		return
+	}
+	if err := a.options.Source.DeleteStream(r.Context(), tenant, name); err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	answer.JSON(w, struct{}{})
+}

@@ -1,0 +1,182 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/gateway/ask"
+	"yr/pkg/yr"
+)
+
+// Function services, by the routes of openYuanrong's meta service and frontend.
+
+const (
+	functionsPath = "/serverless/v1/functions"
+
+	// checkTimeout bounds loading the code of a function, with installing its packages.
+	checkTimeout = 30 * time.Minute
+
+	noSuchFunction = 4115
+)
+
+// Refusal is an error of these routes. Their numbers are no yr.Code: 4002 is a handler that raised.
+type Refusal struct {
+	Code    int
+	Message string
+}
+
+func (r *Refusal) Error() string { return fmt.Sprintf("%s (code %d)", r.Message, r.Code) }
+
+func refusal(err error) error {
+	if e, ok := errors.AsType[*yr.Error](err); ok && e.Op == ask.Said {
+		return &Refusal{int(e.Code), e.Msg}
+	}
+	return err
+}
+
+// Description is a function with the fields of docs/services.md.
+type Description map[string]any
+
+// Text is a field that is one.
+func (d Description) Text(field string) string {
+	text, _ := d[field].(string)
+	return text
+}
+
+// Alias is one as it is set and shown. Versions are shown as URNs.
+type Alias struct {
+	Name    string        `json:"name"`
+	Version string        `json:"functionVersion"`
+	Weights []AliasWeight `json:"routingconfig,omitempty"`
+	Rules   struct {
+		Logic string   `json:"ruleLogic"`
+		Rules []string `json:"rules"`
+		Gray  string   `json:"grayVersion"`
+	} `json:"routingRules,omitzero"`
+}
+
+// AliasWeight is a version's share of an alias.
+type AliasWeight struct {
+	Version string `json:"functionVersionUrn"`
+	Percent int    `json:"weight"`
+}
+
+// metaAnswer has the fields of all answers of the meta service.
+type metaAnswer struct {
+	Function Description
+	Alias    Alias
+	Aliases  []Alias
+	Result   struct {
+		Functions []Description
+		Total     int
+	}
+}
+
+func (c *Client) meta(ctx context.Context, tenant yr.Tenant, method, path string, q url.Values, body any) (a metaAnswer, err error) {
+	timeout := changeTimeout
+	if q.Has("check") {
+		timeout = checkTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err = c.at.With(http.Header{"X-Tenant-Id": {string(tenant)}}).Exchange(ctx, method, functionsPath+path, q, body, &a)
+	return a, refusal(err)
+}
+
+func pathOf(u yr.URN) string        { return "/" + url.PathEscape(u.Name) }
+func versionOf(u yr.URN) url.Values { return url.Values{"versionNumber": {u.Version}} }
+
+// Services lists the versions of functions that take requests.
+func (c *Client) Services(ctx context.Context, f Filter) (page answer.Page[yr.ServiceView], err error) {
+	return page, c.at.Get(ctx, "/yr/v1/services", f.query(), &page)
+}
+
+// Describe shows a version of a function; without one the draft.
+func (c *Client) Describe(ctx context.Context, u yr.URN) (Description, error) {
+	a, err := c.meta(ctx, u.Tenant, http.MethodGet, pathOf(u), versionOf(u), nil)
+	return a.Function, err
+}
+
+// DescribeAll shows a page of a tenant's functions; the first one is 1.
+func (c *Client) DescribeAll(ctx context.Context, tenant yr.Tenant, page, size int) (some []Description, total int, err error) {
+	a, err := c.meta(ctx, tenant, http.MethodGet, "", url.Values{"pageIndex": {strconv.Itoa(page)}, "pageSize": {strconv.Itoa(size)}}, nil)
+	return a.Result.Functions, a.Result.Total, err
+}
+
+// Deploy registers a function, if a worker can load its code. With update it changes the one that has the name.
+func (c *Client) Deploy(ctx context.Context, u yr.URN, d Description, update bool) (Description, error) {
+	d = maps.Clone(d)
+	d["name"] = u.Name
+	method, path := http.MethodPost, ""
+	if update {
+		old, err := c.Describe(ctx, u.Draft())
+		if err == nil {
+			method, path, d["revisionId"] = http.MethodPut, pathOf(u), old["revisionId"]
+		} else if r, ok := errors.AsType[*Refusal](err); !ok || r.Code != noSuchFunction {
+			return nil, err
+		}
+	}
+	a, err := c.meta(ctx, u.Tenant, method, path, url.Values{"check": {"1"}}, d)
+	return a.Function, err
+}
+
+// Publish makes the version u of a function's draft; the cluster names it if u does not.
+func (c *Client) Publish(ctx context.Context, u yr.URN, note string) (Description, error) {
+	draft, err := c.Describe(ctx, u.Draft())
+	if err != nil {
+		return nil, err
+	}
+	body := Description{"revisionId": draft["revisionId"], "versionNumber": u.Version, "versionDesc": note}
+	a, err := c.meta(ctx, u.Tenant, http.MethodPost, pathOf(u)+"/versions", nil, body)
+	return a.Function, err
+}
+
+// Undeploy deletes a version, or the whole function if u names none.
+func (c *Client) Undeploy(ctx context.Context, u yr.URN) error {
+	_, err := c.meta(ctx, u.Tenant, http.MethodDelete, pathOf(u), versionOf(u), nil)
+	return err
+}
+
+// Aliases lists those of a function.
+func (c *Client) Aliases(ctx context.Context, u yr.URN) ([]Alias, error) {
+	a, err := c.meta(ctx, u.Tenant, http.MethodGet, pathOf(u)+"/aliases", nil, nil)
+	return a.Aliases, err
+}
+
+// SetAlias makes or changes an alias.
+func (c *Client) SetAlias(ctx context.Context, u yr.URN, alias Alias) (Alias, error) {
+	a, err := c.meta(ctx, u.Tenant, http.MethodPut, pathOf(u)+"/aliases/"+url.PathEscape(alias.Name), nil, alias)
+	return a.Alias, err
+}
+
+// DeleteAlias removes one.
+func (c *Client) DeleteAlias(ctx context.Context, u yr.URN, name string) error {
+	_, err := c.meta(ctx, u.Tenant, http.MethodDelete, pathOf(u)+"/aliases/"+url.PathEscape(name), nil, nil)
+	return err
+}
+
+// Invoke sends an event to a version or an alias; without one to the draft. The caller closes the body.
+func (c *Client) Invoke(ctx context.Context, u yr.URN, event []byte, header http.Header) (*http.Response, error) {
+	if u.Version == "" {
+		u = u.Draft()
+	}
+	at := c.at.With(http.Header{"Content-Type": {"application/json"}}).With(header)
+	resp, err := at.Send(ctx, http.MethodPost, functionsPath+"/"+url.PathEscape(u.String())+"/invocations", nil, event)
+	return resp, refusal(err)
+}
+
+// AsyncResult shows how far an asynchronous call is.
+func (c *Client) AsyncResult(ctx context.Context, id string) (result json.RawMessage, err error) {
+	return result, c.at.Get(ctx, functionsPath+"/async-results/"+url.PathEscape(id), nil, &result)
+}
+
+// URL is where the gateway is, without a path; empty behind a Unix socket.
+func (c *Client) URL() string { return c.at.URL() }

@@ -1,0 +1,78 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	door "yr/gateway/tasks"
+	"yr/workloads/tasks"
+)
+
+// Durable tasks.
+
+func askTasks[T any](ctx context.Context, c *Client, method, path string, q url.Values, body any) (answer T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	err = c.at.Exchange(ctx, method, door.Path+path, q, body, &answer)
+	return answer, err
+}
+
+// TaskFilter chooses tasks. Empty fields choose all.
+type TaskFilter struct {
+	Project, Name, State, Parent string
+	Search                       string // in the key, and in the last error
+	Limit                        int
+}
+
+// Tasks lists up to f.Limit of them, the newest first. Next is set if there may be more.
+func (c *Client) Tasks(ctx context.Context, f TaskFilter) (door.Page, error) {
+	all := door.Page{Items: []tasks.View{}}
+	for {
+		page, err := askTasks[door.Page](ctx, c, http.MethodGet, "", url.Values{
+			"project": {f.Project}, "name": {f.Name}, "state": {f.State}, "parent": {f.Parent}, "search": {f.Search},
+			"from": {string(all.Next)}, "limit": {strconv.Itoa(min(f.Limit-len(all.Items), door.MaxPage))},
+		}, nil)
+		all.Items, all.Next = append(all.Items, page.Items...), page.Next
+		if err != nil || page.Next == "" || len(all.Items) >= f.Limit {
+			return all, err
+		}
+	}
+}
+
+// Task shows one.
+func (c *Client) Task(ctx context.Context, id string) (tasks.View, error) {
+	return askTasks[tasks.View](ctx, c, http.MethodGet, "/"+url.PathEscape(id), nil, nil)
+}
+
+// CancelTask asks for the end of one.
+func (c *Client) CancelTask(ctx context.Context, id string) (tasks.View, error) {
+	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/cancel", nil, nil)
+}
+
+// RetryTask begins again one that has ended badly.
+func (c *Client) RetryTask(ctx context.Context, id string) (tasks.View, error) {
+	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/retry", nil, nil)
+}
+
+// TaskLog returns the part of a log behind another one.
+func (c *Client) TaskLog(ctx context.Context, id string, last door.Log) (door.Log, error) {
+	q := url.Values{"attempt": {strconv.Itoa(max(1, last.Attempt))}, "from": {strconv.Itoa(last.From)}}
+	return askTasks[door.Log](ctx, c, http.MethodGet, "/"+url.PathEscape(id)+"/log", q, nil)
+}
+
+// Projects lists those of tasks.
+func (c *Client) Projects(ctx context.Context) ([]tasks.Project, error) {
+	return askTasks[[]tasks.Project](ctx, c, http.MethodGet, "/projects", nil, nil)
+}
+
+// Retain says how long a project keeps tasks that have ended.
+func (c *Client) Retain(ctx context.Context, project string, retention tasks.Seconds) (tasks.Project, error) {
+	return askTasks[tasks.Project](ctx, c, http.MethodPatch, "/projects", nil, tasks.Project{Name: project, Retention: retention})
+}
+
+// DeleteProject cancels its tasks; it goes when they have ended.
+func (c *Client) DeleteProject(ctx context.Context, project string) (tasks.Project, error) {
+	return askTasks[tasks.Project](ctx, c, http.MethodDelete, "/projects", url.Values{"name": {project}}, nil)
+}

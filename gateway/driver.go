@@ -1,0 +1,166 @@
+package gateway
+
+import (
+	"context"
+	"crypto/hkdf"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/pkg/peer"
+	"yr/pkg/yr"
+)
+
+// Drivers on other machines come in here: a request to change the protocol, after which the connection
+// is the agent's. The token is proved and never sent, over TLS neither: a driver need not know the certificate's
+// authority then, for the proofs cover the certificate. Two requests on one connection:
+//
+//	driver                                       node
+//	GET /yr/v1/session, Yr-Nonce: n
+//	                                             401, WWW-Authenticate: Yr-Proof nonce="m"
+//	the same, Authorization: Yr-Proof <MAC>
+//	                                             101, Yr-Proof: <MAC>
+//
+// The first one is enough with a client's certificate, or where no token is asked for. With `Upgrade: yr-http` the
+// connection goes on with HTTP, for whoever has a session and wants to ask what the other nodes ask.
+
+const (
+	sessionPath     = "/yr/v1/session"
+	sessionProtocol = "yr-line"
+	askingProtocol  = "yr-http"
+	proofScheme     = "Yr-Proof"
+	nonceLen        = 32
+)
+
+// The two sides of a proof: neither can be sent back as the other.
+const (
+	proofOfDriver = "yr driver\x00"
+	proofOfNode   = "yr node\x00"
+)
+
+// door is what sessions need of the gateway.
+type door struct {
+	key       []byte // of proofs
+	insecure  bool
+	certified bool   // a client's certificate does for the token
+	file      string // where a person finds the token
+	accept    func(net.Conn)
+	asking    *handedListener // takes the connections that go on with HTTP
+}
+
+func newDoor(o Options) (*door, error) {
+	key, err := hkdf.Key(sha256.New, []byte(o.Token), nil, "yr driver proof 1", sha256.Size)
+	return &door{key: key, insecure: o.Insecure, certified: o.ClusterTLS, file: o.TokenFile, accept: o.Sessions, asking: newHandedListener()}, err
+}
+
+// inFront serves sessionPath and leaves the rest to next.
+func (d *door) inFront(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == sessionPath && d.accept != nil {
+			d.ServeHTTP(w, r)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// ServeHTTP implements http.Handler.
+func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	conn, ok := r.Context().Value(connKey{}).(*countedConn)
+	accept, protocol := d.accept, sessionProtocol
+	if strings.EqualFold(r.Header.Get("Upgrade"), askingProtocol) {
+		accept, protocol = d.asking.hand, askingProtocol
+	}
+	if !ok || r.Method != http.MethodGet || !strings.EqualFold(r.Header.Get("Upgrade"), protocol) {
+		w.Header().Set("Upgrade", sessionProtocol)
+		answer.Write(w, http.StatusUpgradeRequired, answer.Error{Code: yr.ParamInvalid,
+			Message: "SDKs on other machines open their sessions here: GET with `Upgrade: " + sessionProtocol + "`"})
+		return
+	}
+	proof, err := d.admit(conn, r.Header)
+	if err != nil {
+		w.Header().Set("WWW-Authenticate", proofScheme+` nonce="`+hex.EncodeToString(conn.nonce)+`"`)
+		answer.Fail(w, err)
+		return
+	}
+	hijacked, buffer, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		answer.Fail(w, yr.Wrap("session", yr.Internal, err))
+		return
+	}
+	_ = hijacked.SetDeadline(time.Now().Add(readHeaderTimeout))
+	_, err = io.WriteString(hijacked, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+protocol+
+		"\r\n"+proofScheme+": "+hex.EncodeToString(proof)+"\r\n\r\n")
+	if err != nil || buffer.Reader.Buffered() > 0 { // a client waits for the answer
+		_ = hijacked.Close()
+		return
+	}
+	accept(conn.detach())
+}
+
+// admit says whether a driver may come in, and returns this node's proof for it. Otherwise
+// the connection has a new nonce, that the next request must answer.
+func (d *door) admit(conn *countedConn, h http.Header) ([]byte, error) {
+	theirs, err := hex.DecodeString(h.Get("Yr-Nonce"))
+	if err != nil || len(theirs) != nonceLen {
+		return nil, yr.E("session", yr.ParamInvalid, "the header Yr-Nonce has %d random bytes in hexadecimal", nonceLen)
+	}
+	ours := conn.nonce
+	conn.nonce = make([]byte, nonceLen)
+	_, _ = rand.Read(conn.nonce) // never fails
+	certificate, known := conn.certificates()
+	node := d.proof(proofOfNode, theirs, ours, certificate)
+	if d.insecure || known && d.certified {
+		return node, nil
+	}
+	scheme, text, _ := strings.Cut(h.Get("Authorization"), " ")
+	if ours == nil || !strings.EqualFold(scheme, proofScheme) {
+		return nil, yr.E("session", yr.Unauthorized, "prove that you know the cluster's token (Config.auth_token or YR_JWT_TOKEN); "+
+			"`yr start` shows it, and on the master it is in %s", d.file)
+	}
+	got, err := hex.DecodeString(text)
+	if err != nil || !hmac.Equal(got, d.proof(proofOfDriver, theirs, ours, certificate)) {
+		return nil, yr.E("session", yr.Unauthorized, "the token is not this cluster's; `yr start` shows it, and on the master it is in %s", d.file)
+	}
+	return node, nil
+}
+
+// proof is a MAC over both nonces and the certificate that the driver sees, so that nobody in the middle can pass it on.
+func (d *door) proof(side string, driver, node, certificate []byte) []byte {
+	m := hmac.New(sha256.New, d.key)
+	sum := sha256.Sum256(certificate)
+	for _, part := range [][]byte{[]byte(side), driver, node, sum[:]} {
+		m.Write(part)
+	}
+	return m.Sum(nil)
+}
+
+type connKey struct{}
+
+// rememberConn lets the door see the connection of a request.
+func rememberConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, c)
+}
+
+// certificates returns the certificate that this end has shown, nil without TLS, and whether the
+// other end has shown one that the cluster's authority has signed.
+func (c *countedConn) certificates() (own []byte, known bool) {
+	s, ok := c.Conn.(*peer.Secured)
+	if !ok {
+		return nil, false
+	}
+	return s.Certificate, len(s.ConnectionState().PeerCertificates) > 0
+}
+
+// detach takes the connection out of the gateway's hands, and its count.
+func (c *countedConn) detach() net.Conn {
+	c.release()
+	return c.Conn
+}

@@ -1,0 +1,93 @@
+package frontend
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+
+	"yr/gateway/answer"
+	"yr/pkg/functions"
+	"yr/pkg/yr"
+	"yr/workloads/services"
+)
+
+// The kinds that only this door has.
+const (
+	largeBody   services.Kind = "body too large"
+	unreachable services.Kind = "owner unreachable"
+	noStream    services.Kind = "no stream"
+)
+
+// codes are openYuanrong's numbers, and the HTTP status that says the same.
+var codes = []struct {
+	kind         error
+	code, status int
+}{
+	{services.BadRequest, 200400, http.StatusBadRequest},
+	{yr.Unauthorized, 200401, http.StatusUnauthorized},
+	{services.NoSession, 200404, http.StatusNotFound},
+	{services.QueueFull, 200429, http.StatusTooManyRequests},
+	{services.LoadFailed, 4001, http.StatusBadGateway},
+	{services.BadEvent, 4001, http.StatusBadRequest},
+	{services.Raised, 4002, http.StatusInternalServerError},
+	{services.LargeResult, 4004, http.StatusInternalServerError},
+	{services.BadResult, 4007, http.StatusInternalServerError},
+	{services.Timeout, 4010, http.StatusGatewayTimeout},
+	{services.BadResources, 4026, http.StatusServiceUnavailable},
+	{services.BadSession, 4037, http.StatusBadRequest},
+	{largeBody, 4140, http.StatusRequestEntityTooLarge},
+	{services.InitFailed, 4201, http.StatusBadGateway},
+	{services.InitTimeout, 4211, http.StatusGatewayTimeout},
+	{functions.NoFunction, 150424, http.StatusNotFound},
+	{functions.NoVersion, 150424, http.StatusNotFound},
+	{services.AtMost, 150429, http.StatusServiceUnavailable},
+	{services.Waited, 150430, http.StatusServiceUnavailable},
+	{functions.NoLabel, 150444, http.StatusNotFound},
+	{noStream, 330404, http.StatusNotFound},
+	{services.Lost, int(yr.InstanceExited), http.StatusBadGateway},
+	{unreachable, int(yr.Communication), http.StatusBadGateway},
+	{services.Stopping, int(yr.Finalized), http.StatusServiceUnavailable},
+	{services.CallerGone, 200499, 499}, // for the log: nobody reads the answer
+}
+
+const internalError = 150500
+
+// failure is the body of an answer that is no success.
+type failure struct {
+	Code    int    `json:"code"`
+	Message string `json:"message"`
+	Trace   string `json:"trace_id"`
+
+	status int
+}
+
+// failureOf translates an error. On openYuanrong's routes only the codes 200xxx have their own status, and
+// all others 500; web applications have the one that fits.
+func (c *call) failureOf(err error) failure {
+	f := failure{internalError, err.Error(), c.Trace, http.StatusInternalServerError}
+	for _, known := range codes {
+		if errors.Is(err, known.kind) {
+			if f.Code = known.code; c.app || known.code/1000 == 200 {
+				f.status = known.status
+			}
+			break
+		}
+	}
+	if own := (*services.Failure)(nil); errors.As(err, &own) && own.Code != 0 {
+		f.Code = own.Code
+	}
+	return f
+}
+
+func (c *call) fail(w http.ResponseWriter, err error) {
+	f := c.failureOf(err)
+	c.identify(w.Header())
+	w.Header().Set("X-Inner-Code", strconv.Itoa(f.Code))
+	switch f.status {
+	case http.StatusUnauthorized:
+		w.Header().Set("WWW-Authenticate", "Bearer")
+	case http.StatusTooManyRequests:
+		w.Header().Set("Retry-After", "1")
+	}
+	answer.Write(w, f.status, f)
+}

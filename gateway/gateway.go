@@ -1,0 +1,409 @@
+// Package gateway is the daemon's HTTP server. Behind it stand the front doors,
+// one package each; in front of them it checks who asks, and bounds what they ask.
+//
+// The same routes are served on three kinds of listeners. On the Unix socket the
+// kernel says who asks: the daemon's user or root. On TCP every request carries
+// the cluster's token, with the exceptions of auth.go.
+// Other nodes have proved who they are before their connection gets here.
+// The public port has routes of its own, in public.go.
+package gateway
+
+import (
+	"context"
+	"errors"
+	"log"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/rs/zerolog"
+
+	"yr/gateway/answer"
+	"yr/gateway/api"
+	"yr/gateway/fanout"
+	"yr/gateway/frontend"
+	jobsdoor "yr/gateway/jobs"
+	"yr/gateway/meta"
+	packagesdoor "yr/gateway/packages"
+	"yr/gateway/scheduler"
+	"yr/gateway/spawn"
+	"yr/gateway/within"
+	"yr/pkg/durable"
+	"yr/pkg/functions"
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+	"yr/sdk/go/session"
+	"yr/workloads/actors"
+	"yr/workloads/jobs"
+	"yr/workloads/services"
+	"yr/workloads/tasks/home"
+)
+
+// The bounds of a request. A slow or hostile client costs at most one connection.
+const (
+	maxHeaderBytes    = 32 << 10
+	maxBodyBytes      = 1 << 20
+	maxConnections    = 16384 // of each listener; more wait to be accepted
+	readHeaderTimeout = 5 * time.Second
+	readTimeout       = 30 * time.Second
+	writeTimeout      = 60 * time.Second // of each write to TCP
+	idleTimeout       = 2 * time.Minute
+	maxScrapes        = 4 // of /metrics at a time
+)
+
+// Options of a Gateway.
+type Options struct {
+	Source    api.Source     // what lists show of the agent
+	Node      session.Node   // the way to it for front doors that do what programs do
+	Unix      net.Listener   // api.sock; nil: none
+	TCP       []net.Listener // each serves everything but /debug/pprof
+	Public    []net.Listener // each serves nothing but calls
+	Multinode net.Listener   // serves nothing but that door; nil: none
+
+	Cluster Cluster // nil: this node is alone
+	// Peers yields the connections that other nodes make with their Dial. Who is at
+	// the other end is known, so no token is asked for. Where there is none, nodes
+	// ask each other on TCP, with the token. Both or neither are set.
+	Peers net.Listener
+	Dial  func(ctx context.Context, address string) (net.Conn, error)
+
+	// Sessions takes connections on which drivers of other machines, who were let in, speak to the agent; nil: none may.
+	Sessions func(net.Conn)
+
+	Token     string // of the cluster; may be empty only with Insecure
+	TokenFile string // where a person finds it, for the message of 401
+	Insecure  bool   // TCP asks for no token
+	// TokenAlways: the daemon's own user too needs it for services and jobs.
+	TokenAlways bool
+	ClusterTLS  bool // clients' certificates are from the cluster's authority, so a driver with one needs no token
+	Guests      bool // the permissions of the Unix socket say who may use it
+
+	Jobs      func(yr.Job) (api.Job, bool) // that have workers or a driver here
+	Endpoint  api.Endpoint
+	LogDir    string
+	Functions func() []yr.Function // registered ones; nil: there are none
+	// WorkerDir holds a file WORKER.json for each worker of this node that lives.
+	WorkerDir string
+	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
+
+	Packages  *packages.Store    // zips of code; nil: not offered
+	Services  *services.Services // nil: not offered, and the next three are not needed
+	Registry  *functions.Registry
+	Records   durable.Store
+	Access    zerolog.Logger // has a line for each request of a service
+	Submitted *jobs.Jobs     // nil: not offered
+
+	MasterAddress          string // ip:port of the function master's port; "" where there is none
+	Frontend, MetaService  string // ip:port of the ports for services; "" where there is none
+	FrontendURL, PublicURL string // "" where there is none
+	MetaStore              string // ip:port of etcd; "" while it listens on no port
+
+	Tasks      *home.Seat     // nil: not offered
+	Actors     *actors.Actors // nil: not offered
+	SpawnPorts []spawn.Port
+
+	Metrics prometheus.Gatherer // for /metrics; nil: not offered
+	Log     zerolog.Logger
+}
+
+// Cluster is what a node of several can be asked to do; the daemon implements it.
+type Cluster = api.Cluster
+
+// Gateway serves the front doors.
+type Gateway struct {
+	options  Options
+	fan      *fanout.Fan
+	clients  *within.Clients // of the front doors
+	frontend *frontend.Door
+	servers  []*http.Server
+	stop     context.CancelFunc // ends followed logs
+	serving  sync.WaitGroup
+
+	multinode http.Handler // nil: not offered
+}
+
+// New makes a closed Gateway.
+func New(o Options) *Gateway {
+	if o.Cluster != nil {
+		o.Cluster = informed{o.Cluster, o.Source}
+	}
+	return &Gateway{options: o, clients: within.New(o.Node)}
+}
+
+// Open begins to serve. The listeners belong to the Gateway from now on, also
+// when Open fails.
+func (g *Gateway) Open(context.Context) error {
+	o := g.options
+	if len(o.TCP) > 0 && o.Token == "" && !o.Insecure {
+		g.closeListeners()
+		return yr.E("gateway", yr.ParamInvalid, "TCP needs the cluster's token; start with --insecure to do without")
+	}
+	life, stop := context.WithCancel(context.Background())
+	g.stop = stop
+	g.fan = fanout.New(fanout.Options{
+		Self: o.Source.Node().ID, Nodes: g.nodes(), Dial: o.Dial, Token: g.tokenForNodes(),
+	})
+	g.frontend = frontend.New(life, frontend.Options{
+		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Clients: g.clients, Dial: o.Dial, Access: o.Access, Log: o.Log,
+	})
+	mux := g.routes()
+	g.openActors(life, mux)
+	routes := g.frontend.InFront(jsonErrors(mux))
+	if o.Unix != nil {
+		local := http.NewServeMux()
+		local.Handle("/", routes)
+		registerProfiles(local)
+		g.serve(life, o.Unix, samePeer(o.Guests, local), true)
+	}
+	sessions, err := newDoor(o)
+	if err != nil {
+		g.closeListeners()
+		return yr.Wrap("gateway", yr.Internal, err)
+	}
+	for _, l := range o.TCP {
+		g.serve(life, l, sessions.inFront(withToken(o, withWriteTimeout(routes))), false)
+	}
+	for _, l := range o.Public {
+		g.serveOnly(life, l, g.publicRoutes(), false)
+	}
+	if o.Multinode != nil {
+		g.serve(life, o.Multinode, http.NotFoundHandler(), false)
+	}
+	g.serve(life, sessions.asking, withWriteTimeout(routes), false)
+	if o.Peers != nil {
+		g.serve(life, o.Peers, withWriteTimeout(routes), false)
+	}
+	return nil
+}
+
+// nodes is how the nodes of the cluster are listed; nil: this one is alone.
+func (g *Gateway) nodes() func(context.Context) ([]yr.NodeView, error) {
+	if g.options.Cluster == nil {
+		return nil
+	}
+	return g.options.Cluster.Nodes
+}
+
+// informed knows this node better than the leader does, whose news of it are a
+// report old, or none yet.
+type informed struct {
+	Cluster
+	source api.Source
+}
+
+// Nodes implements Cluster.
+func (i informed) Nodes(ctx context.Context) ([]yr.NodeView, error) {
+	nodes, err := i.Cluster.Nodes(ctx)
+	own := i.source.Node()
+	for at := range nodes {
+		if n := &nodes[at]; n.ID == own.ID {
+			n.Capacity, n.Available, n.Workers, n.Store = own.Capacity, own.Available, own.Workers, own.Store
+			if n.State == "ready" {
+				n.Reason = ""
+			}
+		}
+	}
+	return nodes, err
+}
+
+// tokenForNodes is what other nodes are sent. A Dial that proves who asks makes
+// it needless, and it is not sent in the clear.
+func (g *Gateway) tokenForNodes() string {
+	if g.options.Dial != nil {
+		return ""
+	}
+	return g.options.Token
+}
+
+// Close stops accepting, ends followed logs, and waits for requests in progress,
+// at most until ctx ends. It may be called twice, and without Open.
+func (g *Gateway) Close(ctx context.Context) error {
+	if g.stop == nil {
+		return nil
+	}
+	g.stop()
+	var errs []error
+	for _, s := range g.servers {
+		if err := s.Shutdown(ctx); err != nil {
+			errs = append(errs, s.Close())
+		}
+	}
+	g.serving.Wait()
+	g.frontend.Close()
+	errs = append(errs, g.clients.Close(ctx))
+	g.fan.Close()
+	return errors.Join(errs...)
+}
+
+func (g *Gateway) closeListeners() {
+	o := g.options
+	for _, l := range slices.Concat([]net.Listener{o.Unix, o.Peers, o.Multinode}, o.TCP, o.Public) {
+		if l != nil {
+			_ = l.Close()
+		}
+	}
+}
+
+// routes are what every listener serves.
+func (g *Gateway) routes() *http.ServeMux {
+	o := g.options
+	mux := http.NewServeMux()
+	var served api.Services
+	if o.Services != nil {
+		served = o.Services
+	}
+	own := api.New(api.Options{
+		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
+	})
+	own.Register(mux)
+	packagesdoor.Register(mux, o.Packages)
+	jobsdoor.Register(mux, o.Submitted)
+	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
+	if o.Cluster != nil {
+		views.Instances, views.Cordon = own.AllInstances, o.Cluster.SetCordoned
+		views.Evict = func(ctx context.Context, node yr.Node, grace time.Duration) error {
+			return api.Evict(ctx, o.Cluster, node, grace)
+		}
+	}
+	views.FrontendURL, views.PublicURL = o.FrontendURL, o.PublicURL
+	views.Actors = spawn.Addresses(o.SpawnPorts)
+	scheduler.New(views).Register(mux)
+	g.frontend.Register(mux)
+	ofServices := prometheus.NewRegistry()
+	g.registerTasks(mux, ofServices)
+	ofServices.MustRegister(g.actorMetrics()...)
+	if o.Services != nil {
+		meta.Door{Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check}.Register(mux)
+		ofServices.MustRegister(o.Services, g.frontend)
+	}
+	if o.Metrics != nil {
+		mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{o.Metrics, ofServices}, promhttp.HandlerOpts{
+			MaxRequestsInFlight: maxScrapes, ErrorLog: complaints(o.Log), ErrorHandling: promhttp.ContinueOnError,
+		}))
+	}
+	return mux
+}
+
+// serve puts multinode's door and the limit of bodies in front of h.
+func (g *Gateway) serve(life context.Context, l net.Listener, h http.Handler, local bool) {
+	g.serveOnly(life, l, g.withMultinode(withBodyLimit(h)), local)
+}
+
+func (g *Gateway) serveOnly(life context.Context, l net.Listener, h http.Handler, local bool) {
+	s := &http.Server{
+		Handler:           h,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ReadHeaderTimeout: readHeaderTimeout,
+		ReadTimeout:       readTimeout,
+		IdleTimeout:       idleTimeout,
+		ErrorLog:          complaints(g.options.Log),
+		BaseContext:       func(net.Listener) context.Context { return life },
+	}
+	s.ConnContext = rememberConn
+	if local {
+		s.ConnContext = rememberPeer
+	}
+	g.servers = append(g.servers, s)
+	address := l.Addr().String()
+	g.serving.Go(func() {
+		if err := s.Serve(bound(l, maxConnections)); !errors.Is(err, http.ErrServerClosed) {
+			g.options.Log.Error().Err(err).Str("address", address).Msg("the gateway serves this address no more")
+		}
+	})
+}
+
+// withBodyLimit bounds what a request brings. Calls, tasks, actors and packages have larger limits of their own.
+func withBodyLimit(next http.Handler) http.Handler {
+	limited := http.MaxBytesHandler(next, maxBodyBytes)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if frontend.IsCall(r) || forTasks(r) || forActors(r) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
+			next.ServeHTTP(w, r)
+			return
+		}
+		limited.ServeHTTP(w, r)
+	})
+}
+
+// withWriteTimeout bounds how long a client may take to read each part of its answer.
+func withWriteTimeout(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		impatient := &impatientWriter{w, http.NewResponseController(w)}
+		next.ServeHTTP(impatient, r)
+		if w.Header().Get("Content-Length") == "" { // the end of the answer is still to be written
+			_ = impatient.controller.SetWriteDeadline(time.Now().Add(writeTimeout))
+		}
+	})
+}
+
+// impatientWriter gives every write writeTimeout, so that a followed log may be
+// silent for as long as it likes but not its reader.
+type impatientWriter struct {
+	http.ResponseWriter
+	controller *http.ResponseController
+}
+
+// Write implements http.ResponseWriter.
+func (w *impatientWriter) Write(p []byte) (int, error) {
+	_ = w.controller.SetWriteDeadline(time.Now().Add(writeTimeout))
+	return w.ResponseWriter.Write(p)
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (w *impatientWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// jsonErrors answers unknown paths and methods as JSON, like every other error.
+func jsonErrors(mux *http.ServeMux) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h, pattern := mux.Handler(r)
+		if pattern != "" {
+			mux.ServeHTTP(w, r)
+			return
+		}
+		probe := statusOnly{header: w.Header()}
+		h.ServeHTTP(&probe, r)
+		message := "there is no route " + r.Method + " " + r.URL.Path + "; docs/http.md lists them"
+		answer.Write(w, probe.status, answer.Error{Code: yr.ParamInvalid, Message: message})
+	})
+}
+
+// statusOnly learns the status and headers of an answer and drops its body.
+type statusOnly struct {
+	header http.Header
+	status int
+}
+
+// Header implements http.ResponseWriter.
+func (s *statusOnly) Header() http.Header { return s.header }
+
+// WriteHeader implements http.ResponseWriter.
+func (s *statusOnly) WriteHeader(status int) { s.status = status }
+
+// Write implements http.ResponseWriter.
+func (s *statusOnly) Write(p []byte) (int, error) { return len(p), nil }
+
+func registerProfiles(mux *http.ServeMux) {
+	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
+	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
+	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+}
+
+// complaints is where net/http says what clients did wrong.
+func complaints(l zerolog.Logger) *log.Logger {
+	return log.New(complaintWriter{l}, "", 0)
+}
+
+type complaintWriter struct{ log zerolog.Logger }
+
+// Write implements io.Writer for one line of net/http's log.
+func (c complaintWriter) Write(line []byte) (int, error) {
+	c.log.Warn().Str("http", string(line)).Msg("a client misbehaved")
+	return len(line), nil
+}

@@ -1,0 +1,56 @@
+// Package jobs is the front door for submitted jobs: /api/jobs for the clients of Ray and of
+// openYuanrong, and /yr/v1/jobs for the yr command.
+package jobs
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+
+	"yr/gateway/answer"
+	"yr/pkg/yr"
+	"yr/workloads/jobs"
+)
+
+type door struct{ jobs *jobs.Jobs }
+
+// Register adds the routes; without jobs there are none.
+func Register(mux *http.ServeMux, js *jobs.Jobs) {
+	if js == nil {
+		return
+	}
+	d := door{js}
+	d.registerOwn(mux)
+	d.registerForeign(mux)
+}
+
+// answered makes a handler of a function that returns what is answered.
+func answered(f func(*http.Request) (any, error), fail func(http.ResponseWriter, *http.Request, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		r.Body = http.MaxBytesReader(w, r.Body, 4*jobs.MaxBytes) // spaces and escapes do not count there
+		v, err := f(r)
+		if err != nil {
+			fail(w, r, err)
+			return
+		}
+		answer.JSON(w, v)
+	}
+}
+
+func readBody(r *http.Request, into any) error {
+	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
+		return invalid(`the body is not a job as JSON (%v); docs/jobs.md has its fields`, err)
+	}
+	return nil
+}
+
+func invalid(format string, args ...any) error {
+	return yr.E("submit a job", yr.ParamInvalid, format, args...)
+}
+
+// tenantOf is empty if the request names none.
+func tenantOf(r *http.Request) yr.Tenant {
+	return yr.Tenant(cmp.Or(r.Header.Get("X-Tenant-Id"), r.URL.Query().Get("tenant")))
+}
+
+func idOf(r *http.Request) string { return r.PathValue("id") }

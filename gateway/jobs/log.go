@@ -1,0 +1,107 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gorilla/websocket"
+	"golang.org/x/text/runes"
+	"golang.org/x/text/transform"
+
+	"yr/gateway/answer"
+)
+
+// The log of a job, in three forms.
+
+const (
+	sendWithin  = time.Minute // one message of a WebSocket
+	closeWithin = 5 * time.Second
+)
+
+type writerFunc func([]byte) error
+
+func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
+
+func (d door) logAsJSON(r *http.Request) (any, error) {
+	var text strings.Builder
+	err := d.jobs.Log(r.Context(), tenantOf(r), idOf(r), false, &text)
+	return map[string]string{"logs": text.String()}, err
+}
+
+// logAsText sends the bytes as they were printed; with ?follow=1 until the job has ended.
+func (d door) logAsText(w http.ResponseWriter, r *http.Request) {
+	follow, err := answer.Flag(r.URL.Query(), "follow")
+	if err == nil {
+		_, err = d.jobs.Get(r.Context(), tenantOf(r), idOf(r))
+	}
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	send := writerFunc(func(p []byte) error {
+		_, err := w.Write(p)
+		return errors.Join(err, http.NewResponseController(w).Flush())
+	})
+	_ = send(nil) // the headers
+	if d.jobs.Log(r.Context(), tenantOf(r), idOf(r), follow, send) != nil {
+		panic(http.ErrAbortHandler) // the status is sent, and this is how HTTP says "incomplete"
+	}
+	_ = send(nil) // the time for a write begins anew, for the end of a log that was long silent
+}
+
+// logOverWebSocket follows the log in messages of text, which must be whole characters of UTF-8. A log that
+// breaks off ends without a word, which is the one end that Ray's client reports.
+func (d door) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
+	if _, err := d.jobs.Get(r.Context(), tenantOf(r), idOf(r)); err != nil {
+		failAsText(w, r, err)
+		return
+	}
+	conn, err := new(websocket.Upgrader).Upgrade(innermost(w), r, nil)
+	if err != nil {
+		return // Upgrade has answered
+	}
+	ctx, gone := context.WithCancel(r.Context())
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	defer conn.Close()
+	reading.Go(func() {
+		defer gone()
+		for {
+			if _, _, err := conn.NextReader(); err != nil {
+				return
+			}
+		}
+	})
+	text := transform.NewWriter(writerFunc(func(p []byte) error {
+		if len(p) == 0 {
+			return nil
+		}
+		_ = conn.SetWriteDeadline(time.Now().Add(sendWithin))
+		return conn.WriteMessage(websocket.TextMessage, p)
+	}), runes.ReplaceIllFormed())
+	if d.jobs.Log(ctx, tenantOf(r), idOf(r), true, text) != nil || text.Close() != nil {
+		return
+	}
+	_ = conn.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseNormalClosure, ""), time.Now().Add(sendWithin))
+	select {
+	case <-ctx.Done():
+	case <-time.After(closeWithin):
+	}
+}
+
+// innermost is the server's own writer, whose connection can be taken over.
+func innermost(w http.ResponseWriter) http.ResponseWriter {
+	for {
+		outer, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		if !ok {
+			return w
+		}
+		w = outer.Unwrap()
+	}
+}

@@ -1,0 +1,129 @@
+package meta
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+
+	"yr/gateway/answer"
+	"yr/pkg/functions"
+	"yr/pkg/yr"
+)
+
+func (d Door) register(r *http.Request) (fields, error) {
+	var b description
+	if err := read(r, &b); err != nil {
+		return nil, err
+	}
+	kind := yr.KindSDK
+	if strings.HasPrefix(b.Name, "0@") {
+		kind = yr.KindService
+	}
+	f := &yr.Function{URN: yr.URN{Tenant: tenant(r), Name: b.Name}.Draft().String(), Kind: cmp.Or(b.Kind, kind)}
+	if err := d.describe(r, &b, f); err != nil {
+		return nil, err
+	}
+	err := d.Registry.Register(r.Context(), f)
+	return success(fields{"function": show(f)}), err
+}
+
+func (d Door) update(r *http.Request) (fields, error) {
+	var b description
+	if err := read(r, &b); err != nil {
+		return nil, err
+	}
+	old, err := d.Registry.Current(r.Context(), draftOf(r))
+	if err != nil {
+		return nil, err
+	}
+	f := *old
+	if err := d.describe(r, &b, &f); err != nil {
+		return nil, err
+	}
+	err = d.Registry.Update(r.Context(), &f, b.RevisionID)
+	return success(fields{"function": show(&f)}), err
+}
+
+// describe makes f what a request says, and with ?check=1 loads its code.
+func (d Door) describe(r *http.Request, b *description, f *yr.Function) error {
+	check, err := answer.Flag(r.URL.Query(), "check")
+	if err = errors.Join(err, b.over(f)); err != nil {
+		return functions.Invalid.Errorf("%v", err)
+	}
+	if err := d.locate(r, b, f); err != nil {
+		return err
+	}
+	if err := functions.Check(f); err != nil || !check || f.Kind != yr.KindService {
+		return err
+	}
+	return d.Check(r.Context(), f)
+}
+
+func (d Door) get(r *http.Request) (fields, error) {
+	f, err := d.Registry.Current(r.Context(), named(r, r.PathValue("name"), r.URL.Query().Get("versionNumber")))
+	if err != nil {
+		return nil, err
+	}
+	return success(fields{"function": show(f)}), nil
+}
+
+func (d Door) remove(r *http.Request) (fields, error) {
+	version := r.URL.Query().Get("versionNumber")
+	u := named(r, r.PathValue("name"), version)
+	if version == "" && u == u.Draft() {
+		u.Version = ""
+	}
+	return fields{}, d.Registry.Delete(r.Context(), u)
+}
+
+func (d Door) publish(r *http.Request) (fields, error) {
+	var b struct{ RevisionID, VersionNumber, VersionDesc string }
+	if err := read(r, &b); err != nil {
+		return nil, err
+	}
+	u := draftOf(r)
+	u.Version = b.VersionNumber
+	f, err := d.Registry.Publish(r.Context(), u, b.RevisionID, b.VersionDesc)
+	if err != nil {
+		return nil, err
+	}
+	return success(fields{"function": show(f)}), nil
+}
+
+func (d Door) list(r *http.Request) (fields, error) {
+	of, name, version := tenant(r), r.URL.Query().Get("name"), r.URL.Query().Get("versionNumber")
+	shown, info, err := d.page(r, func(u yr.URN) bool {
+		return u.Tenant == of && strings.Contains(u.Name, name) && (version == "" || u.Version == version)
+	})
+	return success(fields{"result": fields{"functions": shown, "total": info["total"]}}), err
+}
+
+func (d Door) versions(r *http.Request) (fields, error) {
+	draft := draftOf(r)
+	if _, err := d.Registry.Current(r.Context(), draft); err != nil {
+		return nil, err
+	}
+	shown, info, err := d.page(r, func(u yr.URN) bool { return u.Draft() == draft })
+	return success(fields{"functions": shown, "pageInfo": info}), err
+}
+
+// page shows the part of some functions that ?pageIndex=, from 1, and ?pageSize= ask for.
+func (d Door) page(r *http.Request, want func(yr.URN) bool) (shown []fields, info fields, err error) {
+	index, errIndex := answer.Number(r.URL.Query(), "pageIndex", 1, 0, math.MaxInt32)
+	size, errSize := answer.Number(r.URL.Query(), "pageSize", answer.DefaultLimit, 1, answer.MaxLimit)
+	if err := cmp.Or(errIndex, errSize); err != nil {
+		return nil, nil, badPage.Errorf("%s", yr.Reason(err))
+	}
+	all := slices.DeleteFunc(d.Registry.All(), func(f *yr.Function) bool {
+		u, _ := yr.ParseURN(f.URN)
+		return !want(u)
+	})
+	shown = []fields{}
+	for _, f := range answer.Slice(all, len(all), max(0, index-1)*size, size).Items {
+		shown = append(shown, show(f))
+	}
+	return shown, fields{"pageIndex": index, "pageSize": size, "total": len(all)}, nil
+}

@@ -1,0 +1,113 @@
+// Package meta is the front door of openYuanrong's meta service: functions are registered, published,
+// given aliases and reserved instances here. docs/services.md lists the routes.
+package meta
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+
+	"yr/gateway/answer"
+	"yr/pkg/functions"
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+	"yr/workloads/services"
+)
+
+// Door answers the routes.
+type Door struct {
+	Registry *functions.Registry
+	Packages *packages.Store
+	Check    func(context.Context, *yr.Function) error // loads the code
+}
+
+// fields are those of an answer.
+type fields = map[string]any
+
+// Register adds the routes to mux.
+func (d Door) Register(mux *http.ServeMux) {
+	for route, handle := range map[string]func(*http.Request) (fields, error){
+		"POST ": d.register, "GET ": d.list,
+		"GET /{name}": d.get, "PUT /{name}": d.update, "DELETE /{name}": d.remove,
+		"POST /{name}/versions": d.publish, "GET /{name}/versions": d.versions,
+		"POST /{name}/aliases": d.setAlias, "POST /{name}/aliases/{alias}": d.setAlias, "PUT /{name}/aliases/{alias}": d.setAlias,
+		"GET /{name}/aliases": d.aliases, "GET /{name}/aliases/{alias}": d.alias, "DELETE /{name}/aliases/{alias}": d.removeAlias,
+		"POST /reserve-instance": d.reserve, "PUT /reserve-instance": d.reserve,
+		"GET /reserve-instance": d.reserved, "DELETE /reserve-instance": d.unreserve,
+	} {
+		for _, prefix := range []string{" /serverless/v1/functions", " /admin/v1/functions"} {
+			mux.HandleFunc(strings.Replace(route, " ", prefix, 1), func(w http.ResponseWriter, r *http.Request) {
+				if said, err := handle(r); err != nil {
+					fail(w, err)
+				} else {
+					answer.JSON(w, said)
+				}
+			})
+		}
+	}
+}
+
+func success(f fields) fields {
+	f["code"], f["message"] = 0, "SUCCESS"
+	return f
+}
+
+// The kinds that only this door has.
+const badJSON, badPage functions.Kind = "bad JSON", "bad page"
+
+var codes = map[functions.Kind]yr.Code{
+	functions.Exists: 4101, functions.AliasExists: 4102, functions.BadWeights: 4103, functions.Invalid: 4104, functions.InUse: 4105,
+	functions.TooManyVersions: 4110, functions.TooManyAliases: 4111, functions.Unchanged: 4114, functions.NoFunction: 4115,
+	functions.NoVersion: 4116, functions.NoAlias: 4117, functions.NoLabel: 4120, badPage: 4123, functions.Stale: 4134, badJSON: 121052,
+}
+
+const entryNotFound, storageFailed yr.Code = 4001, 122001
+
+func fail(w http.ResponseWriter, err error) {
+	status, code := http.StatusInternalServerError, storageFailed
+	if kind, ok := errors.AsType[functions.Kind](err); ok {
+		status, code = http.StatusBadRequest, codes[kind]
+	} else if _, ok := errors.AsType[services.Kind](err); ok {
+		status, code = http.StatusBadRequest, entryNotFound
+	} else if errors.Is(err, yr.ResourceNotEnough) {
+		code = yr.ResourceNotEnough
+	}
+	answer.Write(w, status, answer.Error{Code: code, Message: err.Error()})
+}
+
+func read(r *http.Request, into any) error {
+	text, err := io.ReadAll(r.Body)
+	if err == nil {
+		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), into) // as editors on Windows save it
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return functions.Invalid.Errorf("%s cannot be a JSON %s; docs/services.md lists the fields", cmp.Or(wrong.Field, "the body"), wrong.Value)
+	}
+	if err != nil {
+		return badJSON.Errorf("the body is no JSON of at most 1 MiB: %v", err)
+	}
+	return nil
+}
+
+func tenant(r *http.Request) yr.Tenant {
+	return cmp.Or(yr.Tenant(r.Header.Get("X-Tenant-Id")), yr.DefaultTenant)
+}
+
+// named is the version of a function that a request means, which calls the function by its name or its URN.
+func named(r *http.Request, name, version string) yr.URN {
+	u, err := yr.ParseURN(name)
+	if err != nil {
+		u = yr.URN{Tenant: tenant(r), Name: name}.Draft()
+	}
+	if u.Version = cmp.Or(version, u.Version); strings.TrimPrefix(u.Version, "$") == "latest" {
+		return u.Draft()
+	}
+	return u
+}
+
+func draftOf(r *http.Request) yr.URN { return named(r, r.PathValue("name"), "").Draft() }

@@ -1,0 +1,120 @@
+package multinode
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"yr/gateway/tasks/way"
+	"yr/workloads/tasks"
+)
+
+// Lengths, in characters. What the client lets through is accepted.
+const maxText, maxErrorText = 250_000, 16_384
+
+// call is a request, and after resolve what its path names.
+type call struct {
+	way.Request
+	project *tasks.Project
+	version *tasks.Version
+	f       *tasks.Function
+	v       *tasks.Invocation
+	attempt int // an index
+}
+
+// resolve finds all that the path names, and reports the first that does not exist.
+func (c *call) resolve() (err error) {
+	if c.project, err = c.Home.Project(c.PathValue("project")); err != nil || c.PathValue("version") == "" {
+		return err
+	}
+	if c.version = c.findVersion(); c.version == nil {
+		return tasks.ErrNoVersion
+	}
+	name, id := c.PathValue("function"), tasks.ID(c.PathValue("invocation"))
+	if name == "" {
+		return nil
+	}
+	at := slices.IndexFunc(c.version.Functions, func(f *tasks.Function) bool { return f.Name == name })
+	if at < 0 {
+		return tasks.ErrNoFunction
+	}
+	if c.f = c.version.Functions[at]; id == "" {
+		return nil
+	}
+	if !id.Valid() || id.Queue() != c.f.Queue {
+		return tasks.ErrNoInvocation
+	}
+	if c.v, err = c.Home.Get(c.Context(), id); err != nil || c.PathValue("execution") == "" {
+		return err
+	}
+	c.attempt, err = attemptOf(c.v, c.PathValue("execution"))
+	return err
+}
+
+// findVersion takes for the latest one that was declared by yr.task only if the project has no other.
+func (c *call) findVersion() *tasks.Version {
+	all, id := c.Home.Versions(c.project.Name), c.PathValue("version")
+	latest := strings.EqualFold(id, "latest")
+	for _, v := range all {
+		if v.ID == id || latest && !v.Declared {
+			return v
+		}
+	}
+	if latest && len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+// executionID has the number of the attempt in the place of the queue. runners/stock.py makes the same.
+func executionID(id tasks.ID, index int) string { return fmt.Sprintf("exe-%08x%s", index+1, id.Rank()) }
+
+func attemptOf(v *tasks.Invocation, execution string) (int, error) {
+	for i := range v.Attempts {
+		if executionID(v.ID, i) == execution {
+			return i, nil
+		}
+	}
+	return 0, tasks.ErrNoAttempt
+}
+
+func (c *call) read(into any) error {
+	if kind := c.Header.Get("Content-Type"); kind != "" && !strings.Contains(kind, "json") {
+		return demand(false, "send application/json", "body")
+	}
+	if err := json.Unmarshal(c.Body, into); err != nil {
+		return &flaw{"json_invalid", []any{"body"}, fmt.Sprintf("%.200s", err)}
+	}
+	return nil
+}
+
+// count reads a parameter that is most if it is more, or absent.
+func (c *call) count(name string, most int) (int, error) {
+	q := c.URL.Query()
+	if !q.Has(name) {
+		return most, nil
+	}
+	n, err := strconv.Atoi(q.Get(name))
+	return min(n, most), demand(err == nil && n >= 0, "give a whole number, 0 or more", "query", name)
+}
+
+func optional(text *string, most int, where ...any) error {
+	if text == nil {
+		return nil
+	}
+	return required(text, most, where...)
+}
+
+func required(text *string, most int, where ...any) error {
+	return demand(text != nil && utf8.RuneCountInString(*text) <= most, fmt.Sprintf("give a text of at most %d characters", most), where...)
+}
+
+func valueOf(text *string) string {
+	if text == nil {
+		return ""
+	}
+	return *text
+}

@@ -1,0 +1,67 @@
+package multinode
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+
+	"yr/pkg/packages"
+	"yr/workloads/tasks"
+)
+
+var (
+	clientPattern = regexp.MustCompile(`(?m)^RUN pip install .*(multinode==\S+)$`)
+	// The client writes each line of .env on a line of its own, as it is.
+	pairPattern     = regexp.MustCompile(`(?m)^    (?:export +)?([^=\s]+)=(.*?)(?: \\)?$`)
+	variablePattern = regexp.MustCompile(`^\$(?:(\w+)|\{(\w+)(?::-([^}]*))?\})`)
+)
+
+// readDockerfile understands the one that the client writes, and no other.
+func readDockerfile(text, requirements string) (tasks.Environment, error) {
+	text = strings.ReplaceAll(text, "\r\n", "\n")
+	e := tasks.Environment{Runner: runner, Variables: map[string]string{}}
+	client := clientPattern.FindStringSubmatch(text)
+	if client == nil {
+		return e, errors.New("its Dockerfile is not that of `multinode deploy`, and yr builds no other")
+	}
+	e.Pip = append(packages.Requirements(requirements), client[1])
+	for _, pair := range pairPattern.FindAllStringSubmatch(text, -1) {
+		if pair[1] != "PYTHONPATH" {
+			e.Variables[pair[1]] = word(pair[2], e.Variables)
+		}
+	}
+	return e, nil
+}
+
+// word applies Docker's quotes, backslashes and variables. Where Docker would fail, with spaces or
+// an open quote, the value stays as it was written.
+func word(text string, known map[string]string) string {
+	var out strings.Builder
+	var quote byte
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == quote:
+			quote = 0
+		case quote == '\'':
+			out.WriteByte(c)
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case c == '\\' && i+1 < len(text) && (quote == 0 || strings.IndexByte(`"$\`, text[i+1]) >= 0):
+			i++
+			out.WriteByte(text[i])
+		case c == '$' && variablePattern.MatchString(text[i:]) && out.Len() < maxRecipe:
+			found := variablePattern.FindStringSubmatch(text[i:])
+			value := known[found[1]+found[2]]
+			if i += len(found[0]) - 1; value == "" {
+				value = found[3]
+			}
+			out.WriteString(value)
+		default:
+			out.WriteByte(c)
+		}
+	}
+	if quote != 0 {
+		return text
+	}
+	return out.String()
+}

@@ -1,0 +1,142 @@
+package multinode
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/pkg/packages"
+	"yr/workloads/tasks/home"
+)
+
+// The engine. Docker's client shows no key, so the name of the repository is one: a permit, signed with the cluster's
+// token, that the holder of the API key gets for each deployment. A build does all the work; the other routes change nothing.
+const (
+	permitTime    = time.Hour
+	uploadTimeout = 10 * time.Minute
+)
+
+var permitPattern = regexp.MustCompile(`^yr-([0-9]+)-[0-9a-f]{32}/src`)
+
+func (d *Door) sign(text string) []byte {
+	mac := hmac.New(sha256.New, []byte(d.Token))
+	_, _ = io.WriteString(mac, "multinode "+text)
+	return mac.Sum(nil)
+}
+
+func (d *Door) permit(until int64) string {
+	return fmt.Sprintf("yr-%d-%.16x/src", until, d.sign(strconv.FormatInt(until, 10)))
+}
+
+func (d *Door) permits(image string) bool {
+	found := permitPattern.FindStringSubmatch(image)
+	if found == nil {
+		return false
+	}
+	until, _ := strconv.ParseInt(found[1], 10, 64) // or the signature is wrong
+	return hmac.Equal([]byte(found[0]), []byte(d.permit(until))) && d.Way.Now().Unix() <= until
+}
+
+// withoutPermit is the name under which an image is kept and shown.
+func withoutPermit(image string) string { return permitPattern.ReplaceAllString(image, "yr/src") }
+
+func (d *Door) credentials(*call) (any, error) {
+	return fields{"repository_name": d.permit(d.Way.Now().Add(permitTime).Unix()), "username": "yr", "password": "none", "endpoint_url": "yr.invalid"}, nil
+}
+
+func (d *Door) registerEngine() {
+	const engine, api = Path + EnginePath, Path + EnginePath + "/{api}"
+	says := func(v any) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, v) }
+	}
+	d.mux.Handle("GET "+engine+"/version", says(fields{"ApiVersion": "1.41"}))
+	d.mux.Handle("POST "+api+"/auth", says(fields{"Status": "Login Succeeded"}))
+	d.mux.Handle("DELETE "+api+"/images/", says([]fields{}))
+	d.mux.HandleFunc("POST "+api+"/build", d.build)
+	d.mux.HandleFunc("POST "+api+"/images/{permit}/src/push", d.push)
+	d.mux.HandleFunc("GET "+api+"/images/{id}/json", func(w http.ResponseWriter, r *http.Request) {
+		answer.JSON(w, fields{"Id": "sha256:" + r.PathValue("id"), "RepoTags": []string{}})
+	})
+}
+
+// say sends a line as a chunk of its own, as the client needs it.
+func say(w http.ResponseWriter, line fields) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(line) // or the client has gone
+	_ = http.NewResponseController(w).Flush()
+}
+
+func (d *Door) refused(w http.ResponseWriter, image string) bool {
+	if d.permits(image) {
+		return false
+	}
+	answer.Write(w, http.StatusForbidden, fields{"message": "this cluster has not named that repository within the last hour; " +
+		"DOCKER_HOST and `multinode login` must lead to the same cluster, as they do with `yr multinode -- multinode deploy ...`"})
+	return true
+}
+
+func (d *Door) build(w http.ResponseWriter, r *http.Request) {
+	image := r.URL.Query().Get("t")
+	if d.refused(w, image) {
+		return
+	}
+	stored, err := d.prepare(w, r, withoutPermit(image))
+	if err != nil {
+		say(w, fields{"error": err.Error(), "errorDetail": fields{"message": err.Error()}})
+		return
+	}
+	say(w, fields{"stream": fmt.Sprintf("yr has stored %d bytes of code, installed its requirements and imported main.py\n", stored.Size)})
+	say(w, fields{"stream": "Successfully built " + stored.SHA256 + "\n"})
+}
+
+func (d *Door) prepare(w http.ResponseWriter, r *http.Request, image string) (stored packages.Package, err error) {
+	controller, body := http.NewResponseController(w), http.MaxBytesReader(w, r.Body, packages.MaxUnpacked)
+	_ = controller.SetReadDeadline(time.Now().Add(uploadTimeout))
+	zip, e, err := readSource(body, r.URL.Query().Get("dockerfile"))
+	_, _ = io.Copy(io.Discard, body) // the client reads no answer before it has sent all
+	if err != nil {
+		return stored, fmt.Errorf("the project's folder cannot be deployed: %w", err)
+	}
+	_ = controller.SetReadDeadline(time.Time{})
+	packed, err := packages.Filter(zip)
+	if err != nil {
+		return stored, err
+	}
+	if warning := packed.Warning(packages.MostNamed); warning != "" {
+		say(w, fields{"stream": warning + "\n"})
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), uploadTimeout)
+	defer cancel()
+	if stored, err = d.Way.Packages.Put(ctx, "", bytes.NewReader(packed.Zip)); err != nil {
+		return stored, err
+	}
+	e.Source, e.WorkingDir = image, stored.URI
+	return stored, d.Way.Prepare(r.Context(), e)
+}
+
+// push tells of failure by its status: the client passes over errors in the stream.
+func (d *Door) push(w http.ResponseWriter, r *http.Request) {
+	image := r.PathValue("permit") + "/src:" + r.URL.Query().Get("tag")
+	if d.refused(w, image) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), home.Patience)
+	defer cancel()
+	switch _, found, err := d.Way.Prepared(ctx, withoutPermit(image)); {
+	case err != nil:
+		answer.Fail(w, err)
+	case !found:
+		answer.Write(w, http.StatusNotFound, fields{"message": "No such image: " + withoutPermit(image)})
+	default:
+		say(w, fields{"status": "Pushed"})
+	}
+}

@@ -1,0 +1,136 @@
+package multinode
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
+)
+
+const pageLength = 50
+
+type parent struct {
+	Function string   `json:"function_name"`
+	ID       tasks.ID `json:"invocation_id"`
+}
+
+// parentOf is nil if id is of no function, in any project.
+func (c *call) parentOf(id tasks.ID) *parent {
+	if id.Valid() {
+		if f := c.Home.Function(id.Queue()); f != nil {
+			return &parent{f.Name, id}
+		}
+	}
+	return nil
+}
+
+func (c *call) knows(p parent) bool {
+	known := c.parentOf(p.ID)
+	return known != nil && *known == p
+}
+
+func createInvocation(c *call) (any, error) {
+	var body struct {
+		Input  *string `json:"input"`
+		Parent *parent `json:"parent_invocation"`
+	}
+	err := c.read(&body)
+	if err := cmp.Or(err, required(body.Input, maxText, "body", "input"), c.resolve()); err != nil {
+		return nil, err
+	}
+	s := home.Start{Queue: c.f.Queue, Inputs: [][]byte{[]byte(*body.Input)}}
+	if body.Parent != nil {
+		if s.Parent = body.Parent.ID; !c.knows(*body.Parent) {
+			return nil, tasks.ErrNoParent
+		}
+	}
+	return c.invocationAnswer(c.Home.StartOne(c.Context(), s))
+}
+
+func getInvocation(c *call) (any, error) {
+	err := c.resolve()
+	return c.invocationAnswer(c.v, err)
+}
+
+func cancelInvocation(c *call) (any, error) {
+	if err := c.resolve(); err != nil {
+		return nil, err
+	}
+	return c.invocationAnswer(c.Home.Cancel(c.Context(), c.v.ID))
+}
+
+func (c *call) invocationAnswer(v *tasks.Invocation, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	executions := make([]fields, len(v.Attempts))
+	for i := range executions {
+		executions[i] = attemptShape(v, i)
+	}
+	shape := joined(fields{"input": textOf(v.Input), "executions": executions, "parent_invocation": nil}, namesShape(c.f), specShape(c.f), stateShape(v))
+	if p := c.parentOf(v.Parent); p != nil {
+		switch now, err := c.Home.Get(c.Context(), p.ID); {
+		case err == nil:
+			shape["parent_invocation"] = joined(stateShape(now), fields{"function_name": p.Function})
+		case !errors.Is(err, tasks.ErrNoInvocation):
+			return nil, err
+		}
+	}
+	return shape, nil
+}
+
+func listInvocations(c *call) (any, error) {
+	s, err := c.search()
+	if err := cmp.Or(err, c.resolve()); err != nil {
+		return nil, err
+	}
+	found, next, err := c.Home.List(c.Context(), s)
+	items := make([]fields, len(found))
+	for i, view := range found {
+		items[i] = joined(stateShape(view.Invocation), fields{"parent_invocation": c.parentOf(view.Invocation.Parent)})
+	}
+	shape := joined(namesShape(c.f), fields{"invocations": items, "next_offset": nil})
+	if next != nil {
+		shape["next_offset"] = fmt.Sprintf("%d,%s", next.Created.Time().Unix(), next.ID)
+	}
+	return shape, err
+}
+
+func (c *call) search() (s home.Search, err error) {
+	q := c.URL.Query()
+	status, of := q.Get("status"), parent{q.Get("parent_function_name"), tasks.ID(q.Get("parent_invocation_id"))}
+	s.Limit, err = c.count("max_results", pageLength)
+	switch err = cmp.Or(err, demand(status == "" || status == running || status == terminated, "give RUNNING or TERMINATED", "query", "status")); {
+	case err != nil:
+		return s, err
+	case of.ID != "" && of.Function == "":
+		return s, errParentFunction
+	case of.ID == "" && of.Function != "":
+		return s, errParentID
+	case q.Has("initial_offset"):
+		s.From, err = offset(q.Get("initial_offset"))
+	}
+	possible := of.ID == "" || c.knows(of)
+	s.Of = func(f *tasks.Function) bool { return possible && f.Queue == c.f.Queue }
+	s.Match = func(v *tasks.Invocation) bool {
+		return (status == "" || status == statusOf(v)) && (of.ID == "" || of.ID == v.Parent)
+	}
+	return s, err
+}
+
+// offset reads "SECOND,ID". With a foreign ID the list begins at the end of that second.
+func offset(text string) (tasks.ID, error) {
+	left, right, cut := strings.Cut(text, ",")
+	second, err := strconv.ParseInt(left, 10, 64)
+	if !cut || err != nil {
+		return "", errOffset
+	}
+	if id := tasks.ID(right); id.Valid() {
+		return id, nil
+	}
+	return tasks.NewID(0, tasks.Time(-1).Add(min(tasks.Seconds(second)+1, 1<<40)), 0), nil
+}

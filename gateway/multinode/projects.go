@@ -1,0 +1,139 @@
+package multinode
+
+import (
+	"cmp"
+	"fmt"
+	"unicode/utf8"
+
+	"yr/workloads/tasks"
+)
+
+// Projects and their versions.
+
+const (
+	maxTimeout = 86400
+	grace      = 120
+	// wholeSecond: the client compares whole seconds. It sees a time-out only in a later second than the deadline's,
+	// and takes a retry for the newer attempt only in a later second than the last one's end.
+	wholeSecond = 1
+)
+
+func listProjects(c *call) (any, error) {
+	all := []fields{}
+	for _, p := range c.Home.Projects() {
+		all = append(all, projectShape(p))
+	}
+	return fields{"projects": all}, nil
+}
+
+func projectAnswer(p *tasks.Project, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	return projectShape(p), nil
+}
+
+func getProject(c *call) (any, error) { return projectAnswer(c.Home.Project(c.PathValue("project"))) }
+
+func createProject(c *call) (any, error) {
+	name := c.PathValue("project")
+	if utf8.RuneCountInString(name) > tasks.MaxProjectName {
+		return nil, errLongName
+	}
+	return projectAnswer(c.Home.CreateProject(c.Context(), name))
+}
+
+func deleteProject(c *call) (any, error) {
+	return projectAnswer(c.Home.DeleteProject(c.Context(), c.PathValue("project")))
+}
+
+func listVersions(c *call) (any, error) {
+	if err := c.resolve(); err != nil {
+		return nil, err
+	}
+	all := []fields{}
+	for _, v := range c.Home.Versions(c.project.Name) {
+		all = append(all, fields{"version_id": v.ID, "creation_time": seconds(v.Created)})
+	}
+	return fields{"project_name": c.project.Name, "versions": all}, nil
+}
+
+func getVersion(c *call) (any, error) {
+	if err := c.resolve(); err != nil {
+		return nil, err
+	}
+	return versionShape(c.version), nil
+}
+
+type functionSpec struct {
+	Name      *string       `json:"function_name"`
+	Image     *string       `json:"docker_image_override"`
+	Resources resourceSpec  `json:"resource_spec"`
+	Execution executionSpec `json:"execution_spec"`
+}
+
+type resourceSpec struct {
+	CPUs        float64 `json:"virtual_cpus"`
+	Memory      float64 `json:"memory_gbs"`
+	Concurrency int     `json:"max_concurrency"`
+}
+
+type executionSpec struct {
+	Retries *int `json:"max_retries"`
+	Timeout int  `json:"timeout_seconds"`
+}
+
+func (s *functionSpec) check(index int, taken map[string]bool) error {
+	at := func(path ...any) []any { return append([]any{"body", "functions", index}, path...) }
+	r, e := s.Resources, s.Execution
+	return cmp.Or(
+		required(s.Name, tasks.MaxName, at("function_name")...),
+		demand(!taken[valueOf(s.Name)], "another function has this name", at("function_name")...),
+		optional(s.Image, tasks.MaxName, at("docker_image_override")...),
+		demand(r.CPUs > 0 && r.CPUs <= 16, "give more than 0, up to 16", at("resource_spec", "virtual_cpus")...),
+		demand(r.Memory > 0 && r.Memory <= 64, "give more than 0, up to 64", at("resource_spec", "memory_gbs")...),
+		demand(r.Concurrency > 0 && r.Concurrency <= 100, "give 1 to 100", at("resource_spec", "max_concurrency")...),
+		demand(e.Retries != nil && *e.Retries >= 0 && *e.Retries <= 50, "give 0 to 50", at("execution_spec", "max_retries")...),
+		demand(e.Timeout > 0 && e.Timeout <= maxTimeout, "give 1 to 86400", at("execution_spec", "timeout_seconds")...))
+}
+
+func (d *Door) createVersion(c *call) (any, error) {
+	var body struct {
+		Image     *string        `json:"default_docker_image"`
+		Functions []functionSpec `json:"functions"`
+	}
+	err := c.read(&body)
+	err = cmp.Or(err, required(body.Image, tasks.MaxName, "body", "default_docker_image"), demand(body.Functions != nil, "give a list", "body", "functions"))
+	if err != nil {
+		return nil, err
+	}
+	functions, taken := make([]*tasks.Function, len(body.Functions)), map[string]bool{}
+	for i, s := range body.Functions {
+		if err := s.check(i, taken); err != nil {
+			return nil, err
+		}
+		taken[*s.Name] = true
+		if functions[i], err = d.function(c, s, *cmp.Or(s.Image, body.Image)); err != nil {
+			return nil, err
+		}
+	}
+	v, err := c.Home.Deploy(c.Context(), c.PathValue("project"), functions)
+	if err != nil {
+		return nil, err
+	}
+	return versionShape(v), nil
+}
+
+func (d *Door) function(c *call, s functionSpec, image string) (*tasks.Function, error) {
+	image = withoutPermit(image)
+	e, found, err := d.Way.Prepared(c.Context(), image)
+	if !found {
+		e.Runner, e.Source = runner, image
+		e.Missing = fmt.Sprintf("image %q was not built by this cluster, which runs no containers; deploy with `yr multinode -- multinode upgrade ...`", image)
+	}
+	e.CPU, e.Memory = s.Resources.CPUs*1000, s.Resources.Memory*1024
+	return &tasks.Function{Name: *s.Name, Environment: e, Policy: tasks.Policy{
+		Concurrency: s.Resources.Concurrency, Retries: *s.Execution.Retries, CrashesFail: true, SaysStart: true,
+		Backoff: wholeSecond, Lifetime: tasks.Seconds(s.Execution.Timeout + wholeSecond), Grace: grace,
+	}}, err
+}

@@ -1,0 +1,78 @@
+// Package packages is the front door for zips of code, at the paths where Ray's client uploads them.
+package packages
+
+import (
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/pkg/packages"
+)
+
+// uploadSilence is how long an upload may stand still. As a whole it may take as long as it needs.
+const uploadSilence = 30 * time.Second
+
+type door struct{ store *packages.Store }
+
+// Register adds the routes; without a store there are none.
+func Register(mux *http.ServeMux, store *packages.Store) {
+	if store == nil {
+		return
+	}
+	d := door{store}
+	mux.HandleFunc("GET /api/packages/{protocol}/{name}", d.get)
+	mux.HandleFunc("PUT /api/packages/{protocol}/{name}", d.put)
+	mux.HandleFunc("DELETE /api/packages/{protocol}/{name}", d.delete)
+}
+
+func uriOf(r *http.Request) string { return r.PathValue("protocol") + "://" + r.PathValue("name") }
+
+// get describes a package: clients ask before they upload. With ?download=1 it sends the zip.
+func (d door) get(w http.ResponseWriter, r *http.Request) {
+	download, err := answer.Flag(r.URL.Query(), "download")
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	p, err := d.store.Find(r.Context(), uriOf(r))
+	switch {
+	case err != nil:
+		answer.Fail(w, err)
+	case !download:
+		answer.JSON(w, p)
+	default:
+		w.Header().Set("Content-Type", "application/zip")
+		w.Header().Set("Content-Length", strconv.FormatInt(p.Size, 10))
+		_ = d.store.Copy(r.Context(), w, p) // the client sees that it is shorter than was said
+	}
+}
+
+func (d door) put(w http.ResponseWriter, r *http.Request) {
+	p, err := d.store.Put(r.Context(), uriOf(r), upload{r.Body, http.NewResponseController(w)})
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	answer.JSON(w, p)
+}
+
+func (d door) delete(w http.ResponseWriter, r *http.Request) {
+	if err := d.store.Delete(r.Context(), uriOf(r)); err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	answer.JSON(w, struct{}{})
+}
+
+// upload gives each read of a body uploadSilence.
+type upload struct {
+	body       io.Reader
+	controller *http.ResponseController
+}
+
+func (u upload) Read(p []byte) (int, error) {
+	_ = u.controller.SetReadDeadline(time.Now().Add(uploadSilence))
+	return u.body.Read(p)
+}

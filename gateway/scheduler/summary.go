@@ -1,0 +1,44 @@
+package scheduler
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"yr/gateway/answer"
+	"yr/pkg/yr"
+)
+
+// summaries lists a tenant's instances as the frontend shows them: a plain array, unless ?page= or
+// ?page_size= ask for a part. ?instance_id= filters, and ?fields= names what each entry has.
+func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	size, errSize := answer.Number(query, "page_size", answer.DefaultLimit, 1, answer.MaxLimit)
+	page, errPage := answer.Number(query, "page", 1, 1, 1<<30)
+	if err := cmp.Or(errSize, errPage); err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	tenant, id := cmp.Or(query.Get("tenant_id"), r.Header.Get("X-Tenant-Id"), string(yr.DefaultTenant)), query.Get("instance_id")
+	views, _ := s.sorted(r.Context(), func(v yr.InstanceView) bool { return string(v.Tenant) == tenant && (id == "" || v.ID.String() == id) })
+	all := []map[string]any{}
+	for _, v := range views {
+		entry := map[string]any{
+			"id": v.ID, "tenantID": v.Tenant, "function": v.Class, "status": v.State, "node_id": v.Node, "image": "",
+			"required_cpu": v.Resources[yr.CPU], "required_mem": v.Resources[yr.Memory], "limit_cpu": 0, "limit_mem": 0,
+			"runtime_seconds": int(s.options.Now().Sub(v.Since).Seconds()),
+		}
+		if fields := query.Get("fields"); fields != "" {
+			maps.DeleteFunc(entry, func(name string, _ any) bool { return !slices.Contains(strings.Split(fields, ","), name) })
+		}
+		all = append(all, entry)
+	}
+	if !query.Has("page") && !query.Has("page_size") {
+		answer.JSON(w, all)
+		return
+	}
+	part := answer.Slice(all, len(all), (page-1)*size, size)
+	answer.JSON(w, map[string]any{"instances": part.Items, "count": part.Total, "tenantID": tenant, "page": page, "pageSize": size})
+}

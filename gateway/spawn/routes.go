@@ -1,0 +1,151 @@
+package spawn
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+	"github.com/valyala/fasthttp/fasthttpadaptor"
+	"google.golang.org/protobuf/proto"
+
+	pb "yr/gateway/spawn/spawnpb"
+	"yr/pkg/yr"
+	"yr/workloads/actors"
+)
+
+// What SDKs ask. Every answer to them is a message with a status: they take anything else for success, or die of it.
+
+const systemPath = "/api/v1/system"
+
+var accepted = &pb.Status{Code: pb.Status_OK, Text: "Accepted"}
+
+func (d *Door) route(c *fasthttp.RequestCtx, hostPort int) {
+	path := string(c.Path())
+	rest, inSystem := strings.CutPrefix(path, systemPath+"/")
+	system, rest, _ := strings.Cut(rest, "/actors/")
+	name, invokes := strings.CutSuffix(rest, "invoke")
+	switch {
+	case path == "/health", path == "/health/liveness", path == "/health/readiness":
+		c.Success("application/json", []byte(`{"status":"up"}`))
+		if path == "/health/readiness" && d.Actors.Stopping() {
+			c.SetStatusCode(http.StatusServiceUnavailable)
+			c.SetBodyString(`{"status":"down"}`)
+		}
+	case !d.Admit(c.Conn().(unclosed).Conn) || forOthers(&c.Request.Header):
+		refuse(c, http.StatusForbidden, "this port serves programs of the daemon's user and of root, and no browser or proxy; others call /actors/ with the cluster's token")
+	case path == "/metrics":
+		fasthttpadaptor.NewFastHTTPHandler(d.Metrics)(c)
+	case c.IsPost() && path == systemPath:
+		d.register(c, hostPort)
+	case c.IsPost() && inSystem && rest == "spawn":
+		d.spawn(c, system)
+	case c.IsPost() && inSystem && invokes:
+		d.invoke(c, yr.Actor{System: system, Name: strings.TrimSuffix(name, "/")})
+	default:
+		c.Error("this port has the routes of Spawn's proxy; docs/actors.md lists them\n", http.StatusNotFound)
+	}
+}
+
+// forOthers: a browser asks for whichever page it shows, a proxy for anybody.
+func forOthers(h *fasthttp.RequestHeader) bool {
+	for _, name := range [...]string{"Origin", "Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via"} {
+		if len(h.Peek(name)) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *Door) register(c *fasthttp.RequestCtx, hostPort int) {
+	var r pb.Registration
+	if !read(c, &r) {
+		return
+	}
+	system, sdk := r.System.GetName(), r.Sdk.GetText()
+	var types []*actors.Type
+	for name, definition := range r.System.GetDefinitions().GetByName() {
+		types = append(types, typeOf(system, name, definition))
+	}
+	err := d.Actors.Register(types, &actors.Program{System: system, Dialect: sdk, Port: cmp.Or(hostPort, usualPort(sdk))})
+	reply(c, &pb.Accepted{Status: accepted, Proxy: &pb.Accepted_Proxy{Major: 1, Minor: 2, Name: "yr", Version: d.Version}}, err)
+}
+
+func (d *Door) spawn(c *fasthttp.RequestCtx, system string) {
+	var r pb.Spawn
+	if !read(c, &r) {
+		return
+	}
+	revision, err := strconv.ParseInt(cmp.Or(string(c.QueryArgs().Peek("revision")), "0"), 10, 64)
+	if err != nil {
+		err = yr.E("spawn", yr.ParamInvalid, "?revision= is no number")
+	}
+	for _, one := range r.Actors {
+		id := yr.Actor{System: cmp.Or(one.System, system), Name: one.Name}
+		if err == nil {
+			err = d.Actors.Spawn(d.life, id, one.Parent)
+		}
+		if err == nil && revision > 0 { // an action of that actor may be who asks
+			_, err = d.Actors.Restore(d.life, id, uint64(revision), false)
+		}
+	}
+	reply(c, &pb.Accepted{Status: accepted}, err)
+}
+
+// hot: once per call.
+func (d *Door) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
+	var r pb.Call
+	if !read(c, &r) {
+		return
+	}
+	m, result := messageOf(&r, inPath), &pb.Result{Status: accepted, System: r.System, Actor: r.Actor}
+	if r.OneWay || !m.Due.IsZero() {
+		reply(c, result, d.Actors.Send(d.life, m))
+		return
+	}
+	value, err := d.Actors.Call(d.life, m)
+	result.Value, result.Nothing = pack(value)
+	reply(c, result, err)
+}
+
+func read(c *fasthttp.RequestCtx, into proto.Message) bool {
+	kind, _, _ := bytes.Cut(c.Request.Header.ContentType(), []byte{';'})
+	if string(kind) != contentType && string(kind) != "application/protobuf" {
+		refuse(c, http.StatusUnsupportedMediaType, "this port takes protobuf as "+contentType+"; JSON goes to /actors/ at the frontend that `yr status` shows")
+		return false
+	}
+	if err := decoding.Unmarshal(c.PostBody(), into); err != nil {
+		refuse(c, http.StatusBadRequest, "the body is not the message of this route: "+err.Error())
+		return false
+	}
+	return true
+}
+
+func reply(c *fasthttp.RequestCtx, m proto.Message, err error) {
+	switch {
+	case err == nil:
+		body, _ := proto.Marshal(m) // its texts are valid
+		c.SetContentType(contentType)
+		c.Response.SetBodyRaw(body)
+	case errors.Is(err, yr.InstanceNotFound):
+		refuse(c, http.StatusNotFound, err.Error())
+	case errors.Is(err, yr.ParamInvalid):
+		refuse(c, http.StatusBadRequest, err.Error())
+	case errors.Is(err, yr.Finalized):
+		refuse(c, http.StatusServiceUnavailable, err.Error())
+	default:
+		refuse(c, http.StatusInternalServerError, err.Error())
+	}
+}
+
+func refuse(c *fasthttp.RequestCtx, status int, text string) {
+	s := &pb.Status{Code: pb.Status_ERROR, Text: strings.ToValidUTF8(text, "?")}
+	if status == http.StatusNotFound {
+		s.Code = pb.Status_ACTOR_NOT_FOUND
+	}
+	c.SetStatusCode(status)
+	reply(c, &pb.Accepted{Status: s}, nil)
+}

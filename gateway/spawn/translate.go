@@ -1,0 +1,210 @@
+package spawn
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "yr/gateway/spawn/spawnpb"
+	"yr/pkg/yr"
+	"yr/workloads/actors"
+)
+
+// Spawn's messages in the words of workloads/actors, and back. Every quirk of an SDK is here.
+
+// How SDKs name themselves.
+const (
+	pythonSDK = "spawn-python-sdk"
+	goSDK     = "spawn-go-sdk"
+	javaSDKs  = "jvm-"
+)
+
+const (
+	jsonType = "type.googleapis.com/eigr.functions.protocol.JSONType"
+
+	// relativeBelow: the Java SDKs send a delay where a time is meant.
+	relativeBelow = 1e11
+	longestMs     = 100 * 365 * 24 * 3600 * 1000
+)
+
+var (
+	getters = []string{"get", "Get", "get_state", "getState", "GetState"}
+	inits   = []string{"init", "Init", "setup", "Setup"}
+
+	decoding = proto.UnmarshalOptions{DiscardUnknown: true}
+)
+
+// usualPort is where an SDK listens unless it is told otherwise.
+func usualPort(sdk string) int {
+	if sdk == pythonSDK || strings.HasPrefix(sdk, javaSDKs) {
+		return 8091
+	}
+	return 8090
+}
+
+// sendsTags is false of SDKs that answer without tags whatever they were given.
+func sendsTags(sdk string) bool {
+	return sdk != pythonSDK && sdk != goSDK && !strings.HasPrefix(sdk, javaSDKs)
+}
+
+// topic keeps the channels of systems apart.
+func topic(system, channel string) string { return system + ":" + channel }
+
+func millis(ms int64) time.Duration {
+	return time.Duration(min(max(ms, 0), longestMs)) * time.Millisecond
+}
+
+func span(s *pb.Settings_Strategy, otherwise time.Duration) time.Duration {
+	if s.GetAfter() == nil {
+		return otherwise
+	}
+	return millis(s.After.Ms)
+}
+
+func unpack(p *pb.Packed, nothing *pb.Nothing) actors.Value {
+	if p == nil && nothing != nil {
+		return actors.Value{Type: actors.Nothing}
+	}
+	if p.GetType() == jsonType {
+		if text := new(pb.Text); decoding.Unmarshal(p.Data, text) == nil {
+			return actors.Value{Type: actors.JSON, Data: []byte(text.Text)}
+		}
+	}
+	return actors.Value{Type: p.GetType(), Data: p.GetData()}
+}
+
+func pack(v actors.Value) (*pb.Packed, *pb.Nothing) {
+	switch v.Type {
+	case "":
+		return nil, nil
+	case actors.Nothing:
+		return nil, &pb.Nothing{}
+	case actors.JSON:
+		data, _ := proto.Marshal(&pb.Text{Text: string(v.Data)}) // JSON is UTF-8
+		return &pb.Packed{Type: jsonType, Data: data}, nil
+	}
+	return &pb.Packed{Type: v.Type, Data: v.Data}, nil
+}
+
+func typeOf(system, name string, d *pb.Definition) *actors.Type {
+	s := d.GetSettings()
+	t := &actors.Type{
+		System: system, Name: name, Kind: actors.Named, Getters: getters, Durable: s.GetStateful(), Pool: int(s.GetMaxPool()),
+		Snapshot: span(s.GetSnapshot(), 2*time.Second), Idle: span(s.GetDeactivate(), 10*time.Second),
+		Initial: actors.State{Value: unpack(d.GetInitial().GetState(), nil), Tags: d.GetInitial().GetTags()},
+		Timers:  map[string]time.Duration{}, Topics: map[string][]string{},
+	}
+	switch s.GetKind() {
+	case pb.Settings_UNNAMED:
+		t.Kind = actors.Unnamed
+	case pb.Settings_POOLED:
+		t.Kind = actors.Pooled
+	}
+	if t.Initial.Type == "" && s.GetStateType() != "" {
+		t.Initial.Type = "type.googleapis.com/" + strings.TrimPrefix(s.StateType, ".")
+	}
+	if len(t.Initial.Tags) == 0 {
+		t.Initial.Tags = d.GetExtras().GetTags()
+	}
+	for _, action := range d.GetActions() {
+		if t.Actions = append(t.Actions, action.Text); t.Init == "" && slices.Contains(inits, action.Text) {
+			t.Init = action.Text
+		}
+	}
+	for _, timer := range d.GetTimers() {
+		t.Actions = append(t.Actions, timer.Action.GetText())
+		t.Timers[timer.Action.GetText()] = max(millis(int64(timer.Ms)), actors.MinPeriod)
+	}
+	for _, raw := range d.GetExtras().GetChannels() {
+		c := channelOf(raw)
+		name, action := topic(system, c.Topic), cmp.Or(c.Action, "receive")
+		if c.Topic != "" && !slices.Contains(t.Topics[name], action) {
+			t.Topics[name] = append(t.Topics[name], action)
+		}
+	}
+	return t
+}
+
+// channelOf tells the generations apart by the first byte, which as text would be a control character.
+func channelOf(raw []byte) *pb.Channel {
+	if c := new(pb.Channel); len(raw) > 0 && (raw[0] == 0x0a || raw[0] == 0x12) && proto.Unmarshal(raw, c) == nil {
+		return c
+	}
+	return &pb.Channel{Topic: string(raw)}
+}
+
+// messageOf takes from otherwise what a call does not say of its actor.
+func messageOf(c *pb.Call, otherwise yr.Actor) actors.Message {
+	id := c.GetActor().GetId()
+	m := actors.Message{
+		To:    yr.Actor{System: cmp.Or(id.GetSystem(), c.GetSystem().GetText(), otherwise.System), Name: cmp.Or(id.GetName(), otherwise.Name)},
+		Spawn: cmp.Or(c.GetParent(), id.GetParent()), Action: c.GetAction(), Payload: unpack(c.GetValue(), c.GetNothing()),
+		Caller: yr.Actor{System: c.GetCaller().GetSystem(), Name: c.GetCaller().GetName()}, Metadata: c.GetMetadata(),
+	}
+	if m.Spawn == m.To.Name { // the Go SDK says the name there
+		m.Spawn = cmp.Or(id.GetParent(), m.Spawn)
+	}
+	if text := m.Metadata["request-timeout"]; text != "" {
+		ms, _ := strconv.ParseInt(text, 10, 64)
+		m.Patience = millis(ms)
+	}
+	if due := c.GetDueMs(); due >= relativeBelow {
+		m.Due = time.UnixMilli(due)
+	} else if due != 0 {
+		m.Due = time.Now().Add(millis(due))
+	}
+	return m
+}
+
+func turnOf(t *actors.Turn) *pb.Turn {
+	self := &pb.Id{Name: t.To.Name, System: t.To.System}
+	if t.Type.Name != t.To.Name {
+		self.Parent = t.Type.Name
+	}
+	turn := &pb.Turn{Actor: self, Action: t.Action, Context: &pb.Context{Self: self, Metadata: t.Metadata, Tags: t.State.Tags}}
+	if t.Caller.Name != "" {
+		turn.Caller = &pb.Id{Name: t.Caller.Name, System: t.Caller.System}
+		turn.Context.Caller = turn.Caller
+	}
+	turn.Context.State, _ = pack(t.State.Value)
+	turn.Value, turn.Nothing = pack(t.Payload)
+	return turn
+}
+
+func outcomeOf(o *pb.Outcome, t *actors.Turn, sdk string) actors.Outcome {
+	out := actors.Outcome{State: t.State, Result: unpack(o.Value, o.Nothing), Checkpoint: o.Checkpoint}
+	if state := o.Context.GetState(); state.GetType() != "" {
+		out.State.Value = unpack(state, nil)
+	}
+	if tags := o.Context.GetTags(); len(tags) > 0 || sendsTags(sdk) {
+		out.State.Tags = tags
+	}
+	w := o.Workflow
+	for _, effect := range w.GetEffects() {
+		m := messageOf(effect.Call, yr.Actor{System: t.To.System})
+		if own := m.Metadata; len(t.Metadata) > 0 {
+			m.Metadata = maps.Clone(t.Metadata)
+			maps.Copy(m.Metadata, own)
+		}
+		out.Effects = append(out.Effects, m)
+	}
+	if b := w.GetBroadcast(); b.GetTopic() != "" {
+		out.Effects = append(out.Effects, actors.Message{Topic: topic(t.To.System, b.Topic), Action: b.Action, Payload: unpack(b.Value, b.Nothing), Caller: t.To})
+	}
+	hop, payload := w.GetPipe(), out.Result
+	if hop == nil {
+		hop, payload = w.GetForward(), t.Payload
+	}
+	if hop != nil {
+		out.Next = &actors.Message{
+			To: yr.Actor{System: t.To.System, Name: hop.Actor}, Spawn: hop.Parent, Action: hop.Action, Payload: payload,
+			Caller: t.To, Metadata: t.Metadata, Patience: t.Patience,
+		}
+	}
+	return out
+}

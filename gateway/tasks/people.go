@@ -1,0 +1,98 @@
+package tasks
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"yr/gateway/answer"
+	"yr/gateway/tasks/way"
+	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
+)
+
+// The routes of those who look after tasks.
+
+// Page is a part of a list. Next is the `from` of the next one.
+type Page struct {
+	Items []tasks.View `json:"items"`
+	Next  tasks.ID     `json:"next,omitempty"`
+}
+
+// MaxPage bounds its length.
+const MaxPage = 1000
+
+func list(r way.Request) (any, error) {
+	q := r.URL.Query()
+	limit, err := answer.Number(q, "limit", 100, 1, MaxPage)
+	if err != nil {
+		return nil, err
+	}
+	if state := tasks.State(q.Get("state")); state != "" && !slices.Contains(tasks.States, state) {
+		return nil, tasks.Invalid("state %.40q: give one of %v", state, tasks.States)
+	}
+	is := func(name, value string) bool { return cmp.Or(q.Get(name), value) == value }
+	text := q.Get("search")
+	found, next, err := r.Home.List(r.Context(), home.Search{
+		From: tasks.ID(q.Get("from")), Limit: limit,
+		Of: func(f *tasks.Function) bool { return is("project", f.Project) && is("name", f.Name) },
+		Match: func(v *tasks.Invocation) bool {
+			return is("state", string(v.State)) && is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.Last().Error, text))
+		},
+	})
+	page := Page{Items: append([]tasks.View{}, found...)}
+	if next != nil {
+		page.Next = next.ID
+	}
+	return page, err
+}
+
+func viewed(r way.Request) func(*tasks.Invocation, error) (any, error) {
+	return func(v *tasks.Invocation, err error) (any, error) {
+		if err != nil {
+			return nil, err
+		}
+		return r.Home.View(v), nil
+	}
+}
+
+func show(r way.Request) (any, error)   { return viewed(r)(r.Home.Get(r.Context(), idOf(r))) }
+func cancel(r way.Request) (any, error) { return viewed(r)(r.Home.Cancel(r.Context(), idOf(r))) }
+func retry(r way.Request) (any, error)  { return viewed(r)(r.Home.Retry(r.Context(), idOf(r))) }
+
+// Log is a part of what the attempts of a task have printed, and where the next part begins.
+type Log struct {
+	Text    []byte `json:"text"` // empty: there is no more now
+	Attempt int    `json:"attempt"`
+	From    int    `json:"from"`
+	Ended   bool   `json:"ended"` // the task
+}
+
+func log(r way.Request) (any, error) {
+	q := r.URL.Query()
+	attempt, badAttempt := answer.Number(q, "attempt", 1, 1, math.MaxInt32)
+	from, badFrom := answer.Number(q, "from", 0, 0, math.MaxInt32)
+	v, err := r.Home.Get(r.Context(), idOf(r)) // first: the log of an attempt that has ended is whole
+	if err := cmp.Or(badAttempt, badFrom, err); err != nil {
+		return nil, err
+	}
+	for ; ; attempt, from = attempt+1, 0 {
+		text, err := r.Home.Log(r.Context(), v.ID, attempt, int64(from))
+		if err != nil || len(text) > 0 || attempt >= len(v.Attempts) {
+			return Log{text, attempt, from + len(text), v.Ended != 0}, err
+		}
+	}
+}
+
+func projects(r way.Request) (any, error) {
+	return append([]*tasks.Project{}, r.Home.Projects()...), nil
+}
+
+func retain(r way.Request, p tasks.Project) (any, error) {
+	return r.Home.Retain(r.Context(), p.Name, p.Retention)
+}
+
+func deleteProject(r way.Request) (any, error) {
+	return r.Home.DeleteProject(r.Context(), r.URL.Query().Get("name"))
+}

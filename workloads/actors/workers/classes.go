@@ -1,0 +1,57 @@
+package workers
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"yr/workloads/actors"
+)
+
+// Classes are what one call of yr.actors.register says. They share their processes. Times are seconds.
+type Classes struct {
+	Code    code `json:"code"`
+	Classes []struct {
+		Name     string              `json:"name"`
+		Actions  []string            `json:"actions"`
+		Timers   map[string]float64  `json:"timers"`
+		Topics   map[string][]string `json:"topics"`
+		Snapshot float64             `json:"snapshot"`
+		Idle     float64             `json:"idle"`
+	} `json:"classes"`
+}
+
+// code is how a process with these classes is made.
+type code struct {
+	Pickle     []byte         `json:"pickle"`
+	Python     string         `json:"python"` // of the program that registered them; where it is missing, Runtime
+	Runtime    string         `json:"runtime"`
+	RuntimeEnv map[string]any `json:"runtime_env"`
+	Paths      []string       `json:"paths"`
+	Tenant     string         `json:"tenant"`
+	CPU        float64        `json:"cpu"`
+	Memory     float64        `json:"memory"`
+	Processes  int            `json:"processes"` // on each node, at most
+}
+
+func seconds(n float64) time.Duration {
+	return time.Duration(min(max(n, 0), 1e9) * float64(time.Second))
+}
+
+// Types makes each class a system of its own, so that actors of two classes may have one name.
+func (c *Classes) Types() (types []*actors.Type) {
+	text, _ := json.Marshal(c.Code) // it came as JSON
+	for _, class := range c.Classes {
+		t := &actors.Type{
+			System: class.Name, Name: class.Name, Kind: actors.Class, Actions: class.Actions, Getters: []string{"get_state"},
+			Timers: map[string]time.Duration{}, Topics: class.Topics,
+			Durable: true, Snapshot: seconds(class.Snapshot), Idle: seconds(class.Idle), Code: text, CodeID: fmt.Sprintf("%x", sha256.Sum256(text)),
+		}
+		for action, every := range class.Timers {
+			t.Timers[action] = seconds(every)
+		}
+		types = append(types, t)
+	}
+	return types
+}

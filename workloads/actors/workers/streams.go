@@ -1,0 +1,32 @@
+package workers
+
+import (
+	"context"
+	"time"
+
+	core "yr/pkg/yr"
+	"yr/sdk/go/datasystem"
+	"yr/sdk/go/yr"
+	"yr/workloads/actors"
+)
+
+// Repeater is actors.Options.Published: it sends the bytes of a topic's message to the stream
+// "actors:TOPIC" if that has a consumer and room. Actors have their copies already, so nothing here may fail them.
+func Repeater(of func(context.Context, core.Tenant) (*yr.Client, error)) func(string, actors.Value) {
+	return func(topic string, v actors.Value) {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		client, err := of(ctx, core.DefaultTenant)
+		if err != nil {
+			return
+		}
+		name := "actors:" + topic
+		if n, _ := client.Data().Consumers(ctx, name); n == 0 {
+			return
+		}
+		if p, err := client.Data().Producer(ctx, name, datasystem.StreamOptions{CleanUp: true}); err == nil {
+			_ = p.TrySend(ctx, v.Data)
+			_ = p.Close()
+		}
+	}
+}

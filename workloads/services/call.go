@@ -1,0 +1,232 @@
+package services
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	core "yr/pkg/yr"
+	"yr/sdk/go/yr"
+	"yr/workloads/services/transcripts"
+)
+
+const (
+	maxRetries = 5
+	// largeEvent and more is an object of its own, which the handler's process reads in place.
+	largeEvent = 32 << 10
+
+	// What a host says begins with one of these, or is a result: no JSON does.
+	withReport, anEvent = 0, 1
+)
+
+// Reply is what a handler has answered. Release it, also after an error.
+type Reply struct {
+	Body     []byte // JSON, good until Release
+	Log      string // of a request with Tail
+	Instance string
+	Ran      time.Duration
+
+	view *yr.View
+	ref  *yr.Ref
+	job  *job
+}
+
+// Release lets go of the body.
+func (r *Reply) Release() {
+	if r.view != nil {
+		r.view.Release()
+	}
+	if r.ref != nil {
+		r.ref.Release()
+		r.job.leave()
+	}
+	r.Body, r.view, r.ref = nil, nil, nil
+}
+
+// wishes are what few requests ask of a host.
+type wishes struct {
+	ID      string `json:"id"`
+	Session uint64 `json:"session"`
+	Tail    bool   `json:"tail"`
+}
+
+// report is what a host says beside a result, or in its place.
+type report struct {
+	Failure   *Failure `json:"failure"`
+	Log       string   `json:"log"`
+	Change    int      `json:"change"` // counts those of the histories; 0: there was none
+	Histories string   `json:"histories"`
+}
+
+// Call runs the handler of a function. A request leaves the queue when ctx ends; one that
+// runs goes on to its end, so that an instance never has more than it has slots.
+func (s *Services) Call(ctx context.Context, r *Request, reply *Reply) error {
+	if r.Pool.Context != "" {
+		return s.callInContext(ctx, r, reply)
+	}
+	return s.call(ctx, r, reply)
+}
+
+// hot: once per request.
+func (s *Services) call(ctx context.Context, r *Request, reply *Reply) error {
+	var deadline time.Time // of all attempts
+	for attempt := 0; ; attempt++ {
+		if err := s.acquire(ctx, r); err != nil {
+			return err
+		}
+		if attempt == 0 {
+			deadline = r.since.Add(seconds(r.in.job.f.Service.Timeout))
+		}
+		again, err := s.attempt(ctx, r, reply, deadline)
+		reply.Instance, reply.Ran = r.in.ID(), time.Since(r.since)
+		s.release(r)
+		if !again || attempt == maxRetries || ctx.Err() != nil {
+			return err
+		}
+		reply.Release()
+	}
+}
+
+// attempt runs a request in the instance that it was given. again: it failed, and may run in another.
+func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, deadline time.Time) (again bool, err error) {
+	in, service := r.in, &r.in.job.f.Service
+	if in.Interface != core.InterfaceEvent {
+		name, function := r.URN.Service()
+		return false, BadRequest.Errorf("%s is a web application; it is at /apps/%s/%s/", r.URN, name, function)
+	}
+	if r.since.After(deadline) {
+		return false, Timeout.Errorf("an instance of %s ended, and the timeout of %d s passed before there was another", r.URN, service.Timeout)
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	safe := true // to run it again
+	args, event, err := s.arguments(ctx, r)
+	if event != nil {
+		defer event.Release()
+	}
+	switch {
+	case err != nil:
+	case in.Err() != nil:
+		err = in.Err()
+	case r.Emit != nil && in.job.class.streams:
+		var emitted bool
+		emitted, err = stream(ctx, caller, r, args, reply)
+		safe = service.Idempotent && !emitted
+	default:
+		safe = service.Idempotent
+		err = reply.read(ctx, in.job, in.Call(context.Background(), "handle", args...))
+	}
+	switch code := yr.CodeOf(err); {
+	case err == nil:
+		return false, s.readReport(r, reply)
+	case ctx.Err() != nil:
+		s.discard(in, r.pin) // no thread can be ended, but a process can
+		return false, Timeout.Errorf("the handler of %s did not return within its timeout of %d s; its instance is replaced", r.URN, service.Timeout)
+	case in.Err() != nil, code == yr.InstanceExited, code == yr.InstanceNotFound, code == core.InstanceEvicted, code == yr.WorkerLost:
+		s.discard(in, r.pin)
+		return safe, Lost.Errorf("the instance of %s ended while it had the request, which may have run: %s. Only an idempotent function is run again, up to %d times",
+			r.URN, core.Reason(err), maxRetries)
+	}
+	return false, err
+}
+
+// arguments are those of the host's methods handle and stream. event is set if it is an object.
+func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event *yr.Ref, err error) {
+	args = []any{r.Trace, r.Properties, r.Event, nil}
+	w := wishes{ID: r.ID, Tail: r.Tail}
+	if r.pin != nil && r.in.job.f.Service.Sessions {
+		if err := s.open(ctx, r.pin); err != nil {
+			return nil, nil, err
+		}
+		w.Session = r.pin.number
+	}
+	if w.Session != 0 || w.Tail || r.Emit != nil {
+		args[3] = w
+	}
+	if len(r.Event) >= largeEvent {
+		client, _ := r.in.job.client()
+		event, err = client.Put(ctx, r.Event)
+		args[2] = event
+	}
+	return args, event, err
+}
+
+// read waits for what a host says, and keeps it.
+func (r *Reply) read(ctx context.Context, j *job, ref *yr.Ref) (err error) {
+	j.users.Add(1)
+	r.job, r.ref = j, ref
+	if r.view, err = ref.View(ctx); err == nil {
+		r.Body = r.view.Bytes()
+	}
+	return err
+}
+
+// stream passes the events of a handler on. When nobody listens any more, its next write raises.
+func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (emitted bool, err error) {
+	in, id := r.in, r.ID
+	items := in.Items(context.Background(), "stream", args...)
+	defer items.Close()
+	for told := false; ; reply.Release() {
+		ref, err := items.Next(ctx)
+		if err == nil {
+			err = reply.read(ctx, in.job, ref)
+		}
+		if err != nil || reply.Body[0] != anEvent {
+			return emitted, err
+		}
+		if emitted = true; !told && (caller.Err() != nil || r.Emit(reply.Body[1:]) != nil) {
+			told = true
+			in.job.s.working.Go(func() { in.tell("abandon", id) })
+		}
+	}
+}
+
+func (s *Services) readReport(r *Request, reply *Reply) error {
+	if reply.Body[0] != withReport {
+		return nil
+	}
+	var said report
+	line, body, _ := bytes.Cut(reply.Body[1:], []byte("\n"))
+	if err := json.Unmarshal(line, &said); err != nil {
+		return fmt.Errorf("the report of instance %s cannot be read: %w", r.in.ID(), err)
+	}
+	reply.Body, reply.Log = body, said.Log
+	if said.Change > 0 {
+		if err := s.store(r.pin, said.Change, said.Histories); err != nil {
+			return err
+		}
+	}
+	if said.Failure != nil {
+		return said.Failure
+	}
+	return nil
+}
+
+// callInContext adds the request to the transcript of its session context, with the first MaxBody bytes of its events.
+func (s *Services) callInContext(ctx context.Context, r *Request, reply *Reply) error {
+	turn := transcripts.Turn{ID: r.ID, Created: time.Now(), Input: string(r.Event)}
+	if emit, size := r.Emit, 0; emit != nil {
+		r.Emit = func(event []byte) error {
+			if size += len(event) + 1; size <= MaxBody {
+				turn.Outputs = append(turn.Outputs, string(event))
+			}
+			return emit(event)
+		}
+	}
+	err := s.call(ctx, r, reply)
+	if reply.Instance == "" {
+		return err // it did not run
+	}
+	if turn.Result = string(reply.Body); err != nil {
+		turn.Error = err.Error()
+	}
+	ctx, cancel := context.WithTimeout(s.life, recordsTimeout)
+	defer cancel()
+	if lost := transcripts.Of(s.opt.Records, r.Function).Append(ctx, r.Pool.Context, &turn); lost != nil {
+		return errors.Join(err, fmt.Errorf("the handler has run, but its turn cannot be stored: %w", lost))
+	}
+	return err
+}

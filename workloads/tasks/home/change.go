@@ -1,0 +1,129 @@
+package home
+
+import (
+	"context"
+
+	"yr/workloads/tasks"
+)
+
+// Every change of an invocation goes through save, which keeps queues, timers and tallies true in the same transaction.
+
+// load returns nil if there is no such invocation.
+func (h *Home) load(id tasks.ID) *tasks.Invocation {
+	v := h.running[id]
+	if v == nil && id.Valid() && h.queues[id.Queue()] != nil && !h.get(taskKey(id), &v) {
+		return nil
+	}
+	return v
+}
+
+func (h *Home) change(old *tasks.Invocation, event func(*tasks.Invocation)) *tasks.Invocation {
+	h.reserve()
+	v := old.Clone()
+	event(v)
+	h.save(old, v)
+	return v
+}
+
+func (h *Home) cancel(v *tasks.Invocation) { v.Cancel(h.now) }
+
+func timePasses(*tasks.Invocation) {}
+
+// unborn is what a new invocation was before: nothing that is open.
+var unborn = &tasks.Invocation{Ended: 1}
+
+// hot: three times for each invocation. v is not changed afterwards.
+func (h *Home) save(old, v *tasks.Invocation) {
+	q := h.queues[v.ID.Queue()]
+	deleting := h.projects[q.f.Project].Deleted != 0
+	if deleting && v.Ended == 0 {
+		v.Cancel(h.now)
+	}
+	v.Advance(&q.f.Policy, h.now)
+	encoded, err := v.Pack([]byte{format})
+	h.check(err)
+	h.put(taskKey(v.ID), encoded)
+	if old.Ready() {
+		h.dequeue(q, old)
+	}
+	if v.Ready() {
+		h.enqueue(q, v, encoded)
+	}
+	if old.Due() != 0 {
+		h.remove(dueKey(old))
+	}
+	if due := v.Due(); due != 0 {
+		h.put(dueKey(v), nil)
+		h.nextDue = min(h.nextDue, due)
+	}
+	if v.State == tasks.Running {
+		h.running[v.ID] = v
+	} else {
+		delete(h.running, v.ID)
+	}
+	if more := open(v) - open(old); more != 0 {
+		q.tally.Open += more
+		h.batch.tallies[q] = true
+	}
+	if deleting && q.tally.Open == 0 {
+		h.tidySoon()
+	}
+	h.measure(q, old, v)
+	if v.Ended != 0 || v.Outputs != old.Outputs {
+		h.then(func() { h.waiters.tell(v) })
+	}
+}
+
+func open(v *tasks.Invocation) int {
+	if v.Ended == 0 {
+		return 1
+	}
+	return 0
+}
+
+// Change applies an event of workloads/tasks to an invocation, unless it returns an error.
+func (h *Home) Change(ctx context.Context, id tasks.ID, event func(*tasks.Invocation, tasks.Time) error) (*tasks.Invocation, error) {
+	return ask(ctx, h, func() (*tasks.Invocation, error) {
+		old := h.load(id)
+		if old == nil {
+			return nil, tasks.About(id, tasks.ErrNoInvocation)
+		}
+		v := old.Clone()
+		if err := event(v, h.now); err != nil {
+			return nil, tasks.About(id, err)
+		}
+		h.save(old, v)
+		return v, nil
+	})
+}
+
+// Cancel asks for the end of an invocation that has not ended, and of those that it has started.
+func (h *Home) Cancel(ctx context.Context, id tasks.ID) (*tasks.Invocation, error) {
+	return h.Change(ctx, id, func(v *tasks.Invocation, now tasks.Time) error {
+		if v.Ended != 0 {
+			return tasks.ErrEnded
+		}
+		v.Cancel(now)
+		return nil
+	})
+}
+
+// Retry begins again an invocation that has ended badly; its steps stay done. Where callers tell the end
+// by counting attempts (CrashesFail), it returns a new invocation with the same input.
+func (h *Home) Retry(ctx context.Context, id tasks.ID) (*tasks.Invocation, error) {
+	return ask(ctx, h, func() (*tasks.Invocation, error) {
+		old := h.load(id)
+		if old == nil {
+			return nil, tasks.About(id, tasks.ErrNoInvocation)
+		}
+		q, v := h.queues[id.Queue()], old.Clone()
+		if err := v.Retry(&q.f.Policy, h.now); err != nil {
+			return nil, tasks.About(id, err)
+		}
+		if q.f.Policy.CrashesFail {
+			return h.begin(q, tasks.Invocation{Input: v.Input, Priority: v.Priority}), nil
+		}
+		h.save(old, v)
+		return v, nil
+	})
+}

@@ -1,0 +1,200 @@
+package home_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/hometest"
+)
+
+type stage struct {
+	*hometest.Stage
+	t    *testing.T
+	seat *home.Seat
+	f    *tasks.Function
+}
+
+func open(t *testing.T) *stage {
+	t.Parallel()
+	s := &stage{Stage: hometest.New(t), t: t}
+	s.seat = s.Master("a")
+	s.declare("code", "")
+	return s
+}
+
+func (s *stage) declare(code, cron string) {
+	var err error
+	s.f, err = s.seat.Home().Declare(s.t.Context(), home.Declaration{
+		Function: tasks.Function{Project: "p", Name: "f", Policy: tasks.Policy{Concurrency: 1, Crashes: 5, Grace: 9}}, Code: []byte(code), Deploy: true, Cron: cron,
+	})
+	require.NoError(s.t, err)
+}
+
+func (s *stage) restart() {
+	require.NoError(s.t, s.seat.Close(s.t.Context()))
+	s.seat = s.Master("b")
+}
+
+func (s *stage) start(n int, start home.Start) []tasks.ID {
+	if start.Queue = s.f.Queue; start.Inputs == nil {
+		start.Inputs = make([][]byte, n)
+	}
+	ids, err := s.seat.Home().Start(s.t.Context(), start)
+	require.NoError(s.t, err)
+	return ids
+}
+
+func (s *stage) ended(ids ...tasks.ID) []*tasks.Invocation {
+	all, err := s.seat.Home().Wait(s.t.Context(), ids, time.Minute, func(v *tasks.Invocation) bool { return v.Ended != 0 })
+	require.NoError(s.t, err)
+	require.Len(s.t, all, len(ids))
+	return all
+}
+
+func (s *stage) keys(prefix string) (keys []string) {
+	page, err := s.Records.Range(s.t.Context(), prefix, durable.PrefixEnd(prefix), 0)
+	require.NoError(s.t, err)
+	for _, r := range page.Records {
+		keys = append(keys, r.Key)
+	}
+	return keys
+}
+
+func succeed(turn hometest.Turn, like home.News) (ids []tasks.ID) {
+	var news []home.News
+	for _, w := range turn.Work {
+		like.ID, like.Outcome = w.ID, tasks.Succeeded
+		ids, news = append(ids, w.ID), append(news, like)
+	}
+	turn.End <- news
+	return ids
+}
+
+func TestABacklogBeyondMemoryRunsByPriorityAndAge(t *testing.T) {
+	s := open(t)
+	s.start(1, home.Start{})
+	first := s.Next()
+	var by [3][]tasks.ID
+	for i := range 18 {
+		s.Pass(-time.Second) // the order does not hang on the clock
+		by[i%3] = append(by[i%3], s.start(tasks.MaxBatch, home.Start{Priority: i % 3})...)
+	}
+	succeed(first, home.News{})
+	var ran []tasks.ID
+	want := slices.Concat(by[2], by[1], by[0])
+	for restarted := false; len(ran) < len(want); {
+		if turn := s.Next(); len(ran) < 4200 || restarted {
+			ran = append(ran, succeed(turn, home.News{})...)
+		} else {
+			s.restart()
+			restarted = true
+		}
+	}
+	require.Equal(t, want, ran)
+}
+
+func TestOfTwoHomesOnlyTheLaterOneCounts(t *testing.T) {
+	s := open(t)
+	id, old := s.start(1, home.Start{})[0], s.seat.Home()
+	stale := s.Next()
+	require.NoError(t, durable.Delete(t.Context(), s.Records, "tasks/seat")) // as when its lease runs out unnoticed
+	s.seat = s.Master("b")
+	fresh := s.Next()
+
+	succeed(stale, home.News{Output: []byte("stale")})
+	_, err := old.Start(t.Context(), home.Start{Queue: s.f.Queue, Inputs: make([][]byte, 1)})
+	require.ErrorIs(t, err, yr.Communication)
+	_, err = s.seat.Home().Report(t.Context(), stale.Key, nil)
+	require.ErrorIs(t, err, tasks.ErrNoWorker)
+
+	succeed(fresh, home.News{Output: []byte("fresh")})
+	v := s.ended(id)[0]
+	require.Equal(t, tasks.Lost, v.Attempts[0].Outcome)
+	require.Equal(t, "fresh", string(v.Attempts[1].Output))
+	require.Len(t, s.keys("tasks/i/"), 1)
+}
+
+func TestARequestThatIsSentAgainStartsNothing(t *testing.T) {
+	s := open(t)
+	ids := s.start(3, home.Start{Request: "r"})
+	s.restart()
+	require.Equal(t, ids, s.start(3, home.Start{Request: "r", Again: true}))
+}
+
+func TestACancellationReachesAllDescendantsOverARestart(t *testing.T) {
+	s := open(t)
+	all := s.start(1, home.Start{Delay: 99})
+	for _, parent := range []int{0, 0, 400} {
+		all = append(all, s.start(tasks.MaxBatch, home.Start{Delay: 99, Parent: all[parent]})...)
+	}
+	_, err := s.seat.Home().Cancel(t.Context(), all[0])
+	require.NoError(t, err)
+	s.restart()
+	for _, v := range s.ended(append(all, s.start(1, home.Start{Parent: all[0]})...)...) {
+		require.Equal(t, tasks.Cancelled, v.State)
+	}
+}
+
+func TestAClockThatJumpsMakesUpForAScheduleOnce(t *testing.T) {
+	s := open(t)
+	s.declare("code", "@hourly")
+	s.Pass(30 * time.Hour)
+	s.restart()
+	s.ended(succeed(s.Next(), home.News{})...)
+	s.Pass(-30 * time.Hour)
+	s.restart()
+	id := s.start(1, home.Start{Delay: 60})
+	s.Pass(2 * time.Hour)
+	require.Equal(t, id, succeed(s.Next(), home.News{}))
+	require.Len(t, s.keys("tasks/i/"), 2)
+}
+
+func TestRetentionAndDeletionLeaveNothing(t *testing.T) {
+	s := open(t)
+	h := s.seat.Home()
+	sum := fmt.Sprintf("%x", sha256.Sum256([]byte("large")))
+	require.NoError(t, h.PutValue(t.Context(), s.f.Queue, []byte("large")))
+	s.start(1, home.Start{Key: "k", Values: []string{sum}})
+	s.ended(succeed(s.Next(), home.News{Log: []byte("a"), LogEnd: 1, Step: "s", Returned: []byte("b")})...)
+	s.declare("newer", "")
+	require.NoError(t, h.PutValue(t.Context(), s.f.Queue, []byte("large")))
+	waits := s.start(1, home.Start{Values: []string{sum}, Delay: 1e6})[0]
+
+	s.Pass(3 * time.Hour)
+	_, err := h.Retain(t.Context(), "p", 7200)
+	require.NoError(t, err)
+	s.Until(func() bool { return len(h.Versions("p")) == 1 })
+	require.Equal(t, []string{"tasks/i/" + string(waits)}, slices.Concat(s.keys("tasks/i/"), s.keys("tasks/x/"), s.keys("tasks/keys/")))
+	_, err = h.Value(t.Context(), s.f.Queue, sum)
+	require.NoError(t, err)
+
+	_, err = h.DeleteProject(t.Context(), "p")
+	require.NoError(t, err)
+	s.Until(func() bool {
+		return slices.Equal(s.keys("tasks/"), []string{"tasks/number", "tasks/seat", "tasks/wanted"})
+	})
+}
+
+func TestTheLargestRequestsFitAndLargerOnesAreRefused(t *testing.T) {
+	s := open(t)
+	inputs := func(n, size int) [][]byte { return slices.Repeat([][]byte{make([]byte, size)}, n) }
+	parent := s.start(1, home.Start{Inputs: inputs(1, tasks.MaxInput)})[0]
+	s.start(0, home.Start{Inputs: inputs(tasks.MaxBatch, tasks.MaxBatchBytes/tasks.MaxBatch), Parent: parent, Request: "r"})
+	for _, bad := range []home.Start{
+		{}, {Inputs: inputs(1, tasks.MaxInput+1)}, {Inputs: inputs(tasks.MaxBatch+1, 0)}, {Inputs: inputs(2, tasks.MaxBatchBytes)},
+		{Inputs: inputs(2, 0), Key: "k"}, {Inputs: inputs(1, 0), Key: string(make([]byte, tasks.MaxName+1))}, {Inputs: inputs(1, 0), Parent: "x"},
+	} {
+		bad.Queue = s.f.Queue
+		_, err := s.seat.Home().Start(t.Context(), bad)
+		require.ErrorIs(t, err, yr.ParamInvalid)
+	}
+}

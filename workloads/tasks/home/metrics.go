@@ -1,0 +1,142 @@
+package home
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"yr/pkg/durable"
+	"yr/workloads/tasks"
+)
+
+var (
+	labels        = []string{"project", "function"}
+	waitingMetric = prometheus.NewDesc("yr_tasks_waiting", "Tasks that wait for a worker or for their time.", labels, nil)
+	runningMetric = prometheus.NewDesc("yr_tasks_running", "Tasks that workers have.", labels, nil)
+	oldestMetric  = prometheus.NewDesc("yr_tasks_oldest_waiting_seconds", "Age of the oldest task that waits for a worker.", labels, nil)
+)
+
+type metrics struct {
+	queued, started *prometheus.HistogramVec
+	ended, failed   *prometheus.CounterVec
+}
+
+// meters are those of one function that every invocation needs.
+type meters struct {
+	queued, started prometheus.Observer
+	succeeded       prometheus.Counter
+}
+
+func newMetrics() metrics {
+	times := func(name, help string) *prometheus.HistogramVec {
+		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(0.001, 4, 12)}, labels)
+	}
+	counts := func(name, help, by string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"project", "function", by})
+	}
+	return metrics{
+		queued:  times("yr_tasks_queue_seconds", "From the start of a task until a worker was handed it."),
+		started: times("yr_tasks_start_seconds", "From the start of a task until its first attempt began."),
+		ended:   counts("yr_tasks_ended_total", "Tasks that have ended.", "state"),
+		failed:  counts("yr_tasks_failed_attempts_total", "Attempts that did not succeed.", "outcome"),
+	}
+}
+
+func (m metrics) all() []*prometheus.MetricVec {
+	return []*prometheus.MetricVec{m.queued.MetricVec, m.started.MetricVec, m.ended.MetricVec, m.failed.MetricVec}
+}
+
+func (m metrics) forget(project string) {
+	for _, vec := range m.all() {
+		vec.DeletePartialMatch(prometheus.Labels{"project": project})
+	}
+}
+
+func (h *Home) measure(q *queue, old, v *tasks.Invocation) {
+	m, project, name := h.metrics, q.f.Project, q.f.Name
+	if q.meters == nil {
+		q.meters = &meters{
+			m.queued.WithLabelValues(project, name), m.started.WithLabelValues(project, name), m.ended.WithLabelValues(project, name, string(tasks.Succeeded)),
+		}
+	}
+	a, added := v.Last(), len(v.Attempts)-len(old.Attempts)
+	if len(v.Attempts) == 1 && added == 1 {
+		q.meters.queued.Observe(a.Created.Since(v.Created))
+	}
+	if len(v.Attempts) == 1 && added >= 0 && a.Started != old.Last().Started {
+		q.meters.started.Observe(a.Started.Since(v.Created))
+	}
+	if a.Ended != 0 && a.Outcome != tasks.Succeeded && (added == 1 || added == 0 && old.State == tasks.Running) {
+		m.failed.WithLabelValues(project, name, string(a.Outcome)).Inc()
+	}
+	switch {
+	case v.Ended == 0 || v.State == old.State:
+	case v.State == tasks.Succeeded:
+		q.meters.succeeded.Inc()
+	default:
+		m.ended.WithLabelValues(project, name, string(v.State)).Inc()
+	}
+}
+
+// load is that of all versions of a function.
+type load struct {
+	open, running int
+	oldest        tasks.Seconds
+}
+
+func (h *Home) loads() (map[[2]string]*load, error) {
+	all := map[[2]string]*load{}
+	of := func(q *queue) *load {
+		name := [2]string{q.f.Project, q.f.Name}
+		if all[name] == nil {
+			all[name] = new(load)
+		}
+		return all[name]
+	}
+	for _, q := range h.queues {
+		l := of(q)
+		l.open, l.oldest = l.open+q.tally.Open, max(l.oldest, h.oldest(q))
+	}
+	for id := range h.running {
+		of(h.queues[id.Queue()]).running++
+	}
+	return all, nil
+}
+
+// oldest looks at the first invocation of each priority.
+func (h *Home) oldest(q *queue) (age tasks.Seconds) {
+	if !h.fill(q) {
+		return 0
+	}
+	for key := q.head[0].key; ; {
+		age = max(age, h.now.Since(idIn(key).Place()))
+		page := h.page(q.prefix, durable.PrefixEnd(key[:len(q.prefix)+2]), 1)
+		if len(page.Records) == 0 {
+			return age
+		}
+		key = page.Records[0].Key
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (*Seat) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector. Only the home has figures.
+func (s *Seat) Collect(to chan<- prometheus.Metric) {
+	h := s.Home()
+	if h == nil {
+		return
+	}
+	for _, vec := range h.metrics.all() {
+		vec.Collect(to)
+	}
+	ctx, cancel := context.WithTimeout(h.life, 3*time.Second)
+	defer cancel()
+	loads, _ := ask(ctx, h, h.loads) // without the records these are left out
+	for name, l := range loads {
+		to <- prometheus.MustNewConstMetric(waitingMetric, prometheus.GaugeValue, float64(l.open-l.running), name[:]...)
+		to <- prometheus.MustNewConstMetric(runningMetric, prometheus.GaugeValue, float64(l.running), name[:]...)
+		to <- prometheus.MustNewConstMetric(oldestMetric, prometheus.GaugeValue, l.oldest, name[:]...)
+	}
+}

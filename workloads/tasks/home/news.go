@@ -1,0 +1,82 @@
+package home
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"yr/workloads/tasks"
+)
+
+// HasWorker reports whether a key is that of a living worker.
+func (h *Home) HasWorker(key string) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.workers[key] != nil
+}
+
+// Report takes news from a host that is at work, and answers with what it must know of the attempts that it still has.
+func (h *Home) Report(ctx context.Context, key string, news []News) (map[tasks.ID]Order, error) {
+	return ask(ctx, h, func() (map[tasks.ID]Order, error) {
+		w := h.workers[key]
+		if w == nil {
+			return nil, tasks.ErrNoWorker
+		}
+		h.hear(w, news)
+		orders := map[tasks.ID]Order{}
+		for _, id := range w.handed {
+			if v := h.attempt(w, id); v != nil {
+				orders[id] = Order{Stop: v.Last().ToldWhy, Children: v.Children}
+			}
+		}
+		return orders, nil
+	})
+}
+
+func (n *News) check() error {
+	if !slices.Contains([]tasks.State{"", tasks.Succeeded, tasks.Failed, tasks.Stopped, tasks.Lost}, n.Outcome) {
+		return tasks.Invalid("%.40q is no outcome", n.Outcome)
+	}
+	return tasks.CheckRange("the size of a result", max(len(n.Output), len(n.Returned), len(n.Log)), 0, tasks.MaxOutput)
+}
+
+func (h *Home) hear(w *worker, news []News) {
+	for _, n := range news {
+		v := h.attempt(w, n.ID)
+		if v == nil {
+			continue
+		}
+		if err := n.check(); err != nil {
+			n = News{Outcome: tasks.Failed, Error: err.Error()}
+		}
+		if len(n.Log) > 0 {
+			v = h.putExtra(v, logOf(v.ID, len(v.Attempts))+sortable(n.LogEnd), n.Log)
+		}
+		if n.Step != "" {
+			v = h.putExtra(v, stepKey(v.ID, n.Step), n.Returned)
+		}
+		switch {
+		case n.Back:
+			w.q.share = 1
+			h.change(v, (*tasks.Invocation).TakeBack)
+		case n.Outcome != "" || len(n.Output) > 0:
+			h.change(v, func(v *tasks.Invocation) {
+				if n.Outcome != tasks.Lost {
+					_ = v.Report(v.Last(), n.Outcome, n.Output, n.Error, h.now) // the first word counts
+				}
+				if n.Outcome != "" {
+					v.End(&w.q.f.Policy, n.Outcome, cmp.Or(n.Error, "its process has ended"), h.now)
+				}
+			})
+		}
+	}
+}
+
+func (h *Home) putExtra(v *tasks.Invocation, key string, value []byte) *tasks.Invocation {
+	if !v.Extras {
+		v = h.change(v, func(v *tasks.Invocation) { v.Extras = true })
+	}
+	h.reserve()
+	h.put(key, value)
+	return v
+}

@@ -1,0 +1,100 @@
+package home
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+
+	"yr/pkg/durable"
+	"yr/pkg/portable"
+	"yr/workloads/tasks"
+)
+
+// What lies where. Code, values, steps and logs are the user's bytes; the rest is a byte for the format, then MessagePack,
+// or for an invocation protobuf.
+const (
+	format = 1
+
+	wantedKey     = "tasks/wanted"
+	seatKey       = "tasks/seat"
+	numberKey     = "tasks/number"    // the last one that a version or queue was given
+	projectPrefix = "tasks/projects/" // NAME
+	versionPrefix = "tasks/versions/" // ID
+	codePrefix    = "tasks/code/"     // VERSION
+	tallyPrefix   = "tasks/tallies/"  // QUEUE
+	valuePrefix   = "tasks/values/"   // QUEUE DIGEST
+	usePrefix     = "tasks/uses/"     // QUEUE DIGEST: the place of the last invocation that needs the value
+	workerPrefix  = "tasks/workers/"  // INSTANCE: the IDs that it was last handed
+	keyPrefix     = "tasks/keys/"     // DIGEST: the IDs that a key, or a request, has started
+	sourcePrefix  = "tasks/sources/"  // DIGEST: an environment that waits for its version
+	taskPrefix    = "tasks/i/"        // ID
+	readyPrefix   = "tasks/r/"        // QUEUE PRIORITY PLACE ID: a copy of the invocation, if that is small
+	duePrefix     = "tasks/d/"        // TIME ID
+	extraPrefix   = "tasks/x/"        // ID/child/ID, ID/step/DIGEST, ID/log/ATTEMPT/END
+
+	idLen = 36
+)
+
+func taskKey(id tasks.ID) string      { return taskPrefix + string(id) }
+func extrasOf(id tasks.ID) string     { return extraPrefix + string(id) + "/" }
+func childrenOf(id tasks.ID) string   { return extrasOf(id) + "child/" }
+func logOf(id tasks.ID, n int) string { return fmt.Sprintf("%slog/%d/", extrasOf(id), n) }
+func dueKey(v *tasks.Invocation) string {
+	return duePrefix + sortable(v.Due()) + string(v.ID)
+}
+func stepKey(id tasks.ID, name string) string { return extrasOf(id) + "step/" + digest(name) }
+func keyKey(f *tasks.Function, key string) string {
+	return keyPrefix + digest(f.Project, f.Name, key)
+}
+
+func (q *queue) readyKey(v *tasks.Invocation) string {
+	urgency := [1]byte{byte(tasks.MaxPriority - v.Priority)} //nolint:gosec // 0 to 200
+	return q.prefix + hex.EncodeToString(urgency[:]) + sortable(v.ID.Place()) + string(v.ID)
+}
+
+// idIn is the ID that a key ends with.
+func idIn(key string) tasks.ID { return tasks.ID(key[len(key)-idLen:]) }
+
+func sortable[N ~int64](n N) string {
+	var b [8]byte
+	binary.BigEndian.PutUint64(b[:], uint64(n))
+	return hex.EncodeToString(b[:])
+}
+
+func digest(parts ...string) string {
+	sum := sha256.New()
+	for _, part := range parts {
+		fmt.Fprintf(sum, "%d %s", len(part), part)
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:16])
+}
+
+// encode returns nil for what has text that is not UTF-8.
+func encode(v any) []byte {
+	b, err := portable.Append([]byte{format}, v, nil)
+	if err != nil {
+		return nil
+	}
+	return b
+}
+
+func decode(r durable.Record, into any) (err error) {
+	if len(r.Value) == 0 || r.Value[0] != format {
+		return fmt.Errorf("record %s was written by a later yr: %w", r.Key, durable.ErrFormat)
+	}
+	if v, ok := into.(**tasks.Invocation); ok {
+		*v, err = tasks.Unpack(idIn(r.Key), r.Value[1:])
+		return err
+	}
+	return portable.Decode(r.Value[1:], into, nil)
+}
+
+func read(ctx context.Context, s durable.Store, key string, into any) (bool, error) {
+	r, found, err := s.Get(ctx, key)
+	if found {
+		err = decode(r, into)
+	}
+	return found && err == nil, err
+}

@@ -1,0 +1,127 @@
+package home
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/workloads/tasks"
+)
+
+const (
+	requestKept = 10 * time.Minute // longer than a client asks again
+	maxValues   = 1000             // of one Start
+)
+
+// Start asks for invocations of one function: all or none.
+type Start struct {
+	Queue    tasks.Queue   `json:"queue"`
+	Inputs   [][]byte      `json:"inputs"`
+	Values   []string      `json:"values"` // the digests of stored values that the inputs refer to
+	Key      string        `json:"key"`
+	Priority int           `json:"priority"`
+	Delay    tasks.Seconds `json:"delay"`
+	Parent   tasks.ID      `json:"parent"`
+	Request  string        `json:"request"` // a random name, by which it is known when it is sent Again
+	Again    bool          `json:"again"`
+}
+
+func (s *Start) check() error {
+	size, most, count := 0, tasks.MaxInput, tasks.MaxBatch
+	for _, input := range s.Inputs {
+		size += len(input)
+	}
+	if len(s.Inputs) > 1 {
+		most = tasks.MaxBatchBytes
+	}
+	var key error
+	if s.Key != "" {
+		key, count = tasks.CheckName("key", s.Key, tasks.MaxName), 1
+	}
+	return cmp.Or(key,
+		tasks.CheckRange("the number of inputs", len(s.Inputs), 1, count), tasks.CheckRange("the size of the input", size, 0, most),
+		tasks.CheckRange("the number of objects", len(s.Values), 0, maxValues),
+		tasks.CheckRange("priority", s.Priority, -tasks.MaxPriority, tasks.MaxPriority), tasks.CheckRange("delay", s.Delay, 0, tasks.MaxSeconds))
+}
+
+// Start returns when the invocations are on the disks of a majority of the masters.
+func (h *Home) Start(ctx context.Context, s Start) ([]tasks.ID, error) {
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	return ask(ctx, h, func() ([]tasks.ID, error) { return h.start(s) })
+}
+
+// StartOne is Start for one input, and shows the invocation.
+func (h *Home) StartOne(ctx context.Context, s Start) (*tasks.Invocation, error) {
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	return ask(ctx, h, func() (*tasks.Invocation, error) {
+		ids, err := h.start(s)
+		if err != nil {
+			return nil, err
+		}
+		return h.load(ids[0]), nil
+	})
+}
+
+func (h *Home) start(s Start) (ids []tasks.ID, err error) {
+	q := h.queues[s.Queue]
+	if q == nil {
+		return nil, tasks.ErrNoVersion
+	}
+	var memo durable.Write
+	if s.Key != "" {
+		memo.Key = keyKey(q.f, s.Key)
+	} else if s.Request != "" {
+		memo.Key, memo.TTL = keyPrefix+digest(s.Request), requestKept
+	}
+	if (s.Key != "" || s.Again) && memo.Key != "" && h.get(memo.Key, &ids) {
+		return ids, nil
+	}
+	like := tasks.Invocation{Key: s.Key, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay)}
+	if err := cmp.Or(h.use(q, s.Values), h.adopt(&like)); err != nil {
+		return nil, err
+	}
+	h.reserveFor(len(s.Inputs))
+	for _, like.Input = range s.Inputs {
+		ids = append(ids, h.begin(q, like).ID)
+	}
+	if memo.Key != "" {
+		memo.Value = encode(ids)
+		h.write(memo)
+	}
+	return ids, nil
+}
+
+// adopt tells the parent of a child to come, if there is one.
+func (h *Home) adopt(child *tasks.Invocation) error {
+	if child.Parent == "" {
+		return nil
+	}
+	parent := h.load(child.Parent)
+	if parent == nil {
+		return tasks.About(child.Parent, tasks.ErrNoParent)
+	}
+	if parent.Cancelled != 0 {
+		child.Cancel(h.now)
+	}
+	if !parent.Children {
+		h.change(parent, func(v *tasks.Invocation) { v.Children, v.Extras = true, true })
+	}
+	return nil
+}
+
+func (h *Home) begin(q *queue, v tasks.Invocation) *tasks.Invocation {
+	q.tally.Place = max(q.tally.Place+1, h.now)
+	v.ID, v.Created = tasks.NewID(q.f.Queue, q.tally.Place, rand.Uint32()), h.now //nolint:gosec // no secret
+	v.Begin(&q.f.Policy, h.now)
+	if v.Parent != "" {
+		h.put(childrenOf(v.Parent)+string(v.ID), nil)
+	}
+	h.save(unborn, &v)
+	return &v
+}

@@ -1,0 +1,191 @@
+package home
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/workloads/tasks"
+)
+
+// Versions lists those of a project, the latest first.
+func (h *Home) Versions(project string) (all []*tasks.Version) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for _, v := range h.versions {
+		if v.Project == project {
+			all = append(all, v)
+		}
+	}
+	slices.SortFunc(all, func(a, b *tasks.Version) int { return cmp.Compare(b.Order, a.Order) })
+	return all
+}
+
+// Latest finds a function in the latest version that has one of this name.
+func (h *Home) Latest(project, name string) (*tasks.Function, error) {
+	for _, v := range h.Versions(project) {
+		for _, f := range v.Functions {
+			if f.Name == name {
+				return f, nil
+			}
+		}
+	}
+	return nil, tasks.About(project+"/"+name, tasks.ErrNoFunction)
+}
+
+// Function finds that of a queue; nil: it is gone.
+func (h *Home) Function(number tasks.Queue) *tasks.Function {
+	if q := h.queue(number); q != nil {
+		return q.f
+	}
+	return nil
+}
+
+func (h *Home) queue(number tasks.Queue) *queue {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.queues[number]
+}
+
+// Deploy adds a version to a project.
+func (h *Home) Deploy(ctx context.Context, project string, functions []*tasks.Function) (*tasks.Version, error) {
+	v := &tasks.Version{Project: project, ID: "ver-" + digest(rand.Text()), Functions: functions}
+	if err := checkVersion(v); err != nil {
+		return nil, err
+	}
+	return ask(ctx, h, func() (*tasks.Version, error) {
+		err := h.takesVersions(project)
+		if err == nil {
+			h.addVersion(v)
+		}
+		return v, err
+	})
+}
+
+// Declaration is a function with its code. Equal ones are one version.
+type Declaration struct {
+	Function tasks.Function `json:"function"`
+	Code     []byte         `json:"code"`
+	Deploy   bool           `json:"deploy"` // it becomes the latest although it is known, and Cron its schedule
+	Cron     string         `json:"cron"`
+}
+
+// Declare makes the version of a declaration, and its project, unless they exist.
+func (h *Home) Declare(ctx context.Context, d Declaration) (*tasks.Function, error) {
+	described, _ := json.Marshal(d.Function) // it sorts maps; what it refuses checkVersion does too
+	v := &tasks.Version{
+		Project: d.Function.Project, ID: "ver-" + digest(string(described), string(d.Code)), Declared: true, Functions: []*tasks.Function{&d.Function},
+	}
+	s := tasks.Schedule{Cron: d.Cron}
+	err := cmp.Or(checkVersion(v), tasks.CheckRange("the size of the code", len(d.Code), 1, tasks.MaxValue))
+	if err == nil && s.Cron != "" {
+		s, err = s.After(tasks.TimeOf(h.opt.Now()))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ask(ctx, h, func() (*tasks.Function, error) {
+		if h.projects[v.Project] == nil {
+			h.newProject(v.Project)
+		}
+		if err := h.takesVersions(v.Project); err != nil {
+			return nil, err
+		}
+		if known := h.versions[v.ID]; known == nil {
+			h.put(codePrefix+v.ID, d.Code)
+			h.addVersion(v)
+		} else if *v = *known; d.Deploy {
+			h.saveVersion(v)
+		}
+		f := v.Functions[0]
+		if s.Queue = f.Queue; d.Deploy {
+			if old := h.projects[f.Project].Schedules[f.Name]; old.Cron == s.Cron {
+				s.Next = old.Next
+			}
+			h.schedule(f, s)
+		}
+		return f, nil
+	})
+}
+
+func checkVersion(v *tasks.Version) error {
+	const most = 2 << 20
+	for _, f := range v.Functions {
+		f.Project, f.Version = v.Project, v.ID
+		if err := f.Check(); err != nil {
+			return err
+		}
+	}
+	if _, err := json.Marshal(v); err != nil {
+		return tasks.Invalid("the options of a version: %v", err)
+	}
+	if size := len(encode(v)); size == 0 || size > most {
+		return tasks.Invalid("names, options and variables of a version must be UTF-8, and at most %d bytes together", most)
+	}
+	return nil
+}
+
+func (h *Home) takesVersions(project string) error {
+	p, err := h.Project(project)
+	if err == nil && p.Deleted != 0 {
+		return tasks.About(project, tasks.ErrDeleting)
+	}
+	return err
+}
+
+func (h *Home) addVersion(v *tasks.Version) {
+	v.Created = h.now
+	for _, f := range v.Functions {
+		h.number++
+		f.Queue = tasks.Queue(h.number)
+	}
+	h.saveVersion(v)
+}
+
+func (h *Home) saveVersion(v *tasks.Version) {
+	h.number++
+	v.Order = h.number
+	h.put(numberKey, encode(h.number))
+	h.put(versionPrefix+v.ID, encode(v))
+	h.commit()
+	h.install(v)
+}
+
+func (h *Home) install(v *tasks.Version) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.versions[v.ID] = v
+	for _, f := range v.Functions {
+		if h.queues[f.Queue] == nil {
+			h.queues[f.Queue] = newQueue(v, f)
+		}
+	}
+}
+
+// Prepare tries an environment in a worker, and keeps it for a day under the name of its Source.
+func (s *Seat) Prepare(ctx context.Context, e tasks.Environment) error {
+	value := encode(e)
+	if value == nil {
+		return tasks.Invalid("variables and requirements must be UTF-8")
+	}
+	if h := s.Home(); h != nil {
+		h.post(func() { h.makeRoom(nil) })
+	}
+	if err := s.Hosts.Try(ctx, e); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	_, err := s.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: sourcePrefix + digest(e.Source), Value: value, TTL: 24 * time.Hour}}})
+	return err
+}
+
+// Prepared finds such an environment.
+func (s *Seat) Prepared(ctx context.Context, source string) (e tasks.Environment, found bool, err error) {
+	found, err = read(ctx, s.Records, sourcePrefix+digest(source), &e)
+	return e, found, err
+}

@@ -1,0 +1,111 @@
+// Package hometest is a home of tasks over records in memory, whose clock and workers a test has in its hand.
+package hometest
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
+)
+
+const patience = time.Minute
+
+// Stage has the records, the clock, and the work that workers are handed. It implements home.Hosts.
+type Stage struct {
+	Records *durable.Memory
+	t       *testing.T
+	now     atomic.Int64
+	turns   chan Turn
+}
+
+// Turn is work that a worker has. It ends with what is sent to End.
+type Turn struct {
+	Work []home.Work
+	Key  string
+	End  chan []home.News
+}
+
+// New makes one whose clock stands, late in a second.
+func New(t *testing.T) *Stage {
+	s := &Stage{Records: durable.NewMemory(), t: t, turns: make(chan Turn)}
+	s.Pass(1_800_000_000*time.Second + 900*time.Millisecond)
+	require.NoError(t, s.Records.Open(t.Context()))
+	t.Cleanup(func() { require.NoError(t, s.Records.Close(context.Background())) })
+	return s
+}
+
+// Pass moves the clock.
+func (s *Stage) Pass(d time.Duration) { s.now.Add(int64(d)) }
+
+// Master opens a seat, and waits until it is the home.
+func (s *Stage) Master(node yr.Node) *home.Seat {
+	seat := home.NewSeat(home.Options{Node: node, Master: true, Records: s.Records, Hosts: s, Now: func() time.Time { return time.Unix(0, s.now.Load()) }})
+	require.NoError(s.t, seat.Open(s.t.Context()))
+	s.t.Cleanup(func() { require.NoError(s.t, seat.Close(context.Background())) })
+	require.NoError(s.t, seat.Want(s.t.Context()))
+	s.Until(func() bool { return seat.Home() != nil })
+	return seat
+}
+
+// Until waits for a condition.
+func (s *Stage) Until(done func() bool) {
+	s.t.Helper()
+	for begun := time.Now(); !done(); time.Sleep(2 * time.Millisecond) {
+		require.Less(s.t, time.Since(begun), patience, "it did not happen")
+	}
+}
+
+// Next waits until a worker is handed something.
+func (s *Stage) Next() (turn Turn) {
+	s.t.Helper()
+	select {
+	case turn = <-s.turns:
+	case <-time.After(patience):
+		s.t.Fatal("no worker is handed anything")
+	}
+	return turn
+}
+
+// Start implements home.Hosts.
+func (s *Stage) Start(_ context.Context, f *tasks.Function, _ []byte, key string) (home.Host, error) {
+	if f.Environment.Missing != "" {
+		return nil, errors.New(f.Environment.Missing)
+	}
+	return host{s, key}, nil
+}
+
+// Try implements home.Hosts.
+func (*Stage) Try(context.Context, tasks.Environment) error { return nil }
+
+// End implements home.Hosts.
+func (*Stage) End(context.Context, *tasks.Function, string) {}
+
+type host struct {
+	s   *Stage
+	key string
+}
+
+func (h host) ID() string          { return h.key }
+func (host) Done() <-chan struct{} { return nil }
+func (host) Close()                {}
+
+func (h host) Run(ctx context.Context, work []home.Work) ([]home.News, error) {
+	turn := Turn{work, h.key, make(chan []home.News, 1)}
+	for turns := h.s.turns; ; turns = nil {
+		select {
+		case turns <- turn:
+		case news := <-turn.End:
+			return news, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}

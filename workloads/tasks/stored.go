@@ -1,0 +1,71 @@
+package tasks
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	pb "yr/workloads/tasks/taskspb"
+)
+
+// epoch is what stored times count from. 0 stays "not yet", so the others skip it.
+type epoch Time
+
+func (e epoch) pack(t Time) int64 {
+	switch d := int64(t) - int64(e); {
+	case t == 0:
+		return 0
+	case d >= 0:
+		return d + 1
+	default:
+		return d
+	}
+}
+
+func (e epoch) unpack(d int64) Time {
+	switch {
+	case d == 0:
+		return 0
+	case d > 0:
+		d--
+	}
+	return Time(e) + Time(d)
+}
+
+// Pack appends the form of invocation.proto.
+//
+// hot: with every change.
+func (v *Invocation) Pack(dst []byte) ([]byte, error) {
+	t := epoch(v.ID.Place()).pack
+	m := &pb.Invocation{
+		State: string(v.State), Input: v.Input, Key: v.Key, Priority: int64(v.Priority), Parent: string(v.Parent),
+		Created: t(v.Created), NotBefore: t(v.NotBefore), Deadline: t(v.Deadline), Cancelled: t(v.Cancelled), Ended: t(v.Ended),
+		Forgiven: int64(v.Forgiven), Outputs: int64(v.Outputs), Children: v.Children, Extras: v.Extras,
+	}
+	for _, a := range v.Attempts {
+		m.Attempts = append(m.Attempts, &pb.Attempt{
+			Worker: a.Worker, Created: t(a.Created), Started: t(a.Started), Updated: t(a.Updated), Told: t(a.Told), ToldWhy: string(a.ToldWhy),
+			Finished: t(a.Finished), Ended: t(a.Ended), Outcome: string(a.Outcome), Output: a.Output, Error: a.Error,
+		})
+	}
+	return proto.MarshalOptions{}.MarshalAppend(dst, m)
+}
+
+// Unpack reads it.
+func Unpack(id ID, packed []byte) (*Invocation, error) {
+	var m pb.Invocation
+	if err := proto.Unmarshal(packed, &m); err != nil {
+		return nil, About(id, err)
+	}
+	t := epoch(id.Place()).unpack
+	v := &Invocation{
+		ID: id, State: State(m.State), Input: m.Input, Key: m.Key, Priority: int(m.Priority), Parent: ID(m.Parent),
+		Created: t(m.Created), NotBefore: t(m.NotBefore), Deadline: t(m.Deadline), Cancelled: t(m.Cancelled), Ended: t(m.Ended),
+		Forgiven: int(m.Forgiven), Outputs: int(m.Outputs), Children: m.Children, Extras: m.Extras,
+	}
+	for _, a := range m.Attempts {
+		v.Attempts = append(v.Attempts, Attempt{
+			Worker: a.Worker, Created: t(a.Created), Started: t(a.Started), Updated: t(a.Updated), Told: t(a.Told), ToldWhy: State(a.ToldWhy),
+			Finished: t(a.Finished), Ended: t(a.Ended), Outcome: State(a.Outcome), Output: a.Output, Error: a.Error,
+		})
+	}
+	return v, nil
+}
