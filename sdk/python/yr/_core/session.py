@@ -278,8 +278,7 @@ class Session(Incoming):
     def retain(self) -> None:
         """Queue RETAIN for what we refer to and the agent does not know."""
         retained, out = self.objects.retained, self.out
-        while retained:
-            ids = retained[:_IDS_PER_FRAME]
+        while ids := retained[:_IDS_PER_FRAME]:  # one step: another thread may take them all
             frame, taken = wire.ids_frame(wire.RETAIN, ids), slice(len(ids))
             with self.objects.lock:
                 # At once: the frame stands for them.
