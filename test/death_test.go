@@ -135,7 +135,7 @@ def f(x):
 
 def child():
     assert not yr.is_initialized()
-    say(f"child {os.getpid()}")  # one write: the parent speaks too
+    say("child", os.getpid())
     time.sleep(1000)
 
 yr.init()

@@ -24,4 +24,5 @@ def fails(kind, *words, within=10.0):
 
 
 def say(*words):
-    print(*words, flush=True)
+    # One write, also where Python does not buffer: other processes may speak into the same pipe.
+    print(" ".join(map(str, words)) + "\n", end="", flush=True)
