@@ -12,6 +12,7 @@ import (
 	"yr/master"
 	"yr/master/client"
 	"yr/pkg/peer"
+	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/scheduler"
 )
@@ -173,8 +174,17 @@ func (a *Agent) Load() master.Load {
 	return master.Load{
 		Available: l.Available, Devices: l.Devices, Workers: l.Workers, Pending: l.Pending, Store: a.router.Store(),
 		Taken: l.Taken, Empty: l.Empty, Running: l.Running, Bundles: l.Bundles,
+		IdleAvailable: l.Idle.Available, IdleDevices: l.Idle.Devices,
 	}
 }
+
+// Where and Offer are the router's, for those who make instances on this node and share its room.
+func (a *Agent) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) (yr.Placement, error) {
+	return a.router.Where(ctx, tenant, o)
+}
+
+// Offer is documented at Where.
+func (a *Agent) Offer(instance yr.ID, wanted func()) { a.router.Offer(instance, wanted) }
 
 // Drain does what the leader asks of a node that is to get no new work, or is being emptied.
 func (a *Agent) Drain(d master.Drain) { a.router.Drain(d.Cordoned, d.Draining, d.End) }

@@ -1,11 +1,8 @@
 package daemon
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"os"
-	"time"
 
 	"yr/gateway/spawn"
 	"yr/gateway/within"
@@ -14,31 +11,23 @@ import (
 	"yr/workloads/actors/workers"
 )
 
-const (
-	actorsProtocol = "actors"
-	actorsLease    = 5 * time.Second // as long as the leader waits for a node
-)
-
 // newActors makes virtual actors, on a node that runs code and has records; elsewhere nil.
 func (d *Daemon) newActors(logs *telemetry.Logs) (*actors.Actors, error) {
 	s := &d.plan.Settings
-	if d.records == nil || s.Data != nil {
+	if d.owner == nil {
 		return nil, nil
 	}
 	cipher, err := actors.NewCipher(os.Getenv(actors.KeyVariable))
 	if err != nil {
 		return nil, err
 	}
-	hosts, clients := workers.New(d.agent), within.New(d.agent)
+	hosts, clients, peers := workers.New(d.workers), within.New(d.agent), d.network("actors")
 	d.closers = append(d.closers, closer{"hosts of actors", hosts.Close}, closer{"sessions of actors", clients.Close})
 	return actors.New(actors.Options{
-		Node: s.NodeID, Address: address(s.HostIP, s.Ports.Bus), Records: d.records, Cipher: cipher,
-		Revisions: s.Actors.Revisions, Timeout: s.Actors.Timeout, Lease: actorsLease,
+		Member: d.owner, Cipher: cipher,
+		Revisions: s.Actors.Revisions, Timeout: s.Actors.Timeout,
 		Reach: spawn.Reach, Workers: hosts, Published: workers.Repeater(clients.Of),
-		Peers: d.peers.Listen(actorsProtocol),
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			return d.peers.Dial(ctx, address, actorsProtocol)
-		},
+		Peers: peers.Listener, Dial: peers.Dial,
 		Log: logs.For("frontend"),
 	}), nil
 }

@@ -97,7 +97,11 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		},
 		OnSlots: func(m *yr.SlotMap) { d.whenReady(func(a *agent.Agent) { a.Slots(m) }) },
 		OnDrain: func(drain master.Drain) {
-			d.whenReady(func(a *agent.Agent) { a.Drain(drain) })
+			d.whenReady(func(a *agent.Agent) {
+				if a.Drain(drain); d.owner != nil {
+					d.owner.SetLeaving(drain.Draining)
+				}
+			})
 			if d.elected != nil {
 				d.elected.show(drain)
 			}
@@ -195,7 +199,9 @@ func (d *Daemon) whenReady(f func(a *agent.Agent)) {
 func (d *Daemon) load() master.Load {
 	select {
 	case <-d.agentOpen:
-		return d.agent.Load()
+		l := d.agent.Load()
+		l.Empty = l.Empty && (d.owner == nil || d.owner.HasLeft())
+		return l
 	default:
 		return master.Load{Available: yr.Resources{}} // nothing can be started yet
 	}

@@ -35,6 +35,8 @@ import (
 	"yr/store"
 	"yr/store/secondlevel"
 	"yr/workloads/jobs"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
 )
 
 // Options say what to be and who watches.
@@ -60,6 +62,8 @@ type Daemon struct {
 	records   durable.Store // nil: nothing outlives this node
 	packages  *packages.Store
 	second    *secondlevel.Configured
+	owner     *ownership.Member // nil: this node has no workloads
+	workers   *pool.Workers
 	jobs      *jobs.Jobs // nil: this node takes none
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
@@ -214,9 +218,13 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err := d.open(ctx, "agent", d.agent); err != nil {
 		return err
 	}
+	d.owner = d.newOwner()
 	close(d.agentOpen)
 	d.peers.Renew(d.client.Incarnation()) // from here on links may bring work
 	d.client.Kick()
+	if err := d.openWorkloads(ctx); err != nil {
+		return err
+	}
 	if err := d.openJobs(ctx, logs); err != nil {
 		return err
 	}

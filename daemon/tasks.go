@@ -11,13 +11,13 @@ import (
 
 // openTasks opens durable tasks, on a node that runs code and has records; elsewhere it returns nil.
 func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*home.Seat, error) {
-	s := &d.plan.Settings
-	if d.records == nil || s.Data != nil {
+	if d.owner == nil {
 		return nil, nil
 	}
 	seat := home.NewSeat(home.Options{
-		Node: s.NodeID, Address: address(s.HostIP, s.Ports.Bus), Master: d.plan.Master,
-		Records: d.records, Packages: d.packages, Hosts: hosts.Instances{Node: d.agent}, Now: time.Now, Log: logs.For("function_master"),
+		Member: d.owner, Packages: d.packages, Hosts: hosts.Instances{Workers: d.workers, Node: d.owner.Node}, Room: &d.workers.Room,
+		Alone: func() bool { return d.masters != nil && len(*d.masters.list.Load()) <= 1 },
+		Now:   time.Now, Log: logs.For("function_master"),
 	})
 	return seat, d.open(ctx, "tasks", seat)
 }

@@ -67,6 +67,11 @@ type Load struct {
 	// have in Available: see scheduler.Node.Reserve.
 	Bundles yr.Resources
 
+	// IdleAvailable and IdleDevices are what would be free if the idle workers ended, as they do for work that
+	// the leader sends here. Empty if there is none.
+	IdleAvailable yr.Resources
+	IdleDevices   []scheduler.Device
+
 	// Taken are requests that the leader placed here since the last report and that
 	// Available accounts for. Without it the leader holds their room back for
 	// two seconds; with it no longer than needed. At most 4096.

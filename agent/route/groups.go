@@ -91,7 +91,7 @@ func (r *Router) endIdleRemote(w *worker) {
 // asks reports whether the leader is to be asked where work with these options may go. Of
 // a group that is at home here this node knows more.
 func (r *Router) asks(j *job, o *wirepb.Options) bool {
-	return !r.alone() && (o.GetResourceGroup() == "" || !r.groups.AtHome(groupOf(j, o)))
+	return !r.alone() && o.GetPlacement() == "" && (o.GetResourceGroup() == "" || !r.groups.AtHome(groupOf(j, o)))
 }
 
 // led reports whether only the leader can say where work goes: it knows the labels of all

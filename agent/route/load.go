@@ -20,6 +20,7 @@ type Load struct {
 	Running   map[scheduler.Label]int // labels of what runs here
 	Bundles   yr.Resources            // what bundles of resource groups have here in all
 	Empty     bool
+	Idle      scheduler.Node // what would be free without the idle workers; zero if there is none
 }
 
 // Load is asked for before each report. Workers that others asked for meanwhile are told once.
@@ -34,7 +35,8 @@ func (r *Router) Load() Load {
 		_, own := r.opt.Resources[name]
 		return own
 	})
-	r.taken = nil
+	r.taken, r.now = nil, r.opt.Now()
+	l.Idle, _ = r.withoutIdle()
 	for _, p := range r.pools {
 		l.Pending += p.queue.Len()
 	}

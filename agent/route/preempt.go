@@ -21,14 +21,13 @@ func (r *Router) tooImportant(o *wirepb.Options) error {
 	return nil
 }
 
-// preempt has work ended on this node that is less important than w and allows it, if that
+// preempt has work ended on this node that is idle, or less important than w and allows it, if that
 // makes room. What it holds is free when its processes are gone.
 func (r *Router) preempt(w *worker, need yr.Resources, o *wirepb.Options) {
-	if !r.opt.Preemption || r.opt.MaxPriority == 0 || o.GetPriority() == 0 {
+	if r.askForRoom(w, need, o) || !r.opt.Preemption || r.opt.MaxPriority == 0 || o.GetPriority() == 0 {
 		return
 	}
-	node := r.node
-	node.Available, node.Running, node.Devices = r.free.Clone(), maps.Clone(r.node.Running), slices.Clone(r.node.Devices)
+	node := r.snapshot()
 	var running []scheduler.Running
 	for _, other := range r.workers {
 		own := other.options()

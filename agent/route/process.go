@@ -71,6 +71,9 @@ func (r *Router) start(w *worker, need yr.Resources, o *wirepb.Options, note str
 
 // seat finds room for a worker: on this node, or on one that is known here to have some.
 func (r *Router) seat(w *worker, need yr.Resources, o *wirepb.Options, caller *Session) error {
+	if o.GetPlacement() != "" {
+		return r.seatHere(w, need, o)
+	}
 	if w.relay == nil {
 		if err := r.tooImportant(o); err != nil {
 			return err
@@ -99,6 +102,8 @@ func (r *Router) seat(w *worker, need yr.Resources, o *wirepb.Options, caller *S
 	}
 	if err != nil && !r.asks(w.job, o) { // else once the leader knows of no room either
 		r.preempt(w, need, o)
+	} else if err != nil && (w.chosen || w.relay != nil) { // it was sent here for what is idle
+		r.askForRoom(w, need, o)
 	}
 	return err
 }
@@ -293,11 +298,7 @@ func (r *Router) joined(w *worker) {
 func (r *Router) endIdle(except *pool, group yr.ID) bool {
 	var idle *worker
 	for _, w := range r.workers {
-		if w.bundle.Group != group {
-			continue
-		}
-		idleRelay := w.relay != nil && w.relay.joined && w.relay.idle() && w.session != nil && w.ending == ""
-		if !idleRelay && (w.pool == nil || w.host != nil || w.pool == except || w.load.Len() > 0 || !w.Open() || w.pool.queue.Len() > 0) {
+		if w.bundle.Group != group || !w.spare() || w.pool != nil && w.pool == except {
 			continue
 		}
 		if idle == nil || w.idleSince.Before(idle.idleSince) {

@@ -136,8 +136,10 @@ type Router struct {
 	creating   []*instance // wait for resources, in order
 	generators int         // calls that give items
 	node       scheduler.Node
-	free       yr.Resources // node.Available
-	leaving    yr.Resources // of pool workers that are being ended
+	free       yr.Resources             // node.Available
+	leaving    yr.Resources             // of pool workers that are being ended
+	offers     map[yr.ID]*offer         // by their instances
+	promised   map[yr.ID]scheduler.Plan // by their placements
 	named      map[nameKey]*instance
 	registry   registryQueue
 	deadlines  deadlines
@@ -194,6 +196,8 @@ func New(opt Options) *Router {
 		instances: make(map[yr.ID]*instance),
 		node:      nodeOf(&opt),
 		leaving:   yr.Resources{},
+		offers:    make(map[yr.ID]*offer),
+		promised:  make(map[yr.ID]scheduler.Plan),
 		named:     make(map[nameKey]*instance),
 		wake:      make(chan struct{}, 1),
 	}

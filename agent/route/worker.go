@@ -55,6 +55,7 @@ type worker struct {
 	moves      bool      // its node is being left: that is no restart of its instance
 	waitsFor   string    // before it can start, for people
 	idleSince  time.Time
+	idleTime   time.Duration // of a pool: after which it ends; 0: it has had no result
 	exit       *launch.Exit
 	everJoined bool
 	resumed    bool // of a pool: it runs something since before a restart of the daemon, and takes no more until that has ended
@@ -216,6 +217,9 @@ func (r *Router) result(w *worker, number uint64, id yr.ID, values []wire.Value,
 // settled closes the books on a chunk of results: how long the calls took, and
 // what the worker does next.
 func (r *Router) settled(w *worker, results int) {
+	if w.idleTime == 0 {
+		r.weigh(w)
+	}
 	if w.load.Len() == 0 {
 		w.idleSince = r.now
 	}
@@ -358,8 +362,8 @@ func (r *Router) tickWorker(w *worker) time.Duration {
 		return tickBusy
 	}
 	if w.load.Len() == 0 {
-		if w.pool != nil && w.Open() && len(w.pool.workers) > w.pool.min && r.now.Sub(w.idleSince) >= w.pool.job.recycle {
-			r.endWorker(w, fmt.Sprintf("it was idle for %s", w.pool.job.recycle))
+		if most := max(w.idleTime, w.job.recycle); w.pool != nil && w.Open() && len(w.pool.workers) > w.pool.min && r.now.Sub(w.idleSince) >= most {
+			r.endWorker(w, fmt.Sprintf("it was idle for %s", most.Round(time.Millisecond)))
 		}
 		return tickIdle
 	}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/workloads/ownership"
 	"yr/workloads/services"
-	"yr/workloads/services/owners"
 )
 
 const (
@@ -34,11 +34,11 @@ func (d *Door) forward(w http.ResponseWriter, r *http.Request, c *call) (answere
 		hops, _ = strconv.Atoi(count)
 		revision, _ := strconv.ParseUint(change, 10, 64)
 		d.Registry.CatchUp(r.Context(), durable.Revision(revision))
-		table.Doubt(c.asked)
+		table.Doubt(c.asked.Draft())
 		delete(r.Header, forwardedHeader)
 	}
 	for now := c.begun; ; now = time.Now() {
-		owner := table.Of(c.asked, now)
+		owner := table.Of(c.asked.Draft(), now)
 		if owner.Node == d.Node || hops >= maxHops {
 			return false, nil
 		}
@@ -52,17 +52,17 @@ func (d *Door) forward(w http.ResponseWriter, r *http.Request, c *call) (answere
 		case now.Sub(c.begun) > takeoverTimeout || !pause(r.Context(), takeoverPause):
 			return false, unreachable.Errorf("node %s has the queue of %s and is %v; the request did not run. See `yr nodes`", owner.Node, c.asked, err)
 		}
-		table.Doubt(c.asked)
+		table.Doubt(c.asked.Draft())
 	}
 }
 
 // passTo waits for an owner's answer as long as the owner has its lease.
-func (d *Door) passTo(w http.ResponseWriter, r *http.Request, owner owners.Owner, hops int) error {
+func (d *Door) passTo(w http.ResponseWriter, r *http.Request, owner ownership.Owner, hops int) error {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer time.AfterFunc(watchEvery, func() {
 		for pause(ctx, watchEvery) {
-			if d.Services.Owners().Ended(ctx, owner.Lease) {
+			if d.Services.Member().Ended(ctx, owner.Lease) {
 				cancel(errors.New("it has fallen silent"))
 			}
 		}

@@ -58,7 +58,7 @@ func New(life context.Context, o Options) *Door {
 		complaints: log.New(o.Log, "", 0),
 	}
 	if o.Services != nil {
-		d.results = results.Store{Records: o.Records, Owners: o.Services.Owners()}
+		d.results = results.Store{Records: o.Records, Member: o.Services.Member()}
 	}
 	return d
 }

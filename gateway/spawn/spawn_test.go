@@ -23,6 +23,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
+	"yr/workloads/ownership"
 )
 
 const invokePath = systemPath + "/s/actors/x/invoke"
@@ -62,8 +63,9 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 	}
 	records, l := durable.NewMemory(), listen()
 	require.NoError(t, records.Open(t.Context()))
+	member := ownership.New(ownership.Options{Node: "a", Records: records, LeaseTime: time.Hour})
 	a := actors.New(actors.Options{
-		Node: "a", Records: records, Revisions: 10, Timeout: time.Minute, Lease: time.Minute, Reach: Reach, Peers: listen(), Published: func(string, actors.Value) {},
+		Member: member, Revisions: 10, Timeout: time.Minute, Reach: Reach, Peers: listen(), Published: func(string, actors.Value) {},
 	})
 	require.NoError(t, a.Open(t.Context()))
 	p := &proxy{T: t, url: "http://" + l.Addr().String()}

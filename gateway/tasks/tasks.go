@@ -22,6 +22,10 @@ const (
 
 // Register adds the routes.
 func Register(mux *http.ServeMux, to *way.Way) {
+	// A worker asks this of its own daemon, and ends after so many seconds without an answer. 0: it need not.
+	mux.HandleFunc("GET "+Path+"/pulse", func(w http.ResponseWriter, r *http.Request) {
+		_ = write(w, way.Request{Request: r}, to.Pulse().Seconds())
+	})
 	for pattern, f := range map[string]func(way.Request) (any, error){
 		"GET " + Path:                   list,
 		"POST " + Path:                  with(start),

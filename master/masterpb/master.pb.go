@@ -332,8 +332,10 @@ type Load struct {
 	Taken         [][]byte               `protobuf:"bytes,5,rep,name=taken,proto3" json:"taken,omitempty"`      // requests placed here by the leader that available accounts for
 	Empty         bool                   `protobuf:"varint,6,opt,name=empty,proto3" json:"empty,omitempty"`     // nothing of a user runs or lives here
 	Store         *Store                 `protobuf:"bytes,7,opt,name=store,proto3" json:"store,omitempty"`
-	Running       []*Count               `protobuf:"bytes,8,rep,name=running,proto3" json:"running,omitempty"` // labels of the instances that run here
-	Bundles       []*Amount              `protobuf:"bytes,9,rep,name=bundles,proto3" json:"bundles,omitempty"` // what the bundles that are reserved here have in all
+	Running       []*Count               `protobuf:"bytes,8,rep,name=running,proto3" json:"running,omitempty"`                                   // labels of the instances that run here
+	Bundles       []*Amount              `protobuf:"bytes,9,rep,name=bundles,proto3" json:"bundles,omitempty"`                                   // what the bundles that are reserved here have in all
+	IdleAvailable []*Amount              `protobuf:"bytes,10,rep,name=idle_available,json=idleAvailable,proto3" json:"idle_available,omitempty"` // available, if the idle workers ended; empty: there is none
+	IdleDevices   []*Device              `protobuf:"bytes,11,rep,name=idle_devices,json=idleDevices,proto3" json:"idle_devices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +429,20 @@ func (x *Load) GetRunning() []*Count {
 func (x *Load) GetBundles() []*Amount {
 	if x != nil {
 		return x.Bundles
+	}
+	return nil
+}
+
+func (x *Load) GetIdleAvailable() []*Amount {
+	if x != nil {
+		return x.IdleAvailable
+	}
+	return nil
+}
+
+func (x *Load) GetIdleDevices() []*Device {
+	if x != nil {
+		return x.IdleDevices
 	}
 	return nil
 }
@@ -3349,7 +3365,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\bcapacity\x18\x06 \x03(\v2\x11.yr.master.AmountR\bcapacity\x12(\n" +
 	"\x06labels\x18\a \x03(\v2\x10.yr.master.LabelR\x06labels\x12&\n" +
 	"\x0fstarted_unix_ms\x18\b \x01(\x03R\rstartedUnixMs\x12\x10\n" +
-	"\x03tag\x18\t \x01(\tR\x03tag\"\xc5\x02\n" +
+	"\x03tag\x18\t \x01(\tR\x03tag\"\xb5\x03\n" +
 	"\x04Load\x12/\n" +
 	"\tavailable\x18\x01 \x03(\v2\x11.yr.master.AmountR\tavailable\x12+\n" +
 	"\adevices\x18\x02 \x03(\v2\x11.yr.master.DeviceR\adevices\x12\x18\n" +
@@ -3359,7 +3375,10 @@ const file_master_master_proto_rawDesc = "" +
 	"\x05empty\x18\x06 \x01(\bR\x05empty\x12&\n" +
 	"\x05store\x18\a \x01(\v2\x10.yr.master.StoreR\x05store\x12*\n" +
 	"\arunning\x18\b \x03(\v2\x10.yr.master.CountR\arunning\x12+\n" +
-	"\abundles\x18\t \x03(\v2\x11.yr.master.AmountR\abundles\"\xb1\x01\n" +
+	"\abundles\x18\t \x03(\v2\x11.yr.master.AmountR\abundles\x128\n" +
+	"\x0eidle_available\x18\n" +
+	" \x03(\v2\x11.yr.master.AmountR\ridleAvailable\x124\n" +
+	"\fidle_devices\x18\v \x03(\v2\x11.yr.master.DeviceR\vidleDevices\"\xb1\x01\n" +
 	"\x05Store\x12\x1a\n" +
 	"\bcapacity\x18\x01 \x01(\x04R\bcapacity\x12\x16\n" +
 	"\x06leased\x18\x02 \x01(\x04R\x06leased\x12\x12\n" +
@@ -3664,67 +3683,69 @@ var file_master_master_proto_depIdxs = []int32{
 	5,  // 4: yr.master.Load.store:type_name -> yr.master.Store
 	19, // 5: yr.master.Load.running:type_name -> yr.master.Count
 	0,  // 6: yr.master.Load.bundles:type_name -> yr.master.Amount
-	0,  // 7: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
-	0,  // 8: yr.master.Neighbour.available:type_name -> yr.master.Amount
-	1,  // 9: yr.master.Neighbour.labels:type_name -> yr.master.Label
-	3,  // 10: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
-	4,  // 11: yr.master.RegisterRequest.load:type_name -> yr.master.Load
-	10, // 12: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
-	4,  // 13: yr.master.ReportRequest.load:type_name -> yr.master.Load
-	11, // 14: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
-	11, // 15: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
-	12, // 16: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
-	15, // 17: yr.master.Affinity.conditions:type_name -> yr.master.Condition
-	18, // 18: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
-	0,  // 19: yr.master.Work.need:type_name -> yr.master.Amount
-	16, // 20: yr.master.Work.affinities:type_name -> yr.master.Affinity
-	19, // 21: yr.master.Work.labels:type_name -> yr.master.Count
-	0,  // 22: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
-	23, // 23: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
-	18, // 24: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
-	20, // 25: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
-	28, // 26: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
-	3,  // 27: yr.master.NodeState.machine:type_name -> yr.master.Machine
-	4,  // 28: yr.master.NodeState.load:type_name -> yr.master.Load
-	29, // 29: yr.master.ClaimRequest.name:type_name -> yr.master.Name
-	29, // 30: yr.master.FindRequest.name:type_name -> yr.master.Name
-	29, // 31: yr.master.DropRequest.name:type_name -> yr.master.Name
-	42, // 32: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
-	7,  // 33: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
-	9,  // 34: yr.master.Master.Report:input_type -> yr.master.ReportRequest
-	13, // 35: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
-	17, // 36: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
-	21, // 37: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
-	24, // 38: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
-	26, // 39: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
-	30, // 40: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
-	32, // 41: yr.master.Master.Find:input_type -> yr.master.FindRequest
-	34, // 42: yr.master.Master.Drop:input_type -> yr.master.DropRequest
-	36, // 43: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
-	38, // 44: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
-	40, // 45: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
-	43, // 46: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
-	45, // 47: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
-	8,  // 48: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
-	10, // 49: yr.master.Master.Report:output_type -> yr.master.ReportResponse
-	14, // 50: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
-	20, // 51: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
-	22, // 52: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
-	25, // 53: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
-	27, // 54: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
-	31, // 55: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
-	33, // 56: yr.master.Master.Find:output_type -> yr.master.FindResponse
-	35, // 57: yr.master.Master.Drop:output_type -> yr.master.DropResponse
-	37, // 58: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
-	39, // 59: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
-	41, // 60: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
-	44, // 61: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
-	46, // 62: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
-	48, // [48:63] is the sub-list for method output_type
-	33, // [33:48] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	0,  // 7: yr.master.Load.idle_available:type_name -> yr.master.Amount
+	2,  // 8: yr.master.Load.idle_devices:type_name -> yr.master.Device
+	0,  // 9: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
+	0,  // 10: yr.master.Neighbour.available:type_name -> yr.master.Amount
+	1,  // 11: yr.master.Neighbour.labels:type_name -> yr.master.Label
+	3,  // 12: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
+	4,  // 13: yr.master.RegisterRequest.load:type_name -> yr.master.Load
+	10, // 14: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
+	4,  // 15: yr.master.ReportRequest.load:type_name -> yr.master.Load
+	11, // 16: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
+	11, // 17: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
+	12, // 18: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
+	15, // 19: yr.master.Affinity.conditions:type_name -> yr.master.Condition
+	18, // 20: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
+	0,  // 21: yr.master.Work.need:type_name -> yr.master.Amount
+	16, // 22: yr.master.Work.affinities:type_name -> yr.master.Affinity
+	19, // 23: yr.master.Work.labels:type_name -> yr.master.Count
+	0,  // 24: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
+	23, // 25: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
+	18, // 26: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
+	20, // 27: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
+	28, // 28: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
+	3,  // 29: yr.master.NodeState.machine:type_name -> yr.master.Machine
+	4,  // 30: yr.master.NodeState.load:type_name -> yr.master.Load
+	29, // 31: yr.master.ClaimRequest.name:type_name -> yr.master.Name
+	29, // 32: yr.master.FindRequest.name:type_name -> yr.master.Name
+	29, // 33: yr.master.DropRequest.name:type_name -> yr.master.Name
+	42, // 34: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
+	7,  // 35: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
+	9,  // 36: yr.master.Master.Report:input_type -> yr.master.ReportRequest
+	13, // 37: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
+	17, // 38: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
+	21, // 39: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
+	24, // 40: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
+	26, // 41: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
+	30, // 42: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
+	32, // 43: yr.master.Master.Find:input_type -> yr.master.FindRequest
+	34, // 44: yr.master.Master.Drop:input_type -> yr.master.DropRequest
+	36, // 45: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
+	38, // 46: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
+	40, // 47: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
+	43, // 48: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
+	45, // 49: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
+	8,  // 50: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
+	10, // 51: yr.master.Master.Report:output_type -> yr.master.ReportResponse
+	14, // 52: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
+	20, // 53: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
+	22, // 54: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
+	25, // 55: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
+	27, // 56: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
+	31, // 57: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
+	33, // 58: yr.master.Master.Find:output_type -> yr.master.FindResponse
+	35, // 59: yr.master.Master.Drop:output_type -> yr.master.DropResponse
+	37, // 60: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
+	39, // 61: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
+	41, // 62: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
+	44, // 63: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
+	46, // 64: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
+	50, // [50:65] is the sub-list for method output_type
+	35, // [35:50] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_master_master_proto_init() }

@@ -4,6 +4,7 @@ package table
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,17 +16,39 @@ import (
 )
 
 // Place finds room for a request with all living nodes in view, the node local
-// first, and holds it back until the node reports that it has begun, or for
+// first and the room of idle workers last, and holds it back until the node reports that it has begun, or for
 // HoldFor. If it was placed, encoded describes the node.
 //
 // hot: once for every worker that does not fit where it was asked for.
 func (t *Table) Place(now time.Time, local yr.Node, r scheduler.Request) (plan scheduler.Plan, encoded []byte) {
 	plan = t.cluster.Place(local, r)
+	if plan.Verdict == scheduler.Wait && r.Group == "" {
+		if instead := scheduler.Place(t.withoutIdle(local), r); instead.Verdict == scheduler.Placed {
+			plan = instead
+		}
+	}
 	if plan.Verdict == scheduler.Placed {
 		return plan, t.encode(t.hold(now, r.ID, plan))
 	}
 	plan.Verdict, plan.Code, plan.Reason = t.soften(plan.Verdict, plan.Code, plan.Reason)
 	return plan, nil
+}
+
+// withoutIdle is the nodes that have idle workers, as they would be without those.
+func (t *Table) withoutIdle(local yr.Node) *scheduler.State {
+	state := &scheduler.State{Local: local}
+	for _, n := range t.live {
+		if len(n.load.IdleAvailable) == 0 {
+			continue
+		}
+		s := *t.cluster.Node(n.index)
+		s.Available, s.Devices, s.Running = n.load.IdleAvailable.Clone(), slices.Clone(n.load.IdleDevices), maps.Clone(n.load.Running)
+		for _, p := range n.held {
+			s.Take(p.plan)
+		}
+		state.Nodes = append(state.Nodes, s)
+	}
+	return state
 }
 
 // PlaceGroup finds room for several requests, all or none, and holds it back. encoded

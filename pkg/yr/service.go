@@ -115,6 +115,13 @@ func (d *Demand) Took(now time.Time, took time.Duration) {
 	d.Duration += (took - d.Duration) / memory
 }
 
+// Placement is where a worker is to start.
+type Placement struct {
+	ID    ID     // under which its room is held
+	Node  Node   // empty: nowhere now
+	Waits string // for what, if no node has room now; it may wait in the line of Node
+}
+
 // Scaling is the scheduler's answer.
 type Scaling struct {
 	Start, Stop int  // instances

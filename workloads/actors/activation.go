@@ -29,6 +29,7 @@ type activation struct {
 	loaded   bool
 	begun    bool // the init action has run
 	over     bool
+	moving   bool      // it ends when its mailbox is empty
 	from     uint64    // the revision that state was restored from, until it is saved
 	saveBy   time.Time // zero: the state is saved
 	idleBy   time.Time
@@ -76,7 +77,7 @@ func (act *activation) save(more ...durable.Write) error {
 	if act.pooled() {
 		return a.store.write(more...)
 	}
-	h.Lease = a.term.Load().lease
+	h.Lease = durable.Lease(a.joined.Load())
 	if act.dirty() {
 		h.Revision++
 		more = append(more, a.store.sealSnapshot(act.Actor, Snapshot{Revision: h.Revision, Time: time.Now(), From: act.from, State: act.state}))

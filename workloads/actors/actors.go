@@ -15,6 +15,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 const (
@@ -25,14 +26,11 @@ const (
 
 // Options configure Actors.
 type Options struct {
-	Node    yr.Node
-	Address string // where other nodes reach this one
-	Records durable.Store
-	Cipher  cipher.AEAD // of snapshots and letters; nil: none
+	*ownership.Member             // the actors of a silent node go elsewhere when its lease has ended
+	Cipher            cipher.AEAD // of snapshots and letters; nil: none
 
 	Revisions int           // that are kept of an actor
 	Timeout   time.Duration // of an action
-	Lease     time.Duration // after which the actors of a silent node go elsewhere
 
 	Reach     func(Program) Host
 	Workers   Host                        // runs the types that have code
@@ -60,8 +58,8 @@ type Actors struct {
 	need                          func() // closes needed
 
 	catalog    atomic.Pointer[catalog]
-	refreshing sync.Mutex // orders changes of catalog
-	term       atomic.Pointer[term]
+	refreshing sync.Mutex    // orders changes of catalog
+	joined     atomic.Uint64 // the lease under which the catalog has this node
 
 	turns, failures, snapshots, dropped atomic.Uint64
 
@@ -84,7 +82,7 @@ func New(opt Options) *Actors {
 	a.running, a.endRunning = context.WithCancel(a.store.life)
 	a.taking, a.endTaking = context.WithCancel(a.running)
 	a.catalog.Store(&catalog{})
-	a.term.Store(&term{})
+	opt.DelayLeaving(func() bool { return len(a.movable()) > 0 })
 	a.post, a.peers = newPost(a), newPeers(a)
 	return a
 }
@@ -102,7 +100,7 @@ func (a *Actors) Open(context.Context) error {
 				a.start(a.peers.serve)
 				a.start(a.followCatalog)
 				a.start(a.post.follow)
-				a.keepLease()
+				a.stayMember()
 				return
 			}
 		}
@@ -150,15 +148,5 @@ func (a *Actors) start(f func()) {
 	defer a.mu.Unlock()
 	if !a.closed {
 		a.working.Go(f)
-	}
-}
-
-// pause reports whether ctx has lasted for d.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 // A message's way to the node where its actor is active.
@@ -112,7 +113,7 @@ func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
 		case time.Now().After(r.deadline):
 			return answer, Errorf(r.To, yr.Communication, "its node was not reached for %v; the action did not run. See `yr nodes`", patience)
 		}
-		if !pause(ctx, wait) {
+		if !ownership.Pause(ctx, wait) {
 			return answer, Errorf(r.To, yr.Interrupted, "the caller has gone")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 // catalog is the types, hosts and members as of a revision or later. It is replaced, never changed.
@@ -25,7 +26,7 @@ type catalog struct {
 }
 
 func (a *Actors) followCatalog() {
-	for wait := time.Duration(0); pause(a.running, wait); wait = 10 * retryPause {
+	for wait := time.Duration(0); ownership.Pause(a.running, wait); wait = 10 * retryPause {
 		if c, err := a.refresh(); err == nil {
 			a.watch(catalogPrefix, c.revision, func([]durable.Event) error {
 				_, err := a.refresh()
@@ -122,6 +123,9 @@ func (a *Actors) enter(c, old *catalog, r durable.Record) (err error) {
 		if m == nil {
 			m = new(member)
 			m.life, m.end = context.WithCancel(a.running)
+		}
+		if changed {
+			m = &member{life: m.life, end: m.end}
 			err = json.Unmarshal(r.Value, m)
 		}
 		c.members[r.Lease] = m

@@ -14,6 +14,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -67,14 +68,15 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-func shortLease(o *Options) { o.Lease = 400 * time.Millisecond }
+func shortLease(o *Options) { o.LeaseTime = 400 * time.Millisecond }
 
 func (l *lab) node(name yr.Node, change ...func(*Options)) *node {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(l, err)
 	n := &node{lab: l, line: &line{Store: l.records}}
 	o := Options{
-		Node: name, Address: listener.Addr().String(), Records: n.line, Revisions: 1000, Timeout: time.Minute, Lease: time.Minute,
+		Member:    ownership.New(ownership.Options{Node: name, Address: listener.Addr().String(), Records: n.line, LeaseTime: time.Minute}),
+		Revisions: 1000, Timeout: time.Minute,
 		Reach: func(Program) Host { return host{n} }, Published: func(string, Value) {}, Peers: listener,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -83,6 +85,8 @@ func (l *lab) node(name yr.Node, change ...func(*Options)) *node {
 	for _, f := range change {
 		f(&o)
 	}
+	require.NoError(l, o.Open(l.Context()))
+	l.Cleanup(func() { _ = o.Close(context.Background()) })
 	n.Actors = New(o)
 	n.stop = sync.OnceFunc(func() { _ = n.Close(context.Background()) })
 	l.Cleanup(n.stop)

@@ -115,7 +115,7 @@ func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	}
 	var best uint64
 	for _, p := range c.hosts[t.id()] {
-		if m, score := c.nodes[p.Node], rank(id.Name, p.key); m != nil && score >= best {
+		if m, score := c.nodes[p.Node], rank(id.Name, p.key); m != nil && m.beats(chosen, score, best) {
 			chosen, best = m, score
 		}
 	}
@@ -125,11 +125,19 @@ func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 func (c *catalog) anyMember(name string) (chosen *member) {
 	var best uint64
 	for node, m := range c.nodes {
-		if score := rank(name, string(node)); score >= best {
+		if score := rank(name, string(node)); m.beats(chosen, score, best) {
 			chosen, best = m, score
 		}
 	}
 	return chosen
+}
+
+// beats orders members: those that stay, then by their scores.
+func (m *member) beats(other *member, score, others uint64) bool {
+	if other == nil || m.Leaving != other.Leaving {
+		return other == nil || other.Leaving
+	}
+	return score >= others
 }
 
 func rank(name, candidate string) uint64 {

@@ -9,6 +9,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 const (
@@ -63,7 +64,7 @@ func (p *post) admit(more int) error {
 
 func (p *post) follow() {
 	defer p.reconsider() // which stops the alarms
-	for wait := time.Duration(0); pause(p.a.running, wait); wait = 10 * retryPause {
+	for wait := time.Duration(0); ownership.Pause(p.a.running, wait); wait = 10 * retryPause {
 		if revision, err := p.load(); err == nil {
 			p.a.watch(lettersPrefix, revision, p.changed)
 		}

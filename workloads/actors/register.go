@@ -8,6 +8,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 // How types, hosts and actors come to be known.
@@ -77,7 +78,7 @@ func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
 		return err
 	}
 	t, err := a.typeOf(id, "", parent)
-	for begun := time.Now(); errors.Is(err, yr.InstanceNotFound) && time.Since(begun) < registerGrace && pause(ctx, 5*retryPause); {
+	for begun := time.Now(); errors.Is(err, yr.InstanceNotFound) && time.Since(begun) < registerGrace && ownership.Pause(ctx, 5*retryPause); {
 		t, err = a.typeOf(id, "", parent)
 	}
 	if err != nil {

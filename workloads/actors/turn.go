@@ -6,6 +6,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 // What an actor does with one request.
@@ -19,7 +20,7 @@ func (act *activation) turn(r *request) reply {
 	now, c := time.Now(), act.a.catalog.Load()
 	act.idleBy = now.Add(retryPause)
 	if t := c.typeOf(act.Actor, act.typeName, ""); t != nil {
-		if !act.pooled() && c.hostedElsewhere(t) {
+		if act.moving || !act.pooled() && c.hostedElsewhere(t) {
 			act.idleBy = now // it follows its hosts
 		} else {
 			act.idleBy = now.Add(max(t.Idle, time.Millisecond))
@@ -123,7 +124,7 @@ func (act *activation) run(m Message, t *Type, by time.Time) (Outcome, error) {
 	for wait := time.Millisecond; ; wait = min(2*wait, 10*retryPause) {
 		act.mu.Unlock()
 		out, err := a.run(turn, true)
-		again := errors.Is(err, ErrBusy) && time.Now().Before(by) && pause(a.taking, wait)
+		again := errors.Is(err, ErrBusy) && time.Now().Before(by) && ownership.Pause(a.taking, wait)
 		act.mu.Lock()
 		switch {
 		case again:

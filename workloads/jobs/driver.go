@@ -9,6 +9,8 @@ import (
 
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
 )
 
 // The instance that runs the command of a job: Driver of sdk/python/yr/_job_driver.py.
@@ -18,6 +20,8 @@ const (
 
 	// startWithin is how long a job may wait for room and for its environment.
 	startWithin = 30 * time.Minute
+	// lookForRoom is how long it waits in the line of one node, before all are looked at again.
+	lookForRoom = 2 * time.Second
 	// driverTries is how often in a row a driver is asked that has not ended and does not answer.
 	driverTries = 20
 )
@@ -42,23 +46,23 @@ func (d duty) driverName() string { return fmt.Sprintf("job-driver-%d", d.Lease)
 func (js *Jobs) makeDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	ctx, cancel := context.WithTimeout(ctx, startWithin)
 	defer cancel()
-	client, err := js.opt.Client(ctx, j.Tenant)
-	if err != nil {
-		return nil, err
-	}
 	runtimeEnv := RuntimeEnv(&j.Submission)
 	o := yr.InvokeOptions{
-		Name: j.duty().driverName(), Namespace: driverNamespace, Detached: true, ScheduleTimeout: startWithin,
+		Name: j.duty().driverName(), Namespace: driverNamespace, Detached: true, ScheduleTimeout: lookForRoom,
 		CPU: j.CPU, Memory: j.Memory, CustomResources: j.Resources,
 		RuntimeEnv: runtimeEnv, Registered: j.Function, CustomExtensions: j.Extensions,
 	}
 	for _, key := range j.Labels {
 		o.Affinities = append(o.Affinities, yr.Affinity{Required: !j.LabelsPreferred, Tests: []yr.LabelTest{{Key: key}}})
 	}
-	driver, err := client.Class(driverModule, driverClass).With(o).Create(ctx, j.ID, j.Command, runtimeEnv)
+	spec := pool.Spec{Tenant: j.Tenant, Language: yr.Python, Module: driverModule, Class: driverClass, Args: []any{j.ID, j.Command, runtimeEnv}, Options: o}
+	_, err := js.opt.Workers.Launch(ctx, spec)
+	for errors.Is(err, core.ResourceNotEnough) && ownership.Pause(ctx, lookAgain) {
+		_, err = js.opt.Workers.Launch(ctx, spec)
+	}
 	switch {
-	case err == nil:
-		return driver, nil
+	case err == nil, errors.Is(err, core.InstanceDuplicated): // an answer was lost
+		return js.findDriver(ctx, j.duty())
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return nil, core.E("start the job", core.DeadlineExceeded, "it had no room, or no environment, within %v; `yr list nodes` shows what is free", startWithin)
 	}
@@ -95,7 +99,7 @@ func ask[T any](ctx context.Context, driver *yr.Instance, method string, args ..
 		ref := driver.Call(ctx, method, args...)
 		answer, err = yr.Get[T](ctx, ref)
 		ref.Release()
-		if err == nil || errors.Is(err, core.UserException) || !pause(ctx, tryAgain) {
+		if err == nil || errors.Is(err, core.UserException) || !ownership.Pause(ctx, tryAgain) {
 			break
 		}
 		if why := driver.Err(); why != nil {

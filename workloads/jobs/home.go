@@ -5,11 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"yr/pkg/durable"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
+	"yr/workloads/ownership"
 )
 
 // What the home of a job does for it. A daemon may crash between any two steps, and the next one goes
@@ -20,38 +24,52 @@ const renewEvery = time.Hour
 
 var errUnwanted = core.E("job", core.ScheduleCancelled, "it has ended, or is to stop")
 
-func (js *Jobs) resume(ctx context.Context) error {
-	return js.scan(ctx, js.ownDuties(), js.ownDuties(), func(r durable.Record) error {
-		var d duty
-		err := json.Unmarshal(r.Value, &d)
-		if err == nil {
-			js.takeUp(d)
+// takeUp is the home of a job for one term.
+func (js *Jobs) takeUp(term context.Context, r durable.Record, fence durable.Condition) {
+	d := duty{key: r.Key, owner: []durable.Condition{fence}}
+	if json.Unmarshal(r.Value, &d) != nil || !d.Owned && js.hasEarlierHome(term, r.Key) {
+		return
+	}
+	js.homed.Add(1)
+	defer js.homed.Add(-1)
+	d.Owned = true
+	_ = js.insist(term, func(ctx context.Context) error {
+		j, err := js.readOf(ctx, d)
+		if err == nil && j.Home != js.opt.Node {
+			_, err = js.change(ctx, d, func(v *core.SubmissionView) { v.Home = js.opt.Node })
+		}
+		return err
+	})
+	js.seeThrough(term, d)
+}
+
+// disown lets masters take the duties that a released version has left on this node.
+func (js *Jobs) disown(ctx context.Context) error {
+	own := dutiesOf(js.opt.Node)
+	return js.scan(ctx, own, own, func(r durable.Record) (err error) {
+		if d := (duty{}); json.Unmarshal(r.Value, &d) == nil && !d.Owned {
+			d.Owned = true
+			_, err = js.opt.Records.Apply(ctx, durable.Txn{If: []durable.Condition{{Key: r.Key, Revision: r.Revision}}, Do: []durable.Write{{Key: r.Key, Value: encode(d)}}})
 		}
 		return err
 	})
 }
 
-// takeUp has a job seen through, unless it is already.
-func (js *Jobs) takeUp(d duty) {
-	js.mu.Lock()
-	defer js.mu.Unlock()
-	if js.homed[d.Lease] || js.life.Err() != nil {
-		return
-	}
-	js.homed[d.Lease] = true
-	js.running.Go(func() {
-		js.seeThrough(js.life, d)
-		js.mu.Lock()
-		delete(js.homed, d.Lease)
-		js.mu.Unlock()
+// hasEarlierHome reports whether the node in the key of a duty is another one that lives, as far as is known.
+func (js *Jobs) hasEarlierHome(ctx context.Context, key string) bool {
+	nodes, err := js.opt.Nodes(ctx)
+	return err != nil || slices.ContainsFunc(nodes, func(n core.NodeView) bool {
+		return n.ID != js.opt.Node && n.State != "lost" && strings.HasPrefix(key, dutiesOf(n.ID))
 	})
 }
 
 func (js *Jobs) seeThrough(ctx context.Context, d duty) {
 	wanted, unwant := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	defer unwant()
-	js.running.Go(func() {
-		for js.isWanted(wanted, d) && pause(wanted, lookAgain) {
+	watching.Go(func() {
+		for js.isWanted(wanted, d) && ownership.Pause(wanted, lookAgain) {
 			continue
 		}
 		unwant()
@@ -73,7 +91,7 @@ func (js *Jobs) seeThrough(ctx context.Context, d duty) {
 			}
 			return driver.Terminate(ctx)
 		},
-		func(ctx context.Context) error { return durable.Delete(ctx, js.opt.Records, js.dutyKey(d)) },
+		func(ctx context.Context) error { return durable.Delete(ctx, js.opt.Records, d.key) },
 	} {
 		if ctx.Err() == nil {
 			_ = js.insist(ctx, step)
@@ -117,7 +135,7 @@ func (js *Jobs) start(ctx, wanted context.Context, d duty) (driver *yr.Instance,
 	find := func(ctx context.Context) (err error) { driver, err = js.findDriver(ctx, d); return err }
 	if j.State == core.SubmissionRunning {
 		if err = js.insist(ctx, find); errors.Is(err, core.InstanceNotFound) {
-			err = core.E("node "+string(j.Home), core.InstanceExited, "it was started anew, and the job's driver has not survived; submit the job again")
+			err = core.E("node "+string(j.Node), core.InstanceExited, "it is lost or was started anew, and the job's driver has not survived; submit the job again")
 		}
 		return driver, err
 	}

@@ -1,17 +1,17 @@
 // Package jobs runs commands that were submitted to the cluster, and remembers what became of them.
 //
-// A job is a record, and so is the end of what it printed: every node answers for every job. The node
-// that took a job is its home. It makes a detached instance, the driver, which runs the command on
-// whichever node has room, and copies the driver's news to the records. A daemon that crashed finds its
-// drivers again by their names. An instance ends with its home, so whoever reads a job whose home is
-// lost writes down that it has failed. No command is started twice.
+// A job is a record, and so is the end of what it printed: every node answers for every job. Its owner, the
+// home, has a detached instance made, the driver, which runs the command on whichever node has room. It copies
+// the driver's news to the records. The next home finds the driver by its name. No command is started twice.
 package jobs
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -20,6 +20,8 @@ import (
 	"yr/pkg/packages"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
 )
 
 const (
@@ -33,44 +35,43 @@ const (
 
 // Options of Jobs.
 type Options struct {
-	Node     core.Node
-	Records  durable.Store
+	*ownership.Member
+	Workers  *pool.Workers
 	Packages *packages.Store
 	Client   func(context.Context, core.Tenant) (*yr.Client, error) // a session with this node; it is not closed here
-	Nodes    func(context.Context) ([]core.NodeView, error)         // of the cluster
 	Log      zerolog.Logger
 }
 
 // Jobs are those of the cluster, as one node has to do with them. It is safe for concurrent use.
 type Jobs struct {
 	opt     Options
-	life    context.Context // ends with Close
+	duties  *ownership.Duties
 	stop    context.CancelFunc
-	running sync.WaitGroup
-
-	mu    sync.Mutex
-	homed map[durable.Lease]bool  // jobs that a goroutine here sees through
-	alive map[core.Node]time.Time // when the leader last said so
+	opening sync.WaitGroup
+	homed   atomic.Int32 // jobs that this node sees through
 }
 
 // New makes Jobs that are closed.
-func New(o Options) *Jobs { return &Jobs{opt: o, homed: map[durable.Lease]bool{}} }
+func New(o Options) *Jobs {
+	js := &Jobs{opt: o}
+	js.duties = ownership.NewDuties(o.Member, dutiesPrefix, js.takeUp)
+	return js
+}
 
-// Open takes up the jobs that an earlier daemon of this node has left, without waiting for the masters.
+// Open has a master take up the jobs that have no home.
 func (js *Jobs) Open(context.Context) error {
-	js.life, js.stop = context.WithCancel(context.Background())
-	js.running.Go(func() { _ = js.insist(js.life, js.resume) })
+	js.duties.Open()
+	life, stop := context.WithCancel(context.Background())
+	js.stop = stop
+	js.opening.Go(func() { _ = js.insist(life, js.disown) })
 	return nil
 }
 
-// Close leaves the jobs of this node to its next daemon.
+// Close leaves the jobs of this node to their next home.
 func (js *Jobs) Close(context.Context) error {
-	js.mu.Lock()
-	if js.stop != nil {
-		js.stop()
-	}
-	js.mu.Unlock()
-	js.running.Wait()
+	js.stop()
+	js.opening.Wait()
+	js.duties.Close()
 	return nil
 }
 
@@ -86,14 +87,15 @@ func (js *Jobs) Submit(ctx context.Context, s core.Submission) (core.SubmissionV
 	if err != nil {
 		return core.SubmissionView{}, core.Wrap(submitting, core.Communication, err)
 	}
-	d := duty{Tenant: s.Tenant, ID: s.ID, Lease: lease}
+	d := duty{Tenant: s.Tenant, ID: s.ID, Lease: lease, Owned: true}
+	d.key = fmt.Sprint(dutiesOf(js.opt.Node), lease)
 	v := core.SubmissionView{
 		Submission: s, State: core.SubmissionPending, Home: js.opt.Node, Submitted: time.Now().UTC(),
 		Reason: "it waits for room or for its environment; `yr why " + d.driverName() + "` says which",
 	}
 	err = js.create(ctx, v, d)
 	if err == nil || errors.Is(err, durable.ErrUnknown) {
-		js.takeUp(d)
+		js.duties.Take(d.key)
 	} else {
 		_ = js.opt.Records.Revoke(ctx, lease) // else it runs out
 	}
@@ -104,10 +106,7 @@ func (js *Jobs) admit(ctx context.Context, s *core.Submission) error {
 	if err := check(s); err != nil {
 		return err
 	}
-	js.mu.Lock()
-	active := len(js.homed)
-	js.mu.Unlock()
-	if active >= MaxActive {
+	if active := js.homed.Load(); active >= MaxActive {
 		return core.E(submitting, core.RateLimited, "node %s has taken %d jobs that have not ended; wait, stop some, or submit to another node", js.opt.Node, active)
 	}
 	if !packages.IsStored(s.WorkingDir) {
@@ -129,11 +128,7 @@ func (js *Jobs) Get(ctx context.Context, tenant core.Tenant, id string) (core.Su
 func (js *Jobs) current(ctx context.Context, tenant core.Tenant, id string) (job, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	j, err := js.read(ctx, tenant, id)
-	if err != nil {
-		return j, err
-	}
-	return js.failIfHomeless(ctx, j), nil
+	return js.read(ctx, tenant, id)
 }
 
 // List shows the jobs of a tenant, or of all if it is empty, the newest first.
@@ -147,7 +142,7 @@ func (js *Jobs) List(ctx context.Context, tenant core.Tenant) (all []core.Submis
 	err = js.scan(ctx, prefix, prefix, func(r durable.Record) error {
 		j, err := decode(r)
 		if err == nil {
-			all = append(all, js.failIfHomeless(ctx, j).SubmissionView)
+			all = append(all, j.SubmissionView)
 		}
 		return err
 	})
@@ -166,7 +161,7 @@ func (js *Jobs) Stop(ctx context.Context, tenant core.Tenant, id string) (v core
 	if err != nil || j.State.Ended() {
 		return j.SubmissionView, false, err
 	}
-	for !j.State.Ended() && pause(ctx, lookAgain) {
+	for !j.State.Ended() && ownership.Pause(ctx, lookAgain) {
 		now, err := js.current(ctx, tenant, id)
 		if err != nil || now.lease != j.lease {
 			break
@@ -189,14 +184,4 @@ func (js *Jobs) Delete(ctx context.Context, tenant core.Tenant, id string) (core
 		err = core.Wrap("delete job "+id, core.Communication, js.opt.Records.Revoke(ctx, j.lease))
 	}
 	return j.SubmissionView, err
-}
-
-// pause reports whether the time has passed before ctx ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

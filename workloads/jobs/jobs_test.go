@@ -10,6 +10,7 @@ import (
 
 	"yr/pkg/durable"
 	core "yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 // The records of jobs. test/jobs_test.go has jobs that run.
@@ -18,14 +19,14 @@ func withJob(t *testing.T) (*Jobs, duty) {
 	records := durable.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { _ = records.Close(context.Background()) })
-	js := New(Options{Records: records})
+	js := New(Options{Member: ownership.New(ownership.Options{Records: records})})
 	return js, addJob(t, js)
 }
 
 func addJob(t *testing.T, js *Jobs) duty {
 	lease, err := js.opt.Records.Grant(t.Context(), keep)
 	require.NoError(t, err)
-	d := duty{ID: "one", Lease: lease}
+	d := duty{ID: "one", Lease: lease, key: dutiesPrefix + "one"}
 	require.NoError(t, js.create(t.Context(), core.SubmissionView{Submission: core.Submission{ID: d.ID}, State: core.SubmissionRunning}, d))
 	return d
 }
@@ -71,9 +72,7 @@ func TestAHomeThatComesBackLateChangesNothing(t *testing.T) {
 
 func TestANodeTakesSoManyJobs(t *testing.T) {
 	js, _ := withJob(t)
-	for lease := range durable.Lease(MaxActive) {
-		js.homed[lease] = true
-	}
+	js.homed.Store(MaxActive)
 	_, err := js.Submit(t.Context(), core.Submission{Command: "true"})
 	require.ErrorIs(t, err, core.RateLimited)
 }

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 
 	"yr/pkg/durable"
 	core "yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 // The log of a job is pages of one size. The last one is written again as it grows, and the oldest go.
@@ -44,7 +46,7 @@ func (js *Jobs) appendLog(ctx context.Context, d *duty, text []byte, read int64)
 		}
 		text = slices.Concat(last.Value[:begun], text)
 	}
-	writes := []durable.Write{{Key: js.dutyKey(next), Value: encode(next)}}
+	writes := []durable.Write{{Key: d.key, Value: encode(next)}}
 	at := d.Logged - begun
 	for page := range slices.Chunk(text, pageBytes) {
 		writes = append(writes, durable.Write{Key: pageKey(d.Lease, at), Value: page, Lease: d.Lease})
@@ -53,8 +55,8 @@ func (js *Jobs) appendLog(ctx context.Context, d *duty, text []byte, read int64)
 		}
 		at += pageBytes
 	}
-	if _, err := js.opt.Records.Apply(ctx, durable.Txn{Do: writes}); err != nil {
-		return err
+	if result, err := js.opt.Records.Apply(ctx, durable.Txn{If: d.owner, Do: writes}); err != nil || !result.OK {
+		return cmp.Or(err, ownership.ErrLost)
 	}
 	*d = next
 	return nil
@@ -80,7 +82,7 @@ func (js *Jobs) Log(ctx context.Context, tenant core.Tenant, id string, follow b
 		if err != nil || !follow || j.State.Ended() {
 			return core.Wrap("log of job "+id, core.Communication, err)
 		}
-		if !pause(ctx, lookAgain) {
+		if !ownership.Pause(ctx, lookAgain) {
 			return core.Wrap("log of job "+id, core.Interrupted, ctx.Err())
 		}
 	}

@@ -11,13 +11,14 @@ import (
 
 	"yr/pkg/durable"
 	core "yr/pkg/yr"
+	"yr/workloads/ownership"
 )
 
 // How jobs lie in the records. State and log of a job are under one lease, which its home renews
 // until the job has ended. The lease also tells a job from an earlier one with the same id.
 const (
 	statesPrefix = "jobs/states/" // TENANT/ID: a SubmissionView as JSON
-	dutiesPrefix = "jobs/duties/" // NODE/LEASE: a duty as JSON
+	dutiesPrefix = "jobs/duties/" // NODE/LEASE, of the node that took it: a duty as JSON
 	logsPrefix   = "jobs/logs/"   // LEASE/PAGE: bytes
 
 	keep = 30 * 24 * time.Hour // after its end, counted while the cluster runs
@@ -30,13 +31,18 @@ type job struct {
 	revision durable.Revision
 }
 
-// A duty tells a node's next daemon of a job that may have a driver. It outlives a job that is deleted.
+// A duty tells the next home of a job that may have a driver. It outlives a job that is deleted.
 type duty struct {
 	Tenant core.Tenant   `json:"tenant"`
 	ID     string        `json:"id"`
 	Lease  durable.Lease `json:"lease"`
 	Read   int64         `json:"read"`   // bytes of the driver's output that were dealt with
 	Logged int64         `json:"logged"` // bytes that were ever put into the log
+	// Owned: who sees it through has claimed it. Released versions do not: their node does, while it lives.
+	Owned bool `json:"owned,omitempty"`
+
+	key   string
+	owner []durable.Condition // of its home's writes
 }
 
 func (j job) duty() duty { return duty{Tenant: j.Tenant, ID: j.ID, Lease: j.lease} }
@@ -45,9 +51,7 @@ func stateKey(tenant core.Tenant, id string) string {
 	return statesPrefix + string(cmp.Or(tenant, core.DefaultTenant)) + "/" + id
 }
 
-func (js *Jobs) ownDuties() string { return dutiesPrefix + url.PathEscape(string(js.opt.Node)) + "/" }
-
-func (js *Jobs) dutyKey(d duty) string { return fmt.Sprintf("%s%d", js.ownDuties(), d.Lease) }
+func dutiesOf(node core.Node) string { return dutiesPrefix + url.PathEscape(string(node)) + "/" }
 
 // encode is for values that JSON has a form for.
 func encode(v any) []byte {
@@ -65,7 +69,7 @@ func (js *Jobs) create(ctx context.Context, v core.SubmissionView, d duty) error
 	key := stateKey(v.Tenant, v.ID)
 	result, err := js.opt.Records.Apply(ctx, durable.Txn{
 		If: []durable.Condition{{Key: key}},
-		Do: []durable.Write{{Key: key, Value: encode(v), Lease: d.Lease}, {Key: js.dutyKey(d), Value: encode(d)}},
+		Do: []durable.Write{{Key: key, Value: encode(v), Lease: d.Lease}, {Key: d.key, Value: encode(d)}},
 	})
 	if err == nil && !result.OK {
 		return core.E(submitting, core.KeyExists, "there is a job %s already; choose another id, or delete that job", v.ID)
@@ -110,9 +114,12 @@ func (js *Jobs) change(ctx context.Context, d duty, edit func(*core.SubmissionVi
 		}
 		edit(&j.SubmissionView)
 		result, err := js.opt.Records.Apply(ctx, durable.Txn{
-			If: []durable.Condition{{Key: key, Revision: j.revision}},
+			If: append([]durable.Condition{{Key: key, Revision: j.revision}}, d.owner...),
 			Do: []durable.Write{{Key: key, Value: encode(j.SubmissionView), Lease: j.lease}},
 		})
+		if err == nil && !result.OK && len(d.owner) > 0 && result.Current[1].Revision != d.owner[0].Revision {
+			err = ownership.ErrLost
+		}
 		if err != nil || result.OK {
 			return j, core.Wrap("job "+d.ID, core.Communication, err)
 		}
@@ -144,7 +151,7 @@ func (js *Jobs) insist(ctx context.Context, step func(context.Context) error) er
 		attempt, cancel := context.WithTimeout(ctx, patience)
 		err := step(attempt)
 		cancel()
-		if err == nil || errors.Is(err, core.InstanceNotFound) || errors.Is(err, durable.ErrLeaseGone) || !pause(ctx, tryAgain) {
+		if err == nil || errors.Is(err, core.InstanceNotFound) || errors.Is(err, durable.ErrLeaseGone) || !ownership.Pause(ctx, tryAgain) {
 			return err
 		}
 		if !told {

@@ -52,7 +52,7 @@ func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, erro
 		service, name := r.URN.Service()
 		return true, BadRequest.Errorf("%s is no web application; POST its events to /invocations/%s/%s/%s/", r.URN, r.URN.Tenant, service, name)
 	}
-	reached, err := visit(&App{Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Life: in.life, s: s, in: in})
+	reached, err := visit(&App{Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Life: in.Life, s: s, in: in})
 	if reached && errors.Is(err, Lost) { // a socket closes before its process is known to be dead: nobody else is to get this slot
 		select {
 		case <-in.Done():
@@ -67,7 +67,7 @@ func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, erro
 
 // Dial connects to the application, on whichever node it runs.
 func (a *App) Dial(ctx context.Context) (net.Conn, error) {
-	if a.in.Node == a.s.opt.Node {
+	if a.in.Node == a.s.opt.Member.Node {
 		return dialApp(ctx, a.Socket)
 	}
 	conn, err := a.s.opt.Dial(ctx, a.in.address)
@@ -87,10 +87,10 @@ func (a *App) Dial(ctx context.Context) (net.Conn, error) {
 
 // locate finds the way to an application on another node.
 func (s *Services) locate(ctx context.Context, h *host) error {
-	if h.Socket == "" || h.Node == s.opt.Node {
+	if h.Socket == "" || h.Node == s.opt.Member.Node {
 		return nil
 	}
-	nodes, err := s.opt.Nodes(ctx)
+	nodes, err := s.opt.Member.Nodes(ctx)
 	for _, n := range nodes {
 		if n.ID == h.Node {
 			h.address = n.Address

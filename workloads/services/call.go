@@ -31,7 +31,7 @@ type Reply struct {
 
 	view *yr.View
 	ref  *yr.Ref
-	job  *job
+	in   *instance
 }
 
 // Release lets go of the body.
@@ -41,7 +41,7 @@ func (r *Reply) Release() {
 	}
 	if r.ref != nil {
 		r.ref.Release()
-		r.job.leave()
+		r.in.Unuse()
 	}
 	r.Body, r.view, r.ref = nil, nil, nil
 }
@@ -117,7 +117,7 @@ func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, dea
 		safe = service.Idempotent && !emitted
 	default:
 		safe = service.Idempotent
-		err = reply.read(ctx, in.job, in.Call(context.Background(), "handle", args...))
+		err = reply.read(ctx, in, in.Call(context.Background(), "handle", args...))
 	}
 	switch code := yr.CodeOf(err); {
 	case err == nil:
@@ -125,7 +125,7 @@ func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, dea
 	case ctx.Err() != nil:
 		s.discard(in, r.pin) // no thread can be ended, but a process can
 		return false, Timeout.Errorf("the handler of %s did not return within its timeout of %d s; its instance is replaced", r.URN, service.Timeout)
-	case in.Err() != nil, code == yr.InstanceExited, code == yr.InstanceNotFound, code == core.InstanceEvicted, code == yr.WorkerLost:
+	case in.Err() != nil, code == yr.InstanceExited, code == yr.InstanceNotFound, code == core.InstanceEvicted, code == yr.WorkerLost, code == yr.Communication:
 		s.discard(in, r.pin)
 		return safe, Lost.Errorf("the instance of %s ended while it had the request, which may have run: %s. Only an idempotent function is run again, up to %d times",
 			r.URN, core.Reason(err), maxRetries)
@@ -147,17 +147,16 @@ func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event
 		args[3] = w
 	}
 	if len(r.Event) >= largeEvent {
-		client, _ := r.in.job.client()
-		event, err = client.Put(ctx, r.Event)
+		event, err = r.in.Client.Put(ctx, r.Event)
 		args[2] = event
 	}
 	return args, event, err
 }
 
 // read waits for what a host says, and keeps it.
-func (r *Reply) read(ctx context.Context, j *job, ref *yr.Ref) (err error) {
-	j.users.Add(1)
-	r.job, r.ref = j, ref
+func (r *Reply) read(ctx context.Context, in *instance, ref *yr.Ref) (err error) {
+	in.Use()
+	r.in, r.ref = in, ref
 	if r.view, err = ref.View(ctx); err == nil {
 		r.Body = r.view.Bytes()
 	}
@@ -172,7 +171,7 @@ func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (
 	for told := false; ; reply.Release() {
 		ref, err := items.Next(ctx)
 		if err == nil {
-			err = reply.read(ctx, in.job, ref)
+			err = reply.read(ctx, in, ref)
 		}
 		if err != nil || reply.Body[0] != anEvent {
 			return emitted, err

@@ -2,13 +2,11 @@ package services
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"strings"
-	"time"
 
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
+	"yr/workloads/pool"
 )
 
 // hostClass is the class of an SDK that loads a function's code and calls it. DESIGN.md lists its methods.
@@ -31,15 +29,11 @@ func hostOf(runtime string) hostClass {
 	return hostClass{}
 }
 
-// installTimeout bounds the making of a process, with the packages that it needs.
-const installTimeout = 30 * time.Minute
-
 // host is an instance of that class.
 type host struct {
-	*yr.Instance
+	*pool.Worker
 	loaded
 	address string // of its node, if it is a web application on another one
-	grace   time.Duration
 }
 
 // loaded is what a host has found.
@@ -52,17 +46,9 @@ type loaded struct {
 	Failure   *Failure  `json:"failure"`
 }
 
-// start makes a host that is ready for requests.
-func (j *job) start(ctx context.Context, key Pool, spread bool) (*host, error) {
-	o, err := j.options(key, spread)
-	if err != nil {
-		return nil, BadResources.Errorf("the resources of the request cannot be read: %v", err)
-	}
-	return j.load(ctx, o, "start")
-}
-
-func (j *job) load(ctx context.Context, o yr.InvokeOptions, method string) (*host, error) {
-	h, err := j.create(ctx, o)
+// load makes a host and calls its method inspect, or start: then it is ready for requests.
+func (j *job) load(ctx context.Context, spec pool.Spec, method string) (*host, error) {
+	h, err := j.create(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -83,38 +69,15 @@ func (j *job) load(ctx context.Context, o yr.InvokeOptions, method string) (*hos
 			return h, nil
 		}
 	}
-	j.users.Add(1)
-	j.s.working.Go(func() {
-		defer j.leave()
-		h.end()
-	})
+	j.s.working.Go(func() { h.Stop(j.s.life) })
 	return nil, err
 }
 
-func (j *job) create(ctx context.Context, o yr.InvokeOptions) (*host, error) {
-	var args []any
-	switch j.class.language {
-	case "":
-		return nil, LoadFailed.Errorf("%s has the runtime %s; services run in Python, Java and C++ (%s)", j.f.URN, j.f.Runtime, core.RuntimeProgram)
-	case yr.Python:
-		args = []any{o.Runtime, o.RuntimeEnv, j.f.Service.Concurrency}
-	case yr.Cpp:
-		o.Runtime, o.Handler = core.RuntimeProgram, j.f.Handler
-	case yr.Java:
-	}
-	if j.f.Service.Sessions && !j.class.sessions {
-		return nil, LoadFailed.Errorf("%s has enableAgentSession, which only handlers in Python and Java can use; register it without", j.f.URN)
-	}
-	client, err := j.client()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, installTimeout)
-	defer cancel()
-	in, err := client.ClassIn(j.class.language, j.class.module, j.class.name).With(o).Create(ctx, args...)
+func (j *job) create(ctx context.Context, spec pool.Spec) (*host, error) {
+	w, err := j.s.opt.Workers.Start(ctx, spec)
 	switch yr.CodeOf(err) {
 	case core.OK:
-		return &host{Instance: in, grace: o.Grace}, nil
+		return &host{Worker: w}, nil
 	case yr.ResourceNotEnough:
 		return nil, core.E("no room", yr.ResourceNotEnough, "%s", core.Reason(err))
 	case yr.ResourceConfigError:
@@ -125,57 +88,9 @@ func (j *job) create(ctx context.Context, o yr.InvokeOptions) (*host, error) {
 	return nil, LoadFailed.Errorf("an instance of %s cannot be made: %s", j.f.URN, core.Reason(err))
 }
 
-// end returns when the process has run pre_stop and is gone.
-func (h *host) end() {
-	ctx, cancel := context.WithTimeout(context.Background(), h.grace+time.Second)
-	defer cancel()
-	_ = h.Terminate(ctx) // or it ends with its job
-}
-
 // tell calls a method whose result nobody needs.
 func (h *host) tell(method string, args ...any) {
 	ref := h.Call(context.Background(), method, args...)
 	<-ref.Done()
 	ref.Release()
-}
-
-// Check loads the code of a function that need not be registered, and notes in f what it is. A web
-// application is given the packages of its server, where they are missing. The initializer does not run.
-func (s *Services) Check(ctx context.Context, f *core.Function) error {
-	found, err := s.inspect(ctx, *f)
-	if err == nil && len(found.Missing) > 0 {
-		f.Pip = slices.Concat(f.Pip, found.Missing)
-		found, err = s.inspect(ctx, *f)
-	}
-	f.Service.Interface = found.Interface
-	return err
-}
-
-func (s *Services) inspect(ctx context.Context, f core.Function) (loaded, error) {
-	f.Service, f.CPU, f.Memory, f.Resources = f.Service.WithDefaults(), 0, 0, nil // the running revision may hold the only card
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
-		return loaded{}, errStopping
-	}
-	j := s.newJob(&f)
-	s.mu.Unlock()
-	defer j.leave()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
-	o, _ := j.options(Pool{}, false)
-	for begun := time.Now(); ; {
-		h, err := j.load(ctx, o, "inspect")
-		if err == nil {
-			h.end()
-			return h.loaded, nil
-		}
-		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > queueTimeout {
-			return loaded{}, err
-		}
-		s.mu.Lock()
-		s.makeRoom(func(*pool) bool { return true })
-		s.mu.Unlock()
-	}
 }

@@ -3,97 +3,73 @@ package services
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
+	"yr/pkg/durable"
 	"yr/sdk/go/yr"
+	"yr/workloads/pool"
 )
 
 const (
-	// roomTimeout is how long a start waits for room before idle instances give theirs.
-	roomTimeout = 200 * time.Millisecond
 	// placeTimeout is when a start that has not failed yet has surely found room.
 	placeTimeout = 5 * time.Second
 	// startAttempts are made when the process dies while it starts, as it does with its node.
 	startAttempts = 3
 )
 
-// instance is a process of a pool. It is starting, ready, or retired: then it ends when its requests have.
+// instance is a worker of a line, as a pool.Host.
 type instance struct {
+	pool.Member
 	*host // nil while it starts
-	p     *pool
+	p     *line
 	job   *job
-	life  context.Context
-	stop  context.CancelFunc
+	term  durable.Revision
+	apart bool // from the others of its function
 
-	used     int // slots, of requests and of sessions
-	running  int // requests
-	pins     int
-	retired  bool
+	used     int         // slots, of requests and of sessions
 	deadline *time.Timer // of a retired one
-
-	born, lastUsed time.Time
 }
 
-func (p *pool) start() {
+func (p *line) newInstance() *instance {
 	v := p.v
-	if v.job == nil || !v.job.enter() {
-		v.job = v.s.newJob(v.f)
-	}
-	ctx, stop := context.WithCancel(v.s.life)
-	in := &instance{p: p, job: v.job, life: ctx, stop: stop, born: time.Now()}
-	spread := len(p.ready)+len(p.starting) > 0 // the first one is best where its queue is
-	p.starting = append(p.starting, in)
 	v.held[p.key.Label]++
-	v.s.working.Go(func() { in.live(ctx, spread) })
+	// A lone one is best where its queue is.
+	return &instance{p: p, job: v.job, term: v.s.owners.Known(v.urn.Draft()).Term, apart: len(p.Ready)+len(p.Starting) > 0 || p.demand.Min > 1}
 }
 
-// live is the whole life of an instance.
-func (in *instance) live(ctx context.Context, spread bool) {
-	s := in.p.v.s
-	defer in.job.leave()
-	defer in.stop()
-	h, err := in.job.start(ctx, in.p.key, spread)
-	for attempt := 1; errors.Is(err, Lost) && attempt < startAttempts; attempt++ {
-		h, err = in.job.start(ctx, in.p.key, spread)
-	}
-	s.mu.Lock()
-	in.started(h, err, time.Now())
-	s.mu.Unlock()
+// Start implements pool.Host.
+func (in *instance) Start(ctx context.Context) (pool.Process, error) {
+	spec, err := in.job.spec(in.p.key, in.apart)
 	if err != nil {
-		return
+		return nil, err
 	}
-	select {
-	case <-ctx.Done():
-		h.end()
-	case <-h.Done():
-		s.opt.Log.Warn().Str("function", in.job.f.URN).Err(h.Err()).Msg("an instance of a service has ended")
-		s.discard(in, nil)
+	spec.Term = in.term
+	h := in.job.adopt(ctx, spec)
+	for attempt := 1; h == nil; attempt++ {
+		if h, err = in.job.load(ctx, spec, "start"); err != nil && (!errors.Is(err, Lost) || attempt == startAttempts) {
+			return nil, err
+		}
 	}
+	if in.host = h; !in.job.f.Service.OneShot {
+		in.job.s.working.Go(func() { _ = in.job.publish(ctx, h, spec, in.job.f.Revision) }) // or it is replaced when its owner goes
+	}
+	return h.Worker, nil
 }
 
-func (in *instance) started(h *host, err error, now time.Time) {
-	if in.retired {
-		return
-	}
-	p, d, s := in.p, &in.p.demand, in.p.v.s
-	p.failure, d.Crowded = err, time.Time{}
+// Started implements pool.Host.
+func (in *instance) Started(err error) {
+	p, d, s, now := in.p, &in.p.demand, in.job.s, time.Now()
+	d.Crowded = time.Time{}
 	switch {
 	case err == nil:
-		in.host, in.lastUsed, d.Failures, p.taken = h, now, 0, 0
-		p.starting, p.ready = without(p.starting, in), append(p.ready, in)
-		d.Need(now, len(p.ready))
-		s.startsOf(p.v.urn).add(now.Sub(in.born))
+		d.Failures = 0
+		d.Need(now, len(p.Ready))
+		s.startsOf(p.v.urn).add(now.Sub(in.Born))
 		p.dispatch(now)
 	case errors.Is(err, yr.ResourceNotEnough):
-		in.retire()
 		d.Crowded = now
-		if len(p.starting) == 0 && (len(p.queue) > 0 || len(p.ready) < d.Min) {
-			p.takeRoom()
-		}
 	default:
-		in.retire()
-		if !in.born.Before(d.Failed) { // those that were started together count once
+		if !in.Born.Before(d.Failed) { // those that were started together count once
 			d.Failures, d.Failed = d.Failures+1, now
 		}
 		s.startsOf(p.v.urn).failed++
@@ -102,30 +78,35 @@ func (in *instance) started(h *host, err error, now time.Time) {
 	p.scale(now)
 }
 
-func (in *instance) take(slots int) {
-	if in.used += slots; !in.retired {
-		in.p.demand.Used += slots
+// Retired implements pool.Host.
+func (in *instance) Retired() {
+	p := in.p
+	p.v.held[p.key.Label]--
+	p.demand.Used -= in.used
+	for _, pin := range p.pins {
+		if pin.in == in && pin.running == 0 {
+			pin.drop()
+		}
+	}
+	if in.Running() > 0 { // connections to a web application have no timeout, and may never end
+		in.deadline = time.AfterFunc(seconds(in.job.f.Service.Timeout+1), in.Abandon)
 	}
 }
 
-// retire has an instance take no more requests, and ends it if it runs none. It may be called again.
-func (in *instance) retire() {
-	if p := in.p; !in.retired {
-		in.retired = true
-		p.ready, p.starting = without(p.ready, in), without(p.starting, in)
-		p.v.held[p.key.Label]--
-		p.demand.Used -= in.used
-		for _, pin := range p.pins {
-			if pin.in == in && pin.running == 0 {
-				pin.drop()
-			}
-		}
-		// Connections to a web application have no timeout, and may never end.
-		in.deadline = time.AfterFunc(seconds(in.job.f.Service.Timeout+1), in.stop)
-	}
-	if in.running == 0 {
+// Gone implements pool.Host.
+func (in *instance) Gone(why error) {
+	if in.deadline != nil {
 		in.deadline.Stop()
-		in.stop()
+	}
+	if errors.Is(why, yr.InstanceExited) || errors.Is(why, yr.Communication) {
+		in.job.s.opt.Log.Warn().Str("function", in.job.f.URN).Err(why).Msg("an instance of a service has ended")
+	}
+	in.p.scale(time.Now())
+}
+
+func (in *instance) take(slots int) {
+	if in.used += slots; !in.IsRetired() {
+		in.p.demand.Used += slots
 	}
 }
 
@@ -133,12 +114,8 @@ func (in *instance) retire() {
 func (s *Services) discard(in *instance, stuck *pin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if in.retire(); stuck != nil {
+	if in.Retire(); stuck != nil {
 		stuck.drop()
 	}
 	in.p.scale(time.Now())
-}
-
-func without(list []*instance, in *instance) []*instance {
-	return slices.DeleteFunc(list, func(other *instance) bool { return other == in })
 }

@@ -2,66 +2,56 @@ package services
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"maps"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
+	"yr/workloads/pool"
 )
 
 // MaxBody bounds an event and a result, in bytes.
 const MaxBody = 6 << 20
 
-// What an instance has at least, and if nothing is said.
-const leastCPU, leastMemory = 300, 128
-
-// job is the client of one revision of a function. Whatever its handlers call finds their
-// code and environment, and ends with it; it ends with its last instance or reply.
+// job is one revision of a function. On each node its instances are in one job of the cluster: whatever
+// its handlers call finds their code and environment, and ends with the last of them.
 type job struct {
-	s      *Services
-	f      *core.Function
-	class  hostClass
-	client func() (*yr.Client, error)
-	users  atomic.Int32
-	over   chan struct{}
+	s     *Services
+	f     *core.Function
+	class hostClass
+	name  string
 }
 
-// newJob makes a job with one user.
 func (s *Services) newJob(f *core.Function) *job {
-	j := &job{s: s, f: f, class: hostOf(f.Runtime), over: make(chan struct{})}
-	j.users.Store(1)
-	j.client = sync.OnceValues(func() (*yr.Client, error) {
-		u, _ := core.ParseURN(f.URN)
-		return yr.Open(s.life, yr.Options{Node: s.opt.Agent, Tenant: string(u.Tenant), CodePaths: f.CodePaths(), Package: f.Package, Env: environment(u, f)})
-	})
-	s.working.Go(func() {
-		<-j.over
-		if client, err := j.client(); err == nil {
-			_ = client.Close()
-		}
-	})
-	return j
+	return &job{s: s, f: f, class: hostOf(f.Runtime), name: rand.Text()}
 }
 
-// enter adds a user, unless the last one has left.
-func (j *job) enter() bool {
-	for n := j.users.Load(); n > 0; n = j.users.Load() {
-		if j.users.CompareAndSwap(n, n+1) {
-			return true
-		}
+// spec says how an instance of a pool is made.
+func (j *job) spec(key Pool, apart bool) (pool.Spec, error) {
+	f := j.f
+	u, _ := core.ParseURN(f.URN)
+	o, err := j.options(key, apart)
+	s := pool.Spec{
+		Job: j.name, Tenant: u.Tenant, CodePaths: f.CodePaths(), Package: f.Package, Env: environment(u, f),
+		Language: j.class.language, Module: j.class.module, Class: j.class.name, Options: o,
 	}
-	return false
-}
-
-func (j *job) leave() {
-	if j.users.Add(-1) == 0 {
-		close(j.over)
+	switch {
+	case err != nil:
+		return s, BadResources.Errorf("the resources of the request cannot be read: %v", err)
+	case s.Language == "":
+		return s, LoadFailed.Errorf("%s has the runtime %s; services run in Python, Java and C++ (%s)", f.URN, f.Runtime, core.RuntimeProgram)
+	case f.Service.Sessions && !j.class.sessions:
+		return s, LoadFailed.Errorf("%s has enableAgentSession, which only handlers in Python and Java can use; register it without", f.URN)
+	case s.Language == yr.Python:
+		s.Args = []any{o.Runtime, o.RuntimeEnv, f.Service.Concurrency}
+	case s.Language == yr.Cpp:
+		s.Options.Runtime, s.Options.Handler = core.RuntimeProgram, f.Handler
 	}
+	return s, nil
 }
 
 // environment is where a handler, and its context, learn of their function.
@@ -86,8 +76,8 @@ func (j *job) options(key Pool, spread bool) (o yr.InvokeOptions, err error) {
 	f := j.f
 	label := "service=" + strings.ReplaceAll(f.URN, ":", "/")
 	o = yr.InvokeOptions{
-		CPU: max(cmp.Or(key.CPU, f.CPU), leastCPU), Memory: max(cmp.Or(key.Memory, f.Memory), leastMemory), CustomResources: maps.Clone(f.Resources),
-		Runtime: f.Runtime, RuntimeEnv: map[string]any{}, Labels: []string{label}, ScheduleTimeout: roomTimeout,
+		CPU: max(cmp.Or(key.CPU, f.CPU), pool.LeastCPU), Memory: max(cmp.Or(key.Memory, f.Memory), pool.LeastMemory), CustomResources: maps.Clone(f.Resources),
+		Runtime: f.Runtime, RuntimeEnv: map[string]any{}, Labels: []string{label},
 		// Slots are counted here. The process also runs the calls that handlers make of other functions, and interrupts.
 		Concurrency: 2 * core.MaxConcurrency,
 		Grace:       seconds(f.Service.PreStopTimeout) + 2*time.Second,

@@ -68,7 +68,7 @@ func (s *Services) acquire(ctx context.Context, r *Request) error {
 }
 
 // admit gives a request its slot, or returns the pool in whose queue it waits.
-func (s *Services) admit(r *Request, now time.Time) (*pool, error) {
+func (s *Services) admit(r *Request, now time.Time) (*line, error) {
 	v, err := s.version(r.URN, r.Function)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (s *Services) admit(r *Request, now time.Time) (*pool, error) {
 	if err := r.Session.check(&v.f.Service); err != nil {
 		return nil, err
 	}
-	p := v.pool(r.Pool)
+	p := v.line(r.Pool)
 	r.since, r.in, r.pin = now, nil, nil
 	if p.place(r, now) { // it overtakes nobody: whoever could have had the slot was given it
 		return nil, nil
@@ -98,7 +98,7 @@ func (s *Services) admit(r *Request, now time.Time) (*pool, error) {
 	return p, nil
 }
 
-func (p *pool) count(r *Request, n int) {
+func (p *line) count(r *Request, n int) {
 	p.v.queued += n
 	p.v.queuedBytes += n * len(r.Event)
 	if r.Session.ID != "" {
@@ -107,7 +107,7 @@ func (p *pool) count(r *Request, n int) {
 }
 
 // place gives a request a slot, if there is one.
-func (p *pool) place(r *Request, now time.Time) bool {
+func (p *line) place(r *Request, now time.Time) bool {
 	if r.Session.ID != "" {
 		if r.pin = p.join(r.Session); r.pin == nil {
 			return false
@@ -120,8 +120,8 @@ func (p *pool) place(r *Request, now time.Time) bool {
 		r.in.take(1)
 	}
 	r.since = now
-	r.in.running++
-	r.in.job.users.Add(1)
+	r.in.Begin()
+	r.in.Use() // its pool has it, or another request
 	p.v.running[r] = struct{}{}
 	p.v.s.callers.Add(1)
 	return true
@@ -130,28 +130,27 @@ func (p *pool) place(r *Request, now time.Time) bool {
 // release gives the slot of a request to the next one.
 func (s *Services) release(r *Request) {
 	defer s.callers.Done()
-	defer r.in.job.leave()
+	defer r.in.Unuse()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, in, p := time.Now(), r.in, r.in.p
 	delete(p.v.running, r)
 	p.demand.Took(now, now.Sub(r.since))
-	in.running--
-	in.lastUsed = now
+	in.End(now, now.Sub(r.since))
 	if r.pin != nil {
 		r.pin.leave(now)
 	} else {
 		in.take(-1)
 	}
-	if in.retired || in.job.f.Service.OneShot {
-		in.retire()
+	if in.IsRetired() || in.job.f.Service.OneShot {
+		in.Retire()
 		p.scale(now)
 	}
 	p.dispatch(now)
 }
 
 // dispatch gives free slots to those who have waited longest.
-func (p *pool) dispatch(now time.Time) {
+func (p *line) dispatch(now time.Time) {
 	if p.queuedSessions > 0 { // each waits for something else
 		p.remove(func(r *Request) (bool, error) { return p.place(r, now), nil })
 		return
@@ -165,7 +164,7 @@ func (p *pool) dispatch(now time.Time) {
 }
 
 // remove takes the requests out of the queue that leaves names, and tells each its error.
-func (p *pool) remove(leaves func(*Request) (bool, error)) {
+func (p *line) remove(leaves func(*Request) (bool, error)) {
 	p.queue = slices.DeleteFunc(p.queue, func(r *Request) bool {
 		gone, err := leaves(r)
 		if gone {
@@ -176,10 +175,10 @@ func (p *pool) remove(leaves func(*Request) (bool, error)) {
 	})
 }
 
-func (p *pool) refuse(why error) { p.remove(func(*Request) (bool, error) { return true, why }) }
+func (p *line) refuse(why error) { p.remove(func(*Request) (bool, error) { return true, why }) }
 
 // wanted is how many slots the queue waits for. A session needs its slots once.
-func (p *pool) wanted() int {
+func (p *line) wanted() int {
 	slots := len(p.queue) - p.queuedSessions
 	if p.queuedSessions == 0 {
 		return slots
@@ -196,12 +195,12 @@ func (p *pool) wanted() int {
 
 // expireQueue refuses those who have waited too long. The time does not count in which the
 // first instance installs packages or runs its initializer: that has bounds of its own.
-func (p *pool) expireQueue(now time.Time) {
-	if len(p.ready) == 0 && slices.ContainsFunc(p.starting, func(in *instance) bool { return now.Sub(in.born) > placeTimeout }) {
+func (p *line) expireQueue(now time.Time) {
+	if len(p.Ready) == 0 && slices.ContainsFunc(p.Starting, func(in *instance) bool { return now.Sub(in.Born) > placeTimeout }) {
 		p.excused = now
 	}
 	kind, limit := Waited, queueTimeout
-	if len(p.ready) >= p.demand.Max {
+	if len(p.Ready) >= p.demand.Max {
 		kind, limit = AtMost, fullTimeout
 	}
 	if now.Sub(p.excused) < limit {
@@ -218,12 +217,12 @@ func (p *pool) expireQueue(now time.Time) {
 }
 
 // obstacle says why there is a queue.
-func (p *pool) obstacle() string {
+func (p *line) obstacle() string {
 	b, _ := p.v.bounds(p.key.Label)
 	text := fmt.Sprintf("%d instances with %d slots each are taken, %d are starting, maxInstance is %d",
-		len(p.ready), p.demand.Concurrency, len(p.starting), b.Max)
-	if p.failure != nil {
-		text += "; the last start failed: " + p.failure.Error()
+		len(p.Ready), p.demand.Concurrency, len(p.Starting), b.Max)
+	if p.Failure != nil {
+		text += "; the last start failed: " + p.Failure.Error()
 	}
 	return text
 }

@@ -13,8 +13,8 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	core "yr/pkg/yr"
-	"yr/sdk/go/session"
-	"yr/workloads/services/owners"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
 )
 
 const (
@@ -25,11 +25,10 @@ const (
 
 // Options configure Services.
 type Options struct {
-	Node    core.Node
-	Address string // where other nodes reach this one
-	Master  bool   // it starts the least instances of functions that nobody calls
+	Member  *ownership.Member // a master starts the least instances of functions that nobody calls
+	Owners  ownership.Network
+	Workers *pool.Workers
 
-	Agent    session.Node
 	Registry *functions.Registry
 	Records  durable.Store
 	Scale    func(now time.Time, d *core.Demand) core.Scaling
@@ -37,7 +36,6 @@ type Options struct {
 	// Tunnels yields the connections that other nodes make with their Dial, to web applications here.
 	Tunnels net.Listener
 	Dial    func(ctx context.Context, address string) (net.Conn, error)
-	Nodes   func(context.Context) ([]core.NodeView, error)
 
 	Log zerolog.Logger
 }
@@ -45,34 +43,54 @@ type Options struct {
 // Services are the functions whose queues this node has. New, Open, Close.
 type Services struct {
 	opt     Options
-	owners  *owners.Table
+	owners  *ownership.Table[core.URN] // by drafts
+	kind    pool.Kind
 	life    context.Context
 	end     context.CancelFunc
 	working sync.WaitGroup // all goroutines but those of callers
 	callers sync.WaitGroup // requests that wait or run
 	wake    chan struct{}  // there is a version
+	taken   chan struct{}  // a function was handed to this node
 
 	mu       sync.Mutex // of all below, and of all that they lead to
 	closed   bool
 	versions map[core.URN]*version
-	starving map[*pool]struct{} // they have a queue and no instance, and found no room
-	pins     uint64             // that there were
-	failed   []failedRequest    // the last requests that did
+	pins     uint64          // the number of the last; those of an earlier owner are less
+	failed   []failedRequest // the last requests that did
 	started  map[core.URN]*starts
 }
 
 // New makes Services that take requests, and begin to keep time with Open.
 func New(opt Options) *Services {
 	s := &Services{
-		opt: opt, owners: owners.New(opt.Records, opt.Node, opt.Address), wake: make(chan struct{}, 1),
-		versions: map[core.URN]*version{}, starving: map[*pool]struct{}{}, started: map[core.URN]*starts{},
+		opt: opt, wake: make(chan struct{}, 1), taken: make(chan struct{}, 1), pins: uint64(time.Now().UnixMicro()), //nolint:gosec // after 1970
+		versions: map[core.URN]*version{}, started: map[core.URN]*starts{},
 	}
 	s.life, s.end = context.WithCancel(context.Background())
+	s.owners = ownership.NewTable(opt.Member, ownership.TableOptions[core.URN]{
+		Prefix: "services/owners/", Name: func(u core.URN) string { return string(u.Tenant) + "/" + u.Name },
+		Stays: s.hasSessions, Taken: func() { signal(s.taken) }, Network: opt.Owners,
+	})
+	s.kind = pool.Kind{Life: s.life, Working: &s.working, Room: &opt.Workers.Room, Replace: true, Do: func(f func()) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		f()
+	}}
 	return s
 }
 
-// Owners says which node a request belongs to.
-func (s *Services) Owners() *owners.Table { return s.owners }
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Owners says which node the requests of a function's draft, and of all its versions, belong to.
+func (s *Services) Owners() *ownership.Table[core.URN] { return s.owners }
+
+// Member is this node as an owner.
+func (s *Services) Member() *ownership.Member { return s.opt.Member }
 
 // Open starts what goes on without requests.
 func (s *Services) Open(context.Context) error {
@@ -83,33 +101,21 @@ func (s *Services) Open(context.Context) error {
 	return nil
 }
 
-// Close refuses what waits, gives what runs a moment, and ends all instances.
+// Close refuses what waits, gives what runs a moment, and leaves all instances to the next owner.
 func (s *Services) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
 	for _, v := range s.versions {
-		v.end(errStopping)
+		v.end(errStopping, (*instance).Release)
 	}
 	s.mu.Unlock()
 	grace, cancel := context.WithTimeout(ctx, closeGrace)
 	defer cancel()
-	await(grace, &s.callers)
+	ownership.Wait(grace, &s.callers)
 	s.end()
 	_ = s.opt.Tunnels.Close()
-	await(ctx, &s.working)
+	ownership.Wait(ctx, &s.working)
 	return nil
-}
-
-func await(ctx context.Context, group *sync.WaitGroup) {
-	done := make(chan struct{})
-	go func() {
-		group.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
 }
 
 // tend lets time pass for the pools.
@@ -141,7 +147,7 @@ func (s *Services) claim() {
 		wanted := s.opt.Registry.Warm()
 		s.mu.Lock()
 		for u := range wanted {
-			if !s.opt.Master && !s.owners.Has(u) {
+			if !s.opt.Member.Master && s.owners.Known(u.Draft()).Node != s.opt.Member.Node {
 				delete(wanted, u)
 			}
 		}
@@ -151,12 +157,13 @@ func (s *Services) claim() {
 		s.mu.Unlock()
 		for u, f := range wanted {
 			if s.life.Err() == nil {
-				s.setOwned(u, f, s.owners.Of(u, time.Now()).Node == s.opt.Node)
+				s.setOwned(u, f, s.owners.Of(u.Draft(), time.Now()).Node == s.opt.Member.Node)
 			}
 		}
 		select {
 		case <-s.life.Done():
 		case <-changed:
+		case <-s.taken:
 		case <-time.After(claimEvery):
 		}
 	}

@@ -60,7 +60,7 @@ type pin struct {
 }
 
 // join counts a request in its session, which is given an instance if it has none. nil: it must wait.
-func (p *pool) join(s Session) *pin {
+func (p *line) join(s Session) *pin {
 	service := &p.v.f.Service
 	found := p.pins[s.ID]
 	if found == nil {
@@ -72,7 +72,7 @@ func (p *pool) join(s Session) *pin {
 		p.v.s.pins++
 		found = &pin{id: s.ID, number: p.v.s.pins, in: in, slots: slots}
 		p.pins[s.ID] = found
-		in.pins++
+		in.Pins++
 		in.take(slots)
 	}
 	most := found.slots
@@ -89,7 +89,7 @@ func (p *pool) join(s Session) *pin {
 
 func (p *pin) leave(now time.Time) {
 	p.running--
-	if p.until = now.Add(p.ttl); p.running == 0 && (p.ttl == 0 || p.in.retired) {
+	if p.until = now.Add(p.ttl); p.running == 0 && (p.ttl == 0 || p.in.IsRetired()) {
 		p.drop()
 	}
 }
@@ -101,19 +101,33 @@ func (p *pin) drop() {
 		return
 	}
 	delete(in.p.pins, p.id)
-	in.pins--
+	in.Pins--
 	in.take(-p.slots)
-	if in.job.f.Service.Sessions && !in.retired {
+	if in.job.f.Service.Sessions && !in.IsRetired() {
 		in.p.v.s.working.Go(func() { in.tell("close_session", p.number) })
 	}
 }
 
-func (p *pool) expirePins(now time.Time) {
+func (p *line) expirePins(now time.Time) {
 	for _, pin := range p.pins {
 		if pin.running == 0 && now.After(pin.until) {
 			pin.drop()
 		}
 	}
+}
+
+// hasSessions reports whether any version of a function has one. They are in the memory of its owner and its instances.
+func (s *Services) hasSessions(draft core.URN) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for u, v := range s.versions {
+		for _, p := range v.lines {
+			if u.Draft() == draft && len(p.pins) > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // historyKey is shared by no function that has the name later.
@@ -172,7 +186,7 @@ func (s *Services) pinsOf(u core.URN, session string) (pins []*pin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v := s.versions[u]; v != nil {
-		for _, p := range v.pools {
+		for _, p := range v.lines {
 			if pin := p.pins[session]; pin != nil {
 				pins = append(pins, pin)
 			}
@@ -234,9 +248,9 @@ func (s *Services) EndContext(u core.URN, context string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v := s.versions[u]; v != nil {
-		for key, p := range v.pools {
+		for key, p := range v.lines {
 			if key.Context == context {
-				p.reset()
+				p.reset((*instance).Retire)
 			}
 		}
 	}

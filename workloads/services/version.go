@@ -5,6 +5,7 @@ import (
 
 	"yr/pkg/functions"
 	core "yr/pkg/yr"
+	"yr/workloads/pool"
 )
 
 // version is a version of a function while it has instances or requests.
@@ -12,10 +13,10 @@ type version struct {
 	s       *Services
 	urn     core.URN
 	f       *core.Function // as it is now
-	job     *job           // of that revision; nil: it has no instance
+	job     *job           // of that revision
 	foreign bool           // another node has become the owner
 
-	pools map[Pool]*pool
+	lines map[Pool]*line
 	held  map[string]int // instances that are ready or starting, by label
 
 	queued, queuedBytes int
@@ -32,12 +33,9 @@ func (s *Services) version(u core.URN, f *core.Function) (*version, error) {
 		return v, nil
 	}
 	if v == nil {
-		v = &version{s: s, urn: u, f: f, pools: map[Pool]*pool{}, held: map[string]int{}, running: map[*Request]struct{}{}}
+		v = &version{s: s, urn: u, f: f, job: s.newJob(f), lines: map[Pool]*line{}, held: map[string]int{}, running: map[*Request]struct{}{}}
 		s.versions[u] = v
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		signal(s.wake)
 	}
 	return v, v.follow()
 }
@@ -47,24 +45,24 @@ func (v *version) follow() error {
 	f := v.s.opt.Registry.Get(v.urn)
 	if f == nil {
 		err := functions.NoFunction.Errorf("%s was deleted", v.urn)
-		v.end(err)
+		v.end(err, (*instance).Retire)
 		delete(v.s.started, v.urn)
 		return err
 	}
 	changed := f.Revision != v.f.Revision
 	if v.f = f; changed {
-		v.job = nil
-		for _, p := range v.pools {
-			p.reset()
+		v.job = v.s.newJob(f)
+		for _, p := range v.lines {
+			p.reset((*instance).Retire)
 		}
 	}
 	return nil
 }
 
-func (v *version) end(why error) {
-	for _, p := range v.pools {
+func (v *version) end(why error, letGo func(*instance)) {
+	for _, p := range v.lines {
 		p.refuse(why)
-		p.reset()
+		p.reset(letGo)
 	}
 	delete(v.s.versions, v.urn)
 }
@@ -80,12 +78,28 @@ func (v *version) bounds(label string) (b core.Bounds, ok bool) {
 	return b, ok
 }
 
-func (v *version) pool(key Pool) *pool {
-	p := v.pools[key]
+// makeWay retires an instance above its line's minimum, so that another line with the label may have one: an
+// idle one, or else one of a line that has several.
+func (v *version) makeWay(label string) bool {
+	var found *instance
+	for _, p := range v.lines {
+		if in, ok := p.Spare(); ok && p.key.Label == label && (in.used == 0 || len(p.Ready) > 1) && (found == nil || in.used < found.used) {
+			found = in
+		}
+	}
+	if found != nil {
+		found.Retire()
+	}
+	return found != nil
+}
+
+func (v *version) line(key Pool) *line {
+	p := v.lines[key]
 	if p == nil {
-		p = &pool{v: v, key: key, pins: map[string]*pin{}}
+		p = &line{v: v, key: key, pins: map[string]*pin{}}
+		p.Pool = pool.NewPool(&v.s.kind, p.newInstance)
 		p.demand.Concurrency = v.f.Service.Concurrency
-		v.pools[key] = p
+		v.lines[key] = p
 	}
 	return p
 }
@@ -94,24 +108,29 @@ func (v *version) tend(now time.Time) {
 	if v.follow() != nil {
 		return
 	}
+	if owner := v.s.owners.Known(v.urn.Draft()).Node; owner != "" {
+		v.foreign = owner != v.s.opt.Member.Node
+	}
 	warm := func(label string) {
 		if b, _ := v.bounds(label); b.Min > 0 {
-			v.pool(Pool{Label: label})
+			v.line(Pool{Label: label})
 		}
 	}
 	warm("")
 	for label := range v.f.Reserved {
 		warm(label)
 	}
-	for key, p := range v.pools {
+	for key, p := range v.lines {
 		p.expirePins(now)
 		p.dispatch(now)
-		p.expireQueue(now)
+		if p.expireQueue(now); v.foreign && len(p.queue) == 0 {
+			p.reset((*instance).Release)
+		}
 		if p.scale(now); p.unused(now) {
-			delete(v.pools, key)
+			delete(v.lines, key)
 		}
 	}
-	if len(v.pools)+len(v.running) == 0 {
+	if len(v.lines)+len(v.running) == 0 {
 		delete(v.s.versions, v.urn)
 	}
 }

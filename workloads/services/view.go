@@ -19,15 +19,15 @@ func (s *Services) Views() (views []core.ServiceView) {
 	defer s.mu.Unlock()
 	for _, v := range s.versions {
 		view := v.f.AtRest()
-		view.Node, view.Running, view.Queued = s.opt.Node, len(v.running), v.queued
-		for _, p := range v.pools {
-			view.Instances += len(p.ready)
-			view.Starting += len(p.starting)
-			if len(p.ready) > 0 {
-				view.Interface = p.ready[0].Interface
+		view.Node, view.Running, view.Queued = s.opt.Member.Node, len(v.running), v.queued
+		for _, p := range v.lines {
+			view.Instances += len(p.Ready)
+			view.Starting += len(p.Starting)
+			if len(p.Ready) > 0 {
+				view.Interface = p.Ready[0].Interface
 			}
-			if p.failure != nil {
-				view.Reason = p.failure.Error()
+			if p.Failure != nil {
+				view.Reason = p.Failure.Error()
 			}
 		}
 		views = append(views, view)
@@ -80,7 +80,7 @@ func (s *Services) Why(id string) (e core.Explanation, ok bool) {
 
 func (v *version) explainRequest(e *core.Explanation) bool {
 	meant := func(r *Request) bool { return r.ID == e.ID || r.Trace == e.ID }
-	for _, p := range v.pools {
+	for _, p := range v.lines {
 		if at := slices.IndexFunc(p.queue, meant); at >= 0 {
 			r, obstacle := p.queue[at], p.obstacle()
 			if pin := p.pins[r.Session.ID]; pin != nil {
@@ -102,12 +102,12 @@ func (v *version) explainRequest(e *core.Explanation) bool {
 func (v *version) explain(e *core.Explanation) {
 	e.Kind, e.State, e.Reason = "service", "active", "this node has its queue"
 	e.Trail = append(e.Trail, fmt.Sprintf("%s: %d requests run, %d wait", v.urn, len(v.running), v.queued))
-	for _, p := range v.pools {
-		if len(p.queue) > 0 || p.failure != nil {
+	for _, p := range v.lines {
+		if len(p.queue) > 0 || p.Failure != nil {
 			e.Trail = append(e.Trail, p.obstacle())
 		}
-		for _, in := range p.ready {
-			e.Trail = append(e.Trail, fmt.Sprintf("instance %s on node %s runs %d", in.ID(), in.Node, in.running))
+		for _, in := range p.Ready {
+			e.Trail = append(e.Trail, fmt.Sprintf("instance %s on node %s runs %d", in.ID(), in.Node, in.Running()))
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 	"yr/workloads/tasks/home"
 )
 
@@ -35,7 +36,7 @@ var (
 type Way struct {
 	*home.Seat
 	nodes  *http.Transport
-	holder atomic.Pointer[home.Holder] // the last one that answered
+	holder atomic.Pointer[ownership.Owner] // the last one that answered
 }
 
 // New makes one. dial reaches the gateway of another node.
@@ -87,14 +88,14 @@ func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, her
 				return yr.E("tasks", yr.Communication, "master %s was lost with the request, which may have been done or not: %v", to.Node, err)
 			}
 		}
-		if !home.Pause(ctx, pause) {
+		if !ownership.Pause(ctx, pause) {
 			return errNoHome
 		}
 	}
 }
 
-// find returns the other node that has the seat, if there is one.
-func (way *Way) find(ctx context.Context) *home.Holder {
+// find returns the other node that is the home, if there is one.
+func (way *Way) find(ctx context.Context) *ownership.Owner {
 	if known := way.holder.Load(); known != nil {
 		return known
 	}
@@ -109,13 +110,13 @@ func (way *Way) find(ctx context.Context) *home.Holder {
 	return &holder
 }
 
-// pass waits for a node's answer as long as that has the seat.
-func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, to home.Holder) error {
+// pass waits for a node's answer as long as that is the home, or has its lease.
+func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, to ownership.Owner) error {
 	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
 	defer time.AfterFunc(watchEvery, func() {
-		for home.Pause(ctx, watchEvery) {
-			if now, err := way.Holder(ctx); err == nil && now != to {
+		for ownership.Pause(ctx, watchEvery) {
+			if now, err := way.Holder(ctx); err == nil && now.Node != to.Node && way.Ended(ctx, to.Lease) {
 				cancel()
 			}
 		}

@@ -222,6 +222,7 @@ func Load(l master.Load) *masterpb.Load {
 		Available: Amounts(l.Available), Devices: Devices(l.Devices),
 		Workers: count32(l.Workers), Pending: count32(l.Pending), Empty: l.Empty, Store: Store(l.Store),
 		Running: running(l.Running), Bundles: Amounts(l.Bundles),
+		IdleAvailable: Amounts(l.IdleAvailable), IdleDevices: Devices(l.IdleDevices),
 	}
 	for _, id := range l.Taken {
 		p.Taken = append(p.Taken, id[:])
@@ -239,6 +240,14 @@ func LoadOf(p *masterpb.Load) (l master.Load, err error) {
 	}
 	if l.Bundles, err = resources(p.GetBundles(), MaxOffers); err != nil {
 		return l, err
+	}
+	if idle := p.GetIdleAvailable(); len(idle) > 0 {
+		if l.IdleAvailable, err = resources(idle, MaxOffers); err != nil {
+			return l, err
+		}
+		if l.IdleDevices, err = DeviceList(p.GetIdleDevices()); err != nil {
+			return l, err
+		}
 	}
 	if l.Running, err = runningOf(p.GetRunning()); err != nil {
 		return l, err

@@ -735,6 +735,8 @@ type Options struct {
 	Language          string                 `protobuf:"bytes,35,opt,name=language,proto3" json:"language,omitempty"`                                            // of the workers; the agent's to set, from the function or class
 	Handler           string                 `protobuf:"bytes,36,opt,name=handler,proto3" json:"handler,omitempty"`                                              // what runs in the workers, as their language reads it: a command line; empty: as the registered function says
 	Runtime           string                 `protobuf:"bytes,37,opt,name=runtime,proto3" json:"runtime,omitempty"`                                              // such as "java17"; that of the registered function, if one is named
+	Placement         string                 `protobuf:"bytes,100,opt,name=placement,proto3" json:"placement,omitempty"`                                         // of an instance that was placed before it was made: it runs on this node or nowhere
+	Overcommit        bool                   `protobuf:"varint,101,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                                      // with placement: CPU and memory are taken although they are not free
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1026,6 +1028,20 @@ func (x *Options) GetRuntime() string {
 		return x.Runtime
 	}
 	return ""
+}
+
+func (x *Options) GetPlacement() string {
+	if x != nil {
+		return x.Placement
+	}
+	return ""
+}
+
+func (x *Options) GetOvercommit() bool {
+	if x != nil {
+		return x.Overcommit
+	}
+	return false
 }
 
 // Affinity is a rule about the labels of nodes, or of the instances that run there.
@@ -5122,7 +5138,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\thirer_tag\x18\r \x01(\tR\bhirerTag\x12\x1a\n" +
 	"\brestarts\x18\x0e \x01(\rR\brestarts\x12\x14\n" +
 	"\x05group\x18\x0f \x01(\fR\x05group\x12\x16\n" +
-	"\x06bundle\x18\x10 \x01(\rR\x06bundle\"\x91\f\n" +
+	"\x06bundle\x18\x10 \x01(\rR\x06bundle\"\xcf\f\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -5166,7 +5182,11 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x12recover_timeout_ms\x18\" \x01(\x03R\x10recoverTimeoutMs\x12\x1a\n" +
 	"\blanguage\x18# \x01(\tR\blanguage\x12\x18\n" +
 	"\ahandler\x18$ \x01(\tR\ahandler\x12\x18\n" +
-	"\aruntime\x18% \x01(\tR\aruntime\x1aB\n" +
+	"\aruntime\x18% \x01(\tR\aruntime\x12\x1c\n" +
+	"\tplacement\x18d \x01(\tR\tplacement\x12\x1e\n" +
+	"\n" +
+	"overcommit\x18e \x01(\bR\n" +
+	"overcommit\x1aB\n" +
 	"\x14CustomResourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a:\n" +

@@ -69,7 +69,7 @@ func (c *Client) handle(m *made) *Instance {
 
 // begin sends what makes an instance.
 func (k *Class) begin(ctx context.Context, m *made, args []any) error {
-	options, err := k.options.instance()
+	options, err := k.options.Message()
 	if err != nil {
 		return err
 	}
@@ -131,6 +131,15 @@ func (c *Client) InstanceOf(ctx context.Context, namespace, name string) (*Insta
 		case <-time.After(lookAgain):
 		}
 	}
+}
+
+// InstanceByID is the handle of an instance whose ID is known. If there is none, it is done in a moment.
+func (c *Client) InstanceByID(language Language, id string) (*Instance, error) {
+	parsed, err := core.ParseID(id)
+	if err != nil {
+		return nil, core.E("instance", core.InstanceNotFound, "%.40q is no ID; `yr list instances` shows them", id)
+	}
+	return c.bind(language, "instance "+id, parsed), nil
 }
 
 // bind makes the handle of an instance that runs.

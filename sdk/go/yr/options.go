@@ -49,6 +49,11 @@ type InvokeOptions struct {
 	Async             bool          // the class has coroutine methods
 	IdleTimeout       time.Duration // after which it ends when nobody calls it; 0: never
 	Grace             time.Duration // for its shutdown hook; 0: the node's
+
+	// Of the instances that a daemon makes for services, tasks, actors and jobs.
+
+	Placement  string // what has found room for it on the client's node, where it runs or nowhere
+	Overcommit bool   // with Placement: it starts also if CPU and memory are not free
 }
 
 // Affinity is a rule about where a worker runs: on a node with such labels, or with instances
@@ -86,8 +91,8 @@ func (o *InvokeOptions) function() (*wirepb.Options, error) {
 	return w, nil
 }
 
-// instance is the same of an instance's.
-func (o *InvokeOptions) instance() (*wirepb.Options, error) {
+// Message is the same of an instance's.
+func (o *InvokeOptions) Message() (*wirepb.Options, error) {
 	w, err := o.common()
 	if err != nil {
 		return nil, err
@@ -100,6 +105,7 @@ func (o *InvokeOptions) instance() (*wirepb.Options, error) {
 	}
 	w.Name, w.Namespace, w.GetIfExists, w.Detached = o.Name, o.Namespace, o.GetIfExists, o.Detached
 	w.RecoverRetryTimes, w.RecoverTimeoutMs = uint32(o.RecoverRetryTimes), recoverTimeout.Milliseconds() //nolint:gosec // as above
+	w.Placement, w.Overcommit = o.Placement, o.Overcommit
 	w.IsAsync, w.Ordered = o.Async, !o.Unordered && !o.Async && w.Concurrency == 1
 	w.IdleTimeoutS = int64((o.IdleTimeout + time.Second - 1) / time.Second)
 	if w.GraceMs = o.Grace.Milliseconds(); o.Grace == 0 {

@@ -6,49 +6,45 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"os"
-	"slices"
 	"sync"
 	"time"
 
 	core "yr/pkg/yr"
-	"yr/sdk/go/session"
 	"yr/sdk/go/yr"
 	"yr/workloads/actors"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
 )
 
 const (
 	hostModule, hostClass = "yr.actors._host", "Host"
 
-	maxTurns       = 1000 // at once in one process
-	idleTime       = 10 * time.Second
-	roomTimeout    = time.Second // after which idle processes give their room
-	installTimeout = 30 * time.Minute
+	maxTurns  = 1000 // at once in one process
+	idleTime  = 10 * time.Second
+	readyTime = 5 * time.Second // that a turn waits for a process, before its caller's patience is looked at
+	tendEvery = 50 * time.Millisecond
 )
 
 // Hosts are the processes that run classes for this node's actors. New, Close.
 type Hosts struct {
-	node    session.Node
-	life    context.Context
+	workers *pool.Workers
+	kind    pool.Kind
 	end     context.CancelFunc
 	working sync.WaitGroup
 
-	mu        sync.Mutex
-	processes map[string][]*process // that take turns, by the id of their code
+	mu    sync.Mutex
+	pools map[string]*pool.Pool[*process] // by the id of their code
 }
 
+// process is a pool.Host that takes turns.
 type process struct {
-	id   string
-	most int // of its code
-	stop context.CancelFunc
+	pool.Member
+	workers *pool.Workers
+	code    *code
 
-	ready    chan struct{} // closed when one of the next two is set
-	instance *yr.Instance
-	err      error
-
-	running int
-	retired bool
-	used    time.Time
+	ready  chan struct{} // closed when one of the next two is set
+	worker *pool.Worker
+	err    error
 }
 
 // outcome is what the host answers. States, results and payloads are JSON.
@@ -69,9 +65,14 @@ type outcome struct {
 }
 
 // New makes Hosts without processes.
-func New(node session.Node) *Hosts {
-	h := &Hosts{node: node, processes: map[string][]*process{}}
-	h.life, h.end = context.WithCancel(context.Background())
+func New(workers *pool.Workers) *Hosts {
+	h := &Hosts{workers: workers, pools: map[string]*pool.Pool[*process]{}}
+	h.kind = pool.Kind{Working: &h.working, Room: &workers.Room, Replace: true, Do: func(f func()) {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		f()
+	}}
+	h.kind.Life, h.end = context.WithCancel(context.Background())
 	return h
 }
 
@@ -89,20 +90,24 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	}
 	limit := time.Until(t.Deadline)
 	p, broken := h.take(t.Type), false
+	if p == nil {
+		return out, actors.ErrBusy
+	}
 	defer func() { h.give(p, broken) }()
 	if err := p.await(ctx, t); err != nil {
 		return out, err
 	}
+	defer p.worker.Unuse()
 	ctx, cancel := context.WithTimeout(ctx, limit) // the start of a process is not the action's time
 	defer cancel()
-	ref := p.instance.Call(context.WithoutCancel(ctx), "run", t.Type.Name, t.To.Name, t.Action, t.State.Data, t.Payload.Data, t.Topic != "")
+	ref := p.worker.Call(context.WithoutCancel(ctx), "run", t.Type.Name, t.To.Name, t.Action, t.State.Data, t.Payload.Data, t.Topic != "")
 	defer ref.Release()
 	o, err := yr.Get[outcome](ctx, ref)
 	switch broken = err != nil; {
 	case broken && ctx.Err() != nil:
 		return out, actors.Errorf(t.To, core.DeadlineExceeded, "%s took longer than values.actors.timeout_seconds; the state is as before", t.Action)
 	case broken:
-		return out, actors.Errorf(t.To, core.WorkerLost, "its process ended while %s ran (%s); the state is as before. See `yr logs %s`", t.Action, core.Reason(err), p.instance.ID())
+		return out, actors.Errorf(t.To, core.WorkerLost, "its process ended while %s ran (%s); the state is as before. See `yr logs %s`", t.Action, core.Reason(err), p.worker.ID())
 	case o.Code != 0:
 		return out, actors.Errorf(t.To, core.Code(o.Code), "%s", o.Error)
 	}
@@ -120,16 +125,17 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 
 func inJSON(text []byte) actors.Value { return actors.Value{Type: actors.JSON, Data: text} }
 
+// await returns when the process can be called, which Unuse of its worker ends.
 func (p *process) await(ctx context.Context, t *actors.Turn) error {
 	select {
 	case <-p.ready:
 	case <-ctx.Done():
 		return actors.ErrBusy
-	case <-time.After(5 * roomTimeout):
+	case <-time.After(readyTime):
 		return actors.ErrBusy
 	}
 	switch {
-	case errors.Is(p.err, yr.ResourceNotEnough), p.err == nil && p.instance.Err() != nil:
+	case errors.Is(p.err, yr.ResourceNotEnough), p.err == nil && (p.worker.Err() != nil || !p.worker.Use()):
 		return actors.ErrBusy
 	case p.err != nil:
 		return actors.Errorf(t.To, core.UserCodeLoad, "no process for its class can be made: %v. Register it with the runtime_env that it needs", p.err)
@@ -137,114 +143,75 @@ func (p *process) await(ctx context.Context, t *actors.Turn) error {
 	return nil
 }
 
-// take returns the process with least to do. If that has something, another one is started for later turns.
-func (h *Hosts) take(t *actors.Type) *process {
+// take returns the process with least to do; nil if none may be started now. If it has something, another one is
+// started for later turns.
+func (h *Hosts) take(t *actors.Type) (least *process) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.processes[t.CodeID]) == 0 {
-		h.start(t)
+	p := h.pools[t.CodeID]
+	if p == nil {
+		c := new(code)
+		_ = json.Unmarshal(t.Code, c) // Types wrote it
+		p = pool.NewPool(&h.kind, func() *process { return &process{workers: h.workers, code: c, ready: make(chan struct{})} })
+		h.pools[t.CodeID] = p
+		h.working.Go(func() { h.tend(t.CodeID, p) })
 	}
-	all := h.processes[t.CodeID]
-	least := all[0]
-	for _, p := range all {
-		if p.instance != nil && p.running < least.running {
-			least = p
+	for _, other := range p.Ready {
+		if least == nil || other.Running() < least.Running() {
+			least = other
 		}
 	}
-	if least.running > 0 && len(all) < least.most {
-		h.start(t)
+	if all := len(p.Ready) + len(p.Starting); all == 0 || least != nil && least.Running() > 0 && all < least.code.Processes {
+		p.Reconcile(time.Now(), pool.Want{Start: 1, Waits: all == 0, Idle: idleTime, LastIdle: idleTime})
 	}
-	least.running++
+	if least == nil && len(p.Starting) > 0 {
+		least = p.Starting[0]
+	}
+	if least != nil {
+		least.Begin()
+	}
 	return least
 }
 
 func (h *Hosts) give(p *process, broken bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p.running--
-	if p.used = time.Now(); broken || p.retired {
-		h.retire(p)
+	if p.End(time.Now(), 0); broken {
+		p.Retire()
 	}
 }
 
-// retire has a process take no more turns, and ends it when it has none.
-func (h *Hosts) retire(p *process) {
-	p.retired = true
-	if h.processes[p.id] = slices.DeleteFunc(h.processes[p.id], func(other *process) bool { return other == p }); len(h.processes[p.id]) == 0 {
-		delete(h.processes, p.id)
-	}
-	if p.running == 0 {
-		p.stop()
-	}
-}
-
-func (h *Hosts) start(t *actors.Type) {
-	var c code
-	_ = json.Unmarshal(t.Code, &c) // Types wrote it
-	ctx, stop := context.WithCancel(h.life)
-	p := &process{id: t.CodeID, most: c.Processes, stop: stop, ready: make(chan struct{}), used: time.Now()}
-	h.processes[p.id] = append(h.processes[p.id], p)
-	h.working.Go(func() {
-		if _, err := os.Stat(c.Python); err != nil {
-			c.Python = ""
-		}
-		var in *yr.Instance
-		client, err := yr.Open(ctx, yr.Options{Node: h.node, Tenant: c.Tenant, CodePaths: c.Paths, Python: c.Python})
-		if err == nil {
-			defer client.Close()
-			in, err = create(ctx, client, &c)
-		}
-		if h.started(p, in, err); err == nil {
-			h.watch(ctx, p)
-		}
-	})
-}
-
-func create(ctx context.Context, client *yr.Client, c *code) (*yr.Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, installTimeout)
-	defer cancel()
-	return client.Class(hostModule, hostClass).With(yr.InvokeOptions{
-		CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, ScheduleTimeout: roomTimeout, Grace: time.Second,
-	}).Create(ctx, c.Pickle)
-}
-
-func (h *Hosts) started(p *process, in *yr.Instance, err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	p.instance, p.err = in, err
-	if close(p.ready); err != nil {
-		h.retire(p)
-	}
-	if !errors.Is(err, yr.ResourceNotEnough) || len(h.processes[p.id]) > 0 {
-		return
-	}
-	var oldest *process
-	for _, all := range h.processes {
-		for _, other := range all {
-			if other.running == 0 && other.instance != nil && (oldest == nil || other.used.Before(oldest.used)) {
-				oldest = other
-			}
-		}
-	}
-	if oldest != nil {
-		h.retire(oldest)
-	}
-}
-
-// watch returns when a process is to end. One that has died or rests is retired.
-func (h *Hosts) watch(ctx context.Context, p *process) {
-	for died := p.instance.Done(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-died:
-			died = nil
-		case <-time.After(idleTime / 4):
-		}
+// tend lets time pass for a pool, until it has been empty for a while.
+func (h *Hosts) tend(id string, p *pool.Pool[*process]) {
+	for used, over := time.Now(), false; !over && ownership.Pause(h.kind.Life, tendEvery); {
 		h.mu.Lock()
-		if died == nil || p.running == 0 && time.Since(p.used) > idleTime {
-			h.retire(p)
+		now := time.Now()
+		p.Reconcile(now, pool.Want{Waits: len(p.Ready) == 0, Idle: idleTime, LastIdle: idleTime})
+		if len(p.Ready)+len(p.Starting) > 0 {
+			used = now
+		} else if over = now.Sub(used) > readyTime; over {
+			delete(h.pools, id)
 		}
 		h.mu.Unlock()
 	}
 }
+
+// Start implements pool.Host.
+func (p *process) Start(ctx context.Context) (pool.Process, error) {
+	defer close(p.ready)
+	c := p.code
+	p.worker, p.err = p.workers.Start(ctx, pool.Spec{
+		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Language: yr.Python, Module: hostModule, Class: hostClass, Args: []any{c.Pickle},
+		Options: yr.InvokeOptions{CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second},
+	})
+	return p.worker, p.err
+}
+
+// Started implements pool.Host.
+func (*process) Started(error) {}
+
+// Retired implements pool.Host.
+func (*process) Retired() {}
+
+// Gone implements pool.Host.
+func (*process) Gone(error) {}

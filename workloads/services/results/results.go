@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
-	"yr/workloads/services/owners"
+	"yr/workloads/ownership"
 )
 
 const (
@@ -43,12 +43,12 @@ type record struct {
 // Store is the results of a cluster.
 type Store struct {
 	Records durable.Store
-	Owners  *owners.Table
+	Member  *ownership.Member
 }
 
 // Begin notes that this node runs a call, for at most so long.
 func (s Store) Begin(ctx context.Context, r *Result, longest time.Duration) error {
-	lease, err := s.Owners.Lease(ctx)
+	lease, err := s.Member.Lease(ctx)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s Store) Get(ctx context.Context, id string) (*Result, error) {
 	if err := json.Unmarshal(stored.Value, &r); err != nil {
 		return nil, err
 	}
-	if r.State == Running && s.Owners.Ended(ctx, r.Lease) {
+	if r.State == Running && s.Member.Ended(ctx, r.Lease) {
 		r.State, r.Error = Failed, "the node that had the call was lost; the handler may have run. Call again if that does no harm"
 	}
 	return &r.Result, nil

@@ -12,7 +12,7 @@ import (
 // The loop's reads and writes. None returns an error: they wait while the records are away, and any
 // failure ends the home, after which nothing is written and nobody is told of a success.
 
-var errDeposed = errors.New("another master has the seat")
+var errDeposed = errors.New("another master is the home")
 
 // batch is the next transaction.
 type batch struct {
@@ -56,7 +56,7 @@ func (h *Home) commit() {
 	if len(b.writes) > 0 && h.life.Err() == nil {
 		// The records seek each key, which is quicker in order.
 		slices.SortFunc(b.writes, func(x, y durable.Write) int { return strings.Compare(x.Key, y.Key) })
-		result, err := h.opt.Records.Apply(h.life, durable.Txn{If: []durable.Condition{{Key: seatKey, Revision: h.seat}}, Do: b.writes})
+		result, err := h.opt.Records.Apply(h.life, durable.Txn{If: []durable.Condition{{Key: seatKey, Revision: h.term}}, Do: b.writes})
 		if h.check(err) && !result.OK {
 			h.end(errDeposed)
 		}

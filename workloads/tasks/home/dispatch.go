@@ -3,49 +3,54 @@ package home
 import (
 	"time"
 
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
 
 // shareTime is how much work a worker is handed at once.
 const shareTime = 10 * time.Millisecond
 
-// dispatch hands what is ready to idle workers, and starts further ones.
+// dispatch hands what is ready to idle workers, and says how many more are wanted.
 func (h *Home) dispatch(q *queue) {
-	if h.projects[q.f.Project].Deleted != 0 {
-		return
-	}
-	free := func() int { return q.f.Policy.Concurrency - h.busy[q.limit] }
-	starting := 0
-	for _, w := range q.workers {
-		if w.id == "" {
-			starting++
-		} else if w.idle() && free() > 0 && h.fill(q) {
-			h.hand(w)
+	want := pool.Want{Idle: keepIdle, LastIdle: keepLastIdle}
+	if h.projects[q.f.Project].Deleted == 0 {
+		for _, w := range q.pool.Ready {
+			if w.Running() == 0 && h.free(q) > 0 && h.fill(q) {
+				h.hand(w)
+			}
 		}
+		want.Start, want.Waits = h.lacking(q)
 	}
+	q.pool.Reconcile(time.Now(), want)
+	if len(q.pool.Ready)+len(q.pool.Starting)+h.busy[q.limit] == 0 && !h.fill(q) {
+		q.head = nil
+		delete(h.active, q)
+	}
+}
+
+func (h *Home) free(q *queue) int { return q.f.Policy.Concurrency - h.busy[q.limit] }
+
+// lacking is how many workers a queue starts, and whether work waits for one.
+func (h *Home) lacking(q *queue) (start int, waits bool) {
 	switch {
 	case !h.fill(q):
-		if len(q.workers) == 0 {
-			q.head = nil
-			delete(h.active, q)
-		}
-		return
-	case free() <= 0:
+		return 0, false
+	case h.free(q) <= 0:
 		q.obstacle.Store("as many run as the function's concurrency allows")
-		return
-	case q.crowded != nil:
-		q.obstacle.Store("no further worker can be started: " + q.crowded.Error())
+		return 0, false
+	case q.pool.Failure != nil:
+		q.obstacle.Store("no further worker can be started: " + q.pool.Failure.Error())
 	default:
 		q.obstacle.Store("a worker is being started")
 	}
 	// The workers double, so that a function which cannot be loaded costs one.
-	wanted := min(free(), (len(q.head)+q.share-1)/q.share, max(1, len(q.workers)-starting))
-	if q.crowded != nil {
-		wanted = 1
+	start = min(h.free(q), (len(q.head)+q.share-1)/q.share, max(1, len(q.pool.Ready)))
+	for _, w := range q.pool.Starting {
+		if w.found == nil {
+			start--
+		}
 	}
-	for ; starting < wanted && !time.Now().Before(q.notBefore); starting++ {
-		h.startWorker(q)
-	}
+	return max(0, start), true
 }
 
 // hand records attempts, and then gives them to a worker.
@@ -63,14 +68,15 @@ func (h *Home) hand(w *worker) {
 		return
 	}
 	h.busy[q.limit]++
+	w.Begin()
 	h.reserve()
 	h.put(workerPrefix+w.id, encode(w.handed)) // first: it is how the next home finds them
 	work := make([]Work, len(next))
 	for i, v := range next {
 		v = h.change(v, func(v *tasks.Invocation) { v.Hand(&q.f.Policy, w.id, h.now) })
-		work[i] = Work{ID: v.ID, Attempt: len(v.Attempts), Input: v.Input, Deadline: v.Deadline}
+		work[i] = Work{ID: v.ID, Attempt: len(v.Attempts), Input: v.Input, Deadline: v.Deadline, Term: h.term}
 	}
-	h.then(func() { w.work <- work })
+	h.then(func() { w.call(len(work), func() ([]News, error) { return w.host.Run(w.Life, work) }) })
 }
 
 // learn sets the share by how long the last one took. Attempts go one by one where a loss is final, or where each is timed.

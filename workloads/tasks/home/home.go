@@ -9,6 +9,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
 
@@ -20,10 +21,11 @@ const (
 	idleEvery = time.Second           // without: the clock may have jumped
 )
 
-// Home is one term of a master in the seat.
+// Home is one term of a master as the owner of tasks.
 type Home struct {
 	opt     Options
-	seat    durable.Revision // the condition of every write
+	term    durable.Revision // the condition of every write
+	kind    pool.Kind
 	life    context.Context
 	end     context.CancelCauseFunc
 	working sync.WaitGroup
@@ -49,14 +51,15 @@ type Home struct {
 	nextDue tasks.Time // no invocation is due earlier
 }
 
-func newHome(ctx context.Context, o Options, seat durable.Revision) *Home {
+func newHome(ctx context.Context, o Options, term durable.Revision) *Home {
 	h := &Home{
-		opt: o, seat: seat, inbox: make(chan func(), 1024), untidy: make(chan struct{}, 1), metrics: newMetrics(),
+		opt: o, term: term, inbox: make(chan func(), 1024), untidy: make(chan struct{}, 1), metrics: newMetrics(),
 		projects: map[string]*tasks.Project{}, versions: map[string]*tasks.Version{}, queues: map[tasks.Queue]*queue{},
 		workers: map[string]*worker{}, active: map[*queue]bool{}, running: map[tasks.ID]*tasks.Invocation{}, busy: map[limit]int{},
 		batch: batch{at: map[string]int{}, tallies: map[*queue]bool{}}, waiters: waiters{of: map[tasks.ID][]*waiter{}},
 	}
 	h.life, h.end = context.WithCancelCause(ctx)
+	h.kind = pool.Kind{Life: h.life, Working: &h.working, Do: h.post, Room: o.Room, Turns: true, Outlives: true}
 	return h
 }
 

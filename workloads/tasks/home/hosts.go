@@ -3,37 +3,61 @@ package home
 import (
 	"context"
 
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
 
 // Hosts makes the processes that run attempts.
 type Hosts interface {
-	// Start makes one, which shows key with what it says. An error fails an attempt,
-	// unless its code says that the cluster is full or in trouble.
-	Start(ctx context.Context, f *tasks.Function, code []byte, key string) (Host, error)
+	// Start makes one. An error fails an attempt, unless its code says that the cluster is full or in trouble.
+	Start(ctx context.Context, l Launch) (Host, error)
 	// Try says why the code of an environment cannot be loaded.
 	Try(ctx context.Context, e tasks.Environment) error
-	// End ends one that another home has made, if it still lives.
+	// Find lists those that earlier homes have made.
+	Find(ctx context.Context) ([]Found, error)
+	// Adopt takes one of them. After an error it runs no more, or a later home has it.
+	Adopt(ctx context.Context, f Found, term durable.Revision) (Host, error)
+	// End ends one that is not found, if it still lives.
 	End(ctx context.Context, f *tasks.Function, id string)
+}
+
+// Launch asks for a host.
+type Launch struct {
+	Function *tasks.Function
+	Code     []byte
+	Key      string // that it shows with what it says
+	Term     durable.Revision
+	Beside   yr.Node // where it starts although there is no room; empty: it waits
+}
+
+// Found is a host of an earlier home.
+type Found struct {
+	pool.Record
+	Queue tasks.Queue
+	Key   string
 }
 
 // Host is one of them.
 type Host interface {
+	pool.Process
 	ID() string
+	Node() yr.Node
 	// Run makes attempts, one after the other, and returns what it has not told by Home.Report.
 	Run(ctx context.Context, work []Work) ([]News, error)
-	// Done is closed when the process has gone.
-	Done() <-chan struct{}
-	// Close returns when it has.
-	Close()
+	// Rejoin returns what Run does, or did, for an earlier home. It gives back the attempts that it never got, and
+	// takes none of an earlier term from then on.
+	Rejoin(ctx context.Context, work []Work, term durable.Revision) ([]News, error)
 }
 
 // Work is an attempt to make.
 type Work struct {
-	ID       tasks.ID   `json:"id"`
-	Attempt  int        `json:"attempt"` // from 1
-	Input    []byte     `json:"input"`
-	Deadline tasks.Time `json:"deadline,omitempty"`
+	ID       tasks.ID         `json:"id"`
+	Attempt  int              `json:"attempt"` // from 1
+	Input    []byte           `json:"input"`
+	Deadline tasks.Time       `json:"deadline,omitempty"`
+	Term     durable.Revision `json:"term,omitempty"` // of the home that hands it
 }
 
 // News is what a host says of an attempt. It may be said twice.

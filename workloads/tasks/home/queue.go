@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
 
@@ -27,12 +27,8 @@ type queue struct {
 	head []entry
 	rest string // the key from which on the records have more than head; empty: they have not
 
-	workers   []*worker
-	share     int           // invocations that a worker is handed at once
-	notBefore time.Time     // of the next start of a worker
-	askAfter  time.Time     // for room, of other queues
-	askPause  time.Duration // grows while that does not help
-	crowded   error         // why the last one found no room
+	pool  *pool.Pool[*worker]
+	share int // invocations that a worker is handed at once
 }
 
 type tally struct {
@@ -49,8 +45,9 @@ type entry struct {
 	v   *tasks.Invocation // nil if it is not small
 }
 
-func newQueue(v *tasks.Version, f *tasks.Function) *queue {
+func (h *Home) newQueue(v *tasks.Version, f *tasks.Function) *queue {
 	q := &queue{f: f, prefix: readyPrefix + f.Queue.Prefix(), limit: limit{f.Project, f.Version, f.Name}, share: 1}
+	q.pool = pool.NewPool(&h.kind, func() *worker { return h.growWorker(q) })
 	if v.Declared {
 		q.limit.version = ""
 	}

@@ -1,13 +1,12 @@
 package home
 
 import (
-	"context"
 	"strings"
 
 	"yr/workloads/tasks"
 )
 
-// restore reads what is deployed, and settles with the workers of the last home. It reads no backlog.
+// restore reads what is deployed, and takes over the workers of the last home. It reads no backlog.
 func (h *Home) restore() {
 	h.get(numberKey, &h.number)
 	for r := range h.all(projectPrefix) {
@@ -25,15 +24,53 @@ func (h *Home) restore() {
 			q.rest, h.active[q] = q.prefix, true
 		}
 	}
+	handed := map[string][]tasks.ID{}
 	for r := range h.all(workerPrefix) {
 		var ids []tasks.ID
 		if h.check(decode(r, &ids)) {
-			h.bury(strings.TrimPrefix(r.Key, workerPrefix), ids)
+			handed[strings.TrimPrefix(r.Key, workerPrefix)] = ids
 		}
+	}
+	found, err := h.opt.Hosts.Find(h.life)
+	h.check(err)
+	for _, f := range found {
+		h.inherit(f, handed[f.ID])
+		delete(handed, f.ID)
+	}
+	for instance, ids := range handed {
+		h.bury(instance, ids)
 	}
 }
 
-// bury ends a worker of the last home, and then its attempts. Until then it counts against its function's concurrency.
+// inherit adopts a worker of the last home, with those of the attempts last handed to it that have not ended.
+func (h *Home) inherit(f Found, ids []tasks.ID) {
+	q := h.queues[f.Queue]
+	if q == nil {
+		h.reserve()
+		h.remove(workerPrefix + f.ID)
+		h.working.Go(func() {
+			if host, err := h.opt.Hosts.Adopt(h.life, f, h.term); err == nil {
+				host.Stop(h.life)
+			}
+		})
+		return
+	}
+	w := h.newWorker(q, f.Key)
+	w.found, w.id = &f, f.ID
+	for _, id := range ids {
+		if v := h.load(id); v != nil && v.State == tasks.Running && v.Last().Worker == w.id {
+			h.running[id], w.handed = v, append(w.handed, id)
+		}
+	}
+	if w.sent = w.handed != nil; w.sent {
+		h.busy[q.limit]++
+		w.Begin()
+	}
+	h.active[q] = true
+	q.pool.Add(w)
+}
+
+// bury ends a worker of the last home that cannot be adopted, and then its attempts. Until then it counts against its function's concurrency.
 func (h *Home) bury(instance string, ids []tasks.ID) {
 	q := h.queues[ids[0].Queue()]
 	if q == nil {
@@ -43,9 +80,7 @@ func (h *Home) bury(instance string, ids []tasks.ID) {
 	}
 	h.busy[q.limit]++
 	h.working.Go(func() {
-		ctx, cancel := context.WithTimeout(h.life, leaseTime) // a node that is not reached has ended its workers by then
-		defer cancel()
-		h.opt.Hosts.End(ctx, q.f, instance)
+		h.opt.Hosts.End(h.life, q.f, instance)
 		h.post(func() {
 			for _, id := range ids {
 				if v := h.load(id); v != nil && v.State == tasks.Running && v.Last().Worker == instance {
@@ -53,7 +88,7 @@ func (h *Home) bury(instance string, ids []tasks.ID) {
 						if v.Last().Started == 0 {
 							v.TakeBack()
 						} else {
-							v.End(&q.f.Policy, tasks.Lost, "the master that led its worker was stopped or lost", h.now)
+							v.End(&q.f.Policy, tasks.Lost, "its worker was stopped or lost with its node", h.now)
 						}
 					})
 				}

@@ -11,32 +11,29 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/packages"
-	"yr/pkg/yr"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
 )
 
-// Which master is the home: the one that has the seat's record under its lease. Until tasks are first used, none is.
+// Which master is the home: the owner of one key. Until tasks are first used, none is.
+
 const (
-	leaseTime  = 6 * time.Second // a second longer than a silent node counts as living
-	renewEvery = time.Second
-	claimEvery = 500 * time.Millisecond
+	claimPause = 500 * time.Millisecond // after the records have failed
+	// lastCall is the time that requests have which found the home just before it ends in order.
+	lastCall = 20 * time.Millisecond
 )
+
+var ownerKey = ownership.Key{Name: seatKey, Packed: true}
 
 // Options of a Seat, and of the homes that it opens.
 type Options struct {
-	Node     yr.Node
-	Address  string // where other nodes reach this one
-	Master   bool
-	Records  durable.Store
+	*ownership.Member
 	Packages *packages.Store
 	Hosts    Hosts
+	Room     *pool.Room
+	Alone    func() bool // this node is the only master
 	Now      func() time.Time
 	Log      zerolog.Logger
-}
-
-// Holder is the node that has the seat.
-type Holder struct {
-	Node    yr.Node `json:"node"`
-	Address string  `json:"address"`
 }
 
 // Seat is a node's way to the home of tasks, and on a master its readiness to be that.
@@ -59,7 +56,7 @@ func (s *Seat) Open(context.Context) error {
 	return nil
 }
 
-// Close ends this node's home and its workers. The next home finds their attempts lost.
+// Close ends this node's home. The next one adopts its workers.
 func (s *Seat) Close(context.Context) error {
 	s.stop()
 	s.working.Wait()
@@ -74,10 +71,16 @@ func (s *Seat) Home() *Home {
 	return nil
 }
 
-// Holder is empty while nobody has the seat.
-func (s *Seat) Holder(ctx context.Context) (holder Holder, err error) {
-	_, err = read(ctx, s.Records, seatKey, &holder)
-	return holder, err
+// Holder is empty while nobody is the home.
+func (s *Seat) Holder(ctx context.Context) (ownership.Owner, error) { return s.Owner(ctx, ownerKey) }
+
+// Pulse is how long a worker of this node may run while its daemon stands still: after that its attempts may be given
+// to another. 0: for ever, since nothing happens without the only master.
+func (s *Seat) Pulse() time.Duration {
+	if s.Alone() {
+		return 0
+	}
+	return pool.Pulse
 }
 
 // Wanted reports whether tasks have ever been used in this cluster.
@@ -86,7 +89,7 @@ func (s *Seat) Wanted(ctx context.Context) (bool, error) {
 	return found, err
 }
 
-// Want has a master take the seat, from now on.
+// Want has a master be the home, from now on.
 func (s *Seat) Want(ctx context.Context) error {
 	wanted, err := s.Wanted(ctx)
 	if err == nil && !wanted {
@@ -96,82 +99,40 @@ func (s *Seat) Want(ctx context.Context) error {
 }
 
 func (s *Seat) stand(ctx context.Context) {
-	for again := true; again; again = Pause(ctx, claimEvery) {
-		if !s.awaitWanted(ctx) {
-			continue
-		}
-		if err := s.hold(ctx); err != nil && ctx.Err() == nil {
-			s.Log.Warn().Err(err).Msg("this node is not the home of tasks any more")
+	for s.Await(ctx, wantedKey, true) != nil && ownership.Pause(ctx, claimPause) {
+		continue
+	}
+	for ctx.Err() == nil {
+		held := false
+		err := s.Hold(ctx, ownerKey, func(term context.Context, own ownership.Owner) {
+			held = true
+			s.serve(term, own)
+		})
+		if err != nil || held || s.Await(ctx, seatKey, false) != nil {
+			ownership.Pause(ctx, claimPause)
 		}
 	}
 }
 
-func (s *Seat) awaitWanted(ctx context.Context) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	page, err := s.Records.Range(ctx, wantedKey, durable.PrefixEnd(wantedKey), 1)
-	if err != nil || len(page.Records) > 0 {
-		return err == nil
-	}
-	changes, err := s.Records.Watch(ctx, wantedKey, page.Revision)
-	if err != nil {
-		return false
-	}
-	for c := range changes {
-		if len(c.Events) > 0 {
-			return true
+// serve is the home for one term.
+func (s *Seat) serve(term context.Context, own ownership.Owner) {
+	h := newHome(context.WithoutCancel(term), s.Options, own.Term)
+	defer context.AfterFunc(term, func() {
+		why := context.Cause(term)
+		if s.home.CompareAndSwap(h, nil) && !errors.Is(why, ownership.ErrLost) { // what was asked is answered
+			time.Sleep(lastCall)
+			last, cancel := context.WithTimeout(h.life, time.Second)
+			defer cancel()
+			_ = h.do(last, func() error { return nil })
 		}
-	}
-	return false
-}
-
-// hold takes the seat if it is free, and is the home until it is lost.
-func (s *Seat) hold(ctx context.Context) error {
-	record, found, err := s.Records.Get(ctx, seatKey)
-	var holder Holder
-	if found {
-		err = decode(record, &holder)
-	}
-	if err != nil || found && holder.Node != s.Node { // with this node's name it is of a daemon that has crashed
-		return err
-	}
-	lease, err := s.Records.Grant(ctx, leaseTime)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewEvery)
-		defer cancel()
-		_ = s.Records.Revoke(last, lease) // or it runs out
-	}()
-	taken, err := s.Records.Apply(ctx, durable.Txn{
-		If: []durable.Condition{{Key: seatKey, Revision: record.Revision}},
-		Do: []durable.Write{{Key: seatKey, Value: encode(Holder{s.Node, s.Address}), Lease: lease}},
-	})
-	if err != nil || !taken.OK {
-		return err
-	}
-	h := newHome(ctx, s.Options, taken.Revision)
-	h.working.Go(func() {
-		for Pause(h.life, renewEvery) {
-			if err := s.Records.Renew(h.life, lease); errors.Is(err, durable.ErrLeaseGone) {
-				h.end(err)
-			}
-		}
-	})
+		h.end(why)
+	})()
 	h.restore()
 	s.home.Store(h)
 	h.run()
 	s.home.Store(nil)
 	h.working.Wait()
-	return context.Cause(h.life)
-}
-
-// Pause waits, and reports whether ctx still lives.
-func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+	if why := context.Cause(h.life); !errors.Is(why, context.Canceled) {
+		s.Log.Warn().Err(why).Msg("this node is not the home of tasks any more")
 	}
-	return ctx.Err() == nil
 }

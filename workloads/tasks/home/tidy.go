@@ -146,8 +146,8 @@ func (h *Home) dropVersion(v *tasks.Version) {
 	}
 	for _, f := range v.Functions {
 		q := h.queues[f.Queue]
-		for _, w := range q.workers {
-			w.retire()
+		for _, w := range q.pool.All() {
+			w.Retire()
 		}
 		h.reserve()
 		h.remove(tallyPrefix + f.Queue.Prefix())

@@ -161,7 +161,7 @@ func (h *Home) install(v *tasks.Version) {
 	h.versions[v.ID] = v
 	for _, f := range v.Functions {
 		if h.queues[f.Queue] == nil {
-			h.queues[f.Queue] = newQueue(v, f)
+			h.queues[f.Queue] = h.newQueue(v, f)
 		}
 	}
 }
@@ -171,9 +171,6 @@ func (s *Seat) Prepare(ctx context.Context, e tasks.Environment) error {
 	value := encode(e)
 	if value == nil {
 		return tasks.Invalid("variables and requirements must be UTF-8")
-	}
-	if h := s.Home(); h != nil {
-		h.post(func() { h.makeRoom(nil) })
 	}
 	if err := s.Hosts.Try(ctx, e); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yr/pkg/yr"
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
 
@@ -17,81 +18,148 @@ const KeyPrefix = "wrk-"
 
 const (
 	keepIdle     = 2 * time.Second
-	keepLastIdle = 10 * time.Second // the last worker of a function; less than calls and requests wait for room
-	crowdedPause = 200 * time.Millisecond
-	givingPause  = time.Second // in which a queue does not take back the room that it gave
-	maxAskPause  = 10 * time.Second
+	keepLastIdle = 10 * time.Second // the last worker of a function
 )
 
-// worker is a host as the loop knows it.
+// worker is a pool.Host that runs attempts of one function.
 type worker struct {
-	q    *queue
-	key  string
-	id   string // empty while it starts
-	work chan []Work
-	stop context.CancelCauseFunc
+	pool.Member
+	h      *Home
+	q      *queue
+	key    string
+	found  *Found  // it is that of an earlier home
+	beside yr.Node // where it starts if there is no room
 
-	handed  []tasks.ID // nil: it is idle
-	since   time.Time  // it is busy, or idle
-	leaving bool       // it is handed no more
+	host   Host       // nil while it starts
+	id     string     // empty while it starts, unless it was found
+	handed []tasks.ID // nil: it is idle
+	sent   bool       // or at least it may have them
 }
 
-func (w *worker) idle() bool { return w.id != "" && w.handed == nil && !w.leaving }
+func (h *Home) newWorker(q *queue, key string) *worker {
+	w := &worker{h: h, q: q, key: key}
+	h.locked(func() { h.workers[key] = w })
+	return w
+}
 
-// retire ends a worker when it has done what it has.
-func (w *worker) retire() {
-	if w.leaving = true; w.handed == nil {
-		w.stop(nil)
+func (h *Home) growWorker(q *queue) *worker {
+	w := h.newWorker(q, KeyPrefix+rand.Text())
+	w.beside = h.blockedParent(q)
+	return w
+}
+
+// blockedParent is the node of a task that waits for the next one of a queue, if no worker of that queue may get to
+// it. Otherwise parents could fill a cluster, and wait for ever.
+func (h *Home) blockedParent(q *queue) yr.Node {
+	isParent := func(id tasks.ID) bool { return h.running[id] != nil && h.running[id].Children }
+	if !q.pool.Crowded() || len(q.head) == 0 || slices.ContainsFunc(q.pool.Ready, func(w *worker) bool { return !slices.ContainsFunc(w.handed, isParent) }) {
+		return ""
 	}
-}
-
-func (h *Home) startWorker(q *queue) {
-	ctx, stop := context.WithCancelCause(h.life)
-	w := &worker{q: q, key: KeyPrefix + rand.Text(), work: make(chan []Work, 1), stop: stop}
-	q.workers = append(q.workers, w)
-	h.locked(func() { h.workers[w.key] = w })
-	h.working.Go(func() {
-		defer stop(nil)
-		err := h.live(ctx, w)
-		if ctx.Err() != nil {
-			err = context.Cause(ctx)
+	next := h.load(idIn(q.head[0].key))
+	for _, w := range h.workers {
+		if next != nil && w.host != nil && h.attempt(w, next.Parent) != nil {
+			return w.host.Node()
 		}
-		h.post(func() { h.gone(w, err) })
-	})
+	}
+	return ""
 }
 
-// live is the life of a worker, beside the loop. Its process has gone when it returns.
-func (h *Home) live(ctx context.Context, w *worker) error {
-	code, _, err := h.opt.Records.Get(ctx, codePrefix+w.q.f.Version)
-	if err != nil {
-		return err
+// Start implements pool.Host.
+func (w *worker) Start(ctx context.Context) (_ pool.Process, err error) {
+	h := w.h
+	var host Host
+	if w.found != nil {
+		host, err = h.opt.Hosts.Adopt(ctx, *w.found, h.term)
+	} else if code, _, unread := h.opt.Records.Get(ctx, codePrefix+w.q.f.Version); unread != nil {
+		err = unread
+	} else {
+		host, err = h.opt.Hosts.Start(ctx, Launch{Function: w.q.f, Code: code.Value, Key: w.key, Term: h.term, Beside: w.beside})
 	}
-	host, err := h.opt.Hosts.Start(ctx, w.q.f, code.Value, w.key)
-	if err != nil {
-		return err
+	if err == nil {
+		h.post(func() { w.host = host })
 	}
-	defer host.Close()
-	h.post(func() { w.id, w.since, w.q.crowded, w.q.askPause = host.ID(), time.Now(), nil, 0 })
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-host.Done():
-			return errors.New("its worker has ended")
-		case work := <-w.work:
-			begun := time.Now()
-			news, err := host.Run(ctx, work)
-			if err != nil {
-				return err
-			}
-			took := time.Since(begun)
-			h.post(func() {
-				h.hear(w, news)
-				h.settle(w, "its worker did not say how it came out")
-				w.q.learn(len(work), took)
+	return host, err
+}
+
+// Started implements pool.Host.
+func (w *worker) Started(err error) {
+	h, q := w.h, w.q
+	switch {
+	case err == nil:
+		if w.id = w.host.ID(); w.handed != nil {
+			w.rejoin()
+		}
+	case w.found != nil:
+		q.pool.Failure = nil // it says nothing of the next start
+	case q.pool.Crowded():
+	case slices.Contains(passing, yr.CodeOf(err)), len(q.pool.Ready) > 0:
+		q.pool.Delay(time.Second)
+	case h.fill(q):
+		q.pool.Failure = nil
+		for _, v := range h.first(q, atOnce) {
+			h.change(v, func(v *tasks.Invocation) {
+				v.Hand(&q.f.Policy, "", h.now)
+				v.End(&q.f.Policy, tasks.Failed, "no worker could be started: "+err.Error(), h.now)
 			})
 		}
 	}
+}
+
+// passing are the failures to start a worker that are the cluster's, not the function's. Even a node that is large enough may yet join.
+var passing = []yr.Code{
+	yr.ResourceConfigError, yr.Communication, yr.InitConnection, yr.Finalized, yr.ScheduleCancelled, yr.InstanceEvicted, yr.RateLimited, yr.StoreFull,
+}
+
+// Retired implements pool.Host.
+func (*worker) Retired() {}
+
+// Gone implements pool.Host.
+func (w *worker) Gone(why error) {
+	h := w.h
+	h.locked(func() { delete(h.workers, w.key) })
+	switch {
+	case errors.Is(why, yr.InstanceDuplicated), errors.Is(why, pool.ErrReleased):
+		h.end(errDeposed)
+	case w.id != "":
+		h.settle(w, why.Error())
+		h.remove(workerPrefix + w.id)
+	}
+}
+
+// rejoin asks a worker of an earlier home what has become of the attempts that it was handed.
+func (w *worker) rejoin() {
+	var work []Work
+	for _, id := range w.handed {
+		if v := w.h.attempt(w, id); v != nil {
+			work = append(work, Work{ID: id, Attempt: len(v.Attempts)})
+		}
+	}
+	w.call(0, func() ([]News, error) { return w.host.Rejoin(w.Life, work, w.h.term) })
+}
+
+// call waits for a worker beside the loop. fresh is how many attempts it is given now.
+func (w *worker) call(fresh int, run func() ([]News, error)) {
+	h := w.h
+	if w.Life.Err() != nil {
+		return
+	}
+	w.sent = true
+	h.working.Go(func() {
+		begun := time.Now()
+		news, err := run()
+		if err != nil {
+			w.Kill(err)
+			return
+		}
+		took := time.Since(begun)
+		h.post(func() {
+			h.hear(w, news)
+			if h.settle(w, "its worker did not say how it came out"); fresh > 0 {
+				w.q.learn(fresh, took)
+			}
+			w.End(time.Now(), took)
+		})
+	})
 }
 
 // attempt returns an invocation if this worker runs it.
@@ -107,19 +175,15 @@ func (h *Home) settle(w *worker, why string) {
 	if w.handed == nil {
 		return
 	}
-	unsent := len(w.work) > 0
 	for _, id := range w.handed {
-		if v := h.attempt(w, id); v != nil && (unsent || v.Last().Started == 0) {
+		if v := h.attempt(w, id); v != nil && (!w.sent || v.Last().Started == 0) {
 			h.change(v, (*tasks.Invocation).TakeBack)
 		} else if v != nil {
 			h.change(v, func(v *tasks.Invocation) { v.End(&w.q.f.Policy, tasks.Lost, why, h.now) })
 		}
 	}
 	h.release(w.q)
-	if w.handed, w.since = nil, time.Now(); w.leaving {
-		w.q.notBefore = later(w.q.notBefore, givingPause)
-		w.stop(nil)
-	}
+	w.handed, w.sent = nil, false
 }
 
 func (h *Home) release(q *queue) {
@@ -128,77 +192,17 @@ func (h *Home) release(q *queue) {
 	}
 }
 
-// passing are the failures to start a worker that are the cluster's, not the function's. Even a node that is large enough may yet join.
-var passing = []yr.Code{
-	yr.ResourceConfigError, yr.Communication, yr.InitConnection, yr.Finalized, yr.ScheduleCancelled, yr.InstanceEvicted, yr.RateLimited, yr.StoreFull,
-}
-
-func (h *Home) gone(w *worker, why error) {
-	q := w.q
-	q.workers = slices.DeleteFunc(q.workers, func(other *worker) bool { return other == w })
-	h.locked(func() { delete(h.workers, w.key) })
-	switch {
-	case w.id != "":
-		h.settle(w, why.Error())
-		h.remove(workerPrefix + w.id)
-	case w.leaving:
-	case errors.Is(why, yr.ResourceNotEnough):
-		q.crowded, q.notBefore = why, later(q.notBefore, crowdedPause)
-		if h.fill(q) && time.Now().After(q.askAfter) {
-			q.askPause = min(2*q.askPause+crowdedPause, maxAskPause)
-			q.askAfter = time.Now().Add(q.askPause)
-			h.makeRoom(q)
-		}
-	case slices.Contains(passing, yr.CodeOf(why)), slices.ContainsFunc(q.workers, func(other *worker) bool { return other.id != "" }):
-		q.crowded, q.notBefore = why, later(q.notBefore, time.Second)
-	case h.fill(q):
-		for _, v := range h.first(q, atOnce) {
-			h.change(v, func(v *tasks.Invocation) {
-				v.Hand(&q.f.Policy, "", h.now)
-				v.End(&q.f.Policy, tasks.Failed, "no worker could be started: "+why.Error(), h.now)
-			})
-		}
-	}
-}
-
-func later(t time.Time, d time.Duration) time.Time { return time.Now().Add(max(d, time.Until(t))) }
-
-// makeRoom ends the idle workers of other queues in a full cluster. If there is none, a queue that has more than
-// the needy one gives up a worker after its attempt.
-func (h *Home) makeRoom(needy *queue) {
-	var giver *worker
-	freed := false
-	for _, w := range h.workers {
-		switch {
-		case w.q == needy || w.id == "" || w.leaving:
-		case w.idle():
-			w.retire()
-			freed = true
-		case giver == nil || len(w.q.workers) > len(giver.q.workers):
-			giver = w
-		}
-	}
-	if !freed && giver != nil && needy != nil && (len(needy.workers) == 0 || len(giver.q.workers) > len(needy.workers)+1) {
-		giver.retire()
-		giver.q.notBefore = later(giver.q.notBefore, givingPause)
-	}
-}
-
-// watchWorkers stops attempts that are late, and ends workers that are not needed or do not obey.
+// watchWorkers stops attempts that are late, and ends workers that do not obey.
 func (h *Home) watchWorkers() {
 	for _, w := range h.workers {
-		if idle := time.Since(w.since); w.idle() && (idle > keepLastIdle || idle > keepIdle && w != w.q.workers[0]) {
-			w.retire()
-		}
 		p := &w.q.f.Policy
 		for _, id := range w.handed {
 			switch v := h.attempt(w, id); {
 			case v == nil:
 			case v.MustStop(p, h.now) != "":
 				h.change(v, timePasses)
-			case v.MustDie(p, h.now):
-				w.leaving = true
-				w.stop(fmt.Errorf("it was killed %g s after it was told to stop", p.Grace))
+			case v.MustDie(p, h.now) && w.host != nil:
+				w.Kill(fmt.Errorf("it was killed %g s after it was told to stop", p.Grace))
 			}
 		}
 	}

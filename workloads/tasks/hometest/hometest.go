@@ -12,6 +12,8 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/home"
 )
@@ -47,7 +49,8 @@ func (s *Stage) Pass(d time.Duration) { s.now.Add(int64(d)) }
 
 // Master opens a seat, and waits until it is the home.
 func (s *Stage) Master(node yr.Node) *home.Seat {
-	seat := home.NewSeat(home.Options{Node: node, Master: true, Records: s.Records, Hosts: s, Now: func() time.Time { return time.Unix(0, s.now.Load()) }})
+	member := ownership.New(ownership.Options{Node: node, Master: true, Records: s.Records, LeaseTime: time.Hour})
+	seat := home.NewSeat(home.Options{Member: member, Room: new(pool.Room), Hosts: s, Now: func() time.Time { return time.Unix(0, s.now.Load()) }})
 	require.NoError(s.t, seat.Open(s.t.Context()))
 	s.t.Cleanup(func() { require.NoError(s.t, seat.Close(context.Background())) })
 	require.NoError(s.t, seat.Want(s.t.Context()))
@@ -75,11 +78,19 @@ func (s *Stage) Next() (turn Turn) {
 }
 
 // Start implements home.Hosts.
-func (s *Stage) Start(_ context.Context, f *tasks.Function, _ []byte, key string) (home.Host, error) {
-	if f.Environment.Missing != "" {
-		return nil, errors.New(f.Environment.Missing)
+func (s *Stage) Start(_ context.Context, l home.Launch) (home.Host, error) {
+	if missing := l.Function.Environment.Missing; missing != "" {
+		return nil, errors.New(missing)
 	}
-	return host{s, key}, nil
+	return host{s, l.Key}, nil
+}
+
+// Find implements home.Hosts: workers end with their home.
+func (*Stage) Find(context.Context) ([]home.Found, error) { return nil, nil }
+
+// Adopt implements home.Hosts.
+func (*Stage) Adopt(context.Context, home.Found, durable.Revision) (home.Host, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // Try implements home.Hosts.
@@ -93,9 +104,19 @@ type host struct {
 	key string
 }
 
-func (h host) ID() string          { return h.key }
-func (host) Done() <-chan struct{} { return nil }
-func (host) Close()                {}
+func (h host) ID() string             { return h.key }
+func (host) Done() <-chan struct{}    { return nil }
+func (host) Node() yr.Node            { return "" }
+func (host) Err() error               { return nil }
+func (host) Noticed() <-chan struct{} { return nil }
+func (host) Notice() pool.Notice      { return pool.Fine }
+func (host) SetIdle(bool)             {}
+func (host) Stop(context.Context)     {}
+func (host) Release(bool)             {}
+
+func (host) Rejoin(context.Context, []home.Work, durable.Revision) ([]home.News, error) {
+	return nil, errors.ErrUnsupported
+}
 
 func (h host) Run(ctx context.Context, work []home.Work) ([]home.News, error) {
 	turn := Turn{work, h.key, make(chan []home.News, 1)}

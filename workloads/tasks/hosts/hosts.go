@@ -1,46 +1,57 @@
 // Package hosts makes the workers of tasks: instances of Host in sdk/python/yr/_tasks/host.py. Each has a
-// session of its own, so that whatever its tasks have made in the cluster ends with it.
+// job of its own, so that whatever its tasks have made in the cluster ends with it.
 package hosts
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"os/exec"
 	"time"
 
+	"yr/pkg/durable"
 	core "yr/pkg/yr"
-	"yr/sdk/go/session"
 	"yr/sdk/go/yr"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/home"
 )
 
 const (
-	leastCPU, leastMemory = 300, 128 // of any instance
+	group = "tasks"
 
-	roomTimeout    = 200 * time.Millisecond // then idle workers give theirs
 	tryRoomTimeout = time.Minute
-	startTimeout   = 30 * time.Minute // packages are installed meanwhile
-	startAttempts  = 3                // when the process dies while it starts, as it does with its node
+	startAttempts  = 3 // when the process dies while it starts, as it does with its node
 )
 
 // Instances implements home.Hosts.
-type Instances struct{ Node session.Node }
+type Instances struct {
+	Workers *pool.Workers
+	Node    core.Node
+}
 
-type host struct {
-	*yr.Instance
-	client *yr.Client
+type host struct{ *pool.Worker }
+
+// note is what the next home must know of a worker.
+type note struct {
+	Queue tasks.Queue `json:"queue"`
+	Key   string      `json:"key"`
 }
 
 // Start implements home.Hosts.
-func (in Instances) Start(ctx context.Context, f *tasks.Function, code []byte, key string) (home.Host, error) {
+func (in Instances) Start(ctx context.Context, l home.Launch) (home.Host, error) {
 	for attempt := 1; ; attempt++ {
-		h, err := in.create(ctx, f, code, key, roomTimeout)
+		w, err := in.create(ctx, l)
 		if err == nil {
-			return h, nil
+			text, _ := json.Marshal(note{l.Function.Queue, l.Key})
+			if err = w.Publish(ctx, group, text, true); err == nil {
+				return host{w}, nil
+			}
+			w.Stop(ctx)
+			return nil, core.E("note the worker", core.Communication, "%s", core.Reason(err))
 		}
 		lost := errors.Is(err, yr.WorkerLost) || errors.Is(err, yr.InstanceExited)
-		if !lost || attempt == startAttempts || !home.Pause(ctx, time.Second) {
+		if !lost || attempt == startAttempts || !ownership.Pause(ctx, time.Second) {
 			return nil, err
 		}
 	}
@@ -48,36 +59,50 @@ func (in Instances) Start(ctx context.Context, f *tasks.Function, code []byte, k
 
 // Try implements home.Hosts.
 func (in Instances) Try(ctx context.Context, e tasks.Environment) error {
-	h, err := in.create(ctx, &tasks.Function{Environment: e}, nil, "", tryRoomTimeout)
-	if err == nil {
-		h.Close()
+	for begun := time.Now(); ; {
+		w, err := in.create(ctx, home.Launch{Function: &tasks.Function{Environment: e}, Beside: in.Node})
+		if err == nil {
+			w.Stop(ctx)
+		}
+		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > tryRoomTimeout || !ownership.Pause(ctx, time.Second/5) {
+			return err
+		}
 	}
-	return err
+}
+
+// Find implements home.Hosts.
+func (in Instances) Find(ctx context.Context) (found []home.Found, _ error) {
+	records, err := in.Workers.Find(ctx, group)
+	for _, r := range records {
+		var n note
+		_ = json.Unmarshal(r.Note, &n) // or it is of no queue, and ends
+		found = append(found, home.Found{Record: r, Queue: n.Queue, Key: n.Key})
+	}
+	return found, err
+}
+
+// Adopt implements home.Hosts.
+func (in Instances) Adopt(ctx context.Context, f home.Found, term durable.Revision) (home.Host, error) {
+	w, err := in.Workers.Adopt(ctx, f.Record, term)
+	if err != nil {
+		return nil, err
+	}
+	return host{w}, nil
 }
 
 // End implements home.Hosts.
 func (in Instances) End(ctx context.Context, f *tasks.Function, id string) {
-	if client, err := yr.Open(ctx, yr.Options{Node: in.Node, Tenant: string(f.Environment.Tenant)}); err == nil {
-		_ = client.Terminate(ctx, id) // mostly it has gone with its session
-		_ = client.Close()
-	}
+	in.Workers.Terminate(ctx, f.Environment.Tenant, id)
 }
 
-func (in Instances) create(ctx context.Context, f *tasks.Function, code []byte, key string, room time.Duration) (*host, error) {
-	e := &f.Environment
+func (in Instances) create(ctx context.Context, l home.Launch) (*pool.Worker, error) {
+	e := &l.Function.Environment
 	if e.Missing != "" {
 		return nil, errors.New(e.Missing)
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	python, _ := exec.LookPath(e.Interpreter) // a task may outlive the environment of its program
-	client, err := yr.Open(ctx, yr.Options{Node: in.Node, Tenant: string(e.Tenant), Python: python, CodePaths: e.CodePaths, Env: e.Variables})
-	if err != nil {
-		return nil, err
-	}
 	o := yr.InvokeOptions{
-		CPU: max(e.CPU, leastCPU), Memory: max(e.Memory, leastMemory), CustomResources: e.Resources,
-		Runtime: e.Runtime, RuntimeEnv: map[string]any{}, ScheduleTimeout: room, Grace: time.Second,
+		CPU: max(e.CPU, pool.LeastCPU), Memory: max(e.Memory, pool.LeastMemory), CustomResources: e.Resources,
+		Runtime: e.Runtime, RuntimeEnv: map[string]any{}, Grace: time.Second,
 	}
 	if e.WorkingDir != "" {
 		o.RuntimeEnv["working_dir"] = e.WorkingDir
@@ -85,23 +110,36 @@ func (in Instances) create(ctx context.Context, f *tasks.Function, code []byte, 
 	if len(e.Pip) > 0 {
 		o.RuntimeEnv["pip"] = e.Pip
 	}
-	instance, err := client.Class("yr._tasks.host", "Host").With(o).Create(ctx, f, code, key)
-	if err != nil {
-		_ = client.Close()
-		if raised, ok := errors.AsType[*yr.Exception](err); ok {
-			err = core.E("load the code", core.UserCodeLoad, "%s: %s\n\n%s", raised.Class, raised.Message, raised.Traceback)
-		}
-		return nil, err
+	w, err := in.Workers.Start(ctx, pool.Spec{
+		Tenant: e.Tenant, Python: e.Interpreter, CodePaths: e.CodePaths, Env: e.Variables,
+		Language: yr.Python, Module: "yr._tasks.host", Class: "Host", Args: []any{l.Function, l.Code, l.Key}, Options: o,
+		Term: l.Term, Overcommit: l.Beside,
+	})
+	if raised, ok := errors.AsType[*yr.Exception](err); ok {
+		err = core.E("load the code", core.UserCodeLoad, "%s: %s\n\n%s", raised.Class, raised.Message, raised.Traceback)
 	}
-	return &host{instance, client}, nil
+	return w, err
 }
 
+// Node implements home.Host.
+func (h host) Node() core.Node { return h.Record.Node }
+
 // Run implements home.Host.
-func (h *host) Run(ctx context.Context, work []home.Work) ([]home.News, error) {
-	ref := h.Call(context.WithoutCancel(ctx), "run", work)
+func (h host) Run(ctx context.Context, work []home.Work) ([]home.News, error) {
+	return h.call(ctx, "run", work)
+}
+
+// Rejoin implements home.Host.
+func (h host) Rejoin(ctx context.Context, work []home.Work, term durable.Revision) ([]home.News, error) {
+	return h.call(ctx, "rejoin", append([]home.Work{}, work...), term)
+}
+
+func (h host) call(ctx context.Context, method string, args ...any) ([]home.News, error) {
+	if !h.Use() {
+		return nil, errors.New("its worker has ended")
+	}
+	defer h.Unuse()
+	ref := h.Call(context.WithoutCancel(ctx), method, args...)
 	defer ref.Release()
 	return yr.Get[[]home.News](ctx, ref)
 }
-
-// Close implements home.Host.
-func (h *host) Close() { _ = h.client.Close() }

@@ -60,6 +60,11 @@ def get(path: str, **query: Any) -> Any:
     return _ask("GET", f"{path}?{urlencode(query)}", None, PATIENCE)
 
 
+def pulse(patience: float) -> float:
+    """Ask this process's daemon how long it may be silent before a worker must end; 0 is for ever."""
+    return float(_ask("GET", "/pulse", None, patience))
+
+
 def post(path: str, body: dict[str, Any], patience: float = PATIENCE) -> Any:
     """Have something done. When it has to be sent again, ``body["again"]`` says so."""
     return _ask("POST", path, body, patience)

@@ -16,6 +16,7 @@ import time
 from typing import Any
 
 from yr._worker.ending import flush_stdio
+from yr.exception import YRError
 
 from . import attempt as attempts, door
 from .attempt import Attempt
@@ -23,6 +24,7 @@ from .output import Output
 
 _MOMENT = 0.05  # seconds until the first report
 _SELDOM = 0.5  # seconds between the reports of a long attempt
+_FIRST_PULSE = 6.0  # seconds that the daemon has to answer, until it has said how many
 _MUCH = 1 << 20  # bytes of results and logs, after which the rest of the work is given back
 
 
@@ -39,14 +41,19 @@ class Host:
         self._reporting = threading.Lock()  # news arrive in their order, and before run() returns
         self._begun = math.inf
         self._key = key
+        self._term = 0  # of the home that has adopted it
+        self._last: tuple[list[dict[str, Any]], list[dict[str, Any]]] = ([], [])  # work, and what run() returned
         attempts.host = self
         signal.signal(signal.SIGTERM, signal.SIG_DFL)  # the end of the worker is no exception of the task
         module = importlib.import_module(f"yr._tasks.runners.{function['environment']['runner']}")
         self.runner = module.Runner(function, bytes(code), key)
         threading.Thread(target=self._keep_reporting, name="yr-tasks", daemon=True).start()
+        threading.Thread(target=self._keep_in_touch, name="yr-tasks-pulse", daemon=True).start()
 
     def run(self, work: list[dict[str, Any]]) -> list[dict[str, Any]]:
         """hot: make attempts, and return the news that the home has not had."""
+        if work[0].get("term", 0) < self._term:  # it was on its way when its home was replaced
+            return []
         size = 0
         with self.lock:
             self._begun = time.monotonic()
@@ -63,7 +70,17 @@ class Host:
                 attempt = self._next()
         with self._reporting, self.lock:
             self._begun, all_news, self._news = math.inf, self._news, []
+        self._last = work, all_news
         return all_news
+
+    def rejoin(self, work: list[dict[str, Any]], term: int) -> list[dict[str, Any]]:
+        """Tell a new home what has become of attempts. This call has waited for those that ran."""
+        self._term = max(self._term, term)
+        made, news = self._last
+        got = {(one["id"], one["attempt"]) for one in made}
+        had = {one["id"] for one in work if (one["id"], one["attempt"]) in got}
+        never = [{"id": one["id"], "back": True} for one in work if one["id"] not in had]
+        return [one for one in news if one["id"] in had] + never
 
     def remember(self, step: dict[str, Any]) -> None:
         """Return when the result of a step is on disk, with what was printed until now."""
@@ -94,6 +111,20 @@ class Host:
             if now - self._begun >= _MOMENT and now - last >= min(_SELDOM, (now - self._begun) / 10):
                 last = now
                 self._report()
+
+    def _keep_in_touch(self) -> None:
+        """End while an attempt runs and this node's daemon stands still: the attempt will be made elsewhere."""
+        patience = _FIRST_PULSE
+        while True:
+            time.sleep(_SELDOM)
+            if self.attempt:
+                try:
+                    patience = door.pulse(patience or door.PATIENCE)
+                except door.Away:
+                    if patience:
+                        os._exit(1)
+                except YRError:  # a daemon of an earlier version
+                    return
 
     def _report(self, *steps: dict[str, Any]) -> None:
         with self._reporting:

@@ -1,0 +1,49 @@
+package daemon
+
+import (
+	"context"
+	"net"
+
+	"yr/pkg/yr"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
+)
+
+// openWorkloads opens what services, tasks, actors and jobs share, on a node that runs code and has records.
+func (d *Daemon) openWorkloads(ctx context.Context) error {
+	if d.owner == nil {
+		return nil
+	}
+	if err := d.open(ctx, "ownership", d.owner); err != nil {
+		return err
+	}
+	d.workers = pool.New(pool.Options{
+		Member: d.owner, Agent: d.agent, Network: d.network("workers"),
+		Locate: func(ctx context.Context, node yr.Node) (string, error) {
+			n, err := d.client.LocateNode(ctx, node)
+			return n.Address, err
+		},
+	})
+	return d.open(ctx, "workers", d.workers)
+}
+
+// newOwner makes this daemon as an owner; nil on a node that has no workloads.
+func (d *Daemon) newOwner() *ownership.Member {
+	s := &d.plan.Settings
+	if d.records == nil || s.Data != nil {
+		return nil
+	}
+	return ownership.New(ownership.Options{
+		Node: s.NodeID, Address: address(s.HostIP, s.Ports.Bus), Master: d.plan.Master, Records: d.records, Nodes: commands{d}.Nodes,
+	})
+}
+
+// network is the connections between nodes for one protocol.
+func (d *Daemon) network(protocol string) ownership.Network {
+	return ownership.Network{
+		Listener: d.peers.Listen(protocol),
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return d.peers.Dial(ctx, address, protocol)
+		},
+	}
+}

@@ -1,0 +1,131 @@
+package actors
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+	"yr/workloads/ownership"
+)
+
+// This node as one that has actors: its record in the catalog, and what it does when it is drained.
+
+// member is a node that has a lease. Its record is under that lease, and older than every head that names it.
+type member struct {
+	Node    yr.Node       `json:"node"`
+	Address string        `json:"address"`
+	Lease   durable.Lease `json:"lease"`
+	Leaving bool          `json:"leaving,omitempty"` // it gets only the actors that no other node can have
+
+	life context.Context // ends when the record is seen to be gone
+	end  context.CancelFunc
+}
+
+// lease is 0 while this node cannot be sure of one.
+func (a *Actors) lease() durable.Lease {
+	if lease := a.opt.Sure(0); uint64(lease) == a.joined.Load() {
+		return lease
+	}
+	return 0
+}
+
+func (a *Actors) awaitLease(deadline time.Time) (durable.Lease, error) {
+	for wait := time.Millisecond; ; wait = min(2*wait, 5*retryPause) {
+		if lease := a.lease(); lease != 0 {
+			return lease, nil
+		}
+		if time.Now().After(deadline) || !ownership.Pause(a.taking, wait) {
+			return 0, yr.E("actors", yr.Communication, "node %s does not reach a majority of the masters, so it serves no actors; see `yr nodes`", a.opt.Node)
+		}
+	}
+}
+
+// stayMember keeps this node's record true, and hands its actors over while it is drained.
+func (a *Actors) stayMember() {
+	for written := (member{}); a.taking.Err() == nil; {
+		changed, again := a.opt.Changed(), (<-chan time.Time)(nil)
+		if err := a.join(&written); err != nil || written.Leaving {
+			again = time.After(5 * retryPause)
+		}
+		if written.Leaving {
+			a.handOver()
+		}
+		select {
+		case <-a.taking.Done():
+		case <-changed:
+		case <-again:
+		}
+	}
+}
+
+func (a *Actors) join(written *member) (err error) {
+	ctx, cancel := context.WithTimeout(a.taking, storeTimeout)
+	defer cancel()
+	m := member{Node: a.opt.Node, Address: a.opt.Address, Leaving: a.opt.Leaving()}
+	if m.Lease, err = a.opt.Lease(ctx); err != nil || m.Lease == written.Lease && m.Leaving == written.Leaving {
+		return err
+	}
+	w := asJSON(memberKey(m.Lease), m)
+	w.Lease = m.Lease
+	if err = a.store.write(w); err == nil {
+		_, err = a.refresh()
+	}
+	if err == nil {
+		*written = m
+		a.joined.Store(uint64(m.Lease))
+	}
+	return err
+}
+
+func memberKey(lease durable.Lease) string { return fmt.Sprint(membersPrefix, lease) }
+
+// leave frees all actors of this node at once.
+func (a *Actors) leave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if lease := a.joined.Swap(0); lease != 0 {
+		_ = durable.Delete(ctx, a.opt.Records, memberKey(durable.Lease(lease))) // or it goes with the lease
+	}
+}
+
+// movable are the activations here that a node which stays could have.
+func (a *Actors) movable() []*activation {
+	a.mu.Lock()
+	all := slices.Collect(maps.Values(a.active))
+	a.mu.Unlock()
+	c := a.catalog.Load()
+	return slices.DeleteFunc(all, func(act *activation) bool {
+		t := c.types[yr.Actor{System: act.System, Name: act.typeName}]
+		if t == nil || act.pooled() || !t.Durable { // its state is nowhere else
+			return true
+		}
+		m := c.choose(act.Actor, t)
+		return m == nil || m.Leaving || m.Node == a.opt.Node
+	})
+}
+
+// handOver takes no more messages for the movable actors, and frees those whose mailboxes have become empty. Callers look
+// for them until then, so that their order is kept.
+func (a *Actors) handOver() {
+	var saving errgroup.Group
+	saving.SetLimit(256)
+	for _, act := range a.movable() {
+		saving.Go(func() error {
+			a.mu.Lock()
+			act.ended = true
+			a.mu.Unlock()
+			act.mu.Lock()
+			act.idleBy, act.moving = time.Now(), true
+			act.mu.Unlock()
+			act.tend()
+			return nil
+		})
+	}
+	_ = saving.Wait()
+}

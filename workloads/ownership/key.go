@@ -1,0 +1,177 @@
+package ownership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/portable"
+	"yr/pkg/yr"
+)
+
+// Why a term ends.
+var (
+	ErrLost       = errors.New("this node's lease has ended")
+	ErrHandedOver = errors.New("this node is being drained")
+)
+
+// Key is the record that names an owner.
+type Key struct {
+	Name string
+	// Packed: its value is a byte 1 and MessagePack, as all records of tasks are. Else it is JSON.
+	Packed bool
+}
+
+// Owner is the node that is in charge of a key.
+type Owner struct {
+	Node    yr.Node `json:"node"` // empty: nobody is
+	Address string  `json:"address"`
+
+	Lease durable.Lease `json:"-"`
+	// Term is the revision of the record: greater than that of every earlier owner, and the condition of writes that are fenced.
+	Term durable.Revision `json:"-"`
+}
+
+func (k Key) encode(o Owner) (value []byte) {
+	if k.Packed {
+		value, _ = portable.Append([]byte{1}, o, nil)
+	} else {
+		value, _ = json.Marshal(o)
+	}
+	return value
+}
+
+func (k Key) decode(r durable.Record) (o Owner, err error) {
+	if k.Packed && len(r.Value) > 0 {
+		err = portable.Decode(r.Value[1:], &o, nil)
+	} else {
+		err = json.Unmarshal(r.Value, &o)
+	}
+	o.Lease, o.Term = r.Lease, r.Revision
+	return o, err
+}
+
+// Owner reads who has a key.
+func (m *Member) Owner(ctx context.Context, k Key) (Owner, error) {
+	r, found, err := m.Records.Get(ctx, k.Name)
+	if err != nil || !found {
+		return Owner{}, err
+	}
+	return k.decode(r)
+}
+
+// claim returns the owner of a key. This node begins a new term if there is none, if it has the key itself, as a
+// daemon that crashed may, or if the key is still in the term that is being handed over.
+func (m *Member) claim(ctx context.Context, k Key, handed durable.Revision) (Owner, error) {
+	for {
+		old, err := m.Owner(ctx, k)
+		if err != nil || old.Node != "" && old.Node != m.Node && old.Term != handed {
+			return old, err
+		}
+		own := Owner{Node: m.Node, Address: m.Address}
+		if own.Lease, err = m.Lease(ctx); err != nil {
+			return Owner{}, err
+		}
+		result, err := m.Records.Apply(ctx, durable.Txn{
+			If: []durable.Condition{{Key: k.Name, Revision: old.Term}},
+			Do: []durable.Write{{Key: k.Name, Value: k.encode(own), Lease: own.Lease}},
+		})
+		if own.Term = result.Revision; err != nil || result.OK {
+			return own, err
+		}
+	}
+}
+
+// release ends a term of this node. If the records do not hear of it, the node stays the owner.
+func (m *Member) release(ctx context.Context, k Key, own Owner) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_, err := m.Records.Apply(ctx, durable.Txn{
+		If: []durable.Condition{{Key: k.Name, Revision: own.Term}},
+		Do: []durable.Write{{Key: k.Name, Delete: true}},
+	})
+	return err
+}
+
+// Hold runs a term if the key is free, and frees it afterwards. The term's context ends with ctx, with ErrLost, or
+// with ErrHandedOver when this node is drained and another master stays. If none does, masters keep what they have, as
+// they keep the records.
+func (m *Member) Hold(ctx context.Context, k Key, run func(term context.Context, own Owner)) error {
+	if m.mustHandOver(ctx) {
+		return ErrHandedOver
+	}
+	own, err := m.claim(ctx, k, 0)
+	if err != nil || own.Node != m.Node {
+		return err
+	}
+	term, end := context.WithCancelCause(ctx)
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		end(m.watch(term, own))
+	}()
+	m.held.Add(1)
+	defer m.held.Add(-1)
+	run(term, own)
+	end(nil)
+	<-watched
+	for m.release(ctx, k, own) != nil && m.Current() == own.Lease && Pause(ctx, m.LeaseTime/5) {
+		continue
+	}
+	return nil
+}
+
+// watch returns why a term must end.
+func (m *Member) watch(term context.Context, own Owner) error {
+	for term.Err() == nil {
+		changed := m.Changed()
+		if m.Current() != own.Lease {
+			return ErrLost
+		}
+		if m.mustHandOver(term) {
+			return ErrHandedOver
+		}
+		var again <-chan time.Time
+		if m.Leaving() {
+			again = time.After(m.LeaseTime / 5)
+		}
+		select {
+		case <-term.Done():
+		case <-changed:
+		case <-again:
+		}
+	}
+	return nil
+}
+
+func (m *Member) mustHandOver(ctx context.Context) bool {
+	if !m.Leaving() {
+		m.irreplaceable.Store(false)
+		return false
+	}
+	masters, err := m.successors(ctx, true)
+	m.irreplaceable.Store(err == nil && len(masters) == 0)
+	return len(masters) > 0
+}
+
+// Await returns when a key exists, or when it does not. An error means that this is not known.
+func (m *Member) Await(ctx context.Context, key string, exists bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	page, err := m.Records.Range(ctx, key, key+"\x00", 1)
+	if err != nil || (len(page.Records) > 0) == exists {
+		return err
+	}
+	changes, err := m.Records.Watch(ctx, key, page.Revision)
+	if err != nil {
+		return err
+	}
+	for c := range changes {
+		if len(c.Events) > 0 {
+			return nil
+		}
+	}
+	return errors.New("the watch of " + key + " has ended")
+}

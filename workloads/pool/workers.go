@@ -1,0 +1,245 @@
+// Package pool gives workloads their worker processes. Workers starts them on any node and finds those of an earlier
+// owner; a Pool has as many of one kind as are wanted, and shares room with all other work. ../DESIGN.md has the reasons.
+package pool
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/peer"
+	"yr/pkg/wire/wirepb"
+	core "yr/pkg/yr"
+	"yr/sdk/go/session"
+	"yr/sdk/go/yr"
+	"yr/workloads/internal/rpc"
+	"yr/workloads/ownership"
+)
+
+const (
+	// LeastCPU and LeastMemory are what any worker has.
+	LeastCPU, LeastMemory = 300, 128
+
+	recordPrefix = "workers/" // GROUP/ID: a Record as JSON
+
+	roomTimeout  = 200 * time.Millisecond // unless a Spec says it
+	startTimeout = 30 * time.Minute       // packages are installed meanwhile
+	askTimeout   = 2 * time.Second
+	// hireTimeout is longer than the leader holds room back that nobody has taken.
+	hireTimeout = 3 * time.Second
+)
+
+// Agent is this node. The methods beside those of any program's node are agent/route's.
+type Agent interface {
+	session.Node
+	Where(context.Context, core.Tenant, *wirepb.Options) (core.Placement, error)
+	Offer(instance core.ID, wanted func())
+}
+
+// Options of Workers.
+type Options struct {
+	Member  *ownership.Member
+	Agent   Agent
+	Locate  func(context.Context, core.Node) (address string, _ error)
+	Network ownership.Network
+}
+
+// Spec says how a worker is made: an instance of a class, in a job.
+type Spec struct {
+	Job       string // workers of one node with the same one share their job; empty: it has its own
+	Tenant    core.Tenant
+	Python    string // where it is missing, Options.Runtime
+	CodePaths []string
+	Package   string
+	Env       map[string]string
+
+	Language      yr.Language
+	Module, Class string
+	Args          []any
+	Options       yr.InvokeOptions
+
+	Term durable.Revision // of the ownership that it is made under
+	// Overcommit is the node where it starts if none has room, because what has the room waits for it.
+	Overcommit core.Node
+}
+
+// Record is how a later owner finds a worker.
+type Record struct {
+	ID       string        `json:"id"`
+	Tenant   core.Tenant   `json:"tenant"`
+	Language yr.Language   `json:"language"`
+	Node     core.Node     `json:"node"`
+	Address  string        `json:"address"`
+	Lease    durable.Lease `json:"lease"`            // of its node
+	Fenced   bool          `json:"fenced,omitempty"` // it does not outlive that lease
+	Note     []byte        `json:"note,omitempty"`   // the owner's
+
+	key string
+}
+
+// Workers is a daemon's part in the workers of the cluster. New, Open, Close.
+type Workers struct {
+	Room Room
+
+	opt    Options
+	name   string // of this daemon as a holder
+	keeper keeper
+	peers  *rpc.Endpoint[question, answer]
+
+	life    context.Context
+	end     context.CancelFunc
+	working sync.WaitGroup
+
+	mu     sync.Mutex
+	links  map[string]*link // by the addresses of keepers
+	synced uint64
+}
+
+// New makes Workers without any.
+func New(o Options) *Workers {
+	ws := &Workers{opt: o, name: rand.Text(), links: map[string]*link{}}
+	ws.life, ws.end = context.WithCancel(context.Background())
+	ws.keeper = keeper{opt: &ws.opt, life: ws.life, kept: map[string]*kept{}, jobs: map[string]*job{}, changed: make(chan struct{})}
+	ws.peers = rpc.New(o.Network, ws.keeper.answer)
+	return ws
+}
+
+// Open has this node run workers for others.
+func (ws *Workers) Open(context.Context) error {
+	ws.working.Go(ws.peers.Serve)
+	ws.working.Go(ws.keeper.run)
+	return nil
+}
+
+// Close ends the workers of this node, and waits for them as long as ctx lasts.
+func (ws *Workers) Close(ctx context.Context) error {
+	ws.keeper.mu.Lock()
+	ws.mu.Lock()
+	ws.end()
+	ws.mu.Unlock()
+	ws.keeper.mu.Unlock()
+	ownership.Wait(ctx, &ws.keeper.working)
+	ws.peers.Close()
+	ownership.Wait(ctx, &ws.working)
+	return nil
+}
+
+func (ws *Workers) ask(ctx context.Context, address string, q question) (answer, error) {
+	if q.Holder = ws.name; address == ws.opt.Member.Address {
+		return ws.keeper.answer(ctx, &q)
+	}
+	return ws.peers.Ask(ctx, address, &q)
+}
+
+// Launch makes an instance on a node that has room, and says where. The code is ResourceNotEnough if none has now. A
+// detached instance is nobody's afterwards; for all others there is Start.
+func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	m, o := ws.opt.Member, &s.Options
+	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, roomTimeout)
+	wish, err := o.Message()
+	if err != nil {
+		return r, err
+	}
+	place, err := ws.opt.Agent.Where(ctx, cmp.Or(s.Tenant, core.DefaultTenant), wish)
+	if err != nil {
+		return r, err
+	}
+	if o.Overcommit = place.Waits != "" && s.Overcommit != ""; o.Overcommit {
+		place.Node = s.Overcommit
+	}
+	if place.Node == "" {
+		return r, core.E("no room", core.ResourceNotEnough, "%s", place.Waits)
+	}
+	r = Record{Tenant: s.Tenant, Language: s.Language, Node: place.Node, Address: m.Address}
+	if o.Placement = place.ID.String(); r.Node != m.Node {
+		if r.Address, err = ws.opt.Locate(ctx, r.Node); err != nil {
+			return r, core.E("no room", core.ResourceNotEnough, "node %s has room, and is not found: %v", r.Node, err)
+		}
+	}
+	a, err := ws.ask(ctx, r.Address, question{Start: &s})
+	if errors.Is(err, peer.ErrProtocol) { // a node of an earlier version, which runs it for this one
+		r.Node, r.Address, o.Placement, o.ScheduleTimeout = m.Node, m.Address, "", hireTimeout
+		a, err = ws.ask(ctx, r.Address, question{Start: &s})
+	}
+	switch r.ID = a.ID; {
+	case ctx.Err() == nil && (errors.Is(err, rpc.ErrUnanswered) || errors.Is(err, core.Finalized)):
+		err = core.E("no room", core.ResourceNotEnough, "node %s has room, but does not answer", r.Node)
+	case place.Waits != "" && (errors.Is(err, core.ResourceNotEnough) || errors.Is(err, core.ResourceConfigError)):
+		err = core.E("no room", core.ResourceNotEnough, "%s", place.Waits)
+	}
+	return r, err
+}
+
+// Start launches a worker that this daemon holds.
+func (ws *Workers) Start(ctx context.Context, s Spec) (*Worker, error) {
+	r, err := ws.Launch(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	return ws.hold(r, s.Term)
+}
+
+// Find reads the records of the workers that were published in a group.
+func (ws *Workers) Find(ctx context.Context, group string) (found []Record, err error) {
+	err = ownership.Scan(ctx, ws.opt.Member.Records, recordPrefix+group+"/", func(stored durable.Record) {
+		if r := (Record{key: stored.Key}); json.Unmarshal(stored.Value, &r) == nil {
+			found = append(found, r)
+		}
+	})
+	return found, err
+}
+
+// Adopt makes this daemon the holder of a worker that an earlier owner has made. The code is InstanceDuplicated if it
+// has a holder of this term or a later one; any other error means that it is of no use. A fenced one has ended then.
+func (ws *Workers) Adopt(ctx context.Context, r Record, term durable.Revision) (*Worker, error) {
+	if r.Node == ws.opt.Member.Node {
+		r.Address = ws.opt.Member.Address
+	}
+	if ws.holds(&r) {
+		return nil, errHeld
+	}
+	err := ws.insist(ctx, &r, question{Take: &taking{r.ID, term}})
+	if err == nil {
+		return ws.hold(r, term)
+	}
+	if errors.Is(err, core.InstanceNotFound) {
+		ws.Terminate(ctx, r.Tenant, r.ID)
+		_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // or the next owner does
+	}
+	return nil, err
+}
+
+// insist asks a keeper about a worker. About a fenced one it asks until it is answered, or the worker cannot run any more.
+func (ws *Workers) insist(ctx context.Context, r *Record, q question) error {
+	for over, expired := time.Now().Add(orphanTime+ownership.LeaseTime), false; ; {
+		step, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
+		if r.Fenced && !expired && ws.opt.Member.Ended(step, r.Lease) {
+			over, expired = time.Now().Add(fenceSlack), true
+		}
+		_, err := ws.ask(step, r.Address, q)
+		if cancel(); !r.Fenced || !errors.Is(err, core.Communication) || !ownership.Pause(ctx, checkEvery) {
+			return err
+		}
+		if time.Now().After(over) {
+			_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // or the next owner does
+			return core.E("node "+string(r.Node), core.WorkerLost, "it is lost, or was stopped")
+		}
+	}
+}
+
+// Terminate ends an instance that no keeper knows: of a daemon that has crashed, or of an earlier version.
+func (ws *Workers) Terminate(ctx context.Context, tenant core.Tenant, id string) {
+	ctx, cancel := context.WithTimeout(ctx, ownership.LeaseTime+time.Second) // a node that is not reached has ended its workers by then
+	defer cancel()
+	if client, err := yr.Open(ctx, yr.Options{Node: ws.opt.Agent, Tenant: string(tenant)}); err == nil {
+		_ = client.Terminate(ctx, id) // mostly it has gone with its session
+		_ = client.Close()
+	}
+}
