@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"yr/gateway/client"
 	"yr/pkg/packages"
@@ -17,12 +16,13 @@ type Code struct {
 	Source       string   // a folder or a zip, or the URI of a package; empty: none
 	Exclude      []string // patterns of what is left out, as in .gitignore
 	Pip          []string // requirements
-	Requirements string   // a file with more of them
+	Requirements []string // files with more of them
 }
 
 // Upload brings the code to the cluster, and returns working_dir and pip for its workers.
 func (code Code) Upload(ctx context.Context, c *client.Client, out *Output) (uri string, pip []string, err error) {
-	if pip, err = code.pip(); err != nil || code.Source == "" || packages.IsURI(code.Source) {
+	pip, err = packages.ReadRequirements(code.Source, code.Requirements...)
+	if pip = slices.Concat(code.Pip, pip); err != nil || code.Source == "" || packages.IsURI(code.Source) {
 		return code.Source, pip, err
 	}
 	packed, err := code.pack()
@@ -57,28 +57,6 @@ func (code Code) pack() (none packages.Packed, _ error) {
 		return none, yr.Wrap(op, yr.ParamInvalid, err)
 	}
 	return packages.Filter(zip, code.Exclude...)
-}
-
-// pip has the lines of the requirements file. Hashes are read from files only, so a file that has
-// some is named instead, and must be among the code.
-func (code Code) pip() ([]string, error) {
-	const op = "read requirements"
-	if code.Requirements == "" {
-		return code.Pip, nil
-	}
-	text, err := os.ReadFile(code.Requirements)
-	if err != nil {
-		return nil, yr.Wrap(op, yr.ParamInvalid, err)
-	}
-	lines := packages.Requirements(string(text))
-	if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "--hash") }) {
-		return slices.Concat(code.Pip, lines), nil
-	}
-	name, ok := inside(code.Source, code.Requirements)
-	if !ok {
-		return nil, yr.E(op, yr.ParamInvalid, "%q has hashes, so nodes need the file itself; put it into the folder that is uploaded", code.Requirements)
-	}
-	return slices.Concat(code.Pip, []string{"-r", name}), nil
 }
 
 // inside is the path of a file from a folder, if it lies in there.

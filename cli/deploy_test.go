@@ -45,19 +45,3 @@ func TestWhichFolderIsDeployed(t *testing.T) {
 		require.Equal(t, []any{row.folder, row.module, row.module == ""}, []any{folder, module, err != nil}, row.file)
 	}
 }
-
-func TestRequirementsOfAFile(t *testing.T) {
-	t.Chdir(t.TempDir())
-	require.NoError(t, os.CopyFS(".", fstest.MapFS{
-		"plain.txt":      {Data: []byte("# tools\r\n\r\none>=1, \\\r\n<2  # why\r\n./two#egg=two")},
-		"src/hashes.txt": {Data: []byte("one==1 \\\n --hash=sha256:00")},
-	}))
-	pip, err := Code{Pip: []string{"zero"}, Requirements: "plain.txt"}.pip()
-	require.NoError(t, err)
-	require.Equal(t, []string{"zero", "one>=1, <2", "./two#egg=two"}, pip)
-	pip, err = Code{Source: "src", Requirements: "src/hashes.txt"}.pip()
-	require.NoError(t, err)
-	require.Equal(t, []string{"-r", "hashes.txt"}, pip)
-	_, err = Code{Requirements: "src/hashes.txt"}.pip()
-	require.ErrorContains(t, err, "has hashes")
-}

@@ -15,7 +15,7 @@ import (
 func codeFlags(flags *pflag.FlagSet, code *cli.Code) {
 	flags.StringArrayVar(&code.Exclude, "exclude", nil, "leave what matches this `pattern` of gitignore out of the upload, such as '*.csv' or /.env; may be repeated")
 	flags.StringArrayVar(&code.Pip, "pip", nil, "a `requirement` to install; may be repeated")
-	flags.StringVarP(&code.Requirements, "requirements", "r", "", "a `file` of requirements to install")
+	flags.StringArrayVarP(&code.Requirements, "requirements", "r", nil, "a `file` of requirements to install, or a pyproject.toml; may be repeated")
 }
 
 // pairsFlag collects NAME=VALUE from an option that is repeated. A value may have commas.

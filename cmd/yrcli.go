@@ -150,7 +150,7 @@ func (y *yrcliApp) deployCode() *cobra.Command {
 		switch {
 		case *backend != "ds" || *format != "zip":
 			return usagef("code is kept as a zip in the cluster; use --backend ds and --format zip")
-		case *file == "" && (*skip || code.Requirements != "" || len(code.Pip) > 0):
+		case *file == "" && (*skip || len(code.Requirements)+len(code.Pip) > 0):
 			return usagef("--skip-package, -r and --pip are about a function; describe it with --function-json")
 		case *skip:
 			code.Source = ""

@@ -1,19 +1,193 @@
 package packages
 
 import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/pelletier/go-toml/v2"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode/utf32"
+	"golang.org/x/text/transform"
+
+	"yr/pkg/yr"
 )
 
-var comment = regexp.MustCompile(`(?m)(^|[ \t])#.*$`)
+// Files of requirements stay on their user's machine. What they say travels as the pip of a runtime_env: a list of lines.
 
-// Requirements turns the text of a requirements file, which stays on its user's machine, into the pip of a runtime_env.
+// Constraint begins a line that comes from a file of constraints. pip has no such option: a node makes a file of these lines.
+const Constraint = "--constraint-line="
+
+var (
+	lineEnd = regexp.MustCompile(`\r\n|[\n\r\v\f\x{85}\x{2028}\x{2029}]`)
+	comment = regexp.MustCompile(`(^|[\s\p{Zs}])#.*`)
+	// pathOption is a line that names a file or a folder from the file that it stands in.
+	pathOption = regexp.MustCompile(`^(?:(-[rcf])\s*|(--requirement|--constraint|--find-links)(?:=|\s+))(?:"(.+)"|'(.+)'|(\S+))$`)
+)
+
+// Requirements returns the lines of one file as pip sees them: decoded, joined where they are continued, without
+// comments. Files that it includes are left to the node, which looks for them in the working directory.
 func Requirements(text string) (pip []string) {
-	text = strings.NewReplacer("\\\r\n", "", "\\\n", "").Replace(comment.ReplaceAllString(text, ""))
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
+	begun := ""
+	for _, line := range lineEnd.Split(decode(text)+"\n", -1) {
+		if strings.HasPrefix(strings.TrimSpace(line), "#") {
+			line = ""
+		}
+		if start, continued := strings.CutSuffix(line, `\`); continued {
+			begun += start
+			continue
+		}
+		line, begun = strings.TrimSpace(comment.ReplaceAllString(begun+line, "")), ""
+		if line != "" {
 			pip = append(pip, line)
 		}
 	}
 	return pip
+}
+
+// decode obeys a byte order mark. Without one the bytes stay, so that comments may be in any encoding.
+func decode(text string) string {
+	decoder := unicode.BOMOverride(transform.Nop)
+	if strings.HasPrefix(text, "\xff\xfe\x00\x00") || strings.HasPrefix(text, "\x00\x00\xfe\xff") {
+		decoder = utf32.UTF32(utf32.BigEndian, utf32.ExpectBOM).NewDecoder()
+	}
+	if decoded, _, err := transform.String(decoder, text); err == nil {
+		return decoded
+	}
+	return text
+}
+
+// ReadRequirements returns the lines of files, and of those that they include with -r and -c. Of a pyproject.toml
+// it takes the dependencies. top is the folder in which pip will run; empty: none of this machine.
+func ReadRequirements(top string, files ...string) ([]string, error) {
+	r := requirements{top: top}
+	for _, file := range files {
+		if err := r.read(file, false, nil); err != nil {
+			return nil, yr.Wrap("read requirements", yr.ParamInvalid, err)
+		}
+	}
+	return r.pip, nil
+}
+
+type requirements struct {
+	top string
+	pip []string
+}
+
+// read adds what a file says. within are the files that led to it.
+func (r *requirements) read(file string, constraints bool, within []os.FileInfo) error {
+	info, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(within, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
+		return fmt.Errorf("%s includes itself; remove one of these lines", file)
+	}
+	lines, err := linesOf(file)
+	if err != nil {
+		return err
+	}
+	for _, line := range lines {
+		option, path := pathOf(line, filepath.Dir(file))
+		switch option {
+		case "-r", "--requirement", "-c", "--constraint":
+			if err := r.read(path, strings.Contains(option, "-c"), append(within, info)); err != nil {
+				return fmt.Errorf("%s has %q: %w", file, line, err)
+			}
+			continue
+		case "-f", "--find-links":
+			if name, ok := r.uploaded(path); ok {
+				line = option + " " + name
+			}
+		}
+		if constraints && !strings.HasPrefix(line, "-") {
+			line = Constraint + line
+		}
+		r.pip = append(r.pip, line)
+	}
+	return nil
+}
+
+// pathOf takes apart a line that names something on this machine, from a folder.
+func pathOf(line, folder string) (option, path string) {
+	m := pathOption.FindStringSubmatch(line)
+	if m == nil || strings.Contains(line, "://") {
+		return "", ""
+	}
+	if path = m[3] + m[4] + m[5]; !filepath.IsAbs(path) {
+		path = filepath.Join(folder, path)
+	}
+	return m[1] + m[2], path
+}
+
+// uploaded is how a line names a path from r.top, if there is something and it lies in there.
+func (r *requirements) uploaded(path string) (string, bool) {
+	top, _ := filepath.Abs(r.top)
+	path, _ = filepath.Abs(path)
+	name, err := filepath.Rel(top, path)
+	if _, missing := os.Stat(path); missing != nil || err != nil || r.top == "" || !filepath.IsLocal(name) {
+		return "", false
+	}
+	if strings.Contains(name, " ") {
+		name = `"` + name + `"`
+	}
+	return name, true
+}
+
+func linesOf(file string) ([]string, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	if filepath.Ext(file) == ".toml" {
+		lines, err := dependencies(decode(string(text)))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		return lines, nil
+	}
+	lines := Requirements(string(text))
+	for _, line := range lines {
+		if !utf8.ValidString(line) || strings.ContainsRune(line, 0) {
+			return nil, fmt.Errorf("%s has %.60q, which is not UTF-8; save the file as UTF-8", file, line)
+		}
+	}
+	return lines, nil
+}
+
+// dependencies are those of a pyproject.toml, as lines.
+func dependencies(text string) ([]string, error) {
+	var file struct {
+		Project *struct{ Dependencies, Dynamic []string }
+		Tool    struct {
+			Poetry     struct{ Dependencies map[string]any }
+			Setuptools struct {
+				Dynamic struct{ Dependencies struct{ File any } } // a name, or a list of them
+			}
+		}
+	}
+	if err := toml.Unmarshal([]byte(text), &file); err != nil {
+		return nil, err
+	}
+	p := file.Project
+	if p != nil && !slices.Contains(p.Dynamic, "dependencies") && (p.Dependencies != nil || file.Tool.Poetry.Dependencies == nil) {
+		return p.Dependencies, nil
+	}
+	var lines []string
+	switch named := file.Tool.Setuptools.Dynamic.Dependencies.File.(type) {
+	case string:
+		lines = append(lines, `-r "`+named+`"`)
+	case []any:
+		for _, name := range named {
+			lines = append(lines, fmt.Sprintf(`-r "%v"`, name))
+		}
+	default:
+		return nil, errors.New("its [project] lists no dependencies; export them to a requirements.txt, or install the project itself with `--pip .`")
+	}
+	return lines, nil
 }

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
 
@@ -40,10 +41,20 @@ func (w *Want) key() (string, error) {
 		// Not resolved: a virtual environment is told by the link's own place. What the link leads to tells versions.
 		version, _ := filepath.EvalSymlinks(program)
 		say("pip", program, version)
-		say(w.Pip...)
-		for _, arg := range w.Pip {
-			if path := w.fileOf(arg); path != "" {
-				digest(h, path)
+		args, requirements, constraints := w.split()
+		say(slices.Concat(args, requirements)...)
+		for _, line := range constraints {
+			say(packages.Constraint, line)
+		}
+		for i, arg := range args {
+			path := w.fileOf(arg)
+			if path == "" {
+				continue
+			}
+			digest(h, path)
+			if including.MatchString(arg) || i > 0 && including.MatchString(args[i-1]) {
+				included, _ := packages.ReadRequirements(w.Dir, path) // pip will say what is wrong
+				say(included...)
 			}
 		}
 	}

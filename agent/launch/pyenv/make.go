@@ -29,7 +29,7 @@ for d in site.getsitepackages() + ([site.getusersitepackages()] if site.ENABLE_U
 
 // makeVenv makes a virtual environment in dir and has pip install what is wanted.
 func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(string)) (a about, err error) {
-	c := command{s: s, want: want, what: "pip install " + strings.Join(want.Pip, " "), tell: tell}
+	c := command{s: s, want: want, what: "pip install " + hashes.ReplaceAllString(strings.Join(want.Pip, " "), ""), tell: tell}
 	tell(c.what)
 	parent, err := c.ask(ctx, want.Interpreter, "-c", siteDirs)
 	if err != nil {
@@ -52,8 +52,12 @@ func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(s
 			return a, err
 		}
 	}
+	args, err := want.arguments(dir)
+	if err != nil {
+		return a, err
+	}
 	install := []string{"-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-warn-script-location", "--progress-bar", "off"}
-	if err := c.run(ctx, python, append(install, want.Pip...)...); err != nil {
+	if err := c.run(ctx, python, append(install, args...)...); err != nil {
 		return a, err
 	}
 	return about{What: c.what, Interpreter: python, Vars: map[string]string{"VIRTUAL_ENV": dir, "PATH": filepath.Join(dir, "bin")}}, nil

@@ -55,7 +55,7 @@ type Options struct {
 // Want describes an environment. It has either Pip or Conda.
 type Want struct {
 	Interpreter string            // path or name; what it can import, the environment can too
-	Pip         []string          // requirements and options, as `pip install` takes them
+	Pip         []string          // requirements and options: arguments of `pip install`, or lines of its files
 	Conda       *Conda            //
 	Dir         string            // relative paths in Pip begin here
 	Env         map[string]string // variables for pip and conda, beside Options.Env

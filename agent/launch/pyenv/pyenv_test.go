@@ -3,6 +3,7 @@ package pyenv
 import (
 	"archive/zip"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
 
@@ -135,6 +137,36 @@ func TestTheContentOfAFileIsPartOfTheKey(t *testing.T) {
 		}
 	}
 	require.Len(t, keys, 8)
+}
+
+func TestAnIncludedFileIsPartOfTheKey(t *testing.T) {
+	want := Want{Interpreter: python3(t), Pip: []string{"-r all.txt"}, Dir: t.TempDir()}
+	require.NoError(t, os.WriteFile(want.Dir+"/all.txt", []byte("-r base.txt"), 0o600))
+	keys := map[string]bool{}
+	for _, line := range []string{"one==1", "one==2"} {
+		require.NoError(t, os.WriteFile(want.Dir+"/base.txt", []byte(line), 0o600))
+		key, err := want.key()
+		require.NoError(t, err)
+		keys[key] = true
+	}
+	require.Len(t, keys, 2)
+}
+
+func TestPipObeysHashesConstraintsAndVariables(t *testing.T) {
+	s, dir := newStore(t), t.TempDir()
+	old, err := os.ReadFile(wheel(t, dir, "tiny", "1.0", "old"))
+	require.NoError(t, err)
+	wheel(t, dir, "tiny", "2.0", "new")
+	want := Want{Interpreter: python3(t), Env: map[string]string{"WHEELS": dir}}
+	want.Pip = offline("-f ${WHEELS}", "tiny", packages.Constraint+"tiny<2", packages.Constraint+"unwanted==1")
+	e, err := s.Get(t.Context(), want, func(string) {})
+	require.NoError(t, err)
+	defer e.Close()
+	require.Equal(t, "old", says(t, e, "tiny"))
+
+	want.Pip = offline("-f "+dir, fmt.Sprintf("tiny==2.0 --hash=sha256:%x", sha256.Sum256(old)))
+	_, err = s.Get(t.Context(), want, func(string) {})
+	require.ErrorContains(t, err, "DO NOT MATCH THE HASHES")
 }
 
 func TestAnEnvironmentHasWhatItsInterpreterHas(t *testing.T) {

@@ -11,15 +11,17 @@ import (
 
 // Install implements language.Installer: an environment with packages is another interpreter.
 func (p *Python) Install(ctx context.Context, spec *language.Spec, want language.Packages, tell func(line string)) (*os.File, error) {
-	w := pyenv.Want{Interpreter: spec.Interpreter, Pip: arguments(want.Pip), Dir: spec.Dir, Env: map[string]string{}}
+	w := pyenv.Want{Interpreter: spec.Interpreter, Pip: want.Pip, Dir: spec.Dir, Env: map[string]string{}}
 	if c := want.Conda; c != nil {
 		w.Conda = &pyenv.Conda{Home: c.Home, Name: c.Name, File: c.File}
 	}
 	if w.Interpreter == "" && len(p.fallback) > 0 {
 		w.Interpreter = p.fallback[0]
 	}
+	lines := strings.Join(want.Pip, "\n")
 	for name, value := range spec.Env { // a private index, say
-		if strings.HasPrefix(name, "PIP_") || strings.HasPrefix(name, "CONDA_") || strings.HasSuffix(strings.ToLower(name), "_proxy") {
+		if strings.Contains(lines, "${"+name+"}") ||
+			strings.HasPrefix(name, "PIP_") || strings.HasPrefix(name, "CONDA_") || strings.HasSuffix(strings.ToLower(name), "_proxy") {
 			w.Env[name] = value
 		}
 	}
@@ -39,17 +41,3 @@ func (p *Python) Install(ctx context.Context, spec *language.Spec, want language
 
 // Tidy implements language.Installer.
 func (p *Python) Tidy() { p.packages.Tidy() }
-
-// arguments parts options that were written with their values, like "--find-links /wheels",
-// which openYuanrong gives to a shell. A requirement may have spaces.
-func arguments(list []string) []string {
-	var args []string
-	for _, one := range list {
-		if one = strings.TrimSpace(one); strings.HasPrefix(one, "-") {
-			args = append(args, strings.Fields(one)...)
-		} else if one != "" {
-			args = append(args, one)
-		}
-	}
-	return args
-}
