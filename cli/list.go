@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -32,7 +33,7 @@ var listings = []listing{
 	}},
 	{"instances", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 		page, err := c.Instances(ctx, f)
-		return show(out, page, err, instanceRow, "ID", "NAME", "CLASS", "JOB", "NODE", "STATE", "PID", "RESOURCES", "PENDING", "RESTARTS", "AGE", "REASON")
+		return show(out, page, err, instanceRow, "ID", "NAME", "CLASS", "JOB", "NODE", "STATE", "PID", "RESOURCES", "USED", "PENDING", "RESTARTS", "AGE", "REASON")
 	}},
 	{"calls", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 		page, err := c.Calls(ctx, f)
@@ -52,7 +53,7 @@ var listings = []listing{
 	}},
 	{"workers", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 		page, err := c.Workers(ctx, f)
-		return show(out, page, err, workerRow, "ID", "CLASS", "JOB", "NODE", "STATE", "PID", "RESOURCES", "PENDING", "AGE", "REASON")
+		return show(out, page, err, workerRow, "ID", "CLASS", "JOB", "NODE", "STATE", "PID", "RESOURCES", "USED", "PENDING", "AGE", "REASON")
 	}},
 	{"functions", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 		page, err := c.Functions(ctx, f)
@@ -144,7 +145,7 @@ func nodeRow(n yr.NodeView) []any {
 }
 
 func instanceRow(v yr.InstanceView) []any {
-	return []any{v.ID, v.Name, v.Class, v.Job, v.Node, v.State, v.PID, pairs(v.Resources), v.Pending, v.Restarts, age(v.Since), v.Reason}
+	return []any{v.ID, v.Name, v.Class, v.Job, v.Node, v.State, v.PID, pairs(v.Resources), memoryUsed(v), v.Pending, v.Restarts, age(v.Since), v.Reason}
 }
 
 func functionRow(f yr.Function) []any {
@@ -152,7 +153,14 @@ func functionRow(f yr.Function) []any {
 }
 
 func workerRow(v yr.InstanceView) []any {
-	return []any{v.ID, v.Class, v.Job, v.Node, v.State, v.PID, pairs(v.Resources), v.Pending, age(v.Since), v.Reason}
+	return []any{v.ID, v.Class, v.Job, v.Node, v.State, v.PID, pairs(v.Resources), memoryUsed(v), v.Pending, age(v.Since), v.Reason}
+}
+
+func memoryUsed(v yr.InstanceView) string {
+	if v.MemoryUsed == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%.0fMB", math.Ceil(v.MemoryUsed))
 }
 
 func callRow(v yr.CallView) []any {

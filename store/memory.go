@@ -29,6 +29,23 @@ func CgroupLimit() (bytes uint64, ok bool) { return host.cgroupLimit() }
 // cgroup or the machine is full, less a reserve for everyone else.
 func Headroom() (bytes uint64, ok bool) { return host.headroom() }
 
+// Tightest is the memory, the machine's or a cgroup's, that has least above its floor; zeros if there is no
+// telling. The floor is half of what the store leaves free, so a full store alone never reaches it.
+func Tightest() (free, total, floor uint64) { return host.tightest() }
+
+func (y system) tightest() (free, total, floor uint64) {
+	if all, available, known := y.meminfo(); known {
+		free, total, floor = available, all, reserve(all)/2
+	}
+	for _, g := range y.cgroups() {
+		left, least := less(g.limit, less(g.used, g.caches)), reserve(g.limit)/2
+		if total == 0 || left+floor < free+least {
+			free, total, floor = left, g.limit, least
+		}
+	}
+	return free, total, floor
+}
+
 func (y system) defaultCapacity(memoryMiB uint64) uint64 {
 	capacity := memoryMiB * mib / 3
 	if free, ok := y.headroom(); ok {
@@ -74,11 +91,15 @@ func less(a, b uint64) uint64 {
 func (y system) meminfo() (total, available uint64, ok bool) {
 	fields := y.numbers("proc/meminfo")
 	total, available = fields["MemTotal:"]*kib, fields["MemAvailable:"]*kib
-	return total, available, available > 0
+	_, ok = fields["MemAvailable:"]
+	return total, available, ok
 }
 
 // cgroup is one level of the hierarchy that has a limit.
-type cgroup struct{ limit, used uint64 }
+type cgroup struct {
+	limit, used uint64
+	caches      uint64 // of used: the kernel's own, which it may be able to give up
+}
 
 // cgroups are the memory cgroups with a limit that this process is in, from its
 // own upwards.
@@ -147,7 +168,8 @@ func (y system) version1(dir string) (cgroup, bool) {
 	}
 	used, _ := y.number(filepath.Join(dir, "memory.usage_in_bytes"))
 	stat := y.numbers(filepath.Join(dir, "memory.stat"))
-	return cgroup{limit, less(used, stat["total_inactive_file"]+stat["total_active_file"])}, true
+	kernel, _ := y.number(filepath.Join(dir, "memory.kmem.usage_in_bytes"))
+	return cgroup{limit, less(used, stat["total_inactive_file"]+stat["total_active_file"]), kernel}, true
 }
 
 func (y system) version2(dir string) (cgroup, bool) {
@@ -157,7 +179,7 @@ func (y system) version2(dir string) (cgroup, bool) {
 	}
 	used, _ := y.number(filepath.Join(dir, "memory.current"))
 	stat := y.numbers(filepath.Join(dir, "memory.stat"))
-	return cgroup{limit, less(used, stat["inactive_file"]+stat["active_file"])}, true
+	return cgroup{limit, less(used, stat["inactive_file"]+stat["active_file"]), stat["slab_reclaimable"]}, true
 }
 
 func (y system) read(name string) string {

@@ -234,3 +234,18 @@ func memoryCgroup(t *testing.T, limit uint64) (procs string) {
 	t.Skip("no memory cgroup can be made here")
 	return ""
 }
+
+func TestTheTightestMemory(t *testing.T) {
+	files := map[string]string{"proc/meminfo": "MemTotal: 16777216 kB\nMemAvailable: 1048576 kB\n"}
+	tightest := func() []uint64 {
+		free, total, floor := machine(t, files).tightest()
+		return []uint64{free / mib, total / mib, floor / mib}
+	}
+	require.Equal(t, []uint64{1024, 16384, 256}, tightest(), "the machine")
+	files["proc/self/cgroup"], files["proc/self/mountinfo"] = "0::/\n", v2mount
+	files["sys/fs/cgroup/memory.max"], files["sys/fs/cgroup/memory.current"] = "536870912\n", "536870912\n"
+	files["sys/fs/cgroup/memory.stat"] = "inactive_file 20971520\nslab_reclaimable 10485760\n"
+	require.Equal(t, []uint64{30, 512, 16}, tightest(), "a cgroup, whose caches are free")
+	files["proc/meminfo"] = "MemTotal: 16777216 kB\nMemAvailable: 0 kB\n"
+	require.Equal(t, []uint64{0, 16384, 256}, tightest(), "a full machine around it")
+}

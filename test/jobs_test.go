@@ -70,6 +70,24 @@ func TestJobsFromTheCommandLine(t *testing.T) {
 		})
 	}
 
+	t.Run("a job does not see what another wrote", func(t *testing.T) {
+		code := harness.Folder(t, map[string]string{"seen": "", "main.py": `
+import yr
+
+def note(who):
+    with open("seen", "a") as seen:
+        seen.write(who)
+    return open("seen").read()
+
+yr.init()
+note("command ")
+print(yr.get(yr.invoke(note).invoke("function")))
+`})
+		for range 2 {
+			require.Equal(t, "command function\n", cluster.For(t).MustYr("job", "submit", "--working-dir", code, "python main.py"))
+		}
+	})
+
 	t.Run("an id is taken until its job is deleted", func(t *testing.T) {
 		c := cluster.For(t)
 		c.JobSays(c.Submit("--id", "nightly", "echo first; sleep 86399 # \x1b[2J"), "first")

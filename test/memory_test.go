@@ -197,3 +197,62 @@ assert yr.get(total.invoke(big)) == 200 << 20
 say("ok")
 `), "ok")
 }
+
+// The node reads a /proc/meminfo that the program writes, so no memory has to be filled.
+func TestAShortNodeEndsTheWorkerFurthestOver(t *testing.T) {
+	if os.Getuid() != 0 || exec.Command("unshare", "-m", "true").Run() != nil {
+		t.Skip("mount namespaces take root")
+	}
+	t.Parallel()
+	c := harness.New(t)
+	meminfo := harness.Folder(t, map[string]string{"meminfo": "MemTotal: 8388608 kB\nMemAvailable: 1048576 kB\n"}) + "/meminfo"
+	script := fmt.Sprintf("mount --bind %s /proc/meminfo && exec %s --log-dir-prefix %s start --master --cpu_num 4000", meminfo, harness.Binary(t), c.Prefix)
+	r := c.Command("unshare", "-m", "sh", "-c", script).Wait()
+	require.Zero(t, r.Code, r)
+	c.Attach()
+	c.Run(fmt.Sprintf("meminfo, command = %q, [%q, '--log-dir-prefix', %q]\n", meminfo, harness.Binary(t), c.Prefix) + `
+import json, subprocess, time, numpy
+
+def available(mb):
+    with open(meminfo, "r+") as file:
+        file.write("MemTotal: 8388608 kB\nMemAvailable: %7d kB\n" % (mb << 10))
+
+@yr.instance
+class Holder:
+    def hold(self, mb, shared=None):
+        self.held = b"x" * (mb << 20), shared, shared is None or shared.sum()
+
+    def ping(self):
+        pass
+
+    def fork(self):
+        if os.fork() == 0:
+            time.sleep(600)
+
+def holder(reserved, *held):
+    one = Holder.options(yr.InvokeOptions(cpu=300, memory=reserved)).invoke()
+    yr.get(one.hold.invoke(*held))
+    return one
+
+@yr.invoke
+def greedy():
+    held = b"x" * (150 << 20)
+    available(100)
+    time.sleep(600)
+
+yr.init()
+reader, large, over = holder(128, 0, yr.put(numpy.ones(140 << 20, "u1"))), holder(300, 200), holder(128, 140)
+yr.get(large.fork.invoke())
+listed = json.loads(subprocess.check_output(command + ["list", "instances", "-o", "json"]))
+used = {v["id"]: v["memory_used"] for v in listed}
+for one, mb in (reader, 0), (large, 200), (over, 140):
+    assert mb < used[one.real_id] < mb + 40, used
+
+with fails(RuntimeError, "out of memory", "100 of 8192 MB", "128 MB reserved"):
+    yr.get(greedy.options(yr.InvokeOptions(cpu=300, memory=128)).invoke())
+with fails(RuntimeError, "out of memory"):
+    while True:
+        yr.get(over.ping.invoke())
+yr.get([reader.ping.invoke(), large.ping.invoke()])
+`)
+}

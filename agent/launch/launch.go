@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/language"
+	"yr/agent/launch/memory"
 	"yr/pkg/descriptors"
 	"yr/pkg/yr"
 )
@@ -56,7 +57,10 @@ type Options struct {
 	// SharedDirs is where workers find directories that they share by name.
 	SharedDirs string
 	// Unpack returns the directory with the files of a package, which may take its time; nil: there are no packages.
-	Unpack func(ctx context.Context, uri string) (string, error)
+	// Workers with the same copyFor share one.
+	Unpack func(ctx context.Context, uri, copyFor string) (string, error)
+	// Memory says how much real memory the node has left; nil: no worker is ended for lack of it.
+	Memory func() memory.Node
 
 	// OnStarted is called once for each Start (before Close): with the pid, or with an *yr.Error.
 	// OnExit is called once for each worker that OnStarted gave a pid, or that was
@@ -94,6 +98,7 @@ type Launcher struct {
 	ctx     context.Context // ends when Close begins
 	cancel  context.CancelFunc
 	running sync.WaitGroup // goroutines of templates and workers
+	entered chan struct{}  // a worker has begun to run
 
 	mu        sync.Mutex
 	closed    bool
@@ -122,6 +127,7 @@ func New(opt Options) *Launcher {
 		opt:       opt,
 		env:       language.ParseEnv(opt.Env),
 		dirs:      newDirs(opt.SharedDirs, opt.Log),
+		entered:   make(chan struct{}, 1),
 		templates: map[string]*template{},
 		pids:      map[int]bool{},
 		workers:   map[yr.ID]*worker{},
@@ -149,6 +155,9 @@ func (l *Launcher) Open(context.Context) error {
 	l.dirs.inherit()
 	l.running.Go(l.sweep)
 	l.running.Go(l.patrol)
+	if l.opt.Memory != nil {
+		l.running.Go(l.watchMemory)
+	}
 	return nil
 }
 
@@ -294,9 +303,10 @@ func (l *Launcher) Adopt(id yr.ID, pid int) error {
 	}
 	if f, err := readRunFile(l.runPath(id)); err == nil {
 		l.dirs.adopt(id, f.OwnDir, f.SharedDir)
+		w.spec.Need = yr.Resources{yr.Memory: yr.Amount(f.Memory)}
 	}
 	l.workers[id] = w
-	l.byPID[pid] = w
+	l.admit(w)
 	l.running.Go(func() { l.watch(w) })
 	return nil
 }

@@ -115,6 +115,7 @@ func (l *Launcher) run(ctx context.Context, cmd *exec.Cmd) error {
 	if err := l.begin(cmd); err != nil {
 		return err
 	}
+	preferForOOM(cmd.Process.Pid)
 	stop := context.AfterFunc(ctx, func() { killGroup(cmd.Process.Pid) })
 	err := cmd.Wait()
 	stop()

@@ -17,15 +17,17 @@ import (
 // A runFile tells the next daemon which workers run. The start time, in clock
 // ticks since boot, tells a worker from a later process with its pid.
 type runFile struct {
-	Worker         yr.ID  `json:"worker"`
-	PID            int    `json:"pid"`
-	StartTimeTicks uint64 `json:"start_time_ticks"`
-	Job            yr.Job `json:"job"`
-	Note           string `json:"note"`
+	Worker         yr.ID   `json:"worker"`
+	PID            int     `json:"pid"`
+	StartTimeTicks uint64  `json:"start_time_ticks"`
+	Job            yr.Job  `json:"job"`
+	Note           string  `json:"note"`
+	Memory         float64 `json:"memory,omitempty"` // MB that are reserved for it
 
 	OwnDir    *OwnDir `json:"own_dir,omitempty"`
 	SharedDir string  `json:"shared_dir,omitempty"` // its name
 	Unpacked  string  `json:"unpacked,omitempty"`   // the directory of its package
+	Source    string  `json:"source,omitempty"`     // the one that pip installed from
 }
 
 func (l *Launcher) runPath(id yr.ID) string { return filepath.Join(l.opt.RunDir, id.String()+".json") }
@@ -39,6 +41,7 @@ func (l *Launcher) writeRunFile(w *worker) error {
 		return err
 	}
 	f := runFile{Worker: w.spec.Worker, PID: w.pid, StartTimeTicks: st.startTicks, Job: w.spec.Job, Note: w.spec.Note, Unpacked: w.unpacked}
+	f.Memory, f.Source = w.spec.Need[yr.Memory].Float(), w.source
 	f.OwnDir, f.SharedDir = l.dirs.given(w.spec.Worker)
 	return l.putRunFile(f)
 }
@@ -85,6 +88,9 @@ func (l *Launcher) Unpacked() (dirs []string) {
 	for _, path := range paths {
 		if f, err := readRunFile(path); err == nil && f.Unpacked != "" {
 			dirs = append(dirs, f.Unpacked)
+			if f.Source != "" {
+				dirs = append(dirs, f.Source)
+			}
 		}
 	}
 	return dirs

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 type RuntimeEnv struct {
 	language.Packages
 	WorkingDir string            `json:"working_dir,omitempty"` // a directory with code on every node, or the URI of a package
+	CopyFor    string            `json:"copy_for,omitempty"`    // the submitted job whose workers have a copy of the package to themselves
 	EnvVars    map[string]string `json:"env_vars,omitempty"`
 	SharedDir  *SharedDir        `json:"shared_dir,omitempty"`
 	OwnDir     *OwnDir           `json:"own_dir,omitempty"`
@@ -49,6 +51,9 @@ func (e RuntimeEnv) Over(base RuntimeEnv) RuntimeEnv {
 	}
 	if e.WorkingDir == "" {
 		e.WorkingDir = base.WorkingDir
+	}
+	if e.CopyFor == "" {
+		e.CopyFor = base.CopyFor
 	}
 	if e.SharedDir == nil {
 		e.SharedDir = base.SharedDir
@@ -95,12 +100,12 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 		return nil, err
 	}
 	s.Env = language.Overlay(want.EnvVars, s.Env)
-	dir, err := l.workingDir(ctx, w, want.WorkingDir)
+	dir, err := l.workingDir(ctx, w, &want)
 	if err != nil {
 		return nil, err
 	}
 	if w.unpacked != "" || s.Dir == "" {
-		s.Dir = dir // where pip finds "-r requirements.txt"
+		s.Dir = cmp.Or(w.source, dir) // where pip finds "-r requirements.txt"
 	}
 	given, err := l.dirs.provide(s.Worker, &want)
 	if err != nil {
@@ -131,9 +136,13 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 }
 
 // workingDir is the directory of this node that a working_dir means.
-func (l *Launcher) workingDir(ctx context.Context, w *worker, named string) (_ string, err error) {
+func (l *Launcher) workingDir(ctx context.Context, w *worker, want *RuntimeEnv) (_ string, err error) {
+	named := want.WorkingDir
 	if packages.IsURI(named) && l.opt.Unpack != nil {
-		w.unpacked, err = l.opt.Unpack(ctx, named)
+		w.unpacked, err = l.opt.Unpack(ctx, named, want.CopyFor)
+		if err == nil && want.CopyFor != "" && !want.None() { // an environment serves every job with this package
+			w.source, err = l.opt.Unpack(ctx, named, "")
+		}
 		return w.unpacked, err
 	}
 	if info, err := os.Stat(named); named != "" && (err != nil || !info.IsDir()) {

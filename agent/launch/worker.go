@@ -38,6 +38,7 @@ type worker struct {
 	enrol    sync.Once // in the roll, before it has a process
 	why      string    // it was killed, for its exit
 	unpacked string    // the directory of its package, if it has one
+	source   string    // the directory of it that pip installed from, if that is another
 	again    bool      // a template died with its order unread
 }
 
@@ -107,7 +108,7 @@ func (l *Launcher) enter(batch []*worker, pids []int, err error) {
 			l.running.Go(func() { l.dirs.release(w.spec.Worker) })
 			continue
 		}
-		l.byPID[w.pid] = w
+		l.admit(w)
 		if w.killed || l.closed {
 			w.kill()
 		}

@@ -60,6 +60,8 @@ type Options struct {
 	WorkerDir string
 	Config    func() any // the merged configuration, without secrets; nil: not offered
 	Log       zerolog.Logger
+
+	MemoryUsed func() map[string]float64 // MB of each worker that runs here; nil: not known
 }
 
 // API answers the routes.
@@ -82,6 +84,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	a.registerCluster(mux)
 	mux.HandleFunc("GET /yr/v1/instances", a.instances)
 	mux.HandleFunc("GET /yr/v1/workers", a.workers)
+	mux.HandleFunc("GET "+memoryPath, a.memory)
 	mux.HandleFunc("GET /yr/v1/calls", a.calls)
 	mux.HandleFunc("GET /yr/v1/objects", a.objects)
 	mux.HandleFunc("GET /yr/v1/functions", a.functions)

@@ -30,14 +30,14 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) {
 		answer.Fail(w, err)
 		return
 	}
-	serve(a, w, r, list[yr.InstanceView]{
+	a.serveMeasured(w, r, list[yr.InstanceView]{
 		"/yr/v1/instances", a.selected(r.URL.Query(), func(v yr.InstanceView) bool { return all || v.Class != "" }), byInstance,
 	})
 }
 
 // workers lists everything that has a process: instances and stateless workers.
 func (a *API) workers(w http.ResponseWriter, r *http.Request) {
-	serve(a, w, r, list[yr.InstanceView]{
+	a.serveMeasured(w, r, list[yr.InstanceView]{
 		"/yr/v1/workers", a.selected(r.URL.Query(), func(v yr.InstanceView) bool { return v.PID > 0 }), byInstance,
 	})
 }
@@ -137,29 +137,35 @@ func (a *API) AllInstances(ctx context.Context, most int) answer.Page[yr.Instanc
 
 // serve answers with the page of the whole list, or with ?local=1 of this node's.
 func serve[V any](a *API, w http.ResponseWriter, r *http.Request, l list[V]) {
+	p, err := joined(a, r, l)
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	answer.JSON(w, p)
+}
+
+// joined is the page that a request asks for.
+func joined[V any](a *API, r *http.Request, l list[V]) (none answer.Page[V], _ error) {
 	query := r.URL.Query()
 	offset, limit, err := answer.Window(query)
 	if err != nil {
-		answer.Fail(w, err)
-		return
+		return none, err
 	}
 	local, err := answer.Flag(query, "local")
 	if err != nil {
-		answer.Fail(w, err)
-		return
+		return none, err
 	}
 	if local || a.options.Fan.Alone() {
-		page(w, r, l.own)
-		return
+		return answer.Cut(query, l.own)
 	}
 	if only := yr.Node(query.Get("node")); only != "" {
 		if _, ok := a.options.Fan.Node(r.Context(), only); !ok {
-			answer.Fail(w, yr.E("list", yr.ParamInvalid, "there is no node %.80q; `yr nodes` lists them", only))
-			return
+			return none, yr.E("list", yr.ParamInvalid, "there is no node %.80q; `yr nodes` lists them", only)
 		}
 	}
 	others, missed := a.options.Fan.Others(r.Context())
-	answer.JSON(w, gather(r.Context(), a.options.Fan, l, others, missed, query, offset, limit))
+	return gather(r.Context(), a.options.Fan, l, others, missed, query, offset, limit), nil
 }
 
 // gather joins the lists of the others with this node's. Every list is sorted, so

@@ -26,6 +26,7 @@ type Settings struct {
 	Resources     yr.Resources        // CPU, Memory and custom resources
 	Labels        map[string][]string // INIT_LABELS, NODE_ID and HOST_IP
 	StoreCapacity uint64              // bytes of shared memory for objects; 0: the store's choice
+	WatchMemory   bool                // a worker over its reservation is ended when memory runs short
 	Spill         Spill               // objects on disk
 	SecondLevel   SecondLevel         // values of keys beyond memory
 	WorkerEnv     map[string]string   // for every worker, besides what the daemon has
@@ -152,6 +153,7 @@ func (c *Config) Settings() (Settings, error) {
 	if shared := r.atLeast(1, "values", "shared_memory_num"); c.SetByUser("values", "shared_memory_num") {
 		s.StoreCapacity = uint64(shared * (1 << 20))
 	}
+	s.WatchMemory = r.truth("values", "watch_memory")
 	s.WorkerEnv = r.workerEnv()
 	s.Services = r.services()
 	s.Packages = r.packages()

@@ -19,14 +19,16 @@ import (
 const (
 	codeFolder = "code" // in a copy: the files
 	uriFile    = "uri"  // in a copy: what it is one of
+	ofJob      = "job-" // begins the name of a copy that one job has
 	unfinished = ".tmp" // begins the name of what is being made or removed
 )
 
 // Dir returns the folder of this node that has the files of a package, and unpacks it if there is none.
+// A job that is named gets a copy that nobody else has.
 //
 // hot: every worker with a package waits for it. The copy of one that is named by its content costs one system
 // call; any other name may have got another zip, which takes one read of the records to know.
-func (s *Store) Dir(ctx context.Context, uri string) (string, error) {
+func (s *Store) Dir(ctx context.Context, uri, job string) (string, error) {
 	if err := CheckURI(uri); err != nil {
 		return "", err
 	}
@@ -48,8 +50,12 @@ func (s *Store) Dir(ctx context.Context, uri string) (string, error) {
 		}
 		version = p.SHA256
 	}
+	prefix := ""
+	if job != "" {
+		prefix, version = ofJob, version+"\x00"+job
+	}
 	key := sha256.Sum256([]byte(s.opt.Boot + "\x00" + uri + "\x00" + version))
-	folder := filepath.Join(s.opt.Dir, hex.EncodeToString(key[:12]))
+	folder := filepath.Join(s.opt.Dir, prefix+hex.EncodeToString(key[:12]))
 	if err := s.once(ctx, folder, func() error { return s.unpack(ctx, uri, p, folder) }); err != nil {
 		return "", unloadable(err)
 	}

@@ -37,7 +37,7 @@ func put(t testing.TB, s *Store, uri, folder string) string {
 }
 
 func dir(t testing.TB, s *Store, uri string) string {
-	folder, err := s.Dir(t.Context(), uri)
+	folder, err := s.Dir(t.Context(), uri, "")
 	require.NoError(t, err)
 	return folder
 }
@@ -58,14 +58,14 @@ func TestAnotherNodeUnpacksOnceAndThenNeedsNoRecords(t *testing.T) {
 	other := New(Options{Records: s.opt.Records, Dir: t.TempDir()})
 	var workers errgroup.Group
 	for range 8 {
-		workers.Go(func() error { _, err := other.Dir(t.Context(), uri); return err })
+		workers.Go(func() error { _, err := other.Dir(t.Context(), uri, ""); return err })
 	}
 	require.NoError(t, workers.Wait())
 	copies, _ := os.ReadDir(other.opt.Dir)
 	require.Len(t, copies, 1)
 	require.Equal(t, uri, URIOf(zipOf(t, dir(t, New(Options{Dir: other.opt.Dir}), uri))))
 
-	_, err := New(Options{Dir: other.opt.Dir, Boot: "next"}).Dir(t.Context(), uri)
+	_, err := New(Options{Dir: other.opt.Dir, Boot: "next"}).Dir(t.Context(), uri, "")
 	require.Error(t, err, "a copy is not trusted after a loss of power")
 }
 
@@ -79,7 +79,7 @@ func TestANameMeansTheZipThatWasPutLast(t *testing.T) {
 	}
 	require.NoError(t, s.Delete(t.Context(), "ds://mine.zip"))
 	require.Empty(t, stored(t, s))
-	_, err := s.Dir(t.Context(), "ds://mine.zip")
+	_, err := s.Dir(t.Context(), "ds://mine.zip", "")
 	require.Equal(t, yr.UserCodeLoad, yr.CodeOf(err))
 }
 
@@ -131,7 +131,7 @@ func TestBadZipsAreRefusedAndLeaveNothing(t *testing.T) {
 
 			file := filepath.Join(t.TempDir(), "code.zip")
 			require.NoError(t, os.WriteFile(file, row.zip, 0o600))
-			_, err = s.Dir(t.Context(), "file://"+file)
+			_, err = s.Dir(t.Context(), "file://"+file, "")
 			require.ErrorIs(t, err, yr.UserCodeLoad)
 			require.ErrorContains(t, err, row.want)
 
@@ -187,4 +187,22 @@ func BenchmarkDirOfAnUnpackedPackage(b *testing.B) {
 	for b.Loop() {
 		dir(b, s, uri)
 	}
+}
+
+func TestTheCopyOfAJobGoesSoonAfterItsLastWorker(t *testing.T) {
+	s := newStoreWith(t, nil)
+	uri := put(t, s, "ds://mine.zip", t.TempDir())
+	shared := dir(t, s, uri)
+	running, err := s.Dir(t.Context(), uri, "running")
+	require.NoError(t, err)
+	ended, err := s.Dir(t.Context(), uri, "ended")
+	require.NoError(t, err)
+	for _, code := range []string{shared, running, ended} {
+		require.NoError(t, os.Chtimes(filepath.Dir(code), time.Time{}, time.Now().Add(-time.Hour)))
+	}
+	s.opt.InUse = func() []string { return []string{running} }
+	s.tidyCopies()
+	require.DirExists(t, filepath.Dir(shared))
+	require.DirExists(t, filepath.Dir(running))
+	require.NoDirExists(t, filepath.Dir(ended))
 }

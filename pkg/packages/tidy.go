@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"yr/pkg/yr"
@@ -14,11 +15,13 @@ import (
 // What is needed stays, and the rest goes.
 const (
 	day        = 24 * time.Hour
-	keepStored = 7 * day // in the records after the last renewal, counted while the cluster runs
-	keepCopy   = day     // on a node after its last worker
+	keepStored = 7 * day          // in the records after the last renewal, counted while the cluster runs
+	keepCopy   = day              // on a node after its last worker
+	keepOfJob  = 10 * time.Minute // likewise, the copy that one job has
 
-	firstTidy = time.Minute // after Open
-	tidyEvery = time.Hour
+	firstTidy  = time.Minute // after Open
+	tidyEvery  = time.Hour
+	sweepEvery = keepOfJob / 4 // copies only
 )
 
 // Open begins to look after packages. Its context is not kept.
@@ -26,12 +29,16 @@ func (s *Store) Open(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.running.Go(func() {
-		for wait := firstTidy; ; wait = tidyEvery {
+		tidy, sweep := time.After(firstTidy), time.Tick(sweepEvery)
+		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(wait):
+			case <-sweep:
+				s.tidyCopies()
+			case <-tidy:
 				s.tidy(ctx)
+				tidy = time.After(tidyEvery)
 			}
 		}
 	})
@@ -85,9 +92,13 @@ func (s *Store) tidyCopies() (uris []string) {
 
 func (s *Store) removeIfUnused(folder string) {
 	doomed := filepath.Join(s.opt.Dir, unfinished+filepath.Base(folder))
+	keep := keepCopy
+	if strings.HasPrefix(filepath.Base(folder), ofJob) {
+		keep = keepOfJob
+	}
 	s.mu.Lock()
 	info, err := os.Stat(folder)
-	gone := err == nil && time.Since(info.ModTime()) > keepCopy && os.Rename(folder, doomed) == nil
+	gone := err == nil && time.Since(info.ModTime()) > keep && os.Rename(folder, doomed) == nil
 	s.mu.Unlock()
 	if gone {
 		_ = os.RemoveAll(doomed)

@@ -88,6 +88,9 @@ type InstanceView struct {
 	Restarts  int                `json:"restarts"`
 	Since     time.Time          `json:"since"`
 	Reason    string             `json:"reason,omitempty"`
+
+	// MemoryUsed is the MB that its processes have for themselves, beside the Memory of Resources; 0: not known.
+	MemoryUsed float64 `json:"memory_used,omitempty"`
 }
 
 // CallView shows a call that has not ended.

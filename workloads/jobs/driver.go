@@ -47,6 +47,9 @@ func (js *Jobs) makeDriver(ctx context.Context, j job) (*yr.Instance, error) {
 		return nil, err
 	}
 	runtimeEnv := RuntimeEnv(&j.Submission)
+	if j.WorkingDir != "" {
+		runtimeEnv["copy_for"] = j.duty().driverName() // not its ID, which may be used again
+	}
 	o := yr.InvokeOptions{
 		Name: j.duty().driverName(), Namespace: driverNamespace, Detached: true, ScheduleTimeout: startWithin,
 		CPU: j.CPU, Memory: j.Memory, CustomResources: j.Resources,

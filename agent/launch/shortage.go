@@ -1,0 +1,112 @@
+package launch
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"yr/agent/launch/memory"
+	"yr/pkg/yr"
+)
+
+// What workers use of the node's real memory, and the end of one when that runs short.
+
+const (
+	blameless = 250 * time.Millisecond // between two searches on a node that is short while no worker is over
+	giveBack  = 2 * time.Second        // how long the memory of an ended worker is waited for
+)
+
+// MemoryUsed measures the workers that run, in MB. It takes about a millisecond for each.
+func (l *Launcher) MemoryUsed() map[string]float64 {
+	workers, families := l.families()
+	used := make(map[string]float64, len(workers))
+	for pid, w := range workers {
+		used[w.spec.Worker.String()] = float64(families[pid].Used()*10/memory.MB) / 10
+	}
+	return used
+}
+
+func (l *Launcher) families() (map[int]*worker, map[int]memory.Family) {
+	l.mu.Lock()
+	workers := maps.Clone(l.byPID)
+	l.mu.Unlock()
+	return workers, memory.Families(slices.Collect(maps.Keys(workers)))
+}
+
+// watchMemory looks at the node as long as it has workers, and at them only when it is short.
+func (l *Launcher) watchMemory() {
+	for {
+		l.mu.Lock()
+		none := len(l.byPID) == 0
+		l.mu.Unlock()
+		var again <-chan time.Time
+		var first <-chan struct{}
+		if none {
+			first = l.entered
+		} else {
+			again = time.After(l.relieve())
+		}
+		select {
+		case <-l.ctx.Done():
+			return
+		case <-first:
+		case <-again:
+		}
+	}
+}
+
+// admit makes a worker one of those that run. l.mu is held.
+func (l *Launcher) admit(w *worker) {
+	l.byPID[w.pid] = w
+	select {
+	case l.entered <- struct{}{}:
+	default:
+	}
+}
+
+// relieve ends a worker if it must, and returns when to look again.
+func (l *Launcher) relieve() time.Duration {
+	if node := l.opt.Memory(); !node.Short() {
+		return node.Safe()
+	}
+	workers, families := l.families()
+	var suspects []memory.Worker
+	for pid, w := range workers {
+		s := memory.Worker{PID: pid, Used: families[pid].Resident(), Reserved: uint64(w.spec.Need[yr.Memory].Float() * memory.MB)}
+		if s.Over() > 0 {
+			s.Used = families[pid].Used()
+			suspects = append(suspects, s)
+		}
+	}
+	node := l.opt.Memory() // measuring took its time
+	chosen, ok := memory.Choose(node, suspects)
+	if !ok {
+		return blameless
+	}
+	l.endForMemory(workers[chosen.PID], families[chosen.PID], memory.Why(node, chosen))
+	return 0
+}
+
+// endForMemory returns when the memory is back, so that no second worker ends for the same shortage.
+func (l *Launcher) endForMemory(w *worker, family memory.Family, why string) {
+	l.mu.Lock()
+	runs := l.byPID[w.pid] == w
+	if runs {
+		w.why, w.killed = why, true
+		w.kill()
+		// It may have left the group. The others may be there to tidy up, as the guard of a job is.
+		largest := slices.MaxFunc(family, func(a, b memory.Process) int { return cmp.Compare(a.Resident, b.Resident) })
+		_ = unix.Kill(largest.PID, unix.SIGKILL)
+	}
+	l.mu.Unlock()
+	if !runs {
+		return
+	}
+	l.opt.Log.Warn().Stringer("worker", w.spec.Worker).Str("why", why).Msg("a worker was ended")
+	for end := time.Now().Add(giveBack); l.opt.Memory().Short() && !family.Gone() && time.Now().Before(end); {
+		time.Sleep(5 * time.Millisecond)
+	}
+}

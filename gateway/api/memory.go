@@ -1,0 +1,65 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"yr/gateway/answer"
+	"yr/gateway/ask"
+	"yr/gateway/fanout"
+	"yr/pkg/yr"
+)
+
+// What workers use is known where they run, while an instance is listed by its home.
+
+const memoryPath = "/yr/v1/memory"
+
+// memory answers with the MB that each worker of this node uses.
+func (a *API) memory(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, a.memoryUsed()) }
+
+func (a *API) memoryUsed() map[string]float64 {
+	if a.options.MemoryUsed == nil {
+		return map[string]float64{}
+	}
+	return a.options.MemoryUsed()
+}
+
+// serveMeasured serves a list of instances or workers with what they use. That is left out where a node does not say it.
+func (a *API) serveMeasured(w http.ResponseWriter, r *http.Request, l list[yr.InstanceView]) {
+	p, err := joined(a, r, l)
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	if local, _ := answer.Flag(r.URL.Query(), "local"); !local { // else the node that asks will
+		a.measure(r.Context(), p.Items)
+	}
+	answer.JSON(w, p)
+}
+
+func (a *API) measure(ctx context.Context, views []yr.InstanceView) {
+	hosts := map[yr.Node]bool{}
+	for _, v := range views {
+		hosts[v.Node] = hosts[v.Node] || v.PID > 0
+	}
+	take := func(_ yr.NodeView, used map[string]float64) {
+		for i := range views {
+			if mb, ok := used[views[i].Worker]; ok {
+				views[i].MemoryUsed = mb
+			}
+		}
+	}
+	if hosts[a.self()] {
+		take(yr.NodeView{}, a.memoryUsed())
+	}
+	if a.options.Fan.Alone() {
+		return
+	}
+	others, _ := a.options.Fan.Others(ctx)
+	others = slices.DeleteFunc(slices.Clone(others), func(n yr.NodeView) bool { return !hosts[n.ID] })
+	fanout.Each(ctx, a.options.Fan, others, func(ctx context.Context, at *ask.Asker) (used map[string]float64, err error) {
+		err = at.Get(ctx, memoryPath, nil, &used)
+		return used, err
+	}, take)
+}
