@@ -78,13 +78,15 @@ func (y *yrcliApp) command() *cobra.Command {
 		}
 		y.server.AuthType, y.out.Verbose = cmp.Or(y.server.AuthType, "mutual"), strings.EqualFold(*level, "DEBUG")
 	}
+	const aPackage = "a package such as ds://code.zip"
 	root.AddCommand(
 		y.deployCode(), y.deployRuntime(), y.publishVersion(), y.query(), y.listPage(), y.delete(),
 		y.call("invoke", "Call a function", false), y.call("async-invoke", "Call a function, and print the request's ID at once", true), y.asyncResult(),
-		y.aboutPackage("clear", "Remove a package of code", yrcli.User.Clear),
-		y.aboutPackage("download", "Fetch a package of code into the current directory", yrcli.User.Download),
+		y.sandbox(), y.exec(), y.cp(),
+		y.about("clear PACKAGE", "Remove a package of code", aPackage, yrcli.User.Clear),
+		y.about("download PACKAGE", "Fetch a package of code into the current directory", aPackage, yrcli.User.Download),
 	)
-	for _, name := range []string{"sandbox", "exec", "cp", "token-auth", "token-require", "token-abandon", "run-spark"} {
+	for _, name := range []string{"token-auth", "token-require", "token-abandon", "run-spark"} {
 		root.AddCommand(&cobra.Command{Use: name, Hidden: true, DisableFlagParsing: true, RunE: func(*cobra.Command, []string) error {
 			return usagef("yrcli %s is not part of yr %s; `yrcli --help` lists the commands", name, y.version)
 		}})
@@ -131,8 +133,9 @@ func (y *yrcliApp) withFunction(c *cobra.Command, do func(context.Context, yrcli
 	})
 }
 
-func (y *yrcliApp) aboutPackage(name, short string, do func(yrcli.User, context.Context, string) error) *cobra.Command {
-	c := &cobra.Command{Use: name + " PACKAGE", Short: short, Args: oneArg("a package such as ds://code.zip")}
+// about is a command with one argument.
+func (y *yrcliApp) about(use, short, argument string, do func(yrcli.User, context.Context, string) error) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, Args: oneArg(argument)}
 	return y.connected(c, func(ctx context.Context, u yrcli.User) error { return do(u, ctx, c.Flags().Arg(0)) })
 }
 

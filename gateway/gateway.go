@@ -31,6 +31,7 @@ import (
 	jobsdoor "yr/gateway/jobs"
 	"yr/gateway/meta"
 	packagesdoor "yr/gateway/packages"
+	"yr/gateway/sandboxes"
 	"yr/gateway/scheduler"
 	"yr/gateway/spawn"
 	"yr/gateway/within"
@@ -267,6 +268,9 @@ func (g *Gateway) routes() *http.ServeMux {
 	own.Register(mux)
 	packagesdoor.Register(mux, o.Packages)
 	jobsdoor.Register(mux, o.Submitted)
+	if o.Services != nil { // else the node runs nobody's code
+		sandboxes.Door{Clients: g.clients, Instances: own.AllInstances}.Register(mux)
+	}
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
 		views.Instances, views.Cordon = own.AllInstances, o.Cluster.SetCordoned

@@ -134,7 +134,7 @@ func TestDeployWithYrcliOverTLS(t *testing.T) {
 		}, args...)...).Wait()
 	})
 	require.NotContains(t, yrcli("--help", 0, "(?s).*"), harness.Token)
-	yrcli("sandbox create", 2, "not part of yr")
+	yrcli("run-spark", 2, "not part of yr")
 	yrcli("deploy-language-rt --runtime=python3.11 --no-rootfs", 0, "needs no deployment")
 	yrcli("deploy-language-rt --runtime python3.11 --sdk --cpu=700 --environment.A=1", 0, "is deployed")
 	yrcli("query -f 0-defaultservice-py311", 0, `(?s)"cpu": 700.*"A": "1"`)

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/language"
+	"yr/agent/launch/memory"
 	"yr/agent/launch/program"
 	"yr/agent/launch/pyenv"
 	"yr/agent/launch/python"
@@ -694,4 +695,18 @@ func BenchmarkStart(b *testing.B) {
 		}
 		b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "workers/s")
 	})
+}
+
+func TestAnAdoptedWorkerKeepsItsReservation(t *testing.T) {
+	f := newFixture(t)
+	id := f.start("import time; held = b'x' * (40 << 20); print('full', flush=True); time.sleep(600)", func(s *Spec) {
+		s.Need = yr.Resources{yr.Memory: yr.Amount(20)}
+	})
+	f.says(id)
+	next := newFixture(t, func(o *Options) {
+		o.RunDir, o.Memory = f.l.opt.RunDir, func() memory.Node { return memory.Node{Floor: 1} }
+	})
+	require.NoError(t, next.l.Adopt(id, f.pid(id)))
+	require.Regexp(t, `out of memory.* used 4\d MB with 20 MB reserved`, next.ended(id).Text)
+	require.NoError(t, f.l.Close(t.Context()))
 }

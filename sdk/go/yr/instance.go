@@ -133,6 +133,15 @@ func (c *Client) InstanceOf(ctx context.Context, namespace, name string) (*Insta
 	}
 }
 
+// InstanceWithID is the handle of an instance of which the ID is known. If there is none, its calls fail.
+func (c *Client) InstanceWithID(language Language, id string) (*Instance, error) {
+	parsed, err := core.ParseID(id)
+	if err != nil {
+		return nil, core.E("instance", core.InstanceNotFound, "%.40q is no ID; `yr list instances` shows them", id)
+	}
+	return c.bind(language, "instance "+id, parsed), nil
+}
+
 // bind makes the handle of an instance that runs.
 func (c *Client) bind(language Language, name string, id core.ID) *Instance {
 	m := c.fresh(language, name)

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 from yr.decorator.instance_proxy import instance
+from yr.sandbox._attached import Attached
 
 __all__ = ["SandboxInstance"]
 
@@ -49,6 +50,7 @@ class SandboxInstance:
         self._lock = threading.Lock()  # protects what follows
         self._number = 0
         self._running: dict[int, Future] = {}
+        self._attached: dict[str, Attached] = {}
         self._guard, theirs = socket.socketpair()
         guard = os.path.join(os.path.dirname(__file__), "_guard.py")
         with theirs:
@@ -84,11 +86,7 @@ class SandboxInstance:
                 "err": err,
             }
             ended: Future = Future()
-            with self._lock:
-                self._number += 1
-                number = self._number
-                self._running[number] = ended
-                self._order({"id": number, **order})
+            number = self._start(order, ended)
             late = ""
             try:
                 answer = ended.result(timeout)
@@ -103,6 +101,49 @@ class SandboxInstance:
             "stdout": text[0],
             "stderr": text[1] + problem,
         }
+
+    def attach(self, argv: list[str], terminal: str, rows: int, columns: int) -> str:
+        """Start a command, in a terminal of that kind if one is named. Return its number for ``tell`` and ``hear``."""
+        command = Attached(argv, bool(terminal))
+        command.resize(rows, columns)
+        env = {**os.environ, **self.env, **({"TERM": terminal} if terminal else {})}
+        number = str(self._start({**command.order, "cwd": self.working_dir, "env": env}, command.ended))
+        self._attached[number] = command
+        return number
+
+    def tell(self, number: str, data: bytes | None, close: bool, kill: bool, rows: int, columns: int) -> int:
+        """Give a command input, the end of that, SIGKILL or a size. Return how many bytes it took."""
+        command = self._command(number)
+        if kill:
+            with self._lock:
+                self._order({"kill": int(number)})
+            self._attached.pop(number, None)
+        if rows:
+            command.resize(rows, columns)
+        taken = command.write(data) if data else 0
+        if close and taken == len(data or b""):
+            command.close_input()
+        return taken
+
+    def hear(self, number: str) -> dict[str, Any]:
+        """Wait a moment for a command's output. With the last comes its exit code, and it is forgotten."""
+        news = self._command(number).read()
+        if "exit_code" in news:
+            self._attached.pop(number, None)
+        return news
+
+    def _command(self, number: str) -> Attached:
+        command = self._attached.get(number)
+        if command is None:
+            raise LookupError(f"this sandbox has no command {number}; it may have ended")
+        return command
+
+    def _start(self, order: dict[str, Any], ended: Future) -> int:
+        with self._lock:
+            self._number += 1
+            self._running[self._number] = ended
+            self._order({"id": self._number, **order})
+            return self._number
 
     def _order(self, order: dict[str, Any]) -> None:
         self._guard.sendall(json.dumps(order).encode() + b"\n")

@@ -1,0 +1,79 @@
+package yrcli
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"os/exec"
+	"path"
+	"strings"
+
+	"yr/pkg/yr"
+)
+
+// A copy is tar on both sides. Each script has a path as $0.
+const (
+	pack = `exec tar -C "$(dirname -- "$0")" -cf - "./$(basename -- "$0")"`
+	// unpack puts what is called $1 into a directory that exists or ends with a slash, and else renames it.
+	unpack = `set -e
+case $0 in */) mkdir -p -- "$0";; esac
+if [ -d "$0" ]; then exec tar -C "$0" -xof -; fi
+above=$(dirname -- "$0")
+mkdir -p -- "$above"
+new=$(mktemp -d -- "$above/.yrcli.XXXXXX")
+trap 'rm -rf -- "$new"' EXIT
+tar -C "$new" -xof -
+mv -- "$new/$1" "$0"`
+)
+
+// Copy brings a file or a directory into a sandbox or out of it. One of the two is SANDBOX:PATH.
+func (u User) Copy(ctx context.Context, from, to string) error {
+	source, target := placeOf(from), placeOf(to)
+	if (source.sandbox == "") == (target.sandbox == "") {
+		return yr.E("cp", yr.ParamInvalid, "one of %.80q and %.80q must be SANDBOX:PATH, and the other a path of this machine; write ./a:b for a name with a colon", from, to)
+	}
+	read, write := io.Pipe()
+	packed := make(chan error, 1)
+	go func() {
+		packed <- u.script(ctx, source, pack, "", nil, write)
+		_ = write.Close()
+	}()
+	unpacked := u.script(ctx, target, unpack, path.Base(source.path), read, io.Discard)
+	if unpacked == nil {
+		_, _ = io.Copy(io.Discard, read) // tar need not read the zeros at the end
+	}
+	select {
+	case err := <-packed: // its failure is why the other failed
+		return cmp.Or(err, unpacked)
+	default:
+		_ = read.Close()
+		return cmp.Or(unpacked, <-packed)
+	}
+}
+
+// A place is a path in a sandbox, or without one on this machine.
+type place struct{ sandbox, path string }
+
+func placeOf(text string) place {
+	if sandbox, name, ok := strings.Cut(text, ":"); ok && !strings.Contains(sandbox, "/") {
+		return place{sandbox, cmp.Or(name, ".")}
+	}
+	return place{path: text}
+}
+
+func (u User) script(ctx context.Context, at place, script, name string, in io.Reader, out io.Writer) error {
+	var said strings.Builder
+	argv := []string{"/bin/sh", "-c", script, at.path, name}
+	if at.sandbox != "" {
+		if status, err := u.Exec(ctx, ExecOptions{Sandbox: at.sandbox, Argv: argv, In: in, Out: out, Err: &said}); err != nil || status == 0 {
+			return err
+		}
+	} else {
+		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, &said
+		if cmd.Run() == nil {
+			return nil
+		}
+	}
+	return yr.E("cp", yr.DiskFailed, "%q in %s: %s", at.path, cmp.Or(at.sandbox, "this machine"), cmp.Or(strings.TrimSpace(said.String()), "it was interrupted"))
+}

@@ -1,0 +1,115 @@
+package yrcli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/signal"
+
+	"golang.org/x/sys/unix"
+
+	"yr/gateway/client"
+	"yr/gateway/sandboxes"
+)
+
+// ExecOptions say what runs in which sandbox.
+type ExecOptions struct {
+	Sandbox  string
+	Argv     []string
+	In       io.Reader // nil: it has no input
+	Out, Err io.Writer
+	Terminal bool // it has one, as large as that of this process
+}
+
+// exitInterrupted is the exit status after Ctrl-C.
+const exitInterrupted = 130
+
+// Exec runs a command, shows its output as it comes, and returns its exit status. If this is interrupted, it is killed.
+func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error) {
+	want := sandboxes.Command{Argv: opt.Argv}
+	if opt.Terminal {
+		want.Terminal, want.Size = cmp.Or(os.Getenv("TERM"), "xterm"), terminalSize()
+	}
+	c := command{at: u.At.Sandboxes(u.Tenant)}
+	if c.name, err = c.at.Start(ctx, opt.Sandbox, want); err != nil {
+		return 0, err
+	}
+	if opt.Terminal && opt.In != nil {
+		defer rawTerminal()()
+	}
+	go c.feed(ctx, opt) // a read of standard input cannot be called off: it ends with the process
+	resized := make(chan os.Signal, 1)
+	signal.Notify(resized, unix.SIGWINCH)
+	signal.Ignore(unix.SIGPIPE) // so that the command is killed when our reader leaves
+	defer signal.Stop(resized)
+	for err == nil {
+		var out sandboxes.Output
+		if out, err = c.at.Hear(ctx, c.name); err != nil {
+			break
+		}
+		_, errOut := opt.Out.Write(out.Stdout)
+		_, errErr := opt.Err.Write(out.Stderr)
+		if err = errors.Join(errOut, errErr); err == nil && out.ExitCode != nil {
+			return *out.ExitCode, nil
+		}
+		select {
+		case <-resized:
+			_, _ = c.at.Tell(ctx, c.name, sandboxes.Input{Size: terminalSize()})
+		default:
+		}
+	}
+	_, _ = c.at.Tell(context.WithoutCancel(ctx), c.name, sandboxes.Input{Kill: true})
+	if errors.Is(ctx.Err(), context.Canceled) || errors.Is(err, unix.EPIPE) {
+		return exitInterrupted, nil
+	}
+	return 0, err
+}
+
+type command struct {
+	at   client.Sandboxes
+	name sandboxes.Started
+}
+
+// feed passes the input on. If that fails, the command has ended, or whoever asks for its output fails too.
+func (c command) feed(ctx context.Context, opt ExecOptions) {
+	buffer := make([]byte, 64<<10)
+	for more := opt.In != nil; more; {
+		n, end := opt.In.Read(buffer)
+		for rest := buffer[:n]; len(rest) > 0; {
+			taken, err := c.at.Tell(ctx, c.name, sandboxes.Input{Data: rest})
+			if err != nil {
+				return
+			}
+			rest = rest[taken:]
+		}
+		more = end == nil
+	}
+	if opt.In != nil || !opt.Terminal {
+		_, _ = c.at.Tell(ctx, c.name, sandboxes.Input{Close: true})
+	}
+}
+
+func terminalSize() sandboxes.Size {
+	size, err := unix.IoctlGetWinsize(unix.Stdout, unix.TIOCGWINSZ)
+	if err != nil {
+		return sandboxes.Size{Rows: 24, Columns: 80}
+	}
+	return sandboxes.Size{Rows: size.Row, Columns: size.Col}
+}
+
+// rawTerminal leaves every key, Ctrl-C too, to the command's terminal.
+func rawTerminal() (restore func()) {
+	was, err := unix.IoctlGetTermios(unix.Stdin, unix.TCGETS)
+	if err != nil {
+		return func() {}
+	}
+	raw := *was
+	raw.Iflag &^= unix.BRKINT | unix.ICRNL | unix.INLCR | unix.IGNCR | unix.ISTRIP | unix.IXON
+	raw.Oflag &^= unix.OPOST
+	raw.Lflag &^= unix.ECHO | unix.ICANON | unix.ISIG | unix.IEXTEN
+	raw.Cc[unix.VMIN], raw.Cc[unix.VTIME] = 1, 0
+	_ = unix.IoctlSetTermios(unix.Stdin, unix.TCSETS, &raw)
+	return func() { _ = unix.IoctlSetTermios(unix.Stdin, unix.TCSETS, was) }
+}

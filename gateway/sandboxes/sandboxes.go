@@ -1,0 +1,221 @@
+// Package sandboxes is the front door for `yrcli sandbox` and `yrcli exec`. A sandbox is an instance of
+// SandboxInstance, in sdk/python/yr/sandbox.
+package sandboxes
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/gateway/within"
+	core "yr/pkg/yr"
+	"yr/sdk/go/yr"
+)
+
+// Path is where the routes begin.
+const Path = "/api/sandbox/v1/sandboxes"
+
+const (
+	module, class = "yr.sandbox.instance", "SandboxInstance"
+
+	atOnce        = 64 // calls of one sandbox; a command that is attached takes up to two
+	createTimeout = 60 // seconds
+	mostInstances = 100_000
+)
+
+// Wanted describes a new sandbox.
+type Wanted struct {
+	Name          string            `json:"name,omitempty"`
+	Namespace     string            `json:"namespace,omitempty"`
+	Runtime       string            `json:"runtime,omitempty"`
+	Ports         []string          `json:"ports,omitempty"` // PORT or PROTOCOL:PORT
+	CPU           float64           `json:"cpu,omitempty"`
+	Memory        float64           `json:"memory,omitempty"`
+	Env           map[string]string `json:"env,omitempty"`
+	IdleTimeout   int32             `json:"idleTimeoutSeconds,omitempty"`
+	CreateTimeout int32             `json:"createTimeoutSeconds,omitempty"`
+
+	// What needs a container or a gateway, and is refused.
+	Image  string `json:"image,omitempty"`
+	Rootfs any    `json:"rootfs,omitempty"`
+	Mounts []any  `json:"mounts,omitempty"`
+	Tunnel struct {
+		Enabled bool `json:"enabled"`
+	} `json:"tunnel,omitzero"`
+}
+
+// Created is a new sandbox.
+type Created struct {
+	SandboxID  string         `json:"sandboxId"`
+	InstanceID string         `json:"instanceId"`
+	Status     string         `json:"status"`
+	URLs       map[int]string `json:"urls,omitempty"` // by port
+}
+
+// Envelope is how openYuanrong answers: Data is JSON once more.
+type Envelope struct {
+	Code    int    `json:"code"`
+	Message string `json:"message"`
+	Data    []byte `json:"data"`
+}
+
+// Door serves the routes.
+type Door struct {
+	Clients   *within.Clients
+	Instances func(ctx context.Context, most int) answer.Page[core.InstanceView] // of the whole cluster
+}
+
+// Register adds the routes.
+func (d Door) Register(mux *http.ServeMux) {
+	for pattern, serve := range map[string]func(*http.Request, *yr.Client) (any, error){
+		"POST " + Path:                               create,
+		"GET " + Path:                                d.list,
+		"GET " + Path + "/{id}":                      func(r *http.Request, _ *yr.Client) (any, error) { return d.find(r) },
+		"DELETE " + Path + "/{id}":                   d.delete,
+		"POST " + Path + "/{id}/commands":            d.start,
+		"POST " + Path + "/{id}/commands/{n}/input":  input,
+		"POST " + Path + "/{id}/commands/{n}/output": output,
+	} {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			var v any
+			client, err := d.Clients.Of(r.Context(), tenantOf(r))
+			if err == nil {
+				v, err = serve(r, client)
+			}
+			if err != nil {
+				answer.Fail(w, err)
+				return
+			}
+			answer.JSON(w, v)
+		})
+	}
+}
+
+func tenantOf(r *http.Request) core.Tenant {
+	return cmp.Or(core.Tenant(r.Header.Get("X-Tenant-Id")), core.DefaultTenant)
+}
+
+func invalid(format string, args ...any) error {
+	return core.E("sandbox", core.ParamInvalid, format, args...)
+}
+
+func readBody(r *http.Request, into any) error {
+	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
+		return invalid("the body cannot be read (%v); docs/http.md has its fields", err)
+	}
+	return nil
+}
+
+func enveloped(v any) (any, error) {
+	text, err := json.Marshal(v)
+	return Envelope{Code: http.StatusOK, Data: text}, err
+}
+
+func create(r *http.Request, client *yr.Client) (any, error) {
+	var w Wanted
+	if err := readBody(r, &w); err != nil {
+		return nil, err
+	}
+	o, err := w.options()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), o.ScheduleTimeout+time.Second) // the scheduler says better why
+	defer cancel()
+	box, err := client.Class(module, class).With(o).Create(ctx, nil, w.Env)
+	if err != nil {
+		return nil, err
+	}
+	made := Created{SandboxID: box.ID(), InstanceID: box.ID(), Status: "running"}
+	if made.URLs, err = call[map[int]string](ctx, box, "get_internal_urls"); err != nil {
+		_ = box.Terminate(context.WithoutCancel(ctx)) // nobody learns its ID
+		return nil, err
+	}
+	return enveloped(made)
+}
+
+func (w *Wanted) options() (o yr.InvokeOptions, _ error) {
+	switch {
+	case w.Image != "" || w.Rootfs != nil || len(w.Mounts) > 0:
+		return o, invalid("an image, a rootfs and mounts need a container, and commands are plain processes here; leave them out")
+	case w.Tunnel.Enabled:
+		return o, invalid("a tunnel to an upstream needs a gateway, and yr has none; use an address that the node reaches")
+	case w.CreateTimeout < 0 || w.IdleTimeout < 0:
+		return o, invalid("a timeout is negative; give seconds, or leave it out")
+	}
+	o = yr.InvokeOptions{
+		Name: cmp.Or(w.Name, "sandbox-"+strings.ToLower(core.NewID().String())), Namespace: w.Namespace, Detached: true,
+		Runtime: w.Runtime, CPU: w.CPU, Memory: w.Memory, Concurrency: atOnce, Unordered: true,
+		IdleTimeout:     time.Duration(w.IdleTimeout) * time.Second,
+		ScheduleTimeout: time.Duration(cmp.Or(w.CreateTimeout, createTimeout)) * time.Second,
+	}
+	for _, text := range w.Ports {
+		protocol, number, ok := strings.Cut(strings.ToLower(text), ":")
+		if !ok {
+			protocol, number = "tcp", text
+		}
+		port, err := strconv.ParseUint(number, 10, 16)
+		if err != nil || port == 0 || protocol != "tcp" && protocol != "http" && protocol != "https" {
+			return o, invalid("%.40q is no port; write 8080, or tcp:8080, http:8080 or https:8443", text)
+		}
+		o.Ports = append(o.Ports, uint16(port))
+	}
+	return o, nil
+}
+
+// living are the sandboxes of the request's tenant; with ?namespace=, those in it.
+func (d Door) living(r *http.Request) answer.Page[core.InstanceView] {
+	all, namespace := d.Instances(r.Context(), mostInstances), r.URL.Query().Get("namespace")
+	page := answer.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
+	for _, v := range all.Items {
+		if v.Class == module+"."+class && v.Tenant == tenantOf(r) && (namespace == "" || namespace == v.Namespace) {
+			page.Items = append(page.Items, v)
+		}
+	}
+	page.Total = len(page.Items)
+	return page
+}
+
+func (d Door) list(r *http.Request, _ *yr.Client) (any, error) { return d.living(r), nil }
+
+// find takes an ID, or a name that only one sandbox has.
+func (d Door) find(r *http.Request) (none core.InstanceView, _ error) {
+	id, page := r.PathValue("id"), d.living(r)
+	var found []core.InstanceView
+	for _, v := range page.Items {
+		if v.ID.String() == id || v.Name == id {
+			found = append(found, v)
+		}
+	}
+	switch {
+	case len(found) == 1:
+		return found[0], nil
+	case len(found) > 1:
+		return none, invalid("%d namespaces have one called %.80q; use its ID, which `yrcli sandbox list` shows", len(found), id)
+	case len(page.Unreachable) > 0:
+		return none, core.E("sandbox", core.Communication, "%.80q was not found, and node %s did not answer; try again", id, page.Unreachable[0].Node)
+	}
+	return none, core.E("sandbox", core.InstanceNotFound, "tenant %s has no sandbox %.80q; `yrcli sandbox list` shows which it has", tenantOf(r), id)
+}
+
+func (d Door) delete(r *http.Request, client *yr.Client) (any, error) {
+	v, err := d.find(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := client.Terminate(r.Context(), v.ID.String()); err != nil {
+		return nil, err
+	}
+	return enveloped(Created{SandboxID: v.ID.String(), InstanceID: v.ID.String(), Status: "deleted"})
+}
+
+func call[T any](ctx context.Context, box *yr.Instance, method string, args ...any) (T, error) {
+	ref := box.Call(ctx, method, args...)
+	defer ref.Release()
+	return yr.Get[T](ctx, ref)
+}
