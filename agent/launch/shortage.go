@@ -38,6 +38,7 @@ func (l *Launcher) families() (map[int]*worker, map[int]memory.Family) {
 
 // watchMemory looks at the node as long as it has workers, and at them only when it is short.
 func (l *Launcher) watchMemory() {
+	var pace memory.Pace
 	for {
 		l.mu.Lock()
 		none := len(l.byPID) == 0
@@ -47,7 +48,7 @@ func (l *Launcher) watchMemory() {
 		if none {
 			first = l.entered
 		} else {
-			again = time.After(l.relieve())
+			again = time.After(l.relieve(&pace))
 		}
 		select {
 		case <-l.ctx.Done():
@@ -68,9 +69,9 @@ func (l *Launcher) admit(w *worker) {
 }
 
 // relieve ends a worker if it must, and returns when to look again.
-func (l *Launcher) relieve() time.Duration {
+func (l *Launcher) relieve(pace *memory.Pace) time.Duration {
 	if node := l.opt.Memory(); !node.Short() {
-		return node.Safe()
+		return pace.Next(node)
 	}
 	workers, families := l.families()
 	var suspects []memory.Worker

@@ -75,5 +75,5 @@ func (u User) script(ctx context.Context, at place, script, name string, in io.R
 			return nil
 		}
 	}
-	return yr.E("cp", yr.DiskFailed, "%q in %s: %s", at.path, cmp.Or(at.sandbox, "this machine"), cmp.Or(strings.TrimSpace(said.String()), "it was interrupted"))
+	return yr.E("cp", yr.DiskFailed, "%q could not be copied: %s", strings.TrimPrefix(at.sandbox+":"+at.path, ":"), cmp.Or(strings.TrimSpace(said.String()), "it was interrupted"))
 }

@@ -133,7 +133,9 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 	}
 	made := Created{SandboxID: box.ID(), InstanceID: box.ID(), Status: "running"}
 	if made.URLs, err = call[map[int]string](ctx, box, "get_internal_urls"); err != nil {
-		_ = box.Terminate(context.WithoutCancel(ctx)) // nobody learns its ID
+		if w.Name == "" { // nobody knows of it
+			_ = box.Terminate(context.WithoutCancel(ctx))
+		}
 		return nil, err
 	}
 	return enveloped(made)
@@ -149,7 +151,7 @@ func (w *Wanted) options() (o yr.InvokeOptions, _ error) {
 		return o, invalid("a timeout is negative; give seconds, or leave it out")
 	}
 	o = yr.InvokeOptions{
-		Name: cmp.Or(w.Name, "sandbox-"+strings.ToLower(core.NewID().String())), Namespace: w.Namespace, Detached: true,
+		Name: cmp.Or(w.Name, "sandbox-"+strings.ToLower(core.NewID().String())), Namespace: w.Namespace, GetIfExists: true, Detached: true,
 		Runtime: w.Runtime, CPU: w.CPU, Memory: w.Memory, Concurrency: atOnce, Unordered: true,
 		IdleTimeout:     time.Duration(w.IdleTimeout) * time.Second,
 		ScheduleTimeout: time.Duration(cmp.Or(w.CreateTimeout, createTimeout)) * time.Second,

@@ -14,6 +14,8 @@ const (
 	fillRate = 4 << 30
 	// The bounds of the time between two looks at a node.
 	soonest, latest = 10 * time.Millisecond, 2 * time.Second
+	// A node whose free memory has not fallen for calmAfter is left alone for calmPause at least, however full it is.
+	calmAfter, calmPause = 2 * time.Second, 100 * time.Millisecond
 )
 
 // Node is the memory of the machine or of a cgroup, whichever is nearest to being short. In bytes.
@@ -25,10 +27,24 @@ type Node struct {
 // Short reports whether the kernel is about to end a process.
 func (n Node) Short() bool { return n.Free < n.Floor }
 
-// Safe is for how long the node cannot become short.
-func (n Node) Safe() time.Duration {
+// Pace says when to look at a node again. The zero value is ready.
+type Pace struct {
+	free uint64        // the most since it last fell
+	calm time.Duration // since then
+}
+
+// Next takes a look, and returns the time in which the node cannot become short.
+func (p *Pace) Next(n Node) time.Duration {
+	if n.Free+MB < p.free {
+		p.free, p.calm = n.Free, 0
+	}
 	seconds := (float64(n.Free) - float64(n.Floor)) / fillRate
-	return max(soonest, time.Duration(min(seconds, latest.Seconds())*float64(time.Second)))
+	pause := max(soonest, time.Duration(min(seconds, latest.Seconds())*float64(time.Second)))
+	if p.calm >= calmAfter {
+		pause = max(pause, calmPause)
+	}
+	p.free, p.calm = max(p.free, n.Free), p.calm+pause
+	return pause
 }
 
 // Worker is what one uses and what was reserved for it, in bytes.

@@ -28,6 +28,15 @@ func TestWhoEnds(t *testing.T) {
 
 func TestAFullerNodeIsLookedAtSooner(t *testing.T) {
 	for free, want := range map[uint64]time.Duration{1 << 63: latest, 2 << 30: 250 * time.Millisecond, 0: soonest} {
-		require.Equal(t, want, Node{Free: free, Floor: 1 << 30}.Safe())
+		require.Equal(t, want, new(Pace).Next(Node{Free: free, Floor: 1 << 30}))
 	}
+}
+
+func TestAFullNodeIsLeftAloneUntilItsMemoryFalls(t *testing.T) {
+	var p Pace
+	for range calmAfter / soonest {
+		p.Next(Node{Free: 20 * MB})
+	}
+	require.Equal(t, calmPause, p.Next(Node{Free: 20 * MB}))
+	require.Equal(t, soonest, p.Next(Node{Free: 18 * MB}))
 }
