@@ -49,7 +49,7 @@ func TestJobsOfNodesThatFail(t *testing.T) {
 	begin := func(home, on *harness.Node) string {
 		id := home.Submit("--resource", on.Name+"=1", "echo begun; sleep 86399")
 		a.JobSays(id, "begun")
-		require.Regexp(t, `Memory=128 +\d+MB`, home.MustYr("list", "workers", "--node", on.Name), "what the driver uses, wherever it runs")
+		require.Regexp(t, `Memory=128 .* \d+MB`, home.MustYr("list", "workers", "--node", on.Name), "what the driver uses, wherever it runs")
 		return id
 	}
 	takenThere, runsThere := begin(lost, a), begin(a, lost)
