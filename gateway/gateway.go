@@ -31,6 +31,7 @@ import (
 	jobsdoor "yr/gateway/jobs"
 	"yr/gateway/meta"
 	packagesdoor "yr/gateway/packages"
+	"yr/gateway/sandboxes"
 	"yr/gateway/scheduler"
 	"yr/gateway/spawn"
 	"yr/gateway/within"
@@ -91,6 +92,8 @@ type Options struct {
 	// WorkerDir holds a file WORKER.json for each worker of this node that lives.
 	WorkerDir string
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
+
+	MemoryUsed func() map[string]float64 // MB of each worker that runs here
 
 	Packages  *packages.Store    // zips of code; nil: not offered
 	Services  *services.Services // nil: not offered, and the next three are not needed
@@ -260,10 +263,14 @@ func (g *Gateway) routes() *http.ServeMux {
 	}
 	own := api.New(api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
+		MemoryUsed: o.MemoryUsed,
 	})
 	own.Register(mux)
 	packagesdoor.Register(mux, o.Packages)
 	jobsdoor.Register(mux, o.Submitted)
+	if o.Services != nil { // else the node runs nobody's code
+		sandboxes.Door{Clients: g.clients, Instances: own.AllInstances}.Register(mux)
+	}
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
 		views.Instances, views.Cordon = own.AllInstances, o.Cluster.SetCordoned

@@ -40,7 +40,7 @@ func (ws *Workers) hold(r Record, term durable.Revision) (_ *Worker, err error) 
 		return nil, err
 	}
 	w.users.Store(1)
-	if w.Instance, err = w.Client.InstanceByID(r.Language, r.ID); err != nil {
+	if w.Instance, err = w.Client.InstanceWithID(r.Language, r.ID); err != nil {
 		w.Unuse()
 		return nil, err
 	}

@@ -133,8 +133,8 @@ func (c *Client) InstanceOf(ctx context.Context, namespace, name string) (*Insta
 	}
 }
 
-// InstanceByID is the handle of an instance whose ID is known. If there is none, it is done in a moment.
-func (c *Client) InstanceByID(language Language, id string) (*Instance, error) {
+// InstanceWithID is the handle of an instance of which the ID is known. If there is none, its calls fail.
+func (c *Client) InstanceWithID(language Language, id string) (*Instance, error) {
 	parsed, err := core.ParseID(id)
 	if err != nil {
 		return nil, core.E("instance", core.InstanceNotFound, "%.40q is no ID; `yr list instances` shows them", id)
