@@ -1,8 +1,11 @@
 package config
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -56,8 +59,8 @@ func ReadServices(path string) (functions []yr.Function, ignored []string, err e
 	if err != nil {
 		return nil, nil, yr.E("read services", yr.ParamInvalid, "%v", err)
 	}
-	var services []serviceEntry
-	if err := yaml.Unmarshal(text, &services); err != nil {
+	services, err := serviceEntries(text)
+	if err != nil {
 		return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: %s", path, quotedValue.ReplaceAllString(err.Error(), ""))
 	}
 	for _, s := range services {
@@ -86,6 +89,20 @@ func ReadServices(path string) (functions []yr.Function, ignored []string, err e
 	slices.SortFunc(functions, func(a, b yr.Function) int { return strings.Compare(a.URN, b.URN) })
 	slices.Sort(ignored)
 	return functions, ignored, nil
+}
+
+// serviceEntries reads every document of a file.
+func serviceEntries(text []byte) (all []serviceEntry, _ error) {
+	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var some []serviceEntry
+		switch err := documents.Decode(&some); {
+		case errors.Is(err, io.EOF):
+			return all, nil
+		case err != nil:
+			return nil, err
+		}
+		all = append(all, some...)
+	}
 }
 
 // names returns the kind of the service's functions and how their URNs are made.

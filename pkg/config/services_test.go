@@ -83,3 +83,12 @@ func TestAServiceWithAnImpossibleValueHasTheDefault(t *testing.T) {
 	require.Equal(t, yr.Service{Timeout: 30, Initializer: "app.init", Public: true}, functions[0].Service)
 	require.Equal(t, []string{`web.page.maxInstance: "5000" (possible: 1 to 1000)`}, ignored)
 }
+
+func TestEveryDocumentOfAServicesFileCounts(t *testing.T) {
+	const one = "- {service: shop, functions: {cart: {runtime: cpp11}}}\n"
+	functions, _, err := ReadServices(servicesFile(t, "---\n"+one+"---\n# none\n---\n- {service: web, functions: {page: {runtime: cpp11}}}\n"))
+	require.NoError(t, err)
+	require.Len(t, functions, 2)
+	_, _, err = ReadServices(servicesFile(t, one+"---\nnonsense\n"))
+	require.ErrorContains(t, err, "line 3")
+}
