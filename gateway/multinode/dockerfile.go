@@ -13,12 +13,13 @@ var (
 	clientPattern = regexp.MustCompile(`(?m)^RUN pip install .*(multinode==\S+)$`)
 	// The client writes each line of .env on a line of its own, as it is.
 	pairPattern     = regexp.MustCompile(`(?m)^    (?:export +)?([^=\s]+)=(.*?)(?: \\)?$`)
+	commentPattern  = regexp.MustCompile(`^(?:[ \t]+#|#[ \t])`) // the client has taken the space from before an empty value's
 	variablePattern = regexp.MustCompile(`^\$(?:(\w+)|\{(\w+)(?::-([^}]*))?\})`)
 )
 
 // readDockerfile understands the one that the client writes, and no other.
 func readDockerfile(text, requirements string) (tasks.Environment, error) {
-	text = strings.ReplaceAll(text, "\r\n", "\n")
+	text = strings.NewReplacer("\r\n", "\n", "\ufeff", "").Replace(text)
 	e := tasks.Environment{Runner: runner, Variables: map[string]string{}}
 	client := clientPattern.FindStringSubmatch(text)
 	if client == nil {
@@ -33,7 +34,7 @@ func readDockerfile(text, requirements string) (tasks.Environment, error) {
 	return e, nil
 }
 
-// word applies Docker's quotes, backslashes and variables. Where Docker would fail, with spaces or
+// word applies Docker's quotes, backslashes and variables, and drops a comment. Where Docker would fail, with spaces or
 // an open quote, the value stays as it was written.
 func word(text string, known map[string]string) string {
 	var out strings.Builder
@@ -44,6 +45,8 @@ func word(text string, known map[string]string) string {
 			quote = 0
 		case quote == '\'':
 			out.WriteByte(c)
+		case quote == 0 && commentPattern.MatchString(text[i:]) && (i == 0 || c != '#'):
+			return out.String()
 		case quote == 0 && (c == '"' || c == '\''):
 			quote = c
 		case c == '\\' && i+1 < len(text) && (quote == 0 || strings.IndexByte(`"$\`, text[i+1]) >= 0):

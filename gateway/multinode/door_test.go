@@ -164,6 +164,7 @@ func TestTheEngineBuildsOnlyWithAFreshPermit(t *testing.T) {
 func TestValuesOfDotEnv(t *testing.T) {
 	for text, want := range map[string]string{
 		`two words`: "two words", `"a \"b\" \n"`: `a "b" \n`, `'$A'`: "$A", `$A/${A}/${B:-c}/\$A/$`: "1/1/c/$A/$", `it's`: "it's",
+		`5432  # it's the port`: "5432", `"a # b" # c`: "a # b", `#fff`: "#fff", `a#b`: "a#b", `# to be filled in`: "",
 	} {
 		require.Equal(t, want, word(text, map[string]string{"A": "1"}))
 	}

@@ -37,13 +37,27 @@ int NumberVariable(const char *name, int otherwise) {
     return text.empty() ? otherwise : std::atoi(text.c_str());
 }
 
+// A value of an env file without its quotes and its comment, which begins at a # behind a space.
+std::string EnvValue(const std::string &text) {
+    const std::string value(Trim(text));
+    if (StartsWith(value, "\"") || StartsWith(value, "'")) {
+        if (const size_t end = value.find(value[0], 1); end != value.npos) {
+            const std::string rest(Trim(value.substr(end + 1)));
+            if (rest.empty() || rest[0] == '#') return value.substr(1, end - 1);
+        }
+    }
+    return std::string(Trim(text.substr(0, std::min(text.find(" #"), text.find("\t#")))));
+}
+
 void LoadEnvFile(const std::string &path) {
     std::ifstream file(path);
     if (!file) Warn("YR_ENV_FILE " + path + " cannot be read");
     for (std::string line; std::getline(file, line);) {
+        if (StartsWith(line, "\xEF\xBB\xBF")) line.erase(0, 3);
+        if (StartsWith(line, "export ")) line.erase(0, 7);
         const size_t equals = line.find('=');
         if (equals == line.npos || StartsWith(Trim(line), "#")) continue;
-        setenv(Trim(line.substr(0, equals)).c_str(), Trim(line.substr(equals + 1)).c_str(), 1);
+        setenv(Trim(line.substr(0, equals)).c_str(), EnvValue(line.substr(equals + 1)).c_str(), 1);
     }
 }
 

@@ -255,7 +255,7 @@ def _flag(variable: str, default: bool = False) -> bool:
 
 def _read_env_file(path: str) -> None:
     try:
-        with open(path, encoding="utf-8") as file:
+        with open(path, encoding="utf-8-sig") as file:
             lines = file.read().splitlines()
     except OSError as e:
         raise ValueError(f"invalid env_file {path!r}: {e.strerror}") from None
@@ -265,7 +265,14 @@ def _read_env_file(path: str) -> None:
             key, equals, value = entry.partition("=")
             if not equals or not key.strip():
                 raise ValueError(f"invalid env_file {path!r}: {entry!r} is not KEY=VALUE")
-            os.environ[key.strip()] = value.strip()
+            os.environ[re.sub(r"^export\s+", "", key).strip()] = _env_value(value)
+
+
+def _env_value(text: str) -> str:
+    """Without its quotes and its comment, which begins at a ``#`` behind a space."""
+    if quoted := re.fullmatch(r"""\s*(?:"([^"]*)"|'([^']*)')(?:\s+#.*)?""", text):
+        return quoted[1] or quoted[2] or ""
+    return re.split(r"\s#", text)[0].strip()
 
 
 def _tenant_of(token: str) -> str:

@@ -64,6 +64,22 @@ def test_an_env_file_is_read_first(tmp_path, monkeypatch):
     monkeypatch.delenv("YR_TENANT_ID")
 
 
+@pytest.mark.parametrize(
+    "line, value",
+    [
+        ("YR_TENANT_ID=a b  # it's ours", "a b"),
+        ("YR_TENANT_ID=a#b", "a#b"),
+        ('YR_TENANT_ID = "a # b" # "c"', "a # b"),
+        ("\ufeffexport YR_TENANT_ID='a'\r\n", "a"),
+        ("YR_TENANT_ID= # none", ""),
+    ],
+)
+def test_comments_and_quotes_of_an_env_file_are_no_part_of_a_value(tmp_path, monkeypatch, line, value):
+    monkeypatch.setenv("YR_TENANT_ID", "before")
+    (tmp_path / "env").write_bytes(line.encode())
+    assert filled(env_file=str(tmp_path / "env")).tenant_id == value
+
+
 @pytest.mark.parametrize("content", [None, "nonsense"])
 def test_a_bad_env_file_is_named(tmp_path, content):
     path = tmp_path / "env"
