@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,6 +84,9 @@ func workerEnv(own []string, s *config.Settings) []string {
 	env := map[string]string{
 		"NODE_ID": string(s.NodeID), "HOST_IP": s.HostIP,
 		"POSIX_LISTEN_ADDR": address(s.LocalIP, s.Ports.Bus), "DATASYSTEM_ADDR": address(s.LocalIP, s.Ports.DSWorker),
+	}
+	if s.DataDir != "" {
+		env["YR_APPS_DIR"] = filepath.Join(s.DataDir, "apps") // has a folder for each function that takes requests
 	}
 	maps.Copy(env, s.WorkerEnv)
 	out := make([]string, 0, len(own)+len(env))

@@ -6,8 +6,10 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/gorilla/websocket"
@@ -181,6 +183,40 @@ func TestWebApplications(t *testing.T) {
 		a := f.Ask("POST /apps/site/form", io.MultiReader(strings.NewReader("in pieces")))
 		a.Is(`{"body":"in pieces","own":"/apps/site/form"}`)
 		require.Equal(t, "a=b", a.Header.Get("Set-Cookie"))
+	})
+	part("whose visitors leave", func(t *testing.T, _ *harness.Cluster, f *harness.Frontend) {
+		f.Register("classic", object{"handler": "webapps.classic"})
+		f.Register("deaf", object{"handler": "webapps.deaf"})
+		for _, path := range []string{"deaf/", "classic/endless"} {
+			_, rest := firstLine(t, f, "GET /apps/demo/"+path, nil)
+			require.NoError(t, rest.Close())
+		}
+		body, sender := io.Pipe()
+		go f.Ask("POST /apps/demo/classic/upload", io.MultiReader(strings.NewReader(strings.Repeat("x", 1<<16)), body))
+		f.Marks("reading", 1)
+		sender.CloseWithError(io.ErrUnexpectedEOF)
+		for _, mark := range []string{"closed", "broken", "ended"} {
+			f.Marks(mark, 1)
+		}
+	})
+	part("have the main thread, and time to finish", func(t *testing.T, _ *harness.Cluster, f *harness.Frontend) {
+		f.Register("demanding", object{"handler": "webapps.demanding", "extendedTimeout": object{"pre_stop": 180}})
+		f.Ask("POST /apps/demo/demanding/accept", nil).Is("[true,true]")
+		pid, err := strconv.Atoi(f.Marks("accepted", 1)[0])
+		require.NoError(t, err)
+		require.NoError(t, syscall.Kill(pid, syscall.SIGHUP))
+		f.Marks("hangup", 1)
+		f.Ask("DELETE "+functionsAt+"/0@demo@demanding", nil).OK()
+		f.Free("accepted")
+		f.Marks("finished", 1)
+		f.Marks("shutdown", 1)
+		harness.Eventually(t, "its end", func() (bool, string) { return syscall.Kill(pid, 0) != nil, "it lives" })
+	})
+	part("that do not start", func(_ *testing.T, _ *harness.Cluster, f *harness.Frontend) {
+		f.Register("lifeless", object{"handler": "webapps:holder.app"})
+		f.Ask("GET /apps/demo/lifeless/", nil).Fails(502, 4201, "KeyError: 'NO_SUCH_SETTING'")
+		f.Register("made", object{"handler": "webapps.demanding(open)"})
+		f.Ask("GET /apps/demo/made/", nil).Fails(502, 4001, "literals")
 	})
 	part("that do not answer", func(_ *testing.T, _ *harness.Cluster, f *harness.Frontend) {
 		f.Register("stuck", object{"handler": "webapps.fast", "timeout": 1})

@@ -1,10 +1,15 @@
 """The web applications of the tests of function services."""
 
+import asyncio
 import os
+import signal
+import threading
+import time
+import types
 from contextlib import asynccontextmanager
 
 import flask
-from fastapi import FastAPI, Request, WebSocket
+from fastapi import BackgroundTasks, FastAPI, Request, WebSocket
 from fastapi.responses import StreamingResponse
 from handlers import hold, mark
 
@@ -53,3 +58,61 @@ classic = flask.Flask(__name__)
 @classic.post("/form")
 def form():
     return {"body": flask.request.get_data(as_text=True), "own": flask.url_for("form")}, {"Set-Cookie": "a=b"}
+
+
+@classic.get("/endless")
+def endless():
+    def lines():
+        try:
+            while True:
+                yield "more\n"
+                time.sleep(0.01)
+        finally:
+            mark("closed")
+
+    return lines()
+
+
+@classic.post("/upload")
+def upload():
+    mark("reading")
+    try:
+        return flask.request.get_data()
+    except Exception:
+        mark("broken")
+        raise
+
+
+async def deaf(scope, receive, send):
+    """Never looks whether somebody listens."""
+    assert scope["type"] == "http"
+    await send({"type": "http.response.start", "status": 200})
+    try:
+        while True:
+            await send({"type": "http.response.body", "body": b"more\n", "more_body": True})
+            await asyncio.sleep(0.01)
+    finally:
+        mark("ended")
+
+
+def demanding():
+    """Does what only the main thread may."""
+    signal.signal(signal.SIGHUP, lambda *_: mark("hangup"))
+    threading.Thread(target=time.sleep, args=(600,)).start()
+    first_loop = asyncio.get_event_loop()
+    app = FastAPI(lifespan=life)
+
+    @app.post("/accept")
+    async def accept(later: BackgroundTasks):
+        later.add_task(lambda: (hold("accepted"), time.sleep(1.5), mark("finished")))
+        return [threading.current_thread() is threading.main_thread(), asyncio.get_running_loop() is first_loop]
+
+    return app
+
+
+@asynccontextmanager
+async def no_life(app):
+    yield os.environ["NO_SUCH_SETTING"]
+
+
+holder = types.SimpleNamespace(app=FastAPI(lifespan=no_life))

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import ast
 import importlib
 import os
+import sys
 from typing import Any, Callable
 
 from yr._core import deferred
@@ -11,15 +13,35 @@ from yr._core import deferred
 from .failure import Failure, located
 
 EVENT, ASGI, WSGI = "event", "asgi", "wsgi"
+_FORMS = "a handler takes (event, context), a web application (scope, receive, send) or (environ, start_response)"
+
+
+def load(entry: str) -> tuple[Callable[..., Any], str]:
+    """The code that an entry names, and its interface. A factory is called, with the literals in ``name(...)``."""
+    name, called, arguments = entry.partition("(")
+    code = find(name)
+    interface = None if called else _interface(code)
+    if interface:
+        return code, interface
+    if not called and not _takes(code):
+        raise Failure("load", f"{name} takes {deferred.signature(code, follow_wrapped=False)}; {_FORMS}")
+    args, kwargs = _literals(entry, arguments or ")")
+    try:
+        made = code(*args, **kwargs)
+    except BaseException as e:
+        raise Failure("load", f"{name} was called as the factory of an application, and failed: {located(e)}") from e
+    if not callable(made) or not (interface := _interface(made)):
+        raise Failure("load", f"{name} was called as a factory, and returned a {type(made).__name__}; {_FORMS}")
+    return made, interface
 
 
 def find(name: str) -> Callable[..., Any]:
-    """Import ``module.function`` or ``module:function``."""
-    module, _, attribute = name.replace(":", ".").rpartition(".")
-    if not module:
+    """Import ``module.function`` or ``module:function``; the function may be an attribute of an object."""
+    path = name.replace(":", ".")
+    if not path.rpartition(".")[0]:
         raise Failure("load", f"{name!r} names no code; write MODULE.FUNCTION, such as app.handler")
     try:
-        found: Callable[..., Any] = getattr(importlib.import_module(module), attribute)
+        found: Callable[..., Any] = _resolve(path)
     except BaseException as e:
         advice = ""
         if isinstance(e, ModuleNotFoundError):
@@ -31,23 +53,44 @@ def find(name: str) -> Callable[..., Any]:
     return found
 
 
-def interface(name: str, code: Callable[..., Any]) -> str:
+def _resolve(path: str) -> Any:
+    module, _, attribute = path.rpartition(".")
+    try:
+        owner = importlib.import_module(module)
+    except ModuleNotFoundError as e:
+        parent, _, last = (e.name or "").rpartition(".")
+        if not path.startswith(f"{e.name}.") or not hasattr(sys.modules.get(parent), last):
+            raise
+        owner = _resolve(module)
+    return getattr(owner, attribute)
+
+
+def _literals(entry: str, arguments: str) -> tuple[list[Any], dict[str, Any]]:
+    try:
+        call: Any = ast.parse(f"factory({arguments}", mode="eval").body
+        return [ast.literal_eval(a) for a in call.args], {k.arg: ast.literal_eval(k.value) for k in call.keywords}
+    except (SyntaxError, ValueError, AttributeError):
+        raise Failure("load", f"{entry}: a factory's arguments are literals, as in create_app('live', n=2)") from None
+
+
+def _interface(code: Callable[..., Any]) -> str | None:
     """Tell by its parameters how code wants to be called."""
     try:
-        signature = deferred.signature(code, follow_wrapped=False)
+        names = list(deferred.signature(code, follow_wrapped=False).parameters)
     except ValueError:
         return EVENT
-    names = list(signature.parameters)
     if names[1:3] == ["receive", "send"]:
         return ASGI
     if names[1:2] == ["start_response"] or names[:1] == ["environ"]:
         return WSGI
+    if _takes(code, "event", "context"):
+        return EVENT
+    return ASGI if names[:1] == ["scope"] and _takes(code, "scope", "receive", "send") else None
+
+
+def _takes(code: Callable[..., Any], *args: str) -> bool:
     try:
-        signature.bind("event", "context")
+        deferred.signature(code, follow_wrapped=False).bind(*args)
     except TypeError:
-        raise Failure(
-            "load",
-            f"{name} takes {signature}; a handler takes (event, context), "
-            "a web application (scope, receive, send) or (environ, start_response)",
-        ) from None
-    return EVENT
+        return False
+    return True

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
+import inspect
 import json
 import logging
 import os
 import sys
-import threading
 from collections.abc import Iterator
 from contextlib import ExitStack
 from types import CoroutineType, ModuleType
@@ -19,10 +18,11 @@ from yr.functionsdk.context import Context
 from yr.functionsdk.function import MAX_BODY, Function, InvokeOptions
 from yr.functionsdk.stream import Stream
 
-from . import entries, relay, web
+from . import entries, places, relay, web
 from .codec import body_of, event_of
 from .events import Events
 from .failure import Failure, located, said
+from .mainthread import MainThread
 from .sessions import Session
 from .tail import tail
 
@@ -38,26 +38,35 @@ class Host:
         self._events: dict[str, Events] = {}
         self._server: web.Server | None = None
         self._started = False
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._loop_lock = threading.Lock()
+        self._found: dict[str, Any] | None = None
+        self._main = MainThread()
         _options.inherited.update(runtime=runtime, runtime_env=runtime_env)
         _service.invoke = relay.invoke
         _prepare_process()
+        places.enter_roll()
+        places.make_data_folder()
 
     # ---- its life
 
+    def __yr_main__(self) -> None:
+        self._main.run()
+
     def inspect(self) -> dict[str, Any]:
         """Load the code, and say what it is."""
-        name = os.environ["RUNTIME_HANDLER"]
+        self._found = self._found or self._main.call(self._load)
+        return dict(self._found)
+
+    def _load(self) -> dict[str, Any]:
         try:
-            self._handler = entries.find(name)
+            self._handler, interface = entries.load(os.environ["RUNTIME_HANDLER"])
             self._initializer = _optional("RUNTIME_INITIALIZER_HANDLER")
             self._pre_stop = _optional("PRE_STOP_HANDLER")
-            interface = entries.interface(name, self._handler)
         except Failure as failure:
             return {"failure": failure.report()}
+        self._main.shares_loop = interface == entries.ASGI or inspect.iscoroutinefunction(self._handler)
         missing = [] if interface == entries.EVENT else web.missing(interface)
-        return {"interface": interface, "missing": missing, "node": os.environ["NODE_ID"]}
+        runtime = f"python{sys.version_info.major}.{sys.version_info.minor}"
+        return {"interface": interface, "missing": missing, "node": os.environ["NODE_ID"], "runtime": runtime}
 
     def start(self) -> dict[str, Any]:
         """Load the code, and make it ready for requests."""
@@ -67,7 +76,7 @@ class Host:
         try:
             self._initialize()
             if found["interface"] != entries.EVENT:
-                self._server = web.Server(self._handler, found["interface"], self._concurrency)
+                self._server = web.Server(self._handler, found["interface"], self._concurrency, self._main)
                 found.update(socket=self._server.name, secret=self._server.secret)
         except Failure as failure:
             return {"failure": failure.report()}
@@ -76,26 +85,23 @@ class Host:
 
     def _initialize(self) -> None:
         try:
-            if self._initializer:
-                self._finish(self._initializer(Context()))
+            if initializer := self._initializer:
+                self._finish(self._main.call(lambda: initializer(Context())))
         except BaseException as e:
             raise Failure("initializer", f"the initializer failed: {located(e)}") from e
 
     def __yr_shutdown__(self, seconds: int) -> None:
-        if self._server:
-            self._server.stop(seconds)
-        if self._started and self._pre_stop:
-            self._finish(self._pre_stop())
+        try:
+            if self._server:
+                self._server.stop(seconds)
+            if self._started and self._pre_stop:
+                self._finish(self._pre_stop())
+        finally:
+            self._main.end()
 
     def _finish(self, result: Any) -> Any:
         """Coroutines share one loop, so that what an initializer has opened serves every request."""
-        if type(result) is not CoroutineType:
-            return result
-        with self._loop_lock:
-            if self._loop is None:
-                self._loop = asyncio.new_event_loop()
-                threading.Thread(target=self._loop.run_forever, name="yr-loop", daemon=True).start()
-        return asyncio.run_coroutine_threadsafe(_without_exit(result), self._loop).result()
+        return self._main.start(result).result() if type(result) is CoroutineType else result
 
     # ---- requests
 
@@ -179,13 +185,6 @@ def _optional(variable: str) -> Callable[..., Any] | None:
 
 def _reported(report: dict[str, Any], result: bytes) -> bytes:
     return b"".join((WITH_REPORT, json.dumps(report).encode(), b"\n", result))
-
-
-async def _without_exit(coroutine: Any) -> Any:
-    try:
-        return await coroutine
-    except (SystemExit, KeyboardInterrupt) as e:  # they would end the loop of all
-        raise RuntimeError(said(e)) from e
 
 
 def _prepare_process() -> None:

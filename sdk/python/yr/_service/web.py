@@ -7,16 +7,23 @@ import importlib
 import importlib.util
 import os
 import socket
-import threading
+from concurrent.futures import wait
+from contextlib import suppress
+from functools import partial
 from typing import Any, Callable
 
+from . import departures, djangostatic
 from .entries import WSGI
-from .failure import Failure
+from .failure import Failure, located
+from .mainthread import MainThread
 
 HEADER = b"x-yr-app"  # "SECRET PREFIX CLIENT"
 KEEP_ALIVE = 300  # seconds; longer than the daemon keeps a connection, so that none is closed under a request
 BACKLOG = 2048
 STARTED_EVERY = 0.002
+LAST_SECONDS = (
+    2  # of an instance's grace, which are not for background tasks: the lifespan and pre_stop come after them
+)
 
 
 def missing(interface: str) -> list[str]:
@@ -27,16 +34,22 @@ def missing(interface: str) -> list[str]:
 
 
 class Server:
-    """Runs in a thread of its own from the start."""
+    """Runs on the main thread's loop from the start. If it ends by itself, as on SIGTERM, so does the process."""
 
-    def __init__(self, app: Callable[..., Any], interface: str, concurrency: int) -> None:
+    def __init__(self, app: Callable[..., Any], interface: str, concurrency: int, main: MainThread) -> None:
         try:
             uvicorn = importlib.import_module("uvicorn")
             if interface == WSGI:
-                app = importlib.import_module("a2wsgi").WSGIMiddleware(_with_whole_input(app), workers=concurrency)
+                adapt = partial(importlib.import_module("a2wsgi").WSGIMiddleware, workers=concurrency)
+                app = departures.of_wsgi(app, adapt)
+            else:
+                app = departures.of_asgi(app)
         except ModuleNotFoundError as e:
             raise Failure("load", f"a web application needs {e.name}; add it to pip, as `yr deploy` does") from None
-        self._app = app
+        try:
+            self._app = djangostatic.around(app)
+        except Exception as e:
+            raise Failure("load", f"Django's settings for static files cannot be used: {located(e)}") from e
         self.name, self.secret = os.urandom(16).hex(), os.urandom(16).hex()
         listener = socket.socket(socket.AF_UNIX)
         listener.bind(f"\0yr-app-{self.name}")
@@ -49,41 +62,46 @@ class Server:
             server_header=False,
             backlog=BACKLOG,
             timeout_keep_alive=KEEP_ALIVE,
-            timeout_graceful_shutdown=1,
+            timeout_graceful_shutdown=int(os.environ["PRE_STOP_TIMEOUT"]),
         )
         self._server = uvicorn.Server(config)
-        self._thread = threading.Thread(target=self._server.run, args=([listener],), name="yr-web", daemon=True)
-        self._thread.start()
+        self._stopped, self._why = False, ""
+        self._serving = main.start(self._server.serve([listener]))
         while not self._server.started:
-            if not self._thread.is_alive():
+            if wait([self._serving], STARTED_EVERY).done:
                 logs = f"yr logs {os.environ.get('INSTANCE_ID')}"
-                raise Failure("initializer", f"the startup of the application failed; `{logs}` shows why")
-            self._thread.join(STARTED_EVERY)
+                raise Failure("initializer", f"the startup of the application failed{self._why}; `{logs}` shows why")
+        self._serving.add_done_callback(lambda _: self._stopped or main.leave())
 
-    def stop(self, seconds: float) -> None:
-        """Run the application's shutdown."""
+    def stop(self, seconds: int) -> None:
+        """Wait for the application's background tasks, and run its shutdown."""
+        self._stopped = True
+        self._server.config.timeout_graceful_shutdown = max(1, seconds - LAST_SECONDS)
         self._server.should_exit = True
-        self._thread.join(seconds)
+        wait([self._serving], seconds)
 
     async def _serve(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
-        if scope["type"] != "lifespan":
-            headers = dict(scope["headers"])
-            secret, _, rest = headers.get(HEADER, b"").partition(b" ")
-            if not hmac.compare_digest(secret, self.secret.encode()):
-                raise PermissionError("a request did not come through the daemon")
-            prefix, _, client = rest.decode().partition(" ")
-            scope["headers"].remove((HEADER, headers[HEADER]))
-            scope.update(root_path=prefix, client=(client, 0), server=None)
-            if headers.get(b"x-forwarded-proto") == b"https":
-                scope["scheme"] += "s"
-        await self._app(scope, receive, send)
+        if scope["type"] == "lifespan":
+            await self._live(scope, receive, send)
+            return
+        headers = dict(scope["headers"])
+        secret, _, rest = headers.get(HEADER, b"").partition(b" ")
+        if not hmac.compare_digest(secret, self.secret.encode()):
+            raise PermissionError("a request did not come through the daemon")
+        prefix, _, client = rest.decode().partition(" ")
+        scope["headers"].remove((HEADER, headers[HEADER]))
+        scope.update(root_path=prefix, client=(client, 0), server=None)
+        if headers.get(b"x-forwarded-proto") == b"https":
+            scope["scheme"] += "s"
+        with suppress(departures.VisitorLeft):
+            await self._app(scope, receive, send)
 
+    async def _live(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
+        """Keep the reason of a startup that fails, which uvicorn only logs."""
 
-def _with_whole_input(app: Callable[..., Any]) -> Callable[..., Any]:
-    """Frameworks read a body without a length only if the server says that its input ends."""
+        async def note(message: dict[str, Any]) -> None:
+            if message["type"] == "lifespan.startup.failed" and (text := message.get("message", "").strip()):
+                self._why = ": " + text.splitlines()[-1]
+            await send(message)
 
-    def serve(environ: dict[str, Any], start_response: Any) -> Any:
-        environ["wsgi.input_terminated"] = True
-        return app(environ, start_response)
-
-    return serve
+        await self._app(scope, receive, note)

@@ -21,11 +21,14 @@ _OWN = os.path.dirname(os.path.dirname(__file__))
 _WRITERS = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
 
 
-def leave(code: int, forget: Callable[[], None]) -> NoReturn:
-    """End the process from its main thread. ``forget()`` drops what the worker has of user code."""
+def leave(code: int, forget: Callable[[], None], patience: float = THREAD_SECONDS) -> NoReturn:
+    """End the process from its main thread. ``forget()`` drops what the worker has of user code.
+
+    Threads that are no daemons get ``patience`` seconds.
+    """
     ended = threading.Event()
     if any(not t.daemon and t is not threading.main_thread() for t in threading.enumerate()):
-        threading.Thread(target=_lose_patience, args=(ended, code), name="yr-end", daemon=True).start()
+        threading.Thread(target=_lose_patience, args=(ended, code, patience), name="yr-end", daemon=True).start()
     _try(threading._shutdown)  # type: ignore[attr-defined]
     ended.set()
     _try(atexit._run_exitfuncs)
@@ -37,8 +40,8 @@ def leave(code: int, forget: Callable[[], None]) -> NoReturn:
     os._exit(code)
 
 
-def _lose_patience(ended: threading.Event, code: int) -> None:
-    if not ended.wait(THREAD_SECONDS):
+def _lose_patience(ended: threading.Event, code: int, seconds: float) -> None:
+    if not ended.wait(seconds):
         leave_beside(code)
 
 

@@ -1,6 +1,7 @@
 """Where tasks run: in the main thread, in a pool of threads, or on an event loop.
 
-The main thread always does the reading. Tasks are started in the order of their delivery.
+The main thread does the reading, unless the instance has ``__yr_main__``.
+Tasks are started in the order of their delivery.
 """
 
 from __future__ import annotations
@@ -285,7 +286,7 @@ class Loop(Beside):
         self._tasks = tasks
         self._page = page
         self._free = n
-        self._loop = _new_event_loop()
+        self._loop = new_event_loop()
         self._running: dict = {}  # future -> identifier of its task; also keeps the futures alive
         self._waiting: dict = {}  # future -> how many references it awaits, if any
         self._told = False  # the agent knows that every running task waits
@@ -373,7 +374,8 @@ class Loop(Beside):
         self._session.flush()
 
 
-def _new_event_loop() -> asyncio.AbstractEventLoop:
+def new_event_loop() -> asyncio.AbstractEventLoop:
+    """The fastest one that is installed."""
     try:
         import uvloop
 

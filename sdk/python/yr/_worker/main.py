@@ -13,7 +13,7 @@ import signal
 import sys
 import threading
 import time
-from typing import Any, NoReturn
+from typing import Any, Callable, NoReturn
 
 from yr._core import control, references, runtime as core, wire
 from yr._core.instances import RUNNING
@@ -21,7 +21,7 @@ from yr._core.memfd import memfd
 from yr._core.runtime import Runtime
 from yr._core.session import Dismissed
 
-from .ending import flush_files, flush_stdio, leave, leave_beside
+from .ending import THREAD_SECONDS, flush_files, flush_stdio, leave, leave_beside
 from .executor import Loop, Pool, Serial
 from .tasks import Tasks
 
@@ -46,7 +46,7 @@ def run(worker_id: str, token: str, socket_path: str) -> NoReturn:
     if worker.tasks.idle:
         flush_stdio()
         os._exit(code)  # no user code has run: there is nothing to end
-    leave(code, worker.tasks.forget)
+    leave(code, worker.tasks.forget, worker.patience)
 
 
 class Worker:
@@ -71,6 +71,7 @@ class Worker:
         self._stopping: Any = None
         self._ending = threading.Lock()  # held, for good, by the thread that shuts down
         self._code = 0  # that the process ends with
+        self.patience = THREAD_SECONDS  # with threads of user code, at the end
         self._late = False  # the running task has had its time
         assignment = self.runtime.assignment or control.decode(control.ASSIGNMENT, b"")
         for path in reversed(assignment["code_paths"]):
@@ -105,7 +106,19 @@ class Worker:
         return Serial(self.runtime, self.tasks, self._page)
 
     def serve(self) -> int:
-        """hot: read and run until told to stop; return the exit code."""
+        """Read and run until told to stop; return the exit code."""
+        if main := self._read(lends=not self.executor.in_main):
+            self._lend_main_thread(main)
+        elif self._stopping is None:  # an instance's code has ended it
+            self._say_all()
+            return 1
+        else:
+            self._tell_user_code()
+            self._shut_down()
+        return self._code
+
+    def _read(self, lends: bool) -> Callable[[Any], None] | None:
+        """hot: start what is delivered. If it ``lends``, only until there is an instance with ``__yr_main__``."""
         session = self.session
         tasks, pending, start = self.tasks, session.tasks, self.executor.start_pending
 
@@ -117,17 +130,43 @@ class Worker:
                 if pending:
                     session.unpark()
                     start()
-                    if tasks.fatal and self._stopping is None:
-                        self._say_all()
-                        return 1
+                    if tasks.fatal:
+                        break
+                    if lends and (main := getattr(type(tasks.instance), "__yr_main__", None)):
+                        return main
                 session.wait(due, _FOREVER)
             except BaseException as e:  # of a signal handler that user code has left behind
                 self.executor.interrupted(e)
                 if not isinstance(e, Exception):
                     self._stopping = self._stopping or {"grace_ms": -1, "reason": type(e).__name__}
+        return None
+
+    def _lend_main_thread(self, main: Callable[[Any], None]) -> None:
+        """Run ``__yr_main__`` while another thread reads. ``__yr_shutdown__`` has it return; so the process ends."""
+        returned = threading.Event()
+
+        def read() -> None:
+            self._read(lends=False)
+            self._stopping = self._stopping or {"grace_ms": -1, "reason": "the instance has ended"}
+            end = time.monotonic() + self._grace_ms() / 1000 - TASK_SECONDS
+            self._shut_down()
+            self.patience = end - time.monotonic()
+            if not returned.wait(TASK_SECONDS):
+                leave_beside(self._code)
+
+        reader = threading.Thread(target=read, name="yr-read", daemon=True)
+        reader.start()
+        while not returned.is_set():
+            try:
+                main(self.tasks.instance)
+                returned.set()
+            except BaseException as e:  # of a signal handler
+                self.executor.interrupted(e)
+                if not isinstance(e, Exception):
+                    self._stopping = self._stopping or {"grace_ms": -1, "reason": type(e).__name__}
+        self._stopping = self._stopping or {"grace_ms": -1, "reason": "the instance has ended"}
+        reader.join()
         self._tell_user_code()
-        self._shut_down()
-        return self._code
 
     # ---- frames (called by the thread that reads)
 
@@ -204,9 +243,7 @@ class Worker:
         """Run the user's shutdown hook and say what is still to be said; the process must end then."""
         self._ending.acquire()
         self.executor.rest(TASK_SECONDS)
-        grace_ms = self._stopping["grace_ms"]
-        if grace_ms < 0:
-            grace_ms = DEFAULT_GRACE_MS
+        grace_ms = self._grace_ms()
         hands_over = (
             bool(self._stopping.get("save")) and self.tasks.instance is not None and not self.executor.running()
         )
@@ -220,6 +257,10 @@ class Worker:
         if hands_over and not saved:  # the hook may have closed what cannot be pickled
             self._save(grace_ms)
         self._say_all()
+
+    def _grace_ms(self) -> int:
+        given: int = self._stopping["grace_ms"]
+        return DEFAULT_GRACE_MS if given < 0 else given
 
     def _save(self, grace_ms: int) -> bool:
         """Save the instance, which goes on in another worker."""
