@@ -18,6 +18,8 @@ type Code struct {
 	Exclude      []string // patterns of what is left out, as in .gitignore
 	Pip          []string // requirements
 	Requirements string   // a file with more of them
+
+	packed func(zip []byte) // is shown what is uploaded; may be nil
 }
 
 // Upload brings the code to the cluster, and returns working_dir and pip for its workers.
@@ -35,6 +37,9 @@ func (code Code) Upload(ctx context.Context, c *client.Client, out *Output) (uri
 	}
 	if warning := packed.Warning(named); warning != "" {
 		out.Warnf("%s", warning)
+	}
+	if code.packed != nil {
+		code.packed(zip)
 	}
 	out.Debugf("%s is %s, %s", code.Source, packages.URIOf(zip), size(uint64(len(zip))))
 	uri, err = c.Upload(ctx, zip)

@@ -6,11 +6,14 @@ import (
 	"debug/elf"
 	"fmt"
 	"maps"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"yr/gateway/client"
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
 
@@ -27,6 +30,7 @@ type DeployOptions struct {
 	Resources   map[string]float64
 	Env         map[string]string
 	Description string
+	Hosts       []string
 }
 
 // Deploy uploads a function or a web application, registers or updates it, and says where it answers.
@@ -53,12 +57,20 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	if err != nil {
 		return err
 	}
-	if opt.Public { // whoever is shown an address here publishes it
+	if opt.Public || len(opt.Hosts) > 0 { // whoever is shown an address here publishes it
 		info, err := c.MasterInfo(ctx)
 		if err != nil {
 			return err
 		}
+		if len(opt.Hosts) > 0 && info.PublicURL == "" {
+			return yr.E("deploy", yr.ParamInvalid, "--host puts an application on the public port, and this node has none; start it with -s values.frontend.public_port=8080")
+		}
 		base = cmp.Or(info.PublicURL, base)
+	}
+	opt.Code.packed = func(zip []byte) {
+		if names := packages.Databases(zip); len(names) > 0 {
+			out.Warnf("a database lies beside the code: %s. What is written to it is lost with the next release; keep it in the folder $YR_APP_DATA", strings.Join(names, ", "))
+		}
 	}
 	uri, pip, err := opt.Code.Upload(ctx, c, out)
 	if err != nil {
@@ -73,17 +85,65 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	}
 	d["url"] = fmt.Sprintf("%s/invocations/%s/%s/", base, u.Tenant, shortName(u))
 	if kind := d.Text("interface"); kind == yr.InterfaceASGI || kind == yr.InterfaceWSGI {
-		d["url"] = fmt.Sprintf("%s/apps/%s/", base, shortName(u))
-		if u.Tenant != yr.DefaultTenant {
-			out.Warnf("requests for this application need the header X-Tenant-Id: %s", u.Tenant)
-		}
+		d["url"] = appURL(base, u, opt.Hosts)
 	}
-	callers := "callers on other machines need the cluster's token"
+	if used := d.Text("runtimeUsed"); !isRuntime(used, strings.ToLower(opt.Runtime)) {
+		out.Warnf("--runtime %s was asked for, but the code runs in %s; nodes need a command of that name on their PATH, and neither YR_PYTHON nor YR_JAVA set", opt.Runtime, used)
+	}
 	if opt.Public {
-		callers = "everybody who reaches the cluster may call it"
 		fmt.Fprintln(out.Err, publishAdvice)
 	}
-	return out.Value(d, func() { out.Printf("%s is deployed; %s\n%s\n", shortName(u), callers, d["url"]) })
+	warn(d, out)
+	return out.Value(d, func() { out.Printf("%s is deployed; %s\n%s\n", shortName(u), callers(d), d["url"]) })
+}
+
+// Rollback brings back the release before the present one.
+func Rollback(ctx context.Context, c *client.Client, u yr.URN, out *Output) error {
+	if u.Version != "" && u != u.Draft() {
+		return yr.E("rollback", yr.ParamInvalid, "%s is a version or an alias, which has no releases; name the function alone, or use `yr alias`", shortName(u))
+	}
+	d, err := c.Rollback(ctx, u)
+	if err != nil {
+		return err
+	}
+	warn(d, out)
+	return out.Value(d, func() {
+		out.Printf("%s is back at its release of %s; %s\n", shortName(u), d.Text("released"), callers(d))
+	})
+}
+
+// isRuntime reports whether what runs is what was asked for, as far as both are known.
+func isRuntime(used, asked string) bool {
+	asked = strings.Replace(asked, "java1.8", "java8", 1)
+	return used == "" || asked == "" || strings.HasPrefix(used+".", asked+".")
+}
+
+func warn(d client.Description, out *Output) {
+	for _, warning := range d.Warnings() {
+		out.Warnf("%s", Plain(warning))
+	}
+}
+
+func callers(d client.Description) string {
+	if public, _ := d["public"].(bool); public {
+		return "everybody who reaches the cluster may call it"
+	}
+	return "callers on other machines need the cluster's token"
+}
+
+// appURL is where a web application is: under its first host, if it has one.
+func appURL(base string, u yr.URN, hosts []string) string {
+	at, err := url.Parse(base)
+	switch {
+	case err == nil && len(hosts) > 0:
+		if hosts[0] != yr.AnyHost {
+			at.Host = strings.TrimSuffix(net.JoinHostPort(hosts[0], at.Port()), ":")
+		}
+		return at.String() + "/"
+	case u.Tenant != yr.DefaultTenant:
+		return fmt.Sprintf("%s/apps/%s@%s/", base, u.Tenant, shortName(u))
+	}
+	return fmt.Sprintf("%s/apps/%s/", base, shortName(u))
 }
 
 const publishAdvice = "Let a proxy or tunnel lead only to values.frontend.public_port: the other ports also take jobs, and trust callers on the node\n" +
@@ -171,7 +231,8 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Des
 	return client.Description{
 		"kind": yr.KindService, "runtime": cmp.Or(opt.Runtime, e.runtime), "handler": e.handler, "description": opt.Description,
 		"storageType": "working_dir", "codePath": uri, "pip": append([]string{}, pip...), "environment": env,
-		"cpu": opt.CPU, "memory": opt.Memory, "customResources": resources,
+		"hosts": append([]string{}, opt.Hosts...),
+		"cpu":   opt.CPU, "memory": opt.Memory, "customResources": resources,
 		"minInstance": opt.Instances.Min, "maxInstance": opt.Instances.Max, "concurrentNum": opt.Concurrency,
 		"timeout": opt.Timeout, "idleTime": opt.IdleTime,
 		"extendedHandler": map[string]string{"initializer": named(opt.Initializer), "pre_stop": named(opt.PreStop)},
@@ -182,8 +243,8 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Des
 
 // frontendURL is where this machine reaches functions: at the address that it asks, or at its own node.
 func frontendURL(ctx context.Context, w Where, c *client.Client) (string, error) {
-	if url := c.URL(); url != "" {
-		return url, nil
+	if asked := c.URL(); asked != "" {
+		return asked, nil
 	}
 	f, err := w.Find()
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"yr/pkg/yr"
 )
 
-// Logs prints what the worker of an instance, call or worker ID has printed,
-// wherever in the cluster it ran. A living daemon knows which worker that is;
+// Logs prints what the worker of an instance, call or worker ID has printed, or those of a
+// deployed function, wherever in the cluster they ran. A living daemon knows which worker that is;
 // after its end only the files of workers, by their own IDs, can be read.
-func Logs(ctx context.Context, w Where, id string, opt client.LogOptions, out *Output) error {
+func Logs(ctx context.Context, w Where, id string, tenant yr.Tenant, opt client.LogOptions, out *Output) error {
 	if w.Address == "" {
 		f, err := w.Find()
 		if err != nil {
@@ -26,7 +26,13 @@ func Logs(ctx context.Context, w Where, id string, opt client.LogOptions, out *O
 		return err
 	}
 	defer c.Close()
-	return c.Logs(ctx, id, opt, out.Out)
+	err = c.Logs(ctx, id, opt, out.Out)
+	if code := yr.CodeOf(err); code == yr.ObjectNotFound || code == yr.InstanceNotFound {
+		if u := deployed(ctx, c, id, tenant); u.Name != "" {
+			return serviceLogs(ctx, c, u, opt, out)
+		}
+	}
+	return err
 }
 
 func endedLogs(ctx context.Context, dir, id string, opt client.LogOptions, out *Output) error {

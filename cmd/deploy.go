@@ -15,12 +15,14 @@ func (a *app) deploy() *cobra.Command {
 		Short: "Put a function or web application behind a URL",
 		Long: `Uploads the folder of the file, loads the code in a worker, and registers it.
 In a Python file OBJECT is a handler(event, context), or an ASGI or WSGI
-application. In a jar it is CLASS::METHOD. A C++ program needs none.
+application, or a factory of one. In a jar it is CLASS::METHOD. A C++ program
+needs none.
 
 Deploying a name again replaces its code and its options: an option that is
 left out has its default again. Published versions do not change.`,
 		Example: `  yr deploy app.py:handler --name demo/hello
   yr deploy shop.web:app --name shop -r requirements.txt --min 1 --public
+  yr deploy 'shop.py:create_app("live")' --public --host shop.example.com
   yr deploy target/app.jar:com.example.Greeter::serve
   yr deploy build/greeter`,
 		Args: oneArg("such as app.py:handler"),
@@ -54,6 +56,7 @@ left out has its default again. Published versions do not change.`,
 	flags.StringVar(&opt.PreStop, "pre-stop", "", "a `function` that each instance calls before it ends")
 	flags.Var((*wholeSeconds)(&opt.PreStopTimeout), "pre-stop-timeout", "how long that function may run")
 	flags.BoolVar(&opt.Public, "public", false, "callers need no token; publish values.frontend.public_port for them, and no other port")
+	flags.StringArrayVar(&opt.Hosts, "host", nil, "a web application is at / of the public port under this `name`, or with '*' under every name; may be repeated")
 	flags.BoolVar(&opt.Idempotent, "idempotent", false, "a request may run again when its instance died")
 	flags.BoolVar(&opt.Sessions, "sessions", false, "sessions have histories, and their requests take turns")
 	flags.BoolVar(&opt.Contexts, "session-contexts", false, "no instance serves two session contexts")

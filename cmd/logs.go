@@ -5,17 +5,20 @@ import (
 
 	"yr/cli"
 	"yr/gateway/client"
+	"yr/pkg/yr"
 )
 
 func (a *app) logs() *cobra.Command {
 	var opt client.LogOptions
 	var t target
+	var tenant string
 	c := &cobra.Command{
-		Use:   "logs [-f] ID",
-		Short: "Show what an instance, call or worker printed, on any node",
+		Use:   "logs [-f] ID|NAME",
+		Short: "Show what an instance, call, worker or deployed function printed, on any node",
 		Example: `  yr logs -f ID               follow an instance until it ends or Ctrl-C
-  yr logs --stream err ID     only its standard error`,
-		Args: oneArg("the ID of an instance, call or worker"),
+  yr logs --stream err ID     only its standard error
+  yr logs -f demo/hello       follow all instances of a function`,
+		Args: oneArg("the ID of an instance, call or worker, or the name of a deployed function"),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch opt.Stream {
 			case "", "out", "err":
@@ -26,11 +29,12 @@ func (a *app) logs() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.Logs(c.Context(), where, args[0], opt, a.out)
+			return cli.Logs(c.Context(), where, args[0], yr.Tenant(tenant), opt, a.out)
 		},
 	}
 	c.Flags().BoolVarP(&opt.Follow, "follow", "f", false, "go on as it grows")
 	c.Flags().IntVarP(&opt.Tail, "tail", "n", -1, "only the last `N` lines (-1: all)")
 	c.Flags().StringVar(&opt.Stream, "stream", "", "`out` or err (default: both)")
+	c.Flags().StringVar(&tenant, "tenant", "", "the `tenant` whose function it is")
 	return t.longFlags(c)
 }

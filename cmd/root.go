@@ -112,7 +112,7 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 		a.list(), a.stream(), a.why(), a.logs(), a.bench(), a.supervise(), a.daemon(),
 		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.cert(), a.dataSystem(), a.top(),
 		a.tasks(), a.multinode(),
-		a.job(), a.deploy(), a.invoke(), a.result(), a.publish(), a.alias(), a.undeploy(),
+		a.job(), a.deploy(), a.rollback(), a.invoke(), a.result(), a.publish(), a.alias(), a.undeploy(),
 		a.actors(), a.newProject(),
 	)
 	for _, c := range root.Commands() {

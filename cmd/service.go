@@ -97,6 +97,18 @@ func (a *app) publish() *cobra.Command {
 	})
 }
 
+func (a *app) rollback() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "rollback NAME",
+		Short: "Bring back the previous release of a deployed function",
+		Long: `Brings back the code, packages and options that the last deploy has replaced.
+A second rollback undoes the first. Published versions and aliases do not change.`,
+	}
+	return a.aboutFunction(a.formatFlag(c), 0, func(ctx context.Context, at *client.Client, u yr.URN, _ []string) error {
+		return cli.Rollback(ctx, at, u, a.out)
+	})
+}
+
 func (a *app) alias() *cobra.Command {
 	var alias client.Alias
 	c := &cobra.Command{

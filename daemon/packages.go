@@ -14,12 +14,7 @@ import (
 func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher *launch.Launcher) error {
 	d.packages = packages.New(packages.Options{
 		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, "code"), Boot: bootID(),
-		Needed: func() (uris []string) {
-			for _, f := range registered.All() {
-				uris = append(uris, f.Package)
-			}
-			return uris
-		},
+		Needed:      registered.Packages,
 		KeepsNeeded: d.plan.Master, InUse: launcher.Unpacked, Log: logs.For("function_agent"),
 	})
 	return d.open(ctx, "packages", d.packages)

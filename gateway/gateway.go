@@ -279,7 +279,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	g.registerTasks(mux, ofServices)
 	ofServices.MustRegister(g.actorMetrics()...)
 	if o.Services != nil {
-		meta.Door{Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check}.Register(mux)
+		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
 	}
 	if o.Metrics != nil {

@@ -17,15 +17,19 @@ func (g *Gateway) publicRoutes() http.Handler {
 	})
 	calls, takeToken := g.frontend.InFront(absent), tokenTaker(g.options.Token)
 	refusal := yr.E("authorize", yr.Unauthorized, "send the cluster's token as `Authorization: Bearer <token>`")
-	return withBodyLimit(withWriteTimeout(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		noteTLS(r)
-		switch {
-		case takeToken(r):
+	known := g.frontend.WithSites(withBodyLimit(calls))
+	anonymous := g.frontend.WithSites(withBodyLimit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if frontend.IsCall(r) {
 			calls.ServeHTTP(w, r)
-		case frontend.IsCall(r):
-			calls.ServeHTTP(w, r.WithContext(frontend.Anonymous(r.Context(), refusal)))
-		default:
+		} else {
 			absent(w, r)
 		}
 	})))
+	return withWriteTimeout(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if noteTLS(r); takeToken(r) {
+			known.ServeHTTP(w, r)
+		} else {
+			anonymous.ServeHTTP(w, r.WithContext(frontend.Anonymous(r.Context(), refusal)))
+		}
+	}))
 }

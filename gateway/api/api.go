@@ -86,6 +86,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/objects", a.objects)
 	mux.HandleFunc("GET /yr/v1/functions", a.functions)
 	mux.HandleFunc("GET /yr/v1/services", a.services)
+	mux.HandleFunc("GET /yr/v1/services/logs", a.serviceLogs)
 	mux.HandleFunc("GET /yr/v1/groups", a.groups)
 	mux.HandleFunc("GET /yr/v1/streams", a.streams)
 	mux.HandleFunc("DELETE /yr/v1/streams", a.deleteStream)

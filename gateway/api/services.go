@@ -5,8 +5,10 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 
 	"yr/gateway/answer"
+	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
 
@@ -50,4 +52,20 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 	}
 	part.Unreachable = active.Unreachable
 	answer.JSON(w, part)
+}
+
+// serviceLogs lists the instances that have a log, the one that printed last first, of ?tenant= and ?name=0@SERVICE@[FUNCTION][:VERSION].
+func (a *API) serviceLogs(w http.ResponseWriter, r *http.Request) {
+	u := yr.URN{Tenant: cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)}
+	u.Name, u.Version, _ = strings.Cut(r.URL.Query().Get("name"), ":")
+	own, err := a.logs.Instances(logs.Of(u))
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	byTime := func(a, b logs.Instance) int {
+		return cmp.Or(b.Printed.Compare(a.Printed), cmp.Compare(a.Worker, b.Worker))
+	}
+	slices.SortFunc(own, byTime)
+	serve(a, w, r, list[logs.Instance]{"/yr/v1/services/logs", own, byTime})
 }

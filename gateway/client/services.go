@@ -13,6 +13,7 @@ import (
 
 	"yr/gateway/answer"
 	"yr/gateway/ask"
+	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
 
@@ -72,6 +73,8 @@ type AliasWeight struct {
 // metaAnswer has the fields of all answers of the meta service.
 type metaAnswer struct {
 	Function Description
+	Warnings []string
+	Released string
 	Alias    Alias
 	Aliases  []Alias
 	Result   struct {
@@ -125,7 +128,36 @@ func (c *Client) Deploy(ctx context.Context, u yr.URN, d Description, update boo
 		}
 	}
 	a, err := c.meta(ctx, u.Tenant, method, path, url.Values{"check": {"1"}}, d)
-	return a.Function, err
+	return a.release(), err
+}
+
+// Rollback brings back the previous release of a function. "released" says when that was made.
+func (c *Client) Rollback(ctx context.Context, u yr.URN) (Description, error) {
+	a, err := c.meta(ctx, u.Tenant, http.MethodPost, pathOf(u)+"/rollback", url.Values{"check": {"1"}}, nil)
+	return a.release(), err
+}
+
+// release is the function with what was said beside it.
+func (a metaAnswer) release() Description {
+	if a.Function != nil && len(a.Warnings) > 0 {
+		a.Function["warnings"] = a.Warnings
+	}
+	if a.Function != nil && a.Released != "" {
+		a.Function["released"] = a.Released
+	}
+	return a.Function
+}
+
+// Warnings are those of Deploy or Rollback.
+func (d Description) Warnings() []string {
+	warnings, _ := d["warnings"].([]string)
+	return warnings
+}
+
+// ServiceLogs lists the instances of a function that have a log, the one that printed last first.
+func (c *Client) ServiceLogs(ctx context.Context, u yr.URN) (page answer.Page[logs.Instance], err error) {
+	err = c.at.Get(ctx, "/yr/v1/services/logs", Filter{Tenant: u.Tenant, Name: u.Name + ":" + u.Version}.query(), &page)
+	return page, err
 }
 
 // Publish makes the version u of a function's draft; the cluster names it if u does not.

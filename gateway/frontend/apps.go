@@ -24,6 +24,7 @@ func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 	c.asked, prefix = d.findApp(r)
 	if _, passed := r.Header[forwardedHeader]; !passed {
 		noteClient(r)
+		noteSite(r)
 	}
 	answered, err := d.forward(w, r, c)
 	if answered {
@@ -47,15 +48,27 @@ func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// findApp reads /apps/SERVICE/NAME, or /apps/NAME for the service default; a :VERSION may follow the name.
+// findApp reads /apps/[TENANT@]SERVICE/NAME, or /apps/NAME for the service default; a :VERSION may follow the name.
+// X-Tenant-Id is the application's own header, unless the tenant that it names has something at that path.
 func (d *Door) findApp(r *http.Request) (u yr.URN, prefix string) {
 	one, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, appsPath), "/")
 	two, _, _ := strings.Cut(rest, "/")
-	long, short := urnOf(tenantOf(r), one, two), urnOf(tenantOf(r), "default", one)
-	if two == "" || d.Registry.Get(long.Draft()) == nil && d.Registry.Get(short.Draft()) != nil {
-		return short, appsPath + one
+	long := appsPath + one + "/" + two
+	if at := strings.LastIndexByte(one, '@'); at > 0 && two != "" {
+		return urnOf(yr.Tenant(one[:at]), one[at+1:], two), long
 	}
-	return long, appsPath + one + "/" + two
+	for _, tenant := range [...]yr.Tenant{tenantOf(r), yr.DefaultTenant} {
+		if u = urnOf(tenant, one, two); d.Registry.Get(u.Draft()) != nil {
+			return u, long
+		}
+		if u = urnOf(tenant, "default", one); d.Registry.Get(u.Draft()) != nil {
+			return u, appsPath + one
+		}
+	}
+	if two == "" { // another node may just have registered it
+		return urnOf(tenantOf(r), "default", one), appsPath + one
+	}
+	return urnOf(tenantOf(r), one, two), long
 }
 
 // noteClient says in the usual headers who asks, and how.
@@ -64,6 +77,14 @@ func noteClient(r *http.Request) {
 	r.Header.Set("X-Forwarded-For", strings.Join(append(r.Header["X-Forwarded-For"], cmp.Or(client, "127.0.0.1")), ", "))
 	if r.TLS != nil {
 		r.Header.Set("X-Forwarded-Proto", "https")
+	}
+}
+
+// identifyBeside is identify, but an X-Request-Id that the visitor or the application has given stays.
+func (c *call) identifyBeside(h http.Header) {
+	own := h["X-Request-Id"]
+	if c.identify(h); own != nil {
+		h["X-Request-Id"] = own
 	}
 }
 
@@ -85,13 +106,18 @@ func (d *Door) passToApp(w http.ResponseWriter, r *http.Request, c *call, app *s
 		over: d.apps, host: app.Socket,
 		send: func(out *http.Request) {
 			clients := first(r.Header, "X-Forwarded-For")
-			c.identify(out.Header)
-			out.Header[appHeader] = []string{app.Secret + " " + prefix + " " + clients[strings.LastIndexByte(clients, ' ')+1:]}
+			c.identifyBeside(out.Header)
+			root := prefix
+			if _, site := r.Header[siteHeader]; site {
+				root = ""
+				cutPrefix(out, prefix)
+			}
+			out.Header[appHeader] = []string{app.Secret + " " + root + " " + clients[strings.LastIndexByte(clients, ' ')+1:]}
 		},
 		answer: func(said *http.Response) error {
 			timeout.Stop()
 			c.status = said.StatusCode
-			c.identify(said.Header)
+			c.identifyBeside(said.Header)
 			return nil
 		},
 	})

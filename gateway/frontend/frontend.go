@@ -90,7 +90,7 @@ func (d *Door) Register(mux *http.ServeMux) {
 func (d *Door) InFront(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, isInvocation := invoked(r)
-		result, isResult := strings.CutPrefix(r.URL.Path, functionsPath+"/async-results/")
+		result, isResult := strings.CutPrefix(r.URL.Path, resultsPath)
 		switch isApp := strings.HasPrefix(r.URL.Path, appsPath); {
 		case !isInvocation && !isApp && (!isResult || r.Method != http.MethodGet):
 			next.ServeHTTP(w, r)

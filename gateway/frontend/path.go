@@ -10,6 +10,7 @@ import (
 // that no pattern can stand for it beside the others.
 const (
 	functionsPath = "/serverless/v1/functions"
+	resultsPath   = functionsPath + "/async-results/"
 	shortPath     = "/invocations/"
 	appsPath      = "/apps/"
 )

@@ -26,7 +26,7 @@ type description struct {
 	CPU, Memory          *number
 	CustomResources      *map[string]float64
 	Environment          *map[string]string
-	Layers, Pip          *[]string
+	Layers, Pip, Hosts   *[]string
 
 	ExtendedHandler *struct {
 		Initializer string
@@ -79,9 +79,15 @@ func (b *description) over(f *yr.Function) error {
 	set(&f.Environment, b.Environment)
 	set(&f.Layers, b.Layers)
 	set(&f.Pip, b.Pip)
+	if b.Hosts != nil {
+		f.Hosts = nil
+		for _, host := range *b.Hosts {
+			f.Hosts = append(f.Hosts, strings.TrimSuffix(strings.ToLower(host), "."))
+		}
+	}
 
 	s := &f.Service
-	s.Interface = ""
+	s.Interface, s.Runtime = "", ""
 	if h := b.ExtendedHandler; h != nil {
 		s.Initializer, s.PreStop = h.Initializer, h.PreStop
 	}
@@ -167,8 +173,8 @@ func show(f *yr.Function) fields {
 		"environment": orEmpty(f.Environment), "customResources": orEmpty(f.Resources), "layers": append([]string{}, f.Layers...),
 		"minInstance": s.Instances.Min, "maxInstance": s.Instances.Max, "concurrentNum": s.Concurrency,
 
-		"kind": f.Kind, "interface": s.Interface, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "pip": append([]string{}, f.Pip...),
-		"idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
+		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "pip": append([]string{}, f.Pip...),
+		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},
 		"extendedTimeout": fields{"initializer": s.InitTimeout, "pre_stop": s.PreStopTimeout},
 

@@ -26,8 +26,10 @@ func (d Door) register(r *http.Request) (fields, error) {
 	if err := d.describe(r, &b, f); err != nil {
 		return nil, err
 	}
-	err := d.Registry.Register(r.Context(), f)
-	return success(fields{"function": show(f)}), err
+	if err := d.Registry.Register(r.Context(), f); err != nil {
+		return nil, err
+	}
+	return d.released(r, f, ""), nil
 }
 
 func (d Door) update(r *http.Request) (fields, error) {
@@ -43,8 +45,10 @@ func (d Door) update(r *http.Request) (fields, error) {
 	if err := d.describe(r, &b, &f); err != nil {
 		return nil, err
 	}
-	err = d.Registry.Update(r.Context(), &f, b.RevisionID)
-	return success(fields{"function": show(&f)}), err
+	if err := d.Registry.Update(r.Context(), &f, b.RevisionID); err != nil {
+		return nil, err
+	}
+	return d.released(r, &f, old.Package), nil
 }
 
 // describe makes f what a request says, and with ?check=1 loads its code.
@@ -59,7 +63,10 @@ func (d Door) describe(r *http.Request, b *description, f *yr.Function) error {
 	if err := functions.Check(f); err != nil || !check || f.Kind != yr.KindService {
 		return err
 	}
-	return d.Check(r.Context(), f)
+	if err := d.Check(r.Context(), f); err != nil || len(f.Hosts) == 0 || f.Service.Interface != yr.InterfaceEvent {
+		return err
+	}
+	return functions.Invalid.Errorf("%s is a handler of events, and only a web application can have a host; leave the host out", f.Handler)
 }
 
 func (d Door) get(r *http.Request) (fields, error) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"yr/gateway/answer"
+	"yr/gateway/fanout"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
@@ -21,6 +22,8 @@ import (
 
 // Door answers the routes.
 type Door struct {
+	Node     yr.Node
+	Fan      *fanout.Fan
 	Registry *functions.Registry
 	Packages *packages.Store
 	Check    func(context.Context, *yr.Function) error // loads the code
@@ -31,9 +34,10 @@ type fields = map[string]any
 
 // Register adds the routes to mux.
 func (d Door) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+writtenPath, func(w http.ResponseWriter, r *http.Request) { answer.JSON(w, d.written(r.URL.Query())) })
 	for route, handle := range map[string]func(*http.Request) (fields, error){
 		"POST ": d.register, "GET ": d.list,
-		"GET /{name}": d.get, "PUT /{name}": d.update, "DELETE /{name}": d.remove,
+		"GET /{name}": d.get, "PUT /{name}": d.update, "DELETE /{name}": d.remove, "POST /{name}/rollback": d.rollback,
 		"POST /{name}/versions": d.publish, "GET /{name}/versions": d.versions,
 		"POST /{name}/aliases": d.setAlias, "POST /{name}/aliases/{alias}": d.setAlias, "PUT /{name}/aliases/{alias}": d.setAlias,
 		"GET /{name}/aliases": d.aliases, "GET /{name}/aliases/{alias}": d.alias, "DELETE /{name}/aliases/{alias}": d.removeAlias,

@@ -107,7 +107,7 @@ func current(draft *yr.Function, revision string) error {
 
 // Register adds a function as its draft, and gives f its history.
 func (r *Registry) Register(ctx context.Context, f *yr.Function) error {
-	if err := Check(f); err != nil {
+	if err := r.admissible(f); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -130,7 +130,7 @@ func (r *Registry) Register(ctx context.Context, f *yr.Function) error {
 
 // Update replaces the draft, if that is at the revision, and gives f its history.
 func (r *Registry) Update(ctx context.Context, f *yr.Function, revision string) error {
-	if err := Check(f); err != nil {
+	if err := r.admissible(f); err != nil {
 		return err
 	}
 	u, _ := yr.ParseURN(f.URN)
@@ -139,6 +139,10 @@ func (r *Registry) Update(ctx context.Context, f *yr.Function, revision string) 
 			return nil, err
 		}
 		f.History, f.From = draft.History, draft.From
+		f.Previous = previous(draft, f)
+		if _, err := writing(f); err != nil { // both do not fit into a record
+			f.Previous = nil
+		}
 		r.touch(f)
 		*draft = *f
 		return nil, nil

@@ -114,3 +114,17 @@ func TestRules(t *testing.T) {
 	}
 	require.ErrorIs(t, checkAlias("a", &yr.Alias{Version: "1", Gray: "2", Rules: []string{"age:~:9"}}), Invalid)
 }
+
+func TestTheDraftKeepsOneEarlierRelease(t *testing.T) {
+	r, f := registered(t)
+	for _, f.Package = range []string{"ds://one", "ds://two", "ds://three", "ds://three"} {
+		require.NoError(t, r.Update(t.Context(), f, f.Revision))
+	}
+	release, draft, err := r.Previous(t.Context(), at("latest"))
+	require.NoError(t, err)
+	require.Nil(t, release.Previous)
+	require.Equal(t, []string{"ds://three", "ds://two"}, r.Packages())
+	require.NoError(t, r.Update(t.Context(), release, draft.Revision))
+	require.Equal(t, []string{"ds://two", "ds://three"}, r.Packages())
+	require.Nil(t, r.List()[0].Previous, "its environment may have secrets that were taken back")
+}

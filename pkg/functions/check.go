@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -71,7 +72,7 @@ func check(u yr.URN, f *yr.Function) error {
 			return fmt.Errorf("environment: %.40q: no name may begin with FAAS_FUNCTION_, and no value have a NUL", yr.VariableShown(variable))
 		}
 	}
-	if err := f.Check(name[1]); err != nil || f.Kind != yr.KindService {
+	if err := cmp.Or(f.Check(name[1]), checkHosts(f)); err != nil || f.Kind != yr.KindService {
 		return err
 	}
 	return checkService(f.Service.WithDefaults())

@@ -135,6 +135,7 @@ func (r *Registry) load(ctx context.Context) (durable.Revision, error) {
 	r.mu.Lock()
 	clear(r.known)
 	clear(r.warm)
+	clear(r.sites)
 	for _, f := range all {
 		r.keep(f)
 	}
@@ -177,6 +178,7 @@ func (r *Registry) take(e *durable.Event) {
 		u := yr.URN{Tenant: yr.Tenant(parts[0]), Name: parts[1], Version: parts[2]}
 		delete(r.known, u)
 		delete(r.warm, u)
+		delete(r.sites, u)
 		delete(r.credits, u)
 	}
 }
@@ -187,10 +189,14 @@ func (r *Registry) keep(f *yr.Function) {
 	r.known[u] = f
 	delete(r.credits, u)
 	delete(r.warm, u)
+	delete(r.sites, u)
 	if f.Kind != yr.KindService {
 		return
 	}
 	f.Service = f.Service.WithDefaults()
+	if len(f.Hosts) > 0 && u == u.Draft() {
+		r.sites[u] = f
+	}
 	if f.Service.Instances.Min > 0 || len(f.Reserved) > 0 {
 		r.warm[u] = f
 	}

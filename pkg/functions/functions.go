@@ -52,6 +52,7 @@ type Registry struct {
 	mu       sync.Mutex
 	known    map[yr.URN]*yr.Function
 	warm     map[yr.URN]*yr.Function     // those of them with a minimum of instances, or with reservations
+	sites    map[yr.URN]*yr.Function     // the drafts that have hosts
 	credits  map[yr.URN]map[string][]int // by draft and alias: how far each weighted version is behind its share
 	at, last durable.Revision            // up to which the records are known; of the last change
 	changed  chan struct{}               // closed and replaced when at moves
@@ -64,7 +65,8 @@ func New(opt Options) *Registry {
 	}
 	r := &Registry{
 		opt: opt, loaded: make(chan struct{}), done: make(chan struct{}), changed: make(chan struct{}),
-		known: map[yr.URN]*yr.Function{}, warm: map[yr.URN]*yr.Function{}, credits: map[yr.URN]map[string][]int{},
+		known: map[yr.URN]*yr.Function{}, warm: map[yr.URN]*yr.Function{}, sites: map[yr.URN]*yr.Function{},
+		credits: map[yr.URN]map[string][]int{},
 	}
 	for _, f := range opt.Own {
 		r.keep(&f)
@@ -155,10 +157,11 @@ func (r *Registry) All() []*yr.Function {
 	return all
 }
 
-// List returns copies of All.
+// List returns copies of All, without their previous releases.
 func (r *Registry) List() (list []yr.Function) {
 	for _, f := range r.All() {
 		list = append(list, *f)
+		list[len(list)-1].Previous = nil
 	}
 	return list
 }

@@ -77,9 +77,13 @@ type Function struct {
 	Package string   `json:"package,omitempty"` // ds://NAME: code that the cluster keeps, in place of CodePath
 	Pip     []string `json:"pip,omitempty"`
 	Service Service  `json:"service,omitzero"`
+	Hosts   []string `json:"hosts,omitempty"` // under which the draft, a web application, is at / of the public port
 
 	History `json:"history,omitzero"`
 }
+
+// AnyHost among the Hosts of a function stands for every name that no other function has.
+const AnyHost = "*"
 
 // History is what the registry adds to what was said of a function.
 type History struct {
@@ -93,6 +97,7 @@ type History struct {
 	Published string           `json:"published,omitempty"` // the revision that was published last
 	Versions  []string         `json:"versions,omitempty"`  // that ever were, the oldest first: none is given twice
 	Aliases   map[string]Alias `json:"aliases,omitempty"`
+	Previous  *Function        `json:"previous,omitempty"` // the release before this one; of its History it has Revision and Updated
 }
 
 var (

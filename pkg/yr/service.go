@@ -8,6 +8,7 @@ import (
 // Service says how a function of KindService takes requests. Times are in seconds.
 type Service struct {
 	Interface   string `json:"interface,omitempty"` // as it was found when the code was checked
+	Runtime     string `json:"runtime,omitempty"`   // likewise; empty if its host does not say
 	Initializer string `json:"initializer,omitempty"`
 	PreStop     string `json:"pre_stop,omitempty"`
 

@@ -45,6 +45,7 @@ type host struct {
 // loaded is what a host has found.
 type loaded struct {
 	Interface string    `json:"interface"`
+	Runtime   string    `json:"runtime"`
 	Node      core.Node `json:"node"`
 	Missing   []string  `json:"missing"` // packages that a web application needs around it
 	Socket    string    `json:"socket"`  // where a web application listens
@@ -147,7 +148,7 @@ func (s *Services) Check(ctx context.Context, f *core.Function) error {
 		f.Pip = slices.Concat(f.Pip, found.Missing)
 		found, err = s.inspect(ctx, *f)
 	}
-	f.Service.Interface = found.Interface
+	f.Service.Interface, f.Service.Runtime = found.Interface, found.Runtime
 	return err
 }
 

@@ -58,6 +58,8 @@ public final class Host {
         started = code;
       }
       loaded.put("interface", "event");
+      String version = System.getProperty("java.specification.version");
+      loaded.put("runtime", "java" + version.replaceFirst("^1[.]", ""));
       loaded.put("node", Contexts.variable("NODE_ID"));
     } catch (Failure failure) {
       loaded.put("failure", failure.report());

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"yr/gateway/client"
+	"yr/gateway/logs"
+	"yr/pkg/yr"
+)
+
+// What all instances of a deployed function print, as one log.
+
+// newInstancesEvery is how often a followed function is asked for its instances.
+const newInstancesEvery = time.Second
+
+// deployed finds the function that a name means, or else the service. Its Name is empty if there is neither.
+func deployed(ctx context.Context, c *client.Client, name string, tenant yr.Tenant) (none yr.URN) {
+	function, err := FunctionName(name, tenant)
+	if err != nil {
+		return none
+	}
+	service := yr.URN{Tenant: function.Tenant, Name: yr.ServiceName(name, "")}
+	for offset := 0; ; {
+		page, err := c.Services(ctx, client.Filter{Tenant: function.Tenant, Offset: offset})
+		for _, v := range page.Items {
+			switch u, _ := yr.ParseURN(v.URN); {
+			case logs.Of(function)(u):
+				return function
+			case logs.Of(service)(u):
+				none = service
+			}
+		}
+		if offset += len(page.Items); err != nil || len(page.Items) == 0 || offset >= page.Total {
+			return none
+		}
+	}
+}
+
+// serviceLogs prints the logs of instances, the one that printed last at the end, each line behind its worker's ID.
+func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.LogOptions, out *Output) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var following sync.WaitGroup
+	defer following.Wait()
+	defer cancel()
+	var mu sync.Mutex // of out
+	show := func(worker string, opt client.LogOptions) {
+		lines := &labelled{to: out.Out, mu: &mu, label: worker + " | "}
+		err := c.Logs(ctx, worker, opt, lines)
+		if lines.finish(); err != nil && ctx.Err() == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			out.Warnf("%v", err)
+		}
+	}
+	seen := map[string]bool{}
+	for first := true; ; first = false {
+		page, err := c.ServiceLogs(ctx, u)
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+		if first {
+			for _, n := range page.Unreachable {
+				out.Warnf("the logs on node %s are missing: %s", n.Node, n.Reason)
+			}
+		}
+		for _, in := range slices.Backward(page.Items) {
+			if seen[in.Worker] {
+				continue
+			}
+			seen[in.Worker] = true
+			if own := opt; opt.Follow && in.Alive { // opt changes below
+				following.Go(func() { show(in.Worker, own) })
+			} else {
+				show(in.Worker, opt)
+			}
+		}
+		if !opt.Follow {
+			if len(seen) == 0 {
+				out.Warnf("no instance of %s in Python has printed anything; for Java and C++ name one of `yr list instances`", strings.TrimSuffix(shortName(u), "/"))
+			}
+			return nil
+		}
+		opt.Tail = -1 // all that later instances print is new
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(newInstancesEvery):
+		}
+	}
+}
+
+// labelled writes whole lines, each behind a label.
+type labelled struct {
+	to    io.Writer
+	mu    *sync.Mutex
+	label string
+	begun []byte
+}
+
+// Write implements io.Writer.
+func (l *labelled) Write(p []byte) (int, error) {
+	l.begun = append(l.begun, p...)
+	if bytes.IndexByte(p, '\n') < 0 {
+		return len(p), nil
+	}
+	end := bytes.LastIndexByte(l.begun, '\n') + 1
+	var text []byte
+	for line := range bytes.Lines(l.begun[:end]) {
+		text = append(append(text, l.label...), line...)
+	}
+	l.begun = l.begun[end:]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, err := l.to.Write(text)
+	return len(p), err
+}
+
+func (l *labelled) finish() {
+	if len(l.begun) > 0 {
+		_, _ = l.Write([]byte("\n"))
+	}
+}

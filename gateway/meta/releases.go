@@ -1,0 +1,74 @@
+package meta
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"yr/gateway/answer"
+	"yr/gateway/ask"
+	"yr/gateway/fanout"
+	"yr/pkg/yr"
+)
+
+// Going back to the previous release, and what whoever makes a release is told.
+
+// writtenPath is where a node says what was written beside the code of each ?package=.
+const writtenPath = "/yr/v1/written"
+
+// rollback makes the previous release the present one, if its code loads, and the present one the previous.
+func (d Door) rollback(r *http.Request) (fields, error) {
+	f, old, err := d.Registry.Previous(r.Context(), draftOf(r))
+	if err != nil {
+		return nil, err
+	}
+	released := f.Updated.UTC().Format(timeLayout)
+	if f.Kind == yr.KindService {
+		if err := d.Check(r.Context(), f); err != nil {
+			return nil, err
+		}
+	}
+	if err := d.Registry.Update(r.Context(), f, old.Revision); err != nil {
+		return nil, err
+	}
+	return success(fields{"function": show(f), "released": released, "warnings": d.warnings(r.Context(), f, old.Package)}), nil
+}
+
+// released is the answer to a request that has registered or changed f.
+func (d Door) released(r *http.Request, f *yr.Function, oldPackage string) fields {
+	said := fields{"function": show(f)}
+	if check, _ := answer.Flag(r.URL.Query(), "check"); check {
+		said["warnings"] = d.warnings(r.Context(), f, oldPackage)
+	}
+	return success(said)
+}
+
+func (d Door) warnings(ctx context.Context, f *yr.Function, oldPackage string) []string {
+	warnings := []string{}
+	query := url.Values{"package": slices.Compact([]string{oldPackage, f.Package})}
+	note := func(node yr.Node, paths []string) {
+		if len(paths) > 0 {
+			warnings = append(warnings, fmt.Sprintf("it wrote beside its code on node %s: %s. Other releases do not have these changes, "+
+				"and the node deletes them a day after their last use; keep such files in the folder $YR_APP_DATA", node, strings.Join(paths, ", ")))
+		}
+	}
+	note(d.Node, d.written(query))
+	others, _ := d.Fan.Others(ctx) // a node that does not answer holds up no release
+	fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Asker) (paths []string, err error) {
+		err = at.Get(ctx, writtenPath, query, &paths)
+		return paths, err
+	}, func(n yr.NodeView, paths []string) { note(n.ID, paths) })
+	return warnings
+}
+
+func (d Door) written(query url.Values) (paths []string) {
+	for _, uri := range query["package"] {
+		if uri != "" {
+			paths = append(paths, d.Packages.Written(uri)...)
+		}
+	}
+	return paths
+}
