@@ -1,0 +1,32 @@
+package several
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/test/harness"
+)
+
+const echoingSite = `
+def site(environ, start_response):
+    print("visited")
+    open("scribble", "w").close()
+    start_response("200 OK", [])
+    return [(environ["SCRIPT_NAME"] + "|" + environ["PATH_INFO"] + "|" + environ["HTTP_HOST"]).encode()]
+`
+
+func TestASiteIsReachedAndWatchedFromAnotherNode(t *testing.T) {
+	t.Parallel()
+	computer := harness.StartComputer(t, 1, 1, "-s", "values.frontend.public_port=8080")
+	a, b := computer.Nodes[0], computer.Nodes[1]
+	deploy := []string{"deploy", harness.Folder(t, map[string]string{"shop.py": echoingSite}) + "/shop.py:site", "--public", "--host", "shop.example", "--resource", "b=1"}
+	b.MustYr(deploy...)
+	for _, n := range []*harness.Node{b, a} { // b has the queue and the instance
+		public := n.Frontend()
+		public.Address = n.Host.Address + ":8080"
+		require.Equal(t, "|/cart|shop.example", public.Ask("GET /cart", nil, "Host: shop.example").OK())
+	}
+	require.Regexp(t, `^(\S+ \| visited\n){2}$`, a.MustYr("logs", "shop"))
+	require.Regexp(t, `on node b: \S+/scribble`, a.Yr(deploy...).Err)
+}
