@@ -39,14 +39,14 @@ int NumberVariable(const char *name, int otherwise) {
 
 // A value of an env file without its quotes and its comment, which begins at a # behind a space.
 std::string EnvValue(const std::string &text) {
-    const std::string value(Trim(text));
+    const std::string value = Trim(text);
     if (StartsWith(value, "\"") || StartsWith(value, "'")) {
         if (const size_t end = value.find(value[0], 1); end != value.npos) {
-            const std::string rest(Trim(value.substr(end + 1)));
+            const std::string rest = Trim(value.substr(end + 1));
             if (rest.empty() || rest[0] == '#') return value.substr(1, end - 1);
         }
     }
-    return std::string(Trim(text.substr(0, std::min(text.find(" #"), text.find("\t#")))));
+    return Trim(text.substr(0, std::min(text.find(" #"), text.find("\t#"))));
 }
 
 void LoadEnvFile(const std::string &path) {

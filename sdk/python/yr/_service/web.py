@@ -71,7 +71,7 @@ class Server:
             if wait([self._serving], STARTED_EVERY).done:
                 logs = f"yr logs {os.environ.get('INSTANCE_ID')}"
                 raise Failure("initializer", f"the startup of the application failed{self._why}; `{logs}` shows why")
-        self._serving.add_done_callback(lambda _: self._stopped or main.leave())
+        self._serving.add_done_callback(lambda _: None if self._stopped else main.leave())
 
     def stop(self, seconds: int) -> None:
         """Wait for the application's background tasks, and run its shutdown."""

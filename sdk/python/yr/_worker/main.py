@@ -117,8 +117,8 @@ class Worker:
             self._shut_down()
         return self._code
 
-    def _read(self, lends: bool) -> Callable[[Any], None] | None:
-        """hot: start what is delivered. If it ``lends``, only until there is an instance with ``__yr_main__``."""
+    def _read(self, lends: bool) -> Any:
+        """hot: start what is delivered. If it ``lends``, only until there is a ``__yr_main__`` to return."""
         session = self.session
         tasks, pending, start = self.tasks, session.tasks, self.executor.start_pending
 
