@@ -39,6 +39,7 @@ type host struct {
 // loaded is what a host has found.
 type loaded struct {
 	Interface string    `json:"interface"`
+	Runtime   string    `json:"runtime"`
 	Node      core.Node `json:"node"`
 	Missing   []string  `json:"missing"` // packages that a web application needs around it
 	Socket    string    `json:"socket"`  // where a web application listens

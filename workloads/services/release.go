@@ -37,9 +37,8 @@ func (j *job) group() string { return "services/" + url.PathEscape(j.f.URN) }
 // digest is the same for instances that are alike, wherever and for whomever they were made.
 func digest(s pool.Spec) string {
 	s.Job, s.Term, s.Overcommit = "", 0, ""
-	s.Options.Affinities = slices.DeleteFunc(append([]yr.Affinity{}, s.Options.Affinities...), func(a yr.Affinity) bool { return !a.Required })
-	text, _ := json.Marshal(s)
-	return fmt.Sprintf("%x", sha256.Sum256(text))
+	s.Options.Affinities = slices.DeleteFunc(slices.Clone(s.Options.Affinities), func(a yr.Affinity) bool { return !a.Required })
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+v", s))) // empty is like nil, as it is in the registry
 }
 
 func (j *job) publish(ctx context.Context, h *host, spec pool.Spec, revision string) error {
@@ -81,7 +80,7 @@ func (s *Services) Check(ctx context.Context, f *core.Function) error {
 		f.Pip = slices.Concat(f.Pip, found.Missing)
 		found, err = s.inspect(ctx, *f)
 	}
-	f.Service.Interface = found.Interface
+	f.Service.Interface, f.Service.Runtime = found.Interface, found.Runtime
 	if u, _ := core.ParseURN(f.URN); err != nil || s.opt.Registry.Get(u) == nil {
 		return err
 	}
