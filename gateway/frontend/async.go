@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -11,11 +12,18 @@ import (
 	"time"
 
 	"yr/gateway/answer"
+	"yr/pkg/durable"
+	"yr/pkg/functions"
+	"yr/pkg/yr"
+	"yr/workloads/ownership"
 	"yr/workloads/services"
 	"yr/workloads/services/results"
 )
 
 const (
+	callsPrefix    = "services/calls/"    // ID: a keptCall as JSON
+	requestsPrefix = "services/requests/" // ID: its properties and its event
+
 	maxAsync       = 1000 // calls of a node that have not ended
 	recordsTimeout = 10 * time.Second
 
@@ -24,36 +32,87 @@ const (
 	webhookPause    = time.Second // before the second attempt; doubled before the next
 )
 
-// invokeLater answers with the id of a call as soon as the records know of it.
+// invokeLater answers with the id of a call as soon as the records have it whole.
 func (d *Door) invokeLater(w http.ResponseWriter, r *http.Request, c *call) error {
 	webhook := r.Header.Get("X-Webhook-Url")
 	if to, err := url.Parse(webhook); webhook != "" && (err != nil || to.Host == "" || to.Scheme != "http" && to.Scheme != "https") {
 		return services.BadRequest.Errorf("X-Webhook-Url is %.200q; an http:// or https:// address is possible", webhook)
 	}
-	select {
-	case d.async <- struct{}{}:
-	default:
+	defer d.accepting.Add(-1)
+	if int(d.accepting.Add(1))+d.later.Len() > maxAsync {
 		return services.QueueFull.Errorf("node %s has %d asynchronous calls that have not ended, which is the limit; try again later", d.Node, maxAsync)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
-	result := &results.Result{ID: c.ID, State: results.Running, Created: c.begun.UTC()}
-	if err := d.results.Begin(ctx, result, services.PatientTimeout+time.Duration(c.Function.Service.Timeout)*time.Second); err != nil {
-		<-d.async
+	c.Patient = true
+	kept := keptCall{Request: c.Request, Asked: c.asked, Span: c.span, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
+	err := d.results.Begin(ctx, kept.result(), services.PatientTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
+		kept.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
+	if errors.Is(err, durable.ErrUnknown) {
+		return fmt.Errorf("the masters did not confirm the call, which may yet run: %w", err)
+	} else if err != nil {
 		return fmt.Errorf("the call cannot be noted, and did not run: %w", err)
 	}
-	c.Patient, c.Properties, c.Event = true, slices.Clone(c.Properties), slices.Clone(c.Event)
+	d.later.Take(callsPrefix + c.ID)
 	c.identify(w.Header())
 	answer.Write(w, http.StatusAccepted, fields{"requestId": c.ID})
-	d.later.Go(func() {
-		defer func() { <-d.async }()
-		d.complete(c, result)
-		d.keep(result)
-		if webhook != "" {
-			d.notify(webhook, c, result)
-		}
-	})
 	return nil
+}
+
+// keptCall is an asynchronous call until its result is stored and told. It is a duty of its function's owner.
+type keptCall struct {
+	services.Request
+	Asked   yr.URN
+	Span    string
+	Begun   time.Time
+	Webhook string
+	Head    int  // bytes of the request's record that are its properties
+	Handed  bool // to a handler that must not have it twice
+}
+
+func (k *keptCall) write() durable.Write {
+	value, _ := json.Marshal(k)
+	return durable.Write{Key: callsPrefix + k.ID, Value: value}
+}
+
+func (k *keptCall) result() *results.Result {
+	return &results.Result{ID: k.ID, State: results.Running, Created: k.Begun.UTC()}
+}
+
+// mayHaveCalls reports whether this node looks for calls that nobody has: a master does for functions without an owner.
+func (d *Door) mayHaveCalls() bool { return d.Services.Member().Master || d.Services.Owners().HasAny() }
+
+func (d *Door) ownsCall(_ context.Context, duty durable.Record) bool {
+	var k keptCall
+	owners := d.Services.Owners()
+	if json.Unmarshal(duty.Value, &k) != nil || !d.Services.Member().Master && owners.Known(k.URN.Draft()).Node != d.Node {
+		return false
+	}
+	return owners.Of(k.URN.Draft(), time.Now()).Node == d.Node
+}
+
+// seeThrough makes a call, unless that has been done, and tells its webhook. What it leaves undone is the next owner's.
+func (d *Door) seeThrough(term context.Context, duty durable.Record, fence durable.Condition) {
+	var k keptCall
+	if json.Unmarshal(duty.Value, &k) != nil {
+		return
+	}
+	c := &call{Request: k.Request, asked: k.Asked, span: k.Span, begun: k.Begun, status: http.StatusOK}
+	result, err := d.results.Get(term, k.ID)
+	if err != nil {
+		return
+	}
+	if result == nil || result.State == results.Running {
+		if result = k.result(); !d.complete(term, c, &k, fence, result) || !d.keep(result) {
+			return
+		}
+	}
+	if k.Webhook != "" {
+		d.notify(k.Webhook, c, result)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.life), recordsTimeout)
+	defer cancel()
+	_, _ = d.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: duty.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}})
 }
 
 // recorder is where the answer goes that nobody waits for.
@@ -74,10 +133,33 @@ func (r recorder) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (d *Door) complete(c *call, result *results.Result) {
+// complete gives a call its result; false if it did not run, and is to wait for another node.
+func (d *Door) complete(term context.Context, c *call, k *keptCall, fence durable.Condition, result *results.Result) bool {
+	if k.Handed {
+		result.State, result.Error, result.Completed = results.Failed, results.MayHaveRun, new(time.Now().UTC())
+		return true
+	}
+	request, found, err := d.Records.Get(term, requestsPrefix+k.ID)
+	if err != nil || !found {
+		return false
+	}
+	c.Properties, c.Event = request.Value[:k.Head], request.Value[k.Head:]
+	if c.Function = d.Registry.Get(c.URN); c.Function == nil {
+		if c.Function, err = d.Registry.Current(term, c.URN); err != nil && !errors.Is(err, functions.NoFunction) && !errors.Is(err, functions.NoVersion) {
+			return false
+		}
+	}
 	var reply services.Reply
 	defer reply.Release()
-	err := d.Services.Call(d.life, &c.Request, &reply)
+	if err == nil {
+		if !c.Function.Service.Idempotent {
+			c.Before = func() error { return d.hand(k, fence) }
+		}
+		err = d.Services.Call(term, &c.Request, &reply)
+	}
+	if !k.Handed && (errors.Is(err, services.CallerGone) || errors.Is(err, services.Stopping) || err != nil && term.Err() != nil) {
+		return false
+	}
 	d.observe(c, reply.Instance, err)
 	result.State, result.Status, result.Completed, result.Headers = results.Completed, http.StatusOK, new(time.Now().UTC()), map[string]string{}
 	if err != nil {
@@ -88,37 +170,41 @@ func (d *Door) complete(c *call, result *results.Result) {
 	for name := range w.header {
 		result.Headers[name] = w.header.Get(name)
 	}
+	return true
+}
+
+// hand notes that a handler is about to get a call.
+func (d *Door) hand(k *keptCall, fence durable.Condition) error {
+	ctx, cancel := context.WithTimeout(d.life, recordsTimeout)
+	defer cancel()
+	handed := *k
+	handed.Handed = true
+	result, err := d.Records.Apply(ctx, durable.Txn{If: []durable.Condition{fence}, Do: []durable.Write{handed.write()}})
+	if k.Handed = err == nil && result.OK; !k.Handed {
+		return services.Stopping.Errorf("node %s may not have the call any more", d.Node)
+	}
+	return nil
 }
 
 // keep stores a result, and waits for the records as long as the node runs.
-func (d *Door) keep(result *results.Result) {
+func (d *Door) keep(result *results.Result) bool {
 	for {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(d.life), recordsTimeout)
 		err := d.results.End(ctx, result)
 		if cancel(); err == nil {
-			return
+			return true
 		}
 		d.Log.Error().Err(err).Str("request", result.ID).Msg("the result of an asynchronous call cannot be stored")
-		if !pause(d.life, time.Second) {
-			return
+		if !ownership.Pause(d.life, time.Second) {
+			return false
 		}
-	}
-}
-
-// pause reports false if ctx ended before the time had passed.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 
 func (d *Door) notify(webhook string, c *call, result *results.Result) {
 	body, _ := json.Marshal(result)
 	err := d.post(webhook, c, body)
-	for n := 0; err != nil && n < webhookAttempts-1 && pause(d.life, webhookPause<<n); n++ {
+	for n := 0; err != nil && n < webhookAttempts-1 && ownership.Pause(d.life, webhookPause<<n); n++ {
 		err = d.post(webhook, c, body)
 	}
 	if err != nil {

@@ -49,7 +49,7 @@ func (d *Door) forward(w http.ResponseWriter, r *http.Request, c *call) (answere
 			return false, services.CallerGone.Errorf("the caller has gone")
 		case !errors.Is(err, errNotReached):
 			return false, unreachable.Errorf("node %s was lost while it had the request, which may have run: %v. Call again if that does no harm", owner.Node, err)
-		case now.Sub(c.begun) > takeoverTimeout || !pause(r.Context(), takeoverPause):
+		case now.Sub(c.begun) > takeoverTimeout || !ownership.Pause(r.Context(), takeoverPause):
 			return false, unreachable.Errorf("node %s has the queue of %s and is %v; the request did not run. See `yr nodes`", owner.Node, c.asked, err)
 		}
 		table.Doubt(c.asked.Draft())
@@ -61,7 +61,7 @@ func (d *Door) passTo(w http.ResponseWriter, r *http.Request, owner ownership.Ow
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer time.AfterFunc(watchEvery, func() {
-		for pause(ctx, watchEvery) {
+		for ownership.Pause(ctx, watchEvery) {
 			if d.Services.Member().Ended(ctx, owner.Lease) {
 				cancel(errors.New("it has fallen silent"))
 			}

@@ -8,7 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/rs/zerolog"
 
@@ -17,6 +17,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 	"yr/workloads/services"
 	"yr/workloads/services/results"
 )
@@ -45,27 +46,31 @@ type Door struct {
 	nodes, apps, webhooks *http.Transport
 	complaints            *log.Logger // of proxies
 
-	life  context.Context
-	async chan struct{} // one for each asynchronous call that has not ended
-	later sync.WaitGroup
+	life      context.Context
+	later     *ownership.Duties // asynchronous calls; nil without Services
+	accepting atomic.Int32      // further ones
 }
 
 // New makes a Door whose work in the background ends with life.
 func New(life context.Context, o Options) *Door {
 	d := &Door{
-		Options: o, life: life, metrics: newMetrics(o.Registry), async: make(chan struct{}, maxAsync),
+		Options: o, life: life, metrics: newMetrics(o.Registry),
 		nodes: transport(o.Dial), apps: transport(dialApp), webhooks: &http.Transport{DisableKeepAlives: true},
 		complaints: log.New(o.Log, "", 0),
 	}
 	if o.Services != nil {
 		d.results = results.Store{Records: o.Records, Member: o.Services.Member()}
+		d.later = ownership.NewDuties(o.Services.Member(), callsPrefix, d.seeThrough)
+		d.later.Open(d.mayHaveCalls, d.ownsCall)
 	}
 	return d
 }
 
-// Close waits until the results of asynchronous calls are stored.
+// Close waits until the results of the asynchronous calls that run are stored.
 func (d *Door) Close() {
-	d.later.Wait()
+	if d.later != nil {
+		d.later.Close()
+	}
 	d.nodes.CloseIdleConnections()
 	d.apps.CloseIdleConnections()
 }

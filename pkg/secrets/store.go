@@ -34,6 +34,7 @@ const checkpoints = "~00~24checkpoint~2f"
 var kinds = []kind{
 	{prefix: "functions/"},
 	{prefix: "jobs/states/"},
+	{prefix: "services/requests/"}, // headers may have credentials
 	{prefix: "tasks/versions/"},
 	{prefix: "tasks/sources/", ttl: 24 * time.Hour},
 	{prefix: "agent/instances/"},

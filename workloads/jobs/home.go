@@ -27,7 +27,7 @@ var errUnwanted = core.E("job", core.ScheduleCancelled, "it has ended, or is to 
 // takeUp is the home of a job for one term.
 func (js *Jobs) takeUp(term context.Context, r durable.Record, fence durable.Condition) {
 	d := duty{key: r.Key, owner: []durable.Condition{fence}}
-	if json.Unmarshal(r.Value, &d) != nil || !d.Owned && js.hasEarlierHome(term, r.Key) {
+	if json.Unmarshal(r.Value, &d) != nil {
 		return
 	}
 	js.homed.Add(1)
@@ -55,11 +55,14 @@ func (js *Jobs) disown(ctx context.Context) error {
 	})
 }
 
-// hasEarlierHome reports whether the node in the key of a duty is another one that lives, as far as is known.
-func (js *Jobs) hasEarlierHome(ctx context.Context, key string) bool {
+// mayTake reports whether a duty that nobody has claimed is free. One of a released version is not while its node lives.
+func (js *Jobs) mayTake(ctx context.Context, r durable.Record) bool {
+	if d := (duty{}); json.Unmarshal(r.Value, &d) != nil || d.Owned {
+		return d.Owned
+	}
 	nodes, err := js.opt.Nodes(ctx)
-	return err != nil || slices.ContainsFunc(nodes, func(n core.NodeView) bool {
-		return n.ID != js.opt.Node && n.State != "lost" && strings.HasPrefix(key, dutiesOf(n.ID))
+	return err == nil && !slices.ContainsFunc(nodes, func(n core.NodeView) bool {
+		return n.State != "lost" && strings.HasPrefix(r.Key, dutiesOf(n.ID))
 	})
 }
 

@@ -60,7 +60,7 @@ func New(o Options) *Jobs {
 
 // Open has a master take up the jobs that have no home.
 func (js *Jobs) Open(context.Context) error {
-	js.duties.Open()
+	js.duties.Open(func() bool { return js.opt.Master }, js.mayTake)
 	life, stop := context.WithCancel(context.Background())
 	js.stop = stop
 	js.opening.Go(func() { _ = js.insist(life, js.disown) })

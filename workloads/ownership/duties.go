@@ -11,7 +11,7 @@ import (
 const dutyOwners = "owners/"
 
 // Duties are the records under a prefix, each of which stands for work that one node at a time sees through. The
-// node that wrote one begins; masters take over those whose owner is gone or drained. NewDuties, Open, Close.
+// node that wrote one begins; others take over those whose owner is gone or drained. NewDuties, Open, Close.
 type Duties struct {
 	m      *Member
 	prefix string
@@ -33,14 +33,13 @@ func NewDuties(m *Member, prefix string, run func(term context.Context, duty dur
 	return d
 }
 
-// Open has a master look for duties that nobody has.
-func (d *Duties) Open() {
-	if !d.m.Master {
-		return
-	}
+// Open has the node look for duties that nobody has, whenever looks holds, and take those that it wants.
+func (d *Duties) Open(looks func() bool, wants func(context.Context, durable.Record) bool) {
 	d.working.Go(func() {
 		for again := true; again; again = Pause(d.life, d.m.LeaseTime/5) {
-			d.sweep()
+			if looks() {
+				d.sweep(wants)
+			}
 		}
 	})
 }
@@ -53,23 +52,44 @@ func (d *Duties) Close() {
 	d.working.Wait()
 }
 
-func (d *Duties) sweep() {
+func (d *Duties) sweep(wants func(context.Context, durable.Record) bool) {
 	ctx, cancel := context.WithTimeout(d.life, askTimeout)
 	defer cancel()
-	free := map[string]bool{}
-	if Scan(ctx, d.m.Records, d.prefix, func(r durable.Record) { free[r.Key] = true }) != nil || len(free) == 0 {
+	free := map[string]durable.Record{}
+	for r, err := range durable.All(ctx, d.m.Records, d.prefix) {
+		if err == nil {
+			free[r.Key] = r
+		}
+	}
+	if len(free) == 0 {
 		return
 	}
-	if Scan(ctx, d.m.Records, dutyOwners+d.prefix, func(r durable.Record) {
-		if o, _ := (Key{}).decode(r); o.Node != d.m.Node {
+	for r, err := range durable.All(ctx, d.m.Records, dutyOwners+d.prefix) {
+		if err != nil {
+			return
+		}
+		if o, _ := (Key{}).decode(r); o.Node != d.m.Node || o.Lease == d.m.Current() && d.has(r.Key[len(dutyOwners):]) {
 			delete(free, r.Key[len(dutyOwners):])
 		}
-	}) != nil {
-		return
 	}
-	for key := range free {
-		d.Take(key)
+	for key, r := range free {
+		if wants(ctx, r) {
+			d.Take(key)
+		}
 	}
+}
+
+func (d *Duties) has(key string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.taken[key]
+}
+
+// Len is how many this node has.
+func (d *Duties) Len() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.taken)
 }
 
 // Take has a duty seen through here, unless a node does that already.
@@ -81,7 +101,7 @@ func (d *Duties) Take(key string) {
 	}
 	d.taken[key] = true
 	d.working.Go(func() {
-		_ = d.m.Hold(d.life, Key{Name: dutyOwners + key}, func(term context.Context, own Owner) { // or a master takes it
+		_ = d.m.Hold(d.life, Key{Name: dutyOwners + key}, func(term context.Context, own Owner) { // or a sweep finds it
 			if duty, found, _ := d.m.Records.Get(term, key); found {
 				d.run(term, duty, durable.Condition{Key: dutyOwners + key, Revision: own.Term})
 			}

@@ -142,11 +142,11 @@ func (m *Member) grant() (any, error) {
 	ctx, cancel := context.WithTimeout(m.life, m.LeaseTime)
 	defer cancel()
 	self := string(m.Node) + " " + m.Address
-	_ = Scan(ctx, m.Records, presencePrefix, func(r durable.Record) {
+	for r := range durable.All(ctx, m.Records, presencePrefix) {
 		if string(r.Value) == self { // of a daemon that has crashed: nobody needs to wait for it
 			_ = m.Records.Revoke(ctx, r.Lease)
 		}
-	})
+	}
 	until := m.sureUntil()
 	id, err := m.Records.Grant(ctx, m.LeaseTime)
 	if err == nil {
@@ -237,22 +237,6 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 	}
 	return ctx.Err() == nil
-}
-
-// Scan visits the records under a prefix.
-func Scan(ctx context.Context, s durable.Store, prefix string, visit func(durable.Record)) error {
-	for from, more := prefix, true; more; {
-		page, err := s.Range(ctx, from, durable.PrefixEnd(prefix), 0)
-		if err != nil {
-			return err
-		}
-		for _, r := range page.Records {
-			visit(r)
-			from = r.Key + "\x00"
-		}
-		more = page.More
-	}
-	return nil
 }
 
 // Wait waits for goroutines as long as ctx lasts.

@@ -63,7 +63,7 @@ type successor struct {
 func NewTable[K comparable](m *Member, o TableOptions[K]) *Table[K] {
 	t := &Table[K]{m: m, opt: o, known: map[K]*entry{}}
 	t.peers = rpc.New(o.Network, t.take)
-	m.DelayLeaving(func() bool { return len(t.own()) > 0 && !t.irreplaceable.Load() })
+	m.DelayLeaving(func() bool { return t.HasAny() && !t.irreplaceable.Load() })
 	return t
 }
 
@@ -159,6 +159,9 @@ func (t *Table[K]) take(ctx context.Context, h *handover[K]) (successor, error) 
 	return successor{owner, owner.Lease, owner.Term}, err
 }
 
+// HasAny reports whether this node owns a key.
+func (t *Table[K]) HasAny() bool { return len(t.own()) > 0 }
+
 func (t *Table[K]) own() map[K]entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -230,9 +233,15 @@ func (t *Table[K]) refresh(ctx context.Context) {
 	maps.DeleteFunc(t.known, func(_ K, e *entry) bool { return e.Node != t.m.Node && time.Since(e.used) >= unusedTime })
 	before := maps.Clone(t.known)
 	t.mu.Unlock()
-	terms := map[string]durable.Revision{}
-	if len(before) == 0 || Scan(ctx, t.m.Records, t.opt.Prefix, func(r durable.Record) { terms[r.Key] = r.Revision }) != nil {
+	if len(before) == 0 {
 		return
+	}
+	terms := map[string]durable.Revision{}
+	for r, err := range durable.All(ctx, t.m.Records, t.opt.Prefix) {
+		if err != nil {
+			return
+		}
+		terms[r.Key] = r.Revision
 	}
 	for k, e := range before {
 		if e.Term == 0 || terms[t.key(k).Name] != e.Term {

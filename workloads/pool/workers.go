@@ -187,13 +187,16 @@ func (ws *Workers) Start(ctx context.Context, s Spec) (*Worker, error) {
 }
 
 // Find reads the records of the workers that were published in a group.
-func (ws *Workers) Find(ctx context.Context, group string) (found []Record, err error) {
-	err = ownership.Scan(ctx, ws.opt.Member.Records, recordPrefix+group+"/", func(stored durable.Record) {
+func (ws *Workers) Find(ctx context.Context, group string) (found []Record, _ error) {
+	for stored, err := range durable.All(ctx, ws.opt.Member.Records, recordPrefix+group+"/") {
+		if err != nil {
+			return found, err
+		}
 		if r := (Record{key: stored.Key}); json.Unmarshal(stored.Value, &r) == nil {
 			found = append(found, r)
 		}
-	})
-	return found, err
+	}
+	return found, nil
 }
 
 // Adopt makes this daemon the holder of a worker that an earlier owner has made. The code is InstanceDuplicated if it

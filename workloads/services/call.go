@@ -77,6 +77,12 @@ func (s *Services) call(ctx context.Context, r *Request, reply *Reply) error {
 		if err := s.acquire(ctx, r); err != nil {
 			return err
 		}
+		if attempt == 0 && r.Before != nil {
+			if err := r.Before(); err != nil {
+				s.release(r)
+				return err
+			}
+		}
 		if attempt == 0 {
 			deadline = r.since.Add(seconds(r.in.job.f.Service.Timeout))
 		}

@@ -24,17 +24,19 @@ const (
 type Request struct {
 	ID, Trace string // `yr why` knows it by both
 	URN       core.URN
-	Function  *core.Function // as Route has found it
+	Function  *core.Function `json:"-"` // as Route has found it
 
 	Pool    Pool
 	Session Session
 	Patient bool // nobody waits for the answer, so it may wait up to PatientTimeout for its turn
 
-	Properties []byte // lines of "name:value", for the handler's context
-	Event      []byte // JSON
+	Properties []byte `json:"-"` // lines of "name:value", for the handler's context
+	Event      []byte `json:"-"` // JSON
 	Tail       bool   // the reply is to have the end of what the instance printed meanwhile
 	// Emit is given what the handler writes to its stream; nil: it has none. An error says that nobody listens.
-	Emit func(event []byte) error
+	Emit func(event []byte) error `json:"-"`
+	// Before is called when it has its slot; after an error it does not run. It may be nil.
+	Before func() error `json:"-"`
 
 	// Guarded by Services.mu.
 	since time.Time  // it waits, or runs

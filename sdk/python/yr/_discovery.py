@@ -7,6 +7,7 @@ environment variable ``YR_MASTER_INFO``, or in a file that every running cluster
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 from dataclasses import dataclass
@@ -29,6 +30,7 @@ class Endpoint:
 
     socket: str
     address: str
+    node: str = ""
 
 
 @dataclass(frozen=True)
@@ -149,7 +151,20 @@ def ask(server: Address, timeout: float = _TIMEOUT) -> Endpoint:
             "or run this program there",
             AnotherMachine,
         )
-    return Endpoint(socket, str(server))
+    return Endpoint(socket, str(server), answer.get("node", ""))
+
+
+def again(known: Endpoint) -> Endpoint:
+    """The same node after it was stopped and started: at its address, or at the one in the master info.
+
+    ``known`` if it is at neither. Another node that has taken its place is none of this program's.
+    """
+    info = read_master_info(master_info_path())
+    for server in [check_address(known.address), *([info.server] if info else [])]:
+        with contextlib.suppress(YRValueError):
+            if (found := ask(server)).node == known.node:
+                return found
+    return known
 
 
 def _get(server: Address, timeout: float) -> Any:

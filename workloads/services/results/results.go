@@ -16,6 +16,9 @@ const (
 	Retention = time.Hour
 )
 
+// MayHaveRun is the error of a call that cannot be made again.
+const MayHaveRun = "the node that had the call was lost; the handler may have run. Call again if that does no harm"
+
 // The states of a call.
 const (
 	Running   = "running"
@@ -37,7 +40,8 @@ type Result struct {
 
 type record struct {
 	Result
-	Lease durable.Lease `json:"lease,omitempty"` // of the daemon that runs the call
+	Lease durable.Lease `json:"lease,omitempty"` // of the daemon that took the call
+	Kept  bool          `json:"kept,omitempty"`  // with its request, so it does not end with that daemon
 }
 
 // Store is the results of a cluster.
@@ -46,13 +50,13 @@ type Store struct {
 	Member  *ownership.Member
 }
 
-// Begin notes that this node runs a call, for at most so long.
-func (s Store) Begin(ctx context.Context, r *Result, longest time.Duration) error {
+// Begin notes a call that runs for at most so long, together with the records that keep its request.
+func (s Store) Begin(ctx context.Context, r *Result, longest time.Duration, request ...durable.Write) error {
 	lease, err := s.Member.Lease(ctx)
 	if err != nil {
 		return err
 	}
-	return s.write(ctx, record{*r, lease}, longest+Retention)
+	return s.write(ctx, record{*r, lease, true}, longest+Retention, request...)
 }
 
 // End keeps the answer.
@@ -60,15 +64,15 @@ func (s Store) End(ctx context.Context, r *Result) error {
 	return s.write(ctx, record{Result: *r}, Retention)
 }
 
-func (s Store) write(ctx context.Context, r record, ttl time.Duration) error {
+func (s Store) write(ctx context.Context, r record, ttl time.Duration, more ...durable.Write) error {
 	value, err := json.Marshal(r)
 	if err == nil {
-		_, err = s.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: prefix + r.ID, Value: value, TTL: ttl}}})
+		_, err = s.Records.Apply(ctx, durable.Txn{Do: append(more, durable.Write{Key: prefix + r.ID, Value: value, TTL: ttl})})
 	}
 	return err
 }
 
-// Get returns a result; nil if there is none. A call whose node is gone has failed.
+// Get returns a result; nil if there is none. A call of a released version has failed when its node is gone.
 func (s Store) Get(ctx context.Context, id string) (*Result, error) {
 	stored, found, err := s.Records.Get(ctx, prefix+id)
 	if !found || err != nil {
@@ -78,8 +82,8 @@ func (s Store) Get(ctx context.Context, id string) (*Result, error) {
 	if err := json.Unmarshal(stored.Value, &r); err != nil {
 		return nil, err
 	}
-	if r.State == Running && s.Member.Ended(ctx, r.Lease) {
-		r.State, r.Error = Failed, "the node that had the call was lost; the handler may have run. Call again if that does no harm"
+	if r.State == Running && !r.Kept && s.Member.Ended(ctx, r.Lease) {
+		r.State, r.Error = Failed, MayHaveRun
 	}
 	return &r.Result, nil
 }

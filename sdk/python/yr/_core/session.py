@@ -67,6 +67,8 @@ class Session(Incoming):
     def __init__(self, path: str, hello: dict, progress_fd: int = -1) -> None:
         super().__init__(separate=hello.get("role") == ROLE_DATA)
         self.path = path
+        self.find_again: Callable[[], str] | None = None  # the socket of the same node, after it was started anew
+        self._found_again = ""
         self.hello = hello
         self.progress_fd = progress_fd
         self.welcome: dict = {}
@@ -529,6 +531,16 @@ class Session(Incoming):
             while self._turns.setdefault(turn, me) != me and time.monotonic() < end:
                 time.sleep(0.001)
             self._turns[turn] = me
+
+    def node_path(self) -> Any:
+        """Where the node is for what needs no session: tasks and actors go on when the session has ended."""
+        if self.find_again is None or not (self.dead or self._down) or self.closed:
+            return self.path
+        try:
+            connect_socket(self._found_again).close()
+        except OSError:
+            self._found_again = self.find_again()
+        return self._found_again
 
     def give_up(self, text: str) -> None:
         with self._ending:

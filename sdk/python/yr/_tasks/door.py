@@ -45,6 +45,12 @@ def session() -> Any:
         raise YRRuntimeError("tasks need a cluster; in local mode call the function itself") from None
 
 
+def node() -> tuple[Any, Any]:
+    """Changes when this process may be speaking to other records than before."""
+    own = session()
+    return own, own.node_path()
+
+
 def tenant() -> str:
     """That of this process."""
     return require().tenant
@@ -71,11 +77,11 @@ def post(path: str, body: dict[str, Any], patience: float = PATIENCE) -> Any:
 
 
 def _ask(method: str, path: str, body: dict[str, Any] | None, patience: float) -> Any:
-    where, deadline, pause = session().path, time.monotonic() + patience, 0.0
+    own, deadline, pause = session(), time.monotonic() + patience, 0.0
     while True:
         packed = None if body is None else msgpack.packb(body, unicode_errors="backslashreplace")
         try:
-            status, answer = _exchange(where, method, path, packed, min(_ANSWER_WITHIN, patience))
+            status, answer = _exchange(own.node_path(), method, path, packed, min(_ANSWER_WITHIN, patience))
         except (OSError, http.client.HTTPException) as e:
             why = f"the node does not answer ({e}); see `yr status`"
         else:

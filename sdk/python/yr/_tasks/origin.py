@@ -22,15 +22,15 @@ class Origin:
     policy: dict[str, Any] = dataclasses.field(default_factory=dict)
     needs: dict[str, Any] = dataclasses.field(default_factory=dict)
     cron: str = ""
-    found: tuple[Any, dict[str, Any]] | None = None  # the session, and the cluster's answer
+    found: tuple[Any, dict[str, Any]] | None = None  # door.node(), and the cluster's answer
 
     def __getstate__(self) -> dict[str, Any]:
         return {**self.__dict__, "found": None}
 
     def find(self) -> dict[str, Any]:
         """Return ``queue`` and ``runner``."""
-        session, found, host = door.session(), self.found, attempt.host
-        if found and found[0] is session:
+        node, found, host = door.node(), self.found, attempt.host
+        if found and found[0] == node:
             return found[1]
         if self.function is None:
             answer: dict[str, Any] = door.get("/functions", project=self._project(), name=self.name)
@@ -38,7 +38,7 @@ class Origin:
             answer = {"queue": host.function["queue"], "runner": "native"}
         else:
             return self.declare(deploy=False)
-        self.found = session, answer
+        self.found = node, answer
         return answer
 
     def declare(self, deploy: bool) -> dict[str, Any]:
@@ -50,7 +50,7 @@ class Origin:
         code = values.dumps(self.function, f"the code of task {self.name}", values.MAX_VALUE)
         body = {"function": function, "code": code, "deploy": deploy, "cron": self.cron}
         answer: dict[str, Any] = door.post("/functions", body)
-        self.found = door.session(), answer
+        self.found = door.node(), answer
         return answer
 
     def _project(self) -> str:

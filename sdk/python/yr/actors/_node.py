@@ -63,8 +63,9 @@ def ask(method: str, names: tuple[str, ...], body: bytes | None = None, **query:
     target = "/".join(["/actors", *(quote(name, safe="") for name in names)])
     own = runtime()
     connection = vars(_kept).pop("connection", None)  # an interrupted request does not give it back
-    if connection is None or not connection.serves(own.session.path):
-        connection = _Connection(own.session.path)
+    where = own.session.node_path()
+    if connection is None or not connection.serves(where):
+        connection = _Connection(where)
     try:
         with own.blocked():
             status, answer = _exchange(connection, method, f"{target}?{urlencode(query)}", body)
