@@ -1,0 +1,161 @@
+"""A load of every kind of work on one node, until a file says stop; then it checks all that was acknowledged.
+
+Arguments: a folder, a name, the port for services, a function there, and "calm" if nothing may fail.
+"""
+
+import itertools
+import json
+import os
+import sys
+import threading
+import time
+import urllib.request
+from dataclasses import dataclass, field
+
+import yr
+from yr import actors
+
+folder, name, frontend, function, mood = sys.argv[1:]
+PATIENCE = 120
+
+
+@dataclass
+class Entries:
+    numbers: list[int] = field(default_factory=list)
+
+
+class Ledger(actors.Actor[Entries]):
+    def add(self, number: int) -> None:
+        self.state.numbers.append(number)
+
+    def read(self) -> list[int]:
+        return self.state.numbers
+
+
+@yr.task(cpu=300, memory=128, concurrency=2)
+def double(number):
+    with open(f"{folder}/{name}.attempts", "a") as file:
+        file.write(f"{number} {yr.tasks.current().number}\n")
+    time.sleep(0.05)
+    return 2 * number, yr.tasks.current().number
+
+
+@yr.invoke
+def same(number):
+    return number
+
+
+def http(path, body=None, **headers):
+    request = urllib.request.Request(f"http://{frontend}{path}", body and json.dumps(body).encode(), headers)
+    with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
+        return json.load(answer)
+
+
+def request(number):
+    assert http(f"/invocations/default/demo/{function}/", {"run": str(number)}) == number
+
+
+def request_later(number):
+    event = {"run": f"open({folder!r} + '/{name}.handled', 'a').write('{number} ')"}
+    return http(f"/invocations/default/demo/{function}/", event, **{"X-Invoke-Type": "async"})["requestId"]
+
+
+def value(number):
+    return number.to_bytes(8, "big") * (1 << 17)
+
+
+def key(number):
+    yr.kv_write(f"{name}-{number % 8}", value(number))
+    assert yr.kv_read(f"{name}-{number % 8}") == value(number)
+
+
+def call(number):
+    options = yr.InvokeOptions(cpu=300, memory=128)
+    assert yr.get(same.options(options).invoke(number), PATIENCE) == number
+
+
+def ledger(number):
+    return Ledger.named(f"{name}-{number % 6}")
+
+
+KINDS = {
+    "request": request,
+    "later": request_later,
+    "task": double.start,
+    "actor": lambda number: ledger(number).add(number),
+    "key": key,
+    "call": call,
+}
+acknowledged = {kind: {} for kind in KINDS}
+failed, wrong, slowest = [], [], dict.fromkeys(KINDS, 0.0)
+
+
+def work(kind):
+    for number in itertools.count(1):
+        if os.path.exists(f"{folder}/{name}.stop"):
+            return
+        began = time.monotonic()
+        try:
+            acknowledged[kind][number] = KINDS[kind](number)
+        except AssertionError:
+            wrong.append(f"{kind} {number}")
+        except Exception as e:
+            failed.append(f"{kind} {number}: {e} {getattr(e, 'read', bytes)()}")
+        slowest[kind] = max(slowest[kind], time.monotonic() - began)
+        time.sleep(0.1)
+
+
+def words(ending):
+    with open(f"{folder}/{name}.{ending}") as file:
+        return [int(word) for word in file.read().split()]
+
+
+def result(request_id):
+    end = time.monotonic() + PATIENCE
+    while (found := http(f"/serverless/v1/functions/async-results/{request_id}"))["status"] == "running":
+        assert time.monotonic() < end, found
+        time.sleep(0.1)
+    return found
+
+
+def audit():
+    results = dict(zip(acknowledged["task"], yr.tasks.results(acknowledged["task"].values(), timeout=PATIENCE)))
+    attempts = list(zip(words("attempts")[::2], words("attempts")[1::2]))
+    assert len(set(attempts)) == len(attempts), "no attempt runs twice"
+    assert all(doubled == 2 * number for number, (doubled, _) in results.items())
+    assert mood != "calm" or all(attempt == 1 for _, attempt in attempts), "no attempt is cut off"
+
+    entries = [number for one in range(6) for number in ledger(one).read()]
+    assert len(set(entries)) == len(entries) and set(acknowledged["actor"]) <= set(entries)
+
+    ended = {number: result(request_id) for number, request_id in acknowledged["later"].items()}
+    handled = words("handled")
+    assert len(set(handled)) == len(handled), "no request is handled twice"
+    for number, found in ended.items():
+        told = mood != "calm" and found["status"] == "failed"
+        assert told or (found["status"] == "completed" and number in handled), found
+
+    if mood == "calm":
+        for number in sorted(acknowledged["key"])[-8:]:
+            assert yr.kv_read(f"{name}-{number % 8}") == value(number)
+
+
+yr.init()
+actors.register(Ledger)
+for kind, do in KINDS.items():
+    acknowledged[kind][0] = do(0)
+threads = [threading.Thread(target=work, args=(kind,)) for kind in KINDS]
+for thread in threads:
+    thread.start()
+print("working", flush=True)
+for thread in threads:
+    thread.join()
+print(
+    ", ".join(f"{kind}: {len(acknowledged[kind])}, the slowest {slowest[kind]:.2f} s" for kind in KINDS),
+    f"{len(failed)} failed",
+    *failed[:5],
+    sep="\n",
+)
+assert not wrong, wrong
+assert mood != "calm" or not failed
+audit()

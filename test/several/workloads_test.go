@@ -1,0 +1,232 @@
+package several
+
+import (
+	_ "embed" // workloads.py
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/yr"
+	"yr/test/harness"
+	"yr/test/harness/fault"
+)
+
+//go:embed workloads.py
+var workloadsProgram string
+
+// underLoad has services, tasks, actors, keys and calls used on a node while something happens. If it is calm, nothing may fail.
+func underLoad(t *testing.T, on *harness.Node, function string, calm bool, happen func()) {
+	t.Helper()
+	folder, mood := t.TempDir(), map[bool]string{true: "calm", false: "rough"}[calm]
+	name := fmt.Sprint("round", time.Now().UnixNano())
+	load := on.Python(workloadsProgram, folder, name, on.Frontend().Address, function, mood)
+	load.Says("working")
+	happen()
+	require.NoError(t, os.WriteFile(filepath.Join(folder, name+".stop"), nil, 0o600))
+	r := load.WaitFor(5 * time.Minute)
+	require.Zero(t, r.Code, r)
+	t.Log(r.Out)
+}
+
+// A task that holds a lock of its folder until that has a file "end", and says whether it got it.
+const heldTask = `
+import fcntl
+folder, where = sys.argv[1:3]
+
+@yr.task(cpu=300, memory=128, resources={where: 1})
+def held(folder):
+    with open(folder + "/attempts", "a") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            print("beside", file=file, flush=True)
+        print(os.environ["NODE_ID"], file=file, flush=True)
+        while not os.path.exists(folder + "/end"):
+            time.sleep(0.05)
+    return yr.tasks.current().number
+
+yr.init()
+print(held.start(folder).id)
+`
+
+// holding is such a task, once it runs.
+type holding struct {
+	t          *testing.T
+	folder, id string
+}
+
+func hold(t *testing.T, from *harness.Node, where string) holding {
+	h := holding{t: t, folder: t.TempDir()}
+	h.id = strings.TrimSpace(from.Run(heldTask, h.folder, where))
+	h.attempts(1)
+	return h
+}
+
+func (h holding) attempts(n int) (nodes []string) {
+	harness.Eventually(h.t, fmt.Sprint("attempt ", n), func() (bool, string) {
+		text, _ := os.ReadFile(h.folder + "/attempts")
+		nodes = strings.Fields(string(text))
+		return len(nodes) >= n, string(text)
+	})
+	return nodes
+}
+
+// end lets it end, and returns the number of its last attempt.
+func (h holding) end(from *harness.Node) string {
+	require.NoError(h.t, os.WriteFile(h.folder+"/end", nil, 0o600))
+	return strings.TrimSpace(from.Run("yr.init(); print(yr.tasks.Run(sys.argv[1]).result())", h.id))
+}
+
+func homeOfTasks(c *harness.Computer, asked *harness.Node) *harness.Node {
+	_, name, _ := strings.Cut(asked.MustYr("tasks", "list", "--limit", "1", "-o", "json"), `"home": "`)
+	require.NotEmpty(c.T(), name)
+	return c.Node(name[:1])
+}
+
+func submitUntil(through, on *harness.Node, file string) string {
+	id := through.Submit("--resource", on.Name+"=1", "--", "sh", "-c", "echo begun; until [ -e "+file+" ]; do sleep 0.1; done; echo ended")
+	through.JobSays(id, "begun")
+	return id
+}
+
+// Without YR_LONG only the home of tasks and the node that is no master have their turn.
+func TestEachNodeInTurnIsDrainedStoppedAndStarted(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 3, 1)
+	c.Nodes[0].Frontend().Register("warm", harness.JSON{"minInstance": 2})
+	first := hold(t, c.Nodes[0], "d")
+	require.Equal(t, "1", first.end(c.Nodes[0]))
+	turns := []*harness.Node{homeOfTasks(c, c.Nodes[0]), c.Nodes[3]}
+	if long() {
+		turns = append(turns, c.Others(turns...)...)
+	}
+	for _, n := range turns {
+		front, stays := c.Others(n)[0], c.Others(n)[1]
+		own := n.Frontend()
+		own.Register("of-"+n.Name, nil)
+		own.Run("of-"+n.Name, "1").Is("1")
+		task := hold(t, front, stays.Name)
+		job := submitUntil(n, stays, task.folder+"/end")
+		underLoad(t, front, "of-"+n.Name, true, func() {
+			front.MustYr("drain", "--timeout", "50s", n.Name)
+			n.MustYr("stop")
+			c.Again(n)
+			front.MustYr("uncordon", n.Name)
+			c.Whole()
+		})
+		require.Equal(t, "1", task.end(front))
+		front.JobIs(job, yr.SubmissionSucceeded)
+		require.Equal(t, "begun\nended\n", front.JobSays(job, "ended"))
+		front.Frontend().Until("warm", func(v yr.ServiceView) bool { return v.Instances == 2 })
+	}
+}
+
+func TestWorkOutlivesItsOwner(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 3, 1)
+	d := c.Nodes[3]
+	task := hold(t, d, "d")
+	owner := homeOfTasks(c, d)
+	job := submitUntil(owner, d, task.folder+"/end")
+	own, other := owner.Frontend(), d.Frontend()
+	own.Register("one", harness.JSON{"maxInstance": 1, "concurrentNum": 1, "customResources": harness.JSON{"d": 1}})
+	pid := own.Run("one", "os.getpid()").OK()
+	begun := own.Run("one", `hold("begun")`, "X-Invoke-Type: async").Field("requestId")
+	own.Marks("begun", 1)
+	queued := own.Run("one", `mark("queued")`, "X-Invoke-Type: async").Field("requestId")
+
+	owner.PowerOff()
+	own.Free("begun")
+	require.Equal(t, "1", task.end(d), "the attempt is adopted")
+	d.JobIs(job, yr.SubmissionSucceeded)
+	require.Contains(t, other.Result(begun).Field("error"), "may have run")
+	require.Equal(t, "completed", other.Result(queued).Field("status"))
+	require.Equal(t, []string{pid}, own.Marks("queued", 1), "the instance is adopted")
+	require.Len(t, own.Marks("begun", 1), 1)
+}
+
+func TestAnAttemptEndsBeforeTheNextBeginsWhenItsDaemonStandsStill(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 2)
+	task := hold(t, c.Nodes[0], harness.Far)
+	still := c.Node(task.attempts(1)[0])
+	daemon := still.Child()
+	require.NoError(t, syscall.Kill(daemon, syscall.SIGSTOP))
+	defer syscall.Kill(daemon, syscall.SIGCONT)
+	require.Equal(t, []string{still.Name, c.Others(c.Nodes[0], still)[0].Name}, task.attempts(2))
+	require.Equal(t, "2", task.end(c.Nodes[0]))
+}
+
+func TestIdleInstancesOfAnotherNodeMakeRoom(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 1)
+	f := c.Nodes[0].Frontend()
+	f.Register("all", harness.JSON{"customResources": harness.JSON{"b": 100}})
+	f.Run("all", "1").Is("1")
+	run(c.Nodes[0], `
+yr.init()
+assert yr.get(where.options(on("b")).invoke(), 20) == "b"
+`)
+	f.Run("all", "2").Is("2")
+}
+
+// YR_FAULTS (1000) happen, ten to a load. The load's own node is spared.
+func TestWorkloadsUnderFaults(t *testing.T) {
+	onlyLong(t)
+	faults, err := strconv.Atoi(os.Getenv("YR_FAULTS"))
+	if err != nil {
+		faults = 1000
+	}
+	c := harness.StartComputer(t, 3, 1)
+	front := c.Nodes[3]
+	s := fault.Schedule{
+		Seed: fault.Seed(), Count: 10,
+		Lasts: [2]time.Duration{time.Second, 9 * time.Second}, Pauses: [2]time.Duration{0, 2 * time.Second},
+		Settled: func() error { return c.Ready(c.Nodes...) },
+	}
+	for _, n := range c.Others(front) {
+		s.Menu = append(append(s.Menu, toDaemon(c, n)...), toMachine(c, n)...)
+	}
+	front.Frontend().Register("warm", harness.JSON{"minInstance": 2})
+	for ; faults > 0; faults, s.Seed = faults-s.Count, s.Seed+1 {
+		t.Log(fault.SeedVariable, s.Seed)
+		underLoad(t, front, "warm", false, func() {
+			happened, err := s.Run(t.Context())
+			require.NoError(t, err)
+			for _, f := range happened {
+				t.Log(f.Name)
+			}
+		})
+	}
+}
+
+// YR_TEST_RELEASED is the binary of the last release; make soak-nodes builds it.
+func TestAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
+	released := os.Getenv("YR_TEST_RELEASED")
+	if released == "" {
+		t.Skip("make soak-nodes runs it")
+	}
+	c := harness.NewComputer(t, 4)
+	for _, n := range c.Nodes {
+		n.Binary = released
+	}
+	c.StartMasters(3)
+	c.Nodes[3].Join()
+	c.Whole()
+	c.Nodes[0].Frontend().Register("warm", harness.JSON{"minInstance": 2})
+	for _, n := range c.Nodes {
+		underLoad(t, c.Others(n)[0], "warm", false, func() {
+			n.MustYr("stop")
+			n.Binary = harness.Binary(t)
+			c.Again(n)
+			c.Whole()
+		})
+	}
+}

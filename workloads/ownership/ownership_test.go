@@ -1,0 +1,214 @@
+package ownership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// line is a node's way to the records. It may be cut, or hold everything up as a paused daemon does.
+type line struct {
+	durable.Store
+	cut, paused atomic.Bool
+}
+
+var errCut = errors.New("cut off")
+
+func (l *line) pass() error {
+	for time.Sleep(time.Millisecond); l.paused.Load(); {
+		time.Sleep(50 * time.Millisecond)
+	}
+	if l.cut.Load() {
+		return errCut
+	}
+	return nil
+}
+
+func (l *line) Get(ctx context.Context, key string) (durable.Record, bool, error) {
+	if err := l.pass(); err != nil {
+		return durable.Record{}, false, err
+	}
+	return l.Store.Get(ctx, key)
+}
+
+func (l *line) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
+	if err := l.pass(); err != nil {
+		return durable.Result{}, err
+	}
+	result, err := l.Store.Apply(ctx, t)
+	return result, errors.Join(err, l.pass()) // the answer may be lost too
+}
+
+func (l *line) Renew(ctx context.Context, lease durable.Lease) error {
+	if err := l.pass(); err != nil {
+		return err
+	}
+	return errors.Join(l.Store.Renew(ctx, lease), l.pass())
+}
+
+func (l *line) Revoke(ctx context.Context, lease durable.Lease) error {
+	if err := l.pass(); err != nil {
+		return err
+	}
+	return l.Store.Revoke(ctx, lease)
+}
+
+type master struct {
+	*Member
+	line   *line
+	duties *Duties
+}
+
+// history is three masters that see three duties through. Each term writes as fast as it can.
+type history struct {
+	t       *testing.T
+	records durable.Store
+
+	mu      sync.Mutex
+	masters [3]*master
+	written map[string]write // the last one that took effect
+}
+
+type write struct {
+	node           yr.Node
+	term, revision durable.Revision
+	at             time.Time
+}
+
+func (h *history) start(i int) {
+	m := &master{line: &line{Store: h.records}}
+	m.Member = New(Options{Node: yr.Node(fmt.Sprint(i)), Master: true, Records: m.line, Nodes: h.nodes})
+	m.duties = NewDuties(m.Member, "duty/", func(term context.Context, duty durable.Record, fence durable.Condition) {
+		lease := m.Current()
+		for Pause(term, 100*time.Millisecond) {
+			if m.Sure(0) == lease && !m.line.cut.Load() {
+				_, lives, _ := h.records.Get(context.Background(), presenceKey(lease))
+				if !lives && m.Sure(0) == lease {
+					h.t.Errorf("node %s is sure of a lease that has ended", m.Node)
+				}
+			}
+			result, _ := m.line.Apply(term, durable.Txn{If: []durable.Condition{fence}, Do: []durable.Write{{Key: "work/" + duty.Key}}})
+			if result.OK {
+				h.wrote(duty.Key, write{m.Node, fence.Revision, result.Revision, time.Now()})
+			}
+		}
+	})
+	require.NoError(h.t, m.Open(h.t.Context()))
+	m.duties.Open(func() bool { return true }, func(context.Context, durable.Record) bool { return true })
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.masters[i] = m
+}
+
+func (h *history) wrote(duty string, w write) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	last := h.written[duty]
+	if w.revision > last.revision && w.term < last.term || w.revision < last.revision && w.term > last.term {
+		h.t.Errorf("%s: %+v and %+v are out of order", duty, last, w)
+	}
+	if w.revision > last.revision {
+		h.written[duty] = w
+	}
+}
+
+func (h *history) nodes(context.Context) (views []yr.NodeView, _ error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, m := range h.masters {
+		if m != nil && !m.Leaving() {
+			views = append(views, yr.NodeView{ID: m.Node, Master: true, State: "ready"})
+		}
+	}
+	return views, nil
+}
+
+func (m *master) stop() {
+	m.duties.Close()
+	_ = m.Close(context.Background())
+}
+
+// goesOn requires that each duty was worked on in the last second, and not by that node.
+func (h *history) goesOn(without yr.Node) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	require.Len(h.t, h.written, 3)
+	for duty, w := range h.written {
+		require.True(h.t, w.node != without && time.Since(w.at) < time.Second, "%s: %+v", duty, w)
+	}
+}
+
+func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
+	for seed := range uint64(10) {
+		synctest.Test(t, func(t *testing.T) {
+			t.Log("seed", seed)
+			random, records := rand.New(rand.NewPCG(seed, 0)), durable.NewMemory()
+			require.NoError(t, records.Open(t.Context()))
+			defer records.Close(context.Background())
+			h := &history{t: t, records: records, written: map[string]write{}}
+			for i := range h.masters {
+				_, err := durable.Put(t.Context(), records, fmt.Sprint("duty/", i), nil)
+				require.NoError(t, err)
+				h.start(i)
+				defer func() { h.masters[i].stop() }()
+			}
+			for range 20 {
+				i, lasts := random.IntN(3), time.Duration(random.IntN(12_000))*time.Millisecond
+				m := h.masters[i]
+				switch kind := random.IntN(4); kind {
+				case 0, 1:
+					fault := []*atomic.Bool{&m.line.cut, &m.line.paused}[kind]
+					fault.Store(true)
+					if time.Sleep(lasts); lasts > LeaseTime+3*time.Second {
+						h.goesOn(m.Node)
+					}
+					fault.Store(false)
+				case 2:
+					m.line.cut.Store(true)
+					m.stop()
+					time.Sleep(lasts)
+					h.start(i)
+				case 3:
+					m.SetLeaving(true)
+					time.Sleep(2 * time.Second)
+					require.True(t, m.HasLeft())
+					h.goesOn(m.Node)
+					m.SetLeaving(false)
+				}
+				time.Sleep(LeaseTime + 3*time.Second)
+				h.goesOn("")
+			}
+		})
+	}
+}
+
+func TestTheOnlyMasterKeepsWhatItHasAndDelaysNoDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		records := durable.NewMemory()
+		require.NoError(t, records.Open(t.Context()))
+		defer records.Close(context.Background())
+		m := New(Options{Node: "a", Master: true, Records: records, Nodes: func(context.Context) ([]yr.NodeView, error) {
+			return []yr.NodeView{{ID: "b", State: "ready"}}, nil
+		}})
+		require.NoError(t, m.Hold(t.Context(), Key{Name: "k"}, func(term context.Context, _ Owner) {
+			m.SetLeaving(true)
+			synctest.Wait()
+			require.NoError(t, term.Err())
+			require.True(t, m.HasLeft())
+		}))
+		owner, err := m.Owner(t.Context(), Key{Name: "k"})
+		require.NoError(t, err)
+		require.Zero(t, owner)
+	})
+}
