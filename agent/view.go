@@ -43,6 +43,9 @@ func (a *Agent) Groups() []yr.GroupView { return a.router.Groups() }
 // Streams lists the streams that live here.
 func (a *Agent) Streams() []yr.StreamView { return a.router.Streams() }
 
+// Remainders lists what keeps this node from being empty.
+func (a *Agent) Remainders() []yr.Remainder { return a.router.Remainders() }
+
 // DeleteStream deletes a stream of any node that nobody has open.
 func (a *Agent) DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error {
 	return a.router.DeleteStream(ctx, tenant, name)

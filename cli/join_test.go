@@ -23,6 +23,7 @@ type alone struct {
 }
 
 func (a *alone) Node() yr.NodeView                                   { return a.view }
+func (a *alone) Remainders() []yr.Remainder                          { return nil }
 func (a *alone) Streams() []yr.StreamView                            { return slices.Clone(a.streams) }
 func (*alone) Instances() []yr.InstanceView                          { return nil }
 func (*alone) Calls() []yr.CallView                                  { return nil }

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +27,7 @@ func Cordon(ctx context.Context, c *client.Client, node yr.Node, cordoned bool, 
 	return nil
 }
 
-// Drain cordons a node and waits until nothing runs there, saying what does.
+// Drain cordons a node and waits until it is empty, saying what is still there.
 func Drain(ctx context.Context, c *client.Client, node yr.Node, timeout time.Duration, out *Output) error {
 	if err := c.Drain(ctx, node, timeout, tellProgress(out)); err != nil {
 		return err
@@ -44,9 +45,10 @@ func Evict(ctx context.Context, c *client.Client, node yr.Node, grace time.Durat
 	return nil
 }
 
-// tellProgress prints what still runs whenever that has changed.
+// tellProgress prints what still runs, and what is left to move, whenever that has changed.
 func tellProgress(out *Output) func(api.Progress) {
 	last := ""
+	var named []yr.Remainder
 	return func(p api.Progress) {
 		now := fmt.Sprintf("node %s still runs %s and %s", p.Node, count(p.Instances, "instance"), count(p.Calls, "call"))
 		if p.Reason != "" {
@@ -55,7 +57,12 @@ func tellProgress(out *Output) func(api.Progress) {
 		if idle := p.Instances+p.Calls == 0 && p.Reason == ""; now != last && !idle {
 			out.Printf("%s\n", now)
 		}
-		last = now
+		for _, left := range p.Left {
+			if !slices.Contains(named, left) {
+				out.Printf("  %s\n", left)
+			}
+		}
+		last, named = now, p.Left
 	}
 }
 
@@ -79,7 +86,7 @@ func Leave(ctx context.Context, f *session.File, timeout time.Duration, out *Out
 		err := c.Drain(ctx, f.Node, timeout, tellProgress(out))
 		switch {
 		case yr.CodeOf(err) == yr.DeadlineExceeded:
-			return fmt.Errorf("%w; the node stays cordoned. `yr leave --timeout 0s` leaves without waiting, `yr uncordon %s` stays", err, f.Node)
+			return fmt.Errorf("%w\nThe node stays cordoned. `yr leave --timeout 0s` leaves and gives up what is there, `yr uncordon %s` stays", err, f.Node)
 		case err != nil:
 			return err
 		}

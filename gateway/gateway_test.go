@@ -51,10 +51,11 @@ func (n *node) Instances() []yr.InstanceView {
 	defer n.mu.Unlock()
 	return n.instances
 }
-func (n *node) Calls() []yr.CallView     { return n.calls }
-func (n *node) Objects() []yr.ObjectView { return n.objects }
-func (n *node) Groups() []yr.GroupView   { return nil }
-func (n *node) Streams() []yr.StreamView { return slices.Clone(n.streams) }
+func (n *node) Calls() []yr.CallView       { return n.calls }
+func (n *node) Objects() []yr.ObjectView   { return n.objects }
+func (n *node) Groups() []yr.GroupView     { return nil }
+func (n *node) Remainders() []yr.Remainder { return nil }
+func (n *node) Streams() []yr.StreamView   { return slices.Clone(n.streams) }
 func (n *node) DeleteStream(_ context.Context, tenant yr.Tenant, name string) error {
 	return yr.E("delete stream "+name, yr.StreamInUse, "tenant %s has it open", tenant)
 }

@@ -187,11 +187,7 @@ func (b *Broker) Lose(k Key, cause error) {
 		if c.peer == nil {
 			continue
 		}
-		if a := c.asked; a != nil {
-			b.stop(a.timer)
-			c.asked = nil
-			c.peer.Done(a.corr, 0, cause)
-		}
+		c.interrupt(cause)
 		c.peer.Lost(c.number, cause)
 	}
 	s.end()

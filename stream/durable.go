@@ -170,14 +170,22 @@ func (b *Broker) Replay(k Key, r Record) {
 		s.holes = append(s.holes, hole{r.First, end})
 		return
 	}
+	if !s.keep(r) {
+		s.broken = yr.E("open stream "+k.Name, yr.StoreFull, "shared memory had no room for its elements when the node started; start it with a larger one")
+	}
+}
+
+// keep puts a block that has its ids behind the others; false if there is no memory.
+func (s *Stream) keep(r Record) bool {
+	block := wire.Block(r.Body)
 	p := s.room(uint64(len(block)))
 	if p == nil {
-		s.broken = yr.E("open stream "+k.Name, yr.StoreFull, "shared memory had no room for its elements when the node started; start it with a larger one")
-		return
+		return false
 	}
 	p.blocks = append(p.blocks, mark{first: r.First, offset: p.used, count: r.Count})
 	p.used += uint32(copy(p.Bytes[p.used:], block)) //nolint:gosec // pages are below 4 GiB
 	s.used += block.Weight()
+	return true
 }
 
 // Leave ends a consumer whose process did not close it. The subscription of a durable

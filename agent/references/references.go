@@ -43,6 +43,11 @@ type Table[P Peer] struct {
 	borrowed map[yr.ID]*borrow[P]
 	copies   map[yr.ID][]P // who may have copies of objects here
 
+	inherited map[yr.ID]struct{}  // objects that are here for good, whatever becomes of the node that lent them
+	heirs     map[yr.Tag][]yr.Tag // by the tag in their IDs: nodes that have inherited objects
+	// OnHeir is told of each node that has lent an object in the place of its home.
+	OnHeir func(home, heir yr.Tag)
+
 	asked    uint64          // number of the last question
 	answered uint64          // all up to this one are
 	open     map[uint64]bool // questions without an answer
@@ -55,6 +60,9 @@ type borrow[P Peer] struct {
 	granted bool
 	dropped bool // nobody here needs it any more, but the answer is not here yet
 	number  uint64
+	heir    yr.Tag   // of from, if that was asked in the place of the home
+	tried   []yr.Tag // heirs that were asked
+	lost    func()   // says why the home has not lent it, when no heir has either
 	then    []func()
 }
 
@@ -65,7 +73,10 @@ type waiter struct {
 
 // New returns an empty table.
 func New[P Peer](host Host[P]) *Table[P] {
-	return &Table[P]{host: host, borrowed: make(map[yr.ID]*borrow[P]), copies: make(map[yr.ID][]P), open: make(map[uint64]bool)}
+	return &Table[P]{
+		host: host, borrowed: make(map[yr.ID]*borrow[P]), copies: make(map[yr.ID][]P), open: make(map[uint64]bool),
+		inherited: make(map[yr.ID]struct{}), heirs: make(map[yr.Tag][]yr.Tag),
+	}
 }
 
 // Len is how many references this node has elsewhere or asks for.
@@ -90,10 +101,18 @@ func (t *Table[P]) Borrow(object yr.ID) {
 		b.dropped = false
 		return
 	}
+	if t.Inherited(object) {
+		return
+	}
 	b := &borrow[P]{}
 	t.ask(b)
 	t.borrowed[object] = b
-	t.host.Home(object, func(at P, err error) {
+	t.borrowAt(object, object, b)
+}
+
+// borrowAt asks for a reference to an object at the home of near.
+func (t *Table[P]) borrowAt(near, object yr.ID, b *borrow[P]) {
+	t.host.Home(near, func(at P, err error) {
 		switch {
 		case t.borrowed[object] != b: // it was given up
 		case err != nil:
@@ -127,6 +146,9 @@ func (t *Table[P]) Granted(from P, object yr.ID) bool {
 		return false
 	}
 	b.granted = true
+	if b.heir != (yr.Tag{}) && t.OnHeir != nil {
+		t.OnHeir(object.Tag(), b.heir)
+	}
 	t.settle(b)
 	if b.dropped {
 		t.GiveBack(object)
@@ -142,9 +164,15 @@ func (t *Table[P]) Refused(from P, object yr.ID, cause error) {
 }
 
 func (t *Table[P]) refused(object yr.ID, b *borrow[P], cause error) {
+	if b.lost == nil {
+		b.lost = func() { t.host.Lost(object, cause) }
+	}
+	if t.askHeir(object, b) {
+		return
+	}
 	delete(t.borrowed, object)
-	if !b.dropped {
-		t.host.Lost(object, cause)
+	if !b.dropped && !t.Inherited(object) {
+		b.lost()
 	}
 	t.settle(b)
 }
@@ -189,13 +217,14 @@ func (t *Table[P]) Copied(by P, object yr.ID) {
 //
 // hot: once per object.
 func (t *Table[P]) Freed(object yr.ID) {
-	if len(t.borrowed) > 0 || len(t.copies) > 0 {
+	if len(t.borrowed) > 0 || len(t.copies) > 0 || len(t.inherited) > 0 {
 		t.freed(object)
 	}
 }
 
 func (t *Table[P]) freed(object yr.ID) {
 	t.GiveBack(object)
+	delete(t.inherited, object)
 	if list := t.copies[object]; list != nil {
 		delete(t.copies, object)
 		for _, p := range list {
@@ -227,15 +256,21 @@ func (t *Table[P]) AskAgain(p P) {
 }
 
 // NodeLost ends all that a node had granted, and the copies that it had. lost is told of
-// each object.
+// each object that this node has not inherited, and for which there is no heir to ask.
 func (t *Table[P]) NodeLost(p P, lost func(object yr.ID)) {
 	for _, id := range t.At(p) {
 		b := t.borrowed[id]
 		if b == nil || b.from != p {
 			continue // what was lost before has led to that
 		}
+		b.lost = func() { lost(id) }
+		if t.askHeir(id, b) {
+			continue
+		}
 		delete(t.borrowed, id)
-		lost(id)
+		if !t.Inherited(id) {
+			lost(id)
+		}
 		if !b.granted {
 			t.settle(b)
 		}

@@ -40,6 +40,7 @@ type instance struct {
 	failure    wire.Value
 	restarts   int
 	moves      int       // of the restarts, those because its node was left
+	move       move      // away from a node that is being drained
 	recoverBy  time.Time // it must run again by then; zero: it runs, or may take its time
 	renewAt    time.Time // what it has saved lives on
 	starts     int       // workers in a row that ended before they connected
@@ -341,6 +342,7 @@ func (r *Router) constructed(in *instance, values []wire.Value) {
 		return
 	}
 	in.starts, in.recoverBy = 0, time.Time{}
+	r.endMove(in)
 	in.set(yr.StateRunning, "")
 	r.keepRecord(in)
 	in.announce()
@@ -487,6 +489,9 @@ func (r *Router) instanceWorkerGone(w *worker, list []dispatch.Task[*call], text
 		r.failInstance(in, yr.StateFatal, errorValue(cause))
 		return
 	}
+	if r.goOnElsewhere(in, list) {
+		return
+	}
 	if w.moves {
 		in.moves++
 	}
@@ -539,6 +544,7 @@ func (r *Router) bury(in *instance) {
 	delete(r.instances, in.id)
 	delete(in.job.instances, in)
 	r.dropCtor(in)
+	r.endMove(in)
 	r.dropRecord(in)
 	if leavesIt := r.closing && in.keep != nil; !in.surrendered && !leavesIt {
 		r.forgetState(in)

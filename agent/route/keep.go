@@ -46,7 +46,7 @@ func (r *Router) keepRecord(in *instance) {
 	if in.keep == nil {
 		return
 	}
-	in.keep.Restarts = uint32(in.restarts) //nolint:gosec // few
+	in.keep.Restarts = uint32(in.restarts - in.moves) //nolint:gosec // few
 	b, err := proto.Marshal(in.keep)
 	if err != nil || len(b) > maxKept {
 		r.opt.Log.Warn().Err(err).Stringer("instance", in.id).Int("bytes", len(b)).Msg("a detached instance is too large to be kept; it is lost with its node")

@@ -8,7 +8,7 @@ import (
 	"yr/scheduler"
 )
 
-// What the leader is told of this node, and what it may ask of it.
+// What the leader is told of this node.
 
 // Load is what is free here, and whether anything of a user is.
 type Load struct {
@@ -39,7 +39,7 @@ func (r *Router) Load() Load {
 		l.Pending += p.queue.Len()
 	}
 	l.Pending += len(r.creating)
-	l.Empty = len(r.workers) == 0 && !r.groups.Has() && len(r.instances) == 0 && r.calls.Len() == 0 && !r.driven() && !r.keyring.Needed()
+	l.Empty = len(r.workers) == 0 && !r.groups.Has() && len(r.instances) == 0 && r.calls.Len() == 0 && !r.driven() && !r.keyring.Needed() && r.handedOver()
 	return l
 }
 
@@ -51,29 +51,6 @@ func (r *Router) driven() bool {
 		}
 	}
 	return false
-}
-
-// Drain keeps new work away from this node (cordoned), or no longer. draining: what
-// is idle here ends. end: what still runs is ended too; what can be recovered is
-// recovered elsewhere by whoever owns it.
-func (r *Router) Drain(cordoned, draining, end bool) {
-	r.turn(func() {
-		r.node.Cordoned = cordoned || draining
-		r.keyring.Leave(draining)
-		r.hungry = true
-		if !draining {
-			return
-		}
-		for _, w := range r.workers {
-			switch {
-			case w.relay != nil && (end || w.relay.idle()), w.pool != nil && w.host == nil && (end || w.load.Len() == 0),
-				w.in != nil && w.host == nil && end:
-				w.endCode = yr.InstanceEvicted
-				r.moveOut(w, "its node is being drained")
-			}
-		}
-		r.groups.Empty(end)
-	})
 }
 
 // idle reports whether it is a worker of a pool with nothing to do.

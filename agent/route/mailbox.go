@@ -141,5 +141,5 @@ func (r *Router) pumpLoose(in *instance) {
 }
 
 func (r *Router) mayDeliver(in *instance, c *call) bool {
-	return in.state == yr.StateRunning && r.recovery == nil && in.worker.Open() && in.worker.load.Takes(c.estimate(), false, r.now)
+	return in.state == yr.StateRunning && r.recovery == nil && !in.move.paused && in.worker.Open() && in.worker.load.Takes(c.estimate(), false, r.now)
 }

@@ -35,6 +35,7 @@ type neighbour struct {
 	limbo     bool             // its daemon was restarted; whether it remembers us is not known yet
 	untold    bool             // it waits to be told what it had here, which this restarted daemon is still finding out
 	streams   *streams.Peer
+	drain     neighbourDrain
 }
 
 // neighbour finds or makes what is known of a node.
@@ -59,6 +60,7 @@ func (n *neighbour) clear() {
 	n.calls, n.instances = make(map[yr.ID]*call), make(map[yr.ID]*instance)
 	n.requests = make(map[uint64]func(wire.Header, []byte, error))
 	n.beginStreams()
+	n.drain = neighbourDrain{}
 	n.limbo, n.untold, n.sent = false, false, recovery.Answers{}
 }
 
@@ -94,7 +96,7 @@ func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
 		if n.link.met || n.limbo {
 			n.suspend()
 		}
-		g := &wirepb.Greet{Tag: r.opt.Tag.String(), Version: r.opt.Version, Recovering: r.recovery != nil}
+		g := &wirepb.Greet{Tag: r.opt.Tag.String(), Version: r.opt.Version, Recovering: r.recovery != nil, Drains: true, Heirs: r.drain.heirs}
 		n.link.greet(r.opt.Cluster.Link(node), wire.AppendMessage(nil, wire.Greet, 0, g))
 		if !n.limbo {
 			n.link.meet()
@@ -154,9 +156,9 @@ func (n *neighbour) frame(h wire.Header, body []byte) error {
 		return n.peer.frame(h, body)
 	case wire.KeyHomeAsk, wire.KeyHomeAnswer, wire.KeyCopy, wire.KeyCopied, wire.KeyStopped, wire.KeyStale, wire.KeyForgotten, wire.KeyKept, wire.KeyDrop:
 		return r.keyring.Frame(n.node, h, body)
-	case wire.StreamSend, wire.StreamOpen, wire.StreamGrant, wire.StreamWait, wire.StreamReceive, wire.StreamAck, wire.StreamClose, wire.StreamAsk, wire.StreamLost, wire.StreamPart:
+	case wire.StreamSend, wire.StreamOpen, wire.StreamGrant, wire.StreamWait, wire.StreamReceive, wire.StreamAck, wire.StreamClose, wire.StreamAsk, wire.StreamLost, wire.StreamPart, wire.StreamMove:
 		return n.streams.Frame(h, body)
-	case wire.Done, wire.Found, wire.StreamDone, wire.StreamBlocks, wire.GroupAnswer, wire.Reserved:
+	case wire.Done, wire.Found, wire.StreamDone, wire.StreamBlocks, wire.GroupAnswer, wire.Reserved, wire.HandedOver:
 		if answer := n.requests[h.Corr]; answer != nil {
 			delete(n.requests, h.Corr)
 			answer(h, body, nil)
@@ -198,6 +200,10 @@ func (r *Router) fromNodeRare(n *neighbour, h wire.Header, body []byte) error {
 		return decoded(h, body, &wirepb.WantedWorker{}, n.wanted)
 	case wire.Resumed:
 		return decoded(h, body, &wirepb.ResumedWorker{}, n.resumed)
+	case wire.HandOver:
+		return decoded(h, body, &wirepb.HandOver{}, func(m *wirepb.HandOver) error { return n.handOver(h.Corr, m) })
+	case wire.Heirs:
+		return decoded(h, body, &wirepb.Heirs{}, func(m *wirepb.Heirs) error { return r.heardOfHeirs(m.GetHeirs()) })
 	case wire.Reunited:
 		r.rejoined(n)
 		return nil
@@ -225,7 +231,7 @@ func (n *neighbour) greeted(m *wirepb.Greet) error {
 	case m.GetRecovering(): // it waits to hear that there is nothing to tell
 		n.queue(func(dst []byte) []byte { return wire.AppendEmpty(dst, wire.Reunited, 0) })
 	}
-	return nil
+	return n.knowsDrains(m)
 }
 
 // reach finds the neighbour with a tag, asking the leader if need be. then runs
@@ -370,6 +376,9 @@ func (r *Router) lose(n *neighbour, cause error) {
 		r.forwardedLost(c, cause)
 	}
 	r.groups.Lost(n.node, text)
+	if old.drain.asked {
+		r.redirect(n)
+	}
 	r.referencesLost(n, cause)
 	old.peer.closed = true
 	for _, t := range old.peer.targets {

@@ -43,7 +43,7 @@ func (r *Router) isRemote(id yr.ID) bool {
 // borrow returns the name of an object, and sees to it that this node has a reference at
 // its home. nil: there is no such object here, and no other node can have it.
 func (r *Router) borrow(id yr.ID) *store.Name[waiter] {
-	if !r.isRemote(id) {
+	if !r.isRemote(id) && !r.bequeathed(id) {
 		return r.names.Get(id)
 	}
 	r.names.Expect(id)
@@ -84,7 +84,8 @@ func (n *neighbour) borrowed(body []byte) error {
 		if name := n.r.names.Get(id); name != nil && n.r.recovery != nil && n.peer.holder.References(name) > 0 {
 			more = 0 // it asks again for what it had, and a restarted daemon has heard of that already
 		}
-		if err := n.peer.holder.Retain(id, more); err != nil {
+		n.drain.objects.Lent(id)
+		if !n.mayBorrow(id) || n.peer.holder.Retain(id, more) != nil {
 			gone = append(gone, id)
 		} else {
 			lent = append(lent, id)
@@ -154,7 +155,7 @@ func (r *Router) loseName(id yr.ID, cause error) {
 //
 // hot: every reference that a session takes.
 func (r *Router) borrowKept(id yr.ID) {
-	if id.Tag() != r.opt.Tag && r.isRemote(id) && r.sessions[id.Prefix()] == nil {
+	if id.Tag() != r.opt.Tag && r.isRemote(id) && r.sessions[id.Prefix()] == nil || r.bequeathed(id) {
 		r.borrow(id)
 	}
 }
@@ -208,7 +209,7 @@ func cloneValues(values []wire.Value) []wire.Value {
 // is not here yet. It returns how many those are.
 func (r *Router) awaitBorrowed(list wire.IDs, then func()) (waits int) {
 	for i := range list.Len() {
-		if id := list.At(i); r.isRemote(id) {
+		if id := list.At(i); r.isRemote(id) || r.bequeathed(id) {
 			r.names.Expect(id)
 			if r.references.Await(id, then) {
 				waits++

@@ -40,6 +40,7 @@ func (n *neighbour) suspend() {
 	n.forgetCopies()
 	n.streams.Lost(fmt.Sprintf("the daemon of node %s was restarted; open the producer or consumer again", n.node))
 	n.beginStreams()
+	n.drain = neighbourDrain{}
 	requests := n.requests
 	n.requests = make(map[uint64]func(wire.Header, []byte, error))
 	for _, answer := range requests {

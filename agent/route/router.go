@@ -162,6 +162,7 @@ type Router struct {
 	reclaimed       time.Time // when sessions were last asked for slabs
 	keyring         keyring
 	requests        remote.Requests[workerRequest]
+	drain           nodeDrain
 
 	groups *groups.Table
 	taken  []yr.ID               // workers that run here for others, for the leader to know
@@ -202,6 +203,7 @@ func New(opt Options) *Router {
 	r.tagged = make(map[yr.Tag]*neighbour)
 	r.remoteInstances = make(map[yr.ID]*instance)
 	r.references = references.New(referencesHost{r})
+	r.references.OnHeir = r.tellHeir
 	r.lineage = lineage.New[call](lineageObjects{r})
 	r.names = store.NewNames(r.freed)
 	r.names.OnLast = r.lastReference
@@ -383,6 +385,7 @@ func (r *Router) tick() time.Duration {
 	}
 	r.groups.Place()
 	r.tickInstances()
+	r.tickDrain()
 	next = r.tickStreams(min(next, r.tickSpill(), r.tickKeys()))
 	r.keyring.next = r.now.Add(next)
 	return next

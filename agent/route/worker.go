@@ -225,7 +225,7 @@ func (r *Router) settled(w *worker, results int) {
 			f.estimate = dispatch.Average(f.estimate, took)
 		}
 		if w.retiring && w.load.Len() == 0 {
-			r.endWorker(w, "it ran a function that raised")
+			r.endWorker(w, "it ran a function that raised, or its node is being drained")
 			return
 		}
 		if w.pool.queue.Len() > 0 {
@@ -236,6 +236,7 @@ func (r *Router) settled(w *worker, results int) {
 		return
 	}
 	w.in.estimate = dispatch.Average(w.in.estimate, took)
+	r.saveIfIdle(w.in)
 	r.pump(w.in)
 }
 

@@ -153,7 +153,7 @@ func (c *Client) ask(corr uint64, body []byte) error {
 		case c.closed:
 		case err != nil:
 			c.Done(corr, 0, err)
-		case p == nil || c.peer != nil:
+		case p == nil:
 			number, err := c.n.answer(what, key, c.Node())
 			c.Done(corr, uint64(number), err) //nolint:gosec // a count
 		default:

@@ -65,6 +65,10 @@ func registryName(k stream.Key) string {
 // this node is its home from now on when claim is set, and else is as good as any other
 // to say so. then runs in a turn of the router, now or later.
 func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err error)) {
+	if waiting, moves := n.moves.under[k]; moves {
+		n.moves.under[k] = append(waiting, func() { n.home(k, claim, durable, then) })
+		return
+	}
 	if n.opt.Registry == nil || n.Has(k) {
 		then(nil, nil)
 		return
@@ -76,6 +80,10 @@ func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err er
 	n.host.Background(func(ctx context.Context) func() {
 		at, record, err := n.find(ctx, k, claim, durable)
 		return func() {
+			if _, moves := n.moves.under[k]; moves {
+				n.home(k, claim, durable, then)
+				return
+			}
 			if err != nil || at.Node == "" || at.Tag == n.opt.Tag {
 				if record != nil {
 					n.records[k] = record

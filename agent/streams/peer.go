@@ -32,7 +32,9 @@ type Peer struct {
 	node   yr.Node
 	remote map[uint32]*remoteEnd // endpoints of this node whose stream is there
 	ends   uint32                // number of the last of them
-	part   []byte                // of elements that come in several frames
+	moves  bool                  // it knows STREAM_MOVE
+	lost   bool
+	part   []byte // of elements that come in several frames
 }
 
 // NewPeer is for a node that this one has a link to. Elements that lie in memory are
@@ -56,6 +58,8 @@ func (p *Peer) Frame(h wire.Header, body []byte) error {
 		return nil
 	case wire.StreamSend:
 		return p.client.Frame(h, p.joined(h, body))
+	case wire.StreamMove:
+		return p.moveFrame(h, body)
 	case wire.StreamGrant:
 		g, err := wire.DecodeStreamGrant(body)
 		if e := p.remote[g.Number]; e != nil && err == nil {
@@ -145,6 +149,7 @@ func (p *Peer) ask(what uint8, key stream.Key, then func(number uint64, err erro
 // anew is another Peer.
 func (p *Peer) Lost(cause string) {
 	n := p.client.n
+	p.lost = true
 	for k, at := range n.homes {
 		if at == p {
 			delete(n.homes, k)

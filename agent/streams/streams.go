@@ -68,13 +68,15 @@ type Node struct {
 	journal stream.Journal        // nil: there are no durable streams here
 	homes   map[stream.Key]*Peer  // of streams that live elsewhere
 	records map[stream.Key][]byte // in the registry, of those that live here
-	ranges  []wire.Range          // scratch of answers
-	frame   []byte                // scratch: the frame that is being sent
+	moves   moves
+	ranges  []wire.Range // scratch of answers
+	frame   []byte       // scratch: the frame that is being sent
 }
 
 // New returns a node without streams.
 func New(o Options) *Node {
 	n := &Node{opt: o, host: o.Host, homes: make(map[stream.Key]*Peer), records: make(map[stream.Key][]byte)}
+	n.moves.under = make(map[stream.Key][]func())
 	n.Broker = stream.New(brokerHost{o.Host, n})
 	return n
 }

@@ -24,6 +24,7 @@ type remoteEnd struct {
 	far    uint32 // of the link
 	lost   error
 	closed bool
+	paused *pausedEnd // stands in its place while the stream moves
 	copies []elementCopy
 }
 
@@ -64,25 +65,25 @@ func (c *Client) openThere(corr uint64, key stream.Key, e *wire.Endpoint, p *Pee
 	n.send(p.link, wire.AppendStreamOpen(n.frame[:0], number, &there))
 }
 
-// relay is the number of a question to the stream's node, whose end the session hears of.
-func (e *remoteEnd) relay(corr uint64) uint64 {
-	return e.p.link.Expect(func(_ wire.Header, body []byte, err error) {
-		number := uint64(0)
-		if err == nil {
-			number, err = wire.DecodeStreamDone(body)
-		}
-		e.c.Done(corr, number, err)
-	})
-}
-
 func (e *remoteEnd) wait(corr uint64, q wire.Wait) {
 	if e.lost != nil {
 		e.c.Done(corr, 0, e.lost)
 		return
 	}
 	q.Number = e.far
+	number := e.p.link.Expect(func(_ wire.Header, body []byte, err error) {
+		number := uint64(0)
+		if err == nil {
+			number, err = wire.DecodeStreamDone(body)
+		}
+		if e.interrupted(err) {
+			e.paused.wait(corr, q)
+			return
+		}
+		e.c.Done(corr, number, err)
+	})
 	n := e.c.n
-	n.send(e.p.link, wire.AppendStreamWait(n.frame[:0], e.relay(corr), q))
+	n.send(e.p.link, wire.AppendStreamWait(n.frame[:0], number, q))
 }
 
 func (e *remoteEnd) send(position uint64, block []byte, place yr.Place) error {
@@ -131,11 +132,14 @@ func (e *remoteEnd) receive(corr uint64, q wire.Receive) {
 		if err == nil {
 			first, last, blocks, err = wire.DecodeStreamBlocks(e.p.joined(h, body))
 		}
-		if err != nil {
+		switch {
+		case e.interrupted(err):
+			e.paused.receive(corr, q)
+		case err != nil:
 			e.c.Done(corr, number, err)
-			return
+		default:
+			e.deliver(corr, first, last, blocks, false)
 		}
-		e.deliver(corr, first, last, blocks, false)
 	})
 	n := e.c.n
 	n.send(e.p.link, wire.AppendStreamReceive(n.frame[:0], number, q))
@@ -214,4 +218,5 @@ func (e *remoteEnd) lose(err error) {
 	e.lost = err
 	delete(e.p.remote, e.far)
 	e.c.Lost(e.number, err)
+	e.resume(e)
 }

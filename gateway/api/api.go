@@ -24,7 +24,8 @@ type Source interface {
 	Calls() []yr.CallView
 	Objects() []yr.ObjectView
 	Groups() []yr.GroupView
-	Streams() []yr.StreamView // those that live here
+	Streams() []yr.StreamView   // those that live here
+	Remainders() []yr.Remainder // what keeps this node from being empty
 	Why(id string) (yr.Explanation, bool)
 	Counters() map[string]uint64
 	DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error

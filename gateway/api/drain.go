@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"yr/gateway/answer"
@@ -15,12 +17,14 @@ import (
 // Progress is a line of the answer of drain and evict, one each second: what
 // still runs on the node. The last line is Done, or has the error.
 type Progress struct {
-	Node      yr.Node       `json:"node"`
-	Instances int           `json:"instances"`
-	Calls     int           `json:"calls"`
-	Reason    string        `json:"reason,omitempty"` // why the numbers are too low
-	Done      bool          `json:"done,omitempty"`
-	Error     *answer.Error `json:"error,omitempty"`
+	Node      yr.Node        `json:"node"`
+	Instances int            `json:"instances"`
+	Calls     int            `json:"calls"`
+	Left      []yr.Remainder `json:"left,omitempty"`   // the first of what is still there, but for calls
+	More      int            `json:"more,omitempty"`   // how many others
+	Reason    string         `json:"reason,omitempty"` // why the numbers are too low
+	Done      bool           `json:"done,omitempty"`
+	Error     *answer.Error  `json:"error,omitempty"`
 }
 
 // progressInterval is how often what still runs is counted.
@@ -92,11 +96,11 @@ func (a *API) whileEmptying(w http.ResponseWriter, r *http.Request, do func(cont
 			switch {
 			case err == nil:
 				tell(Progress{Node: node, Done: true})
-			case !begun:
+			case !begun && yr.CodeOf(err) != yr.DeadlineExceeded:
 				answer.Fail(w, err)
 			default:
 				left := a.running(r.Context(), view)
-				left.Error = &answer.Error{Code: yr.CodeOf(err), Message: err.Error()}
+				left.Error = &answer.Error{Code: yr.CodeOf(err), Message: err.Error() + left.named()}
 				tell(left)
 			}
 			return
@@ -140,5 +144,37 @@ func (a *API) running(ctx context.Context, n yr.NodeView) Progress {
 	if missed := instances.Unreachable; len(missed) > 0 {
 		p.Reason = missed[0].Reason
 	}
+	left := a.left(ctx, n)
+	p.Left, p.More = left.Items, left.Total-len(left.Items)
 	return p
+}
+
+// maxNamed bounds what a line of progress names.
+const maxNamed = 10
+
+// remainders lists what keeps this node from being empty.
+func (a *API) remainders(w http.ResponseWriter, r *http.Request) {
+	page(w, r, a.options.Source.Remainders())
+}
+
+// left asks a node for the first of those. One of an earlier version names none.
+func (a *API) left(ctx context.Context, n yr.NodeView) answer.Page[yr.Remainder] {
+	l := list[yr.Remainder]{path: "/yr/v1/remainders", compare: yr.Remainder.Compare}
+	others := []yr.NodeView{n}
+	if n.ID == a.self() {
+		l.own, others = a.options.Source.Remainders(), nil
+	}
+	return gather(ctx, a.options.Fan, l, others, nil, nil, 0, maxNamed)
+}
+
+// named is what is left, as the end of an error's message.
+func (p *Progress) named() string {
+	var text strings.Builder
+	for _, left := range p.Left {
+		text.WriteString("\n  " + left.String())
+	}
+	if p.More > 0 {
+		fmt.Fprintf(&text, "\n  and %d more", p.More)
+	}
+	return text.String()
 }

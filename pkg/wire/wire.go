@@ -133,6 +133,12 @@ const (
 	Reserve   Type = 128 // a bundle of a resource group
 	Reserved  Type = 129
 	Unreserve Type = 130
+
+	// Of a drain, between nodes whose GREET says that they know them.
+	HandOver   Type = 131
+	HandedOver Type = 132
+	Heirs      Type = 133
+	StreamMove Type = 134
 )
 
 // Flags of CALL, TASK, RESULT and PUT.

@@ -1,6 +1,9 @@
 package yr
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // The views are what lists, `yr why` and the HTTP interface show: plain copies,
 // safe to keep, with one reason that a person can read wherever something waits.
@@ -199,4 +202,22 @@ type Explanation struct {
 	Reason string   `json:"reason"`
 	Trail  []string `json:"trail,omitempty"`  // what it waits for, and what that waits for
 	Worker string   `json:"worker,omitempty"` // where it runs or ran; names the log files, also after its end
+}
+
+// Remainder is something that keeps a node from being empty.
+type Remainder struct {
+	What   string `json:"what"`
+	Reason string `json:"reason,omitempty"` // why it does not move; "": it is on its way
+}
+
+func (r Remainder) String() string {
+	if r.Reason == "" {
+		return r.What + " is on its way"
+	}
+	return r.What + " stays: " + r.Reason
+}
+
+// Compare puts what stays before what is on its way.
+func (r Remainder) Compare(other Remainder) int {
+	return cmp.Or(min(len(other.Reason), 1)-min(len(r.Reason), 1), cmp.Compare(r.What, other.What))
 }

@@ -24,6 +24,61 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type StreamMove_Step int32
+
+const (
+	StreamMove_PAUSE  StreamMove_Step = 0 // home to endpoints: hold back what they say
+	StreamMove_TAKE   StreamMove_Step = 1 // home to the next one: fetch the elements, then take the name
+	StreamMove_FETCH  StreamMove_Step = 2 // next home to home
+	StreamMove_RESUME StreamMove_Step = 3 // home to endpoints: go on. Not answered
+	StreamMove_ATTACH StreamMove_Step = 4 // endpoint to the new home. Not answered
+)
+
+// Enum value maps for StreamMove_Step.
+var (
+	StreamMove_Step_name = map[int32]string{
+		0: "PAUSE",
+		1: "TAKE",
+		2: "FETCH",
+		3: "RESUME",
+		4: "ATTACH",
+	}
+	StreamMove_Step_value = map[string]int32{
+		"PAUSE":  0,
+		"TAKE":   1,
+		"FETCH":  2,
+		"RESUME": 3,
+		"ATTACH": 4,
+	}
+)
+
+func (x StreamMove_Step) Enum() *StreamMove_Step {
+	p := new(StreamMove_Step)
+	*p = x
+	return p
+}
+
+func (x StreamMove_Step) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StreamMove_Step) Descriptor() protoreflect.EnumDescriptor {
+	return file_pkg_wire_control_proto_enumTypes[0].Descriptor()
+}
+
+func (StreamMove_Step) Type() protoreflect.EnumType {
+	return &file_pkg_wire_control_proto_enumTypes[0]
+}
+
+func (x StreamMove_Step) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StreamMove_Step.Descriptor instead.
+func (StreamMove_Step) EnumDescriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47, 0}
+}
+
 type Hello struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Role            uint32                 `protobuf:"varint,1,opt,name=role,proto3" json:"role,omitempty"`                                             // yr.Role: 1 driver, 2 worker, 3 data
@@ -3941,6 +3996,8 @@ type Greet struct {
 	Tag           string                 `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"` // of the node that says it
 	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	Recovering    bool                   `protobuf:"varint,3,opt,name=recovering,proto3" json:"recovering,omitempty"` // its daemon crashed, and it can be told what it had to do with the other
+	Drains        bool                   `protobuf:"varint,4,opt,name=drains,proto3" json:"drains,omitempty"`         // it knows HAND_OVER, HANDED_OVER, HEIRS and STREAM_MOVE; no other node is sent them
+	Heirs         []string               `protobuf:"bytes,5,rep,name=heirs,proto3" json:"heirs,omitempty"`            // as in Heirs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3996,6 +4053,279 @@ func (x *Greet) GetRecovering() bool {
 	return false
 }
 
+func (x *Greet) GetDrains() bool {
+	if x != nil {
+		return x.Drains
+	}
+	return false
+}
+
+func (x *Greet) GetHeirs() []string {
+	if x != nil {
+		return x.Heirs
+	}
+	return nil
+}
+
+// HandOver is what a node that is being drained asks of another one, again and again.
+type HandOver struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Objects       []byte                 `protobuf:"bytes,1,opt,name=objects,proto3" json:"objects,omitempty"`  // IDs that it holds for the other: keep copies of your own
+	Workers       bool                   `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"` // give the workers here no more work, and move their instances
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOver) Reset() {
+	*x = HandOver{}
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOver) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOver) ProtoMessage() {}
+
+func (x *HandOver) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOver.ProtoReflect.Descriptor instead.
+func (*HandOver) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *HandOver) GetObjects() []byte {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *HandOver) GetWorkers() bool {
+	if x != nil {
+		return x.Workers
+	}
+	return false
+}
+
+type HandedOver struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Objects       []byte                 `protobuf:"bytes,1,opt,name=objects,proto3" json:"objects,omitempty"`                                                                            // IDs that do not depend on the asking node any more
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                                                                              // why one of the others does
+	Workers       map[uint32]string      `protobuf:"bytes,3,rep,name=workers,proto3" json:"workers,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by number: why their instances do not move now
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandedOver) Reset() {
+	*x = HandedOver{}
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandedOver) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandedOver) ProtoMessage() {}
+
+func (x *HandedOver) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandedOver.ProtoReflect.Descriptor instead.
+func (*HandedOver) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *HandedOver) GetObjects() []byte {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *HandedOver) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *HandedOver) GetWorkers() map[uint32]string {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+// Heirs says who has objects of nodes that were drained.
+type Heirs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Heirs         []string               `protobuf:"bytes,1,rep,name=heirs,proto3" json:"heirs,omitempty"` // each the tag in the objects' IDs, then that of a node that has some of them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Heirs) Reset() {
+	*x = Heirs{}
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Heirs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Heirs) ProtoMessage() {}
+
+func (x *Heirs) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Heirs.ProtoReflect.Descriptor instead.
+func (*Heirs) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *Heirs) GetHeirs() []string {
+	if x != nil {
+		return x.Heirs
+	}
+	return nil
+}
+
+// StreamMove is a step of a stream's move to another home. It is answered by STREAM_DONE, FETCH by STREAM_BLOCKS.
+type StreamMove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          StreamMove_Step        `protobuf:"varint,1,opt,name=step,proto3,enum=yr.wire.StreamMove_Step" json:"step,omitempty"`
+	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Endpoints     []uint32               `protobuf:"varint,4,rep,packed,name=endpoints,proto3" json:"endpoints,omitempty"` // PAUSE, RESUME: their numbers on the link; ATTACH: the former number, then the new one
+	State         []byte                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                 // TAKE
+	Record        []byte                 `protobuf:"bytes,6,opt,name=record,proto3" json:"record,omitempty"`               // TAKE: what the registry holds for the name
+	After         uint64                 `protobuf:"varint,7,opt,name=after,proto3" json:"after,omitempty"`                // FETCH: the id of an element
+	Home          string                 `protobuf:"bytes,8,opt,name=home,proto3" json:"home,omitempty"`                   // RESUME: tag of the new one; empty: it stays
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamMove) Reset() {
+	*x = StreamMove{}
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamMove) ProtoMessage() {}
+
+func (x *StreamMove) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamMove.ProtoReflect.Descriptor instead.
+func (*StreamMove) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *StreamMove) GetStep() StreamMove_Step {
+	if x != nil {
+		return x.Step
+	}
+	return StreamMove_PAUSE
+}
+
+func (x *StreamMove) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *StreamMove) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *StreamMove) GetEndpoints() []uint32 {
+	if x != nil {
+		return x.Endpoints
+	}
+	return nil
+}
+
+func (x *StreamMove) GetState() []byte {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+func (x *StreamMove) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *StreamMove) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *StreamMove) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
 // JobInfo is what a node needs to know of a job that lives on another one.
 type JobInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4017,7 +4347,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4029,7 +4359,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4042,7 +4372,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *JobInfo) GetJob() string {
@@ -4150,7 +4480,7 @@ type Hire struct {
 
 func (x *Hire) Reset() {
 	*x = Hire{}
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4162,7 +4492,7 @@ func (x *Hire) String() string {
 func (*Hire) ProtoMessage() {}
 
 func (x *Hire) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4175,7 +4505,7 @@ func (x *Hire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hire.ProtoReflect.Descriptor instead.
 func (*Hire) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Hire) GetNumber() uint32 {
@@ -4275,7 +4605,7 @@ type Hired struct {
 
 func (x *Hired) Reset() {
 	*x = Hired{}
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4287,7 +4617,7 @@ func (x *Hired) String() string {
 func (*Hired) ProtoMessage() {}
 
 func (x *Hired) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4300,7 +4630,7 @@ func (x *Hired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hired.ProtoReflect.Descriptor instead.
 func (*Hired) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Hired) GetNumber() uint32 {
@@ -4349,7 +4679,7 @@ type Dismiss struct {
 
 func (x *Dismiss) Reset() {
 	*x = Dismiss{}
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4361,7 +4691,7 @@ func (x *Dismiss) String() string {
 func (*Dismiss) ProtoMessage() {}
 
 func (x *Dismiss) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4374,7 +4704,7 @@ func (x *Dismiss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dismiss.ProtoReflect.Descriptor instead.
 func (*Dismiss) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Dismiss) GetNumber() uint32 {
@@ -4414,7 +4744,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4756,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4769,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Gone) GetNumber() uint32 {
@@ -4506,7 +4836,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4518,7 +4848,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4531,7 +4861,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Reserve) GetGroup() []byte {
@@ -4588,7 +4918,7 @@ type Reserved struct {
 
 func (x *Reserved) Reset() {
 	*x = Reserved{}
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4600,7 +4930,7 @@ func (x *Reserved) String() string {
 func (*Reserved) ProtoMessage() {}
 
 func (x *Reserved) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4613,7 +4943,7 @@ func (x *Reserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserved.ProtoReflect.Descriptor instead.
 func (*Reserved) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Reserved) GetGroup() []byte {
@@ -4655,7 +4985,7 @@ type Unreserve struct {
 
 func (x *Unreserve) Reset() {
 	*x = Unreserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +4997,7 @@ func (x *Unreserve) String() string {
 func (*Unreserve) ProtoMessage() {}
 
 func (x *Unreserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +5010,7 @@ func (x *Unreserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreserve.ProtoReflect.Descriptor instead.
 func (*Unreserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Unreserve) GetGroup() []byte {
@@ -4714,7 +5044,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4726,7 +5056,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4739,7 +5069,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -4771,7 +5101,7 @@ type KeptWorker struct {
 
 func (x *KeptWorker) Reset() {
 	*x = KeptWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4783,7 +5113,7 @@ func (x *KeptWorker) String() string {
 func (*KeptWorker) ProtoMessage() {}
 
 func (x *KeptWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4796,7 +5126,7 @@ func (x *KeptWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptWorker.ProtoReflect.Descriptor instead.
 func (*KeptWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *KeptWorker) GetHire() *Hire {
@@ -4852,7 +5182,7 @@ type WantedWorker struct {
 
 func (x *WantedWorker) Reset() {
 	*x = WantedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4864,7 +5194,7 @@ func (x *WantedWorker) String() string {
 func (*WantedWorker) ProtoMessage() {}
 
 func (x *WantedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4877,7 +5207,7 @@ func (x *WantedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedWorker.ProtoReflect.Descriptor instead.
 func (*WantedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WantedWorker) GetNumber() uint32 {
@@ -4907,7 +5237,7 @@ type ResumedWorker struct {
 
 func (x *ResumedWorker) Reset() {
 	*x = ResumedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4919,7 +5249,7 @@ func (x *ResumedWorker) String() string {
 func (*ResumedWorker) ProtoMessage() {}
 
 func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4932,7 +5262,7 @@ func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumedWorker.ProtoReflect.Descriptor instead.
 func (*ResumedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ResumedWorker) GetNumber() uint32 {
@@ -4970,7 +5300,7 @@ type KeptInstance struct {
 
 func (x *KeptInstance) Reset() {
 	*x = KeptInstance{}
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4982,7 +5312,7 @@ func (x *KeptInstance) String() string {
 func (*KeptInstance) ProtoMessage() {}
 
 func (x *KeptInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4995,7 +5325,7 @@ func (x *KeptInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptInstance.ProtoReflect.Descriptor instead.
 func (*KeptInstance) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *KeptInstance) GetNode() string {
@@ -5426,13 +5756,46 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"references\x12\x12\n" +
 	"\x04home\x18\t \x01(\tR\x04home\x12\x16\n" +
 	"\x06keeper\x18\n" +
-	" \x01(\tR\x06keeper\"S\n" +
+	" \x01(\tR\x06keeper\"\x81\x01\n" +
 	"\x05Greet\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1e\n" +
 	"\n" +
 	"recovering\x18\x03 \x01(\bR\n" +
-	"recovering\"\xba\x03\n" +
+	"recovering\x12\x16\n" +
+	"\x06drains\x18\x04 \x01(\bR\x06drains\x12\x14\n" +
+	"\x05heirs\x18\x05 \x03(\tR\x05heirs\">\n" +
+	"\bHandOver\x12\x18\n" +
+	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x18\n" +
+	"\aworkers\x18\x02 \x01(\bR\aworkers\"\xb6\x01\n" +
+	"\n" +
+	"HandedOver\x12\x18\n" +
+	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12:\n" +
+	"\aworkers\x18\x03 \x03(\v2 .yr.wire.HandedOver.WorkersEntryR\aworkers\x1a:\n" +
+	"\fWorkersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x1d\n" +
+	"\x05Heirs\x12\x14\n" +
+	"\x05heirs\x18\x01 \x03(\tR\x05heirs\"\x9c\x02\n" +
+	"\n" +
+	"StreamMove\x12,\n" +
+	"\x04step\x18\x01 \x01(\x0e2\x18.yr.wire.StreamMove.StepR\x04step\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\x12\x1c\n" +
+	"\tendpoints\x18\x04 \x03(\rR\tendpoints\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\fR\x05state\x12\x16\n" +
+	"\x06record\x18\x06 \x01(\fR\x06record\x12\x14\n" +
+	"\x05after\x18\a \x01(\x04R\x05after\x12\x12\n" +
+	"\x04home\x18\b \x01(\tR\x04home\">\n" +
+	"\x04Step\x12\t\n" +
+	"\x05PAUSE\x10\x00\x12\b\n" +
+	"\x04TAKE\x10\x01\x12\t\n" +
+	"\x05FETCH\x10\x02\x12\n" +
+	"\n" +
+	"\x06RESUME\x10\x03\x12\n" +
+	"\n" +
+	"\x06ATTACH\x10\x04\"\xba\x03\n" +
 	"\aJobInfo\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
@@ -5549,131 +5912,140 @@ func file_pkg_wire_control_proto_rawDescGZIP() []byte {
 	return file_pkg_wire_control_proto_rawDescData
 }
 
-var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_pkg_wire_control_proto_goTypes = []any{
-	(*Hello)(nil),            // 0: yr.wire.Hello
-	(*WorkerState)(nil),      // 1: yr.wire.WorkerState
-	(*Welcome)(nil),          // 2: yr.wire.Welcome
-	(*WorkerAssignment)(nil), // 3: yr.wire.WorkerAssignment
-	(*Options)(nil),          // 4: yr.wire.Options
-	(*Affinity)(nil),         // 5: yr.wire.Affinity
-	(*LabelTest)(nil),        // 6: yr.wire.LabelTest
-	(*Port)(nil),             // 7: yr.wire.Port
-	(*GroupAsk)(nil),         // 8: yr.wire.GroupAsk
-	(*GroupAnswer)(nil),      // 9: yr.wire.GroupAnswer
-	(*ResourceGroup)(nil),    // 10: yr.wire.ResourceGroup
-	(*Bundle)(nil),           // 11: yr.wire.Bundle
-	(*Measures)(nil),         // 12: yr.wire.Measures
-	(*Measure)(nil),          // 13: yr.wire.Measure
-	(*Value)(nil),            // 14: yr.wire.Value
-	(*Symbol)(nil),           // 15: yr.wire.Symbol
-	(*Function)(nil),         // 16: yr.wire.Function
-	(*Create)(nil),           // 17: yr.wire.Create
-	(*Bind)(nil),             // 18: yr.wire.Bind
-	(*Lookup)(nil),           // 19: yr.wire.Lookup
-	(*Found)(nil),            // 20: yr.wire.Found
-	(*Kill)(nil),             // 21: yr.wire.Kill
-	(*Cancel)(nil),           // 22: yr.wire.Cancel
-	(*Status)(nil),           // 23: yr.wire.Status
-	(*InstanceEvent)(nil),    // 24: yr.wire.InstanceEvent
-	(*Shutdown)(nil),         // 25: yr.wire.Shutdown
-	(*LeaseRequest)(nil),     // 26: yr.wire.LeaseRequest
-	(*Lease)(nil),            // 27: yr.wire.Lease
-	(*MapRequest)(nil),       // 28: yr.wire.MapRequest
-	(*RecordAsk)(nil),        // 29: yr.wire.RecordAsk
-	(*RecordRange)(nil),      // 30: yr.wire.RecordRange
-	(*RecordTxn)(nil),        // 31: yr.wire.RecordTxn
-	(*RecordCondition)(nil),  // 32: yr.wire.RecordCondition
-	(*RecordWrite)(nil),      // 33: yr.wire.RecordWrite
-	(*RecordWatch)(nil),      // 34: yr.wire.RecordWatch
-	(*RecordAnswer)(nil),     // 35: yr.wire.RecordAnswer
-	(*Record)(nil),           // 36: yr.wire.Record
-	(*KeyAsk)(nil),           // 37: yr.wire.KeyAsk
-	(*KeyLatch)(nil),         // 38: yr.wire.KeyLatch
-	(*KeyList)(nil),          // 39: yr.wire.KeyList
-	(*KeyStats)(nil),         // 40: yr.wire.KeyStats
-	(*KeyAnswer)(nil),        // 41: yr.wire.KeyAnswer
-	(*KeyStat)(nil),          // 42: yr.wire.KeyStat
-	(*Greet)(nil),            // 43: yr.wire.Greet
-	(*JobInfo)(nil),          // 44: yr.wire.JobInfo
-	(*Hire)(nil),             // 45: yr.wire.Hire
-	(*Hired)(nil),            // 46: yr.wire.Hired
-	(*Dismiss)(nil),          // 47: yr.wire.Dismiss
-	(*Gone)(nil),             // 48: yr.wire.Gone
-	(*Reserve)(nil),          // 49: yr.wire.Reserve
-	(*Reserved)(nil),         // 50: yr.wire.Reserved
-	(*Unreserve)(nil),        // 51: yr.wire.Unreserve
-	(*JobEnd)(nil),           // 52: yr.wire.JobEnd
-	(*KeptWorker)(nil),       // 53: yr.wire.KeptWorker
-	(*WantedWorker)(nil),     // 54: yr.wire.WantedWorker
-	(*ResumedWorker)(nil),    // 55: yr.wire.ResumedWorker
-	(*KeptInstance)(nil),     // 56: yr.wire.KeptInstance
-	nil,                      // 57: yr.wire.Hello.EnvVarsEntry
-	nil,                      // 58: yr.wire.Options.CustomResourcesEntry
-	nil,                      // 59: yr.wire.Options.EnvVarsEntry
-	nil,                      // 60: yr.wire.Options.CustomExtensionsEntry
-	nil,                      // 61: yr.wire.Bundle.ResourcesEntry
-	nil,                      // 62: yr.wire.Measure.LabelsEntry
-	nil,                      // 63: yr.wire.JobInfo.EnvVarsEntry
-	nil,                      // 64: yr.wire.Hire.NeedEntry
-	nil,                      // 65: yr.wire.Hired.AvailableEntry
-	nil,                      // 66: yr.wire.Reserve.NeedEntry
+	(StreamMove_Step)(0),     // 0: yr.wire.StreamMove.Step
+	(*Hello)(nil),            // 1: yr.wire.Hello
+	(*WorkerState)(nil),      // 2: yr.wire.WorkerState
+	(*Welcome)(nil),          // 3: yr.wire.Welcome
+	(*WorkerAssignment)(nil), // 4: yr.wire.WorkerAssignment
+	(*Options)(nil),          // 5: yr.wire.Options
+	(*Affinity)(nil),         // 6: yr.wire.Affinity
+	(*LabelTest)(nil),        // 7: yr.wire.LabelTest
+	(*Port)(nil),             // 8: yr.wire.Port
+	(*GroupAsk)(nil),         // 9: yr.wire.GroupAsk
+	(*GroupAnswer)(nil),      // 10: yr.wire.GroupAnswer
+	(*ResourceGroup)(nil),    // 11: yr.wire.ResourceGroup
+	(*Bundle)(nil),           // 12: yr.wire.Bundle
+	(*Measures)(nil),         // 13: yr.wire.Measures
+	(*Measure)(nil),          // 14: yr.wire.Measure
+	(*Value)(nil),            // 15: yr.wire.Value
+	(*Symbol)(nil),           // 16: yr.wire.Symbol
+	(*Function)(nil),         // 17: yr.wire.Function
+	(*Create)(nil),           // 18: yr.wire.Create
+	(*Bind)(nil),             // 19: yr.wire.Bind
+	(*Lookup)(nil),           // 20: yr.wire.Lookup
+	(*Found)(nil),            // 21: yr.wire.Found
+	(*Kill)(nil),             // 22: yr.wire.Kill
+	(*Cancel)(nil),           // 23: yr.wire.Cancel
+	(*Status)(nil),           // 24: yr.wire.Status
+	(*InstanceEvent)(nil),    // 25: yr.wire.InstanceEvent
+	(*Shutdown)(nil),         // 26: yr.wire.Shutdown
+	(*LeaseRequest)(nil),     // 27: yr.wire.LeaseRequest
+	(*Lease)(nil),            // 28: yr.wire.Lease
+	(*MapRequest)(nil),       // 29: yr.wire.MapRequest
+	(*RecordAsk)(nil),        // 30: yr.wire.RecordAsk
+	(*RecordRange)(nil),      // 31: yr.wire.RecordRange
+	(*RecordTxn)(nil),        // 32: yr.wire.RecordTxn
+	(*RecordCondition)(nil),  // 33: yr.wire.RecordCondition
+	(*RecordWrite)(nil),      // 34: yr.wire.RecordWrite
+	(*RecordWatch)(nil),      // 35: yr.wire.RecordWatch
+	(*RecordAnswer)(nil),     // 36: yr.wire.RecordAnswer
+	(*Record)(nil),           // 37: yr.wire.Record
+	(*KeyAsk)(nil),           // 38: yr.wire.KeyAsk
+	(*KeyLatch)(nil),         // 39: yr.wire.KeyLatch
+	(*KeyList)(nil),          // 40: yr.wire.KeyList
+	(*KeyStats)(nil),         // 41: yr.wire.KeyStats
+	(*KeyAnswer)(nil),        // 42: yr.wire.KeyAnswer
+	(*KeyStat)(nil),          // 43: yr.wire.KeyStat
+	(*Greet)(nil),            // 44: yr.wire.Greet
+	(*HandOver)(nil),         // 45: yr.wire.HandOver
+	(*HandedOver)(nil),       // 46: yr.wire.HandedOver
+	(*Heirs)(nil),            // 47: yr.wire.Heirs
+	(*StreamMove)(nil),       // 48: yr.wire.StreamMove
+	(*JobInfo)(nil),          // 49: yr.wire.JobInfo
+	(*Hire)(nil),             // 50: yr.wire.Hire
+	(*Hired)(nil),            // 51: yr.wire.Hired
+	(*Dismiss)(nil),          // 52: yr.wire.Dismiss
+	(*Gone)(nil),             // 53: yr.wire.Gone
+	(*Reserve)(nil),          // 54: yr.wire.Reserve
+	(*Reserved)(nil),         // 55: yr.wire.Reserved
+	(*Unreserve)(nil),        // 56: yr.wire.Unreserve
+	(*JobEnd)(nil),           // 57: yr.wire.JobEnd
+	(*KeptWorker)(nil),       // 58: yr.wire.KeptWorker
+	(*WantedWorker)(nil),     // 59: yr.wire.WantedWorker
+	(*ResumedWorker)(nil),    // 60: yr.wire.ResumedWorker
+	(*KeptInstance)(nil),     // 61: yr.wire.KeptInstance
+	nil,                      // 62: yr.wire.Hello.EnvVarsEntry
+	nil,                      // 63: yr.wire.Options.CustomResourcesEntry
+	nil,                      // 64: yr.wire.Options.EnvVarsEntry
+	nil,                      // 65: yr.wire.Options.CustomExtensionsEntry
+	nil,                      // 66: yr.wire.Bundle.ResourcesEntry
+	nil,                      // 67: yr.wire.Measure.LabelsEntry
+	nil,                      // 68: yr.wire.HandedOver.WorkersEntry
+	nil,                      // 69: yr.wire.JobInfo.EnvVarsEntry
+	nil,                      // 70: yr.wire.Hire.NeedEntry
+	nil,                      // 71: yr.wire.Hired.AvailableEntry
+	nil,                      // 72: yr.wire.Reserve.NeedEntry
 }
 var file_pkg_wire_control_proto_depIdxs = []int32{
-	1,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
-	57, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
-	27, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
-	4,  // 3: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
-	58, // 4: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
-	59, // 5: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
-	60, // 6: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
-	5,  // 7: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
-	7,  // 8: yr.wire.Options.ports:type_name -> yr.wire.Port
-	6,  // 9: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
-	10, // 10: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
-	23, // 11: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
-	10, // 12: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
-	11, // 13: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
-	23, // 14: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
-	61, // 15: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
-	13, // 16: yr.wire.Measures.measures:type_name -> yr.wire.Measure
-	62, // 17: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
-	14, // 18: yr.wire.Function.code_value:type_name -> yr.wire.Value
-	4,  // 19: yr.wire.Function.options:type_name -> yr.wire.Options
-	15, // 20: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
-	4,  // 21: yr.wire.Create.options:type_name -> yr.wire.Options
-	15, // 22: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
-	23, // 23: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
-	23, // 24: yr.wire.Lease.status:type_name -> yr.wire.Status
-	30, // 25: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
-	31, // 26: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
-	34, // 27: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
-	32, // 28: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
-	33, // 29: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
-	23, // 30: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
-	36, // 31: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
-	38, // 32: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
-	39, // 33: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
-	40, // 34: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
-	23, // 35: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
-	42, // 36: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	63, // 37: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	44, // 38: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	4,  // 39: yr.wire.Hire.options:type_name -> yr.wire.Options
-	64, // 40: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	23, // 41: yr.wire.Hired.status:type_name -> yr.wire.Status
-	65, // 42: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	66, // 43: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	44, // 44: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	23, // 45: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	45, // 46: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	17, // 47: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	44, // 48: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	49, // [49:49] is the sub-list for method output_type
-	49, // [49:49] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
+	62, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
+	28, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
+	5,  // 3: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
+	63, // 4: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
+	64, // 5: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
+	65, // 6: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
+	6,  // 7: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
+	8,  // 8: yr.wire.Options.ports:type_name -> yr.wire.Port
+	7,  // 9: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
+	11, // 10: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
+	24, // 11: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
+	11, // 12: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
+	12, // 13: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
+	24, // 14: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
+	66, // 15: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
+	14, // 16: yr.wire.Measures.measures:type_name -> yr.wire.Measure
+	67, // 17: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
+	15, // 18: yr.wire.Function.code_value:type_name -> yr.wire.Value
+	5,  // 19: yr.wire.Function.options:type_name -> yr.wire.Options
+	16, // 20: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
+	5,  // 21: yr.wire.Create.options:type_name -> yr.wire.Options
+	16, // 22: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
+	24, // 23: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
+	24, // 24: yr.wire.Lease.status:type_name -> yr.wire.Status
+	31, // 25: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
+	32, // 26: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
+	35, // 27: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
+	33, // 28: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
+	34, // 29: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
+	24, // 30: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
+	37, // 31: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
+	39, // 32: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
+	40, // 33: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
+	41, // 34: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
+	24, // 35: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
+	43, // 36: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
+	68, // 37: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 38: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	69, // 39: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	49, // 40: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 41: yr.wire.Hire.options:type_name -> yr.wire.Options
+	70, // 42: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	24, // 43: yr.wire.Hired.status:type_name -> yr.wire.Status
+	71, // 44: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	72, // 45: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	49, // 46: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	24, // 47: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	50, // 48: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 49: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	49, // 50: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -5707,13 +6079,14 @@ func file_pkg_wire_control_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_control_proto_rawDesc), len(file_pkg_wire_control_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   67,
+			NumEnums:      1,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_pkg_wire_control_proto_goTypes,
 		DependencyIndexes: file_pkg_wire_control_proto_depIdxs,
+		EnumInfos:         file_pkg_wire_control_proto_enumTypes,
 		MessageInfos:      file_pkg_wire_control_proto_msgTypes,
 	}.Build()
 	File_pkg_wire_control_proto = out.File

@@ -23,6 +23,9 @@ from yr._core.durable import Unsaved
 from yr._core.references import nested
 from yr._core.runtime import Runtime
 from yr._core.serialization import reducer_override
+from yr.object_ref import ObjectRef
+
+from .code import LoadError
 
 if TYPE_CHECKING:
     from .tasks import Tasks
@@ -40,10 +43,21 @@ class State:
         self._assignment = assignment
         self._id = assignment["instance_id"].decode()
         self.methods = {b"__yr_snapshot__": self.checkpoint, b"__yr_where__": self.where}  # for yr.checkpoint
+        self.methods[b"__yr_save__"] = self.save_to_move  # for the agent
 
     def save(self, timeout: float) -> None:
         """Save the instance as it is now."""
         self._runtime.durable.write(f"state/{self._id}", _dumps(self._tasks.instance), ttl=TTL, timeout=timeout)
+
+    def save_to_move(self) -> list:
+        """Save the instance before it moves; return the references in it, which the agent keeps meanwhile."""
+        references: list = []
+        try:
+            data = _dumps(self._tasks.instance, references)
+            self._runtime.durable.write(f"state/{self._id}", data, ttl=TTL, timeout=RECOVERY_SECONDS)
+        except Exception as e:  # as a text, which the agent can show
+            raise LoadError(f"its state cannot be saved: {type(e).__name__}: {e}") from None
+        return references
 
     def load(self, timeout: float) -> None:
         """Put the saved object in the place of the instance."""
@@ -104,17 +118,21 @@ class _Pickler(cloudpickle.Pickler):
     """cloudpickle's, which leaves out the class of the instance."""
 
     own: type
+    references: list
 
     def reducer_override(self, obj: Any) -> Any:
         if obj is self.own:
             return _own_class, ()
+        if isinstance(obj, ObjectRef):
+            self.references.append(obj)
         return reducer_override(self, obj)
 
 
-def _dumps(instance: Any) -> bytes:
+def _dumps(instance: Any, references: list | None = None) -> bytes:
     file = io.BytesIO()
     pickler = _Pickler(file, protocol=5)
     pickler.own = type(instance)
+    pickler.references = [] if references is None else references
     outer, nested.ids = nested.ids, []
     try:
         pickler.dump(instance)

@@ -1,0 +1,178 @@
+package streams
+
+import (
+	"slices"
+
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+	"yr/stream"
+)
+
+// Producers and consumers of this node while their stream moves: what they say is kept, and
+// said to the home that the stream has afterwards. Their programs only see an answer take longer.
+
+// pausedEnd stands in the place of a remoteEnd meanwhile. Credit bounds what it keeps.
+type pausedEnd struct {
+	end  *remoteEnd
+	said []func(to endpoint)
+}
+
+func (e *pausedEnd) keep(f func(to endpoint)) { e.said = append(e.said, f) }
+
+func (e *pausedEnd) send(position uint64, block []byte, place yr.Place) error {
+	c := e.end.c
+	switch {
+	case block != nil:
+		block = slices.Clone(block)
+	case place.Length > maxRemoteElement:
+		return e.end.send(position, nil, place) // which refuses it
+	default: // the session may be gone before the stream has moved
+		if err := c.n.host.Publish(c.id, place); err != nil {
+			return err
+		}
+		defer c.n.host.Free(place)
+		element, err := c.n.host.Read(place)
+		if err != nil {
+			return err
+		}
+		block = wire.AppendBlock(nil, element)
+	}
+	e.keep(func(to endpoint) {
+		if err := to.send(position, block, yr.Place{}); err != nil {
+			c.Lost(e.end.number, err)
+		}
+	})
+	return nil
+}
+
+func (e *pausedEnd) wait(corr uint64, q wire.Wait) { e.keep(func(to endpoint) { to.wait(corr, q) }) }
+func (e *pausedEnd) ack(id uint64)                 { e.keep(func(to endpoint) { to.ack(id) }) }
+
+func (e *pausedEnd) receive(corr uint64, q wire.Receive) {
+	e.keep(func(to endpoint) { to.receive(corr, q) })
+}
+
+func (e *pausedEnd) close(left bool, done func(error)) {
+	e.keep(func(to endpoint) { to.close(left, done) })
+}
+
+// arrivedEnd is an endpoint whose stream has come to its own node. It may still read elements
+// that were copied here before.
+type arrivedEnd struct {
+	endpoint
+	before *remoteEnd
+}
+
+func (e arrivedEnd) ack(id uint64) {
+	e.before.release(id)
+	e.endpoint.ack(id)
+}
+
+func (e arrivedEnd) close(left bool, done func(error)) {
+	e.before.closed = true
+	e.before.release(^uint64(0))
+	e.endpoint.close(left, done)
+}
+
+// pause holds back what endpoints say to the node.
+func (p *Peer) pause(numbers []uint32) {
+	for _, far := range numbers {
+		if e := p.remote[far]; e != nil && e.paused == nil {
+			e.paused = &pausedEnd{end: e}
+			e.c.endpoints[e.number] = e.paused
+		}
+	}
+}
+
+// interrupted reports whether a question was ended by a move, and is to be asked again.
+func (e *remoteEnd) interrupted(err error) bool {
+	return e.paused != nil && yr.CodeOf(err) == yr.StreamNotFound
+}
+
+// resume lets paused endpoints go on: at the node with the tag home, or where they were.
+func (p *Peer) resume(k stream.Key, numbers []uint32, home string) error {
+	n := p.client.n
+	var tag yr.Tag
+	if home != "" {
+		var err error
+		if tag, err = yr.ParseTag(home); err != nil {
+			return yr.Wrap("move stream "+k.Name, yr.FrameMalformed, err)
+		}
+		delete(n.homes, k)
+	}
+	for _, far := range numbers {
+		switch e := p.remote[far]; {
+		case e == nil || e.paused == nil:
+		case home == "":
+			e.resume(e)
+		case tag == n.opt.Tag:
+			if here := e.c.attach(k, far, e.number); here == nil {
+				e.lose(errDetached(k))
+			} else {
+				delete(p.remote, far)
+				e.resume(arrivedEnd{here, e})
+			}
+		default:
+			delete(p.remote, far)
+			n.host.Reach(tag, func(to *Peer, err error) { e.follow(k, to, err) })
+		}
+	}
+	return nil
+}
+
+// follow has an endpoint go on at the new home of its stream.
+func (e *remoteEnd) follow(k stream.Key, to *Peer, err error) {
+	if err != nil {
+		e.lose(yr.Wrap("stream "+k.Name, yr.StreamWorkerLost, err))
+		return
+	}
+	to.ends++
+	to.step(k, &wirepb.StreamMove{Step: wirepb.StreamMove_ATTACH, Endpoints: []uint32{e.far, to.ends}}, nil)
+	e.p, e.far = to, to.ends
+	to.remote[e.far] = e
+	e.resume(e)
+}
+
+// resume puts an endpoint in the place of the paused one, and tells it what was kept.
+func (e *remoteEnd) resume(to endpoint) {
+	paused := e.paused
+	if paused == nil {
+		return
+	}
+	e.paused = nil
+	if e.c.endpoints[e.number] == endpoint(paused) { // else it was closed meanwhile
+		e.c.endpoints[e.number] = to
+	}
+	for _, say := range paused.said {
+		say(to)
+	}
+}
+
+// attach takes an endpoint of the node whose stream has moved here.
+func (p *Peer) attach(k stream.Key, numbers []uint32) error {
+	if len(numbers) != 2 {
+		return yr.E("move stream "+k.Name, yr.FrameMalformed, "an endpoint attaches with two numbers, not %d", len(numbers))
+	}
+	if e := p.client.attach(k, numbers[0], numbers[1]); e != nil {
+		p.client.endpoints[numbers[1]] = e
+	} else {
+		p.client.Lost(numbers[1], errDetached(k))
+	}
+	return nil
+}
+
+// attach finds the client's endpoint of a stream that has moved here; nil if there is none.
+func (c *Client) attach(k stream.Key, was, number uint32) endpoint {
+	switch producer, consumer := c.n.Attach(k, c, was, number); {
+	case producer != nil:
+		return producerEnd{closedEnd{c}, producer}
+	case consumer != nil:
+		return consumerEnd{closedEnd{c}, consumer}
+	}
+	return nil
+}
+
+func errDetached(k stream.Key) error {
+	return yr.E("stream "+k.Name, yr.StreamWorkerLost, "it has moved to a node that does not know this producer or consumer; open it again")
+}
