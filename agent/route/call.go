@@ -95,6 +95,9 @@ func (s *Session) call(flags uint8, body []byte) error {
 	if s.node != nil && t.in == nil {
 		return yr.E("call "+m.ID.String(), yr.InvokeUsage, "number %d is no instance; a node calls instances only", m.Target)
 	}
+	if s.node != nil && s.toldMoved(t.in) {
+		return nil
+	}
 	c := &call{
 		id: m.ID, caller: s, job: s.job, fn: t.fn, in: t.in,
 		nvals: m.NVals, returns: m.Returns, argsBlob: flags&wire.ArgsBlob != 0, direct: flags&wire.Direct != 0,

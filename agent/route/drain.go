@@ -71,6 +71,11 @@ func (r *Router) tickDrain() {
 			r.moveOut(w, "its node is being drained")
 		}
 	}
+	for _, in := range r.instances {
+		if r.rooted(in) == "" {
+			r.beginMove(in)
+		}
+	}
 	r.groups.Empty(end)
 	for _, n := range r.neighbours {
 		if n.drain.knows {
@@ -165,6 +170,9 @@ func (n *neighbour) handOver(corr uint64, m *wirepb.HandOver) error {
 		answer(&wirepb.HandedOver{Workers: n.vacate()})
 		return nil
 	}
+	if kept := m.GetInstance(); kept != nil {
+		return n.adopt(kept, func() { answer(&wirepb.HandedOver{}) })
+	}
 	n.r.inherit(ids(m.GetObjects()), answer)
 	return nil
 }
@@ -246,7 +254,7 @@ func (r *Router) instancesLeft() (list []yr.Remainder) {
 	for _, in := range r.instances {
 		left := yr.Remainder{What: "instance " + in.label() + " (" + lastName(in.class) + ")"}
 		if !in.state.Ended() && in.state != yr.StateExiting {
-			left.Reason = "it was made on this node, and ends with it; end it, or wait for its end"
+			left.Reason = cmp.Or(r.rooted(in), in.move.Reason)
 		}
 		list = append(list, left)
 	}

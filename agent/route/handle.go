@@ -46,6 +46,8 @@ func (s *Session) bind(m *wirepb.Bind) error {
 	in := s.instance(id)
 	switch {
 	case in != nil:
+	case r.mayHaveMoved(s, id):
+		return s.bindMoved(m.GetNumber(), id)
 	case s.node != nil: // in a restart, it may be on its way back
 		in = r.absent(id, &job{instances: make(map[*instance]struct{})})
 	case r.isRemote(id):
@@ -106,6 +108,9 @@ func (s *Session) kill(corr uint64, m *wirepb.Kill) {
 		return
 	}
 	in := s.instance(id)
+	if s.killMoved(in, id, corr, m) {
+		return
+	}
 	if in == nil {
 		if _, ok := r.ended.find(id.String()); ok {
 			s.done(corr, nil) // it has ended already, which is what was asked for

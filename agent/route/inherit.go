@@ -44,9 +44,12 @@ type inheritance struct {
 // inherit takes objects, up to the first one for which there is no room.
 func (r *Router) inherit(list []yr.ID, answer func(*wirepb.HandedOver)) {
 	h := &inheritance{r: r, left: list, answer: answer}
-	// Results that came before wait for what is inside them, and have no names until the end of that turn.
-	r.references.WhenAnswered(func() { r.later(0, h.goOn) })
+	r.afterResults(h.goOn)
 }
+
+// afterResults runs f when the results that have come until now were taken. They wait for the
+// references inside them, until the end of the turn in which the last of those is granted.
+func (r *Router) afterResults(f func()) { r.references.WhenAnswered(func() { r.later(0, f) }) }
 
 func (h *inheritance) goOn() {
 	r := h.r

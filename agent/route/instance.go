@@ -59,6 +59,7 @@ type instance struct {
 	keep        *wirepb.KeptInstance // it outlives its home; nil: it does not
 	claims      int                  // names taken from instances that were gone
 	kept        bool                 // of another node: it comes back if that is lost
+	moved       bool                 // it is not at home here any more, and nodes that call it are told so
 	surrendered bool                 // another node has made it anew, and has its state
 	record      []byte               // what the registry holds for its name
 	doubtful    bool                 // whether it has its name is being asked, in a new life of this node

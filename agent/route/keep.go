@@ -115,40 +115,50 @@ func (r *Router) Revive(record []byte) error {
 	if err := proto.Unmarshal(record, m); err != nil {
 		return yr.Wrap("revive instance", yr.Internal, err)
 	}
-	create := m.GetCreate()
-	id, err := yr.ParseID(string(create.GetInstanceId()))
+	id, err := yr.ParseID(string(m.GetCreate().GetInstanceId()))
 	if err != nil {
 		return yr.Wrap("revive instance", yr.Internal, err)
 	}
 	r.turn(func() {
-		if r.instances[id] != nil {
-			return
+		if r.instances[id] == nil {
+			r.opt.Log.Info().Stringer("instance", id).Str("lost", m.GetNode()).Msg("an instance of a lost node is made anew")
+			err = r.makeKept(id, m, r.driverless(m.GetJob()), 0)
 		}
-		j := r.ownJob(m.GetJob())
-		j.ended = j.ended || !r.isDriven(j) // its driver is gone, or somewhere else
-		in := &instance{
-			r: r, id: id, job: j, options: create.GetOptions(), class: create.GetName(), descriptor: create.GetDescriptor_(),
-			need: needOf(create.GetOptions()), ordered: create.GetOptions().GetOrdered(), state: yr.StateNew, since: r.now,
-			lanes: make(map[yr.Prefix]*lane), watchers: make(map[*Session]struct{}), restarts: int(m.GetRestarts()) + 1,
-			code: readCode(create),
-		}
-		if in.message, err = told(create, in.code, in.options); err != nil {
-			return
-		}
-		in.keep = m
-		in.keep.Node = string(r.opt.Node)
-		in.ctor = &call{id: id, in: in, job: j, args: create.GetArgs(), since: r.now}
-		r.instances[id] = in
-		j.instances[in] = struct{}{}
-		r.keepRecord(in) // whoever looks for it finds it here
-		r.opt.Log.Info().Stringer("instance", id).Str("lost", m.GetNode()).Msg("an instance of a lost node is made anew")
-		if in.options.GetName() != "" {
-			r.claim(in)
-			return
-		}
-		r.hold(in.ctor)
 	})
 	return yr.Wrap("revive instance", yr.Internal, err)
+}
+
+// driverless is the job of a kept instance whose driver is gone, unless that is here.
+func (r *Router) driverless(m *wirepb.JobInfo) *job {
+	j := r.ownJob(m)
+	j.ended = j.ended || !r.isDriven(j)
+	return j
+}
+
+// makeKept makes an instance of its record. moves is 1 if that is no restart.
+func (r *Router) makeKept(id yr.ID, m *wirepb.KeptInstance, j *job, moves int) (err error) {
+	create := m.GetCreate()
+	in := &instance{
+		r: r, id: id, job: j, options: create.GetOptions(), class: create.GetName(), descriptor: create.GetDescriptor_(),
+		need: needOf(create.GetOptions()), ordered: create.GetOptions().GetOrdered(), state: yr.StateNew, since: r.now,
+		lanes: make(map[yr.Prefix]*lane), watchers: make(map[*Session]struct{}), restarts: int(m.GetRestarts()) + 1, moves: moves,
+		code: readCode(create),
+	}
+	if in.message, err = told(create, in.code, in.options); err != nil {
+		return err
+	}
+	in.keep = m
+	in.keep.Node = string(r.opt.Node)
+	in.ctor = &call{id: id, in: in, job: j, args: create.GetArgs(), since: r.now}
+	r.instances[id] = in
+	j.instances[in] = struct{}{}
+	r.keepRecord(in) // whoever looks for it finds it here
+	if in.options.GetName() != "" {
+		r.claim(in)
+		return nil
+	}
+	r.hold(in.ctor)
+	return nil
 }
 
 // How long callers of a kept instance wait for it when its home is lost, and how
@@ -177,6 +187,8 @@ func (r *Router) seek(in *instance, cause error) {
 		r.turn(func() {
 			switch {
 			case in.state.Ended():
+			case node == r.opt.Node && r.instances[in.id] != nil && r.instances[in.id].job.tenant == in.job.tenant:
+				r.cameHere(in, r.instances[in.id])
 			case node == "" || node == r.opt.Node:
 				r.remoteInstanceLost(in, cause)
 			default:

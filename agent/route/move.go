@@ -1,6 +1,7 @@
 package route
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +29,7 @@ type move struct {
 	paused  bool                // no call is delivered
 	saving  bool                // the pause has no limit any more
 	stopped bool                // from was told to end
+	home    yr.Node             // that is asked to be its home, or is by now; "": none
 	state   *store.Name[waiter] // held: it has the references that are in the saved state
 }
 
@@ -82,6 +84,11 @@ const planGood = 3 * time.Second
 // findRoom asks the leader where the next worker of a running instance can go.
 func (r *Router) findRoom(in *instance, to *worker, then func(why string)) {
 	m, w := &in.move, in.worker
+	if at := w.host; at != nil && at.drain.knows && r.changesHome(in) && slices.Contains(r.staying(), at.node) {
+		m.plan, m.planned = scheduler.Plan{Node: at.node}, r.now // the room that it has
+		then("")
+		return
+	}
 	asks := r.ask(&m.asking, to, in.need, in.options, func(plan scheduler.Plan, err error) {
 		switch {
 		case in.worker != w || in.state != yr.StateRunning:
@@ -89,6 +96,8 @@ func (r *Router) findRoom(in *instance, to *worker, then func(why string)) {
 			then("the leader could not be asked for another node: " + yr.Reason(err))
 		case plan.Verdict != scheduler.Placed:
 			then("no other node has room for it: " + plan.Reason)
+		case r.changesHome(in) && !r.neighbour(plan.Node).drain.knows:
+			then("node " + string(plan.Node) + " has room for it, but does not answer yet, or runs a version of yr that takes nothing over")
 		default:
 			m.plan, m.planned = plan, r.now
 			then("")
@@ -215,6 +224,12 @@ func (r *Router) goOnElsewhere(in *instance, unanswered []dispatch.Task[*call]) 
 	r.requeueAll(m.from, unanswered)
 	to, plan := m.to, m.plan
 	*m = move{state: m.state} // until it is constructed
+	if r.changesHome(in) && r.neighbour(plan.Node).drain.knows {
+		m.home = plan.Node
+		in.set(yr.StateSuspend, "it moves to node "+string(m.home))
+		r.handHome(in)
+		return true
+	}
 	in.restarts, in.moves = in.restarts+1, in.moves+1
 	if ms := in.options.GetRecoverTimeoutMs(); ms > 0 {
 		in.recoverBy = r.now.Add(milliseconds(ms))

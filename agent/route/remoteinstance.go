@@ -181,6 +181,10 @@ func (n *neighbour) event(m *wirepb.InstanceEvent) error {
 	if in == nil {
 		return nil
 	}
+	if m.GetMoved() {
+		n.instanceMoved(in)
+		return nil
+	}
 	state := yr.InstanceState(m.GetState()) //nolint:gosec // a small number
 	in.set(state, m.GetStatus().GetMessage())
 	in.kept = m.GetKept()

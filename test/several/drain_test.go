@@ -42,6 +42,22 @@ class Ledger:
     def node(self):
         return yr.apis.get_node_id()
 
+def write(ledger):
+    """Call until told to stop; return how to stop, which checks that each call ran once, in order."""
+    counts, enough = [], threading.Event()
+    def go_on():
+        while not enough.wait(0.005):
+            counts.append(ledger.add.invoke(len(counts)))
+    writer = threading.Thread(target=go_on, daemon=True)
+    writer.start()
+    def check():
+        enough.set()
+        writer.join()
+        assert yr.get(ledger.node.invoke(), timeout=20) != "b"
+        assert yr.get(counts, timeout=20) == list(range(1, len(counts) + 1))
+        assert yr.get(ledger.all.invoke(), timeout=20) == (list(range(len(counts))), 100_000)
+    return check
+
 def on_b(cls, *args, **options):
     """An instance that runs on b, and could on c."""
     while True:
@@ -60,6 +76,12 @@ func TestDrainMoves(t *testing.T) {
 	third.MustYr("cordon", "c")
 	c.State(third, "cordoned")
 
+	run(b, moving+`
+yr.init()
+for name, where in ("to a", ""), ("to c", FAR):
+    options = on(where, name=name, recover_retry_times=1, custom_extensions={"lifecycle": "detached"})
+    assert yr.get(Ledger.options(options).invoke().node.invoke()) == "b"
+`)
 	p := driver(a, moving+`
 yr.init()
 result = blob.options(on("b")).invoke(3_000_000)
@@ -68,12 +90,7 @@ ledger, locked = on_b(Ledger), on_b(Ledger, False)
 bound, mortal = Seat.options(on("b", recover_retry_times=1)).invoke(), Seat.options(on("b")).invoke()
 yr.wait([result, bound.count.invoke(), mortal.count.invoke(), locked.add.invoke(0)], 4)
 
-counts, enough = [], threading.Event()
-def write():
-    while not enough.wait(0.005):
-        counts.append(ledger.add.invoke(len(counts)))
-writer = threading.Thread(target=write)
-writer.start()
+checks = [write(ledger), write(yr.get_instance("to a")), write(yr.get_instance("to c"))]
 say("working")
 
 sys.stdin.readline()
@@ -83,11 +100,8 @@ for stays in locked, bound, mortal:
 say("ended")
 
 sys.stdin.readline()
-enough.set()
-writer.join()
-assert yr.get(ledger.node.invoke(), timeout=20) == "c"
-assert yr.get(counts, timeout=20) == list(range(1, len(counts) + 1)), "each call once, in order"
-assert yr.get(ledger.all.invoke(), timeout=20) == (list(range(len(counts))), 100_000)
+for check in checks:
+    check()
 assert len(yr.get(result, timeout=20)) == 3_000_000
 assert yr.get(read.options(on("c")).invoke(refs), timeout=20) == ("small", 300_000, 200_000)
 say("read")
@@ -143,4 +157,15 @@ assert yr.get(read.options(on("b")).invoke(refs), timeout=20) == ("small", 300_0
 	c.Whole()
 	p.Tell("b is back")
 	p.MustEnd()
+	for _, n := range c.Nodes { // their IDs still say b
+		run(n, `
+yr.init()
+assert all(yr.get([yr.get_instance(name).add.invoke(0) for name in ("to a", "to c")], timeout=20))
+`)
+	}
+	run(b, `
+yr.init()
+for name in "to a", "to c":
+    yr.get_instance(name).terminate(True)
+`)
 }

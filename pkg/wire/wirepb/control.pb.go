@@ -2507,6 +2507,7 @@ type InstanceEvent struct {
 	Error         []byte                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`                             // SDK-serialised exception of the constructor
 	Descriptor_   []byte                 `protobuf:"bytes,6,opt,name=descriptor,proto3" json:"descriptor,omitempty"`                   // with bound_to
 	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"`                              // between nodes: it comes back if its node is lost
+	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`                            // between nodes: it is not here; its unanswered calls have not run, and the records know where it is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2586,6 +2587,13 @@ func (x *InstanceEvent) GetDescriptor_() []byte {
 func (x *InstanceEvent) GetKept() bool {
 	if x != nil {
 		return x.Kept
+	}
+	return false
+}
+
+func (x *InstanceEvent) GetMoved() bool {
+	if x != nil {
+		return x.Moved
 	}
 	return false
 }
@@ -4070,8 +4078,9 @@ func (x *Greet) GetHeirs() []string {
 // HandOver is what a node that is being drained asks of another one, again and again.
 type HandOver struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Objects       []byte                 `protobuf:"bytes,1,opt,name=objects,proto3" json:"objects,omitempty"`  // IDs that it holds for the other: keep copies of your own
-	Workers       bool                   `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"` // give the workers here no more work, and move their instances
+	Objects       []byte                 `protobuf:"bytes,1,opt,name=objects,proto3" json:"objects,omitempty"`   // IDs that it holds for the other: keep copies of your own
+	Workers       bool                   `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"`  // give the workers here no more work, and move their instances
+	Instance      *KeptInstance          `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"` // be its home; answered when it runs, or has ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4118,6 +4127,13 @@ func (x *HandOver) GetWorkers() bool {
 		return x.Workers
 	}
 	return false
+}
+
+func (x *HandOver) GetInstance() *KeptInstance {
+	if x != nil {
+		return x.Instance
+	}
+	return nil
 }
 
 type HandedOver struct {
@@ -5633,7 +5649,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\trecursive\x18\x03 \x01(\bR\trecursive\"6\n" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xd4\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xea\x01\n" +
 	"\rInstanceEvent\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\fR\n" +
 	"instanceId\x12\x14\n" +
@@ -5644,7 +5660,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
 	"descriptor\x18\x06 \x01(\fR\n" +
 	"descriptor\x12\x12\n" +
-	"\x04kept\x18\a \x01(\bR\x04kept\"Q\n" +
+	"\x04kept\x18\a \x01(\bR\x04kept\x12\x14\n" +
+	"\x05moved\x18\b \x01(\bR\x05moved\"Q\n" +
 	"\bShutdown\x12\x19\n" +
 	"\bgrace_ms\x18\x01 \x01(\x03R\agraceMs\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
@@ -5764,10 +5781,11 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"recovering\x18\x03 \x01(\bR\n" +
 	"recovering\x12\x16\n" +
 	"\x06drains\x18\x04 \x01(\bR\x06drains\x12\x14\n" +
-	"\x05heirs\x18\x05 \x03(\tR\x05heirs\">\n" +
+	"\x05heirs\x18\x05 \x03(\tR\x05heirs\"q\n" +
 	"\bHandOver\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x18\n" +
-	"\aworkers\x18\x02 \x01(\bR\aworkers\"\xb6\x01\n" +
+	"\aworkers\x18\x02 \x01(\bR\aworkers\x121\n" +
+	"\binstance\x18\x03 \x01(\v2\x15.yr.wire.KeptInstanceR\binstance\"\xb6\x01\n" +
 	"\n" +
 	"HandedOver\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x16\n" +
@@ -6027,25 +6045,26 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	41, // 34: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
 	24, // 35: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
 	43, // 36: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	68, // 37: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 38: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	69, // 39: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	49, // 40: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 41: yr.wire.Hire.options:type_name -> yr.wire.Options
-	70, // 42: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	24, // 43: yr.wire.Hired.status:type_name -> yr.wire.Status
-	71, // 44: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	72, // 45: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	49, // 46: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	24, // 47: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	50, // 48: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 49: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	49, // 50: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	61, // 37: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	68, // 38: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 39: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	69, // 40: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	49, // 41: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 42: yr.wire.Hire.options:type_name -> yr.wire.Options
+	70, // 43: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	24, // 44: yr.wire.Hired.status:type_name -> yr.wire.Status
+	71, // 45: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	72, // 46: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	49, // 47: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	24, // 48: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	50, // 49: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 50: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	49, // 51: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
