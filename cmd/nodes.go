@@ -46,8 +46,9 @@ func (a *app) drain() *cobra.Command {
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "drain [--timeout TIME] NODE",
-		Short: "Cordon a node and wait until nothing runs there",
-		Long: `Cordon a node and wait until nothing runs there, saying what still does.
+		Short: "Cordon a node and move what is there to others",
+		Long: `Cordon a node, move its objects, keys, streams and recoverable instances to other
+nodes, and wait for the rest to end, saying what is left and why.
 Ctrl-C, or the end of the time, ends the waiting; the node stays cordoned.`,
 		Example: `  yr drain n2                 before its machine is switched off
   yr drain --timeout 1h n2

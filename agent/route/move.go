@@ -95,7 +95,7 @@ func (r *Router) findRoom(in *instance, to *worker, then func(why string)) {
 		case err != nil:
 			then("the leader could not be asked for another node: " + yr.Reason(err))
 		case plan.Verdict != scheduler.Placed:
-			then("no other node has room for it: " + plan.Reason)
+			then("no other node has room for it: " + strings.Join(strings.Fields(plan.Reason), " "))
 		case r.changesHome(in) && !r.neighbour(plan.Node).drain.knows:
 			then("node " + string(plan.Node) + " has room for it, but does not answer yet, or runs a version of yr that takes nothing over")
 		default:
@@ -221,6 +221,7 @@ func (r *Router) goOnElsewhere(in *instance, unanswered []dispatch.Task[*call]) 
 		}
 		return false
 	}
+	r.opt.Log.Info().Stringer("instance", in.id).Str("to", string(m.plan.Node)).Msg("an instance moves, for a node is being drained")
 	r.requeueAll(m.from, unanswered)
 	to, plan := m.to, m.plan
 	*m = move{state: m.state} // until it is constructed
