@@ -70,6 +70,9 @@ func (c *call) name() string {
 	if c.fn != nil {
 		return c.fn.name
 	}
+	if c.in == nil { // of another node, which alone knows
+		return "call " + c.id.String()
+	}
 	return c.in.class + "." + string(c.method)
 }
 

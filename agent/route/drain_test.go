@@ -2,11 +2,13 @@ package route_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
@@ -101,12 +103,60 @@ func TestAStreamThatNobodyTakesGoesOnWhereItIs(t *testing.T) {
 	c, p := subscribe(t, other, "s", "c"), produce(t, other, "s", datasystem.StreamOptions{})
 	nodes[1].current().Drain(true, true, false) // the first has not heard of that
 	l.drain(nodes[0])
-	require.Eventually(t, func() bool {
-		left := nodes[0].current().Remainders()
-		return len(left) == 1 && left[0].Reason != ""
-	}, 10*time.Second, time.Millisecond)
-	require.Contains(t, nodes[0].current().Remainders()[0].String(), `stream "s" stays: node b cannot take it`)
-	require.False(t, nodes[0].current().Load().Empty)
+	nodes[0].untilNamed("node b cannot take it")
 	require.NoError(t, p.Send(t.Context(), []byte("x")))
 	require.Equal(t, []string{"x"}, receive(t, c, 1))
+}
+
+// untilNamed waits until one thing holds a node's drain up, for such a reason.
+func (n *node) untilNamed(reason string) {
+	n.t.Helper()
+	require.Eventually(n.t, func() bool {
+		left := n.current().Remainders()
+		return len(left) == 1 && strings.Contains(left[0].Reason, reason)
+	}, 10*time.Second, time.Millisecond)
+	require.False(n.t, n.current().Load().Empty)
+}
+
+func TestAnInstanceThatSavesAsItEndsMovesOnceItHasShownThatItCan(t *testing.T) {
+	l, nodes := newLab(t, cores(1), cores(2), cores(2))
+	l.withKeys()
+	d := nodes[0].driver(&wirepb.Hello{})
+	in, id := d.create("", &wirepb.Options{Cpu: 2000, RecoverRetryTimes: 1, Ordered: true, GraceMs: -1}, "")
+	d.event(id, yr.StateRunning)
+	from, to := nodes[1], nodes[2]
+	if from.started() == 0 {
+		from, to = to, from
+	}
+	l.drain(from)
+	from.untilNamed("has never saved its state")
+
+	held, behind := d.call(in, "hold"), d.call(in, "echo behind")
+	from.untilHeld()
+	sdk := nodes[0].keyClient()
+	require.Zero(t, sdk.answered(sdk.begin(func(corr uint64) ([]byte, int) {
+		b, at := wire.AppendKeySet(nil, corr, &wire.KeySet{N: 1, Timeout: 10_000})
+		b[5] |= wire.KeyHidden
+		return wire.AppendKeyWrite(b, []byte("state/"+id.String()), &wire.Value{Data: []byte("saved")}, 0, nil), at
+	})).Code)
+	from.release("done")
+	from.untilEmpty()
+	require.Equal(t, "done", d.result(held).text)
+	require.Equal(t, "behind", d.result(behind).text)
+	require.Equal(t, "there", d.result(d.call(in, "echo there")).text)
+	require.Equal(t, 1, to.started())
+}
+
+func TestABusyWorkerOfADrainedNodeIsShownAndEndsAfterItsCall(t *testing.T) {
+	l, nodes := newLab(t, cores(1), cores(2))
+	l.withKeys()
+	d := nodes[0].driver(&wirepb.Hello{})
+	held := d.call(d.define(&wirepb.Options{Cpu: 2000}), "hold")
+	nodes[1].untilHeld()
+	l.drain(nodes[1])
+	require.Equal(t, "runs call "+held.String(), nodes[1].current().Instances()[0].Reason)
+	require.False(t, nodes[1].current().Load().Empty)
+	nodes[1].release("done")
+	require.Equal(t, "done", d.result(held).text)
+	nodes[1].untilEmpty()
 }
