@@ -99,12 +99,23 @@ func (h *inheritance) take(n *store.Name[waiter]) {
 			return
 		}
 		r.spill.Placed(n)
+		r.tellPlace(n)
 	}
 	r.references.Inherit(n.ID)
 	if r.isRemote(n.ID) {
 		r.tellHeir(n.ID.Tag(), r.opt.Tag)
 	}
 	h.result.Objects = append(h.result.Objects, n.ID[:]...)
+}
+
+// tellPlace tells the programs that refer to an object where it lies, as if they had asked: after a
+// crash of the daemon only they know.
+func (r *Router) tellPlace(n *store.Name[waiter]) {
+	r.names.Holders(n, func(h *store.Holder[waiter]) {
+		if s := r.sessions[h.ID.Prefix()]; s != nil && s.evicts && !s.remote {
+			s.sendObject(n)
+		}
+	})
 }
 
 // mayBorrow reports whether the node may have a reference here. What this node only borrows

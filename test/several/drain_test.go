@@ -102,12 +102,15 @@ say("ended")
 sys.stdin.readline()
 for check in checks:
     check()
-assert len(yr.get(result, timeout=20)) == 3_000_000
 assert yr.get(read.options(on("c")).invoke(refs), timeout=20) == ("small", 300_000, 200_000)
 say("read")
 
 sys.stdin.readline()
 assert yr.get(read.options(on("b")).invoke(refs), timeout=20) == ("small", 300_000, 200_000), "where they were made"
+say("read again")
+
+sys.stdin.readline()
+assert len(yr.get(result, timeout=20)) == 3_000_000
 `)
 	durable := datasystem.StreamOptions{Durable: true}
 	first, orders := openStream(t, b, "clicks", datasystem.StreamOptions{}), openStream(t, b, "orders", durable)
@@ -156,7 +159,7 @@ assert yr.get(read.options(on("b")).invoke(refs), timeout=20) == ("small", 300_0
 	a.MustYr("uncordon", "b")
 	c.Whole()
 	p.Tell("b is back")
-	p.MustEnd()
+	p.Says("read again")
 	for _, n := range c.Nodes { // their IDs still say b
 		run(n, `
 yr.init()
@@ -168,4 +171,9 @@ yr.init()
 for name in "to a", "to c":
     yr.get_instance(name).terminate(True)
 `)
+	crashed := a.Child()
+	a.Kill()
+	a.Restarted(crashed)
+	p.Tell("the daemon that has the unread result has crashed")
+	p.MustEnd()
 }
