@@ -101,11 +101,10 @@ func (n *neighbour) adopt(m *wirepb.KeptInstance, then func()) error {
 	}
 	driverAt, _ := yr.ParseTag(m.GetJob().GetHome()) // none: its job has ended
 	r.reach(driverAt, func(at *neighbour, gone error) {
-		_, ended := r.ended.find(id.String())
 		switch in := r.instances[id]; {
 		case in != nil:
 			r.keepRecord(in)
-		case ended || r.recovery != nil || r.closing:
+		case r.recovery != nil || r.closing: // it is asked again
 		case gone == nil:
 			err = r.makeKept(id, m, r.mirror(at, m.GetJob()), 1)
 		default:
