@@ -70,6 +70,9 @@ func (c *call) name() string {
 	if c.fn != nil {
 		return c.fn.name
 	}
+	if c.in == nil { // of another node, which alone knows
+		return "call " + c.id.String()
+	}
 	return c.in.class + "." + string(c.method)
 }
 
@@ -94,6 +97,9 @@ func (s *Session) call(flags uint8, body []byte) error {
 	t := s.targets[m.Target]
 	if s.node != nil && t.in == nil {
 		return yr.E("call "+m.ID.String(), yr.InvokeUsage, "number %d is no instance; a node calls instances only", m.Target)
+	}
+	if s.node != nil && s.toldMoved(t.in) {
+		return nil
 	}
 	c := &call{
 		id: m.ID, caller: s, job: s.job, fn: t.fn, in: t.in,
