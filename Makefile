@@ -139,8 +139,9 @@ bench-nodes: build ## calls, bytes and failover between nodes in network namespa
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./bench/several
 
 .PHONY: soak-nodes
-soak-nodes: build ## the tests of several nodes at full length, and faults of all kinds for YR_SOAK_SECONDS (600)
-	YR_LONG=1 YR_BIN=$(CURDIR)/build/yr go test -count=1 -timeout 120m -v ./test/several
+soak-nodes: build ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
+	@test -x build/released/build/yr || { mkdir -p build/released && git archive d82a33a | tar -xC build/released && build/released/scripts/build.sh; }
+	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/build/released/build/yr YR_BIN=$(CURDIR)/build/yr go test -count=1 -timeout 8h -v ./test/several
 
 .PHONY: bench-durable
 bench-durable: ## records: writes and reads a second on one and three voters, a lone write against fdatasync

@@ -60,8 +60,7 @@ func (p probes) Close(context.Context) error {
 }
 
 // handOver gives the keys of a worker that was asked to end to the others, if it
-// was told to. New clients stay away as soon as it begins. Large values stay where
-// they were written: without a second level they end with the worker.
+// was told to. New clients stay away as soon as it begins.
 func (d *Daemon) handOver() {
 	o := d.plan.Settings.Data
 	if o == nil || o.Handover == 0 {

@@ -39,6 +39,8 @@ RACE = [
     "./pkg/durable/...",
     "./workloads/tasks/home",
     "./workloads/actors",
+    "./workloads/ownership",
+    "./workloads/pool",
     "./master/table/...",
 ]
 NOT_UNIT = {"test", "build"}

@@ -201,7 +201,7 @@ func (r *Router) Remainders() []yr.Remainder {
 	defer r.mu.Unlock()
 	list := append(r.dataLeft(), r.instancesLeft()...)
 	for _, s := range r.sessions {
-		if s.role == yr.RoleDriver {
+		if s.drives() {
 			list = append(list, yr.Remainder{
 				What: fmt.Sprintf("program %s (job %s)", cmp.Or(s.command, itoa(s.pid)), s.job.id), Reason: "a driver does not move; wait for its end, or end it",
 			})

@@ -48,11 +48,16 @@ func (r *Router) Load() Load {
 // driven reports whether a driver is connected. Clients of keys and streams find another node.
 func (r *Router) driven() bool {
 	for _, s := range r.sessions {
-		if s.role == yr.RoleDriver {
+		if s.drives() {
 			return true
 		}
 	}
 	return false
+}
+
+// drives reports whether the session is a user's program. Those of the daemon itself count by what they have under way.
+func (s *Session) drives() bool {
+	return s.role == yr.RoleDriver && (s.sock == nil || !s.sock.IsWithin())
 }
 
 // idle reports whether it is a worker of a pool with nothing to do.

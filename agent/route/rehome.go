@@ -22,6 +22,10 @@ func (r *Router) rooted(in *instance) string {
 	switch {
 	case in.move.home != "":
 		return ""
+	case in.options.GetPlacement() != "" && in.detached():
+		return "it runs a job, which does not move; wait for its end, or stop it"
+	case in.options.GetPlacement() != "":
+		return "it ends when its attempts, requests and sessions have, and another node has room for what is still needed"
 	case in.keep == nil || in.options.GetGroup() != "":
 		return "it was made on this node, and only a detached one with recover_retry_times gets another home; end it, or wait for its end"
 	case !in.job.ended && in.job.home == nil:
