@@ -80,6 +80,7 @@ def before_logs(said: str) -> str:
 def read_go(output: str) -> Outcome:
     """Reads the events of `go test -json`; what is no event comes from the compiler."""
     outcome, said, results = Outcome(), defaultdict(list), {}
+    hung = None
     for line in output.splitlines(keepends=True):
         if not line.startswith('{"'):
             outcome.log += line
@@ -90,10 +91,15 @@ def read_go(output: str) -> Outcome:
         text = event.get("Output", "")
         outcome.log += text
         said[test].append(text)
+        if text.startswith("panic: test timed out"):
+            hung = test
         if event["Action"] in ("pass", "fail") and event.get("Test"):
             results[test] = event["Action"]
         if event["Action"] in ("fail", "build-fail"):
             outcome.failure += before_logs("".join(said[test])).splitlines()[-SHOWN:]
+    if hung:
+        dump = "".join(said[hung]).partition("panic: test timed out")[2].splitlines()
+        outcome.failure += [*dump[:8], *[line for line in dump if str(ROOT) in line][:SHOWN]]
     # A test that has subtests is counted by them.
     parents = {(package, name.rpartition("/")[0]) for package, name in results}
     leaves = [result for test, result in results.items() if test not in parents]
@@ -111,8 +117,9 @@ class Step:
     read: Callable[[str], Outcome] = read_plain
 
 
-def go_test(name: str, *arguments: str, seconds: int) -> Step:
-    return Step(name, ["go", "test", "-json", "-timeout", f"{seconds - 5}s", *arguments], seconds, read_go)
+def go_test(name: str, *arguments: str, seconds: int, each: int = 0) -> Step:
+    """``each`` bounds one package, well within the step: so a test that hangs is named, with its stacks."""
+    return Step(name, ["go", "test", "-json", "-timeout", f"{each or seconds - 120}s", *arguments], seconds, read_go)
 
 
 def pytest(name: str, *paths: str, seconds: int) -> Step:
@@ -122,9 +129,9 @@ def pytest(name: str, *paths: str, seconds: int) -> Step:
 # The bounds end what hangs. They leave room for a busy machine that has compiled nothing yet.
 STEPS = [
     Step("vet", ["go", "vet", "./..."], 900),
-    go_test("go", *UNIT, seconds=1500),
+    go_test("go", *UNIT, seconds=1500, each=600),
     pytest("python", "sdk/python/tests", seconds=1200),
-    go_test("race", "-race", "-short", *RACE, seconds=1800),
+    go_test("race", "-race", "-short", *RACE, seconds=1800, each=600),
     go_test("system", "-count=1", "./test", "./test/harness/...", seconds=1500),
     go_test("nodes", "-count=1", "-parallel=3", "./test/several", seconds=1500),
     Step("native", ["scripts/cpp.sh", "test"], 1200),

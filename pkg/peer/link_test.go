@@ -40,13 +40,17 @@ func TestLinksInsideTLS(t *testing.T) {
 }
 
 func TestALinkTakesNothingBeforeItHasMet(t *testing.T) {
-	a, b := prepare(t, "a"), start(t, "b")
+	a, b := prepare(t, "a"), prepare(t, "b") // a link dials at once, and only a node that is open answers
 	l := a.Link("b", b.address)
-	l.Queue(func(dst []byte) []byte { panic("called") })
+	l.Queue(func(dst []byte) []byte {
+		t.Error("it is called")
+		return dst
+	})
 	l.Flush()
 	require.Zero(t, l.Incarnation())
 	require.True(t, l.Heard().IsZero())
 	a.open()
+	b.open()
 }
 
 func TestFramesOfAllSizes(t *testing.T) {
