@@ -113,10 +113,24 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	return nil
 }
 
+func (m *masters) isReady() bool {
+	select {
+	case <-m.ready:
+		return true
+	default:
+		return false
+	}
+}
+
 func (m *masters) close(ctx context.Context) error {
 	m.stop()
 	m.rpc.Stop()
 	<-m.done
+	if m.isReady() && len(*m.list.Load()) > 1 {
+		last, cancel := context.WithTimeout(ctx, time.Second)
+		_ = m.records.TransferLeadership(last, "") // or it does not lead, or the others elect
+		cancel()
+	}
 	m.store.Stop()
 	if m.records == nil {
 		return nil

@@ -41,8 +41,18 @@ func (r *Router) Load() Load {
 		l.Pending += p.queue.Len()
 	}
 	l.Pending += len(r.creating)
-	l.Empty = len(r.workers) == 0 && !r.groups.Has() && len(r.instances) == 0 && r.calls.Len() == 0 && !r.driven() && !r.keyring.Needed() && r.handedOver()
+	l.Empty = len(r.workers) == 0 && !r.groups.Has() && len(r.instances) == 0 && !r.calling() && !r.driven() && !r.keyring.Needed() && r.handedOver()
 	return l
+}
+
+// calling reports whether a call is under way. One that runs on another node for a caller who has gone is that node's.
+func (r *Router) calling() bool {
+	for c := range r.calls.Values() {
+		if c.at == nil || c.caller != nil && !c.caller.closed {
+			return true
+		}
+	}
+	return false
 }
 
 // driven reports whether a driver is connected. Clients of keys and streams find another node.
