@@ -71,6 +71,9 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 		if names := packages.Databases(zip); len(names) > 0 {
 			out.Warnf("a database lies beside the code: %s. What is written to it is lost with the next release; keep it in the folder $YR_APP_DATA", strings.Join(names, ", "))
 		}
+		if nodes, err := c.Nodes(ctx); err == nil && len(nodes) > 1 && packages.Mentions(zip, "YR_APP_DATA") {
+			out.Warnf("each of the %d nodes has its own $YR_APP_DATA, unless their YR_APPS_DIR is a shared file system; instances that run on another node, or move there, do not find the files", len(nodes))
+		}
 	}
 	uri, pip, err := opt.Code.Upload(ctx, c, out)
 	if err != nil {

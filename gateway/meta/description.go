@@ -19,6 +19,8 @@ import (
 
 // description is the body that registers or updates a function. What it leaves out stays as it was.
 type description struct {
+	warning string // of the check
+
 	Name, Kind, Runtime, RevisionID string
 	StorageType, CodePath           string
 

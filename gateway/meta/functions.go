@@ -29,7 +29,7 @@ func (d Door) register(r *http.Request) (fields, error) {
 	if err := d.Registry.Register(r.Context(), f); err != nil {
 		return nil, err
 	}
-	return d.released(r, f, ""), nil
+	return d.released(r, f, "", b.warning), nil
 }
 
 func (d Door) update(r *http.Request) (fields, error) {
@@ -48,7 +48,7 @@ func (d Door) update(r *http.Request) (fields, error) {
 	if err := d.Registry.Update(r.Context(), &f, b.RevisionID); err != nil {
 		return nil, err
 	}
-	return d.released(r, &f, old.Package), nil
+	return d.released(r, &f, old.Package, b.warning), nil
 }
 
 // describe makes f what a request says, and with ?check=1 loads its code.
@@ -63,7 +63,7 @@ func (d Door) describe(r *http.Request, b *description, f *yr.Function) error {
 	if err := functions.Check(f); err != nil || !check || f.Kind != yr.KindService {
 		return err
 	}
-	if err := d.Check(r.Context(), f); err != nil || len(f.Hosts) == 0 || f.Service.Interface != yr.InterfaceEvent {
+	if b.warning, err = d.Check(r.Context(), f); err != nil || len(f.Hosts) == 0 || f.Service.Interface != yr.InterfaceEvent {
 		return err
 	}
 	return functions.Invalid.Errorf("%s is a handler of events, and only a web application can have a host; leave the host out", f.Handler)

@@ -26,7 +26,7 @@ type Door struct {
 	Fan      *fanout.Fan
 	Registry *functions.Registry
 	Packages *packages.Store
-	Check    func(context.Context, *yr.Function) error // loads the code
+	Check    func(context.Context, *yr.Function) (warning string, _ error) // loads the code
 }
 
 // fields are those of an answer.

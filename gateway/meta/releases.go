@@ -26,28 +26,32 @@ func (d Door) rollback(r *http.Request) (fields, error) {
 		return nil, err
 	}
 	released := f.Updated.UTC().Format(timeLayout)
+	warning := ""
 	if f.Kind == yr.KindService {
-		if err := d.Check(r.Context(), f); err != nil {
+		if warning, err = d.Check(r.Context(), f); err != nil {
 			return nil, err
 		}
 	}
 	if err := d.Registry.Update(r.Context(), f, old.Revision); err != nil {
 		return nil, err
 	}
-	return success(fields{"function": show(f), "released": released, "warnings": d.warnings(r.Context(), f, old.Package)}), nil
+	return success(fields{"function": show(f), "released": released, "warnings": d.warnings(r.Context(), f, old.Package, warning)}), nil
 }
 
 // released is the answer to a request that has registered or changed f.
-func (d Door) released(r *http.Request, f *yr.Function, oldPackage string) fields {
+func (d Door) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
 	said := fields{"function": show(f)}
 	if check, _ := answer.Flag(r.URL.Query(), "check"); check {
-		said["warnings"] = d.warnings(r.Context(), f, oldPackage)
+		said["warnings"] = d.warnings(r.Context(), f, oldPackage, warning)
 	}
 	return success(said)
 }
 
-func (d Door) warnings(ctx context.Context, f *yr.Function, oldPackage string) []string {
+func (d Door) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck string) []string {
 	warnings := []string{}
+	if ofCheck != "" {
+		warnings = append(warnings, ofCheck)
+	}
 	query := url.Values{"package": slices.Compact([]string{oldPackage, f.Package})}
 	note := func(node yr.Node, paths []string) {
 		if len(paths) > 0 {

@@ -46,6 +46,18 @@ func byTools(name string) bool {
 	return slices.Contains(neverPacked, name) || name == "build" || strings.HasSuffix(name, ".egg-info")
 }
 
+// Mentions reports whether a Python file of a zip has a word.
+func Mentions(packed []byte, word string) bool {
+	z, err := zip.NewReader(bytes.NewReader(packed), int64(len(packed)))
+	return err == nil && slices.ContainsFunc(z.File, func(f *zip.File) bool {
+		if filepath.Ext(f.Name) != ".py" {
+			return false
+		}
+		text, _ := fs.ReadFile(z, f.Name)
+		return bytes.Contains(text, []byte(word))
+	})
+}
+
 // Databases names the first files of SQLite in a zip.
 func Databases(packed []byte) (names []string) {
 	const magic = "SQLite format 3\x00"

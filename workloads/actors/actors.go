@@ -82,7 +82,7 @@ func New(opt Options) *Actors {
 	a.running, a.endRunning = context.WithCancel(a.store.life)
 	a.taking, a.endTaking = context.WithCancel(a.running)
 	a.catalog.Store(&catalog{})
-	opt.DelayLeaving(func() bool { return len(a.movable()) > 0 })
+	opt.DelayLeaving(yr.Remainder{What: "an actor"}, func() bool { return len(a.movable()) > 0 })
 	a.post, a.peers = newPost(a), newPeers(a)
 	return a
 }

@@ -68,7 +68,7 @@ func (d *Duties) sweep(wants func(context.Context, durable.Record) bool) {
 		if err != nil {
 			return
 		}
-		if o, _ := (Key{}).decode(r); o.Node != d.m.Node || o.Lease == d.m.Current() && d.has(r.Key[len(dutyOwners):]) {
+		if o, _ := (Key{}).decode(r); o.Node != d.m.Node {
 			delete(free, r.Key[len(dutyOwners):])
 		}
 	}
@@ -77,12 +77,6 @@ func (d *Duties) sweep(wants func(context.Context, durable.Record) bool) {
 			d.Take(key)
 		}
 	}
-}
-
-func (d *Duties) has(key string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.taken[key]
 }
 
 // Len is how many this node has.

@@ -60,7 +60,7 @@ type Member struct {
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced when the lease or leaving changes
-	unmoved []func() bool // whether something is yet to be handed over
+	delays  []delay
 }
 
 // lease is a daemon's, and until when no other node can find it ended. That assumes clocks whose rates differ by less than a tenth.
@@ -75,7 +75,7 @@ func New(o Options) *Member {
 	m := &Member{Options: o, changed: make(chan struct{})}
 	m.life, m.end = context.WithCancel(context.Background())
 	m.lease.Store(&lease{})
-	m.DelayLeaving(func() bool { return m.held.Load() > 0 && !m.irreplaceable.Load() })
+	m.DelayLeaving(yr.Remainder{What: "its charge of tasks, jobs or asynchronous requests"}, func() bool { return m.held.Load() > 0 && !m.irreplaceable.Load() })
 	return m
 }
 
@@ -205,20 +205,33 @@ func (m *Member) announce() {
 	m.changed = make(chan struct{})
 }
 
-// DelayLeaving has a drain go on for as long as unmoved holds.
-func (m *Member) DelayLeaving(unmoved func() bool) {
+// DelayLeaving has a drain go on for as long as unmoved holds, and name what it waits for.
+func (m *Member) DelayLeaving(what yr.Remainder, unmoved func() bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.unmoved = append(m.unmoved, unmoved)
+	m.delays = append(m.delays, delay{what, unmoved})
 }
 
-// HasLeft reports whether the node is being drained, and all is handed over that can be.
-func (m *Member) HasLeft() bool {
-	m.mu.Lock()
-	unmoved := m.unmoved
-	m.mu.Unlock()
-	return m.Leaving() && !slices.ContainsFunc(unmoved, func(f func() bool) bool { return f() })
+type delay struct {
+	what    yr.Remainder
+	unmoved func() bool
 }
+
+// Remainders are what this node has yet to hand over, and can.
+func (m *Member) Remainders() (left []yr.Remainder) {
+	m.mu.Lock()
+	delays := m.delays
+	m.mu.Unlock()
+	for _, d := range delays {
+		if d.unmoved() {
+			left = append(left, d.what)
+		}
+	}
+	return left
+}
+
+// HasLeft reports whether the node is being drained, and has none.
+func (m *Member) HasLeft() bool { return m.Leaving() && len(m.Remainders()) == 0 }
 
 // successors are the other nodes that take work, in any order.
 func (m *Member) successors(ctx context.Context, mastersOnly bool) ([]yr.NodeView, error) {

@@ -24,6 +24,7 @@ type TableOptions[K comparable] struct {
 	Prefix  string         // of the records
 	Name    func(K) string // of a key's record, behind Prefix
 	Stays   func(K) bool   // a key of this node cannot be handed over now
+	Unmoved yr.Remainder   // how a drain names such keys
 	Taken   func()         // a key was handed to this node; it must not wait
 	Network Network
 }
@@ -63,7 +64,7 @@ type successor struct {
 func NewTable[K comparable](m *Member, o TableOptions[K]) *Table[K] {
 	t := &Table[K]{m: m, opt: o, known: map[K]*entry{}}
 	t.peers = rpc.New(o.Network, t.take)
-	m.DelayLeaving(func() bool { return t.HasAny() && !t.irreplaceable.Load() })
+	m.DelayLeaving(o.Unmoved, func() bool { return t.HasAny() && !t.irreplaceable.Load() })
 	return t
 }
 

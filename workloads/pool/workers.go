@@ -157,11 +157,9 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if place.Node == "" {
 		return r, core.E("no room", core.ResourceNotEnough, "%s", place.Waits)
 	}
-	r = Record{Tenant: s.Tenant, Language: s.Language, Node: place.Node, Address: m.Address}
-	if o.Placement = place.ID.String(); r.Node != m.Node {
-		if r.Address, err = ws.opt.Locate(ctx, r.Node); err != nil {
-			return r, core.E("no room", core.ResourceNotEnough, "node %s has room, and is not found: %v", r.Node, err)
-		}
+	r, o.Placement = Record{Tenant: s.Tenant, Language: s.Language, Node: place.Node}, place.ID.String()
+	if r.Address, err = ws.locate(ctx, r.Node); err != nil {
+		return r, core.E("no room", core.ResourceNotEnough, "node %s has room, and is not found: %v", r.Node, err)
 	}
 	a, err := ws.ask(ctx, r.Address, question{Start: &s})
 	if errors.Is(err, peer.ErrProtocol) { // a node of an earlier version, which runs it for this one
@@ -202,9 +200,6 @@ func (ws *Workers) Find(ctx context.Context, group string) (found []Record, _ er
 // Adopt makes this daemon the holder of a worker that an earlier owner has made. The code is InstanceDuplicated if it
 // has a holder of this term or a later one; any other error means that it is of no use. A fenced one has ended then.
 func (ws *Workers) Adopt(ctx context.Context, r Record, term durable.Revision) (*Worker, error) {
-	if r.Node == ws.opt.Member.Node {
-		r.Address = ws.opt.Member.Address
-	}
 	if ws.holds(&r) {
 		return nil, errHeld
 	}
@@ -226,7 +221,7 @@ func (ws *Workers) insist(ctx context.Context, r *Record, q question) error {
 		if r.Fenced && !expired && ws.opt.Member.Ended(step, r.Lease) {
 			over, expired = time.Now().Add(fenceSlack), true
 		}
-		_, err := ws.ask(step, r.Address, q)
+		err := ws.askAbout(step, r, q)
 		if cancel(); !r.Fenced || !errors.Is(err, core.Communication) || !ownership.Pause(ctx, checkEvery) {
 			return err
 		}
@@ -235,6 +230,24 @@ func (ws *Workers) insist(ctx context.Context, r *Record, q question) error {
 			return core.E("node "+string(r.Node), core.WorkerLost, "it is lost, or was stopped")
 		}
 	}
+}
+
+// askAbout asks the node of a worker, wherever it is now: a record may be of an earlier start, or from the backup of another cluster.
+func (ws *Workers) askAbout(ctx context.Context, r *Record, q question) (err error) {
+	if q.Take != nil {
+		if r.Address, err = ws.locate(ctx, r.Node); err != nil {
+			return core.E("node "+string(r.Node), core.Communication, "%s", core.Reason(err))
+		}
+	}
+	_, err = ws.ask(ctx, r.Address, q)
+	return err
+}
+
+func (ws *Workers) locate(ctx context.Context, node core.Node) (string, error) {
+	if node == ws.opt.Member.Node {
+		return ws.opt.Member.Address, nil
+	}
+	return ws.opt.Locate(ctx, node)
 }
 
 // Terminate ends an instance that no keeper knows: of a daemon that has crashed, or of an earlier version.

@@ -71,7 +71,7 @@ func (j *job) adopt(ctx context.Context, spec pool.Spec) *host {
 
 // Check loads the code of a function that need not be registered, and notes in f what it is. A web application is
 // given the packages of its server, where they are missing. If f is to replace a function, it is also started as it will be.
-func (s *Services) Check(ctx context.Context, f *core.Function) error {
+func (s *Services) Check(ctx context.Context, f *core.Function) (warning string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
@@ -82,7 +82,7 @@ func (s *Services) Check(ctx context.Context, f *core.Function) error {
 	}
 	f.Service.Interface, f.Service.Runtime = found.Interface, found.Runtime
 	if u, _ := core.ParseURN(f.URN); err != nil || s.opt.Registry.Get(u) == nil {
-		return err
+		return "", err
 	}
 	return s.rehearse(ctx, *f)
 }
@@ -99,7 +99,7 @@ func (s *Services) inspect(ctx context.Context, f core.Function) (loaded, error)
 
 // rehearse starts a release with its resources, initializer and lifespan while the one before it serves. If that has
 // instances, the new ones are left for the owner, who then needs no time to change over.
-func (s *Services) rehearse(ctx context.Context, f core.Function) error {
+func (s *Services) rehearse(ctx context.Context, f core.Function) (warning string, failure error) {
 	f.Service = f.Service.WithDefaults()
 	j := s.newJob(&f)
 	running, _ := s.opt.Workers.Find(ctx, j.group())
@@ -114,10 +114,10 @@ func (s *Services) rehearse(ctx context.Context, f core.Function) error {
 			errs <- err
 		}()
 	}
-	var failure error
 	for range hosts {
-		// Without room, the release before it holds cards or the like, and must end first.
-		if err := <-errs; err != nil && !errors.Is(err, yr.ResourceNotEnough) {
+		if err := <-errs; errors.Is(err, yr.ResourceNotEnough) { // the release before it may hold the cards, and must end first
+			warning = "the new release found no room to start beside the old one, so requests wait while it starts, and `yr rollback` helps if it does not: " + core.Reason(err)
+		} else if err != nil {
 			failure = err
 		}
 	}
@@ -128,7 +128,7 @@ func (s *Services) rehearse(ctx context.Context, f core.Function) error {
 			h.Stop(ctx)
 		}
 	}
-	return failure
+	return warning, failure
 }
 
 // try makes an instance that no queue wants. It does not wait for CPU and memory, and for other room only so long.

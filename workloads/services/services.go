@@ -69,7 +69,8 @@ func New(opt Options) *Services {
 	s.life, s.end = context.WithCancel(context.Background())
 	s.owners = ownership.NewTable(opt.Member, ownership.TableOptions[core.URN]{
 		Prefix: "services/owners/", Name: func(u core.URN) string { return string(u.Tenant) + "/" + u.Name },
-		Stays: s.hasSessions, Taken: func() { signal(s.taken) }, Network: opt.Owners,
+		Unmoved: core.Remainder{What: "the queue of a service", Reason: "it moves when it has no sessions; `yr list services` shows which are here"},
+		Stays:   s.hasSessions, Taken: func() { signal(s.taken) }, Network: opt.Owners,
 	})
 	s.kind = pool.Kind{Life: s.life, Working: &s.working, Room: &opt.Workers.Room, Replace: true, Do: func(f func()) {
 		s.mu.Lock()
