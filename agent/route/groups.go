@@ -146,7 +146,6 @@ func (h groupHost) Recovering() bool { return h.r.recovery != nil }
 func (h groupHost) Changed()         { h.r.hungry = true }
 func (h groupHost) Freed()           { h.r.kick() }
 func (h groupHost) Took(id yr.ID)    { h.r.took(id) }
-func (h groupHost) EndIdle() bool    { return h.r.endIdle(nil, yr.ID{}) }
 
 func (h groupHost) Recovered(f func()) {
 	if rec := h.r.recovery; rec != nil {
@@ -270,3 +269,11 @@ func (h groupHost) Find(k groups.Key, then func(groups.Sight, error)) {
 }
 
 func (h groupHost) Settled(f func()) { h.r.registry.add(func() { h.r.turn(f) }) }
+
+func (h groupHost) EndIdle() bool {
+	ended := h.r.endIdle(nil, yr.ID{})
+	if !ended {
+		h.r.askForAny()
+	}
+	return ended
+}

@@ -112,6 +112,23 @@ func (r *Router) askForRoom(w *worker, need yr.Resources, o *wirepb.Options) boo
 	return len(victims) > 0
 }
 
+// askForAny asks for one offered instance, unless one is leaving: a resource group finds no room.
+func (r *Router) askForAny() {
+	var oldest *offer
+	for _, idle := range r.offers {
+		if idle.wanted == nil {
+			return
+		}
+		if oldest == nil || idle.since.Before(oldest.since) {
+			oldest = idle
+		}
+	}
+	if oldest != nil {
+		oldest.wanted()
+		oldest.wanted = nil
+	}
+}
+
 // Where finds the node for an instance that is to be at home where it runs: this one if it has room, else one that
 // has, else one where enough is idle. The room is held for a moment for the instance that names the placement.
 func (r *Router) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) (p yr.Placement, err error) {
@@ -178,11 +195,11 @@ func (r *Router) seatHere(w *worker, need yr.Resources, o *wirepb.Options) error
 func (r *Router) weigh(w *worker) {
 	w.idleTime = w.job.recycle
 	cost := r.now.Sub(w.idleSince)
-	if cost < costly || w.job.recycle != defaultRecycle {
+	if cost < costly || w.job.recycle != defaultRecycle || w.host != nil || !w.bundle.Group.IsZero() { // only here is it surely asked for its room
 		return
 	}
 	var used unix.Timespec
-	if w.host == nil && unix.ClockGettime(processClock(w.pid), &used) == nil { // a call that sleeps is no costly start
+	if unix.ClockGettime(processClock(w.pid), &used) == nil { // a call that sleeps is no costly start
 		cost = min(cost, time.Duration(used.Nano()))
 	}
 	if cost >= costly {

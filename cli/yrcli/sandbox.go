@@ -5,11 +5,11 @@ import (
 	"maps"
 	"slices"
 
-	"yr/gateway/sandboxes"
+	"yr/gateway/sandboxes/sandbox"
 )
 
 // CreateSandbox makes one that stays until it is deleted.
-func (u User) CreateSandbox(ctx context.Context, w sandboxes.Wanted) error {
+func (u User) CreateSandbox(ctx context.Context, w sandbox.Wanted) error {
 	made, err := u.At.Sandboxes(u.Tenant).Create(ctx, w)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 
 	"yr/gateway/answer"
 	"yr/gateway/ask"
-	"yr/gateway/sandboxes"
+	"yr/gateway/sandboxes/sandbox"
 	"yr/pkg/yr"
 )
 
@@ -21,16 +21,16 @@ func (c *Client) Sandboxes(tenant yr.Tenant) Sandboxes {
 	return Sandboxes{c.at.With(http.Header{"X-Tenant-Id": {string(tenant)}})}
 }
 
-func sandboxPath(id string) string { return sandboxes.Path + "/" + url.PathEscape(id) }
+func sandboxPath(id string) string { return sandbox.Path + "/" + url.PathEscape(id) }
 
-func commandPath(c sandboxes.Started) string { return sandboxPath(c.Sandbox) + "/commands/" + c.Number }
+func commandPath(c sandbox.Started) string { return sandboxPath(c.Sandbox) + "/commands/" + c.Number }
 
 // Create returns when a new one runs.
-func (s Sandboxes) Create(ctx context.Context, w sandboxes.Wanted) (made sandboxes.Created, err error) {
+func (s Sandboxes) Create(ctx context.Context, w sandbox.Wanted) (made sandbox.Created, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(w.CreateTimeout)*time.Second+changeTimeout)
 	defer cancel()
-	var e sandboxes.Envelope
-	if err = s.at.Exchange(ctx, http.MethodPost, sandboxes.Path, nil, w, &e); err == nil {
+	var e sandbox.Envelope
+	if err = s.at.Exchange(ctx, http.MethodPost, sandbox.Path, nil, w, &e); err == nil {
 		err = json.Unmarshal(e.Data, &made)
 	}
 	return made, err
@@ -38,7 +38,7 @@ func (s Sandboxes) Create(ctx context.Context, w sandboxes.Wanted) (made sandbox
 
 // List shows those of a namespace; empty: of all.
 func (s Sandboxes) List(ctx context.Context, namespace string) (page answer.Page[yr.InstanceView], err error) {
-	return page, s.at.Get(ctx, sandboxes.Path, url.Values{"namespace": {namespace}}, &page)
+	return page, s.at.Get(ctx, sandbox.Path, url.Values{"namespace": {namespace}}, &page)
 }
 
 // Find shows one.
@@ -54,17 +54,17 @@ func (s Sandboxes) Delete(ctx context.Context, id string) error {
 }
 
 // Start runs a command in one.
-func (s Sandboxes) Start(ctx context.Context, id string, c sandboxes.Command) (started sandboxes.Started, err error) {
+func (s Sandboxes) Start(ctx context.Context, id string, c sandbox.Command) (started sandbox.Started, err error) {
 	return started, s.at.Exchange(ctx, http.MethodPost, sandboxPath(id)+"/commands", nil, c, &started)
 }
 
 // Tell gives a command input, and returns how many bytes it took.
-func (s Sandboxes) Tell(ctx context.Context, c sandboxes.Started, in sandboxes.Input) (taken int, err error) {
+func (s Sandboxes) Tell(ctx context.Context, c sandbox.Started, in sandbox.Input) (taken int, err error) {
 	err = s.at.Exchange(ctx, http.MethodPost, commandPath(c)+"/input", nil, in, &taken)
 	return taken, err
 }
 
 // Hear waits a moment for a command's output.
-func (s Sandboxes) Hear(ctx context.Context, c sandboxes.Started) (out sandboxes.Output, err error) {
+func (s Sandboxes) Hear(ctx context.Context, c sandbox.Started) (out sandbox.Output, err error) {
 	return out, s.at.Do(ctx, http.MethodPost, commandPath(c)+"/output", nil, &out)
 }

@@ -12,13 +12,11 @@ import (
 	"time"
 
 	"yr/gateway/answer"
+	"yr/gateway/sandboxes/sandbox"
 	"yr/gateway/within"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 )
-
-// Path is where the routes begin.
-const Path = "/api/sandbox/v1/sandboxes"
 
 const (
 	module, class = "yr.sandbox.instance", "SandboxInstance"
@@ -27,42 +25,6 @@ const (
 	createTimeout = 60 // seconds
 	mostInstances = 100_000
 )
-
-// Wanted describes a new sandbox.
-type Wanted struct {
-	Name          string            `json:"name,omitempty"`
-	Namespace     string            `json:"namespace,omitempty"`
-	Runtime       string            `json:"runtime,omitempty"`
-	Ports         []string          `json:"ports,omitempty"` // PORT or PROTOCOL:PORT
-	CPU           float64           `json:"cpu,omitempty"`
-	Memory        float64           `json:"memory,omitempty"`
-	Env           map[string]string `json:"env,omitempty"`
-	IdleTimeout   int32             `json:"idleTimeoutSeconds,omitempty"`
-	CreateTimeout int32             `json:"createTimeoutSeconds,omitempty"`
-
-	// What needs a container or a gateway, and is refused.
-	Image  string `json:"image,omitempty"`
-	Rootfs any    `json:"rootfs,omitempty"`
-	Mounts []any  `json:"mounts,omitempty"`
-	Tunnel struct {
-		Enabled bool `json:"enabled"`
-	} `json:"tunnel,omitzero"`
-}
-
-// Created is a new sandbox.
-type Created struct {
-	SandboxID  string         `json:"sandboxId"`
-	InstanceID string         `json:"instanceId"`
-	Status     string         `json:"status"`
-	URLs       map[int]string `json:"urls,omitempty"` // by port
-}
-
-// Envelope is how openYuanrong answers: Data is JSON once more.
-type Envelope struct {
-	Code    int    `json:"code"`
-	Message string `json:"message"`
-	Data    []byte `json:"data"`
-}
 
 // Door serves the routes.
 type Door struct {
@@ -73,13 +35,13 @@ type Door struct {
 // Register adds the routes.
 func (d Door) Register(mux *http.ServeMux) {
 	for pattern, serve := range map[string]func(*http.Request, *yr.Client) (any, error){
-		"POST " + Path:                               create,
-		"GET " + Path:                                d.list,
-		"GET " + Path + "/{id}":                      func(r *http.Request, _ *yr.Client) (any, error) { return d.find(r) },
-		"DELETE " + Path + "/{id}":                   d.delete,
-		"POST " + Path + "/{id}/commands":            d.start,
-		"POST " + Path + "/{id}/commands/{n}/input":  input,
-		"POST " + Path + "/{id}/commands/{n}/output": output,
+		"POST " + sandbox.Path:                               create,
+		"GET " + sandbox.Path:                                d.list,
+		"GET " + sandbox.Path + "/{id}":                      func(r *http.Request, _ *yr.Client) (any, error) { return d.find(r) },
+		"DELETE " + sandbox.Path + "/{id}":                   d.delete,
+		"POST " + sandbox.Path + "/{id}/commands":            d.start,
+		"POST " + sandbox.Path + "/{id}/commands/{n}/input":  input,
+		"POST " + sandbox.Path + "/{id}/commands/{n}/output": output,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			var v any
@@ -113,15 +75,15 @@ func readBody(r *http.Request, into any) error {
 
 func enveloped(v any) (any, error) {
 	text, err := json.Marshal(v)
-	return Envelope{Code: http.StatusOK, Data: text}, err
+	return sandbox.Envelope{Code: http.StatusOK, Data: text}, err
 }
 
 func create(r *http.Request, client *yr.Client) (any, error) {
-	var w Wanted
+	var w sandbox.Wanted
 	if err := readBody(r, &w); err != nil {
 		return nil, err
 	}
-	o, err := w.options()
+	o, err := optionsOf(&w)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +93,7 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := Created{SandboxID: box.ID(), InstanceID: box.ID(), Status: "running"}
+	made := sandbox.Created{SandboxID: box.ID(), InstanceID: box.ID(), Status: "running"}
 	if made.URLs, err = call[map[int]string](ctx, box, "get_internal_urls"); err != nil {
 		if w.Name == "" { // nobody knows of it
 			_ = box.Terminate(context.WithoutCancel(ctx))
@@ -141,7 +103,7 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 	return enveloped(made)
 }
 
-func (w *Wanted) options() (o yr.InvokeOptions, _ error) {
+func optionsOf(w *sandbox.Wanted) (o yr.InvokeOptions, _ error) {
 	switch {
 	case w.Image != "" || w.Rootfs != nil || len(w.Mounts) > 0:
 		return o, invalid("an image, a rootfs and mounts need a container, and commands are plain processes here; leave them out")
@@ -213,7 +175,7 @@ func (d Door) delete(r *http.Request, client *yr.Client) (any, error) {
 	if err := client.Terminate(r.Context(), v.ID.String()); err != nil {
 		return nil, err
 	}
-	return enveloped(Created{SandboxID: v.ID.String(), InstanceID: v.ID.String(), Status: "deleted"})
+	return enveloped(sandbox.Created{SandboxID: v.ID.String(), InstanceID: v.ID.String(), Status: "deleted"})
 }
 
 func call[T any](ctx context.Context, box *yr.Instance, method string, args ...any) (T, error) {
