@@ -53,16 +53,14 @@ func TestJobsOfNodesThatFail(t *testing.T) {
 		return id
 	}
 	takenThere, runsThere := begin(lost, a), begin(a, lost)
-	survivors := []string{begin(a, b), begin(b, a)}
+	survivors := []string{takenThere, begin(a, b), begin(b, a)}
 
 	child := b.Child()
 	b.Kill()
 	b.Restarted(child)
 	lost.PowerOff()
-	for _, id := range []string{takenThere, runsThere} {
-		require.Contains(t, b.JobIs(id, yr.SubmissionFailed).Reason, "node c")
-		require.Equal(t, "begun\n", b.JobSays(id, ""))
-	}
+	require.Contains(t, b.JobIs(runsThere, yr.SubmissionFailed).Reason, "node c")
+	require.Equal(t, "begun\n", b.JobSays(runsThere, ""))
 	for _, id := range survivors {
 		b.MustYr("job", "stop", id)
 		require.Equal(t, new(143), a.JobIs(id, yr.SubmissionStopped).ExitCode)

@@ -176,7 +176,12 @@ def resume() -> None:
 
     actors.publish("bonus", "bonus")
     expected = ["bonus", "delayed", "first", "interest", "second"]
-    until(lambda: sorted(entries("plain")[-1]) == sorted(entries("encrypted")[-1]) == expected)
+
+    def has_all(name: str) -> bool:
+        found = entries(name)[-1]  # the timer may have come round again by now
+        return sorted([e for e in found if e != "interest"] + ["interest"] * ("interest" in found)) == expected
+
+    until(lambda: has_all("plain") and has_all("encrypted"))
 
 
 yr.init()
