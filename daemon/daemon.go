@@ -242,7 +242,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		return err
 	}
 	front := gateway.New(gateway.Options{
-		Source: source{d.agent, d.owner}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
+		Source: shown{d.agent, d.owner}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
 		Sessions: d.agent.Accept, Guests: s.HasGuests() && s.Data == nil,
 		Actors: virtual, SpawnPorts: d.listenSpawn(), MemoryUsed: launcher.MemoryUsed,

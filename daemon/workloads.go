@@ -50,14 +50,14 @@ func (d *Daemon) network(protocol string) ownership.Network {
 	}
 }
 
-// source is the node as the gateway shows it.
-type source struct {
+// shown is the node as the gateway shows it.
+type shown struct {
 	*agent.Agent
 	owner *ownership.Member
 }
 
 // Remainders adds those of the workloads to the agent's.
-func (s source) Remainders() []yr.Remainder {
+func (s shown) Remainders() []yr.Remainder {
 	left := s.Agent.Remainders()
 	if s.owner != nil && s.owner.Leaving() {
 		left = append(left, s.owner.Remainders()...)

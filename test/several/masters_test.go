@@ -38,9 +38,9 @@ func TestLeaderFails(t *testing.T) {
 		t.Run(way.Name, func(t *testing.T) {
 			leader = c.Leader()
 			others := c.Others(leader)
+			local := startLoad(t, others[1], 9, others[1].Name, "call") // first: beside the other load it may take seconds to begin
 			// Names are the leader's. What a node knows of the others is enough for the rest.
 			l := startLoad(t, others[0], 9, others[1].Name, "name", "create", "instance")
-			local := startLoad(t, others[1], 9, others[1].Name, "call")
 			faults, err := fault.Schedule{
 				Seed: fault.Seed(), Count: 1, Menu: []fault.Fault{way},
 				Lasts:   [2]time.Duration{6 * time.Second, 6 * time.Second},
