@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"yr/gateway/client"
-	door "yr/gateway/tasks"
+	"yr/gateway/tasks/shapes"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
@@ -71,7 +71,7 @@ func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, 
 func TaskLog(ctx context.Context, c *client.Client, id string, follow bool, out *Output) error {
 	const lookEvery = 200 * time.Millisecond
 	return out.Relay(func(w io.Writer) (err error) {
-		for part := (door.Log{}); ; {
+		for part := (shapes.Log{}); ; {
 			part, err = c.TaskLog(ctx, id, part)
 			if follow && ctx.Err() != nil {
 				return nil //nolint:nilerr // Ctrl-C is how following ends

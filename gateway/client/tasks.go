@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	door "yr/gateway/tasks"
+	"yr/gateway/tasks/shapes"
 	"yr/workloads/tasks"
 )
 
@@ -15,7 +15,7 @@ import (
 func askTasks[T any](ctx context.Context, c *Client, method, path string, q url.Values, body any) (answer T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	err = c.at.Exchange(ctx, method, door.Path+path, q, body, &answer)
+	err = c.at.Exchange(ctx, method, shapes.Path+path, q, body, &answer)
 	return answer, err
 }
 
@@ -27,12 +27,12 @@ type TaskFilter struct {
 }
 
 // Tasks lists up to f.Limit of them, the newest first. Next is set if there may be more.
-func (c *Client) Tasks(ctx context.Context, f TaskFilter) (door.Page, error) {
-	all := door.Page{Items: []tasks.View{}}
+func (c *Client) Tasks(ctx context.Context, f TaskFilter) (shapes.Page, error) {
+	all := shapes.Page{Items: []tasks.View{}}
 	for {
-		page, err := askTasks[door.Page](ctx, c, http.MethodGet, "", url.Values{
+		page, err := askTasks[shapes.Page](ctx, c, http.MethodGet, "", url.Values{
 			"project": {f.Project}, "name": {f.Name}, "state": {f.State}, "parent": {f.Parent}, "search": {f.Search},
-			"from": {string(all.Next)}, "limit": {strconv.Itoa(min(f.Limit-len(all.Items), door.MaxPage))},
+			"from": {string(all.Next)}, "limit": {strconv.Itoa(min(f.Limit-len(all.Items), shapes.MaxPage))},
 		}, nil)
 		all.Items, all.Next = append(all.Items, page.Items...), page.Next
 		if err != nil || page.Next == "" || len(all.Items) >= f.Limit {
@@ -57,9 +57,9 @@ func (c *Client) RetryTask(ctx context.Context, id string) (tasks.View, error) {
 }
 
 // TaskLog returns the part of a log behind another one.
-func (c *Client) TaskLog(ctx context.Context, id string, last door.Log) (door.Log, error) {
+func (c *Client) TaskLog(ctx context.Context, id string, last shapes.Log) (shapes.Log, error) {
 	q := url.Values{"attempt": {strconv.Itoa(max(1, last.Attempt))}, "from": {strconv.Itoa(last.From)}}
-	return askTasks[door.Log](ctx, c, http.MethodGet, "/"+url.PathEscape(id)+"/log", q, nil)
+	return askTasks[shapes.Log](ctx, c, http.MethodGet, "/"+url.PathEscape(id)+"/log", q, nil)
 }
 
 // Projects lists those of tasks.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"yr/gateway/answer"
+	"yr/gateway/tasks/shapes"
 	"yr/gateway/tasks/way"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/home"
@@ -14,18 +15,9 @@ import (
 
 // The routes of those who look after tasks.
 
-// Page is a part of a list. Next is the `from` of the next one.
-type Page struct {
-	Items []tasks.View `json:"items"`
-	Next  tasks.ID     `json:"next,omitempty"`
-}
-
-// MaxPage bounds its length.
-const MaxPage = 1000
-
 func list(r way.Request) (any, error) {
 	q := r.URL.Query()
-	limit, err := answer.Number(q, "limit", 100, 1, MaxPage)
+	limit, err := answer.Number(q, "limit", 100, 1, shapes.MaxPage)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +33,7 @@ func list(r way.Request) (any, error) {
 			return is("state", string(v.State)) && is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.Last().Error, text))
 		},
 	})
-	page := Page{Items: append([]tasks.View{}, found...)}
+	page := shapes.Page{Items: append([]tasks.View{}, found...)}
 	if next != nil {
 		page.Next = next.ID
 	}
@@ -61,14 +53,6 @@ func show(r way.Request) (any, error)   { return viewed(r)(r.Home.Get(r.Context(
 func cancel(r way.Request) (any, error) { return viewed(r)(r.Home.Cancel(r.Context(), idOf(r))) }
 func retry(r way.Request) (any, error)  { return viewed(r)(r.Home.Retry(r.Context(), idOf(r))) }
 
-// Log is a part of what the attempts of a task have printed, and where the next part begins.
-type Log struct {
-	Text    []byte `json:"text"` // empty: there is no more now
-	Attempt int    `json:"attempt"`
-	From    int    `json:"from"`
-	Ended   bool   `json:"ended"` // the task
-}
-
 func log(r way.Request) (any, error) {
 	q := r.URL.Query()
 	attempt, badAttempt := answer.Number(q, "attempt", 1, 1, math.MaxInt32)
@@ -80,7 +64,7 @@ func log(r way.Request) (any, error) {
 	for ; ; attempt, from = attempt+1, 0 {
 		text, err := r.Home.Log(r.Context(), v.ID, attempt, int64(from))
 		if err != nil || len(text) > 0 || attempt >= len(v.Attempts) {
-			return Log{text, attempt, from + len(text), v.Ended != 0}, err
+			return shapes.Log{text, attempt, from + len(text), v.Ended != 0}, err
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"yr/gateway/answer"
+	"yr/gateway/tasks/shapes"
 	"yr/gateway/tasks/way"
 	"yr/pkg/portable"
 	"yr/workloads/tasks"
@@ -14,7 +15,7 @@ import (
 
 const (
 	// Path begins all routes. They bound their bodies themselves.
-	Path = "/yr/v1/tasks"
+	Path = shapes.Path
 
 	messagePack = "application/msgpack"
 	maxBody     = tasks.MaxValue + 4<<20
