@@ -217,7 +217,7 @@ func (d *Door) notify(webhook string, c *call, result *results.Result) {
 func (d *Door) post(webhook string, c *call, body []byte) error {
 	ctx, cancel := context.WithTimeout(d.life, webhookTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, webhook, bytes.NewReader(body)) //nolint:gosec // named by a caller who may run any code here
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, webhook, bytes.NewReader(body)) // named by a caller who may run any code here
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func log(r way.Request) (any, error) {
 	for ; ; attempt, from = attempt+1, 0 {
 		text, err := r.Home.Log(r.Context(), v.ID, attempt, int64(from))
 		if err != nil || len(text) > 0 || attempt >= len(v.Attempts) {
-			return shapes.Log{text, attempt, from + len(text), v.Ended != 0}, err
+			return shapes.Log{Text: text, Attempt: attempt, From: from + len(text), Ended: v.Ended != 0}, err
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (s *Store) Written(uri string) (paths []string) {
 					paths = append(paths, path)
 				}
 			}
-			return nil
+			return nil //nolint:nilerr // what cannot be read is not named
 		})
 	}
 	return paths

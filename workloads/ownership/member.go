@@ -142,8 +142,8 @@ func (m *Member) grant() (any, error) {
 	ctx, cancel := context.WithTimeout(m.life, m.LeaseTime)
 	defer cancel()
 	self := string(m.Node) + " " + m.Address
-	for r := range durable.All(ctx, m.Records, presencePrefix) {
-		if string(r.Value) == self { // of a daemon that has crashed: nobody needs to wait for it
+	for r, err := range durable.All(ctx, m.Records, presencePrefix) {
+		if err == nil && string(r.Value) == self { // of a daemon that has crashed: nobody needs to wait for it
 			_ = m.Records.Revoke(ctx, r.Lease)
 		}
 	}

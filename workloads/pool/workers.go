@@ -22,8 +22,10 @@ import (
 )
 
 const (
-	// LeastCPU and LeastMemory are what any worker has.
-	LeastCPU, LeastMemory = 300, 128
+	// LeastCPU is what any worker has, in millicores.
+	LeastCPU = 300
+	// LeastMemory is the same in MB.
+	LeastMemory = 128
 
 	recordPrefix = "workers/" // GROUP/ID: a Record as JSON
 

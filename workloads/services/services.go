@@ -63,7 +63,7 @@ type Services struct {
 // New makes Services that take requests, and begin to keep time with Open.
 func New(opt Options) *Services {
 	s := &Services{
-		opt: opt, wake: make(chan struct{}, 1), taken: make(chan struct{}, 1), pins: uint64(time.Now().UnixMicro()), //nolint:gosec // after 1970
+		opt: opt, wake: make(chan struct{}, 1), taken: make(chan struct{}, 1), pins: uint64(time.Now().UnixMicro()),
 		versions: map[core.URN]*version{}, started: map[core.URN]*starts{},
 	}
 	s.life, s.end = context.WithCancel(context.Background())

@@ -120,5 +120,5 @@ func (e *Endpoint[Q, A]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		said.Raised, _ = errors.AsType[*yr.Exception](err)
 	}
 	body, _ = portable.Append(nil, &said, nil) // or the other end finds no answer in it
-	_, _ = w.Write(body)                       //nolint:gosec // no browser reads it
+	_, _ = w.Write(body)
 }
