@@ -66,6 +66,7 @@ def test_deploy_uploads_it_and_its_hooks_run(node, language, tmp_path):
     assert "no greeting" in failure["message"]
 
     node.yr(*deploy, "--env=GREETING=hi")
+    stopped.unlink(missing_ok=True)  # of the instance with which the release was tried
     assert node.call(name, {"name": "Ada"}) == "hi Ada in t1"
     if language == "java":
         assert node.call(name, {"do": "compute"}) == 1.5
