@@ -12,8 +12,8 @@ import org.yuanrong.services.runtime.utils.Json;
 import org.yuanrong.services.session.ManagedSessionObj;
 
 /**
- * Makes contexts from the environment that workloads/services gives an instance, and from the headers of
- * a request.
+ * Makes contexts from the environment that workloads/services gives an instance, and from the
+ * headers of a request.
  */
 final class Contexts {
   private final ContextImpl instance = new ContextImpl();
