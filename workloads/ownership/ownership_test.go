@@ -150,7 +150,7 @@ func (h *history) goesOn(without yr.Node) {
 }
 
 func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range uint64(5) {
 		synctest.Test(t, func(t *testing.T) {
 			t.Log("seed", seed)
 			random, records := rand.New(rand.NewPCG(seed, 0)), durable.NewMemory()

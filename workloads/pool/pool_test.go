@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,7 +84,7 @@ type process struct {
 	Member
 	c             *cluster
 	done, noticed chan struct{}
-	said          Notice
+	said          atomic.Uint32
 	idle, killed  bool
 }
 
@@ -103,7 +104,7 @@ func (p *process) Start(context.Context) (Process, error) {
 }
 
 func (p *process) tell(n Notice) {
-	p.said = max(p.said, n)
+	p.said.Store(max(p.said.Load(), uint32(n)))
 	select {
 	case p.noticed <- struct{}{}:
 	default:
@@ -126,7 +127,7 @@ func (*process) Release(bool)               {}
 func (*process) Err() error                 { return errors.New("killed") }
 func (p *process) Done() <-chan struct{}    { return p.done }
 func (p *process) Noticed() <-chan struct{} { return p.noticed }
-func (p *process) Notice() Notice           { return p.said }
+func (p *process) Notice() Notice           { return Notice(p.said.Load() & 0xff) }
 func (p *process) SetIdle(idle bool)        { p.idle = idle }
 
 // Three pools work off bursts in room for two workers. One has a backlog that never ends.
