@@ -34,7 +34,7 @@ func ListTasks(ctx context.Context, c *client.Client, f client.TaskFilter, out *
 	})
 }
 
-// ShowTask shows one with its attempts.
+// ShowTask shows one with its attempts and steps.
 func ShowTask(t tasks.View, out *Output) error {
 	return out.Value(t, func() {
 		var b strings.Builder
@@ -46,12 +46,24 @@ func ShowTask(t tasks.View, out *Output) error {
 		line(&b, 2, "started", taskTime(v.Created))
 		line(&b, 2, "home", string(t.Home))
 		line(&b, 2, "key", v.Key)
+		line(&b, 2, "group", v.Group)
 		line(&b, 2, "parent", string(v.Parent))
 		for i, a := range v.Attempts {
 			line(&b, 2, fmt.Sprint("attempt ", i+1), a.Explain())
 			line(&b, 4, "error", strings.ReplaceAll(strings.TrimSpace(a.Error), "\n", "\n    "))
 		}
 		out.Printf("%s", Plain(b.String()))
+		var rows [][]any
+		for _, s := range t.Steps {
+			outcome := string(s.Outcome)
+			if s.Again {
+				outcome += ", not kept"
+			}
+			rows = append(rows, []any{brief(s.Name, 60), s.Attempt, outcome, brief(s.Call, 60), brief(s.Result, 60)})
+		}
+		if rows != nil {
+			out.Table([]any{"STEP", "ATTEMPT", "OUTCOME", "CALL", "RESULT"}, rows)
+		}
 	})
 }
 

@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,8 @@ func (a *app) tasks() *cobra.Command {
 		Short: "Look after durable tasks",
 		Example: `  yr tasks list --state failed
   yr tasks logs -f ID
-  yr tasks retry ID
+  yr tasks retry ID --from charge
+  yr tasks send ID approval true
   yr tasks retain shop --for 720h`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -29,10 +31,9 @@ func (a *app) tasks() *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 	}
 	c.AddCommand(
-		a.tasksList(), a.tasksLogs(), a.tasksProjects(), a.tasksRetain(),
-		a.aboutTask("show ID", "Show a task with its attempts and their errors", (*client.Client).Task),
+		a.tasksList(), a.tasksLogs(), a.tasksProjects(), a.tasksRetain(), a.tasksRetry(), a.tasksSend(),
+		a.aboutTask("show ID", "Show a task with its attempts, their errors and its steps", (*client.Client).Task),
 		a.aboutTask("cancel ID", "End a task, and those that it has started", (*client.Client).CancelTask),
-		a.aboutTask("retry ID", "Begin again a task that has ended badly", (*client.Client).RetryTask),
 		a.aboutProject("undeploy PROJECT", "Cancel the tasks of a project, and delete it with its results", (*client.Client).DeleteProject),
 	)
 	return c
@@ -48,6 +49,31 @@ func (a *app) tasksCommand(use, short string, args cobra.PositionalArgs, do func
 func (a *app) aboutTask(use, short string, do func(*client.Client, context.Context, string) (tasks.View, error)) *cobra.Command {
 	return a.formatFlag(a.tasksCommand(use, short, taskArg, func(ctx context.Context, at *client.Client, args []string) error {
 		v, err := do(at, ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return cli.ShowTask(v, a.out)
+	}))
+}
+
+func (a *app) tasksRetry() *cobra.Command {
+	var from string
+	c := a.aboutTask("retry ID", "Begin again a task that has ended badly", func(at *client.Client, ctx context.Context, id string) (tasks.View, error) {
+		return at.RetryTask(ctx, id, from)
+	})
+	c.Flags().StringVar(&from, "from", "", "run this `step` and all later ones again, although they succeeded")
+	return c
+}
+
+func (a *app) tasksSend() *cobra.Command {
+	check := func(c *cobra.Command, args []string) error {
+		if len(args) != 2 && len(args) != 3 {
+			return usagef("yr tasks send wants the ID of a task, the name of an event, and perhaps its value as JSON")
+		}
+		return taskArg(c, args[:1])
+	}
+	return a.formatFlag(a.tasksCommand("send ID EVENT [JSON]", "Send a task an event that it waits for, now or later", check, func(ctx context.Context, at *client.Client, args []string) error {
+		v, err := at.SendEvent(ctx, args[0], args[1], []byte(strings.Join(args[2:], "")))
 		if err != nil {
 			return err
 		}

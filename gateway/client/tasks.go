@@ -41,9 +41,9 @@ func (c *Client) Tasks(ctx context.Context, f TaskFilter) (shapes.Page, error) {
 	}
 }
 
-// Task shows one.
+// Task shows one, with its steps.
 func (c *Client) Task(ctx context.Context, id string) (tasks.View, error) {
-	return askTasks[tasks.View](ctx, c, http.MethodGet, "/"+url.PathEscape(id), nil, nil)
+	return askTasks[tasks.View](ctx, c, http.MethodGet, "/"+url.PathEscape(id), url.Values{"steps": {"1"}}, nil)
 }
 
 // CancelTask asks for the end of one.
@@ -51,9 +51,14 @@ func (c *Client) CancelTask(ctx context.Context, id string) (tasks.View, error) 
 	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/cancel", nil, nil)
 }
 
-// RetryTask begins again one that has ended badly.
-func (c *Client) RetryTask(ctx context.Context, id string) (tasks.View, error) {
-	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/retry", nil, nil)
+// RetryTask begins again one that has ended badly. If from names a step, that one and all later ones run again.
+func (c *Client) RetryTask(ctx context.Context, id, from string) (tasks.View, error) {
+	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/retry", url.Values{"from": {from}}, nil)
+}
+
+// SendEvent gives one an event. Its value is JSON, or empty.
+func (c *Client) SendEvent(ctx context.Context, id, name string, value []byte) (tasks.View, error) {
+	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/events", nil, map[string]any{"name": name, "value": value})
 }
 
 // TaskLog returns the part of a log behind another one.

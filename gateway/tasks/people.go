@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"cmp"
+	"encoding/json"
 	"math"
 	"slices"
 	"strings"
@@ -21,16 +22,17 @@ func list(r way.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if state := tasks.State(q.Get("state")); state != "" && !slices.Contains(tasks.States, state) {
+	state := tasks.State(q.Get("state"))
+	if state != "" && !slices.Contains(tasks.States, state) {
 		return nil, tasks.Invalid("state %.40q: give one of %v", state, tasks.States)
 	}
 	is := func(name, value string) bool { return cmp.Or(q.Get(name), value) == value }
 	text := q.Get("search")
 	found, next, err := r.Home.List(r.Context(), home.Search{
-		From: tasks.ID(q.Get("from")), Limit: limit,
+		From: tasks.ID(q.Get("from")), Limit: limit, State: state,
 		Of: func(f *tasks.Function) bool { return is("project", f.Project) && is("name", f.Name) },
 		Match: func(v *tasks.Invocation) bool {
-			return is("state", string(v.State)) && is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.Last().Error, text))
+			return is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.Last().Error, text))
 		},
 	})
 	page := shapes.Page{Items: append([]tasks.View{}, found...)}
@@ -49,9 +51,34 @@ func viewed(r way.Request) func(*tasks.Invocation, error) (any, error) {
 	}
 }
 
-func show(r way.Request) (any, error)   { return viewed(r)(r.Home.Get(r.Context(), idOf(r))) }
+func show(r way.Request) (any, error) {
+	v, err := r.Home.Get(r.Context(), idOf(r))
+	if err != nil {
+		return nil, err
+	}
+	view := r.Home.View(v)
+	if v.Extras && r.URL.Query().Has("steps") {
+		view.Steps, err = r.Home.Steps(r.Context(), v.ID)
+	}
+	for i := range view.Steps {
+		view.Steps[i].Value, view.Steps[i].Mark = nil, nil
+	}
+	return view, err
+}
+
 func cancel(r way.Request) (any, error) { return viewed(r)(r.Home.Cancel(r.Context(), idOf(r))) }
-func retry(r way.Request) (any, error)  { return viewed(r)(r.Home.Retry(r.Context(), idOf(r))) }
+
+func retry(r way.Request) (any, error) {
+	return viewed(r)(r.Home.Retry(r.Context(), idOf(r), r.URL.Query().Get("from")))
+}
+
+func send(r way.Request, m home.Message) (any, error) {
+	const pickled = 0x80
+	if len(m.Value) > 0 && m.Value[0] != pickled && !json.Valid(m.Value) {
+		return nil, tasks.Invalid("the value %.40q of an event is no JSON; write text in double quotes", m.Value)
+	}
+	return viewed(r)(r.Home.Send(r.Context(), idOf(r), m))
+}
 
 func log(r way.Request) (any, error) {
 	q := r.URL.Query()

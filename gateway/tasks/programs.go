@@ -90,3 +90,19 @@ func report(r way.Request, n news) (any, error) { return r.Home.Report(r.Context
 func step(r way.Request) (any, error) {
 	return r.Home.Step(r.Context(), idOf(r), r.URL.Query().Get("name"))
 }
+
+func steps(r way.Request) (any, error) { return r.Home.Steps(r.Context(), idOf(r)) }
+
+// event answers with a list that has the value, or is empty.
+func event(r way.Request) (any, error) {
+	q := r.URL.Query()
+	number, err := answer.Number(q, "number", 0, 0, math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
+	value, found, err := r.Home.Event(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
+	if !found {
+		return [][]byte{}, err
+	}
+	return [][]byte{value}, nil
+}

@@ -13,6 +13,7 @@ var (
 	ErrNoFunction    = refusal(yr.ObjectNotFound, "no such function; deploy it first")
 	ErrNoInvocation  = refusal(yr.ObjectNotFound, "no such task, or its retention is over; `yr tasks list` shows those that are kept")
 	ErrNoAttempt     = refusal(yr.ObjectNotFound, "no such attempt")
+	ErrNoStep        = refusal(yr.ObjectNotFound, "no such step; `yr tasks show` lists them")
 	ErrNoValue       = refusal(yr.ObjectNotFound, "no such value is stored; send it again")
 	ErrNoWorker      = refusal(yr.InstanceNotFound, "this worker has been given up")
 	ErrNoParent      = refusal(yr.ParamInvalid, "no such parent")

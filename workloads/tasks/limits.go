@@ -5,7 +5,7 @@ import "unicode/utf8"
 // Limits; sizes are bytes, names are counted in characters.
 const (
 	MaxProjectName = 64
-	MaxName        = 1024 // of a function, and of a key
+	MaxName        = 1024 // of a function, a key, a group and an event
 	MaxConcurrency = 1000
 	MaxRetries     = 100 // and crashes
 	MaxAttempts    = 500 // beyond which nothing is retried by hand
@@ -18,6 +18,8 @@ const (
 	MaxValue      = 60 << 20  // of a stored value, and of code
 	MaxOutput     = 8 << 20   // of a result, of progress, and of a step's result
 	MaxError      = 64 << 10
+	MaxStep       = 64 << 10 // of its description
+	MaxRate       = 1_000_000
 
 	DefaultRetention Seconds = 7 * 86400
 )
@@ -38,12 +40,20 @@ func CheckRange[N int | float64](name string, n N, least, most int) error {
 	return Invalid("%s is %v; give %d to %d", name, n, least, most)
 }
 
+func checkRate(rate float64) error {
+	if rate == 0 || rate >= 1.0/(365*86400) && rate <= MaxRate {
+		return nil
+	}
+	return Invalid("group_rate is %v; give starts a second, from one a year to %d", rate, MaxRate)
+}
+
 // Check refuses a function that cannot be run.
 func (f *Function) Check() error {
 	p := &f.Policy
 	for _, err := range []error{
 		CheckName("project", f.Project, MaxProjectName), CheckName("function", f.Name, MaxName),
 		CheckRange("concurrency", p.Concurrency, 1, MaxConcurrency),
+		CheckRange("group_concurrency", p.GroupConcurrency, 0, MaxConcurrency), checkRate(p.GroupRate),
 		CheckRange("retries", p.Retries, 0, MaxRetries), CheckRange("crashes", p.Crashes, 0, MaxRetries),
 		CheckRange("backoff", p.Backoff, 0, MaxSeconds), CheckRange("max_backoff", p.MaxBackoff, 0, MaxSeconds),
 		CheckRange("jitter", p.Jitter, 0, 1), CheckRange("grace", p.Grace, 0, MaxSeconds),

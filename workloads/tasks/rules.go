@@ -27,12 +27,12 @@ func (v *Invocation) Last() *Attempt {
 }
 
 // Ready reports whether it lacks nothing but a worker.
-func (v *Invocation) Ready() bool { return v.State == Waiting && v.NotBefore == 0 }
+func (v *Invocation) Ready() bool { return v.State == Waiting && v.NotBefore == 0 && v.Turn != Held }
 
 // Due is when something is to be done about it although nothing happens; 0: never. For attempts see MustStop and MustDie.
 func (v *Invocation) Due() Time {
 	switch {
-	case v.Cancelled != 0 && v.Children:
+	case v.Cancelled != 0 && v.Children, v.Ended != 0 && v.Awaited:
 		return 1 // at once, whatever the clock says
 	case v.State != Waiting:
 		return 0
@@ -66,21 +66,31 @@ func (v *Invocation) Retry(p *Policy, now Time) error {
 // Cancel asks for its end, and for that of its children.
 func (v *Invocation) Cancel(now Time) { v.Cancelled = cmp.Or(v.Cancelled, now) }
 
-// Hand adds an attempt.
+// Hand adds an attempt, or has a sleeping one go on.
 func (v *Invocation) Hand(p *Policy, worker string, now Time) {
 	const keptOutput = 4 << 10 // of earlier attempts, which all lie in one record
-	if last := v.Last(); len(last.Output) > keptOutput {
+	a := Attempt{Worker: worker, Created: now}
+	if last := v.Last(); v.Asleep() {
+		a.Output, a.Wakes, a.Logged = last.Output, last.Wakes+1, last.Logged
+		v.Attempts = v.Attempts[:len(v.Attempts)-1]
+	} else if len(last.Output) > keptOutput {
 		last.Output = nil
 	}
-	a := Attempt{Worker: worker, Created: now}
 	if !p.SaysStart && worker != "" {
 		a.Started = now
 	}
 	v.State, v.Attempts = Running, append(v.Attempts, a)
 }
 
-// TakeBack removes the running attempt, of which it is known that no code has run.
-func (v *Invocation) TakeBack() { v.State, v.Attempts = Waiting, v.Attempts[:len(v.Attempts)-1] }
+// TakeBack removes the running attempt, of which it is known that no code has run. One that was woken is to be woken again.
+func (v *Invocation) TakeBack() {
+	if a := v.Last(); a.Wakes > 0 {
+		a.Outcome, a.Ended, a.Told, a.ToldWhy = Asleep, a.Created, 0, ""
+	} else {
+		v.Attempts = v.Attempts[:len(v.Attempts)-1]
+	}
+	v.State = Waiting
+}
 
 // Start notes that the code of an attempt is about to run.
 func (a *Attempt) Start(now Time) error {
@@ -158,7 +168,9 @@ func (p *Policy) pause(id ID, failures int) Seconds {
 	return min(math.Ldexp(p.Backoff, failures-1), max(p.MaxBackoff, p.Backoff)) * (1 - p.Jitter*chance)
 }
 
-func (v *Invocation) end(s State, now Time) { v.State, v.Ended, v.NotBefore = s, now, 0 }
+func (v *Invocation) end(s State, now Time) {
+	v.State, v.Ended, v.NotBefore, v.Missing, v.Events = s, now, 0, 0, nil
+}
 
 // Advance does what cancellation and the time ask for.
 func (v *Invocation) Advance(p *Policy, now Time) {
@@ -167,15 +179,16 @@ func (v *Invocation) Advance(p *Policy, now Time) {
 		v.Last().Told, v.Last().ToldWhy = now, why
 	case why != "":
 		v.end(why, now)
-	case v.NotBefore <= now:
+	case v.NotBefore <= now, v.Cancelled != 0 && v.Asleep():
 		v.NotBefore = 0
+		v.Wake()
 	}
 }
 
-// MustStop says why it may not go on, unless it has ended or been told so.
+// MustStop says why it may not go on, unless it has ended or been told so. One that sleeps is told when it runs, so that it can tidy up.
 func (v *Invocation) MustStop(p *Policy, now Time) State {
 	switch running := v.State == Running; {
-	case v.Ended != 0, running && v.Last().Told != 0:
+	case v.Ended != 0, v.Asleep(), running && v.Last().Told != 0:
 		return ""
 	case v.Cancelled != 0:
 		return Cancelled

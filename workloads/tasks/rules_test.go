@@ -36,7 +36,11 @@ func (s *story) happens(event string) {
 		if s.Ready() {
 			s.Hand(&s.p, "worker", s.now)
 		}
+	case event == "wake":
+		s.Wake()
 	case s.State != Running:
+	case event == "sleep":
+		s.Sleep(&Sleep{Seconds: 60}, 0, s.now)
 	case event == "back":
 		s.TakeBack()
 	default:
@@ -52,23 +56,28 @@ func TestWhatBecomesOfAnInvocation(t *testing.T) {
 		state    State
 		attempts int
 	}{
-		"a failure is final without retries": {Policy{Crashes: 9}, "hand failed hand", Failed, 1},
-		"a retry waits for its pause":        {Policy{Retries: 2, Backoff: 2, MaxBackoff: 9}, "hand failed 2s hand failed 3s hand", Waiting, 2},
-		"a pause has its bound":              {Policy{Retries: 2, Backoff: 2, MaxBackoff: 3}, "hand failed 2s hand failed 3s hand", Running, 3},
-		"a crash costs no retry, no pause":   {Policy{Crashes: 1, Backoff: 9}, "hand lost hand succeeded", Succeeded, 2},
-		"crashes have their bound":           {Policy{Crashes: 1, Retries: 9}, "hand lost hand lost", Failed, 2},
-		"crashes may count as failures":      {Policy{Retries: 1, CrashesFail: true}, "hand lost hand failed", Failed, 2},
-		"what comes back was no attempt":     {Policy{}, "hand back hand failed", Failed, 1},
-		"cancelled while it waits":           {Policy{}, "cancel hand", Cancelled, 0},
-		"cancelled, it runs until it ends":   {Policy{}, "hand cancel", Running, 1},
-		"a success beats a cancellation":     {Policy{}, "hand cancel succeeded", Succeeded, 1},
-		"cancelled, it is not retried":       {Policy{Retries: 9}, "hand cancel failed hand", Cancelled, 1},
-		"a timeout is of each attempt":       {Policy{Retries: 1, Timeout: 5}, "1h hand 5s stopped hand 5s lost", TimedOut, 2},
-		"a lifetime includes waiting":        {Policy{Lifetime: 5}, "5s hand", TimedOut, 0},
-		"a lifetime includes retries":        {Policy{Retries: 9, Lifetime: 5}, "hand 5s stopped hand", TimedOut, 1},
-		"a retry by hand has all again":      {Policy{Retries: 1, Lifetime: 5}, "hand failed cancel 1h retry hand failed hand", Running, 3},
-		"a success is not retried":           {Policy{}, "hand succeeded retry", Succeeded, 1},
-		"retries by hand have their bound":   {Policy{}, strings.Repeat("hand failed retry ", MaxAttempts+1), Failed, MaxAttempts},
+		"a failure is final without retries":   {Policy{Crashes: 9}, "hand failed hand", Failed, 1},
+		"a retry waits for its pause":          {Policy{Retries: 2, Backoff: 2, MaxBackoff: 9}, "hand failed 2s hand failed 3s hand", Waiting, 2},
+		"a pause has its bound":                {Policy{Retries: 2, Backoff: 2, MaxBackoff: 3}, "hand failed 2s hand failed 3s hand", Running, 3},
+		"a crash costs no retry, no pause":     {Policy{Crashes: 1, Backoff: 9}, "hand lost hand succeeded", Succeeded, 2},
+		"crashes have their bound":             {Policy{Crashes: 1, Retries: 9}, "hand lost hand lost", Failed, 2},
+		"crashes may count as failures":        {Policy{Retries: 1, CrashesFail: true}, "hand lost hand failed", Failed, 2},
+		"what comes back was no attempt":       {Policy{}, "hand back hand failed", Failed, 1},
+		"cancelled while it waits":             {Policy{}, "cancel hand", Cancelled, 0},
+		"cancelled, it runs until it ends":     {Policy{}, "hand cancel", Running, 1},
+		"a success beats a cancellation":       {Policy{}, "hand cancel succeeded", Succeeded, 1},
+		"cancelled, it is not retried":         {Policy{Retries: 9}, "hand cancel failed hand", Cancelled, 1},
+		"a timeout is of each attempt":         {Policy{Retries: 1, Timeout: 5}, "1h hand 5s stopped hand 5s lost", TimedOut, 2},
+		"a lifetime includes waiting":          {Policy{Lifetime: 5}, "5s hand", TimedOut, 0},
+		"a lifetime includes retries":          {Policy{Retries: 9, Lifetime: 5}, "hand 5s stopped hand", TimedOut, 1},
+		"a retry by hand has all again":        {Policy{Retries: 1, Lifetime: 5}, "hand failed cancel 1h retry hand failed hand", Running, 3},
+		"a success is not retried":             {Policy{}, "hand succeeded retry", Succeeded, 1},
+		"a sleep lasts":                        {Policy{}, "hand sleep 59s hand", Waiting, 1},
+		"a sleep costs no attempt or time":     {Policy{Timeout: 5}, "hand sleep 1m hand sleep wake hand 4s succeeded", Succeeded, 1},
+		"what comes back woken is woken again": {Policy{}, "hand sleep wake hand back hand", Running, 1},
+		"cancelled asleep, it may tidy up":     {Policy{}, "hand sleep cancel hand", Running, 1},
+		"cancelled, it cannot fall asleep":     {Policy{}, "hand cancel sleep hand stopped", Cancelled, 1},
+		"retries by hand have their bound":     {Policy{}, strings.Repeat("hand failed retry ", MaxAttempts+1), Failed, MaxAttempts},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := begin(row.p)
@@ -85,7 +94,7 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		few := func(name string) int { return rapid.IntRange(0, 3).Draw(t, name) }
 		s := begin(Policy{Retries: few("retries"), Crashes: few("crashes"), Backoff: 1, Timeout: Seconds(few("timeout")), Lifetime: Seconds(9 * few("lifetime"))})
-		for _, event := range rapid.SliceOfN(rapid.SampledFrom(strings.Fields("hand hand hand failed lost stopped succeeded back cancel 2s 2s 1h -1h")), 30, 60).Draw(t, "events") {
+		for _, event := range rapid.SliceOfN(rapid.SampledFrom(strings.Fields("hand hand hand failed lost stopped succeeded back sleep wake cancel 2s 2s 1h -1h")), 30, 60).Draw(t, "events") {
 			before := s.Clone()
 			if s.happens(event); before.Ended != 0 {
 				before.Cancelled = s.Cancelled
@@ -99,8 +108,8 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 
 func TestEveryFieldIsStored(t *testing.T) {
 	v := &Invocation{NewID(1, 3, 1), Failed, []byte("in"), "key", -1, "parent", 1, 2, 3, 4, 5, []Attempt{
-		{"worker", 6, 7, 8, 9, TimedOut, 10, 11, Stopped, []byte("out"), "error"}, {},
-	}, 12, 13, true, true}
+		{"worker", 6, 7, 8, 9, TimedOut, 10, 11, Stopped, []byte("out"), "error", 14, 15}, {},
+	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true}
 	packed, err := v.Pack(nil)
 	require.NoError(t, err)
 	back, err := Unpack(v.ID, packed)
@@ -124,5 +133,20 @@ func TestSchedules(t *testing.T) {
 	for _, bad := range []string{"TZ=UTC", "* * *", "0 0 30 2 *", "CRON_TZ=Nowhere * * * * *"} {
 		_, err := Schedule{Cron: bad}.After(TimeOf(friday))
 		require.ErrorContains(t, err, bad)
+	}
+}
+
+func TestADailyScheduleRunsOnceOnEveryDayOfTheYear(t *testing.T) {
+	for _, zone := range []string{"Europe/Paris", "America/New_York", "Australia/Lord_Howe", "America/Santiago", "Asia/Tokyo"} {
+		place, err := time.LoadLocation(zone)
+		require.NoError(t, err)
+		for _, at := range []string{"0 0", "30 1", "0 2", "15 2", "0 3", "30 23"} {
+			s := Schedule{Cron: "CRON_TZ=" + zone + " " + at + " * * *", Next: TimeOf(time.Date(2026, 12, 31, 23, 59, 0, 0, place))}
+			for day := range 365 {
+				s, err = s.After(s.Next)
+				require.NoError(t, err)
+				require.Equal(t, day+1, s.Next.Time().In(place).YearDay(), "%s at %v", s.Cron, s.Next.Time())
+			}
+		}
 	}
 }

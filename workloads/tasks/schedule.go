@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"strings"
+	"time"
 
 	"github.com/robfig/cron/v3"
 )
@@ -23,10 +24,39 @@ func (s Schedule) After(now Time) (Schedule, error) {
 	if err != nil {
 		return s, Invalid("cron %.80q: %v; %s", s.Cron, err, advice)
 	}
-	next := times.Next(now.Time())
+	next := nextTime(times, now.Time())
 	if next.IsZero() {
 		return s, Invalid("cron %.80q names no day of the next five years", s.Cron)
 	}
 	s.Next = TimeOf(next)
 	return s, nil
+}
+
+// nextTime reads hours that a schedule names as a wall clock shows them. So a time that the change of the clocks
+// repeats counts the first time only, and one that it skips comes as much later as the clocks were put forward.
+func nextTime(times cron.Schedule, now time.Time) time.Time {
+	const allHours = 1<<24 - 1
+	spec, ok := times.(*cron.SpecSchedule)
+	if !ok || spec.Hour&allHours == allHours || spec.Location == time.Local { //nolint:gosmopolitan // the parser's word for no zone
+		return times.Next(now)
+	}
+	offset := func(t time.Time) time.Duration {
+		_, seconds := t.In(spec.Location).Zone()
+		return time.Duration(seconds) * time.Second
+	}
+	onTheWall := *spec
+	onTheWall.Location = time.UTC
+	for wall := now.Add(-24 * time.Hour); ; {
+		if wall = onTheWall.Next(wall); wall.IsZero() {
+			return wall
+		}
+		before, after := offset(wall.Add(-24*time.Hour)), offset(wall.Add(24*time.Hour))
+		at := wall.Add(-before)
+		if offset(at) != before && offset(wall.Add(-after)) == after {
+			at = wall.Add(-after)
+		}
+		if at.After(now) {
+			return at
+		}
+	}
 }

@@ -50,6 +50,7 @@ type Function struct {
 	Project     string      `json:"project"`
 	Version     string      `json:"version"`
 	Name        string      `json:"name"`
+	Module      string      `json:"module,omitempty"` // where it is defined, unless its name was chosen
 	Queue       Queue       `json:"queue"`
 	Policy      Policy      `json:"policy"`
 	Environment Environment `json:"environment"`
@@ -67,6 +68,9 @@ type Policy struct {
 	Timeout     Seconds `json:"timeout,omitempty"`  // of each attempt
 	Lifetime    Seconds `json:"lifetime,omitempty"` // of the invocation, waiting and retries included
 	Grace       Seconds `json:"grace"`              // from telling an attempt to stop until it is killed
+	// Of the invocations of one group: how many may have begun and not ended, at least 1; how many begin in a second, 0 for any number.
+	GroupConcurrency int     `json:"group_concurrency,omitempty"`
+	GroupRate        float64 `json:"group_rate,omitempty"`
 	// SaysStart: a worker has the start of an attempt recorded before it runs any code. Otherwise it starts when it is handed over.
 	SaysStart bool `json:"says_start,omitempty"`
 }
@@ -100,6 +104,7 @@ const (
 	Cancelled State = "cancelled"
 	TimedOut  State = "timed_out"
 	Stopped   State = "stopped" // of an attempt: it has obeyed
+	Asleep    State = "asleep"  // of an attempt: it has no worker until it is woken
 	Lost      State = "lost"    // of an attempt: its worker went without a word
 )
 
@@ -123,10 +128,15 @@ type Invocation struct {
 	Forgiven  int       `json:"forgiven,omitempty"` // attempts before the last retry by hand
 	Outputs   int       `json:"outputs,omitempty"`  // counts values of progress and results
 	Children  bool      `json:"children,omitempty"` // there are some that no cancellation has reached
-	Extras    bool      `json:"extras,omitempty"`   // logs, steps or children have records of their own
+	Extras    bool      `json:"extras,omitempty"`   // logs, steps, events, children or waiters have records of their own
+	Group     string    `json:"group,omitempty"`    // those with the same one share limits
+	Turn      Turn      `json:"turn,omitempty"`
+	Events    []string  `json:"events,omitempty"`  // that would wake it
+	Missing   int       `json:"missing,omitempty"` // ends of other tasks that would wake it
+	Awaited   bool      `json:"awaited,omitempty"` // some that sleep are yet to be told of its end
 }
 
-// Attempt is one time that an invocation was handed to a worker.
+// Attempt is one time that an invocation was handed to a worker. After a sleep, Worker and the times are those since it woke.
 type Attempt struct {
 	Worker   string `json:"worker,omitempty"` // the ID of an instance; empty: none could be made
 	Created  Time   `json:"created"`
@@ -139,6 +149,8 @@ type Attempt struct {
 	Outcome  State  `json:"outcome,omitempty"`
 	Output   []byte `json:"output,omitempty"` // the result, or the latest progress
 	Error    string `json:"error,omitempty"`
+	Wakes    int    `json:"wakes,omitempty"`
+	Logged   int64  `json:"logged,omitempty"` // bytes that it printed before it last slept
 }
 
 // View is an invocation for people: with its names, without its values.
@@ -149,4 +161,5 @@ type View struct {
 	Home       yr.Node     `json:"home"` // the master that runs tasks now
 	Reason     string      `json:"reason"`
 	Invocation *Invocation `json:"invocation"`
+	Steps      []Step      `json:"steps,omitempty"` // not in lists
 }

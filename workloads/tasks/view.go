@@ -23,6 +23,12 @@ func (v *Invocation) reason(p *Policy, obstacle string) string {
 	switch {
 	case v.Ready():
 		return obstacle
+	case v.Turn == Held:
+		return fmt.Sprintf("it waits for its turn in group %q", v.Group)
+	case v.Asleep():
+		return v.awaits()
+	case v.Turn == Admitted:
+		return fmt.Sprintf("the rate of group %q lets it begin at %s", v.Group, at(v.NotBefore))
 	case v.State == Waiting && n == 0:
 		return "it is delayed until " + at(v.NotBefore)
 	case v.State == Waiting:
@@ -37,9 +43,26 @@ func (v *Invocation) reason(p *Policy, obstacle string) string {
 	return "it ended at " + at(v.Ended)
 }
 
+func (v *Invocation) awaits() string {
+	var ends []string
+	for _, name := range v.Events {
+		ends = append(ends, fmt.Sprintf("event %q is sent", name))
+	}
+	if v.Missing > 0 {
+		ends = append(ends, fmt.Sprintf("%d of the tasks that it waits for have ended", v.Missing))
+	}
+	if v.NotBefore != never {
+		ends = append(ends, v.NotBefore.Time().Format(time.RFC3339))
+	}
+	return "it sleeps until " + strings.Join(ends, ", or until ")
+}
+
 // Explain says in a line what became of an attempt.
 func (a *Attempt) Explain() string {
 	text := "began " + a.Created.Time().Format(time.RFC3339)
+	if a.Wakes > 0 {
+		text = "woke " + a.Created.Time().Format(time.RFC3339)
+	}
 	if a.Worker != "" {
 		text += " in instance " + a.Worker
 	}

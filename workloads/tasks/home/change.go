@@ -6,7 +6,7 @@ import (
 	"yr/workloads/tasks"
 )
 
-// Every change of an invocation goes through save, which keeps queues, timers and tallies true in the same transaction.
+// Every change of an invocation goes through save, which keeps queues, timers, groups, lists and tallies true in the same transaction.
 
 // load returns nil if there is no such invocation.
 func (h *Home) load(id tasks.ID) *tasks.Invocation {
@@ -38,8 +38,11 @@ func (h *Home) save(old, v *tasks.Invocation) {
 	deleting := h.projects[q.f.Project].Deleted != 0
 	if deleting && v.Ended == 0 {
 		v.Cancel(h.now)
+		v.Abandon()
 	}
-	v.Advance(&q.f.Policy, h.now)
+	if v.Advance(&q.f.Policy, h.now); v.Group != "" {
+		h.regroup(q, old, v)
+	}
 	encoded, err := v.Pack([]byte{format})
 	h.check(err)
 	h.put(taskKey(v.ID), encoded)
@@ -49,6 +52,7 @@ func (h *Home) save(old, v *tasks.Invocation) {
 	if v.Ready() {
 		h.enqueue(q, v, encoded)
 	}
+	h.replace(stateKey(old), stateKey(v))
 	if old.Due() != 0 {
 		h.remove(dueKey(old))
 	}
@@ -71,6 +75,16 @@ func (h *Home) save(old, v *tasks.Invocation) {
 	h.measure(q, old, v)
 	if v.Ended != 0 || v.Outputs != old.Outputs {
 		h.then(func() { h.waiters.tell(v) })
+	}
+}
+
+// replace keeps a key without a value; an empty one is none.
+func (h *Home) replace(old, key string) {
+	if old != key && old != "" {
+		h.remove(old)
+	}
+	if old != key && key != "" {
+		h.put(key, nil)
 	}
 }
 
@@ -98,19 +112,23 @@ func (h *Home) Change(ctx context.Context, id tasks.ID, event func(*tasks.Invoca
 }
 
 // Cancel asks for the end of an invocation that has not ended, and of those that it has started.
+// One that sleeps is woken to tidy up; if it is asked for again before that, it ends without.
 func (h *Home) Cancel(ctx context.Context, id tasks.ID) (*tasks.Invocation, error) {
 	return h.Change(ctx, id, func(v *tasks.Invocation, now tasks.Time) error {
 		if v.Ended != 0 {
 			return tasks.ErrEnded
+		}
+		if v.Cancelled != 0 {
+			v.Abandon()
 		}
 		v.Cancel(now)
 		return nil
 	})
 }
 
-// Retry begins again an invocation that has ended badly; its steps stay done. Where callers tell the end
-// by counting attempts (CrashesFail), it returns a new invocation with the same input.
-func (h *Home) Retry(ctx context.Context, id tasks.ID) (*tasks.Invocation, error) {
+// Retry begins again an invocation that has ended badly; its steps stay done, up to the one that from names.
+// Where callers tell the end by counting attempts (CrashesFail), it returns a new invocation with the same input.
+func (h *Home) Retry(ctx context.Context, id tasks.ID, from string) (*tasks.Invocation, error) {
 	return ask(ctx, h, func() (*tasks.Invocation, error) {
 		old := h.load(id)
 		if old == nil {
@@ -119,6 +137,11 @@ func (h *Home) Retry(ctx context.Context, id tasks.ID) (*tasks.Invocation, error
 		q, v := h.queues[id.Queue()], old.Clone()
 		if err := v.Retry(&q.f.Policy, h.now); err != nil {
 			return nil, tasks.About(id, err)
+		}
+		if from != "" {
+			if err := h.undo(id, from); err != nil {
+				return nil, err
+			}
 		}
 		if q.f.Policy.CrashesFail {
 			return h.begin(q, tasks.Invocation{Input: v.Input, Priority: v.Priority}), nil

@@ -48,7 +48,8 @@ type Home struct {
 	active  map[*queue]bool // with workers, or work for them
 	running map[tasks.ID]*tasks.Invocation
 	busy    map[limit]int
-	nextDue tasks.Time // no invocation is due earlier
+	roomy   map[string]bool // groups
+	nextDue tasks.Time      // no invocation is due earlier
 }
 
 func newHome(ctx context.Context, o Options, term durable.Revision) *Home {
@@ -56,7 +57,7 @@ func newHome(ctx context.Context, o Options, term durable.Revision) *Home {
 		opt: o, term: term, inbox: make(chan func(), 1024), untidy: make(chan struct{}, 1), metrics: newMetrics(),
 		projects: map[string]*tasks.Project{}, versions: map[string]*tasks.Version{}, queues: map[tasks.Queue]*queue{},
 		workers: map[string]*worker{}, active: map[*queue]bool{}, running: map[tasks.ID]*tasks.Invocation{}, busy: map[limit]int{},
-		batch: batch{at: map[string]int{}, tallies: map[*queue]bool{}}, waiters: waiters{of: map[tasks.ID][]*waiter{}},
+		roomy: map[string]bool{}, batch: batch{at: map[string]int{}, tallies: map[*queue]bool{}}, waiters: waiters{of: map[tasks.ID][]*waiter{}},
 	}
 	h.life, h.end = context.WithCancelCause(ctx)
 	h.kind = pool.Kind{Life: h.life, Working: &h.working, Do: h.post, Room: o.Room, Turns: true, Outlives: true}
@@ -85,6 +86,7 @@ func (h *Home) run() {
 			h.watchWorkers()
 		}
 		h.fireDue()
+		h.admit()
 		for q := range h.active {
 			h.dispatch(q)
 		}
@@ -97,6 +99,9 @@ func (h *Home) run() {
 }
 
 func (h *Home) rest() time.Duration {
+	if len(h.roomy) > 0 {
+		return 0
+	}
 	most := idleEvery
 	if len(h.active) > 0 {
 		most = tickEvery

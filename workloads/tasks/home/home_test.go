@@ -3,6 +3,7 @@ package home_test
 import (
 	"crypto/sha256"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/portable"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/home"
@@ -197,4 +199,111 @@ func TestTheLargestRequestsFitAndLargerOnesAreRefused(t *testing.T) {
 		_, err := s.seat.Home().Start(t.Context(), bad)
 		require.ErrorIs(t, err, yr.ParamInvalid)
 	}
+}
+
+func (s *stage) list(state tasks.State, match func(*tasks.Invocation) bool) (ids []tasks.ID) {
+	search := home.Search{Of: func(*tasks.Function) bool { return true }, State: state, Match: match, Limit: 7}
+	for {
+		found, next, err := s.seat.Home().List(s.t.Context(), search)
+		require.NoError(s.t, err)
+		for _, view := range found {
+			ids = append(ids, view.Invocation.ID)
+		}
+		if next == nil {
+			return ids
+		}
+		search.From = next.ID
+	}
+}
+
+func (s *stage) requireListsByState() {
+	for _, state := range tasks.States {
+		require.Equal(s.t, s.list("", func(v *tasks.Invocation) bool { return v.State == state }), s.list(state, func(*tasks.Invocation) bool { return true }), state)
+	}
+}
+
+// Groups keep their order and their limit, sleepers are woken, and lists stay true, whatever happens in between.
+func TestSeededHistoriesOfGroupsAndSleeps(t *testing.T) {
+	for seed := range uint64(8) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s, chance := open(t), rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // seeded
+			lines, groupOf := map[string][]tasks.ID{}, map[tasks.ID]string{}
+			for range 12 {
+				group := fmt.Sprint(chance.IntN(3))
+				for _, id := range s.start(3, home.Start{Group: group}) {
+					lines[group], groupOf[id] = append(lines[group], id), group
+				}
+			}
+			for len(groupOf) > 0 {
+				turn := s.Next()
+				if s.requireListsByState(); chance.IntN(25) == 0 {
+					s.restart()
+					continue
+				}
+				var news []home.News
+				for _, w := range turn.Work {
+					line := lines[groupOf[w.ID]]
+					require.Equal(t, line[0], w.ID)
+					n := home.News{ID: w.ID, Outcome: []tasks.State{tasks.Succeeded, tasks.Failed, ""}[chance.IntN(3)]}
+					if n.Outcome == "" {
+						n.Sleep = &tasks.Sleep{Events: []tasks.Event{{Name: "go"}}}
+					} else {
+						lines[groupOf[w.ID]] = line[1:]
+						delete(groupOf, w.ID)
+					}
+					news = append(news, n)
+				}
+				turn.End <- news
+				for _, n := range news {
+					if n.Sleep != nil { // before or after the home hears of the sleep
+						_, err := s.seat.Home().Send(t.Context(), n.ID, home.Message{Name: "go"})
+						require.NoError(t, err)
+					}
+				}
+			}
+			s.Until(func() bool {
+				return len(slices.Concat(s.keys("tasks/groups/"), s.keys("tasks/lines/"), s.keys("tasks/roomy/"))) == 0
+			})
+		})
+	}
+}
+
+func TestARateHoldsAfterABacklogAndAfterAPause(t *testing.T) {
+	s := open(t)
+	var err error
+	s.f, err = s.seat.Home().Declare(t.Context(), home.Declaration{
+		Function: tasks.Function{Project: "p", Name: "g", Policy: tasks.Policy{Concurrency: 1, GroupConcurrency: 9, GroupRate: 0.1}}, Code: []byte("code"),
+	})
+	require.NoError(t, err)
+	ids := s.start(2, home.Start{Group: "g"})
+	first := s.Next()
+	s.Pass(time.Hour)
+	succeed(first, home.News{})
+	succeed(s.Next(), home.News{})
+	s.ended(ids...)
+	v, err := s.seat.Home().Get(t.Context(), s.start(1, home.Start{Group: "g"})[0])
+	require.NoError(t, err)
+	require.InDelta(t, 10, v.NotBefore.Since(v.Created), 0.001)
+}
+
+func TestAListByStateReadsNoOthersAlsoAfterAnUpgrade(t *testing.T) {
+	s := open(t)
+	ids := s.start(20, home.Start{Delay: 99})
+	_, err := s.seat.Home().Cancel(t.Context(), ids[0])
+	require.NoError(t, err)
+	require.NoError(t, s.seat.Close(t.Context()))
+	for _, key := range s.keys("tasks/s/") {
+		require.NoError(t, durable.Delete(t.Context(), s.Records, key))
+	}
+	tally, err := portable.Append([]byte{1}, map[string]int{"open": 19}, nil)
+	require.NoError(t, err)
+	_, err = durable.Put(t.Context(), s.Records, s.keys("tasks/tallies/")[0], tally)
+	require.NoError(t, err)
+	s.seat = s.Master("b")
+	s.requireListsByState()
+	s.Until(func() bool { return len(s.keys("tasks/s/")) == len(ids) })
+
+	_, err = durable.Put(t.Context(), s.Records, "tasks/i/"+string(ids[9]), []byte("whoever reads this fails"))
+	require.NoError(t, err)
+	require.Equal(t, ids[:1], s.list(tasks.Cancelled, func(*tasks.Invocation) bool { return true }))
 }

@@ -54,7 +54,9 @@ type Host interface {
 // Work is an attempt to make.
 type Work struct {
 	ID       tasks.ID         `json:"id"`
-	Attempt  int              `json:"attempt"` // from 1
+	Attempt  int              `json:"attempt"`         // from 1
+	Wakes    int              `json:"wakes,omitempty"` // how often that attempt has been woken
+	Stop     tasks.State      `json:"stop,omitempty"`  // it is woken to be told so
 	Input    []byte           `json:"input"`
 	Deadline tasks.Time       `json:"deadline,omitempty"`
 	Term     durable.Revision `json:"term,omitempty"` // of the home that hands it
@@ -62,15 +64,18 @@ type Work struct {
 
 // News is what a host says of an attempt. It may be said twice.
 type News struct {
-	ID       tasks.ID    `json:"id"`
-	Back     bool        `json:"back"`    // it has not begun and will not
-	Outcome  tasks.State `json:"outcome"` // it has ended
-	Output   []byte      `json:"output"`
-	Error    string      `json:"error"`
-	Log      []byte      `json:"log"`
-	LogEnd   int64       `json:"log_end"` // bytes of the attempt's log, these included
-	Step     string      `json:"step"`
-	Returned []byte      `json:"returned"` // by that step
+	ID        tasks.ID     `json:"id"`
+	Back      bool         `json:"back"`    // it has not begun and will not
+	Outcome   tasks.State  `json:"outcome"` // it has ended
+	Output    []byte       `json:"output"`
+	Error     string       `json:"error"`
+	Log       []byte       `json:"log"`
+	LogEnd    int64        `json:"log_end"` // bytes of the attempt's log, these included
+	Step      string       `json:"step"`
+	Returned  []byte       `json:"returned"` // by that step
+	Described *tasks.Step  `json:"described"`
+	Sleep     *tasks.Sleep `json:"sleep"`   // it gives its worker up
+	Remains   bool         `json:"remains"` // something of it may still run, so it ends with its worker
 }
 
 // Order is what a host is told of an attempt.

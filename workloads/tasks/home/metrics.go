@@ -6,13 +6,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"yr/pkg/durable"
 	"yr/workloads/tasks"
 )
 
 var (
 	labels        = []string{"project", "function"}
-	waitingMetric = prometheus.NewDesc("yr_tasks_waiting", "Tasks that wait for a worker or for their time.", labels, nil)
+	waitingMetric = prometheus.NewDesc("yr_tasks_waiting", "Tasks that wait for a worker, their time, their turn or an event.", labels, nil)
 	runningMetric = prometheus.NewDesc("yr_tasks_running", "Tasks that workers have.", labels, nil)
 	oldestMetric  = prometheus.NewDesc("yr_tasks_oldest_waiting_seconds", "Age of the oldest task that waits for a worker.", labels, nil)
 )
@@ -64,10 +63,10 @@ func (h *Home) measure(q *queue, old, v *tasks.Invocation) {
 	if len(v.Attempts) == 1 && added == 1 {
 		q.meters.queued.Observe(a.Created.Since(v.Created))
 	}
-	if len(v.Attempts) == 1 && added >= 0 && a.Started != old.Last().Started {
+	if len(v.Attempts) == 1 && added >= 0 && a.Wakes == 0 && a.Started != old.Last().Started {
 		q.meters.started.Observe(a.Started.Since(v.Created))
 	}
-	if a.Ended != 0 && a.Outcome != tasks.Succeeded && (added == 1 || added == 0 && old.State == tasks.Running) {
+	if a.Ended != 0 && a.Outcome != tasks.Succeeded && a.Outcome != tasks.Asleep && (added == 1 || added == 0 && old.State == tasks.Running) {
 		m.failed.WithLabelValues(project, name, string(a.Outcome)).Inc()
 	}
 	switch {
@@ -96,27 +95,14 @@ func (h *Home) loads() (map[[2]string]*load, error) {
 	}
 	for _, q := range h.queues {
 		l := of(q)
-		l.open, l.oldest = l.open+q.tally.Open, max(l.oldest, h.oldest(q))
+		if l.open += q.tally.Open; h.fill(q) {
+			l.oldest = max(l.oldest, h.now.Since(h.oldest(q).Place()))
+		}
 	}
 	for id := range h.running {
 		of(h.queues[id.Queue()]).running++
 	}
 	return all, nil
-}
-
-// oldest looks at the first invocation of each priority.
-func (h *Home) oldest(q *queue) (age tasks.Seconds) {
-	if !h.fill(q) {
-		return 0
-	}
-	for key := q.head[0].key; ; {
-		age = max(age, h.now.Since(idIn(key).Place()))
-		page := h.page(q.prefix, durable.PrefixEnd(key[:len(q.prefix)+2]), 1)
-		if len(page.Records) == 0 {
-			return age
-		}
-		key = page.Records[0].Key
-	}
 }
 
 // Describe implements prometheus.Collector.

@@ -37,7 +37,10 @@ func (n *News) check() error {
 	if !slices.Contains([]tasks.State{"", tasks.Succeeded, tasks.Failed, tasks.Stopped, tasks.Lost}, n.Outcome) {
 		return tasks.Invalid("%.40q is no outcome", n.Outcome)
 	}
-	return tasks.CheckRange("the size of a result", max(len(n.Output), len(n.Returned), len(n.Log)), 0, tasks.MaxOutput)
+	if n.Sleep != nil && encode(n.Sleep) == nil {
+		return tasks.Invalid("the names of events must be UTF-8")
+	}
+	return cmp.Or(checkStep(n.Described), tasks.CheckRange("the size of a result", max(len(n.Output), len(n.Returned), len(n.Log)), 0, tasks.MaxOutput))
 }
 
 func (h *Home) hear(w *worker, news []News) {
@@ -50,33 +53,38 @@ func (h *Home) hear(w *worker, news []News) {
 			n = News{Outcome: tasks.Failed, Error: err.Error()}
 		}
 		if len(n.Log) > 0 {
-			v = h.putExtra(v, logOf(v.ID, len(v.Attempts))+sortable(n.LogEnd), n.Log)
+			v = h.withExtras(v)
+			h.put(logOf(v.ID, len(v.Attempts))+sortable(v.Last().Logged+n.LogEnd), n.Log)
 		}
-		if n.Step != "" {
-			v = h.putExtra(v, stepKey(v.ID, n.Step), n.Returned)
+		if n.Step != "" || n.Described != nil {
+			v = h.withExtras(v)
+			h.keepStep(v.ID, n.Step, n.Returned, n.Described)
 		}
 		switch {
 		case n.Back:
 			w.q.share = 1
 			h.change(v, (*tasks.Invocation).TakeBack)
 		case n.Outcome != "" || len(n.Output) > 0:
-			h.change(v, func(v *tasks.Invocation) {
+			v = h.change(v, func(v *tasks.Invocation) {
 				if n.Outcome != tasks.Lost {
 					_ = v.Report(v.Last(), n.Outcome, n.Output, n.Error, h.now) // the first word counts
 				}
-				if n.Outcome != "" {
+				if n.Outcome != "" && !n.Remains {
 					v.End(&w.q.f.Policy, n.Outcome, cmp.Or(n.Error, "its process has ended"), h.now)
 				}
 			})
 		}
+		if n.Sleep != nil && !n.Back && n.Outcome == "" {
+			h.sleep(v, n.Sleep)
+		}
 	}
 }
 
-func (h *Home) putExtra(v *tasks.Invocation, key string, value []byte) *tasks.Invocation {
+// withExtras is called before a record is written for an invocation.
+func (h *Home) withExtras(v *tasks.Invocation) *tasks.Invocation {
 	if !v.Extras {
 		v = h.change(v, func(v *tasks.Invocation) { v.Extras = true })
 	}
 	h.reserve()
-	h.put(key, value)
 	return v
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"yr/pkg/durable"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
@@ -34,6 +35,8 @@ type queue struct {
 type tally struct {
 	Open  int        `json:"open"`  // invocations that have not ended
 	Place tasks.Time `json:"place"` // of the last one
+	// Indexed: all have their stateKey. A home of d82a33a writes none, and drops this field.
+	Indexed bool `json:"indexed"`
 }
 
 // limit says which workers count against one concurrency. A program declares a new version with every change
@@ -46,7 +49,7 @@ type entry struct {
 }
 
 func (h *Home) newQueue(v *tasks.Version, f *tasks.Function) *queue {
-	q := &queue{f: f, prefix: readyPrefix + f.Queue.Prefix(), limit: limit{f.Project, f.Version, f.Name}, share: 1}
+	q := &queue{f: f, prefix: readyPrefix + f.Queue.Prefix(), limit: limit{f.Project, f.Version, f.Name}, share: 1, tally: tally{Indexed: true}}
 	q.pool = pool.NewPool(&h.kind, func() *worker { return h.growWorker(q) })
 	if v.Declared {
 		q.limit.version = ""
@@ -106,11 +109,23 @@ func (h *Home) fill(q *queue) bool {
 	return len(q.head) > 0 && h.life.Err() == nil
 }
 
-// first returns the next invocations to run, up to most. One that is large, or has been tried, comes alone:
+// oldest finds the ready invocation that was started first, by the first of each priority. There must be one.
+func (h *Home) oldest(q *queue) (id tasks.ID) {
+	for key := q.head[0].key; ; {
+		id = max(id, idIn(key))
+		page := h.page(q.prefix, durable.PrefixEnd(key[:len(q.prefix)+2]), 1)
+		if len(page.Records) == 0 {
+			return id
+		}
+		key = page.Records[0].Key
+	}
+}
+
+// first returns the next invocations to run, up to most. One that is large, or has failed, comes alone:
 // it may be what kills workers.
 func (h *Home) first(q *queue, most int) (next []*tasks.Invocation) {
 	for _, e := range q.head[:min(most, len(q.head))] {
-		if e.v == nil || len(e.v.Attempts) > 0 {
+		if e.v == nil || len(e.v.Attempts) > 0 && !e.v.Asleep() {
 			break
 		}
 		next = append(next, e.v)

@@ -2,7 +2,6 @@ package home
 
 import (
 	"context"
-	"slices"
 	"strconv"
 
 	"yr/pkg/durable"
@@ -34,12 +33,6 @@ func (h *Home) View(v *tasks.Invocation) tasks.View {
 	return view
 }
 
-// Step returns what a step has returned in an earlier attempt; nothing if it has not.
-func (h *Home) Step(ctx context.Context, id tasks.ID, name string) ([]byte, error) {
-	r, _, err := h.opt.Records.Get(ctx, stepKey(id, name))
-	return r.Value, err
-}
-
 // Log returns a part of what an attempt has printed, from a byte on; nothing if there is no more yet.
 func (h *Home) Log(ctx context.Context, id tasks.ID, attempt int, from int64) (text []byte, err error) {
 	prefix := logOf(id, attempt)
@@ -50,72 +43,4 @@ func (h *Home) Log(ctx context.Context, id tasks.ID, attempt int, from int64) (t
 		from = end
 	}
 	return text, err
-}
-
-// Search chooses invocations.
-type Search struct {
-	Of    func(*tasks.Function) bool
-	Match func(*tasks.Invocation) bool
-	From  tasks.ID // where to begin; empty: with the newest
-	Limit int
-}
-
-// maxScanned bounds the invocations that one List looks at.
-const maxScanned = 100_000
-
-// cursor is a place in the invocations of one queue.
-type cursor struct {
-	from, to string
-	page     durable.Page
-}
-
-// List finds invocations, the newest first. next is the first of the next page, nil behind the last;
-// a page is short if few match.
-func (h *Home) List(ctx context.Context, s Search) (found []tasks.View, next *tasks.Invocation, err error) {
-	cursors := h.cursors(s)
-	for scanned := 0; ; scanned++ {
-		var newest *cursor
-		for _, c := range cursors {
-			if len(c.page.Records) == 0 && c.page.More {
-				if c.page, err = h.opt.Records.Range(ctx, c.from, c.to, (s.Limit+scanned)/len(cursors)+1); err != nil {
-					return nil, nil, err
-				}
-			}
-			if len(c.page.Records) > 0 && (newest == nil || c.rank() < newest.rank()) {
-				newest = c
-			}
-		}
-		if newest == nil {
-			return found, nil, nil
-		}
-		var v *tasks.Invocation
-		r := newest.page.Records[0]
-		newest.from, newest.page.Records = r.Key+"\x00", newest.page.Records[1:]
-		if err := decode(r, &v); err != nil {
-			return nil, nil, err
-		}
-		if match := s.Match(v); scanned == maxScanned || match && len(found) == s.Limit {
-			return found, v, nil
-		} else if match {
-			found = append(found, h.View(v))
-		}
-		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return len(c.page.Records) == 0 && !c.page.More })
-	}
-}
-
-func (c *cursor) rank() string { return idIn(c.page.Records[0].Key).Rank() }
-
-func (h *Home) cursors(s Search) (all []*cursor) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for number, q := range h.queues {
-		if prefix := taskPrefix + number.Prefix(); s.Of(q.f) {
-			c := &cursor{from: prefix, to: durable.PrefixEnd(prefix), page: durable.Page{More: true}}
-			if s.From.Valid() {
-				c.from += s.From.Rank()
-			}
-			all = append(all, c)
-		}
-	}
-	return all
 }

@@ -32,7 +32,11 @@ const (
 	taskPrefix    = "tasks/i/"        // ID
 	readyPrefix   = "tasks/r/"        // QUEUE PRIORITY PLACE ID: a copy of the invocation, if that is small
 	duePrefix     = "tasks/d/"        // TIME ID
-	extraPrefix   = "tasks/x/"        // ID/child/ID, ID/step/DIGEST, ID/log/ATTEMPT/END
+	extraPrefix   = "tasks/x/"        // ID/child/ID, ID/waiter/ID, ID/step/DIGEST, ID/described/DIGEST, ID/sent/DIGEST, ID/event/DIGEST/N, ID/log/ATTEMPT/END
+	statePrefix   = "tasks/s/"        // STATE/ID
+	groupPrefix   = "tasks/groups/"   // DIGEST
+	linePrefix    = "tasks/lines/"    // DIGEST PLACE: an ID that is held in that group
+	roomyPrefix   = "tasks/roomy/"    // DIGEST: that group has room for the next in its line
 
 	idLen = 36
 )
@@ -40,11 +44,19 @@ const (
 func taskKey(id tasks.ID) string      { return taskPrefix + string(id) }
 func extrasOf(id tasks.ID) string     { return extraPrefix + string(id) + "/" }
 func childrenOf(id tasks.ID) string   { return extrasOf(id) + "child/" }
+func waitersOf(id tasks.ID) string    { return extrasOf(id) + "waiter/" }
+func describedOf(id tasks.ID) string  { return extrasOf(id) + "described/" }
 func logOf(id tasks.ID, n int) string { return fmt.Sprintf("%slog/%d/", extrasOf(id), n) }
 func dueKey(v *tasks.Invocation) string {
 	return duePrefix + sortable(v.Due()) + string(v.ID)
 }
-func stepKey(id tasks.ID, name string) string { return extrasOf(id) + "step/" + digest(name) }
+func stepKey(id tasks.ID, name string) string      { return extrasOf(id) + "step/" + digest(name) }
+func describedKey(id tasks.ID, name string) string { return describedOf(id) + digest(name) }
+func sentKey(id tasks.ID, name string) string      { return extrasOf(id) + "sent/" + digest(name) }
+func eventKey(id tasks.ID, e tasks.Event) string {
+	return fmt.Sprintf("%sevent/%s/%d", extrasOf(id), digest(e.Name), e.Number)
+}
+func lineKey(group string, place int) string { return linePrefix + group + sortable(int64(place)) }
 func keyKey(f *tasks.Function, key string) string {
 	return keyPrefix + digest(f.Project, f.Name, key)
 }

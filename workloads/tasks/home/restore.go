@@ -20,10 +20,15 @@ func (h *Home) restore() {
 		}
 	}
 	for _, q := range h.queues {
-		if h.get(tallyPrefix+q.f.Queue.Prefix(), &q.tally) && q.tally.Open > 0 {
+		var t tally
+		if h.get(tallyPrefix+q.f.Queue.Prefix(), &t) {
+			q.tally = t
+		}
+		if t.Open > 0 {
 			q.rest, h.active[q] = q.prefix, true
 		}
 	}
+	h.restoreGroups()
 	handed := map[string][]tasks.ID{}
 	for r := range h.all(workerPrefix) {
 		var ids []tasks.ID

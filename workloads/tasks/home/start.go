@@ -3,6 +3,7 @@ package home
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"math/rand/v2"
 	"time"
 
@@ -21,6 +22,9 @@ type Start struct {
 	Inputs   [][]byte      `json:"inputs"`
 	Values   []string      `json:"values"` // the digests of stored values that the inputs refer to
 	Key      string        `json:"key"`
+	Group    string        `json:"group"`
+	Latest   bool          `json:"latest"` // it is refused if the function has a later version
+	Step     *tasks.Step   `json:"step"`   // of the parent, whose result is the IDs as JSON
 	Priority int           `json:"priority"`
 	Delay    tasks.Seconds `json:"delay"`
 	Parent   tasks.ID      `json:"parent"`
@@ -34,13 +38,16 @@ func (s *Start) check() error {
 		size += len(input)
 	}
 	if len(s.Inputs) > 1 {
-		most = tasks.MaxBatchBytes
+		size, most = size+len(s.Inputs)*len(s.Group), tasks.MaxBatchBytes
 	}
-	var key error
+	var key, group error
+	if s.Group != "" {
+		group = tasks.CheckName("group", s.Group, tasks.MaxName)
+	}
 	if s.Key != "" {
 		key, count = tasks.CheckName("key", s.Key, tasks.MaxName), 1
 	}
-	return cmp.Or(key,
+	return cmp.Or(key, group, checkStep(s.Step),
 		tasks.CheckRange("the number of inputs", len(s.Inputs), 1, count), tasks.CheckRange("the size of the input", size, 0, most),
 		tasks.CheckRange("the number of objects", len(s.Values), 0, maxValues),
 		tasks.CheckRange("priority", s.Priority, -tasks.MaxPriority, tasks.MaxPriority), tasks.CheckRange("delay", s.Delay, 0, tasks.MaxSeconds))
@@ -80,9 +87,18 @@ func (h *Home) start(s Start) (ids []tasks.ID, err error) {
 		memo.Key, memo.TTL = keyPrefix+digest(s.Request), requestKept
 	}
 	if (s.Key != "" || s.Again) && memo.Key != "" && h.get(memo.Key, &ids) {
+		if parent := h.load(s.Parent); parent != nil && s.Step != nil {
+			h.withExtras(parent)
+			h.keepStart(&s, ids)
+		}
 		return ids, nil
 	}
-	like := tasks.Invocation{Key: s.Key, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay)}
+	if s.Latest {
+		if latest, _ := h.Latest(q.f.Project, q.f.Name); latest != q.f {
+			return nil, tasks.ErrNoVersion
+		}
+	}
+	like := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay)}
 	if err := cmp.Or(h.use(q, s.Values), h.adopt(&like)); err != nil {
 		return nil, err
 	}
@@ -94,7 +110,20 @@ func (h *Home) start(s Start) (ids []tasks.ID, err error) {
 		memo.Value = encode(ids)
 		h.write(memo)
 	}
+	h.keepStart(&s, ids)
 	return ids, nil
+}
+
+// keepStart writes the parent's step with its children.
+func (h *Home) keepStart(s *Start, ids []tasks.ID) {
+	if s.Step != nil && s.Parent != "" {
+		returned, _ := json.Marshal(ids)
+		s.Step.Result = string(ids[0])
+		if len(ids) > 1 {
+			s.Step.Result += " and more"
+		}
+		h.keepStep(s.Parent, s.Step.Name, returned, s.Step)
+	}
 }
 
 // adopt tells the parent of a child to come, if there is one.

@@ -1,6 +1,7 @@
 package home
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -31,7 +32,8 @@ func (h *Home) keepTidy() {
 		for _, p := range h.Projects() {
 			for _, v := range h.Versions(p.Name) {
 				for _, f := range v.Functions {
-					h.sweep(f.Queue)
+					h.walk(f.Queue, h.indexPage)
+					h.walk(f.Queue, h.sweepPage)
 					if uri := f.Environment.WorkingDir; renew && packages.IsStored(uri) {
 						_, _ = h.opt.Packages.Find(h.life, uri) // which keeps it for days
 					}
@@ -48,10 +50,10 @@ func (h *Home) keepTidy() {
 	}
 }
 
-func (h *Home) sweep(number tasks.Queue) {
+func (h *Home) walk(number tasks.Queue, page func(q *queue, from string) (next string)) {
 	for next := taskPrefix; next != ""; {
 		from := next
-		next, _ = ask(h.life, h, func() (string, error) { return h.sweepPage(h.queues[number], from), nil })
+		next, _ = ask(h.life, h, func() (string, error) { return page(h.queues[number], from), nil })
 	}
 }
 
@@ -71,9 +73,12 @@ func (h *Home) sweepPage(q *queue, from string) string {
 		var v *tasks.Invocation
 		switch {
 		case !h.check(decode(r, &v)):
-		case v.Ended != 0 && (over || v.Ended < old):
+		case v.Ended != 0 && v.Awaited:
+			h.tellWaiters(v)
+			h.tidySoon()
+		case v.Ended != 0 && (over || v.Ended < old && !h.isAskedAgain(v)):
 			h.forget(q, v)
-		case v.Ended == 0 && v.Cancelled == 0 && p.Deleted != 0:
+		case v.Ended == 0 && (v.Cancelled == 0 || v.Asleep()) && p.Deleted != 0:
 			h.change(v, h.cancel)
 		}
 	}
@@ -82,6 +87,12 @@ func (h *Home) sweepPage(q *queue, from string) string {
 	}
 	h.dropValues(q, over)
 	return ""
+}
+
+// isAskedAgain reports whether its parent sleeps, or has slept: that reads its children's results whenever it wakes.
+func (h *Home) isAskedAgain(v *tasks.Invocation) bool {
+	parent := h.load(v.Parent)
+	return parent != nil && parent.Ended == 0 && (parent.Asleep() || slices.ContainsFunc(parent.Attempts, func(a tasks.Attempt) bool { return a.Wakes > 0 }))
 }
 
 // over reports whether a project is being deleted, and all its invocations have ended.
@@ -102,6 +113,7 @@ func (h *Home) forget(q *queue, v *tasks.Invocation) {
 		h.removeAll(extrasOf(v.ID))
 	}
 	h.reserve()
+	h.remove(stateKey(v))
 	if h.remove(taskKey(v.ID)); v.Key != "" {
 		h.remove(keyKey(q.f, v.Key))
 	}

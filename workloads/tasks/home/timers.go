@@ -29,6 +29,8 @@ func (h *Home) fireDue() {
 			h.remove(r.Key)
 		case v.Cancelled != 0 && v.Children:
 			h.cancelChildren(v)
+		case v.Ended != 0 && v.Awaited:
+			h.tellWaiters(v)
 		default:
 			h.change(v, timePasses)
 		}

@@ -25,16 +25,41 @@ func (h *Home) Versions(project string) (all []*tasks.Version) {
 	return all
 }
 
-// Latest finds a function in the latest version that has one of this name.
-func (h *Home) Latest(project, name string) (*tasks.Function, error) {
-	for _, v := range h.Versions(project) {
+// Latest finds a function in the latest version that has one of this name, with or without its module in front.
+func (h *Home) Latest(project, name string) (found *tasks.Function, _ error) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	var order uint32
+	for _, v := range h.versions {
+		if v.Project != project || found != nil && v.Order < order {
+			continue
+		}
 		for _, f := range v.Functions {
-			if f.Name == name {
-				return f, nil
+			if f.Name == name || f.Module != "" && qualified(f) == name {
+				found, order = f, v.Order
 			}
 		}
 	}
-	return nil, tasks.About(project+"/"+name, tasks.ErrNoFunction)
+	if found == nil {
+		return nil, tasks.About(project+"/"+name, tasks.ErrNoFunction)
+	}
+	return found, nil
+}
+
+func qualified(f *tasks.Function) string { return f.Module + "." + f.Name }
+
+// name is what a new function is called. Keys, schedules and limits go by it, so the plain name stays with the module that had it first.
+func (h *Home) name(f *tasks.Function) string {
+	if f.Module == "" {
+		return f.Name
+	}
+	if same, _ := h.Latest(f.Project, qualified(f)); same != nil {
+		return same.Name
+	}
+	if other, _ := h.Latest(f.Project, f.Name); other != nil && other.Module != "" {
+		return qualified(f)
+	}
+	return f.Name
 }
 
 // Function finds that of a queue; nil: it is gone.
@@ -60,7 +85,7 @@ func (h *Home) Deploy(ctx context.Context, project string, functions []*tasks.Fu
 	return ask(ctx, h, func() (*tasks.Version, error) {
 		err := h.takesVersions(project)
 		if err == nil {
-			h.addVersion(v)
+			h.addVersion(v, true)
 		}
 		return v, err
 	})
@@ -72,6 +97,7 @@ type Declaration struct {
 	Code     []byte         `json:"code"`
 	Deploy   bool           `json:"deploy"` // it becomes the latest although it is known, and Cron its schedule
 	Cron     string         `json:"cron"`
+	ByTask   bool           `json:"by_task"` // whose code may be old, so it becomes the latest only by Deploy
 }
 
 // Declare makes the version of a declaration, and its project, unless they exist.
@@ -96,10 +122,12 @@ func (h *Home) Declare(ctx context.Context, d Declaration) (*tasks.Function, err
 			return nil, err
 		}
 		if known := h.versions[v.ID]; known == nil {
+			d.Function.Name = h.name(&d.Function)
+			latest, _ := h.Latest(v.Project, d.Function.Name)
 			h.put(codePrefix+v.ID, d.Code)
-			h.addVersion(v)
+			h.addVersion(v, d.Deploy || !d.ByTask || latest == nil)
 		} else if *v = *known; d.Deploy {
-			h.saveVersion(v)
+			h.saveVersion(v, true)
 		}
 		f := v.Functions[0]
 		if s.Queue = f.Queue; d.Deploy {
@@ -137,18 +165,20 @@ func (h *Home) takesVersions(project string) error {
 	return err
 }
 
-func (h *Home) addVersion(v *tasks.Version) {
+func (h *Home) addVersion(v *tasks.Version, latest bool) {
 	v.Created = h.now
 	for _, f := range v.Functions {
 		h.number++
 		f.Queue = tasks.Queue(h.number)
 	}
-	h.saveVersion(v)
+	h.saveVersion(v, latest)
 }
 
-func (h *Home) saveVersion(v *tasks.Version) {
-	h.number++
-	v.Order = h.number
+func (h *Home) saveVersion(v *tasks.Version, latest bool) {
+	if latest {
+		h.number++
+		v.Order = h.number
+	}
 	h.put(numberKey, encode(h.number))
 	h.put(versionPrefix+v.ID, encode(v))
 	h.commit()

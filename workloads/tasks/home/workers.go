@@ -131,7 +131,7 @@ func (w *worker) rejoin() {
 	var work []Work
 	for _, id := range w.handed {
 		if v := w.h.attempt(w, id); v != nil {
-			work = append(work, Work{ID: id, Attempt: len(v.Attempts)})
+			work = append(work, Work{ID: id, Attempt: len(v.Attempts), Wakes: v.Last().Wakes})
 		}
 	}
 	w.call(0, func() ([]News, error) { return w.host.Rejoin(w.Life, work, w.h.term) })
@@ -153,7 +153,10 @@ func (w *worker) call(fresh int, run func() ([]News, error)) {
 		}
 		took := time.Since(begun)
 		h.post(func() {
-			h.hear(w, news)
+			if h.hear(w, news); slices.ContainsFunc(news, func(n News) bool { return n.Remains }) {
+				w.Kill(errors.New("something of its attempt still ran"))
+				return
+			}
 			if h.settle(w, "its worker did not say how it came out"); fresh > 0 {
 				w.q.learn(fresh, took)
 			}

@@ -41,6 +41,11 @@ type Invocation struct {
 	Outputs       int64                  `protobuf:"varint,13,opt,name=outputs,proto3" json:"outputs,omitempty"`
 	Children      bool                   `protobuf:"varint,14,opt,name=children,proto3" json:"children,omitempty"`
 	Extras        bool                   `protobuf:"varint,15,opt,name=extras,proto3" json:"extras,omitempty"`
+	Group         string                 `protobuf:"bytes,16,opt,name=group,proto3" json:"group,omitempty"`
+	Turn          string                 `protobuf:"bytes,17,opt,name=turn,proto3" json:"turn,omitempty"`
+	Events        []string               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`
+	Missing       int64                  `protobuf:"varint,19,opt,name=missing,proto3" json:"missing,omitempty"`
+	Awaited       bool                   `protobuf:"varint,20,opt,name=awaited,proto3" json:"awaited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -180,6 +185,41 @@ func (x *Invocation) GetExtras() bool {
 	return false
 }
 
+func (x *Invocation) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Invocation) GetTurn() string {
+	if x != nil {
+		return x.Turn
+	}
+	return ""
+}
+
+func (x *Invocation) GetEvents() []string {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *Invocation) GetMissing() int64 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
+func (x *Invocation) GetAwaited() bool {
+	if x != nil {
+		return x.Awaited
+	}
+	return false
+}
+
 type Attempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
@@ -193,6 +233,8 @@ type Attempt struct {
 	Outcome       string                 `protobuf:"bytes,9,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	Output        []byte                 `protobuf:"bytes,10,opt,name=output,proto3" json:"output,omitempty"`
 	Error         string                 `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
+	Wakes         int64                  `protobuf:"varint,12,opt,name=wakes,proto3" json:"wakes,omitempty"`
+	Logged        int64                  `protobuf:"varint,13,opt,name=logged,proto3" json:"logged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,11 +346,25 @@ func (x *Attempt) GetError() string {
 	return ""
 }
 
+func (x *Attempt) GetWakes() int64 {
+	if x != nil {
+		return x.Wakes
+	}
+	return 0
+}
+
+func (x *Attempt) GetLogged() int64 {
+	if x != nil {
+		return x.Logged
+	}
+	return 0
+}
+
 var File_workloads_tasks_invocation_proto protoreflect.FileDescriptor
 
 const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\n" +
-	" workloads/tasks/invocation.proto\x12\byr.tasks\"\xa0\x03\n" +
+	" workloads/tasks/invocation.proto\x12\byr.tasks\"\x96\x04\n" +
 	"\n" +
 	"Invocation\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
@@ -327,7 +383,12 @@ const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\bforgiven\x18\f \x01(\x03R\bforgiven\x12\x18\n" +
 	"\aoutputs\x18\r \x01(\x03R\aoutputs\x12\x1a\n" +
 	"\bchildren\x18\x0e \x01(\bR\bchildren\x12\x16\n" +
-	"\x06extras\x18\x0f \x01(\bR\x06extras\"\x98\x02\n" +
+	"\x06extras\x18\x0f \x01(\bR\x06extras\x12\x14\n" +
+	"\x05group\x18\x10 \x01(\tR\x05group\x12\x12\n" +
+	"\x04turn\x18\x11 \x01(\tR\x04turn\x12\x16\n" +
+	"\x06events\x18\x12 \x03(\tR\x06events\x12\x18\n" +
+	"\amissing\x18\x13 \x01(\x03R\amissing\x12\x18\n" +
+	"\aawaited\x18\x14 \x01(\bR\aawaited\"\xc6\x02\n" +
 	"\aAttempt\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x12R\acreated\x12\x18\n" +
@@ -340,7 +401,9 @@ const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\aoutcome\x18\t \x01(\tR\aoutcome\x12\x16\n" +
 	"\x06output\x18\n" +
 	" \x01(\fR\x06output\x12\x14\n" +
-	"\x05error\x18\v \x01(\tR\x05errorB\x1cZ\x1ayr/workloads/tasks/taskspbb\x06proto3"
+	"\x05error\x18\v \x01(\tR\x05error\x12\x14\n" +
+	"\x05wakes\x18\f \x01(\x03R\x05wakes\x12\x16\n" +
+	"\x06logged\x18\r \x01(\x03R\x06loggedB\x1cZ\x1ayr/workloads/tasks/taskspbb\x06proto3"
 
 var (
 	file_workloads_tasks_invocation_proto_rawDescOnce sync.Once

@@ -1,0 +1,59 @@
+package tasks
+
+// An attempt that waits for a time, an event or other tasks gives its worker up. It stays the same attempt.
+
+// never is the NotBefore of a sleep that no time ends: the year 9999.
+const never Time = 253_400_000_000_000_000
+
+// Sleep says what an attempt waits for. Whichever comes first wakes it.
+type Sleep struct {
+	Seconds Seconds `json:"seconds"` // 0: no time
+	Events  []Event `json:"events"`
+	Tasks   [][]ID  `json:"tasks"`  // the end of all in one of these lists
+	Logged  int64   `json:"logged"` // bytes that it has printed since it woke
+}
+
+// Event names the nth event of a name that was sent to an invocation, from 0.
+type Event struct {
+	Name   string `json:"name"`
+	Number int    `json:"number"`
+}
+
+// Asleep reports whether its attempt is to go on in some worker.
+func (v *Invocation) Asleep() bool { return v.State == Waiting && v.Last().Outcome == Asleep }
+
+// Sleep takes the running attempt from its worker, until Wake or until so many tasks have ended.
+// An order to stop has come too late for that worker; the next one gets it.
+func (v *Invocation) Sleep(s *Sleep, missing int, now Time) {
+	a := v.Last()
+	a.Outcome, a.Ended, a.Told, a.ToldWhy, a.Logged = Asleep, now, 0, "", a.Logged+s.Logged
+	v.State, v.NotBefore, v.Missing, v.Events = Waiting, never, missing, nil
+	if s.Seconds > 0 {
+		v.NotBefore = now.Add(min(s.Seconds, MaxSeconds))
+	}
+	for _, e := range s.Events {
+		v.Events = append(v.Events, e.Name)
+	}
+}
+
+// Wake makes a sleeping one ready. It may be woken for nothing, and then sleeps again.
+func (v *Invocation) Wake() {
+	if v.Asleep() {
+		v.NotBefore, v.Missing, v.Events = 0, 0, nil
+	}
+}
+
+// Miss notes the end of a task that it may wait for.
+func (v *Invocation) Miss() {
+	if v.Missing == 1 {
+		v.Wake()
+	}
+	v.Missing = max(0, v.Missing-1)
+}
+
+// Abandon lets a sleeping one be cancelled without a chance to tidy up.
+func (v *Invocation) Abandon() {
+	if v.Asleep() {
+		v.Last().Outcome = Stopped
+	}
+}
