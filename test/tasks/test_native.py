@@ -12,22 +12,10 @@ import time
 
 import pytest
 import yr
-from node import PATIENCE, YR, Node, until
+from node import PATIENCE, YR, until
 from yr import tasks
 
-
-@pytest.fixture(scope="module", autouse=True)
-def node(tmp_path_factory):
-    node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=sys.executable)
-    try:
-        node.start(cpu=2000)
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setenv("YR_MASTER_INFO_PATH", str(node.prefix / "yr_current_master_info"))
-            yr.init()
-            yield node
-            yr.finalize()
-    finally:
-        node.yr("stop")
+pytestmark = pytest.mark.usefixtures("node")
 
 
 @yr.task

@@ -10,15 +10,18 @@
 docs/tasks.md has the whole of it.
 """
 
-from yr._tasks.attempt import Attempt, current, progress, step
-from yr._tasks.errors import Cancelled, Failed, NotFound, TaskError, TimedOut
+from yr._tasks.attempt import Attempt, current, progress
+from yr._tasks.errors import Cancelled, Failed, NoEvent, NotFound, TaskError, TimedOut
 from yr._tasks.run import Run, Status, results, search
+from yr._tasks.steps import step, step_key
 from yr._tasks.task import Task, find, task
+from yr._tasks.waits import join, sleep, wait_for
 
 __all__ = [
     "Attempt",
     "Cancelled",
     "Failed",
+    "NoEvent",
     "NotFound",
     "Run",
     "Status",
@@ -27,9 +30,13 @@ __all__ = [
     "TimedOut",
     "current",
     "find",
+    "join",
     "progress",
     "results",
     "search",
+    "sleep",
     "step",
+    "step_key",
     "task",
+    "wait_for",
 ]

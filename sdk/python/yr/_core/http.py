@@ -45,6 +45,46 @@ class Connection(http.client.HTTPConnection):
         self.sock = _Stream(carrier)
 
 
+class KeptConnection:
+    """One for many small requests. ``http.client`` takes longer for each than the daemon does to write it to disk."""
+
+    def __init__(self, where: Any) -> None:
+        self._connection = Connection(where, None)
+        self._answers: Any = None
+
+    def exchange(self, method: str, target: str, headers: str, body: bytes, timeout: float) -> tuple[int, bytes]:
+        """hot: return status and body of the answer. After ``OSError`` it is to be closed."""
+        connection: Any = self._connection
+        if connection.timeout != timeout and connection.sock is not None:
+            getattr(connection.sock, "carrier", connection).sock.settimeout(timeout)
+        connection.timeout = timeout
+        if connection.sock is None:
+            connection.connect()
+            self._answers = connection.sock.makefile("rb")
+        # With 1.0 no answer comes in chunks: it has a length, or ends with the connection.
+        head = f"{method} {target} HTTP/1.0\r\nConnection: keep-alive\r\n{headers}Content-Length: {len(body)}\r\n\r\n"
+        connection.sock.sendall(head.encode() + body)
+        first, length, kept = self._answers.readline(), -1, False
+        while (line := self._answers.readline().lower()) != b"\r\n":
+            if not line:
+                raise ConnectionResetError("the connection has ended")
+            if line.startswith(b"content-length:"):
+                length = int(line[15:])
+            kept = kept or line == b"connection: keep-alive\r\n"
+        answer = self._answers.read(length)
+        if len(answer) < length:
+            raise ConnectionResetError("the connection has ended")
+        if not kept:
+            self.close()
+        return int(first[9:12]), answer
+
+    def close(self) -> None:
+        """Hang up; the next request connects again."""
+        if self._answers is not None:
+            self._answers.close()
+        self._connection.close()
+
+
 class _Stream:
     """A connection to a node elsewhere as ``http.client`` wants a socket: open until its files are closed too."""
 

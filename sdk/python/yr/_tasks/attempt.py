@@ -1,21 +1,18 @@
-"""What a task can do while it runs: know itself, show progress, and take steps that are remembered."""
+"""The attempt that runs, as its code sees it."""
 
 from __future__ import annotations
 
-import contextvars
-import functools
-import inspect
-from typing import TYPE_CHECKING, Any, Callable, TypeVar, cast
+import time
+from typing import TYPE_CHECKING, Any
 
-from . import door, values
+from . import values
 
 if TYPE_CHECKING:
+    from .branches import Branch
     from .host import Host
-
-F = TypeVar("F", bound=Callable[..., Any])
+    from .steps import Steps
 
 host: Host | None = None  # in a worker of tasks
-_in_step = contextvars.ContextVar("in_step", default=False)
 
 
 class Attempt:
@@ -27,7 +24,9 @@ class Attempt:
     """
 
     # The host's and the runner's.
-    _stop = ""  # why it must
+    _root: Branch | None = None
+    _steps: Steps | None = None
+    _remains = False  # it has ended, and something of it still runs
     _children = False
     _progress = b""  # that the home has not been told
 
@@ -35,7 +34,11 @@ class Attempt:
         self.id: str = work["id"]
         self.number: int = work["attempt"]
         self._work = work
-        self._steps: dict[str, int] = {}  # how often each was taken
+        self._begun = time.time()
+        self._stop: str = work.get("stop", "")  # why it must
+        self._waking = "wakes" in work  # it repeats what it did before it slept
+        self._orders: list[BaseException] = []  # to stop, that were raised in it
+        self._threads: set[Branch] = set()  # that run
 
     def _dumps(self, value: Any, what: str) -> bytes:
         given = self._work["input"]
@@ -57,50 +60,10 @@ def progress(value: Any) -> None:
             attempt._progress = output
 
 
-def step(function: F) -> F:
-    """Remember what ``function`` returns in a task: a later attempt gets that, and does not call it.
+def __getattr__(name: str) -> Any:
+    """The two names by which the code that d82a33a has stored takes its steps."""
+    if name not in ("_Step", "_await"):
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from . import counted
 
-    A call is known by the function's name and by how many calls of that name the attempt has made before. So a task
-    must call a step in the same order each time. Outside of a task, and inside of a step, it is the plain function.
-    """
-    name = getattr(function, "__qualname__", type(function).__name__)
-
-    def plain(*args: Any, **kwargs: Any) -> Any:
-        with _Step(name) as this:
-            return values.loads(this.known) if this.known else this.keep(function(*args, **kwargs))
-
-    def awaited(*args: Any, **kwargs: Any) -> Any:
-        return _await(_Step(name), functools.partial(function, *args, **kwargs))
-
-    return cast(F, functools.wraps(function, updated=())(awaited if inspect.iscoroutinefunction(function) else plain))
-
-
-async def _await(this: _Step, call: Callable[[], Any]) -> Any:
-    with this:
-        return values.loads(this.known) if this.known else this.keep(await call())
-
-
-class _Step:
-    """One call of a step."""
-
-    def __init__(self, name: str) -> None:
-        self.known = b""
-        self._attempt = attempt = None if _in_step.get() else current()
-        if attempt:
-            attempt._steps[name] = count = attempt._steps.get(name, 0) + 1
-            self._name = f"{name} {count}"
-            if attempt.number > 1:
-                self.known = door.get(f"/{attempt.id}/step", name=self._name)
-
-    def __enter__(self) -> _Step:
-        self._token = _in_step.set(True)
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        _in_step.reset(self._token)
-
-    def keep(self, value: Any) -> Any:
-        if host and self._attempt:
-            returned = values.dumps(value, f"the result of step {self._name}", values.MAX_OUTPUT)
-            host.remember({"id": self._attempt.id, "step": self._name, "returned": returned})
-        return value
+    return counted.Step if name == "_Step" else counted.awaited

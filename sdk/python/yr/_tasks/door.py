@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import http.client
 import json
 import os
 import time
@@ -13,7 +12,7 @@ from urllib.parse import urlencode
 import msgpack
 
 from yr._core.current import current, require
-from yr._core.http import Connection
+from yr._core.http import KeptConnection
 from yr.exception import YRError, YRRuntimeError, YRValueError
 from yr.runtime_holder import global_runtime
 
@@ -21,7 +20,7 @@ from . import errors
 
 PATIENCE = 60.0  # seconds for which a request is made again: longer than it takes to replace a master
 _ANSWER_WITHIN = 45.0
-_HEADERS = {"Content-Type": "application/msgpack"}
+_HEADERS = "Content-Type: application/msgpack\r\n"
 _PASSING = (3002, 4002, 9000, 9008, 9010)  # codes of a cluster that may be back soon
 _KINDS: dict[int, type[YRError]] = {
     errors.INVALID: YRValueError,
@@ -29,7 +28,7 @@ _KINDS: dict[int, type[YRError]] = {
     errors.NOT_FOUND: errors.NotFound,
 }
 
-_idle: list[tuple[tuple[int, Any], Connection]] = []  # with the process and the node that each is for
+_idle: list[tuple[tuple[int, Any], KeptConnection]] = []  # with the process and the node that each is for
 
 
 class Away(YRRuntimeError):
@@ -82,11 +81,15 @@ def _ask(method: str, path: str, body: dict[str, Any] | None, patience: float) -
         packed = None if body is None else msgpack.packb(body, unicode_errors="backslashreplace")
         try:
             status, answer = _exchange(own.node_path(), method, path, packed, min(_ANSWER_WITHIN, patience))
-        except (OSError, http.client.HTTPException) as e:
+        except OSError as e:
             why = f"the node does not answer ({e}); see `yr status`"
         else:
             if status == 200:
                 return msgpack.unpackb(answer)
+            if answer[:1] != b"{":
+                raise errors.NotFound(
+                    errors.NOT_FOUND, message=f"the master of tasks is too old for {path}; upgrade it"
+                )
             refusal = json.loads(answer)
             code, why = refusal["code"], refusal["message"]
             if code not in _PASSING:
@@ -101,22 +104,17 @@ def _ask(method: str, path: str, body: dict[str, Any] | None, patience: float) -
 
 def _exchange(where: Any, method: str, path: str, body: bytes | None, timeout: float) -> tuple[int, bytes]:
     owner = (os.getpid(), where)
-    connection = _take(owner) or Connection(where, timeout)
+    connection = _take(owner) or KeptConnection(where)
     try:
-        if connection.sock is not None and connection.timeout != timeout:
-            getattr(connection.sock, "carrier", connection).sock.settimeout(timeout)
-        connection.timeout = timeout
-        connection.request(method, "/yr/v1/tasks" + path, body, _HEADERS)
-        response = connection.getresponse()
-        answer = response.read()
+        answer = connection.exchange(method, "/yr/v1/tasks" + path, _HEADERS, body or b"", timeout)
     except BaseException:
         connection.close()
         raise
     _idle.append((owner, connection))
-    return response.status, answer
+    return answer
 
 
-def _take(owner: tuple[int, Any]) -> Connection | None:
+def _take(owner: tuple[int, Any]) -> KeptConnection | None:
     with contextlib.suppress(IndexError):
         while True:
             whose, connection = _idle.pop()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from yr.exception import YRError
 
-INVALID, RAISED, CONFLICT, NOT_FOUND = 1001, 2002, 4206, 4299
+INVALID, RAISED, NO_EVENT, CONFLICT, NOT_FOUND = 1001, 2002, 4005, 4206, 4299
 
 
 class TaskError(YRError):
@@ -21,6 +21,10 @@ class Cancelled(TaskError):
 
 class TimedOut(TaskError):
     """An attempt took longer than its ``timeout``. Raised in the task, and where its result is asked for."""
+
+
+class NoEvent(TaskError, TimeoutError):
+    """The event that a task waits for has not come in time."""
 
 
 class NotFound(TaskError, LookupError):

@@ -65,7 +65,7 @@ class Host:
             with self.lock:
                 self._add(attempt, news, True)
                 size += len(news["output"]) + len(news.get("log", b""))
-                if size > _MUCH:
+                if size > _MUCH or attempt._remains:
                     self._give_back()
                 attempt = self._next()
         with self._reporting, self.lock:
@@ -77,8 +77,8 @@ class Host:
         """Tell a new home what has become of attempts. This call has waited for those that ran."""
         self._term = max(self._term, term)
         made, news = self._last
-        got = {(one["id"], one["attempt"]) for one in made}
-        had = {one["id"] for one in work if (one["id"], one["attempt"]) in got}
+        got = {(one["id"], one["attempt"], one.get("wakes")) for one in made}
+        had = {one["id"] for one in work if (one["id"], one["attempt"], one.get("wakes")) in got}
         never = [{"id": one["id"], "back": True} for one in work if one["id"] not in had]
         return [one for one in news if one["id"] in had] + never
 
@@ -88,6 +88,19 @@ class Host:
             flush_stdio()
             self._report(step)
 
+    def note(self, news: dict[str, Any]) -> None:
+        """Have something told with the next news."""
+        with self.lock:
+            self._news.append(news)
+
+    def awake(self) -> None:
+        """Say that the attempt is where it went to sleep. What it has printed on the way is in its log already."""
+        flush_stdio()
+        with self.lock:
+            if self.attempt and self.attempt._waking:
+                self.attempt._waking = False
+                self._output.discard()
+
     def _next(self) -> Attempt | None:
         self.attempt = Attempt(self._work.popleft()) if self._work else None
         return self.attempt
@@ -96,7 +109,8 @@ class Host:
         news["id"] = attempt.id
         news.setdefault("output", attempt._progress)
         attempt._progress = b""
-        self._output.take(news, last)
+        if last or not attempt._waking:
+            self._output.take(news, last)
         self._news.append(news)
 
     def _give_back(self) -> None:
@@ -132,7 +146,8 @@ class Host:
                 attempt = self.attempt
                 if not attempt:
                     return
-                self._give_back()
+                if not steps:  # it takes longer than a moment
+                    self._give_back()
                 self._add(attempt, {}, False)
                 news, self._news = [*self._news, *steps], []
             try:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import dataclasses
 import json
+import os
 import sys
 from typing import Any, Callable
 
+from yr._runtime_env import is_package
 from yr.exception import YRValueError
 
-from . import attempt, door, errors, values
+from . import attempt, door, errors, modules, values
 
 
 @dataclasses.dataclass
@@ -22,6 +24,7 @@ class Origin:
     policy: dict[str, Any] = dataclasses.field(default_factory=dict)
     needs: dict[str, Any] = dataclasses.field(default_factory=dict)
     cron: str = ""
+    module: str = ""  # where it is defined, unless its name was chosen
     found: tuple[Any, dict[str, Any]] | None = None  # door.node(), and the cluster's answer
 
     def __getstate__(self) -> dict[str, Any]:
@@ -46,9 +49,12 @@ class Origin:
         if self.function is None:
             raise YRValueError(errors.INVALID, message=f"task {self.name} was found by its name; deploy its definition")
         environment = {**_inherited(), **self.needs}
-        function = {"project": self._project(), "name": self.name, "policy": self.policy, "environment": environment}
-        code = values.dumps(self.function, f"the code of task {self.name}", values.MAX_VALUE)
-        body = {"function": function, "code": code, "deploy": deploy, "cron": self.cron}
+        names = {"project": self._project(), "name": self.name, "module": self.module}
+        function, what = {**names, "policy": self.policy, "environment": environment}, f"the code of task {self.name}"
+        uploaded = os.getcwd() if is_package(environment.get("working_dir", "")) else ""
+        own = modules.kept if attempt.host else modules.pack(uploaded)
+        code = values.bounded(values.dumps(self.function, what, values.MAX_VALUE) + own, what, values.MAX_VALUE)
+        body = {"function": function, "code": code, "deploy": deploy, "cron": self.cron, "by_task": bool(attempt.host)}
         answer: dict[str, Any] = door.post("/functions", body)
         self.found = door.node(), answer
         return answer
@@ -56,6 +62,17 @@ class Origin:
     def _project(self) -> str:
         host = attempt.host
         return self.project or (host.function["project"] if host else door.tenant())
+
+
+def module_of(function: Any) -> str:
+    """Its name, also if it is the main program; empty if it has none."""
+    name = getattr(function, "__module__", None) or ""
+    if name not in ("__main__", "__mp_main__"):
+        return name
+    main = sys.modules.get(name)
+    path = "" if attempt.host else getattr(main, "__file__", None) or ""
+    spec = getattr(main, "__spec__", None)
+    return spec.name if path and spec else os.path.splitext(os.path.basename(path))[0]
 
 
 def _inherited() -> dict[str, Any]:

@@ -23,6 +23,10 @@ class Output:
             os.dup2(self._fd, number)
         self._taken = 0
 
+    def discard(self) -> None:
+        """Forget what has not been taken; nothing has."""
+        os.ftruncate(self._fd, 0)
+
     def take(self, news: dict[str, Any], last: bool) -> None:
         """hot: add what is new to ``news``. After the ``last`` time the next attempt's log begins."""
         size = os.lseek(self._fd, 0, os.SEEK_END)
@@ -35,4 +39,6 @@ class Output:
         if size and (last or self._taken > MAX_LOG):
             os.ftruncate(self._fd, 0)
         if last:
+            if "sleep" in news:
+                news["sleep"]["logged"] = self._taken
             self._taken = 0

@@ -6,18 +6,22 @@ import asyncio
 import dataclasses
 import datetime
 import math
+import os
 import re
 import time
 from collections.abc import Generator, Iterable, Iterator
 from typing import Any, Generic, TypeVar
+from urllib.parse import urlencode
 
 from yr.exception import GetTimeoutError, YRValueError
 
-from . import door, errors, values
+from . import attempt, door, errors, values
+from .steps import once
 
 R = TypeVar("R")
 
-_AT_ONCE = 1000  # tasks of one request
+AT_ONCE = 1000  # tasks of one request
+_MAX_EVENT = 1 << 20  # bytes
 _LONGEST = 10.0  # seconds that one request waits
 _SLACK = 2.0  # seconds beyond a caller's timeout that an answer may take
 _OPEN = ("waiting", "running")
@@ -84,7 +88,7 @@ class Run(Generic[R]):
             while not (ended := await asyncio.to_thread(door.post, "/wait", {"ids": [self.id], "seconds": 0.01})):
                 await asyncio.sleep(pause)
                 pause = min(0.5, 1.2 * pause + 0.005)
-        return _value(ended[0])
+        return _values(ended)[0]
 
     def progress(self) -> Iterator[Any]:
         """Go through what the task yields or gives to ``progress``, until it ends. Of quick values the latest comes."""
@@ -121,9 +125,23 @@ class Run(Generic[R]):
             return False
         return True
 
-    def retry(self) -> Run[R]:
-        """Begin again after a bad end, with all retries. Steps that were taken stay so."""
-        return Run(door.post(f"/{self.id}/retry", {})["invocation"]["id"])
+    def retry(self, from_step: str = "") -> Run[R]:
+        """Begin again after a bad end, with all retries. Steps that were taken stay so, up to ``from_step``."""
+        return Run(door.post(f"/{self.id}/retry?{urlencode({'from': from_step})}", {})["invocation"]["id"])
+
+    def send(self, event: str, value: Any = None) -> None:
+        """Store an event for the task's ``wait_for``, which may come later. Raises ``TaskError`` if it has ended."""
+        data = values.dumps(value, f"event {event}", _MAX_EVENT)
+
+        def post(key: str | None) -> tuple[None, bool]:
+            door.post(f"/{self.id}/events", {"name": event, "value": data, "request": key or os.urandom(16).hex()})
+            return None, True
+
+        once("send", (self.id, event, value), post)
+
+    async def send_async(self, event: str, value: Any = None) -> None:
+        """``send`` for a coroutine."""
+        await asyncio.to_thread(self.send, event, value)
 
 
 def results(runs: Iterable[Run[R]], timeout: float | None = None) -> list[R]:
@@ -132,14 +150,14 @@ def results(runs: Iterable[Run[R]], timeout: float | None = None) -> list[R]:
     deadline = math.inf if timeout is None else time.monotonic() + timeout
     ended: dict[str, Any] = {}
     with door.blocking():
-        for at in range(0, len(ids), _AT_ONCE):
-            while missing := [id for id in ids[at : at + _AT_ONCE] if id not in ended]:
+        for at in range(0, len(ids), AT_ONCE):
+            while missing := [id for id in ids[at : at + AT_ONCE] if id not in ended]:
                 news = _wait(missing, max(0.0, deadline - time.monotonic()))
                 if not news and time.monotonic() >= deadline:
                     text = f"task {missing[0]} has not ended within {timeout} s; see `yr why {missing[0]}`"
                     raise GetTimeoutError(4005, message=text)
                 ended.update((now["id"], now) for now in news)
-    return [_value(ended[id]) for id in ids]
+    return _values([ended[id] for id in ids])
 
 
 def _wait(ids: list[str], left: float) -> Any:
@@ -149,6 +167,15 @@ def _wait(ids: list[str], left: float) -> Any:
         if left + _SLACK > door.PATIENCE:
             raise
         return []
+
+
+def _values(ended: list[dict[str, Any]]) -> list[Any]:
+    try:
+        return list(map(_value, ended))
+    except errors.TaskError as e:
+        if (running := attempt.current()) and running._steps:
+            running._steps.failed_children.append((e, [one["id"] for one in ended if one["state"] != "succeeded"]))
+        raise
 
 
 def _value(ended: dict[str, Any]) -> Any:

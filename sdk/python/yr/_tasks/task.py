@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import os
 import typing
 from collections.abc import Iterable, Mapping, Sequence
@@ -9,9 +11,11 @@ from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, overload
 
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt, door, errors, values
-from .origin import Origin
+from . import attempt, door, errors, likeness, values
+from .journal import SUCCEEDED
+from .origin import Origin, module_of
 from .run import Run
+from .steps import Call, branch_for_step
 
 R = TypeVar("R")
 if TYPE_CHECKING:
@@ -50,35 +54,49 @@ class Task(Generic[P, R]):
             raise YRTypeError(errors.INVALID, message=f"{self} was found by its name; use start()")
         return self._origin.function(*args, **kwargs)
 
-    def options(self, *, key: str | None = None, priority: int | None = None, delay: float | None = None) -> Task[P, R]:
+    def options(
+        self,
+        *,
+        key: str | None = None,
+        priority: int | None = None,
+        delay: float | None = None,
+        group: str | None = None,
+    ) -> Task[P, R]:
         """Return the same task with options for its starts.
 
         Args:
             key: a further start with this key returns the first one's run, as long as that is kept.
             priority: -100 to 100; among the waiting tasks of this function the higher one runs first.
             delay: seconds before it may run.
+            group: those with the same one, such as a customer's, keep to ``group_concurrency`` and ``group_rate``.
         """
-        given = {"key": key, "priority": priority, "delay": delay}
+        given = {"key": key, "priority": priority, "delay": delay, "group": group}
         return Task(self._origin, {**self._options, **{k: v for k, v in given.items() if v is not None}})
 
     def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Start it, and return when that is on disk."""
         inputs = self._inputs()
-        return self._send([inputs.of(args, kwargs)], inputs)[0]
+        return self._start([inputs.of(args, kwargs)], inputs, args, kwargs)[0]
+
+    async def start_async(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
+        """``start`` for a coroutine."""
+        return await asyncio.to_thread(self.start, *args, **kwargs)
 
     def map(self, *iterables: Iterable[Any]) -> list[Run[R]]:
         """Start it as the built-in ``map`` would call it, with one write to the disk for up to 250."""
         if "key" in self._options:
             raise YRValueError(errors.INVALID, message="a key names one task; use start() with it, not map()")
         runs: list[Run[R]] = []
-        batch, size, inputs = [], 0, self._inputs()
+        batch, given, size, inputs = [], [], 0, self._inputs()
+        group = len(str(self._options.get("group", "")).encode(errors="backslashreplace"))
         for args in zip(*iterables):
             batch.append(inputs.of(args, {}))
-            size += len(batch[-1])
+            given.append(args)
+            size += len(batch[-1]) + group
             if len(batch) == _BATCH or size > _BATCH_BYTES or len(inputs.values) > _BATCH_VALUES or inputs.plain:
-                runs += self._send(batch, inputs)
-                batch, size, inputs = [], 0, self._inputs()
-        return runs + self._send(batch, inputs) if batch else runs
+                runs += self._start(batch, inputs, (given,), {})
+                batch, given, size, inputs = [], [], 0, self._inputs()
+        return runs + self._start(batch, inputs, (given,), {}) if batch else runs
 
     def deploy(self) -> None:
         """Make this the function that ``find`` finds, and its ``cron`` the schedule; without one, end the schedule."""
@@ -87,13 +105,36 @@ class Task(Generic[P, R]):
     def _inputs(self) -> values.Inputs:
         return values.Inputs(plain=self._origin.find()["runner"] != "native")
 
-    def _send(self, batch: list[bytes], inputs: values.Inputs) -> list[Run[R]]:
-        body = {**self._options, "inputs": batch, "values": list(inputs.values), "request": os.urandom(16).hex()}
+    def _start(self, batch: list[bytes], inputs: values.Inputs, args: Any, kwargs: Any) -> list[Run[R]]:
+        """In a task it is a step, which the home stores with the children."""
+        if not (branch := branch_for_step()):
+            return self._send(batch, inputs, {})
+        origin, key = self._origin, self._options.get("key")
+        name, given = f"{origin.name}.start", (origin.project, origin.module, key or (args, kwargs))
+        with contextlib.closing(Call(branch, name, given, likeness.show_call(name, args, kwargs), bool(key))) as call:
+            call.decide()
+            record = call.record
+            if call.replayed:
+                runs: list[Run[R]] = list(map(Run, call.replay()))
+                _revive(call)
+            else:
+                call.begin()
+                with call.steps.host.runner.undisturbed():
+                    runs = self._send(batch, inputs, {"step": {**record.pack(), "outcome": SUCCEEDED}})
+                    call.end(SUCCEEDED)
+            if not key:
+                call.steps.starts.update(dict.fromkeys((run.id for run in runs), record))
+            return runs
+
+    def _send(self, batch: list[bytes], inputs: values.Inputs, body: dict[str, Any]) -> list[Run[R]]:
+        body.update(self._options, inputs=batch, values=list(inputs.values), request=os.urandom(16).hex())
+        if self._origin.function is None:
+            body["latest"] = True
         if parent := attempt.current():
             body["parent"] = parent.id
         try:
             return self._post(body, inputs)
-        except errors.NotFound:  # the version was not used for long, or its project was deleted
+        except errors.NotFound:  # the version was not used for long, is not the latest, or its project was deleted
             self._origin.found = None
             return self._post(body, inputs)
 
@@ -106,6 +147,16 @@ class Task(Generic[P, R]):
                 door.post("/values", {"queue": queue, "value": value})
             ids = door.post("", body)
         return list(map(Run, ids))
+
+
+def _revive(start: Call) -> None:
+    """Retry the children whose end has ended the last attempt."""
+    for child in start.record.revive:
+        with contextlib.suppress(errors.TaskError):  # it has succeeded, or somebody else has retried it
+            Run(child).retry()
+    if start.record.revive:
+        start.record.revive = []
+        start.steps.note(start.record)
 
 
 def find(name: str, project: str = "") -> Task[..., Any]:
@@ -134,6 +185,8 @@ def task(
     timeout: float | None = ...,
     grace: float = ...,
     concurrency: int = ...,
+    group_concurrency: int = ...,
+    group_rate: float | None = ...,
     priority: int = ...,
     cron: str = ...,
     cpu: float = ...,
@@ -155,6 +208,8 @@ def task(
     timeout: float | None = None,
     grace: float = 30.0,
     concurrency: int = 1000,
+    group_concurrency: int = 1,
+    group_rate: float | None = None,
     priority: int = 0,
     cron: str = "",
     cpu: float = 500,
@@ -176,6 +231,8 @@ def task(
         timeout: of each attempt; then ``TimedOut`` is raised in it.
         grace: from ``Cancelled`` or ``TimedOut`` until the worker is killed.
         concurrency: how many run at once in the whole cluster.
+        group_concurrency: how many of one ``group`` may have begun and not ended; see ``Task.options``.
+        group_rate: how many of one ``group`` begin in a second, evenly spaced.
         priority: see ``Task.options``.
         cron: when it starts by itself, without arguments, after ``Task.deploy``; in UTC.
         cpu: millicores of each worker.
@@ -192,6 +249,8 @@ def task(
         "timeout": timeout or 0,
         "grace": grace,
         "concurrency": concurrency,
+        "group_concurrency": group_concurrency,
+        "group_rate": group_rate or 0,
     }
     needs: dict[str, Any] = {"cpu": cpu, "memory": memory, "resources": dict(resources or {})}
     if pip is not None:
@@ -200,6 +259,9 @@ def task(
     def declare(function: Any) -> Any:
         if not callable(function):
             raise YRTypeError(errors.INVALID, message=f"yr.task takes a function, or options by name: {function!r:.80}")
-        return Task(Origin(name or function.__name__, project, function, policy, needs, cron), {"priority": priority})
+        origin = Origin(
+            name or function.__name__, project, function, policy, needs, cron, "" if name else module_of(function)
+        )
+        return Task(origin, {"priority": priority})
 
     return declare if function is None else declare(function)

@@ -31,15 +31,16 @@ def dumps(value: Any, what: str, most: int) -> bytes:
     if references:
         advice = "objects end with their program; give a task an ObjectRef as an argument of its own, or its value"
         raise YRValueError(errors.INVALID, message=f"{what} holds an ObjectRef: {advice}")
-    return _bounded(data, what, most)
+    return bounded(data, what, most)
 
 
 def as_json(value: Any, what: str, most: int) -> bytes:
     """Write plain data for those who read no pickles."""
-    return _bounded(json.dumps(value).encode(), what, most)
+    return bounded(json.dumps(value).encode(), what, most)
 
 
-def _bounded(data: bytes, what: str, most: int) -> bytes:
+def bounded(data: bytes, what: str, most: int) -> bytes:
+    """Return ``data`` if it fits."""
     if len(data) > most:
         advice = "keep it in a file or under a key, and pass the name"
         raise YRValueError(errors.INVALID, message=f"{what} has {len(data)} bytes, and at most {most} fit; {advice}")

@@ -1,0 +1,140 @@
+"""Where in an attempt a step is called. Each thread, job of an executor and asyncio task is a named branch."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import contextvars
+import functools
+import threading
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any, Callable
+
+from . import attempt as attempts
+from .attempt import Attempt
+
+
+class Branch:
+    """Its path has, for each branch from the attempt's own down, its function and how many of that came before."""
+
+    def __init__(self, attempt: Attempt, path: str = "") -> None:
+        self.attempt, self.path = attempt, path
+        self.call: Any = None  # the step that runs in it, or in which it was made
+        self.told = False  # to stop
+        self.counts = False  # as a thread that may yet take steps
+        self._made: dict[str, int] = {}
+
+    def fork(self, function: Any) -> Branch:
+        """Make the next one for a function."""
+        if self.in_step():  # it will not be made when the step is replayed, so it takes no number
+            child = Branch(self.attempt, self.path)
+            child.call = self.call
+            return child
+        name = getattr(function, "__qualname__", type(function).__name__)
+        self._made[name] = number = self._made.get(name, 0) + 1
+        return Branch(self.attempt, f"{self.path}{name} {number}/")
+
+    def in_step(self) -> bool:
+        """Say whether its code is that of a step."""
+        return self.call is not None and self.call.runs
+
+
+_branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("yr_branch", default=None)
+_in_submit = threading.local()
+
+
+def current() -> Branch | None:
+    """That of the calling code; ``None`` outside of a task."""
+    attempt, branch = attempts.current(), _branch.get()
+    if branch and (branch.attempt is attempt or branch.attempt._remains):
+        return branch
+    if attempt and not attempt._root:
+        attempt._root = Branch(attempt)
+    return attempt._root if attempt else None
+
+
+@contextlib.contextmanager
+def _within(branch: Branch) -> Iterator[None]:
+    token = _branch.set(branch)
+    try:
+        yield
+    finally:
+        _branch.reset(token)
+
+
+@functools.cache
+def follow() -> None:
+    """Have branches made, in this process. Neither threads nor asyncio tasks have stable names of their own."""
+    _wrap(threading.Thread, "start", _start)
+    _wrap(ThreadPoolExecutor, "submit", _submit)
+    _wrap(asyncio.BaseEventLoop, "create_task", _create_task)
+
+
+def _wrap(cls: type, name: str, wrapper: Callable[..., Any]) -> None:
+    original = getattr(cls, name)
+
+    @functools.wraps(original)
+    def method(*args: Any, **kwargs: Any) -> Any:
+        parent = None if getattr(_in_submit, "now", False) else current()
+        return wrapper(parent, original, *args, **kwargs) if parent else original(*args, **kwargs)
+
+    setattr(cls, name, method)
+
+
+def _start(parent: Branch, start: Any, thread: Any) -> None:
+    branch, run = parent.fork(getattr(thread, "_target", None) or thread), thread.run
+    branch.counts = not thread.daemon
+
+    def run_in_branch() -> None:
+        try:
+            with _within(branch):
+                run()
+        finally:
+            branch.attempt._threads.discard(branch)
+            vars(thread).pop("run", None)
+
+    thread.run = run_in_branch
+    start(thread)
+    branch.attempt._threads.add(branch)
+    if "run" not in vars(thread):
+        branch.attempt._threads.discard(branch)
+
+
+def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
+    branch = parent.fork(function)
+    branch.counts = True
+
+    def run_in_branch() -> Any:
+        try:
+            with _within(branch):
+                return function(*args, **kwargs)
+        finally:
+            branch.attempt._threads.discard(branch)
+
+    _in_submit.now = True  # the executor's own threads are no branches
+    try:
+        future: Future[Any] = submit(pool, run_in_branch)
+    finally:
+        _in_submit.now = False
+    branch.attempt._threads.add(branch)
+    future.add_done_callback(lambda _: branch.attempt._threads.discard(branch))
+    return future
+
+
+def _create_task(parent: Branch, create: Any, loop: Any, /, *args: Any, **kwargs: Any) -> Any:
+    with _within(parent.fork(args[0] if args else kwargs.get("coro"))):  # the task copies the context
+        return create(loop, *args, **kwargs)
+
+
+def has_threads(attempt: Attempt) -> bool:
+    """Say whether threads of an attempt run that may take steps."""
+    return any(branch.counts for branch in list(attempt._threads))
+
+
+def running_loop() -> asyncio.AbstractEventLoop | None:
+    """That of this thread."""
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None

@@ -1,0 +1,43 @@
+"""Steps as the code that d82a33a has stored takes them: known by their name and their count."""
+
+from __future__ import annotations
+
+from typing import Any, Callable
+
+from . import door, values
+from .steps import Call, branch_for_step
+
+
+class Step:
+    """One call. Such code reads ``known``, and gives a new result to ``keep``."""
+
+    def __init__(self, name: str) -> None:
+        self.known, self._call = b"", None
+        if branch := branch_for_step():
+            self._call = call = Call(branch, name, None, f"{name}(...)")
+            call.decide()
+            if call.steps.resumed:
+                self.known = door.get(f"/{branch.attempt.id}/step", name=call.record.name)
+
+    def __enter__(self) -> Step:
+        if self._call:
+            self._call.begin()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._call:
+            self._call.close()
+
+    def keep(self, value: Any) -> Any:
+        """Return a result when it is on disk."""
+        if call := self._call:
+            name = call.record.name
+            returned = values.dumps(value, f"the result of step {name}", values.MAX_OUTPUT)
+            call.steps.host.remember({"id": call.steps.attempt.id, "step": name, "returned": returned})
+        return value
+
+
+async def awaited(this: Step, call: Callable[[], Any]) -> Any:
+    """The same for a coroutine function."""
+    with this:
+        return values.loads(this.known) if this.known else this.keep(await call())

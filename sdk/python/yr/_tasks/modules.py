@@ -1,0 +1,150 @@
+"""The user's own modules, as a part of a task's version. They follow the pickle of its function, which ignores them."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import importlib.abc
+import importlib.machinery
+import importlib.util
+import linecache
+import os
+import re
+import site
+import sys
+import sysconfig
+import zlib
+from collections.abc import Iterator
+from typing import Any
+
+import msgpack
+
+_END = b"yr modules"  # after their bytes and their length
+_imports = re.compile(
+    rb"""(?m)(?:^|[:;])[ \t]*(?:from +(\w+)[\w.]* +import\b|import +([\w., ]+))|import_module\(\s*["'](\w+)"""
+)
+_SDK = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+
+kept = b""  # in a worker: those of its version
+
+
+def pack(elsewhere: str) -> bytes:
+    """Those that this program has imported or names in an import, with their whole packages.
+
+    Args:
+        elsewhere: a folder that the cluster keeps already; empty: none.
+    """
+    paths = sysconfig.get_paths()
+    foreign = (paths["stdlib"], paths["platstdlib"], site.getusersitepackages(), _SDK, elsewhere)
+    roots = tuple(os.path.join(os.path.abspath(root), "") for root in foreign if root)
+    sources: dict[str, tuple[str, bytes]] = {}
+    left = collections.deque(name.partition(".")[0] for name in list(sys.modules))
+    with contextlib.suppress(AttributeError, TypeError, OSError):
+        left += _imported(_read(sys.modules["__main__"].__file__))
+    seen = {"__main__", "__mp_main__", "yr"}
+    while left:
+        if (top := left.popleft()) not in seen:
+            seen.add(top)
+            for name, path in _files(top, roots):
+                with contextlib.suppress(OSError):
+                    sources[name] = path, _read(path)
+                    left += _imported(sources[name][1])
+    django = sys.modules.get("django.apps")
+    settings = sys.modules["django.conf"].settings.SETTINGS_MODULE if django and django.apps.ready else None
+    if not sources and not settings:
+        return b""
+    whole = {"sources": dict(sorted(sources.items())), "django": settings}
+    data = zlib.compress(msgpack.packb(whole, unicode_errors="surrogateescape"), 1)
+    return data + len(data).to_bytes(8, "big") + _END
+
+
+def _read(path: Any) -> bytes:
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def _imported(source: bytes) -> Iterator[str]:
+    """More than the names that it imports, also inside of functions."""
+    for found in _imports.finditer(source):
+        for part in found[found.lastindex or 0].decode().split(","):
+            yield from part.replace(".", " ").split()[:1]
+
+
+def _files(top: str, foreign: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+    """Names and paths of a module or package, if it is the user's."""
+    try:
+        module = sys.modules.get(top)
+        spec = vars(module).get("__spec__") if module else importlib.machinery.PathFinder.find_spec(top)
+        folders = list(spec.submodule_search_locations or ()) if spec else []
+    except Exception:  # sys.modules may hold anything
+        return
+    for path in map(os.path.abspath, folders or ([spec.origin] if spec and spec.has_location and spec.origin else [])):
+        if os.path.join(path, "").startswith(foreign) or {"site-packages", "dist-packages"} & set(path.split(os.sep)):
+            continue
+        if path.endswith(".py"):
+            yield top, path
+        for folder, below, files in os.walk(path):
+            below[:] = [name for name in below if name.isidentifier() and not _is_foreign(os.path.join(folder, name))]
+            package = top + folder[len(path) :].replace(os.sep, ".")
+            for name in files:
+                if name.endswith(".py"):
+                    yield package if name == "__init__.py" else f"{package}.{name[:-3]}", os.path.join(folder, name)
+
+
+def _is_foreign(folder: str) -> bool:
+    return os.path.basename(folder) == "node_modules" or os.path.exists(os.path.join(folder, "pyvenv.cfg"))
+
+
+def install(code: bytes) -> bool:
+    """Have the modules behind a function's pickle imported from there. Say whether they are a project of Django."""
+    global kept
+    if not code.endswith(_END):
+        return False
+    end = len(code) - len(_END) - 8
+    begin = end - int.from_bytes(code[end : end + 8], "big")
+    kept, whole = code[begin:], msgpack.unpackb(zlib.decompress(code[begin:end]), unicode_errors="surrogateescape")
+    sys.meta_path.insert(0, _Finder(whole["sources"]))
+    if whole["django"]:
+        os.environ["DJANGO_SETTINGS_MODULE"] = whole["django"]
+        importlib.import_module("django").setup()
+    return bool(whole["django"])
+
+
+class _Finder(importlib.abc.MetaPathFinder):
+    """Modules have the paths that they had, so that files beside them are found while those are there."""
+
+    def __init__(self, sources: dict[str, Any]) -> None:
+        self._sources = sources
+        self._folders: dict[str, str] = {}  # of all packages
+        for name, (path, _) in sources.items():
+            folder = os.path.dirname(path)
+            package = name if os.path.basename(path) == "__init__.py" else name.rpartition(".")[0]
+            while package:
+                self._folders.setdefault(package, folder)
+                package, folder = package.rpartition(".")[0], os.path.dirname(folder)
+
+    def find_spec(self, name: str, path: Any = None, target: Any = None) -> importlib.machinery.ModuleSpec | None:
+        if name in self._sources:
+            spec = importlib.util.spec_from_loader(name, _Loader(name, *self._sources[name]))
+        elif name in self._folders:
+            spec = importlib.machinery.PathFinder.find_spec(name, path)  # it may have parts that are installed
+            if not spec or spec.has_location:
+                spec = importlib.machinery.ModuleSpec(name, None, is_package=True)
+                spec.submodule_search_locations = [self._folders[name]]
+        else:
+            spec = None
+        return spec
+
+
+class _Loader(importlib.machinery.SourceFileLoader):
+    def __init__(self, name: str, path: str, source: bytes) -> None:
+        super().__init__(name, path)
+        self._source = source
+
+    def get_data(self, path: str) -> bytes:
+        return self._source if path == self.path else super().get_data(path)
+
+    def get_code(self, fullname: str) -> Any:
+        lines = importlib.util.decode_source(self._source).splitlines(keepends=True)
+        linecache.cache[self.path] = len(self._source), None, lines, self.path  # for tracebacks
+        return self.source_to_code(self._source, self.path)

@@ -1,0 +1,69 @@
+"""What an attempt may still do when it has been told to stop: tidy up, and nothing else."""
+
+from __future__ import annotations
+
+import asyncio
+import dis
+import sys
+from collections.abc import Iterator
+
+from . import errors
+from .attempt import Attempt
+from .branches import Branch
+
+
+class Halt(BaseException):
+    """Ends the code of an attempt that must not go on. ``except Exception`` does not catch it."""
+
+
+def order(attempt: Attempt) -> errors.TaskError:
+    """The exception that tells an attempt to stop."""
+    error = errors.of_state(attempt._stop, f"attempt {attempt.number} was told to stop")
+    attempt._orders.append(error)
+    return error
+
+
+def check(branch: Branch) -> None:
+    """Raise, unless a step may begin."""
+    attempt = branch.attempt
+    if not attempt._stop or _tidies(attempt):
+        return
+    if branch.told:
+        raise Halt(f"attempt {attempt.number} was told to stop, and went on")
+    branch.told = True
+    raise order(attempt)
+
+
+def chain(error: BaseException | None) -> Iterator[BaseException]:
+    """An exception, and all that led to it."""
+    seen, left = set(), [error]
+    while left:
+        if (error := left.pop()) is not None and id(error) not in seen:
+            seen.add(id(error))
+            yield error
+            members = getattr(error, "exceptions", ()) if "Group" in type(error).__name__ else ()
+            left += [error.__cause__, error.__context__, *members]
+
+
+def _tidies(attempt: Attempt) -> bool:
+    return any(
+        (isinstance(error, (Halt, asyncio.CancelledError)) or any(error is one for one in attempt._orders))
+        and not _is_swallowed(error)
+        for error in chain(sys.exc_info()[1])
+    )
+
+
+def _is_swallowed(error: BaseException) -> bool:
+    """Say whether the code that handles it is an ``except Exception`` that does not raise: it takes it for any failure.
+
+    ``Cancelled`` has to stay an ``Exception`` for those who wait for a result, so only the clause itself can tell.
+    """
+    if error.__traceback__ is None:
+        return False
+    frame = error.__traceback__.tb_frame
+    code = [one for one in dis.get_instructions(frame.f_code) if one.opname != "EXTENDED_ARG"]
+    for at in reversed(range(1, len(code) - 1)):
+        jump = {"CHECK_EXC_MATCH": code[at + 1], "JUMP_IF_NOT_EXC_MATCH": code[at]}.get(code[at].opname)
+        if jump and code[at - 1].argval == "Exception" and jump.offset < frame.f_lasti < jump.argval:
+            return not any(one.opname == "RAISE_VARARGS" for one in code if jump.offset < one.offset < jump.argval)
+    return False
