@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# Measures durable tasks, and the same work on Celery and Temporal, one after the other on this machine.
+# Measures durable tasks, and the same work on Celery, Temporal and DBOS, one after the other on this machine.
 #
-#   bench/tasks.sh [yr] [yr-singly] [celery] [celery-synced] [temporal] [backlog] [multinode]
+#   bench/tasks.sh [yr] [yr-singly] [celery] [celery-synced] [temporal] [dbos]
+#                  [yr-steps] [temporal-steps] [dbos-steps] [callers] [sleepers] [backlog] [multinode]
 #
-# redis-server and temporal must be in PATH (conda-forge has redis-server and temporalio-cli); a part that lacks its program
-# is left out. The Python packages live in build/venv-tasks, made on the first run.
+# redis-server, temporal and postgres must be in PATH (conda-forge has redis-server, temporalio-cli and postgresql); a part
+# that lacks its program is left out. All of them listen on loopback. The Python packages live in build/venv-tasks, made on the first run.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 venv=$root/build/venv-tasks
-if ! "$venv/bin/python" -c 'import celery, temporalio' 2>/dev/null; then
+if ! "$venv/bin/python" -c 'import celery, dbos, temporalio' 2>/dev/null; then
     python3 -m venv "$venv"
-    "$venv/bin/pip" install -q --disable-pip-version-check 'celery[redis]==5.7.0' hiredis temporalio==1.38.0 cloudpickle msgpack
+    "$venv/bin/pip" install -q --disable-pip-version-check 'celery[redis]==5.7.0' hiredis dbos==3.9.0 temporalio==1.38.0 cloudpickle msgpack
 fi
 "$root/scripts/setup.sh" multinode
 exec env PYTHONPATH="$root/sdk/python:$root/test/tasks:$root/bench/tasks" "$venv/bin/python" "$root/bench/tasks/compare.py" "$@"

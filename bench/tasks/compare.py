@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import shutil
 import statistics
@@ -22,8 +23,12 @@ SYSTEMS = {
     "celery": ("redis-server", peers.celery_unsynced, 1000),
     "celery-synced": ("redis-server", peers.celery_synced, 1000),
     "temporal": ("temporal", peers.temporal, 150),
+    "dbos": ("postgres", peers.dbos, 500),
+    "yr-steps": (sys.executable, ours.stepped, 3000),
+    "temporal-steps": ("temporal", functools.partial(peers.temporal, steps=3), 150),
+    "dbos-steps": ("postgres", functools.partial(peers.dbos, steps=3), 300),
 }
-OTHERS = {"backlog": ours.backlog, "multinode": ours.multinode}
+OTHERS = {"callers": ours.callers, "sleepers": ours.sleepers, "backlog": ours.backlog, "multinode": ours.multinode}
 
 
 def seconds(run, count: int) -> float:
@@ -45,7 +50,7 @@ def sync_ms(folder: Path) -> float:
 
 def compare(names: list[str], top: Path) -> None:
     print(f"an append with fdatasync takes {sync_ms(top):.3f} ms here; medians of {ROUNDS} rounds (least to most)")
-    best = 0.0
+    best, beside = 0.0, ""
     for name in names:
         program, system, count = SYSTEMS[name]
         if not shutil.which(program):
@@ -57,8 +62,8 @@ def compare(names: list[str], top: Path) -> None:
             alone = 1000 * statistics.median(seconds(run, 1) for _ in range(min(500, count // 5)))
             rates = sorted(count / seconds(run, count) for _ in range(ROUNDS))
         rate = statistics.median(rates)
-        best = rate if name == "yr" else best
-        ratio = f"; yr does {best / rate:.1f} times as many" if best and name != "yr" else ""
+        best, beside = (rate, name) if name.startswith("yr") else (best, beside)
+        ratio = f"; {beside} does {best / rate:.1f} times as many" if best and name != beside else ""
         print(
             f"{name:14} {rate:7.0f}/s ({rates[0]:.0f} to {rates[-1]:.0f}), one alone {alone:.2f} ms{ratio}", flush=True
         )

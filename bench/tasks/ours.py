@@ -6,11 +6,14 @@ import contextlib
 import json
 import os
 import re
+import select
+import socket
 import statistics
 import time
 import urllib.request
 from pathlib import Path
 
+import msgpack
 import yr
 from node import ROOT, YR, Node
 
@@ -46,6 +49,63 @@ def mapped(folder: Path):
 def singly(folder: Path):
     with cluster(folder):
         yield lambda count: yr.tasks.results([echo.start(n) for n in range(count)])
+
+
+@yr.step
+def add(n, more):
+    return n + more
+
+
+@yr.task(concurrency=CORES)
+def three_steps(n):
+    return add(add(add(n, 1), 1), -2)
+
+
+@contextlib.contextmanager
+def stepped(folder: Path):
+    with cluster(folder):
+        yield lambda count: yr.tasks.results([three_steps.start(n) for n in range(count)])
+
+
+def callers(folder: Path) -> None:
+    """64 connections, each of which starts a task when its last start is on disk. The tasks run later."""
+    with cluster(folder) as node:
+        start = {"queue": echo._origin.find()["queue"], "inputs": [b"[[1], {}]"], "delay": 3600}
+        host, port = node.address.split(":")
+        head = (
+            f"POST /yr/v1/tasks HTTP/1.1\r\nHost: yr\r\nX-Auth: {node.token}\r\nContent-Type: application/msgpack\r\n"
+        )
+
+        def ask(line: socket.socket) -> None:
+            body = msgpack.packb({**start, "request": os.urandom(16).hex()})
+            line.sendall(f"{head}Content-Length: {len(body)}\r\n\r\n".encode() + body)
+
+        with contextlib.ExitStack() as stack, select.epoll() as ready:
+            lines = [stack.enter_context(socket.create_connection((host, int(port)))) for _ in range(64)]
+            by_number, done, began = {line.fileno(): line for line in lines}, 0, time.perf_counter()
+            for line in lines:
+                ready.register(line, select.EPOLLIN)
+                ask(line)
+            while done < 60_000:
+                for number, _ in ready.poll():
+                    assert by_number[number].recv(4096).startswith(b"HTTP/1.1 200")
+                    ask(by_number[number])
+                    done += 1
+            print(f"64 callers over HTTP start {done / (time.perf_counter() - began):.0f} tasks a second")
+
+
+def sleepers(folder: Path) -> None:
+    """What tasks cost that sleep for a day."""
+    nap = yr.task(name="nap", concurrency=CORES)(lambda _: yr.tasks.sleep(86400))
+    with cluster(folder) as node:
+        print(f"without tasks the daemon has {memory(node)}")
+        for total in (100_000, 200_000):
+            last = nap.map(range(100_000))[-1]
+            while (
+                "sleeps" not in last.status().reason or json.loads(node.yr("list", "instances", "-o", "json"))["items"]
+            ):
+                time.sleep(1)
+            print(f"{total:9} asleep: no worker is left, the daemon has {memory(node)}")
 
 
 def memory(node: Node) -> str:

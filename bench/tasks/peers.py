@@ -15,6 +15,7 @@ import uuid
 from datetime import timedelta
 from pathlib import Path
 
+from dbos import DBOS
 from node import until
 from ours import CORES
 from temporalio import activity, workflow
@@ -32,7 +33,7 @@ def running(folder: Path, *argv: str):
 
 
 @contextlib.contextmanager
-def server(folder: Path, command: str):
+def server(folder: Path, command: str, option: str = "--port"):
     with socket.create_server(("127.0.0.1", 0)) as free:
         host, port = free.getsockname()
 
@@ -40,7 +41,7 @@ def server(folder: Path, command: str):
         with socket.socket() as probe:
             return probe.connect_ex((host, port)) == 0
 
-    with running(folder, *command.split(), "--port", str(port)):
+    with running(folder, *command.split(), option, str(port)):
         until(listens)
         yield f"{host}:{port}"
 
@@ -70,12 +71,14 @@ class Echo:
     """A local activity is the cheapest way for a workflow to run ordinary code."""
 
     @workflow.run
-    async def run(self, n: int) -> int:
-        return await workflow.execute_local_activity(echo, n, start_to_close_timeout=timedelta(minutes=1))
+    async def run(self, n: int, steps: int) -> int:
+        for _ in range(steps):
+            n = await workflow.execute_local_activity(echo, n, start_to_close_timeout=timedelta(minutes=1))
+        return n
 
 
 @contextlib.contextmanager
-def temporal(folder: Path):
+def temporal(folder: Path, steps: int = 1):
     async def begin(address: str):
         for _ in range(100):  # it listens before it is ready
             try:
@@ -91,7 +94,7 @@ def temporal(folder: Path):
 
     async def run(count: int):
         start = functools.partial(client.execute_workflow, Echo.run, task_queue="q")
-        return await asyncio.gather(*(start(n, id=uuid.uuid4().hex) for n in range(count)))
+        return await asyncio.gather(*(start(args=[n, steps], id=uuid.uuid4().hex) for n in range(count)))
 
     command = "temporal server start-dev --headless --ip 127.0.0.1 --db-filename db"
     with server(folder, f"{command} --dynamic-config-value frontend.enableServerVersionCheck=false") as address:
@@ -99,3 +102,33 @@ def temporal(folder: Path):
         client, worker = wait(begin(address))
         yield lambda count: wait(run(count))
         wait(worker.shutdown())
+
+
+@DBOS.step()
+def same(n: int) -> int:
+    return n
+
+
+@DBOS.workflow()
+def flow(n: int, steps: int) -> int:
+    for _ in range(steps):
+        n = same(n)
+    return n
+
+
+@contextlib.contextmanager
+def dbos(folder: Path, steps: int = 0):
+    """Workflows run in the program that starts them, which is quicker than by a queue. PostgreSQL syncs by default."""
+    user = "unshare --map-user=65534 --map-group=65534" if os.geteuid() == 0 else ""  # it refuses to be root
+    subprocess.run([*user.split(), "initdb", "-U", "bench", "-D", folder / "db"], check=True, capture_output=True)
+    with server(folder, f"{user} postgres -D db -h 127.0.0.1 --unix_socket_directories=", "-p") as address:
+        until(lambda: subprocess.run(["pg_isready", "-q", "-d", f"postgresql://{address}"]).returncode == 0)
+        url = f"postgresql://bench@{address}/bench"
+        DBOS(config={"name": "bench", "system_database_url": url, "log_level": "ERROR"})
+        DBOS.launch()
+        try:
+            yield lambda count: [
+                run.get_result() for run in [DBOS.start_workflow(flow, n, steps) for n in range(count)]
+            ]
+        finally:
+            DBOS.destroy()

@@ -1,6 +1,7 @@
 """Tasks that wait without a worker, groups, and versions that keep their code."""
 
 import asyncio
+import contextlib
 import datetime
 import os
 import shutil
@@ -126,6 +127,19 @@ def test_a_wait_that_is_not_awaited_is_an_error():
         tasks.wait_for("a")
     with pytest.raises(ValueError, match="ten years"):
         tasks.sleep(float("nan"))
+
+
+def test_a_task_that_catches_everything_in_a_loop_does_not_hang():
+    @yr.task(crashes=0)
+    def stubborn():
+        while True:
+            with contextlib.suppress(BaseException):
+                tasks.sleep(5)
+
+    run = stubborn.start()
+    with pytest.raises(tasks.Failed):
+        run.result(PATIENCE)
+    assert "catches BaseException" in run.logs()
 
 
 def test_a_group_has_one_at_a_time_and_others_go_on():

@@ -7,6 +7,7 @@ import contextlib
 import functools
 import hashlib
 import inspect
+import os
 import pickle
 import threading
 import time
@@ -27,7 +28,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 PAUSE = 0.002  # seconds until a call that may be another branch's is looked at again
 _QUIET = 2.0  # seconds without any step, after which no other branch is expected to claim an outcome
 _MAX_EXCEPTION = 32 << 10  # bytes
-_MAX_RETRIES, _MAX_BACKOFF = 100, 600.0
+_MAX_RETRIES, _MAX_BACKOFF, _MAX_HALTS = 100, 600.0, 20_000
 _making = threading.Lock()
 
 
@@ -49,9 +50,18 @@ class Steps:
         self.raised: list[tuple[BaseException, Record]] = []
         self.starts: dict[str, Record] = {}  # by the IDs of their children
         self.failed_children: list[tuple[BaseException, list[str]]] = []
-        self.waits: dict[Any, Wait] = {}  # by their asyncio tasks; unawaited ones by themselves
+        self.waits: dict[Any, Wait] = {}  # by their asyncio tasks
+        self.awaitable: dict[Wait, Any] = {}  # the coroutines of those that have not begun
+        self.halts = 0
         self.sleep: dict[str, Any] | None = None  # what it waits for, once it has given its worker up
         self.fault = ""  # why it cannot go on
+
+    def unawaited(self) -> str:
+        """The fault of an attempt that has ended without awaiting a wait."""
+        for wait, coroutine in self.awaitable.items():
+            if inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
+                return f"in a coroutine, a wait of yr.tasks must be awaited; this was not: {wait.call.record.call}"
+        return ""
 
     def halt(self, fault: str) -> NoReturn:
         """End the attempt with an error that its code cannot take for a step's."""
@@ -92,6 +102,11 @@ class Call:
         """Find the outcome of an earlier attempt, or make the call a new one, unless that depends on other branches."""
         steps, attempt = self.steps, self.steps.attempt
         if steps.fault or steps.sleep or attempt is not attempts.current():
+            steps.halts += 1
+            if steps.halts > _MAX_HALTS:
+                print("yr: the task catches BaseException in a loop, so it can neither sleep nor end", flush=True)
+                steps.host.remember({"id": attempt.id})
+                os._exit(1)
             raise stops.Halt(steps.fault or f"attempt {attempt.number} has given its worker up")
         if not attempt._waking:
             stops.check(self.branch)

@@ -6,7 +6,7 @@ import asyncio
 import datetime
 import math
 import time
-from collections.abc import Generator, Iterable
+from collections.abc import Iterable
 from typing import Any
 
 from yr.exception import YRValueError
@@ -54,8 +54,8 @@ class Wait:
     def outcome(self) -> Any:
         """Wait, or return what a coroutine awaits."""
         if branches.running_loop():
-            self.steps.waits[self] = self
-            return self
+            self.steps.awaitable[self] = self._await()
+            return self.steps.awaitable[self]
         self.call.decide()
         for pause in self._pauses():
             if self.call.branch.path == "" and self._is_alone([self]):
@@ -64,12 +64,9 @@ class Wait:
                 time.sleep(pause)
         return self._result()
 
-    def __await__(self) -> Generator[Any, None, Any]:
-        return self._await().__await__()
-
     async def _await(self) -> Any:
         waits, task, loop = self.steps.waits, asyncio.current_task(), asyncio.get_running_loop()
-        waits.pop(self, None)
+        del self.steps.awaitable[self]
         self.call.branch = branches.current() or self.call.branch
         self.call.record.branch = self.call.branch.path
         while self.call.undecided():

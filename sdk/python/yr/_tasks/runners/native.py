@@ -23,7 +23,6 @@ from yr.sandbox import _guard
 
 _STOP = signal.SIGRTMIN + 5  # one that programs leave alone
 _MAX_ERROR = 16_000  # characters
-_UNAWAITED = "in a coroutine, yr.tasks.sleep, wait_for and join must be awaited; this was not: "
 
 
 class Runner:
@@ -111,7 +110,7 @@ def _conclude(attempt: Attempt, news: dict[str, Any], error: BaseException | Non
     if error:
         cancelled = attempt._orders and isinstance(error, asyncio.CancelledError)
         news["error"] = _describe(attempt._orders[0] if cancelled else error)
-    if steps and (fault := steps.fault or next((_UNAWAITED + w.call.record.call for w in steps.waits.values()), "")):
+    if steps and (fault := steps.fault or steps.unawaited()):
         news = {"outcome": "failed", "error": fault}
     if attempt._orders:
         news["outcome"] = "stopped"

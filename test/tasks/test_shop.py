@@ -1,0 +1,104 @@
+"""examples/shop under orders, kills and new prices. With YR_LONG=1 there are 10 000 orders."""
+
+import collections
+import contextlib
+import http.client
+import json
+import os
+import random
+import shutil
+import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from node import PATIENCE, ROOT, until
+from yr import actors, tasks
+
+ORDERS = 10_000 if os.environ.get("YR_LONG") else 300
+CUSTOMERS, ITEMS = [f"c{n}" for n in range(20)], ["tea", "rice", "salt"]
+CENTS, PIECES = 18 * ORDERS, ORDERS * 11 // 20  # of each: some orders find none
+DEPLOY = "import yr, shop; yr.init(); shop.deploy()"
+
+
+def deploy(node, folder, price):
+    shutil.copytree(ROOT / "examples" / "shop", folder)
+    code = folder / "shop.py"
+    code.write_text(code.read_text().replace("PRICE = 250", f"PRICE = {price}"))
+    node.env["PYTHONPATH"] = os.pathsep.join([str(folder), str(ROOT / "sdk" / "python")])
+    node.env["YR_MASTER_INFO_PATH"] = os.environ["YR_MASTER_INFO_PATH"]
+    node.run(sys.executable, "-c", DEPLOY)
+
+
+def ask(node, method, path):
+    """Ask until there is an answer, as a visitor's browser would."""
+
+    def once():
+        connection = http.client.HTTPConnection(node.address, timeout=PATIENCE)
+        with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
+            connection.request(method, "/apps/shop" + path, headers={"X-Auth": node.token})
+            answer = connection.getresponse()
+            return answer.status == 200 and [json.load(answer)]
+        return None
+
+    return until(once)[0]
+
+
+def kill(node, chance):
+    if chance.random() < 0.3:
+        pids = [json.loads(node.yr("status", "-o", "json"))["node"]["pid"]]
+    else:
+        pids = [one.get("pid") for one in json.loads(node.yr("list", "instances", "-o", "json"))["items"]]
+    with contextlib.suppress(ProcessLookupError, IndexError):
+        os.kill(chance.choice(list(filter(None, pids))), signal.SIGKILL)
+    until(lambda: node.answers())
+
+
+@pytest.mark.timeout(3600)
+def test_money_and_stock_add_up(node, tmp_path):
+    deploy(node, tmp_path / "0", 250)
+    node.yr("deploy", f"{tmp_path / '0' / 'front.py'}:app", "--name", "shop")
+    for name in CUSTOMERS:
+        actors.ref("Account", name).add(CENTS)
+    for name in ITEMS:
+        actors.ref("Stock", name).add(PIECES)
+
+    def visit(number):
+        chance = random.Random(number)
+        customer, item, pieces = chance.choice(CUSTOMERS), chance.choice(ITEMS), chance.randint(1, 3)
+        run = ask(node, "PUT", f"/orders/{number}?customer={customer}&item={item}&pieces={pieces}")
+        approved = chance.random() < 0.9
+        until(lambda: (status := tasks.Run(run).status()).state == "succeeded" or "sleeps" in status.reason)
+        with contextlib.suppress(tasks.TaskError):  # it has ended without
+            tasks.Run(run).send("approval", approved)
+        return run, item, pieces, approved
+
+    chance, faults = random.Random(1), 0
+    with ThreadPoolExecutor(8) as visitors:
+        visits = [visitors.submit(visit, number) for number in range(ORDERS)]
+        for faults, passed in enumerate(visits[:: 100 if ORDERS > 1000 else 40], 1):
+            passed.result()
+            kill(node, chance)
+            if faults % 4 == 2:
+                deploy(node, tmp_path / str(faults), 250 + faults)
+        orders = [one.result() for one in visits]
+
+    ends = tasks.results([tasks.Run(run) for run, *_ in orders], PATIENCE)
+    shipped = collections.Counter()
+    for (_, item, pieces, approved), end in zip(orders, ends):
+        assert end != ("refunded" if approved else "shipped")
+        shipped[item] += pieces * (end == "shipped")
+    assert {"shipped", "refunded", "not paid"} <= set(ends)
+    assert len(list(tasks.search(name="order"))) == ORDERS
+    assert actors.ref("Courier", "post").shipped() == shipped
+    assert {name: PIECES - actors.ref("Stock", name).left() for name in ITEMS} == shipped
+    taken = actors.ref("Account", "shop").left()
+    assert taken + sum(actors.ref("Account", name).left() for name in CUSTOMERS) == CENTS * len(CUSTOMERS)
+    assert 250 * sum(shipped.values()) < taken <= (250 + faults) * sum(shipped.values()), "new prices took effect"
+
+
+def test_one_command_runs_it(node):
+    node.env["PYTHONPATH"] = str(ROOT / "sdk" / "python")
+    node.env["YR_MASTER_INFO_PATH"] = os.environ["YR_MASTER_INFO_PATH"]
+    said = node.run(sys.executable, ROOT / "examples" / "shop" / "main.py")
+    assert said.startswith("3 of tea: shipped\n1 of tea: refunded\n2 of tea: not paid\n20 of tea: sold out\n")
