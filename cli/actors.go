@@ -106,6 +106,19 @@ func ActorHistory(ctx context.Context, c *client.Client, id yr.Actor, before uin
 	}, "REVISION", "SAVED", "STATE", "NOTE")
 }
 
+// DeadLetters shows stored messages that have used up their attempts.
+func DeadLetters(ctx context.Context, c *client.Client, of yr.Actor, after string, limit int, out *Output) error {
+	page, err := c.DeadLetters(ctx, of, after, limit)
+	return actorTable(out, page, err, "--after "+page.Next, func(v yr.DeadLetter) []any {
+		message := v.Action + " " + string(v.Payload)
+		if v.Task != "" {
+			message = "start task " + v.Task
+		}
+		reason, _, _ := strings.Cut(v.Error, "\n")
+		return []any{v.String(), v.ID, brief(message, 60), v.Attempts, v.Time.Local().Format(time.RFC3339), brief(reason, 100)}
+	}, "ACTOR", "ID", "MESSAGE", "ATTEMPTS", "FAILED", "ERROR")
+}
+
 // ActorResult shows what an action has returned.
 func ActorResult(result json.RawMessage, out *Output) error {
 	return out.Value(result, func() { out.Printf("%s\n", Plain(string(result))) })

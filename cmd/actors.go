@@ -33,7 +33,9 @@ func (a *app) actors() *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 	}
 	c.AddCommand(
-		a.actorsRun(), a.actorsList(), a.actorsCall(), a.actorsHistory(), a.actorsRestore(), a.actorsSchema(),
+		a.actorsRun(), a.actorsList(), a.actorsCall(), a.actorsHistory(), a.actorsRestore(), a.actorsSchema(), a.actorsDeadLetters(),
+		a.takeDead("retry", "Have dead letters delivered again", "stored again", (*client.Client).RetryDeadLetters),
+		a.takeDead("discard", "Remove dead letters", "discarded", (*client.Client).DiscardDeadLetters),
 		a.aboutActors("types", "List registered types and their hosts", 0, 0, func(ctx context.Context, at *client.Client, _ []string) error {
 			return cli.ActorTypes(ctx, at, a.out)
 		}),
@@ -109,11 +111,11 @@ func (a *app) actorsList() *cobra.Command {
 }
 
 func (a *app) actorsCall() *cobra.Command {
-	var parent string
-	var async bool
+	var parent, key string
+	var async, stored bool
 	var delay time.Duration
 	c := a.aboutActor("call [SYSTEM/]NAME ACTION [JSON]", "Call an actor and show the result", 2, 3, func(ctx context.Context, at *client.Client, id yr.Actor, args []string) error {
-		q := url.Values{"parent": {parent}, "async": {fmt.Sprint(async)}}
+		q := url.Values{"parent": {parent}, "async": {fmt.Sprint(async)}, "stored": {fmt.Sprint(stored)}, "key": {key}}
 		if delay != 0 {
 			q.Set("delay", fmt.Sprint(delay.Seconds()))
 		}
@@ -125,7 +127,47 @@ func (a *app) actorsCall() *cobra.Command {
 	})
 	c.Flags().StringVar(&parent, "parent", "", "spawn it from this `type` if it is not known")
 	c.Flags().BoolVar(&async, "async", false, "return when the message is in the mailbox")
+	c.Flags().BoolVar(&stored, "stored", false, "return when the message is stored; it is tried until it succeeds or is a dead letter")
+	c.Flags().StringVar(&key, "key", "", "calls with this `text` change the actor at most once")
 	c.Flags().DurationVar(&delay, "delay", 0, "store the message, and deliver it so much later")
+	return c
+}
+
+// deadOf reads the optional SYSTEM or SYSTEM/NAME of the commands for dead letters.
+func deadOf(args []string) (of yr.Actor) {
+	of.System, of.Name, _ = strings.Cut(strings.Join(args, ""), "/")
+	return of
+}
+
+func (a *app) actorsDeadLetters() *cobra.Command {
+	var after string
+	var limit int
+	c := a.aboutActors("dead-letters [SYSTEM[/NAME]]", "List stored messages that have used up their attempts", 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
+		return cli.DeadLetters(ctx, at, deadOf(args), after, limit, a.out)
+	})
+	c.Flags().StringVar(&after, "after", "", "begin at the `place` that the last page named")
+	c.Flags().IntVar(&limit, "limit", 100, "at most so many")
+	return c
+}
+
+func (a *app) takeDead(verb, short, done string, take func(*client.Client, context.Context, yr.Actor, string) (yr.DeadLetterCount, error)) *cobra.Command {
+	var id string
+	var all bool
+	c := a.aboutActors(verb+" [SYSTEM[/NAME]] (--id ID | --all)", short, 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
+		n, err := take(at, ctx, deadOf(args), id)
+		if err != nil {
+			return err
+		}
+		return a.out.Value(n, func() { a.out.Printf("dead letters %s: %d\n", done, n.Count) })
+	})
+	c.PreRunE = func(*cobra.Command, []string) error {
+		if all == (id != "") {
+			return usagef("yr actors %s wants either --id ID or --all; `yr actors dead-letters` lists them", verb)
+		}
+		return nil
+	}
+	c.Flags().StringVar(&id, "id", "", "the one with this `ID`")
+	c.Flags().BoolVar(&all, "all", false, "all of the actor, of the system, or of the cluster")
 	return c
 }
 

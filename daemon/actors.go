@@ -1,18 +1,22 @@
 package daemon
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 
+	"yr/gateway"
 	"yr/gateway/spawn"
 	"yr/gateway/within"
 	"yr/pkg/telemetry"
 	"yr/workloads/actors"
 	"yr/workloads/actors/workers"
+	"yr/workloads/tasks/home"
 )
 
 // newActors makes virtual actors, on a node that runs code and has records; elsewhere nil.
-func (d *Daemon) newActors(logs *telemetry.Logs) (*actors.Actors, error) {
+func (d *Daemon) newActors(logs *telemetry.Logs, tasks *home.Seat) (*actors.Actors, error) {
 	s := &d.plan.Settings
 	if d.owner == nil {
 		return nil, nil
@@ -25,7 +29,11 @@ func (d *Daemon) newActors(logs *telemetry.Logs) (*actors.Actors, error) {
 	d.closers = append(d.closers, closer{"hosts of actors", hosts.Close}, closer{"sessions of actors", clients.Close})
 	return actors.New(actors.Options{
 		Member: d.owner, Cipher: cipher,
-		Revisions: s.Actors.Revisions, Timeout: s.Actors.Timeout,
+		Revisions: s.Actors.Revisions, HistoryBytes: s.Actors.HistoryBytes, HistoryAge: s.Actors.HistoryAge,
+		Attempts: s.Actors.Attempts, Timeout: s.Actors.Timeout,
+		StartTask: gateway.TaskStarter(tasks, func(ctx context.Context, address string) (net.Conn, error) {
+			return d.peers.Dial(ctx, address, "http")
+		}),
 		Reach: spawn.Reach, Workers: hosts, Published: workers.Repeater(clients.Of),
 		Peers: peers.Listener, Dial: peers.Dial,
 		Log: logs.For("frontend"),

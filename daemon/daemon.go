@@ -237,7 +237,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 
 	// The front doors.
 	served := d.newServices(logs, registered)
-	virtual, err := d.newActors(logs)
+	virtual, err := d.newActors(logs, seat)
 	if err != nil {
 		return err
 	}

@@ -18,8 +18,8 @@ import (
 	"yr/workloads/actors/workers"
 )
 
-// maxHistoryBytes ends a page of history early.
-const maxHistoryBytes = 4 << 20
+// maxPageBytes ends a page of history or of dead letters early.
+const maxPageBytes = 4 << 20
 
 type door struct {
 	actors *actors.Actors
@@ -41,6 +41,9 @@ func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
 		"GET /actors/{system}/{name}/history":   d.history,
 		"PUT /actors/{system}/{name}/state":     d.restore,
 		"PUT /yr/v1/actors/schema":              d.describeTypes,
+		"GET " + deadPath:                       d.deadLetters,
+		"POST " + deadPath + "/retry":           takeDead(a.Retry),
+		"DELETE " + deadPath:                    takeDead(a.Discard),
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, actors.MaxValue)
@@ -110,7 +113,7 @@ func (d door) message(r *http.Request, q url.Values) (m actors.Message, _ error)
 	}
 	delay, badDelay := seconds(q, "delay")
 	wait, badWait := seconds(q, "wait")
-	if m.Patience = wait; q.Has("delay") {
+	if m.Patience, m.Key = wait, q.Get("key"); q.Has("delay") {
 		m.Due = time.Now().Add(delay)
 	}
 	m.Payload, err = d.schema.value(r.Context(), body)
@@ -119,16 +122,25 @@ func (d door) message(r *http.Request, q url.Values) (m actors.Message, _ error)
 
 func (d door) call(r *http.Request, id yr.Actor) (any, error) {
 	q := r.URL.Query()
-	oneWay, badFlag := answer.Flag(q, "async")
+	oneWay, badAsync := answer.Flag(q, "async")
+	stored, badStored := answer.Flag(q, "stored")
+	withNotes, badNoted := answer.Flag(q, "noted")
 	m, err := d.message(r, q)
-	if err = errors.Join(badFlag, err); err != nil {
+	m.To, m.Action, m.Spawn = id, r.PathValue("action"), q.Get("parent")
+	switch err = errors.Join(badAsync, badStored, badNoted, err); {
+	case err != nil:
 		return nil, err
-	}
-	if m.To, m.Action, m.Spawn = id, r.PathValue("action"), q.Get("parent"); oneWay || !m.Due.IsZero() {
+	case stored:
+		return nil, d.actors.Store(m)
+	case oneWay || !m.Due.IsZero():
 		return nil, d.actors.Send(r.Context(), m)
 	}
 	result, err := d.actors.Call(r.Context(), m)
-	return d.schema.json(r.Context(), result), err
+	value := d.schema.json(r.Context(), result.Value)
+	if withNotes {
+		return noted{notedType, value, result.Notes, result.Changed}, err
+	}
+	return value, err
 }
 
 func (d door) publish(r *http.Request, _ yr.Actor) (any, error) {
@@ -156,7 +168,7 @@ func (d door) history(r *http.Request, id yr.Actor) (any, error) {
 	}
 	page, size := yr.ActorPage[yr.ActorRevision]{Items: []yr.ActorRevision{}}, 0
 	for s, err := range d.actors.History(id, before) {
-		if page.More = len(page.Items) == limit || size > maxHistoryBytes; page.More || err != nil {
+		if page.More = len(page.Items) == limit || size > maxPageBytes; page.More || err != nil {
 			return page, err
 		}
 		v := yr.ActorRevision{Revision: s.Revision, Time: s.Time, From: s.From, State: d.schema.json(r.Context(), s.Value), Tags: s.Tags}

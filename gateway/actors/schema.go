@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"yr/pkg/durable"
+	"yr/pkg/yr"
 	"yr/workloads/actors"
 )
 
@@ -30,6 +31,7 @@ const (
 	setsPrefix   = "actors/schema/sets/"  // a FileDescriptorSet, by its digest
 	namesPrefix  = "actors/schema/names/" // the key of the newest set that has a message
 	urlPrefix    = "type.googleapis.com/"
+	notedType    = "yr.Noted"
 	storeTimeout = 10 * time.Second
 )
 
@@ -46,6 +48,14 @@ type resolver interface {
 type opaque struct {
 	Type  string `json:"@type"`
 	Bytes []byte `json:"@bytes"`
+}
+
+// noted is JSON with its notes, as yr.actors sends it, and as it is answered with ?noted.
+type noted struct {
+	Type    string          `json:"@type"`
+	Value   json.RawMessage `json:"value"`
+	Notes   json.RawMessage `json:"notes,omitempty"`
+	Changed bool            `json:"changed"` // of an answer
 }
 
 func parseSet(raw []byte) (_ resolver, names []string, _ error) {
@@ -120,6 +130,11 @@ func (s *schema) value(ctx context.Context, body []byte) (v actors.Value, _ erro
 	var o opaque
 	if typed := bytes.Contains(body, []byte(`"@type"`)) && json.Unmarshal(body, &o) == nil && o.Type != ""; !typed {
 		return actors.Value{Type: actors.JSON, Data: body}, nil
+	}
+	if o.Type == notedType {
+		var n noted
+		err := json.Unmarshal(body, &n)
+		return actors.Value{Type: actors.JSON, Data: n.Value, Notes: n.Notes}, yr.Wrap("request", yr.ParamInvalid, err)
 	}
 	if !strings.Contains(o.Type, "/") {
 		o.Type = urlPrefix + o.Type

@@ -68,6 +68,30 @@ func (c *Client) DeleteActor(ctx context.Context, id yr.Actor) error {
 	return c.at.Do(ctx, http.MethodDelete, actorPath(id), nil, nil)
 }
 
+const deadPath = "/yr/v1/actors/dead-letters"
+
+// DeadLetters lists those of an actor; without its name, of a system; without that too, of all.
+func (c *Client) DeadLetters(ctx context.Context, of yr.Actor, after string, limit int) (page yr.ActorPage[yr.DeadLetter], err error) {
+	return page, c.at.Get(ctx, deadPath, url.Values{"system": {of.System}, "name": {of.Name}, "after": {after}, "limit": {strconv.Itoa(limit)}}, &page)
+}
+
+// RetryDeadLetters has one of those delivered again, or without an ID all.
+func (c *Client) RetryDeadLetters(ctx context.Context, of yr.Actor, id string) (yr.DeadLetterCount, error) {
+	return c.takeDead(ctx, http.MethodPost, deadPath+"/retry", of, id)
+}
+
+// DiscardDeadLetters removes one of those, or without an ID all.
+func (c *Client) DiscardDeadLetters(ctx context.Context, of yr.Actor, id string) (yr.DeadLetterCount, error) {
+	return c.takeDead(ctx, http.MethodDelete, deadPath, of, id)
+}
+
+func (c *Client) takeDead(ctx context.Context, method, path string, of yr.Actor, id string) (n yr.DeadLetterCount, err error) {
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	defer cancel()
+	q := url.Values{"system": {of.System}, "name": {of.Name}, "id": {id}, "all": {strconv.FormatBool(id == "")}}
+	return n, c.at.Do(ctx, method, path, q, &n)
+}
+
 // UnregisterActors forgets the types of a system.
 func (c *Client) UnregisterActors(ctx context.Context, system string) error {
 	return c.at.Do(ctx, http.MethodDelete, "/actors/"+url.PathEscape(system), nil, nil)

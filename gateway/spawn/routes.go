@@ -107,7 +107,7 @@ func (d *Door) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
 		return
 	}
 	value, err := d.Actors.Call(d.life, m)
-	result.Value, result.Nothing = pack(value)
+	result.Value, result.Nothing = pack(value.Value)
 	reply(c, result, err)
 }
 

@@ -10,9 +10,12 @@ import (
 
 // Actors is values.actors.
 type Actors struct {
-	Ports     []SpawnPort
-	Revisions int
-	Timeout   time.Duration // of an action
+	Ports        []SpawnPort
+	Revisions    int
+	HistoryBytes int
+	HistoryAge   time.Duration
+	Attempts     int           // of a stored message
+	Timeout      time.Duration // of an action
 }
 
 // SpawnPort is where Spawn's SDKs connect, and where they are called back; Host 0: at their default.
@@ -20,8 +23,11 @@ type SpawnPort struct{ Number, Host int }
 
 func (r *reader) actors() Actors {
 	a := Actors{
-		Revisions: int(min(r.atLeast(1, "values", "actors", "revisions"), 1e9)),
-		Timeout:   time.Duration(min(r.atLeast(1, "values", "actors", "timeout_seconds"), 1e6) * float64(time.Second)),
+		Revisions:    int(min(r.atLeast(1, "values", "actors", "revisions"), 1e9)),
+		HistoryBytes: int(min(r.atLeast(1, "values", "actors", "history_mb"), 1e6) * (1 << 20)),
+		HistoryAge:   time.Duration(min(r.atLeast(1, "values", "actors", "history_days"), 36500) * float64(24*time.Hour)),
+		Attempts:     int(min(r.atLeast(1, "values", "actors", "attempts"), 1e9)),
+		Timeout:      time.Duration(min(r.atLeast(1, "values", "actors", "timeout_seconds"), 1e6) * float64(time.Second)),
 	}
 	for _, pair := range r.texts("values", "actors", "ports") {
 		first, second, paired := strings.Cut(pair, ":")

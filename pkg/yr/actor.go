@@ -42,8 +42,30 @@ type ActorTypeView struct {
 
 // ActorPage is a part of a list whose length is not known.
 type ActorPage[T any] struct {
-	Items []T  `json:"items"`
-	More  bool `json:"more"`
+	Items []T    `json:"items"`
+	More  bool   `json:"more"`
+	Next  string `json:"next,omitempty"` // of dead letters: the ?after= of the next page
+}
+
+// DeadLetter is a stored message that has used up its attempts. Its Actor is the recipient; of a
+// task's start, the sender; of a topic's message that could not be copied, the topic without a system.
+type DeadLetter struct {
+	Actor
+	ID       string          `json:"id"`
+	Action   string          `json:"action,omitempty"`
+	Task     string          `json:"task,omitempty"`
+	Topic    string          `json:"topic,omitempty"`
+	Sender   Actor           `json:"sender,omitzero"`
+	Payload  json.RawMessage `json:"payload,omitempty"`
+	Attempts int             `json:"attempts"`
+	Time     time.Time       `json:"time"` // of the last one, like the next two
+	Code     Code            `json:"code"`
+	Error    string          `json:"error"`
+}
+
+// DeadLetterCount answers a retry or a discard.
+type DeadLetterCount struct {
+	Count int `json:"count"`
 }
 
 // ActorRestored answers a restore.

@@ -9,9 +9,6 @@ import (
 	"yr/pkg/durable"
 )
 
-// historyBytes is about what the revisions of one actor may take.
-const historyBytes = 256 << 20
-
 // activation is an actor in this node's memory: how it stays the only one, is saved, and ends.
 type activation struct {
 	a *Actors
@@ -82,8 +79,7 @@ func (act *activation) save(more ...durable.Write) error {
 		h.Revision++
 		more = append(more, a.store.sealSnapshot(act.Actor, Snapshot{Revision: h.Revision, Time: time.Now(), From: act.from, State: act.state}))
 		// Two at a time, so that one state that grew by mistake does not take the good ones with it.
-		keep := uint64(min(a.opt.Revisions, historyBytes/(len(act.state.Data)+1))) //nolint:gosec // positive
-		for n := 0; n < 2 && h.Revision-h.Dropped > keep; n++ {
+		for n := 0; n < 2 && h.Revision-h.Dropped > a.revisionsOf(act.state.size()); n++ {
 			h.Dropped++
 			more = append(more, removal(stateKey(act.Actor, h.Dropped)))
 		}

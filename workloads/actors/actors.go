@@ -29,12 +29,18 @@ type Options struct {
 	*ownership.Member             // the actors of a silent node go elsewhere when its lease has ended
 	Cipher            cipher.AEAD // of snapshots and letters; nil: none
 
-	Revisions int           // that are kept of an actor
-	Timeout   time.Duration // of an action
+	Revisions    int           // that are kept of an actor
+	HistoryBytes int           // that they may take
+	HistoryAge   time.Duration // for which a revision is kept after the next one was saved
+	Attempts     int           // of a stored message, before it is a dead letter
+	Timeout      time.Duration // of an action
 
 	Reach     func(Program) Host
 	Workers   Host                        // runs the types that have code
 	Published func(topic string, v Value) // tells those who are no actors
+
+	// StartTask does what a message with a Task asks for. The same request may come again, and then starts nothing.
+	StartTask func(ctx context.Context, request []byte) error
 
 	// Peers yields the connections that other nodes make with their Dial.
 	Peers net.Listener
@@ -61,7 +67,7 @@ type Actors struct {
 	refreshing sync.Mutex    // orders changes of catalog
 	joined     atomic.Uint64 // the lease under which the catalog has this node
 
-	turns, failures, snapshots, dropped atomic.Uint64
+	turns, failures, snapshots, unanswered atomic.Uint64
 
 	mu       sync.Mutex // of all below, and of every mailbox
 	closed   bool
@@ -100,6 +106,7 @@ func (a *Actors) Open(context.Context) error {
 				a.start(a.peers.serve)
 				a.start(a.followCatalog)
 				a.start(a.post.follow)
+				a.start(a.sweep)
 				a.stayMember()
 				return
 			}

@@ -137,7 +137,7 @@ func TestAStopLosesNoStateAndNoMessage(t *testing.T) {
 
 func TestEverySubscriberHasEachMessageOnceAndInOrder(t *testing.T) {
 	l := newLab(t)
-	news := func(t *Type) { t.Topics = map[string][]string{"news": {"add", "fail"}} }
+	news := func(t *Type) { t.Attempts, t.Topics = 1, map[string][]string{"news": {"add", "fail"}} }
 	a, b := l.node("a").hosts(news), l.node("b").hosts(news)
 	const subscribers = 250 // more than one transaction takes
 	for i := range subscribers {
@@ -174,7 +174,7 @@ func TestATickBehindADeletionDoesNotBringTheActorBack(t *testing.T) {
 	a.call("x", "save", "1")
 	timer := a.stored(lettersPrefix)[0]
 	require.NoError(t, a.Delete(t.Context(), id("x")))
-	_, err := a.route(t.Context(), &request{Message: message("x", "tick", ""), Receipt: &receipt{Key: timer.Key, At: timer.Revision, Again: timer.Value}})
+	_, err := a.route(t.Context(), &request{Message: message("x", "tick", ""), Ack: &ack{Key: timer.Key, At: timer.Revision, Again: timer.Value}})
 	require.NoError(t, err)
 	require.Empty(t, append(a.stored(headsPrefix), a.stored(lettersPrefix)...))
 }

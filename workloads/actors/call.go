@@ -33,10 +33,10 @@ const (
 // request is what waits in a mailbox.
 type request struct {
 	Message
-	Verb     verb     `json:"verb,omitempty"`
-	OneWay   bool     `json:"one_way,omitempty"` // answered when it is in the mailbox
-	Receipt  *receipt `json:"receipt,omitempty"` // of a letter
-	Revision uint64   `json:"revision,omitempty"`
+	Verb     verb   `json:"verb,omitempty"`
+	OneWay   bool   `json:"one_way,omitempty"` // answered when it is in the mailbox
+	Ack      *ack   `json:"receipt,omitempty"` // of a letter
+	Revision uint64 `json:"revision,omitempty"`
 
 	forwarded bool
 	deadline  time.Time  // by which its turn must begin
@@ -47,39 +47,56 @@ type reply struct {
 	Result   Value    `json:"result,omitzero"`
 	Next     *Message `json:"next,omitempty"`
 	Revision uint64   `json:"revision,omitempty"`
+	ReadOnly bool     `json:"read_only,omitempty"` // the turn left the state as it was, and sent nothing
 
 	err error
 }
 
+// Result is what a call has led to.
+type Result struct {
+	Value
+	Changed bool // it, or the first call with its key, has changed a state or sent a message
+}
+
 // Call runs an action at most once and returns its result, or that of the last actor that it was passed on to.
-func (a *Actors) Call(ctx context.Context, m Message) (Value, error) {
+func (a *Actors) Call(ctx context.Context, m Message) (Result, error) {
 	r, err := a.route(ctx, &request{Message: m})
 	if err != nil {
-		return Value{}, err
+		return Result{}, err
 	}
 	return a.passOn(ctx, r)
 }
 
-func (a *Actors) passOn(ctx context.Context, r reply) (_ Value, err error) {
+func (a *Actors) passOn(ctx context.Context, r reply) (_ Result, err error) {
+	changed := !r.ReadOnly
 	for hops := 0; r.Next != nil && err == nil; hops++ {
 		if hops == MaxHops {
-			return Value{}, Errorf(r.Next.To, yr.InvokeUsage, "a call was forwarded or piped %d times, which is the limit; look for a circle", MaxHops)
+			return Result{}, tooManyHops(r.Next.To)
 		}
 		r, err = a.route(ctx, &request{Message: *r.Next})
+		changed = changed || !r.ReadOnly
 	}
-	return r.Result, err
+	return Result{r.Result, changed}, err
 }
 
-// Send returns when a message is in its actor's mailbox; one for a topic or with a time, when it is in the records.
+func tooManyHops(to yr.Actor) error {
+	return Errorf(to, yr.InvokeUsage, "a call was forwarded or piped %d times, which is the limit; look for a circle", MaxHops)
+}
+
+// Send returns when a message is in its actor's mailbox. One for a topic or with a time is stored.
 func (a *Actors) Send(ctx context.Context, m Message) error {
-	r := &request{Message: m, OneWay: true}
-	if !m.published() && m.Due.IsZero() {
-		_, err := a.route(ctx, r)
-		return err
+	if m.published() || !m.Due.IsZero() {
+		return a.Store(m)
 	}
+	_, err := a.route(ctx, &request{Message: m, OneWay: true})
+	return err
+}
+
+// Store returns when a message is in the records, which it leaves by its action's success or as a dead letter.
+func (a *Actors) Store(m Message) error {
 	writes, err := a.letters(m)
 	if err == nil && !m.published() {
-		_, _, err = a.lookUp(r)
+		_, _, err = a.lookUp(&request{Message: m})
 	}
 	if err != nil {
 		return err
@@ -105,7 +122,7 @@ func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
 			return reply{}, nil
 		case err == nil, r.forwarded:
 			return answer, err
-		case errors.Is(err, yr.InstanceNotFound) && r.Receipt == nil && time.Since(begun) < min(patience, registerGrace):
+		case errors.Is(err, yr.InstanceNotFound) && r.Ack == nil && time.Since(begun) < min(patience, registerGrace):
 		case !errors.Is(err, errMoved):
 			return answer, err
 		case a.Stopping():
@@ -145,7 +162,7 @@ func (a *Actors) finish(m *Message, r reply) {
 		_, r.err = a.passOn(a.running, r)
 	}
 	if r.err != nil {
-		a.dropped.Add(1)
+		a.unanswered.Add(1)
 		a.opt.Log.Warn().Stringer("actor", m.To).Str("action", m.Action).Err(r.err).Msg("a message that nobody waits for has failed")
 	}
 }

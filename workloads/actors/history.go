@@ -100,7 +100,7 @@ func (act *activation) restore(revision uint64) (reply, error) {
 	return reply{Revision: act.head.Revision}, err
 }
 
-// Delete removes an actor with its revisions, timers, subscriptions and letters.
+// Delete removes an actor with its revisions, timers, subscriptions, letters and receipts.
 func (a *Actors) Delete(ctx context.Context, id yr.Actor) error {
 	_, err := a.Describe(id)
 	if err == nil {
@@ -123,7 +123,7 @@ func (act *activation) erase() error {
 	if err := act.save(writes...); err != nil {
 		return err
 	}
-	for _, prefix := range []string{lettersPrefix, statesPrefix} {
+	for _, prefix := range []string{lettersPrefix, deadPrefix, receiptsPrefix, statesPrefix} {
 		if err := s.purge(key(prefix, act.Actor), act.save); err != nil {
 			return err
 		}

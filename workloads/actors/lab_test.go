@@ -25,6 +25,13 @@ type lab struct {
 	records *durable.Memory
 	entered chan struct{} // "wait" has begun
 	gate    chan struct{} // and may end
+	flaky   sync.Map
+}
+
+// failuresOf counts how often "flaky" is still to fail with a payload.
+func (l *lab) failuresOf(payload string) *atomic.Int64 {
+	left, _ := l.flaky.LoadOrStore(payload, new(atomic.Int64))
+	return left.(*atomic.Int64)
 }
 
 type node struct {
@@ -76,7 +83,7 @@ func (l *lab) node(name yr.Node, change ...func(*Options)) *node {
 	n := &node{lab: l, line: &line{Store: l.records}}
 	o := Options{
 		Member:    ownership.New(ownership.Options{Node: name, Address: listener.Addr().String(), Records: n.line, LeaseTime: time.Minute}),
-		Revisions: 1000, Timeout: time.Minute,
+		Revisions: 1000, HistoryBytes: 1 << 20, HistoryAge: time.Hour, Attempts: 3, Timeout: time.Minute,
 		Reach: func(Program) Host { return host{n} }, Published: func(string, Value) {}, Peers: listener,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -98,7 +105,7 @@ func (l *lab) node(name yr.Node, change ...func(*Options)) *node {
 func (n *node) hosts(change ...func(*Type)) *node {
 	t := &Type{
 		System: "s", Name: "s", Kind: Class, Durable: true, Snapshot: time.Hour, Idle: time.Hour, Getters: []string{"get"},
-		Actions: []string{"add", "save", "tick", "wait", "fail", "hop", "send"},
+		Actions: []string{"add", "save", "tick", "wait", "fail", "hop", "send", "flaky", "set", "start"},
 	}
 	for _, f := range change {
 		f(t)
@@ -123,6 +130,14 @@ func (h host) Run(ctx context.Context, t *Turn) (Outcome, error) {
 		more = "."
 	case "fail":
 		return out, Errorf(t.To, yr.UserException, "it failed")
+	case "flaky":
+		if left := h.failuresOf(more).Add(-1); left >= 0 {
+			return out, Errorf(t.To, []yr.Code{yr.UserException, yr.WorkerLost, yr.DeadlineExceeded}[left%3], "not yet")
+		}
+	case "set":
+		return Outcome{State: State{Value: t.Payload}, Checkpoint: true}, nil
+	case "start":
+		out.Effects = []Message{{To: t.To, Task: "ship", Payload: t.Payload}}
 	case "wait":
 		h.entered <- struct{}{}
 		select {

@@ -10,43 +10,79 @@ import (
 	"yr/pkg/yr"
 )
 
-// letter is a message that waits in the records: a timer, a delayed one, a side effect, or one of a topic.
+// letter is a message that waits in the records: a timer, a delayed one, a side effect, one of a topic, or the start of a task.
 type letter struct {
 	Message
-	Every time.Duration `json:"every,omitempty"` // of a timer
-	From  string        `json:"from,omitempty"`  // subscribers before this key have their copy
+	Every  time.Duration `json:"every,omitempty"` // of a timer
+	From   string        `json:"from,omitempty"`  // subscribers before this key have their copy
+	Failed failure       `json:"failed,omitzero"`
 }
 
-// receipt is the write that ends a letter. It is made together with the state that the letter led to.
-type receipt struct {
+// filedUnder is the actor in a letter's key. A topic is there as an actor without a system.
+func (l *letter) filedUnder() yr.Actor {
+	if l.published() {
+		return yr.Actor{Name: l.Topic}
+	}
+	return l.To
+}
+
+// nextTick is the letter that follows a timer's. Ticks that were missed are one.
+func (l *letter) nextTick() letter {
+	next := letter{Message: l.Message, Every: l.Every}
+	next.Due = l.Due.Add(max(time.Since(l.Due), 0).Truncate(l.Every) + l.Every)
+	return next
+}
+
+// ack is the write that ends a letter. It is made together with the state that the letter led to.
+type ack struct {
 	Key   string           `json:"key"`
 	At    durable.Revision `json:"at"`
 	Again []byte           `json:"again,omitempty"` // a timer's next letter
 }
 
-func (r *receipt) write() durable.Write {
-	return durable.Write{Key: r.Key, Value: r.Again, Delete: r.Again == nil}
-}
-
-// errDelivered: a letter has had its turn, or went with its actor.
-var errDelivered = errors.New("the letter is gone")
-
-// stillThere is nil of a request that is no letter.
-func (s *store) stillThere(r *receipt) error {
-	if r == nil {
+// writes are none for a request that is no letter.
+func (k *ack) writes() []durable.Write {
+	if k == nil {
 		return nil
 	}
-	stored, err := s.get(r.Key)
-	if err == nil && stored.Revision != r.At {
-		return errDelivered
+	return []durable.Write{{Key: k.Key, Value: k.Again, Delete: k.Again == nil}}
+}
+
+var (
+	// errDelivered: a letter has had its turn, or went with its actor.
+	errDelivered = errors.New("the letter is gone")
+	// errRewritten: it is there, and those behind it wait until the watch has told of its new form.
+	errRewritten = yr.E("actors", yr.Communication, "another node has tried the stored message meanwhile")
+)
+
+// stillThere is nil of a request that is no letter.
+func (s *store) stillThere(k *ack) error {
+	if k == nil {
+		return nil
 	}
+	_, err := s.unchanged(k.Key, k.At)
 	return err
 }
 
+// unchanged reads the record of a letter that was written at a revision.
+func (s *store) unchanged(key string, at durable.Revision) (durable.Record, error) {
+	r, err := s.get(key)
+	switch {
+	case err != nil, r.Revision == at:
+		return r, err
+	case r.Revision == 0:
+		return r, errDelivered
+	}
+	return r, errRewritten
+}
+
+// sealLetter stamps a letter with its place in its lane. One that has failed keeps that, unless it is a tick.
 func (s *store) sealLetter(key string, l letter) durable.Write {
-	data := l.Payload.Data
-	l.Payload.Data = nil
-	return s.seal(key, l.Due, l, data)
+	data, place := l.Payload.Data, l.Due
+	if l.Payload.Data = nil; l.Every > 0 && l.Failed.Attempts > 0 {
+		place = l.retryAt()
+	}
+	return s.seal(key, place, l, data)
 }
 
 func (s *store) readLetter(r durable.Record) (l letter, err error) {
@@ -74,59 +110,72 @@ func (a *Actors) letters(messages ...Message) ([]durable.Write, error) {
 	return a.store.sealLetters(messages), nil
 }
 
-// sealLetters gives messages keys in their order. A topic is addressed like an actor without a system.
+// sealLetters gives messages keys in their order.
 func (s *store) sealLetters(messages []Message) (writes []durable.Write) {
 	batch := rand.Text()
 	for i, m := range messages {
-		to := m.To
-		if m.published() {
-			to.Name = m.Topic
-		}
-		writes = append(writes, s.sealLetter(fmt.Sprintf("%s%s/%04d", key(lettersPrefix, to), batch, i), letter{Message: m}))
+		writes = append(writes, s.sealInBatch(letter{Message: m}, batch, i))
 	}
 	return writes
 }
 
-// deliver returns nil when the letter that was written at a revision is gone.
-func (a *Actors) deliver(key string, at durable.Revision) error {
-	r, err := a.store.get(key)
-	if err != nil || r.Revision != at {
-		return err
+func (s *store) sealInBatch(l letter, batch string, index int) durable.Write {
+	prefix := lettersPrefix
+	if l.Task != "" {
+		prefix = startsPrefix
 	}
-	l, err := a.store.readLetter(r)
-	if err != nil {
-		return err
-	}
-	if l.published() {
-		return a.fanOut(key, at, l)
-	}
-	done := &receipt{Key: key, At: at}
-	if next := l; l.Every > 0 {
-		next.Due = l.Due.Add(max(time.Since(l.Due), 0).Truncate(l.Every) + l.Every) // ticks that were missed are one
-		done.Again = a.store.sealLetter(key, next).Value
-	}
-	answer, err := a.route(a.running, &request{Message: l.Message, Receipt: done})
-	switch yr.CodeOf(err) {
-	case yr.OK:
-	case yr.InstanceNotFound, yr.FunctionNotFound:
-		done.Again = nil
-		fallthrough
-	case yr.UserException, yr.WorkerLost, yr.DeadlineExceeded, yr.FrameMalformed, yr.ParamInvalid, yr.StoreFull: // it has had its turn
-		if _, err := a.store.swap(at, done.write()); err != nil {
-			return err
-		}
-	default:
-		return err
-	}
-	answer.err = err
-	a.finish(&l.Message, answer)
-	return nil
+	return s.sealLetter(fmt.Sprintf("%s%s/%04d", key(prefix, l.filedUnder()), batch, index), l)
 }
 
-// fanOut turns a topic's letter into one for each subscription, as many at a time as a transaction takes.
-func (a *Actors) fanOut(key string, at durable.Revision, l letter) error {
+// deliver tries the letter that was written at a revision. Without an error and a time to come again, it is gone.
+func (a *Actors) deliver(key string, at durable.Revision) (again time.Time, _ error) {
+	r, err := a.store.unchanged(key, at)
+	if errors.Is(err, errDelivered) {
+		return again, nil
+	} else if err != nil {
+		return again, err
+	}
+	l, err := a.store.readLetter(r)
+	switch {
+	case err != nil:
+		return again, err
+	case time.Now().Before(l.retryAt()):
+		return l.retryAt(), nil
+	case l.published():
+		err = a.fanOut(&r, &l)
+	case l.Task != "":
+		if err = a.opt.StartTask(a.running, l.Payload.Data); err == nil {
+			_, err = a.store.swap(at, removal(key))
+		}
+	default:
+		err = a.handIn(r, l)
+	}
+	if err == nil || waits(err) {
+		return again, err
+	}
+	return a.fail(r, l, err)
+}
+
+// handIn gives a letter its turn at its actor.
+func (a *Actors) handIn(r durable.Record, l letter) error {
+	done := &ack{Key: r.Key, At: r.Revision}
+	if l.Every > 0 {
+		done.Again = a.store.sealLetter(r.Key, l.nextTick()).Value
+	}
+	answer, err := a.route(a.running, &request{Message: l.Message, Ack: done})
+	switch {
+	case err == nil:
+		a.finish(&l.Message, answer) // a member of version 0 leaves it to this one to pass it on
+	case l.Every > 0 && (errors.Is(err, yr.InstanceNotFound) || errors.Is(err, yr.FunctionNotFound)): // a timer ends with its declaration
+		_, err = a.store.swap(r.Revision, removal(r.Key))
+	}
+	return err
+}
+
+// fanOut turns a topic's letter into one for each subscription, as many at a time as a transaction takes. r and l follow its progress.
+func (a *Actors) fanOut(r *durable.Record, l *letter) error {
 	prefix := subscribers(l.Topic)
-	batch := max(1, min(200, durable.MaxTxnBytes/4/(len(l.Payload.Data)+1024)))
+	batch := max(1, min(200, durable.MaxTxnBytes/4/(l.Payload.size()+1024)))
 	for {
 		page, err := a.store.page(prefix, l.From, batch)
 		if err != nil {
@@ -136,25 +185,24 @@ func (a *Actors) fanOut(key string, at durable.Revision, l letter) error {
 		if err != nil {
 			return err
 		}
-		rest, next := removal(key), l
+		rest, next := removal(r.Key), *l
 		if page.More {
 			next.From = page.Records[len(page.Records)-1].Key + "\x00"
-			rest = a.store.sealLetter(key, next)
+			rest = a.store.sealLetter(r.Key, next)
 		}
-		result, err := a.store.swap(at, append([]durable.Write{rest}, a.store.sealLetters(copies)...)...)
+		result, err := a.store.swap(r.Revision, append([]durable.Write{rest}, a.store.sealLetters(copies)...)...)
 		switch {
 		case yr.CodeOf(err) == yr.ParamInvalid && batch > 1:
 			batch /= 2
-		case yr.CodeOf(err) == yr.ParamInvalid: // it never will fit, and must not hold up its topic
-			a.finish(&l.Message, reply{err: err})
-			return a.store.write(removal(key))
-		case err != nil || !result.OK:
+		case err != nil:
 			return err
+		case !result.OK:
+			return errRewritten
 		case !page.More:
 			a.opt.Published(l.Topic, l.Payload)
 			return nil
 		default:
-			at, l = result.Revision, next
+			r.Revision, *l = result.Revision, next
 		}
 	}
 }

@@ -72,12 +72,12 @@ func (act *activation) enqueue(r *request, refusal error) (first bool, err error
 			a.working.Go(func() { act.drain(r) })
 		}
 		return true, nil
-	case len(act.queue) >= MaxMailbox || act.bytes+len(r.Payload.Data) > MaxMailboxBytes:
+	case len(act.queue) >= MaxMailbox || act.bytes+r.Payload.size() > MaxMailboxBytes:
 		return false, Errorf(r.To, yr.RateLimited, "its mailbox is full with %d messages of %d bytes; send again later", len(act.queue), act.bytes)
 	case !r.OneWay:
 		r.done = make(chan reply, 1)
 	}
-	act.queue, act.bytes = append(act.queue, r), act.bytes+len(r.Payload.Data)
+	act.queue, act.bytes = append(act.queue, r), act.bytes+r.Payload.size()
 	return false, nil
 }
 
@@ -91,7 +91,7 @@ func (act *activation) await(ctx context.Context, r *request) (reply, error) {
 	act.a.mu.Lock()
 	at := slices.Index(act.queue, r)
 	if at >= 0 {
-		act.queue, act.bytes = slices.Delete(act.queue, at, at+1), act.bytes-len(r.Payload.Data)
+		act.queue, act.bytes = slices.Delete(act.queue, at, at+1), act.bytes-r.Payload.size()
 	}
 	act.a.mu.Unlock()
 	if at >= 0 {
@@ -112,7 +112,7 @@ func (act *activation) next() *request {
 	}
 	r := act.queue[0]
 	act.queue[0] = nil
-	act.queue, act.bytes = act.queue[1:], act.bytes-len(r.Payload.Data)
+	act.queue, act.bytes = act.queue[1:], act.bytes-r.Payload.size()
 	return r
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,12 +17,16 @@ import (
 
 // This node as one that has actors: its record in the catalog, and what it does when it is drained.
 
+// memberVersion is that of this node. From 1 on, members start tasks and sweep histories.
+const memberVersion = 1
+
 // member is a node that has a lease. Its record is under that lease, and older than every head that names it.
 type member struct {
 	Node    yr.Node       `json:"node"`
 	Address string        `json:"address"`
 	Lease   durable.Lease `json:"lease"`
 	Leaving bool          `json:"leaving,omitempty"` // it gets only the actors that no other node can have
+	Version int           `json:"version,omitempty"`
 
 	life context.Context // ends when the record is seen to be gone
 	end  context.CancelFunc
@@ -50,10 +55,14 @@ func (a *Actors) awaitLease(deadline time.Time) (durable.Lease, error) {
 func (a *Actors) stayMember() {
 	for written := (member{}); a.taking.Err() == nil; {
 		changed, again := a.opt.Changed(), (<-chan time.Time)(nil)
+		stayed := !written.Leaving
 		if err := a.join(&written); err != nil || written.Leaving {
 			again = time.After(5 * retryPause)
 		}
 		if written.Leaving {
+			if stayed {
+				a.warmUp()
+			}
 			a.handOver()
 		}
 		select {
@@ -67,7 +76,7 @@ func (a *Actors) stayMember() {
 func (a *Actors) join(written *member) (err error) {
 	ctx, cancel := context.WithTimeout(a.taking, storeTimeout)
 	defer cancel()
-	m := member{Node: a.opt.Node, Address: a.opt.Address, Leaving: a.opt.Leaving()}
+	m := member{Node: a.opt.Node, Address: a.opt.Address, Leaving: a.opt.Leaving(), Version: memberVersion}
 	if m.Lease, err = a.opt.Lease(ctx); err != nil || m.Lease == written.Lease && m.Leaving == written.Leaving {
 		return err
 	}
@@ -108,6 +117,27 @@ func (a *Actors) movable() []*activation {
 		m := c.choose(act.Actor, t)
 		return m == nil || m.Leaving || m.Node == a.opt.Node
 	})
+}
+
+// warmUp has the nodes that will get the movable actors start processes for their classes. The actors serve here meanwhile.
+func (a *Actors) warmUp() {
+	type host struct {
+		*member
+		*Type
+	}
+	c, asked := a.catalog.Load(), map[host]bool{}
+	var starting sync.WaitGroup
+	for _, act := range a.movable() {
+		t := c.typeOf(act.Actor, act.typeName, "")
+		if t == nil || t.Code == nil {
+			continue
+		}
+		if m := c.choose(act.Actor, t); m != nil && !asked[host{m, t}] {
+			asked[host{m, t}] = true
+			starting.Go(func() { _, _ = a.peers.relay(m, &Turn{Message: Message{To: act.Actor}, Type: t}) }) // or the first turn there starts it
+		}
+	}
+	starting.Wait()
 }
 
 // handOver takes no more messages for the movable actors, and frees those whose mailboxes have become empty. Callers look

@@ -67,7 +67,7 @@ func (a *Actors) lookUp(r *request) (h head, t *Type, err error) {
 func (a *Actors) place(r *request) (*activation, *member, error) {
 	h, t, err := a.lookUp(r)
 	if err == nil && h.at == 0 { // a tick that was under way must not bring a deleted actor back
-		err = a.store.stillThere(r.Receipt)
+		err = a.store.stillThere(r.Ack)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -111,7 +111,7 @@ func (a *Actors) place(r *request) (*activation, *member, error) {
 // choose spreads actors over the hosts of their type, alike on every node. nil: there is none.
 func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	if t.Code != nil {
-		return c.anyMember(id.String())
+		return c.anyMember(id.String(), 0)
 	}
 	var best uint64
 	for _, p := range c.hosts[t.id()] {
@@ -122,10 +122,11 @@ func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	return chosen
 }
 
-func (c *catalog) anyMember(name string) (chosen *member) {
+// anyMember picks one of those that have at least a version, alike on every node.
+func (c *catalog) anyMember(name string, version int) (chosen *member) {
 	var best uint64
 	for node, m := range c.nodes {
-		if score := rank(name, string(node)); m.beats(chosen, score, best) {
+		if score := rank(name, string(node)); m.Version >= version && m.beats(chosen, score, best) {
 			chosen, best = m, score
 		}
 	}

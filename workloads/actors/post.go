@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,7 +25,8 @@ type post struct {
 	mu       sync.Mutex
 	limit    int
 	slips    map[string]*slip
-	lanes    map[yr.Actor]*lane
+	dead     map[string]bool // by key
+	lanes    map[address]*lane
 	ready    []*lane
 	carriers int
 	epoch    int // counts changes of the catalog
@@ -34,14 +36,36 @@ type post struct {
 type slip struct {
 	key         string
 	due         time.Time
+	retryAt     time.Time // after a failure; known once the letter has been read
 	at, created durable.Revision
 	lane        *lane
 	index       int
 }
 
-// lane has the letters of one recipient, which are delivered one after the other. It is a heap.
+// address names a lane: that of the letters to an actor, or of the tasks that it starts.
+type address struct {
+	yr.Actor
+	starts bool
+}
+
+func addressOf(key string) address {
+	if strings.HasPrefix(key, startsPrefix) {
+		return address{actorOf(key, startsPrefix), true}
+	}
+	return address{Actor: actorOf(key, lettersPrefix)}
+}
+
+// carrier is the member that delivers a lane's letters; nil: there is none.
+func (c *catalog) carrier(to address) *member {
+	if to.starts {
+		return c.anyMember(to.String(), 1)
+	}
+	return c.anyMember(to.String(), 0)
+}
+
+// lane has letters that are delivered one after the other. It is a heap.
 type lane struct {
-	to      yr.Actor
+	to      address
 	slips   []*slip
 	taken   bool // it is ready, or with a carrier
 	backoff time.Duration
@@ -50,14 +74,15 @@ type lane struct {
 }
 
 func newPost(a *Actors) *post {
-	return &post{a: a, limit: MaxLetters, slips: map[string]*slip{}, lanes: map[yr.Actor]*lane{}}
+	return &post{a: a, limit: MaxLetters, slips: map[string]*slip{}, dead: map[string]bool{}, lanes: map[address]*lane{}}
 }
 
 func (p *post) admit(more int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if more > 0 && len(p.slips)+more > p.limit {
-		return yr.E("actors", yr.StoreFull, "%d timers and messages are stored, and at most %d are possible; start the hosts that they wait for, or delete actors", len(p.slips), p.limit)
+	if more > 0 && len(p.slips)+len(p.dead)+more > p.limit {
+		return yr.E("actors", yr.StoreFull, "%d timers and messages and %d dead letters are stored, and at most %d are possible; "+
+			"start the hosts that they wait for, discard dead letters, or delete actors", len(p.slips), len(p.dead), p.limit)
 	}
 	return nil
 }
@@ -66,7 +91,7 @@ func (p *post) follow() {
 	defer p.reconsider() // which stops the alarms
 	for wait := time.Duration(0); ownership.Pause(p.a.running, wait); wait = 10 * retryPause {
 		if revision, err := p.load(); err == nil {
-			p.a.watch(lettersPrefix, revision, p.changed)
+			p.a.watch(postPrefix, revision, p.changed)
 		}
 	}
 }
@@ -78,7 +103,7 @@ func slipOf(r durable.Record) *slip {
 // load replaces all slips by those of one revision; what is newer comes from the watch, in order.
 func (p *post) load() (revision durable.Revision, _ error) {
 	var all []*slip
-	for page, err := range p.a.store.pages(lettersPrefix, "") {
+	for page, err := range p.a.store.pages(postPrefix, "") {
 		if err != nil {
 			return 0, err
 		}
@@ -93,6 +118,7 @@ func (p *post) load() (revision durable.Revision, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.slips)
+	clear(p.dead)
 	for _, l := range p.lanes {
 		l.slips = nil
 	}
@@ -118,20 +144,27 @@ func (p *post) changed(events []durable.Event) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, e := range events {
+		delete(p.dead, e.Key)
 		if old := p.slips[e.Key]; old != nil {
 			p.remove(old)
 			p.plan(old.lane)
 		}
 		if s := slips[i]; s != nil {
-			p.add(s)
-			p.plan(s.lane)
+			if p.add(s); s.lane != nil {
+				p.plan(s.lane)
+			}
 		}
 	}
 	return nil
 }
 
+// add puts a slip in its lane. That of a dead letter is only counted.
 func (p *post) add(s *slip) {
-	to := actorOf(s.key, lettersPrefix)
+	if strings.HasPrefix(s.key, deadPrefix) {
+		p.dead[s.key] = true
+		return
+	}
+	to := addressOf(s.key)
 	if s.lane = p.lanes[to]; s.lane == nil {
 		s.lane = &lane{to: to}
 		p.lanes[to] = s.lane
@@ -170,10 +203,10 @@ func (p *post) plan(l *lane) {
 		delete(p.lanes, l.to)
 		return
 	}
-	if m := p.a.catalog.Load().anyMember(l.to.String()); m == nil || m.Node != p.a.opt.Node {
+	if m := p.a.catalog.Load().carrier(l.to); m == nil || m.Node != p.a.opt.Node {
 		return
 	}
-	if wait := max(time.Until(l.slips[0].due), time.Until(l.retryAt)); wait > 0 {
+	if wait := max(time.Until(l.slips[0].due), time.Until(l.slips[0].retryAt), time.Until(l.retryAt)); wait > 0 {
 		l.alarm = time.AfterFunc(wait, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
@@ -205,12 +238,13 @@ func (p *post) carry() {
 func (p *post) deliver(l *lane, s *slip) {
 	epoch := p.epoch
 	p.mu.Unlock()
-	err := p.a.deliver(s.key, s.at)
+	again, err := p.a.deliver(s.key, s.at)
 	p.mu.Lock()
 	switch {
 	case err == nil:
-		p.remove(s)
-		l.backoff = 0
+		if s.retryAt, l.backoff = again, 0; again.IsZero() {
+			p.remove(s)
+		}
 	case epoch == p.epoch:
 		if l.backoff == 0 && !errors.Is(err, yr.ResourceNotEnough) && !p.a.Stopping() {
 			p.a.opt.Log.Warn().Stringer("actor", l.to).Err(err).Msg("stored messages have to wait")

@@ -26,8 +26,14 @@ const (
 	membersPrefix  = catalogPrefix + "members/"
 	headsPrefix    = "actors/heads/"
 	statesPrefix   = "actors/states/"
-	lettersPrefix  = "actors/letters/"
 	topicsPrefix   = "actors/topics/"
+	receiptsPrefix = "actors/receipts/"
+
+	// One watch follows these three. Members of version 0 see the first alone.
+	postPrefix    = "actors/letters"
+	lettersPrefix = postPrefix + "/"       // by recipient
+	startsPrefix  = postPrefix + ".tasks/" // by sender
+	deadPrefix    = postPrefix + ".dead/"
 
 	sep = "\x1f" // ends each name in a key; no name has it
 
@@ -161,7 +167,7 @@ func (s *store) setHead(id yr.Actor, h head, more ...durable.Write) (head, error
 	return h, err
 }
 
-// A snapshot or a letter is a byte for its format, a time in microseconds, and then, encrypted
+// A snapshot, letter or receipt is a byte for its format, a time in microseconds, and then, encrypted
 // or not, a line of JSON and the user's bytes.
 const (
 	formatClear, formatEncrypted = 1, 2

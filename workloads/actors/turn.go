@@ -52,14 +52,19 @@ func (act *activation) serve(r *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	if r.Receipt != nil && r.Receipt.Again != nil && t.Timers[r.Action] == 0 {
+	if r.Ack != nil && r.Ack.Again != nil && t.Timers[r.Action] == 0 {
 		return reply{}, Errorf(r.To, yr.FunctionNotFound, "%s is a timer no more", r.Action)
 	}
 	if err := act.prepare(r, t); err != nil || r.Verb == verbWake {
 		return reply{}, err
 	}
-	if err := act.a.store.stillThere(r.Receipt); err != nil {
+	if err := act.a.store.stillThere(r.Ack); err != nil {
 		return reply{}, err
+	}
+	if first, found, err := act.a.store.receiptOf(r); err != nil {
+		return reply{}, err
+	} else if found {
+		return act.repeat(t, r, first)
 	}
 	out := Outcome{State: act.state, Result: act.state.Value}
 	if t.runs(r.Action) {
@@ -67,15 +72,42 @@ func (act *activation) serve(r *request) (reply, error) {
 			return reply{}, err
 		}
 	}
-	if err := act.commit(t, &out, r.Receipt); err != nil {
+	return act.conclude(t, r, &out)
+}
+
+// conclude commits the outcome of a request, with the end of its letter and the receipt for its key.
+func (act *activation) conclude(t *Type, r *request, out *Outcome) (reply, error) {
+	if next := out.Next; next != nil {
+		next.Key, next.Hops = nextKey(r.Key), r.Hops+1
+	}
+	if r.Ack != nil && out.Next != nil { // what is stored is passed on as a stored message
+		if r.Hops >= MaxHops {
+			return reply{}, tooManyHops(r.To)
+		}
+		out.Effects, out.Next = append(out.Effects, *out.Next), nil
+	}
+	answer := reply{Result: out.Result, Next: out.Next, ReadOnly: len(out.Effects) == 0 && act.state.equal(out.State)}
+	writes := r.Ack.writes()
+	if r.Key != "" && !answer.ReadOnly {
+		writes = append(writes, act.a.store.sealReceipt(r, answer))
+	}
+	if err := act.commit(t, out, writes...); err != nil {
 		return reply{}, err
 	}
-	return reply{Result: out.Result, Next: out.Next}, nil
+	return answer, nil
+}
+
+// repeat answers a request like the first one with its key.
+func (act *activation) repeat(t *Type, r *request, first reply) (reply, error) {
+	if r.Ack != nil {
+		first.Next = nil
+	}
+	return first, act.commit(t, &Outcome{State: act.state}, r.Ack.writes()...)
 }
 
 // hostBy is how long a request waits for a host. A letter does so in the records, and a getter needs none.
 func (r *request) hostBy(t *Type) time.Time {
-	if r.Receipt != nil || r.Verb == verbAct && !t.runs(r.Action) {
+	if r.Ack != nil || r.Verb == verbAct && !t.runs(r.Action) {
 		return time.Time{}
 	}
 	return r.deadline
@@ -113,7 +145,7 @@ func (act *activation) prepare(r *request, t *Type) error {
 		act.a.finish(&init, reply{err: err})
 		out.State = act.state
 	}
-	err = act.commit(t, &Outcome{State: out.State}, nil)
+	err = act.commit(t, &Outcome{State: out.State})
 	act.begun = err == nil
 	return err
 }
@@ -146,18 +178,16 @@ func (act *activation) run(m Message, t *Type, by time.Time) (Outcome, error) {
 	}
 }
 
-// commit makes an outcome the actor's, whole or not at all.
-func (act *activation) commit(t *Type, out *Outcome, of *receipt) error {
-	if size := max(len(out.State.Data), len(out.Result.Data)); size > MaxValue {
+// commit makes an outcome the actor's, together with more writes: whole or not at all.
+func (act *activation) commit(t *Type, out *Outcome, more ...durable.Write) error {
+	if size := max(out.State.size(), out.Result.size()); size > MaxValue {
 		return Errorf(act.Actor, yr.ParamInvalid, "the action made a state or result of %d bytes, and at most %d are possible; the state is as before", size, MaxValue)
 	}
 	writes, err := act.a.letters(out.Effects...)
 	if err != nil {
 		return err
 	}
-	if of != nil {
-		writes = append(writes, of.write())
-	}
+	writes = append(writes, more...)
 	now := time.Now()
 	if err = act.hold(now.Add(storeTimeout)); err == nil {
 		state, saveBy := act.state, act.saveBy

@@ -98,7 +98,7 @@ func (a *Actors) Metrics() []prometheus.Collector {
 		counter("yr_actor_actions_total", "Actions that hosts were given.", a.turns.Load),
 		counter("yr_actor_actions_failed_total", "Those of them that failed.", a.failures.Load),
 		counter("yr_actor_snapshots_total", "Revisions that were saved.", a.snapshots.Load),
-		counter("yr_actor_messages_failed_total", "Failures of messages that nobody waited for.", a.dropped.Load),
+		counter("yr_actor_messages_failed_total", "Failures of messages that nobody waited for.", a.unanswered.Load),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "yr_actors_active", Help: "Actors in this node's memory."}, func() float64 {
 			a.mu.Lock()
 			defer a.mu.Unlock()
@@ -108,6 +108,11 @@ func (a *Actors) Metrics() []prometheus.Collector {
 			a.post.mu.Lock()
 			defer a.post.mu.Unlock()
 			return float64(len(a.post.slips))
+		}),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "yr_actor_dead_letters", Help: "Messages in the cluster's records that have used up their attempts."}, func() float64 {
+			a.post.mu.Lock()
+			defer a.post.mu.Unlock()
+			return float64(len(a.post.dead))
 		}),
 	}
 }

@@ -18,12 +18,13 @@ import (
 // Limits; docs/limits.md has them too.
 const (
 	MaxName         = 200     // bytes of the name of a system, type, actor, action or topic
+	MaxKey          = 1024    // bytes of the key of a call
 	MaxValue        = 8 << 20 // bytes of a payload, a result or a state
 	MaxHops         = 64      // times that a call is passed on
 	MaxMailbox      = 10_000  // messages that wait for one actor
 	MaxMailboxBytes = 64 << 20
 	MaxEffects      = 256       // messages that one action sends
-	MaxLetters      = 1_000_000 // timers and stored messages in the cluster
+	MaxLetters      = 1_000_000 // timers, stored messages and dead letters in the cluster
 	MaxPool         = 256       // instances of a pooled actor on one node
 	MinPeriod       = 10 * time.Millisecond
 	MaxPatience     = time.Hour
@@ -39,7 +40,12 @@ const (
 type Value struct {
 	Type string `json:"type,omitempty"`
 	Data []byte `json:"data,omitempty"`
+
+	// Notes say what the JSON in Data cannot, such as that an array is a tuple. They are JSON too.
+	Notes json.RawMessage `json:"notes,omitempty"`
 }
+
+func (v Value) size() int { return len(v.Data) + len(v.Notes) }
 
 // State is what an actor keeps. Its bytes and tags are replaced, never changed.
 type State struct {
@@ -48,7 +54,7 @@ type State struct {
 }
 
 func (s State) equal(other State) bool {
-	return s.Type == other.Type && bytes.Equal(s.Data, other.Data) && maps.Equal(s.Tags, other.Tags)
+	return s.Type == other.Type && bytes.Equal(s.Data, other.Data) && bytes.Equal(s.Notes, other.Notes) && maps.Equal(s.Tags, other.Tags)
 }
 
 // Kind says which actors a type has.
@@ -78,7 +84,8 @@ type Type struct {
 	Durable  bool          `json:"durable"`
 	Snapshot time.Duration `json:"snapshot"` // how long a change may stay unsaved
 	Idle     time.Duration `json:"idle"`
-	Pool     int           `json:"pool,omitempty"` // 0: MaxPool
+	Pool     int           `json:"pool,omitempty"`     // 0: MaxPool
+	Attempts int           `json:"attempts,omitempty"` // of a stored message; 0: Options.Attempts
 
 	Code   json.RawMessage `json:"code,omitempty"` // for Options.Workers; nil: hosts register themselves
 	CodeID string          `json:"code_id,omitempty"`
@@ -109,9 +116,13 @@ func (t *Type) check() error {
 }
 
 // Message asks an actor for an action, or with Topic and without To all that subscribe to it.
+// With Task it is an actor's request to start a durable task, and To is that actor.
 type Message struct {
 	To       yr.Actor          `json:"to,omitzero"`
 	Topic    string            `json:"topic,omitempty"`
+	Task     string            `json:"task,omitempty"`  // its name; Payload is for Options.StartTask
+	Key      string            `json:"key,omitempty"`   // messages with the same one change To at most once
+	Hops     int               `json:"hops,omitempty"`  // times that it was passed on
 	Spawn    string            `json:"spawn,omitempty"` // the type that To gets if it has none
 	Action   string            `json:"action,omitempty"`
 	Payload  Value             `json:"payload,omitzero"`
@@ -125,8 +136,10 @@ func (m *Message) published() bool { return m.Topic != "" && m.To == yr.Actor{} 
 
 func (m *Message) check() error {
 	switch {
-	case len(m.Payload.Data) > MaxValue:
-		return invalid("a payload has %d bytes, and at most %d are possible; send the key of a large value", len(m.Payload.Data), MaxValue)
+	case m.Payload.size() > MaxValue:
+		return invalid("a payload has %d bytes, and at most %d are possible; send the key of a large value", m.Payload.size(), MaxValue)
+	case len(m.Key) > MaxKey || !utf8.ValidString(m.Key):
+		return invalid("the key %.40q cannot be used: a key is up to %d bytes of text", m.Key, MaxKey)
 	case m.Due.Year() > 9999 || m.Due.Year() < 1:
 		return invalid("a message is due in the year %d; check the unit of its time", m.Due.Year())
 	case m.published():
@@ -135,7 +148,7 @@ func (m *Message) check() error {
 	return checkActor(m.To)
 }
 
-// Turn is one action for a host to run.
+// Turn is one action for a host to run. Without an Action it asks Options.Workers only to be ready.
 type Turn struct {
 	Message
 	Type     *Type `json:"-"`

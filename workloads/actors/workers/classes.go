@@ -19,6 +19,7 @@ type Classes struct {
 		Topics   map[string][]string `json:"topics"`
 		Snapshot float64             `json:"snapshot"`
 		Idle     float64             `json:"idle"`
+		Attempts int                 `json:"attempts"`
 	} `json:"classes"`
 }
 
@@ -46,7 +47,8 @@ func (c *Classes) Types() (types []*actors.Type) {
 		t := &actors.Type{
 			System: class.Name, Name: class.Name, Kind: actors.Class, Actions: class.Actions, Getters: []string{"get_state"},
 			Timers: map[string]time.Duration{}, Topics: class.Topics,
-			Durable: true, Snapshot: seconds(class.Snapshot), Idle: seconds(class.Idle), Code: text, CodeID: fmt.Sprintf("%x", sha256.Sum256(text)),
+			Durable: true, Snapshot: seconds(class.Snapshot), Idle: seconds(class.Idle), Attempts: class.Attempts,
+			Code: text, CodeID: fmt.Sprintf("%x", sha256.Sum256(text)),
 		}
 		for action, every := range class.Timers {
 			t.Timers[action] = seconds(every)

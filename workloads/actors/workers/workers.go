@@ -47,21 +47,33 @@ type process struct {
 	err    error
 }
 
-// outcome is what the host answers. States, results and payloads are JSON.
+// outcome is what the host answers.
 type outcome struct {
-	State      []byte `json:"state"`
-	Result     []byte `json:"result"`
-	Checkpoint bool   `json:"checkpoint"`
+	State      value `json:"state"`
+	Result     value `json:"result"`
+	Checkpoint bool  `json:"checkpoint"`
 	Effects    []struct {
 		System  string  `json:"system"`
 		Name    string  `json:"name"`
 		Topic   string  `json:"topic"`
+		Task    string  `json:"task"`
 		Action  string  `json:"action"`
-		Payload []byte  `json:"payload"`
+		Key     string  `json:"key"`
+		Payload value   `json:"payload"`
 		Delay   float64 `json:"delay"`
 	} `json:"effects"`
 	Code  int32  `json:"code"`
 	Error string `json:"error"`
+}
+
+// value is JSON with its notes; of a task, the request that starts it.
+type value struct {
+	Data  []byte `json:"data"`
+	Notes []byte `json:"notes"`
+}
+
+func (v value) inJSON() actors.Value {
+	return actors.Value{Type: actors.JSON, Data: v.Data, Notes: v.Notes}
 }
 
 // New makes Hosts without processes.
@@ -98,9 +110,13 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 		return out, err
 	}
 	defer p.worker.Unuse()
+	if t.Action == "" {
+		return out, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit) // the start of a process is not the action's time
 	defer cancel()
-	ref := p.worker.Call(context.WithoutCancel(ctx), "run", t.Type.Name, t.To.Name, t.Action, t.State.Data, t.Payload.Data, t.Topic != "")
+	ref := p.worker.Call(context.WithoutCancel(ctx), "run", t.Type.Name, t.To.Name, t.Action,
+		t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != "")
 	defer ref.Release()
 	o, err := yr.Get[outcome](ctx, ref)
 	switch broken = err != nil; {
@@ -111,10 +127,13 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	case o.Code != 0:
 		return out, actors.Errorf(t.To, core.Code(o.Code), "%s", o.Error)
 	}
-	out = actors.Outcome{State: actors.State{Value: inJSON(o.State)}, Result: inJSON(o.Result), Checkpoint: o.Checkpoint}
+	out = actors.Outcome{State: actors.State{Value: o.State.inJSON()}, Result: o.Result.inJSON(), Checkpoint: o.Checkpoint}
 	now := time.Now()
 	for _, e := range o.Effects {
-		m := actors.Message{To: core.Actor{System: e.System, Name: e.Name}, Topic: e.Topic, Action: e.Action, Payload: inJSON(e.Payload), Caller: t.To}
+		m := actors.Message{To: core.Actor{System: e.System, Name: e.Name}, Topic: e.Topic, Action: e.Action, Key: e.Key, Payload: e.Payload.inJSON(), Caller: t.To}
+		if e.Task != "" {
+			m.To, m.Task, m.Payload.Type = t.To, e.Task, "start of a task"
+		}
 		if e.Delay > 0 {
 			m.Due = now.Add(seconds(e.Delay))
 		}
@@ -122,8 +141,6 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	}
 	return out, nil
 }
-
-func inJSON(text []byte) actors.Value { return actors.Value{Type: actors.JSON, Data: text} }
 
 // await returns when the process can be called, which Unuse of its worker ends.
 func (p *process) await(ctx context.Context, t *actors.Turn) error {

@@ -1,0 +1,58 @@
+package actors
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"net/http"
+	"net/url"
+
+	"yr/gateway/answer"
+	"yr/pkg/yr"
+	"yr/workloads/actors"
+)
+
+// Dead letters. Every name below /actors may be an actor's, so their routes are not there.
+
+const deadPath = "/yr/v1/actors/dead-letters"
+
+func selection(q url.Values) actors.Selection {
+	return actors.Selection{Actor: yr.Actor{System: q.Get("system"), Name: q.Get("name")}, ID: q.Get("id")}
+}
+
+func (d door) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
+	q := r.URL.Query()
+	limit, badLimit := answer.Number(q, "limit", 100, 1, answer.MaxLimit)
+	after, err := base64.RawURLEncoding.DecodeString(q.Get("after"))
+	if err != nil {
+		err = invalid("?after=%.40q is not the \"next\" of a page", q.Get("after"))
+	}
+	if err = errors.Join(badLimit, err); err != nil {
+		return nil, err
+	}
+	page, size, last := yr.ActorPage[yr.DeadLetter]{Items: []yr.DeadLetter{}}, 0, ""
+	for l, err := range d.actors.DeadLetters(selection(q), string(after)) {
+		if page.More = len(page.Items) == limit || size > maxPageBytes; page.More || err != nil {
+			page.Next = base64.RawURLEncoding.EncodeToString([]byte(last))
+			return page, err
+		}
+		if l.Task == "" {
+			l.Payload = d.schema.json(r.Context(), l.Value)
+		}
+		page.Items, size, last = append(page.Items, l.DeadLetter), size+len(l.Payload)+len(l.Error), l.Cursor
+	}
+	return page, nil
+}
+
+// takeDead makes the route that retries or discards.
+func takeDead(take func(context.Context, actors.Selection) (int, error)) func(*http.Request, yr.Actor) (any, error) {
+	return func(r *http.Request, _ yr.Actor) (any, error) {
+		of := selection(r.URL.Query())
+		all, err := answer.Flag(r.URL.Query(), "all")
+		if err != nil || all == (of.ID != "") {
+			return nil, errors.Join(err, invalid("name the dead letters with either ?id=ID or ?all"))
+		}
+		count, err := take(r.Context(), of)
+		return yr.DeadLetterCount{Count: count}, err
+	}
+}

@@ -1,0 +1,57 @@
+package actors
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// A message with a key changes its actor at most once: its reply is committed with that change, and answers whoever comes with the key again.
+
+// ReceiptAge is how long a key is remembered. The records count it only while they run.
+const ReceiptAge = 7 * 24 * time.Hour
+
+type receipt struct {
+	Action string `json:"action"`
+	Reply  reply  `json:"reply"`
+}
+
+func receiptKey(r *request) string {
+	return fmt.Sprintf("%s%x", key(receiptsPrefix, r.To), sha256.Sum256([]byte(r.Key)))
+}
+
+// nextKey is the key with which a message is passed on.
+func nextKey(key string) string {
+	if key == "" {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(key)))
+}
+
+func (s *store) sealReceipt(r *request, answer reply) durable.Write {
+	data := answer.Result.Data
+	answer.Result.Data = nil
+	w := s.seal(receiptKey(r), time.Now(), receipt{r.Action, answer}, data)
+	w.TTL = ReceiptAge
+	return w
+}
+
+// receiptOf finds the reply to an earlier request with the key of r.
+func (s *store) receiptOf(r *request) (_ reply, found bool, _ error) {
+	if r.Key == "" {
+		return reply{}, false, nil
+	}
+	stored, err := s.get(receiptKey(r))
+	if err != nil || stored.Revision == 0 {
+		return reply{}, false, err
+	}
+	var first receipt
+	data, err := s.unseal(stored, &first)
+	if first.Reply.Result.Data = data; err == nil && first.Action != r.Action {
+		err = Errorf(r.To, yr.ParamInvalid, "the key %.80q belongs to a call of %s, so %s did not run; give each call a key of its own", r.Key, first.Action, r.Action)
+	}
+	return first.Reply, true, err
+}
