@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import enum
+import math
 import os
 import time
 import uuid
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from decimal import Decimal
-from typing import Any, Callable, Optional
+from typing import Any, Callable, Optional, Union
+from zoneinfo import ZoneInfo
 
+import pydantic
 import pytest
 import yr
 from yr import actors
@@ -58,6 +62,57 @@ class Cart(actors.Actor[Contents]):
         return Cart.named(self.name if then == "circle" else other).names()
 
 
+@dataclass
+class Entry:
+    cents: int
+
+
+@dataclass
+class Withdrawal(Entry):
+    pass
+
+
+class Customer(pydantic.BaseModel):
+    since: Optional[datetime] = None  # noqa: UP045  it is evaluated
+    limit: Union[Decimal, str] = "none"  # noqa: UP007  the same
+
+
+@yr.task(cpu=300)
+def ship(till: str, order: Any) -> None:
+    actors.ref("Till", till).put("shipped", len(order), True)
+
+
+class Till(actors.Actor):
+    message_attempts = 2
+
+    def put(self, key: Any, value: Any, add: bool = False) -> Any:
+        self.state[key] = self.state.get(key, 0) + value if add else value
+        return self.state[key]
+
+    def book(self, entry: Entry, customer: Customer) -> tuple[Entry, Customer]:
+        self.state["booked"] = entry, customer
+        return entry, customer
+
+    def read(self) -> dict[Any, Any]:
+        return self.state
+
+    def spoil(self) -> None:
+        self.state.update({1: "number", "1": "text"})
+
+    def credit(self, cents: int) -> None:
+        self.state["cents"] += cents
+
+    def sell(self, order: str, fail: bool = False) -> None:
+        actors.tell(ship.options(priority=1), self.name, order)
+        assert not fail
+
+    async def ask(self, other: str) -> Any:
+        return await Till.named(other).put.aio("asked", 1)
+
+    def wait_for(self, path: str) -> None:
+        until(lambda: os.path.exists(path))
+
+
 def new_cart() -> Cart:
     return Cart.named(f"ä/{uuid.uuid4()} ?")
 
@@ -71,6 +126,12 @@ def cluster(own_cluster: Any) -> Any:
 def cart(driver: Any) -> Cart:
     actors.register(Cart, processes=2)
     return new_cart()
+
+
+@pytest.fixture
+def till(driver: Any) -> Any:
+    actors.register(Till)
+    return Till.named(str(uuid.uuid4()))
 
 
 def until(done: Callable[[], bool]) -> None:
@@ -170,3 +231,53 @@ def test_a_state_that_a_new_class_cannot_read_is_kept(driver: Any) -> None:
     assert shelf.change()["items"][0]["name"] == "pen"
     with pytest.raises(TypeError, match="default for every field"):
         upgrade(Item)
+
+
+def test_a_state_comes_back_as_it_was_or_the_call_changes_nothing(till: Any) -> None:
+    customer = Customer(since=datetime(2030, 10, 27, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin")), limit="5")
+    assert repr(till.book(Withdrawal(5), customer)) == repr((Withdrawal(5), customer))
+    assert math.isnan(till.put((7, None), math.nan))
+    fails(2002, "state.*two keys", till.spoil)
+    assert repr(till.read()) == repr({"booked": (Withdrawal(5), customer), (7, None): math.nan})
+    assert actors.history(till)[0].state["booked"][0] == {"cents": 5}, "others read plain JSON"
+
+
+def test_a_message_that_keeps_failing_is_a_dead_letter(till: Any) -> None:
+    for cents in (1, 20):
+        actors.tell_stored(till.credit, cents)
+    actors.tell_stored(till.put, "cents", 300)
+    until(lambda: till.read() == {"cents": 300})
+    first, second = actors.dead_letters(till)
+    assert (first.action, first.payload, first.attempts, first.code) == ("credit", [1], 2, 2002)
+    assert "KeyError" in first.error
+    first.discard()
+    fails(4299, "no dead letter", first.retry)
+    second.retry()
+    until(lambda: till.read() == {"cents": 320})
+    assert actors.dead_letters(till) == []
+
+
+def test_a_call_with_a_key_changes_its_actor_once(till: Any) -> None:
+    once = till.put.options(key="order 7")
+    assert [once("sum", Decimal(5), add=True), asyncio.run(once.aio("sum", Decimal(5), add=True))] == [Decimal(5)] * 2
+    fails(1001, "belongs to a call of put", till.read.options(key="order 7"))
+    actors.tell_stored(once, "sum", 5, add=True)
+    actors.tell_stored(till.put, "end", 1)
+    until(lambda: till.read() == {"sum": 5, "end": 1})
+
+
+def test_a_method_starts_a_task_with_its_commit(till: Any) -> None:
+    fails(2002, "AssertionError", till.sell, "never", True)
+    till.sell("x" * 100_000)
+    till.sell("tea")
+    until(lambda: till.read() == {"shipped": 100_003})
+
+
+def test_awaited_calls_leave_their_loop_free(till: Any, tmp_path: Any) -> None:
+    async def both() -> None:
+        waiting = [asyncio.ensure_future(till.wait_for.aio(str(tmp_path / "go"))) for _ in range(40)]
+        assert await Till.named(f"{uuid.uuid4()}").ask.aio(f"{uuid.uuid4()}") == 1
+        await asyncio.to_thread((tmp_path / "go").touch)
+        await asyncio.gather(*waiting)
+
+    asyncio.run(both())

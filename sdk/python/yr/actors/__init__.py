@@ -20,17 +20,20 @@ An actor is there whenever it is called, also after the program that registered 
 
 from __future__ import annotations
 
-from ._calls import after, call, publish, ref, tell
+from ._calls import after, call, publish, ref, tell, tell_stored
 from ._classes import Actor, register, timer, topic
+from ._dead import DeadLetter, dead_letters
 from ._history import Revision, delete, history, restore
 from ._node import ActorError
 
 __all__ = [
     "Actor",
     "ActorError",
+    "DeadLetter",
     "Revision",
     "after",
     "call",
+    "dead_letters",
     "delete",
     "history",
     "publish",
@@ -38,6 +41,7 @@ __all__ = [
     "register",
     "restore",
     "tell",
+    "tell_stored",
     "timer",
     "topic",
 ]

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import inspect
-from contextvars import ContextVar
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Callable
+import os
+from contextvars import ContextVar, copy_context
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
 from yr._core import deferred
 
-from . import _node, _shapes
+from . import _hints, _node, _shapes
+from ._dump import Note, gather
+from ._load import load
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -55,26 +58,100 @@ class Method:
     address: tuple[str, str]
     action: str
     function: Callable[..., Any] | None
+    key: str | None = None
 
-    def arguments(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        """A list or a dictionary, as HTTP has them."""
-        if not (args and kwargs):
-            return args or kwargs
-        if self.function is None:
-            raise TypeError("without the actor's class, give arguments either all by position or all by name")
-        signature = deferred.signature(self.function)
-        signature.bind(None, *args, **kwargs)
-        return {**dict(zip(list(signature.parameters)[1:], args)), **kwargs}
+    def options(self, *, key: str) -> Method:
+        """The same method with a key: ``ada.deposit.options(key="order-7")(5)`` changes the actor at most once."""
+        if not isinstance(key, str) or not key:
+            raise ValueError(f"the key of a call is text, and not empty: {key!r:.60}")
+        return replace(self, key=key)
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
-        result = call(*self.address, self.action, self.arguments(args, kwargs))
+        return self._result(Call(self.address, self.action, self._payload(args, kwargs)).send(self.key))
+
+    async def aio(self, /, *args: Any, **kwargs: Any) -> Any:
+        """Call without blocking the loop: ``await ada.deposit.aio(5)``. Cancelling does not take the call back."""
+        return self._result(await Call(self.address, self.action, self._payload(args, kwargs)).send_async(self.key))
+
+    def _annotations(self) -> dict[str, Any]:
         try:
-            hint = _shapes.hints(self.function).get("return", Any) if self.function else Any
-            return _shapes.build(hint, result, f"the result of {self.action}")
+            return _hints.hints(self.function) if self.function else {}
         except NameError:  # the class came to a worker without the names in its annotations
-            return result
+            return {}
+
+    def _payload(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _shapes.Encoded:
+        """A list or a dictionary of arguments, as HTTP has them."""
+        given: Any = args or kwargs
+        signature = deferred.signature(self.function) if self.function and given else None
+        if args and kwargs:
+            if signature is None:
+                raise TypeError("without the actor's class, give arguments either all by position or all by name")
+            signature.bind(None, *args, **kwargs)
+            given = {**dict(zip(list(signature.parameters)[1:], args)), **kwargs}
+        hints = self._annotations()
+        parts = {
+            str(at): _shapes.dump(hints.get(name, Any), given[at], name)
+            for at, name in parameters(signature, given).items()
+        }
+        plain, note = gather(parts)
+        return _shapes.pack(plain if isinstance(given, dict) else list(plain.values()), note)
+
+    def _result(self, reply: Reply) -> Any:
+        if self.function is None:
+            return reply.plain
+        try:
+            return load(self._annotations().get("return", Any), reply.plain, reply.note, f"the result of {self.action}")
         except ValueError as e:
             raise _node.ActorError(_node.DESERIALIZATION, message=f"{e}; the method has run") from None
+
+
+def parameters(signature: inspect.Signature | None, given: Any) -> dict[Any, str]:
+    """The name of the parameter that takes each argument of a list or dictionary, by its index or key."""
+    declared = list(signature.parameters.values())[1:] if signature else []
+    if isinstance(given, dict):
+        named = {p.name for p in declared if p.kind in (p.POSITIONAL_OR_KEYWORD, p.KEYWORD_ONLY)}
+        return {name: name if name in named else f"argument {name}" for name in given}
+    names = [p.name for p in declared if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
+    return {at: names[at] if at < len(names) else f"argument {at + 1}" for at in range(len(given))}
+
+
+class Reply(NamedTuple):
+    """The answer to a call. ``changed``: it, or the first with its key, has changed the state or sent something."""
+
+    plain: Any
+    note: Note
+    changed: bool
+
+
+@dataclass
+class Call:
+    """A call that is ready to leave. Every one that is waited for does so through ``send``."""
+
+    address: tuple[str, str]
+    action: str
+    payload: _shapes.Encoded | None
+    parent: str = ""
+
+    def send(self, key: str | None) -> Reply:
+        """Wait for the reply. With a key, one that has changed something is stored for whoever comes again."""
+        running = turn.get()
+        if running is not None and running.address == self.address:
+            advice = f"write self.{self.action}(), or use actors.tell"
+            raise _node.ActorError(
+                _node.USAGE, message=f"actor {'/'.join(self.address)} would wait for itself; {advice}"
+            )
+        body = None if self.payload is None else self.payload.body()
+        answer = _node.ask("POST", (*self.address, self.action), body, parent=self.parent, key=key or "", noted=1)
+        if isinstance(answer, dict) and answer.get("@type") == "yr.Noted":
+            return Reply(answer["value"], answer.get("notes", {}), answer["changed"])
+        return Reply(answer, {}, True)  # a node of d82a33a tells no more
+
+    async def send_async(self, key: str | None) -> Reply:
+        """The same, in a thread."""
+        import asyncio
+
+        loop = asyncio.get_running_loop()
+        return await loop.run_in_executor(_node.threads(os.getpid()), copy_context().run, self.send, key)
 
 
 def ref(system: str, name: str) -> Any:
@@ -82,20 +159,23 @@ def ref(system: str, name: str) -> Any:
     return Reference(system, name)
 
 
-def call(system: str, name: str, action: str, payload: Any = None, *, parent: str = "") -> Any:
+def call(system: str, name: str, action: str, payload: Any = None, *, parent: str = "", key: str | None = None) -> Any:
     """Call any actor, also one of a Spawn SDK, with one value as its JSON. ``parent`` spawns an unknown one."""
-    running = turn.get()
-    if running is not None and running.address == (system, name):
-        text = f"actor {system}/{name} would wait for itself; write self.{action}(), or use actors.tell"
-        raise _node.ActorError(_node.USAGE, message=text)
-    return _node.ask(
-        "POST", (system, name, action), None if payload is None else _shapes.encode(payload), parent=parent
-    )
+    encoded = None if payload is None else _shapes.pack(*_shapes.dump(Any, payload, "the payload"))
+    return Call((system, name), action, encoded, parent).send(key).plain
 
 
 def tell(method: Callable[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
-    """Call without waiting: ``tell(account.deposit, 5)``. An actor's messages leave when its method has succeeded."""
+    """Call without waiting, or start a task: ``tell(account.deposit, 5)``.
+
+    What an actor's method tells is stored in one commit with its state. From elsewhere, see ``tell_stored``.
+    """
     _send(method, args, kwargs, {"async": 1})
+
+
+def tell_stored(method: Callable[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
+    """Like ``tell``, but the message is on disk when this returns, and stays until it has succeeded."""
+    _send(method, args, kwargs, {"stored": 1})
 
 
 def after(seconds: float, method: Callable[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
@@ -109,22 +189,38 @@ def _send(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any], how: dict[
     if inspect.ismethod(method) and hasattr(method.__self__, "_address"):  # self.method
         method = Method(address(method.__self__), method.__name__, method.__func__)
     if not isinstance(method, Method):
-        raise TypeError(f"{method!r:.60} is no method of an actor; write it uncalled, as in tell(account.deposit, 5)")
-    payload, running = _shapes.encode(method.arguments(args, kwargs)), turn.get()
+        _start(method, args, kwargs, how.get("delay"))
+        return
+    payload, running, how = method._payload(args, kwargs), turn.get(), {**how, "key": method.key or ""}
     system, name = method.address
     if running is None:
-        _node.ask("POST", (system, name, method.action), payload, **how)
+        _node.ask("POST", (system, name, method.action), payload.body(), **how)
     else:
-        running.effects.append({"system": system, "name": name, "action": method.action, "payload": payload, **how})
+        addressed = {"system": system, "name": name, "action": method.action}
+        running.effects.append({**addressed, "payload": payload._asdict(), **how})
+
+
+def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: float | None) -> None:
+    from . import _starts
+
+    if not isinstance(task, _starts.Task):
+        advice = "write it uncalled, as in tell(account.deposit, 5)"
+        raise TypeError(f"{task!r:.60} is no method of an actor, and no task; {advice}")
+    task, running = task.options(delay=delay), turn.get()
+    if running is None:
+        task.start(*args, **kwargs)
+    else:
+        name, request = _starts.request(task, args, kwargs)
+        running.effects.append({"task": name, "payload": {"data": request}})
 
 
 def publish(topic: str, value: Any) -> None:
     """Send a value to every actor that subscribes to a topic. It is stored until each has had it."""
-    payload, running = _shapes.encode(value), turn.get()
+    payload, running = _shapes.pack(*_shapes.dump(Any, value, "the value")), turn.get()
     if running is None:
-        _node.ask("POST", (), payload, topic=topic)
+        _node.ask("POST", (), payload.body(), topic=topic)
     else:
-        running.effects.append({"topic": str(topic), "payload": payload})
+        running.effects.append({"topic": str(topic), "payload": payload._asdict()})
 
 
 def address(actor: Any) -> tuple[str, str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import inspect
 import json
@@ -12,7 +13,7 @@ from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 from yr import _code, _job, _runtime_env, _settings
 from yr.config import Config
 
-from . import _node, _shapes
+from . import _hints, _node, _shapes
 from ._calls import Reference
 
 State = TypeVar("State")
@@ -29,10 +30,12 @@ class Actor(Generic[State]):
     Attributes:
         snapshot_after: seconds that a change may stay unsaved; 0 saves it before the caller is answered.
         deactivate_after: seconds without a call after which the actor leaves its node's memory.
+        message_attempts: how often a stored message is tried before it is a dead letter; 0 leaves it to the node (10).
     """
 
     snapshot_after: ClassVar[float] = 0.0
     deactivate_after: ClassVar[float] = 60.0
+    message_attempts: ClassVar[int] = 0
 
     state: State
     _address: tuple[str, str]
@@ -128,9 +131,10 @@ def register(
     """
     if not (1 <= processes <= 256 and 300 <= cpu <= 16000 and memory >= 128):
         raise ValueError("processes is 1 to 256, cpu 300 to 16000, and memory at least 128")
-    described = [_describe(cls) for cls in classes]
+    records: list[type] = []
+    described = [_describe(cls, records) for cls in classes]
     code = {
-        "pickle": _pickle(classes),
+        "pickle": base64.b64encode(_pickle(classes, records)).decode(),
         "python": _job.interpreter(),
         "runtime": "python{}.{}".format(*sys.version_info),
         "runtime_env": json.loads(_job.runtime_env(_runtime_env.on_wire(runtime_env)) or "{}"),
@@ -140,23 +144,25 @@ def register(
         "cpu": cpu,
         "memory": memory,
     }
-    _node.ask("PUT", (), _shapes.encode({"code": code, "classes": described}))
+    _node.ask("PUT", (), _shapes.as_json({"code": code, "classes": described}))
 
 
-def _describe(cls: Any) -> dict[str, Any]:
+def _describe(cls: Any, records: list[type]) -> dict[str, Any]:
+    """What the node knows of a class. The dataclasses and models of its annotations are added to ``records``."""
     if not (isinstance(cls, type) and issubclass(cls, Actor)):
         raise TypeError(f"{cls!r:.80} is no class that derives from actors.Actor")
     if cls.__init__ is not Actor.__init__:
         raise TypeError(f"{cls.__name__} has an __init__, but an actor keeps only its state; give that its defaults")
     found, topics = methods(cls), dict[str, list[str]]()
     try:
-        _shapes.resolve(state_of(cls))
-        _shapes.encode(first_state(state_of(cls)))
+        _hints.reachable(state_of(cls), records)
+        _shapes.dump(state_of(cls), first_state(state_of(cls)), "state")
         for name, function in found.items():
-            _shapes.hints(function)
+            for hint in _hints.hints(function).values():
+                _hints.reachable(hint, records)
             for subscribed in getattr(function, "_yr_topics", ()):
                 topics.setdefault(subscribed, []).append(name)
-    except (TypeError, NameError) as e:
+    except (TypeError, NameError, ValueError) as e:
         text = "its state needs a default for every field, and its annotations must name what its module has"
         raise TypeError(f"{cls.__name__} cannot be registered ({e}): {text}") from None
     return {
@@ -166,15 +172,18 @@ def _describe(cls: Any) -> dict[str, Any]:
         "topics": topics,
         "snapshot": cls.snapshot_after,
         "idle": cls.deactivate_after,
+        "attempts": int(cls.message_attempts),
     }
 
 
-def _pickle(classes: tuple[type, ...]) -> bytes:
+def _pickle(classes: tuple[type, ...], records: list[type]) -> bytes:
     """The classes with what they use of their own modules, which other machines need not have."""
     import cloudpickle
 
     def load() -> tuple[type, ...]:
         return classes
+
+    vars(load)["records"] = records  # a subclass that no method names is known to the host all the same
 
     with contextlib.ExitStack() as undo:
         for name in {cls.__module__ for cls in classes} - cloudpickle.list_registry_pickle_by_value():

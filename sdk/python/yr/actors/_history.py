@@ -26,14 +26,10 @@ def history(actor: object, limit: int = 20) -> list[Revision]:
     while True:
         before = found[-1].revision if found else ""
         page = _node.ask("GET", (*address(actor), "history"), limit=min(limit - len(found), 1000), before=before)
-        found += [Revision(r["revision"], _time(r["time"]), r["state"], r.get("restored_from")) for r in page["items"]]
+        for r in page["items"]:
+            found.append(Revision(r["revision"], _node.time_of(r["time"]), r["state"], r.get("restored_from")))
         if len(found) == limit or not page["more"]:
             return found
-
-
-def _time(text: str) -> datetime:
-    whole, _, fraction = text.rstrip("Z").partition(".")
-    return datetime.fromisoformat(f"{whole}.{fraction:0<6}").replace(tzinfo=timezone.utc)
 
 
 def restore(actor: object, *, revision: int | None = None, at: datetime | None = None) -> int:

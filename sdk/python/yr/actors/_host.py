@@ -10,9 +10,11 @@ from typing import Any
 
 from yr._core import deferred
 
-from . import _calls, _shapes
-from ._classes import first_state, methods, state_of
+from . import _calls, _hints, _shapes
+from ._classes import Actor, first_state, methods, state_of
+from ._load import load
 from ._node import DESERIALIZATION, PARAM_INVALID, USER_EXCEPTION
+from ._shapes import Encoded
 
 _MAX_TEXT = 16_000  # characters of an error
 
@@ -24,60 +26,83 @@ class _Failure(Exception):
 class _Class:
     def __init__(self, cls: Any) -> None:
         self.cls, self.state = cls, state_of(cls)
-        self.methods = {name: (f, deferred.signature(f), _shapes.hints(f)) for name, f in methods(cls).items()}
+        self.methods = {name: (f, deferred.signature(f), _hints.hints(f)) for name, f in methods(cls).items()}
 
-    def load(self, stored: bytes) -> Any:
-        if not stored:
+    def load(self, stored: Encoded) -> Any:
+        if not stored.data:
             return first_state(self.state)
         try:
             try:
-                return _shapes.build(self.state, json.loads(stored), "state")
+                return load(self.state, json.loads(stored.data), stored.note(), "state")
             except ValueError:
-                migrated = _shapes.encode(self.cls.migrate(json.loads(stored)))
-                return _shapes.build(self.state, json.loads(migrated), "state")
+                if inspect.getattr_static(self.cls, "migrate") is vars(Actor)["migrate"]:
+                    raise
+                migrated = _shapes.dump(self.state, self.cls.migrate(json.loads(stored.data)), "state")
+                return load(self.state, *migrated, "state")
         except Exception as e:
             advice = "It is kept: give the class a migrate method, register the former one, or restore a revision"
             raise _Failure(DESERIALIZATION, f"its state does not fit its class: {e}. {advice}") from None
 
-    def call(self, actor: Any, action: str, payload: bytes, whole: bool) -> Any:
+    def call(self, actor: Any, action: str, payload: Encoded, whole: bool) -> Any:
         function, signature, hints = self.methods[action]
         try:
-            given = json.loads(payload) if payload else None if whole else []
+            given, note = json.loads(payload.data) if payload.data else None if whole else [], payload.note()
             if whole or not isinstance(given, (list, dict)):
-                given = [given]
-            bound = signature.bind(actor, **given) if isinstance(given, dict) else signature.bind(actor, *given)
-            for name, value in list(bound.arguments.items())[1:]:
-                p = signature.parameters[name]
-                if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD):
-                    bound.arguments[name] = _shapes.build(hints.get(name, Any), value, name)
-        except (TypeError, ValueError, RecursionError) as e:
+                given, note = [given], {"in": {"0": note}}
+            if isinstance(given, dict):
+                signature.bind(actor, **given)
+            else:
+                signature.bind(actor, *given)
+            notes = note.get("in", {})
+            values = {
+                at: load(hints.get(name, Any), given[at], notes.get(str(at), {}), name)
+                for at, name in _calls.parameters(signature, given).items()
+            }
+        except (TypeError, ValueError, AttributeError, RecursionError) as e:
             raise _Failure(PARAM_INVALID, f"the arguments do not fit {action}{signature}: {e}") from None
-        result = function(*bound.args, **bound.kwargs)
+        result = function(actor, **values) if isinstance(given, dict) else function(actor, *values.values())
         if inspect.iscoroutine(result):
             import asyncio
 
             return asyncio.run(result)
         return result
 
+    def encode(self, action: str, result: Any, state: Any) -> dict[str, Any]:
+        try:
+            answer = _shapes.dump(self.methods[action][2].get("return", Any), result, "the result")
+            left = _shapes.dump(self.state, state, "state", exact=True)
+            return {"result": _shapes.pack(*answer)._asdict(), "state": _shapes.pack(*left)._asdict()}
+        except (TypeError, ValueError) as e:
+            text = f"the state or result of {action} cannot be stored as it is, so the state is as before: {e}"
+            raise _Failure(USER_EXCEPTION, text) from None
+
 
 class Host:
     """The classes of one registration."""
 
     def __init__(self, code: bytes) -> None:
-        self._classes = {cls.__name__: _Class(cls) for cls in pickle.loads(code)()}
+        self._code = pickle.loads(code)  # it keeps the subclasses that came with them
+        self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
 
-    def run(self, system: str, name: str, action: str, state: bytes, payload: bytes, whole: bool) -> dict[str, Any]:
+    def run(
+        self,
+        system: str,
+        name: str,
+        action: str,
+        state: bytes,
+        state_notes: bytes,
+        payload: bytes,
+        payload_notes: bytes,
+        whole: bool,
+    ) -> dict[str, Any]:
         """One turn; with ``whole`` the payload is the only argument."""
         of, turn = self._classes[system], _calls.Turn((system, name))
         token = _calls.turn.set(turn)
         try:
             actor = of.cls()
-            actor._address, actor.state = turn.address, of.load(state)
-            result = _shapes.encode(of.call(actor, action, payload, whole))
-            left = _shapes.encode(actor.state)
-            if left != state:
-                _shapes.build(of.state, json.loads(left), "state")  # what is saved can be loaded
-            return {"state": left, "result": result, "checkpoint": actor._checkpoint, "effects": turn.effects}
+            actor._address, actor.state = turn.address, of.load(Encoded(state, state_notes))
+            result = of.call(actor, action, Encoded(payload, payload_notes), whole)
+            return {**of.encode(action, result, actor.state), "checkpoint": actor._checkpoint, "effects": turn.effects}
         except _Failure as e:
             code, text = e.args
         except (Exception, SystemExit) as e:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import os
 import select
 import socket
 import threading
+from datetime import datetime, timezone
 from http.client import HTTPException
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
 from yr._core import http
@@ -17,9 +19,13 @@ from yr._core.runtime import Runtime
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
 
+if TYPE_CHECKING:
+    from concurrent.futures import Executor
+
 PARAM_INVALID, USER_EXCEPTION, COMMUNICATION, DESERIALIZATION, USAGE = 1001, 2002, 3002, 4003, 4008
 
 _TIMEOUT = 3600.0  # seconds; the node bounds every wait itself, unless it hangs
+_THREADS = 256  # awaited calls that a process has under way; more wait
 _kept = threading.local()
 
 
@@ -53,6 +59,20 @@ def runtime() -> Runtime:
     return found
 
 
+@functools.lru_cache(maxsize=1)
+def threads(pid: int) -> Executor:
+    """Those in which a process waits for its coroutines. A loop's own are few, and others need them."""
+    from concurrent.futures import ThreadPoolExecutor
+
+    return ThreadPoolExecutor(_THREADS, "yr-actors")
+
+
+def time_of(text: str) -> datetime:
+    """Read a time of an answer."""
+    whole, _, fraction = text.rstrip("Z").partition(".")
+    return datetime.fromisoformat(f"{whole}.{fraction:0<6.6}").replace(tzinfo=timezone.utc)
+
+
 def ask(method: str, names: tuple[str, ...], body: bytes | None = None, **query: Any) -> Any:
     """Send one request to ``/actors/NAMES``, once, and return its answer."""
     for name in names:
@@ -60,7 +80,11 @@ def ask(method: str, names: tuple[str, ...], body: bytes | None = None, **query:
             raise ActorError(
                 PARAM_INVALID, message=f"{name!r:.60} cannot be used as a name; write 1 to 200 bytes of text"
             )
-    target = "/".join(["/actors", *(quote(name, safe="") for name in names)])
+    return request(method, "/".join(["/actors", *(quote(name, safe="") for name in names)]), body, **query)
+
+
+def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
+    """The same for any path."""
     own = runtime()
     connection = vars(_kept).pop("connection", None)  # an interrupted request does not give it back
     where = own.session.node_path()

@@ -1,133 +1,108 @@
-"""States, arguments and results are JSON. Their annotations say what they become again."""
+"""States, arguments and results are JSON with notes. A value that would not come back is refused by its writer."""
 
 from __future__ import annotations
 
-import base64
+import collections
 import dataclasses
 import datetime
-import decimal
 import enum
+import functools
 import json
-import types
-import typing
-import uuid
-from typing import Any, Union
+from typing import Any, NamedTuple
 
-_UNIONS = (Union, getattr(types, "UnionType", Union))
-_HINTS = "_yr_hints"
+from . import _hints
+from ._dump import Dump, Note
+from ._load import load
 
-
-def encode(value: Any) -> bytes:
-    """The value as JSON; raises ``TypeError`` or ``ValueError`` if it has no such form."""
-    return _ENCODER.encode(value).encode()
+_ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
+_ABSENT = object()
 
 
-def _plain(value: Any) -> Any:
+class Encoded(NamedTuple):
+    """JSON that anybody can read, and the notes that make it exact."""
+
+    data: bytes
+    notes: bytes = b""
+
+    def body(self) -> bytes:
+        """As the node takes it over HTTP."""
+        return b'{"@type":"yr.Noted","value":%b,"notes":%b}' % self if self.notes else self.data
+
+    def note(self) -> Note:
+        """The notes, parsed."""
+        return json.loads(self.notes) if self.notes else {}
+
+
+def as_json(plain: Any) -> bytes:
+    """Write plain data."""
+    return _ENCODER.encode(plain).encode()
+
+
+def pack(plain: Any, note: Note) -> Encoded:
+    """Write what ``dump`` has returned."""
+    return Encoded(as_json(plain), as_json(note) if note else b"")
+
+
+def dump(hint: Any, value: Any, where: str, *, exact: bool = False) -> tuple[Any, Note]:
+    """Plain data and its note; raises ``TypeError`` or ``ValueError`` unless they give the value again.
+
+    A value that is not of its annotation's class is left to its reader, who converts or refuses it; unless ``exact``.
+    """
+    walk = Dump()
+    try:
+        plain, note = walk.value(hint, value)
+        if exact or walk.fits:
+            _compare(value, load(hint, json.loads(as_json(plain)), note, where), where)
+    except RecursionError:
+        raise ValueError(f"{where} contains itself, or is nested too deeply") from None
+    return plain, note
+
+
+def _compare(was: Any, back: Any, where: str) -> None:
+    kind = type(was)
+    if kind is not type(back) or _essence(was) != _essence(back):
+        now = "not at all" if back is _ABSENT else f"as {back!r:.60}"
+        raise ValueError(f"{where} is {was!r:.60}, and would come back {now}")
+    if kind in _hints.NATIVE or isinstance(was, enum.Enum):
+        return
+    if isinstance(was, dict):
+        for (key, item), (same_key, same_item) in zip(was.items(), back.items()):
+            _compare(key, same_key, f"a key of {where}")
+            _compare(item, same_item, f"{where}[{key!r}]")
+    elif isinstance(was, _hints.COLLECTIONS):
+        unordered = isinstance(was, (set, frozenset))
+        for at, pair in enumerate(zip(sorted(was, key=repr), sorted(back, key=repr)) if unordered else zip(was, back)):
+            _compare(pair[0], pair[1], f"{where}[{at}]")
+    if _hints.STANDARD.get(kind.__name__) is not kind and _hints.split(kind)[0] is kind:
+        others = _attributes(back)
+        for name, item in _attributes(was).items():
+            # What a constructor makes besides the fields, such as a lock, need only be made again.
+            if name not in others or _hints.split(type(item))[0] is not object or name in _fields(was):
+                _compare(item, others.get(name, _ABSENT), f"{where}.{name}")
+
+
+def _essence(value: Any) -> Any:
+    """What must be equal of two values of one class, apart from their parts."""
+    if type(value) in _hints.NATIVE or isinstance(value, enum.Enum):
+        return value
+    if isinstance(value, collections.deque):
+        return len(value), value.maxlen
+    if isinstance(value, (dict, *_hints.COLLECTIONS)):
+        return len(value)
+    if isinstance(value, (datetime.datetime, datetime.time)):
+        return value.isoformat(), value.fold, getattr(value.tzinfo, "key", None)
+    if isinstance(value, _hints.SCALARS):
+        return repr(value)  # NaN is itself, and -0.0 is not 0.0
+    return None if _hints.is_record(type(value)) else value
+
+
+def _fields(value: Any) -> dict[str, Any]:
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    if isinstance(value, (set, frozenset)):
-        return sorted(value, key=repr)  # equal states have equal bytes
-    if isinstance(value, enum.Enum):
-        return value.value
-    if isinstance(value, datetime.date):
-        return value.isoformat()
-    if isinstance(value, (decimal.Decimal, uuid.UUID)):
-        return str(value)
-    if isinstance(value, bytes):
-        return base64.b64encode(value).decode()
-    raise TypeError(f"a {type(value).__name__} has no form in JSON; actors take plain data and dataclasses")
+    return dict(value) if _hints.is_model(type(value)) else {}
 
 
-_ENCODER = json.JSONEncoder(default=_plain, separators=(",", ":"), allow_nan=False)
-
-
-def hints(owner: Any) -> dict[str, Any]:
-    """The annotations of a function or dataclass. They stay on it: a worker lacks the names that they use."""
-    found: dict[str, Any] | None = vars(owner).get(_HINTS)
-    if found is None:
-        found = typing.get_type_hints(owner)
-        setattr(owner, _HINTS, found)
-        for hint in found.values():
-            resolve(hint)
-    return found
-
-
-def resolve(hint: Any) -> None:
-    """Read the annotations of every dataclass that ``hint`` leads to."""
-    if isinstance(hint, type) and dataclasses.is_dataclass(hint):
-        hints(hint)
-    for inner in typing.get_args(hint):
-        resolve(inner)
-
-
-def build(hint: Any, value: Any, where: str) -> Any:
-    """What was read from JSON, as a ``hint``; a ``ValueError`` says ``where`` it is none."""
-    kind, inner = typing.get_origin(hint) or hint, typing.get_args(hint)
-    if kind in _UNIONS:
-        return _one_of(inner, value, where)
-    if kind is Any or not isinstance(kind, type):
-        return value
-    if dataclasses.is_dataclass(kind):
-        return _dataclass(kind, _expect(value, where, dict), where)
-    if kind is dict:
-        key, item = inner or (Any, Any)
-        return {_key(key, k, where): build(item, v, f"{where}[{k!r}]") for k, v in _expect(value, where, dict).items()}
-    if kind in (list, set, frozenset, tuple):
-        count = len(_expect(value, where, list))
-        each = inner if kind is tuple and inner and inner[-1] is not ... else (inner[:1] or (Any,)) * count
-        if len(each) != count:
-            raise ValueError(f"{where} has {count} items, not {len(each)}")
-        return kind(build(h, v, f"{where}[{i}]") for i, (h, v) in enumerate(zip(each, value)))
-    if kind is float:
-        return _expect(value, where, float, int)
-    if kind in (int, str, bool, type(None)):
-        return _expect(value, where, kind)
-    try:
-        return _scalar(kind, value)
-    except (ValueError, TypeError, AttributeError, ArithmeticError):
-        raise ValueError(f"{where} is {value!r:.60}, which is no {kind.__name__}") from None
-
-
-def _scalar(kind: Any, value: Any) -> Any:
-    if issubclass(kind, (enum.Enum, decimal.Decimal, uuid.UUID)):
-        return kind(value)
-    if issubclass(kind, datetime.date):
-        return kind.fromisoformat(value)
-    return base64.b64decode(value, validate=True) if kind is bytes else value
-
-
-def _key(hint: Any, text: str, where: str) -> Any:
-    number = isinstance(hint, type) and issubclass(hint, (int, float))
-    return build(hint, json.loads(text) if number else text, f"a key of {where}")
-
-
-def _expect(value: Any, where: str, *kinds: type) -> Any:
-    if type(value) not in kinds:
-        raise ValueError(f"{where} is {value!r:.60}, which is no {kinds[0].__name__}")
-    return value
-
-
-def _one_of(choices: tuple[Any, ...], value: Any, where: str) -> Any:
-    reasons = []
-    for hint in choices:
-        try:
-            return build(hint, value, where)
-        except ValueError as e:
-            reasons.append(str(e))
-    raise ValueError("; ".join(reasons))
-
-
-def _dataclass(kind: Any, value: dict[str, Any], where: str) -> Any:
-    known, given = hints(kind), {field.name: field.init for field in dataclasses.fields(kind)}
-    for name in value:
-        if name not in given:
-            raise ValueError(f"{where} has {name!r:.60}, which is no field of {kind.__name__}")
-    built = {name: build(known[name], item, f"{where}.{name}") for name, item in value.items()}
-    try:
-        made = kind(**{name: item for name, item in built.items() if given[name]})
-    except TypeError as e:
-        raise ValueError(f"{where} is no {kind.__name__}: {e}") from None
-    for name, item in built.items():
-        if not given[name]:
-            object.__setattr__(made, name, item)
-    return made
+def _attributes(value: Any) -> dict[str, Any]:
+    held = {**getattr(value, "__dict__", {}), **(getattr(value, "__pydantic_private__", None) or {})}
+    cached = [name for name in held if isinstance(getattr(type(value), name, None), functools.cached_property)]
+    return {**{name: item for name, item in held.items() if name not in (*cached, "__orig_class__")}, **_fields(value)}

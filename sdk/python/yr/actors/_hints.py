@@ -1,0 +1,149 @@
+"""What annotations say of values, and how a note names a class."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import dataclasses
+import datetime
+import decimal
+import enum
+import importlib
+import sys
+import types
+import typing
+import uuid
+import weakref
+from typing import Any, Union
+
+UNIONS = (Union, getattr(types, "UnionType", Union))
+NONE = type(None)
+NATIVE = frozenset({NONE, bool, int, str})  # JSON has them as they are
+COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
+SCALARS = (
+    *(NONE, bool, int, float, str, bytes, bytearray, decimal.Decimal, uuid.UUID),
+    *(datetime.datetime, datetime.date, datetime.time, datetime.timedelta),
+)
+STANDARD: dict[str, type] = {kind.__name__: kind for kind in (*SCALARS, *COLLECTIONS, dict)}
+
+_BASES = (*STANDARD.values(), enum.Enum)
+_HINTS = "_yr_hints"
+_named: weakref.WeakValueDictionary[str, type] = weakref.WeakValueDictionary()
+
+
+def is_model(kind: Any) -> bool:
+    """Whether a class is one of pydantic 2, which need not be installed."""
+    pydantic = sys.modules.get("pydantic.main")
+    return pydantic is not None and issubclass(kind, pydantic.BaseModel) and hasattr(kind, "model_fields")
+
+
+def is_record(kind: Any) -> bool:
+    """Whether a class has fields."""
+    return dataclasses.is_dataclass(kind) or is_model(kind)
+
+
+def split(hint: Any) -> tuple[Any, tuple[Any, ...]]:
+    """The class that an annotation asks for, or ``Union``, and its arguments. ``object``: it leaves that open."""
+    if type(hint) is type and hint in NATIVE:
+        return hint, ()
+    kind, inner = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if kind in UNIONS:
+        return Union, inner
+    if kind is typing.Annotated:
+        return split(inner[0])
+    if isinstance(kind, type) and (issubclass(kind, _BASES) or is_record(kind)) and not hasattr(kind, "__total__"):
+        return kind, inner
+    return object, ()
+
+
+def of_items(kind: Any, inner: tuple[Any, ...], count: int) -> tuple[Any, ...]:
+    """The annotation of each item of a collection; of a tuple with a length of its own, so many."""
+    if kind is tuple and inner and inner[-1] is not ...:
+        return () if inner == ((),) else inner
+    return (inner[0] if inner and kind in COLLECTIONS else Any,) * count
+
+
+def of_entries(inner: tuple[Any, ...]) -> tuple[Any, ...]:
+    """The annotations of a dictionary's keys and values."""
+    return (*inner, Any, Any)[:2]
+
+
+def hints(owner: Any) -> dict[str, Any]:
+    """The annotations of a function, dataclass or model. They stay on it: a worker lacks the names that they use."""
+    if isinstance(owner, type) and is_model(owner):
+        return {name: field.annotation for name, field in typing.cast(Any, owner).model_fields.items()}
+    found: dict[str, Any] | None = vars(owner).get(_HINTS)
+    if found is None:
+        found = typing.get_type_hints(owner)
+        setattr(owner, _HINTS, found)
+    return found
+
+
+def of_fields(kind: type) -> dict[str, Any]:
+    """The annotations of a record; none if it came to this process without the names in them. Notes then tell all."""
+    try:
+        return hints(kind)
+    except (NameError, TypeError):
+        return {}
+
+
+def reachable(hint: Any, found: list[type]) -> list[type]:
+    """Add the records that ``hint`` leads to, and their subclasses of the same module. It reads their annotations."""
+    kind = typing.get_origin(hint) or hint
+    further = list(typing.get_args(hint))
+    if isinstance(kind, type) and is_record(kind) and kind not in found:
+        found.append(kind)
+        further += [*hints(kind).values(), *(k for k in type.__subclasses__(kind) if k.__module__ == kind.__module__)]
+    for inner in further:
+        reachable(inner, found)
+    return found
+
+
+def name_of(kind: type) -> str:
+    """``tuple`` for a standard class; else ``module:Name``, and the names of its bases."""
+    if STANDARD.get(kind.__name__) is kind:
+        return kind.__name__
+    name = " ".join([f"{kind.__module__}:{kind.__name__}", *(base.__name__ for base in kind.__mro__[1:-1])])
+    _named[name] = kind
+    return name
+
+
+def lineage(name: str) -> list[str]:
+    """The name of a noted class, then those of its bases."""
+    if name in STANDARD:
+        return [kind.__name__ for kind in STANDARD[name].__mro__]
+    return [*name.partition(":")[2].split(" "), "object"]
+
+
+def takers(choices: tuple[Any, ...], name: str) -> list[Any]:
+    """The members of a union that a value of a noted class belongs to: those of the nearest class, and open ones."""
+    kinds = [(hint, getattr(split(hint)[0], "__name__", "object")) for hint in choices]
+    for ancestor in [*lineage(name), *(["float"] if name == "int" else [])]:
+        if any(kind == ancestor for _, kind in kinds):
+            return [hint for hint, kind in kinds if kind in (ancestor, "object")]
+    return []
+
+
+def named(name: str, base: type) -> type:
+    """The subclass of ``base`` that a note names; ``LookupError`` if this process has none."""
+    known = STANDARD.get(name) or _named.get(name)
+    if known is not None and issubclass(known, base):
+        return known
+    module, own = name.partition(":")[0], lineage(name)[0]
+    with contextlib.suppress(ImportError, ValueError):  # a class that came pickled needs no module
+        known = getattr(importlib.import_module(module), own, None)
+        if isinstance(known, type) and issubclass(known, base) and split(known)[0] is known:
+            return known
+    seen, waiting, found = set(), [base], []
+    while waiting:
+        kind = waiting.pop(0)
+        if id(kind) not in seen:
+            seen.add(id(kind))
+            waiting += type.__subclasses__(kind)
+            found += [kind] if kind.__name__ == own and split(kind)[0] is kind else []
+    # A program's own module is __main__ to itself, and has a name to those that import it.
+    found = [k for k in found if k.__module__ == module] or [k for k in found if "__main__" in (module, k.__module__)]
+    if not found:
+        raise LookupError(f"{module}.{own}")
+    _named[name] = found[-1]
+    return found[-1]
