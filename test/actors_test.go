@@ -124,6 +124,39 @@ func actorsOverHTTP(t *testing.T, c *harness.Cluster) {
 	}
 }
 
+func TestAStoredMessageThatKillsItsHostIsADeadLetter(t *testing.T) {
+	t.Parallel()
+	settings := []string{"-s", `values.actors.ports=""`, "-s", "values.actors.attempts=2"}
+	c, counter := harness.Start(t, settings...), spawner.Counter(t)
+	h := c.HostActors(counter)
+	for _, action := range []string{"die", "save", "save"} {
+		c.MustYr("actors", "call", "counters/x", action, "--parent", "counter", "--stored", "--key", action)
+	}
+	h.Wait()
+	c.HostActors(counter).Wait()
+	c.Stop()
+	c.MustStart(settings...)
+	h = c.HostActors(counter)
+	harness.Eventually(t, "the messages behind it", func() (bool, string) {
+		said := c.MustYr("actors", "history", "counters/x")
+		return strings.Contains(said, `"value":"1"`), said
+	})
+	require.Regexp(t, `counters/x +\S+ +die +2 .*gave no whole answer`, c.MustYr("actors", "dead-letters"))
+	require.Contains(t, c.Yr("actors", "discard", "counters").Err, "--id ID or --all")
+	require.Contains(t, c.MustYr("actors", "retry", "counters/x", "--all"), "stored again: 1")
+	h.Wait()
+	c.HostActors(counter).Wait()
+	h = c.HostActors(counter)
+	harness.Eventually(t, "the metric", func() (bool, string) {
+		r, err := http.Get("http://" + h.Proxy + "/metrics")
+		require.NoError(t, err)
+		said, _ := io.ReadAll(r.Body)
+		return strings.Contains(string(said), "yr_actor_dead_letters 1\n"), string(said)
+	})
+	require.Contains(t, c.MustYr("actors", "discard", "--all"), "discarded: 1")
+	require.Contains(t, c.MustYr("actors", "call", "counters/x", "get"), `"value":"1"`, "the second save had the first one's key")
+}
+
 func TestClassesOfActorsOutliveTheirProgramAndTheNode(t *testing.T) {
 	t.Setenv(actors.KeyVariable, strings.Repeat("A", 43)+"=")
 	impatient := []string{"-s", "values.actors.timeout_seconds=4"}

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -299,4 +300,31 @@ func TestLimitsAndBadInput(t *testing.T) {
 		a.fails(yr.RateLimited, m)
 	}
 	close(a.gate)
+}
+
+// workersFunc runs the types that have code.
+type workersFunc func(*Turn) (Outcome, error)
+
+func (f workersFunc) Run(_ context.Context, t *Turn) (Outcome, error) { return f(t) }
+
+func TestTheNextNodeStartsItsProcessWhileActorsStillServe(t *testing.T) {
+	l := newLab(t)
+	workers := func(o *Options) {
+		o.Workers = workersFunc(func(t *Turn) (Outcome, error) {
+			if t.Action == "" {
+				l.entered <- struct{}{}
+				<-l.gate
+			}
+			return Outcome{Result: text(string(o.Node))}, nil
+		})
+	}
+	a := l.node("a", workers).hosts(func(t *Type) { t.Code = []byte("{}") })
+	require.Equal(t, "a", a.call("x", "add", ""))
+	b := l.node("b", workers)
+	l.until("both are members", func() bool { return b.lease() != 0 && a.catalog.Load().nodes["b"] != nil })
+	a.opt.SetLeaving(true)
+	<-l.entered
+	require.Equal(t, "a", b.call("x", "add", ""))
+	close(l.gate)
+	l.until("the move", func() bool { return b.call("x", "add", "") == "b" })
 }

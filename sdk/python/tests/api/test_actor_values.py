@@ -134,7 +134,8 @@ def test_a_value_of_another_type_survives_or_is_refused() -> None:
         except (TypeError, ValueError):
             refused += 1
         else:
-            assert repr(back) == repr(value), (seed, hint)
+            assert repr(back) == repr(value) or back == value, (seed, hint)
+    assert type(round_trip(Decimal, 0)) is Decimal
     assert 0 < refused < 1000
 
 

@@ -93,10 +93,18 @@ def reachable(hint: Any, found: list[type]) -> list[type]:
     further = list(typing.get_args(hint))
     if isinstance(kind, type) and is_record(kind) and kind not in found:
         found.append(kind)
-        further += [*hints(kind).values(), *(k for k in type.__subclasses__(kind) if k.__module__ == kind.__module__)]
+        further += hints(kind).values()
+        for subclass in _subclasses(kind):
+            if subclass.__module__ == kind.__module__:
+                with contextlib.suppress(NameError, TypeError):  # it may never be used
+                    reachable(subclass, found)
     for inner in further:
         reachable(inner, found)
     return found
+
+
+def _subclasses(kind: type) -> list[type]:
+    return type.__subclasses__(kind)
 
 
 def name_of(kind: type) -> str:
@@ -133,13 +141,13 @@ def named(name: str, base: type) -> type:
     with contextlib.suppress(ImportError, ValueError):  # a class that came pickled needs no module
         known = getattr(importlib.import_module(module), own, None)
         if isinstance(known, type) and issubclass(known, base) and split(known)[0] is known:
-            return known
+            return typing.cast(type, known)
     seen, waiting, found = set(), [base], []
     while waiting:
         kind = waiting.pop(0)
         if id(kind) not in seen:
             seen.add(id(kind))
-            waiting += type.__subclasses__(kind)
+            waiting += _subclasses(kind)
             found += [kind] if kind.__name__ == own and split(kind)[0] is kind else []
     # A program's own module is __main__ to itself, and has a name to those that import it.
     found = [k for k in found if k.__module__ == module] or [k for k in found if "__main__" in (module, k.__module__)]

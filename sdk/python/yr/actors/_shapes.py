@@ -60,6 +60,8 @@ def dump(hint: Any, value: Any, where: str, *, exact: bool = False) -> tuple[Any
 
 def _compare(was: Any, back: Any, where: str) -> None:
     kind = type(was)
+    if kind is not type(back) and isinstance(was, (int, float)) and was == back:  # as 0 in a field for a Decimal
+        return
     if kind is not type(back) or _essence(was) != _essence(back):
         now = "not at all" if back is _ABSENT else f"as {back!r:.60}"
         raise ValueError(f"{where} is {was!r:.60}, and would come back {now}")
