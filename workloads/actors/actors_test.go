@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -137,7 +138,7 @@ func TestAStopLosesNoStateAndNoMessage(t *testing.T) {
 
 func TestEverySubscriberHasEachMessageOnceAndInOrder(t *testing.T) {
 	l := newLab(t)
-	news := func(t *Type) { t.Topics = map[string][]string{"news": {"add", "fail"}} }
+	news := func(t *Type) { t.Attempts, t.Topics = 1, map[string][]string{"news": {"add", "fail"}} }
 	a, b := l.node("a").hosts(news), l.node("b").hosts(news)
 	const subscribers = 250 // more than one transaction takes
 	for i := range subscribers {
@@ -174,7 +175,7 @@ func TestATickBehindADeletionDoesNotBringTheActorBack(t *testing.T) {
 	a.call("x", "save", "1")
 	timer := a.stored(lettersPrefix)[0]
 	require.NoError(t, a.Delete(t.Context(), id("x")))
-	_, err := a.route(t.Context(), &request{Message: message("x", "tick", ""), Receipt: &receipt{Key: timer.Key, At: timer.Revision, Again: timer.Value}})
+	_, err := a.route(t.Context(), &request{Message: message("x", "tick", ""), Ack: &ack{Key: timer.Key, At: timer.Revision, Again: timer.Value}})
 	require.NoError(t, err)
 	require.Empty(t, append(a.stored(headsPrefix), a.stored(lettersPrefix)...))
 }
@@ -299,4 +300,31 @@ func TestLimitsAndBadInput(t *testing.T) {
 		a.fails(yr.RateLimited, m)
 	}
 	close(a.gate)
+}
+
+// workersFunc runs the types that have code.
+type workersFunc func(*Turn) (Outcome, error)
+
+func (f workersFunc) Run(_ context.Context, t *Turn) (Outcome, error) { return f(t) }
+
+func TestTheNextNodeStartsItsProcessWhileActorsStillServe(t *testing.T) {
+	l := newLab(t)
+	workers := func(o *Options) {
+		o.Workers = workersFunc(func(t *Turn) (Outcome, error) {
+			if t.Action == "" {
+				l.entered <- struct{}{}
+				<-l.gate
+			}
+			return Outcome{Result: text(string(o.Node))}, nil
+		})
+	}
+	a := l.node("a", workers).hosts(func(t *Type) { t.Code = []byte("{}") })
+	require.Equal(t, "a", a.call("x", "add", ""))
+	b := l.node("b", workers)
+	l.until("both are members", func() bool { return b.lease() != 0 && a.catalog.Load().nodes["b"] != nil })
+	a.opt.SetLeaving(true)
+	<-l.entered
+	require.Equal(t, "a", b.call("x", "add", ""))
+	close(l.gate)
+	l.until("the move", func() bool { return b.call("x", "add", "") == "b" })
 }
