@@ -46,12 +46,13 @@ def ask(node, method, path):
 
 def kill(node, chance):
     if chance.random() < 0.3:
-        pids = [json.loads(node.yr("status", "-o", "json"))["node"]["pid"]]
+        session = json.loads((node.prefix / "latest" / "session.json").read_text())
+        pids = [one["pid"] for one in session["components"].values()]
     else:
-        pids = [one.get("pid") for one in json.loads(node.yr("list", "instances", "-o", "json"))["items"]]
+        pids = [one.get("pid") for one in json.loads(node.yr("list", "instances", "-o", "json"))]
     with contextlib.suppress(ProcessLookupError, IndexError):
         os.kill(chance.choice(list(filter(None, pids))), signal.SIGKILL)
-    until(lambda: node.answers())
+    until(lambda: tasks.find("order"))
 
 
 @pytest.mark.timeout(3600)

@@ -12,11 +12,12 @@ import threading
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 import yr
 from node import PATIENCE, until
-from yr import tasks
+from yr import actors, tasks
 
 pytestmark = pytest.mark.usefixtures("node")
 
@@ -217,6 +218,38 @@ def test_children_start_once_and_one_that_failed_is_retried(book, node):
     assert sorted(lines(book)) == list("01123")
     assert len(list(tasks.search(parent=run.id))) == 4
     assert "child.start(3)" in node.yr("tasks", "show", run.id)
+
+
+class Purse(actors.Actor):
+    def add(self, cents, book):
+        self.state["cents"] = self.state.get("cents", 0) + cents
+        if victims := lines(Path(book)):  # the task dies after the change, and before it hears of it
+            Path(book).write_text("")
+            os.kill(int(victims[0]), signal.SIGKILL)
+        return self.state["cents"]
+
+    def cents(self):
+        return self.state.get("cents", 0)
+
+
+def test_a_call_of_an_actor_changes_it_once_and_a_read_may_be_made_again(book):
+    actors.register(Purse)
+    purse = actors.ref("Purse", "ada")
+
+    def body():
+        purse = actors.ref("Purse", "ada")
+        actors.tell_stored(actors.ref("Purse", "grace").add, 1, os.devnull)
+        if first():
+            write(book, os.getpid())
+        sums = [purse.add(5, str(book)), asyncio.run(purse.add.aio(5, str(book)))]
+        assert purse.cents() > 10
+        return sums
+
+    run = host.start(body)
+    until(lambda: run.status().state == "failed")
+    assert purse.add(1, str(book)) == 11
+    assert run.retry().result(PATIENCE) == [5, 10]
+    assert (purse.cents(), actors.ref("Purse", "grace").cents()) == (11, 1)
 
 
 def test_show_lists_steps_and_retry_from_runs_them_again(book, node):

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 import os
+import sys
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Callable, NamedTuple
@@ -140,6 +142,10 @@ class Call:
             raise _node.ActorError(
                 _node.USAGE, message=f"actor {'/'.join(self.address)} would wait for itself; {advice}"
             )
+        name, shown = f"{self.address[0]}.{self.action}", (self.address[1], self.payload)
+        return Reply(*_as_step(name, shown, key, lambda key: (reply := self._ask(key), reply.changed)))
+
+    def _ask(self, key: str | None) -> Reply:
         body = None if self.payload is None else self.payload.body()
         answer = _node.ask("POST", (*self.address, self.action), body, parent=self.parent, key=key or "", noted=1)
         if isinstance(answer, dict) and answer.get("@type") == "yr.Noted":
@@ -152,6 +158,15 @@ class Call:
 
         loop = asyncio.get_running_loop()
         return await loop.run_in_executor(_node.threads(os.getpid()), copy_context().run, self.send, key)
+
+
+def _as_step(name: str, shown: tuple[str, _shapes.Encoded | None], key: str | None, ask: Callable[..., Any]) -> Any:
+    """In a task a request is a step, whose key makes it count once."""
+    if "yr._tasks.host" not in sys.modules:
+        return ask(key)[0]
+    from . import _tasks
+
+    return _tasks.as_step(name, shown, key, ask)
 
 
 def ref(system: str, name: str) -> Any:
@@ -191,26 +206,30 @@ def _send(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any], how: dict[
     if not isinstance(method, Method):
         _start(method, args, kwargs, how.get("delay"))
         return
-    payload, running, how = method._payload(args, kwargs), turn.get(), {**how, "key": method.key or ""}
+    payload, running = method._payload(args, kwargs), turn.get()
     system, name = method.address
     if running is None:
-        _node.ask("POST", (system, name, method.action), payload.body(), **how)
+
+        def ask(key: str | None) -> tuple[Any, bool]:
+            return _node.ask("POST", (system, name, method.action), payload.body(), key=key or "", **how), True
+
+        _as_step(f"tell {system}.{method.action}", (name, payload), method.key, ask)
     else:
-        addressed = {"system": system, "name": name, "action": method.action}
+        addressed = {"system": system, "name": name, "action": method.action, "key": method.key or ""}
         running.effects.append({**addressed, "payload": payload._asdict(), **how})
 
 
 def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: float | None) -> None:
-    from . import _starts
+    from . import _tasks
 
-    if not isinstance(task, _starts.Task):
+    if not isinstance(task, _tasks.Task):
         advice = "write it uncalled, as in tell(account.deposit, 5)"
         raise TypeError(f"{task!r:.60} is no method of an actor, and no task; {advice}")
     task, running = task.options(delay=delay), turn.get()
     if running is None:
         task.start(*args, **kwargs)
     else:
-        name, request = _starts.request(task, args, kwargs)
+        name, request = _tasks.request(task, args, kwargs)
         running.effects.append({"task": name, "payload": {"data": request}})
 
 
@@ -218,7 +237,8 @@ def publish(topic: str, value: Any) -> None:
     """Send a value to every actor that subscribes to a topic. It is stored until each has had it."""
     payload, running = _shapes.pack(*_shapes.dump(Any, value, "the value")), turn.get()
     if running is None:
-        _node.ask("POST", (), payload.body(), topic=topic)
+        ask = functools.partial(_node.ask, "POST", (), payload.body(), topic=topic)
+        _as_step("publish", (topic, payload), "", lambda _: (ask(), True))
     else:
         running.effects.append({"topic": str(topic), "payload": payload._asdict()})
 
