@@ -142,6 +142,8 @@ def audit():
 
 yr.init()
 actors.register(Ledger)
+for number in range(6):  # the first call on each node starts a process, whatever happens to the cluster
+    ledger(number).read()
 for kind, do in KINDS.items():
     acknowledged[kind][0] = do(0)
 threads = [threading.Thread(target=work, args=(kind,)) for kind in KINDS]

@@ -28,6 +28,8 @@ STANDARD: dict[str, type] = {kind.__name__: kind for kind in (*SCALARS, *COLLECT
 
 _BASES = (*STANDARD.values(), enum.Enum)
 _HINTS = "_yr_hints"
+_MAX_SPLITS = 10_000
+_splits: dict[int, tuple[Any, tuple[Any, tuple[Any, ...]]]] = {}  # by identity: equal unions may differ in their order
 _named: weakref.WeakValueDictionary[str, type] = weakref.WeakValueDictionary()
 
 
@@ -44,8 +46,15 @@ def is_record(kind: Any) -> bool:
 
 def split(hint: Any) -> tuple[Any, tuple[Any, ...]]:
     """The class that an annotation asks for, or ``Union``, and its arguments. ``object``: it leaves that open."""
-    if type(hint) is type and hint in NATIVE:
-        return hint, ()
+    known = _splits.get(id(hint))
+    if known is None:
+        if len(_splits) >= _MAX_SPLITS:
+            _splits.clear()
+        known = _splits[id(hint)] = hint, _split(hint)
+    return known[1]
+
+
+def _split(hint: Any) -> tuple[Any, tuple[Any, ...]]:
     kind, inner = typing.get_origin(hint) or hint, typing.get_args(hint)
     if kind in UNIONS:
         return Union, inner
@@ -70,9 +79,9 @@ def of_entries(inner: tuple[Any, ...]) -> tuple[Any, ...]:
 
 def hints(owner: Any) -> dict[str, Any]:
     """The annotations of a function, dataclass or model. They stay on it: a worker lacks the names that they use."""
-    if isinstance(owner, type) and is_model(owner):
-        return {name: field.annotation for name, field in typing.cast(Any, owner).model_fields.items()}
     found: dict[str, Any] | None = vars(owner).get(_HINTS)
+    if found is None and isinstance(owner, type) and is_model(owner):
+        return {name: field.annotation for name, field in typing.cast(Any, owner).model_fields.items()}
     if found is None:
         found = typing.get_type_hints(owner)
         setattr(owner, _HINTS, found)

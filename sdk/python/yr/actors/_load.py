@@ -73,6 +73,8 @@ def _expect(plain: Any, where: str, *kinds: type) -> Any:
 
 
 def _part(hint: Any, plain: Any, note: Note, name: str, where: str) -> Any:
+    if hint is type(plain) and hint in _hints.NATIVE and not note:
+        return plain
     try:
         return load(hint, plain, note["in"].get(name, {}) if "in" in note else {}, where)
     except ValueError as e:

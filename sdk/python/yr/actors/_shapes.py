@@ -60,12 +60,14 @@ def dump(hint: Any, value: Any, where: str, *, exact: bool = False) -> tuple[Any
 
 def _compare(was: Any, back: Any, where: str) -> None:
     kind = type(was)
+    if kind in _hints.NATIVE and kind is type(back) and was == back:
+        return
     if kind is not type(back) and isinstance(was, (int, float)) and was == back:  # as 0 in a field for a Decimal
         return
     if kind is not type(back) or _essence(was) != _essence(back):
         now = "not at all" if back is _ABSENT else f"as {back!r:.60}"
         raise ValueError(f"{where} is {was!r:.60}, and would come back {now}")
-    if kind in _hints.NATIVE or isinstance(was, enum.Enum):
+    if isinstance(was, enum.Enum):
         return
     if isinstance(was, dict):
         for (key, item), (same_key, same_item) in zip(was.items(), back.items()):
@@ -87,6 +89,8 @@ def _essence(value: Any) -> Any:
     """What must be equal of two values of one class, apart from their parts."""
     if type(value) in _hints.NATIVE or isinstance(value, enum.Enum):
         return value
+    if dataclasses.is_dataclass(value):
+        return None
     if isinstance(value, collections.deque):
         return len(value), value.maxlen
     if isinstance(value, (dict, *_hints.COLLECTIONS)):
@@ -95,7 +99,7 @@ def _essence(value: Any) -> Any:
         return value.isoformat(), value.fold, getattr(value.tzinfo, "key", None)
     if isinstance(value, _hints.SCALARS):
         return repr(value)  # NaN is itself, and -0.0 is not 0.0
-    return None if _hints.is_record(type(value)) else value
+    return None if _hints.is_model(type(value)) else value
 
 
 def _fields(value: Any) -> dict[str, Any]:
@@ -105,6 +109,10 @@ def _fields(value: Any) -> dict[str, Any]:
 
 
 def _attributes(value: Any) -> dict[str, Any]:
-    held = {**getattr(value, "__dict__", {}), **(getattr(value, "__pydantic_private__", None) or {})}
-    cached = [name for name in held if isinstance(getattr(type(value), name, None), functools.cached_property)]
-    return {**{name: item for name, item in held.items() if name not in (*cached, "__orig_class__")}, **_fields(value)}
+    found = _fields(value)
+    for name, item in getattr(value, "__dict__", {}).items():
+        if name in found or name == "__orig_class__":
+            continue
+        if not isinstance(getattr(type(value), name, None), functools.cached_property):
+            found[name] = item
+    return {**found, **(getattr(value, "__pydantic_private__", None) or {})}
