@@ -151,7 +151,8 @@ def named(name: str, base: type) -> type:
         known = getattr(importlib.import_module(module), own, None)
         if isinstance(known, type) and issubclass(known, base) and split(known)[0] is known:
             return typing.cast(type, known)
-    seen, waiting, found = set(), [base], []
+    found: list[type] = []
+    seen, waiting = set(), [base]
     while waiting:
         kind = waiting.pop(0)
         if id(kind) not in seen:
