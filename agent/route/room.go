@@ -22,6 +22,9 @@ const (
 	promiseTime = 2 * time.Second
 	// restTime is how long a worker of a pool is idle before other nodes hear of its room.
 	restTime = 100 * time.Millisecond
+	// longRest is how long an offer has stood before a further worker may have its room. Otherwise a pool that grows
+	// would take the only worker of another in each gap between two requests, and lose its own to that one's next.
+	longRest = 2 * time.Second
 
 	// A worker whose first call cost costly or more, as with large imports, stays warmFactor times as long.
 	costly, warmFactor = 500 * time.Millisecond, 100
@@ -88,7 +91,7 @@ func (r *Router) askForRoom(w *worker, need yr.Resources, o *wirepb.Options) boo
 		case other.host != nil:
 		case other.ending != "", idle != nil && idle.wanted == nil:
 			node.Give(other.plan)
-		case idle != nil:
+		case idle != nil && (!o.GetFurther() || r.now.Sub(idle.since) >= longRest):
 			offered = append(offered, other)
 		}
 	}

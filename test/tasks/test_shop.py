@@ -75,7 +75,8 @@ def test_money_and_stock_add_up(node, tmp_path):
         return run, item, pieces, approved
 
     chance, faults = random.Random(1), 0
-    with ThreadPoolExecutor(8) as visitors:
+    with ThreadPoolExecutor(8) as visitors, contextlib.ExitStack() as after_a_failure:
+        after_a_failure.callback(visitors.shutdown, cancel_futures=True)
         visits = [visitors.submit(visit, number) for number in range(ORDERS)]
         for faults, passed in enumerate(visits[:: 100 if ORDERS > 1000 else 40], 1):
             passed.result()
@@ -84,6 +85,8 @@ def test_money_and_stock_add_up(node, tmp_path):
                 deploy(node, tmp_path / str(faults), 250 + faults)
         orders = [one.result() for one in visits]
 
+    workers = len(list((node.prefix / "latest" / "logs").glob("runtime-*.out")))
+    assert workers < 20 + ORDERS // 4, "the node is full, and its workloads must not keep taking each other's room"
     ends = tasks.results([tasks.Run(run) for run, *_ in orders], PATIENCE)
     shipped = collections.Counter()
     for (_, item, pieces, approved), end in zip(orders, ends):

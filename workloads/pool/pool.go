@@ -220,11 +220,15 @@ func (p *Pool[H]) show() {
 	}
 }
 
+// furtherKey is how Workers learns, through any Host, that a pool could do without the worker that it starts.
+type furtherKey struct{}
+
 // Add starts a worker.
 func (p *Pool[H]) Add(h H) {
 	m := h.member()
 	m.Born = time.Now()
-	m.Life, m.end = context.WithCancelCause(p.kind.Life)
+	staying := len(slices.DeleteFunc(slices.Clone(p.Ready), func(h H) bool { return h.member().Leaving() }))
+	m.Life, m.end = context.WithCancelCause(context.WithValue(p.kind.Life, furtherKey{}, staying >= max(1, p.want.Min)))
 	m.leave = func() {
 		p.Ready, p.Starting = without(p.Ready, m), without(p.Starting, m)
 		p.show()

@@ -145,6 +145,7 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	defer cancel()
 	m, o := ws.opt.Member, &s.Options
 	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, roomTimeout)
+	o.Further, _ = ctx.Value(furtherKey{}).(bool)
 	wish, err := o.Message()
 	if err != nil {
 		return r, err

@@ -792,6 +792,7 @@ type Options struct {
 	Runtime           string                 `protobuf:"bytes,37,opt,name=runtime,proto3" json:"runtime,omitempty"`                                              // such as "java17"; that of the registered function, if one is named
 	Placement         string                 `protobuf:"bytes,100,opt,name=placement,proto3" json:"placement,omitempty"`                                         // of an instance that was placed before it was made: it runs on this node or nowhere
 	Overcommit        bool                   `protobuf:"varint,101,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                                      // with placement: CPU and memory are taken although they are not free
+	Further           bool                   `protobuf:"varint,102,opt,name=further,proto3" json:"further,omitempty"`                                            // with placement: others of its kind are at work, so it takes only room that has long been idle
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1095,6 +1096,13 @@ func (x *Options) GetPlacement() string {
 func (x *Options) GetOvercommit() bool {
 	if x != nil {
 		return x.Overcommit
+	}
+	return false
+}
+
+func (x *Options) GetFurther() bool {
+	if x != nil {
+		return x.Further
 	}
 	return false
 }
@@ -5484,7 +5492,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\thirer_tag\x18\r \x01(\tR\bhirerTag\x12\x1a\n" +
 	"\brestarts\x18\x0e \x01(\rR\brestarts\x12\x14\n" +
 	"\x05group\x18\x0f \x01(\fR\x05group\x12\x16\n" +
-	"\x06bundle\x18\x10 \x01(\rR\x06bundle\"\xcf\f\n" +
+	"\x06bundle\x18\x10 \x01(\rR\x06bundle\"\xe9\f\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -5532,7 +5540,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\tplacement\x18d \x01(\tR\tplacement\x12\x1e\n" +
 	"\n" +
 	"overcommit\x18e \x01(\bR\n" +
-	"overcommit\x1aB\n" +
+	"overcommit\x12\x18\n" +
+	"\afurther\x18f \x01(\bR\afurther\x1aB\n" +
 	"\x14CustomResourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a:\n" +

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import http.client
 import io
 import json
@@ -63,7 +64,8 @@ class KeptConnection:
             self._answers = connection.sock.makefile("rb")
         # With 1.0 no answer comes in chunks: it has a length, or ends with the connection.
         head = f"{method} {target} HTTP/1.0\r\nConnection: keep-alive\r\n{headers}Content-Length: {len(body)}\r\n\r\n"
-        connection.sock.sendall(head.encode() + body)
+        with contextlib.suppress(BrokenPipeError):  # a body that is too large is answered before its end
+            connection.sock.sendall(head.encode() + body)
         first, length, kept = self._answers.readline(), -1, False
         while (line := self._answers.readline().lower()) != b"\r\n":
             if not line:

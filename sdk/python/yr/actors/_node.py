@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import json
 import os
@@ -10,7 +9,6 @@ import select
 import socket
 import threading
 from datetime import datetime, timezone
-from http.client import HTTPException
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
@@ -33,18 +31,19 @@ class ActorError(YRRuntimeError):
     """A call of an actor has failed; ``code`` says how (docs/actors.md)."""
 
 
-class _Connection(http.Connection):
+class _Connection(http.KeptConnection):
     """One that is kept for the next request of its thread."""
 
     def __init__(self, where: Any) -> None:
-        super().__init__(where, _TIMEOUT)
-        self._owner = os.getpid()
+        super().__init__(where)
+        self._owner = os.getpid(), where
 
     def serves(self, where: Any) -> bool:
-        if self._owner != os.getpid() or self._where != where or self.sock is None:
+        sock = self._connection.sock
+        if self._owner != (os.getpid(), where) or sock is None:
             return False
         hung_up = select.poll()
-        hung_up.register(self.sock if isinstance(self.sock, socket.socket) else self.sock.carrier.sock, select.POLLIN)
+        hung_up.register(sock if isinstance(sock, socket.socket) else sock.carrier.sock, select.POLLIN)
         return not hung_up.poll(0)
 
     def __del__(self) -> None:
@@ -92,18 +91,12 @@ def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
         connection = _Connection(where)
     try:
         with own.blocked():
-            status, answer = _exchange(connection, method, f"{target}?{urlencode(query)}", body)
-    except (OSError, HTTPException, ValueError) as e:
-        text = f"the node did not answer {target} ({e!r}), which may have been done or not; see `yr status`"
-        raise ActorError(COMMUNICATION, message=text) from e
+            status, text = connection.exchange(method, f"{target}?{urlencode(query)}", "", body or b"", _TIMEOUT)
+        answer = json.loads(text)
+    except (OSError, ValueError) as e:
+        why = f"the node did not answer {target} ({e!r}), which may have been done or not; see `yr status`"
+        raise ActorError(COMMUNICATION, message=why) from e
     _kept.connection = connection
     if status != 200:
         raise ActorError(answer["code"], message=answer["message"])
     return answer
-
-
-def _exchange(connection: _Connection, method: str, target: str, body: bytes | None) -> tuple[int, Any]:
-    with contextlib.suppress(BrokenPipeError):  # a body that is too large is answered before its end
-        connection.request(method, target, body)
-    response = connection.getresponse()
-    return response.status, json.loads(response.read())
