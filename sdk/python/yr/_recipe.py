@@ -14,7 +14,7 @@ from typing import Any, Callable
 
 import cloudpickle  # type: ignore[import-untyped]
 
-from yr._core import definitions
+from yr._core import arrays, definitions
 
 MOST_LINKED = 64  # exceptions that travel with one that was raised from them
 
@@ -79,7 +79,8 @@ def reducer_override(self: Any, obj: Any) -> Any:
     if isinstance(obj, BaseException) and _is_plain(obj):
         fields = {name: getattr(obj, name, None) for name in _field_names(obj) if name != "exceptions"}
         return _rebuild, (type(obj), obj.args, None), (obj.__dict__, fields), None, None, _fill
-    return NotImplemented
+    reduce = arrays.REDUCERS.get(type(obj).__module__)
+    return NotImplemented if reduce is None else reduce(self, obj)
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]

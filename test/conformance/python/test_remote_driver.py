@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import dataclasses
 import os
 import socket
@@ -50,11 +51,12 @@ def test_values_of_every_size_travel_both_ways(far):
         assert np.array_equal(yr.get(double.invoke(ref)), array * 2), "as a reference"
 
 
-def test_an_object_is_read_once_while_it_is_in_use(far):
+def test_what_is_written_to_a_view_stays_in_it(far):
     yr.init(far)
-    ref = yr.put(np.arange(100_000))
+    ref = yr.put(np.ones(100_000, "u1"))
     first = yr.get(ref)
-    assert np.shares_memory(first, yr.get(ref))
+    ctypes.memset(first.ctypes.data, 0, first.size)
+    assert yr.get(ref).all() and not first.any()
 
 
 def test_instances_generators_keys_and_streams_work(far):

@@ -178,7 +178,7 @@ def test_numpy_arrays_are_views_into_the_value():
     np = pytest.importorskip("numpy")
     a = np.arange(1000, dtype=np.float64).reshape(10, 100)
     encoded = to_bytes(encode({"a": a, "b": a[::2].T}))
-    back = decode(encoded)
+    back = decode(memoryview(encoded))
     assert (back["a"] == a).all()
     assert (back["b"] == a[::2].T).all()
     assert not back["a"].flags.writeable

@@ -36,7 +36,7 @@ def copy(to: memoryview, source: memoryview) -> None:
     if count < 2 or not source.c_contiguous or not size == source.nbytes == len(to):
         to[:] = source
         return
-    there, here, step = _address(to), _address(source), -(-size // count)
+    there, here, step = address_of(to), address_of(source), -(-size // count)
     shares = starmap(ctypes.memmove, [(there + at, here + at, min(step, size - at)) for at in range(0, size, step)])
     # Helpers hold the gate for reading while they copy. One that comes late finds no share left.
     gate, leave = [(_Gate(),)], _libc.pthread_rwlock_unlock
@@ -52,7 +52,8 @@ def copy(to: memoryview, source: memoryview) -> None:
         sum(mine)
 
 
-def _address(view: memoryview) -> int:
+def address_of(view: memoryview) -> int:
+    """Return where the bytes of a view begin."""
     address, size = ctypes.c_size_t(), ctypes.c_ssize_t()
     _locate(view, ctypes.byref(address), ctypes.byref(size))
     return address.value

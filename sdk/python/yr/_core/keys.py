@@ -14,7 +14,7 @@ from . import control, keyframes, wire
 from .connection import SessionLost
 from .exchange import exchange
 from .keyframes import Answer
-from .memory import Room, held_view
+from .memory import Room
 from .references import Ending
 from .serialization import Serialized
 from .session import Session
@@ -190,8 +190,13 @@ class Keys:
 
     def view(self, id: bytes, place: Place, owner: Any = None) -> memoryview:
         """Return the bytes of an answer where they lie; they, and ``owner``, stay while anything refers to the view."""
+        return self._memory.view(place, Ending(self._session.dropped, id), owner)
+
+    def show(self, id: bytes, place: Place, pages: memoryview) -> Ending:
+        """Have ``pages`` show the bytes of an answer that begin at a page; they stay as long as what is returned."""
         ref = Ending(self._session.dropped, id)
-        return held_view(self._memory.mapping(place), place.offset, place.length, ref, owner).toreadonly()
+        self._memory.show(place, pages)
+        return ref
 
     def copy(self, id: bytes, place: Place) -> bytes:
         """hot: return a copy of the bytes of an answer, which may then go."""
@@ -199,10 +204,6 @@ class Keys:
             return self._memory.mapping(place).copy(place.offset, place.length)
         finally:
             self._session.dropped.append(id)
-
-    def descriptor(self, place: Place) -> int:
-        """Return a descriptor of the segment that holds a value; the caller closes it."""
-        return self._memory.descriptor(place)
 
     # ---- asking
 

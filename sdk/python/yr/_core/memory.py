@@ -35,10 +35,12 @@ OWN_SLAB_FROM = 1 << 20  # a blob of this size gets a slab of its own
 PWRITE_FROM = 256 << 10  # smaller cold writes are not worth a system call each
 SPARE_SECONDS = 2.0  # how long an empty slab is kept for the next blob
 SPARE_BYTES = 256 << 20  # and how many bytes of them
+KEPT_DESCRIPTORS = 32  # of slabs, and as many of segments that are read; others are asked for again
 
 HUGE_FROM = 4 << 20  # a copy of this size is worth the kernel's large pages
 
 _MAP_FIXED = 0x10
+_MAP_NORESERVE = 0x4000
 _MADV_HUGEPAGE = 14
 _MADV_POPULATE_WRITE = 23  # Linux 5.14; failure means only that pages are mapped on first use
 
@@ -48,6 +50,16 @@ _libc.mmap.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_
 _libc.munmap.argtypes = [ctypes.c_void_p, ctypes.c_size_t]
 _libc.madvise.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]
 _MAP_FAILED = ctypes.c_void_p(-1).value
+unmap = _libc.munmap
+
+
+def map_privately(fd: int, offset: int, length: int, at: int | None = None) -> int:
+    """Map a range of a segment so that writing changes nothing else, over what is ``at`` an address; return where."""
+    flags = mmap.MAP_PRIVATE | _MAP_NORESERVE | (_MAP_FIXED if at else 0)
+    address: int = _libc.mmap(at, length, mmap.PROT_READ | mmap.PROT_WRITE, flags, fd, offset)
+    if address == _MAP_FAILED:
+        raise OSError(ctypes.get_errno(), f"cannot map {length} bytes of shared memory")
+    return address
 
 
 class Mapping:
@@ -78,9 +90,7 @@ class Mapping:
 
     def part(self, fd: int) -> None:
         """From now on what is written here changes nothing but this mapping. It shows what it showed."""
-        flags = mmap.MAP_PRIVATE | _MAP_FIXED
-        if _libc.mmap(self.address, self.size, mmap.PROT_READ | mmap.PROT_WRITE, flags, fd, 0) == _MAP_FAILED:
-            raise OSError(ctypes.get_errno(), f"cannot map {self.size} bytes of shared memory anew")
+        map_privately(fd, 0, self.size, self.address)
 
     def populate(self, offset: int, length: int) -> None:
         """Map the pages of a range for writing; releases the GIL."""
@@ -143,7 +153,6 @@ class Slab:
         "bump",
         "descriptor",
         "epoch",
-        "fd",
         "generation",
         "gone",
         "high",
@@ -151,6 +160,7 @@ class Slab:
         "live",
         "mapping",
         "own",
+        "reopen",
         "segment",
         "size",
         "view",
@@ -160,10 +170,10 @@ class Slab:
         self.segment = segment
         self.generation = generation
         self.size = size
-        self.descriptor = descriptor
-        self.fd = descriptor.fd
+        self.descriptor: Descriptor | None = descriptor  # only the latest slabs keep theirs
+        self.reopen: Any = None  # fetches it again
         self.own = own  # holds one large blob at a time, at offset 0
-        self._open()
+        self._open(descriptor)
         self.gone = False
         self.bump = 0
         self.high = 0  # bytes from the start that have been written before
@@ -171,18 +181,18 @@ class Slab:
         self.epoch = 0  # entries of free lists from an earlier epoch are stale
         self.idle_since = time.monotonic()
 
-    def _open(self) -> None:
-        self.mapping: Any = Mapping(self.fd, self.size, True)
+    def _open(self, descriptor: Descriptor) -> None:
+        self.mapping: Any = Mapping(descriptor.fd, self.size, True)
         self.view = memoryview(self.mapping.array(0, self.size)).cast("B")
 
     def write(self, offset: int, value: Serialized, cold: bool) -> None:
         """Fill space with a value. ``cold``: its pages were never touched."""
-        view, large = self.view, value.size >= PWRITE_FROM
+        view, descriptor, large = self.view, self.descriptor, value.size >= PWRITE_FROM
         for at, part in value.parts:
             if large and copying.threads(len(part)) > 1:
                 copying.copy(view[offset + at : offset + at + len(part)], memoryview(part))
-            elif large and cold:
-                _pwrite(self.fd, part, offset + at)
+            elif large and cold and descriptor is not None:
+                _pwrite(descriptor.fd, part, offset + at)
             else:
                 view[offset + at : offset + at + len(part)] = part
 
@@ -200,18 +210,20 @@ class Slab:
         """What was written to a room is final. Return where its program goes on: ``None`` is nowhere yet."""
         if not held:
             return None
-        self._open()  # for the next ones
-        mapping.part(self.fd)
+        descriptor = self.descriptor or self.reopen(self.segment, self.generation)
+        self._open(descriptor)  # for the next ones
+        mapping.part(descriptor.fd)
         return mapping
 
     def draft(self) -> Mapping:
         """Return a mapping for changes of what was published, which nobody else sees."""
-        return Mapping(self.fd, self.size, True, private=True)
+        descriptor = self.descriptor or self.reopen(self.segment, self.generation)
+        return Mapping(descriptor.fd, self.size, True, private=True)
 
     def close(self) -> None:
         """Give up the descriptor; views keep the mapping."""
         self.gone = True
-        self.descriptor.close()
+        self.descriptor = None
 
 
 _NO_ROOM = (False, False)
@@ -261,7 +273,7 @@ class Arena:
     ``lease(size, wish)`` returns ``(segment, generation, size, descriptor)`` or raises; or ``None``, after some
     time: there was no room, but look again at what is free here. ``give_back(segment, generation)``
     returns a slab to the node; ``settle()`` returns when the agent has said what became free by the
-    references that were dropped until now.
+    references that were dropped until now; ``reopen(segment, generation)`` returns another descriptor of a slab.
     """
 
     def __init__(
@@ -270,6 +282,7 @@ class Arena:
         give_back: Callable[[int, int], None],
         settle: Callable[[], None] = lambda: None,
         slab: Callable[..., Slab] = Slab,
+        reopen: Callable[[int, int], Descriptor] | None = None,
     ) -> None:
         self.lock = RLock()
         self._make = slab
@@ -277,6 +290,7 @@ class Arena:
         self._lease = lease
         self._give_back = give_back
         self._settle = settle
+        self._reopen = reopen
         self.slabs: dict = {}  # (segment, generation) -> Slab
         self._current: Slab | None = None
         self._free: dict = {}  # size class -> [(slab, epoch, offset)]
@@ -405,6 +419,9 @@ class Arena:
         if lease is None:
             return None
         slab = self._make(*lease, own)
+        slab.reopen = self._reopen
+        for older in list(self.slabs.values())[-KEPT_DESCRIPTORS : 1 - KEPT_DESCRIPTORS]:
+            older.descriptor = None
         if not own:
             self._wish = min(2 * self._wish, SLAB_LARGEST)
         return slab

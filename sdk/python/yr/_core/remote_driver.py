@@ -1,12 +1,11 @@
 """A session with a node on another machine: nothing is mapped, and bytes of shared memory travel in frames.
 
 Everything above knows nothing of it. Values are written into slabs of the node, as on that machine, but with
-WRITE; what is read comes with READ into private memory, once as long as there is a view of it.
+WRITE; what is read comes with READ into private memory, for each view anew, since a program may write to it.
 """
 
 from __future__ import annotations
 
-import os
 import socket
 import time
 import weakref
@@ -19,8 +18,7 @@ from yr.exception import remote_error
 from . import control, wire
 from .connection import ConnectError, SessionLost
 from .line import Line
-from .memfd import memfd
-from .memory import Arena, Copy, Descriptor, Mapping, Room, Slab
+from .memory import Arena, Copy, Descriptor, Mapping, Room, Slab, held_view
 from .origin import ours
 from .remote import Refused, Remote
 from .serialization import Serialized
@@ -139,7 +137,7 @@ class FarSlab(Slab):
 
     __slots__ = ("memory",)
 
-    def _open(self) -> None:
+    def _open(self, descriptor: Descriptor) -> None:
         self.mapping = None
 
     def write(self, offset: int, value: Serialized, cold: bool) -> None:
@@ -167,8 +165,7 @@ class RemoteMemory(Memory):
 
     def __init__(self, session: Session) -> None:
         super().__init__(session)
-        self._copies: weakref.WeakValueDictionary = weakref.WeakValueDictionary()  # place -> Copy
-        self._drafts: weakref.WeakValueDictionary = weakref.WeakValueDictionary()  # the same, of rooms
+        self._drafts: weakref.WeakValueDictionary = weakref.WeakValueDictionary()  # place of a room -> Copy
         self._reading: dict = {}  # number of a READ -> where its piece goes
         session.handlers[wire.READ_DONE] = self._on_piece
 
@@ -230,9 +227,6 @@ class RemoteMemory(Memory):
 
     def mapping(self, place: Place) -> Mapping:
         """Return private memory with the bytes of a blob, which this process refers to."""
-        copy = self._copies.get(place)
-        if copy is not None:
-            return copy
         try:
             copy = Copy(place.offset, place.length)
             self._fetch(place, memoryview(copy.array(place.offset, place.length)).cast("B"))
@@ -241,8 +235,11 @@ class RemoteMemory(Memory):
             raise remote_error(getattr(e, "code", 4299), text.encode(), False, "failed to get object") from None
         except SessionLost as e:
             raise remote_error(3002, str(e).encode(), False, "failed to get object") from None
-        self._copies[place] = copy
         return copy
+
+    def view(self, place: Place, *held: Any) -> memoryview:
+        """Return the bytes of a blob in private memory."""
+        return held_view(self.mapping(place), place.offset, place.length, *held).toreadonly()
 
     def _fetch(self, place: Place, into: memoryview) -> None:
         session, asked = self._session, []
@@ -278,19 +275,6 @@ class RemoteMemory(Memory):
         if code == 0:
             into[:] = memoryview(buf)[pos + 4 : end]
         self._session.objects.set(corr, b"" if code == 0 else bytes(buf[pos:end]))
-
-    def descriptor(self, place: Place) -> int:
-        """Return a descriptor of memory in which the blob lies at its offset; the caller closes it."""
-        fd = memfd("yr-copy")
-        try:
-            view = memoryview(self.mapping(place).array(place.offset, place.length)).cast("B")
-            done = 0
-            while done < place.length:
-                done += os.pwrite(fd, view[done:], place.offset + done)
-            return fd
-        except BaseException:
-            os.close(fd)
-            raise
 
 
 def _pieces(value: Serialized) -> Iterator[tuple]:

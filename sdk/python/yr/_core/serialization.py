@@ -21,7 +21,7 @@ import cloudpickle
 from yr._recipe import reducer_override as reducer_override
 from yr.object_ref import ObjectRef, _restore
 
-from . import definitions, portable
+from . import arrays, definitions, portable
 from .culprit import point_out
 from .definitions import _cached_property as _cached_property  # values that were stored name it here
 from .references import nested
@@ -113,6 +113,25 @@ def _pickle(obj: Any) -> tuple:
         return parts, buffers, nested.ids
     finally:
         nested.ids = outer
+
+
+class Faithful:
+    """Travels as ``value``, which arrives as plain pickle would give it: bytes are bytes, arrays can be written to."""
+
+    __slots__ = ("value",)
+
+    def __init__(self, value: Any) -> None:
+        self.value = value
+
+    def __reduce__(self) -> tuple:
+        parts, buffers, contains = _pickle(self.value)
+        if nested.ids is not None:
+            nested.ids += contains
+        return _load_faithfully, (pickle.PickleBuffer(b"".join(parts)), *buffers)
+
+
+def _load_faithfully(body: Any, *buffers: Any) -> Any:
+    return _loads(body, buffers=map(arrays.writable, buffers))
 
 
 def _assemble(parts: list, buffers: list, contains: list, kind: int = PICKLE) -> Serialized:
@@ -207,13 +226,18 @@ def decode(buf: bytes | memoryview) -> Any:
         raise ValueError(f"value of {len(buf)} bytes has no header")
     kind, nbuffers, nbody = HEAD.unpack_from(buf)
     if kind == PICKLE:
-        view = memoryview(buf)
+        # Bytes may be read again, and torch writes to what it is given.
+        view = memoryview(bytearray(buf)).toreadonly() if type(buf) is bytes else memoryview(buf)
         body, buffers = _split(view, nbuffers, nbody)
         return _loads(body, buffers=buffers)
     if BYTES <= kind <= BYTEARRAY:
         start = ALIGN if nbody >= RAW_ALIGNED_FROM else HEAD_LEN
         if start + nbody > len(buf):
             raise ValueError(f"value of {len(buf)} bytes is too short for {nbody} bytes of data")
+        if type(buf) is bytes and nbody > 1:
+            return memoryview(buf[start : start + nbody])
+        if type(buf) is bytes:  # the interpreter shares its single bytes
+            return memoryview(buf[start - 1 : start + nbody])[1:]
         return memoryview(buf)[start : start + nbody]
     if kind == PORTABLE:
         return portable.loads(_split(memoryview(buf), nbuffers, nbody)[0])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import socket
 import time
 from typing import Any, Callable
@@ -11,10 +10,12 @@ from yr.exception import remote_error
 
 from . import control, wire
 from .connection import SessionLost, connect_socket
-from .memory import Arena, Descriptor, Mapping, Readers, Room
+from .copying import address_of
+from .memory import Arena, Descriptor, Mapping, Readers, Room, map_privately
 from .origin import ours
 from .serialization import Serialized
 from .session import Session
+from .views import Views, copied
 from .wire import FrameError, Place
 
 STORE_FULL = 4202
@@ -39,6 +40,16 @@ class StoreError(Exception):
         self.code = code
 
 
+_UNMAPPED = (OSError, StoreError, FrameError)
+
+
+def _unmapped(e: Exception) -> Exception:
+    if isinstance(e, OSError) and not ours(e):
+        return e
+    text = f"shared memory of the object cannot be mapped: {e}"
+    return remote_error(getattr(e, "code", 4299), text.encode(), False, "failed to get object")
+
+
 class Memory:
     """The shared memory of one session."""
 
@@ -47,6 +58,7 @@ class Memory:
         self._session = session
         self._arena = self._new_arena()
         self._readers = Readers(lambda segment, generation: self._map(segment, generation, False))
+        self._views = Views(self._descriptor)
         self._trimmed = 0.0
         self._reclaim = False  # the background thread is to return what is empty
         self._leased: dict = {}  # (segment, generation) of leases without a slab, as far as we looked -> since when
@@ -56,7 +68,7 @@ class Memory:
         self._full_seen = 0.0  # monotonic: when one was refused last
 
     def _new_arena(self) -> Arena:
-        return Arena(self._lease, self._give_back, self._settle)
+        return Arena(self._lease, self._give_back, self._settle, reopen=self._reopen)
 
     def write(self, value: Serialized, prefix: str, held: list | None = None) -> Place:
         """Place a value; raises ``YRRuntimeError`` with the agent's text when there is no room.
@@ -93,25 +105,43 @@ class Memory:
             raise remote_error(STORE_FULL, text.encode(), False, prefix) from None
 
     def mapping(self, place: Place) -> Mapping:
-        """Return the mapping in which a blob lies."""
+        """Return the mapping in which a blob lies. It is shared: programs get a :meth:`view`."""
         own = self._arena.mapping_of(place)
         if own is not None:
             return own
         try:
             return self._readers.mapping(place.segment, place.generation)
-        except (OSError, StoreError, FrameError) as e:
-            if isinstance(e, OSError) and not ours(e):
-                raise
-            text = f"shared memory of the object cannot be mapped: {e}"
-            raise remote_error(getattr(e, "code", 4299), text.encode(), False, "failed to get object") from None
+        except _UNMAPPED as e:
+            raise _unmapped(e) from None
 
-    def descriptor(self, place: Place) -> int:
-        """Return a descriptor of the segment in which a blob lies; the caller closes it."""
-        with self._arena.lock:
-            slab = self._arena.slabs.get((place.segment, place.generation))
-            if slab is not None:
-                return os.dup(slab.fd)
-        return os.dup(self._map(place.segment, place.generation, False).fd)
+    def view(self, place: Place, *held: Any) -> memoryview:
+        """hot: return the bytes of a blob, marked read-only. Who writes to them all the same changes nothing else.
+
+        What is ``held`` stays as long as anything refers to that memory.
+        """
+        try:
+            array = self._views.array(place, held)
+        except _UNMAPPED as e:
+            raise _unmapped(e) from None
+        if array is None:
+            array = copied(self.mapping(place), place, held)
+        return memoryview(array).cast("B").toreadonly()
+
+    def show(self, place: Place, pages: memoryview) -> None:
+        """Have ``pages`` of the program's own show a blob that begins at a page. They can be written to then."""
+        try:
+            descriptor = self._views.descriptor(place)
+            map_privately(descriptor.fd, place.offset, place.length, address_of(pages))
+        except _UNMAPPED as e:
+            raise _unmapped(e) from None
+
+    def _descriptor(self, segment: int, generation: int) -> Descriptor:
+        slab = self._arena.slabs.get((segment, generation))
+        return (slab and slab.descriptor) or self._map(segment, generation, False)
+
+    def _reopen(self, segment: int, generation: int) -> Descriptor:
+        descriptor: Descriptor = self._with_room("failed to write a key", self._map, segment, generation, True)
+        return descriptor
 
     def leases(self) -> list:
         """Return the slabs held, for a resuming HELLO."""
@@ -130,6 +160,7 @@ class Memory:
             self._reclaim = False
             self._arena.trim(everything=short)
             self._readers.trim()
+            self._views.trim()
             if self._leased:
                 self._return_forgotten(now)
         return False
@@ -164,6 +195,7 @@ class Memory:
         """Let go of everything; views that users hold stay valid."""
         self._arena.close()
         self._readers.close()
+        self._views.close()
 
     def _lease(self, size: int, wish: int) -> tuple | None:
         body = control.encode(control.LEASE_REQUEST, {"size": min(size, MAX_ASKED), "wish": min(wish, MAX_ASKED)})

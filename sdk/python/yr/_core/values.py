@@ -19,7 +19,6 @@ from yr.object_ref import ObjectRef
 from . import serialization, shm, wire
 from .callbacks import Callbacks
 from .ids import Sequence
-from .memory import held_view
 from .references import AWAY, FOREIGN, Callback, Ending, Local, nested
 from .serialization import Serialized
 from .session import Session
@@ -286,7 +285,7 @@ class Values:
         if not self._objects.open_view(id, known, view, ref):
             return None
         self.session.retain()
-        return held_view(self._memory.mapping(place), place.offset, place.length, view, ref).toreadonly()
+        return self._memory.view(place, view, ref)
 
     def adopt(self, id: bytes, ref: ObjectRef | None = None) -> None:
         """Count one more reference of this process to ``id``: ``ref``, if that is new and not counted."""

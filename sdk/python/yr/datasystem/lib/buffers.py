@@ -6,7 +6,6 @@ A view keeps its memory: neither the end of the buffer that it came from nor a n
 from __future__ import annotations
 
 import mmap
-import os
 import sys
 from typing import TYPE_CHECKING, Any, Callable
 
@@ -299,16 +298,8 @@ else:  # only classes written in C can be given to memoryview()
         """Return a value as something that ``memoryview()`` takes."""
         if type(value) is not Place:
             return _Copy(value)
-        view = connection.view(id, value)
-        if value.length >= MAPPED_FROM and value.offset % mmap.ALLOCATIONGRANULARITY == 0:
-            try:
-                fd = connection.ready().descriptor(value)
-                try:
-                    mapped = _Mapped(fd, value.length, prot=mmap.PROT_READ, offset=value.offset)
-                finally:
-                    os.close(fd)
-                mapped.held = view
-                return mapped
-            except OSError:
-                pass  # each mapping has a descriptor, and there may be none left
-        return _Copy(view)
+        if value.length < MAPPED_FROM or value.offset % mmap.ALLOCATIONGRANULARITY:
+            return _Copy(connection.view(id, value))
+        mapped = _Mapped(-1, value.length, mmap.MAP_PRIVATE, mmap.PROT_READ)  # one of a file would keep a descriptor
+        mapped.held = connection.ready().show(id, value, memoryview(mapped)), connection
+        return mapped

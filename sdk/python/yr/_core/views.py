@@ -1,0 +1,156 @@
+"""What a program is given of shared memory: bytes of its own, which cost a copy only where it writes.
+
+Torch, ctypes and native code write to a buffer whatever its flags say. So no two views share writable memory: a small
+blob is copied, a large one is mapped privately. A new mapping takes a page fault for every 64 KiB that is read, which
+doubles the time of reading. Therefore the mapping of a view that has ended serves the next one, if nobody wrote to it.
+
+Nothing here takes a lock: whoever takes an entry out of a table has it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import mmap
+import os
+import resource
+import sys
+import time
+import weakref
+from collections import OrderedDict
+from typing import Any, Callable, NamedTuple
+
+from .memory import KEPT_DESCRIPTORS, SPARE_SECONDS, Descriptor, Mapping, map_privately, size_class, unmap
+from .origin import ours
+from .wire import Place
+
+MAPPED_FROM = 128 << 10  # fewer bytes are copied in less time
+KEPT_MAPPINGS = 1024  # of views that may have ended
+MOST_MAPPINGS = 30_000  # half of what the kernel allows a process by default; further views are copies
+READ_RATE = 20e9  # bytes a second that no reader exceeds by much; looking for written pages is faster
+
+_PAGEMAP_STEP = 1 << 20  # bytes of /proc/self/pagemap that are read at once
+# The top byte of an entry there: bit 7 says "present", 6 "swapped", 5 "a page of the file".
+_UNWRITTEN = bytes(top for top in range(256) if top & 0x20 or not top & 0xC0)
+_TOP = 7 if sys.byteorder == "little" else 0
+_counted = object()  # every private mapping of this process refers to it
+
+
+class Private(Mapping):
+    """A private mapping of a range of a segment, at the segment's offsets."""
+
+    __slots__ = ("_counted", "length", "start")
+
+    def __init__(self, fd: int, offset: int, length: int) -> None:
+        first = offset & -mmap.PAGESIZE
+        self.length = offset + length - first
+        self.start = map_privately(fd, first, self.length)
+        self.__del__ = functools.partial(unmap, self.start, self.length)
+        self.address = self.start - first
+        self.size = min(offset + length, os.fstat(fd).st_size)
+        self._counted = _counted
+
+    def unwritten(self) -> bool:
+        """Say whether every page is still the segment's; false if the kernel does not tell."""
+        at, end = self.start // mmap.PAGESIZE * 8, -(-(self.start + self.length) // mmap.PAGESIZE) * 8
+        try:
+            pagemap = Descriptor(os.open("/proc/self/pagemap", os.O_RDONLY))
+            while at < end:
+                entries = os.pread(pagemap.fd, min(end - at, _PAGEMAP_STEP), at)
+                if not entries or entries[_TOP::8].translate(None, _UNWRITTEN):
+                    return False
+                at += len(entries)
+        except OSError as e:
+            if not ours(e):
+                raise
+            return False
+        return True
+
+
+class _Lent(NamedTuple):
+    """A mapping, and how things stood when a view got it."""
+
+    mapping: Private
+    array: weakref.ref[Any]  # under the view
+    faults: int  # page faults of this process
+    cpu: float  # its seconds
+    time: float  # monotonic
+
+
+class Views:
+    """Makes the large views of one session. ``open_segment(segment, generation)`` fetches a descriptor."""
+
+    def __init__(self, open_segment: Callable[[int, int], Descriptor]) -> None:
+        self._open = open_segment
+        self._lent: OrderedDict[tuple[int, ...], _Lent] = OrderedDict()  # oldest first
+        self._descriptors: OrderedDict[tuple[int, int], tuple[Descriptor, float]] = OrderedDict()  # and when used
+
+    def array(self, place: Place, held: tuple[Any, ...]) -> Any:
+        """hot: return a ctypes array over a blob, which keeps what is ``held``; ``None`` if a copy is better."""
+        if place.length < MAPPED_FROM:
+            return None
+        space = size_class(place.length)  # what lies there next may be a little longer
+        key = (place.segment, place.generation, place.offset, space)
+        last = self._lent.pop(key, None)
+        if last is not None and last.array() is not None:
+            last = None
+        usage = resource.getrusage(resource.RUSAGE_SELF)  # only now: until its end a view may be written to
+        faults, cpu = usage.ru_minflt + usage.ru_majflt, usage.ru_utime + usage.ru_stime
+        if last is not None and _serves_again(last, faults, cpu):
+            mapping = last.mapping
+        elif sys.getrefcount(_counted) > MOST_MAPPINGS:
+            return None
+        else:
+            descriptor = self.descriptor(place)
+            mapping = Private(descriptor.fd, place.offset, space)
+        array = mapping.array(place.offset, place.length)
+        array.held = (mapping, *held)
+        _keep(self._lent, key, _Lent(mapping, weakref.ref(array), faults, cpu, time.monotonic()), KEPT_MAPPINGS)
+        return array
+
+    def descriptor(self, place: Place) -> Descriptor:
+        """Return a descriptor of the segment in which a blob lies."""
+        key = (place.segment, place.generation)
+        known = self._descriptors.pop(key, None)
+        descriptor = known[0] if known else self._open(*key)
+        _keep(self._descriptors, key, (descriptor, time.monotonic()), KEPT_DESCRIPTORS)
+        return descriptor
+
+    def trim(self) -> None:
+        """Forget what has not been used for a while; views keep their mappings."""
+        limit = time.monotonic() - SPARE_SECONDS
+        tables: tuple[Any, ...] = (self._lent, self._descriptors)
+        for table in tables:
+            for key in list(table):
+                entry = table.get(key)
+                if entry is not None and entry[-1] < limit:
+                    table.pop(key, None)
+
+    def close(self) -> None:
+        """Forget everything."""
+        self._lent.clear()
+        self._descriptors.clear()
+
+
+def _serves_again(last: _Lent, faults: int, cpu: float) -> bool:
+    if not faults:  # some sandboxes count no faults
+        return False
+    if faults == last.faults:  # the first write to a page is one
+        return True
+    # Who had no time to read much of it is better off with a new one.
+    return (cpu - last.cpu) * READ_RATE > last.mapping.length and last.mapping.unwritten()
+
+
+def _keep(table: OrderedDict[Any, Any], key: Any, entry: Any, most: int) -> None:
+    table[key] = entry
+    if len(table) > most:
+        with contextlib.suppress(KeyError):  # another thread has emptied it
+            table.popitem(last=False)
+
+
+def copied(mapping: Mapping, place: Place, held: tuple[Any, ...]) -> Any:
+    """hot: return a ctypes array with the bytes of a blob, which keeps what is ``held``."""
+    source = mapping.array(place.offset, place.length)
+    array = type(source).from_buffer_copy(source)
+    array.held = held
+    return array
