@@ -9,7 +9,7 @@ from __future__ import annotations
 import operator
 from typing import Any
 
-from yr import _named, _options
+from yr import _forked, _named, _options
 from yr._core import runtime as core
 from yr._core.ending import at_exit
 from yr._foreign import (
@@ -191,7 +191,8 @@ def get(obj_refs: Any, timeout: float = DEFAULT_GET_TIMEOUT, allow_partial: bool
 
     Returns:
         The value, or a list of values in the same order. Top-level bytes come back as a
-        ``memoryview``, numpy arrays as read-only views of shared memory.
+        ``memoryview``, numpy arrays as read-only views of shared memory. Torch tensors are not copied
+        either, and may be written to: that changes nothing but them.
 
     Raises:
         TypeError: not a reference and not a list of references; a tuple is not a list.
@@ -204,7 +205,7 @@ def get(obj_refs: Any, timeout: float = DEFAULT_GET_TIMEOUT, allow_partial: bool
         yr.get(f.invoke(1))
         yr.get([f.invoke(n) for n in range(10)], timeout=5)
     """
-    runtime = global_runtime.get_runtime()
+    read = _forked.get if core.forked_from else global_runtime.get_runtime().get
     seconds = limit(timeout)
     if obj_refs == () and isinstance(obj_refs, tuple):
         return []
@@ -215,7 +216,7 @@ def get(obj_refs: Any, timeout: float = DEFAULT_GET_TIMEOUT, allow_partial: bool
     single = isinstance(obj_refs, ObjectRef)
     refs = [obj_refs] if single else _checked_refs(obj_refs)
     try:
-        values = runtime.get(refs, seconds, allow_partial)
+        values = read(refs, seconds, allow_partial)
     except YRTimeoutError as e:
         if any(isinstance(ref, ObjectRefDirect) for ref in refs):
             raise direct_timeout(e) from None

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 DEFAULT_TENANT = "default"  # of who names none; pkg/yr.DefaultTenant
 INLINE_ARGS_MAX = 64 << 10
 CLOSE_TIMEOUT = 10.0
+CATCH_UP_TIMEOUT = 1.0
 
 
 class Runtime(Values):
@@ -170,6 +171,14 @@ class Runtime(Values):
         _leaving.discard(self)
         if self._streams is not None:
             self._streams.finish()
+
+    def catch_up(self) -> None:
+        """Return when the agent has heard what this session has said, or does not answer."""
+        if not self.session.dead:
+            try:
+                self.session.ask(wire.PING, b"", CATCH_UP_TIMEOUT)
+            except SessionLost:
+                pass
 
     def abandon(self) -> None:
         """In a forked child: the session is the parent's."""
@@ -589,8 +598,18 @@ def _after_fork_in_child() -> None:
     if runtime is not None:
         _inherited.append(runtime)  # never collected: its mappings and locks are the parent's
         runtime.abandon()
+        if isinstance(runtime, Runtime):
+            forked_from.append(runtime)
 
 
+def _before_fork() -> None:
+    """The agent is to know of every object that the child may ask for."""
+    runtime = current()
+    if isinstance(runtime, Runtime) and runtime._values:
+        runtime.catch_up()
+
+
+forked_from: list[Runtime] = []  # of the ancestors of this process; the nearest is last
 _inherited: list = []
 _leaving: set = set()  # runtimes that their own thread is closing
-os.register_at_fork(after_in_child=_after_fork_in_child)
+os.register_at_fork(before=_before_fork, after_in_child=_after_fork_in_child)
