@@ -115,6 +115,7 @@ class LocalRuntime:
 
     def when_ready(self, id: bytes, call: Callable[[], None]) -> None:
         """Have ``call()`` run once there is an outcome; it must not block."""
+        self.adopt(id)  # for the reference that is made here
         self._result(ObjectRef(id)).add_done_callback(lambda _: call())
 
     def run_callback(self, call: Callable[[], None]) -> None:
