@@ -282,7 +282,7 @@ print("warning", file=sys.stderr)
 print(json.dumps({
     "worker": worker, "token": token, "socket": socket, "cwd": os.getcwd(), "argv": sys.argv,
     "path0": sys.path[0], "answer": user_module.answer, "sid": os.getsid(0), "pid": os.getpid(),
-    "env": {k: os.environ.get(k) for k in ("INSTANCE_ID", "YR_RUNTIME_ID", "YR_JOB_ID", "NODE_ID", "OMP_NUM_THREADS")},
+    "env": {k: os.environ.get(k) for k in ("INSTANCE_ID", "YR_RUNTIME_ID", "YR_JOB_ID", "NODE_ID", "OMP_NUM_THREADS", "MKL_NUM_THREADS")},
     "fds": sorted(os.readlink("/proc/self/fd/%d" % n) for n in range(16) if os.path.exists("/proc/self/fd/%d" % n)),
     "threads": len(os.listdir("/proc/self/task")), "oom": int(open("/proc/self/oom_score_adj").read()),
 }))
@@ -313,7 +313,8 @@ print(json.dumps({
 	require.Equal(t, id.String(), *saw.Env["YR_RUNTIME_ID"])
 	require.Equal(t, "job-00000001", *saw.Env["YR_JOB_ID"])
 	require.Equal(t, "node-1", *saw.Env["NODE_ID"])
-	require.Nil(t, saw.Env["OMP_NUM_THREADS"], "what the template sets for its imports does not show")
+	require.Equal(t, "1", *saw.Env["OMP_NUM_THREADS"], "it has reserved no core")
+	require.Nil(t, saw.Env["MKL_NUM_THREADS"], "what the template sets for its imports does not show")
 	require.Equal(t, 1, saw.Threads)
 	require.Equal(t, 900, saw.Oom)
 	log := filepath.Join(f.l.opt.LogDir, "runtime-"+id.String())

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"yr/agent/launch/language"
@@ -18,6 +19,9 @@ func (l *Launcher) order(spec *Spec) language.Order {
 	id := spec.Worker.String()
 	env := map[string]string{"INSTANCE_ID": id, "YR_RUNTIME_ID": id, "YR_JOB_ID": string(spec.Job)}
 	maps.Copy(env, spec.Env)
+	if threads := spec.Threads(l.env); threads > 0 {
+		env[language.ThreadsVariable] = strconv.Itoa(threads)
+	}
 	log := l.logPath(spec.Worker)
 	return language.Order{
 		Worker: id, Token: spec.Token, Socket: l.opt.Socket,

@@ -10,6 +10,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"runtime"
 
 	"yr/pkg/yr"
 )
@@ -87,6 +88,18 @@ type Spec struct {
 	RuntimeEnv  string       // a RuntimeEnv as JSON; empty: nothing is to be made first
 	Class       string       // of the instance that it hosts; for people who read what it prints
 	Need        yr.Resources // what it takes of the node: a heap that has to be given a size fits into its memory
+}
+
+// ThreadsVariable is read by OpenMP, and by every BLAS for which no variable of its own is set.
+const ThreadsVariable = "OMP_NUM_THREADS"
+
+// Threads is how many threads the numeric libraries of a worker are to have: one for each whole core that it
+// reserved and the machine has, at least one. It is 0 if a number is set for the worker, or in what it inherits.
+func (s *Spec) Threads(inherited map[string]string) int {
+	if s.Env[ThreadsVariable] != "" || inherited[ThreadsVariable] != "" {
+		return 0
+	}
+	return max(1, min(int(s.Need[yr.CPU].Float()/1000), runtime.NumCPU()))
 }
 
 // Order is what a worker is told: by its template, as JSON, or by the launcher itself.

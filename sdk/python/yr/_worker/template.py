@@ -238,10 +238,10 @@ def _enter(directory: str, fallback: str) -> None:
 def _import_without_threads(name: str) -> None:
     """Import ``name`` if it is there, its native thread pools kept to the calling thread.
 
-    If the user chose a number of threads, the library must see it: it is left for
-    the worker to import.
+    If its workers are to have more threads, numpy must see that: it is left for
+    them to import.
     """
-    if any(os.environ.get(v, "1") != "1" for v in _THREAD_COUNTS):
+    if name == "numpy" and any(os.environ.get(v, "1") != "1" for v in _THREAD_COUNTS):
         return
     with _one_thread(), contextlib.suppress(Exception):  # the worker's own import tells the user
         __import__(name)
