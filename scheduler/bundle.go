@@ -20,17 +20,6 @@ const AnyBundle = -1
 // BundleName is what stands after the '@' in the names of a bundle's resources.
 func BundleName(group string, index int) string { return group + "/" + strconv.Itoa(index) }
 
-// CheckBundle refuses what a bundle cannot reserve: a part of a card, which would be
-// offered to the group as a whole one.
-func CheckBundle(need yr.Resources) error {
-	for _, name := range sortedNames(need) {
-		if _, _, _, isDevice := splitDevice(name); isDevice && need[name]%whole != 0 {
-			return invalid("%s=%s: a bundle reserves whole cards", name, need[name])
-		}
-	}
-	return nil
-}
-
 // Reserved is need under the names that it has in a bundle.
 func Reserved(need yr.Resources, group string, index int) yr.Resources {
 	bundle := BundleName(group, index)
@@ -57,7 +46,13 @@ func (n *Node) Reserve(p Plan, group string, index int) {
 	n.Capacity.Add(offer)
 	n.Available.Add(offer)
 	for _, c := range p.cards {
-		c.Bundle, c.Free = BundleName(group, index), whole
+		c.Bundle = BundleName(group, index)
+		if i := slices.IndexFunc(n.Devices, c.same); i >= 0 { // a second share of one card
+			n.Devices[i].Free += c.Free
+			n.Devices[i].Others -= c.Free
+			continue
+		}
+		c.Others = whole - c.Free
 		n.Devices = append(n.Devices, c)
 	}
 }

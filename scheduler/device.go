@@ -132,11 +132,11 @@ func (d *deviceNeed) enough(devices []Device, empty bool) bool {
 }
 
 // pickShare takes a fraction of the fullest card that has it left, so that whole
-// cards stay whole. Sharing needs to know how large a card is.
+// cards stay whole.
 func (d *deviceNeed) pickShare(devices []Device, model string, used []card, empty bool) []card {
 	best, least := -1, whole+1
 	for i := range devices {
-		if !d.of(&devices[i], model) || devices[i].Memory == 0 {
+		if !d.of(&devices[i], model) {
 			continue
 		}
 		if free := left(devices, i, used, empty); free >= d.count && free < least {
@@ -153,7 +153,7 @@ func (d *deviceNeed) pickShare(devices []Device, model string, used []card, empt
 func left(devices []Device, i int, used []card, empty bool) yr.Milli {
 	free := devices[i].Free
 	if empty {
-		free = whole
+		free = devices[i].size()
 	}
 	for _, c := range used {
 		if c.index == i {
@@ -163,29 +163,32 @@ func left(devices []Device, i int, used []card, empty bool) yr.Milli {
 	return free
 }
 
-// VisibleDevices are the environment variables that show a worker its cards and no
-// others. devices is Plan.Devices, env the worker's environment so far:
+// VisibleDevices are the environment variables that tell a worker its cards and show it no
+// others. devices is Plan.Devices, env the worker's environment so far: with
 // YR_NOSET_CUDA_VISIBLE_DEVICES=1 and YR_NOSET_ASCEND_RT_VISIBLE_DEVICES=1 there
-// turn them off. A worker that asked for no card sees all.
+// it is only told. A worker that asked for no card sees all.
 func VisibleDevices(devices map[string][]int, env map[string]string) map[string]string {
-	ids := make(map[string][]int) // by variable
+	ids := make(map[string][]int) // by type
 	for name, cards := range devices {
-		variable := "CUDA_VISIBLE_DEVICES"
-		if strings.HasPrefix(name, "NPU/") {
-			variable = "ASCEND_RT_VISIBLE_DEVICES"
-		}
-		if env["YR_NOSET_"+variable] != "1" {
-			ids[variable] = append(ids[variable], cards...)
-		}
+		typ, _, _ := strings.Cut(name, "/")
+		ids[typ] = append(ids[typ], cards...)
 	}
-	visible := make(map[string]string, len(ids))
-	for variable, cards := range ids {
+	visible := make(map[string]string)
+	for typ, cards := range ids {
 		slices.Sort(cards)
 		var text []string
 		for _, id := range slices.Compact(cards) { // two shares of one card name it once
 			text = append(text, strconv.Itoa(id))
 		}
-		visible[variable] = strings.Join(text, ",")
+		list, variable := strings.Join(text, ","), "ASCEND_RT_VISIBLE_DEVICES"
+		if typ == "GPU" {
+			variable = "CUDA_VISIBLE_DEVICES"
+			visible["CUDA_DEVICE_ORDER"] = "PCI_BUS_ID" // as the node has numbered them
+		}
+		visible[typ+"-DEVICE-IDS"] = list
+		if env["YR_NOSET_"+variable] != "1" {
+			visible[variable] = list
+		}
 	}
 	return visible
 }

@@ -162,7 +162,7 @@ func TestPlaceDevices(t *testing.T) {
 	}
 	sharable := func(d []Device, free ...yr.Milli) []Device {
 		for i := range d {
-			d[i].Memory, d[i].Free = 65536, free[i]
+			d[i].Free = free[i]
 		}
 		return d
 	}
@@ -193,7 +193,8 @@ func TestPlaceDevices(t *testing.T) {
 		{"neighbours", busy(cards("NPU", "x", 8), 1, 4), amounts{"NPU/x/count": 2}, Placed, map[string][]int{"NPU/x/count": {2, 3}}, ""},
 		{"neighbours, leaving the larger run whole", busy(cards("NPU", "x", 8), 3), amounts{"NPU/x/count": 3}, Placed, map[string][]int{"NPU/x/count": {0, 1, 2}}, ""},
 		{"apart if need be", busy(cards("NPU", "x", 5), 1, 3), amounts{"NPU/x/count": 3}, Placed, map[string][]int{"NPU/x/count": {0, 2, 4}}, ""},
-		{"a fraction, of counts", cards("GPU", "cuda", 8), amounts{"GPU/.+/count": 0.5}, Never, nil, "ask for whole cards"},
+		{"a fraction", cards("NPU", "x", 8), amounts{"NPU/.+/count": 0.5}, Placed, map[string][]int{"NPU/x/count": {0}}, ""},
+		{"a node that does not look for GPUs", nil, amounts{"GPU/.+/count": 0.5}, Never, nil, "gpu_collection_enable=true"},
 		{"a fraction, of the fullest card", sharable(cards("GPU", "cuda", 3), 1000, 500, 700), amounts{"GPU/.+/count": 0.5}, Placed, map[string][]int{"GPU/cuda/count": {1}}, ""},
 		{"a whole card is an unused one", sharable(cards("GPU", "cuda", 2), 900, 1000), amounts{"GPU/.+/count": 1}, Placed, map[string][]int{"GPU/cuda/count": {1}}, ""},
 		{
@@ -234,6 +235,28 @@ func TestTakeAndGive(t *testing.T) {
 	require.Equal(t, Placed, Place(s, Request{Need: res(amounts{"GPU/.+/count": 1})}).Verdict)
 }
 
+func TestABundleReservesAPartOfACard(t *testing.T) {
+	s := &State{Nodes: []Node{node("a", amounts{"GPU/cuda/count": 1}, nil, cards("GPU", "cuda", 1)...)}, Local: "a"}
+	n := &s.Nodes[0]
+	place := func(group string, share float64) Plan {
+		return Place(s, Request{Need: res(amounts{"GPU/.+/count": share}), Group: group})
+	}
+	half := Place(s, Request{Need: res(amounts{"GPU/.+/count": 0.25, "GPU/cuda/count": 0.25})})
+	n.Reserve(half, "g", 0)
+	require.Equal(t, Never, place("g", 1).Verdict)
+	require.Equal(t, Never, place("g", 0.6).Verdict)
+	require.Equal(t, Placed, place("", 0.5).Verdict, "the other half is anybody's")
+	require.Equal(t, Wait, place("", 0.6).Verdict)
+
+	inside := place("g", 0.4)
+	require.Equal(t, map[string][]int{"GPU/cuda/count": {0}}, inside.Devices)
+	n.Take(inside)
+	require.Equal(t, Wait, place("g", 0.2).Verdict)
+	n.Give(inside)
+	n.Release(half, "g", 0)
+	require.Equal(t, Placed, place("", 1).Verdict)
+}
+
 func TestRelaxedStopsAtTheFirstWithRoom(t *testing.T) {
 	capacity := amounts{yr.CPU: 4000}
 	s := &State{Nodes: []Node{node("a", capacity, capacity), node("b", capacity, amounts{yr.CPU: 3000}), node("c", capacity, nil)}}
@@ -250,13 +273,12 @@ func TestValidate(t *testing.T) {
 		text string
 	}{
 		{"the defaults", amounts{yr.CPU: 500, yr.Memory: 500}, yr.OK, ""},
-		{"the least", amounts{yr.CPU: 300, yr.Memory: 128}, yr.OK, ""},
+		{"little", amounts{yr.CPU: 100, yr.Memory: 1}, yr.OK, ""},
 		{"the most", amounts{yr.CPU: 16000, yr.Memory: 1073741824}, yr.OK, ""},
-		{"no cpu at all", amounts{yr.CPU: 0, yr.Memory: 128}, yr.OK, ""},
+		{"nothing", amounts{yr.CPU: 0, yr.Memory: 0}, yr.OK, ""},
 		{"custom", amounts{"ssd": 0.5, "NPU/.+/count": 2}, yr.OK, ""},
-		{"too little cpu", amounts{yr.CPU: 299}, yr.ResourceConfigError, "invalid resource parameter: cpu=299 is out of range, it must be 300 to 16000 millicores, or 0"},
-		{"too much cpu", amounts{yr.CPU: 16001}, yr.ResourceConfigError, "out of range"},
-		{"too little memory", amounts{yr.Memory: 127}, yr.ResourceConfigError, "memory=127 is out of range, it must be 128 to 1073741824 MiB"},
+		{"too much cpu", amounts{yr.CPU: 16001}, yr.ResourceConfigError, "cpu=16001 is out of range, it must be 0 to 16000 millicores"},
+		{"negative memory", amounts{yr.Memory: -1}, yr.ResourceConfigError, "memory=-1 is out of range, it must be 0 to 1073741824 MiB"},
 		{"negative", amounts{yr.CPU: -500}, yr.ResourceConfigError, "out of range"},
 		{"negative custom", amounts{"ssd": -1}, yr.ParamInvalid, "negative"},
 		{"no name", amounts{"": 1}, yr.ParamInvalid, "without a name"},
@@ -275,9 +297,13 @@ func TestValidate(t *testing.T) {
 
 func TestVisibleDevices(t *testing.T) {
 	devices := map[string][]int{"GPU/a/count": {3, 1}, "GPU/b/count": {2}, "NPU/x/count": {0, 0}}
-	require.Equal(t, map[string]string{"CUDA_VISIBLE_DEVICES": "1,2,3", "ASCEND_RT_VISIBLE_DEVICES": "0"}, VisibleDevices(devices, nil))
-	require.Equal(t, map[string]string{"ASCEND_RT_VISIBLE_DEVICES": "0"},
-		VisibleDevices(devices, map[string]string{"YR_NOSET_CUDA_VISIBLE_DEVICES": "1"}))
+	want := map[string]string{
+		"CUDA_VISIBLE_DEVICES": "1,2,3", "GPU-DEVICE-IDS": "1,2,3", "CUDA_DEVICE_ORDER": "PCI_BUS_ID",
+		"ASCEND_RT_VISIBLE_DEVICES": "0", "NPU-DEVICE-IDS": "0",
+	}
+	require.Equal(t, want, VisibleDevices(devices, nil))
+	delete(want, "CUDA_VISIBLE_DEVICES")
+	require.Equal(t, want, VisibleDevices(devices, map[string]string{"YR_NOSET_CUDA_VISIBLE_DEVICES": "1"}))
 	require.Empty(t, VisibleDevices(nil, nil))
 }
 

@@ -25,9 +25,6 @@ func drawNode(t *rapid.T, id int) Node {
 	}
 	for i := range rapid.IntRange(0, 5).Draw(t, "cards") {
 		d := Device{Type: "GPU", Model: rapid.SampledFrom(models).Draw(t, "model"), ID: i, Free: whole}
-		if rapid.Bool().Draw(t, "sharable") {
-			d.Memory = 1024
-		}
 		n.Devices = append(n.Devices, d)
 		n.Capacity[resourceName(d)] += whole
 	}

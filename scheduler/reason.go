@@ -211,7 +211,7 @@ func (d *deviceNeed) cardsOf(node *Node, model string) (free, capacity yr.Milli)
 	for i := range node.Devices {
 		if d.of(&node.Devices[i], model) {
 			free += node.Devices[i].Free
-			capacity += whole
+			capacity += node.Devices[i].size()
 		}
 	}
 	return free, capacity
@@ -233,10 +233,11 @@ func impossible(s *State, n *need) string {
 			largest = max(largest, capacity)
 		}
 		switch {
+		case largest == 0 && strings.HasPrefix(name, "GPU"):
+			parts = append(parts, text+" (no node has "+name+"; a node offers its cards as GPU/<model>/count, "+
+				"if it was started with -s function_agent.args.gpu_collection_enable=true)")
 		case largest == 0:
 			parts = append(parts, text+" (no node has "+name+")")
-		case largest >= asked: // a fraction
-			parts = append(parts, text+" (only the number of cards is known here; ask for whole cards)")
 		default:
 			parts = append(parts, fmt.Sprintf("%s (largest node has %s=%s)", text, name, largest))
 		}

@@ -30,8 +30,8 @@ type Device struct {
 	Type   string // "GPU" or "NPU"
 	Model  string
 	ID     int      // what CUDA_VISIBLE_DEVICES calls it
-	Memory uint64   // MiB; 0 if only the number of cards is known, which rules fractions out
 	Free   yr.Milli // thousandths of the card, 1000: nobody uses it
+	Others yr.Milli // thousandths that are not its bundle's, which has reserved a part of it
 	Bundle string   // "<group>/<index>" of the bundle that it is reserved for; empty: anybody's
 }
 
@@ -130,6 +130,9 @@ func (n *Node) apply(p Plan, sign int) {
 	}
 }
 
+// size is what is free of it when nobody uses it.
+func (d Device) size() yr.Milli { return whole - d.Others }
+
 func (d Device) same(o Device) bool {
 	return d.ID == o.ID && d.Type == o.Type && d.Model == o.Model && d.Bundle == o.Bundle
 }
@@ -140,7 +143,7 @@ func (n *Node) Empty() Node {
 	e.Available, e.Running = n.Capacity, nil
 	e.Devices = make([]Device, len(n.Devices))
 	for i, d := range n.Devices {
-		d.Free = whole
+		d.Free = d.size()
 		e.Devices[i] = d
 	}
 	return e

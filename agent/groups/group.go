@@ -109,9 +109,6 @@ func read(j Job, m *wirepb.ResourceGroup) (*group, error) {
 				need[k] = yr.Amount(v)
 			}
 		}
-		if err := scheduler.CheckBundle(need); err != nil {
-			return nil, yr.Wrap("create resource group "+name, yr.ParamInvalid, err)
-		}
 		g.bundles = append(g.bundles, part{need: need})
 	}
 	if len(m.GetId()) > 0 {

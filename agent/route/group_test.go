@@ -80,16 +80,6 @@ func TestAResourceGroupHasItsRoomForItself(t *testing.T) {
 	require.Equal(t, "done", d.result(held).text)
 }
 
-func TestABundleReservesWholeCards(t *testing.T) {
-	d := newNode(t, cores(2)).driver(&wirepb.Hello{})
-	half := &wirepb.Bundle{Resources: map[string]float64{"GPU/.+/count": 0.5}}
-	answer := d.groupAnswer(d.askGroup(&wirepb.GroupAsk{Ask: &wirepb.GroupAsk_Create{
-		Create: &wirepb.ResourceGroup{Name: "g", Bundles: []*wirepb.Bundle{half}},
-	}}))
-	require.EqualValues(t, yr.ParamInvalid, answer.GetStatus().GetCode())
-	require.Contains(t, answer.GetStatus().GetMessage(), "a bundle reserves whole cards")
-}
-
 func TestWorkInAGroupWaitsForItsBundle(t *testing.T) {
 	n := newNode(t, cores(4))
 	d := n.driver(&wirepb.Hello{})

@@ -134,9 +134,9 @@ type Device struct {
 	Type          string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"` // "GPU" or "NPU"
 	Model         string                 `protobuf:"bytes,2,opt,name=model,proto3" json:"model,omitempty"`
 	Id            int32                  `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`
-	Memory        uint64                 `protobuf:"varint,4,opt,name=memory,proto3" json:"memory,omitempty"` // MiB, 0: unknown
-	Free          int64                  `protobuf:"zigzag64,5,opt,name=free,proto3" json:"free,omitempty"`   // thousandths of the card
-	Bundle        string                 `protobuf:"bytes,6,opt,name=bundle,proto3" json:"bundle,omitempty"`  // that it is reserved for
+	Free          int64                  `protobuf:"zigzag64,5,opt,name=free,proto3" json:"free,omitempty"`     // thousandths of the card
+	Bundle        string                 `protobuf:"bytes,6,opt,name=bundle,proto3" json:"bundle,omitempty"`    // that it is reserved for
+	Others        int64                  `protobuf:"zigzag64,7,opt,name=others,proto3" json:"others,omitempty"` // thousandths of the card that are not that bundle's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -192,13 +192,6 @@ func (x *Device) GetId() int32 {
 	return 0
 }
 
-func (x *Device) GetMemory() uint64 {
-	if x != nil {
-		return x.Memory
-	}
-	return 0
-}
-
 func (x *Device) GetFree() int64 {
 	if x != nil {
 		return x.Free
@@ -211,6 +204,13 @@ func (x *Device) GetBundle() string {
 		return x.Bundle
 	}
 	return ""
+}
+
+func (x *Device) GetOthers() int64 {
+	if x != nil {
+		return x.Others
+	}
+	return 0
 }
 
 // Machine is what a node says about itself once.
@@ -3348,14 +3348,14 @@ const file_master_master_proto_rawDesc = "" +
 	"\x05milli\x18\x02 \x01(\x12R\x05milli\"1\n" +
 	"\x05Label\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\tR\x06values\"\x86\x01\n" +
+	"\x06values\x18\x02 \x03(\tR\x06values\"\x8c\x01\n" +
 	"\x06Device\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\x05R\x02id\x12\x16\n" +
-	"\x06memory\x18\x04 \x01(\x04R\x06memory\x12\x12\n" +
+	"\x02id\x18\x03 \x01(\x05R\x02id\x12\x12\n" +
 	"\x04free\x18\x05 \x01(\x12R\x04free\x12\x16\n" +
-	"\x06bundle\x18\x06 \x01(\tR\x06bundle\"\x94\x02\n" +
+	"\x06bundle\x18\x06 \x01(\tR\x06bundle\x12\x16\n" +
+	"\x06others\x18\a \x01(\x12R\x06othersJ\x04\b\x04\x10\x05\"\x94\x02\n" +
 	"\aMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x18\n" +

@@ -259,7 +259,7 @@ func (t *Table) bar(n *node) {
 
 // hasRoom: the smallest worker fits.
 func hasRoom(s *scheduler.Node) bool {
-	return s.Available[yr.CPU] >= scheduler.MinCPU && s.Available[yr.Memory] >= scheduler.MinMemory
+	return s.Available[yr.CPU] >= scheduler.SmallCPU && s.Available[yr.Memory] >= scheduler.SmallMemory
 }
 
 // mourn remembers a death to be told: r says that it has happened, not when.

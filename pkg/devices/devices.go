@@ -6,12 +6,13 @@
 package devices
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,6 +29,15 @@ const (
 	defaultNPU = "Ascend"
 )
 
+const uuidPrefix = "GPU-"
+
+// card is one that the machine has.
+type card struct {
+	index int
+	model string
+	uuid  string // of a GPU
+}
+
 // Options say what to look for.
 type Options struct {
 	GPUs bool   // gpu_collection_enable
@@ -40,8 +50,8 @@ type Host struct {
 	Run func(ctx context.Context, name string, args ...string) (string, error)
 	// Glob lists files.
 	Glob func(pattern string) ([]string, error)
-	// Getenv reads the daemon's environment, which may hide cards from it.
-	Getenv func(string) string
+	// LookupEnv reads the daemon's environment, which may hide cards from it.
+	LookupEnv func(string) (string, bool)
 }
 
 // Local is this machine.
@@ -51,12 +61,13 @@ func Local() Host {
 			out, err := exec.CommandContext(ctx, name, args...).Output()
 			return string(out), err
 		},
-		Glob:   filepath.Glob,
-		Getenv: os.Getenv,
+		Glob:      filepath.Glob,
+		LookupEnv: os.LookupEnv,
 	}
 }
 
-// Cards are card numbers by resource name, as in {"GPU/A100/count": {0, 1}}.
+// Cards are card numbers by resource name, as in {"GPU/A100/count": {0, 1}}. GPUs are
+// numbered in the order of their bus, NPUs from 0 in the order of their device files.
 type Cards map[string][]int
 
 // Resources is how many there are of each.
@@ -80,7 +91,7 @@ func Find(ctx context.Context, h Host, o Options) (Cards, error) {
 		errs = append(errs, h.npus(ctx, cards))
 	}
 	for _, list := range cards {
-		sort.Ints(list)
+		slices.Sort(list)
 	}
 	return cards, errors.Join(errs...)
 }
@@ -88,23 +99,36 @@ func Find(ctx context.Context, h Host, o Options) (Cards, error) {
 func (h Host) gpus(ctx context.Context, cards Cards) error {
 	ctx, cancel := context.WithTimeout(ctx, toolTimeout)
 	defer cancel()
-	text, err := h.Run(ctx, "nvidia-smi", "--query-gpu=name,index", "--format=csv,noheader")
+	text, err := h.Run(ctx, "nvidia-smi", "--query-gpu=name,index,uuid", "--format=csv,noheader")
 	if err != nil {
 		return yr.E("find GPUs", yr.ParamInvalid,
 			"function_agent.args.gpu_collection_enable is set, but nvidia-smi cannot be asked (%v); install the driver, or leave the option off", err)
 	}
-	visible := visibleTo(h.Getenv("CUDA_VISIBLE_DEVICES"))
-	for _, line := range strings.Split(text, "\n") {
-		comma := strings.LastIndexByte(line, ',')
-		if comma < 0 {
+	var all []card
+	for line := range strings.Lines(text) {
+		fields := strings.Split(line, ",")
+		n := len(fields)
+		if n < 3 {
 			continue
 		}
-		index, err := strconv.Atoi(strings.TrimSpace(line[comma+1:]))
-		if err != nil || !visible(index) {
-			continue
+		if index, err := strconv.Atoi(strings.TrimSpace(fields[n-2])); err == nil {
+			all = append(all, card{index, model(strings.Join(fields[:n-2], ","), defaultGPU), strings.TrimSpace(fields[n-1])})
 		}
-		cards.add("GPU", model(line[:comma], defaultGPU), index)
 	}
+	const variable = "CUDA_VISIBLE_DEVICES"
+	shown := h.visible(variable, all)
+	list, _ := h.LookupEnv(variable)
+	order, _ := h.LookupEnv("CUDA_DEVICE_ORDER")
+	mixed := slices.ContainsFunc(all, func(c card) bool { return c.model != all[0].model })
+	switch {
+	case strings.Contains(list, "MIG-"):
+		return yr.E("find GPUs", yr.ParamInvalid, "%s=%s names a part of a card, so no GPU is offered; name whole cards", variable, list)
+	case mixed && order != "PCI_BUS_ID" && len(shown) > 0 && len(shown) < len(all) && !strings.Contains(list, uuidPrefix):
+		// CUDA counts from the fastest then, and no tool tells which that is.
+		return yr.E("find GPUs", yr.ParamInvalid, "%s=%s does not say which cards are meant where their models differ, so no GPU is offered; "+
+			"set CUDA_DEVICE_ORDER=PCI_BUS_ID, or name them by the UUIDs of `nvidia-smi -L`", variable, list)
+	}
+	cards.add("GPU", shown)
 	return nil
 }
 
@@ -121,14 +145,18 @@ func (h Host) npus(ctx context.Context, cards Cards) error {
 	if text, err := h.Run(ctx, "npu-smi", "info", "-m"); err == nil {
 		names = npuNames(text)
 	}
-	visible := visibleTo(h.Getenv("ASCEND_RT_VISIBLE_DEVICES"))
+	var numbers []int
 	for _, f := range files {
-		index, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(f), "davinci"))
-		if err != nil || !visible(index) {
-			continue
+		if n, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(f), "davinci")); err == nil {
+			numbers = append(numbers, n)
 		}
-		cards.add("NPU", model(names[index], defaultNPU), index)
 	}
+	slices.Sort(numbers)
+	all := make([]card, len(numbers))
+	for i, n := range numbers { // a container that has davinci4 and davinci5 calls them 0 and 1
+		all[i] = card{index: i, model: model(cmp.Or(names[n], names[i]), defaultNPU)}
+	}
+	cards.add("NPU", h.visible("ASCEND_RT_VISIBLE_DEVICES", all))
 	return nil
 }
 
@@ -148,25 +176,36 @@ func npuNames(table string) map[int]string {
 	return names
 }
 
-// visibleTo reads a list like "0,2"; an empty one shows every card.
-func visibleTo(list string) func(int) bool {
-	if strings.TrimSpace(list) == "" {
-		return func(int) bool { return true }
+// visible leaves the cards that a variable lists, as in "0,2". If it is not set that is all, if it is empty none.
+func (h Host) visible(variable string, all []card) []card {
+	list, set := h.LookupEnv(variable)
+	if !set {
+		return all
 	}
-	shown := map[int]bool{}
-	for _, item := range strings.Split(list, ",") {
-		n, err := strconv.Atoi(strings.TrimSpace(item))
-		if err != nil || n < 0 {
+	var shown []card
+	for item := range strings.SplitSeq(list, ",") {
+		item = strings.TrimSpace(item)
+		named := slices.DeleteFunc(slices.Clone(all), func(c card) bool { return !c.is(item) })
+		if len(named) != 1 {
 			break // as the drivers do: what follows an invalid entry is hidden
 		}
-		shown[n] = true
+		if !slices.Contains(shown, named[0]) {
+			shown = append(shown, named[0])
+		}
 	}
-	return func(n int) bool { return shown[n] }
+	return shown
 }
 
-func (c Cards) add(kind, model string, index int) {
-	name := kind + "/" + model + "/count"
-	c[name] = append(c[name], index)
+// is reports whether name is the card's number, or a beginning of its UUID.
+func (c card) is(name string) bool {
+	return name == strconv.Itoa(c.index) || strings.HasPrefix(name, uuidPrefix) && strings.HasPrefix(c.uuid, name)
+}
+
+func (c Cards) add(kind string, found []card) {
+	for _, one := range found {
+		name := kind + "/" + one.model + "/count"
+		c[name] = append(c[name], one.index)
+	}
 }
 
 // model makes a product name one element of a resource's name.

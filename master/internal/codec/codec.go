@@ -94,7 +94,7 @@ func Devices(devices []scheduler.Device) []*masterpb.Device {
 	list := make([]*masterpb.Device, len(devices))
 	for i, d := range devices {
 		list[i] = &masterpb.Device{
-			Type: d.Type, Model: d.Model, Id: int32(d.ID), Memory: d.Memory, Free: int64(d.Free), Bundle: d.Bundle, //nolint:gosec // a card's number is small
+			Type: d.Type, Model: d.Model, Id: int32(d.ID), Free: int64(d.Free), Others: int64(d.Others), Bundle: d.Bundle, //nolint:gosec // a card's number is small
 		}
 	}
 	return list
@@ -111,7 +111,7 @@ func DeviceList(list []*masterpb.Device) ([]scheduler.Device, error) {
 			return nil, malformed("the name of a device has more than %d bytes", maxWord)
 		}
 		devices[i] = scheduler.Device{
-			Type: d.GetType(), Model: d.GetModel(), ID: int(d.GetId()), Memory: d.GetMemory(), Free: yr.Milli(d.GetFree()), Bundle: d.GetBundle(),
+			Type: d.GetType(), Model: d.GetModel(), ID: int(d.GetId()), Free: yr.Milli(d.GetFree()), Others: yr.Milli(d.GetOthers()), Bundle: d.GetBundle(),
 		}
 	}
 	return devices, nil
