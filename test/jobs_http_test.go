@@ -79,6 +79,16 @@ func TestJobsOverHTTP(t *testing.T) {
 	asks("GET /api/jobs/", "", 200, `"status":"SUCCEEDED".*"driver_exit_code":0`)
 	asks("POST /api/jobs/My_1/stop", "", 200, `^{"stopped":false}$`)
 	asks("DELETE /api/jobs/My_1", "", 200, `^{"deleted":true}$`)
+
+	// As ray_adapter's client asks.
+	const adapter = " /api/adapter/api/jobs/"
+	asks("POST"+adapter, stays+`,"submission_id":"A"}`, 200, `^{"submission_id":"A"}$`)
+	asks("GET"+adapter+"A", "", 200, `^{"type":"SUBMISSION",`)
+	asks("GET"+adapter, "", 200, `^\[{"type":"SUBMISSION",`)
+	asks("DELETE"+adapter+"A", "", 200, "^false$")
+	asks("POST"+adapter+"A/stop", "", 200, "^true$")
+	asks("DELETE"+adapter+"A", "", 200, "^true$")
+
 	asks("DELETE "+zip, "", 200, "{}")
 	asks("GET "+zip, "", 404, "deleted")
 }

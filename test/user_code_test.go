@@ -203,7 +203,7 @@ big = yr.InvokeOptions(cpu=16000, memory=128)
 with fails(RuntimeError, "CPU", "16000"):
     yr.get(f.options(big).invoke())
 with fails(ValueError, "cpu"):
-    f.options(yr.InvokeOptions(cpu=1, memory=128)).invoke()
+    f.options(yr.InvokeOptions(cpu=-1, memory=128)).invoke()
 `},
 	{"a function that cannot be loaded", `
 class Trap:

@@ -27,8 +27,8 @@ func (d door) registerForeign(mux *http.ServeMux) {
 		}
 	}
 	route(version, "GET /api/version")
-	route(d.submit(viaRay), "POST /api/jobs/{$}")
-	route(d.submit(viaYuanrong), "POST /api/jobs", "POST /app/v1/posix/instance/create")
+	route(d.submit(viaRay, "submission_id", "job_id"), "POST /api/jobs/{$}")
+	route(d.submit(viaYuanrong, "submission_id"), "POST /api/jobs", "POST /app/v1/posix/instance/create")
 	route(d.list, "GET /api/jobs", "GET /api/jobs/{$}", "GET /app/v1/list")
 	route(d.get, "GET /api/jobs/{id}", "GET /app/v1/getappinfo/{id}")
 	route(d.stop, "POST /api/jobs/{id}/stop", "POST /app/v1/posix/kill/{id}")
@@ -53,7 +53,8 @@ func version(*http.Request) (any, error) {
 	return map[string]string{"version": "4", "ray_version": rayVersion, "ray_commit": "", "session_name": "yr"}, nil
 }
 
-func (d door) submit(via string) func(*http.Request) (any, error) {
+// submit answers with the job's id under each of names.
+func (d door) submit(via string, names ...string) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		var q request
 		if err := readBody(r, &q); err != nil {
@@ -66,19 +67,21 @@ func (d door) submit(via string) func(*http.Request) (any, error) {
 		}
 		s.Tenant = tenantOf(r)
 		v, err := d.jobs.Submit(r.Context(), s)
-		ids := map[string]string{"submission_id": v.ID}
-		if via == viaRay {
-			ids["job_id"] = v.ID
+		ids := map[string]string{}
+		for _, name := range names {
+			ids[name] = v.ID
 		}
 		return ids, err
 	}
 }
 
-func (d door) list(r *http.Request) (any, error) {
+func (d door) list(r *http.Request) (any, error) { return d.listAs(r, detailsOf) }
+
+func (d door) listAs(r *http.Request, shape func(*yr.SubmissionView) details) (any, error) {
 	views, err := d.jobs.List(r.Context(), cmp.Or(tenantOf(r), yr.DefaultTenant))
 	all := make([]details, len(views))
 	for i := range views {
-		all[i] = detailsOf(&views[i])
+		all[i] = shape(&views[i])
 	}
 	return all, err
 }

@@ -22,6 +22,7 @@ func Register(mux *http.ServeMux, js *jobs.Jobs) {
 	d := door{js}
 	d.registerOwn(mux)
 	d.registerForeign(mux)
+	d.registerAdapter(mux)
 }
 
 // answered makes a handler of a function that returns what is answered.

@@ -120,7 +120,7 @@ func readPip(value json.RawMessage) ([]string, error) {
 }
 
 type details struct {
-	Key          string             `json:"key"`
+	Key          string             `json:"key,omitempty"`
 	Type         string             `json:"type"`
 	Entrypoint   string             `json:"entrypoint"`
 	SubmissionID string             `json:"submission_id"`

@@ -23,8 +23,6 @@ DEFAULT_NAMESPACE = "yr_defalut_namespace"  # the spelling is the interface's
 ASYNC_CONCURRENCY = 1000  # of a class with coroutine methods that asks for nothing else
 NEVER_IDLE = 300  # the default of idle_timeout, which ends nothing
 
-_MIN_CPU = 300  # millicores; what no node has is refused when the result is read
-_MIN_MEMORY = 128  # MB
 _MAX_CONCURRENCY = 1000
 _MAX_POD_LABELS = 5
 _POD_LABEL = re.compile(r"[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
@@ -142,10 +140,10 @@ def _common(options: InvokeOptions, prefix: str) -> Wire:
             raise TypeError(f"invalid type for '{name}', actual: {type(getattr(options, name))}, expect: a number")
     if isinstance(options.labels, str):
         raise TypeError(f"invalid type for 'labels', actual: {str}, expect: {list}")
-    if not options.cpu >= _MIN_CPU:
-        raise refusal(prefix, f"invalid cpu: {options.cpu}, please set it to at least {_MIN_CPU} (1000 is one core).")
-    if not _MIN_MEMORY <= options.memory < math.inf:
-        raise refusal(prefix, f"invalid memory: {options.memory}, please set it to at least {_MIN_MEMORY} (MB).")
+    if not options.cpu >= 0:  # what no node has is refused when the result is read
+        raise refusal(prefix, f"invalid cpu: {options.cpu}, please set it to 0 or more (1000 is one core).")
+    if not 0 <= options.memory < math.inf:
+        raise refusal(prefix, f"invalid memory: {options.memory}, please set it to 0 or more (MB).")
     for limit, request in (("cpu_limit", "cpu"), ("mem_limit", "memory")):
         value = getattr(options, limit)
         if value and value < getattr(options, request):

@@ -206,8 +206,8 @@ def _check_numbers(conf: Config) -> None:
     if conf.num_cpus is not None:
         if isinstance(conf.num_cpus, bool) or not isinstance(conf.num_cpus, int):
             raise TypeError(f"invalid type for 'num_cpus', actual: {type(conf.num_cpus)}, expect: {int}")
-        if conf.num_cpus < 1:
-            raise ValueError(f"invalid num_cpus, actual: {conf.num_cpus}, expect: > 0")
+        if conf.num_cpus < 0:
+            raise ValueError(f"invalid num_cpus, actual: {conf.num_cpus}, expect: >= 0")
 
 
 def _split_scheme(address: str) -> tuple[str, str]:

@@ -83,7 +83,7 @@ def _find(conf: Config) -> tuple[Endpoint | Remote, TemporaryCluster | None]:
         except _discovery.NobodyListens:
             get_logger().info("%s is stale: nobody answers at %s", path, info.server)
             print(f"yr: {path} is left from a cluster that is gone ({info.server})", file=sys.stderr)
-    temporary = TemporaryCluster(conf.num_cpus)
+    temporary = TemporaryCluster(conf.num_cpus or None)
     return temporary.start(), temporary
 
 

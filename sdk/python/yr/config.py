@@ -113,7 +113,7 @@ class Config:
         working_dir: directory with code that exists on all nodes; ``YR_WORKING_DIR``.
         enable_ds_encrypt: no effect, with a warning; needs the three key paths below, which are not read.
         ds_public_key_path, runtime_public_key_path, runtime_private_key_path: key files.
-        num_cpus: cores of the temporary cluster; None is all of the machine.
+        num_cpus: cores of the temporary cluster; None and 0 are all of the machine.
         runtime_env: what ``InvokeOptions.runtime_env`` is, for functions and instances that say nothing else.
         log_to_driver: print here what the workers print, on all nodes.
         dedup_logs: with ``log_to_driver``, merge lines that several workers print within 5 s.
@@ -343,9 +343,9 @@ class InvokeOptions:
     nothing.
 
     Attributes:
-        cpu: at least 300; what no node has is refused when the result is read.
+        cpu: 0 reserves none; what no node has is refused when the result is read.
         cpu_limit: 0, or at least ``cpu``; no effect, with a warning.
-        memory: at least 128.
+        memory: 0 reserves none.
         mem_limit: 0, or at least ``memory``; no effect, with a warning.
         concurrency: 1 to 1000 requests at once in one worker; None is 1, or 1000 for a class
             with coroutine methods.

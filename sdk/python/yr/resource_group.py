@@ -13,12 +13,15 @@ A group has all of its bundles or none. What runs in it takes from its bundle an
 from __future__ import annotations
 
 import math
+import time
 import uuid
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from yr._core import http
-from yr._core.groups import CREATE, REMOVE, WAIT
+from yr._core.groups import CREATE, PENDING, REMOVE, WAIT
+from yr.common import types
+from yr.common.types import ResourceGroupUnit
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
@@ -33,9 +36,10 @@ __all__ = [
     "resource_group_table",
 ]
 
-_MIN_CPU, _MIN_MEMORY = 300.0, 128.0  # of a bundle that says nothing: the least that a worker takes
+_MIN_CPU, _MIN_MEMORY = 300.0, 128.0  # of a bundle that says nothing
 _STRATEGIES = (None, "", "PACK", "SPREAD", "STRICT_PACK", "STRICT_SPREAD")
 _RESERVED_NAMES = ("", "primary")
+_ASK_SECONDS = 0.05  # between two questions about a group of another process
 
 
 class ResourceGroup:
@@ -47,10 +51,10 @@ class ResourceGroup:
         bundles: what was asked for.
     """
 
-    def __init__(self, name: str, request_id: str, bundles: list[dict[str, float]]) -> None:
+    def __init__(self, name: str, request_id: str = "", bundles: list[dict[str, float]] | None = None) -> None:
         self.name = name
         self.request_id = request_id
-        self.bundles = bundles
+        self.bundles = [] if bundles is None else bundles
 
     @property
     def resource_group_name(self) -> str:
@@ -81,8 +85,11 @@ class ResourceGroup:
         if timeout_seconds is not None and timeout_seconds < -1:
             raise ValueError("Parameter 'timeout_seconds' should be greater than or equal to -1 (no timeout)")
         timeout = None if timeout_seconds in (None, -1) else timeout_seconds
+        end = math.inf if timeout is None else time.monotonic() + timeout
         if runtime.groups.wait(self.request_id, timeout) is None:
-            known = runtime.groups.find(self.name)
+            while (known := runtime.groups.find(self.name)) and known["state"] == PENDING and time.monotonic() < end:
+                with runtime.blocked():
+                    time.sleep(_ASK_SECONDS)
             if known is not None and known["state"] == 1:
                 return
             why = (known or {}).get("status") or {"message": ""}
@@ -141,43 +148,41 @@ def remove_resource_group(resource_group: str | ResourceGroup) -> None:
     runtime.groups.remove(name)
 
 
+class _Amounts(dict[str, float], types.Resources):
+    """Numbers by their names, and under ``resources`` the same as openYuanrong has them."""
+
+    def __init__(self, amounts: Any = ()) -> None:
+        dict.__init__(self, amounts)
+        self.resources = {name: types.Resource(name, scalar=types.Resource.Scalar(n, n)) for name, n in self.items()}
+
+
 @dataclass
-class BundleInfo:
+class BundleInfo(types.BundleInfo):
     """One bundle of a group: its amounts, and the node that has it reserved."""
 
-    resources: dict[str, float] = field(default_factory=dict)
     node_id: str = ""
 
 
 @dataclass
-class ResourceGroupInfo:
-    """A group as the cluster knows it.
+class ResourceGroupInfo(types.RgInfo):
+    """A group as the cluster knows it: what ``RgInfo`` says in numbers, and the same in words.
 
     Attributes:
-        name, id: of the group.
+        id: of the group.
         strategy: as it was asked for.
         state: ``pending``, ``created`` or ``failed``.
         reason: why it is not created.
-        bundles: one entry for each.
     """
 
-    name: str = ""
     id: str = ""
     strategy: str = ""
     state: str = ""
     reason: str = ""
-    bundles: list[BundleInfo] = field(default_factory=list)
-
-
-@dataclass
-class ResourceGroupUnit:
-    """The groups that were asked about, by their names."""
-
-    resourceGroups: dict[str, ResourceGroupInfo] = field(default_factory=dict)
 
 
 _LIST_TIMEOUT = 10.0  # seconds
 _STATES = ("pending", "created", "failed")
+_POLICIES = ("", "SPREAD", "STRICT_SPREAD", "PACK", "STRICT_PACK")
 
 
 def resource_group_table(resource_group_id: str | None = None) -> ResourceGroupUnit:
@@ -187,26 +192,43 @@ def resource_group_table(resource_group_id: str | None = None) -> ResourceGroupU
         resource_group_id: the name of one; None is all.
     """
     runtime = global_runtime.get_runtime()
-    if resource_group_id is not None:
-        known = runtime.groups.find(resource_group_id)
-        return ResourceGroupUnit({known["name"]: _info(known)} if known else {})
-    groups = {}
-    for one in http.items(runtime.session.path, "/yr/v1/groups", _LIST_TIMEOUT, tenant=runtime.tenant):
-        bundles = [BundleInfo(b["resources"], b.get("node", "")) for b in one["bundles"]]
-        groups[one["name"]] = ResourceGroupInfo(
-            one["name"], one["id"], one.get("strategy", ""), one["state"], one.get("reason", ""), bundles
+    if resource_group_id is None:
+        groups = http.items(runtime.session.path, "/yr/v1/groups", _LIST_TIMEOUT, tenant=runtime.tenant)
+    elif known := runtime.groups.find(resource_group_id):
+        reason = (known["status"] or {"message": ""})["message"]
+        groups = [{**known, "id": known["id"].decode(), "state": _STATES[known["state"]], "reason": reason}]
+    else:
+        groups = []
+    return ResourceGroupUnit({group["name"]: _info(group, runtime.tenant) for group in groups})
+
+
+def _info(group: dict[str, Any], tenant: str) -> ResourceGroupInfo:
+    name, strategy, reason = group["name"], group.get("strategy", ""), group.get("reason", "")
+    status = types.CommonStatus(_STATES.index(group["state"]), reason)
+    bundles: list[types.BundleInfo] = [
+        BundleInfo(
+            bundleId=f"{name}/{index}",
+            rGroupName=name,
+            functionProxyId=bundle.get("node", ""),
+            functionAgentId=bundle.get("node", ""),
+            tenantId=tenant,
+            resources=_Amounts(bundle["resources"]),
+            status=status,
+            node_id=bundle.get("node", ""),
         )
-    return ResourceGroupUnit(groups)
-
-
-def _info(group: dict[str, Any]) -> ResourceGroupInfo:
+        for index, bundle in enumerate(group["bundles"])
+    ]
     return ResourceGroupInfo(
-        name=group["name"],
-        id=group["id"].decode(),
-        strategy=group["strategy"],
-        state=_STATES[group["state"]],
-        reason=(group["status"] or {"message": ""})["message"],
-        bundles=[BundleInfo(b["resources"], b["node"]) for b in group["bundles"]],
+        name=name,
+        tenantId=tenant,
+        bundles=bundles,
+        status=status,
+        requestId=group["id"],
+        opt=types.Option(groupPolicy=_POLICIES.index(strategy)),
+        id=group["id"],
+        strategy=strategy,
+        state=group["state"],
+        reason=reason,
     )
 
 

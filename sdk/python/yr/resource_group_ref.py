@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from yr._core.serialization import Serialized, decode
 from yr.resource_group import ResourceGroup
 
 
@@ -12,7 +13,7 @@ class RgObjectRef:
 
     Attributes:
         resource_group: the group to wait for.
-        data: any value; the group itself if none was given.
+        data: any value, or what ``Serialization().serialize`` made of one; the group itself if none was given.
     """
 
     def __init__(self, resource_group: ResourceGroup, data: Any = None) -> None:
@@ -22,4 +23,4 @@ class RgObjectRef:
     def get(self, timeout: float | None = None) -> Any:
         """Wait for the group and return ``data``; see ``ResourceGroup.wait`` for errors."""
         self.resource_group.wait(timeout)
-        return self.data
+        return decode(self.data.to_bytes()) if isinstance(self.data, Serialized) else self.data

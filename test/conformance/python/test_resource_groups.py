@@ -137,6 +137,24 @@ def test_a_reference_waits_for_its_group() -> None:
 
 
 @pytest.mark.usefixtures("driver")
+def test_a_group_is_described_in_the_types_of_openyuanrong() -> None:
+    from yr.common import constants, types
+    from yr.resource_group_ref import RgObjectRef
+    from yr.serialization import Serialization
+
+    yr.create_resource_group([BUNDLE], "named", "STRICT_PACK")
+    group = yr.ResourceGroup(name="named", request_id="")  # as another process has it: it waits all the same
+    assert yr.get([RgObjectRef(group, Serialization().serialize({"a": 1}))], constants.NO_LIMIT) == [{"a": 1}]
+    for asked in ("named", None):
+        info = yr.apis.resource_group_table(asked).resourceGroups["named"]
+        [bundle] = info.bundles
+        assert (info.status, info.opt.groupPolicy) == (types.CommonStatus(1), 4)
+        assert bundle.functionProxyId in [node["id"] for node in yr.resources()]
+        amounts = bundle.resources.resources.values()
+        assert {r.name: r.scalar.value for r in amounts if r.type == types.Resource.Type.SCALER} == BUNDLE
+
+
+@pytest.mark.usefixtures("driver")
 def test_all_groups_of_the_tenant_are_listed() -> None:
     for name in ("a", "b"):
         yr.create_resource_group([BUNDLE], name, "SPREAD").wait(10)

@@ -106,7 +106,7 @@ def test_a_handle_is_the_map_that_cpp_and_java_know(runtime):
 
 def test_options_are_checked(runtime):
     with pytest.raises(yr.YRValueError, match=r"code: 1001, .*cpu"):
-        FUNCTIONS["cpp"]().options(yr.InvokeOptions(cpu=1)).invoke(1)
+        FUNCTIONS["cpp"]().options(yr.InvokeOptions(cpu=-1)).invoke(1)
 
 
 @pytest.mark.parametrize(

@@ -431,3 +431,7 @@ def test_kill_instance_waits(runtime):
 def test_skip_serialize_sends_the_name_only(runtime):
     Self.options(yr.InvokeOptions(skip_serialize=True)).invoke()
     assert pickle.loads(runtime.created[0][0].blob) is Self.get_original_cls()
+
+
+def test_a_class_tells_its_options():
+    assert yr.InstanceCreator.create_from_user_class(Plain, yr.InvokeOptions(cpu=700)).__invoke_options__.cpu == 700

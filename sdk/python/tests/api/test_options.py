@@ -72,8 +72,8 @@ def test_ranges(field, good, bad):
 @pytest.mark.parametrize(
     "changes, text",
     [
-        ({"cpu": 299}, "cpu"),
-        ({"memory": 127}, "memory"),
+        ({"cpu": -1}, "cpu"),
+        ({"memory": -1}, "memory"),
         ({"concurrency": 0}, "concurrency"),
         ({"concurrency": 1001}, "concurrency"),
         ({"custom_extensions": {"Concurrency": "many"}}, "Concurrency"),

@@ -106,7 +106,7 @@ def test_the_tenant_is_the_subject_of_the_token():
         ({"recycle_time": 0}, ValueError),
         ({"recycle_time": 301}, ValueError),
         ({"recycle_time": "2"}, TypeError),
-        ({"num_cpus": 0}, ValueError),
+        ({"num_cpus": -1}, ValueError),
         ({"num_cpus": 1.5}, TypeError),
         ({"custom_envs": []}, TypeError),
         ({"enable_ds_encrypt": True}, ValueError),

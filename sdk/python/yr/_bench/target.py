@@ -22,7 +22,7 @@ WIDE = 128
 """Cores declared by a ``wide`` cluster, for workloads that hold many instances which do nothing."""
 
 INSTANCE_CPU = 0.3
-"""Cores that a benchmark instance declares: the least that InvokeOptions accepts."""
+"""Cores that a benchmark instance declares."""
 
 LOOPBACK = 'values.host_ip="127.0.0.1"'
 """The setting with which a node listens on loopback."""

@@ -1,4 +1,4 @@
-"""The kinds of serialised values; docs/wire.md describes them."""
+"""The timeout that is none, and the kinds of serialised values, which docs/wire.md describes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from enum import Enum
 
 from yr._core import serialization
 
-__all__ = ["Metadata"]
+__all__ = ["NO_LIMIT", "Metadata"]
+
+NO_LIMIT = -1  # as a timeout: wait for ever
 
 
 class Metadata(Enum):

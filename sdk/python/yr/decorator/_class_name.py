@@ -83,7 +83,15 @@ class ClassName:
 
 def own_names(cls: type) -> frozenset[str]:
     """What objects of ``cls``, a ``ClassName``, have of their own."""
-    special = ("__class__", "__reduce_ex__", "__reduce__", "__mro_entries__", "__signature__", "__user_class__")
+    special = (
+        "__class__",
+        "__reduce_ex__",
+        "__reduce__",
+        "__mro_entries__",
+        "__signature__",
+        "__user_class__",
+        "__invoke_options__",
+    )
     return frozenset((*special, "_own", *(n for n in dir(cls) if not n.startswith("__")), *cls.__annotations__))
 
 

@@ -461,6 +461,10 @@ class InstanceCreator(ClassName):
     def __user_class__(self) -> type:
         return self._yr.user_class
 
+    @property
+    def __invoke_options__(self) -> InvokeOptions:
+        return self._yr.options
+
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         """Refuse: a decorated class is used with ``.invoke()``."""
         name = self._yr.user_class.__name__

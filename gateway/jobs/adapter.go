@@ -1,0 +1,41 @@
+package jobs
+
+import (
+	"errors"
+	"net/http"
+
+	"yr/pkg/yr"
+)
+
+// adapterPath is what the job client of ray_adapter is given after a node's address. It asks as Ray's client
+// does, and takes no answer with a field that it does not know, some of which Ray's client needs.
+const adapterPath = "/api/adapter"
+
+func (d door) registerAdapter(mux *http.ServeMux) {
+	route := func(method, path string, f func(*http.Request) (any, error)) {
+		mux.Handle(method+" "+adapterPath+"/api/jobs/"+path, answered(f, failAsText))
+	}
+	route("POST", "{$}", d.submit(viaRay, "submission_id"))
+	route("GET", "{$}", func(r *http.Request) (any, error) { return d.listAs(r, withoutKey) })
+	route("GET", "{id}", func(r *http.Request) (any, error) {
+		v, err := d.jobs.Get(r.Context(), tenantOf(r), idOf(r))
+		return withoutKey(&v), err
+	})
+	route("POST", "{id}/stop", func(r *http.Request) (any, error) {
+		_, stopped, err := d.jobs.Stop(r.Context(), tenantOf(r), idOf(r))
+		return stopped, err
+	})
+	route("DELETE", "{id}", func(r *http.Request) (any, error) {
+		_, err := d.jobs.Delete(r.Context(), tenantOf(r), idOf(r))
+		if errors.Is(err, yr.AlreadyRunning) {
+			return false, nil
+		}
+		return true, err
+	})
+}
+
+func withoutKey(v *yr.SubmissionView) details {
+	d := detailsOf(v)
+	d.Key = ""
+	return d
+}
