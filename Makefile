@@ -67,6 +67,12 @@ test-ray: build ## jobs submitted by Ray's own client, which it installs
 	@scripts/setup.sh ray
 	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr go test ./test -run TestRaysOwnClient -count=1
 
+.PHONY: test-ml
+test-ml: build ## torch, polars, scikit-learn and Dask, which it installs; then the time to get a tensor
+	@scripts/setup.sh ml
+	PATH=$(CURDIR)/build:$$PATH PYTHONPATH=$(CURDIR)/sdk/python build/tools/ml/bin/python -m pytest -q -p no:cacheprovider --timeout 300 test/ml
+	build/yr bench --python build/tools/ml/bin/python -- get-tensor
+
 .PHONY: lint
 lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-format, javac -Xlint
 	@scripts/setup.sh lint

@@ -13,6 +13,7 @@
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
+#   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
 #   - with `scripts/setup.sh http`: Debian's wrk; vegeta, Ray Serve and uvicorn, into build/tools
 # What conda-forge cannot deliver is skipped with a message. Its packages are cached in ~/.cache/rattler.
@@ -195,6 +196,14 @@ case ${1:-} in
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
     "$tools/ray/bin/python" -m pip install -q --disable-pip-version-check "ray[default]==$ray"
     ;;
+  ml)
+    conda_forge ml "python 3.11.*" "pytorch-cpu >=2.5" numpy pip || die "conda-forge did not deliver torch, which these tests need"
+    if ! cmp -s test/ml/requirements.txt "$tools/ml/requirements.txt"; then
+      say "installing test/ml/requirements.txt into build/tools"
+      "$tools/ml/bin/python" -m pip install -q --disable-pip-version-check -r test/ml/requirements.txt
+      cp test/ml/requirements.txt "$tools/ml/"
+    fi
+    ;;
   http)
     command -v wrk >/dev/null || apt_install wrk
     go_tool vegeta github.com/tsenart/vegeta/v12 "$vegeta"
@@ -206,5 +215,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|ray|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|ray|ml|http|generate]" ;;
 esac

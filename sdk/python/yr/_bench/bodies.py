@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -21,6 +22,12 @@ def length(value: Any) -> int:
 def blob(size: int) -> bytearray:
     """A large result, made by another process than the one that gets it."""
     return bytearray(size)
+
+
+def numbers(library: str, size: int) -> Any:
+    """An array of numpy, or a tensor of torch, with ``size`` bytes."""
+    module = importlib.import_module(library)
+    return module.ones(size // 4, dtype=module.float32)
 
 
 def make_objects(target: type[Target], count: int, size: int) -> list[Any]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib.util
 import itertools
 import os
 import resource
@@ -223,6 +224,25 @@ def get_large(target: Target, size: Size) -> Iterator[Round]:
         yield values
 
 
+def get_tensor(target: Target, size: Size) -> Iterator[Round]:
+    """A torch tensor of 200 MB, made by a worker and ready on the node, beside a numpy array made the same way."""
+    if importlib.util.find_spec("torch") is None:
+        yield from ({} for _ in itertools.repeat(None))
+    make, settle = target.function(bodies.numbers), target.function(bodies.length)
+    while True:
+        times: dict[str, list[float]] = {"torch": [], "numpy": []}
+        for library in list(times) * size.of(5):
+            reference = make(library, 2 * LARGE)
+            target.get(settle(reference))
+            began = time.perf_counter()
+            value = target.get(reference)
+            times[library].append((time.perf_counter() - began) * 1e6)
+            if value.nbytes != 2 * LARGE or value[-1] != 1:
+                raise AssertionError(f"what {library} made did not come")
+            del value, reference
+        yield {"get": statistics.median(times["torch"]), "get.floor": statistics.median(times["numpy"])}
+
+
 def many_references(target: Target, size: Size) -> Iterator[Round]:
     """10 000 references to distinct objects of another process: inside one object, and fetched at once. 1000 calls
     under way, awaited one after the other as they end, the others waited for again each time."""
@@ -364,6 +384,13 @@ WORKLOADS = (
     ),
     Workload(
         "get-large", 0, get_large, (Figure("mb1", "1 MB", "us"), Figure("mb100", "100 MB", "us")), "get as a view"
+    ),
+    Workload(
+        "get-tensor",
+        0,
+        get_tensor,
+        (Figure("get", "200 MB", "us", "numpy", Bar("<= 2 x floor", lambda value, floor: value <= 2 * floor)),),
+        "get of a torch tensor, where torch is installed",
     ),
     Workload(
         "references",
