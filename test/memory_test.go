@@ -84,6 +84,8 @@ r = yr.put(b"\x07" * size)
 @yr.invoke
 def attack(value):
     """Try everything that one can do to the descriptors and mappings of this process."""
+    # Root may open any file: be its owner and no more, as a worker of another user is.
+    assert ctypes.CDLL(None).capset((ctypes.c_uint32 * 2)(0x20080522, 0), (ctypes.c_uint32 * 6)()) == 0
     done = []
     for name in os.listdir("/proc/self/fd"):
         path = "/proc/self/fd/" + name
@@ -107,10 +109,10 @@ def scribble(value):
     import numpy
     place = numpy.frombuffer(view, dtype=numpy.uint8).ctypes.data
     ctypes.memset(place, 0, 4096)
+    return view[0]
 
-say(yr.get(attack.invoke(r)))
-with fails(RuntimeError, "SIGSEGV"):
-    yr.get(scribble.invoke(r))
+assert yr.get(attack.invoke(r)) == []
+assert yr.get(scribble.invoke(r)) == 0
 assert bytes(yr.get(r)) == b"\x07" * size
 `)
 	require.Equal(t, was, c.Child(), "the daemon crashed")
