@@ -105,9 +105,6 @@ func (p *Python) Template(spec *language.Spec) language.Template {
 			special[name] = value
 		}
 	}
-	if threads := spec.Threads(p.env); threads > 1 { // the ordinary template has loaded numpy with one
-		special[language.ThreadsVariable] = strconv.Itoa(threads)
-	}
 	env := language.Overlay(p.env, special)
 	env["PYTHONPATH"] = language.JoinPaths(p.opt.SDKDir, env["PYTHONPATH"])
 	interpreter := cmp.Or(spec.Interpreter, p.named(spec.Runtime))

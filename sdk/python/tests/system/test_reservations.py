@@ -5,6 +5,9 @@ from __future__ import annotations
 import json
 import os
 import subprocess
+import sys
+import threading
+import time
 
 import pytest
 import yr
@@ -28,6 +31,33 @@ def sees(*names, **options):
 def test_threads_follow_the_cores(cpu, threads):
     cores = len(os.sched_getaffinity(0))
     assert sees("OMP_NUM_THREADS", cpu=cpu)[0] == [str(min(threads, cores))]
+
+
+@pytest.mark.usefixtures("connected")
+@pytest.mark.skipif("OMP_NUM_THREADS" in os.environ or len(os.sched_getaffinity(0)) < 2, reason="needs two threads")
+def test_so_does_a_numpy_that_the_template_has_loaded():
+    pytest.importorskip("numpy")
+
+    @yr.instance
+    class Worker:
+        def threads(self):
+            preloaded = "numpy" in sys.modules
+            import numpy
+
+            numpy.ones((400, 400)) @ numpy.ones((400, 400))
+            return preloaded, len(os.listdir("/proc/self/task")) - threading.active_count()
+
+    def native_threads(cpu):
+        end = time.monotonic() + 30
+        while time.monotonic() < end:
+            worker = Worker.options(yr.InvokeOptions(cpu=cpu)).invoke()
+            preloaded, count = yr.get(worker.threads.invoke(), 20)
+            worker.terminate()
+            if preloaded:
+                return count
+        raise AssertionError("the template does not load numpy")
+
+    assert native_threads(2000) > native_threads(1000) == 0
 
 
 @pytest.mark.usefixtures("connected")

@@ -15,6 +15,7 @@ ends when the daemon's end of the socket is closed.
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import faulthandler
 import gc
 import json
@@ -45,6 +46,14 @@ _THREAD_COUNTS = (
     "NUMEXPR_NUM_THREADS",
     "VECLIB_MAXIMUM_THREADS",
 )
+
+# What sets the number in a library that is loaded, by the variable that would come before OMP_NUM_THREADS.
+_THREAD_SETTERS = {
+    "OPENBLAS_NUM_THREADS": [f"{a}openblas_set_num_threads{z}" for a in ("", "scipy_") for z in ("", "64_")],
+    "MKL_NUM_THREADS": ["MKL_Set_Num_Threads"],
+    "BLIS_NUM_THREADS": ["bli_thread_set_num_threads"],
+    "": ["flexiblas_set_num_threads", "omp_set_num_threads"],
+}
 
 # Higher is killed first when memory runs out: a worker before its daemon.
 _OOM_SCORE_ADJ = "900"
@@ -183,6 +192,7 @@ def _become(order: dict[str, Any]) -> None:
     faulthandler.enable()
 
     os.environ.update(order["env"])
+    _widen_numpy()
     _enter(order["dir"], order["fallback_dir"])
     sys.path[:0] = order["paths"]
     sys.argv[:] = ["yr-worker", order["worker"]]
@@ -192,6 +202,21 @@ def _become(order: dict[str, Any]) -> None:
     if numpy_random is not None:
         numpy_random.seed()  # the legacy global generator; default_rng() asks the kernel each time
     gc.enable()
+
+
+def _widen_numpy() -> None:
+    """Give the BLAS that the template has loaded with one thread as many as this worker has."""
+    threads = os.environ.get("OMP_NUM_THREADS", "")
+    if "numpy" not in sys.modules or not threads.isdecimal() or int(threads) < 2:
+        return
+    for name in ("numpy._core._multiarray_umath", "numpy.core._multiarray_umath"):
+        path = getattr(sys.modules.get(name), "__file__", None) or ""
+        if path.endswith(".so"):
+            library = ctypes.CDLL(path)  # finds the symbols of what it is linked with too
+            for variable, setters in _THREAD_SETTERS.items():
+                for setter in setters:
+                    if variable not in os.environ and hasattr(library, setter):
+                        getattr(library, setter)(ctypes.c_long(int(threads)))
 
 
 def _entitle(title: str) -> None:
@@ -238,8 +263,8 @@ def _enter(directory: str, fallback: str) -> None:
 def _import_without_threads(name: str) -> None:
     """Import ``name`` if it is there, its native thread pools kept to the calling thread.
 
-    If its workers are to have more threads, numpy must see that: it is left for
-    them to import.
+    If the user chose a number of threads, numpy must see it: it is left for
+    the worker to import.
     """
     if name == "numpy" and any(os.environ.get(v, "1") != "1" for v in _THREAD_COUNTS):
         return
