@@ -163,7 +163,7 @@ fuzz: setup ## every Go fuzz target for FUZZTIME (20s) each
 .PHONY: generate
 generate: ## the Go code of every .proto file
 	@scripts/setup.sh generate
-	protoc --go_out=. --go_opt=module=yr pkg/wire/control.proto workloads/tasks/invocation.proto
+	protoc --go_out=. --go_opt=module=yr pkg/wire/control.proto pkg/wire/devices.proto workloads/tasks/invocation.proto
 	protoc --go_out=. --go_opt=module=yr gateway/spawn/spawn.proto
 	protoc --go_out=. --go_opt=module=yr --go-grpc_out=. --go-grpc_opt=module=yr master/master.proto
 	protoc --go_out=. --go_opt=module=yr --go-grpc_out=. --go-grpc_opt=module=yr pkg/durable/durable.proto

@@ -21,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
+	"yr/agent/devices"
 	"yr/agent/launch"
 	"yr/agent/line"
 	"yr/agent/records"
@@ -77,6 +78,8 @@ type Options struct {
 	Launcher  *launch.Launcher // opened; its OnStarted and OnExit call WorkerStarted and WorkerExited
 	Measures  route.Measures   // takes what user code measures; may be nil
 	Log       zerolog.Logger
+
+	DeviceObjects *devices.Service // opened; nil: there are none
 
 	Grace        time.Duration // 0: DefaultGrace
 	MaxPriority  int           // 0: priorities mean nothing
@@ -327,6 +330,11 @@ func (a *Agent) serve(c *session.Conn, full bool, opened func()) {
 	if h.Type == wire.Map && c.Local() {
 		closeFD(fd)
 		a.mapSegment(c, body)
+		return
+	}
+	if h.Type == wire.Devices && c.Local() && a.opt.DeviceObjects != nil {
+		closeFD(fd)
+		a.serveDevices(c, body, pid, opened)
 		return
 	}
 	if h.Type != wire.Hello {

@@ -166,7 +166,12 @@ func (a *Agent) Regained() { a.router.Regained() }
 func (a *Agent) Reborn(incarnation uint64) { a.router.Reborn(incarnation) }
 
 // Slots takes a new slot map: by it this node decides about keys when Slots returns.
-func (a *Agent) Slots(m *yr.SlotMap) { a.router.Slots(m, a.opt.Client.Incarnation()) }
+func (a *Agent) Slots(m *yr.SlotMap) {
+	a.router.Slots(m, a.opt.Client.Incarnation())
+	if a.opt.DeviceObjects != nil {
+		a.opt.DeviceObjects.Slots(m)
+	}
+}
 
 // Load is what this node reports to the leader.
 func (a *Agent) Load() master.Load {

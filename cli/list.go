@@ -51,6 +51,10 @@ var listings = []listing{
 		page, err := c.Streams(ctx, f)
 		return show(out, page, err, streamRow, "NAME", "TENANT", "NODE", "STATE", "PRODUCERS", "CONSUMERS", "ELEMENTS", "SIZE", "LAG", "DROPPED", "REASON")
 	}},
+	{"devices", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
+		page, err := c.Devices(ctx, f)
+		return show(out, page, err, deviceRow, "KEY", "TENANT", "NODE", "PID", "DEVICE", "STATE", "BLOBS", "SIZE", "AGE", "REASON")
+	}},
 	{"workers", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 		page, err := c.Workers(ctx, f)
 		return show(out, page, err, workerRow, "ID", "CLASS", "JOB", "NODE", "STATE", "PID", "RESOURCES", "USED", "PENDING", "AGE", "REASON")
@@ -169,6 +173,10 @@ func callRow(v yr.CallView) []any {
 
 func objectRow(v yr.ObjectView) []any {
 	return []any{v.ID, v.Job, v.Node, v.State, v.Where, size(v.Size), v.Refs, v.Owner}
+}
+
+func deviceRow(v yr.DeviceView) []any {
+	return []any{v.Key, v.Tenant, v.Node, v.PID, v.Device, v.State, v.Blobs, size(v.Size), age(v.Since), v.Reason}
 }
 
 func groupRow(v yr.GroupView) []any {

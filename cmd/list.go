@@ -13,7 +13,7 @@ import (
 func (a *app) list() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "List nodes, instances, calls, objects, streams, resource groups, workers, registered functions, services or jobs",
+		Short: "List nodes, instances, calls, objects, streams, device objects, resource groups, workers, registered functions, services or jobs",
 		Example: `  yr list nodes
   yr list instances -o json
   yr list calls --node n2`,
@@ -47,7 +47,7 @@ func (a *app) listOne(name string) *cobra.Command {
 		},
 	}
 	if name != "nodes" && name != "functions" && name != "services" {
-		if name != "streams" && name != "jobs" { // they belong to no program
+		if name != "streams" && name != "devices" && name != "jobs" { // they belong to no program
 			c.Flags().StringVar(&job, "job", "", "only of this `job`")
 		}
 		c.Flags().StringVar(&node, "node", "", "only on this `node`")

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"yr/agent"
+	deviceobjects "yr/agent/devices"
 	"yr/agent/launch"
 	"yr/gateway"
 	"yr/gateway/api"
@@ -204,13 +205,17 @@ func (d *Daemon) Open(ctx context.Context) error {
 	d.step("store")
 
 	// The agent: sessions, calls, workers.
+	located := deviceobjects.New(deviceobjects.Options{Node: s.NodeID, Peers: d.peers})
+	if err := d.open(ctx, "device objects", located); err != nil {
+		return err
+	}
 	measures := telemetry.NewMeasures(time.Now)
 	d.agent = agent.New(agent.Options{
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, "streams"),
 		Store:     objects, Disk: disk, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
-		Client: d.client, Peers: d.peers, Records: d.records,
+		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
 		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled,
@@ -245,7 +250,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Source: shown{d.agent, d.owner}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
 		Sessions: d.agent.Accept, Guests: s.HasGuests() && s.Data == nil,
-		Actors: virtual, SpawnPorts: d.listenSpawn(), MemoryUsed: launcher.MemoryUsed,
+		Actors: virtual, SpawnPorts: d.listenSpawn(), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),

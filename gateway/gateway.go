@@ -93,6 +93,7 @@ type Options struct {
 	WorkerDir string
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
 
+	Devices    func() []yr.DeviceView    // device objects; nil: none
 	MemoryUsed func() map[string]float64 // MB of each worker that runs here
 
 	Packages  *packages.Store    // zips of code; nil: not offered
@@ -263,7 +264,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	}
 	own := api.New(api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
-		MemoryUsed: o.MemoryUsed,
+		Devices: o.Devices, MemoryUsed: o.MemoryUsed,
 	})
 	own.Register(mux)
 	packagesdoor.Register(mux, o.Packages)

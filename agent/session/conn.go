@@ -107,6 +107,9 @@ func (c *Conn) IsWithin() bool { return c.try != nil }
 // Local says whether the process at the other end runs on this machine.
 func (c *Conn) Local() bool { return c.unix != nil }
 
+// Unix is the socket of a local connection, for another protocol that follows the first frame.
+func (c *Conn) Unix() *net.UnixConn { return c.unix }
+
 // Peer is who stands at the other end, as the kernel says. The connection is local.
 func (c *Conn) Peer() (pid int, uid uint32, err error) {
 	var cred *unix.Ucred

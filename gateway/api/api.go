@@ -62,6 +62,7 @@ type Options struct {
 	Config    func() any // the merged configuration, without secrets; nil: not offered
 	Log       zerolog.Logger
 
+	Devices    func() []yr.DeviceView    // of the cluster, on the node that keeps their table; nil: none
 	MemoryUsed func() map[string]float64 // MB of each worker that runs here; nil: not known
 }
 
@@ -92,6 +93,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/services", a.services)
 	mux.HandleFunc("GET /yr/v1/services/logs", a.serviceLogs)
 	mux.HandleFunc("GET /yr/v1/groups", a.groups)
+	mux.HandleFunc("GET /yr/v1/devices", a.devices)
 	mux.HandleFunc("GET /yr/v1/streams", a.streams)
 	mux.HandleFunc("DELETE /yr/v1/streams", a.deleteStream)
 	mux.HandleFunc("GET /yr/v1/why/{id}", a.why)

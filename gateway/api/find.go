@@ -24,6 +24,9 @@ func (a *API) why(w http.ResponseWriter, r *http.Request) {
 			e, ok = a.options.Services.Why(id)
 		}
 		if !ok {
+			e, ok = a.whyDevice(id)
+		}
+		if !ok {
 			return e, unknown("why", id)
 		}
 		e.Node = cmp.Or(e.Node, a.self())

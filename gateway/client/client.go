@@ -109,6 +109,11 @@ func (c *Client) Groups(ctx context.Context, f Filter) (page answer.Page[yr.Grou
 	return page, c.at.Get(ctx, "/yr/v1/groups", f.query(), &page)
 }
 
+// Devices lists who holds and who wants device objects.
+func (c *Client) Devices(ctx context.Context, f Filter) (page answer.Page[yr.DeviceView], err error) {
+	return page, c.at.Get(ctx, "/yr/v1/devices", f.query(), &page)
+}
+
 // Streams lists streams by their names.
 func (c *Client) Streams(ctx context.Context, f Filter) (page answer.Page[yr.StreamView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/streams", f.query(), &page)

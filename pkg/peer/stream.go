@@ -159,6 +159,16 @@ type streamConn struct {
 	release func()
 }
 
+// Plain returns the socket of a stream that is not inside TLS. Nothing has been read ahead.
+func Plain(stream net.Conn) (*net.TCPConn, bool) {
+	c, ok := stream.(*streamConn)
+	if !ok {
+		return nil, false
+	}
+	tcp, ok := c.Conn.(*net.TCPConn)
+	return tcp, ok
+}
+
 // RemoteAddr implements net.Conn; it is an Addr.
 func (c *streamConn) RemoteAddr() net.Addr { return c.who }
 

@@ -85,6 +85,7 @@ const (
 	Read       Type = 73 // a session without shared memory asks for a piece of it
 	ReadDone   Type = 74 // the piece
 	Write      Type = 75
+	Devices    Type = 76 // opens a connection for device objects, and answers that
 
 	GroupAsk    Type = 40 // about resource groups
 	GroupAnswer Type = 41

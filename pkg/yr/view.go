@@ -207,6 +207,32 @@ type Explanation struct {
 	Worker string   `json:"worker,omitempty"` // where it runs or ran; names the log files, also after its end
 }
 
+// DeviceView is a process that holds a device object, or wants it.
+type DeviceView struct {
+	Key      string    `json:"key"`
+	Tenant   Tenant    `json:"tenant"`
+	Node     Node      `json:"node"`
+	PID      int       `json:"pid"`
+	Command  string    `json:"command"`
+	Device   int       `json:"device"`
+	State    string    `json:"state"`
+	Reason   string    `json:"reason,omitempty"` // what it waits for
+	Blobs    int       `json:"blobs"`
+	Size     uint64    `json:"size"`
+	FromNode Node      `json:"from_node,omitempty"` // whom it reads, or has read
+	FromPID  int       `json:"from_pid,omitempty"`
+	Since    time.Time `json:"since"`
+}
+
+// The states of a DeviceView.
+const (
+	DeviceOffered   = "offered"   // to all who ask
+	DevicePublished = "published" // to one subscriber
+	DeviceWaiting   = "waiting"
+	DeviceReceiving = "receiving"
+	DeviceCopied    = "copied" // received, and offered to others
+)
+
 // Remainder is something that keeps a node from being empty.
 type Remainder struct {
 	What   string `json:"what"`
