@@ -4,7 +4,7 @@ add_library(yr-api SHARED ${sources})
 target_include_directories(yr-api PUBLIC ../include PRIVATE ..)
 target_include_directories(yr-api SYSTEM PUBLIC ${YR_SDK}/include)
 target_compile_definitions(yr-api PUBLIC MSGPACK_NO_BOOST)
-target_link_libraries(yr-api PRIVATE yr-core PUBLIC Threads::Threads)
+target_link_libraries(yr-api PRIVATE yr-core yr-devices PUBLIC Threads::Threads)
 # Symbols are bound once in the template, not in every worker, and never to a program's other version of a header library.
 target_link_options(yr-api PRIVATE LINKER:-z,now LINKER:-Bsymbolic-functions ${YR_PRIVATE_TEMPLATES})
 yr_ship(yr-api)

@@ -11,7 +11,7 @@
 namespace YR {
 namespace {
 
-constexpr int64_t kNodesTimeoutMs = 30000;
+constexpr int64_t kNodesTimeoutMs = 30000, kDevicesTimeoutMs = 9000;
 constexpr size_t kIdPrefixSize = 9;
 
 yr_session *OpenSession(const Config &config) {
@@ -34,6 +34,21 @@ Runtime::Runtime(const Config &resolved)
 std::string Runtime::Info(const char *name) const {
     const char *value = yr_info(session(), name, 0);
     return value ? value : "";
+}
+
+void Runtime::Close() {
+    yr_close(session());
+    std::atomic_store(&devices_, {});
+}
+
+std::shared_ptr<yr_devices> Runtime::Devices() {
+    std::lock_guard lock(mutex_);
+    if (auto devices = std::atomic_load(&devices_)) return devices;
+    yr_devices *opened = nullptr;
+    internal::Require(yr_devices_open(session(), kDevicesTimeoutMs, &opened));
+    std::shared_ptr<yr_devices> devices(opened, yr_devices_free);
+    std::atomic_store(&devices_, devices);
+    return devices;
 }
 
 // hot: once for each call.

@@ -9,6 +9,7 @@
 #include "api/log.h"
 #include "yr/api/runtime.h"
 #include "yr/core/calls.h"
+#include "yr/core/devices.h"
 
 namespace YR {
 
@@ -22,6 +23,10 @@ public:
     internal::Log &log() { return log_; }
     /// As yr_info; empty if there is no such fact.
     std::string Info(const char *name) const;
+
+    /// Closes the session, and ends the device objects that this process holds.
+    void Close();
+    std::shared_ptr<yr_devices> Devices();
 
     yr_target Define(const internal::FuncMeta &meta, const internal::SharedOptions &options);
 
@@ -42,6 +47,7 @@ private:
     // By name: the options of its last call, which a FunctionHandler that is kept passes again, and its number.
     std::unordered_map<std::string, std::pair<internal::SharedOptions, yr_target>> functions_;
     std::map<std::string, std::string> recorded_;  // instance -> group
+    std::shared_ptr<yr_devices> devices_;
 };
 
 namespace internal {

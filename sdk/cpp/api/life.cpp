@@ -46,7 +46,7 @@ Exception NotInitialized() {
 // `changing` is held.
 void EndJob(Process &p) {
     if (p.cluster) {
-        yr_close(p.cluster->session());  // first, since that wakes local calls which wait for the cluster
+        p.cluster->Close();  // first, since that wakes local calls which wait for the cluster
         p.cluster->log().Write(internal::Log::kInfo, "the job has ended");
     }
     p.ending ? p.local->Stop(kExitPatience) : p.local->Stop();

@@ -110,7 +110,7 @@ private:
         const bool busy = stop.busy && running_ > 0;
         instance_.ShutDown(static_cast<int>(stop.grace_ms / S_TO_MS), stop.save && !busy);
         std::fflush(stdout);
-        yr_close(runtime_->session());
+        runtime_->Close();
         if (signalled_) DieOf(SIGTERM);  // so that callers are told of it
         if (busy || stop.lost) Leave(stop.lost);
     }

@@ -74,17 +74,6 @@ int Connect(const Fd &socket, const addrinfo &to, Time deadline) {
     return error;
 }
 
-// The body of the frame that begins with `bytes`, which is of this type or REJECT.
-std::string ReceiveAnswer(Connection &connection, std::string bytes, uint8_t type, Time deadline) {
-    while (size_t missing = FrameSize(bytes) - bytes.size()) bytes += connection.ReceiveAll(missing, deadline);
-    Bytes rest = bytes;
-    Frame frame;
-    NextFrame(rest, frame);
-    if (frame.type == kReject) CheckStatus(frame.body);
-    if (frame.type != type) throw Error(YR_UNREACHABLE, "what answers is no yr daemon; check the address");
-    return std::string(frame.body);
-}
-
 }  // namespace
 
 bool AwaitReady(int fd, short events, Time deadline) {
@@ -158,6 +147,16 @@ std::unique_ptr<Connection> DialTcp(const Address &address, Time deadline) {
         return std::make_unique<Socket>(std::move(fd));
     }
     throw Unanswered(address.Text(), error);
+}
+
+std::string ReceiveAnswer(Connection &connection, std::string bytes, uint8_t type, Time deadline) {
+    while (size_t missing = FrameSize(bytes) - bytes.size()) bytes += connection.ReceiveAll(missing, deadline);
+    Bytes rest = bytes;
+    Frame frame;
+    NextFrame(rest, frame);
+    if (frame.type == kReject) CheckStatus(frame.body);
+    if (frame.type != type) throw Error(YR_UNREACHABLE, "what answers is no yr daemon; check the address");
+    return std::string(frame.body);
 }
 
 std::string Handshake(Connection &connection, Bytes hello, int descriptor, Time deadline) {

@@ -63,6 +63,9 @@ std::unique_ptr<Connection> Adopt(Fd socket);
 std::unique_ptr<Connection> DialUnix(const std::string &path, Time deadline);
 std::unique_ptr<Connection> DialTcp(const Address &address, Time deadline);
 
+// The body of the frame that begins with `bytes`, which is of this type or REJECT.
+std::string ReceiveAnswer(Connection &connection, std::string bytes, uint8_t type, Time deadline);
+
 // Sends HELLO, with a descriptor unless that is -1. Returns the body of WELCOME, or throws the refusal.
 std::string Handshake(Connection &connection, Bytes hello, int descriptor, Time deadline);
 

@@ -1,14 +1,14 @@
-# The data system's clients. yr-datasystem has those that Java's wrap; libdatasystem.so adds discovery and servers.
+# The data system's clients. yr-datasystem has those that Java's wrap; libdatasystem.so adds the others.
 set(clients buffer.cpp client.cpp kv_client.cpp object_client.cpp sensitive_value.cpp status.cpp stream_client.cpp)
 add_library(yr-datasystem STATIC ${clients})
 target_include_directories(yr-datasystem PUBLIC ../include ..)
 set_target_properties(yr-datasystem PROPERTIES UNITY_BUILD ON VISIBILITY_INLINES_HIDDEN ON)
 
 # None of this is hot, and JSON's templates take long to optimise.
-add_library(datasystem SHARED discovery.cpp members.cpp servers.cpp $<TARGET_OBJECTS:yr-datasystem>)
+add_library(datasystem SHARED discovery.cpp hetero_client.cpp members.cpp servers.cpp $<TARGET_OBJECTS:yr-datasystem>)
 target_compile_options(datasystem PRIVATE -O0)
 target_include_directories(datasystem PUBLIC ../include PRIVATE ..)
-target_link_libraries(datasystem PRIVATE yr-core)
+target_link_libraries(datasystem PRIVATE yr-core yr-devices)
 target_link_options(datasystem PRIVATE LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 set_target_properties(datasystem PROPERTIES UNITY_BUILD ON)
 yr_ship(datasystem)

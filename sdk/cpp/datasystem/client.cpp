@@ -98,7 +98,7 @@ Status OpenLink(const ConnectOptions &options, std::string tenant, Link &link) {
     }
 }
 
-// The session may live on for its buffers, but the references end with their client.
+// The session may live on for its buffers, but references and device objects end with their client.
 void DropReferences(Link &link) {
     if (yr_check(link.session) != YR_OK) return;
     std::lock_guard lock(link.referring);
@@ -106,6 +106,7 @@ void DropReferences(Link &link) {
     for (const auto &reference : link.references) names.push_back(Borrow(reference.first));
     yr_keys_unrefer(link.session, names.data(), names.size(), link.timeoutMs, nullptr);  // else: with the session
     link.references.clear();
+    link.devices.reset();
 }
 
 Status NotReady() { return {K_NOT_READY, "the client is not connected; call Init first"}; }

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "datasystem/utils/connection.h"
-#include "yr/core/keys.h"
+#include "yr/core/devices.h"
 #include "yr/core/session.h"
 
 // Returns the status of a call that has failed.
@@ -36,6 +36,7 @@ struct Link {
 
     std::mutex referring;                                // held while the node is told, so that it hears in order
     std::unordered_map<std::string, size_t> references;  // the node counts a session once
+    std::shared_ptr<yr_devices> devices;                 // made by the first call that needs it; under `referring` too
 };
 
 using LinkPtr = std::shared_ptr<Link>;

@@ -13,11 +13,6 @@ using namespace detail;
 
 Client &detail::ClientOf(KVClient &client) { return *client.client_; }
 
-Status detail::NoDevice() {
-    return {K_RUNTIME_ERROR,
-            "this version of yr moves no device memory; copy to host memory and use KVClient or ObjectClient"};
-}
-
 // A thread that checks a client's health until this is destroyed.
 class detail::HealthMonitor {
 public:
@@ -230,12 +225,6 @@ Status KVClient::Read(const std::vector<ReadParam> &readParams, std::vector<Opti
         ranges.push_back({param.offset, param.size});
     }
     return Found().Into(*client_, keys, 0, buffers, ranges.data());
-}
-
-Status KVClient::MGetH2D(const Keys &keys, const std::vector<Blob> &, Keys &outFailedKeys, void *,
-                         std::vector<Optional<ReadOnlyBuffer>> *) {
-    outFailedKeys = keys;
-    return NoDevice();
 }
 
 Status KVClient::Del(const std::string &key) {

@@ -107,15 +107,31 @@ TEST(Serialization, DamagedBytesAreRefused) {
     EXPECT_YR_ERROR(Deserialize<TallyHandle>(YR::internal::Serialize(1)), 4003, "std::bad_cast");
 }
 
-TEST_F(Cluster, ThereAreNoDeviceObjects) {
+TEST_F(Cluster, DeviceObjects) {
+    using YR::HeteroManager;
+    setenv("YR_DEVICE", "host", 1);
+    std::string from = "weights", to(from.size(), ' '), taken = to;
+    auto lists = [](std::string &memory) {
+        return std::vector<YR::DeviceBlobList>{{{{memory.data(), memory.size()}}}};
+    };
     std::vector<std::string> failed;
-    for (int lists : {0, 1}) {
-        try {
-            YR::HeteroManager::DevMSet({"key"}, std::vector<YR::DeviceBlobList>(lists), failed);
-            ADD_FAILURE();
-        } catch (const YR::HeteroException &e) {
-            EXPECT_EQ(e.Code(), lists == 0 ? 1001 : 4299);
-        }
+    HeteroManager::DevMSet({"device-set"}, lists(from), failed);
+    HeteroManager::DevMGet({"device-set"}, lists(to), failed, 1);
+    EXPECT_EQ(to, from);
+    HeteroManager::DevDelete({"device-set"}, failed);
+    EXPECT_TRUE(failed.empty());
+
+    std::vector<std::shared_ptr<YR::Future>> sent, received;
+    HeteroManager::DevPublish({"device-sent"}, lists(from), sent);
+    HeteroManager::DevSubscribe({"device-sent"}, lists(taken), received);
+    received.at(0)->Get();
+    sent.at(0)->Get();
+    EXPECT_EQ(taken, from);
+    try {
+        HeteroManager::DevMSet({"key"}, {}, failed);
+        ADD_FAILURE();
+    } catch (const YR::HeteroException &e) {
+        EXPECT_EQ(e.Code(), 1001);
     }
 }
 

@@ -131,7 +131,7 @@ TEST(KV, AThreadHasItsOwnTenantAndTraceId) {
     EXPECT_HAS(warnings, "serverPublicKey has no effect: only TLS");
     EXPECT_EQ(ValueOf(*acme.KV(), "whose"), "acme's");
     EXPECT_EQ(ValueOf(client, "whose"), "default");
-    EXPECT_CODE(acme.Hetero()->MSetD2H({"whose"}, {}), K_RUNTIME_ERROR);
+    EXPECT_CODE(acme.Hetero()->MSetD2H({"whose"}, {}), K_INVALID);
 }
 
 TEST(KV, AccessKeysAdmitAClientAlsoAfterARestart) {

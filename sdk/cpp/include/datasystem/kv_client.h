@@ -24,7 +24,7 @@ class KVClient;
 namespace detail {
 class HealthMonitor;
 Client &ClientOf(KVClient &client);
-/// What a call gives that would move device memory.
+/// For programs that were compiled with the headers of a release without device objects.
 Status NoDevice();
 }  // namespace detail
 
@@ -102,7 +102,8 @@ public:
                int32_t subTimeoutMs = 0);
     /// Parts of the values of distinct keys. A part that begins behind the end gives an empty entry.
     Status Read(const std::vector<ReadParam> &readParams, std::vector<Optional<ReadOnlyBuffer>> &buffers);
-    /// Always K_RUNTIME_ERROR: yr has no device runtime.
+    /// Copies each value into a blob of its size on the current device, and returns when that is done: so the stream
+    /// is not used, and no buffer has to be kept.
     Status MGetH2D(const std::vector<std::string> &keys, const std::vector<Blob> &devBlob,
                    std::vector<std::string> &outFailedKeys, void *h2dStream = nullptr,
                    std::vector<Optional<ReadOnlyBuffer>> *readOnlyBuffers = nullptr);

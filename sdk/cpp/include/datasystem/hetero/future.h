@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <future>
 
 #include "datasystem/utils/status.h"
@@ -10,17 +11,18 @@ namespace datasystem {
 
 class Future {
 public:
-    explicit Future(std::shared_future<Status> outcome) : outcome_(std::move(outcome)) {}
+    explicit Future(std::function<Status(uint64_t)> wait) : wait_(std::move(wait)) {}
+    explicit Future(std::shared_future<Status> outcome)
+        : wait_([outcome](uint64_t ms) {
+              if (outcome.wait_for(std::chrono::milliseconds(ms)) != std::future_status::timeout) return outcome.get();
+              return Status(K_FUTURE_TIMEOUT, "the transfer has not ended yet");
+          }) {}
 
-    Status Get(uint64_t subTimeoutMs = 60000) {
-        if (outcome_.wait_for(std::chrono::milliseconds(subTimeoutMs)) == std::future_status::timeout) {
-            return {K_FUTURE_TIMEOUT, "the transfer has not ended yet"};
-        }
-        return outcome_.get();
-    }
+    /// K_FUTURE_TIMEOUT if the transfer has not ended by then; it goes on.
+    Status Get(uint64_t subTimeoutMs = 60000) { return wait_(subTimeoutMs); }
 
 private:
-    std::shared_future<Status> outcome_;
+    std::function<Status(uint64_t)> wait_;
 };
 
 }  // namespace datasystem

@@ -1,4 +1,5 @@
-// Objects in the memory of NPUs. yr does not drive NPUs: these check their arguments and throw HeteroException 4299.
+// Objects in the memory of accelerators: the Dev calls of datasystem::HeteroClient, for functions and drivers.
+// They throw HeteroException: 1001 for bad arguments, else 4299.
 #pragma once
 
 #include <memory>

@@ -1,0 +1,72 @@
+// One holder of device objects: what yr_devices is.
+#pragma once
+
+#include <atomic>
+#include <set>
+
+#include "devices/batch.h"
+#include "devices/transfer.h"
+
+struct yr_devices {};
+
+namespace yr::devices {
+
+class Client : public yr_devices {
+public:
+    Client(Session &session, int64_t timeout_ms);
+    ~Client();
+
+    yr_session *session() const { return session_.get(); }
+    int64_t timeout_ms() const { return timeout_ms_; }
+    // Whether this process is a fork of the one that made it. Nothing of it may be touched then.
+    bool inherited() const { return getpid() != pid_; }
+
+    // `publisher` makes them objects that one subscriber takes.
+    void Offer(const Batch &batch, Outcomes &outcomes, const std::shared_ptr<Outcomes> &publisher);
+    void Get(Batch batch, int64_t wait_ms, Outcomes &outcomes);
+    void Subscribe(Batch batch, std::shared_ptr<Outcomes> outcomes);
+    void Delete(const std::vector<std::string> &keys);
+    void DeleteOwn(const std::vector<std::string> &keys, Outcomes &outcomes);
+    std::vector<std::vector<uint64_t>> Sizes(const std::vector<std::string> &keys, Outcomes &outcomes);
+    // This memory is about to be written, so the copies in it are copies no more.
+    void Overwrite(const std::vector<Range> &blobs);
+
+    void Name(const std::string &name);
+    void Register(int device, const std::vector<Range> &ranges);
+    void Unregister(const std::vector<uint64_t> &addresses);
+    void ReadFrom(const std::string &name, int device, std::vector<Pull> pulls);
+
+private:
+    class Receiving;
+
+    // Joins the table at the first call: the way through the node's memory does not need it.
+    Member &member();
+    Held NewHolding(const std::string &key, int device, std::vector<Range> blobs);
+    // Reads from the member that a grant names, over a connection that is kept for the next time.
+    void Read(const Item &from, int device, std::vector<Pull> &pulls, bool direct);
+    void Accept(Fd socket);
+    void Drop(const Message &drop);
+    // Readers get half of the time that whoever deletes is likely to wait.
+    void End(const std::vector<Held> &withdrawn);
+
+    // The destructor waits for these threads, after it has shut the channels that are in use.
+    void Spawn(const char *name, std::function<void()> run);
+    class InUse;
+
+    const std::shared_ptr<Session> session_;
+    const int64_t timeout_ms_;
+    const pid_t pid_ = getpid();
+    std::atomic<uint64_t> tickets_{0};
+    Holdings holdings_;
+
+    std::mutex mutex_;
+    SteadyCondition ended_;
+    std::unique_ptr<Member> member_;                                    // set once
+    std::deque<std::pair<std::string, std::unique_ptr<Source>>> idle_;  // by member, the last used last
+    std::map<std::string, Item> peers_;                                 // where each name was last
+    std::set<Channel *> in_use_;
+    size_t threads_ = 0;
+    bool closing_ = false;
+};
+
+}  // namespace yr::devices

@@ -1,0 +1,63 @@
+// Which driver a process has.
+#include "devices/driver.h"
+
+#include <dlfcn.h>
+
+#include <atomic>
+
+namespace yr::devices {
+namespace {
+
+struct Vendor {
+    const char *name, *library;
+    std::unique_ptr<Driver> (*make)(void *);
+};
+
+constexpr Vendor kVendors[] = {{"cuda", "libcuda.so.1", CudaDriver}, {"ascend", "libascendcl.so", AscendDriver}};
+
+std::unique_ptr<Driver> Choose() {
+    const std::string wanted = Env("YR_DEVICE");
+    if (wanted == "host") return HostDriver();
+    std::string failures;
+    for (int only_loaded : {RTLD_NOLOAD, 0}) {
+        for (const Vendor &vendor : kVendors) {
+            if (!wanted.empty() && wanted != vendor.name) continue;
+            if (void *library = dlopen(vendor.library, RTLD_NOW | only_loaded)) return vendor.make(library);
+            if (!only_loaded) failures += std::string(Of(dlerror())) + "; ";
+        }
+    }
+    if (failures.empty()) throw Error(YR_INVALID, "YR_DEVICE is \"" + wanted + "\"; it may be cuda, ascend or host");
+    throw Error(YR_NO_DEVICE,
+                "no device driver: " + failures + "install one, or set YR_DEVICE=host for memory of the process");
+}
+
+}  // namespace
+
+Driver &TheDriver() {
+    static std::atomic<Driver *> chosen{nullptr};  // never destroyed: threads serve until the process ends
+    if (!chosen) {
+        Driver *none = nullptr;
+        if (auto made = Choose(); chosen.compare_exchange_strong(none, made.get())) static_cast<void>(made.release());
+    }
+    return *chosen;
+}
+
+Process Process::Own() {
+    static const auto *const mark = new std::string(Hex(RandomBytes(16)));
+    return {getpid(), AddressOf(mark->data()), *mark};
+}
+
+void *Symbol(void *library, const char *name, bool required) {
+    void *symbol = dlsym(library, name);
+    if (!symbol && required) throw Error(YR_NO_DEVICE, std::string("the device driver lacks ") + name + "; upgrade it");
+    return symbol;
+}
+
+void NotOnDevice(Range blob, int device) {
+    char text[128];
+    std::snprintf(text, sizeof text, "the %llu bytes at %p are not memory of device %d; check address and device index",
+                  static_cast<unsigned long long>(blob.size), PointerTo(blob.address), device);
+    throw Error(YR_NO_DEVICE, text);
+}
+
+}  // namespace yr::devices

@@ -1,0 +1,94 @@
+// The messages of pkg/wire/devices.proto with those between processes, and the sockets that carry them.
+#pragma once
+
+#include "devices/driver.h"
+
+namespace yr::devices {
+
+struct Item {
+    std::string key;
+    uint64_t ticket = 0;
+    std::vector<uint64_t> sizes;
+    uint64_t offset = 0;
+    int device = 0;
+    std::string object;
+    bool once = false, copy = false;
+    std::vector<std::string> avoid;
+    yr_code code = YR_OK;
+    std::string text, node, member;
+    uint64_t source = 0;
+    uint64_t address = 0;  // kRead: of registered memory, instead of a ticket
+};
+
+struct Message {
+    enum Kind {
+        kOffer = 2,
+        kWant,
+        kReceived,
+        kRetract,
+        kDelete,
+        kDropped,
+        kDescribe,
+        kAnswer,
+        kOffered,
+        kGrant,
+        kDrop,
+        kDial,
+        kDialed,
+        kAccepted,
+        // Between a holder and a reader: kGreeting once, then for each transfer kRead, kStep..., kDone, kVerdict.
+        kGreeting = 16,  // text: the driver; pid, size and member: the holder as a Process
+        kRead,           // flag: the reader has a Window
+        kStep,           // the next `size` bytes lie at `places`, or else follow. The first has each item's code.
+                         // flag: it is the last. One without bytes says that the holder waits for them itself
+        kDone,
+        kVerdict,  // for each item, whether it was valid until now
+    };
+
+    explicit Message(Kind kind, uint64_t request = 0) : kind(kind), request(request) {}
+
+    Kind kind;
+    uint64_t request;
+    std::vector<Item> items;
+    bool again = false;
+    std::string member, node;
+    yr_code code = YR_OK;
+    std::string text;
+    pid_t pid = 0;
+    uint64_t size = 0;
+    std::vector<uint64_t> places;
+    std::vector<std::string> handles;
+    bool flag = false;
+
+    Message &Add(const std::vector<uint64_t> &tickets);
+    std::vector<uint64_t> Tickets() const;
+};
+
+// A connected socket. One thread may send while another receives. Both throw YR_LOST, and YR_TIMEOUT when nothing has
+// moved for `patience_ms`. The child of a fork does not have it, so the other end sees when this process ends.
+class Channel {
+public:
+    explicit Channel(Fd socket);
+    Channel(const Channel &) = delete;
+    ~Channel();
+
+    void Send(const Message &message, int64_t patience_ms);
+    Message Receive(int64_t patience_ms);
+    // Of host memory.
+    void SendBytes(const std::vector<Range> &ranges, int64_t patience_ms) { Move(true, ranges, patience_ms); }
+    void ReceiveBytes(const std::vector<Range> &ranges, int64_t patience_ms) { Move(false, ranges, patience_ms); }
+
+    // The one that came with the last message; none if the process has too many files open.
+    Fd TakeDescriptor() { return std::move(descriptor_); }
+    // Whether nothing has come, not the end either.
+    bool Quiet() const;
+    // Ends what waits in other threads.
+    void Shut();
+
+private:
+    void Move(bool out, const std::vector<Range> &ranges, int64_t patience_ms);
+
+    Fd socket_, descriptor_;
+};
+
+}  // namespace yr::devices

@@ -1,0 +1,40 @@
+// Bytes from one process to another: the holder's side and the reader's.
+#pragma once
+
+#include "devices/member.h"
+
+namespace yr::devices {
+
+// Answers a reader until the connection ends. It waits for the reader without a limit: Holdings::Revoke does not.
+void Serve(Channel &channel, Holdings &holdings, Member &member);
+
+// One thing to read.
+struct Pull {
+    uint64_t ticket = 0, offset = 0;  // at the source,
+    uint64_t address = 0;             // or in its registered memory
+    std::vector<Range> blobs;         // where it goes
+    Holding *copy = nullptr;          // learns how far it is
+
+    yr_code code = YR_OK;  // the source's verdict
+    std::string text;
+};
+
+// A connection to a holder. One thread uses it at a time.
+class Source {
+public:
+    Source(Fd socket, bool same_node, int64_t patience_ms);
+
+    // After a throw nothing of what was read is good, and the connection is of no use.
+    void Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool direct);
+
+    Channel &channel() { return channel_; }
+
+private:
+    Channel channel_;
+    const bool same_node_;
+    const int64_t patience_ms_;
+    std::string driver_;  // the holder's; empty before its greeting
+    Process process_;
+};
+
+}  // namespace yr::devices
