@@ -136,6 +136,7 @@ STEPS = [
     go_test("nodes", "-count=1", "-parallel=3", "./test/several", seconds=1500),
     Step("native", ["scripts/cpp.sh", "test"], 1200),
     pytest("cpp", "test/cpp", seconds=1500),
+    pytest("devices", "test/devices", seconds=900),
     pytest("java", "test/java", seconds=1200),
     pytest("languages", "test/languages", seconds=1200),
     pytest("tasks", "test/tasks", seconds=1200),

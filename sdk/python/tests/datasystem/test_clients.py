@@ -29,8 +29,6 @@ def test_importing_does_no_work():
 
 @pytest.mark.parametrize("name", sorted(yr.datasystem.__all__))
 def test_every_public_name_is_there_and_documented(name):
-    if name in ("DsTensorClient", "CopyRange"):
-        pytest.importorskip("torch")
     assert getattr(yr.datasystem, name).__doc__
 
 

@@ -1,11 +1,20 @@
-"""Device objects without a device: clients connect, shapes are checked, nothing pretends to copy."""
+"""What the clients of device objects do themselves. test/devices has the transfers."""
 
 from __future__ import annotations
 
 import pytest
-from yr.datasystem import Blob, DeviceBlobList, HeteroClient
+from yr.datasystem import (
+    Blob,
+    DeviceBlobList,
+    DsClient,
+    HeteroClient,
+    KVClient,
+    ObjectClient,
+    StreamClient,
+    TransferEngine,
+)
 from yr.datasystem.kv_client import SetParam
-from yr.datasystem.lib import libds_client_py as ds
+from yr.datasystem.lib import libds_client_py as ds, native
 
 KEYS, ADDRESSES, SIZES = ["a", "b"], [[100, 200], [300]], [[10, 20], [30]]
 
@@ -32,17 +41,17 @@ def on(answer):
 
 
 def test_addresses_go_to_the_native_client_as_they_are():
-    client, native = on((ds.Status(), ["b"]))
+    client, below = on((ds.Status(), ["b"]))
     assert client.mget_h2d_from_multi_buffers(KEYS, ADDRESSES, SIZES, 1234) == ["b"]
-    assert native.asked == ("mget_h2d_from_multi_buffers", (KEYS, ADDRESSES, SIZES, 1234))
+    assert below.asked == ("mget_h2d_from_multi_buffers", (KEYS, ADDRESSES, SIZES, 1234))
 
 
 def test_options_are_translated_for_the_native_client():
-    client, native = on(ds.Status())
+    client, below = on(ds.Status())
     param = SetParam()
     param.ttl_second = 60
     client.mset_d2h_from_multi_buffers(KEYS, ADDRESSES, SIZES, param)
-    _, (*arguments, told) = native.asked
+    _, (*arguments, told) = below.asked
     assert arguments == [KEYS, ADDRESSES, SIZES]
     assert (told.write_mode, told.existence) == (ds.WriteMode.NONE_L2_CACHE, ds.ExistenceOpt.NONE)
     assert (told.ttl_second, told.cache_type) == (60, ds.CacheType.MEMORY)
@@ -50,9 +59,9 @@ def test_options_are_translated_for_the_native_client():
 
 def test_the_native_list_is_returned_itself():
     there = [1, 0]
-    client, native = on((ds.Status(), there))
+    client, below = on((ds.Status(), there))
     assert client.batch_is_exist(KEYS) is there
-    assert native.asked == ("batch_is_exist", (KEYS,))
+    assert below.asked == ("batch_is_exist", (KEYS,))
 
 
 @pytest.mark.parametrize(
@@ -61,30 +70,35 @@ def test_the_native_list_is_returned_itself():
     ids=["nothing", "fewer lists than keys", "an empty list", "fewer addresses than sizes"],
 )
 def test_lists_that_do_not_fit_together_are_refused_first(shapes):
-    client, native = on(None)
+    client, below = on(None)
     for call in (client.mget_h2d_from_multi_buffers, client.mset_d2h_from_multi_buffers):
         with pytest.raises(ValueError):
             call(*shapes)
-    assert native.asked is None
+    assert below.asked is None
 
 
-def test_without_a_device_names_work_and_copies_say_why_not(connect, client, name):
+def test_without_the_native_library_names_work_and_copies_say_why_not(connect, client, name, monkeypatch):
+    monkeypatch.setattr(native, "NAME", "libyr-absent.so")
+    monkeypatch.setattr(native, "library", native.library.__wrapped__)
     devices, key = connect(HeteroClient), name()
     client.set(key, "x")
     assert devices.exist([key, "b"]) == [True, False]
     assert devices.batch_is_exist([key, "b"]) == [1, 0]
     assert devices.delete([key]) == []
-    blobs = [DeviceBlobList(0, [Blob(4096, 16)])]
-    for call in (
-        lambda: devices.mset_d2h([key], blobs),
-        lambda: devices.mget_h2d([key], blobs, 0),
-        lambda: devices.mset_d2h_from_multi_buffers([key], [[4096]], [[16]]),
-        lambda: devices.dev_mset([key], blobs),
-        lambda: devices.dev_publish([key], blobs),
-        lambda: devices.get_meta_info([key], False),
-    ):
-        with pytest.raises(RuntimeError, match=r"code: \[Runtime error\], msg: \[this version of yr moves no device"):
-            call()
+    with pytest.raises(RuntimeError, match=r"Runtime error.*need libyr-absent.so.*install the wheel"):
+        devices.dev_mset([key], [DeviceBlobList(0, [Blob(4096, 16)])])
+    assert "install the wheel" in TransferEngine().initialize("here:1").get_msg()
+
+
+@pytest.mark.parametrize("kind", [KVClient, ObjectClient, StreamClient, HeteroClient, DsClient])
+def test_every_client_takes_the_keyword_of_release_0_8(connect, kind):
+    connect(kind, enable_exclusive_connection=True)
+
+
+def test_the_package_has_its_older_name_too():
+    from datasystem.kv_client import SetParam as Older
+
+    assert Older is SetParam
 
 
 def test_a_blob_can_be_added_to_a_list():

@@ -36,6 +36,9 @@ _LAZY_EXPORTS: dict[str, str] = {
     "MetaInfo": "hetero_client",
     "DsTensorClient": "ds_tensor_client",
     "CopyRange": "ds_tensor_client",
+    "TransferEngine": "transfer_engine",
+    "Result": "transfer_engine",
+    "ErrorCode": "transfer_engine",
     # Which worker to talk to
     "ServiceDiscovery": "service_discovery",
     "ServiceDiscoveryOptions": "service_discovery",

@@ -28,6 +28,7 @@ class DsClient:
         enable_cross_node_connection: bool = False,
         req_timeout_ms: int = 0,
         service_discovery: Any = None,
+        enable_exclusive_connection: bool = False,  # every client has a connection of its own
     ) -> None:
         if service_discovery is not None:
             if host or port:

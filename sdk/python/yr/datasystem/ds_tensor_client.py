@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import os
+from collections.abc import Iterable
 from typing import Any
-
-from torch import Tensor
 
 from yr.datasystem.hetero_client import Blob, DeviceBlobList, Future, HeteroClient
 from yr.datasystem.kv_client import SetParam
+from yr.datasystem.object_client import WriteMode
 from yr.datasystem.util import Validator
 
-_DEVICES = ("Ascend", "npu", "cuda")
+Tensor = Any  # of PyTorch, which is not imported here
+
+_DEVICES = ("Ascend", "npu", "cuda", "cpu")
 
 
 class CopyRange:
@@ -26,7 +29,10 @@ class CopyRange:
 
 
 class DsTensorClient:
-    """A client of the node at ``host:port`` for tensors on device ``device_id``. Connected by :meth:`init`."""
+    """A client of the node at ``host:port`` for tensors on device ``device_id``. Connected by :meth:`init`.
+
+    With ``YR_DEVICE=host`` in the environment it takes tensors of the CPU.
+    """
 
     def __init__(
         self,
@@ -96,7 +102,7 @@ class DsTensorClient:
         start, size = _memory_of(tensor)
         blobs = []
         for part in copy_ranges:
-            if part.dst_offset + part.length > size:
+            if part.dst_offset < 0 or part.dst_offset + part.length > size:
                 raise RuntimeError(f"range {part.dst_offset}+{part.length} lies outside a tensor of {size} bytes")
             blobs.append(DeviceBlobList(self._device, [Blob(start + part.dst_offset, part.length)], part.src_offset))
         return self._client.dev_mget(keys, blobs, sub_timeout_ms)
@@ -121,6 +127,40 @@ class DsTensorClient:
         """Receive what another process sends."""
         return self._client.dev_subscribe(keys, self._blobs(keys, tensors))
 
+    # ---- blocks of a paged attention cache: one tensor for each layer, whose first dimension counts blocks
+
+    def put_page_attn_layerwise_d2d(
+        self, keys: list[str], layer_tensors: list[Tensor], block_ids: list[int]
+    ) -> list[Future]:
+        """Send these blocks to one receiver, with a key for each layer."""
+        return self._client.dev_publish(keys, self._lists(_blocks(layer_tensors, block_ids)))
+
+    def get_page_attn_layerwise_d2d(
+        self, keys: list[str], layer_tensors: list[Tensor], block_ids: list[int]
+    ) -> list[Future]:
+        """Receive them into these blocks."""
+        return self._client.dev_subscribe(keys, self._lists(_blocks(layer_tensors, block_ids)))
+
+    def mset_page_attn_blockwise_d2h(
+        self, keys: list[str], layer_tensors: list[Tensor], block_ids: list[int]
+    ) -> Future:
+        """Begin to copy these blocks of all layers into objects of the node, with a key for each block.
+
+        They may be evicted.
+        """
+        param = SetParam()
+        param.write_mode = WriteMode.NONE_L2_CACHE_EVICT
+        return self._client.async_mset_d2h(keys, self._lists(zip(*_blocks(layer_tensors, block_ids))), param)
+
+    def mget_page_attn_blockwise_h2d(
+        self, keys: list[str], layer_tensors: list[Tensor], block_ids: list[int], sub_timeout_ms: int = 0
+    ) -> Future:
+        """Begin to copy them back into these blocks."""
+        return self._client.async_mget_h2d(keys, self._lists(zip(*_blocks(layer_tensors, block_ids))), sub_timeout_ms)
+
+    def _lists(self, rows: Iterable[Iterable[Blob]]) -> list[DeviceBlobList]:
+        return [DeviceBlobList(self._device, list(row)) for row in rows]
+
     def exist(self, keys: list[str]) -> list[bool]:
         """Say of each key whether the node has an object."""
         return self._client.exist(keys)
@@ -132,13 +172,28 @@ class DsTensorClient:
         return [DeviceBlobList(self._device, [Blob(*_memory_of(tensor))]) for tensor in tensors]
 
 
+def _blocks(layers: list[Tensor], block_ids: list[int]) -> list[list[Blob]]:
+    """Return for each layer where these blocks lie."""
+    if not layers or not block_ids:
+        raise ValueError("give at least one layer and one block")
+    rows = []
+    for layer in layers:
+        (start, size), count = _memory_of(layer), layer.shape[0]
+        if not 0 <= min(block_ids) <= max(block_ids) < count:
+            raise ValueError(f"a layer has {count} blocks; {min(block_ids)} to {max(block_ids)} were asked for")
+        rows.append([Blob(start + block * (size // count), size // count) for block in block_ids])
+    return rows
+
+
 def _memory_of(tensor: Any) -> tuple[int, int]:
     """Return address and size of a tensor's elements."""
     if not tensor.is_contiguous():
         raise TypeError("the tensor is not contiguous; use tensor.contiguous()")
     kind = tensor.device.type
-    if kind not in _DEVICES:
-        raise ValueError(f"the tensor lies on {kind!r}, not on one of {', '.join(_DEVICES)}")
+    if kind not in _DEVICES or (kind == "cpu") != (os.environ.get("YR_DEVICE") == "host"):
+        raise ValueError(
+            f"the tensor lies on {kind!r}; those on Ascend, npu and cuda work without YR_DEVICE=host, on cpu with it"
+        )
     start = tensor.data_ptr()
     if not start:
         raise RuntimeError("the tensor has no memory")

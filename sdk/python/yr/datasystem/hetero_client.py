@@ -1,7 +1,7 @@
 """Device objects: keys whose bytes come from the memory of accelerators and go there.
 
-This version has no device runtime: a :class:`HeteroClient` connects, answers what concerns names, and
-raises ``RuntimeError`` for every call that would touch device memory.
+A call takes up to 10 000 keys, all on one device. It returns the keys for which it failed, and raises
+``RuntimeError`` with the reason if that is all of them. ``docs/devices.md`` has the rules.
 """
 
 from __future__ import annotations
@@ -42,9 +42,9 @@ class DeviceBlobList:
     """The pieces of one device object, in order.
 
     Args:
-        dev_idx: the device on which they lie.
+        dev_idx: the device on which they lie; -1 is the current one.
         blob_list: list of :class:`Blob`.
-        src_offset: where reading begins in the stored bytes.
+        src_offset: where reading begins in each stored piece.
     """
 
     def __init__(self, dev_idx: int, blob_list: list[Blob], src_offset: int = 0) -> None:
@@ -106,7 +106,7 @@ class Future:
 class HeteroClient:
     """A client of the node at ``host:port``. Connected by :meth:`init`, with or without an accelerator.
 
-    The arguments are those of ``KVClient``; ``enable_remote_h2d`` is accepted.
+    The arguments are those of ``KVClient``; ``enable_remote_h2d`` has no effect. What the client offers ends with it.
     """
 
     def __init__(
@@ -124,6 +124,7 @@ class HeteroClient:
         enable_cross_node_connection: bool = False,
         req_timeout_ms: int = 0,
         enable_remote_h2d: bool = False,
+        enable_exclusive_connection: bool = False,  # every client has a connection of its own
     ) -> None:
         Validator.check_args_types(
             [
@@ -164,7 +165,7 @@ class HeteroClient:
     def mset_d2h(
         self, keys: list[str], data_blob_list: list[DeviceBlobList], set_param: SetParam | None = None
     ) -> None:
-        """Copy device memory into objects of the node."""
+        """Copy device memory into objects of the node. A key that exists keeps its bytes. Raises if any key fails."""
         _check_lists(keys, data_blob_list)
         check(self._client.mset_d2h(keys, _native(data_blob_list), _native_param(set_param)))
 
@@ -193,7 +194,7 @@ class HeteroClient:
         return _given(self._client.mget_h2d_from_multi_buffers(keys, addrs, sizes, sub_timeout_ms))
 
     def pre_register_device_memory(self, dev_ptrs: list[int], sizes: list[int]) -> None:
-        """Tell of memory that transfers will use."""
+        """Check that this is memory of the current device. No transfer needs more."""
         Validator.check_args_types([["dev_ptrs", dev_ptrs, list], ["sizes", sizes, list]])
         check(self._client.pre_register_device_memory(dev_ptrs, sizes))
 
@@ -227,12 +228,19 @@ class HeteroClient:
         return [Future(future) for future in _given(self._client.dev_subscribe(keys, _native(data_blob_list)))]
 
     def dev_mset(self, keys: list[str], data_blob_list: list[DeviceBlobList]) -> list[str]:
-        """Offer device memory to whoever asks, without copying it; return the keys for which it failed."""
+        """Offer device memory to whoever asks, without copying it; return the keys that others hold already.
+
+        The memory must stay as it is until its key is deleted, or offered again by this client.
+        """
         _check_lists(keys, data_blob_list)
         return _given(self._client.dev_mset(keys, _native(data_blob_list)))
 
     def dev_mget(self, keys: list[str], data_blob_list: list[DeviceBlobList], sub_timeout_ms: int) -> list[str]:
-        """Copy device memory that is offered into one's own; return the keys for which it failed."""
+        """Copy device memory that is offered into one's own; return the keys for which it failed.
+
+        It waits at least 60 s for missing keys. Memory that got a whole object serves later readers, so it must stay
+        as it is until :meth:`dev_local_delete` or :meth:`dev_delete`.
+        """
         _check_lists(keys, data_blob_list, sub_timeout_ms)
         return _given(self._client.dev_mget(keys, _native(data_blob_list), sub_timeout_ms))
 
@@ -269,7 +277,7 @@ class HeteroClient:
         return _given(self._client.batch_is_exist(keys))
 
     def get_meta_info(self, keys: list[str], is_dev_key: bool) -> tuple[list[str], list[MetaInfo]]:
-        """Return the keys for which it failed, and the sizes of the pieces of the others."""
+        """Return the keys for which it failed, and for each key the sizes of its pieces, if any."""
         Validator.check_args_types([["keys", keys, list], ["is_dev_key", is_dev_key, bool]])
         status, failed, infos = self._client.get_meta_info(keys, is_dev_key)
         check(status)
@@ -283,12 +291,7 @@ def _given(given: tuple) -> Any:
 
 
 def _native(data_blob_list: list[DeviceBlobList]) -> list:
-    return [
-        ds.DeviceBlobList.build(
-            blobs.dev_idx, [ds.Blob.build(blob.dev_ptr, blob.size) for blob in blobs.blob_list], blobs.src_offset
-        )
-        for blobs in data_blob_list
-    ]
+    return [ds.DeviceBlobList.build(blobs.dev_idx, blobs.blob_list, blobs.src_offset) for blobs in data_blob_list]
 
 
 def _native_param(set_param: SetParam | None) -> Any:

@@ -126,6 +126,7 @@ class KVClient:
         req_timeout_ms: int = 0,
         fast_transport_mem_size: int = 256 << 20,
         service_discovery: Any = None,
+        enable_exclusive_connection: bool = False,  # every client has a connection of its own
     ) -> None:
         Validator.check_args_types(
             [

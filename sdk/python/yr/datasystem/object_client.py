@@ -140,6 +140,7 @@ class ObjectClient:
         secret_key: str = "",
         tenant_id: str = "",
         req_timeout_ms: int = 0,
+        enable_exclusive_connection: bool = False,  # every client has a connection of its own
     ) -> None:
         Validator.check_args_types(
             [

@@ -120,6 +120,7 @@ class StreamClient:
         secret_key: str = "",
         token: str = "",
         tenant_id: str = "",
+        enable_exclusive_connection: bool = False,  # every client has a connection of its own
     ) -> None:
         keys = (client_public_key, client_private_key, server_public_key, access_key, secret_key)
         self._client = ds.StreamClient(host, port, *keys, token, tenant_id)

@@ -74,11 +74,11 @@ class Connection:
         self.keys: Keys | None = None  # None: not open (yet, or any more)
         self._runtime: Runtime | None = None
         self._wanted = False  # open() was called
-        self._lock = RLock()
+        self.lock = RLock()  # the child of a fork has a new one
 
     def open(self) -> None:
         """Connect; raises :class:`Failed`. Does nothing on an open connection."""
-        with self._lock:
+        with self.lock:
             if self.keys is not None:
                 return
             self._runtime = runtime = self._connect()
@@ -103,6 +103,12 @@ class Connection:
         assert self._runtime is not None
         return self._runtime.streams
 
+    def socket(self) -> str:
+        """Return the path of the daemon's socket, opening the connection again if it was lost."""
+        self.ready()
+        assert self._runtime is not None
+        return self._runtime.session.path
+
     def status_of(self, e: Exception) -> Status:
         """Say what a call came to that raised ``e``; what is no failure of the data system is raised again."""
         if isinstance(e, Failed):
@@ -121,7 +127,7 @@ class Connection:
 
     def close(self) -> None:
         """End the session, if there is one."""
-        with self._lock:
+        with self.lock:
             runtime, self._runtime, self.keys = self._runtime, None, None
         if runtime is not None:
             runtime.close()
@@ -145,7 +151,7 @@ class Connection:
                 token=options.token,
                 access_key=options.access_key,
                 secret_key=options.secret_key,
-                command=_program(),
+                command=program(),
                 patience=options.request_ms / 1000,
             )
         except YRError as e:
@@ -185,7 +191,8 @@ class Connection:
         return _discovery.ask(known.server)
 
 
-def _program() -> str:
+def program() -> str:
+    """Return what lists call this process."""
     import sys
 
     return os.path.basename(sys.argv[0]) if sys.argv and sys.argv[0] else "python"
@@ -206,7 +213,7 @@ def _after_fork_in_child() -> None:
     global _open
     connections, _open = list(_open), weakref.WeakSet()
     for connection in connections:
-        connection._lock = RLock()
+        connection.lock = RLock()
         if connection._runtime is not None:
             _inherited.append(connection._runtime)  # never collected: its mappings and locks are the parent's
             connection._runtime.session.abandon()

@@ -25,7 +25,7 @@ _MODULES: dict[str, tuple[str, ...]] = {
     "buffers": ("Buffer", "ReadOnlyBuffer", "StateValueBuffer"),
     "objects": ("ObjectClient",),
     "streams": ("StreamClient", "Producer", "Consumer", "Element"),
-    "devices": ("Blob", "DeviceBlobList", "HeteroClient"),
+    "devices": ("AsyncResultFuture", "Blob", "DeviceBlobList", "Future", "HeteroClient", "MetaInfo"),
     "discovery": (
         "CoordinatorServiceDiscovery",
         "CoordinatorServiceDiscoveryOptions",

@@ -80,6 +80,7 @@ _NAMES = {
     5000: "Acl api error",
     5001: "Hccl api error",
     5002: "The future is timeout",
+    5003: "Cuda api error",
 }
 
 # Public codes of the daemon that have a number of their own here.

@@ -1,0 +1,64 @@
+"""Three nodes that the tests share, and the libraries that stand in for drivers."""
+
+import itertools
+import tempfile
+from pathlib import Path
+
+import pytest
+from device_lab import HERE, ROOT, STRICT, Node, Process, run
+
+_numbers = itertools.count()
+
+
+@pytest.fixture(scope="session", autouse=True)
+def libraries():
+    run(ROOT / "scripts" / "cpp.sh", "build", "yr-devices-shared")
+    library, sources = STRICT / "libcuda.so.1", [HERE / "strict_driver.cpp", *ROOT.glob("sdk/cpp/devices/*_calls.h")]
+    if not library.exists() or library.stat().st_mtime < max(source.stat().st_mtime for source in sources):
+        STRICT.mkdir(exist_ok=True)
+        run("c++", "-std=c++17", "-shared", "-fPIC", "-I", ROOT / "sdk" / "cpp", sources[0], "-o", library)
+        run("cp", library, STRICT / "libascendcl.so")
+
+
+def _cluster():
+    with tempfile.TemporaryDirectory(prefix="yr-dev-") as prefix:  # short enough for the path of a socket
+        started = []
+
+        def start(*settings):
+            started.append(Node(Path(prefix), f"n{len(started)}", started[0] if started else None, *settings))
+            return started[-1]
+
+        try:
+            yield start
+        finally:
+            for node in reversed(started):
+                node.stop()
+
+
+start_shared = pytest.fixture(scope="session", name="start_shared")(_cluster)
+start_own = pytest.fixture(name="start_own")(_cluster)
+
+
+@pytest.fixture(scope="session")
+def nodes(start_shared):
+    """The first keeps the table."""
+    return [start_shared() for _ in range(3)]
+
+
+@pytest.fixture
+def start():
+    """Gives a function that starts a process on a node. Its other keywords are those of the client."""
+    started = []
+
+    def start(node, driver="host", device=0, env=(), **options):
+        started.append(Process(node, driver, device, dict(env), options))
+        return started[-1]
+
+    yield start
+    for process in started:
+        process.kill()
+
+
+@pytest.fixture
+def key():
+    return f"key-{next(_numbers)}"
