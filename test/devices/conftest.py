@@ -24,8 +24,8 @@ def _cluster():
     with tempfile.TemporaryDirectory(prefix="yr-dev-") as prefix:  # short enough for the path of a socket
         started = []
 
-        def start(*settings):
-            started.append(Node(Path(prefix), f"n{len(started)}", started[0] if started else None, *settings))
+        def start(*settings, **how):
+            started.append(Node(Path(prefix), f"n{len(started)}", started[0] if started else None, *settings, **how))
             return started[-1]
 
         try:

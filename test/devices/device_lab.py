@@ -37,10 +37,12 @@ def run(*argv, **how) -> str:
 
 
 class Node:
-    def __init__(self, prefix: Path, name: str, master: Node | None, *settings: str) -> None:
+    def __init__(self, prefix: Path, name: str, master: Node | None, *settings: str, votes: bool = False) -> None:
         self.prefix, self.name = prefix / name, name
-        values = ['host_ip="127.0.0.1"', f'node_id="{name}"', "cpu_num=2000", "shared_memory_num=256", *settings]
-        role = ["--join", master.address] if master else ["--master"]
+        host = f"127.0.0.{int(name[1:]) + 1 if votes else 1}"  # masters differ in their address
+        values = [f'host_ip="{host}"', f'node_id="{name}"', "cpu_num=2000", "shared_memory_num=256", *settings]
+        role = ["--join", master.address] if master else []
+        role += ["--master"] if votes or not master else []
         arguments = [word for value in values for word in ("-s", f"values.{value}")]
         started = self.yr("start", *role, "--port-policy", "RANDOM", "--token", TOKEN, *arguments, "-o", "json")
         self.address = json.loads(started)["server_address"]

@@ -1,5 +1,6 @@
 """Processes and daemons that die or stand still, drivers that fail, and arguments that are wrong."""
 
+import os
 import signal
 
 import pytest
@@ -122,6 +123,27 @@ def test_objects_outlive_crashes_of_daemons(start_own, start, key):
     assert receiver("client.get_meta_info(['gone', k], True)[0]") == ["gone"]
 
 
+@pytest.mark.skipif(os.environ.get("YR_LONG") != "1", reason="three masters take long to start")
+def test_the_table_moves_when_its_node_leaves(start_own, start, key):
+    first, second, third = (start_own(votes=True) for _ in range(3))
+    sender, receiver = start(second, req_timeout_ms=30000), start(third, req_timeout_ms=30000)
+    offer(sender, key)
+    receiver.begin("make('late', [9]); get('late'), has('late', 1)")
+    until(lambda: first.devices("late"))
+    first.stop()
+    offer(sender, "late", 9)
+    assert receiver.result() == ([], True)
+    begin_get(receiver, key)
+    assert receiver.result() == ([], True)
+
+
+def test_where_a_process_may_not_read_another(nodes, start, key):
+    sender, receiver = start(nodes[0]), start(nodes[0], env={"YR_DEVICE_DIRECT": "0"})
+    offer(sender, key)
+    begin_get(receiver, key)
+    assert receiver.result() == ([], True)
+
+
 def test_inside_tls(start_own, start, key, tmp_path):
     run(YR, "cert", "init", cwd=tmp_path)
     run(YR, "cert", "issue", "--host", "127.0.0.1", "one", cwd=tmp_path)
@@ -215,7 +237,7 @@ def test_limits_and_wrong_arguments(nodes, start, key):
     assert sender(f"{many}; client.dev_mset(keys[1:], each[1:])", k=key, seed=1) == []
     assert receiver(f"{many}; client.dev_mget(keys[1:], each[1:], 0)", k=key, seed=2) == []
     assert receiver("content(k)[8:] == pattern(1, 80_008)[8:], client.dev_delete(keys[1:])") == (True, [])
-    sender("through = SetParam(); through.write_mode = WriteMode.WRITE_THROUGH_L2_CACHE")
+    sender("through = SetParam(); through.write_mode = WriteMode.WRITE_THROUGH_L2_CACHE; None")
     sender("kv = KVClient(); kv.init(); kv.set(k, b'x' * 99)")
     for call, why in {
         "dev_mset(keys, each)": "exceed 10000",

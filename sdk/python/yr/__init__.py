@@ -15,6 +15,7 @@ Importing this package does no work: every name is resolved when it is first use
 from __future__ import annotations
 
 import importlib
+import os
 from typing import TYPE_CHECKING, Any
 
 # name -> (module, attribute; None is the module itself)
@@ -190,6 +191,17 @@ def __getattr__(name: str) -> Any:
 
 def __dir__() -> list[str]:
     return sorted({*globals(), *_LAZY_EXPORTS})
+
+
+# pip lays the files of that distribution over ours without a word, and nothing of ours is left in there to say so.
+if os.path.exists(f"{__path__[0]}/datasystem/lib/libds_client_py.so"):
+    importlib.import_module("warnings").warn(
+        "yr.datasystem has been overwritten by openyuanrong-datasystem, whose clients cannot reach a yr node. Run "
+        "`pip uninstall openyuanrong-datasystem`, then `pip install --force-reinstall` with yr's wheel and the empty "
+        "openyuanrong_datasystem wheel beside it",
+        RuntimeWarning,
+        stacklevel=2,
+    )
 
 
 if TYPE_CHECKING:

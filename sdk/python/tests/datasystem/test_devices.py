@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
+import os
+import shutil
+import subprocess
+import sys
+
 import pytest
+import yr
 from yr.datasystem import (
     Blob,
     DeviceBlobList,
@@ -96,9 +102,17 @@ def test_every_client_takes_the_keyword_of_release_0_8(connect, kind):
 
 
 def test_the_package_has_its_older_name_too():
-    from datasystem.kv_client import SetParam as Older
+    program = "from datasystem.kv_client import SetParam; print(SetParam.__module__)"  # here it is these tests' name
+    said = subprocess.check_output([sys.executable, "-c", program], cwd=os.path.dirname(yr.__path__[0]))
+    assert said == b"yr.datasystem.kv_client\n"
 
-    assert Older is SetParam
+
+def test_an_installation_that_was_overwritten_says_so(tmp_path):
+    (tmp_path / "yr/datasystem/lib").mkdir(parents=True)
+    shutil.copy(yr.__file__, tmp_path / "yr")
+    (tmp_path / "yr/datasystem/lib/libds_client_py.so").touch()
+    said = subprocess.check_output([sys.executable, "-c", "import yr"], cwd=tmp_path, stderr=subprocess.STDOUT)
+    assert b"has been overwritten by openyuanrong-datasystem" in said
 
 
 def test_a_blob_can_be_added_to_a_list():
