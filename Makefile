@@ -45,7 +45,8 @@ wheel: sdks ## dist/*.whl with the binary and all SDKs; dist/python-only/*.whl f
 	@rm -f dist/{,python-only/}openyuanrong-*.whl
 	@YR_WHEEL_CPP=yes $(WHEEL) dist .
 	@YR_WHEEL_CPP=no $(WHEEL) dist/python-only .
-	@ls -1sh dist/{,python-only/}openyuanrong-*.whl
+	@$(WHEEL) dist ./sdk/python/alias
+	@ls -1sh dist/{,python-only/}openyuanrong-*.whl dist/openyuanrong_datasystem-*.whl
 
 .PHONY: demo
 demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
@@ -66,6 +67,14 @@ test-pythons: build ## the wheel and the Python SDK's whole suite on Python 3.9 
 test-ray: build ## jobs submitted by Ray's own client, which it installs
 	@scripts/setup.sh ray
 	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr go test ./test -run TestRaysOwnClient -count=1
+
+.PHONY: test-devices
+test-devices: build cpp ## device objects; with DEVICE=cuda or DEVICE=ascend on two real cards
+	YR_LONG=1 YR_TEST_DEVICE=$(DEVICE) PYTHONPATH=sdk/python $(PYTHON) -m pytest -q -p no:cacheprovider test/devices
+
+.PHONY: test-downstream
+test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-ascend and vllm-omni, which it installs with torch
+	test/downstream/run.sh
 
 .PHONY: lint
 lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-format, javac -Xlint
@@ -97,6 +106,10 @@ bench-through: build ## large keys written through and read after a restart, bes
 .PHONY: bench-streams
 bench-streams: build ## streams beside NATS
 	bench/streams.sh $(ARGS)
+
+.PHONY: bench-devices
+bench-devices: build cpp ## device objects in the host's memory, beside memcpy, TCP, Mooncake and NIXL (ARGS="--rounds 3")
+	bench/devices.sh $(ARGS)
 
 .PHONY: bench-tasks
 bench-tasks: build ## durable tasks beside Celery with Redis and Temporal (ARGS="yr backlog" for some parts)
