@@ -67,7 +67,7 @@ start() {
 start
 
 for example in 01_tour 02_counter_resources 03_pass_handle 04_named_instance 05_streams 06_keys 07_generators 08_state \
-  monte_carlo_pi word_count image_pipeline; do
+  09_devices monte_carlo_pi word_count image_pipeline; do
   heading "$(sed -n '1s/^"""//p' $examples/$example.py)"
   run python $examples/$example.py
 done

@@ -64,6 +64,10 @@ OUTPUT = {
         after its process was killed: 100
         the twin and the account: \\[101, 100\\]
     """,
+    "09_devices.py": """
+        after step 1 the replicas have \\[1.0, 1.0, 1.0\\]
+        after step 2 the replicas have \\[2.0, 2.0, 2.0\\]
+    """,
     "durable_task.py": """
         packed 1 of 3
         packed 2 of 3
