@@ -45,7 +45,8 @@ wheel: sdks ## dist/*.whl with the binary and all SDKs; dist/python-only/*.whl f
 	@rm -f dist/{,python-only/}openyuanrong-*.whl
 	@YR_WHEEL_CPP=yes $(WHEEL) dist .
 	@YR_WHEEL_CPP=no $(WHEEL) dist/python-only .
-	@ls -1sh dist/{,python-only/}openyuanrong-*.whl
+	@$(WHEEL) dist ./sdk/python/alias
+	@ls -1sh dist/{,python-only/}openyuanrong-*.whl dist/openyuanrong_datasystem-*.whl
 
 .PHONY: demo
 demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
@@ -72,6 +73,14 @@ test-ml: build ## torch, polars, scikit-learn and Dask, which it installs; then 
 	@scripts/setup.sh ml
 	PATH=$(CURDIR)/build:$$PATH PYTHONPATH=$(CURDIR)/sdk/python build/tools/ml/bin/python -m pytest -q -p no:cacheprovider --timeout 300 test/ml
 	build/yr bench --python build/tools/ml/bin/python -- get-tensor
+
+.PHONY: test-devices
+test-devices: build cpp ## device objects; with DEVICE=cuda or DEVICE=ascend on two real cards
+	YR_LONG=1 YR_TEST_DEVICE=$(DEVICE) PYTHONPATH=sdk/python $(PYTHON) -m pytest -q -p no:cacheprovider test/devices
+
+.PHONY: test-downstream
+test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-ascend and vllm-omni, which it installs with torch
+	test/downstream/run.sh
 
 .PHONY: lint
 lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-format, javac -Xlint
@@ -103,6 +112,10 @@ bench-through: build ## large keys written through and read after a restart, bes
 .PHONY: bench-streams
 bench-streams: build ## streams beside NATS
 	bench/streams.sh $(ARGS)
+
+.PHONY: bench-devices
+bench-devices: build cpp ## device objects in the host's memory, beside memcpy, TCP, Mooncake and NIXL (ARGS="--rounds 3")
+	bench/devices.sh $(ARGS)
 
 .PHONY: bench-tasks
 bench-tasks: build ## durable tasks beside Celery with Redis and Temporal (ARGS="yr backlog" for some parts)
@@ -169,7 +182,7 @@ fuzz: setup ## every Go fuzz target for FUZZTIME (20s) each
 .PHONY: generate
 generate: ## the Go code of every .proto file
 	@scripts/setup.sh generate
-	protoc --go_out=. --go_opt=module=yr pkg/wire/control.proto workloads/tasks/invocation.proto
+	protoc --go_out=. --go_opt=module=yr pkg/wire/control.proto pkg/wire/devices.proto workloads/tasks/invocation.proto
 	protoc --go_out=. --go_opt=module=yr gateway/spawn/spawn.proto
 	protoc --go_out=. --go_opt=module=yr --go-grpc_out=. --go-grpc_opt=module=yr master/master.proto
 	protoc --go_out=. --go_opt=module=yr --go-grpc_out=. --go-grpc_opt=module=yr pkg/durable/durable.proto
