@@ -15,7 +15,7 @@ from __future__ import annotations
 import math
 import time
 import uuid
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from yr._core import http
@@ -157,14 +157,34 @@ class _Amounts(dict[str, float], types.Resources):
 
 
 @dataclass
-class BundleInfo(types.BundleInfo):
-    """One bundle of a group: its amounts, and the node that has it reserved."""
+class _Bundle:
+    """The fields that come first, also among the arguments."""
 
+    resources: Any = field(default_factory=dict)
     node_id: str = ""
 
 
 @dataclass
-class ResourceGroupInfo(types.RgInfo):
+class _Group:
+    """Likewise."""
+
+    name: str = ""
+    id: str = ""
+    strategy: str = ""
+    state: str = ""
+    reason: str = ""
+    bundles: Any = field(default_factory=list)
+
+
+@dataclass
+class BundleInfo(types.BundleInfo, _Bundle):
+    """One bundle of a group: its amounts, and the node that has it reserved."""
+
+    resources: Any = field(default_factory=_Amounts)
+
+
+@dataclass
+class ResourceGroupInfo(types.RgInfo, _Group):
     """A group as the cluster knows it: what ``RgInfo`` says in numbers, and the same in words.
 
     Attributes:
@@ -173,11 +193,6 @@ class ResourceGroupInfo(types.RgInfo):
         state: ``pending``, ``created`` or ``failed``.
         reason: why it is not created.
     """
-
-    id: str = ""
-    strategy: str = ""
-    state: str = ""
-    reason: str = ""
 
 
 _LIST_TIMEOUT = 10.0  # seconds
