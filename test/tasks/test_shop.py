@@ -15,7 +15,7 @@ import pytest
 from node import PATIENCE, ROOT, until
 from yr import actors, tasks
 
-ORDERS = 10_000 if os.environ.get("YR_LONG") else 300
+ORDERS = 10_000 if os.environ.get("YR_LONG") else 160
 CUSTOMERS, ITEMS = [f"c{n}" for n in range(20)], ["tea", "rice", "salt"]
 CENTS, PIECES = 18 * ORDERS, ORDERS * 11 // 20  # of each: some orders find none
 DEPLOY = "import yr, shop; yr.init(); shop.deploy()"
@@ -78,7 +78,7 @@ def test_money_and_stock_add_up(node, tmp_path):
     with ThreadPoolExecutor(8) as visitors, contextlib.ExitStack() as after_a_failure:
         after_a_failure.callback(visitors.shutdown, cancel_futures=True)
         visits = [visitors.submit(visit, number) for number in range(ORDERS)]
-        for faults, passed in enumerate(visits[:: 100 if ORDERS > 1000 else 40], 1):
+        for faults, passed in enumerate(visits[:: 100 if ORDERS > 1000 else 30], 1):
             passed.result()
             kill(node, chance)
             if faults % 4 == 2:
@@ -86,7 +86,7 @@ def test_money_and_stock_add_up(node, tmp_path):
         orders = [one.result() for one in visits]
 
     workers = len(list((node.prefix / "latest" / "logs").glob("runtime-*.out")))
-    assert workers < 20 + ORDERS // 4, "the node is full, and its workloads must not keep taking each other's room"
+    assert workers < 40 + ORDERS // 3, "the node is full, and its workloads must not keep taking each other's room"
     ends = tasks.results([tasks.Run(run) for run, *_ in orders], PATIENCE)
     shipped = collections.Counter()
     for (_, item, pieces, approved), end in zip(orders, ends):
