@@ -111,5 +111,5 @@ func pair() (one, other *os.File, err error) {
 	if err != nil {
 		return nil, nil, yr.Wrap("connect", yr.Communication, err)
 	}
-	return os.NewFile(uintptr(fds[0]), protocol), os.NewFile(uintptr(fds[1]), protocol), nil //nolint:gosec // descriptors are not negative
+	return os.NewFile(uintptr(fds[0]), protocol), os.NewFile(uintptr(fds[1]), protocol), nil
 }

@@ -154,7 +154,7 @@ func (p parcel) write(conn net.Conn) error {
 		}
 		var failure error
 		err = raw.Control(func(fd uintptr) {
-			written, _, failure = conn.(*net.UnixConn).WriteMsgUnix(p.bytes, unix.UnixRights(int(fd)), nil) //nolint:gosec // descriptors fit
+			written, _, failure = conn.(*net.UnixConn).WriteMsgUnix(p.bytes, unix.UnixRights(int(fd)), nil)
 		})
 		if err = cmp.Or(err, failure); err != nil || written == len(p.bytes) {
 			return err

@@ -101,9 +101,7 @@ def sleepers(folder: Path) -> None:
         print(f"without tasks the daemon has {memory(node)}")
         for total in (100_000, 200_000):
             last = nap.map(range(100_000))[-1]
-            while (
-                "sleeps" not in last.status().reason or json.loads(node.yr("list", "instances", "-o", "json"))
-            ):
+            while "sleeps" not in last.status().reason or json.loads(node.yr("list", "instances", "-o", "json")):
                 time.sleep(1)
             print(f"{total:9} asleep: no worker is left, the daemon has {memory(node)}")
 

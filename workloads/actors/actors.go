@@ -85,7 +85,7 @@ func New(opt Options) *Actors {
 	}
 	a.need = sync.OnceFunc(func() { close(a.needed) })
 	a.store.life, a.endAll = context.WithCancel(context.Background())
-	a.running, a.endRunning = context.WithCancel(a.store.life) //nolint:gosec // Close calls it
+	a.running, a.endRunning = context.WithCancel(a.store.life) //nolint:gosec,nolintlint // Close calls it
 	a.taking, a.endTaking = context.WithCancel(a.running)
 	a.catalog.Store(&catalog{})
 	opt.DelayLeaving(yr.Remainder{What: "an actor"}, func() bool { return len(a.movable()) > 0 })

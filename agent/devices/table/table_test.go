@@ -69,13 +69,14 @@ func (l *lab) offer(from string, it *item, again bool) yr.Code {
 // source is the member that a want is sent to, the name of its failure, or "" while it waits.
 func (l *lab) source(from string, it *item, again bool) string {
 	l.say(from, wirepb.DeviceMessage_WANT, again, it)
-	for _, grant := range l.take(from, wirepb.DeviceMessage_GRANT).GetItems() {
-		if grant.GetCode() != 0 {
-			return yr.Code(grant.GetCode()).String() //nolint:gosec // a code
-		}
-		return grant.GetMember()
+	switch grants := l.take(from, wirepb.DeviceMessage_GRANT).GetItems(); {
+	case len(grants) == 0:
+		return ""
+	case grants[0].GetCode() != 0:
+		return yr.Code(grants[0].GetCode()).String() //nolint:gosec // a code
+	default:
+		return grants[0].GetMember()
 	}
-	return ""
 }
 
 func expect[T comparable](l *lab, what string, got, want T) {

@@ -226,7 +226,7 @@ func (s *stage) requireListsByState() {
 func TestSeededHistoriesOfGroupsAndSleeps(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s, chance := open(t), rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // seeded
+			s, chance := open(t), rand.New(rand.NewPCG(seed, 0))
 			lines, groupOf := map[string][]tasks.ID{}, map[tasks.ID]string{}
 			for range 12 {
 				group := fmt.Sprint(chance.IntN(3))

@@ -50,18 +50,18 @@ class KeptConnection:
     """One for many small requests. ``http.client`` takes longer for each than the daemon does to write it to disk."""
 
     def __init__(self, where: Any) -> None:
-        self._connection = Connection(where, None)
+        self._connection: Any = Connection(where, None)
         self._answers: Any = None
 
     def exchange(self, method: str, target: str, headers: str, body: bytes, timeout: float) -> tuple[int, bytes]:
         """hot: return status and body of the answer. After ``OSError`` it is to be closed."""
-        connection: Any = self._connection
+        connection = self._connection
         if connection.timeout != timeout and connection.sock is not None:
             getattr(connection.sock, "carrier", connection).sock.settimeout(timeout)
         connection.timeout = timeout
         if connection.sock is None:
-            connection.connect()
-            self._answers = connection.sock.makefile("rb")
+            self._connection.connect()
+            self._answers = self._connection.sock.makefile("rb")
         # With 1.0 no answer comes in chunks: it has a length, or ends with the connection.
         head = f"{method} {target} HTTP/1.0\r\nConnection: keep-alive\r\n{headers}Content-Length: {len(body)}\r\n\r\n"
         with contextlib.suppress(BrokenPipeError):  # a body that is too large is answered before its end
