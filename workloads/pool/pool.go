@@ -186,6 +186,9 @@ func (p *Pool[H]) replan(now time.Time) {
 	if p.Failure != nil {
 		start = min(start, 1-len(p.Starting)) // one finds out for all
 	}
+	if start > 0 && (p.Crowded() || len(p.Ready) > 0) && p.kind.Room.isOwed(now, p) {
+		start = 0
+	}
 	for ; start > 0 && !now.Before(p.notBefore); start-- {
 		p.Add(p.newHost())
 	}
@@ -312,11 +315,12 @@ func (p *Pool[H]) failed(h H, err error) {
 	switch p.Failure = err; {
 	case p.Crowded():
 		p.Delay(roomTimeout - now.Sub(m.Born))
-		if needy := p.want.Waits || len(p.Ready) < p.want.Min; needy && len(p.Starting) == 0 && now.After(p.askAfter) {
+		if needy := p.want.Waits || len(p.Ready) < p.want.Min; needy && len(p.Starting) == 0 && now.After(p.askAfter) && !p.kind.Room.isOwed(now, p) {
 			p.askPause = min(2*p.askPause+roomTimeout, maxAskPause)
 			p.askAfter = now.Add(p.askPause)
 			if other := p.kind.Room.largest(p, len(p.Ready)); other != nil {
-				go other.giveWay() // its workload may be this one
+				p.kind.Room.owe(p)
+				time.AfterFunc(roomTimeout, func() { other.giveWay(p) }) // when the starts of others have ended
 			}
 		}
 	case len(p.Ready) > 0:
@@ -325,8 +329,8 @@ func (p *Pool[H]) failed(h H, err error) {
 	h.Started(err)
 }
 
-// giveWay retires a worker, and leaves its room to others.
-func (p *Pool[H]) giveWay() {
+// giveWay retires a worker, and leaves its room to another pool.
+func (p *Pool[H]) giveWay(to giver) {
 	p.kind.Do(func() {
 		h, ok := p.Spare()
 		if !ok {
@@ -334,7 +338,11 @@ func (p *Pool[H]) giveWay() {
 		}
 		m := h.member()
 		m.Retire()
-		p.Delay(givingPause)
-		context.AfterFunc(m.Life, func() { p.kind.Do(func() { p.Delay(givingPause) }) })
+		stepBack := func() {
+			p.Delay(givingPause)
+			p.kind.Room.owe(to)
+		}
+		stepBack()
+		context.AfterFunc(m.Life, func() { p.kind.Do(stepBack) })
 	})
 }
