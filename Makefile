@@ -118,7 +118,7 @@ bench-devices: build cpp ## device objects in the host's memory, beside memcpy, 
 	bench/devices.sh $(ARGS)
 
 .PHONY: bench-tasks
-bench-tasks: build ## durable tasks beside Celery with Redis and Temporal (ARGS="yr backlog" for some parts)
+bench-tasks: build ## durable tasks beside Celery, Temporal and DBOS (ARGS="yr backlog" for some parts)
 	bench/tasks.sh $(ARGS)
 
 .PHONY: bench-go

@@ -185,12 +185,12 @@ func (v *Invocation) Advance(p *Policy, now Time) {
 	}
 }
 
-// MustStop says why it may not go on, unless it has ended or been told so. One that sleeps is told when it runs, so that it can tidy up.
+// MustStop says why it may not go on, unless it has ended or been told so. One that sleeps is told of a cancellation when it runs, so that it can tidy up.
 func (v *Invocation) MustStop(p *Policy, now Time) State {
 	switch running := v.State == Running; {
-	case v.Ended != 0, v.Asleep(), running && v.Last().Told != 0:
+	case v.Ended != 0, running && v.Last().Told != 0:
 		return ""
-	case v.Cancelled != 0:
+	case v.Cancelled != 0 && !v.Asleep():
 		return Cancelled
 	case v.Deadline != 0 && now >= v.Deadline, running && p.Timeout > 0 && now >= v.Last().Created.Add(p.Timeout):
 		return TimedOut

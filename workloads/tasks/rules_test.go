@@ -75,6 +75,7 @@ func TestWhatBecomesOfAnInvocation(t *testing.T) {
 		"a sleep lasts":                        {Policy{}, "hand sleep 59s hand", Waiting, 1},
 		"a sleep costs no attempt or time":     {Policy{Timeout: 5}, "hand sleep 1m hand sleep wake hand 4s succeeded", Succeeded, 1},
 		"what comes back woken is woken again": {Policy{}, "hand sleep wake hand back hand", Running, 1},
+		"a lifetime includes sleeps":           {Policy{Lifetime: 5}, "hand sleep 5s", TimedOut, 1},
 		"cancelled asleep, it may tidy up":     {Policy{}, "hand sleep cancel hand", Running, 1},
 		"cancelled, it cannot fall asleep":     {Policy{}, "hand cancel sleep hand stopped", Cancelled, 1},
 		"retries by hand have their bound":     {Policy{}, strings.Repeat("hand failed retry ", MaxAttempts+1), Failed, MaxAttempts},

@@ -58,12 +58,3 @@ def progress(value: Any) -> None:
         output = attempt._dumps(value, "the progress of a task")
         with host.lock:
             attempt._progress = output
-
-
-def __getattr__(name: str) -> Any:
-    """The two names by which the code that d82a33a has stored takes its steps."""
-    if name not in ("_Step", "_await"):
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from . import counted
-
-    return counted.Step if name == "_Step" else counted.awaited

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from . import door, values
+from . import attempt, door, values
 from .steps import Call, branch_for_step
 
 
@@ -41,3 +41,8 @@ async def awaited(this: Step, call: Callable[[], Any]) -> Any:
     """The same for a coroutine function."""
     with this:
         return values.loads(this.known) if this.known else this.keep(await call())
+
+
+def install() -> None:
+    """Put both where that code looks for them."""
+    vars(attempt).update(_Step=Step, _await=awaited)

@@ -334,12 +334,10 @@ class _Step:
 
 
 @overload
-def step(function: F, /) -> F: ...
+def step(function: F) -> F: ...
 @overload
 def step(*, retries: int = ..., backoff: float = ..., key: Callable[..., Any] | None = ...) -> Callable[[F], F]: ...
-def step(
-    function: Any = None, /, *, retries: int = 0, backoff: float = 1.0, key: Callable[..., Any] | None = None
-) -> Any:
+def step(function: Any = None, *, retries: int = 0, backoff: float = 1.0, key: Callable[..., Any] | None = None) -> Any:
     """Remember how each call of a function comes out in a task: a later attempt gets that, and does not call it.
 
     Outside of a task, and inside of a step, it is the plain function.

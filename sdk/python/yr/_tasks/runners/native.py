@@ -16,7 +16,7 @@ import types
 from collections.abc import AsyncGenerator, Coroutine, Generator, Iterator
 from typing import Any
 
-from yr._tasks import branches, errors, modules, stops, values
+from yr._tasks import branches, counted, errors, modules, stops, values
 from yr._tasks.attempt import Attempt, progress
 from yr.exception import describe_user_exception
 from yr.sandbox import _guard
@@ -31,6 +31,7 @@ class Runner:
     def __init__(self, function: dict[str, Any], code: bytes, key: str) -> None:
         values.Stored.queue = function["queue"]
         self._django = importlib.import_module("django.db") if modules.install(code) else None
+        counted.install()
         self.function = pickle.loads(code)
         self._exposed: Attempt | None = None  # in which the signal may raise now
         self._main: asyncio.Task[Any] | None = None  # of a coroutine function
@@ -50,7 +51,7 @@ class Runner:
             news: dict[str, Any] = {"outcome": "succeeded", "output": attempt._dumps(value, "the result of a task")}
         except BaseException as e:
             error, news = e, {"outcome": "failed"}
-        if attempt._steps or attempt._orders or error:
+        if attempt._steps or attempt._orders or error is not None:
             news = _conclude(attempt, news, error)
         if self._django:  # as at the end of a request
             self._django.close_old_connections()
@@ -107,7 +108,7 @@ def _conclude(attempt: Attempt, news: dict[str, Any], error: BaseException | Non
         return {"sleep": steps.sleep}
     while steps and steps.running and not attempt._stop:  # in other threads
         time.sleep(0.005)
-    if error:
+    if error is not None:
         cancelled = attempt._orders and isinstance(error, asyncio.CancelledError)
         news["error"] = _describe(attempt._orders[0] if cancelled else error)
     if steps and (fault := steps.fault or steps.unawaited()):
