@@ -25,7 +25,7 @@ NAMES = """
 # Durable tasks, which are yr's own
 - tasks                         module
 - task                          function
-- step                          function  function
+- step                          function  function=None
 # Objects
   put                           function  obj, create_param=CreateParam()
   get                           function  obj_refs, timeout=300, allow_partial=False
