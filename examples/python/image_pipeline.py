@@ -71,7 +71,7 @@ def main() -> None:
     print(f"an image is {image.nbytes / 1e6:.0f} MB; it came here without a copy: {not image.flags.owndata}")
     print("receiving it took less time than copying it:", received < copied)
     print("a worker and this program map the same pages:", "memfd" in here[5] and here[4:] == there[4:])
-    print("nobody can write to them here:", here[1] == "r--s" and not image.flags.writeable)
+    print("nothing done here can change them:", here[1].endswith("p") and not image.flags.writeable)
     for number, counts in enumerate(yr.get(histograms)):
         print(f"image {number}: {counts.sum():,} pixels, mean grey {np.average(range(256), weights=counts):.1f}")
 
