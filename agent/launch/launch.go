@@ -220,7 +220,8 @@ func (l *Launcher) make(w *worker, packages *os.File) error {
 	if l.closed || l.ctx == nil {
 		return yr.Wrap("start worker", yr.Finalized, errClosed)
 	}
-	if err := descriptors.Check("start worker", descriptors.ForWorker); err != nil {
+	const each = 2 // a worker's connection, and the page of its progress
+	if err := descriptors.Check("start worker", descriptors.ForWorker+each*uint64(max(0, w.spec.Connecting))); err != nil {
 		return err
 	}
 	speaks, err := l.language(w.spec.Language)

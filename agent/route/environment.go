@@ -118,8 +118,14 @@ func over(first, second map[string]string) map[string]string {
 // launch starts the process of a worker on this node.
 func (r *Router) launch(w *worker, o *wirepb.Options, note string) {
 	language := w.job.languageOf(o)
+	connecting := 0
+	for _, other := range r.workers {
+		if other != w && other.host == nil && other.ending == "" && !other.connected() {
+			connecting++
+		}
+	}
 	r.opt.Launcher.Start(launch.Spec{
-		Worker: w.id, Token: w.token, Job: w.job.id,
+		Worker: w.id, Token: w.token, Job: w.job.id, Connecting: connecting,
 		Language: language, Interpreter: w.job.interpreterOf(language), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
 		Env: r.environment(w, o), Dir: w.job.dir, Note: note, Class: w.class(), Need: needOf(o),
 		CodePaths: o.GetCodePaths(), JobPaths: w.job.codePaths, RuntimeEnv: o.GetRuntimeEnv(),

@@ -88,6 +88,7 @@ type Spec struct {
 	RuntimeEnv  string       // a RuntimeEnv as JSON; empty: nothing is to be made first
 	Class       string       // of the instance that it hosts; for people who read what it prints
 	Need        yr.Resources // what it takes of the node: a heap that has to be given a size fits into its memory
+	Connecting  int          // other workers that have yet to connect, and so to take their descriptors
 }
 
 // ThreadsVariable is read by OpenMP, and by every BLAS for which no variable of its own is set.
