@@ -32,6 +32,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/peer"
+	"yr/pkg/telemetry"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -73,10 +74,11 @@ type Options struct {
 	Resources yr.Resources
 	Labels    map[string][]string
 	Devices   map[string][]int
-	Disk      *store.Disk      // opened; for objects that memory has no room for; nil: they stay
-	Restarted bool             // a daemon of this node crashed and this one takes over
-	Launcher  *launch.Launcher // opened; its OnStarted and OnExit call WorkerStarted and WorkerExited
-	Measures  route.Measures   // takes what user code measures; may be nil
+	Disk      *store.Disk       // opened; for objects that memory has no room for; nil: they stay
+	Restarted bool              // a daemon of this node crashed and this one takes over
+	Launcher  *launch.Launcher  // opened; its OnStarted and OnExit call WorkerStarted and WorkerExited
+	Measures  route.Measures    // takes what user code measures; may be nil
+	Tracer    *telemetry.Tracer // nil: nothing is traced
 	Log       zerolog.Logger
 
 	DeviceObjects *devices.Service // opened; nil: there are none

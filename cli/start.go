@@ -80,9 +80,6 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 			out.Warnf("%s", key)
 		}
 	}
-	for _, name := range settings.Missing {
-		out.Warnf("%s is not part of yr %s and does not run", name, opt.Version)
-	}
 	s, starter, err := launch(plan, lock)
 	if err != nil {
 		undo()

@@ -113,7 +113,7 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.cert(), a.dataSystem(), a.top(),
 		a.tasks(), a.multinode(),
 		a.job(), a.deploy(), a.rollback(), a.invoke(), a.result(), a.publish(), a.alias(), a.undeploy(),
-		a.actors(), a.newProject(),
+		a.actors(), a.newProject(), a.dashboard(), a.token(), a.audit(),
 	)
 	for _, c := range root.Commands() {
 		c.DisableFlagsInUseLine = true

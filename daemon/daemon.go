@@ -56,6 +56,7 @@ type Daemon struct {
 	timing   []session.Step
 	closers  []closer // of what is open, oldest first
 
+	tracer    *telemetry.Tracer // nil: nothing is traced
 	peers     *peer.Peers
 	masters   *masters // nil: this node is none
 	elected   *elected // nil: masters lead
@@ -107,6 +108,10 @@ func (d *Daemon) Open(ctx context.Context) error {
 		for _, w := range s.Warnings {
 			d.warn("%s", w)
 		}
+	}
+
+	if err := d.openTraces(ctx, logs); err != nil {
+		return err
 	}
 
 	// Sockets first: whoever connects while the rest opens waits in the backlog.
@@ -216,7 +221,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		StreamDir: filepath.Join(s.DataDir, "streams"),
 		Store:     objects, Disk: disk, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located,
-		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures,
+		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
 		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled,
 		Log: logs.For("function_proxy"),
@@ -267,6 +272,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		MasterAddress: masterAddress(p),
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
+		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer,
 		Metrics: telemetry.NewMetrics(d.agent, measures),
 		Log:     logs.For("frontend"),
 	})
@@ -345,8 +351,8 @@ type listeners struct {
 	data     net.Listener      // the same for clients of the data system; nil: it is the same port
 	local    net.Listener      // that port of this machine's 127.0.0.1; nil: data has it, or somebody else
 
-	frontend, meta, public door
-	multinode              net.Listener // for its workers; nil: they use the bus port
+	frontend, meta, public, dashboard door
+	multinode                         net.Listener // for its workers; nil: they use the bus port
 }
 
 // split takes what other nodes say out of what comes over TCP; HTTP is left.
@@ -388,6 +394,9 @@ func (d *Daemon) listen() (l listeners, err error) {
 		}
 		l.local = d.listenLocal("data-local", ports.DSWorker.Number)
 	}
+	if l.dashboard, err = d.listenDashboard(); err != nil {
+		return l, err
+	}
 	if err = d.listenServices(&l); err == nil {
 		l.multinode, err = d.listenMultinode()
 	}
@@ -399,7 +408,7 @@ func (d *Daemon) listen() (l listeners, err error) {
 func (d *Daemon) announce(sockets *listeners) error {
 	p := d.plan
 	d.file = describe(p, d.child.Restarts(), d.born)
-	d.file.FrontendURL, d.file.PublicURL = sockets.frontend.url, sockets.public.url
+	d.file.FrontendURL, d.file.PublicURL, d.file.DashboardURL = sockets.frontend.url, sockets.public.url, sockets.dashboard.url
 	if err := session.WriteAtomic(filepath.Join(p.Dir.Prefix, session.MasterInfo), []byte(d.file.MasterInfo), 0o644); err != nil {
 		return err
 	}

@@ -38,6 +38,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
+	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
 	"yr/workloads/actors"
@@ -112,6 +113,9 @@ type Options struct {
 	Actors     *actors.Actors // nil: not offered
 	SpawnPorts []spawn.Port
 
+	Dashboard Dashboard
+	Tracer    *telemetry.Tracer // nil: nothing is traced
+
 	Metrics prometheus.Gatherer // for /metrics; nil: not offered
 	Log     zerolog.Logger
 }
@@ -154,11 +158,11 @@ func (g *Gateway) Open(context.Context) error {
 		Self: o.Source.Node().ID, Nodes: g.nodes(), Dial: o.Dial, Token: g.tokenForNodes(),
 	})
 	g.frontend = frontend.New(life, frontend.Options{
-		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Clients: g.clients, Dial: o.Dial, Access: o.Access, Log: o.Log,
+		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Clients: g.clients, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,
 	})
 	mux := g.routes()
 	g.openActors(life, mux)
-	routes := g.frontend.InFront(jsonErrors(mux))
+	routes := g.withTrace(g.frontend.InFront(jsonErrors(mux)))
 	if o.Unix != nil {
 		local := http.NewServeMux()
 		local.Handle("/", routes)
@@ -173,8 +177,9 @@ func (g *Gateway) Open(context.Context) error {
 	for _, l := range o.TCP {
 		g.serve(life, l, sessions.inFront(withToken(o, withWriteTimeout(routes))), false)
 	}
+	g.openDashboard(life, withToken(o, withWriteTimeout(routes)))
 	for _, l := range o.Public {
-		g.serveOnly(life, l, g.publicRoutes(), false)
+		g.serveOnly(life, l, g.withTrace(g.publicRoutes()), false)
 	}
 	if o.Multinode != nil {
 		g.serve(life, o.Multinode, http.NotFoundHandler(), false)
@@ -247,7 +252,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 
 func (g *Gateway) closeListeners() {
 	o := g.options
-	for _, l := range slices.Concat([]net.Listener{o.Unix, o.Peers, o.Multinode}, o.TCP, o.Public) {
+	for _, l := range slices.Concat([]net.Listener{o.Unix, o.Peers, o.Multinode}, o.TCP, o.Public, o.Dashboard.Listeners) {
 		if l != nil {
 			_ = l.Close()
 		}
@@ -290,6 +295,8 @@ func (g *Gateway) routes() *http.ServeMux {
 		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
 	}
+	g.registerTraces(mux, ofServices)
+	g.registerDashboard(mux, own, ofServices)
 	if o.Metrics != nil {
 		mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{o.Metrics, ofServices}, promhttp.HandlerOpts{
 			MaxRequestsInFlight: maxScrapes, ErrorLog: complaints(o.Log), ErrorHandling: promhttp.ContinueOnError,

@@ -16,6 +16,7 @@ import (
 	"yr/gateway/within"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/services"
@@ -32,6 +33,7 @@ type Options struct {
 	Registry *functions.Registry
 	Records  durable.Store
 	Clients  *within.Clients
+	Tracer   *telemetry.Tracer                                           // nil: nothing is traced
 	Dial     func(ctx context.Context, address string) (net.Conn, error) // to the gateway of another node
 
 	Access, Log zerolog.Logger

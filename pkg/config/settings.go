@@ -33,6 +33,9 @@ type Settings struct {
 	Services      Services            // functions that are known from the start
 	Packages      Packages            // environments that workers ask for with runtime_env
 	Actors        Actors
+	Dashboard     Dashboard
+	Tracing       Tracing
+	Tenants       Tenants
 	Ports         Ports
 	Fsync         bool // etcd waits for the disk
 	Registry      Registry
@@ -59,7 +62,6 @@ type Settings struct {
 	Data *Data // of a service of the data system; nil: a node for functions
 
 	Warnings []string // of settings that do not give the protection or durability that they promise
-	Missing  []string // components that are switched on and that this version does not have
 
 	GPUs bool   // look for NVIDIA cards
 	NPUs string // npu_collection_mode: all, count, hbm, sfmd, topo, off
@@ -157,7 +159,6 @@ func (c *Config) Settings() (Settings, error) {
 	s.WorkerEnv = r.workerEnv()
 	s.Services = r.services()
 	s.Packages = r.packages()
-	s.Missing = r.missing()
 	s.Registry = r.registry()
 	s.AllowedUsers, s.AllowedGroups = r.texts("values", "allowed_users"), r.texts("values", "allowed_groups")
 	s.AccessKeys = r.accessKeys()
@@ -168,6 +169,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.Labels = r.labels()
 	s.Label()
 	s.FrontendTLS, s.MetaTLS = r.https("frontend", s.TLS), r.https("meta_service", s.TLS)
+	s.Dashboard, s.Tracing, s.Tenants = r.dashboard(s.TLS), r.tracing(), r.tenants()
 	r.warnOfKeys("", c.chosen)
 	r.warnOfTLS(&s)
 	r.warnOfAccess(&s)
@@ -288,22 +290,6 @@ func amount(v any) (float64, bool) {
 		return float64(n), true
 	}
 	return 0, false
-}
-
-// laterComponents are switches of openYuanrong that this version accepts, and
-// whose components it does not have. Those that promise protection are warned of by the table.
-var laterComponents = []string{
-	"dashboard", "collector",
-}
-
-func (r *reader) missing() []string {
-	var names []string
-	for _, name := range laterComponents {
-		if r.truth("mode", "master", name) {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // workerEnv reads function_agent.env. LD_LIBRARY_PATH and LD_PRELOAD extend what

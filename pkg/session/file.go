@@ -35,8 +35,9 @@ type File struct {
 	TLS        bool    `json:"tls,omitempty"` // HTTP over TCP is HTTPS
 	Dir        Dir     `json:"dir"`
 
-	FrontendURL string `json:"frontend_url,omitempty"` // empty: that port is closed
-	PublicURL   string `json:"public_url,omitempty"`
+	FrontendURL  string `json:"frontend_url,omitempty"` // empty: that port is closed
+	PublicURL    string `json:"public_url,omitempty"`
+	DashboardURL string `json:"dashboard_url,omitempty"`
 }
 
 // Component is one of openYuanrong's services. Here all of them are the daemon,
