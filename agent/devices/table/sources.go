@@ -122,11 +122,18 @@ func (o *object) fits(w *want) error {
 // choose returns the best source for a want, nil if there is none.
 //
 // One on the receiver's node comes first, even if it is still receiving: bytes
-// enter a node once. There, one that is whole. Between nodes, the one with the
-// fewest readers, so that a broadcast is a tree and not a star. Then the oldest.
+// enter a node once. There, one that is whole. Between nodes, the node that sends to
+// the fewest others, so that a broadcast is a tree and not a star, and on it the
+// process with the fewest readers. Then the oldest.
 func (o *object) choose(w *want) *place {
+	sending := map[yr.Node]int{}
+	for _, p := range o.places {
+		if p.source != nil && p.from.Node != p.holder.Node {
+			sending[p.from.Node]++
+		}
+	}
 	var best *place
-	var least [3]int
+	var least [4]int
 	for _, p := range o.places {
 		if !p.sound() || slices.Contains(w.GetAvoid(), p.holder.ID) || o.once && p.readers > 0 || p.holder == w.by && p.source != nil {
 			continue
@@ -135,9 +142,9 @@ func (o *object) choose(w *want) *place {
 		if p.source != nil {
 			receiving = 1
 		}
-		cost := [3]int{0, receiving, 0}
+		cost := [4]int{0, receiving}
 		if p.holder.Node != w.by.Node {
-			cost = [3]int{1, p.readers, receiving}
+			cost = [4]int{1, sending[p.holder.Node], p.readers, receiving}
 		}
 		if best == nil || slices.Compare(cost[:], least[:]) < 0 {
 			best, least = p, cost

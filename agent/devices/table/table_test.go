@@ -101,6 +101,15 @@ func TestSources(t *testing.T) {
 	expect(l, "after a failure, with no source left", l.source("d1", retry, true), yr.ObjectNotFound.String())
 }
 
+func TestANodeSendsToOneOtherWhileOthersCould(t *testing.T) {
+	l := newLab(t, "a1", "a2", "a3", "b1", "c1")
+	l.offer("a1", l.item("k"), false)
+	l.source("a2", l.item("k"), false)
+	l.source("a3", l.item("k"), false)
+	expect(l, "the second node", l.source("b1", l.item("k"), false), "a2")
+	expect(l, "the third, although the first has a process without readers", l.source("c1", l.item("k"), false), "b1")
+}
+
 func TestADeletionWaitsForTheHolders(t *testing.T) {
 	l := newLab(t, "a1", "b1", "c1")
 	l.offer("a1", l.item("k"), false)
