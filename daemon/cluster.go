@@ -118,7 +118,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		return nil // there are no masters, who keep the records
 	}
 	records := durable.NewClient(durable.ClientOptions{
-		Voters: d.voters,
+		Voters: d.voters, Own: d.ownVoter,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "records")
 		},
@@ -140,6 +140,13 @@ func (d *Daemon) voters() []string {
 		return list
 	}
 	return d.masterAddresses()
+}
+
+func (d *Daemon) ownVoter() *durable.Group {
+	if d.masters == nil || !d.masters.isReady() {
+		return nil
+	}
+	return d.masters.records
 }
 
 // lives reports whether a node whose life ended has a new one: its daemon was

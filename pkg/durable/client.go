@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/protobuf/proto"
 
 	pb "yr/pkg/durable/durablepb"
 	"yr/pkg/yr"
@@ -25,6 +26,8 @@ type ClientOptions struct {
 	Voters func() []string
 	// Dial opens an authenticated connection to a node's gRPC server.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Own returns the open voter of this process, or nil. While that leads, transactions reach it without gRPC. May be nil.
+	Own func() *Group
 	// Patience is how long one voter may take to answer before another is tried; 0: DefaultPatience.
 	Patience time.Duration
 }
@@ -302,7 +305,7 @@ func (c *Client) send(ctx context.Context, t Txn, name []byte) (result Result, e
 		size += len(w.Value)
 	}
 	err = c.ask(ctx, size, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
-		a, err := records.Apply(ctx, r)
+		a, err := c.deliver(ctx, records, r)
 		if err != nil {
 			return nil, err
 		}
@@ -318,6 +321,22 @@ func (c *Client) send(ctx context.Context, t Txn, name []byte) (result Result, e
 		return Result{}, err
 	}
 	return result, nil
+}
+
+// deliver sends a transaction once. The group knows it as a retry whichever way it took before.
+func (c *Client) deliver(ctx context.Context, records pb.RecordsClient, r *pb.ApplyRequest) (*pb.ApplyAnswer, error) {
+	var own *Group
+	if c.options.Own != nil {
+		own = c.options.Own()
+	}
+	if own == nil || own.leading.Load() == nil {
+		return records.Apply(ctx, r)
+	}
+	a := applyRequest(ctx, own, proto.CloneOf(r)) // a proposal may outlive this call, and the caller's bytes
+	if a.GetFailure() != nil && ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return a, nil
 }
 
 func (c *Client) saw(answered uint64) {

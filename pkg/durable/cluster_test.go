@@ -160,6 +160,7 @@ type voter struct {
 	faulty     atomic.Bool // every sync of a file with faultyPart in its path fails
 	faultyPart string
 	up         bool
+	opened     atomic.Pointer[Group] // for its clients, whose goroutines cannot read Group
 }
 
 // testCluster is a group of voters in one process, with gRPC in front of each.
@@ -270,6 +271,7 @@ func (v *voter) open(ln net.Listener) error {
 	Register(v.server, v.Group)
 	v.serving.Go(func() { _ = v.server.Serve(split.grpc) })
 	v.serving.Go(split.run)
+	v.opened.Store(v.Group)
 	v.up = true
 	return nil
 }
@@ -333,7 +335,7 @@ func (c *testCluster) followers() []*voter {
 	return others
 }
 
-// client is a Client that reaches the voters through the wire.
+// client is a Client that reaches the voters through the wire. The one named c0 shares a process with the first.
 func (c *testCluster) client(name string) *Client {
 	c.t.Helper()
 	client := NewClient(ClientOptions{
@@ -347,6 +349,14 @@ func (c *testCluster) client(name string) *Client {
 		},
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return c.dial(ctx, name, address, 'g')
+		},
+		Own: func() *Group {
+			if name != "c0" {
+				return nil
+			}
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.voters[0].opened.Load()
 		},
 		Patience: 4 * c.beat,
 	})

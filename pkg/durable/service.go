@@ -62,13 +62,17 @@ func (s *service) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyAnswe
 	if err != nil {
 		return &pb.ApplyAnswer{Failure: failure(err)}, nil
 	}
+	return applyRequest(ctx, g, r), nil
+}
+
+func applyRequest(ctx context.Context, g *Group, r *pb.ApplyRequest) *pb.ApplyAnswer {
 	named := request{sequence: r.Sequence, seen: r.Seen}
 	copy(named.client[:], r.Client)
 	result, err := g.apply(ctx, decodeTxn(r), named)
 	return &pb.ApplyAnswer{
 		Failure: failure(err), Ok: result.OK, Revision: uint64(result.Revision),
 		Current: encodeRecords(result.Current), Answered: g.fsm.m.tickets.Load(),
-	}, nil
+	}
 }
 
 func (s *service) Grant(ctx context.Context, r *pb.GrantRequest) (*pb.GrantAnswer, error) {
