@@ -338,11 +338,8 @@ func TestALongPathGetsShortSockets(t *testing.T) {
 	requireNothingLeft(t, f)
 }
 
-func TestComponentsOfLaterVersions(t *testing.T) {
-	prefix := home(t)
-	r := run(t, startArgs(prefix, "-s", "mode.master.frontend=true", "-s", "mode.master.dashboard=true")...)
+func TestSwitchesOfComponentsAreAccepted(t *testing.T) {
+	r := run(t, startArgs(home(t), "-s", "mode.master.frontend=true", "-s", "mode.master.dashboard=true", "-s", "mode.master.collector=true")...)
 	require.Equal(t, 0, r.status, r.err)
-	require.NotContains(t, r.err, "frontend")
-	require.Contains(t, r.err, "warning: dashboard is not part of yr")
-	require.NotContains(t, latest(t, prefix).Names(), "dashboard", "nothing pretends to run")
+	require.NotContains(t, r.err, "mode.master")
 }

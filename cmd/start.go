@@ -48,7 +48,7 @@ environment, that over the file, and that over the built-in values, which
 	}
 	flags := c.Flags()
 	flags.BoolVar(&f.master, "master", false, "be a master: the first node of a cluster, or one of --masters")
-	flags.StringVar(&f.masters, "masters", "", "the `ADDRESSES` of all masters, IP[:PORT] with commas, the same on each of them")
+	flags.StringVar(&f.masters, "masters", "", "the `ADDRESSES` of all masters, HOST[:PORT] with commas, the same on each of them")
 	flags.StringVar(&f.join, "join", "", "join the cluster of the master at `HOST:PORT`, as one of its masters with --master; several with commas")
 	f.token.add(flags)
 	flags.StringVar(&f.masterAddress, "master-address", "", "join the cluster of this `URL`, http(s)://HOST:PORT")

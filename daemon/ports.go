@@ -48,6 +48,9 @@ func (d *Daemon) listenOrMove(p port, fixed bool) (net.Listener, error) {
 	if !ok {
 		return nil, fmt.Errorf("listener %s is not TCP but %v", p.name, ln.Addr())
 	}
+	if net.ParseIP(host) == nil && address.IP.IsLoopback() {
+		return nil, yr.E("listen", yr.ParamInvalid, "values.host_ip=%q stands for %s here, which other machines cannot reach; correct /etc/hosts, or give an IP address", host, address.IP)
+	}
 	p.want.Number = address.Port
 	if wanted != 0 && wanted != address.Port && d.child.Restarts() == 0 { // a restarted daemon has the port it had
 		d.warn("port %d (%s) is in use; %d is used instead", wanted, p.key, address.Port)

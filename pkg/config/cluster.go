@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,7 +24,7 @@ const (
 // Master is one of the masters of a cluster that has several. All of them have
 // the same list, in the same order.
 type Master struct {
-	IP       string
+	IP       string // or a DNS name
 	Port     int // function_master's: HTTP, and everything between nodes
 	PeerPort int // etcd's, among masters
 	EtcdPort int // named in the master info line, not listened on
@@ -203,7 +204,7 @@ func (r *reader) masters() []Master {
 	for i, entry := range list {
 		table, ok := entry.(map[string]any)
 		ip := fmt.Sprint(table["ip"])
-		if !ok || net.ParseIP(ip) == nil {
+		if !ok || !isHost(ip) {
 			r.fail(wrong([]string{"values", "etcd", "address"}, fmt.Sprint(entry),
 				`a list of {ip="10.0.0.1", port=32379, peer_port=32380} (entry %d is not)`, i+1))
 			continue
@@ -240,9 +241,9 @@ func PutMasters(t map[string]any, list string) error {
 		} else if entry["global_scheduler_port"], err = strconv.ParseInt(port, 10, 32); err != nil {
 			host = ""
 		}
-		if net.ParseIP(host) == nil {
+		if !isHost(host) {
 			return yr.E("configuration", yr.ParamInvalid,
-				"--masters %.80q: %.40q is not IP or IP:PORT; as in --masters 10.0.0.1,10.0.0.2,10.0.0.3", list, text)
+				"--masters %.80q: %.40q is not HOST or HOST:PORT, with an IP address or a full DNS name; as in --masters 10.0.0.1,10.0.0.2,10.0.0.3", list, text)
 		}
 		entry["ip"] = host
 		entries = append(entries, entry)
@@ -271,8 +272,15 @@ func (r *reader) texts(key ...string) []string {
 
 func sameIP(a, b string) bool {
 	x, y := net.ParseIP(a), net.ParseIP(b)
-	return x != nil && x.Equal(y)
+	return a == b || x != nil && x.Equal(y)
 }
+
+// A name needs its domain, so that a word written by mistake is not taken for one.
+var dnsName = regexp.MustCompile(`^(?i)([a-z0-9][a-z0-9-]*\.)+[a-z][a-z0-9-]*$`)
+
+func isName(host string) bool { return dnsName.MatchString(host) }
+
+func isHost(host string) bool { return net.ParseIP(host) != nil || isName(host) }
 
 func addresses(masters []Master) string {
 	list := make([]string, len(masters))

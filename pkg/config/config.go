@@ -153,6 +153,10 @@ func (c *Config) fillDependent() {
 			Put(c.tree, []string{"values", key}, from)
 		}
 	}
+	if isName(c.text("values", "host_ip")) {
+		own, _ := c.defaults["values"].(map[string]any)
+		derive("local_ip", own["host_ip"])
+	}
 	derive("local_ip", c.get("values", "host_ip"))
 	if memory, err := c.number("values", "memory_num"); err == nil {
 		derive("shared_memory_num", int64(memory/3))

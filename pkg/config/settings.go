@@ -14,7 +14,7 @@ import (
 type Settings struct {
 	NodeID        yr.Node
 	NodeIDChosen  bool   // by configuration, not by default
-	HostIP        string // other machines reach this node here
+	HostIP        string // other machines reach this node here; may be a DNS name
 	HostIPChosen  bool   // by configuration, not found out
 	LocalIP       string // processes on this machine do
 	DataDir       string
@@ -146,10 +146,11 @@ func (c *Config) Settings() (Settings, error) {
 	if s.Grace == 0 {
 		s.Grace = DefaultGrace
 	}
-	for key, ip := range map[string]string{"host_ip": s.HostIP, "local_ip": s.LocalIP} {
-		if net.ParseIP(ip) == nil {
-			r.fail(wrong([]string{"values", key}, ip, "an IP address"))
-		}
+	if !isHost(s.HostIP) {
+		r.fail(wrong([]string{"values", "host_ip"}, s.HostIP, "an IP address, or a DNS name with its domain"))
+	}
+	if net.ParseIP(s.LocalIP) == nil {
+		r.fail(wrong([]string{"values", "local_ip"}, s.LocalIP, "an IP address"))
 	}
 	s.Resources = r.resources()
 	if shared := r.atLeast(1, "values", "shared_memory_num"); c.SetByUser("values", "shared_memory_num") {
