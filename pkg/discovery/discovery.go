@@ -13,6 +13,9 @@ import (
 // SharedPrefix is the directory of sessions of the first user who starts a node without --log-dir-prefix.
 const SharedPrefix = "/tmp/yr_sessions"
 
+// ServicePrefix is the directory of sessions of the systemd service. Only root can create it.
+const ServicePrefix = "/var/log/yuanrong"
+
 // The names in a prefix by which a node is found.
 const (
 	MasterInfo = "yr_current_master_info"
@@ -55,7 +58,7 @@ func ClaimPrefix() string {
 // The SDKs for Python and C++ follow the same rule.
 func MasterInfoPath() string { return cmp.Or(os.Getenv("YR_MASTER_INFO_PATH"), runningInfo()) }
 
-// runningInfo finds this user's node, else root's. Only root takes anybody's: a program hands its node
+// runningInfo finds this user's node, else root's, else the service's. Only root takes anybody's: a program hands its node
 // its code, and unpickles what comes back.
 func runningInfo() string {
 	me := os.Getuid()
@@ -65,6 +68,9 @@ func runningInfo() string {
 	shared := filepath.Join(SharedPrefix, MasterInfo)
 	if whose := owner(shared); whose == me || whose == 0 || me == 0 && whose > 0 {
 		return shared
+	}
+	if service := filepath.Join(ServicePrefix, MasterInfo); owner(service) >= 0 {
+		return service
 	}
 	return ""
 }

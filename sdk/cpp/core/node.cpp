@@ -18,7 +18,9 @@ std::string DefaultMasterInfo() {
     const std::string common = "/tmp/yr_sessions/yr_current_master_info";
     struct stat file;
     if (lstat(own.c_str(), &file) == 0 && file.st_uid == user) return own;
-    return lstat(common.c_str(), &file) == 0 && (file.st_uid == user || file.st_uid == 0 || user == 0) ? common : "";
+    if (lstat(common.c_str(), &file) == 0 && (file.st_uid == user || file.st_uid == 0 || user == 0)) return common;
+    const std::string service = "/var/log/yuanrong/yr_current_master_info";
+    return lstat(service.c_str(), &file) == 0 ? service : "";
 }
 
 std::string FirstLine(const std::string &path) {

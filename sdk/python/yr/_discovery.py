@@ -18,6 +18,7 @@ from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
 from yr.exception import YRError, YRValueError
 
 DEFAULT_MASTER_INFO_PATH = "/tmp/yr_sessions/yr_current_master_info"
+SERVICE_MASTER_INFO_PATH = "/var/log/yuanrong/yr_current_master_info"
 _TIMEOUT = 5.0  # seconds, for one request to a daemon
 _MAX_ANSWER = 64 << 10
 _ENDPOINT_PATH = "/yr/v1/endpoint"
@@ -70,14 +71,19 @@ def inherited() -> Endpoint | None:
 
 
 def master_info_path() -> str:
-    """The file that names this user's node, else root's; root takes anybody's. Empty if there is none."""
+    """The file that names this user's node, else root's (root takes anybody's), else the service's. May be empty."""
     if chosen := os.environ.get("YR_MASTER_INFO_PATH"):
         return chosen
     me = os.getuid()
     own = f"/tmp/yr_sessions_{me}/yr_current_master_info"
     if _owner(own) == me:
         return own
-    return DEFAULT_MASTER_INFO_PATH if me == 0 or _owner(DEFAULT_MASTER_INFO_PATH) in (me, 0) else ""
+    whose = _owner(DEFAULT_MASTER_INFO_PATH)
+    if whose is not None and (me == 0 or whose in (me, 0)):
+        return DEFAULT_MASTER_INFO_PATH
+    if _owner(SERVICE_MASTER_INFO_PATH) is not None:
+        return SERVICE_MASTER_INFO_PATH
+    return DEFAULT_MASTER_INFO_PATH if me == 0 else ""
 
 
 def _owner(path: str) -> int | None:
