@@ -37,8 +37,12 @@ sdks: cpp
 	scripts/java.sh build
 
 .PHONY: packages
-packages: sdks ## dist/*.tar.gz and *.deb: the binary and the SDKs for C++ and Java
-	scripts/cpp.sh package
+packages: sdks ## dist/*.tar.gz, *.deb and *.rpm: the binary, the SDKs and a systemd service
+	scripts/packages.sh dist tar deb rpm
+
+.PHONY: image
+image: sdks ## dist/*.oci.tar: a container image, built without a container engine
+	scripts/packages.sh dist deb image
 
 .PHONY: wheel
 wheel: sdks ## dist/*.whl with the binary and all SDKs; dist/python-only/*.whl for any Linux, without C++ and Java
@@ -62,6 +66,11 @@ test: build sdks ## every test: Go, Python, C++, Java, the whole system, the exa
 test-pythons: build ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
 	@scripts/setup.sh pythons $(filter 3.%,$(or $(ONLY),3.9 3.10 3.11 3.12 3.13 3.14))
 	YR_LONG=1 $(PYTHON) -m pytest -v -rfEs -p no:cacheprovider test/installs/test_pythons.py -k '$(ONLY)'
+
+.PHONY: test-packages
+test-packages: build sdks ## as root: the deb under systemd in a clean Debian, the rpm, the image, and the Helm chart's pods
+	@scripts/setup.sh test-packages
+	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 1200 test/packages
 
 .PHONY: test-ray
 test-ray: build ## jobs submitted by Ray's own client, which it installs
@@ -101,6 +110,18 @@ bench: build ## our own benchmarks, each with its floor (ARGS="--quick call-sync
 bench-peers: build ## the same workloads on yr and on Ray, side by side (ARGS as for bench); bench-keys and bench-streams have other peers
 	bench/peers.sh $(ARGS)
 
+# Another commit, built.
+build/releases/%/build/yr:
+	mkdir -p build/releases/$* && git archive $* | tar -xC build/releases/$*
+	cd build/releases/$* && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$$(cat VERSION)" -o build/yr .
+
+REF ?= d82a33a
+RELEASE = build/releases/$(shell git rev-parse --short=7 $(REF))
+.PHONY: bench-against
+bench-against: build ## the workloads of bench on this checkout and on another commit, in turns (REF=d82a33a; ARGS as for bench)
+	$(MAKE) -s $(RELEASE)/build/yr
+	PYTHONPATH=$(CURDIR)/sdk/python YR_BINARY=$(CURDIR)/build/yr $(PYTHON) bench/peers/compare.py --against $(CURDIR)/$(RELEASE) $(ARGS)
+
 .PHONY: bench-keys
 bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--quick")
 	bench/keys.sh $(ARGS)
@@ -108,6 +129,10 @@ bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--q
 .PHONY: bench-through
 bench-through: build ## large keys written through and read after a restart, beside a write and fsync (ARGS="100 1000", in MB)
 	PYTHONPATH=sdk/python $(PYTHON) bench/write_through.py $(ARGS)
+
+.PHONY: bench-room
+bench-room: build ## the wait for room that an idle worker of another kind holds, beside an empty node (ARGS=5 rounds)
+	PYTHONPATH=sdk/python $(PYTHON) bench/room.py $(ARGS)
 
 .PHONY: bench-streams
 bench-streams: build ## streams beside NATS
@@ -158,9 +183,8 @@ bench-nodes: build ## calls, bytes and failover between nodes in network namespa
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./bench/several
 
 .PHONY: soak-nodes
-soak-nodes: build ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
-	@test -x build/released/build/yr || { mkdir -p build/released && git archive d82a33a | tar -xC build/released && build/released/scripts/build.sh; }
-	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/build/released/build/yr YR_BIN=$(CURDIR)/build/yr go test -count=1 -timeout 8h -v ./test/several
+soak-nodes: build build/releases/d82a33a/build/yr ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
+	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/build/releases/d82a33a/build/yr YR_BIN=$(CURDIR)/build/yr go test -count=1 -timeout 8h -v ./test/several
 
 .PHONY: bench-durable
 bench-durable: ## records: writes and reads a second on one and three voters, a lone write against fdatasync

@@ -2,7 +2,6 @@
 # The C++ SDK: scripts/cpp.sh COMMAND
 #   build [TARGET...]   into build/cpp; build/cpp/sdk has the installed layout. YR_CPP_BUILD_TYPE=None does not optimise
 #   install DIRECTORY   a copy of the SDK that can be moved anywhere
-#   package [DIRECTORY] the SDK and the yr binary as a tar and, with dpkg-deb, a deb; into dist
 #   test                the unit tests, against nodes of $YR_BIN or build/yr
 #   sanitize [KIND...]  the core's under the sanitizers: address,undefined and thread
 #   fuzz [SECONDS]      the decoders under libFuzzer; needs clang
@@ -52,55 +51,6 @@ copy_sdk() {
   build
   mkdir -p "$1"
   cp -RL --remove-destination build/cpp/sdk/. "$1"
-}
-
-# prefix DIRECTORY: what a package puts under /usr.
-prefix() {
-  copy_sdk "$1/lib/yr/cpp"
-  [[ ! -f build/java/pom.xml ]] || scripts/java.sh copy "$1/lib/yr/java" # if the Java SDK was built here
-  [[ -n ${YR_BIN:-} ]] || scripts/build.sh
-  install -D "${YR_BIN:-build/yr}" "$1/bin/yr"
-  for name in yrcli dscli dsbench datasystem_worker datasystem_coordinator; do ln -s yr "$1/bin/$name"; done
-  mkdir "$1"/lib/{cmake,pkgconfig}
-  for config in "$1"/lib/yr/cpp/lib/cmake/*; do ln -sr "$config" "$1/lib/cmake"; done
-  sed '/^prefix=/s|/\.\.$|/yr/cpp|' build/cpp/sdk/lib/pkgconfig/yr.pc >"$1/lib/pkgconfig/yr.pc"
-}
-
-# deb ROOT DIRECTORY
-deb() {
-  local glibc gcc
-  glibc=$(objdump -p "$1"/usr/lib/yr/cpp/{bin/*,lib/lib{yr-*,datasystem,functionsdk}.so} | sed -n 's/.* GLIBC_2/2/p' | sort -V | tail -n 1)
-  gcc=$(readelf -p .comment "$1/usr/lib/yr/cpp/bin/runtime" | sed -n 's/.*GCC: ([^)]*) \([0-9]*\).*/\1/p' | sort -n | tail -n 1)
-  mkdir "$1/DEBIAN"
-  cat >"$1/DEBIAN/control" <<END
-Package: yr
-Version: $(<VERSION)
-Architecture: $(dpkg --print-architecture)
-Maintainer: The yr authors
-Section: devel
-Priority: optional
-Depends: libc6 (>= $glibc), libstdc++6 (>= $gcc)
-Recommends: libssl3 | libssl1.1
-Description: turns machines into one computer
- The yr command, and the SDK for programs in C and C++.
-END
-  dpkg-deb --root-owner-group -Zgzip -z4 --build "$1" "$2" >/dev/null
-}
-
-package() {
-  local name
-  name=yr-$(<VERSION)-linux-$(uname -m)
-  umask 022
-  stage=$(mktemp -d)
-  trap 'rm -rf "$stage"' EXIT
-  mkdir -p "$1"
-  prefix "$stage/root/usr"
-  ! command -v dpkg-deb >/dev/null || deb "$stage/root" "$1"
-  mv "$stage/root/usr" "$stage/$name"
-  mkdir -p "$stage/$name/runtime/sdk"
-  ln -s ../../lib/yr/cpp "$stage/$name/runtime/sdk/cpp" # where projects for openYuanrong's archive look
-  [[ ! -d $stage/$name/lib/yr/java ]] || ln -s ../../lib/yr/java "$stage/$name/runtime/sdk/java"
-  tar -C "$stage" --owner=0 --group=0 -I 'gzip -4' -cf "$1/$name.tar.gz" "$name"
 }
 
 run_tests() {
@@ -159,7 +109,6 @@ install)
   target=$(absolute "${2:?name a directory}")
   copy_sdk "$target"
   ;;
-package) package "$(absolute "${2:-$PWD/dist}")" ;;
 test)
   build tests
   run_tests build/cpp
@@ -169,7 +118,7 @@ fuzz) fuzz "${2:-20}" ;;
 lint) sources | xargs -0 clang-format --dry-run -Werror ;;
 format) sources | xargs -0 clang-format -i ;;
 *)
-  sed -n '2,9s/^# //p' "$0" >&2
+  sed -n '2,8s/^# //p' "$0" >&2
   exit 2
   ;;
 esac

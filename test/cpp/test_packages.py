@@ -32,7 +32,7 @@ def flags(prefix: Path, which: str) -> list[str]:
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory):
     folder = tmp_path_factory.mktemp("packages")
-    run(ROOT / "scripts" / "cpp.sh", "package", folder, env={**os.environ, "YR_BIN": YR}, timeout=None)
+    run(ROOT / "scripts" / "packages.sh", folder, "tar", "deb", env={**os.environ, "YR_BIN": YR}, timeout=None)
     return folder
 
 

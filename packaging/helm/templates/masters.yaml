@@ -1,0 +1,64 @@
+{{- $replicas := int .Values.masters.replicas }}
+{{- if not (has $replicas (list 1 3 5)) }}
+{{- fail "masters.replicas must be 1, 3 or 5" }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-master" .Release.Name) }}
+{{- if not (has (int .spec.replicas) (list 0 $replicas)) }}
+{{- fail "masters.replicas cannot be changed: the masters were founded with their number" }}
+{{- end }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}-master
+  labels: {{- include "yr.labels" . | nindent 4 }}
+spec:
+  replicas: {{ $replicas }}
+  serviceName: {{ .Release.Name }}-masters
+  podManagementPolicy: Parallel # none is ready without a majority
+  selector:
+    matchLabels: {{- include "yr.labels" . | nindent 6 }}
+      app.kubernetes.io/component: master
+  template:
+    metadata:
+      labels: {{- include "yr.labels" . | nindent 8 }}
+        app.kubernetes.io/component: master
+    spec: {{- include "yr.pod" (list . .Values.masters) | nindent 6 }}
+      terminationGracePeriodSeconds: 45
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "yr.labels" . | nindent 14 }}
+              app.kubernetes.io/component: master
+      containers:
+        - {{- include "yr.container" (list . .Values.masters) | nindent 10 }}
+            - --master
+            {{- if gt $replicas 1 }}
+            - --masters={{ include "yr.masters" . }}
+            {{- end }}
+            - --set=values.host_ip="$(POD_NAME).{{ include "yr.domain" . }}"
+            - --set=values.cpu_num=1
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.masters.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.masters.storage }}}
+{{- if gt $replicas 1 }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}-master
+  labels: {{- include "yr.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "yr.labels" . | nindent 6 }}
+      app.kubernetes.io/component: master
+{{- end }}

@@ -1,0 +1,35 @@
+#!/bin/sh
+# dpkg passes "configure" and the previous version; rpm passes the number of installed versions.
+set -e
+case "$1:${2:-}" in
+configure: | 1:) first=yes ;;
+*) first= ;;
+esac
+
+getent group yuanrong >/dev/null || groupadd --system yuanrong
+getent passwd yuanrong >/dev/null ||
+  useradd --system --gid yuanrong --home-dir /var/lib/yuanrong --shell /usr/sbin/nologin yuanrong
+# These belong to no package, so that removing yr keeps the data.
+[ -d /var/lib/yuanrong ] || install -d -o yuanrong -g yuanrong -m 700 /var/lib/yuanrong
+[ -d /var/log/yuanrong ] || install -d -o yuanrong -g yuanrong -m 755 /var/log/yuanrong
+
+# Where the system's Python looks for packages depends on the distribution and the version.
+site=$(/usr/bin/python3 -Ic 'import os, site; print(next(p for p in site.getsitepackages() if "/local/" not in p and os.path.isdir(p)))')
+echo /usr/lib/yr/python >"$site/yr.pth"
+chmod 644 "$site/yr.pth"
+/usr/bin/python3 -Im compileall -q /usr/lib/yr/python
+
+# An upgrade does not change who needs a token.
+if [ -n "$first" ]; then
+  if [ ! -e /etc/yuanrong/config.toml ]; then
+    install -m 644 /usr/share/yr/config.toml /etc/yuanrong/config.toml
+  elif ! grep -qi '^[^#]*enable_function_token_auth *= *true' /etc/yuanrong/config.toml; then
+    echo "yr: /etc/yuanrong/config.toml was kept. Set values.frontend.enable_function_token_auth = true there to require a token from local clients too." >&2
+  fi
+  echo "yr: to run a node, check /etc/yuanrong/service.env, then: systemctl enable --now yuanrong"
+fi
+
+if [ -d /run/systemd/system ]; then
+  systemctl daemon-reload
+  systemctl try-restart yuanrong.service
+fi

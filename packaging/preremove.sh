@@ -1,0 +1,14 @@
+#!/bin/sh
+# Only a removal stops the node. After an upgrade, postinstall restarts it.
+set -e
+case $1 in
+remove | 0) ;;
+*) exit 0 ;;
+esac
+
+if [ -d /run/systemd/system ]; then
+  systemctl disable --now --quiet yuanrong.service
+fi
+rm -f /usr/lib*/python3*/*-packages/yr.pth
+find /usr/lib/yr/python -name __pycache__ -prune -exec rm -rf {} +
+echo "yr: the data in /var/lib/yuanrong is kept"
