@@ -83,9 +83,13 @@ func toDaemon(c *harness.Computer, n *harness.Node) []fault.Fault {
 			End:   toAll(n.Host.Fast),
 		},
 		{
-			Name:  "wrong clock of " + n.Name,
-			Begin: func() error { return fault.SetClock(n.Child(), time.Hour) },
-			End:   func() error { return fault.SetClock(n.Child(), 0) },
+			Name: "wrong clock of " + n.Name,
+			Begin: func() error {
+				// A restarted daemon answers before it has written down its pid.
+				harness.Eventually(c.T(), "the daemon of "+n.Name, func() (bool, string) { return syscall.Kill(n.Child(), 0) == nil, "" })
+				return fault.SetClock(n.Child(), time.Hour)
+			},
+			End: func() error { return fault.SetClock(n.Child(), 0) },
 		},
 	}
 }
