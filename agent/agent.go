@@ -134,7 +134,7 @@ func New(opt Options) *Agent {
 		registered = opt.Functions
 	}
 	a.router = route.New(route.Options{
-		Functions: registered, Measures: opt.Measures,
+		Functions: registered, Measures: opt.Measures, Tracer: opt.Tracer,
 		Keeper:  kept,
 		Records: ofTenant,
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,

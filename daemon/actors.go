@@ -36,7 +36,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *home.Seat) (*actors.Acto
 		}),
 		Reach: spawn.Reach, Workers: hosts, Published: workers.Repeater(clients.Of),
 		Peers: peers.Listener, Dial: peers.Dial,
-		Log: logs.For("frontend"),
+		Tracer: d.tracer, Log: logs.For("frontend"),
 	}), nil
 }
 

@@ -16,6 +16,6 @@ func (d *Daemon) newServices(logs *telemetry.Logs, registered *functions.Registr
 	return services.New(services.Options{
 		Member: d.owner, Owners: d.network("owners"), Workers: d.workers,
 		Registry: registered, Records: d.records, Scale: scheduler.Scale,
-		Tunnels: tunnels.Listener, Dial: tunnels.Dial, Log: logs.For("frontend"),
+		Tunnels: tunnels.Listener, Dial: tunnels.Dial, Tracer: d.tracer, Log: logs.For("frontend"),
 	})
 }

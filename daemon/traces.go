@@ -6,5 +6,22 @@ import (
 	"yr/pkg/telemetry"
 )
 
-// openTraces sets d.tracer. It runs before the launcher reads the workers' environment.
-func (d *Daemon) openTraces(context.Context, *telemetry.Logs) error { return nil }
+// openTraces sets d.tracer, if tracing is on. It is opened early and so closed late: it has the spans of the shutdown too.
+func (d *Daemon) openTraces(ctx context.Context, logs *telemetry.Logs) error {
+	s := &d.plan.Settings
+	if !s.Tracing.Enabled {
+		return nil
+	}
+	o := telemetry.TracerOptions{Node: s.NodeID, Version: d.plan.Version, Ratio: s.Tracing.Ratio, Log: logs.For("function_proxy")}
+	if to := s.Tracing.GRPC; to.Enable {
+		o.Exporters = append(o.Exporters, telemetry.OverGRPC(to.Endpoint))
+	}
+	if to := s.Tracing.HTTP; to.Enable {
+		o.Exporters = append(o.Exporters, telemetry.OverHTTP(to.Endpoint))
+	}
+	if s.Tracing.Log {
+		o.Exporters = append(o.Exporters, telemetry.ToLog(logs))
+	}
+	d.tracer = telemetry.NewTracer(o)
+	return d.open(ctx, "traces", d.tracer)
+}

@@ -51,6 +51,7 @@ type call struct {
 	attempt  uint32
 	retries  uint32 // attempts left after a failure
 	trace    string
+	span     *span
 	worker   *worker    // while running
 	at       *neighbour // while running: the home of the instance, if that is another node
 	delivery uint64
@@ -134,8 +135,8 @@ func (s *Session) call(flags uint8, body []byte) error {
 		}
 	}
 	c.own(&m)
+	var tail wire.Tail
 	if len(m.Tail) > 0 {
-		var tail wire.Tail
 		if err := wire.DecodeTail(m.Tail, &tail); err != nil {
 			return err
 		}
@@ -143,6 +144,9 @@ func (s *Session) call(flags uint8, body []byte) error {
 		if tail.Deadline != 0 {
 			c.deadline = time.UnixMicro(int64(min(tail.Deadline, math.MaxInt64)))
 		}
+	}
+	if r.opt.Tracer != nil {
+		c.span = s.beginSpan(c.id, tail.Span, c.trace)
 	}
 	if c.fn != nil {
 		c.retries = c.fn.retries
@@ -332,6 +336,9 @@ func (r *Router) complete(c *call, values []wire.Value, maker *Session) {
 	}
 	if !failed {
 		r.keepEnded(c)
+	}
+	if c.span.recorded() {
+		r.recordCall(c, values, failed)
 	}
 	if c.origin != nil {
 		c.origin.Ended()

@@ -23,6 +23,9 @@ func (in *instance) announce() {
 // tell sends one session the state of the instance.
 func (in *instance) tell(s *Session) {
 	e := &wirepb.InstanceEvent{InstanceId: in.id[:], State: uint32(in.state), Kept: in.keep != nil} //nolint:gosec // 0 to 13
+	if s.node != nil {
+		e.Class = in.class
+	}
 	if len(in.failure.Data) > 0 {
 		e.Status = &wirepb.Status{Code: int32(in.failure.Code)}
 		if in.failure.Serialized {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"yr/agent/dispatch"
+	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -35,6 +36,7 @@ type instance struct {
 	lastWorker yr.ID       // names its log files when it has ended
 	ctor       *call       // the constructor's arguments
 	ctorNo     uint64      // its delivery number, while it runs
+	span       *span       // of its creation, until that has ended
 	remote     *remoteHome // it is at home on another node
 	boundTo    *instance   // the named instance that already existed
 	failure    wire.Value
@@ -123,6 +125,9 @@ func (s *Session) create(m *wirepb.Create) error {
 	in.ctor = &call{id: id, caller: s, in: in, job: s.job, deps: packed, nvals: int(m.GetNvals()), args: m.GetArgs(), argsBlob: m.GetArgsBlob(), since: r.now}
 	if err := s.number(m.GetNumber(), target{in: in}); err != nil {
 		return err
+	}
+	if r.opt.Tracer != nil {
+		in.span = s.beginSpan(id, tracectx.Decode(m.GetSpan()), "")
 	}
 	r.instances[id] = in
 	s.job.instances[in] = struct{}{}
@@ -324,7 +329,7 @@ func (r *Router) construct(in *instance) {
 		for i := range c.nvals {
 			dst = r.appendDependency(dst, c.deps.At(i), w)
 		}
-		return wire.EndTask(dst, at, &t, &wire.Tail{})
+		return wire.EndTask(dst, at, &t, &wire.Tail{Span: in.span.send(r.now)})
 	})
 }
 
@@ -367,6 +372,9 @@ func (r *Router) dropCtor(in *instance) {
 // set changes the state.
 func (in *instance) set(s yr.InstanceState, reason string) {
 	in.state, in.reason, in.since = s, reason, in.r.now
+	if in.span != nil && (s == yr.StateRunning || s == yr.StateExiting || s.Ended()) {
+		in.r.recordCreation(in)
+	}
 }
 
 // real is the instance behind a name that existed already.

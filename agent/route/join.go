@@ -122,6 +122,7 @@ func (s *Session) welcome(p Peer, w *worker, resumed bool) {
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.prefix.String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
+		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(),
 	}
 	if w != nil {
 		m.Credit = creditWorker

@@ -405,6 +405,9 @@ func (r *Router) WorkerStarted(id yr.ID, pid int, err error) {
 			return
 		}
 		w.pid = pid
+		if w.in != nil && w.in.span != nil && !w.everJoined {
+			w.in.span.launched = r.now
+		}
 		if w.ending != "" {
 			r.opt.Launcher.Kill(id) // it was ended before it had a process
 		}

@@ -18,6 +18,7 @@ import (
 type remoteHome struct {
 	home   *neighbour // nil: it is being located
 	number uint32     // at its home
+	class  string     // as its home has said, for spans
 	parked []*call    // sent before the home was known
 }
 
@@ -78,7 +79,7 @@ func (r *Router) forward(c *call, resent bool) {
 			f.home.queue(func(dst []byte) []byte { return wire.AppendTaken(dst, c.id, c.items.given) })
 		}
 	}
-	tail := wire.Tail{Attempt: c.attempt, Trace: c.trace}
+	tail := wire.Tail{Attempt: c.attempt, Trace: c.trace, Span: c.span.context()}
 	if !c.deadline.IsZero() {
 		tail.Deadline = uint64(c.deadline.UnixMicro())
 	}
@@ -187,7 +188,7 @@ func (n *neighbour) event(m *wirepb.InstanceEvent) error {
 	}
 	state := yr.InstanceState(m.GetState()) //nolint:gosec // a small number
 	in.set(state, m.GetStatus().GetMessage())
-	in.kept = m.GetKept()
+	in.kept, in.remote.class = m.GetKept(), m.GetClass()
 	if status := m.GetStatus(); status != nil {
 		in.failure = wire.Value{Kind: wire.Failed, Code: yr.Code(status.GetCode()), Data: []byte(status.GetMessage())}
 		if len(m.GetError()) > 0 {

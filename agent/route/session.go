@@ -238,6 +238,9 @@ func (s *Session) control(h wire.Header, body []byte) error {
 			return err
 		}
 		return s.measured(m)
+	case wire.Spans:
+		s.r.opt.Tracer.RecordEncoded(s.job.tenant, body)
+		return nil
 	case wire.GroupAsk:
 		m := &wirepb.GroupAsk{}
 		if err := wire.DecodeMessage(h.Type, body, m); err != nil {

@@ -125,7 +125,7 @@ func (r *Router) deliver(w *worker, c *call) {
 		for i := range c.nvals {
 			dst = r.appendDependency(dst, c.deps.At(i), w)
 		}
-		tail := wire.Tail{Attempt: c.attempt, Trace: c.trace}
+		tail := wire.Tail{Attempt: c.attempt, Trace: c.trace, Span: c.span.send(r.now)}
 		if !c.deadline.IsZero() {
 			tail.Deadline = uint64(c.deadline.UnixMicro())
 		}

@@ -14,6 +14,7 @@ import (
 	"yr/gateway/answer"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/services"
@@ -45,7 +46,7 @@ func (d *Door) invokeLater(w http.ResponseWriter, r *http.Request, c *call) erro
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
 	c.Patient = true
-	kept := keptCall{Request: c.Request, Asked: c.asked, Span: c.span, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
+	kept := keptCall{Request: c.Request, Asked: c.asked, Span: c.span, Caller: c.caller, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
 	err := d.results.Begin(ctx, kept.result(), services.PatientTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
 		kept.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
 	if errors.Is(err, durable.ErrUnknown) {
@@ -64,6 +65,7 @@ type keptCall struct {
 	services.Request
 	Asked   yr.URN
 	Span    string
+	Caller  tracectx.Span `json:",omitzero"`
 	Begun   time.Time
 	Webhook string
 	Head    int  // bytes of the request's record that are its properties
@@ -97,7 +99,7 @@ func (d *Door) seeThrough(term context.Context, duty durable.Record, fence durab
 	if json.Unmarshal(duty.Value, &k) != nil {
 		return
 	}
-	c := &call{Request: k.Request, asked: k.Asked, span: k.Span, begun: k.Begun, status: http.StatusOK}
+	c := &call{Request: k.Request, asked: k.Asked, span: k.Span, caller: k.Caller, method: http.MethodPost, begun: k.Begun, status: http.StatusOK}
 	result, err := d.results.Get(term, k.ID)
 	if err != nil {
 		return

@@ -2,7 +2,6 @@ package frontend
 
 import (
 	"cmp"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -12,7 +11,7 @@ import (
 	"time"
 
 	"yr/pkg/functions"
-	"yr/pkg/telemetry"
+	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
 	"yr/workloads/services"
 )
@@ -23,11 +22,15 @@ const maxTraceID = 128
 // call is a request for users' code, from its headers to its line in the log.
 type call struct {
 	services.Request
-	asked  yr.URN // its version may be an alias
-	span   string // traceparent
+	asked  yr.URN        // its version may be an alias
+	caller tracectx.Span // the parent of own
+	own    tracectx.Span // also Request.Parent, if it is traced
+	span   string        // own as a traceparent
 	begun  time.Time
 	app    bool
 	status int // of a success
+
+	method, path string
 }
 
 // first is Header.Get for a name that is spelt as net/http spells it.
@@ -38,24 +41,33 @@ func first(h http.Header, name string) string {
 	return ""
 }
 
-// begin gives a request its id and its place in a trace.
+// begin gives a request its id and its place in a trace. It has a traceparent even while tracing is off.
 func begin(r *http.Request) *call {
-	trace := telemetry.NewTrace(false)
-	c := &call{begun: time.Now(), status: http.StatusOK}
-	c.ID = hex.EncodeToString(trace.TraceID[:])
+	id := tracectx.NewTraceID()
+	c := &call{begun: time.Now(), status: http.StatusOK, method: r.Method, path: r.URL.Path}
+	c.ID = id.String()
 	c.Trace = cmp.Or(first(r.Header, "X-Trace-Id"), first(r.Header, "X-Request-Id"))
 	c.Trace = strings.ToValidUTF8(c.Trace[:min(len(c.Trace), maxTraceID)], "?")
-	if uuid, err := hex.DecodeString(strings.ReplaceAll(c.Trace, "-", "")); err == nil && len(uuid) == len(trace.TraceID) {
-		copy(trace.TraceID[:], uuid)
+	if c.caller = tracectx.OfCaller(first(r.Header, "Traceparent"), c.Trace); c.caller.IsZero() {
+		c.caller.TraceID, c.Trace = id, cmp.Or(c.Trace, c.ID)
+	} else if c.Trace == "" {
+		c.Trace = c.caller.TraceID.String()
 	}
-	if said := first(r.Header, "Traceparent"); said != "" {
-		if parent, err := telemetry.ParseTrace(said); err == nil {
-			trace = parent.Child()
-			c.Trace = cmp.Or(c.Trace, hex.EncodeToString(trace.TraceID[:]))
-		}
-	}
-	c.Trace, c.span = cmp.Or(c.Trace, c.ID), trace.String()
+	c.own = c.caller.Child()
+	c.span = c.own.String()
 	return c
+}
+
+// trace decides whether a request is recorded, unless its caller has. Users' code is told of a caller's decision either way.
+func (d *Door) trace(c *call) {
+	switch {
+	case d.Tracer == nil:
+	case c.caller.SpanID.IsValid():
+		c.Parent = c.own
+	case d.Tracer.Sample():
+		c.own.Sampled = true
+		c.Parent, c.span = c.own, c.own.String()
+	}
 }
 
 // identify tells the caller, or users' code, which request this is.

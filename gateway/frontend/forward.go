@@ -29,6 +29,7 @@ func (d *Door) forward(w http.ResponseWriter, r *http.Request, c *call) (answere
 	if err := d.admit(r, c); err != nil {
 		return false, err
 	}
+	d.trace(c)
 	table, hops := d.Services.Owners(), 0
 	if count, change, ok := strings.Cut(first(r.Header, forwardedHeader), " "); ok {
 		hops, _ = strconv.Atoi(count)

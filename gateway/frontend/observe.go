@@ -8,14 +8,17 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
 
 	"yr/pkg/functions"
+	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
 
 const loggedText = 200 // bytes of a name, or of an error
 
-// observe tells the access log, the metrics and `yr why` how a request has ended.
+// observe tells the access log, the metrics, the trace and `yr why` how a request has ended.
 //
 // hot: once per request.
 func (d *Door) observe(c *call, instance string, err error) {
@@ -25,6 +28,9 @@ func (d *Door) observe(c *call, instance string, err error) {
 		if !errors.Is(err, yr.Unauthorized) {
 			d.Services.Failed(&c.Request, instance, err)
 		}
+	}
+	if c.Parent.Sampled {
+		d.record(c, instance, took, outcome)
 	}
 	line := d.Access.Log()
 	text := func(key, value string) {
@@ -48,6 +54,23 @@ func (d *Door) observe(c *call, instance string, err error) {
 	text("context", c.Pool.Context)
 	text("error", outcome.Message)
 	line.Send()
+}
+
+// record ends the span of a request.
+func (d *Door) record(c *call, instance string, took time.Duration, outcome failure) {
+	service, function := c.asked.Service()
+	s := &telemetry.Span{
+		ID: c.Parent, Parent: c.caller, Name: c.method + " " + service + "/" + function, Service: telemetry.ServiceFrontend, Kind: trace.SpanKindServer,
+		Tenant: c.asked.Tenant, Start: c.begun, End: c.begun.Add(took), Error: outcome.Message,
+		Attributes: []attribute.KeyValue{
+			attribute.String("http.request.method", c.method), attribute.String("url.path", c.path), attribute.Int("http.response.status_code", outcome.status),
+			attribute.String("yr.request", c.ID), attribute.String("yr.version", c.URN.Version), attribute.String("yr.instance", instance),
+		},
+	}
+	if s.Error == "" && outcome.status >= http.StatusInternalServerError {
+		s.Error = "the application answered with status " + strconv.Itoa(outcome.status)
+	}
+	d.Tracer.Record(s)
 }
 
 // metrics has series for the versions that were called and are still registered.

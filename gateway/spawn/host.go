@@ -95,6 +95,9 @@ func (h *host) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ e
 func (c *hostConn) exchange(head string, t *actors.Turn, into *fasthttp.Response) error {
 	turn := turnOf(t)
 	request := strconv.AppendInt(append(c.buffer[:0], head...), int64(proto.Size(turn)), 10)
+	if t.Trace.SpanID.IsValid() {
+		request = append(append(request, "\r\nTraceparent: "...), t.Trace.String()...)
+	}
 	request, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(append(request, "\r\n\r\n"...), turn)
 	if err != nil {
 		return err

@@ -102,6 +102,7 @@ func (d *Door) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
 		return
 	}
 	m, result := messageOf(&r, inPath), &pb.Result{Status: accepted, System: r.System, Actor: r.Actor}
+	_ = m.Trace.UnmarshalText(c.Request.Header.Peek("Traceparent")) // it never fails
 	if r.OneWay || !m.Due.IsZero() {
 		reply(c, result, d.Actors.Send(d.life, m))
 		return

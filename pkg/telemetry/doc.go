@@ -1,3 +1,2 @@
-// Package telemetry is how the daemon is observed: its logs, its metrics, and
-// the trace identifiers that it passes on.
+// Package telemetry is how the daemon is observed: its logs, its metrics and its traces.
 package telemetry

@@ -1,6 +1,9 @@
 package wire
 
-import "yr/pkg/yr"
+import (
+	"yr/pkg/telemetry/tracectx"
+	"yr/pkg/yr"
+)
 
 // The tags of the tail.
 const (
@@ -11,6 +14,7 @@ const (
 	tagIdempotencyKey = 5
 	tagJob            = 6
 	tagPriority       = 7
+	tagSpan           = 8
 	tagMustKnow       = 128 // an unknown tag from here on is refused
 )
 
@@ -19,11 +23,12 @@ const (
 type Tail struct {
 	Tenant         string
 	Deadline       uint64 // microseconds since the Unix epoch, 0: none
-	Trace          string // W3C traceparent
+	Trace          string // what the caller calls its trace
 	Attempt        uint32
 	IdempotencyKey []byte
 	Job            string
 	Priority       uint32
+	Span           tracectx.Span // CALL: the parent of its span; TASK: its span
 }
 
 // AppendTail appends the fields of t that are set, in tag order.
@@ -57,6 +62,9 @@ func AppendTail(dst []byte, t *Tail) []byte {
 	if t.Priority != 0 {
 		dst = appendTag(dst, tagPriority, 4)
 		dst = le.AppendUint32(dst, t.Priority)
+	}
+	if !t.Span.IsZero() {
+		dst = t.Span.Append(appendTag(dst, tagSpan, tracectx.Size))
 	}
 	return dst
 }
@@ -98,6 +106,8 @@ func DecodeTail(b []byte, t *Tail) error {
 			t.Tenant = string(v)
 		case tagTrace:
 			t.Trace = string(v)
+		case tagSpan:
+			t.Span = tracectx.Decode(v)
 		case tagIdempotencyKey:
 			t.IdempotencyKey = v
 		case tagJob:

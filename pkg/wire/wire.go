@@ -94,6 +94,8 @@ const (
 	RecordAsk    Type = 43 // about records
 	RecordAnswer Type = 44
 
+	Spans Type = 45 // of user code, in OTLP
+
 	// Of keys.
 	KeySetType    Type = 96
 	KeyGetType    Type = 97

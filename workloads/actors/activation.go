@@ -22,6 +22,7 @@ type activation struct {
 	mu       sync.Mutex
 	head     head
 	enlisted *Type
+	traced   typeTenant
 	state    State
 	loaded   bool
 	begun    bool // the init action has run

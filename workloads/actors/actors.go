@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"yr/pkg/durable"
+	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 )
@@ -46,7 +47,8 @@ type Options struct {
 	Peers net.Listener
 	Dial  func(ctx context.Context, address string) (net.Conn, error)
 
-	Log zerolog.Logger
+	Tracer *telemetry.Tracer // nil: nothing is traced
+	Log    zerolog.Logger
 }
 
 // Actors is one node's part in the cluster's actors. New, Open, Close.

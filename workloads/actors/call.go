@@ -60,7 +60,7 @@ type Result struct {
 
 // Call runs an action at most once and returns its result, or that of the last actor that it was passed on to.
 func (a *Actors) Call(ctx context.Context, m Message) (Result, error) {
-	r, err := a.route(ctx, &request{Message: m})
+	r, err := a.route(ctx, &request{Message: m.In(ctx)})
 	if err != nil {
 		return Result{}, err
 	}
@@ -85,7 +85,7 @@ func tooManyHops(to yr.Actor) error {
 
 // Send returns when a message is in its actor's mailbox. One for a topic or with a time is stored.
 func (a *Actors) Send(ctx context.Context, m Message) error {
-	if m.published() || !m.Due.IsZero() {
+	if m = m.In(ctx); m.published() || !m.Due.IsZero() {
 		return a.Store(m)
 	}
 	_, err := a.route(ctx, &request{Message: m, OneWay: true})

@@ -15,7 +15,7 @@ import (
 func (act *activation) turn(r *request) reply {
 	act.mu.Lock()
 	defer act.mu.Unlock()
-	answer, err := act.serve(r)
+	answer, err := act.serveTraced(r)
 	answer.err = err
 	now, c := time.Now(), act.a.catalog.Load()
 	act.idleBy = now.Add(retryPause)
@@ -77,6 +77,7 @@ func (act *activation) serve(r *request) (reply, error) {
 
 // conclude commits the outcome of a request, with the end of its letter and the receipt for its key.
 func (act *activation) conclude(t *Type, r *request, out *Outcome) (reply, error) {
+	out.continueTrace(r.Trace)
 	if next := out.Next; next != nil {
 		next.Key, next.Hops = nextKey(r.Key), r.Hops+1
 	}

@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
 )
 
@@ -130,6 +131,7 @@ type Message struct {
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Due      time.Time         `json:"due,omitzero"`
 	Patience time.Duration     `json:"patience,omitempty"` // how long it may wait for its turn and a host; 0: a minute
+	Trace    tracectx.Span     `json:"trace,omitzero"`     // the sender's span; in a Turn, the action's
 }
 
 func (m *Message) published() bool { return m.Topic != "" && m.To == yr.Actor{} }

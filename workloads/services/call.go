@@ -8,6 +8,11 @@ import (
 	"fmt"
 	"time"
 
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+
+	"yr/pkg/telemetry"
+	"yr/pkg/telemetry/tracectx"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/services/transcripts"
@@ -86,8 +91,14 @@ func (s *Services) call(ctx context.Context, r *Request, reply *Reply) error {
 		if attempt == 0 {
 			deadline = r.since.Add(seconds(r.in.job.f.Service.Timeout))
 		}
-		again, err := s.attempt(ctx, r, reply, deadline)
-		reply.Instance, reply.Ran = r.in.ID(), time.Since(r.since)
+		span := r.Parent
+		if span.Sampled {
+			span = span.Child()
+		}
+		again, err := s.attempt(ctx, r, span, reply, deadline)
+		if reply.Instance, reply.Ran = r.in.ID(), time.Since(r.since); span.Sampled {
+			s.recordAttempt(r, span, attempt+1, err)
+		}
 		s.release(r)
 		if !again || attempt == maxRetries || ctx.Err() != nil {
 			return err
@@ -96,8 +107,22 @@ func (s *Services) call(ctx context.Context, r *Request, reply *Reply) error {
 	}
 }
 
+// recordAttempt ends the span of a handler's run. Its distance from the start of its parent is the time in the queue.
+func (s *Services) recordAttempt(r *Request, id tracectx.Span, number int, err error) {
+	service, function := r.URN.Service()
+	span := &telemetry.Span{
+		ID: id, Parent: r.Parent, Name: "invoke " + service + "/" + function, Service: telemetry.ServiceProxy, Kind: trace.SpanKindInternal,
+		Tenant: r.URN.Tenant, Start: r.since, End: time.Now(),
+		Attributes: []attribute.KeyValue{attribute.String("yr.instance", r.in.ID()), attribute.Int("yr.attempt", number)},
+	}
+	if err != nil {
+		span.Error = err.Error()
+	}
+	s.opt.Tracer.Record(span)
+}
+
 // attempt runs a request in the instance that it was given. again: it failed, and may run in another.
-func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, deadline time.Time) (again bool, err error) {
+func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Span, reply *Reply, deadline time.Time) (again bool, err error) {
 	in, service := r.in, &r.in.job.f.Service
 	if in.Interface != core.InterfaceEvent {
 		name, function := r.URN.Service()
@@ -106,7 +131,7 @@ func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, dea
 	if r.since.After(deadline) {
 		return false, Timeout.Errorf("an instance of %s ended, and the timeout of %d s passed before there was another", r.URN, service.Timeout)
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	ctx, cancel := context.WithDeadline(span.Into(context.Background()), deadline)
 	defer cancel()
 	safe := true // to run it again
 	args, event, err := s.arguments(ctx, r)
@@ -123,7 +148,7 @@ func (s *Services) attempt(caller context.Context, r *Request, reply *Reply, dea
 		safe = service.Idempotent && !emitted
 	default:
 		safe = service.Idempotent
-		err = reply.read(ctx, in, in.Call(context.Background(), "handle", args...))
+		err = reply.read(ctx, in, in.Call(span.Into(context.Background()), "handle", args...))
 	}
 	switch code := yr.CodeOf(err); {
 	case err == nil:
@@ -172,7 +197,7 @@ func (r *Reply) read(ctx context.Context, in *instance, ref *yr.Ref) (err error)
 // stream passes the events of a handler on. When nobody listens any more, its next write raises.
 func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (emitted bool, err error) {
 	in, id := r.in, r.ID
-	items := in.Items(context.Background(), "stream", args...)
+	items := in.Items(context.WithoutCancel(ctx), "stream", args...)
 	defer items.Close()
 	for told := false; ; reply.Release() {
 		ref, err := items.Next(ctx)

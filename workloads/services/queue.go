@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yr/pkg/functions"
+	"yr/pkg/telemetry/tracectx"
 	core "yr/pkg/yr"
 )
 
@@ -22,7 +23,8 @@ const (
 
 // Request is one call of a function.
 type Request struct {
-	ID, Trace string // `yr why` knows it by both
+	ID, Trace string        // `yr why` knows it by both
+	Parent    tracectx.Span `json:",omitzero"` // of the handler's span; zero: it has none
 	URN       core.URN
 	Function  *core.Function `json:"-"` // as Route has found it
 

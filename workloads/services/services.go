@@ -12,6 +12,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/telemetry"
 	core "yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
@@ -37,7 +38,8 @@ type Options struct {
 	Tunnels net.Listener
 	Dial    func(ctx context.Context, address string) (net.Conn, error)
 
-	Log zerolog.Logger
+	Tracer *telemetry.Tracer // nil: nothing is traced
+	Log    zerolog.Logger
 }
 
 // Services are the functions whose queues this node has. New, Open, Close.

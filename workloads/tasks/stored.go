@@ -3,6 +3,7 @@ package tasks
 import (
 	"google.golang.org/protobuf/proto"
 
+	"yr/pkg/telemetry/tracectx"
 	pb "yr/workloads/tasks/taskspb"
 )
 
@@ -39,7 +40,7 @@ func (v *Invocation) Pack(dst []byte) ([]byte, error) {
 		State: string(v.State), Input: v.Input, Key: v.Key, Priority: int64(v.Priority), Parent: string(v.Parent),
 		Created: t(v.Created), NotBefore: t(v.NotBefore), Deadline: t(v.Deadline), Cancelled: t(v.Cancelled), Ended: t(v.Ended),
 		Forgiven: int64(v.Forgiven), Outputs: int64(v.Outputs), Children: v.Children, Extras: v.Extras,
-		Group: v.Group, Turn: string(v.Turn), Events: v.Events, Missing: int64(v.Missing), Awaited: v.Awaited,
+		Group: v.Group, Turn: string(v.Turn), Events: v.Events, Missing: int64(v.Missing), Awaited: v.Awaited, Caller: v.Caller.Append(nil),
 	}
 	for _, a := range v.Attempts {
 		m.Attempts = append(m.Attempts, &pb.Attempt{
@@ -62,7 +63,7 @@ func Unpack(id ID, packed []byte) (*Invocation, error) {
 		ID: id, State: State(m.State), Input: m.Input, Key: m.Key, Priority: int(m.Priority), Parent: ID(m.Parent),
 		Created: t(m.Created), NotBefore: t(m.NotBefore), Deadline: t(m.Deadline), Cancelled: t(m.Cancelled), Ended: t(m.Ended),
 		Forgiven: int(m.Forgiven), Outputs: int(m.Outputs), Children: m.Children, Extras: m.Extras,
-		Group: m.Group, Turn: Turn(m.Turn), Events: m.Events, Missing: int(m.Missing), Awaited: m.Awaited,
+		Group: m.Group, Turn: Turn(m.Turn), Events: m.Events, Missing: int(m.Missing), Awaited: m.Awaited, Caller: tracectx.Decode(m.Caller),
 	}
 	for _, a := range m.Attempts {
 		v.Attempts = append(v.Attempts, Attempt{

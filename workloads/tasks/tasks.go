@@ -5,6 +5,7 @@ package tasks
 import (
 	"time"
 
+	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
 )
 
@@ -134,6 +135,8 @@ type Invocation struct {
 	Events    []string  `json:"events,omitempty"`  // that would wake it
 	Missing   int       `json:"missing,omitempty"` // ends of other tasks that would wake it
 	Awaited   bool      `json:"awaited,omitempty"` // some that sleep are yet to be told of its end
+
+	Caller tracectx.Span `json:"-"` // the parent of its span; zero: it is not traced
 }
 
 // Attempt is one time that an invocation was handed to a worker. After a sleep, Worker and the times are those since it woke.
@@ -162,4 +165,5 @@ type View struct {
 	Reason     string      `json:"reason"`
 	Invocation *Invocation `json:"invocation"`
 	Steps      []Step      `json:"steps,omitempty"` // not in lists
+	Trace      string      `json:"trace,omitempty"` // its id, if it is traced
 }

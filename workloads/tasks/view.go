@@ -13,7 +13,11 @@ func ViewOf(f *Function, v *Invocation, obstacle string) View {
 	for i := range v.Attempts {
 		v.Attempts[i].Output = nil
 	}
-	return View{Project: f.Project, Version: f.Version, Function: f.Name, Reason: v.reason(&f.Policy, obstacle), Invocation: v}
+	view := View{Project: f.Project, Version: f.Version, Function: f.Name, Reason: v.reason(&f.Policy, obstacle), Invocation: v}
+	if !v.Caller.IsZero() {
+		view.Trace = v.Caller.TraceID.String()
+	}
+	return view
 }
 
 func (v *Invocation) reason(p *Policy, obstacle string) string {

@@ -427,6 +427,8 @@ type Welcome struct {
 	ChecksKeys      bool                   `protobuf:"varint,16,opt,name=checks_keys,json=checksKeys,proto3" json:"checks_keys,omitempty"`          // the node has access keys; a client that was given some warns if not
 	Tls             bool                   `protobuf:"varint,17,opt,name=tls,proto3" json:"tls,omitempty"`                                          // what this node sends to other nodes is encrypted
 	MemoryOnly      bool                   `protobuf:"varint,18,opt,name=memory_only,json=memoryOnly,proto3" json:"memory_only,omitempty"`          // the node has no second level: write modes that ask for one have no effect
+	Traces          bool                   `protobuf:"varint,19,opt,name=traces,proto3" json:"traces,omitempty"`                                    // the node records traces, and takes SPANS
+	SampleRatio     float64                `protobuf:"fixed64,20,opt,name=sample_ratio,json=sampleRatio,proto3" json:"sample_ratio,omitempty"`      // the share of new traces that it records
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -585,6 +587,20 @@ func (x *Welcome) GetMemoryOnly() bool {
 		return x.MemoryOnly
 	}
 	return false
+}
+
+func (x *Welcome) GetTraces() bool {
+	if x != nil {
+		return x.Traces
+	}
+	return false
+}
+
+func (x *Welcome) GetSampleRatio() float64 {
+	if x != nil {
+		return x.SampleRatio
+	}
+	return 0
 }
 
 type WorkerAssignment struct {
@@ -2022,6 +2038,7 @@ type Create struct {
 	Nvals         uint32                 `protobuf:"varint,12,opt,name=nvals,proto3" json:"nvals,omitempty"`
 	Descriptor_   []byte                 `protobuf:"bytes,13,opt,name=descriptor,proto3" json:"descriptor,omitempty"` // what a handle needs to know of the class; opaque to the agent
 	Symbol        *Symbol                `protobuf:"bytes,14,opt,name=symbol,proto3" json:"symbol,omitempty"`         // instead of code
+	Span          []byte                 `protobuf:"bytes,15,opt,name=span,proto3" json:"span,omitempty"`             // the caller's trace context, as in the tail of a CALL
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2150,6 +2167,13 @@ func (x *Create) GetDescriptor_() []byte {
 func (x *Create) GetSymbol() *Symbol {
 	if x != nil {
 		return x.Symbol
+	}
+	return nil
+}
+
+func (x *Create) GetSpan() []byte {
+	if x != nil {
+		return x.Span
 	}
 	return nil
 }
@@ -2532,6 +2556,7 @@ type InstanceEvent struct {
 	Descriptor_   []byte                 `protobuf:"bytes,6,opt,name=descriptor,proto3" json:"descriptor,omitempty"`                   // with bound_to
 	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"`                              // between nodes: it comes back if its node is lost
 	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`                            // between nodes: it is not here; its unanswered calls have not run, and the records know where it is
+	Class         string                 `protobuf:"bytes,9,opt,name=class,proto3" json:"class,omitempty"`                             // between nodes: what its class is called
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2620,6 +2645,13 @@ func (x *InstanceEvent) GetMoved() bool {
 		return x.Moved
 	}
 	return false
+}
+
+func (x *InstanceEvent) GetClass() string {
+	if x != nil {
+		return x.Class
+	}
+	return ""
 }
 
 type Shutdown struct {
@@ -5448,7 +5480,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"assignment\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
-	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\xa8\x04\n" +
+	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\xe3\x04\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -5472,7 +5504,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"checksKeys\x12\x10\n" +
 	"\x03tls\x18\x11 \x01(\bR\x03tls\x12\x1f\n" +
 	"\vmemory_only\x18\x12 \x01(\bR\n" +
-	"memoryOnly\"\xb9\x03\n" +
+	"memoryOnly\x12\x16\n" +
+	"\x06traces\x18\x13 \x01(\bR\x06traces\x12!\n" +
+	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\"\xb9\x03\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1f\n" +
@@ -5628,7 +5662,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\aoptions\x18\b \x01(\v2\x10.yr.wire.OptionsR\aoptions\x12 \n" +
 	"\vinitializer\x18\t \x01(\fR\vinitializer\x12'\n" +
 	"\x06symbol\x18\n" +
-	" \x01(\v2\x0f.yr.wire.SymbolR\x06symbol\"\x8f\x03\n" +
+	" \x01(\v2\x0f.yr.wire.SymbolR\x06symbol\"\xa3\x03\n" +
 	"\x06Create\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\fR\n" +
@@ -5648,7 +5682,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
 	"descriptor\x18\r \x01(\fR\n" +
 	"descriptor\x12'\n" +
-	"\x06symbol\x18\x0e \x01(\v2\x0f.yr.wire.SymbolR\x06symbol\"?\n" +
+	"\x06symbol\x18\x0e \x01(\v2\x0f.yr.wire.SymbolR\x06symbol\x12\x12\n" +
+	"\x04span\x18\x0f \x01(\fR\x04span\"?\n" +
 	"\x04Bind\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\fR\n" +
@@ -5678,7 +5713,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\trecursive\x18\x03 \x01(\bR\trecursive\"6\n" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xea\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\x80\x02\n" +
 	"\rInstanceEvent\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\fR\n" +
 	"instanceId\x12\x14\n" +
@@ -5690,7 +5725,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"descriptor\x18\x06 \x01(\fR\n" +
 	"descriptor\x12\x12\n" +
 	"\x04kept\x18\a \x01(\bR\x04kept\x12\x14\n" +
-	"\x05moved\x18\b \x01(\bR\x05moved\"Q\n" +
+	"\x05moved\x18\b \x01(\bR\x05moved\x12\x14\n" +
+	"\x05class\x18\t \x01(\tR\x05class\"Q\n" +
 	"\bShutdown\x12\x19\n" +
 	"\bgrace_ms\x18\x01 \x01(\x03R\agraceMs\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +

@@ -5,6 +5,7 @@
 
 #include "core/callbacks.h"
 #include "core/fields.h"
+#include "core/worker.h"
 
 namespace yr::core {
 namespace {
@@ -62,6 +63,7 @@ Id Calls::Call(Lock &lock, const yr_invocation &call) {
     frame.method = Of(call.method);
     frame.args = arguments.bytes;
     frame.tail = {DeadlineUs(call.timeout_ms), Of(call.trace)};
+    if (const Worker *worker = session_.worker()) frame.tail.span = worker->Span();
     frame_.Clear();
     Blob::Ptr bytes = Blob::Copy(WriteCall(frame_, frame));
 

@@ -2,6 +2,7 @@
 #include "core/calls.h"
 #include "core/fields.h"
 #include "core/json.h"
+#include "core/worker.h"
 
 namespace yr::core {
 namespace {
@@ -74,6 +75,7 @@ void Calls::Create(Instance &instance, const Blueprint &blueprint, Bytes more_op
     ProtoWriter create = blueprint.create;
     create.Int(pb::Create::kNumber, instance.target).Text(pb::Create::kInstanceId, Of(instance.id));
     create.Item(pb::Create::kOptions, blueprint.options.wire.bytes() + std::string(more_options));
+    if (const Worker *worker = session_.worker()) create.Text(pb::Create::kSpan, worker->Span());
     session_.out().Begin(kCreate).Append(instance.create = create.bytes()).End();
     instance.state = Instance::kCreating;
     Pin(instance.pins = blueprint.deps);

@@ -7,7 +7,7 @@ namespace {
 
 constexpr uint32_t kMagic = 0x31575259;
 constexpr uint16_t kVersion = 1;
-constexpr uint8_t kTagDeadline = 2, kTagTrace = 3, kFirstMandatoryTag = 128;
+constexpr uint8_t kTagDeadline = 2, kTagTrace = 3, kTagSpan = 8, kFirstMandatoryTag = 128;
 constexpr size_t kIdsPerFrame = 500'000;
 
 template <typename T>
@@ -123,6 +123,7 @@ Tail ReadTail(Bytes bytes) {
         if (tag >= kFirstMandatoryTag) Malformed("a mandatory field is unknown");
         if (tag == kTagDeadline) tail.deadline_us = Reader(field).U64();
         if (tag == kTagTrace) tail.trace = field;
+        if (tag == kTagSpan) tail.span = field;
     }
     return tail;
 }
@@ -157,6 +158,7 @@ Bytes WriteCall(Writer &out, const CallFrame &call) {
     if (call.tail.deadline_us) out.U8(kTagDeadline).U16(8).U64(call.tail.deadline_us);
     Bytes trace = call.tail.trace.substr(0, UINT16_MAX);
     if (!trace.empty()) out.U8(kTagTrace).U16(trace.size()).Append(trace);
+    if (!call.tail.span.empty()) out.U8(kTagSpan).U16(call.tail.span.size()).Append(call.tail.span);
     return out.End();
 }
 

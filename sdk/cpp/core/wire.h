@@ -222,6 +222,7 @@ bool NextFrame(Bytes &bytes, Frame &frame);
 struct Tail {
     uint64_t deadline_us = 0;
     Bytes trace;
+    Bytes span{};  // the trace context, which the core only passes on
 };
 
 struct CallFrame {

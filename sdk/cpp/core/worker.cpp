@@ -86,6 +86,8 @@ Task *Worker::Next(Lock &lock) {
         Task &task = queued_.front();
         running_.splice(running_.end(), queued_, task.position);
         progress_.Started(task.delivery);
+        task.thread = std::this_thread::get_id();
+        traced_ |= !task.frame.tail.span.empty();
         constructing_ = task.flags & kFlagConstruct;
         TellBlocked();
         try {
@@ -260,6 +262,15 @@ void Worker::Yield(uint8_t reason) {
 
 void Worker::Retire() {
     if (stateless_ && !std::exchange(retired_, true)) Yield(kRetiring);
+}
+
+// Another thread than the task's own belongs to it only where one task runs at a time.
+Bytes Worker::Span() const {
+    if (!traced_) return {};
+    for (const Task &task : running_) {
+        if (concurrency_ == 1 || task.thread == std::this_thread::get_id()) return task.frame.tail.span;
+    }
+    return {};
 }
 
 void Worker::Waiting(int change) {

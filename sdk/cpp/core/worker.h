@@ -18,6 +18,7 @@ struct Task : yr_task {
     std::list<Task>::iterator position;
     uint64_t delivery = 0;
     uint8_t flags = 0;
+    std::thread::id thread;  // that has started it
     std::string body;
     TaskFrame frame;             // points into the body
     std::vector<yr_view> views;  // of the frame's values
@@ -64,6 +65,9 @@ public:
     bool Give(Lock &lock, Task &task);
     yr_view Keep(Lock &lock, const Task &task, const yr_view &of, const Id *id);
 
+    // The trace context for a call that this thread makes; empty if its task is not traced.
+    Bytes Span() const;
+
     // A thread begins or ends to wait.
     void Waiting(int change);
     void Retire();
@@ -98,6 +102,7 @@ private:
     size_t concurrency_ = 1;
     int64_t grace_ms_ = 0;
     bool stateless_ = true, constructing_ = false, constructed_ = false, retired_ = false;
+    bool traced_ = false;  // some task has had a trace context
 
     // A restarted daemon numbers functions anew, so tasks carry numbers of our own.
     std::deque<Symbol> symbols_{1};

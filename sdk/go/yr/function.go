@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
@@ -58,6 +59,7 @@ func (f *Function) With(o InvokeOptions) *Function {
 // ended, or while the daemon is away, it waits. Whatever goes wrong is the error of the [Ref].
 //
 // The call ends with ctx: it is cancelled then, also while it runs. Of the arguments nothing is kept.
+// If ctx has an OpenTelemetry span, the call's span is its child.
 func (f *Function) Call(ctx context.Context, args ...any) *Ref {
 	t, err := f.target()
 	if err != nil {
@@ -114,14 +116,14 @@ func (c *Client) send(ctx context.Context, o *object, t target, method string, a
 		return err
 	}
 	call := wire.Call{Target: t.number, Returns: 1, Method: []byte(method)}
-	var tail wire.Tail
+	tail := wire.Tail{Span: tracectx.From(ctx)}
 	if deadline, ok := ctx.Deadline(); ok {
 		tail.Deadline = uint64(max(1, deadline.UnixMicro()))
 	}
 	if trace, ok := ctx.Value(traceKey{}).(string); ok {
 		tail.Trace = trace
 	}
-	if tail.Deadline != 0 || tail.Trace != "" {
+	if tail.Deadline != 0 || tail.Trace != "" || !tail.Span.IsZero() {
 		call.Tail = wire.AppendTail(nil, &tail)
 	}
 	return p.post(ctx, c, func(dst []byte, a arguments) ([]byte, error) {

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
@@ -84,6 +85,7 @@ func (k *Class) begin(ctx context.Context, m *made, args []any) error {
 		m.id, m.deps = os.prefix.ID(os.seq), a.held
 		create := &wirepb.Create{
 			Number: m.number, InstanceId: m.id[:], Language: string(k.language), Symbol: &wirepb.Symbol{Module: k.module, Name: k.symbol}, Options: options,
+			Span: tracectx.From(ctx).Append(nil),
 			Args: a.inline, ArgsBlob: a.flags&wire.ArgsBlob != 0, Nvals: uint32(a.values), //nolint:gosec // at most MaxRefs
 		}
 		for at := range a.deps.Len() {

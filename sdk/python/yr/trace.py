@@ -1,11 +1,12 @@
-"""Spans: what a process was doing, from when to when. They stay in their process.
+"""Spans: what a process was doing, from when to when.
 
     tracer = yr.trace.get_tracer("shop")
     with tracer.start_as_current_span("checkout", {"items": 3}) as span:
         span.add_event("paid")
 
-A span begun inside another one is its child. With ``ENABLE_TRACE=true`` in the environment, the SDK's logger writes
-a line ``trace info {...}`` when a span ends. An exception is noted in the span and goes on.
+A span begun inside another one is its child. An exception is noted in the span and goes on. If the node records traces
+(docs/tracing.md), spans are part of the trace of the call that runs, and calls made inside them are their children.
+With ``ENABLE_TRACE=true`` in the environment, the SDK's logger writes a line ``trace info {...}`` when a span ends.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ import time
 from types import TracebackType
 from typing import Any, Callable, TypeVar
 
+from yr._core import tracing
 from yr._core.switching import RLock
 from yr.log import get_logger, get_trace_id
 
@@ -48,9 +50,18 @@ class Span:
         self.tracer_name = tracer_name
         self.attributes = dict(attributes or {})
         self.events: list[tuple[float, str, dict[str, Any]]] = []
-        self.trace_id = parent.trace_id if parent else get_trace_id() or secrets.token_hex(16)
-        self.span_id = secrets.token_hex(8)
-        self.parent_id = parent.span_id if parent else ""
+        self._parent = self._context = b""
+        if tracing.on:
+            self._parent = tracing.current()
+            self._context = tracing.child(self._parent)
+            self.trace_id, self.span_id = self._context[:16].hex(), self._context[16:24].hex()
+            self.parent_id = self._parent[16:24].hex()
+        else:
+            self.trace_id = parent.trace_id if parent else get_trace_id() or secrets.token_hex(16)
+            self.span_id = secrets.token_hex(8)
+            self.parent_id = parent.span_id if parent else ""
+        self._scope = tracing.Scope(self._context)
+        self._error = ""
         self.start_time = time.time()
         self.end_time: float | None = None
         self._token: contextvars.Token[Span | None] | None = None
@@ -76,18 +87,32 @@ class Span:
         if self.end_time is not None:
             return
         self.end_time = time.time()
+        tracing.send(
+            self._context,
+            self._parent,
+            self.name,
+            scope=self.tracer_name,
+            start=self.start_time,
+            end=self.end_time,
+            error=self._error,
+            attributes=self.attributes,
+            events=self.events,
+        )
         if os.environ.get("ENABLE_TRACE", "").lower() == "true":
             told = {name: value for name, value in vars(self).items() if not name.startswith("_")}
             get_logger().warning("trace info %s", json.dumps(told, default=str))
 
     def __enter__(self) -> Span:
         self._token = _current.set(self)
+        self._scope.__enter__()
         return self
 
     def __exit__(self, kind: Any, error: BaseException | None, where: TracebackType | None) -> None:
         if error is not None:
             self.record_exception(error)
+            self._error = f"{type(error).__name__}: {tracing.shown(error)}"
         if self._token is not None:
+            self._scope.__exit__()
             _current.reset(self._token)
             self._token = None
         self.end()

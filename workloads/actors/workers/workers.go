@@ -115,7 +115,7 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit) // the start of a process is not the action's time
 	defer cancel()
-	ref := p.worker.Call(context.WithoutCancel(ctx), "run", t.Type.Name, t.To.Name, t.Action,
+	ref := p.worker.Call(t.Trace.Into(context.WithoutCancel(ctx)), "run", t.Type.Name, t.To.Name, t.Action,
 		t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != "")
 	defer ref.Release()
 	o, err := yr.Get[outcome](ctx, ref)

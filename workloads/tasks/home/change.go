@@ -73,6 +73,9 @@ func (h *Home) save(old, v *tasks.Invocation) {
 		h.tidySoon()
 	}
 	h.measure(q, old, v)
+	if v.Caller.Sampled {
+		h.recordSpans(q.f, old, v)
+	}
 	if v.Ended != 0 || v.Outputs != old.Outputs {
 		h.then(func() { h.waiters.tell(v) })
 	}
@@ -144,7 +147,7 @@ func (h *Home) Retry(ctx context.Context, id tasks.ID, from string) (*tasks.Invo
 			}
 		}
 		if q.f.Policy.CrashesFail {
-			return h.begin(q, tasks.Invocation{Input: v.Input, Priority: v.Priority}), nil
+			return h.begin(q, tasks.Invocation{Input: v.Input, Priority: v.Priority, Caller: v.Caller}), nil
 		}
 		h.save(old, v)
 		return v, nil

@@ -74,7 +74,7 @@ func (h *Home) hand(w *worker) {
 	work := make([]Work, len(next))
 	for i, v := range next {
 		v = h.change(v, func(v *tasks.Invocation) { v.Hand(&q.f.Policy, w.id, h.now) })
-		work[i] = Work{ID: v.ID, Attempt: len(v.Attempts), Wakes: v.Last().Wakes, Stop: v.Last().ToldWhy, Input: v.Input, Deadline: v.Deadline, Term: h.term}
+		work[i] = Work{ID: v.ID, Attempt: len(v.Attempts), Wakes: v.Last().Wakes, Stop: v.Last().ToldWhy, Input: v.Input, Deadline: v.Deadline, Term: h.term, Span: attemptSpan(v).Append(nil)}
 	}
 	h.then(func() { w.call(len(work), func() ([]News, error) { return w.host.Run(w.Life, work) }) })
 }

@@ -60,6 +60,7 @@ type Work struct {
 	Input    []byte           `json:"input"`
 	Deadline tasks.Time       `json:"deadline,omitempty"`
 	Term     durable.Revision `json:"term,omitempty"` // of the home that hands it
+	Span     []byte           `json:"span,omitempty"` // its trace context, as in a frame
 }
 
 // News is what a host says of an attempt. It may be said twice.

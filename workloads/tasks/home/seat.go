@@ -11,6 +11,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/packages"
+	"yr/pkg/telemetry"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
 )
@@ -33,6 +34,7 @@ type Options struct {
 	Room     *pool.Room
 	Alone    func() bool // this node is the only master
 	Now      func() time.Time
+	Tracer   *telemetry.Tracer // nil: nothing is traced
 	Log      zerolog.Logger
 }
 

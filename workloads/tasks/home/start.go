@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/telemetry/tracectx"
 	"yr/workloads/tasks"
 )
 
@@ -30,6 +31,8 @@ type Start struct {
 	Parent   tasks.ID      `json:"parent"`
 	Request  string        `json:"request"` // a random name, by which it is known when it is sent Again
 	Again    bool          `json:"again"`
+
+	Traceparent string `json:"traceparent"` // of the caller; without it, that of the request counts
 }
 
 func (s *Start) check() error {
@@ -53,12 +56,19 @@ func (s *Start) check() error {
 		tasks.CheckRange("priority", s.Priority, -tasks.MaxPriority, tasks.MaxPriority), tasks.CheckRange("delay", s.Delay, 0, tasks.MaxSeconds))
 }
 
+func (s *Start) caller(ctx context.Context) (span tracectx.Span) {
+	if _ = span.UnmarshalText([]byte(s.Traceparent)); span.IsZero() {
+		return tracectx.From(ctx)
+	}
+	return span
+}
+
 // Start returns when the invocations are on the disks of a majority of the masters.
 func (h *Home) Start(ctx context.Context, s Start) ([]tasks.ID, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	return ask(ctx, h, func() ([]tasks.ID, error) { return h.start(s) })
+	return ask(ctx, h, func() ([]tasks.ID, error) { return h.start(s, s.caller(ctx)) })
 }
 
 // StartOne is Start for one input, and shows the invocation.
@@ -67,7 +77,7 @@ func (h *Home) StartOne(ctx context.Context, s Start) (*tasks.Invocation, error)
 		return nil, err
 	}
 	return ask(ctx, h, func() (*tasks.Invocation, error) {
-		ids, err := h.start(s)
+		ids, err := h.start(s, s.caller(ctx))
 		if err != nil {
 			return nil, err
 		}
@@ -75,7 +85,7 @@ func (h *Home) StartOne(ctx context.Context, s Start) (*tasks.Invocation, error)
 	})
 }
 
-func (h *Home) start(s Start) (ids []tasks.ID, err error) {
+func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) {
 	q := h.queues[s.Queue]
 	if q == nil {
 		return nil, tasks.ErrNoVersion
@@ -98,7 +108,7 @@ func (h *Home) start(s Start) (ids []tasks.ID, err error) {
 			return nil, tasks.ErrNoVersion
 		}
 	}
-	like := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay)}
+	like := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay), Caller: caller}
 	if err := cmp.Or(h.use(q, s.Values), h.adopt(&like)); err != nil {
 		return nil, err
 	}
@@ -147,6 +157,7 @@ func (h *Home) adopt(child *tasks.Invocation) error {
 func (h *Home) begin(q *queue, v tasks.Invocation) *tasks.Invocation {
 	q.tally.Place = max(q.tally.Place+1, h.now)
 	v.ID, v.Created = tasks.NewID(q.f.Queue, q.tally.Place, rand.Uint32()), h.now //nolint:gosec // no secret
+	v.Caller = h.callerOf(&v)
 	v.Begin(&q.f.Policy, h.now)
 	if v.Parent != "" {
 		h.put(childrenOf(v.Parent)+string(v.ID), nil)

@@ -46,6 +46,7 @@ type Invocation struct {
 	Events        []string               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`
 	Missing       int64                  `protobuf:"varint,19,opt,name=missing,proto3" json:"missing,omitempty"`
 	Awaited       bool                   `protobuf:"varint,20,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	Caller        []byte                 `protobuf:"bytes,21,opt,name=caller,proto3" json:"caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,6 +221,13 @@ func (x *Invocation) GetAwaited() bool {
 	return false
 }
 
+func (x *Invocation) GetCaller() []byte {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
 type Attempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
@@ -364,7 +372,7 @@ var File_workloads_tasks_invocation_proto protoreflect.FileDescriptor
 
 const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\n" +
-	" workloads/tasks/invocation.proto\x12\byr.tasks\"\x96\x04\n" +
+	" workloads/tasks/invocation.proto\x12\byr.tasks\"\xae\x04\n" +
 	"\n" +
 	"Invocation\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
@@ -388,7 +396,8 @@ const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\x04turn\x18\x11 \x01(\tR\x04turn\x12\x16\n" +
 	"\x06events\x18\x12 \x03(\tR\x06events\x12\x18\n" +
 	"\amissing\x18\x13 \x01(\x03R\amissing\x12\x18\n" +
-	"\aawaited\x18\x14 \x01(\bR\aawaited\"\xc6\x02\n" +
+	"\aawaited\x18\x14 \x01(\bR\aawaited\x12\x16\n" +
+	"\x06caller\x18\x15 \x01(\fR\x06caller\"\xc6\x02\n" +
 	"\aAttempt\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x12R\acreated\x12\x18\n" +

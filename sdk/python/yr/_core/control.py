@@ -113,6 +113,8 @@ WELCOME: dict = {
     16: ("checks_keys", "b"),
     17: ("tls", "b"),
     18: ("memory_only", "b"),
+    19: ("traces", "b"),
+    20: ("sample_ratio", "d"),
 }
 ASSIGNMENT: dict = {
     1: ("job", "s"),
@@ -162,6 +164,7 @@ CREATE: dict = {
     12: ("nvals", "u"),
     13: ("descriptor", "y"),
     14: ("symbol", SYMBOL),
+    15: ("span", "y"),
 }
 BIND: dict = {1: ("number", "u"), 2: ("instance_id", "y")}
 LOOKUP: dict = {1: ("name", "s"), 2: ("namespace", "s")}

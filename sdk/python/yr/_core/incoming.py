@@ -217,9 +217,9 @@ class Incoming:
         tail = at + nmethod + nargs
         if nvals or (tail < stop and (stop - tail != wire.DEADLINE_TAIL.size or not data.startswith(_DEADLINE, tail))):
             decoded = wire.decode_task(data, pos + 16, stop)
-            trace = decoded.tail.get(wire.TAG_TRACE)
-            if trace:
-                flags = wire.TracedFlags(flags, trace.decode(errors="replace"))
+            trace, span = decoded.tail.get(wire.TAG_TRACE, b""), decoded.tail.get(wire.TAG_SPAN, b"")
+            if trace or span:
+                flags = wire.TracedFlags(flags, trace.decode(errors="replace"), span)
             task: tuple[Any, ...] = (delivery, id, target, decoded.method, decoded.args, decoded.values, returns, flags)
         elif nmethod + nargs > stop - at or nmethod > wire.MAX_METHOD or returns > wire.MAX_RETURNS:
             raise FrameError("method and arguments do not fit into the task")

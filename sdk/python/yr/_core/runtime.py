@@ -16,7 +16,7 @@ from yr.exception import remote_error
 from yr.generator import ObjectRefGenerator
 from yr.object_ref import ObjectRef, ObjectRefDirect
 
-from . import control, references, serialization, shm, wire
+from . import control, references, serialization, shm, tracing, wire
 from .code import LANGUAGE, Code, Codes, Symbol
 from .connection import ConnectError, SessionLost
 from .current import current as current, require as require, set_current as set_current
@@ -147,6 +147,8 @@ class Runtime(Values):
         runtime._put_max = welcome["inline_put_max"]
         runtime._put_budget = welcome["inline_put_budget"]
         runtime.result_max = welcome["inline_result_max"] or INLINE_ARGS_MAX
+        if role in (ROLE_DRIVER, ROLE_WORKER):
+            tracing.configure(welcome["traces"], welcome["sample_ratio"])
         if welcome["assignment"]:
             runtime.assignment = control.decode(control.ASSIGNMENT, welcome["assignment"])
         if role != ROLE_WORKER:
@@ -295,6 +297,8 @@ class Runtime(Values):
             ids = self._sequence.run(max(returns, 1))
             id = ids[0]
         tail = _PACK_DEADLINE(2, 8, deadline_us) if deadline_us else b""
+        if tracing.used:
+            tail += tracing.tail()
         deps: list = []
         if not args and not kwargs:
             size = 36 + len(method) + len(tail)
@@ -403,6 +407,8 @@ class Runtime(Values):
         most = wire.DIRECT_MAX if how & wire.FLAG_DIRECT else None
         packed = self.pack_args(args, kwargs, most) if args or kwargs else (b"", [], 0, 0, None)
         body, deps, nvals, flags, held = packed
+        if tracing.used and (span := tracing.current()):
+            tail = {**(tail or {}), wire.TAG_SPAN: span}
         frame = wire.call(wire.Call(id, target, returns, nvals, deps, method, body, tail or {}), flags | how)
         if len(frame) > wire.MAX_BODY or len(deps) > wire.MAX_DEPS:
             raise ValueError(f"a call with {len(deps)} references is too large; put them into an object first")
@@ -454,6 +460,7 @@ class Runtime(Values):
         message = {
             "instance_id": id,
             "descriptor": descriptor,
+            "span": tracing.current() if tracing.used else b"",
             **self._codes.fields(code),
         }
         held: Any = None

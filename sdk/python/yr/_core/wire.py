@@ -28,7 +28,7 @@ HELLO, WELCOME, REJECT, GOODBYE, PING, PONG = 1, 2, 3, 4, 5, 6
 CALL, TASK, RESULT, PUT, RETAIN, RELEASE, GET, OBJECT, FREED = 16, 17, 18, 19, 20, 21, 22, 23, 24
 BLOCKED, UNBLOCKED, RECALL, YIELD, YIELDED, CREDIT, TAKEN = range(32, 39)
 DEFINE, CREATE, BIND, LOOKUP, FOUND, KILL, DONE, CANCEL, INSTANCE, SHUTDOWN = range(48, 58)
-GROUP_ASK, GROUP_ANSWER, MEASURE = 40, 41, 42
+GROUP_ASK, GROUP_ANSWER, MEASURE, SPANS = 40, 41, 42, 45
 LEASE, LEASED, RETURN, RECLAIM, MAP, MAPPED, ANNOUNCED, EVICT, EVICTED, READ, READ_DONE, WRITE = range(64, 76)
 KEY_SET, KEY_GET, KEY_VALUES, KEY_NAMES, KEY_DONE, KEY_ASK, KEY_ANSWER = range(96, 103)
 
@@ -41,7 +41,7 @@ NAMES = {
         "YIELDED", "CREDIT", "TAKEN", "DEFINE", "CREATE", "BIND", "LOOKUP", "FOUND", "KILL", "DONE", "CANCEL",
         "INSTANCE", "SHUTDOWN", "LEASE", "LEASED", "RETURN", "RECLAIM", "MAP", "MAPPED", "ANNOUNCED",
         "EVICT", "EVICTED", "KEY_SET", "KEY_GET", "KEY_VALUES", "KEY_NAMES", "KEY_DONE", "KEY_ASK",
-        "KEY_ANSWER", "GROUP_ASK", "GROUP_ANSWER", "MEASURE", "READ", "READ_DONE", "WRITE",
+        "KEY_ANSWER", "GROUP_ASK", "GROUP_ANSWER", "MEASURE", "READ", "READ_DONE", "WRITE", "SPANS",
     }
 }  # fmt: skip
 
@@ -62,7 +62,7 @@ ERROR_SERIALIZED = 1  # flag of an error VALUE
 
 YIELD_RECALLED, YIELD_RETIRING = 1, 2
 
-TAG_TENANT, TAG_DEADLINE, TAG_TRACE, TAG_ATTEMPT, TAG_KEY, TAG_JOB, TAG_PRIORITY = 1, 2, 3, 4, 5, 6, 7
+TAG_TENANT, TAG_DEADLINE, TAG_TRACE, TAG_ATTEMPT, TAG_KEY, TAG_JOB, TAG_PRIORITY, TAG_SPAN = range(1, 9)
 
 HEADER = Struct("<IBBHQ")
 VALUE_HEAD = Struct("<BBHI")
@@ -119,13 +119,14 @@ Value = Union[bytes, Place, Failure]
 
 
 class TracedFlags(int):
-    """The flags of a TASK whose tail names a trace; rare, so others need no room for one."""
+    """The flags of a TASK whose tail names a trace or has its context; rare, so others need no room for one."""
 
     trace: str
+    span: bytes
 
-    def __new__(cls, flags: int, trace: str) -> TracedFlags:
+    def __new__(cls, flags: int, trace: str, span: bytes) -> TracedFlags:
         self = super().__new__(cls, flags | FLAG_TRACED)
-        self.trace = trace
+        self.trace, self.span = trace, span
         return self
 
 

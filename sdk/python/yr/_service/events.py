@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextvars
 import queue
 import threading
 from collections.abc import Iterator
@@ -26,7 +27,8 @@ class Events:
 
     def of(self, handle: Callable[[], bytes]) -> Iterator[bytes]:
         """Run ``handle``; yield its events, and what it returns as the last."""
-        threading.Thread(target=lambda: self._queue.put(handle()), name="yr-handler", daemon=True).start()
+        run = contextvars.copy_context().run  # with the request's trace
+        threading.Thread(target=lambda: self._queue.put(run(handle)), name="yr-handler", daemon=True).start()
         try:
             while (item := self._queue.get()).startswith(AN_EVENT):
                 yield item

@@ -8,6 +8,7 @@ from contextlib import closing
 from functools import cache
 from typing import Any
 
+from yr._core import tracing
 from yr._core.http import Connection
 from yr.decorator._descriptor import ClassDescriptor
 from yr.decorator.instance_proxy import InstanceProxy
@@ -22,7 +23,8 @@ def _host() -> Any:
 
 def invoke(name: str, version: str, headers: dict[str, str], body: str) -> ObjectRef:
     """Have this instance call :func:`request`, so that its result is an object like any other."""
-    ref: ObjectRef = _host().relay.invoke(name, version, headers, body)
+    with tracing.Scope(tracing.unsampled()):  # the request has the span
+        ref: ObjectRef = _host().relay.invoke(name, version, headers, body)
     return ref
 
 

@@ -12,6 +12,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Callable
 
+from yr._core import tracing
+
 from . import departures, djangostatic
 from .entries import WSGI
 from .failure import Failure, located
@@ -93,7 +95,8 @@ class Server:
         scope.update(root_path=prefix, client=(client, 0), server=None)
         if headers.get(b"x-forwarded-proto") == b"https":
             scope["scheme"] += "s"
-        with suppress(departures.VisitorLeft):
+        span = tracing.of_traceparent(headers.get(b"traceparent", b"")) if tracing.on else b""
+        with suppress(departures.VisitorLeft), tracing.Scope(span):
             await self._app(scope, receive, send)
 
     async def _live(self, scope: dict[str, Any], receive: Any, send: Any) -> None:

@@ -15,6 +15,7 @@ import threading
 import time
 from typing import Any
 
+from yr._core import tracing
 from yr._worker.ending import flush_stdio
 from yr.exception import YRError
 
@@ -60,7 +61,8 @@ class Host:
             self._work.extend(work)
             attempt = self._next()
         while attempt:
-            news = self.runner.run(attempt)
+            with tracing.Scope(attempt._work.get("span", b""), True):
+                news = self.runner.run(attempt)
             flush_stdio()
             with self.lock:
                 self._add(attempt, news, True)

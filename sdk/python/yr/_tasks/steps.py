@@ -13,6 +13,8 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any, Callable, NoReturn, TypeVar, overload
 
+from yr import trace
+from yr._core import tracing
 from yr.exception import YRTypeError, YRValueError
 
 from . import attempt as attempts, branches, door, errors, likeness, stops, values
@@ -286,6 +288,12 @@ class _Step:
         whose = getattr(self.function, "__module__", None)
         return Call(branch, self.name, (whose, given), likeness.show_call(self.name, args, kwargs), bool(self.key))
 
+    def _span(self, tries: int) -> contextlib.AbstractContextManager[Any]:
+        """That of one try, if the task is traced."""
+        if tracing.used and tracing.sampled(tracing.current()):
+            return trace.Span(f"step {self.name}", "yr", {"yr.attempt": tries + 1})
+        return contextlib.nullcontext()
+
     def _pause(self, call: Call, tries: int, error: BaseException) -> float | None:
         """Seconds until the next try; ``None`` if there is none, and then the failure is kept."""
         if isinstance(error, Exception) and tries < self.retries and not call.steps.attempt._stop:
@@ -304,7 +312,8 @@ class _Step:
             call.begin()
             for tries in range(self.retries + 1):
                 try:
-                    value = self.function(*args, **kwargs)
+                    with self._span(tries):
+                        value = self.function(*args, **kwargs)
                     break
                 except BaseException as e:
                     if (pause := self._pause(call, tries, e)) is None:
@@ -324,7 +333,8 @@ class _Step:
             call.begin()
             for tries in range(self.retries + 1):
                 try:
-                    value = await self.function(*args, **kwargs)
+                    with self._span(tries):
+                        value = await self.function(*args, **kwargs)
                     break
                 except BaseException as e:
                     if (pause := self._pause(call, tries, e)) is None:

@@ -9,6 +9,7 @@ import typing
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, overload
 
+from yr._core import tracing
 from yr.exception import YRTypeError, YRValueError
 
 from . import attempt, door, errors, likeness, values
@@ -128,6 +129,8 @@ class Task(Generic[P, R]):
 
     def _send(self, batch: list[bytes], inputs: values.Inputs, body: dict[str, Any]) -> list[Run[R]]:
         body.update(self._options, inputs=batch, values=list(inputs.values), request=os.urandom(16).hex())
+        if traceparent := tracing.traceparent():
+            body["traceparent"] = traceparent
         if self._origin.function is None:
             body["latest"] = True
         if parent := attempt.current():

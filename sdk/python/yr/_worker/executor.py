@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from yr._core import wire
+from yr._core import tracing, wire
 from yr._core.runtime import Runtime
 from yr._core.session import Session
 from yr._core.switching import SWITCHES_ANYWHERE, RLock
@@ -41,6 +41,7 @@ class Serial:
         self._running: tuple | None = None  # the task
         self._lock = RLock()
         self._waiting = 0  # threads that wait
+        tasks.serial = True
         self._session.busy = lambda: self._running
         runtime.blocking = self._blocked
 
@@ -343,6 +344,10 @@ class Loop(Beside):
         self._tell()
 
     async def _run(self, task: tuple) -> None:
+        if task[7] & wire.FLAG_TRACED:
+            with tracing.Scope(task[7].span):
+                await self._run((*task[:7], task[7] & ~wire.FLAG_TRACED))
+            return
         _job.set(asyncio.current_task())
         tasks = self._tasks
         construct = task[7] & wire.FLAG_CONSTRUCT

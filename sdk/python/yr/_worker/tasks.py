@@ -11,7 +11,7 @@ from collections import deque
 from typing import Any, Callable
 
 from yr import _code, log
-from yr._core import portable, serialization, wire
+from yr._core import portable, serialization, tracing, wire
 from yr._core.execution import Mismatch, bound_method, spread
 from yr._core.runtime import Runtime, too_large
 from yr._core.serialization import HEAD_LEN, PLAIN_PICKLE, Serialized
@@ -45,6 +45,7 @@ class Tasks:
         self.out = runtime.session.out
         self.instance: Any = None
         self.stateless = not assignment["instance_id"]
+        self.serial = False  # one task runs at a time
         self.failed = False  # stateless: user code raised, this worker takes no more work
         self._retired = False
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)
@@ -167,7 +168,7 @@ class Tasks:
         delivery, id, target, method, data, values, returns, flags = task
         try:
             if flags & 130:  # CONSTRUCT, TRACED
-                return self._construct(task) if flags & 2 else self._traced(task)
+                return self._traced(task) if flags & 128 else self._construct(task)
             function = self.method(method) if method else self.code(target)
             if not data and not values:
                 value = function()
@@ -196,10 +197,12 @@ class Tasks:
         return None
 
     def _traced(self, task: tuple) -> None:
-        """Run a task whose caller gave a trace: the logger shows it."""
-        token = log.trace.set(getattr(task[-1], "trace", ""))
+        """Run a task that is part of a trace: the logger shows its name, and calls are children of its span."""
+        flags = task[-1]
+        token = log.trace.set(getattr(flags, "trace", ""))
         try:
-            self.run((*task[:-1], task[-1] & ~wire.FLAG_TRACED))
+            with tracing.Scope(getattr(flags, "span", b""), self.serial):
+                self.run((*task[:-1], flags & ~wire.FLAG_TRACED))
         finally:
             log.trace.reset(token)
 

@@ -12,7 +12,7 @@ from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
-from yr._core import http
+from yr._core import http, tracing
 from yr._core.runtime import Runtime
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
@@ -89,9 +89,10 @@ def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
     where = own.session.node_path()
     if connection is None or not connection.serves(where):
         connection = _Connection(where)
+    headers = f"Traceparent: {traceparent}\r\n" if (traceparent := tracing.traceparent()) else ""
     try:
         with own.blocked():
-            status, text = connection.exchange(method, f"{target}?{urlencode(query)}", "", body or b"", _TIMEOUT)
+            status, text = connection.exchange(method, f"{target}?{urlencode(query)}", headers, body or b"", _TIMEOUT)
         answer = json.loads(text)
     except (OSError, ValueError) as e:
         why = f"the node did not answer {target} ({e!r}), which may have been done or not; see `yr status`"

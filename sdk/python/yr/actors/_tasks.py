@@ -9,6 +9,7 @@ from typing import Any, Callable
 
 import msgpack
 
+from yr._core import tracing
 from yr._tasks import door, steps
 from yr._tasks.task import Task
 
@@ -33,6 +34,8 @@ def request(task: Task[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any])
         door.post("/values", {"queue": queue, "value": value})
     key = f"actor-{os.urandom(16).hex()}"
     body = {"key": key, **task._options, "queue": queue, "inputs": batch, "values": list(inputs.values)}
+    if traceparent := tracing.traceparent():
+        body["traceparent"] = traceparent
     return origin.name, msgpack.packb(body, unicode_errors="backslashreplace")
 
 

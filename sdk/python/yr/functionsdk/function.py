@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from yr import log
+from yr._core import tracing
 from yr.functionsdk import _service
 from yr.functionsdk.context import Context
 from yr.object_ref import ObjectRef
@@ -110,7 +111,7 @@ class Function:
             "X-Instance-Custom-Resource": options.custom_resources and json.dumps(options.custom_resources),
             "X-Invoke-Alias": options.alias_params and json.dumps(options.alias_params),
             "X-Trace-Id": context.get_trace_id() if context else log.get_trace_id(),
-            "Traceparent": context and context.get_invoke_property().get("traceparent"),
+            "Traceparent": tracing.traceparent() or (context and context.get_invoke_property().get("traceparent")),
         }
         return {name: str(value) for name, value in headers.items() if value}
 

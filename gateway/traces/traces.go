@@ -1,0 +1,212 @@
+// Package traces is the front door to the recent traces of all nodes, and takes spans of users' programs by OTLP/HTTP.
+package traces
+
+import (
+	"cmp"
+	"compress/gzip"
+	"context"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	collectorpb "go.opentelemetry.io/proto/otlp/collector/trace/v1"
+	"google.golang.org/protobuf/proto"
+
+	"yr/gateway/answer"
+	"yr/gateway/ask"
+	"yr/gateway/fanout"
+	"yr/pkg/telemetry"
+	"yr/pkg/telemetry/tracectx"
+	"yr/pkg/yr"
+)
+
+const (
+	// Path is that of the list.
+	Path = "/yr/v1/traces"
+
+	defaultLimit = 100
+	maxWindow    = 500 // offset + limit; the ids of a page must fit into a URL
+	protobuf     = "application/x-protobuf"
+)
+
+// List is a page of traces, the newest first. With several nodes, Total is a lower bound.
+type List struct {
+	answer.Page[telemetry.TraceView]
+	Enabled bool `json:"enabled"` // some node records traces
+}
+
+// Trace is what the nodes still have of one trace, in the order in which the spans began.
+type Trace struct {
+	ID          string               `json:"id"`
+	Spans       []telemetry.SpanView `json:"spans"`
+	Unreachable []answer.Unreachable `json:"unreachable,omitempty"`
+}
+
+// parts is what a node answers to ?local=1.
+type parts struct {
+	answer.Page[telemetry.TracePart]
+	Enabled bool `json:"enabled"`
+}
+
+// Door answers the routes.
+type Door struct {
+	Tracer *telemetry.Tracer // nil: this node records nothing, and still asks the others
+	Fan    *fanout.Fan
+}
+
+// Register adds the routes.
+func (d Door) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+Path, inJSON(d.list))
+	mux.HandleFunc("GET "+Path+"/{id}", inJSON(d.show))
+	mux.HandleFunc("POST "+Path, d.receive)
+}
+
+func inJSON(route func(*http.Request) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if v, err := route(r); err != nil {
+			answer.Fail(w, err)
+		} else {
+			answer.JSON(w, v)
+		}
+	}
+}
+
+// list asks the nodes twice: for their newest traces that match, and then for all that they have of those.
+func (d Door) list(r *http.Request) (any, error) {
+	ctx, q := r.Context(), r.URL.Query()
+	limit, badLimit := answer.Number(q, "limit", defaultLimit, 1, maxWindow)
+	offset, badOffset := answer.Number(q, "offset", 0, 0, maxWindow-limit)
+	failed, badFailed := answer.Flag(q, "failed")
+	local, badLocal := answer.Flag(q, "local")
+	if err := cmp.Or(badLimit, badOffset, badFailed, badLocal); err != nil {
+		return nil, err
+	}
+	filter := telemetry.TraceFilter{Tenant: yr.Tenant(q.Get("tenant")), Name: q.Get("name"), Failed: failed}
+	if q.Has("ids") {
+		filter.IDs = map[string]bool{}
+		for id := range strings.SplitSeq(q.Get("ids"), ",") {
+			filter.IDs[id] = true
+		}
+	}
+	if local {
+		return d.here(filter, limit), nil
+	}
+	others, missed := d.Fan.Others(ctx)
+	found := d.everywhere(ctx, others, filter, offset+limit)
+	if missed = append(missed, found.Unreachable...); len(others) > 0 && len(found.Items) > 0 {
+		whole := telemetry.TraceFilter{Tenant: filter.Tenant, IDs: map[string]bool{}}
+		for _, p := range found.Items {
+			whole.IDs[p.ID] = true
+		}
+		others = slices.DeleteFunc(others, func(n yr.NodeView) bool {
+			return slices.ContainsFunc(missed, func(u answer.Unreachable) bool { return u.Node == n.ID })
+		})
+		again := d.everywhere(ctx, others, whole, offset+limit)
+		found.Items, missed = again.Items, append(missed, again.Unreachable...)
+	}
+	views := make([]telemetry.TraceView, len(found.Items))
+	for i, p := range found.Items {
+		views[i] = p.TraceView
+	}
+	list := List{answer.Slice(views, found.Total, offset, limit), found.Enabled}
+	list.Unreachable = missed
+	return list, nil
+}
+
+func (d Door) here(f telemetry.TraceFilter, limit int) parts {
+	all := d.Tracer.Traces(f)
+	return parts{answer.Slice(all, len(all), 0, limit), d.Tracer != nil}
+}
+
+// everywhere merges the answers of this node and others.
+func (d Door) everywhere(ctx context.Context, others []yr.NodeView, f telemetry.TraceFilter, limit int) (all parts) {
+	q := url.Values{"local": {"1"}, "limit": {strconv.Itoa(limit)}, "tenant": {string(f.Tenant)}, "name": {f.Name}, "failed": {strconv.FormatBool(f.Failed)}}
+	if f.IDs != nil {
+		q.Set("ids", strings.Join(slices.Collect(maps.Keys(f.IDs)), ","))
+	}
+	merged := map[string]telemetry.TracePart{}
+	take := func(_ yr.NodeView, one parts) {
+		all.Enabled, all.Total = all.Enabled || one.Enabled, max(all.Total, one.Total)
+		for _, part := range one.Items {
+			sum := merged[part.ID]
+			sum.Merge(part)
+			merged[part.ID] = sum
+		}
+	}
+	take(yr.NodeView{}, d.here(f, limit))
+	all.Unreachable = fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Asker) (one parts, err error) {
+		err = at.Get(ctx, Path, q, &one)
+		return one, err
+	}, take)
+	all.Items, all.Total = slices.Collect(maps.Values(merged)), max(all.Total, len(merged))
+	telemetry.NewestFirst(all.Items)
+	all.Items = all.Items[:min(len(all.Items), limit)]
+	return all
+}
+
+func (d Door) show(r *http.Request) (any, error) {
+	const op = "show a trace"
+	id, ok := tracectx.ParseID(r.PathValue("id"))
+	if !ok {
+		return nil, yr.E(op, yr.ParamInvalid, "%.40q is not a trace id, which is 32 hexadecimal digits or a UUID", r.PathValue("id"))
+	}
+	tenant := r.URL.Query().Get("tenant")
+	t := Trace{ID: id.String(), Spans: d.Tracer.Spans(id, yr.Tenant(tenant))}
+	if local, err := answer.Flag(r.URL.Query(), "local"); local || err != nil {
+		return t, err
+	}
+	others, missed := d.Fan.Others(r.Context())
+	t.Unreachable = append(missed, fanout.Each(r.Context(), d.Fan, others, func(ctx context.Context, at *ask.Asker) (one Trace, err error) {
+		err = at.Get(ctx, Path+"/"+t.ID, url.Values{"local": {"1"}, "tenant": {tenant}}, &one)
+		return one, err
+	}, func(_ yr.NodeView, one Trace) { t.Spans = append(t.Spans, one.Spans...) })...)
+	if len(t.Spans)+len(t.Unreachable) == 0 {
+		return nil, yr.E(op, yr.ObjectNotFound, "no node has a span of trace %s: tracing is off, the trace was not sampled, none of its spans has ended yet, or newer ones have replaced them", t.ID)
+	}
+	slices.SortFunc(t.Spans, func(a, b telemetry.SpanView) int {
+		return cmp.Or(a.Start.Compare(b.Start), cmp.Compare(b.Duration, a.Duration), cmp.Compare(a.ID, b.ID))
+	})
+	return t, nil
+}
+
+// receive is the server side of OTLP/HTTP.
+func (d Door) receive(w http.ResponseWriter, r *http.Request) {
+	if d.Tracer == nil {
+		answer.NotOffered(w, "this node records no traces; start it with --enable_trace true")
+		return
+	}
+	if r.Header.Get("Content-Type") != protobuf {
+		answer.Write(w, http.StatusUnsupportedMediaType, answer.Error{Code: yr.ParamInvalid, Message: "spans are taken as " + protobuf + "; use the protocol http/protobuf"})
+		return
+	}
+	body, err := bodyOf(r)
+	rejected := 0
+	if err == nil {
+		rejected, err = d.Tracer.Receive(yr.Tenant(r.URL.Query().Get("tenant")), body)
+	}
+	if err != nil {
+		answer.Fail(w, yr.Wrap("take spans", yr.ParamInvalid, err))
+		return
+	}
+	var reply collectorpb.ExportTraceServiceResponse
+	if rejected > 0 {
+		reply.PartialSuccess = &collectorpb.ExportTracePartialSuccess{RejectedSpans: int64(rejected), ErrorMessage: "a span needs a trace id and a span id, and has at most 64 KiB"}
+	}
+	encoded, _ := proto.Marshal(&reply)
+	w.Header().Set("Content-Type", protobuf)
+	_, _ = w.Write(encoded) //nolint:gosec // no HTML
+}
+
+func bodyOf(r *http.Request) (_ []byte, err error) {
+	var body io.Reader = r.Body
+	if r.Header.Get("Content-Encoding") == "gzip" {
+		if body, err = gzip.NewReader(body); err != nil {
+			return nil, err
+		}
+	}
+	return io.ReadAll(io.LimitReader(body, telemetry.MaxReceived+1))
+}

@@ -1,0 +1,87 @@
+package actors
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+
+	"yr/pkg/telemetry"
+	"yr/pkg/telemetry/tracectx"
+	"yr/pkg/yr"
+)
+
+// In returns the message as a part of the trace that ctx has, unless it has one of its own.
+func (m Message) In(ctx context.Context) Message {
+	if m.Trace.IsZero() {
+		m.Trace = tracectx.From(ctx)
+	}
+	return m
+}
+
+// serveTraced is serve with a span, if the request is part of a trace or begins one. The span covers loading the
+// state, the action and the commit.
+//
+// hot: once per message.
+func (act *activation) serveTraced(r *request) (reply, error) {
+	tracer, caller := act.a.opt.Tracer, r.Trace
+	var parent tracectx.Span
+	if r.Verb == verbAct {
+		parent = tracer.Parent(caller)
+	}
+	if !parent.Sampled {
+		return act.serve(r)
+	}
+	s := &telemetry.Span{
+		ID: parent.Child(), Parent: parent, Service: telemetry.ServiceProxy,
+		Kind: trace.SpanKindServer, Start: time.Now(), Attributes: []attribute.KeyValue{attribute.String("yr.actor", r.To.String())},
+	}
+	r.Trace = s.ID
+	answer, err := act.serve(r)
+	r.Trace = caller // it may be tried again
+	if errors.Is(err, errMoved) || errors.Is(err, errDelivered) || r.Ack != nil && waits(err) {
+		return answer, err
+	}
+	s.Name = "actor " + r.To.System + "." + r.Action
+	if t := act.a.catalog.Load().typeOf(act.Actor, act.typeName, r.Spawn); t != nil {
+		s.Name, s.Tenant = "actor "+t.Name+"."+r.Action, act.tenantOf(t)
+	}
+	if r.Ack != nil || r.OneWay {
+		s.Kind = trace.SpanKindConsumer
+	}
+	if s.End = time.Now(); err != nil {
+		s.Error = err.Error()
+	}
+	tracer.Record(s)
+	return answer, err
+}
+
+// typeTenant remembers the tenant of an activation's type, because the code that names it can be large.
+type typeTenant struct {
+	of     *Type
+	Tenant yr.Tenant `json:"tenant"`
+}
+
+func (act *activation) tenantOf(t *Type) yr.Tenant {
+	if act.traced.of != t {
+		act.traced = typeTenant{of: t}
+		_ = json.Unmarshal(t.Code, &act.traced) // a type without code has the default tenant
+	}
+	return act.traced.Tenant
+}
+
+// continueTrace puts what an action sends into its trace. A delayed message is left out, or an actor that keeps
+// reminding itself would have one endless trace.
+func (out *Outcome) continueTrace(of tracectx.Span) {
+	if out.Next != nil {
+		out.Next.Trace = of
+	}
+	for i := range out.Effects {
+		if m := &out.Effects[i]; m.Due.IsZero() {
+			m.Trace = of
+		}
+	}
+}
