@@ -21,7 +21,7 @@ def node(core, tmp_path_factory):
     subprocess.run([ROOT / "scripts" / "java.sh", "build"], check=True)
     subprocess.run(["make", "-s", "-j2", "-C", HERE], check=True)
     node = Node(tmp_path_factory.mktemp("node"))
-    node.start()
+    node.start("--enable_trace", "true", "--trace_config", '{"sampleRatio": 0}')  # only where a test asks for it
     yield node
     node.yr("stop")
 

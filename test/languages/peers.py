@@ -63,13 +63,12 @@ class Node:
         }
         self.http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
-    def start(self):
+    def start(self, *flags):
         file = self.prefix / "services.yaml"
         file.write_text(json.dumps(services(), default=str))
         settings = ['host_ip="127.0.0.1"', "cpu_num=32000", "memory_num=32000", "frontend.port=0"]
-        self.yr(
-            "start", "--master", "-p", file, *(word for setting in settings for word in ("-s", f"values.{setting}"))
-        )
+        flags += tuple(word for setting in settings for word in ("-s", f"values.{setting}"))
+        self.yr("start", "--master", "-p", file, *flags)
         master = json.loads(self.yr("status", "-o", "json"))["master"]
         self.frontend = master["frontend_address"]
         self.address = self.env["YR_SERVER_ADDRESS"] = master["master_address"]

@@ -340,7 +340,7 @@ def decode_tail(buf: bytes, pos: int, end: int) -> dict:
             if size != (8 if tag in _TAIL_U64 else 4):
                 raise FrameError(f"tail field {tag} has {size} bytes")
             tail[tag] = int.from_bytes(value, "little")
-        elif tag <= TAG_PRIORITY:
+        elif tag <= TAG_SPAN:
             tail[tag] = value
         elif tag >= 128:
             raise FrameError(f"tail field {tag} is not known to this version")

@@ -1,0 +1,79 @@
+# Alerts for a yr cluster. They expect the scrape job to be called yr, as in prometheus.yml.
+groups:
+  - name: yr
+    rules:
+      - alert: YrNodeDown
+        expr: up{job="yr"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.instance }} does not answer. See `yr nodes`."
+      - alert: YrDaemonRestarting
+        expr: changes(process_start_time_seconds{job="yr"}[15m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: "The daemon of {{ $labels.instance }} keeps restarting. See `yr logs`."
+      - alert: YrOutOfFileDescriptors
+        expr: process_open_fds{job="yr"} / process_max_fds > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The daemon of {{ $labels.instance }} is close to its limit of open files."
+      - alert: YrSharedMemoryFull
+        expr: yr_store_bytes{kind="live"} / ignoring (kind) yr_store_bytes{kind="capacity"} > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shared memory on {{ $labels.instance }} is over 90% full. See `yr list objects`."
+      - alert: YrSpillingFails
+        expr: increase(yr_agent_spill_errors_total[10m]) + increase(yr_agent_restore_errors_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.instance }} cannot write objects to its disk or read them back."
+      - alert: YrInstancesWaiting
+        expr: yr_scheduler_queue_size > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Instances on {{ $labels.instance }} wait for resources. See `yr list instances`."
+      - alert: YrServiceErrors
+        expr: sum by (function_name) (rate(function_invocations_total{http_code=~"5.."}[5m])) / sum by (function_name) (rate(function_invocations_total[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Over 5% of the requests to {{ $labels.function_name }} fail."
+      - alert: YrServiceCannotStart
+        expr: sum by (function_name) (increase(function_failed_starts_total[10m])) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: "Instances of {{ $labels.function_name }} fail to start. See `yr list services`."
+      - alert: YrServiceQueueing
+        expr: sum by (function_name) (min_over_time(function_queue_length[5m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests to {{ $labels.function_name }} keep waiting for an instance."
+      - alert: YrTasksWaiting
+        expr: max by (project, function) (yr_tasks_oldest_waiting_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A task {{ $labels.function }} that is over 15 minutes old waits for a worker. See `yr tasks list`."
+      # The series of a state appears with its first task, which increase() alone would miss.
+      - alert: YrTasksFailing
+        expr: sum by (project, function) (yr_tasks_ended_total{state=~"failed|timed_out"} unless yr_tasks_ended_total offset 15m or increase(yr_tasks_ended_total{state=~"failed|timed_out"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks {{ $labels.function }} have failed for good. See `yr tasks list`."
+      - alert: YrDeadLetters
+        expr: max(yr_actor_dead_letters) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Messages to actors were given up. See `yr actors dead-letters`."
+      - alert: YrSpansDropped
+        expr: sum by (instance, reason) (rate(yr_trace_spans_dropped_total[5m])) > 0
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "Node {{ $labels.instance }} drops spans ({{ $labels.reason }}). Check the collector, or lower sampleRatio."

@@ -1,0 +1,138 @@
+# promtool test rules alerts_test.yml: each alert is silent while all is well, and fires afterwards.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="yr",instance="a"}', values: 1x10 0x30}
+    alert_rule_test:
+      - {alertname: YrNodeDown, eval_time: 10m}
+      - alertname: YrNodeDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: yr, instance: a}
+            exp_annotations: {summary: "Node a does not answer. See `yr nodes`."}
+  - interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="yr",instance="a"}', values: 1x10 2+1x30}
+    alert_rule_test:
+      - {alertname: YrDaemonRestarting, eval_time: 10m}
+      - alertname: YrDaemonRestarting
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: yr, instance: a}
+            exp_annotations: {summary: "The daemon of a keeps restarting. See `yr logs`."}
+  - interval: 1m
+    input_series:
+      - {series: 'process_open_fds{job="yr",instance="a"}', values: 10x10 95x30}
+      - {series: 'process_max_fds{job="yr",instance="a"}', values: 100x10 100x30}
+    alert_rule_test:
+      - {alertname: YrOutOfFileDescriptors, eval_time: 10m}
+      - alertname: YrOutOfFileDescriptors
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: yr, instance: a}
+            exp_annotations: {summary: "The daemon of a is close to its limit of open files."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_store_bytes{kind="live",instance="a"}', values: 50x10 95x30}
+      - {series: 'yr_store_bytes{kind="capacity",instance="a"}', values: 100x10 100x30}
+    alert_rule_test:
+      - {alertname: YrSharedMemoryFull, eval_time: 10m}
+      - alertname: YrSharedMemoryFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "Shared memory on a is over 90% full. See `yr list objects`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_agent_spill_errors_total{instance="a"}', values: 0x10 1+1x30}
+      - {series: 'yr_agent_restore_errors_total{instance="a"}', values: 0x10 0x30}
+    alert_rule_test:
+      - {alertname: YrSpillingFails, eval_time: 10m}
+      - alertname: YrSpillingFails
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "Node a cannot write objects to its disk or read them back."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_scheduler_queue_size{instance="a"}', values: 0x10 3x30}
+    alert_rule_test:
+      - {alertname: YrInstancesWaiting, eval_time: 10m}
+      - alertname: YrInstancesWaiting
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "Instances on a wait for resources. See `yr list instances`."}
+  - interval: 1m
+    input_series:
+      - {series: 'function_invocations_total{http_code="200",function_name="f"}', values: 0+100x10 1100+100x30}
+      - {series: 'function_invocations_total{http_code="500",function_name="f"}', values: 0+1x10 30+20x30}
+    alert_rule_test:
+      - {alertname: YrServiceErrors, eval_time: 10m}
+      - alertname: YrServiceErrors
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, function_name: f}
+            exp_annotations: {summary: "Over 5% of the requests to f fail."}
+  - interval: 1m
+    input_series:
+      - {series: 'function_failed_starts_total{function_name="f"}', values: 0x10 1+1x30}
+    alert_rule_test:
+      - {alertname: YrServiceCannotStart, eval_time: 10m}
+      - alertname: YrServiceCannotStart
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, function_name: f}
+            exp_annotations: {summary: "Instances of f fail to start. See `yr list services`."}
+  - interval: 1m
+    input_series:
+      - {series: 'function_queue_length{function_name="f"}', values: 0x10 4x30}
+    alert_rule_test:
+      - {alertname: YrServiceQueueing, eval_time: 10m}
+      - alertname: YrServiceQueueing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, function_name: f}
+            exp_annotations: {summary: "Requests to f keep waiting for an instance."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_tasks_oldest_waiting_seconds{project="p",function="t"}', values: 5x10 1000x30}
+    alert_rule_test:
+      - {alertname: YrTasksWaiting, eval_time: 10m}
+      - alertname: YrTasksWaiting
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, project: p, function: t}
+            exp_annotations: {summary: "A task t that is over 15 minutes old waits for a worker. See `yr tasks list`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_tasks_ended_total{project="p",function="t",state="failed"}', values: _x20 1x20}
+    alert_rule_test:
+      - {alertname: YrTasksFailing, eval_time: 10m}
+      - alertname: YrTasksFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, project: p, function: t}
+            exp_annotations: {summary: "Tasks t have failed for good. See `yr tasks list`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_actor_dead_letters{instance="a"}', values: 0x10 1x30}
+    alert_rule_test:
+      - {alertname: YrDeadLetters, eval_time: 10m}
+      - alertname: YrDeadLetters
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "Messages to actors were given up. See `yr actors dead-letters`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_trace_spans_dropped_total{reason="queue_full",instance="a"}', values: 0x10 5+5x30}
+    alert_rule_test:
+      - {alertname: YrSpansDropped, eval_time: 10m}
+      - alertname: YrSpansDropped
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: info, instance: a, reason: queue_full}
+            exp_annotations: {summary: "Node a drops spans (queue_full). Check the collector, or lower sampleRatio."}
