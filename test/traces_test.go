@@ -185,7 +185,7 @@ POST demo/checkout
 		got := list.Items[0]
 		require.Equal(t, []any{id, "POST demo/checkout", len(collector.spans(id)), true}, []any{got.ID, got.Name, got.Spans, got.Failed}, query)
 	}
-	f.Ask("GET /yr/v1/traces/"+id+"?tenant=other", nil, f.Token()).Fails(404, 4005, "no node has a span")
+	f.Ask("GET /yr/v1/traces/"+id+"?tenant=other", nil, f.Token()).Fails(404, 4299, "no node has a span")
 	require.Equal(t, 400, f.Ask("GET /yr/v1/traces/zebra", nil, f.Token()).Status)
 	require.Equal(t, 400, f.Ask("GET /yr/v1/traces?limit=400&offset=101", nil, f.Token()).Status)
 	harness.Eventually(t, "the log of spans", func() (bool, string) {

@@ -77,6 +77,7 @@ func TestHelloSettlesTheVersion(t *testing.T) {
 
 func TestTailKeepsWhatItKnows(t *testing.T) {
 	in := Tail{Tenant: "t", Deadline: 1 << 50, Trace: "00-a-b-01", Attempt: 2, IdempotencyKey: []byte("k"), Job: "job-1", Priority: 9}
+	in.Span.TraceID[0], in.Span.SpanID[7], in.Span.Sampled = 1, 2, true
 	b := AppendTail(nil, &in)
 	b = append(b, 100, 2, 0, 1, 2) // unknown and harmless
 	var out Tail
