@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"yr/pkg/telemetry/tracectx"
 )
 
 // story is an invocation, and what can happen to it.
@@ -110,7 +112,7 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 func TestEveryFieldIsStored(t *testing.T) {
 	v := &Invocation{NewID(1, 3, 1), Failed, []byte("in"), "key", -1, "parent", 1, 2, 3, 4, 5, []Attempt{
 		{"worker", 6, 7, 8, 9, TimedOut, 10, 11, Stopped, []byte("out"), "error", 14, 15}, {},
-	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true}
+	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true, tracectx.Span{TraceID: tracectx.NewTraceID(), Sampled: true}.Child()}
 	packed, err := v.Pack(nil)
 	require.NoError(t, err)
 	back, err := Unpack(v.ID, packed)
