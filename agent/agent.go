@@ -32,7 +32,9 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/peer"
+	"yr/pkg/quota"
 	"yr/pkg/telemetry"
+	"yr/pkg/tokens"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -82,6 +84,8 @@ type Options struct {
 	Log       zerolog.Logger
 
 	DeviceObjects *devices.Service // opened; nil: there are none
+	Tokens        *tokens.Store    // of tenants; nil: there are none
+	Quotas        *quota.Ledger    // likewise
 
 	Grace        time.Duration // 0: DefaultGrace
 	MaxPriority  int           // 0: priorities mean nothing
@@ -94,6 +98,7 @@ type Options struct {
 type Agent struct {
 	opt      Options
 	router   *route.Router
+	launched *tenantLauncher
 	sessions sessionFiles
 	lines    *line.Lines // of drivers on other machines
 	started  time.Time
@@ -117,6 +122,7 @@ func New(opt Options) *Agent {
 		opt.MaxSessions = DefaultMaxSessions
 	}
 	a := &Agent{opt: opt, conns: make(map[*session.Conn]struct{}), lines: line.New(line.Options{Log: opt.Log})}
+	a.launched = &tenantLauncher{Launcher: opt.Launcher, quotas: opt.Quotas}
 	var cluster route.Cluster
 	var tag yr.Tag
 	if opt.Client != nil {
@@ -139,7 +145,7 @@ func New(opt Options) *Agent {
 		Records: ofTenant,
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,
 		Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices,
-		Store: opt.Store, Disk: opt.Disk, Second: opt.Second, Launcher: opt.Launcher, Registry: opt.Registry, Sign: a.sign,
+		Store: opt.Store, Disk: opt.Disk, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
 		Remember: func(node yr.Node) { a.sessions.remember(node) },
 		Log:      opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 	})
@@ -235,13 +241,16 @@ func (a *Agent) accept() {
 			_ = nc.Close()
 			continue
 		}
-		a.host(c)
+		a.host(c, nil)
 	}
 }
 
 // Accept takes a connection that a driver on another machine has made. Whoever calls knows that
 // it may come in.
-func (a *Agent) Accept(conn net.Conn) {
+func (a *Agent) Accept(conn net.Conn) { a.AcceptAs(conn, nil) }
+
+// AcceptAs is Accept for a driver that has proved a tenant's token. Its session ends with the token.
+func (a *Agent) AcceptAs(conn net.Conn, grant *tokens.Grant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
@@ -253,7 +262,7 @@ func (a *Agent) Accept(conn net.Conn) {
 		if err != nil {
 			a.opt.Log.Debug().Err(err).Msg("a line was not opened")
 		} else if fresh != nil {
-			a.host(session.Remote(fresh))
+			a.host(session.Remote(fresh), grant)
 		}
 	})
 }
@@ -262,7 +271,7 @@ func (a *Agent) Accept(conn net.Conn) {
 // it makes the agent a Node of yr/sdk/go/session.
 func (a *Agent) Connect(context.Context) (io.ReadWriteCloser, error) {
 	ours, theirs := session.Pipe()
-	a.host(session.Within(ours))
+	a.host(session.Within(ours), nil)
 	return theirs, nil
 }
 
@@ -278,7 +287,7 @@ func (a *Agent) Map(_ context.Context, m *wirepb.MapRequest) (int, error) {
 }
 
 // host serves a connection until it ends.
-func (a *Agent) host(c *session.Conn) {
+func (a *Agent) host(c *session.Conn, grant *tokens.Grant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
@@ -289,7 +298,7 @@ func (a *Agent) host(c *session.Conn) {
 	full := len(a.conns) > a.opt.MaxSessions
 	a.wg.Go(func() {
 		dawdler := time.AfterFunc(a.opt.HelloTimeout, c.Close)
-		a.serve(c, full, func() { dawdler.Stop() })
+		a.serve(c, grant, full, func() { dawdler.Stop() })
 		c.Wait()
 		dawdler.Stop()
 		a.mu.Lock()
@@ -306,7 +315,7 @@ func (a *Agent) refuse(c *session.Conn, err error) {
 
 // serve takes one connection from its first frame to its end. A node that is full
 // reads that frame too: a peer that is cut off while it writes would miss the reason.
-func (a *Agent) serve(c *session.Conn, full bool, opened func()) {
+func (a *Agent) serve(c *session.Conn, grant *tokens.Grant, full bool, opened func()) {
 	h, body, fd, err := c.ReadFirst()
 	if err != nil {
 		closeFD(fd)
@@ -346,7 +355,7 @@ func (a *Agent) serve(c *session.Conn, full bool, opened func()) {
 	}
 	version, hello, err := wire.DecodeHello(body)
 	if err == nil {
-		err = a.authorize(hello)
+		grant, err = a.bind(hello, grant)
 	}
 	if err == nil {
 		err = a.opt.Access.check(c, hello)
@@ -368,6 +377,9 @@ func (a *Agent) serve(c *session.Conn, full bool, opened func()) {
 	if err != nil {
 		a.refuse(c, err)
 		return
+	}
+	if grant != nil {
+		defer context.AfterFunc(grant.Life, func() { a.refuse(c, context.Cause(grant.Life)) })()
 	}
 	var forget func()
 	if role := yr.Role(hello.GetRole()); role != yr.RoleWorker && !c.IsWithin() { //nolint:gosec // Join checked it

@@ -1,18 +1,22 @@
 package cmd
 
 import (
+	"cmp"
+	"os"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"yr/cli"
 	"yr/gateway/client"
+	"yr/pkg/tokens"
 )
 
 // tokenFlags are the two ways to give the cluster's token on the command line.
 type tokenFlags struct{ token, file string }
 
 func (t *tokenFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&t.token, "token", "", "the cluster's `token`; other users of the machine may see it here (default $YR_TOKEN)")
+	flags.StringVar(&t.token, "token", "", "the cluster's `token` or a tenant's; other users of the machine may see it here (default $YR_TOKEN)")
 	flags.StringVar(&t.file, "token-file", "", "a `file` that holds the cluster's token")
 }
 
@@ -53,19 +57,41 @@ func (t *target) longFlags(c *cobra.Command) *cobra.Command {
 }
 
 func (t *target) remoteFlags(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVar(&t.Address, "address", "", "ask the node at `HOST:PORT`, with the cluster's token, instead of one here")
+	c.Flags().StringVar(&t.Address, "address", "", "ask the node at `HOST:PORT`, with the cluster's token or a tenant's, instead of one here")
 	t.token.add(c.Flags())
+	checkArgs := c.Args // the first thing that runs after the flags are read
+	c.Args = func(c *cobra.Command, args []string) error {
+		t.defaultTenant(c.Flags().Lookup("tenant"))
+		if checkArgs == nil {
+			return nil
+		}
+		return checkArgs(c, args)
+	}
 	return c
+}
+
+// defaultTenant makes a command mean the tenant of its token, unless --tenant names one.
+func (t *target) defaultTenant(flag *pflag.Flag) {
+	if flag == nil || flag.Changed || t.Address == "" {
+		return
+	}
+	token, _ := t.token.read() // resolve reports the error
+	if tenant := tokens.TenantOf(cmp.Or(token, os.Getenv("YR_TOKEN"))); tenant != "" {
+		_ = flag.Value.Set(string(tenant))
+	}
 }
 
 // resolve finds out what an address needs: the token and the certificates.
 func (a *app) resolve(t *target) (cli.Where, error) {
-	if t.Address == "" {
-		return t.Where, nil
-	}
 	var err error
 	if t.Token, err = t.token.read(); err != nil {
 		return t.Where, err
+	}
+	if t.Address == "" && tokens.Is(t.Token) { // the socket would ignore it, and let the command do everything
+		return t.Where, usagef("a tenant's token needs --address HOST:PORT; without it the command runs as the local user")
+	}
+	if t.Address == "" {
+		return t.Where, nil
 	}
 	t.Config, err = a.loadConfig(nil, nil)
 	return t.Where, err

@@ -14,6 +14,7 @@ import (
 
 	"yr/cli"
 	"yr/cli/yrcli"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
@@ -62,7 +63,7 @@ func (y *yrcliApp) command() *cobra.Command {
 		variables[into] = variable
 	}
 	text(&y.server.Address, "server-address", "YR_SERVER_ADDRESS", "`HOST:PORT` of any node; without it, the cluster of this machine")
-	text(&y.server.Token, "jwt-token", "YR_JWT_TOKEN", "the cluster's `token`")
+	text(&y.server.Token, "jwt-token", "YR_JWT_TOKEN", "the cluster's `token` or a tenant's, also from $YR_TOKEN")
 	text(&y.server.CA, "ca-cert", "YR_VERIFY_FILE", "use TLS, and trust the authority in this `file`")
 	text(&y.server.Cert, "client-cert", "YR_CERT_FILE", "a `file` with this client's certificate")
 	text(&y.server.Key, "client-key", "YR_PRIVATE_KEY_FILE", "a `file` with its key")
@@ -76,6 +77,10 @@ func (y *yrcliApp) command() *cobra.Command {
 		for into, variable := range variables {
 			*into = cmp.Or(*into, os.Getenv(variable))
 		}
+		y.server.Token = cmp.Or(y.server.Token, os.Getenv("YR_TOKEN"))
+		if !flags.Changed("user") && y.server.Address != "" {
+			y.tenant = cmp.Or(tokens.TenantOf(y.server.Token), y.tenant)
+		}
 		y.server.AuthType, y.out.Verbose = cmp.Or(y.server.AuthType, "mutual"), strings.EqualFold(*level, "DEBUG")
 	}
 	const aPackage = "a package such as ds://code.zip"
@@ -86,11 +91,10 @@ func (y *yrcliApp) command() *cobra.Command {
 		y.about("clear PACKAGE", "Remove a package of code", aPackage, yrcli.User.Clear),
 		y.about("download PACKAGE", "Fetch a package of code into the current directory", aPackage, yrcli.User.Download),
 	)
-	for _, name := range []string{"token-auth", "token-require", "token-abandon", "run-spark"} {
-		root.AddCommand(&cobra.Command{Use: name, Hidden: true, DisableFlagParsing: true, RunE: func(*cobra.Command, []string) error {
-			return usagef("yrcli %s is not part of yr %s; `yrcli --help` lists the commands", name, y.version)
-		}})
-	}
+	root.AddCommand(y.tokenCommands()...)
+	root.AddCommand(&cobra.Command{Use: "run-spark", Hidden: true, DisableFlagParsing: true, RunE: func(*cobra.Command, []string) error {
+		return usagef("yrcli run-spark is not part of yr %s; `yrcli --help` lists the commands", y.version)
+	}})
 	return root
 }
 

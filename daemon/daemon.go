@@ -184,6 +184,10 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err := d.openPackages(ctx, logs, registered, launcher); err != nil {
 		return err
 	}
+	tenants, err := d.openTenancy(ctx, logs)
+	if err != nil {
+		return err
+	}
 	d.step("cluster")
 
 	// Shared memory; after a crash the parent still holds every segment.
@@ -220,7 +224,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, "streams"),
 		Store:     objects, Disk: disk, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
-		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located,
+		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
 		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled,
@@ -228,6 +232,11 @@ func (d *Daemon) Open(ctx context.Context) error {
 	})
 	if err := d.open(ctx, "agent", d.agent); err != nil {
 		return err
+	}
+	if tenants.quotas != nil {
+		if err := d.open(ctx, "quotas", tenants.quotas); err != nil {
+			return err
+		}
 	}
 	d.owner = d.newOwner()
 	close(d.agentOpen)
@@ -254,7 +263,8 @@ func (d *Daemon) Open(ctx context.Context) error {
 	front := gateway.New(gateway.Options{
 		Source: shown{d.agent, d.owner}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
-		Sessions: d.agent.Accept, Guests: s.HasGuests() && s.Data == nil,
+		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent,
+		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,
 		Actors: virtual, SpawnPorts: d.listenSpawn(), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
-	"slices"
+	"strconv"
 	"strings"
 
 	"yr/gateway/answer"
@@ -19,24 +19,73 @@ import (
 	"yr/pkg/yr"
 )
 
-// withToken lets a request pass that carries the cluster's token, that asks for what everybody
-// may know, or that the daemon's own user makes for a service or a job.
-func withToken(o Options, next http.Handler) http.Handler {
+// Who asks, on each kind of listener. A tenant's token counts wherever it is shown, also where none is needed: it only
+// takes rights away there. tenant.go says what such a token may do.
+
+// The administrators, as the audit log calls them.
+const (
+	clusterToken = "cluster token"
+	localUser    = "local user"
+	anonymous    = "anonymous" // with --insecure
+)
+
+// withToken guards a TCP port. With trustLocal, the daemon's own user needs no token for services, jobs and actors.
+func (g *Gateway) withToken(trustLocal bool, next http.Handler) http.Handler {
+	o := g.options
 	takeToken := tokenTaker(o.Token)
 	refusal := yr.E("authorize", yr.Unauthorized,
-		"send the cluster's token as `Authorization: Bearer <token>`; `yr start` shows it, and on the master it is in %s", o.TokenFile)
+		"send the cluster's token as `Authorization: Bearer <token>`, or one from `yr token create`; `yr start` shows the cluster's, and on the master it is in %s", o.TokenFile)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		noteTLS(r)
-		switch {
-		case takeToken(r), o.Insecure, !o.TokenAlways && (forServices(r) || forActors(r)) && ofOwnUser(r):
-			next.ServeHTTP(w, r)
-		case public(r):
-			next.ServeHTTP(w, r.WithContext(scheduler.Stranger(r.Context())))
-		case frontend.IsCall(r): // the function may be public
-			next.ServeHTTP(w, r.WithContext(frontend.Anonymous(r.Context(), refusal)))
+		isAdmin := takeToken(r)
+		switch token := takeTenantTokens(w, r).choose(r, isAdmin); {
+		case token != "":
+			g.serveTenant(w, r, token, next)
+		case isAdmin:
+			g.serveAdmin(w, r, clusterToken, next)
+		case trustLocal && (forServices(r) || forActors(r)) && ofOwnUser(r):
+			g.serveAdmin(w, r, localUser, next)
+		case o.Insecure:
+			g.serveAdmin(w, r, anonymous, next)
 		default:
-			w.Header().Set("WWW-Authenticate", "Bearer")
-			answer.Fail(w, refusal)
+			g.serveStranger(w, r, refusal, next)
+		}
+	})
+}
+
+// serveStranger serves a request without a valid token: what everybody may know, and public functions.
+func (g *Gateway) serveStranger(w http.ResponseWriter, r *http.Request, refusal error, next http.Handler) {
+	switch {
+	case frontend.IsCall(r):
+		next.ServeHTTP(w, r.WithContext(frontend.Anonymous(r.Context(), refusal)))
+	case g.ruleOf(r).who == everybody:
+		next.ServeHTTP(w, r.WithContext(scheduler.Stranger(r.Context())))
+	default:
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		answer.Fail(w, refusal)
+	}
+}
+
+// withPeer guards the Unix socket, whose users are administrators.
+func (g *Gateway) withPeer(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if token := takeTenantTokens(w, r).choose(r, false); token != "" {
+			g.serveTenant(w, r, token, next)
+			return
+		}
+		uid, _ := r.Context().Value(peerKey{}).(uint32)
+		g.serveAdmin(w, r, "uid "+strconv.FormatUint(uint64(uid), 10), next)
+	})
+}
+
+// withProof guards the connections of remote drivers, which proved a token when they were opened.
+func (g *Gateway) withProof(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		conn := r.Context().Value(connKey{}).(*countedConn).Conn.(provedConn)
+		if conn.token != "" {
+			g.serveTenant(w, r, conn.token, next)
+		} else {
+			g.serveAdmin(w, r, conn.who, next)
 		}
 	})
 }
@@ -103,14 +152,6 @@ func ofOwnUser(r *http.Request) bool {
 	// The pages of an application may call what is deployed, and no page may deploy.
 	_, from, _ := strings.Cut(origin, "://")
 	return frontend.IsCall(r) && (site == "none" || site == "same-origin" || from == r.Host)
-}
-
-// public are the requests that need no token: is the daemon well, where is its
-// socket (which checks for itself who connects), where are the masters (so that
-// a joining node shows its token to nobody), what can the cluster do.
-func public(r *http.Request) bool {
-	return (r.Method == http.MethodGet || r.Method == http.MethodHead) &&
-		(r.URL.Path == "/yr/v1/endpoint" || r.URL.Path == scheduler.PublicPath || r.URL.Path == frontend.CapabilitiesPath || slices.Contains(scheduler.HealthPaths, r.URL.Path))
 }
 
 func bearer(header string) string {

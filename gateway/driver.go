@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"crypto/hkdf"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -15,6 +14,7 @@ import (
 
 	"yr/gateway/answer"
 	"yr/pkg/peer"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
@@ -28,7 +28,9 @@ import (
 //	the same, Authorization: Yr-Proof <MAC>
 //	                                             101, Yr-Proof: <MAC>
 //
-// The first one is enough with a client's certificate, or where no token is asked for. With `Upgrade: yr-http` the
+// The token may be a tenant's. The driver does not say which: the node tries the keys of all valid ones, so every SDK can use them.
+//
+// The first request is enough with a client's certificate, or where no token is asked for. With `Upgrade: yr-http` the
 // connection goes on with HTTP, for whoever has a session and wants to ask what the other nodes ask.
 
 const (
@@ -49,15 +51,26 @@ const (
 type door struct {
 	key       []byte // of proofs
 	insecure  bool
-	certified bool   // a client's certificate does for the token
-	file      string // where a person finds the token
+	certified bool          // a client's certificate does for the token
+	file      string        // where a person finds the token
+	tokens    *tokens.Store // nil: there are none of tenants
 	accept    func(net.Conn)
+	acceptAs  func(net.Conn, *tokens.Grant)
 	asking    *handedListener // takes the connections that go on with HTTP
 }
 
-func newDoor(o Options) (*door, error) {
-	key, err := hkdf.Key(sha256.New, []byte(o.Token), nil, "yr driver proof 1", sha256.Size)
-	return &door{key: key, insecure: o.Insecure, certified: o.ClusterTLS, file: o.TokenFile, accept: o.Sessions, asking: newHandedListener()}, err
+// provedConn is a connection that goes on with HTTP, and whose it is.
+type provedConn struct {
+	net.Conn
+	token string // of a tenant; empty: an administrator's
+	who   string // that administrator, for the audit log
+}
+
+func newDoor(o Options) *door {
+	return &door{
+		key: tokens.ProofKey(o.Token), insecure: o.Insecure, certified: o.ClusterTLS, file: o.TokenFile,
+		tokens: o.Tokens, accept: o.Sessions, acceptAs: o.SessionsAs, asking: newHandedListener(),
+	}
 }
 
 // inFront serves sessionPath and leaves the rest to next.
@@ -74,9 +87,9 @@ func (d *door) inFront(next http.Handler) http.Handler {
 // ServeHTTP implements http.Handler.
 func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn, ok := r.Context().Value(connKey{}).(*countedConn)
-	accept, protocol := d.accept, sessionProtocol
+	protocol := sessionProtocol
 	if strings.EqualFold(r.Header.Get("Upgrade"), askingProtocol) {
-		accept, protocol = d.asking.hand, askingProtocol
+		protocol = askingProtocol
 	}
 	if !ok || r.Method != http.MethodGet || !strings.EqualFold(r.Header.Get("Upgrade"), protocol) {
 		w.Header().Set("Upgrade", sessionProtocol)
@@ -84,7 +97,10 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			Message: "SDKs on other machines open their sessions here: GET with `Upgrade: " + sessionProtocol + "`"})
 		return
 	}
-	proof, err := d.admit(conn, r.Header)
+	ours, grant, err := d.admit(conn, r.Header)
+	if err == nil && grant != nil {
+		err = develop.admit(grant.Role, "open a session, which can run code")
+	}
 	if err != nil {
 		w.Header().Set("WWW-Authenticate", proofScheme+` nonce="`+hex.EncodeToString(conn.nonce)+`"`)
 		answer.Fail(w, err)
@@ -97,44 +113,64 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	_ = hijacked.SetDeadline(time.Now().Add(readHeaderTimeout))
 	_, err = io.WriteString(hijacked, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+protocol+
-		"\r\n"+proofScheme+": "+hex.EncodeToString(proof)+"\r\n\r\n")
+		"\r\n"+proofScheme+": "+hex.EncodeToString(ours)+"\r\n\r\n")
 	if err != nil || buffer.Reader.Buffered() > 0 { // a client waits for the answer
 		_ = hijacked.Close()
 		return
 	}
-	accept(conn.detach())
+	switch {
+	case protocol == askingProtocol && grant != nil:
+		d.asking.hand(provedConn{Conn: conn.detach(), token: grant.Text})
+	case protocol == askingProtocol:
+		d.asking.hand(provedConn{Conn: conn.detach(), who: "remote driver"})
+	case grant != nil:
+		d.acceptAs(conn.detach(), grant)
+	default:
+		d.accept(conn.detach())
+	}
 }
 
-// admit says whether a driver may come in, and returns this node's proof for it. Otherwise
+// admit says whether a driver may come in, and returns this node's proof for it, and its grant if it has a tenant's token. Otherwise
 // the connection has a new nonce, that the next request must answer.
-func (d *door) admit(conn *countedConn, h http.Header) ([]byte, error) {
+func (d *door) admit(conn *countedConn, h http.Header) ([]byte, *tokens.Grant, error) {
 	theirs, err := hex.DecodeString(h.Get("Yr-Nonce"))
 	if err != nil || len(theirs) != nonceLen {
-		return nil, yr.E("session", yr.ParamInvalid, "the header Yr-Nonce has %d random bytes in hexadecimal", nonceLen)
+		return nil, nil, yr.E("session", yr.ParamInvalid, "the header Yr-Nonce has %d random bytes in hexadecimal", nonceLen)
 	}
 	ours := conn.nonce
 	conn.nonce = make([]byte, nonceLen)
 	_, _ = rand.Read(conn.nonce) // never fails
 	certificate, known := conn.certificates()
-	node := d.proof(proofOfNode, theirs, ours, certificate)
+	node := proof(d.key, proofOfNode, theirs, ours, certificate)
 	if d.insecure || known && d.certified {
-		return node, nil
+		return node, nil, nil
 	}
 	scheme, text, _ := strings.Cut(h.Get("Authorization"), " ")
 	if ours == nil || !strings.EqualFold(scheme, proofScheme) {
-		return nil, yr.E("session", yr.Unauthorized, "prove that you know the cluster's token (Config.auth_token or YR_JWT_TOKEN); "+
+		return nil, nil, yr.E("session", yr.Unauthorized, "prove that you know the cluster's token (Config.auth_token or YR_JWT_TOKEN); "+
 			"`yr start` shows it, and on the master it is in %s", d.file)
 	}
 	got, err := hex.DecodeString(text)
-	if err != nil || !hmac.Equal(got, d.proof(proofOfDriver, theirs, ours, certificate)) {
-		return nil, yr.E("session", yr.Unauthorized, "the token is not this cluster's; `yr start` shows it, and on the master it is in %s", d.file)
+	proves := func(key []byte) bool {
+		return err == nil && hmac.Equal(got, proof(key, proofOfDriver, theirs, ours, certificate))
 	}
-	return node, nil
+	if proves(d.key) {
+		return node, nil, nil
+	}
+	if d.tokens != nil {
+		for _, grant := range d.tokens.Grants() {
+			if proves(grant.ProofKey) {
+				return proof(grant.ProofKey, proofOfNode, theirs, ours, certificate), grant, nil
+			}
+		}
+	}
+	return nil, nil, yr.E("session", yr.Unauthorized, "the token is not this cluster's, or it is a tenant's that has expired or was revoked; "+
+		"`yr start` shows the cluster's, and on the master it is in %s", d.file)
 }
 
 // proof is a MAC over both nonces and the certificate that the driver sees, so that nobody in the middle can pass it on.
-func (d *door) proof(side string, driver, node, certificate []byte) []byte {
-	m := hmac.New(sha256.New, d.key)
+func proof(key []byte, side string, driver, node, certificate []byte) []byte {
+	m := hmac.New(sha256.New, key)
 	sum := sha256.Sum256(certificate)
 	for _, part := range [][]byte{[]byte(side), driver, node, sum[:]} {
 		m.Write(part)

@@ -3,7 +3,7 @@
 //
 // The same routes are served on three kinds of listeners. On the Unix socket the
 // kernel says who asks: the daemon's user or root. On TCP every request carries
-// the cluster's token, with the exceptions of auth.go.
+// the cluster's token or a tenant's, with the exceptions of auth.go. routes.go says who may use each route.
 // Other nodes have proved who they are before their connection gets here.
 // The public port has routes of its own, in public.go.
 package gateway
@@ -28,6 +28,7 @@ import (
 	"yr/gateway/api"
 	"yr/gateway/fanout"
 	"yr/gateway/frontend"
+	"yr/gateway/iam"
 	jobsdoor "yr/gateway/jobs"
 	"yr/gateway/meta"
 	packagesdoor "yr/gateway/packages"
@@ -35,10 +36,12 @@ import (
 	"yr/gateway/scheduler"
 	"yr/gateway/spawn"
 	"yr/gateway/within"
+	"yr/pkg/audit"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/telemetry"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
 	"yr/workloads/actors"
@@ -77,6 +80,13 @@ type Options struct {
 
 	// Sessions takes connections on which drivers of other machines, who were let in, speak to the agent; nil: none may.
 	Sessions func(net.Conn)
+	// SessionsAs does the same for drivers that have proved a tenant's token.
+	SessionsAs func(net.Conn, *tokens.Grant)
+
+	// These three are nil in a cluster without masters, which has no tokens of tenants.
+	Tokens *tokens.Store
+	Audit  *audit.Log
+	Owners Owners
 
 	Token     string // of the cluster; may be empty only with Insecure
 	TokenFile string // where a person finds it, for the message of 401
@@ -129,6 +139,7 @@ type Gateway struct {
 	fan      *fanout.Fan
 	clients  *within.Clients // of the front doors
 	frontend *frontend.Door
+	mux      *http.ServeMux
 	servers  []*http.Server
 	stop     context.CancelFunc // ends followed logs
 	serving  sync.WaitGroup
@@ -160,33 +171,29 @@ func (g *Gateway) Open(context.Context) error {
 	g.frontend = frontend.New(life, frontend.Options{
 		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Clients: g.clients, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,
 	})
-	mux := g.routes()
-	g.openActors(life, mux)
-	routes := g.withTrace(g.frontend.InFront(jsonErrors(mux)))
+	g.mux = g.routes()
+	g.openActors(life, g.mux)
+	routes := g.withTrace(g.frontend.InFront(g.withNarrowLists(jsonErrors(g.mux))))
 	if o.Unix != nil {
 		local := http.NewServeMux()
-		local.Handle("/", routes)
+		local.Handle("/", g.withPeer(routes))
 		registerProfiles(local)
 		g.serve(life, o.Unix, samePeer(o.Guests, local), true)
 	}
-	sessions, err := newDoor(o)
-	if err != nil {
-		g.closeListeners()
-		return yr.Wrap("gateway", yr.Internal, err)
-	}
+	sessions := newDoor(o)
 	for _, l := range o.TCP {
-		g.serve(life, l, sessions.inFront(withToken(o, withWriteTimeout(routes))), false)
+		g.serve(life, l, sessions.inFront(withWriteTimeout(g.withToken(!o.TokenAlways, routes))), false)
 	}
-	g.openDashboard(life, withToken(o, withWriteTimeout(routes)))
+	g.openDashboard(life, withWriteTimeout(g.withToken(false, routes))) // a browser runs as the local user, for any page
 	for _, l := range o.Public {
 		g.serveOnly(life, l, g.withTrace(g.publicRoutes()), false)
 	}
 	if o.Multinode != nil {
 		g.serve(life, o.Multinode, http.NotFoundHandler(), false)
 	}
-	g.serve(life, sessions.asking, withWriteTimeout(routes), false)
+	g.serve(life, sessions.asking, withWriteTimeout(g.withProof(routes)), false)
 	if o.Peers != nil {
-		g.serve(life, o.Peers, withWriteTimeout(routes), false)
+		g.serveOnly(life, o.Peers, g.withMultinode(false, withBodyLimit(withWriteTimeout(routes))), false)
 	}
 	return nil
 }
@@ -259,20 +266,27 @@ func (g *Gateway) closeListeners() {
 	}
 }
 
-// routes are what every listener serves.
-func (g *Gateway) routes() *http.ServeMux {
+func (g *Gateway) apiOptions() api.Options {
 	o := g.options
-	mux := http.NewServeMux()
 	var served api.Services
 	if o.Services != nil {
 		served = o.Services
 	}
-	own := api.New(api.Options{
+	return api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
 		Devices: o.Devices, MemoryUsed: o.MemoryUsed,
-	})
+	}
+}
+
+// routes are what every listener serves. Each needs a row in routes.go.
+func (g *Gateway) routes() *http.ServeMux {
+	o := g.options
+	mux := http.NewServeMux()
+	own := api.New(g.apiOptions())
 	own.Register(mux)
-	packagesdoor.Register(mux, o.Packages)
+	g.registerOwn(mux)
+	iam.Door{Tokens: o.Tokens, Audit: o.Audit}.Register(mux)
+	packagesdoor.Register(mux, o.Packages, o.Records)
 	jobsdoor.Register(mux, o.Submitted)
 	if o.Services != nil { // else the node runs nobody's code
 		sandboxes.Door{Clients: g.clients, Instances: own.AllInstances}.Register(mux)
@@ -307,7 +321,7 @@ func (g *Gateway) routes() *http.ServeMux {
 
 // serve puts multinode's door and the limit of bodies in front of h.
 func (g *Gateway) serve(life context.Context, l net.Listener, h http.Handler, local bool) {
-	g.serveOnly(life, l, g.withMultinode(withBodyLimit(h)), local)
+	g.serveOnly(life, l, g.withMultinode(true, withBodyLimit(h)), local)
 }
 
 func (g *Gateway) serveOnly(life context.Context, l net.Listener, h http.Handler, local bool) {
@@ -382,7 +396,7 @@ func jsonErrors(mux *http.ServeMux) http.Handler {
 		}
 		probe := statusOnly{header: w.Header()}
 		h.ServeHTTP(&probe, r)
-		message := "there is no route " + r.Method + " " + r.URL.Path + "; docs/http.md lists them"
+		message := "there is no route " + r.Method + " " + r.URL.Path + "; /yr/v1/openapi.json and docs/http.md list them"
 		answer.Write(w, probe.status, answer.Error{Code: yr.ParamInvalid, Message: message})
 	})
 }

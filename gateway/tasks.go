@@ -24,11 +24,13 @@ func (g *Gateway) registerTasks(mux *http.ServeMux, metrics *prometheus.Registry
 	g.multinode = withWriteTimeout(multinode.New(multinode.Options{Way: to, Token: o.Token, Insecure: o.Insecure}))
 }
 
-// withMultinode stands before the check of the token: that door checks keys itself, on every listener.
-func (g *Gateway) withMultinode(next http.Handler) http.Handler {
+// withMultinode stands before the check of the token: that door checks keys itself, on every listener, and knows no tenants' tokens.
+// With audit, changes of projects and versions enter the audit log.
+func (g *Gateway) withMultinode(audit bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if g.multinode != nil && multinode.Has(r) && !frontend.IsCall(r) { // a tenant may have its name
-			g.multinode.ServeHTTP(w, r)
+			changes := audit && r.Method != http.MethodGet && multinode.Deploys(r)
+			g.audited(w, r, &rule{changes: changes, checksKeys: true}, "multinode key", g.multinode.ServeHTTP)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -61,6 +61,9 @@ func (w *worker) within(q scheduler.Request) scheduler.Request {
 
 // place asks the scheduler for room for w on this node and takes it.
 func (r *Router) place(w *worker, need yr.Resources, o *wirepb.Options) (shortage, error) {
+	if err := r.overQuota(w, need, o); err != nil {
+		return shortage{}, err
+	}
 	state, q := r.request(need, o, w.job)
 	if w.chosen || w.relay != nil { // the leader has seen to the rules
 		q.Affinities, q.PreferredOrFail = nil, false

@@ -2,16 +2,21 @@
 package actors
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
@@ -24,11 +29,12 @@ const maxPageBytes = 4 << 20
 type door struct {
 	actors *actors.Actors
 	schema *schema
+	owners *owners
 }
 
 // Register adds the routes.
 func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
-	d := door{a, &schema{records: records}}
+	d := door{a, &schema{records: records}, &owners{actors: a, records: records}}
 	for pattern, route := range map[string]func(*http.Request, yr.Actor) (any, error){
 		"GET /actors":                           d.types,
 		"PUT /actors":                           d.register,
@@ -42,12 +48,21 @@ func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
 		"PUT /actors/{system}/{name}/state":     d.restore,
 		"PUT /yr/v1/actors/schema":              d.describeTypes,
 		"GET " + deadPath:                       d.deadLetters,
-		"POST " + deadPath + "/retry":           takeDead(a.Retry),
-		"DELETE " + deadPath:                    takeDead(a.Discard),
+		"POST " + deadPath + "/retry":           d.takeDead(a.Retry),
+		"DELETE " + deadPath:                    d.takeDead(a.Discard),
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, actors.MaxValue)
-			switch v, err := route(r, yr.Actor{System: r.PathValue("system"), Name: r.PathValue("name")}); {
+			id := yr.Actor{System: r.PathValue("system"), Name: r.PathValue("name")}
+			var v any
+			var err error
+			if id.System != "" {
+				err = d.owners.check(r.Context(), id.System, false)
+			}
+			if err == nil {
+				v, err = route(r, id)
+			}
+			switch {
 			case err == nil:
 				answer.JSON(w, v)
 			case errors.Is(err, yr.FunctionNotFound):
@@ -63,8 +78,13 @@ func invalid(format string, args ...any) error {
 	return yr.E("request", yr.ParamInvalid, format, args...)
 }
 
-func (d door) types(*http.Request, yr.Actor) (any, error) {
+func (d door) types(r *http.Request, _ yr.Actor) (any, error) {
 	types, err := d.actors.Types()
+	if tenant := caller.Tenant(r.Context()); tenant != "" && err == nil {
+		var own []string
+		own, err = d.owners.systemsOf(tenant)
+		types = slices.DeleteFunc(types, func(t yr.ActorTypeView) bool { return !slices.Contains(own, t.System) })
+	}
 	return yr.ActorPage[yr.ActorTypeView]{Items: types}, err
 }
 
@@ -73,10 +93,25 @@ func (d door) register(r *http.Request, _ yr.Actor) (any, error) {
 	if err := json.NewDecoder(r.Body).Decode(&classes); err != nil {
 		return nil, yr.Wrap("read the classes", yr.ParamInvalid, err)
 	}
+	ctx, own := r.Context(), caller.Tenant(r.Context())
+	if classes.Code.Tenant = cmp.Or(classes.Code.Tenant, string(own)); own != "" && classes.Code.Tenant != string(own) {
+		return nil, answer.NotOwn(own, "the code's tenant", classes.Code.Tenant)
+	}
+	var names []string
+	for _, class := range classes.Classes {
+		names = append(names, class.Name)
+		if err := cmp.Or(d.owners.check(ctx, class.Name, true), d.owners.checkTopics(ctx, slices.Collect(maps.Keys(class.Topics))...)); err != nil {
+			return nil, err
+		}
+	}
+	caller.Note(ctx, strings.Join(names, ", "))
 	return nil, d.actors.Register(classes.Types(), nil)
 }
 
-func (d door) unregister(_ *http.Request, id yr.Actor) (any, error) {
+func (d door) unregister(r *http.Request, id yr.Actor) (any, error) {
+	if err := d.owners.remember(r.Context(), id.System); err != nil {
+		return nil, err
+	}
 	return nil, d.actors.Unregister(id.System)
 }
 
@@ -151,6 +186,9 @@ func (d door) publish(r *http.Request, _ yr.Actor) (any, error) {
 	}
 	if m.Topic, m.Action = q.Get("topic"), q.Get("action"); m.Topic == "" {
 		return nil, invalid("POST /actors publishes, and needs ?topic=; a call goes to /actors/SYSTEM/NAME/ACTION")
+	}
+	if err := d.owners.checkTopics(r.Context(), m.Topic); err != nil {
+		return nil, err
 	}
 	return nil, d.actors.Send(r.Context(), m)
 }

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
 )
@@ -20,6 +22,19 @@ func selection(q url.Values) actors.Selection {
 	return actors.Selection{Actor: yr.Actor{System: q.Get("system"), Name: q.Get("name")}, ID: q.Get("id")}
 }
 
+// reach returns the only systems whose dead letters a request may touch; nil if it may touch its whole selection.
+func (d door) reach(ctx context.Context, of actors.Selection) ([]string, error) {
+	tenant := caller.Tenant(ctx)
+	switch {
+	case tenant == "":
+		return nil, nil
+	case of.System != "":
+		return nil, d.owners.check(ctx, of.System, false)
+	}
+	own, err := d.owners.systemsOf(tenant)
+	return append([]string{}, own...), err
+}
+
 func (d door) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 	q := r.URL.Query()
 	limit, badLimit := answer.Number(q, "limit", 100, 1, answer.MaxLimit)
@@ -27,11 +42,15 @@ func (d door) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 	if err != nil {
 		err = invalid("?after=%.40q is not the \"next\" of a page", q.Get("after"))
 	}
-	if err = errors.Join(badLimit, err); err != nil {
+	only, refusal := d.reach(r.Context(), selection(q))
+	if err = errors.Join(badLimit, err, refusal); err != nil {
 		return nil, err
 	}
 	page, size, last := yr.ActorPage[yr.DeadLetter]{Items: []yr.DeadLetter{}}, 0, ""
 	for l, err := range d.actors.DeadLetters(selection(q), string(after)) {
+		if err == nil && only != nil && !slices.Contains(only, l.System) {
+			continue
+		}
 		if page.More = len(page.Items) == limit || size > maxPageBytes; page.More || err != nil {
 			page.Next = base64.RawURLEncoding.EncodeToString([]byte(last))
 			return page, err
@@ -45,14 +64,31 @@ func (d door) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 }
 
 // takeDead makes the route that retries or discards.
-func takeDead(take func(context.Context, actors.Selection) (int, error)) func(*http.Request, yr.Actor) (any, error) {
+func (d door) takeDead(take func(context.Context, actors.Selection) (int, error)) func(*http.Request, yr.Actor) (any, error) {
 	return func(r *http.Request, _ yr.Actor) (any, error) {
 		of := selection(r.URL.Query())
 		all, err := answer.Flag(r.URL.Query(), "all")
 		if err != nil || all == (of.ID != "") {
 			return nil, errors.Join(err, invalid("name the dead letters with either ?id=ID or ?all"))
 		}
-		count, err := take(r.Context(), of)
-		return yr.DeadLetterCount{Count: count}, err
+		only, err := d.reach(r.Context(), of)
+		if err != nil {
+			return nil, err
+		}
+		if only == nil {
+			count, err := take(r.Context(), of)
+			return yr.DeadLetterCount{Count: count}, err
+		}
+		var total yr.DeadLetterCount
+		for _, of.System = range only {
+			count, err := take(r.Context(), of)
+			if total.Count += count; err != nil && !errors.Is(err, yr.ObjectNotFound) {
+				return total, err
+			}
+		}
+		if total.Count == 0 && !all {
+			return nil, yr.E("actors", yr.ObjectNotFound, "there is no dead letter %.80q; `yr actors dead-letters` lists them", of.ID)
+		}
+		return total, nil
 	}
 }

@@ -53,7 +53,11 @@ func Fail(w http.ResponseWriter, err error) {
 		return
 	}
 	code := yr.CodeOf(err)
-	Write(w, Status(code), Error{code, err.Error()})
+	status := Status(code)
+	if errors.Is(err, ErrForbidden) {
+		status = http.StatusForbidden
+	}
+	Write(w, status, Error{code, err.Error()})
 }
 
 // NotOffered says honestly that nothing stands behind a route yet.

@@ -24,6 +24,7 @@ var codes = []struct {
 	code, status int
 }{
 	{services.BadRequest, 200400, http.StatusBadRequest},
+	{answer.ErrForbidden, 200403, http.StatusForbidden},
 	{yr.Unauthorized, 200401, http.StatusUnauthorized},
 	{services.NoSession, 200404, http.StatusNotFound},
 	{services.QueueFull, 200429, http.StatusTooManyRequests},

@@ -43,6 +43,7 @@ func invoked(r *http.Request) (name string, ok bool) {
 type anonymousKey struct{}
 
 // Anonymous marks a request that has proved nothing. It may call a public function, and gets refusal for all else.
+// A nil refusal takes the mark away.
 func Anonymous(ctx context.Context, refusal error) context.Context {
 	return context.WithValue(ctx, anonymousKey{}, refusal)
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
 	"yr/workloads/services"
 )
 
@@ -52,6 +53,7 @@ func (d *Door) kill(w http.ResponseWriter, r *http.Request) {
 		begin(r).fail(w, services.BadRequest.Errorf(`send JSON: {"instanceID":"…"}`))
 		return
 	}
+	caller.Note(r.Context(), b.InstanceID)
 	client, err := d.Clients.Of(r.Context(), tenantOf(r))
 	if err == nil {
 		err = client.Terminate(r.Context(), b.InstanceID)

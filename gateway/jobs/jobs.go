@@ -12,14 +12,14 @@ import (
 	"yr/workloads/jobs"
 )
 
-type door struct{ jobs *jobs.Jobs }
+type door struct{ jobs discreet }
 
 // Register adds the routes; without jobs there are none.
 func Register(mux *http.ServeMux, js *jobs.Jobs) {
 	if js == nil {
 		return
 	}
-	d := door{js}
+	d := door{discreet{js}}
 	d.registerOwn(mux)
 	d.registerForeign(mux)
 	d.registerAdapter(mux)

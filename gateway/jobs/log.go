@@ -62,7 +62,7 @@ func (d door) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
 		failAsText(w, r, err)
 		return
 	}
-	conn, err := new(websocket.Upgrader).Upgrade(innermost(w), r, nil)
+	conn, err := new(websocket.Upgrader).Upgrade(innermost(w), r, w.Header()) // which may choose the protocol that brought the token
 	if err != nil {
 		return // Upgrade has answered
 	}

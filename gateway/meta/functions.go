@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 )
@@ -23,6 +24,7 @@ func (d Door) register(r *http.Request) (fields, error) {
 		kind = yr.KindService
 	}
 	f := &yr.Function{URN: yr.URN{Tenant: tenant(r), Name: b.Name}.Draft().String(), Kind: cmp.Or(b.Kind, kind)}
+	caller.Note(r.Context(), f.URN)
 	if err := d.describe(r, &b, f); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
 	"yr/gateway/fanout"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
@@ -49,9 +50,29 @@ func (d Door) Register(mux *http.ServeMux) {
 				if said, err := handle(r); err != nil {
 					fail(w, err)
 				} else {
+					if !caller.SeesSecrets(r.Context()) {
+						hideEnvironments(said)
+					}
 					answer.JSON(w, said)
 				}
 			})
+		}
+	}
+}
+
+// hideEnvironments empties the variables of every function in an answer.
+func hideEnvironments(said any) {
+	switch v := said.(type) {
+	case fields:
+		if _, ok := v["environment"]; ok {
+			v["environment"] = fields{}
+		}
+		for _, inner := range v {
+			hideEnvironments(inner)
+		}
+	case []fields:
+		for _, inner := range v {
+			hideEnvironments(inner)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"yr/gateway/caller"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 )
@@ -20,6 +21,7 @@ type reservation struct {
 
 func readReservation(r *http.Request) (b reservation, u yr.URN, err error) {
 	err = read(r, &b)
+	caller.Note(r.Context(), b.FuncName)
 	return b, named(r, b.FuncName, b.Version), err
 }
 

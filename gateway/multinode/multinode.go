@@ -88,6 +88,12 @@ func New(o Options) *Door {
 // Has reports whether a request is for this door.
 func Has(r *http.Request) bool { return r.URL.Path == Path || strings.HasPrefix(r.URL.Path, Path+"/") }
 
+// Deploys reports whether a request is about a project or its versions, and not about an invocation.
+func Deploys(r *http.Request) bool {
+	rest, ok := strings.CutPrefix(path.Clean(r.URL.EscapedPath()), Path+"/projects/")
+	return ok && (!strings.Contains(rest, "/") || strings.Count(rest, "/") == 1 && strings.HasSuffix(rest, "/versions"))
+}
+
 // ServeHTTP implements http.Handler. Doubled and trailing slashes count for nothing.
 func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.URL.RawPath = path.Clean(r.URL.EscapedPath())

@@ -8,20 +8,24 @@ import (
 	"time"
 
 	"yr/gateway/answer"
+	"yr/pkg/durable"
 	"yr/pkg/packages"
 )
 
 // uploadSilence is how long an upload may stand still. As a whole it may take as long as it needs.
 const uploadSilence = 30 * time.Second
 
-type door struct{ store *packages.Store }
+type door struct {
+	store   *packages.Store
+	records durable.Store
+}
 
 // Register adds the routes; without a store there are none.
-func Register(mux *http.ServeMux, store *packages.Store) {
+func Register(mux *http.ServeMux, store *packages.Store, records durable.Store) {
 	if store == nil {
 		return
 	}
-	d := door{store}
+	d := door{store, records}
 	mux.HandleFunc("GET /api/packages/{protocol}/{name}", d.get)
 	mux.HandleFunc("PUT /api/packages/{protocol}/{name}", d.put)
 	mux.HandleFunc("DELETE /api/packages/{protocol}/{name}", d.delete)
@@ -36,7 +40,7 @@ func (d door) get(w http.ResponseWriter, r *http.Request) {
 		answer.Fail(w, err)
 		return
 	}
-	p, err := d.store.Find(r.Context(), uriOf(r))
+	p, _, err := d.find(r.Context(), uriOf(r))
 	switch {
 	case err != nil:
 		answer.Fail(w, err)
@@ -50,7 +54,7 @@ func (d door) get(w http.ResponseWriter, r *http.Request) {
 }
 
 func (d door) put(w http.ResponseWriter, r *http.Request) {
-	p, err := d.store.Put(r.Context(), uriOf(r), upload{r.Body, http.NewResponseController(w)})
+	p, err := d.keep(r.Context(), uriOf(r), upload{r.Body, http.NewResponseController(w)})
 	if err != nil {
 		answer.Fail(w, err)
 		return
@@ -59,7 +63,7 @@ func (d door) put(w http.ResponseWriter, r *http.Request) {
 }
 
 func (d door) delete(w http.ResponseWriter, r *http.Request) {
-	if err := d.store.Delete(r.Context(), uriOf(r)); err != nil {
+	if err := d.remove(r.Context(), uriOf(r)); err != nil {
 		answer.Fail(w, err)
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
 	"yr/gateway/tasks/shapes"
 	"yr/gateway/tasks/way"
 	"yr/workloads/tasks"
@@ -27,10 +28,10 @@ func list(r way.Request) (any, error) {
 		return nil, tasks.Invalid("state %.40q: give one of %v", state, tasks.States)
 	}
 	is := func(name, value string) bool { return cmp.Or(q.Get(name), value) == value }
-	text := q.Get("search")
+	text, tenant := q.Get("search"), tenantOf(r)
 	found, next, err := r.Home.List(r.Context(), home.Search{
 		From: tasks.ID(q.Get("from")), Limit: limit, State: state,
-		Of: func(f *tasks.Function) bool { return is("project", f.Project) && is("name", f.Name) },
+		Of: func(f *tasks.Function) bool { return owns(tenant, f) && is("project", f.Project) && is("name", f.Name) },
 		Match: func(v *tasks.Invocation) bool {
 			return is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.Last().Error, text))
 		},
@@ -97,13 +98,22 @@ func log(r way.Request) (any, error) {
 }
 
 func projects(r way.Request) (any, error) {
-	return append([]*tasks.Project{}, r.Home.Projects()...), nil
+	all := append([]*tasks.Project{}, r.Home.Projects()...)
+	return slices.DeleteFunc(all, func(p *tasks.Project) bool { return checkProject(r, p.Name) != nil }), nil
 }
 
 func retain(r way.Request, p tasks.Project) (any, error) {
+	caller.Note(r.Context(), p.Name)
+	if err := checkProject(r, p.Name); err != nil {
+		return nil, err
+	}
 	return r.Home.Retain(r.Context(), p.Name, p.Retention)
 }
 
 func deleteProject(r way.Request) (any, error) {
-	return r.Home.DeleteProject(r.Context(), r.URL.Query().Get("name"))
+	name := r.URL.Query().Get("name")
+	if err := checkProject(r, name); err != nil {
+		return nil, err
+	}
+	return r.Home.DeleteProject(r.Context(), name)
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
+	"yr/gateway/tasks/shapes"
 	"yr/gateway/tasks/way"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/home"
@@ -16,68 +18,70 @@ import (
 const maxWaitSeconds, maxWaitIDs = 10, 1000
 
 func declare(r way.Request, d home.Declaration) (any, error) {
-	d.Function.Environment.Runner = "native"
+	f, tenant := &d.Function, tenantOf(r)
+	f.Environment.Runner, f.Environment.Tenant = "native", cmp.Or(f.Environment.Tenant, tenant)
+	caller.Note(r.Context(), f.Project+"/"+f.Name)
+	if !owns(tenant, f) {
+		return nil, answer.NotOwn(tenant, "the environment's tenant", string(f.Environment.Tenant))
+	}
+	if err := checkProject(r, f.Project); err != nil {
+		return nil, err
+	}
 	return queueOf(r.Home.Declare(r.Context(), d))
 }
 
 func find(r way.Request) (any, error) {
 	q := r.URL.Query()
-	return queueOf(r.Home.Latest(q.Get("project"), q.Get("name")))
+	f, err := r.Home.Latest(cmp.Or(q.Get("project"), string(tenantOf(r))), q.Get("name"))
+	if err == nil {
+		err = checkQueue(r, f.Queue)
+	}
+	return queueOf(f, err)
 }
 
 func queueOf(f *tasks.Function, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return map[string]any{"queue": f.Queue, "version": f.Version, "runner": f.Environment.Runner}, nil
+	return shapes.Queue{Queue: f.Queue, Version: f.Version, Runner: f.Environment.Runner}, nil
 }
 
-func start(r way.Request, s home.Start) (any, error) { return r.Home.Start(r.Context(), s) }
-
-type waiting struct {
-	IDs     []tasks.ID `json:"ids"`
-	Seconds float64    `json:"seconds"`
-	Outputs *int       `json:"outputs"` // progress beyond so many values is enough
+func start(r way.Request, s home.Start) (any, error) {
+	if err := cmp.Or(checkQueue(r, s.Queue), checkTasks(r, s.Parent)); err != nil {
+		return nil, err
+	}
+	return r.Home.Start(r.Context(), s)
 }
 
-type result struct {
-	ID      string      `json:"id"`
-	State   tasks.State `json:"state"`
-	Output  []byte      `json:"output"`
-	Outputs int         `json:"outputs"`
-	Error   string      `json:"error,omitempty"`
-}
-
-func wait(r way.Request, w waiting) (any, error) {
-	if err := cmp.Or(tasks.CheckRange("seconds", w.Seconds, 0, maxWaitSeconds), tasks.CheckRange("the number of ids", len(w.IDs), 1, maxWaitIDs)); err != nil {
+func wait(r way.Request, w shapes.Waiting) (any, error) {
+	if err := cmp.Or(tasks.CheckRange("seconds", w.Seconds, 0, maxWaitSeconds), tasks.CheckRange("the number of ids", len(w.IDs), 1, maxWaitIDs), checkTasks(r, w.IDs...)); err != nil {
 		return nil, err
 	}
 	found, err := r.Home.Wait(r.Context(), w.IDs, time.Duration(w.Seconds*float64(time.Second)), func(v *tasks.Invocation) bool {
 		return v.Ended != 0 || w.Outputs != nil && v.Outputs > *w.Outputs
 	})
-	results := make([]result, len(found))
+	results := make([]shapes.Result, len(found))
 	for i, v := range found {
-		results[i] = result{string(v.ID), v.State, v.Last().Output, v.Outputs, v.Last().Error}
+		results[i] = shapes.Result{ID: string(v.ID), State: v.State, Output: v.Last().Output, Outputs: v.Outputs, Error: v.Last().Error}
 	}
 	return results, err
 }
 
-type value struct {
-	Queue tasks.Queue `json:"queue"`
-	Value []byte      `json:"value"`
-}
-
-func putValue(r way.Request, v value) (any, error) {
+func putValue(r way.Request, v shapes.Value) (any, error) {
+	if err := checkQueue(r, v.Queue); err != nil {
+		return nil, err
+	}
 	return nil, r.Home.PutValue(r.Context(), v.Queue, v.Value)
 }
 
 func getValue(r way.Request) (any, error) {
 	q := r.URL.Query()
-	queue, err := answer.Number(q, "queue", 0, 0, math.MaxUint32)
-	if err != nil {
+	number, err := answer.Number(q, "queue", 0, 0, math.MaxUint32)
+	queue := tasks.Queue(number) //nolint:gosec // within its range
+	if err = cmp.Or(err, checkQueue(r, queue)); err != nil {
 		return nil, err
 	}
-	return r.Home.Value(r.Context(), tasks.Queue(queue), q.Get("sha256")) //nolint:gosec // within its range
+	return r.Home.Value(r.Context(), queue, q.Get("sha256"))
 }
 
 type news struct {

@@ -50,6 +50,9 @@ func Register(mux *http.ServeMux, to *way.Way) {
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			err := to.Serve(w, r, maxBody, func(r way.Request) error {
+				if err := checkTasks(r, idOf(r)); err != nil {
+					return err
+				}
 				v, err := f(r)
 				if err != nil {
 					return err

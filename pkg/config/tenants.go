@@ -1,6 +1,28 @@
 package config
 
-// Tenants has the settings of tenants' tokens and quotas.
-type Tenants struct{}
+import (
+	"os"
 
-func (r *reader) tenants() Tenants { return Tenants{} }
+	"yr/pkg/quota"
+	"yr/pkg/yr"
+)
+
+// Tenants has the settings that bound tenants.
+type Tenants struct {
+	Quotas map[yr.Tenant]quota.Limits // nil: there is no file
+}
+
+func (r *reader) tenants() (t Tenants) {
+	path := r.text("function_master", "args", "quota_config_file")
+	if path == "" {
+		return t
+	}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		t.Quotas, err = quota.Parse(text)
+	}
+	if err != nil {
+		r.fail(yr.E("read the quotas", yr.ParamInvalid, "%s (--quota_config_file): %v; docs/security.md shows the format", path, err))
+	}
+	return t
+}

@@ -22,3 +22,32 @@ type Log struct {
 	From    int    `json:"from"`
 	Ended   bool   `json:"ended"` // the task
 }
+
+// Queue says where the tasks of a function's version are started.
+type Queue struct {
+	Queue   tasks.Queue `json:"queue"`
+	Version string      `json:"version"`
+	Runner  string      `json:"runner"`
+}
+
+// Waiting asks for the results of tasks.
+type Waiting struct {
+	IDs     []tasks.ID `json:"ids"`
+	Seconds float64    `json:"seconds"`
+	Outputs *int       `json:"outputs"` // progress beyond so many values is enough
+}
+
+// Result is what a task has returned so far.
+type Result struct {
+	ID      string      `json:"id"`
+	State   tasks.State `json:"state"`
+	Output  []byte      `json:"output"`
+	Outputs int         `json:"outputs"`
+	Error   string      `json:"error,omitempty"`
+}
+
+// Value is a large input, which is stored once for a queue.
+type Value struct {
+	Queue tasks.Queue `json:"queue"`
+	Value []byte      `json:"value"`
+}

@@ -1,0 +1,88 @@
+package gateway
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+
+	"yr/gateway/answer"
+	"yr/gateway/caller"
+	"yr/gateway/frontend"
+	"yr/pkg/audit"
+	"yr/pkg/yr"
+)
+
+// Changes enter the audit log on the node that the client asked, before the client learns the status.
+
+// serveAdmin serves a request of somebody who may do everything.
+//
+// hot: once per request.
+func (g *Gateway) serveAdmin(w http.ResponseWriter, r *http.Request, who string, next http.Handler) {
+	if frontend.IsCall(r) {
+		next.ServeHTTP(w, r)
+		return
+	}
+	g.audited(w, r, g.ruleOf(r), who, next.ServeHTTP)
+}
+
+// audited serves a request, and records it if its rule says that it changes something.
+func (g *Gateway) audited(w http.ResponseWriter, r *http.Request, rule *rule, who string, serve http.HandlerFunc) {
+	if !rule.changes || g.options.Audit == nil {
+		serve(w, r)
+		return
+	}
+	token := caller.Of(r.Context())
+	e := audit.Entry{
+		Who: who, Name: token.Name, Role: token.Role, From: strings.TrimPrefix(r.RemoteAddr, "@"), Method: r.Method, Path: r.URL.RequestURI(),
+		Tenant: cmp.Or(token.Tenant, yr.Tenant(r.Header.Get(tenantHeader)), yr.Tenant(r.URL.Query().Get("tenant"))),
+	}
+	noting := &statusWriter{ResponseWriter: w, before: func(status int) error {
+		if e.Status = status; !rule.checksKeys || status != http.StatusUnauthorized && status != http.StatusForbidden { // strangers cannot fill the log
+			g.options.Audit.Add(e)
+		}
+		return nil
+	}}
+	serve(noting, r.WithContext(caller.Audited(r.Context(), &e.Subject)))
+	noting.WriteHeader(http.StatusOK)
+}
+
+// statusWriter calls before once, when the status is known and not sent yet. An error of it is answered instead.
+type statusWriter struct {
+	http.ResponseWriter
+	before        func(status int) error
+	begun, failed bool
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *statusWriter) WriteHeader(status int) {
+	if w.begun {
+		return
+	}
+	if status >= http.StatusOK {
+		w.begun = true
+		if err := w.before(status); err != nil {
+			w.failed = true
+			w.Header().Del("Content-Length")
+			answer.Fail(w.ResponseWriter, err)
+			return
+		}
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (w *statusWriter) Write(p []byte) (int, error) {
+	if w.WriteHeader(http.StatusOK); w.failed {
+		return len(p), nil
+	}
+	return w.ResponseWriter.Write(p)
+}
+
+// FlushError is what http.ResponseController flushes with.
+func (w *statusWriter) FlushError() error {
+	w.WriteHeader(http.StatusOK)
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -1,0 +1,145 @@
+// Package iam is the front door for tokens and the audit log: /yr/v1/tokens, /yr/v1/whoami, /yr/v1/audit,
+// and the same tokens at the paths of openYuanrong's IAM server.
+package iam
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/gateway/caller"
+	"yr/pkg/audit"
+	"yr/pkg/tokens"
+	"yr/pkg/yr"
+)
+
+// Identity says who made a request. An administrator has no tenant.
+type Identity struct {
+	Tenant  yr.Tenant   `json:"tenant"`
+	Role    tokens.Role `json:"role"`
+	Expires *time.Time  `json:"expires"` // null: never
+	ID      string      `json:"id,omitempty"`
+	Name    string      `json:"name,omitempty"`
+}
+
+// Door answers the routes. Its fields are nil in a cluster without masters.
+type Door struct {
+	Tokens *tokens.Store
+	Audit  *audit.Log
+}
+
+// Register adds the routes to mux.
+func (d Door) Register(mux *http.ServeMux) {
+	routes := map[string]func(http.Header, *http.Request) (any, error){
+		"POST /yr/v1/tokens": d.create, "GET /yr/v1/tokens": d.list, "DELETE /yr/v1/tokens/{id}": d.revoke, "GET /yr/v1/audit": d.audit,
+	}
+	for _, method := range []string{"GET", "POST"} {
+		at := method + " /iam-server/v1/token/"
+		routes[at+"require"], routes[at+"auth"], routes[at+"abandon"] = d.require, auth, d.abandon
+	}
+	for pattern, serve := range routes {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Cache-Control", "no-store")
+			if d.Tokens == nil {
+				answer.NotOffered(w, "this cluster has no masters, which keep tokens and the audit log; use one that `yr start --master` began")
+			} else if v, err := serve(w.Header(), r); err != nil {
+				answer.Fail(w, err)
+			} else {
+				answer.JSON(w, v)
+			}
+		})
+	}
+	mux.HandleFunc("GET /yr/v1/whoami", func(w http.ResponseWriter, r *http.Request) { answer.JSON(w, identity(r)) })
+}
+
+func identity(r *http.Request) Identity {
+	t := caller.Of(r.Context())
+	id := Identity{Tenant: t.Tenant, Role: t.Role, ID: t.ID, Name: t.Name}
+	if !t.Expires.IsZero() {
+		id.Expires = &t.Expires
+	}
+	return id
+}
+
+func (d Door) create(_ http.Header, r *http.Request) (any, error) {
+	var wanted tokens.Request
+	body := json.NewDecoder(r.Body)
+	body.DisallowUnknownFields() // a misspelt ttl must not give another lifetime
+	if err := body.Decode(&wanted); err != nil {
+		return nil, yr.E("create a token", yr.ParamInvalid, `the body is not {"tenant": "shop", "role": "user", "ttl": 3600, "name": "web"}: %v`, err)
+	}
+	return d.issue(r, wanted)
+}
+
+func (d Door) issue(r *http.Request, wanted tokens.Request) (tokens.Issued, error) {
+	issued, err := d.Tokens.Create(r.Context(), wanted)
+	if err == nil {
+		caller.Note(r.Context(), issued.ID+" ("+string(issued.Role)+" of "+string(issued.Tenant)+")")
+	}
+	return issued, err
+}
+
+func (d Door) list(_ http.Header, r *http.Request) (any, error) {
+	all, err := d.Tokens.List(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	tenant := yr.Tenant(r.URL.Query().Get("tenant"))
+	return answer.Cut(r.URL.Query(), slices.DeleteFunc(all, func(t tokens.Token) bool { return tenant != "" && t.Tenant != tenant }))
+}
+
+func (d Door) revoke(_ http.Header, r *http.Request) (any, error) {
+	return d.Tokens.Revoke(r.Context(), r.PathValue("id"))
+}
+
+func (d Door) audit(_ http.Header, r *http.Request) (any, error) {
+	q := r.URL.Query()
+	limit, err := answer.Number(q, "limit", 100, 1, answer.MaxLimit)
+	if err != nil {
+		return nil, err
+	}
+	return d.Audit.Read(r.Context(), yr.Tenant(q.Get("tenant")), q.Get("from"), limit)
+}
+
+// The IAM server's routes speak in headers.
+
+func (d Door) require(h http.Header, r *http.Request) (any, error) {
+	wanted := tokens.Request{Tenant: yr.Tenant(r.Header.Get("X-Tenant-Id")), Role: cmp.Or(tokens.Role(r.Header.Get("X-Role")), tokens.Developer)}
+	if text := r.Header.Get("X-Ttl"); text != "" {
+		seconds, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			return nil, yr.E("create a token", yr.ParamInvalid, "X-TTL is %.40q; give whole seconds, or 0 for a token that never expires", text)
+		}
+		wanted.TTL = &seconds
+	}
+	issued, err := d.issue(r, wanted)
+	if err == nil {
+		h.Set("X-Auth", issued.Text)
+	}
+	return issued.Token, err
+}
+
+// errNoToken keeps a local user, who needs no token, from being told that any text is a valid one.
+var errNoToken = yr.E("authorize", yr.Unauthorized, "X-Auth does not hold a tenant's token of this cluster")
+
+func auth(h http.Header, r *http.Request) (any, error) {
+	id := identity(r)
+	if id.Tenant == "" {
+		return nil, errNoToken
+	}
+	h.Set("X-Tenant-Id", string(id.Tenant))
+	h.Set("X-Role", string(id.Role))
+	return id, nil
+}
+
+func (d Door) abandon(_ http.Header, r *http.Request) (any, error) {
+	t := caller.Of(r.Context())
+	if t.ID == "" {
+		return nil, errNoToken
+	}
+	return d.Tokens.Revoke(r.Context(), t.ID)
+}

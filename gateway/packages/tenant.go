@@ -1,0 +1,125 @@
+package packages
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"io"
+	"strings"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/gateway/caller"
+	"yr/pkg/durable"
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+)
+
+// Packages have one namespace in the cluster, and two tenants may upload the same zip. A tenant's token sees
+// the packages that its tenant has uploaded. It replaces or deletes only those that nobody else has uploaded.
+
+const (
+	uploadsPrefix = "access/packages/" // URI, a space, TENANT: the zip's SHA-256, and first if the package did not exist before
+	first         = " first"
+	uploadKept    = 365 * 24 * time.Hour
+)
+
+// claim is what a tenant has to do with a package.
+type claim struct{ uploaded, alone bool }
+
+func uploadKey(uri string, tenant yr.Tenant) string {
+	return uploadsPrefix + uri + " " + string(tenant)
+}
+
+// claimOf is asked about a package that exists.
+func (d door) claimOf(ctx context.Context, p packages.Package) (c claim, _ error) {
+	tenant := caller.Tenant(ctx)
+	if tenant == "" {
+		return claim{true, true}, nil
+	}
+	others := false
+	for r, err := range durable.All(ctx, d.records, uploadKey(p.URI, "")) {
+		if err != nil {
+			return c, yr.Wrap("package "+p.URI, yr.Communication, err)
+		}
+		switch sum, wasFirst := strings.CutSuffix(string(r.Value), first); {
+		case sum != p.SHA256: // it is about an earlier package of this name
+		case r.Key == uploadKey(p.URI, tenant):
+			c = claim{true, wasFirst}
+		default:
+			others = true
+		}
+	}
+	c.alone = c.alone && !others
+	return c, nil
+}
+
+// find does not show a package that the tenant has not uploaded: its client then uploads it.
+func (d door) find(ctx context.Context, uri string) (p packages.Package, c claim, err error) {
+	if p, err = d.store.Find(ctx, uri); err == nil {
+		c, err = d.claimOf(ctx, p)
+	}
+	if err == nil && !c.uploaded {
+		err = yr.E("package "+uri, yr.ObjectNotFound, "tenant %s has not uploaded it; upload it", caller.Tenant(ctx))
+	}
+	return p, c, err
+}
+
+// keep stores a package, and notes the tenant that uploaded it.
+func (d door) keep(ctx context.Context, uri string, zip io.Reader) (packages.Package, error) {
+	tenant := caller.Tenant(ctx)
+	if tenant == "" {
+		return d.store.Put(ctx, uri, zip)
+	}
+	old, c, err := d.find(ctx, uri)
+	if err != nil && !errors.Is(err, yr.ObjectNotFound) {
+		return old, err
+	}
+	mark, same := first, &sameZip{zip: zip, want: old.SHA256, sum: sha256.New()}
+	if old.SHA256 != "" && !c.alone {
+		mark, zip = "", same
+	}
+	p, err := d.store.Put(ctx, uri, zip)
+	if same.differs {
+		return p, answer.NotOwn(tenant, "package", uri)
+	} else if err != nil {
+		return p, err
+	}
+	_, err = d.records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: uploadKey(p.URI, tenant), Value: []byte(p.SHA256 + mark), TTL: uploadKept}}})
+	return p, yr.Wrap("upload a package", yr.Communication, err)
+}
+
+// remove deletes a package, or only the tenant's claim if others have it too.
+func (d door) remove(ctx context.Context, uri string) error {
+	tenant := caller.Tenant(ctx)
+	if tenant == "" {
+		return d.store.Delete(ctx, uri)
+	}
+	_, c, err := d.find(ctx, uri)
+	if err == nil && c.alone {
+		err = d.store.Delete(ctx, uri)
+	}
+	if err != nil {
+		return err
+	}
+	return yr.Wrap("delete package "+uri, yr.Communication, durable.Delete(ctx, d.records, uploadKey(uri, tenant)))
+}
+
+// sameZip fails at its end unless it had the wanted content.
+type sameZip struct {
+	zip     io.Reader
+	want    string
+	sum     hash.Hash
+	differs bool
+}
+
+func (s *sameZip) Read(p []byte) (int, error) {
+	n, err := s.zip.Read(p)
+	s.sum.Write(p[:n])
+	if errors.Is(err, io.EOF) && hex.EncodeToString(s.sum.Sum(nil)) != s.want {
+		s.differs, err = true, errors.New("it differs from the package of that name")
+	}
+	return n, err
+}

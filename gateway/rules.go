@@ -1,0 +1,169 @@
+package gateway
+
+import (
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"yr/gateway/answer"
+	"yr/gateway/frontend"
+	"yr/gateway/openapi"
+	"yr/pkg/tokens"
+)
+
+// A rule is a row of the table in routes.go. Authorization, the audit log and the OpenAPI document all read it.
+type rule struct {
+	openapi.Route
+	pattern string // as it is registered on the mux
+	who     audience
+	scope   scope
+
+	changes    bool // it enters the audit log
+	endsToken  bool // it may revoke the token that it is made with
+	checksKeys bool // its front door decides who may ask
+}
+
+// audience is the roles that may use a route. An administrator may use all.
+type audience uint8
+
+const (
+	admin   audience = iota
+	develop          // developer
+	view             // viewer, developer
+	call             // user, developer
+	anyRole
+	everybody // also without a token
+)
+
+func (a audience) roles() []tokens.Role {
+	return [...][]tokens.Role{
+		admin: nil, develop: {tokens.Developer}, view: {tokens.Viewer, tokens.Developer}, call: {tokens.User, tokens.Developer},
+		anyRole: {tokens.Viewer, tokens.User, tokens.Developer}, everybody: {tokens.Viewer, tokens.User, tokens.Developer},
+	}[a]
+}
+
+// admit refuses a role that is not in the audience.
+func (a audience) admit(role tokens.Role, action string) error {
+	roles := a.roles()
+	switch {
+	case slices.Contains(roles, role):
+		return nil
+	case len(roles) == 0:
+		return answer.Forbidden("a tenant's token may not %s; that needs the cluster's token", action)
+	}
+	return answer.Forbidden("the role %s may not %s; that needs a token with the role %s", role, action, roles[0])
+}
+
+// row makes a rule for one or more patterns, separated by commas. Methods other than GET count as changes.
+func row(patterns string, who audience, s scope, summary string) rule {
+	return rule{Route: openapi.Route{Summary: summary}, pattern: patterns, who: who, scope: s, changes: !strings.HasPrefix(patterns, "GET ")}
+}
+
+// query names the parameters, separated by spaces. openapi.Parameters describes them.
+func (r rule) query(names string) rule { r.Query = append(r.Query, strings.Fields(names)...); return r }
+
+// takes gives the body of the request by a value of its type, or by an openapi.Media.
+func (r rule) takes(body any) rule { r.Body = body; return r }
+
+// gives does the same for the answer.
+func (r rule) gives(result any) rule { r.Result = result; return r }
+
+// quiet keeps a route out of the audit log: it calls or reads, whatever its method.
+func (r rule) quiet() rule { r.changes = false; return r }
+
+// loud puts a route into the audit log although its method is GET.
+func (r rule) loud() rule { r.changes = true; return r }
+
+// lists says that a route answers with a page of T.
+func lists[T any](r rule) rule { return r.query("limit offset").gives(answer.Page[T]{}) }
+
+// rules is the table by single patterns.
+var rules = sync.OnceValue(func() map[string]*rule {
+	all := map[string]*rule{}
+	for _, r := range table() {
+		for pattern := range strings.SplitSeq(r.pattern, ", ") {
+			one := r
+			one.pattern, all[pattern] = pattern, &one
+		}
+	}
+	return all
+})
+
+// noRoute is the rule of a request that the mux answers with 404 or 405.
+var noRoute = &rule{who: anyRole}
+
+// ruleOf finds the rule of a request that is no call. A route without one is for administrators.
+func (g *Gateway) ruleOf(r *http.Request) *rule {
+	if frontend.IsResult(r) {
+		return rules()[resultPattern]
+	}
+	_, pattern := g.mux.Handler(r)
+	if pattern == "" {
+		return noRoute
+	}
+	if known := rules()[pattern]; known != nil {
+		return known
+	}
+	return &rule{pattern: pattern, changes: r.Method != http.MethodGet && r.Method != http.MethodHead}
+}
+
+// document is the OpenAPI description of the table.
+func document(version string) any {
+	var routes []openapi.Route
+	for _, pattern := range slices.Sorted(maps.Keys(rules())) {
+		r := rules()[pattern]
+		route := r.Route
+		route.Method, route.Path, _ = strings.Cut(strings.TrimSuffix(pattern, "{$}"), " ")
+		route.Open, route.Audited, route.Scope = r.who == everybody, r.changes, r.scope.name
+		for _, role := range append(r.who.roles(), tokens.Admin) {
+			route.Roles = append(route.Roles, string(role))
+		}
+		routes = append(routes, route)
+	}
+	return openapi.Document(version, routes)
+}
+
+// patternsOf lists what is registered on a mux, so that a test can find routes without a rule. net/http
+// has no way to ask for that; this reads the mux's tree. If that changes the list is empty, and the test fails.
+func patternsOf(mux *http.ServeMux) []string {
+	found := map[string]bool{}
+	var walk func(v reflect.Value)
+	walk = func(v reflect.Value) {
+		switch v.Kind() {
+		case reflect.Pointer:
+			walk(v.Elem())
+		case reflect.Slice:
+			for i := range v.Len() {
+				walk(v.Index(i))
+			}
+		case reflect.Map:
+			for entry := v.MapRange(); entry.Next(); {
+				walk(entry.Value())
+			}
+		case reflect.Struct:
+			if text := v.FieldByName("str"); text.Kind() == reflect.String {
+				found[text.String()] = true
+				return
+			}
+			for i := range v.NumField() {
+				walk(v.Field(i))
+			}
+		default: // handlers are interfaces, and are not entered
+		}
+	}
+	walk(reflect.ValueOf(mux).Elem().FieldByName("tree"))
+	return slices.Sorted(maps.Keys(found))
+}
+
+// registerOwn adds the routes about routes and owners.
+func (g *Gateway) registerOwn(mux *http.ServeMux) {
+	described := sync.OnceValue(func() any { return document(g.options.Endpoint.Version) })
+	mux.HandleFunc("GET /yr/v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, described()) })
+	mux.HandleFunc("GET /yr/v1/debug/routes", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, patternsOf(mux)) })
+	mux.HandleFunc("GET "+whosePath, func(w http.ResponseWriter, r *http.Request) {
+		answer.JSON(w, g.whoseHere(r.URL.Query().Get("kind"), r.URL.Query().Get("id")))
+	})
+}

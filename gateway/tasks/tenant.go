@@ -1,0 +1,77 @@
+package tasks
+
+import (
+	"cmp"
+	"slices"
+
+	"yr/gateway/answer"
+	"yr/gateway/tasks/way"
+	"yr/pkg/yr"
+	"yr/workloads/tasks"
+)
+
+// ?tenant= confines a request to one tenant. The gateway sets it for a tenant's token, and it travels to the home.
+// A task belongs to the tenant that its workers run as, and a project to the tenant of all its functions.
+
+func tenantOf(r way.Request) yr.Tenant {
+	if r.URL.RawQuery == "" {
+		return ""
+	}
+	return yr.Tenant(r.URL.Query().Get("tenant"))
+}
+
+// owns reports whether a function is within the reach of a tenant; the empty tenant reaches all.
+func owns(tenant yr.Tenant, f *tasks.Function) bool {
+	return tenant == "" || cmp.Or(f.Environment.Tenant, yr.DefaultTenant) == tenant
+}
+
+func checkQueue(r way.Request, q tasks.Queue) error {
+	tenant := tenantOf(r)
+	if tenant == "" {
+		return nil
+	}
+	switch f := r.Home.Function(q); {
+	case f == nil:
+		return tasks.ErrNoVersion
+	case !owns(tenant, f):
+		return answer.NotOwn(tenant, "the function of queue", q.Prefix())
+	}
+	return nil
+}
+
+// checkTasks skips empty IDs.
+func checkTasks(r way.Request, ids ...tasks.ID) error {
+	tenant := tenantOf(r)
+	for _, id := range ids {
+		if tenant == "" || id == "" {
+			continue
+		}
+		var f *tasks.Function
+		if id.Valid() {
+			f = r.Home.Function(id.Queue())
+		}
+		if f == nil {
+			return tasks.About(id, tasks.ErrNoInvocation)
+		}
+		if !owns(tenant, f) {
+			return answer.NotOwn(tenant, "task", string(id))
+		}
+	}
+	return nil
+}
+
+// checkProject accepts a project that does not exist. One without functions is the tenant's of that name, or else the default tenant's.
+func checkProject(r way.Request, name string) error {
+	tenant := tenantOf(r)
+	if _, err := r.Home.Project(name); tenant == "" || err != nil {
+		return nil //nolint:nilerr // whoever asks for it next learns that it is missing
+	}
+	versions := r.Home.Versions(name)
+	foreign := slices.ContainsFunc(versions, func(v *tasks.Version) bool {
+		return slices.ContainsFunc(v.Functions, func(f *tasks.Function) bool { return !owns(tenant, f) })
+	})
+	if foreign || len(versions) == 0 && name != string(tenant) && tenant != yr.DefaultTenant {
+		return answer.NotOwn(tenant, "project", name)
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+// Package quota bounds the worker processes that a tenant runs in the whole cluster.
+// This file has the decisions, without I/O; ledger.go shares the use between nodes.
+package quota
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"yr/pkg/yr"
+)
+
+// CoolDown is how long a tenant gets no new workers after one was evicted.
+const CoolDown = 10 * time.Second
+
+// The amounts that a quota bounds. They index Use and Limits.
+const (
+	Instances = iota // worker processes of any kind
+	CPU              // millicores
+	Memory           // MB
+)
+
+// names are those of the file.
+var names = [...]string{"max_instances", "max_cpu", "max_memory_mb"}
+
+// Use is what workers have asked for.
+type Use [len(names)]float64
+
+// Limits is the quota of one tenant. A negative amount is no limit.
+type Limits [len(names)]float64
+
+// Worker is a running process.
+type Worker struct {
+	ID     yr.ID     `json:"id"`
+	Tenant yr.Tenant `json:"tenant"`
+	Born   time.Time `json:"born"`
+	Use    Use       `json:"use"`
+}
+
+// Plus returns the sum.
+func (u Use) Plus(more Use) Use {
+	for i := range u {
+		u[i] += more[i]
+	}
+	return u
+}
+
+// exceeded returns the first amount that is over its limit, or -1.
+func (l Limits) exceeded(u Use) int {
+	for i := range l {
+		if l[i] >= 0 && u[i] > l[i] {
+			return i
+		}
+	}
+	return -1
+}
+
+// stricter returns the lower of each limit.
+func (l Limits) stricter(other Limits) Limits {
+	for i := range l {
+		if l[i] < 0 || other[i] >= 0 && other[i] < l[i] {
+			l[i] = other[i]
+		}
+	}
+	return l
+}
+
+// Refusal says why a worker may not start.
+type Refusal struct {
+	Reason string
+	Never  bool // it would not fit even if nothing else ran
+}
+
+// Admit returns nil if a tenant that has so much in use may start a worker. cooling is what is left of its cool-down.
+func (l Limits) Admit(tenant yr.Tenant, used, need Use, cooling time.Duration) *Refusal {
+	if i := l.exceeded(need); i >= 0 {
+		return &Refusal{fmt.Sprintf("tenant %s has the quota %s=%.0f, and this worker alone needs %.0f; ask for less, or for a higher quota", tenant, names[i], l[i], need[i]), true}
+	}
+	if i := l.exceeded(used.Plus(need)); i >= 0 {
+		return &Refusal{Reason: fmt.Sprintf("tenant %s has the quota %s=%.0f, uses %.0f and needs %.0f more; end other work, or ask for a higher quota", tenant, names[i], l[i], used[i], need[i])}
+	}
+	if cooling > 0 {
+		return &Refusal{Reason: fmt.Sprintf("tenant %s was over its quota, and gets no new workers for another %v", tenant, (cooling + time.Second - 1).Truncate(time.Second))}
+	}
+	return nil
+}
+
+// Evict chooses the newest workers of one tenant until the rest is within the limits, and gives each its reason.
+// The choice does not depend on the order of workers, so all nodes agree.
+func (l Limits) Evict(workers []Worker) map[yr.ID]string {
+	var used Use
+	for _, w := range workers {
+		used = used.Plus(w.Use)
+	}
+	victims := map[yr.ID]string{}
+	newest := func(a, b Worker) int { return cmp.Or(b.Born.Compare(a.Born), slices.Compare(b.ID[:], a.ID[:])) }
+	for _, w := range slices.SortedFunc(slices.Values(workers), newest) {
+		i := l.exceeded(used)
+		if i < 0 {
+			break
+		}
+		victims[w.ID] = fmt.Sprintf("evicted: tenant %s has the quota %s=%.0f and used %.0f", w.Tenant, names[i], l[i], used[i])
+		for i := range used {
+			used[i] -= w.Use[i]
+		}
+	}
+	return victims
+}

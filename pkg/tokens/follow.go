@@ -1,0 +1,156 @@
+package tokens
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+// A node follows the records with a watch. A watch that is cut off may just stay silent, so the node also
+// confirms its copy several times within Trust. Without that it drops the copy: it may have missed a revocation.
+
+func (s *Store) follow(life context.Context) {
+	distrust := time.AfterFunc(s.opt.Trust, func() {
+		s.forgetAll(yr.E("authorize", yr.Communication, "this node has not reached the masters for %v, so it cannot tell whether the token was revoked", s.opt.Trust))
+	})
+	defer distrust.Stop()
+	confirm := func() { distrust.Reset(s.opt.Trust) }
+	for ok := true; ok; ok = pause(life, 200*time.Millisecond) {
+		if all, at, err := s.read(life); err == nil {
+			confirm()
+			s.replace(all)
+			s.watch(life, at, confirm)
+		}
+	}
+}
+
+// read returns all tokens as of a revision. What changed while further pages were read is told again by the watch.
+func (s *Store) read(ctx context.Context) (all map[string]Token, at durable.Revision, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	all = map[string]Token{}
+	for from := recordsPrefix; ; {
+		page, err := s.opt.Records.Range(ctx, from, durable.PrefixEnd(recordsPrefix), 0)
+		if err != nil {
+			return nil, 0, err
+		}
+		if at == 0 {
+			at = page.Revision
+		}
+		for _, r := range page.Records {
+			var t Token
+			if from = r.Key + "\x00"; json.Unmarshal(r.Value, &t) == nil {
+				all[t.ID] = t
+			}
+		}
+		if !page.More {
+			return all, at, nil
+		}
+	}
+}
+
+// watch applies changes, and returns when the copy has to be read again.
+func (s *Store) watch(ctx context.Context, at durable.Revision, confirm func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changes, err := s.opt.Records.Watch(ctx, recordsPrefix, at)
+	if err != nil {
+		return
+	}
+	probe := time.NewTicker(s.opt.Trust / 6)
+	defer probe.Stop()
+	for {
+		select {
+		case step, ok := <-changes:
+			if !ok || step.Err != nil || !s.apply(step.Events) {
+				return
+			}
+			at = step.Revision
+		case <-probe.C:
+			if !s.isCurrent(ctx, at) {
+				return
+			}
+			confirm()
+		}
+	}
+}
+
+func (s *Store) isCurrent(ctx context.Context, at durable.Revision) bool {
+	s.mu.RLock()
+	current, empty := s.current, len(s.byID) == 0
+	s.mu.RUnlock()
+	if !current || empty { // an empty copy has nothing that could be revoked
+		return current
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	changed, _, err := s.opt.Records.Get(ctx, changedKey)
+	return err == nil && changed.Revision <= at
+}
+
+func (s *Store) replace(all map[string]Token) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id := range s.byID {
+		if _, ok := all[id]; !ok {
+			s.forget(id, revoked(id))
+		}
+	}
+	for _, t := range all {
+		s.keep(t)
+	}
+	s.current = true
+}
+
+func (s *Store) apply(events []durable.Event) (current bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range events {
+		var t Token
+		if id := strings.TrimPrefix(e.Key, recordsPrefix); e.Deleted {
+			s.forget(id, revoked(id))
+		} else if s.current && json.Unmarshal(e.Value, &t) == nil {
+			s.keep(t)
+		}
+	}
+	return s.current
+}
+
+// keep adds a token to the copy. s.mu is held.
+func (s *Store) keep(t Token) {
+	if s.byID[t.ID] != nil {
+		return
+	}
+	text := t.sign(s.key)
+	life, end := context.WithCancelCause(context.Background())
+	g := &Grant{Issued: Issued{t, text}, ProofKey: ProofKey(text), Life: life, end: end}
+	if !t.Expires.IsZero() {
+		var cancel context.CancelFunc
+		g.Life, cancel = context.WithDeadlineCause(life, t.Expires, expired(t.ID, t.Expires))
+		g.end = func(cause error) { end(cause); cancel() }
+	}
+	s.byID[t.ID], s.byText[sha256.Sum256([]byte(text))] = g, g
+}
+
+// forget ends a token's grant, and with it the requests and sessions that use it. s.mu is held.
+func (s *Store) forget(id string, why error) {
+	if g := s.byID[id]; g != nil {
+		g.end(why)
+		delete(s.byID, id)
+		delete(s.byText, sha256.Sum256([]byte(g.Text)))
+	}
+}
+
+func (s *Store) forgetAll(why error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id := range s.byID {
+		s.forget(id, why)
+	}
+	s.current = false
+}
