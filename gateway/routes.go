@@ -138,16 +138,11 @@ func serviceRows() []rule {
 	byFunction := byBody(func(_ *Gateway, r scoped, b reservation) error { return r.ownsFunction(b.FuncName) })
 	byInstance := byBody(func(g *Gateway, r scoped, b kill) error { return g.checkOwner(r, "ID", b.InstanceID) })
 	const session, contexts = functionsPath + "/{urn}/sessions/{id}", functionsPath + "/{urn}/session-contexts"
-	return []rule{
+	managing := []rule{
 		row("GET "+frontend.CapabilitiesPath, everybody, shared, "What the cluster offers to drivers.").gives(object{}),
 		lists[yr.Function](row("GET /yr/v1/functions", view, filtered, "Registered functions.")),
 		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered, "Versions of services, with their instances and queues.").query("node local")),
 		lists[logs.Instance](row("GET /yr/v1/services/logs", view, filtered, "The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log.").query("name")),
-
-		// Calls are not on the mux: serveCall applies these rules.
-		row("POST "+functionsPath+"/{urn}/invocations, POST /invocations/{tenant}/{service}/{function}/", call, byURN,
-			"Call a function; see docs/services.md for the headers. A public function needs no token.").quiet().takes(openapi.Any).gives(openapi.Any),
-		row(resultPattern, call, byRequest, "The state and result of an asynchronous call.").gives(results.Result{}),
 
 		meta("POST", "", develop, filtered, "Register a function; see docs/services.md for the fields.").query("check").takes(object{}),
 		meta("GET", "", view, filtered, "List functions.").query("name versionNumber pageIndex pageSize"),
@@ -167,6 +162,12 @@ func serviceRows() []rule {
 		meta("PUT", "/reserve-instance", develop, byFunction, "Change a pool of instances.").takes(reservation{}),
 		meta("GET", "/reserve-instance", view, byFunction, "Show the pools of the function that the body names."),
 		meta("DELETE", "/reserve-instance", develop, byFunction, "Delete the pool that the body names."),
+	}
+	calling := []rule{
+		// Calls are not on the mux: serveCall applies these rules.
+		row("POST "+functionsPath+"/{urn}/invocations, POST /invocations/{tenant}/{service}/{function}/", call, byURN,
+			"Call a function; see docs/services.md for the headers. A public function needs no token.").quiet().takes(openapi.Any).gives(openapi.Any),
+		row(resultPattern, call, byRequest, "The state and result of an asynchronous call.").gives(results.Result{}),
 
 		row("POST "+session+"/interrupt", call, byURN, "Interrupt the request of a session.").quiet().gives(object{}),
 		row("DELETE "+session, call, byURN, "End a session."),
@@ -180,6 +181,18 @@ func serviceRows() []rule {
 		row("GET /serverless/v1/stream/subscribe", call, filtered, "Receive the stream that the header X-Stream-Name names, one element a line.").gives(rawBytes),
 		row("POST /frontend/v1/instance/kill, POST /serverless/v1/posix/instance/kill", develop, byInstance, "End an instance.").takes(kill{}).gives(answer.Error{}),
 	}
+	for i := range calling {
+		calling[i].Failure = callError{}
+	}
+	return append(managing, calling...)
+}
+
+// callError covers the errors of openYuanrong's frontend, whose routes differ in them.
+type callError struct {
+	Code    any    `json:"code,omitempty"` // a number; of session contexts, a word
+	Message string `json:"message,omitempty"`
+	Trace   string `json:"trace_id,omitempty"`
+	Error   string `json:"error,omitempty"` // instead of the others, if a result is missing
 }
 
 func jobRows() []rule {

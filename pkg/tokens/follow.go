@@ -23,7 +23,7 @@ func (s *Store) follow(life context.Context) {
 	for ok := true; ok; ok = pause(life, 200*time.Millisecond) {
 		if all, at, err := s.read(life); err == nil {
 			confirm()
-			s.replace(all)
+			s.replace(all, at)
 			s.watch(life, at, confirm)
 		}
 	}
@@ -67,7 +67,7 @@ func (s *Store) watch(ctx context.Context, at durable.Revision, confirm func()) 
 	for {
 		select {
 		case step, ok := <-changes:
-			if !ok || step.Err != nil || !s.apply(step.Events) {
+			if !ok || step.Err != nil || !s.apply(step) {
 				return
 			}
 			at = step.Revision
@@ -93,7 +93,7 @@ func (s *Store) isCurrent(ctx context.Context, at durable.Revision) bool {
 	return err == nil && changed.Revision <= at
 }
 
-func (s *Store) replace(all map[string]Token) {
+func (s *Store) replace(all map[string]Token, at durable.Revision) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id := range s.byID {
@@ -104,13 +104,14 @@ func (s *Store) replace(all map[string]Token) {
 	for _, t := range all {
 		s.keep(t)
 	}
-	s.current = true
+	s.at, s.current = at, true
 }
 
-func (s *Store) apply(events []durable.Event) (current bool) {
+func (s *Store) apply(step durable.Changes) (current bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, e := range events {
+	s.at = step.Revision
+	for _, e := range step.Events {
 		var t Token
 		if id := strings.TrimPrefix(e.Key, recordsPrefix); e.Deleted {
 			s.forget(id, revoked(id))

@@ -46,6 +46,7 @@ type Store struct {
 	mu      sync.RWMutex
 	byID    map[string]*Grant
 	byText  map[[sha256.Size]byte]*Grant // by digest, so that the time of a lookup reveals nothing
+	at      durable.Revision             // that the copy has reached
 	current bool                         // the copy was loaded, and confirmed within Trust
 }
 
@@ -101,7 +102,7 @@ func (s *Store) Create(ctx context.Context, r Request) (Issued, error) {
 // Revoke ends a token: on this node before it returns, on the others as soon as they hear of it.
 func (s *Store) Revoke(ctx context.Context, id string) (t Token, _ error) {
 	const op = "revoke a token"
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience) // the request may be made with this very token
 	defer cancel()
 	record, found, err := s.opt.Records.Get(ctx, recordsPrefix+id[:min(len(id), MaxName)])
 	switch {
@@ -110,8 +111,12 @@ func (s *Store) Revoke(ctx context.Context, id string) (t Token, _ error) {
 	case !found:
 		return t, yr.E(op, yr.ObjectNotFound, "there is no valid token with the ID %.24q; `yr token list` shows them", id)
 	}
-	if _, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: record.Key, Delete: true}, {Key: changedKey}}}); err != nil {
+	done, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: record.Key, Delete: true}, {Key: changedKey}}})
+	if err != nil {
 		return t, unreachable(op, err)
+	}
+	for waiting := true; waiting && !s.reached(done.Revision); { // or a late watch could bring the token back
+		waiting = pause(ctx, time.Millisecond)
 	}
 	s.mu.Lock()
 	s.forget(id, revoked(id))
@@ -134,7 +139,7 @@ func (s *Store) List(ctx context.Context) ([]Token, error) {
 func (s *Store) Grants() []*Grant {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.DeleteFunc(slices.Collect(maps.Values(s.byID)), func(g *Grant) bool { return g.Life.Err() != nil })
+	return slices.DeleteFunc(slices.Collect(maps.Values(s.byID)), func(g *Grant) bool { return !g.valid() })
 }
 
 // Verify returns the grant of a token, or says why there is none. A nil Store has no tokens.
@@ -184,10 +189,16 @@ func unreachable(op string, err error) error {
 func (s *Store) find(digest [sha256.Size]byte) *Grant {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if g := s.byText[digest]; g != nil && g.Life.Err() == nil {
+	if g := s.byText[digest]; g != nil && g.valid() {
 		return g
 	}
 	return nil
+}
+
+func (s *Store) reached(at durable.Revision) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.at >= at
 }
 
 func pause(ctx context.Context, d time.Duration) bool {

@@ -72,6 +72,11 @@ type Grant struct {
 	end context.CancelCauseFunc
 }
 
+// valid also looks at the clock: the timer behind Life may be late.
+func (g *Grant) valid() bool {
+	return g.Life.Err() == nil && (g.Expires.IsZero() || time.Now().Before(g.Expires))
+}
+
 var tenantName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.@-]{0,127}$`)
 
 // token checks a request, and describes the token that it asks for.

@@ -1,0 +1,131 @@
+package quota
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+func TestParse(t *testing.T) {
+	all, err := Parse([]byte(`{"quotas": {"a": {"max_instances": 100, "max_cpu": 1000, "max_memory_mb": 102400}, "b": {"max_cpu": 0, "max_instances": -1}}}`))
+	require.NoError(t, err)
+	require.Equal(t, map[yr.Tenant]Limits{"a": {100, 1000, 102400}, "b": {-1, 0, -1}}, all)
+
+	const head = "{\"quotas\": {\n\"a\": {\n"
+	for text, want := range map[string]string{
+		"":                                   "line 1: EOF",
+		"[]":                                 "line 1: expected an object",
+		"{\n\"quota\": {}}":                  `line 2: "quota" is unknown`,
+		head + `"max_cpus": 1}}}`:            `line 3: "max_cpus" is not a quota`,
+		head + `"max_cpu": "1"}}}`:           "line 3: max_cpu must be a whole number",
+		head + `"max_cpu": -2}}}`:            "line 3: max_cpu must be a whole number",
+		head + `"max_cpu": 0.5}}}`:           "line 3: max_cpu must be a whole number",
+		head + "\"max_cpu\": 1\n\"x\": 1}}}": "line 4: invalid character",
+		head + "},\n\"a\": {}}}":             "line 4: the name \"a\" is empty or appears twice",
+		head + "}}}\n{}":                     "line 4: there is text after",
+	} {
+		_, err := Parse([]byte(text))
+		require.ErrorContains(t, err, want, text)
+	}
+}
+
+func TestAdmit(t *testing.T) {
+	limits, one := Limits{3, 1000, -1}, Use{1, 500, 1 << 20}
+	for name, row := range map[string]struct {
+		used, need Use
+		cooling    time.Duration
+		says       string
+		never      bool
+	}{
+		"up to the limit":     {used: Use{2, 500, 1 << 30}, need: one, cooling: -time.Second},
+		"one worker too many": {used: Use{3, 0, 0}, need: one, says: "tenant a has the quota max_instances=3, uses 3 and needs 1 more"},
+		"too much CPU":        {used: Use{1, 501, 0}, need: one, says: "max_cpu=1000, uses 501 and needs 500 more"},
+		"it can never fit":    {need: Use{1, 1001, 0}, says: "max_cpu=1000, and this worker alone needs 1001", never: true},
+		"during a cool-down":  {need: one, cooling: 2500 * time.Millisecond, says: "for another 3s"},
+	} {
+		refusal := limits.Admit("a", row.used, row.need, row.cooling)
+		if row.says == "" {
+			require.Nil(t, refusal, name)
+			continue
+		}
+		require.Contains(t, refusal.Reason, row.says, name)
+		require.Equal(t, row.never, refusal.Never, name)
+	}
+}
+
+func worker(n uint64, cpu float64) Worker {
+	return Worker{ID: yr.Prefix([]byte("000000001")).ID(n), Tenant: "a", Born: time.Unix(int64(n), 0), Use: Use{1, cpu, 0}} //nolint:gosec // small
+}
+
+func TestTheNewestAreEvictedUntilTheRestFits(t *testing.T) {
+	workers := []Worker{worker(3, 100), worker(1, 600), worker(4, 100), worker(2, 400)}
+	require.Empty(t, Limits{4, 1200, -1}.Evict(workers))
+	require.Equal(t, map[yr.ID]string{
+		workers[2].ID: "evicted: tenant a has the quota max_instances=3 and used 4",
+		workers[0].ID: "evicted: tenant a has the quota max_cpu=1000 and used 1100",
+	}, Limits{3, 1000, -1}.Evict(workers))
+}
+
+type node struct {
+	mu      sync.Mutex
+	workers map[yr.ID]Worker
+}
+
+func (n *node) Running() []Worker {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Collect(maps.Values(n.workers))
+}
+
+func (n *node) EvictWorker(id yr.ID, _ string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.workers, id)
+}
+
+func open(t *testing.T, records durable.Store, self yr.Node, limits map[yr.Tenant]Limits, workers ...Worker) (*Ledger, *node) {
+	n := &node{workers: map[yr.ID]Worker{}}
+	for _, w := range workers {
+		n.workers[w.ID] = w
+	}
+	l := New(Options{Self: self, Limits: limits, Records: records, Node: n})
+	require.NoError(t, l.Open(t.Context()))
+	t.Cleanup(func() { require.NoError(t, l.Close(context.Background())) })
+	return l, n
+}
+
+func TestNodesThatAdmittedAtOnceEvictTheNewestAndCoolDown(t *testing.T) {
+	records := memory(t)
+	master, first := open(t, records, "m", map[yr.Tenant]Limits{"a": {2, -1, -1}}, worker(1, 0), worker(2, 0))
+	_, second := open(t, records, "n", nil, worker(3, 0))
+	require.Eventually(t, func() bool { return len(second.Running()) == 0 }, time.Minute, time.Millisecond)
+	require.Len(t, first.Running(), 2)
+	nothing := func() Use { return Use{} }
+	require.Eventually(t, func() bool { return master.Admit("a", Use{1}, nothing) != nil }, time.Minute, time.Millisecond, "the other node's cool-down")
+	require.Nil(t, master.Admit("b", Use{1}, nil), "a tenant without a quota is not even counted")
+}
+
+func TestWithoutAFileNothingIsWritten(t *testing.T) {
+	records := memory(t)
+	l, _ := open(t, records, "m", nil, worker(1, 0))
+	require.Never(t, func() bool {
+		page, _ := records.Range(t.Context(), "", "", 0)
+		return len(page.Records) > 0
+	}, 2*tick, tick/4)
+	require.Nil(t, l.Admit("a", Use{1}, nil))
+}
+
+func memory(t testing.TB) *durable.Memory {
+	records := durable.NewMemory()
+	require.NoError(t, records.Open(t.Context()))
+	t.Cleanup(func() { require.NoError(t, records.Close(context.Background())) })
+	return records
+}
