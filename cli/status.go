@@ -30,13 +30,32 @@ func Status(ctx context.Context, c *client.Client, out *Output) error {
 	if v.Resources, err = c.Resources(ctx); err != nil {
 		return err
 	}
+	dashboard, _ := c.Dashboard(ctx)                            // older daemons have no such route
+	multinode, _, _ := strings.Cut(multinodeURL(v.Master), " ") // without the advice that follows it
+	v.Endpoints = endpoints{
+		Master: v.Master.MasterAddress, MetaStore: v.Master.MetaStoreAddress, Frontend: v.Master.Frontend, MetaService: v.Master.MetaService,
+		Public: v.Master.PublicURL, Multinode: multinode, Actors: v.Master.Actors, Dashboard: dashboard.URL,
+	}
 	return out.Value(v, func() { out.Printf("%s", v) })
 }
 
 type statusView struct {
 	Master      scheduler.MasterInfo `json:"master"`
 	ReadyAgents int                  `json:"ready_agents"`
+	Endpoints   endpoints            `json:"endpoints"`
 	scheduler.Resources
+}
+
+// endpoints has the rows of the table, under the same names.
+type endpoints struct {
+	Master      string `json:"function_master,omitempty"`
+	MetaStore   string `json:"meta_store,omitempty"`
+	Frontend    string `json:"frontend,omitempty"`
+	MetaService string `json:"meta_service,omitempty"`
+	Public      string `json:"public,omitempty"`
+	Multinode   string `json:"multinode,omitempty"`
+	Actors      string `json:"actors,omitempty"`
+	Dashboard   string `json:"dashboard,omitempty"`
 }
 
 // String is the layout that scripts know; a block without data is left out.
@@ -52,6 +71,7 @@ func (v statusView) String() string {
 		line(&b, 4, "public", v.Master.PublicURL)
 		line(&b, 4, "multinode", multinodeURL(v.Master))
 		line(&b, 4, "actors", v.Master.Actors)
+		line(&b, 4, "dashboard", v.Endpoints.Dashboard)
 	}
 	if members := v.Master.ScheduleTopo.Members; len(members) > 0 {
 		b.WriteString("  Topology:\n")

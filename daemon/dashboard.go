@@ -1,7 +1,54 @@
 package daemon
 
-import "yr/gateway"
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"os"
 
-func (d *Daemon) listenDashboard() (door, error) { return door{}, nil }
+	"yr/gateway"
+	"yr/gateway/dashboard/rest"
+	"yr/pkg/config"
+	"yr/store"
+)
 
-func (d *Daemon) dashboardOptions(door) gateway.Dashboard { return gateway.Dashboard{} }
+// listenDashboard opens the dashboard's port on a master. A busy port or a missing certificate does not stop the node.
+func (d *Daemon) listenDashboard() (door, error) {
+	s := &d.plan.Settings.Dashboard
+	if !s.Enabled || !d.plan.Master || !d.plan.ServesFunctions() {
+		return door{}, nil
+	}
+	return d.listenDoor(port{"dashboard", "values.dashboard.port", &s.Port}, s.HTTPS, false)
+}
+
+func (d *Daemon) dashboardOptions(at door) gateway.Dashboard {
+	s := d.plan.Settings.Dashboard
+	o := gateway.Dashboard{Listeners: at.listeners, URL: at.url, Summary: d.agent.Summary, Prometheus: rest.Prometheus{Address: s.Prometheus}}
+	if s.PrometheusTLS.Enabled {
+		o.Prometheus.TLS = func() (*tls.Config, error) { return prometheusTLS(s.PrometheusTLS) }
+	}
+	if d.plan.ServesFunctions() {
+		o.Memory = func() (free, total uint64) {
+			free, total, _ = store.Tightest()
+			return free, total
+		}
+	}
+	return o
+}
+
+// prometheusTLS reads the files for each query, so renewed ones are used. Unlike between nodes, the server's host name is checked.
+func prometheusTLS(files config.TLS) (*tls.Config, error) {
+	pair, err := tls.LoadX509KeyPair(files.CertFile, files.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	authorities, err := os.ReadFile(files.CAFile)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(authorities) {
+		return nil, fmt.Errorf("%s holds no certificate", files.CAFile)
+	}
+	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
+}

@@ -8,17 +8,69 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"yr/gateway/api"
+	"yr/gateway/dashboard"
+	"yr/gateway/dashboard/rest"
+	"yr/gateway/usage"
+	"yr/pkg/yr"
 )
 
-// Dashboard is where the dashboard is served.
+// Dashboard is where the dashboard is served, and what it needs of the node.
 type Dashboard struct {
 	Listeners []net.Listener
+	URL       string // empty if this node serves none
+
+	Summary    func() yr.Summary           // nil: the node has none of the dashboard's routes
+	Memory     func() (free, total uint64) // of the machine; nil: no history is recorded
+	Prometheus rest.Prometheus
+
+	// Set by the gateway while it opens.
+	recorder *usage.Recorder
+	site     *dashboard.Dashboard
 }
 
 // registerDashboard adds the routes that the dashboard needs to those of every listener.
-func (g *Gateway) registerDashboard(*http.ServeMux, *api.API, prometheus.Gatherer) {}
+func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API, _ prometheus.Gatherer) {
+	o, d := g.options, &g.options.Dashboard
+	if d.Summary == nil {
+		return
+	}
+	// Each has a registry of its own, so that reading one does not pay for the other.
+	requests, tasks := prometheus.NewRegistry(), prometheus.NewRegistry()
+	if o.Services != nil {
+		requests.MustRegister(g.frontend)
+	}
+	if o.Tasks != nil {
+		tasks.MustRegister(o.Tasks)
+	}
+	d.recorder = usage.New(usage.Options{Node: o.Source.Node, Memory: d.Memory, Requests: requests})
+	figures := api.Figures{API: own, Summary: d.Summary, Recorder: d.recorder, Tasks: tasks}
+	figures.Register(mux)
+
+	door := rest.Door{API: figures, Nodes: g.nodes(), Prometheus: d.Prometheus}
+	if door.Nodes == nil {
+		door.Nodes = func(context.Context) ([]yr.NodeView, error) { return []yr.NodeView{o.Source.Node()}, nil }
+	}
+	if o.Submitted != nil {
+		door.Submission = o.Submitted.Get
+	}
+	door.Register(mux)
+
+	d.site = dashboard.New(dashboard.Options{URL: d.URL, Insecure: o.Insecure, Fan: g.fan})
+	mux.HandleFunc("GET "+dashboard.Path, d.site.Locate)
+	mux.HandleFunc("POST "+dashboard.LinksPath, d.site.MakeLink)
+}
 
 // openDashboard serves the dashboard. authorized has every route, behind the check of tokens.
 func (g *Gateway) openDashboard(life context.Context, authorized http.Handler) {
-	_, _ = life, authorized
+	d := g.options.Dashboard
+	if d.site == nil {
+		return
+	}
+	d.site.Open(authorized)
+	if d.Memory != nil {
+		g.serving.Go(func() { d.recorder.Run(life) })
+	}
+	for _, l := range d.Listeners {
+		g.serveOnly(life, l, withBodyLimit(d.site), false)
+	}
 }

@@ -12,6 +12,8 @@
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
+#   - with `scripts/setup.sh dashboard`: Debian's Node.js and npm; the packages of gateway/dashboard/web, into its node_modules
+#   - with `scripts/setup.sh browser`: Debian's Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
@@ -44,6 +46,7 @@ java=(javac:default-jdk-headless mvn:maven)
 # The oldest compiler for the SDK's C++17. Its libstdc++ decides on which systems the wheel installs.
 gcc=8.5
 golangci_lint=v2.15.0
+playwright=1.66.1
 ray=2.61.0
 vegeta=v12.13.0
 protoc_gen_go=v1.36.12
@@ -192,6 +195,23 @@ case ${1:-} in
     portable_compiler
     go_tool golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint "$golangci_lint"
     ;;
+  dashboard)
+    need node:nodejs npm:npm
+    web=gateway/dashboard/web
+    if ! cmp -s $web/package-lock.json $web/node_modules/installed.json; then
+      say "installing npm packages into $web/node_modules"
+      (cd $web && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/installed.json)
+    fi
+    ;;
+  browser)
+    need chromium:chromium
+    if [ ! -e "$tools/playwright/$playwright" ]; then
+      say "installing Playwright into build/tools"
+      rm -rf "$tools/playwright"
+      .venv/bin/python -m pip install -q --disable-pip-version-check --target "$tools/playwright" "playwright==$playwright"
+      touch "$tools/playwright/$playwright"
+    fi
+    ;;
   ray)
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
     "$tools/ray/bin/python" -m pip install -q --disable-pip-version-check "ray[default]==$ray"
@@ -215,5 +235,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|ray|ml|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|ray|ml|http|generate]" ;;
 esac

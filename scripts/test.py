@@ -140,6 +140,7 @@ STEPS = [
     pytest("java", "test/java", seconds=1200),
     pytest("languages", "test/languages", seconds=1200),
     pytest("tasks", "test/tasks", seconds=1200),
+    Step("dashboard", ["scripts/dashboard.sh", "test"], 1200, read_pytest),
     pytest("conformance", "test/conformance/python", seconds=1200),
     Step("sanitizers", ["scripts/cpp.sh", "sanitize"], 1200),
     pytest("examples", "examples/python", seconds=900),

@@ -23,7 +23,7 @@ type list[V any] struct {
 }
 
 // instances lists instances of users' classes, with ?all=1 stateless workers
-// too; ?job=, ?tenant=, ?state= and ?node=, where they run, filter.
+// too; ?id=, ?job=, ?tenant=, ?state= and ?node=, where they run, filter.
 func (a *API) instances(w http.ResponseWriter, r *http.Request) {
 	all, err := answer.Flag(r.URL.Query(), "all")
 	if err != nil {
@@ -45,6 +45,9 @@ func (a *API) workers(w http.ResponseWriter, r *http.Request) {
 func (a *API) selected(query url.Values, want func(yr.InstanceView) bool) []yr.InstanceView {
 	job, tenant, state, node := query.Get("job"), query.Get("tenant"), query.Get("state"), query.Get("node")
 	views := a.placedInstances()
+	if id := query.Get("id"); id != "" {
+		views = slices.DeleteFunc(views, func(v yr.InstanceView) bool { return v.ID.String() != id })
+	}
 	views = slices.DeleteFunc(views, func(v yr.InstanceView) bool {
 		return !want(v) || differs(job, string(v.Job)) || differs(tenant, string(v.Tenant)) || differs(state, v.State) || differs(node, string(v.Node))
 	})
@@ -192,7 +195,7 @@ func gather[V any](ctx context.Context, fan *fanout.Fan, l list[V], others []yr.
 // first fetches the first entries of a node's own list, page by page.
 func first[V any](ctx context.Context, at *ask.Asker, path string, query url.Values, need int) (whole answer.Page[V], err error) {
 	q := url.Values{"local": {"1"}}
-	for _, name := range []string{"job", "tenant", "state", "node", "name", "all"} {
+	for _, name := range []string{"id", "job", "tenant", "state", "node", "name", "all", "samples"} {
 		if query.Has(name) {
 			q.Set(name, query.Get(name))
 		}

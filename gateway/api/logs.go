@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"os"
@@ -16,7 +17,7 @@ import (
 
 // log streams what a worker printed, as text. The id is that of a worker, an
 // instance (or its name) or a call; ended ones too, while `yr why` knows them.
-// ?stream=out|err, ?tail=N lines, ?follow=1 until the worker has ended. A log of
+// ?stream=out|err, ?tail=N lines, ?bytes=N, ?follow=1 until the worker has ended. A log of
 // another node is passed through as it comes.
 func (a *API) log(w http.ResponseWriter, r *http.Request) {
 	request, err := a.logRequest(r)
@@ -103,6 +104,11 @@ func (a *API) logRequest(r *http.Request) (logs.Request, error) {
 	if request.Follow, err = answer.Flag(query, "follow"); err != nil {
 		return request, err
 	}
+	most, err := answer.Number(query, "bytes", 0, 1, math.MaxInt)
+	if err != nil {
+		return request, err
+	}
+	request.Bytes = int64(most)
 	request.Tail, err = answer.Number(query, "tail", -1, 0, logs.MaxTail)
 	return request, err
 }

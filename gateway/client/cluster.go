@@ -11,6 +11,7 @@ import (
 
 	"yr/gateway/answer"
 	"yr/gateway/api"
+	"yr/gateway/dashboard"
 	"yr/pkg/yr"
 )
 
@@ -98,6 +99,16 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) (int64, error) {
 		return n, yr.Wrap("backup", yr.Communication, err)
 	}
 	return n, nil
+}
+
+// Dashboard says where the dashboard is. The URL is empty if no master serves one.
+func (c *Client) Dashboard(ctx context.Context) (link dashboard.Link, err error) {
+	return link, c.at.Get(ctx, dashboard.Path, nil, &link)
+}
+
+// DashboardLogin makes a link that logs a browser in once, with the rights of a token.
+func (c *Client) DashboardLogin(ctx context.Context, token string) (link dashboard.Link, err error) {
+	return link, c.at.Exchange(ctx, http.MethodPost, dashboard.LinksPath, nil, dashboard.Login{Token: token}, &link)
 }
 
 func ofNode(what string, node yr.Node) string {

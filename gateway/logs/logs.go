@@ -43,8 +43,9 @@ const (
 type Request struct {
 	Worker string
 	Stream Stream
-	Tail   int  // only the last lines of each file; negative: all
-	Follow bool // go on as the files grow
+	Tail   int   // only the last lines of each file; negative: all
+	Bytes  int64 // at most so many from the end of each file, however long its lines are; 0: no bound
+	Follow bool  // go on as the files grow
 }
 
 // Reader reads the logs below one directory.
@@ -82,19 +83,26 @@ func (r Reader) Copy(ctx context.Context, w io.Writer, req Request, flush func()
 		if err != nil {
 			return err
 		}
-		followers[i] = &follower{path: path, tail: req.Tail, byLine: req.Follow && len(streams) > 1}
-		defer followers[i].close()
+		followers[i] = &follower{path: path, tail: req.Tail, bytes: req.Bytes, byLine: req.Follow && len(streams) > 1}
+	}
+	return follow(ctx, w, followers, req.Follow, func() bool { return r.Alive == nil || r.Alive(req.Worker) }, flush)
+}
+
+// follow copies files to their ends, and with more goes on while their writer is alive.
+func follow(ctx context.Context, w io.Writer, followers []*follower, more bool, isAlive func() bool, flush func()) error {
+	for _, f := range followers {
+		defer f.close()
 	}
 	for {
 		// Asked before reading: what a worker printed before it ended is read after.
-		alive := r.Alive == nil || r.Alive(req.Worker)
+		alive := isAlive()
 		for _, f := range followers {
-			if err := f.copy(ctx, w, req.Follow && alive); err != nil {
+			if err := f.copy(ctx, w, more && alive); err != nil {
 				return err
 			}
 		}
 		flush()
-		if !req.Follow || !alive {
+		if !more || !alive {
 			return nil
 		}
 		t := time.NewTimer(pollInterval)
@@ -129,6 +137,7 @@ func validWorker(id string) bool {
 type follower struct {
 	path   string
 	tail   int
+	bytes  int64
 	byLine bool // write whole lines only, so that two files can be mixed
 
 	file    *os.File
@@ -177,17 +186,14 @@ func (f *follower) open() error {
 	}
 	file, err := openRegular(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		f.tail = -1 // whatever comes later is new
+		f.tail, f.bytes = -1, 0 // whatever comes later is new
 		return nil
 	}
 	if err != nil {
 		return yr.Wrap("read log", yr.DiskFailed, err)
 	}
 	f.file = file
-	if f.tail < 0 {
-		return nil
-	}
-	f.offset, err = seekTail(file, f.tail)
+	f.offset, err = seekTail(file, f.tail, f.bytes)
 	return err
 }
 
@@ -205,7 +211,7 @@ func (f *follower) rewindIfRolled() error {
 		return nil
 	}
 	f.close()
-	f.file, f.offset, f.tail = nil, 0, -1
+	f.file, f.offset, f.tail, f.bytes = nil, 0, -1, 0
 	return f.open()
 }
 
@@ -229,16 +235,20 @@ func (f *follower) write(w io.Writer, p []byte) error {
 	return nil
 }
 
-// seekTail positions a file at the beginning of its last n lines.
-func seekTail(file *os.File, n int) (int64, error) {
+// seekTail positions a file at the beginning of its last n lines, but no more than most bytes before its
+// end. A negative n and a most of 0 set no bound.
+func seekTail(file *os.File, n int, most int64) (int64, error) {
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil || n == 0 {
 		return size, err
 	}
-	at := size
+	at, floor := size, int64(0)
+	if most > 0 {
+		floor = max(0, size-most)
+	}
 	buf := make([]byte, block)
-	for at > 0 {
-		from := max(0, at-block)
+	for n > 0 && at > floor {
+		from := max(floor, at-block)
 		part := buf[:at-from]
 		if _, err := file.ReadAt(part, from); err != nil && !errors.Is(err, io.EOF) {
 			return 0, yr.Wrap("read log", yr.DiskFailed, err)
@@ -254,5 +264,5 @@ func seekTail(file *os.File, n int) (int64, error) {
 		}
 		at = from
 	}
-	return file.Seek(0, io.SeekStart)
+	return file.Seek(floor, io.SeekStart)
 }

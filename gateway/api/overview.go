@@ -1,0 +1,185 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"yr/gateway/answer"
+	"yr/gateway/ask"
+	"yr/gateway/fanout"
+	"yr/gateway/logs"
+	"yr/gateway/usage"
+	"yr/pkg/yr"
+)
+
+const (
+	overviewPath = "/yr/v1/overview"
+	usagePath    = "/yr/v1/usage"
+	trafficPath  = "/yr/v1/services/traffic"
+	ownersPath   = "/yr/v1/owners"
+)
+
+// Overview is the summary of the whole cluster.
+type Overview struct {
+	yr.Summary
+	TasksWaiting int `json:"tasks_waiting"`
+	TasksRunning int `json:"tasks_running"`
+
+	Unreachable []answer.Unreachable `json:"unreachable,omitempty"`
+}
+
+// Owner adds up the objects that one session owns on one node.
+type Owner struct {
+	Owner   string  `json:"owner"`
+	Job     yr.Job  `json:"job"`
+	Node    yr.Node `json:"node"`
+	Objects int     `json:"objects"`
+	Memory  uint64  `json:"memory"` // bytes in this node's memory
+	Disk    uint64  `json:"disk"`   // bytes that were spilled
+	Remote  uint64  `json:"remote"` // bytes on other nodes
+}
+
+// Figures answers the routes that aggregate: overview, usage, traffic and owners.
+type Figures struct {
+	*API
+	Summary  func() yr.Summary
+	Recorder *usage.Recorder
+	Tasks    prometheus.Gatherer // has figures only on the master that runs tasks
+}
+
+// Register adds these routes and those of log files to mux.
+func (f Figures) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+overviewPath, f.overview)
+	mux.HandleFunc("GET "+usagePath, f.usage)
+	mux.HandleFunc("GET "+trafficPath, f.traffic)
+	mux.HandleFunc("GET "+ownersPath, f.owners)
+	mux.HandleFunc("GET "+logFilesPath, f.logFiles)
+	mux.HandleFunc("GET "+logFilesPath+"/{name}", f.logFile)
+}
+
+func (f Figures) overview(w http.ResponseWriter, r *http.Request) {
+	switch local, err := answer.Flag(r.URL.Query(), "local"); {
+	case err != nil:
+		answer.Fail(w, err)
+	case local:
+		answer.JSON(w, f.ownOverview())
+	default:
+		answer.JSON(w, f.Overview(r.Context()))
+	}
+}
+
+// Overview adds up the summaries of all nodes.
+func (f Figures) Overview(ctx context.Context) Overview {
+	all := f.ownOverview()
+	others, missed := f.options.Fan.Others(ctx)
+	silent := fanout.Each(ctx, f.options.Fan, others, func(ctx context.Context, at *ask.Asker) (o Overview, err error) {
+		err = at.Get(ctx, overviewPath, url.Values{"local": {"1"}}, &o)
+		return o, err
+	}, func(_ yr.NodeView, o Overview) { all.add(o) })
+	all.Unreachable = slices.Concat(missed, silent)
+	return all
+}
+
+func (o *Overview) add(other Overview) {
+	for state, n := range other.Instances {
+		o.Instances[state] += n
+	}
+	o.Calls += other.Calls
+	o.TasksWaiting += other.TasksWaiting
+	o.TasksRunning += other.TasksRunning
+	for _, issue := range other.Waiting {
+		o.AddWaiting(issue)
+	}
+	// Failures have no time. Every node gets its turn, so one with many does not hide the others'.
+	mine := o.Failed
+	o.Failed = []yr.Issue{}
+	for i := range yr.MaxIssues {
+		for _, list := range [][]yr.Issue{mine, other.Failed} {
+			if i < len(list) {
+				o.AddFailed(list[i])
+			}
+		}
+	}
+}
+
+func (f Figures) ownOverview() Overview {
+	o := Overview{Summary: yr.Summary{Instances: map[string]int{}, Waiting: []yr.Issue{}}}
+	own := Overview{Summary: f.Summary()}
+	for _, g := range f.options.Source.Groups() {
+		if g.State == "pending" {
+			own.AddWaiting(yr.Issue{Kind: "group", ID: g.ID.String(), Name: g.Name, State: g.State, Reason: g.Reason, Since: g.Since})
+		}
+	}
+	for _, s := range f.options.Source.Streams() {
+		if s.State != "ready" {
+			own.AddWaiting(yr.Issue{Kind: "stream", ID: s.Name, State: s.State, Reason: s.Reason})
+		}
+	}
+	families, _ := f.Tasks.Gather() // what was gathered is returned with an error too
+	for _, family := range families {
+		if sum := map[string]*int{"yr_tasks_waiting": &own.TasksWaiting, "yr_tasks_running": &own.TasksRunning}[family.GetName()]; sum != nil {
+			for _, m := range family.GetMetric() {
+				*sum += int(m.GetGauge().GetValue())
+			}
+		}
+	}
+	o.add(own)
+	return o
+}
+
+// usage lists the history of each machine, or of ?node=; ?samples= says how much of it.
+func (f Figures) usage(w http.ResponseWriter, r *http.Request) {
+	samples, err := answer.Number(r.URL.Query(), "samples", 1, 1, usage.MaxSamples)
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	var own []usage.Machine
+	if !differs(r.URL.Query().Get("node"), string(f.self())) {
+		own = append(own, f.Recorder.Machine(samples))
+	}
+	serve(f.API, w, r, list[usage.Machine]{usagePath, own, func(a, b usage.Machine) int { return cmp.Compare(a.Node, b.Node) }})
+}
+
+// traffic lists the load of services, of all or of ?tenant=. With ?name=0@SERVICE@FUNCTION[:VERSION] it has their history too.
+func (f Figures) traffic(w http.ResponseWriter, r *http.Request) {
+	tenant, name := r.URL.Query().Get("tenant"), r.URL.Query().Get("name")
+	wanted := func(u yr.URN) bool { return !differs(tenant, string(u.Tenant)) }
+	if name != "" {
+		u := yr.URN{Tenant: cmp.Or(yr.Tenant(tenant), yr.DefaultTenant)}
+		u.Name, u.Version, _ = strings.Cut(name, ":")
+		wanted = logs.Of(u)
+	}
+	byURN := func(a, b usage.Traffic) int { return cmp.Or(cmp.Compare(a.URN, b.URN), cmp.Compare(a.Node, b.Node)) }
+	serve(f.API, w, r, list[usage.Traffic]{trafficPath, f.Recorder.Traffic(wanted, name != ""), byURN})
+}
+
+// owners lists who owns objects, the most memory first.
+func (f Figures) owners(w http.ResponseWriter, r *http.Request) {
+	sums, self := map[Owner]Owner{}, f.self()
+	for _, v := range f.options.Source.Objects() {
+		key := Owner{Owner: v.Owner, Job: v.Job, Node: self}
+		sum := cmp.Or(sums[key], key)
+		sum.Objects++
+		switch v.Where {
+		case "disk":
+			sum.Disk += v.Size
+		case "remote":
+			sum.Remote += v.Size
+		default:
+			sum.Memory += v.Size
+		}
+		sums[key] = sum
+	}
+	largest := func(a, b Owner) int {
+		return cmp.Or(cmp.Compare(b.Memory, a.Memory), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Job, b.Job), cmp.Compare(a.Node, b.Node))
+	}
+	serve(f.API, w, r, list[Owner]{ownersPath, slices.SortedFunc(maps.Values(sums), largest), largest})
+}

@@ -1,0 +1,225 @@
+// Package dashboard serves the web dashboard: its embedded page, its logins, and the JSON API behind them.
+//
+// Users' applications are never served at this origin, and no cookie is used, because browsers send
+// cookies to every port of a host. The page's source is in web, and scripts/dashboard.sh builds static from it.
+package dashboard
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/gateway/fanout"
+	"yr/gateway/frontend"
+	"yr/pkg/yr"
+)
+
+const (
+	sessionPath = "/dashboard/session"
+
+	pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+	dataPolicy = "default-src 'none'; frame-ancestors 'none'; sandbox"
+)
+
+// apiPrefixes are the routes that the dashboard's port passes on.
+var apiPrefixes = []string{"/yr/v1/", "/actors/", "/api/", "/health/"}
+
+// Options of a Dashboard.
+type Options struct {
+	URL      string // where this node serves it; empty if it does not
+	Insecure bool   // the API asks for no token
+	Fan      *fanout.Fan
+}
+
+// Dashboard is the handler of the dashboard's port.
+type Dashboard struct {
+	options         Options
+	codes, sessions *grants
+
+	opened chan struct{} // closed when api is set
+	api    http.Handler
+}
+
+// New makes a Dashboard.
+func New(o Options) *Dashboard {
+	return &Dashboard{options: o, codes: newGrants(CodeLifetime), sessions: newGrants(SessionLifetime), opened: make(chan struct{})}
+}
+
+// Open gives the dashboard every route of the node, behind the check of tokens. Those routes include
+// Locate and MakeLink, so they cannot be known to New; requests that arrive earlier wait.
+func (d *Dashboard) Open(api http.Handler) {
+	d.api = api
+	close(d.opened)
+}
+
+func (d *Dashboard) serveAPI(w http.ResponseWriter, r *http.Request) {
+	select {
+	case <-d.opened:
+		d.api.ServeHTTP(w, r)
+	case <-r.Context().Done():
+		answer.Fail(w, yr.E("dashboard", yr.Communication, "the node has not finished starting"))
+	}
+}
+
+// Login is what a browser or `yr dashboard` logs in with: a token, or the code of a link.
+type Login struct {
+	Token string `json:"token,omitempty"`
+	Code  string `json:"code,omitempty"`
+}
+
+// Session is a browser's bearer token. It is accepted only at the dashboard that issued it.
+type Session struct {
+	Token   string    `json:"token"`
+	Expires time.Time `json:"expires"`
+}
+
+// ServeHTTP implements http.Handler.
+func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", dataPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+	if refusal := d.refusal(r); refusal != "" {
+		answer.Write(w, http.StatusForbidden, answer.Error{Code: yr.Unauthorized, Message: refusal})
+		return
+	}
+	switch {
+	case r.URL.Path == sessionPath && r.Method == http.MethodPost:
+		respond(w, r, d.logIn)
+	case r.URL.Path == sessionPath && r.Method == http.MethodDelete:
+		d.sessions.take(bearer(r))
+		answer.JSON(w, struct{}{})
+	case isAPI(r):
+		d.pass(w, r)
+	case !serveStatic(w, r):
+		answer.Write(w, http.StatusNotFound, answer.Error{
+			Code: yr.ParamInvalid, Message: "this port serves only the dashboard and the API; functions and web applications are at the frontend's port, see `yr status`",
+		})
+	}
+}
+
+// refusal stops other sites from acting through a browser where no secret is needed. It is empty for a request that may pass.
+func (d *Dashboard) refusal(r *http.Request) string {
+	if d.options.Insecure && !isOwnHost(r.Host) {
+		return "with --insecure the dashboard answers only under an IP address, localhost or the machine's host name"
+	}
+	// A browser adds Authorization to a request of another origin only after a preflight, which is never granted.
+	if bearer(r) == "" && r.URL.Path != sessionPath && new(http.CrossOriginProtection).Check(r) != nil {
+		return "a page of another origin may not use the dashboard's API"
+	}
+	return ""
+}
+
+// isOwnHost rules out DNS rebinding: the owner of a domain can point it at this machine.
+func isOwnHost(hostPort string) bool {
+	host := (&url.URL{Host: hostPort}).Hostname()
+	own, _ := os.Hostname()
+	_, err := netip.ParseAddr(host)
+	return err == nil || host == "localhost" || strings.EqualFold(host, own)
+}
+
+func isAPI(r *http.Request) bool {
+	return !frontend.IsCall(r) && slices.ContainsFunc(apiPrefixes, func(p string) bool { return strings.HasPrefix(r.URL.Path+"/", p) })
+}
+
+// pass replaces a session's token by the credential it stands for, so the API checks that credential on every request.
+func (d *Dashboard) pass(w http.ResponseWriter, r *http.Request) {
+	if token := bearer(r); strings.HasPrefix(token, grantPrefix) {
+		g, ok := d.sessions.find(token)
+		if !ok {
+			answer.Fail(w, yr.E("dashboard", yr.Unauthorized, "this login has ended; `yr dashboard` prints a new link"))
+			return
+		}
+		ctx, cancel := context.WithDeadline(r.Context(), g.expires)
+		defer cancel()
+		r = r.Clone(ctx)
+		r.Header.Set("Authorization", "Bearer "+g.credential)
+	}
+	d.serveAPI(w, r)
+}
+
+func (d *Dashboard) logIn(r *http.Request, l Login) (Session, error) {
+	if l.Code != "" {
+		g, ok := d.codes.take(l.Code)
+		if !ok {
+			return Session{}, yr.E("log in", yr.Unauthorized, "this link was already used or has expired; `yr dashboard` prints a new one")
+		}
+		l.Token = g.credential
+	}
+	if err := d.verify(r.Context(), l.Token); err != nil {
+		return Session{}, err
+	}
+	token, expires, err := d.sessions.add(l.Token)
+	return Session{token, expires}, err
+}
+
+// verify asks the API whether it accepts a token.
+func (d *Dashboard) verify(ctx context.Context, token string) error {
+	// Without the values of ctx, which say who made the connection: only the token may count.
+	bare, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	r, err := http.NewRequestWithContext(bare, http.MethodGet, "/yr/v1/whoami", http.NoBody)
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Authorization", "Bearer "+token)
+	w := verdict{header: http.Header{}, status: http.StatusOK}
+	switch d.serveAPI(&w, r); {
+	case w.status == http.StatusUnauthorized:
+		return yr.E("log in", yr.Unauthorized, "the token is wrong, has expired or was revoked")
+	case w.status >= http.StatusInternalServerError:
+		return yr.E("log in", yr.Communication, "the token cannot be checked at the moment; try again in a few seconds")
+	}
+	return nil
+}
+
+// verdict keeps the status of an answer and drops the rest.
+type verdict struct {
+	header http.Header
+	status int
+}
+
+// Header implements http.ResponseWriter.
+func (v *verdict) Header() http.Header { return v.header }
+
+// WriteHeader implements http.ResponseWriter.
+func (v *verdict) WriteHeader(status int) { v.status = status }
+
+// Write implements http.ResponseWriter.
+func (v *verdict) Write(p []byte) (int, error) { return len(p), nil }
+
+// respond answers a request whose body is a Login.
+func respond[T any](w http.ResponseWriter, r *http.Request, handle func(*http.Request, Login) (T, error)) {
+	const maxLogin = 16 << 10
+	var l Login
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLogin)).Decode(&l); err != nil {
+		answer.Fail(w, yr.E("log in", yr.ParamInvalid, `the body is not {"token": TOKEN}: %v`, err))
+		return
+	}
+	v, err := handle(r, l)
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	answer.JSON(w, v)
+}
+
+func bearer(r *http.Request) string {
+	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
+		return token
+	}
+	return ""
+}

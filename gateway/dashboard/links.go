@@ -1,0 +1,69 @@
+package dashboard
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"yr/gateway/answer"
+	"yr/gateway/fanout"
+	"yr/pkg/yr"
+)
+
+// The routes by which any node leads to a dashboard.
+const (
+	Path      = "/yr/v1/dashboard"
+	LinksPath = Path + "/links"
+)
+
+// Link leads to a dashboard. One that expires also logs in.
+type Link struct {
+	URL     string    `json:"url"`
+	Expires time.Time `json:"expires,omitzero"`
+}
+
+// Locate answers GET Path. The URL is empty if no master serves a dashboard.
+func (d *Dashboard) Locate(w http.ResponseWriter, r *http.Request) {
+	link, _ := d.find(r)
+	answer.JSON(w, link)
+}
+
+// MakeLink answers POST LinksPath. The link has the rights of the token in the body, whoever asks for it.
+func (d *Dashboard) MakeLink(w http.ResponseWriter, r *http.Request) { respond(w, r, d.makeLink) }
+
+func (d *Dashboard) makeLink(r *http.Request, l Login) (Link, error) {
+	link, master := d.find(r)
+	switch {
+	case link.URL == "":
+		return link, yr.E("dashboard", yr.ObjectNotFound, "no reachable master serves a dashboard; temporary clusters have none, and mode.master.dashboard=false turns it off")
+	case d.options.URL == "":
+		err := d.options.Fan.At(master).Exchange(r.Context(), http.MethodPost, LinksPath, url.Values{"local": {"1"}}, l, &link)
+		return link, err
+	}
+	if err := d.verify(r.Context(), l.Token); err != nil {
+		return link, err
+	}
+	code, expires, err := d.codes.add(l.Token)
+	return Link{link.URL + "/#login=" + code, expires}, err
+}
+
+// find returns this node's dashboard, or else that of a master and which master it is. ?local=1 asks no other node.
+func (d *Dashboard) find(r *http.Request) (Link, yr.NodeView) {
+	if d.options.URL != "" || r.URL.Query().Has("local") {
+		return Link{URL: d.options.URL}, yr.NodeView{}
+	}
+	others, _ := d.options.Fan.Others(r.Context())
+	for _, n := range others {
+		if !n.Master {
+			continue
+		}
+		var link Link
+		ctx, cancel := context.WithTimeout(r.Context(), fanout.NodeTimeout)
+		err := d.options.Fan.At(n).Get(ctx, Path, url.Values{"local": {"1"}}, &link)
+		if cancel(); err == nil && link.URL != "" {
+			return link, n
+		}
+	}
+	return Link{}, yr.NodeView{}
+}

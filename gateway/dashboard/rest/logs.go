@@ -1,0 +1,122 @@
+package rest
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"math"
+	"mime"
+	"net/http"
+	"slices"
+	"strings"
+
+	"yr/gateway/answer"
+	"yr/gateway/logs"
+	"yr/pkg/yr"
+)
+
+// LogList has the names of log files by node.
+type LogList struct {
+	Message string               `json:"message"`
+	Data    map[yr.Node][]string `json:"data"`
+}
+
+// listLogs lists all log files, or those of ?instance_id= or of the command of ?submission_id=.
+func (d Door) listLogs(w http.ResponseWriter, r *http.Request) {
+	worker, err := d.workerOf(r)
+	var files []logs.File
+	if err == nil {
+		files, err = d.files(r, worker)
+	}
+	if err != nil {
+		fail(w, codeInstances, err)
+		return
+	}
+	list := LogList{Data: map[yr.Node][]string{}}
+	for _, f := range files {
+		list.Data[f.Node] = append(list.Data[f.Node], f.Name)
+	}
+	answer.JSON(w, list)
+}
+
+// workerOf returns the worker that a request asks about, empty if it names none.
+func (d Door) workerOf(r *http.Request) (string, error) {
+	id := r.URL.Query().Get("instance_id")
+	if submission := r.URL.Query().Get("submission_id"); id == "" && submission != "" {
+		if d.Submission == nil {
+			return "", yr.E("list logs", yr.ParamInvalid, "this node takes no jobs; ask a master")
+		}
+		job, err := d.Submission(r.Context(), yr.Tenant(r.Header.Get("X-Tenant-Id")), submission)
+		if id = job.Instance; id == "" {
+			return "", cmp.Or[error](err, yr.E("list logs", yr.ObjectNotFound, "job %.80q has not started", submission))
+		}
+	}
+	if id == "" {
+		return "", nil
+	}
+	return d.API.WorkerOf(r, id)
+}
+
+func (d Door) files(r *http.Request, containing string) ([]logs.File, error) {
+	page, err := d.API.LogFiles(r.Context(), containing, maxListed)
+	return page.Items, cmp.Or(err, complete(page.Unreachable))
+}
+
+// readLog streams ?filename= from line ?start_line= up to, but without, ?end_line=. Lines count from 0.
+func (d Door) readLog(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	start, badStart := answer.Number(query, "start_line", 0, 0, math.MaxInt)
+	end, badEnd := answer.Number(query, "end_line", math.MaxInt, 0, math.MaxInt)
+	file, err := d.findFile(r, query.Get("filename"), yr.Node(query.Get("node")))
+	if err = cmp.Or(badStart, badEnd, err); err != nil {
+		fail(w, codeFrontend, err)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if strings.HasSuffix(r.URL.Path, "/download") {
+		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": file.Name}))
+	}
+	err = d.API.CopyLogFile(r.Context(), &lineRange{to: w, start: start, end: end}, file.Node, file.Name, logs.Request{Tail: -1})
+	if err != nil && !errors.Is(err, errEnough) {
+		panic(http.ErrAbortHandler) // the only way left to say that the answer is incomplete
+	}
+}
+
+func (d Door) findFile(r *http.Request, name string, node yr.Node) (none logs.File, _ error) {
+	files, err := d.files(r, name)
+	files = slices.DeleteFunc(files, func(f logs.File) bool { return f.Name != name || node != "" && f.Node != node })
+	switch len(files) {
+	case 0:
+		return none, cmp.Or[error](err, yr.E("read log", yr.ObjectNotFound, "there is no log file %.80q; GET /api/logs/list lists them", name))
+	case 1:
+		return files[0], nil
+	}
+	return none, yr.E("read log", yr.ParamInvalid, "%d nodes have a log file %.80q; choose one with ?node=", len(files), name)
+}
+
+var errEnough = errors.New("the last line that was asked for has been written")
+
+// lineRange passes on the lines from start to before end, and never holds a whole line.
+type lineRange struct {
+	to               http.ResponseWriter
+	line, start, end int
+}
+
+// Write implements io.Writer.
+func (l *lineRange) Write(p []byte) (int, error) {
+	for part := range bytes.Lines(p) {
+		if l.line >= l.end {
+			return 0, errEnough
+		}
+		if l.line >= l.start {
+			if _, err := l.to.Write(part); err != nil { //nolint:gosec // it is sent as text/plain
+				return 0, err
+			}
+		}
+		if part[len(part)-1] == '\n' {
+			l.line++
+		}
+	}
+	return len(p), nil
+}

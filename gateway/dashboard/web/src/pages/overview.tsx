@@ -1,0 +1,181 @@
+import { useContext } from "preact/hooks";
+import { type Query, useQuery } from "../api";
+import { Cluster } from "../context";
+import { count, figure, megabytes, sum } from "../format";
+import { path } from "../route";
+import type { Cursor, DeadLetter, Issue, Job, List, Machine, Node, Overview, Service, Task, Traffic } from "../types";
+import { Ago, Card, Empty, Meter, Missed, Page, Problem, State, Table, Tile } from "../ui";
+import { jobLink } from "./jobs";
+import { reserved, UsageCharts } from "./nodes";
+import { loadOf, serviceColumns, serviceLink } from "./services";
+
+/** How many tasks, jobs and dead letters are named. */
+const FEW = 4;
+/** With more nodes than this, their histories are not added up. */
+const MAX_CHARTED = 32;
+
+type Row = Omit<Issue, "since"> & { href: string; since?: string | number };
+
+const rowOf = (i: Issue): Row => ({ ...i, href: i.kind === "stream" ? "#/streams" : path`#/why/${i.id}` });
+
+function taskRow({ invocation: v, reason, function: name }: Task): Row {
+  return { kind: "task", id: v.id, name, state: v.state, reason, since: v.ended ?? v.created, href: path`#/tasks/${v.id}` };
+}
+
+function Issues(props: { title: string; rows: Row[]; more: Record<string, string>; none: string; loading: boolean }) {
+  const tools = Object.entries(props.more).map(([name, href]) => (
+    <a key={name} href={href}>
+      {name}
+    </a>
+  ));
+  return (
+    <Card title={props.title} tools={tools}>
+      <Table
+        rows={props.rows}
+        id={(r) => r.kind + r.id}
+        empty={<div class="loading">{props.loading ? "Loading…" : props.none}</div>}
+        columns={[
+          ["What", (r) => <a href={r.href}>{`${r.kind} ${r.name ?? r.id}`}</a>],
+          ["State", (r) => <State state={r.state} />],
+          ["Why", (r) => r.reason, "text"],
+          ["Since", (r) => <Ago time={r.since} />, "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function ClusterTiles({ nodes, overview }: { nodes: Node[]; overview?: Overview }) {
+  const living = nodes.filter((n) => n.state !== "lost");
+  const [cpu, cores] = reserved(living, "CPU");
+  const [memory, allMemory] = reserved(living, "Memory");
+  return (
+    <>
+      <Tile title="Nodes" href="#/nodes" value={count(living.length)}>
+        {living.length < nodes.length ? `${nodes.length - living.length} lost` : `${count(sum(living, (n) => n.workers))} workers`}
+      </Tile>
+      <Tile title="CPU reserved" href="#/nodes" value={figure(cpu / 1000)}>
+        <Meter used={cpu} total={cores}>
+          of {figure(cores / 1000)}
+        </Meter>
+      </Tile>
+      <Tile title="Memory reserved" href="#/memory" value={megabytes(memory)}>
+        <Meter used={memory} total={allMemory}>
+          of {megabytes(allMemory)}
+        </Meter>
+      </Tile>
+      <Tile title="Instances running" href="#/instances" value={overview ? count(overview.instances.running ?? 0) : "–"}>
+        {overview && `${count(overview.instances.scheduling ?? 0)} waiting, ${count(overview.calls)} open calls`}
+      </Tile>
+      <Tile title="Tasks running" href="#/tasks" value={overview ? count(overview.tasks_running) : "–"}>
+        {overview && `${count(overview.tasks_waiting)} waiting`}
+      </Tile>
+    </>
+  );
+}
+
+export function OverviewPage() {
+  const nodes = useContext(Cluster).nodes.data?.items;
+  const overview = useQuery<Overview>("/yr/v1/overview");
+  const usage = useQuery<List<Machine>>(nodes && nodes.length <= MAX_CHARTED ? "/yr/v1/usage?samples=180" : undefined);
+  const services = useQuery<List<Service>>("/yr/v1/services");
+  const traffic = useQuery<List<Traffic>>("/yr/v1/services/traffic");
+  const waitingTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=waiting&limit=${FEW}`, 10_000);
+  const failedTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=failed&limit=${FEW}`, 10_000);
+  const lateTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=timed_out&limit=${FEW}`, 30_000);
+  const pendingJobs = useQuery<List<Job>>(`/yr/v1/jobs?state=pending&limit=${FEW}`, 30_000);
+  const failedJobs = useQuery<List<Job>>(`/yr/v1/jobs?state=failed&limit=${FEW}`, 30_000);
+  const letters = useQuery<Cursor<DeadLetter>>(`/yr/v1/actors/dead-letters?limit=${FEW}`, 30_000);
+
+  const queries: Query<unknown>[] = [overview, services, waitingTasks, failedTasks, lateTasks, pendingJobs, failedJobs, letters];
+  const error = queries.find((q) => q.error && q.error.status !== 403)?.error;
+  const loading = queries.some((q) => !q.data && !q.error);
+  const items = <T,>(query: Query<{ items: T[] | null }>) => query.data?.items ?? [];
+  const load = (s: Service) => loadOf(items(traffic), s.urn);
+  const nodeRow = (n: Node): Row => ({ kind: "node", id: n.id, state: n.state, reason: n.reason ?? "", href: path`#/nodes/${n.id}` });
+  const jobRow = (j: Job): Row => ({
+    kind: "job",
+    id: j.id,
+    state: j.state,
+    reason: j.reason ?? "",
+    since: j.ended ?? j.submitted,
+    href: jobLink(j),
+  });
+  const serviceRows = (state: string, why: (s: Service) => string | false | undefined): Row[] =>
+    items(services)
+      .map((s) => ({ kind: "service", id: s.urn, name: s.name, state, reason: why(s) || "", href: serviceLink(s) }))
+      .filter((row) => row.reason)
+      .slice(0, FEW);
+
+  const waiting = [
+    ...(nodes ?? []).filter((n) => n.state === "draining").map(nodeRow),
+    ...(overview.data?.waiting ?? []).map(rowOf),
+    ...serviceRows("queued", (s) => s.queued > 0 && (s.reason ?? `${count(s.queued)} requests wait for an instance`)),
+    ...items(pendingJobs).map(jobRow),
+    ...items(waitingTasks).map(taskRow),
+  ];
+  const failed = [
+    ...(nodes ?? []).filter((n) => n.state === "lost").map(nodeRow),
+    ...serviceRows("failing", (s) => {
+      const { errors, rate } = load(s);
+      return (!s.queued && s.reason) || (errors > 0 && `${figure((100 * errors) / rate)} % of the last minute's requests failed`);
+    }),
+    ...[...items(failedTasks), ...items(lateTasks)].map(taskRow),
+    ...items(failedJobs).map(jobRow),
+    ...items(letters).map((l) => ({
+      kind: "message to",
+      id: l.id,
+      name: `${l.system}/${l.name}`,
+      state: "dead",
+      reason: l.error,
+      since: l.time,
+      href: "#/dead-letters",
+    })),
+    ...(overview.data?.failed ?? []).map(rowOf),
+  ];
+  const busiest = items(services).toSorted((a, b) => load(b).rate - load(a).rate);
+
+  return (
+    <Page title="Overview">
+      <Problem error={error} />
+      <Missed nodes={overview.data?.unreachable} />
+      <div class="tiles">
+        {nodes && <ClusterTiles nodes={nodes} overview={overview.data} />}
+        {traffic.data && (
+          <Tile title="Requests per second" href="#/services" value={figure(sum(items(traffic), (t) => t.minute.rate))}>
+            {figure(sum(items(traffic), (t) => t.minute.errors))} failing
+          </Tile>
+        )}
+      </div>
+      {usage.data && <UsageCharts machines={usage.data.items} minutes={15} />}
+      <Issues
+        title="Failed"
+        rows={failed}
+        loading={loading}
+        none={error ? "Not known." : "Nothing has failed."}
+        more={{ Tasks: "#/tasks?state=failed", Jobs: "#/jobs?state=failed", "Dead letters": "#/dead-letters" }}
+      />
+      <Issues
+        title="Waiting"
+        rows={waiting}
+        loading={loading}
+        none={error ? "Not known." : "Nothing is waiting."}
+        more={{ Tasks: "#/tasks?state=waiting", Instances: "#/instances?state=scheduling", Calls: "#/calls?state=queued" }}
+      />
+      {services.data && (
+        <Card title="Services" tools={<a href="#/services">All</a>}>
+          <Table
+            rows={busiest.slice(0, 5)}
+            id={(s) => s.urn + s.node}
+            columns={serviceColumns(items(traffic))}
+            empty={
+              <Empty title="Nothing is deployed yet" code="yr deploy app.py:app --name hello">
+                Deploy a web application or a handler, or run a program that calls yr.init().
+              </Empty>
+            }
+          />
+        </Card>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,171 @@
+"""Clusters for the dashboard's tests, and work that fills every page."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import os
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import pytest
+import yr
+from node import PATIENCE, ROOT, Node, until
+from playwright.sync_api import Page, expect
+from yr import actors
+
+HOSTILE = "<img src=x onerror=alert(1)>"
+PORTS = ["function_proxy.grpc_listen_port", "function_master.global_scheduler_port", "ds_worker.port"]
+PORTS += ["frontend.port", "meta_service.port", "dashboard.port"]
+
+
+class Cluster(Node):
+    """One node of a cluster."""
+
+    def __init__(self, prefix: Path) -> None:
+        prefix.mkdir(exist_ok=True)
+        super().__init__(prefix, YR_PYTHON=sys.executable, PYTHONPATH=str(ROOT / "sdk" / "python"))
+
+    def launch(self, name: str, *flags: str, ip: str = "127.0.0.1") -> None:
+        settings = [f'node_id="{name}"', f'host_ip="{ip}"', "cpu_num=8000", "memory_num=16384", "shared_memory_num=512"]
+        settings += [f"{port}=0" for port in PORTS] + [f'packages.dir="{self.prefix}/envs"']
+        self.yr("start", *(word for setting in settings for word in ("-s", f"values.{setting}")), *flags)
+
+    def lead(self, name: str, *flags: str) -> None:
+        self.launch(name, "--master", *flags)
+        self.endpoints = json.loads(self.yr("status", "-o", "json"))["endpoints"]
+        self.url = self.endpoints.get("dashboard", "")
+        token = self.prefix / "data" / "token"
+        self.token = token.read_text().strip() if token.exists() else ""
+
+    def link(self, *flags: str) -> str:
+        return str(json.loads(self.yr("dashboard", "-o", "json", *flags))["url"])
+
+    def log_in(self, page: Page, *flags: str) -> None:
+        page.goto(self.link(*flags))
+        expect(page.get_by_role("heading", name="Overview")).to_be_visible()
+
+    def session(self) -> Any:
+        return json.loads((self.prefix / "latest" / "session.json").read_text())
+
+    def ask(self, method: str, path: str, at: str = "", body: str | None = None) -> tuple[int, str]:
+        """Ask the dashboard's port, or another, with the cluster's token."""
+        with contextlib.closing(http.client.HTTPConnection(at or urlsplit(self.url).netloc, timeout=PATIENCE)) as to:
+            to.request(method, path, body, {"Authorization": f"Bearer {self.token}"})
+            answer = to.getresponse()
+            return answer.status, answer.read().decode(errors="replace")
+
+    def get(self, path: str) -> Any:
+        status, text = self.ask("GET", path)
+        assert status == 200, text
+        return json.loads(text)
+
+    @contextlib.contextmanager
+    def program(self) -> Iterator[None]:
+        """Make this process a program of the cluster."""
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("YR_MASTER_INFO_PATH", str(self.prefix / "yr_current_master_info"))
+            self.env["YR_MASTER_INFO_PATH"] = os.environ["YR_MASTER_INFO_PATH"]
+            yr.init()
+            try:
+                yield
+            finally:
+                yr.finalize()
+
+
+def visit(page: Page, view: str) -> None:
+    page.goto(f"{page.url.partition('#')[0]}#/{view}")
+
+
+def shows(page: Page, text: str) -> None:
+    """Refresh with the keyboard until the page has a text."""
+
+    def there() -> bool:
+        page.keyboard.press("r")
+        page.wait_for_timeout(300)
+        return text in page.locator("body").inner_text()
+
+    try:
+        until(there)
+    except AssertionError:
+        pytest.fail(f"{text!r} is not on the page:\n{page.locator('body').inner_text()}")
+
+
+@dataclass
+class Shop:
+    cluster: Cluster
+    gate: Path  # the task `invoice` fails until this file exists
+    invoice: str
+    printer: Any  # an instance that prints what it is given
+
+    def front(self, method: str, path: str) -> Any:
+        status, text = self.cluster.ask(method, "/apps/shop" + path, self.cluster.endpoints["frontend"])
+        return json.loads(text) if status == 200 else None
+
+    def order(self, number: str) -> str:
+        """Place an order, and wait until it waits for its approval."""
+        run = until(lambda: self.front("PUT", f"/orders/{number}?customer=ada&item=tea"))
+        until(lambda: "sleeps" in yr.tasks.Run(run).status().reason)
+        return str(run)
+
+
+@contextlib.contextmanager
+def open_shop(cluster: Cluster) -> Iterator[Shop]:
+    """Run examples/shop, and beside it one thing of each kind that waits or has failed."""
+    cluster.lead("node-1")
+    example, gate = ROOT / "examples" / "shop", cluster.prefix / "gate"
+
+    @yr.task(name="invoice", retries=1, backoff=0.01)
+    def invoice(gate: str) -> None:
+        print("sending the invoice")
+        if not Path(gate).exists():
+            raise ConnectionError("the mail server refused the invoice")
+
+    @yr.instance
+    class Printer:
+        def write(self, data: bytes) -> None:
+            sys.stdout.buffer.write(data)
+            sys.stdout.flush()
+
+    @dataclass
+    class Sent:
+        mails: int = 0
+
+    class Mailer(actors.Actor[Sent]):
+        message_attempts = 1
+
+        def send(self, to: str) -> None:
+            raise ValueError(f"no mailbox for {to}")
+
+    with cluster.program():
+        cluster.env["PYTHONPATH"] += os.pathsep + str(example)
+        cluster.run(sys.executable, "-c", "import yr, shop; yr.init(); shop.deploy()")
+        cluster.yr("deploy", f"{example / 'front.py'}:app", "--name", "shop")
+        actors.ref("Account", "ada").add(100_000)
+        actors.ref("Stock", "tea").add(100)
+        actors.register(Mailer)
+        actors.tell_stored(Mailer.named("news").send, "bob")
+        shop = Shop(cluster, gate, invoice.start(str(gate)).id, Printer.invoke())
+        job = {"id": "nightly", "command": "echo counting the stock; exit 3"}
+        assert cluster.ask("POST", "/yr/v1/jobs", body=json.dumps(job))[0] == 200
+        shop.front("POST", f"/runs/{shop.order('1001')}/approval")
+        shop.order("1002")
+        producer = yr.create_stream_producer("clicks", yr.ProducerConfig())
+        kept = [
+            yr.create_stream_consumer("clicks", yr.SubscriptionConfig("analytics")),
+            yr.put(bytes(3 << 20)),
+            Printer.options(yr.InvokeOptions(cpu=7900, schedule_timeout_ms=-1)).invoke(),
+        ]
+        for _ in range(42):
+            producer.send(b"click")
+        producer.flush()
+        until(lambda: yr.tasks.Run(shop.invoice).status().state == "failed")
+        until(lambda: cluster.get("/yr/v1/actors/dead-letters")["items"])
+        until(lambda: cluster.get("/yr/v1/jobs/nightly")["state"] == "FAILED")
+        yield shop
+        del kept

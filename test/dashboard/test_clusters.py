@@ -1,0 +1,121 @@
+"""The dashboard of clusters that are empty, insecure, encrypted, or losing nodes."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import socket
+import ssl
+import urllib.request
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from cluster import Cluster, shows, visit
+from node import YR, until
+from playwright.sync_api import Page, expect
+
+Make = Callable[[str], Cluster]
+
+
+@pytest.fixture
+def make(tmp_path: Path) -> Iterator[Make]:
+    with contextlib.ExitStack() as started:
+
+        def make(name: str) -> Cluster:
+            node = Cluster(tmp_path / name)
+            started.callback(stop, node)
+            return node
+
+        yield make
+
+
+def stop(node: Cluster) -> None:
+    with contextlib.suppress(AssertionError):  # it was killed
+        node.yr("stop")
+
+
+def kill(node: Cluster) -> None:
+    os.kill(node.session()["cluster_info"]["daemon"]["pid"], signal.SIGKILL)
+
+
+def test_empty_pages_say_how_to_begin_and_insecure_needs_no_login(tab: Page, make: Make) -> None:
+    node = make("a")
+    node.lead("a", "--insecure")
+    tab.goto(node.url)
+    begins = {"": "yr deploy", "services": "yr deploy", "tasks": "@yr.task", "actors": "Actor[", "jobs": "yr job"}
+    begins |= {"nodes": "--join", "instances": "@yr.instance", "memory": "yr.put", "streams": "producer"}
+    for view, code in begins.items():
+        visit(tab, view)
+        expect(tab.locator(".empty pre")).to_contain_text(code)
+    visit(tab, "nodes/a")
+    tab.get_by_role("button", name="Cordon").click()
+    tab.get_by_role("dialog").get_by_role("button", name="Cordon").click()
+    shows(tab, "Uncordon")
+
+
+def test_https_and_no_dashboard(make: Make, tmp_path: Path) -> None:
+    node, certs = make("a"), tmp_path / "certs"
+    node.run(YR, "cert", "init", "--dir", certs)
+    node.run(YR, "cert", "issue", "--dir", certs, "--host", "127.0.0.1", "web")
+    files = f'cert_file="{certs}/web/module.crt", key_file="{certs}/web/module.key"'
+    node.lead("a", "-s", f"values.dashboard.auth={{enable=true, {files}}}")
+    https = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=certs / "ca.crt"))
+    assert node.link().startswith(node.url + "/#login=") and node.url.startswith("https://")
+    with urllib.request.build_opener(urllib.request.ProxyHandler({}), https).open(node.url) as answer:
+        assert b"<title>yr</title>" in answer.read()
+
+    without = make("b")
+    without.lead("b", "-s", "mode.master.dashboard=false")
+    assert "dashboard" not in without.endpoints
+    assert "mode.master.dashboard=false" in without.yr("dashboard", status=1)
+
+
+def test_a_node_that_is_gone_is_shown_as_lost(tab: Page, make: Make) -> None:
+    master, agent = make("m"), make("a")
+    master.lead("m")
+    agent.launch("a", "--join", master.endpoints["function_master"], "--token", master.token)
+    (agent.prefix / "latest" / "logs" / "own.log").write_text("written on the agent\n")
+    agent.log_in(tab, "--token", master.token)  # the agent gets the link from the master
+    visit(tab, "logs/a/own.log")
+    expect(tab.get_by_role("log")).to_contain_text("written on the agent")
+    kill(agent)
+    shows(tab, "Node a is lost.")
+    expect(tab.get_by_role("log")).to_contain_text("written on the agent")
+    visit(tab, "")
+    tab.get_by_role("region", name="Failed").get_by_role("link", name="node a").click()
+    expect(tab.locator(".head .state")).to_have_text("lost")
+    expect(tab.locator(".why")).to_be_visible()
+
+
+def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make: Make) -> None:
+    ips = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
+    masters = {f"m{i}": make(f"m{i}") for i in range(3)}
+    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as two:
+        peer, bus = one.getsockname()[1], two.getsockname()[1]
+    members = ", ".join(f'{{ip="{ip}", peer_port={peer}}}' for ip in ips)
+    token = ["--token", "a-token-for-three-masters"]
+    flags = ["--master", *token, "-s", f"values.etcd.address=[{members}]"]
+    flags += ["-s", f"values.function_proxy.grpc_listen_port={bus}"]
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip), masters, ips))
+
+    def voters() -> list[dict[str, str]]:
+        return list(json.loads(masters["m0"].yr("masters", "-o", "json")))
+
+    until(lambda: [m["state"] for m in voters()] == ["ready"] * 3)
+    (leader,) = [m["node"] for m in voters() if m["leader"]]
+    second, last = (node for name, node in masters.items() if name != leader)
+    last.log_in(tab, *token)
+    visit(tab, "nodes")
+    expect(tab.locator("tbody tr", has_text="leader")).to_contain_text(leader)
+    kill(masters[leader])
+    shows(tab, f"Node {leader} is lost.")
+    expect(tab.locator("tbody tr", has_text=leader).first.locator(".state")).to_have_text("lost")
+    kill(second)
+    shows(tab, "The cluster has no leader")
+    kill(last)
+    shows(tab, "The master that serves this page does not answer")
