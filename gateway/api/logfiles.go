@@ -62,11 +62,13 @@ func (a *API) logFile(w http.ResponseWriter, r *http.Request) {
 	})
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if err = a.CopyLogFile(r.Context(), out, node, r.PathValue("name"), request); err != nil && !begun {
+	switch err = a.CopyLogFile(r.Context(), out, node, r.PathValue("name"), request); {
+	case err == nil:
+	case begun:
+		panic(http.ErrAbortHandler) // also when the node stops, since a followed file has no end
+	default:
 		answer.Fail(w, err)
-		return
 	}
-	a.finishLog(r, place{Node: node}, err)
 }
 
 // CopyLogFile copies a log file of any node. A write of no bytes means that the file was found and has nothing more for now.

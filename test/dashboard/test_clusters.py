@@ -39,7 +39,11 @@ def stop(node: Cluster) -> None:
 
 
 def kill(node: Cluster) -> None:
-    os.kill(node.session()["cluster_info"]["daemon"]["pid"], signal.SIGKILL)
+    """As a power failure does: the daemon is not restarted, and does not say goodbye."""
+    session = node.session()
+    parent, daemon = session["cluster_info"]["daemon"]["pid"], session["components"]["function_proxy"]["pid"]
+    for pid, how in [(parent, signal.SIGSTOP), (daemon, signal.SIGKILL), (parent, signal.SIGKILL)]:
+        os.kill(pid, how)
 
 
 def test_empty_pages_say_how_to_begin_and_insecure_needs_no_login(tab: Page, make: Make) -> None:
@@ -84,6 +88,7 @@ def test_a_node_that_is_gone_is_shown_as_lost(tab: Page, make: Make) -> None:
     expect(tab.get_by_role("log")).to_contain_text("written on the agent")
     kill(agent)
     shows(tab, "Node a is lost.")
+    expect(tab.get_by_role("region", name="Log")).to_contain_text("interrupted")
     expect(tab.get_by_role("log")).to_contain_text("written on the agent")
     visit(tab, "")
     tab.get_by_role("region", name="Failed").get_by_role("link", name="node a").click()
@@ -99,9 +104,8 @@ def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make:
     members = ", ".join(f'{{ip="{ip}", peer_port={peer}}}' for ip in ips)
     token = ["--token", "a-token-for-three-masters"]
     flags = ["--master", *token, "-s", f"values.etcd.address=[{members}]"]
-    flags += ["-s", f"values.function_proxy.grpc_listen_port={bus}"]
     with ThreadPoolExecutor(3) as pool:
-        list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip), masters, ips))
+        list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip, bus=bus), masters, ips))
 
     def voters() -> list[dict[str, str]]:
         return list(json.loads(masters["m0"].yr("masters", "-o", "json")))

@@ -42,7 +42,7 @@ export async function send(url: string, init: RequestInit = {}): Promise<Respons
   if (response.ok) return response;
   const body = await response.json().catch(() => ({}));
   const failure = new Failure(response.status, body.message ?? `HTTP ${response.status}`);
-  if (response.status === 401 && url.startsWith("/dashboard/") === false && token === localStorage.getItem(SESSION)) {
+  if (response.status === 401 && !url.startsWith("/dashboard/") && token === localStorage.getItem(SESSION)) {
     localStorage.removeItem(SESSION);
     events.dispatchEvent(new CustomEvent("loggedOut", { detail: token ? "Your login has expired or was revoked." : "" }));
   }

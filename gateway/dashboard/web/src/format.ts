@@ -9,7 +9,7 @@ export const percent = (share: number) => `${short.format(100 * share)} %`;
 export const sum = <T>(items: T[], value: (item: T) => number) => items.reduce((total, item) => total + value(item), 0);
 
 export function bytes(n: number): string {
-  const power = Math.max(0, Math.min(4, Math.floor(Math.log2(n) / 10)));
+  const power = Math.max(0, Math.min(4, Math.floor(Math.log2(n * 1.024) / 10)));
   return `${figure(n / 1024 ** power)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
 }
 

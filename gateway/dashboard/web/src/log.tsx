@@ -34,16 +34,15 @@ async function* readTask(url: string, signal: AbortSignal): AsyncGenerator<Uint8
   }
 }
 
-type View = { text: string; cut?: boolean; status: "connecting" | "following" | "ended" | "interrupted"; error?: string };
+type View = { text: string; received: number; status: "connecting" | "following" | "ended" | "interrupted"; error?: string };
 
 function useLog(url: string, read: Reader, paused: boolean): View {
-  const [view, setView] = useState<View>({ text: "", status: "connecting" });
+  const [view, setView] = useState<View>({ text: "", received: 0, status: "connecting" });
   useEffect(() => {
     let controller = new AbortController();
     const follow = async (signal: AbortSignal) => {
       const decoder = new TextDecoder(); // broken UTF-8 becomes U+FFFD
-      const next: View = { text: "", status: "following" };
-      let received = 0;
+      const next: View = { text: "", received: 0, status: "following" };
       let timer = 0;
       const paint = () => {
         timer = 0;
@@ -51,10 +50,9 @@ function useLog(url: string, read: Reader, paused: boolean): View {
       };
       try {
         for await (const part of read(url, signal)) {
-          received += part.length;
+          next.received += part.length;
           next.text += decoder.decode(part, { stream: true });
           if (next.text.length > 2 * KEPT) next.text = next.text.slice(-KEPT);
-          next.cut = read === readTask || url.includes("/jobs/") ? received > KEPT : received >= TAIL;
           timer ||= setTimeout(paint, PAINT_EVERY);
         }
         next.text += decoder.decode();
@@ -83,10 +81,10 @@ function useLog(url: string, read: Reader, paused: boolean): View {
   return view;
 }
 
-/** A card with the log at a URL. command prints the whole log in a terminal. */
-export function Log(props: { url: string; command: string; task?: boolean }) {
+/** A card with the log at a URL. Only files can be read from their end; command gets the whole log. */
+export function Log(props: { url: string; command: string; source: "file" | "job" | "task" }) {
   const [paused, setPaused] = useState(false);
-  const view = useLog(props.url, props.task ? readTask : readStream, paused);
+  const view = useLog(props.url, props.source === "task" ? readTask : readStream, paused);
   const box = useRef<HTMLPreElement>(null);
   const atEnd = useRef(true);
   const wanted = param("grep").toLowerCase();
@@ -123,7 +121,7 @@ export function Log(props: { url: string; command: string; task?: boolean }) {
           <span class="muted">{view.text ? "No line matches." : "Nothing has been printed."}</span>
         )}
       </pre>
-      {view.cut && (
+      {view.received >= (props.source === "file" ? TAIL : KEPT) && (
         <footer class="pager">
           Only the end is shown. For the whole log: <code>{props.command}</code>
         </footer>

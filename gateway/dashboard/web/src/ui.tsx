@@ -153,22 +153,31 @@ export function Begin(props: { filters?: string[]; title: string; code: string; 
 /** A heading, the cell of a row, and a class: "number" aligns right, "text" takes the remaining width and wraps. */
 export type Column<T> = [string, (row: T) => Children, ("number" | "text")?];
 
-export function Table<T>(props: { rows: T[] | null | undefined; id: (row: T) => string; columns: Column<T>[]; empty?: Children }) {
-  if (!props.rows?.length) return <>{props.empty}</>;
+export function Table<T>(props: {
+  class?: string;
+  rows: T[] | null | undefined;
+  id: (row: T) => string;
+  columns: Column<T>[];
+  empty?: Children;
+}) {
+  const { rows } = props;
+  if (!rows?.length) return <>{props.empty}</>;
+  // A column of text without any only takes up the remaining width.
+  const isBlank = ([, cell, kind]: Column<T>) => kind === "text" && !rows.some((row) => cell(row));
   return (
     <div class="scroll">
-      <table>
+      <table class={props.class}>
         <thead>
           <tr>
-            {props.columns.map(([name, , kind]) => (
-              <th key={name} scope="col" class={kind}>
-                {name}
+            {props.columns.map((column) => (
+              <th key={column[0]} scope="col" class={column[2]}>
+                {!isBlank(column) && column[0]}
               </th>
             ))}
           </tr>
         </thead>
         <tbody>
-          {props.rows.map((row) => (
+          {rows.map((row) => (
             <tr key={props.id(row)}>
               {props.columns.map(([name, cell, kind]) => (
                 <td key={name} class={kind}>

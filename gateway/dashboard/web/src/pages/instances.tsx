@@ -46,7 +46,15 @@ function Tools({ calls, states }: { calls: boolean; states: string[] }) {
   );
 }
 
-export const describe = (v: Instance) => [v.class ?? "stateless worker", v.name && `“${v.name}”`].filter(Boolean).join(" ");
+/** The classes in which yr itself runs users' code. */
+const HOSTS = new Map([
+  ["yr._service.host.Host", "service worker"],
+  ["yr.actors._host.Host", "actor worker"],
+  ["yr._tasks.host.Host", "task worker"],
+  ["", "stateless worker"],
+]);
+
+export const describe = (v: Instance) => [HOSTS.get(v.class ?? "") ?? v.class, v.name && `“${v.name}”`].filter(Boolean).join(" ");
 
 export function Instances() {
   const instances = useQuery<List<Instance>>(listURL("/yr/v1/instances", [...FILTERS, "all"]));
@@ -109,7 +117,8 @@ export function Explained({ id }: { id: string }) {
     .data?.items[0];
   // The log of a worker outlasts what `yr why` remembers of it.
   const forgotten = why.error?.status === 404;
-  const hasLog = forgotten || kind === "instance" || kind === "worker" || kind === "call";
+  const unstarted = ["new", "scheduling", "schedule_failed", "waiting", "queued"].includes(why.data?.state ?? "");
+  const hasLog = forgotten || (!unstarted && (kind === "instance" || kind === "worker" || kind === "call"));
   return (
     <Page
       title={kind ? `${kind} ${id}` : id}
@@ -135,7 +144,7 @@ export function Explained({ id }: { id: string }) {
           />
         </Card>
       )}
-      {hasLog && <Log key={v?.restarts ?? 0} url={path`/yr/v1/logs/${id}`} command={`yr logs ${id}`} />}
+      {hasLog && <Log key={v?.restarts ?? 0} source="file" url={path`/yr/v1/logs/${id}`} command={`yr logs ${id}`} />}
     </Page>
   );
 }

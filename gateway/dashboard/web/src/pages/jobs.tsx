@@ -63,7 +63,7 @@ export function JobPage({ tenant, id }: { tenant: string; id: string }) {
                 }}
               />
             </Card>
-            <Log url={path`/yr/v1/jobs/${j.id}/log?tenant=${tenant}`} command={`yr job logs ${j.id}`} />
+            <Log source="job" url={path`/yr/v1/jobs/${j.id}/log?tenant=${tenant}`} command={`yr job logs ${j.id}`} />
           </>
         )}
       </Loaded>

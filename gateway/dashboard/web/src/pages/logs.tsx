@@ -40,7 +40,11 @@ export function Logs() {
 export function LogPage({ node, name }: { node: string; name: string }) {
   return (
     <Page title={name} parent={["Logs", "#/logs"]} tools={<NodeLink id={node} />}>
-      <Log url={path`/yr/v1/logfiles/${name}?node=${node}`} command={path`GET /api/logs/download?node=${node}&filename=${name}`} />
+      <Log
+        source="file"
+        url={path`/yr/v1/logfiles/${name}?node=${node}`}
+        command={path`GET /api/logs/download?node=${node}&filename=${name}`}
+      />
     </Page>
   );
 }

@@ -31,13 +31,14 @@ function Issues(props: { title: string; rows: Row[]; more: Record<string, string
   return (
     <Card title={props.title} tools={tools}>
       <Table
+        class="issues"
         rows={props.rows}
         id={(r) => r.kind + r.id}
         empty={<div class="loading">{props.loading ? "Loading…" : props.none}</div>}
         columns={[
           ["What", (r) => <a href={r.href}>{`${r.kind} ${r.name ?? r.id}`}</a>],
           ["State", (r) => <State state={r.state} />],
-          ["Why", (r) => r.reason, "text"],
+          ["Why", (r) => r.reason.split("\nTraceback")[0], "text"],
           ["Since", (r) => <Ago time={r.since} />, "number"],
         ]}
       />

@@ -50,7 +50,7 @@ export function Tasks() {
   const tools = (
     <>
       <Filter name="name" label="Name" />
-      <Filter name="search" label="Search keys and errors" />
+      <Filter name="search" label="Key or error" />
       <Choice name="state" values={STATES} />
     </>
   );
@@ -92,7 +92,7 @@ function Details({ task }: { task: Task }) {
           facts={{
             ID: <code>{v.id}</code>,
             Project: <a href={withQuery("#/tasks", { project: task.project })}>{task.project}</a>,
-            Version: task.version,
+            Version: <code>{task.version}</code>,
             Started: <Ago time={v.created} />,
             Took: took(v),
             Key: v.key,
@@ -144,7 +144,7 @@ function Details({ task }: { task: Task }) {
         </Card>
       )}
       {/* A retry reopens a log that has ended. */}
-      <Log key={attempts.length} task url={path`/yr/v1/tasks/${v.id}/log`} command={`yr tasks logs ${v.id}`} />
+      <Log key={attempts.length} source="task" url={path`/yr/v1/tasks/${v.id}/log`} command={`yr tasks logs ${v.id}`} />
     </>
   );
 }
