@@ -52,7 +52,7 @@ export function UsageCharts({ machines, minutes }: { machines: Machine[]; minute
 }
 
 export function Nodes() {
-  const { nodes } = useContext(Cluster);
+  const { nodes, me } = useContext(Cluster);
   const usage = useQuery<List<Machine>>("/yr/v1/usage?limit=10000");
   const machines = new Map(usage.data?.items.map((m) => [m.node, m]));
   const use = (n: Node, of: "cpu" | "memory") => {
@@ -85,7 +85,7 @@ export function Nodes() {
           )}
         </Loaded>
       </Card>
-      {nodes.data?.total === 1 && (
+      {!me.tenant && nodes.data?.total === 1 && (
         <Empty title="Add a node" code="yr start --join HOST:22770 --token TOKEN">
           Run this on another machine. The first node printed the whole command when it started.
         </Empty>
@@ -95,12 +95,12 @@ export function Nodes() {
 }
 
 export function NodePage({ id }: { id: string }) {
-  const { nodes } = useContext(Cluster);
+  const { nodes, me } = useContext(Cluster);
   const node = nodes.data?.items.find((n) => n.id === id);
   const usage = useQuery<List<Machine>>(withQuery("/yr/v1/usage", { node: id, samples: 720 }));
   const why = useWhy(id).data;
   const cordon = path`/yr/v1/nodes/${id}/cordon`;
-  const tools = node && node.state !== "lost" && (
+  const tools = !me.tenant && node && node.state !== "lost" && (
     <>
       <a href={withQuery("#/instances", { node: id, all: 1 })}>Workers</a>
       <a href={withQuery("#/logs", { node: id })}>Logs</a>

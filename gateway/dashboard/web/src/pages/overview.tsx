@@ -3,7 +3,7 @@ import { type Query, useQuery } from "../api";
 import { Cluster } from "../context";
 import { count, figure, megabytes, sum } from "../format";
 import { path } from "../route";
-import type { Cursor, DeadLetter, Issue, Job, List, Machine, Node, Overview, Service, Task, Traffic } from "../types";
+import type { Call, Cursor, DeadLetter, Instance, Issue, Job, List, Machine, Node, Overview, Service, Task, Traffic } from "../types";
 import { Ago, Card, Empty, Meter, Missed, Page, Problem, State, Table, Tile } from "../ui";
 import { jobLink } from "./jobs";
 import { reserved, UsageCharts } from "./nodes";
@@ -46,7 +46,7 @@ function Issues(props: { title: string; rows: Row[]; more: Record<string, string
   );
 }
 
-function ClusterTiles({ nodes, overview }: { nodes: Node[]; overview?: Overview }) {
+function ClusterTiles({ nodes }: { nodes: Node[] }) {
   const living = nodes.filter((n) => n.state !== "lost");
   const [cpu, cores] = reserved(living, "CPU");
   const [memory, allMemory] = reserved(living, "Memory");
@@ -65,19 +65,31 @@ function ClusterTiles({ nodes, overview }: { nodes: Node[]; overview?: Overview 
           of {megabytes(allMemory)}
         </Meter>
       </Tile>
-      <Tile title="Instances running" href="#/instances" value={overview ? count(overview.instances.running ?? 0) : "–"}>
-        {overview && `${count(overview.instances.scheduling ?? 0)} waiting, ${count(overview.calls)} open calls`}
+    </>
+  );
+}
+
+function WorkTiles({ overview }: { overview: Overview }) {
+  return (
+    <>
+      <Tile title="Instances running" href="#/instances" value={count(overview.instances.running ?? 0)}>
+        {count(overview.instances.scheduling ?? 0)} waiting, {count(overview.calls)} calls
       </Tile>
-      <Tile title="Tasks running" href="#/tasks" value={overview ? count(overview.tasks_running) : "–"}>
-        {overview && `${count(overview.tasks_waiting)} waiting`}
+      <Tile title="Tasks running" href="#/tasks" value={count(overview.tasks_running)}>
+        {count(overview.tasks_waiting)} waiting
       </Tile>
     </>
   );
 }
 
 export function OverviewPage() {
-  const nodes = useContext(Cluster).nodes.data?.items;
-  const overview = useQuery<Overview>("/yr/v1/overview");
+  const cluster = useContext(Cluster);
+  const nodes = cluster.nodes.data?.items;
+  // The summary covers all tenants, so a tenant lists its own waiting work instead.
+  const { tenant } = cluster.me;
+  const overview = useQuery<Overview>(tenant ? undefined : "/yr/v1/overview");
+  const ownInstances = useQuery<List<Instance>>(tenant && `/yr/v1/instances?state=scheduling&limit=${FEW}`, 10_000);
+  const ownCalls = useQuery<List<Call>>(tenant && `/yr/v1/calls?state=queued&limit=${FEW}`, 10_000);
   const usage = useQuery<List<Machine>>(nodes && nodes.length <= MAX_CHARTED ? "/yr/v1/usage?samples=180" : undefined);
   const services = useQuery<List<Service>>("/yr/v1/services");
   const traffic = useQuery<List<Traffic>>("/yr/v1/services/traffic");
@@ -88,8 +100,9 @@ export function OverviewPage() {
   const failedJobs = useQuery<List<Job>>(`/yr/v1/jobs?state=failed&limit=${FEW}`, 30_000);
   const letters = useQuery<Cursor<DeadLetter>>(`/yr/v1/actors/dead-letters?limit=${FEW}`, 30_000);
 
-  const queries: Query<unknown>[] = [overview, services, waitingTasks, failedTasks, lateTasks, pendingJobs, failedJobs, letters];
-  const error = queries.find((q) => q.error && q.error.status !== 403)?.error;
+  const queries: Query<unknown>[] = [services, waitingTasks, failedTasks, lateTasks, pendingJobs, failedJobs, letters];
+  queries.push(...(tenant ? [ownInstances, ownCalls] : [overview]));
+  const error = queries.find((q) => q.error)?.error;
   const loading = queries.some((q) => !q.data && !q.error);
   const items = <T,>(query: Query<{ items: T[] | null }>) => query.data?.items ?? [];
   const load = (s: Service) => loadOf(items(traffic), s.urn);
@@ -111,6 +124,8 @@ export function OverviewPage() {
   const waiting = [
     ...(nodes ?? []).filter((n) => n.state === "draining").map(nodeRow),
     ...(overview.data?.waiting ?? []).map(rowOf),
+    ...items(ownInstances).map((v) => rowOf({ ...v, kind: "instance", name: v.class, reason: v.reason ?? "" })),
+    ...items(ownCalls).map((c) => rowOf({ ...c, kind: "call", name: c.function })),
     ...serviceRows("queued", (s) => s.queued > 0 && (s.reason ?? `${count(s.queued)} requests wait for an instance`)),
     ...items(pendingJobs).map(jobRow),
     ...items(waitingTasks).map(taskRow),
@@ -136,12 +151,20 @@ export function OverviewPage() {
   ];
   const busiest = items(services).toSorted((a, b) => load(b).rate - load(a).rate);
 
+  if (error?.status === 403) {
+    return (
+      <Page title="Overview">
+        <Problem error={error} />
+      </Page>
+    );
+  }
   return (
     <Page title="Overview">
       <Problem error={error} />
       <Missed nodes={overview.data?.unreachable} />
       <div class="tiles">
-        {nodes && <ClusterTiles nodes={nodes} overview={overview.data} />}
+        {nodes && <ClusterTiles nodes={nodes} />}
+        {overview.data && <WorkTiles overview={overview.data} />}
         {traffic.data && (
           <Tile title="Requests per second" href="#/services" value={figure(sum(items(traffic), (t) => t.minute.rate))}>
             {figure(sum(items(traffic), (t) => t.minute.errors))} failing
