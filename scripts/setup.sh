@@ -14,6 +14,8 @@
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh packages`: nfpm, into build/tools; with `image`: Debian's mmdebstrap and umoci; with
 #     `test-packages`: all three, Debian's runc and systemd-container, and conda-forge's Helm, into build/tools
+#   - with `scripts/setup.sh dashboard`: Debian's Node.js and npm; the packages of gateway/dashboard/web, into its node_modules
+#   - with `scripts/setup.sh browser`: Debian's Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
@@ -47,6 +49,7 @@ java=(javac:default-jdk-headless mvn:maven)
 gcc=8.5
 golangci_lint=v2.15.0
 nfpm=v2.48.0
+playwright=1.66.1
 ray=2.61.0
 vegeta=v12.13.0
 protoc_gen_go=v1.36.12
@@ -201,6 +204,23 @@ case ${1:-} in
     need mmdebstrap:mmdebstrap umoci:umoci runc:runc systemd-nspawn:systemd-container
     conda_forge helm kubernetes-helm || die "conda-forge did not deliver Helm, which these tests need"
     ;;
+  dashboard)
+    need node:nodejs npm:npm
+    web=gateway/dashboard/web
+    if ! cmp -s $web/package-lock.json $web/node_modules/installed.json; then
+      say "installing npm packages into $web/node_modules"
+      (cd $web && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/installed.json)
+    fi
+    ;;
+  browser)
+    need chromium:chromium
+    if [ ! -e "$tools/playwright/$playwright" ]; then
+      say "installing Playwright into build/tools"
+      rm -rf "$tools/playwright"
+      .venv/bin/python -m pip install -q --disable-pip-version-check --target "$tools/playwright" "playwright==$playwright"
+      touch "$tools/playwright/$playwright"
+    fi
+    ;;
   ray)
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
     "$tools/ray/bin/python" -m pip install -q --disable-pip-version-check "ray[default]==$ray"
@@ -224,5 +244,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|packages|image|test-packages|ray|ml|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|packages|image|test-packages|ray|ml|http|generate]" ;;
 esac
