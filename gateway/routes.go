@@ -42,7 +42,7 @@ type object = map[string]any
 var whole scope
 
 func table() []rule {
-	return slices.Concat(accessRows(), clusterRows(), workRows(), serviceRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows())
+	return slices.Concat(accessRows(), clusterRows(), workRows(), serviceRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
 }
 
 func accessRows() []rule {
@@ -109,7 +109,7 @@ func workRows() []rule {
 	}
 	const filters = "state node local"
 	return []rule{
-		lists[yr.InstanceView](row("GET /yr/v1/instances", view, filtered, "Instances of users' classes.").query("job all " + filters)),
+		lists[yr.InstanceView](row("GET /yr/v1/instances", view, filtered, "Instances of users' classes.").query("id job all " + filters)),
 		lists[yr.InstanceView](row("GET /yr/v1/workers", view, filtered, "Everything that has a process: instances and stateless workers.").query("job " + filters)),
 		lists[yr.CallView](row("GET /yr/v1/calls", view, filtered, "Calls that have not ended, the oldest first.").query("job " + filters)),
 		lists[yr.ObjectView](row("GET /yr/v1/objects", view, filtered, "Objects that are referred to.").query("job " + filters)),
@@ -118,7 +118,7 @@ func workRows() []rule {
 		lists[yr.StreamView](row("GET /yr/v1/streams", view, filtered, "Streams, with their subscriptions and lag.").query("name " + filters)),
 		row("DELETE /yr/v1/streams", develop, filtered, "Delete a stream that nobody has open.").query("name").gives(object{}),
 		row("GET /yr/v1/why/{id}", view, byID, "What a call, instance, worker, object, service or node waits for, or why it ended.").query("local").gives(yr.Explanation{}),
-		row("GET /yr/v1/logs/{id}", view, byID, "What a worker, or the worker of an instance or call, printed.").query("tail stream follow").gives(plainText),
+		row("GET /yr/v1/logs/{id}", view, byID, "What a worker, or the worker of an instance or call, printed.").query("tail bytes stream follow").gives(plainText),
 		row("GET /yr/v1/worker/{id}", view, byID, "Which worker's log belongs to an ID, and on which node it is.").gives(place{}),
 		row("POST /yr/v1/output/{job}", develop, byJob, "Follow what all workers of a job print; see docs/http.md.").quiet().takes(map[string]logs.Cursor{}).gives(rawBytes),
 	}
@@ -243,7 +243,7 @@ func taskRows() []rule {
 		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name").gives(shapes.Queue{}),
 		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(home.Declaration{}).gives(shapes.Queue{}),
 		row("GET "+all+"/values", develop, filtered, "Read a large input.").query("queue sha256").gives([]byte{}),
-		row("POST "+all+"/values", call, filtered, "Store a large input.").quiet().takes(shapes.Value{}).gives(openapi.Any),
+		row("POST "+all+"/values", develop, filtered, "Store a large input.").quiet().takes(shapes.Value{}).gives(openapi.Any),
 		row("GET "+all+"/projects", view, filtered, "Projects, with their schedules.").gives([]tasks.Project{}),
 		row("PATCH "+all+"/projects", develop, filtered, "Change a project's retention.").takes(tasks.Project{}).gives(tasks.Project{}),
 		row("DELETE "+all+"/projects", develop, filtered, "Delete a project and its tasks.").query("name").gives(tasks.Project{}),

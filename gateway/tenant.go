@@ -88,6 +88,9 @@ func (g *Gateway) authorize(r *http.Request, rule *rule, grant *tokens.Grant) er
 	for _, name := range tenantParameters {
 		query.Set(name, string(grant.Tenant))
 	}
+	if grant.Role != tokens.Developer {
+		query.Set(caller.PlainParameter, "1")
+	}
 	query.Del("local") // it is for other nodes, and some lists skip their filters with it
 	r.URL.RawQuery = query.Encode()
 	frontend.Unforward(r)

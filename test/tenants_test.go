@@ -204,6 +204,20 @@ func TestTenants(t *testing.T) {
 		d.Ask("GET /actors/Counter-bank", nil, harness.As(bank.viewer)).OK()
 	})
 
+	step("the role user sends data and no code", func(t *testing.T, _ *harness.Cluster, d described) {
+		user, queue := harness.As(shop.user), json.Number(shop.ids["queue"])
+		pickled := []byte("\x80\x05K\x01\x85}\x86.") // ((1,), {})
+		d.Ask("POST /yr/v1/tasks", harness.JSON{"queue": queue, "inputs": [][]byte{[]byte("[[1], {}]")}, "delay": 600}, user).OK()
+		d.Ask("POST /yr/v1/tasks", harness.JSON{"queue": queue, "inputs": [][]byte{pickled}, "delay": 600}, as).OK()
+		for request, body := range map[string]any{
+			"POST /yr/v1/tasks": harness.JSON{"queue": queue, "inputs": [][]byte{pickled}},
+			"POST /yr/v1/tasks/" + shop.ids["task"] + "/events": harness.JSON{"name": "go", "value": pickled},
+			"POST /actors/Counter-shop/one/add":                 `{"@type": "yr.Noted", "value": [1], "notes": {}}`,
+		} {
+			d.Ask(request, body, user).Fails(http.StatusForbidden, int(yr.Unauthorized), "needs the role developer")
+		}
+	})
+
 	step("a package that two have uploaded stays until both have deleted it", func(t *testing.T, c *harness.Cluster, d described) {
 		zip := harness.Zip(map[string]string{"a": "common"})
 		path := "/api/packages/" + strings.Replace(packages.URIOf([]byte(zip)), "://", "/", 1)

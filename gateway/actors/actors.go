@@ -152,6 +152,9 @@ func (d door) message(r *http.Request, q url.Values) (m actors.Message, _ error)
 		m.Due = time.Now().Add(delay)
 	}
 	m.Payload, err = d.schema.value(r.Context(), body)
+	if len(m.Payload.Notes) > 0 && q.Has(caller.PlainParameter) { // notes name modules, which the actor's host imports
+		return m, answer.Forbidden("the role user may send only plain JSON; %s needs the role developer", notedType)
+	}
 	return m, errors.Join(badDelay, badWait, err)
 }
 

@@ -35,6 +35,9 @@ func SeesSecrets(ctx context.Context) bool {
 	return role == tokens.Admin || role == tokens.Developer
 }
 
+// PlainParameter is in the query of a request that may bring data but no code. Unlike the context, it travels to other nodes.
+const PlainParameter = "plain"
+
 // Audited gives a request a place where Note leaves its subject.
 func Audited(ctx context.Context, subject *string) context.Context {
 	return context.WithValue(ctx, subjectKey{}, subject)

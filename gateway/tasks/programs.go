@@ -47,7 +47,7 @@ func queueOf(f *tasks.Function, err error) (any, error) {
 }
 
 func start(r way.Request, s home.Start) (any, error) {
-	if err := cmp.Or(checkQueue(r, s.Queue), checkTasks(r, s.Parent)); err != nil {
+	if err := cmp.Or(checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlainStart(r, &s)); err != nil {
 		return nil, err
 	}
 	return r.Home.Start(r.Context(), s)

@@ -2,12 +2,15 @@ package tasks
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
 	"yr/gateway/tasks/way"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
 )
 
 // ?tenant= confines a request to one tenant. The gateway sets it for a tenant's token, and it travels to the home.
@@ -72,6 +75,26 @@ func checkProject(r way.Request, name string) error {
 	})
 	if foreign || len(versions) == 0 && name != string(tenant) && tenant != yr.DefaultTenant {
 		return answer.NotOwn(tenant, "project", name)
+	}
+	return nil
+}
+
+// Loading a pickle runs code, and so does loading an input of multinode. Only those who may deploy can send them.
+var errCode = answer.Forbidden("the role user may send only JSON, to tasks of yr.task, and not as a step of another task; anything else needs the role developer")
+
+func isPlain(r way.Request) bool {
+	return r.URL.RawQuery != "" && r.URL.Query().Has(caller.PlainParameter)
+}
+
+func isJSON(value []byte) bool { return len(value) == 0 || json.Valid(value) }
+
+func checkPlainStart(r way.Request, s *home.Start) error {
+	if !isPlain(r) {
+		return nil
+	}
+	f := r.Home.Function(s.Queue)
+	if f != nil && f.Environment.Runner != "native" || s.Step != nil || slices.ContainsFunc(s.Inputs, func(in []byte) bool { return !isJSON(in) }) {
+		return errCode
 	}
 	return nil
 }
