@@ -117,7 +117,7 @@ class Shop:
 @contextlib.contextmanager
 def open_shop(cluster: Cluster) -> Iterator[Shop]:
     """Run examples/shop, and beside it one thing of each kind that waits or has failed."""
-    cluster.lead("node-1")
+    cluster.lead("node-1", "--enable_trace")
     example, gate = ROOT / "examples" / "shop", cluster.prefix / "gate"
 
     @yr.task(name="invoice", retries=1, backoff=0.01)

@@ -52,6 +52,7 @@ def test_empty_pages_say_how_to_begin_and_insecure_needs_no_login(tab: Page, mak
     tab.goto(node.url)
     begins = {"": "yr deploy", "services": "yr deploy", "tasks": "@yr.task", "actors": "Actor[", "jobs": "yr job"}
     begins |= {"nodes": "--join", "instances": "@yr.instance", "memory": "yr.put", "streams": "producer"}
+    begins |= {"traces": "--enable_trace"}
     for view, code in begins.items():
         visit(tab, view)
         expect(tab.locator(".empty pre")).to_contain_text(code)
@@ -108,7 +109,7 @@ def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make:
         list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip, bus=bus), masters, ips))
 
     def voters() -> list[dict[str, str]]:
-        return list(json.loads(masters["m0"].yr("masters", "-o", "json")))
+        return list(json.loads(masters["m0"].yr("masters", "list", "-o", "json")))
 
     until(lambda: [m["state"] for m in voters()] == ["ready"] * 3)
     (leader,) = [m["node"] for m in voters() if m["leader"]]

@@ -64,6 +64,11 @@ def tour(page: Page, shop: Shop) -> Iterator[tuple[str, list[str]]]:
     yield "streams", ["clicks", "42"]
     follow("clicks")
     yield "stream", ["analytics", "42"]
+    visit(page, "traces?name=shop")
+    yield "traces", ["shop", "ok"]
+    page.locator("tbody tr", has_text="PUT").get_by_role("link").last.click()
+    page.get_by_role("link", name="Stock.take").first.click()
+    yield "trace", ["order", "Account.take", "Began after"]
     visit(page, "logs?name=function_master")
     page.locator("tbody").get_by_role("link").first.click()
     yield "log", ["following"]

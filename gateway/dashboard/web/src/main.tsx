@@ -133,7 +133,6 @@ async function identify(): Promise<Identity | string> {
     return await request<Identity>("GET", "/yr/v1/whoami");
   } catch (error) {
     const { status, message } = error as Failure;
-    if (status === 404) return { tenant: "", role: "admin" };
     return status === 401 && !code ? "" : message;
   }
 }
