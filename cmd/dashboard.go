@@ -20,9 +20,6 @@ The browser gets the rights of the token that this command uses, which on a node
 			if err != nil {
 				return err
 			}
-			if where.Token, err = t.token.read(); err != nil {
-				return err
-			}
 			return cli.Dashboard(c.Context(), where, open, a.out)
 		},
 	}

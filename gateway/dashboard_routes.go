@@ -17,6 +17,8 @@ func dashboardRows() []rule {
 		r.Failure = rest.Reply[any]{}
 		return r
 	}
+	promQL := foreign(v1+"prometheus/query", "Pass PromQL to the configured Prometheus.").query("query").gives(openapi.Any)
+	promQL.Failure = openapi.Any // Prometheus's own
 	return []rule{
 		row("GET "+dashboard.Path, anyRole, shared, "Where the dashboard is. The URL is empty if no master serves one.").query("local").gives(dashboard.Link{}),
 		row("POST "+dashboard.LinksPath, view, shared, "Make a link that logs a browser in once, with the rights of the token in the body.").
@@ -39,11 +41,7 @@ func dashboardRows() []rule {
 		foreign("GET /api/cluster_status", "What waiting instances ask for.").gives(rest.ClusterStatus{}),
 		foreign("GET /api/logs/list", "The names of log files, by node.").query("submission_id instance_id").gives(rest.LogList{}),
 		foreign("GET /api/logs, GET /api/logs/download", "The lines of a log file.").query("filename node start_line end_line").gives(plainText),
-		func() rule {
-			r := foreign(v1+"prometheus/query", "Pass PromQL to the configured Prometheus.").query("query").gives(openapi.Any)
-			r.Failure = openapi.Any // Prometheus's own
-			return r
-		}(),
+		promQL,
 		row("GET"+applications+", PUT"+applications+", DELETE"+applications, admin, whole, "Not offered: answers 501."),
 	}
 }

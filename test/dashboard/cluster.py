@@ -20,7 +20,8 @@ from playwright.sync_api import Page, expect
 from yr import actors
 
 HOSTILE = "<img src=x onerror=alert(1)>"
-PORTS = ["function_master.global_scheduler_port", "ds_worker.port", "frontend.port", "meta_service.port", "dashboard.port"]
+PORTS = ["function_master.global_scheduler_port", "function_proxy.grpc_listen_port", "ds_worker.port"]
+PORTS += ["frontend.port", "meta_service.port", "dashboard.port"]
 
 
 class Cluster(Node):
@@ -30,10 +31,9 @@ class Cluster(Node):
         prefix.mkdir(exist_ok=True)
         super().__init__(prefix, YR_PYTHON=sys.executable, PYTHONPATH=str(ROOT / "sdk" / "python"))
 
-    def launch(self, name: str, *flags: str, ip: str = "127.0.0.1", bus: int = 0) -> None:
+    def launch(self, name: str, *flags: str, ip: str = "127.0.0.1") -> None:
         settings = [f'node_id="{name}"', f'host_ip="{ip}"', "cpu_num=8000", "memory_num=16384", "shared_memory_num=512"]
-        settings += [f"{port}=0" for port in PORTS] + [f"function_proxy.grpc_listen_port={bus}"]
-        settings.append(f'packages.dir="{self.prefix}/envs"')
+        settings += [f"{port}=0" for port in PORTS] + [f'packages.dir="{self.prefix}/envs"']
         self.yr("start", *(word for setting in settings for word in ("-s", f"values.{setting}")), *flags)
 
     def lead(self, name: str, *flags: str) -> None:

@@ -101,12 +101,12 @@ def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make:
     ips = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
     masters = {f"m{i}": make(f"m{i}") for i in range(3)}
     with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as two:
-        peer, bus = one.getsockname()[1], two.getsockname()[1]
-    members = ", ".join(f'{{ip="{ip}", peer_port={peer}}}' for ip in ips)
+        ports = f"peer_port={one.getsockname()[1]}, global_scheduler_port={two.getsockname()[1]}"
+    members = ", ".join(f'{{ip="{ip}", {ports}}}' for ip in ips)
     token = ["--token", "a-token-for-three-masters"]
-    flags = ["--master", *token, "-s", f"values.etcd.address=[{members}]"]
+    flags = ["--master", *token, "-s", f"values.etcd.address=[{members}]", "-s", "values.etcd.enable_multi_master=true"]
     with ThreadPoolExecutor(3) as pool:
-        list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip, bus=bus), masters, ips))
+        list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip), masters, ips))
 
     def voters() -> list[dict[str, str]]:
         return list(json.loads(masters["m0"].yr("masters", "list", "-o", "json")))

@@ -53,4 +53,6 @@ def test_a_deployed_application_cannot_act_through_the_browser(page: Page, shop:
     assert cluster.get("/yr/v1/nodes")["items"][0]["state"] == "ready"
     assert cluster.ask("GET", "/yr/v1/jobs/x")[0] == 404
     with app.expect_console_message(lambda line: "frame-ancestors" in line.text):
-        app.evaluate("src => document.body.append(Object.assign(document.createElement('iframe'), { src }))", cluster.url)
+        app.evaluate(
+            "src => document.body.append(Object.assign(document.createElement('iframe'), { src }))", cluster.url
+        )

@@ -144,7 +144,9 @@ def test_a_dead_letter_is_retried_and_discarded(page: Page, shop: Shop) -> None:
 def test_use_and_traffic_are_measured(page: Page, shop: Shop) -> None:
     assert shop.front("GET", "/runs/no-such-run") is None  # the application answers 500
     traffic = "/yr/v1/services/traffic?name=0@default@shop"
-    until(lambda: any(p["errors"] > 0 and p["p99"] > 0 for t in shop.cluster.get(traffic)["items"] for p in t["points"]))
+    until(
+        lambda: any(p["errors"] > 0 and p["p99"] > 0 for t in shop.cluster.get(traffic)["items"] for p in t["points"])
+    )
     machine = shop.cluster.get("/yr/v1/usage?samples=720")["items"][0]
     assert 0 < max(sample["cpu"] for sample in machine["samples"]) <= machine["cores"]
     assert 3 << 20 <= machine["samples"][-1]["store"] < machine["samples"][-1]["memory"] < machine["memory"]

@@ -53,7 +53,7 @@ export function Memory() {
           [
             "In memory",
             (o) => (
-              <Meter used={o.memory} total={largest / 0.9}>
+              <Meter used={o.memory} total={largest * 1.2}>
                 {bytes(o.memory)}
               </Meter>
             ),

@@ -34,7 +34,7 @@ export function Traces() {
           [
             "Took",
             (t) => (
-              <Meter used={t.duration_ns} total={longest / 0.9}>
+              <Meter used={t.duration_ns} total={longest * 1.2}>
                 {duration(t.duration_ns / 1e9)}
               </Meter>
             ),
