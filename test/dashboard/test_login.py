@@ -44,7 +44,8 @@ def test_a_deployed_application_cannot_act_through_the_browser(page: Page, shop:
             const outcome = request => request.then(answer => answer.type, () => "refused");
             const write = { method: "POST", mode: "no-cors", credentials: "include" };
             await outcome(fetch(url + "/yr/v1/nodes/node-1/cordon", write));
-            await outcome(fetch(url + "/api/jobs/", { ...write, body: '{"entrypoint": "true", "submission_id": "x"}' }));
+            const body = '{"entrypoint": "true", "submission_id": "x"}';
+            await outcome(fetch(url + "/api/jobs/", { ...write, body }));
             return [await outcome(fetch(url + "/actors", { credentials: "include" }))];
         }""",
         cluster.url,
