@@ -42,7 +42,7 @@ type object = map[string]any
 var whole scope
 
 func table() []rule {
-	return slices.Concat(accessRows(), clusterRows(), workRows(), serviceRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows())
+	return slices.Concat(accessRows(), clusterRows(), workRows(), serviceRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows())
 }
 
 func accessRows() []rule {
