@@ -52,6 +52,7 @@ def test_empty_pages_say_how_to_begin_and_insecure_needs_no_login(tab: Page, mak
     tab.goto(node.url)
     begins = {"": "yr deploy", "services": "yr deploy", "tasks": "@yr.task", "actors": "Actor[", "jobs": "yr job"}
     begins |= {"nodes": "--join", "instances": "@yr.instance", "memory": "yr.put", "streams": "producer"}
+    begins |= {"traces": "--enable_trace"}
     for view, code in begins.items():
         visit(tab, view)
         expect(tab.locator(".empty pre")).to_contain_text(code)
@@ -100,15 +101,15 @@ def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make:
     ips = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
     masters = {f"m{i}": make(f"m{i}") for i in range(3)}
     with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as two:
-        peer, bus = one.getsockname()[1], two.getsockname()[1]
-    members = ", ".join(f'{{ip="{ip}", peer_port={peer}}}' for ip in ips)
+        ports = f"peer_port={one.getsockname()[1]}, global_scheduler_port={two.getsockname()[1]}"
+    members = ", ".join(f'{{ip="{ip}", {ports}}}' for ip in ips)
     token = ["--token", "a-token-for-three-masters"]
-    flags = ["--master", *token, "-s", f"values.etcd.address=[{members}]"]
+    flags = ["--master", *token, "-s", f"values.etcd.address=[{members}]", "-s", "values.etcd.enable_multi_master=true"]
     with ThreadPoolExecutor(3) as pool:
-        list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip, bus=bus), masters, ips))
+        list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip), masters, ips))
 
     def voters() -> list[dict[str, str]]:
-        return list(json.loads(masters["m0"].yr("masters", "-o", "json")))
+        return list(json.loads(masters["m0"].yr("masters", "list", "-o", "json")))
 
     until(lambda: [m["state"] for m in voters()] == ["ready"] * 3)
     (leader,) = [m["node"] for m in voters() if m["leader"]]

@@ -44,7 +44,8 @@ def test_a_deployed_application_cannot_act_through_the_browser(page: Page, shop:
             const outcome = request => request.then(answer => answer.type, () => "refused");
             const write = { method: "POST", mode: "no-cors", credentials: "include" };
             await outcome(fetch(url + "/yr/v1/nodes/node-1/cordon", write));
-            await outcome(fetch(url + "/api/jobs/", { ...write, body: '{"entrypoint": "true", "submission_id": "x"}' }));
+            const body = '{"entrypoint": "true", "submission_id": "x"}';
+            await outcome(fetch(url + "/api/jobs/", { ...write, body }));
             return [await outcome(fetch(url + "/actors", { credentials: "include" }))];
         }""",
         cluster.url,
@@ -53,4 +54,6 @@ def test_a_deployed_application_cannot_act_through_the_browser(page: Page, shop:
     assert cluster.get("/yr/v1/nodes")["items"][0]["state"] == "ready"
     assert cluster.ask("GET", "/yr/v1/jobs/x")[0] == 404
     with app.expect_console_message(lambda line: "frame-ancestors" in line.text):
-        app.evaluate("src => document.body.append(Object.assign(document.createElement('iframe'), { src }))", cluster.url)
+        app.evaluate(
+            "src => document.body.append(Object.assign(document.createElement('iframe'), { src }))", cluster.url
+        )
