@@ -57,6 +57,7 @@ func (g *Gateway) withToken(trustLocal bool, next http.Handler) http.Handler {
 func (g *Gateway) serveStranger(w http.ResponseWriter, r *http.Request, refusal error, next http.Handler) {
 	switch {
 	case frontend.IsCall(r):
+		keepTenantHeader(r)
 		next.ServeHTTP(w, r.WithContext(frontend.Anonymous(r.Context(), refusal)))
 	case g.ruleOf(r).who == everybody:
 		next.ServeHTTP(w, r.WithContext(scheduler.Stranger(r.Context())))

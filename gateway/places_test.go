@@ -53,6 +53,20 @@ func TestWhereATenantsTokenCounts(t *testing.T) {
 	}
 }
 
+func TestTheTenantHeaderIsNeverHopByHop(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, "/apps/b/c/", nil)
+	r.Header["Connection"] = []string{"Upgrade", "close, x-tenant-id"}
+	keepTenantHeader(r)
+	require.Equal(t, []string{"Upgrade,close"}, r.Header["Connection"])
+}
+
+func BenchmarkACallWithoutATenantsToken(b *testing.B) {
+	r, w := httptest.NewRequest(http.MethodPost, "/invocations/a/b/c/", nil), httptest.NewRecorder()
+	for b.Loop() {
+		takeTenantTokens(w, r).choose(r, true)
+	}
+}
+
 func TestARouteWithoutARuleIsForAdministrators(t *testing.T) {
 	g := &Gateway{mux: http.NewServeMux()}
 	g.mux.Handle("POST /yr/v1/forgotten/{id}", http.NotFoundHandler())

@@ -34,6 +34,7 @@ func (g *Gateway) publicRoutes() http.Handler {
 			case token != "" && (frontend.IsCall(r) || frontend.IsResult(r)):
 				g.serveTenant(w, r.WithContext(frontend.Anonymous(r.Context(), nil)), token, calls)
 			case isAdmin || frontend.IsCall(r):
+				keepTenantHeader(r)
 				calls.ServeHTTP(w, r)
 			default:
 				absent(w, r)

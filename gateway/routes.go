@@ -243,7 +243,7 @@ func taskRows() []rule {
 		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name").gives(shapes.Queue{}),
 		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(home.Declaration{}).gives(shapes.Queue{}),
 		row("GET "+all+"/values", develop, filtered, "Read a large input.").query("queue sha256").gives([]byte{}),
-		row("POST "+all+"/values", call, filtered, "Store a large input.").quiet().takes(shapes.Value{}).gives(openapi.Any),
+		row("POST "+all+"/values", develop, filtered, "Store a large input.").quiet().takes(shapes.Value{}).gives(openapi.Any),
 		row("GET "+all+"/projects", view, filtered, "Projects, with their schedules.").gives([]tasks.Project{}),
 		row("PATCH "+all+"/projects", develop, filtered, "Change a project's retention.").takes(tasks.Project{}).gives(tasks.Project{}),
 		row("DELETE "+all+"/projects", develop, filtered, "Delete a project and its tasks.").query("name").gives(tasks.Project{}),

@@ -20,7 +20,11 @@ import (
 
 // What a tenant's token may do: its role must be in the route's rule, and the rule's scope confines it to its tenant.
 
-const tenantHeader = "X-Tenant-Id"
+const (
+	tenantHeader = "X-Tenant-Id"
+	// maxParameters stays far below the number at which net/url ignores a whole query, and with it the tenant.
+	maxParameters = 100
+)
 
 // tenantParameters are the names that front doors have for the tenant in a query.
 var tenantParameters = [...]string{"tenant", "tenant_id"}
@@ -61,6 +65,7 @@ func (g *Gateway) serveCall(w http.ResponseWriter, r *http.Request, grant *token
 	if r.Header.Get(tenantHeader) == "" {
 		r.Header.Set(tenantHeader, string(grant.Tenant))
 	}
+	keepTenantHeader(r)
 	refusal := call.admit(grant.Role, "call functions")
 	if refusal == nil {
 		refusal = g.frontend.Permit(r, &grant.Token)
@@ -73,10 +78,21 @@ func (g *Gateway) serveCall(w http.ResponseWriter, r *http.Request, grant *token
 	next.ServeHTTP(w, r)
 }
 
+// keepTenantHeader keeps a client from declaring the header hop-by-hop. The node that a call is
+// passed on to trusts this one, and would look for the application in the default tenant.
+func keepTenantHeader(r *http.Request) {
+	if r.Header["Connection"] != nil {
+		takeFromHeader(r.Header, "Connection", ",", "", func(name string) bool { return strings.EqualFold(name, tenantHeader) })
+	}
+}
+
 // authorize refuses a request, or changes it so that it names the token's tenant wherever a front door looks for one.
 func (g *Gateway) authorize(r *http.Request, rule *rule, grant *tokens.Grant) error {
 	if err := rule.who.admit(grant.Role, "use "+rule.pattern); err != nil || rule.who == everybody {
 		return err
+	}
+	if strings.Count(r.URL.RawQuery, "&") >= maxParameters {
+		return yr.E("request", yr.ParamInvalid, "the query has more than %d parameters; send fewer", maxParameters)
 	}
 	query := r.URL.Query()
 	for _, named := range slices.Concat(r.Header[tenantHeader], query[tenantParameters[0]], query[tenantParameters[1]]) {

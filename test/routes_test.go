@@ -80,7 +80,7 @@ var (
 	adminRoutes = regexp.MustCompile(`/yr/v1/(tokens|nodes/|masters|backup|leave|remainders|memory|counters|load|config|debug|written|whose|actors/(port|schema)|tasks/(news|pulse))|` +
 		`/token/require|/metrics|scheduling_queue|localschedulingstatus|evictagent|queryinstances|named-ins|debug-instances|rgroup`)
 	userRoutes = regexp.MustCompile(`/invocations|async-results|/sessions/|/subscribe|/whoami|/token/(auth|abandon)|^POST /actors|` +
-		`^POST /yr/v1/tasks($|/wait|/values|/\{id\}/(cancel|events))|^GET /yr/v1/tasks/(\{id\}|functions)$`)
+		`^POST /yr/v1/tasks($|/wait|/\{id\}/(cancel|events))|^GET /yr/v1/tasks/(\{id\}|functions)$`)
 	viewerRoutes = regexp.MustCompile(`^GET |/token/(auth|abandon)|/global-scheduler/resources`)
 	notViewers   = regexp.MustCompile(`/yr/v1/(audit|session|tasks/values)|/api/packages/|async-results|/subscribe`)
 )

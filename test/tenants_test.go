@@ -145,6 +145,7 @@ func TestTenants(t *testing.T) {
 			}
 			d.Ask("GET "+path, nil, d.Token())
 		}
+		d.Ask("GET /yr/v1/instances?"+strings.Repeat("a&", 9998)+"a", nil, as).Fails(http.StatusBadRequest, int(yr.ParamInvalid), "more than 100 parameters")
 		require.Contains(t, d.Ask("GET "+harness.FunctionsPath, nil, as).Body, "hidden-shop")
 		require.Contains(t, d.Ask("GET /yr/v1/calls", nil, d.Token()).Body, bank.ids["call"])
 	})
@@ -204,6 +205,25 @@ func TestTenants(t *testing.T) {
 		d.Ask("GET /actors/Counter-bank", nil, harness.As(bank.viewer)).OK()
 	})
 
+	step("a user sends data, and nothing that runs code", func(t *testing.T, _ *harness.Cluster, d described) {
+		user, pickle := harness.As(shop.user), []byte("\x80\x05K\x01.")
+		start := func(input []byte) harness.Answer {
+			return d.Ask("POST /yr/v1/tasks", harness.JSON{"queue": json.Number(shop.ids["queue"]), "inputs": [][]byte{input}}, user)
+		}
+		id := start([]byte("[[41], {}]")).Field(0)
+		harness.Eventually(t, "the task's result", func() (bool, string) {
+			a := d.Ask("POST /yr/v1/tasks/wait", harness.JSON{"ids": []string{id}, "seconds": 5}, user)
+			return strings.Contains(a.Body, `"output":"NDI="`), a.Body
+		})
+		for _, a := range []harness.Answer{
+			start(pickle), d.Ask("POST /yr/v1/tasks/"+id+"/events", harness.JSON{"name": "e", "value": pickle}, user),
+			d.Ask("POST /actors/Counter-shop/one/add", `{"@type": "yr.Noted", "value": 1, "notes": {"is": "builtins.int"}}`, user),
+		} {
+			a.Fails(http.StatusForbidden, int(yr.Unauthorized), "the role user may send only")
+		}
+		d.Ask("POST /actors/Counter-shop/one/add", "1", user).OK()
+	})
+
 	step("a package that two have uploaded stays until both have deleted it", func(t *testing.T, c *harness.Cluster, d described) {
 		zip := harness.Zip(map[string]string{"a": "common"})
 		path := "/api/packages/" + strings.Replace(packages.URIOf([]byte(zip)), "://", "/", 1)
@@ -254,7 +274,7 @@ func TestTenants(t *testing.T) {
 			{shop.user, "user of tenant shop", []string{yrcli, "token-auth", "--token", shop.user.Text, "--iam-address", d.Address}},
 			{shop.viewer, "job of shop", []string{bin, "job", "logs", "job-shop", "--follow", at}},
 			{shop.viewer, "task-shop", []string{bin, "tasks", "list", at}},
-			{shop.viewer, "demo/f", []string{bin, "why", "demo/f", at}},
+			{shop.viewer, shop.urn(), []string{bin, "why", "demo/f", at}},
 		} {
 			r := withToken(c, row.token, row.args...)
 			require.Zero(t, r.Code, r)
@@ -395,6 +415,19 @@ second.terminate(is_sync=True)
 pid = pid.options(yr.InvokeOptions(cpu=300))
 assert len(set(yr.get([pid.invoke() for _ in range(20)]))) == 1, "calls wait for the one worker that is left"
 `)
+	f, as := c.Frontend(), harness.As(c.Issue("shop", tokens.Developer, 0))
+	f.Ask("POST "+harness.FunctionsPath, f.Describe("f", harness.JSON{"cpu": 1000, "concurrentNum": 1}), as).OK()
+	done := make(chan harness.Answer)
+	for range 2 {
+		go func() { done <- f.Ask("POST /invocations/shop/demo/f/", harness.JSON{"run": "hold('held')"}, as) }()
+	}
+	harness.Eventually(t, "a request that waits for the quota", func() (bool, string) {
+		a := f.Ask("GET /yr/v1/why/demo%2Ff", nil, as)
+		return strings.Contains(a.Body, "max_cpu=1500, uses 1000"), a.Body
+	})
+	f.Free("held")
+	(<-done).OK()
+	(<-done).OK()
 	c.Run(`
 yr.init(yr.Config(tenant_id="bank"))
 assert yr.get(yr.invoke(lambda: 1).options(yr.InvokeOptions(cpu=2000)).invoke()) == 1

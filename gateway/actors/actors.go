@@ -18,6 +18,7 @@ import (
 	"yr/gateway/answer"
 	"yr/gateway/caller"
 	"yr/pkg/durable"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
 	"yr/workloads/actors/workers"
@@ -152,6 +153,9 @@ func (d door) message(r *http.Request, q url.Values) (m actors.Message, _ error)
 		m.Due = time.Now().Add(delay)
 	}
 	m.Payload, err = d.schema.value(r.Context(), body)
+	if len(m.Payload.Notes) > 0 && caller.Of(r.Context()).Role == tokens.User { // notes choose classes that the worker constructs
+		return m, answer.Forbidden("the role user may send only plain JSON to an actor; %s needs the role developer", notedType)
+	}
 	return m, errors.Join(badDelay, badWait, err)
 }
 

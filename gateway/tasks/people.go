@@ -78,6 +78,9 @@ func send(r way.Request, m home.Message) (any, error) {
 	if len(m.Value) > 0 && m.Value[0] != pickled && !json.Valid(m.Value) {
 		return nil, tasks.Invalid("the value %.40q of an event is no JSON; write text in double quotes", m.Value)
 	}
+	if err := checkPlain(r, false, m.Value); err != nil {
+		return nil, err
+	}
 	return viewed(r)(r.Home.Send(r.Context(), idOf(r), m))
 }
 

@@ -47,7 +47,7 @@ func queueOf(f *tasks.Function, err error) (any, error) {
 }
 
 func start(r way.Request, s home.Start) (any, error) {
-	if err := cmp.Or(checkQueue(r, s.Queue), checkTasks(r, s.Parent)); err != nil {
+	if err := cmp.Or(checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, len(s.Values) > 0 || s.Parent != "" || s.Step != nil, s.Inputs...)); err != nil {
 		return nil, err
 	}
 	return r.Home.Start(r.Context(), s)

@@ -49,6 +49,7 @@ func Register(mux *http.ServeMux, to *way.Way) {
 		"DELETE " + Path + "/projects":  deleteProject,
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			markPlain(r)
 			err := to.Serve(w, r, maxBody, func(r way.Request) error {
 				if err := checkTasks(r, idOf(r)); err != nil {
 					return err

@@ -2,10 +2,14 @@ package tasks
 
 import (
 	"cmp"
+	"encoding/json"
+	"net/http"
 	"slices"
 
 	"yr/gateway/answer"
+	"yr/gateway/caller"
 	"yr/gateway/tasks/way"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
@@ -18,6 +22,24 @@ func tenantOf(r way.Request) yr.Tenant {
 		return ""
 	}
 	return yr.Tenant(r.URL.Query().Get("tenant"))
+}
+
+// markPlain tells the home that a request may bring only JSON. Loading a pickle runs code, which the role user may not do.
+func markPlain(r *http.Request) {
+	if caller.Of(r.Context()).Role == tokens.User {
+		r.URL.RawQuery += "&plain=1"
+	}
+}
+
+// checkPlain refuses what such a request may not bring. ofSDK says that it has fields that only the SDK sets.
+func checkPlain(r way.Request, ofSDK bool, values ...[]byte) error {
+	if r.URL.RawQuery == "" || !r.URL.Query().Has("plain") {
+		return nil
+	}
+	if ofSDK || slices.ContainsFunc(values, func(v []byte) bool { return len(v) > 0 && !json.Valid(v) }) {
+		return answer.Forbidden("the role user may send only JSON to a task, without stored values, a parent or a step; the rest needs the role developer")
+	}
+	return nil
 }
 
 // owns reports whether a function is within the reach of a tenant; the empty tenant reaches all.

@@ -68,6 +68,7 @@ type Options struct {
 type Log struct {
 	opt     Options
 	waiting chan pending
+	long    chan struct{} // the log may be longer than Keep
 	lost    atomic.Int64
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -81,7 +82,7 @@ type pending struct {
 // New makes a closed Log.
 func New(o Options) *Log {
 	o.Keep = cmp.Or(o.Keep, DefaultKeep)
-	return &Log{opt: o, waiting: make(chan pending, MaxWaiting)}
+	return &Log{opt: o, waiting: make(chan pending, MaxWaiting), long: make(chan struct{}, 1)}
 }
 
 // Open starts the writer.
@@ -89,6 +90,15 @@ func (l *Log) Open(context.Context) error {
 	life, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.running.Go(func() { l.write(life) })
+	l.running.Go(func() {
+		for life.Err() == nil {
+			select {
+			case <-life.Done():
+			case <-l.long:
+				_ = l.trim(life) // the next time makes up for it
+			}
+		}
+	})
 	return nil
 }
 
@@ -145,8 +155,12 @@ func (l *Log) write(life context.Context) {
 			batch = append(batch, <-l.waiting)
 		}
 		l.store(life, batch)
-		if untilTrim -= len(batch); untilTrim < 0 && l.trim(life) == nil {
+		if untilTrim -= len(batch); untilTrim < 0 {
 			untilTrim = l.opt.Keep / 100
+			select {
+			case l.long <- struct{}{}:
+			default:
+			}
 		}
 	}
 }

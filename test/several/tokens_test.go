@@ -68,6 +68,10 @@ func TestTokensAndQuotasHoldOnEveryNode(t *testing.T) {
 	}
 	require.Equal(t, 2, strings.Count(a.MustYr("audit", "--tenant", "bank"), "/instance/kill"))
 
+	task := harness.JSON{"function": harness.JSON{"project": "p", "name": "f", "policy": harness.JSON{"concurrency": 1}}, "code": "eA=="}
+	there.Ask("POST /yr/v1/tasks/functions", task, harness.As(stranger)).OK()
+	there.Ask("GET /yr/v1/tasks/functions?project=p&name=f", nil, harness.As(viewer)).Fails(http.StatusForbidden, int(yr.Unauthorized), "not its own")
+
 	log, err := there.Open(t.Context(), "GET /yr/v1/logs/second?follow=1", nil, harness.As(viewer))
 	require.NoError(t, err)
 	lines := bufio.NewReader(log.Body)
