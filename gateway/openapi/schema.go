@@ -71,7 +71,7 @@ var importPath = regexp.MustCompile(`[\w./]*/`)
 
 // nameOf turns answer.Page[yr/pkg/yr.NodeView] into answer.Page.yr.NodeView.
 func nameOf(t reflect.Type) string {
-	return path.Base(t.PkgPath()) + "." + strings.Trim(notInNames.ReplaceAllString(importPath.ReplaceAllString(t.Name(), ""), "."), ".")
+	return path.Base(t.PkgPath()) + "." + strings.Trim(notInNames.ReplaceAllString(strings.ReplaceAll(importPath.ReplaceAllString(t.Name(), ""), "[]", "List."), "."), ".")
 }
 
 func (s *schemas) object(t reflect.Type, request bool) fields {

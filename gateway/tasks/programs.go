@@ -47,7 +47,9 @@ func queueOf(f *tasks.Function, err error) (any, error) {
 }
 
 func start(r way.Request, s home.Start) (any, error) {
-	if err := cmp.Or(checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlainStart(r, &s)); err != nil {
+	f := r.Home.Function(s.Queue)
+	ofSDK := len(s.Values) > 0 || s.Parent != "" || s.Step != nil || f != nil && f.Environment.Runner != "native" // multinode's JSON can name code
+	if err := cmp.Or(checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, ofSDK, s.Inputs...)); err != nil {
 		return nil, err
 	}
 	return r.Home.Start(r.Context(), s)

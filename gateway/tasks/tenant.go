@@ -3,14 +3,15 @@ package tasks
 import (
 	"cmp"
 	"encoding/json"
+	"net/http"
 	"slices"
 
 	"yr/gateway/answer"
 	"yr/gateway/caller"
 	"yr/gateway/tasks/way"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
 )
 
 // ?tenant= confines a request to one tenant. The gateway sets it for a tenant's token, and it travels to the home.
@@ -21,6 +22,24 @@ func tenantOf(r way.Request) yr.Tenant {
 		return ""
 	}
 	return yr.Tenant(r.URL.Query().Get("tenant"))
+}
+
+// markPlain tells the home that a request may bring only JSON. Loading a pickle runs code, which the role user may not do.
+func markPlain(r *http.Request) {
+	if caller.Of(r.Context()).Role == tokens.User {
+		r.URL.RawQuery += "&plain=1"
+	}
+}
+
+// checkPlain refuses what such a request may not bring. ofSDK says that it has fields that only the SDK sets.
+func checkPlain(r way.Request, ofSDK bool, values ...[]byte) error {
+	if r.URL.RawQuery == "" || !r.URL.Query().Has("plain") {
+		return nil
+	}
+	if ofSDK || slices.ContainsFunc(values, func(v []byte) bool { return len(v) > 0 && !json.Valid(v) }) {
+		return answer.Forbidden("the role user may send only JSON to a task of yr.task, without stored values, a parent or a step; the rest needs the role developer")
+	}
+	return nil
 }
 
 // owns reports whether a function is within the reach of a tenant; the empty tenant reaches all.
@@ -75,26 +94,6 @@ func checkProject(r way.Request, name string) error {
 	})
 	if foreign || len(versions) == 0 && name != string(tenant) && tenant != yr.DefaultTenant {
 		return answer.NotOwn(tenant, "project", name)
-	}
-	return nil
-}
-
-// Loading a pickle runs code, and so does loading an input of multinode. Only those who may deploy can send them.
-var errCode = answer.Forbidden("the role user may send only JSON, to tasks of yr.task, and not as a step of another task; anything else needs the role developer")
-
-func isPlain(r way.Request) bool {
-	return r.URL.RawQuery != "" && r.URL.Query().Has(caller.PlainParameter)
-}
-
-func isJSON(value []byte) bool { return len(value) == 0 || json.Valid(value) }
-
-func checkPlainStart(r way.Request, s *home.Start) error {
-	if !isPlain(r) {
-		return nil
-	}
-	f := r.Home.Function(s.Queue)
-	if f != nil && f.Environment.Runner != "native" || s.Step != nil || slices.ContainsFunc(s.Inputs, func(in []byte) bool { return !isJSON(in) }) {
-		return errCode
 	}
 	return nil
 }
