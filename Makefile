@@ -92,7 +92,7 @@ test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-a
 	test/downstream/run.sh
 
 .PHONY: lint
-lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-format, javac -Xlint
+lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-format, javac -Xlint, tsc, biome
 	@scripts/setup.sh lint
 	golangci-lint run ./...
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -d $$(git ls-files '*.go'); exit 1; }
@@ -101,6 +101,7 @@ lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-forma
 	@$(PYTHON) scripts/typecheck.py
 	scripts/cpp.sh lint
 	scripts/java.sh lint
+	scripts/dashboard.sh lint
 
 .PHONY: bench
 bench: build ## our own benchmarks, each with its floor (ARGS="--quick call-sync")
@@ -145,6 +146,10 @@ bench-devices: build cpp ## device objects in the host's memory, beside memcpy, 
 .PHONY: bench-tasks
 bench-tasks: build ## durable tasks beside Celery, Temporal and DBOS (ARGS="yr backlog" for some parts)
 	bench/tasks.sh $(ARGS)
+
+.PHONY: bench-traces
+bench-traces: build ## the rate of calls with tracing off, at 1 % and at 100 % (YR_ROUNDS=5)
+	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/traces
 
 .PHONY: bench-go
 bench-go: build ## calls of Python functions from a Go program, beside an echo between two (YR_ROUNDS=5)

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 
 	"yr/pkg/quota"
@@ -18,6 +20,10 @@ func (r *reader) tenants() (t Tenants) {
 		return t
 	}
 	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		r.noEffect("function_master.args.quota_config_file", "there is no file "+path+", so this node sets no quotas")
+		return t
+	}
 	if err == nil {
 		t.Quotas, err = quota.Parse(text)
 	}
