@@ -53,7 +53,7 @@ func (a *API) output(w http.ResponseWriter, r *http.Request) {
 		defer mu.Unlock()
 		_, err := w.Write(append(header, '\n'))
 		if err == nil {
-			_, err = w.Write(text)
+			_, err = w.Write(text) //nolint:gosec // it is sent as application/octet-stream
 		}
 		return errors.Join(err, controller.Flush())
 	}

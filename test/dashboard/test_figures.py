@@ -23,19 +23,23 @@ def cpu_seconds(pid: int) -> float:
 
 
 def fill(cluster: Cluster) -> list[object]:
-    """The instances wait for a resource, since a small machine cannot run that many processes."""
+    """The instances wait for their argument, since a small machine cannot run that many processes."""
 
     @yr.task(name="nothing")
     def nothing(number: int) -> None: ...
 
     @yr.instance
-    class Idle: ...
+    class Idle:
+        def __init__(self, argument: None) -> None: ...
+
+    @yr.invoke
+    def never() -> None: ...
 
     for _ in range(TASKS // BATCH):
         yr.tasks.results(nothing.map(range(BATCH)))
-    waiting = Idle.options(yr.InvokeOptions(custom_resources={"absent": 1}, schedule_timeout_ms=-1))
-    instances = [waiting.invoke() for _ in range(INSTANCES)]
-    until(lambda: cluster.get("/yr/v1/overview")["instances"].get("scheduling") == INSTANCES)
+    argument = never.options(yr.InvokeOptions(custom_resources={"absent": 1}, schedule_timeout_ms=-1)).invoke()
+    instances = [Idle.invoke(argument) for _ in range(INSTANCES)]
+    until(lambda: sum(cluster.get("/yr/v1/overview")["instances"].values()) >= INSTANCES)
     return instances
 
 

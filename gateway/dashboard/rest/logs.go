@@ -110,7 +110,7 @@ func (l *lineRange) Write(p []byte) (int, error) {
 			return 0, errEnough
 		}
 		if l.line >= l.start {
-			if _, err := l.to.Write(part); err != nil { //nolint:gosec // it is sent as text/plain
+			if _, err := l.to.Write(part); err != nil {
 				return 0, err
 			}
 		}

@@ -49,7 +49,7 @@ func (p Prometheus) ask(ctx context.Context, query string) (status int, body jso
 			return 0, nil, err
 		}
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), http.NoBody) //nolint:gosec // the host is a setting
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), http.NoBody)
 	if err != nil {
 		return 0, nil, err
 	}
