@@ -33,11 +33,12 @@ def fill(cluster: Cluster) -> list[object]:
         def __init__(self, argument: None) -> None: ...
 
     @yr.invoke
-    def never() -> None: ...
+    def never() -> None:
+        time.sleep(3600)
 
     for _ in range(TASKS // BATCH):
         yr.tasks.results(nothing.map(range(BATCH)))
-    argument = never.options(yr.InvokeOptions(custom_resources={"absent": 1}, schedule_timeout_ms=-1)).invoke()
+    argument = never.invoke()
     instances = [Idle.invoke(argument) for _ in range(INSTANCES)]
     until(lambda: sum(cluster.get("/yr/v1/overview")["instances"].values()) >= INSTANCES)
     return instances
