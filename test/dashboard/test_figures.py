@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import re
 import statistics
+import subprocess
 import time
 from pathlib import Path
 
@@ -14,12 +16,16 @@ from node import until
 from playwright.sync_api import Page, expect
 
 INSTANCES, TASKS, BATCH = 10_000, 1_000_000, 10_000
-WATCHED = 40  # seconds
+WATCHED = 30  # seconds
 
 
-def cpu_seconds(pid: int) -> float:
-    user, system = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+def share_of_a_core(cluster: Cluster) -> float:
+    """What the daemon spends on HTTP, by its profile. Its total is mostly the upkeep of the instances, and is noisy."""
+    profile, url = cluster.prefix / "cpu.pprof", f"http://yr/debug/pprof/profile?seconds={WATCHED}"
+    cluster.run("curl", "-sf", "--unix-socket", cluster.session()["api_socket"], "-o", profile, url)
+    command = ["go", "tool", "pprof", "-top", "-unit=ms", "-nodefraction=0", "-focus=net/http", str(profile)]
+    (milliseconds,) = re.findall(r"accounting for ([\d.]+)", subprocess.check_output(command, text=True))
+    return float(milliseconds) / 1000 / WATCHED
 
 
 def fill(cluster: Cluster) -> list[object]:
@@ -49,12 +55,6 @@ def fill(cluster: Cluster) -> list[object]:
 def test_first_view_and_three_viewers(tab: Page, tmp_path: Path) -> None:
     cluster = Cluster(tmp_path)
     cluster.lead("large")
-    daemon = cluster.session()["components"]["function_proxy"]["pid"]
-
-    def share_of_a_core() -> float:
-        before = cpu_seconds(daemon)
-        time.sleep(WATCHED)
-        return (cpu_seconds(daemon) - before) / WATCHED
 
     def first_view() -> float:
         tab.reload()
@@ -64,19 +64,17 @@ def test_first_view_and_three_viewers(tab: Page, tmp_path: Path) -> None:
     try:
         with cluster.program():
             instances = fill(cluster)
-            time.sleep(WATCHED)  # the records are compacted
-            idle = share_of_a_core()
             cluster.log_in(tab)
             first = statistics.median(first_view() for _ in range(5))
-            print(f"\n{len(instances)} instances: first view {first:.0f} ms; without viewers {idle:.2%} of a core")
+            print(f"\n{len(instances)} instances: first view {first:.0f} ms")
             viewers, costs = [tab, tab.context.new_page(), tab.context.new_page()], []
             for view in ("", "instances"):
                 for viewer in viewers:
                     viewer.goto(cluster.url)
                     visit(viewer, view)
                     expect(viewer.locator("tbody").first).to_be_visible()
-                costs.append(share_of_a_core() - idle)
-                print(f"three viewers of #/{view}: {costs[-1]:.2%} more")
+                costs.append(share_of_a_core(cluster))
+                print(f"three viewers of #/{view}: {costs[-1]:.2%} of a core")
             assert first < 1000 and max(costs) < 0.02
     finally:
         cluster.yr("stop")
