@@ -71,7 +71,7 @@ func (c *otlpCollector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
-	c.Export(r.Context(), &request)
+	_, _ = c.Export(r.Context(), &request)
 }
 
 func (c *otlpCollector) spans(id string) []telemetry.SpanView {
@@ -112,7 +112,7 @@ func awaitTrace(t *testing.T, spans func() []telemetry.SpanView, parent, want st
 func keptSpans(f *harness.Frontend, id string) func() []telemetry.SpanView {
 	return func() []telemetry.SpanView {
 		var trace traces.Trace
-		json.Unmarshal([]byte(f.Ask("GET /yr/v1/traces/"+id, nil, f.Token()).Body), &trace)
+		_ = json.Unmarshal([]byte(f.Ask("GET /yr/v1/traces/"+id, nil, f.Token()).Body), &trace)
 		return trace.Spans
 	}
 }

@@ -33,7 +33,7 @@ for round in sys.stdin:
 
 // BenchmarkTracing has a node for each setting, and measures them in turns. The second one without tracing shows the noise.
 func BenchmarkTracing(b *testing.B) {
-	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) }))
+	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }))
 	defer collector.Close()
 	sampled := func(ratio float64) []string {
 		return []string{"--enable_trace", "true", "--trace_config", fmt.Sprintf(`{"sampleRatio":%g,"otlpHttpExporter":{"enable":true,"endpoint":%q}}`, ratio, collector.URL)}

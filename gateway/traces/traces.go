@@ -198,7 +198,7 @@ func (d Door) receive(w http.ResponseWriter, r *http.Request) {
 	}
 	encoded, _ := proto.Marshal(&reply)
 	w.Header().Set("Content-Type", protobuf)
-	_, _ = w.Write(encoded) //nolint:gosec // no HTML
+	_, _ = w.Write(encoded)
 }
 
 func bodyOf(r *http.Request) (_ []byte, err error) {

@@ -91,7 +91,7 @@ func contextOf(traceID, spanID []byte) trace.SpanContext {
 }
 
 func timeOf(nanoseconds uint64) time.Time {
-	return time.Unix(0, int64(min(nanoseconds, math.MaxInt64))) //nolint:gosec // bounded
+	return time.Unix(0, int64(min(nanoseconds, math.MaxInt64)))
 }
 
 // attributesOf keeps the types of scalars. Arrays, maps and bytes become JSON text.

@@ -18,7 +18,7 @@ import (
 func openTracer(t *testing.T, ratio float64) *Tracer {
 	tracer := NewTracer(TracerOptions{Node: "n", Ratio: ratio})
 	require.NoError(t, tracer.Open(t.Context()))
-	t.Cleanup(func() { tracer.Close(t.Context()) })
+	t.Cleanup(func() { _ = tracer.Close(t.Context()) })
 	return tracer
 }
 
