@@ -77,7 +77,9 @@ func Main(name string, args []string, version string) int {
 }
 
 // Commands returns the tree of yr's commands, from which the manual pages are made.
-func Commands(version string) *cobra.Command { return (&app{version: version, out: &cli.Output{}}).root() }
+func Commands(version string) *cobra.Command {
+	return (&app{version: version, out: &cli.Output{}}).root()
+}
 
 // ownSignals tells the commands that run for as long as the node does, and treat
 // signals themselves.

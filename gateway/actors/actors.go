@@ -170,7 +170,7 @@ func (d door) call(r *http.Request, id yr.Actor) (any, error) {
 	case err != nil:
 		return nil, err
 	case stored:
-		return nil, d.actors.Store(m)
+		return nil, d.actors.Store(m.In(r.Context()))
 	case oneWay || !m.Due.IsZero():
 		return nil, d.actors.Send(r.Context(), m)
 	}

@@ -25,9 +25,9 @@ const (
 // the same list, in the same order.
 type Master struct {
 	IP       string // or a DNS name
-	Port     int // function_master's: HTTP, and everything between nodes
-	PeerPort int // etcd's, among masters
-	EtcdPort int // named in the master info line, not listened on
+	Port     int    // function_master's: HTTP, and everything between nodes
+	PeerPort int    // etcd's, among masters
+	EtcdPort int    // named in the master info line, not listened on
 }
 
 // Address is where other nodes reach the master.

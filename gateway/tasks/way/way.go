@@ -125,7 +125,10 @@ func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, to own
 	if err != nil {
 		return err
 	}
-	out.Header = http.Header{forwardedHeader: {"1"}, "Content-Type": r.Header["Content-Type"], "Authorization": r.Header["Authorization"]}
+	out.Header = http.Header{forwardedHeader: {"1"}}
+	for _, name := range []string{"Content-Type", "Authorization", "Traceparent", "X-Trace-Id"} {
+		out.Header[name] = r.Header[name]
+	}
 	in, err := way.nodes.RoundTrip(out)
 	if err != nil {
 		return err
