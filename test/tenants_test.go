@@ -250,7 +250,7 @@ func TestTenants(t *testing.T) {
 			socket, answer, err := (&websocket.Dialer{Subprotocols: []string{shop.user.Text}}).Dial("ws://"+f.Address+"/apps/demo/site/talk", nil)
 			require.NoError(t, err)
 			require.Equal(t, shop.user.Text, answer.Header.Get("Sec-WebSocket-Protocol"))
-			socket.Close()
+			require.NoError(t, socket.Close())
 		}
 		public := doorAt(c, endpointsOf(t, c).PublicURL, nil)
 		public.Ask("GET /docs", nil, "Host: shop.example", "Cookie: iam_token="+shop.user.Text).OK()
