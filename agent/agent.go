@@ -122,7 +122,7 @@ func New(opt Options) *Agent {
 		opt.MaxSessions = DefaultMaxSessions
 	}
 	a := &Agent{opt: opt, conns: make(map[*session.Conn]struct{}), lines: line.New(line.Options{Log: opt.Log})}
-	a.launched = &tenantLauncher{Launcher: opt.Launcher, quotas: opt.Quotas}
+	a.launched = &tenantLauncher{Launcher: opt.Launcher}
 	var cluster route.Cluster
 	var tag yr.Tag
 	if opt.Client != nil {
@@ -140,7 +140,7 @@ func New(opt Options) *Agent {
 		registered = opt.Functions
 	}
 	a.router = route.New(route.Options{
-		Functions: registered, Measures: opt.Measures, Tracer: opt.Tracer,
+		Functions: registered, Measures: opt.Measures, Tracer: opt.Tracer, Quotas: opt.Quotas,
 		Keeper:  kept,
 		Records: ofTenant,
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,

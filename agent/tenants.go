@@ -58,21 +58,12 @@ func (a *Agent) TenantOfJob(id yr.Job) yr.Tenant { return a.router.TenantOfJob(i
 // maxRemembered bounds each of the two generations of IDs whose tenants are remembered.
 const maxRemembered = 20_000
 
-// tenantLauncher starts workers within the quotas, and remembers their tenants: logs outlive workers.
+// tenantLauncher remembers the tenants of the workers that it starts: logs outlive workers.
 type tenantLauncher struct {
 	route.Launcher
-	quotas *quota.Ledger // nil: there are none
 
 	mu            sync.Mutex
 	recent, older map[string]yr.Tenant
-}
-
-// Admit implements route.Rationed.
-func (l *tenantLauncher) Admit(tenant yr.Tenant, need quota.Use, here func() quota.Use) *quota.Refusal {
-	if l.quotas == nil {
-		return nil
-	}
-	return l.quotas.Admit(tenant, need, here)
 }
 
 // Start implements route.Launcher.

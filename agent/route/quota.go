@@ -10,19 +10,13 @@ import (
 
 // Quotas of tenants. The decisions are in pkg/quota; this file says what runs here, and what a refusal means for each kind of work.
 
-// Rationed is a Launcher that may not start every worker. Admit is called under the router's lock.
-type Rationed interface {
-	Admit(tenant yr.Tenant, need quota.Use, here func() quota.Use) *quota.Refusal
-}
-
 // overQuota says why the tenant of w may not start it on this node, or returns nil. A program's new instance is refused.
 // Pools, services, tasks, actors, jobs and restarted instances wait, as they do for room.
 func (r *Router) overQuota(w *worker, need yr.Resources, o *wirepb.Options) error {
-	rationed, ok := r.opt.Launcher.(Rationed)
-	if !ok {
+	if r.opt.Quotas == nil {
 		return nil
 	}
-	refusal := rationed.Admit(w.job.tenant, useOf(need), func() (used quota.Use) {
+	refusal := r.opt.Quotas.Admit(w.job.tenant, useOf(need), func() (used quota.Use) {
 		for _, other := range r.workers {
 			if other.job.tenant == w.job.tenant && other.counts() {
 				used = used.Plus(useOf(other.plan.Take))

@@ -25,6 +25,7 @@ import (
 	"yr/agent/spill"
 	"yr/agent/streams"
 	"yr/pkg/idmap"
+	"yr/pkg/quota"
 	"yr/pkg/telemetry"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -101,6 +102,7 @@ type Options struct {
 	Sign       func(string) string // proves that this node said it, across restarts
 	Measures   Measures            // nil: what user code measures is forgotten
 	Tracer     *telemetry.Tracer   // nil: nothing is traced
+	Quotas     *quota.Ledger       // nil: tenants have none
 	Log        zerolog.Logger
 	StreamDir  string        // where durable streams are kept; "": nowhere
 	Remember   func(yr.Node) // marks that this node has to do with another one, for a restart; must not block, may be nil
