@@ -88,6 +88,9 @@ func services(f *session.File) (text string) {
 	if f.PublicURL != "" {
 		text += "The port to publish is " + f.PublicURL + ".\n"
 	}
+	if f.DashboardURL != "" {
+		text += "The dashboard is at " + f.DashboardURL + "; `yr dashboard` prints a link that logs in.\n"
+	}
 	return text
 }
 

@@ -91,7 +91,7 @@ func startArgs(prefix string, more ...string) []string {
 	return append([]string{"start", "--master", "--log-dir-prefix", prefix,
 		"-s", `values.host_ip="127.0.0.1"`, "-s", "values.shared_memory_num=64",
 		"-s", "values.function_master.global_scheduler_port=0", "-s", "values.function_proxy.grpc_listen_port=0",
-		"-s", "values.ds_worker.port=0", "-s", "values.frontend.port=0", "-s", "values.meta_service.port=0"}, more...)
+		"-s", "values.ds_worker.port=0", "-s", "values.frontend.port=0", "-s", "values.meta_service.port=0", "-s", "values.dashboard.port=0"}, more...)
 }
 
 // start starts a cluster and returns its session.

@@ -27,7 +27,7 @@ import (
 // nodeArgs are what keeps nodes of one machine apart.
 func nodeArgs(prefix, name string, more ...string) []string {
 	return append([]string{"--log-dir-prefix", prefix, "-s", "values.shared_memory_num=64",
-		"-s", "values.function_proxy.grpc_listen_port=0", "-s", "values.ds_worker.port=0", "-s", "values.frontend.port=0", "-s", "values.node_id=" + strconv.Quote(name)}, more...)
+		"-s", "values.function_proxy.grpc_listen_port=0", "-s", "values.ds_worker.port=0", "-s", "values.frontend.port=0", "-s", "values.dashboard.port=0", "-s", "values.node_id=" + strconv.Quote(name)}, more...)
 }
 
 // begin starts a master and returns its session and its token.

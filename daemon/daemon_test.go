@@ -36,7 +36,7 @@ func plan(t testing.TB, set ...string) *session.Plan {
 		Set: append([]string{
 			"values.shared_memory_num=64", `values.token="secret"`, `values.data_dir="` + filepath.Join(prefix, "data") + `"`,
 			"values.function_master.global_scheduler_port=0", "values.function_proxy.grpc_listen_port=0",
-			"values.ds_worker.port=0", "values.frontend.port=0", "values.meta_service.port=0",
+			"values.ds_worker.port=0", "values.frontend.port=0", "values.meta_service.port=0", "values.dashboard.port=0",
 		}, set...),
 		Getenv: func(string) string { return "" },
 	})

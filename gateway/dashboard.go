@@ -10,6 +10,7 @@ import (
 	"yr/gateway/api"
 	"yr/gateway/dashboard"
 	"yr/gateway/dashboard/rest"
+	"yr/gateway/frontend"
 	"yr/gateway/usage"
 	"yr/pkg/yr"
 )
@@ -55,7 +56,7 @@ func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API, _ promethe
 	}
 	door.Register(mux)
 
-	d.site = dashboard.New(dashboard.Options{URL: d.URL, Insecure: o.Insecure, Fan: g.fan})
+	d.site = dashboard.New(dashboard.Options{URL: d.URL, Insecure: o.Insecure, Fan: g.fan, IsCall: frontend.IsCall})
 	mux.HandleFunc("GET "+dashboard.Path, d.site.Locate)
 	mux.HandleFunc("POST "+dashboard.LinksPath, d.site.MakeLink)
 }

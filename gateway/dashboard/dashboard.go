@@ -17,7 +17,6 @@ import (
 
 	"yr/gateway/answer"
 	"yr/gateway/fanout"
-	"yr/gateway/frontend"
 	"yr/pkg/yr"
 )
 
@@ -37,6 +36,7 @@ type Options struct {
 	URL      string // where this node serves it; empty if it does not
 	Insecure bool   // the API asks for no token
 	Fan      *fanout.Fan
+	IsCall   func(*http.Request) bool // the request is for users' code, which this port never serves
 }
 
 // Dashboard is the handler of the dashboard's port.
@@ -101,7 +101,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == sessionPath && r.Method == http.MethodDelete:
 		d.sessions.take(bearer(r))
 		answer.JSON(w, struct{}{})
-	case isAPI(r):
+	case isAPI(r) && !d.options.IsCall(r):
 		d.pass(w, r)
 	case !serveStatic(w, r):
 		answer.Write(w, http.StatusNotFound, answer.Error{
@@ -131,7 +131,7 @@ func isOwnHost(hostPort string) bool {
 }
 
 func isAPI(r *http.Request) bool {
-	return !frontend.IsCall(r) && slices.ContainsFunc(apiPrefixes, func(p string) bool { return strings.HasPrefix(r.URL.Path+"/", p) })
+	return slices.ContainsFunc(apiPrefixes, func(p string) bool { return strings.HasPrefix(r.URL.Path+"/", p) })
 }
 
 // pass replaces a session's token by the credential it stands for, so the API checks that credential on every request.

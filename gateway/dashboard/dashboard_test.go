@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/gateway/frontend"
+
 	"yr/gateway/dashboard"
 	"yr/gateway/fanout"
 )
@@ -25,7 +27,7 @@ type site struct {
 }
 
 func open(t *testing.T, insecure bool) site {
-	s := site{dashboard.New(dashboard.Options{URL: "http://127.0.0.1:9080", Insecure: insecure, Fan: fanout.New(fanout.Options{})}), t, map[string]bool{"ada": true, "bob": true}}
+	s := site{dashboard.New(dashboard.Options{IsCall: frontend.IsCall, URL: "http://127.0.0.1:9080", Insecure: insecure, Fan: fanout.New(fanout.Options{})}), t, map[string]bool{"ada": true, "bob": true}}
 	s.Open(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 		if !insecure && !s.valid[token] {
