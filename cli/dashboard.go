@@ -29,7 +29,7 @@ func Dashboard(ctx context.Context, w Where, open bool, out *Output) error {
 		return err
 	}
 	if open {
-		if err := exec.Command("xdg-open", link.URL).Start(); err != nil { //nolint:gosec // the browser outlives this command
+		if err := exec.Command("xdg-open", link.URL).Start(); err != nil {
 			out.Warnf("no browser could be started (%v); open the link yourself", err)
 		}
 	}
