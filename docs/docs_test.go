@@ -72,7 +72,7 @@ func files(t *testing.T, root string) (list []string) {
 			return err
 		case !entry.IsDir():
 			list = append(list, path)
-		case path != root && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "build" || entry.Name() == "dist"):
+		case path != root && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "build" || entry.Name() == "dist" || entry.Name() == "node_modules"):
 			return filepath.SkipDir
 		}
 		return nil
