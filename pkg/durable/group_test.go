@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -254,6 +255,28 @@ func TestLargeValuesAreOnAMajority(t *testing.T) {
 		}
 		return true
 	})
+}
+
+func TestALargeWriteWhoseCallerLeftHoldsNoDisk(t *testing.T) {
+	t.Parallel()
+	ctx, leave := context.WithCancel(t.Context())
+	var stored atomic.Bool
+	left := make(chan struct{})
+	g := openLone(t, Options{Fault: func(op, path string) error {
+		if strings.Contains(path, "blobs") {
+			stored.CompareAndSwap(false, op == "rename")
+		} else if stored.Load() { // the entry that names the value is being written
+			leave()
+			<-left
+		}
+		return nil
+	}})
+	_, err := g.Apply(ctx, Txn{Do: []Write{{Key: "big", Value: make([]byte, MaxInline+1)}}})
+	close(left)
+	require.ErrorIs(t, err, ErrUnknown)
+	require.Eventually(t, func() bool {
+		return Delete(t.Context(), g, "big") == nil && files(t, g.options.Dir, "blobs") == 0
+	}, 30*time.Second, 10*time.Millisecond)
 }
 
 func TestCorruptValueOfALoneVoter(t *testing.T) {

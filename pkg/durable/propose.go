@@ -24,6 +24,7 @@ type proposal struct {
 	op    op
 	pin   uint64 // of its large values; 0: none
 	term  uint64 // of the pin
+	pins  *pinner
 	bytes int64
 	taken atomic.Bool // into an entry, or given up by its caller
 	done  chan struct{}
@@ -207,6 +208,10 @@ func (g *Group) proposalError(err error) error {
 }
 
 func (p *proposal) finish(err error) {
+	// The caller may have left. A pin that stayed would keep every later value on disk until the term ends.
+	if p.pin != 0 && !errors.Is(err, ErrUnknown) {
+		p.pins.release(p.pin)
+	}
 	p.err = err
 	close(p.done)
 }
@@ -240,14 +245,14 @@ func (g *Group) apply(ctx context.Context, t Txn, r request) (Result, error) {
 	if l == nil {
 		return Result{}, g.notLeader()
 	}
-	p := &proposal{pin: l.pins.take(), term: l.term, bytes: o.size()}
+	p := &proposal{pin: l.pins.take(), term: l.term, pins: l.pins, bytes: o.size()}
 	if err := g.store(ctx, &o, pin{l.term, p.pin}); err != nil {
 		l.pins.release(p.pin)
 		return Result{}, err
 	}
 	p.op = o
 	out, err := g.submit(ctx, p)
-	// What is unknown stays pinned until the term ends.
+	// What is unknown stays pinned until it is finished or the term ends.
 	if !errors.Is(err, ErrUnknown) {
 		l.pins.release(p.pin)
 	}

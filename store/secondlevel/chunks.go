@@ -114,10 +114,11 @@ func (u *upload) write(ctx context.Context, size uint64, value io.Reader) error 
 }
 
 // eachChunk calls prepare for the chunks of a value in order, and runs the transfers that it returns side by side.
+// After a failure no more begin, and those under way end first: no chunk arrives after its upload was collected.
 func (r *records) eachChunk(ctx context.Context, size uint64, prepare func(ctx context.Context, from, to uint64) func() error) error {
 	group, inner := errgroup.WithContext(ctx)
 	for from := uint64(0); from < size && r.moving.Acquire(inner, 1) == nil; from += chunkBytes {
-		transfer := prepare(inner, from, min(from+chunkBytes, size))
+		transfer := prepare(ctx, from, min(from+chunkBytes, size))
 		group.Go(func() error {
 			defer r.moving.Release(1)
 			return transfer()
