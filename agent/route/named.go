@@ -320,8 +320,13 @@ func (r *Router) runRegistry() {
 
 // graveyard remembers why things ended, the last maxGraves of them.
 type graveyard struct {
-	byID  map[string]yr.Explanation
+	byID  map[string]grave
 	order []string
+}
+
+type grave struct {
+	yr.Explanation
+	retried bool // a worker for which a pool or a job found no room; it looks again, so nothing has failed
 }
 
 const (
@@ -329,10 +334,10 @@ const (
 	maxReason = 1024 // bytes of a remembered reason
 )
 
-func (g *graveyard) add(e yr.Explanation) {
+func (g *graveyard) add(e grave) {
 	e.Reason = e.Reason[:min(len(e.Reason), maxReason)]
 	if g.byID == nil {
-		g.byID = make(map[string]yr.Explanation)
+		g.byID = make(map[string]grave)
 	}
 	if _, again := g.byID[e.ID]; !again {
 		g.order = append(g.order, e.ID)
@@ -346,7 +351,7 @@ func (g *graveyard) add(e yr.Explanation) {
 
 func (g *graveyard) find(id string) (yr.Explanation, bool) {
 	e, ok := g.byID[id]
-	return e, ok
+	return e.Explanation, ok
 }
 
 func (g *graveyard) call(c *call, v wire.Value) {
@@ -358,7 +363,7 @@ func (g *graveyard) call(c *call, v wire.Value) {
 	if c.worker != nil {
 		e.Worker = c.worker.id.String()
 	}
-	g.add(e)
+	g.add(grave{Explanation: e})
 }
 
 func (g *graveyard) instance(in *instance) {
@@ -369,5 +374,5 @@ func (g *graveyard) instance(in *instance) {
 	if !in.lastWorker.IsZero() {
 		e.Worker = in.lastWorker.String()
 	}
-	g.add(e)
+	g.add(grave{e, in.state == yr.StateScheduleFailed && in.options.GetPlacement() != ""})
 }

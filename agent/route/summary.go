@@ -38,6 +38,9 @@ func (r *Router) Summary() yr.Summary {
 	}
 	for _, id := range slices.Backward(r.ended.order) {
 		e := r.ended.byID[id]
+		if e.retried {
+			continue
+		}
 		if e.Kind == "instance" {
 			s.Instances[e.State]++
 		}
