@@ -37,7 +37,9 @@ func startEtcd(t *testing.T) (endpoint string, signal func(syscall.Signal)) {
 	}
 	clients, peers := free(), free()
 	cmd := exec.Command(program, "--data-dir", t.TempDir(), "--name", "e", "--listen-client-urls", clients, "--advertise-client-urls", clients,
-		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", "e="+peers)
+		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", "e="+peers,
+		"--unsafe-no-fsync") // nobody is elected while a write takes over a second, as it may beside other tests
+	cmd.Stderr = t.Output()
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
