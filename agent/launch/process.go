@@ -127,7 +127,8 @@ func (l *Launcher) run(ctx context.Context, cmd *exec.Cmd) error {
 
 func howEnded(cmd *exec.Cmd) (how string, killed bool) {
 	err := cmd.Wait()
-	if cmd.ProcessState == nil {
+	if cmd.ProcessState == nil { // somebody else has reaped it, and Wait has kept its descriptor
+		_ = cmd.Process.Release()
 		return err.Error(), false
 	}
 	status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus)
