@@ -41,14 +41,14 @@ func (a *Agent) Objects() []yr.ObjectView { return a.router.Objects() }
 func (a *Agent) Groups() []yr.GroupView { return a.router.Groups() }
 
 // Streams lists the streams that live here.
-func (a *Agent) Streams() []yr.StreamView { return a.router.Streams() }
+func (a *Agent) Streams() []yr.StreamView { return a.router.Data().Streams() }
 
 // Remainders lists what keeps this node from being empty.
 func (a *Agent) Remainders() []yr.Remainder { return a.router.Remainders() }
 
 // DeleteStream deletes a stream of any node that nobody has open.
 func (a *Agent) DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error {
-	return a.router.DeleteStream(ctx, tenant, name)
+	return a.router.Data().DeleteStream(ctx, tenant, name)
 }
 
 // Why explains what something waits for, or why it ended.
@@ -61,7 +61,7 @@ func (a *Agent) WatchJob(id yr.Job) (route.JobWatch, bool) { return a.router.Wat
 func (a *Agent) Counters() map[string]uint64 { return a.router.Counters() }
 
 // KeyLatencies says how long questions about keys took, by kind.
-func (a *Agent) KeyLatencies() map[string]yr.Latency { return a.router.KeyLatencies() }
+func (a *Agent) KeyLatencies() map[string]yr.Latency { return a.router.Data().KeyLatencies() }
 
 // Check verifies the invariants of the router and the store.
 func (a *Agent) Check() error {

@@ -1,6 +1,6 @@
 // Package keys decides what each key of the data system is bound to.
 //
-// It is a state machine without I/O: it is called under the router's lock, never
+// It is a state machine without I/O: it is called under the data system's lock, never
 // blocks, reads the clock from its Host, and has its effects through it. A key is
 // (tenant, name); it is bound to a small value, or to an object whose bytes lie in
 // the memory of some node. Moving those bytes is not this package's business.

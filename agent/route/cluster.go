@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yr/agent/data"
 	"yr/pkg/yr"
 	"yr/scheduler"
 )
@@ -33,12 +34,7 @@ type Cluster interface {
 	// Fetch reads the bytes of an object from a node into what room returns.
 	Fetch(ctx context.Context, node yr.Node, id yr.ID, room func(size int64) ([]byte, error)) error
 
-	// Authority is until when this node may decide about the slots of keys that are at
-	// home here by the last map that Router.Slots was given. SlotsInSync and SlotsAlone
-	// tell the leader about their replicas. See agent/keys.Cluster.
-	Authority() time.Time
-	SlotsInSync(version uint64, slots []yr.Slot)
-	SlotsAlone(version uint64, slots []yr.Slot)
+	data.Leader
 }
 
 // Candidate is a node that may have room.

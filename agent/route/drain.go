@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"yr/agent/drain"
-	"yr/agent/streams"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -23,8 +22,9 @@ const drainEvery = 200 * time.Millisecond
 // nodeDrain is what is asked of this node, and what is left of the drains of others.
 type nodeDrain struct {
 	draining, end bool
-	next          time.Time // of the next round
-	heirs         []string  // as in wirepb.Heirs: that this node is, or has borrowed from
+	next          time.Time   // of the next round
+	slots         *yr.SlotMap // the last one
+	heirs         []string    // as in wirepb.Heirs: that this node is, or has borrowed from
 }
 
 // neighbourDrain is what a drain, of this node or the other, has to do with one life of a daemon.
@@ -43,8 +43,7 @@ type neighbourDrain struct {
 func (r *Router) Drain(cordoned, draining, end bool) {
 	r.turn(func() {
 		r.node.Cordoned = cordoned || draining
-		r.keyring.Leave(draining)
-		r.streams.Drain(draining)
+		r.data.Drain(draining)
 		r.hungry = true
 		if !draining {
 			for _, n := range r.neighbours {
@@ -83,14 +82,12 @@ func (r *Router) tickDrain() {
 			n.offerObjects()
 		}
 	}
-	if r.streams.Len() > 0 {
-		r.streams.MoveTo(r.streamHomes())
-	}
+	r.data.MoveStreams(r.streamHomes)
 }
 
 // staying are the other nodes that are not being drained.
 func (r *Router) staying() (nodes []yr.Node) {
-	if m := r.keyring.slots; m != nil {
+	if m := r.drain.slots; m != nil {
 		for i := range m.Nodes {
 			if at := &m.Nodes[i]; at.ID != "" && at.ID != r.opt.Node && at.State != "draining" {
 				nodes = append(nodes, at.ID)
@@ -101,10 +98,11 @@ func (r *Router) staying() (nodes []yr.Node) {
 }
 
 // streamHomes are the nodes that streams can go to. Those that were not met yet are from now on.
-func (r *Router) streamHomes() (homes []streams.Home) {
+func (r *Router) streamHomes() map[yr.Node]yr.Tag {
+	homes := map[yr.Node]yr.Tag{}
 	for _, node := range r.staying() {
 		if n := r.neighbour(node); n.drain.greeted && !n.silent() {
-			homes = append(homes, streams.Home{Peer: n.streams, Tag: n.tag})
+			homes[node] = n.tag
 		}
 	}
 	return homes
@@ -113,7 +111,7 @@ func (r *Router) streamHomes() (homes []streams.Home) {
 // knowsDrains takes what a GREET says of drains.
 func (n *neighbour) knowsDrains(m *wirepb.Greet) error {
 	n.drain.greeted, n.drain.knows = true, m.GetDrains()
-	n.streams.Moves(m.GetDrains())
+	n.r.data.Greeted(n.node, m.GetDrains())
 	n.tellHeirs(n.r.drain.heirs) // some may be later than this node's own GREET
 	return n.r.heardOfHeirs(m.GetHeirs())
 }
@@ -151,7 +149,7 @@ func (n *neighbour) offerObjects() {
 		return
 	}
 	n.offer(&wirepb.HandOver{Objects: packed(list)}, func(m *wirepb.HandedOver) {
-		n.drain.objects.Answered(ids(m.GetObjects()), m.GetReason())
+		n.drain.objects.Answered(wire.IDs(m.GetObjects()).List(), m.GetReason())
 		if n.r.drain.draining && len(m.GetObjects()) > 0 {
 			n.offerObjects()
 			n.r.kick()
@@ -173,17 +171,18 @@ func (n *neighbour) handOver(corr uint64, m *wirepb.HandOver) error {
 	if kept := m.GetInstance(); kept != nil {
 		return n.adopt(kept, func() { answer(&wirepb.HandedOver{}) })
 	}
-	n.r.inherit(ids(m.GetObjects()), answer)
+	n.r.inherit(wire.IDs(m.GetObjects()).List(), answer)
 	return nil
 }
 
-// handedOver reports whether no object and no stream depends on this node. An eviction does not
-// wait for what has failed to move.
+// handedOver reports whether no object, value or stream depends on this node. An eviction does not
+// wait for what has failed to move. It needs a turn of the whole node.
 func (r *Router) handedOver() bool {
+	values, streams := r.data.Left()
 	if !r.drain.draining {
-		return r.streams.Len() == 0 && !r.lends()
+		return values == 0 && len(streams) == 0 && !r.lends()
 	}
-	return !slices.ContainsFunc(r.dataLeft(), func(left yr.Remainder) bool { return !r.drain.end || left.Reason == "" })
+	return values == 0 && !slices.ContainsFunc(r.dataLeft(streams), func(left yr.Remainder) bool { return !r.drain.end || left.Reason == "" })
 }
 
 func (r *Router) lends() bool {
@@ -196,10 +195,14 @@ func (r *Router) lends() bool {
 }
 
 // Remainders are what keeps this node from being empty, but for calls.
-func (r *Router) Remainders() []yr.Remainder {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	list := append(r.dataLeft(), r.instancesLeft()...)
+func (r *Router) Remainders() (list []yr.Remainder) {
+	r.data.Whole(func() { list = r.remainders() })
+	return list
+}
+
+func (r *Router) remainders() []yr.Remainder {
+	values, streams := r.data.Left()
+	list := append(r.dataLeft(streams), r.instancesLeft()...)
 	for _, s := range r.sessions {
 		if s.drives() {
 			list = append(list, yr.Remainder{
@@ -207,8 +210,8 @@ func (r *Router) Remainders() []yr.Remainder {
 			})
 		}
 	}
-	if r.keyring.Needed() {
-		list = append(list, yr.Remainder{What: fmt.Sprintf("large values of keys (%d)", r.keyring.Kept())})
+	if values > 0 {
+		list = append(list, yr.Remainder{What: fmt.Sprintf("large values of keys (%d)", values)})
 	}
 	slices.SortFunc(list, yr.Remainder.Compare)
 	return list
@@ -220,7 +223,7 @@ func tooOld(node yr.Node) string {
 }
 
 // dataLeft are the objects, by the node that refers to them, and the streams.
-func (r *Router) dataLeft() (list []yr.Remainder) {
+func (r *Router) dataLeft(streams []yr.Remainder) (list []yr.Remainder) {
 	for _, n := range r.neighbours {
 		var count, size uint64
 		var largest drain.Object
@@ -246,7 +249,7 @@ func (r *Router) dataLeft() (list []yr.Remainder) {
 	if len(r.staying()) == 0 { // the whole cluster is being emptied: as for keys, there is nothing to wait for
 		return list
 	}
-	return append(list, r.streams.Remainders()...)
+	return append(list, streams...)
 }
 
 // instancesLeft are those that run here, or are at home here.

@@ -92,7 +92,7 @@ func TestAStreamMovesWhileItsEndpointsWait(t *testing.T) {
 	require.NoError(t, late.Send(t.Context(), []byte("late")))
 	require.Equal(t, []string{"late"}, <-woken)
 	require.True(t, string(element) == receive(t, big, 1)[0])
-	require.Len(t, append(nodes[1].current().Streams(), nodes[2].current().Streams()...), 3)
+	require.Len(t, append(nodes[1].current().Data().Streams(), nodes[2].current().Data().Streams()...), 3)
 }
 
 func TestAStreamThatNobodyTakesGoesOnWhereItIs(t *testing.T) {

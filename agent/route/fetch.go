@@ -44,7 +44,7 @@ func (h fetchHost) Lost(object yr.ID, at yr.Node, cause error) {
 
 func (h fetchHost) Arrived(n *store.Name[waiter]) {
 	h.r.counters.fetched.Add(n.Value.Place.Length)
-	h.r.keyring.Moved(n)
+	h.r.values.Moved(n)
 	h.r.spill.Placed(n)
 }
 
@@ -208,7 +208,7 @@ func (n *neighbour) forget(body []byte) error {
 	if err != nil {
 		return err
 	}
-	for _, id := range ids(list) {
+	for _, id := range wire.IDs(list).List() {
 		_ = n.r.cache.Release(id, 1) // an object that is not cached is nothing to forget
 	}
 	return nil
@@ -219,7 +219,7 @@ func (n *neighbour) forget(body []byte) error {
 func (n *neighbour) forgetCopies() {
 	var copies []yr.ID
 	n.r.cache.Each(func(name *store.Name[waiter], _ uint32) bool {
-		if name.ID.Tag() == n.tag && !n.r.keyring.Copied(name.ID) {
+		if name.ID.Tag() == n.tag && !n.r.values.Copied(name.ID) {
 			copies = append(copies, name.ID)
 		}
 		return true

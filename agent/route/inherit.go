@@ -58,7 +58,7 @@ func (h *inheritance) goOn() {
 		h.left = h.left[1:]
 		switch n := r.names.Get(id); {
 		case r.recovery != nil: // who refers to it is not known yet
-		case n == nil, r.keyring.Copied(id): // released by now, or a key's, whose home moves it
+		case n == nil, r.values.Copied(id): // released by now, or a key's, whose home moves it
 			h.result.Objects = append(h.result.Objects, id[:]...)
 		case n.State == store.Ready && n.Value.Kind == store.Away && n.Value.Source.Node != "":
 			h.fetch(n)

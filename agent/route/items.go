@@ -63,7 +63,7 @@ func (r *Router) item(c *call, index uint64, v *wire.Value, maker *Session) {
 // there before this node has references of its own.
 func (r *Router) setItem(maker *Session, n *store.Name[waiter], v *wire.Value) error {
 	if maker.node != nil {
-		for _, inner := range ids(v.Contains) {
+		for _, inner := range v.Contains.List() {
 			r.borrowKept(inner)
 		}
 	}

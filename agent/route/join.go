@@ -95,6 +95,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (*Session, 
 		return nil, yr.E("hello", yr.ParamInvalid, "unknown role %d", h.GetRole())
 	}
 	s.holder = r.names.Join(s.id, s.job.id)
+	s.data = r.data.NewSession(p.Conn, s.id, s.job.tenant, s)
 	r.sessions[s.prefix] = s
 	s.announcing = resumed
 	for _, l := range h.GetLeases() {

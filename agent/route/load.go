@@ -25,6 +25,14 @@ type Load struct {
 
 // Load is asked for before each report. Workers that others asked for meanwhile are told once.
 func (r *Router) Load() Load {
+	l := r.load()
+	if l.Empty { // only then is the data system held up
+		r.data.Whole(func() { l.Empty = r.runsNothing() && r.handedOver() })
+	}
+	return l
+}
+
+func (r *Router) load() Load {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l := Load{
@@ -41,8 +49,12 @@ func (r *Router) Load() Load {
 		l.Pending += p.queue.Len()
 	}
 	l.Pending += len(r.creating)
-	l.Empty = len(r.workers) == 0 && !r.groups.Has() && len(r.instances) == 0 && !r.calling() && !r.driven() && !r.keyring.Needed() && r.handedOver()
+	l.Empty = r.runsNothing()
 	return l
+}
+
+func (r *Router) runsNothing() bool {
+	return len(r.workers) == 0 && !r.groups.Has() && len(r.instances) == 0 && !r.calling() && !r.driven()
 }
 
 // calling reports whether a call is under way. One that runs on another node for a caller who has gone is that node's.

@@ -36,7 +36,7 @@ func (s *Session) lease(corr uint64, body []byte) error {
 // read is left alone: asking it again and again would only fill its queue.
 func (r *Router) reclaim() {
 	r.reclaimed = r.now
-	r.streams.Trim()
+	r.data.Trim()
 	for _, s := range r.sessions {
 		if s.full {
 			continue

@@ -202,8 +202,7 @@ func (r *Router) save(in *instance) {
 
 // hasSaved asks whether the instance has ever saved its state; if not, then is told so.
 func (r *Router) hasSaved(in *instance, then func(why string)) {
-	q := &keys.Names{What: keys.Exist, Tenant: in.job.tenant.Hidden(), Keys: stateKeys(in.id)[:1], Deadline: r.now.Add(keyPatience)}
-	r.keyring.Names(q, func(outcomes []keys.Outcome, err error) {
+	r.data.Ask(keys.Exist, in.job.tenant.Hidden(), stateKeys(in.id)[:1], 0, func(outcomes []keys.Outcome, err error) {
 		if err != nil || len(outcomes) == 0 || outcomes[0].Number == 0 {
 			then("it has never saved its state, so it may not be able to; have it save once, or end it")
 			return

@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"yr/agent/data"
 	"yr/agent/recovery"
 	"yr/agent/remote"
-	"yr/agent/streams"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -34,7 +34,6 @@ type neighbour struct {
 	sent      recovery.Answers // results of calls that it forwarded, in case it forgets them
 	limbo     bool             // its daemon was restarted; whether it remembers us is not known yet
 	untold    bool             // it waits to be told what it had here, which this restarted daemon is still finding out
-	streams   *streams.Peer
 	drain     neighbourDrain
 }
 
@@ -59,14 +58,14 @@ func (n *neighbour) clear() {
 	n.workers, n.relays = remote.Workers[*worker]{}, make(map[uint32]*worker)
 	n.calls, n.instances = make(map[yr.ID]*call), make(map[yr.ID]*instance)
 	n.requests = make(map[uint64]func(wire.Header, []byte, error))
-	n.beginStreams()
 	n.drain = neighbourDrain{}
 	n.limbo, n.untold, n.sent = false, false, recovery.Answers{}
 }
 
-// beginStreams is for a node that knows of no producers and consumers.
-func (n *neighbour) beginStreams() {
-	n.streams = n.r.streams.NewPeer(n.node, n.peer.id, streamLink{streamConn{n.peer}, n})
+// meet is for a node that listens from now on.
+func (n *neighbour) meet() {
+	n.link.meet()
+	n.r.data.Linked(n.node, *n.link.link.Load())
 }
 
 func (n *neighbour) queue(add func(dst []byte) []byte) { n.peer.queue(add) }
@@ -87,9 +86,9 @@ func (n *neighbour) expect(answer func(h wire.Header, body []byte, err error)) u
 // Met is told that a node is there, in its life of that incarnation. fresh: it
 // knows nothing of what was said before.
 func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
-	r.turn(func() {
+	r.data.Whole(func() {
 		n := r.neighbour(node)
-		n.life, r.keyring.met[node] = incarnation, true
+		n.life = incarnation
 		if !fresh && (n.link.met || n.limbo) {
 			return
 		}
@@ -99,33 +98,35 @@ func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
 		g := &wirepb.Greet{Tag: r.opt.Tag.String(), Version: r.opt.Version, Recovering: r.recovery != nil, Drains: true, Heirs: r.drain.heirs}
 		n.link.greet(r.opt.Cluster.Link(node), wire.AppendMessage(nil, wire.Greet, 0, g))
 		if !n.limbo {
-			n.link.meet()
+			n.meet()
 		}
 		n.peer.touch()
 	})
 }
 
-// FromNode handles a chunk of whole frames of another node in one turn.
-func (r *Router) FromNode(node yr.Node, frames []byte) error {
-	var err error
-	r.turn(func() {
-		n := r.neighbour(node)
-		if !n.link.met && !n.limbo {
-			return // said in a life that has ended since: the node's, or this one's
-		}
-		for len(frames) > 0 {
-			h, body, rest, ferr := wire.Next(frames)
-			if ferr != nil {
-				err = ferr
-				return
-			}
-			frames = rest
-			if err = n.frame(h, body); err != nil {
-				r.opt.Log.Error().Err(err).Str("node", string(node)).Uint8("frame", uint8(h.Type)).Msg("a node sent what it may not")
-				return
+// FromNode handles a chunk of whole frames of another node: in one turn, as far as they are for one owner.
+func (r *Router) FromNode(node yr.Node, frames []byte) (err error) {
+	for len(frames) > 0 && err == nil {
+		var rest []byte
+		take := func(wanted func(wire.Type) bool) {
+			// Otherwise it was said in a life that has ended since: the node's, or this one's.
+			if n := r.neighbour(node); n.link.met || n.limbo {
+				rest, err = wire.While(frames, wanted, n.frame)
 			}
 		}
-	})
+		switch t := wire.TypeOf(frames); {
+		case data.FromPeer(t):
+			rest, err = r.data.FromNode(node, frames)
+		case t == wire.Greet: // it may end a life
+			r.data.Whole(func() { take(func(t wire.Type) bool { return t == wire.Greet }) })
+		default:
+			r.turn(func() { take(func(t wire.Type) bool { return t != wire.Greet && !data.FromPeer(t) }) })
+		}
+		frames = rest
+	}
+	if err != nil {
+		r.opt.Log.Error().Err(err).Str("node", string(node)).Msg("a node sent what it may not")
+	}
 	return err
 }
 
@@ -154,11 +155,7 @@ func (n *neighbour) frame(h wire.Header, body []byte) error {
 		return n.announced(h.Flags, body)
 	case wire.CallType, wire.Taken, wire.Release, wire.Get, wire.Ping, wire.Pong, wire.Bind, wire.Kill, wire.Lookup, wire.Cancel, wire.GroupAsk:
 		return n.peer.frame(h, body)
-	case wire.KeyHomeAsk, wire.KeyHomeAnswer, wire.KeyCopy, wire.KeyCopied, wire.KeyStopped, wire.KeyStale, wire.KeyForgotten, wire.KeyKept, wire.KeyDrop:
-		return r.keyring.Frame(n.node, h, body)
-	case wire.StreamSend, wire.StreamOpen, wire.StreamGrant, wire.StreamWait, wire.StreamReceive, wire.StreamAck, wire.StreamClose, wire.StreamAsk, wire.StreamLost, wire.StreamPart, wire.StreamMove:
-		return n.streams.Frame(h, body)
-	case wire.Done, wire.Found, wire.StreamDone, wire.StreamBlocks, wire.GroupAnswer, wire.Reserved, wire.HandedOver:
+	case wire.Done, wire.Found, wire.GroupAnswer, wire.Reserved, wire.HandedOver:
 		if answer := n.requests[h.Corr]; answer != nil {
 			delete(n.requests, h.Corr)
 			answer(h, body, nil)
@@ -227,7 +224,7 @@ func (n *neighbour) greeted(m *wirepb.Greet) error {
 		n.rejoin()
 	case n.limbo:
 		n.r.lose(n, yr.E("node "+string(n.node), yr.Communication, "the daemon of node %s was restarted", n.node))
-		n.link.meet()
+		n.meet()
 	case m.GetRecovering(): // it waits to hear that there is nothing to tell
 		n.queue(func(dst []byte) []byte { return wire.AppendEmpty(dst, wire.Reunited, 0) })
 	}
@@ -291,7 +288,7 @@ func (r *Router) later(d time.Duration, f func()) {
 // NodeDead is told that the leader gave up a node's life: nothing that it had will
 // come back, and its work may be done by others.
 func (r *Router) NodeDead(node yr.Node, incarnation uint64) {
-	r.turn(func() {
+	r.data.Whole(func() {
 		n := r.neighbours[node]
 		if n == nil || n.life > incarnation {
 			return
@@ -302,7 +299,7 @@ func (r *Router) NodeDead(node yr.Node, incarnation uint64) {
 			delete(r.tagged, n.tag)
 		}
 		r.lose(n, yr.E("node "+string(node), yr.Communication, "node %s was lost", node))
-		r.keyring.NodeLost(node, true)
+		r.data.Dead(node)
 	})
 }
 
@@ -335,7 +332,7 @@ func (r *Router) endCutOff() {
 // Reborn is told that this node was given up and has a new life in the cluster:
 // whatever it shared with others is gone. No link meets in the new life before it returns.
 func (r *Router) Reborn(incarnation uint64) {
-	r.turn(func() {
+	r.data.Whole(func() {
 		r.isolated = false
 		for _, in := range r.instances {
 			r.surrender(in)
@@ -343,7 +340,7 @@ func (r *Router) Reborn(incarnation uint64) {
 		for _, n := range r.neighbours {
 			r.lose(n, yr.E("node "+string(n.node), yr.Communication, "this node, %s, was given up by the cluster's leader for a while", r.opt.Node))
 		}
-		r.keysReborn(incarnation)
+		r.data.Reborn(incarnation)
 		r.renewNames()
 	})
 }
@@ -354,7 +351,7 @@ func (r *Router) lose(n *neighbour, cause error) {
 	text := yr.Reason(cause)
 	old := *n
 	n.clear() // what follows may speak to the node's successor
-	old.streams.Lost(yr.Reason(cause))
+	r.data.Lost(n.node, cause)
 	r.requests.Withdraw(func(q workerRequest) bool { return q.from == n })
 
 	for _, w := range old.workers.All() {
@@ -395,7 +392,6 @@ func (r *Router) lose(n *neighbour, cause error) {
 		}
 		r.jobMayEnd(j)
 	}
-	r.keyring.NodeLost(n.node, false)
 	r.hungry = true
 }
 

@@ -49,7 +49,7 @@ func (r *Router) set(n *store.Name[waiter], maker yr.ID, v *wire.Value) error {
 			return err
 		}
 	}
-	if err := r.names.Set(n, ownValue(v), ids(v.Contains)); err != nil {
+	if err := r.names.Set(n, ownValue(v), v.Contains.List()); err != nil {
 		return err
 	}
 	r.spill.Placed(n)
@@ -98,17 +98,6 @@ func withContains(v wire.Value, n *store.Name[waiter]) wire.Value {
 		v.Contains = append(v.Contains, id[:]...)
 	}
 	return v
-}
-
-func ids(packed wire.IDs) []yr.ID {
-	if packed.Len() == 0 {
-		return nil
-	}
-	list := make([]yr.ID, packed.Len())
-	for i := range list {
-		list[i] = packed.At(i)
-	}
-	return list
 }
 
 // serve tells everyone who waited for n.
@@ -234,10 +223,12 @@ func (r *Router) freed(n *store.Name[waiter]) {
 
 // freePlace gives a blob's memory back and tells the session that may reuse it.
 func (r *Router) freePlace(p yr.Place) {
-	lessee, ok := r.opt.Store.Free(p)
-	if !ok {
-		return
+	if lessee, ok := r.opt.Store.Free(p); ok {
+		r.tellFreed(lessee, p)
 	}
+}
+
+func (r *Router) tellFreed(lessee yr.ID, p yr.Place) {
 	if s := r.sessions[lessee.Prefix()]; s != nil && !s.closed {
 		s.freed = append(s.freed, p)
 		s.touch()

@@ -432,7 +432,7 @@ func (s *Session) announce(id yr.ID, v *wire.Value) error {
 			v = &lost
 		}
 	}
-	if err := r.names.Set(n, ownValue(v), ids(v.Contains)); err != nil {
+	if err := r.names.Set(n, ownValue(v), v.Contains.List()); err != nil {
 		return err
 	}
 	r.spill.Placed(n)

@@ -79,7 +79,7 @@ func (n *neighbour) borrowed(body []byte) error {
 		return err
 	}
 	var lent, gone []yr.ID
-	for _, id := range ids(list) {
+	for _, id := range wire.IDs(list).List() {
 		more := uint32(1)
 		if name := n.r.names.Get(id); name != nil && n.r.recovery != nil && n.peer.holder.References(name) > 0 {
 			more = 0 // it asks again for what it had, and a restarted daemon has heard of that already
@@ -105,17 +105,17 @@ func (n *neighbour) lent(body []byte) error {
 		return err
 	}
 	r := n.r
-	for _, id := range ids(lent) {
+	for _, id := range wire.IDs(lent).List() {
 		switch {
 		case r.references.Granted(n, id):
-			if !r.keyring.Copied(id) {
+			if !r.values.Copied(id) {
 				_ = r.cache.Release(id, 1) // a copy that somebody refers to lives as long as they do; of others nothing is cached
 			}
 		case r.recovery == nil:
 			n.Release(id) // nobody waits for it any more
 		}
 	}
-	for _, id := range ids(gone) {
+	for _, id := range wire.IDs(gone).List() {
 		r.references.Refused(n, id, yr.E("get "+id.String(), yr.ObjectNotFound,
 			"no such object on node %s, where it was made: it was released, or its job has ended; keep a reference as long as it is needed", n.node))
 	}
@@ -184,7 +184,7 @@ func (r *Router) admit(from *neighbour, id yr.ID, values []wire.Value, then func
 	}
 	waits = 1 // not before all are asked
 	for i := range kept {
-		for _, c := range ids(kept[i].Contains) {
+		for _, c := range kept[i].Contains.List() {
 			if n := r.names.Get(c); n != nil {
 				r.names.Hold(n) // until the value that contains it is set
 				inner = append(inner, n)
@@ -248,7 +248,7 @@ func (r *Router) arrived(from *neighbour, id yr.ID, v *wire.Value) {
 	var err error
 	switch {
 	case n.State == store.Pending:
-		err = r.names.Set(n, value, ids(v.Contains))
+		err = r.names.Set(n, value, v.Contains.List())
 	case n.Value.Kind == store.Away && !r.transfers.Has(id):
 		err = r.names.Move(n, value)
 	}
@@ -281,7 +281,7 @@ func (r *Router) take(from *neighbour, n *store.Name[waiter], v *wire.Value) err
 	if v.Kind == wire.Away {
 		r.references.Kept(from, n.ID)
 	}
-	if err := r.names.Set(n, r.located(from, v), ids(v.Contains)); err != nil {
+	if err := r.names.Set(n, r.located(from, v), v.Contains.List()); err != nil {
 		return err
 	}
 	if v.Kind != wire.Away && v.Contains.Len() > 0 {

@@ -1,7 +1,6 @@
 package route
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -28,6 +27,7 @@ import (
 // suspend keeps everything that concerns n as it is until it says whether it
 // remembers its processes.
 func (n *neighbour) suspend() {
+	n.r.data.Restarted(n.node)
 	n.limbo, n.untold = true, false
 	n.link.met, n.link.early = false, nil // for its former life; what is queued from now on waits
 	for _, w := range n.workers.All() {
@@ -38,15 +38,12 @@ func (n *neighbour) suspend() {
 	}
 	n.r.requests.Withdraw(func(q workerRequest) bool { return q.from == n })
 	n.forgetCopies()
-	n.streams.Lost(fmt.Sprintf("the daemon of node %s was restarted; open the producer or consumer again", n.node))
-	n.beginStreams()
 	n.drain = neighbourDrain{}
 	requests := n.requests
 	n.requests = make(map[uint64]func(wire.Header, []byte, error))
 	for _, answer := range requests {
 		answer(wire.Header{}, nil, yr.E("node "+string(n.node), yr.Communication, "the daemon of node %s was restarted; try again", n.node))
 	}
-	n.r.keyring.NodeLost(n.node, false)
 }
 
 // rejoin tells the restarted daemon of n everything that it had to do with this node.
@@ -55,7 +52,7 @@ func (n *neighbour) rejoin() {
 	n.limbo = false
 	held := n.link.early
 	n.link.early = nil
-	n.link.meet()
+	n.meet()
 
 	n.tellJobs()
 	n.r.groups.Rejoin(n.node)
@@ -237,7 +234,7 @@ func (r *Router) borrowedBefore(n *neighbour, id yr.ID, v *wire.Value) error {
 	if name.State != store.Pending {
 		return nil
 	}
-	if err := r.names.Set(name, r.located(n, v), ids(v.Contains)); err != nil {
+	if err := r.names.Set(name, r.located(n, v), v.Contains.List()); err != nil {
 		return err
 	}
 	r.serve(name)

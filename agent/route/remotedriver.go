@@ -11,32 +11,8 @@ import (
 // line that is slow holds up its own session and no other. What a session has in here is
 // one piece that it writes or reads, and a queue up to session.HighWater.
 
-// remoteFrames is Frames for such a session: pieces by themselves, all between them in turns.
-func (s *Session) remoteFrames(frames []byte) error {
-	for rest := frames; len(rest) > 0; {
-		h, body, next, err := wire.Next(rest)
-		if err != nil {
-			return err
-		}
-		if h.Type == wire.Read || h.Type == wire.Write {
-			if before := frames[:len(frames)-len(rest)]; len(before) > 0 {
-				if err := s.inTurn(before); err != nil {
-					return err
-				}
-			}
-			if err := s.move(h, body); err != nil {
-				s.r.turn(func() { s.reject(err) })
-				return err
-			}
-			frames = next
-		}
-		rest = next
-	}
-	if len(frames) == 0 {
-		return nil
-	}
-	return s.inTurn(frames)
-}
+// isPiece reports whether a frame of this type is such a piece.
+func (s *Session) isPiece(t wire.Type) bool { return s.remote && (t == wire.Read || t == wire.Write) }
 
 // move answers a READ or a WRITE. Its error is the peer's mistake.
 func (s *Session) move(h wire.Header, body []byte) error {

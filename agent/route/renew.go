@@ -24,7 +24,6 @@ func (r *Router) renewNames() {
 		r.renewName(in)
 	}
 	r.groups.Reborn()
-	r.streams.Reborn()
 }
 
 func (r *Router) renewName(in *instance) {

@@ -1,7 +1,7 @@
 // Package route decides where each call runs and when its objects are ready.
 //
-// It is the node's one state machine: sessions, jobs, calls, pools of workers,
-// instances and the object table change only here, under one lock. A session's
+// Sessions, jobs, calls, pools of workers, instances and the object table change
+// only here, under one lock; keys and streams are agent/data's. A session's
 // reader takes the lock once for a whole chunk of frames (see agent/session), so
 // the lock costs little; in exchange there is no order of locks to get wrong, and
 // every decision sees the whole node. Nothing that waits (disk, etcd, a process, a
@@ -16,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"yr/agent/data"
 	"yr/agent/fetch"
 	"yr/agent/groups"
 	"yr/agent/launch"
@@ -23,7 +24,7 @@ import (
 	"yr/agent/references"
 	"yr/agent/remote"
 	"yr/agent/spill"
-	"yr/agent/streams"
+	"yr/agent/values"
 	"yr/pkg/idmap"
 	"yr/pkg/quota"
 	"yr/pkg/telemetry"
@@ -32,7 +33,6 @@ import (
 	"yr/scheduler"
 	"yr/store"
 	"yr/store/secondlevel"
-	"yr/stream/journal"
 )
 
 // The stated limits and times of the router. docs/limits.md repeats them.
@@ -125,7 +125,8 @@ type Measures interface {
 
 // Router is the state machine. New, Open, Close; everything else in between.
 type Router struct {
-	opt Options
+	opt  Options
+	data *data.System[waiter]
 
 	mu         sync.Mutex
 	now        time.Time // of the current turn
@@ -162,11 +163,9 @@ type Router struct {
 	references      *references.Table[*neighbour]
 	transfers       *fetch.Transfers[waiter]
 	lineage         *lineage.Calls[call]
-	streams         *streams.Node
-	journal         *journal.Journal // nil: there are no durable streams here
 	spill           *spill.Memory[waiter]
-	reclaimed       time.Time // when sessions were last asked for slabs
-	keyring         keyring
+	reclaimed       time.Time               // when sessions were last asked for slabs
+	values          *values.Objects[waiter] // of keys
 	requests        remote.Requests[workerRequest]
 	drain           nodeDrain
 
@@ -219,7 +218,7 @@ func New(opt Options) *Router {
 	r.spill = r.newSpill()
 	r.transfers = fetch.New(r.names, fetchHost{r})
 	r.deadlines.init()
-	r.initStreams()
+	r.data = r.newData()
 	r.initGroups()
 	return r
 }
@@ -227,15 +226,12 @@ func New(opt Options) *Router {
 // Open starts the clock.
 func (r *Router) Open(context.Context) error {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	if err := r.openKeys(); err != nil {
-		return err
-	}
-	r.openSpill()
-	if err := r.openStreams(); err != nil {
+	r.registry.open()
+	if err := r.data.Open(); err != nil {
 		r.cancel()
 		return err
 	}
-	r.registry.open()
+	r.turn(r.openSpill)
 	r.turn(r.callBack)
 	r.wg.Add(2)
 	go r.run()
@@ -261,15 +257,14 @@ func (r *Router) Close(ctx context.Context) error {
 		}
 	})
 	r.awaitWorkers(ctx)
+	r.data.Stop(ctx)
 	r.turn(func() {
-		r.streams.Close()
 		for _, s := range r.sessions {
 			s.reject(yr.E("session", yr.Communication, "the node is shutting down"))
 		}
 	})
-	r.closeStreams(ctx)
 	r.registry.close(ctx)
-	r.awaitSaves(ctx)
+	r.data.Close(ctx)
 	r.cancel()
 	r.wg.Wait()
 	return nil
@@ -278,6 +273,7 @@ func (r *Router) Close(ctx context.Context) error {
 // Rest ends all: every session has left after Close, and the store may be closed.
 // What still comes from other nodes is ignored.
 func (r *Router) Rest() {
+	r.data.Rest()
 	r.mu.Lock()
 	r.resting = true
 	r.mu.Unlock()
@@ -305,23 +301,35 @@ func (r *Router) awaitWorkers(ctx context.Context) {
 // turn runs f under the lock, then does what follows from it: work for idle
 // workers, and writes to every session that was sent something.
 func (r *Router) turn(f func()) {
-	r.mu.Lock()
-	if r.resting {
+	if r.begin(); r.resting {
 		r.mu.Unlock()
 		return // what f would look at may be mapped no more
 	}
-	r.now = r.opt.Now()
 	f()
+	var few [4]data.Flusher
+	for _, to := range r.finish(few[:0]) {
+		to.Flush()
+	}
+	r.data.RunPosted()
+}
+
+// begin takes the lock for a turn.
+func (r *Router) begin() {
+	r.mu.Lock()
+	r.now = r.opt.Now()
+}
+
+// finish ends a turn, and appends the connections that are to be written.
+func (r *Router) finish(dirty []data.Flusher) []data.Flusher {
 	r.feed()
-	dirty := r.dirty
-	r.dirty = nil
-	for _, s := range dirty {
+	for _, s := range r.dirty {
 		s.seal()
+		dirty = append(dirty, s.conn)
 	}
+	clear(r.dirty)
+	r.dirty = r.dirty[:0]
 	r.mu.Unlock()
-	for _, s := range dirty {
-		s.conn.Flush()
-	}
+	return dirty
 }
 
 // feed gives freed capacity to what waits for it.
@@ -394,9 +402,8 @@ func (r *Router) tick() time.Duration {
 	r.groups.Place()
 	r.tickInstances()
 	r.tickDrain()
-	next = r.tickStreams(min(next, r.tickSpill(), r.tickKeys()))
-	r.keyring.next = r.now.Add(next)
-	return next
+	r.values.Tidy()
+	return min(next, r.tickSpill())
 }
 
 // soon makes the clock tick without delay, for work that begins in an idle time.

@@ -3,8 +3,8 @@ package route
 import (
 	"errors"
 
+	"yr/agent/data"
 	"yr/agent/session"
-	"yr/agent/streams"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -30,9 +30,9 @@ type Session struct {
 	targets []target // by number; 0 is unused
 	worker  *worker  // role worker
 
-	streams    *streams.Client // nil until it uses some
-	records    Records         // the same
-	unfinished int             // calls of this session that have not ended
+	data       *data.Session[waiter] // its keys and streams; set by Join, never changed
+	records    Records               // nil until it uses some
+	unfinished int                   // calls of this session that have not ended
 	queued     bool
 	closed     bool
 	full       bool   // the connection's queue is above its high water
@@ -42,8 +42,6 @@ type Session struct {
 	remote     bool   // of a driver on another machine: it maps no shared memory; set by Join, never changed
 	piece      []byte // of shared memory on its way there; of the goroutine that reads the connection
 	announcing bool   // resuming, ANNOUNCED not seen yet
-
-	questions map[uint64]keyQuestion // about keys, not answered yet
 
 	scratch []wire.Value // reused by the reader
 }
@@ -66,51 +64,50 @@ type waiter struct {
 // ID names the session.
 func (s *Session) ID() yr.ID { return s.id }
 
-// Frames handles a chunk of whole frames in one turn of the router.
+// Frames handles a chunk of whole frames: in one turn, as far as they are for one owner.
 //
 // hot: once per read.
-func (s *Session) Frames(frames []byte) error {
-	if s.remote {
-		return s.remoteFrames(frames)
+func (s *Session) Frames(frames []byte) (err error) {
+	for len(frames) > 0 && err == nil {
+		switch t := wire.TypeOf(frames); {
+		case data.FromSession(t):
+			frames, err = s.data.Frames(frames)
+		case s.isPiece(t):
+			frames, err = wire.While(frames, s.isPiece, s.move)
+		default:
+			frames, err = s.inTurn(frames)
+		}
 	}
-	return s.inTurn(frames)
-}
-
-func (s *Session) inTurn(frames []byte) error {
-	var err error
-	var wait bool
-	s.r.turn(func() {
-		err = s.handle(frames)
-		// A worker is never made to wait: its results are what frees others.
-		wait = s.full && s.role != yr.RoleWorker
-	})
-	if wait && err == nil {
+	if err != nil {
+		s.r.turn(func() { s.reject(err) })
+	} else if s.role != yr.RoleWorker { // a worker is never made to wait: its results are what frees others
 		s.conn.WaitRoom()
 	}
 	return err
 }
 
-// handle goes through the frames of a chunk; the lock is held.
-func (s *Session) handle(frames []byte) error {
-	var done int
-	for len(frames) > 0 && !s.closed {
-		h, body, rest, err := wire.Next(frames)
+// inTurn handles frames up to the first that is not for the router.
+func (s *Session) inTurn(frames []byte) (rest []byte, err error) {
+	s.r.turn(func() {
+		done := 0
+		for len(frames) > 0 && !s.closed && err == nil {
+			h, body, next, _ := wire.Next(frames) // the connection has counted whole frames
+			if data.FromSession(h.Type) || s.isPiece(h.Type) {
+				rest = frames
+				break
+			}
+			if h.Type == wire.ResultType && h.Flags&wire.Item == 0 {
+				done++
+			}
+			frames, err = next, s.frame(h, body)
+		}
 		if err != nil {
-			return err // the connection counted whole frames, so this cannot be
-		}
-		frames = rest
-		if h.Type == wire.ResultType && h.Flags&wire.Item == 0 {
-			done++
-		}
-		if err := s.frame(h, body); err != nil {
 			s.reject(err)
-			return err
+		} else if w := s.worker; w != nil && w.relay == nil && done > 0 {
+			s.r.settled(w, done)
 		}
-	}
-	if w := s.worker; w != nil && w.relay == nil && done > 0 {
-		s.r.settled(w, done)
-	}
-	return nil
+	})
+	return rest, err
 }
 
 // frame handles one frame. An error is the peer's mistake and ends the session.
@@ -182,10 +179,6 @@ func (s *Session) frame(h wire.Header, body []byte) error {
 		return nil
 	case wire.Evicted:
 		return s.evicted(h.Corr, body)
-	case wire.StreamSend, wire.StreamReceive, wire.StreamAck, wire.StreamWait, wire.StreamOpen, wire.StreamClose, wire.StreamAsk:
-		return s.stream(h, body)
-	case wire.KeySetType, wire.KeyGetType, wire.KeyNamesType, wire.KeyAskType:
-		return s.keys(h, body)
 	}
 	return s.control(h, body)
 }
@@ -371,11 +364,10 @@ func (r *Router) leave(s *Session, cause error) {
 		}
 	}
 	r.spill.SessionEnded(s.id)
-	s.leftStreams()
+	s.data.End()
 	if s.records != nil {
 		s.records.Close()
 	}
-	r.keyring.SessionEnded(s.id)
 	s.holder.End()
 	r.opt.Store.EndHolder(s.id)
 	if s.role != yr.RoleWorker {

@@ -91,9 +91,9 @@ func (h spillHost) Now() time.Time        { return h.r.now }
 func (h spillHost) Wake()                 { h.r.soon() }
 func (h spillHost) Capacity() uint64      { return h.r.opt.Store.Stats().Capacity }
 func (h spillHost) Excess() uint64        { return h.r.opt.Store.Excess() }
-func (h spillHost) EvictKeys(want uint64) { h.r.keyring.Evict(want) }
+func (h spillHost) EvictKeys(want uint64) { h.r.data.Evict(want) }
 
-func (h spillHost) Moved(n *store.Name[waiter]) { h.r.keyring.Moved(n) }
+func (h spillHost) Moved(n *store.Name[waiter]) { h.r.values.Moved(n) }
 
 // reclaimEvery bounds how often sessions are asked for the slabs that they do not use.
 const reclaimEvery = 20 * time.Millisecond

@@ -43,8 +43,5 @@ func (r *Router) renewStates(in *instance) {
 
 // askState asks blindly: most instances save nothing, and then nothing is found.
 func (r *Router) askState(in *instance, what keys.What, ttl time.Duration) {
-	q := &keys.Names{
-		What: what, Tenant: in.job.tenant.Hidden(), Keys: stateKeys(in.id), TTL: ttl, Deadline: r.now.Add(keyPatience),
-	}
-	r.keyring.Names(q, func([]keys.Outcome, error) {})
+	r.data.Ask(what, in.job.tenant.Hidden(), stateKeys(in.id), ttl, nil)
 }

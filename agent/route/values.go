@@ -7,32 +7,21 @@ import (
 	"slices"
 	"time"
 
-	"yr/agent/values"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
 )
 
-// Large values of keys are kept by agent/values; this is what it stands on.
+// Large values of keys are objects. This is what agent/values and agent/data need of the router for them.
 
 // valuesHost is the router as agent/values sees it.
 type valuesHost struct{ r *Router }
-
-func (h valuesHost) Now() time.Time                  { return h.r.now }
-func (h valuesHost) Later(d time.Duration, f func()) { h.r.later(d, f) }
-
-func (h valuesHost) Load(full []byte, version uint64, done func(values.Loaded, error)) {
-	b, k := h.r.keyring.second, secondKey(full)
-	b.work(func(ctx context.Context) {
-		l, err := b.load(ctx, k, version)
-		h.r.turn(func() { done(l, err) })
-	})
-}
 
 // Its memory.
 
 func (h valuesHost) Placed(n *store.Name[waiter])                  { h.r.spill.Placed(n) }
 func (h valuesHost) Free(p yr.Place)                               { h.r.freePlace(p) }
+func (h valuesHost) Value(n *store.Name[waiter]) wire.Value        { return h.r.wireValue(n) }
 func (h valuesHost) MakeRoom(size uint64)                          { h.r.makeRoom(size) }
 func (h valuesHost) Oldest(look int) iter.Seq[*store.Name[waiter]] { return h.r.spill.Oldest(look) }
 func (h valuesHost) Spare(n *store.Name[waiter], d time.Duration)  { h.r.spill.Spare(n, d) }
@@ -60,7 +49,7 @@ func (h valuesHost) Borrowed(object yr.ID) (asked, granted bool) {
 
 func (h valuesHost) Fetch(n *store.Name[waiter], done func(error)) bool {
 	wait := &awaited{waits: 1}
-	wait.then = func() { done(wait.err) }
+	wait.then = func() { h.r.data.Post(func() { done(wait.err) }) }
 	return h.r.transfers.Want(n, waiter{result: wait}) > 0
 }
 
@@ -68,13 +57,13 @@ func (h valuesHost) Fetch(n *store.Name[waiter], done func(error)) bool {
 func (h valuesHost) Copy(object yr.ID, done func(yr.Place, error)) {
 	h.r.background(func(ctx context.Context) {
 		if place, err := h.copy(ctx, object); ctx.Err() == nil {
-			h.r.turn(func() { done(place, err) })
+			h.r.data.Whole(func() { done(place, err) })
 		}
 	})
 }
 
 func (h valuesHost) copy(ctx context.Context, object yr.ID) (yr.Place, error) {
-	ctx, cancel := context.WithTimeout(ctx, keyPatience)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	f, offset, size, release, err := h.r.bytes(ctx, object, h.r.borrow)
 	if err != nil {
@@ -93,11 +82,10 @@ func (h valuesHost) copy(ctx context.Context, object yr.ID) (yr.Place, error) {
 	return room.Place, room.Publish()
 }
 
-// keep has a value kept that a session has written for a key.
+// Publish is documented at data.Holder.
 //
 // hot: every large value.
-func (s *Session) keep(tenant yr.Tenant, key []byte, v *wire.Value) (yr.ID, error) {
-	place := v.Place
+func (s *Session) Publish(place yr.Place) (yr.Place, error) {
 	err := s.r.opt.Store.Publish(s.id, place)
 	switch {
 	case s.announcing && err != nil:
@@ -105,14 +93,15 @@ func (s *Session) keep(tenant yr.Tenant, key []byte, v *wire.Value) (yr.ID, erro
 	case s.announcing: // an earlier write of the same key, also sent again, may just have freed it
 		s.freed = slices.DeleteFunc(s.freed, func(p yr.Place) bool { return p == place })
 	}
-	if err != nil {
-		return yr.ID{}, err
+	return place, err
+}
+
+// Retain is documented at data.Holder.
+func (s *Session) Retain(object yr.ID) error {
+	if s.closed { // the data system hears of it in a moment
+		return errLeft
 	}
-	id, err := s.r.keyring.Keep(tenant, key, place, ids(v.Contains))
-	if err != nil {
-		s.r.freePlace(place)
-	}
-	return id, err
+	return s.holder.Retain(object, 1)
 }
 
 // duplicate copies a live blob of the session's. It is for a write that is sent again because its

@@ -296,7 +296,7 @@ func (r *Router) blocker(c *call) *call {
 
 // Counters are sizes and totals for metrics and for leak checks.
 func (r *Router) Counters() map[string]uint64 {
-	s := r.Store()
+	s, ofData := r.Store(), r.data.Counters()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := func(v int) uint64 { return uint64(v) } //nolint:gosec // lengths are not negative
@@ -310,13 +310,15 @@ func (r *Router) Counters() map[string]uint64 {
 		"workers_started_total": r.counters.workersStarted.Load(), "workers_lost_total": r.counters.workersLost.Load(),
 	}
 	maps.Copy(list, r.spillCounters())
-	maps.Copy(list, r.keyCounters())
-	maps.Copy(list, r.streamCounters())
+	maps.Copy(list, ofData)
 	return list
 }
 
 // Check verifies what must hold between turns; tests and `yr debug` call it.
 func (r *Router) Check() error {
+	if err := r.data.Check(); err != nil {
+		return err
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.names.Check(); err != nil {
@@ -337,12 +339,6 @@ func (r *Router) Check() error {
 		}
 	}
 	if err := r.spill.Check(); err != nil {
-		return err
-	}
-	if err := r.checkKeys(); err != nil {
-		return err
-	}
-	if err := r.streams.Check(); err != nil {
 		return err
 	}
 	for c := range r.calls.Values() {

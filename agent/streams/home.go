@@ -63,7 +63,7 @@ func registryName(k stream.Key) string {
 
 // home finds the node that has a stream; nil is this one. If there is no such stream
 // this node is its home from now on when claim is set, and else is as good as any other
-// to say so. then runs in a turn of the router, now or later.
+// to say so. then runs in a turn, now or later.
 func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err error)) {
 	if waiting, moves := n.moves.under[k]; moves {
 		n.moves.under[k] = append(waiting, func() { n.home(k, claim, durable, then) })

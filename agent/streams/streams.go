@@ -4,7 +4,7 @@
 // Each stream lives at one node, its home, where package stream decides what becomes of
 // its elements. This package finds that node, opens producers and consumers there, and
 // turns the frames of sessions and of other nodes into calls of the broker. Like
-// agent/keys it is called within the router's turn: it does no I/O, takes no lock and
+// agent/keys it is called within the data system's turn: it does no I/O, takes no lock and
 // never waits, and what it needs of its node is a Host.
 package streams
 

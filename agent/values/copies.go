@@ -13,30 +13,30 @@ import (
 // Gave is told that a session was given the place of a value.
 //
 // hot: every large value that is read.
-func (n *Node[W]) Gave(name *store.Name[W]) {
-	if name.ID.Tag() == n.tag || n.copies[name.ID] {
+func (o *Objects[W]) Gave(name *store.Name[W]) {
+	if name.ID.Tag() == o.tag || o.copies[name.ID] {
 		return
 	}
-	if n.cache.References(name) == 0 && n.cache.Retain(name.ID, 1) != nil {
+	if o.cache.References(name) == 0 && o.cache.Retain(name.ID, 1) != nil {
 		return
 	}
-	n.copies[name.ID] = true
+	o.copies[name.ID] = true
 }
 
 // Copied reports whether an object is another node's value that was read here.
-func (n *Node[W]) Copied(object yr.ID) bool { return n.copies[object] }
+func (o *Objects[W]) Copied(object yr.ID) bool { return o.copies[object] }
 
 // returnCopies gives references back to values that nobody reads any more.
-func (n *Node[W]) returnCopies() {
-	for id := range n.copies {
-		name := n.names.Get(id)
-		asked, granted := n.host.Borrowed(id)
+func (o *Objects[W]) returnCopies() {
+	for id := range o.copies {
+		name := o.names.Get(id)
+		asked, granted := o.host.Borrowed(id)
 		switch {
 		case name == nil || !asked:
-			delete(n.copies, id)
-		case granted && name.References() == 1 && len(name.Waiters) == 0 && n.cache.References(name) == 1:
-			delete(n.copies, id)
-			n.host.GiveBack(id)
+			delete(o.copies, id)
+		case granted && name.References() == 1 && len(name.Waiters) == 0 && o.cache.References(name) == 1:
+			delete(o.copies, id)
+			o.host.GiveBack(id)
 		}
 	}
 }

@@ -35,15 +35,16 @@ func (n *Node[W]) Evict(want uint64) {
 	n.evictNext = n.host.Now().Add(evictPause)
 	n.bound.Step(evictClean)
 	var list [][]byte
-	for name := range n.host.Oldest(evictLook) {
+	o := n.Objects()
+	for name := range o.host.Oldest(evictLook) {
 		if want == 0 {
 			break
 		}
 		if name.References() > 1 {
 			continue // somebody reads it
 		}
-		if full, ok := n.keyOf(name); ok {
-			n.host.Spare(name, evictStays)
+		if full, ok := o.keyOf(name); ok {
+			o.host.Spare(name, evictStays)
 			want -= min(want, name.Size())
 			list = append(list, bytes.Clone(full))
 		}

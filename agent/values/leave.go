@@ -58,7 +58,7 @@ func (n *Node[W]) Leave(asked bool) { n.leaving.asked = asked }
 // not taken yet.
 func (n *Node[W]) Needed() bool {
 	l := &n.leaving
-	return (l.asked || l.tags[n.tag]) && l.others && n.Kept() > 0
+	return (l.asked || l.tags[n.tag]) && l.others && n.Objects().Kept() > 0
 }
 
 // takes reports whether other nodes leave, and this one does not.
@@ -105,12 +105,10 @@ func (n *Node[W]) move(s *keys.Stray) {
 		return
 	}
 	n.leaving.moving++
-	n.host.Copy(s.Object, func(place yr.Place, err error) {
+	n.Objects().host.Copy(s.Object, func(place yr.Place, err error) {
 		var copied yr.ID
 		if err == nil {
-			if copied, err = n.Keep("", s.Key, place, nil); err != nil {
-				n.host.Free(place)
-			}
+			copied, err = n.Objects().Keep("", s.Key, place, nil)
 		}
 		if err == nil {
 			n.Move(s, copied, func() {})

@@ -39,9 +39,7 @@ func (n *Node[W]) reload(tenant yr.Tenant, key []byte, version uint64, then func
 	n.host.Load(full, version, func(l Loaded, err error) {
 		value := keys.Binding{Value: l.Value, Size: l.Size}
 		if err == nil && l.Place.Length > 0 {
-			if value.Object, err = n.Keep(tenant, key, l.Place, nil); err != nil {
-				n.host.Free(l.Place)
-			}
+			value.Object, err = n.Objects().Keep(tenant, key, l.Place, nil)
 		}
 		if err != nil {
 			end(err)

@@ -11,6 +11,7 @@ import (
 
 	"yr/agent/keys"
 	"yr/agent/values"
+	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
 )
@@ -29,6 +30,7 @@ type node struct {
 	names *store.Names[waiter]
 	cache *store.Holder[waiter]
 	*values.Node[waiter]
+	large
 
 	bound   *table
 	noted   keys.Table
@@ -44,6 +46,9 @@ type node struct {
 	cluster  keys.Cluster
 	second   *second // nil: there is no second level
 }
+
+// large has the methods of the objects.
+type large struct{ *values.Objects[waiter] }
 
 // table is one that may have no room for more.
 type table struct {
@@ -92,17 +97,18 @@ func (n *node) start() {
 	if n.second != nil {
 		o.SecondLevel = n.second
 	}
-	n.Node = values.New(values.Options[waiter]{
-		Host: n, Names: n.names, Copies: n.cache, Places: n.noted, Bound: n.bound, Log: zerolog.Nop(), Keys: o,
-	})
+	n.large = large{values.NewObjects(values.ObjectOptions[waiter]{Host: n, Names: n.names, Copies: n.cache, Places: n.noted, Tag: n.tag, Log: zerolog.Nop()})}
+	n.Node = values.New(values.Options[waiter]{Host: n, Objects: n.large.Objects, Bound: n.bound, Log: zerolog.Nop(), Keys: o})
 	found := map[yr.Place]bool{}
 	n.names.Each(func(name *store.Name[waiter]) bool { found[name.Value.Place] = true; return true })
 	maps.DeleteFunc(n.memory, func(p yr.Place, _ int) bool { return !found[p] })
 	maps.DeleteFunc(n.disk, func(id yr.ID, _ int) bool { return n.names.Get(id) == nil })
 }
 
-func (n *node) Now() time.Time             { return n.now }
-func (n *node) Placed(*store.Name[waiter]) {}
+func (n *node) Now() time.Time                       { return n.now }
+func (n *node) Placed(*store.Name[waiter])           {}
+func (n *node) Lock()                                {}
+func (n *node) Value(*store.Name[waiter]) wire.Value { return wire.Value{} }
 
 func (n *node) Find(id yr.ID, noted yr.Place) (store.Value, bool) {
 	if _, ok := n.memory[noted]; ok && noted.Length > 0 {

@@ -25,7 +25,8 @@ type Value[W any] struct {
 
 // Reader is who asked for values.
 type Reader[W any] interface {
-	// Answer takes the values of all keys, in their order. They are good until it returns.
+	// Answer takes the values of all keys, in their order. They are good until it returns. If one is
+	// an object, the turn has its lock.
 	Answer(values []Value[W])
 	// Gone reports whether nobody waits for them any more.
 	Gone() bool
@@ -122,7 +123,7 @@ func (n *Node[W]) fill(v *Value[W], f *keys.Found) {
 	*v = Value[W]{}
 	v.Small, v.id, v.version, v.Code, v.stored = f.Value, f.Object, f.Version, f.Code, f.Stored
 	if !f.Object.IsZero() && f.Object != keys.Withdrawn {
-		v.Object = n.host.Borrow(v.id)
+		v.Object = n.Objects().host.Borrow(v.id)
 	}
 }
 
@@ -130,7 +131,7 @@ func (n *Node[W]) fill(v *Value[W], f *keys.Found) {
 func (n *Node[W]) hold(v *Value[W]) {
 	v.Small = bytes.Clone(v.Small)
 	if v.Object != nil {
-		n.names.Hold(v.Object)
+		n.Objects().names.Hold(v.Object)
 	}
 }
 
@@ -142,6 +143,7 @@ func (r *Read[W]) answer() {
 // gather has the values come here that are not, or not yet, and then answers. All objects
 // are held until then.
 func (n *Node[W]) gather(r *Read[W]) {
+	n.host.Lock()
 	r.waits, r.cause = 1, nil
 	arrived := func() {
 		if r.waits--; r.waits == 0 {
@@ -162,7 +164,7 @@ func (n *Node[W]) gather(r *Read[W]) {
 		}
 		v.tried = v.Object.State == store.Ready
 		r.waits++
-		if !n.host.Fetch(v.Object, func(err error) {
+		if !n.objects.host.Fetch(v.Object, func(err error) {
 			if err != nil {
 				r.cause = err
 			}
@@ -182,6 +184,7 @@ func (v *Value[W]) wants() bool {
 
 // gathered is told that what was waited for is here, or will not come.
 func (n *Node[W]) gathered(r *Read[W]) {
+	n.host.Lock()
 	var lost []int
 	for i := range r.values {
 		v := &r.values[i]
@@ -214,7 +217,7 @@ func (n *Node[W]) gathered(r *Read[W]) {
 	r.answer()
 	for i := range r.values {
 		if o := r.values[i].Object; o != nil {
-			n.names.Unhold(o)
+			n.Objects().names.Unhold(o)
 		}
 	}
 }
@@ -232,7 +235,7 @@ func (n *Node[W]) again(r *Read[W], lost []int) {
 			gone.Keys, gone.Versions = append(gone.Keys, list[j]), append(gone.Versions, v.version)
 		}
 		if v.Object != nil {
-			n.names.Unhold(v.Object) // as long as anybody holds what could not be had, nobody asks for it anew
+			n.Objects().names.Unhold(v.Object) // as long as anybody holds what could not be had, nobody asks for it anew
 			v.Object = nil
 		}
 	}

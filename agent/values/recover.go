@@ -17,10 +17,10 @@ type orphan struct {
 }
 
 // eachNote visits what is noted of values. f must not change that.
-func (n *Node[W]) eachNote(f func(object yr.ID, r *keys.Record)) {
+func (o *Objects[W]) eachNote(f func(object yr.ID, r *keys.Record)) {
 	for slot := range yr.Slot(yr.Slots) {
 		for cursor, more := uint64(0), true; more; {
-			cursor, more = n.places.Range(slot, cursor, 1<<20, func(id []byte, r keys.Record) { f(yr.ID(id), &r) })
+			cursor, more = o.places.Range(slot, cursor, 1<<20, func(id []byte, r keys.Record) { f(yr.ID(id), &r) })
 		}
 	}
 }
@@ -31,8 +31,9 @@ func (n *Node[W]) recover() (bound [][]byte) {
 		orphan
 		place yr.Place
 	}
+	o := n.Objects()
 	var list []found
-	n.eachNote(func(object yr.ID, r *keys.Record) {
+	o.eachNote(func(object yr.ID, r *keys.Record) {
 		f := found{orphan: orphan{object, bytes.Clone(r.Extra)}}
 		if len(r.Value) > 0 {
 			f.place = wire.DecodePlace(r.Value)
@@ -40,8 +41,8 @@ func (n *Node[W]) recover() (bound [][]byte) {
 		list = append(list, f)
 	})
 	for _, f := range list {
-		if !n.revive(f.object, f.place) {
-			n.places.Delete(slotOf(f.object), f.object[:])
+		if !o.revive(f.object, f.place) {
+			o.places.Delete(slotOf(f.object), f.object[:])
 			continue
 		}
 		if r, ok := n.bound.Get(yr.SlotOf("", f.key), f.key); !ok || r.Object != f.object {
@@ -57,20 +58,20 @@ func (n *Node[W]) recover() (bound [][]byte) {
 }
 
 // revive gives an object its bytes back.
-func (n *Node[W]) revive(object yr.ID, place yr.Place) bool {
-	value, ok := n.host.Find(object, place)
+func (o *Objects[W]) revive(object yr.ID, place yr.Place) bool {
+	value, ok := o.host.Find(object, place)
 	if !ok {
 		return false
 	}
-	name, err := n.holder.Claim(object)
+	name, err := o.holder.Claim(object)
 	if err == nil {
-		err = n.names.Set(name, value, nil)
+		err = o.names.Set(name, value, nil)
 	}
 	if err != nil {
-		n.log.Error().Err(err).Stringer("object", object).Msg("the value of a key is lost")
+		o.log.Error().Err(err).Stringer("object", object).Msg("the value of a key is lost")
 		return false
 	}
-	n.host.Placed(name)
+	o.host.Placed(name)
 	return true
 }
 
@@ -93,13 +94,13 @@ func (n *Node[W]) settleOrphans() {
 }
 
 // Check verifies that what is noted is what there is.
-func (n *Node[W]) Check() (wrong error) {
+func (o *Objects[W]) Check() (wrong error) {
 	noted := 0
-	n.eachNote(func(object yr.ID, r *keys.Record) {
+	o.eachNote(func(object yr.ID, r *keys.Record) {
 		noted++
-		name := n.names.Get(object)
+		name := o.names.Get(object)
 		switch {
-		case name == nil || n.holder.References(name) != 1:
+		case name == nil || o.holder.References(name) != 1:
 			wrong = fmt.Errorf("the value %s is noted and not kept", object)
 		case name.Value.Kind == store.Shared && string(r.Value) != string(wire.AppendPlace(nil, name.Value.Place)):
 			wrong = fmt.Errorf("the value %s is noted to lie elsewhere", object)
@@ -107,7 +108,7 @@ func (n *Node[W]) Check() (wrong error) {
 			wrong = fmt.Errorf("the value %s is noted to lie in memory, and is on disk", object)
 		}
 	})
-	if kept := n.Kept(); wrong == nil && kept != noted && !n.unnoted {
+	if kept := o.Kept(); wrong == nil && kept != noted && !o.unnoted {
 		wrong = fmt.Errorf("%d values of keys are kept, %d are noted", kept, noted)
 	}
 	return wrong

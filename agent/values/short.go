@@ -56,7 +56,7 @@ func (w *shortWrites[W]) wait() {
 	for i := range w.set.Writes {
 		size += uint64(len(w.set.Writes[i].Value))
 	}
-	w.n.host.MakeRoom(max(size, 1<<20)) // a table grows by segments
+	w.n.Objects().host.MakeRoom(max(size, 1<<20)) // a table grows by segments
 	w.n.host.Later(shortAgain, w.again)
 }
 

@@ -33,6 +33,18 @@ func (p IDs) Len() int { return len(p) / yr.IDLen }
 // At returns the i-th identifier.
 func (p IDs) At(i int) yr.ID { return yr.ID(p[i*yr.IDLen : (i+1)*yr.IDLen]) }
 
+// List copies all of them; nil if there are none.
+func (p IDs) List() []yr.ID {
+	if p.Len() == 0 {
+		return nil
+	}
+	list := make([]yr.ID, p.Len())
+	for i := range list {
+		list[i] = p.At(i)
+	}
+	return list
+}
+
 const valueHead = 8
 const placeLen = 24
 

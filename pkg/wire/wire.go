@@ -206,6 +206,24 @@ func Next(buf []byte) (h Header, body, rest []byte, err error) {
 	return h, buf[HeaderLen:end:end], buf[end:], nil
 }
 
+// TypeOf is the type of the first of some whole frames.
+func TypeOf(frames []byte) Type { return Type(frames[4]) }
+
+// While calls f with whole frames, up to the first whose type is not wanted, and returns what is left.
+func While(frames []byte, wanted func(Type) bool, f func(h Header, body []byte) error) (rest []byte, err error) {
+	for len(frames) > 0 {
+		h, body, next, err := Next(frames)
+		if err != nil || !wanted(h.Type) {
+			return frames, err
+		}
+		if err := f(h, body); err != nil {
+			return nil, err
+		}
+		frames = next
+	}
+	return nil, nil
+}
+
 // begin appends a header whose length finish fills in.
 func begin(dst []byte, t Type, flags uint8, corr uint64) ([]byte, int) {
 	at := len(dst)

@@ -1,4 +1,4 @@
-package route
+package data
 
 import (
 	"cmp"
@@ -30,17 +30,17 @@ const loadPage = 1000
 const loadRanges = 8
 
 // Load is documented at keys.SecondLevel. It succeeds in the end: what is damaged is left out.
-func (b secondLevel) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done func(error)) {
-	k := &b.r.keyring
+func (b secondLevel[W]) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done func(error)) {
+	k := &b.d.keyring
 	k.loads = append(k.loads, slotLoad{slot, each, done})
 	if len(k.loads) == 1 { // whatever else is asked for in this turn goes with it
 		b.work(b.loadSlots)
 	}
 }
 
-func (b secondLevel) loadSlots(ctx context.Context) {
+func (b secondLevel[W]) loadSlots(ctx context.Context) {
 	var loads []slotLoad
-	b.r.turn(func() { loads, b.r.keyring.loads = b.r.keyring.loads, nil })
+	b.d.turn(func() { loads, b.d.keyring.loads = b.d.keyring.loads, nil })
 	slices.SortStableFunc(loads, func(x, y slotLoad) int { return cmp.Compare(x.slot, y.slot) })
 	var ranges errgroup.Group
 	ranges.SetLimit(loadRanges)
@@ -53,7 +53,7 @@ func (b secondLevel) loadSlots(ctx context.Context) {
 		loads = loads[n:]
 		ranges.Go(func() error {
 			if b.insist(ctx, func() error { return b.loadRange(ctx, adjoining) }) {
-				b.r.turn(func() {
+				b.d.turn(func() {
 					for _, l := range adjoining {
 						l.done(nil)
 					}
@@ -66,14 +66,14 @@ func (b secondLevel) loadSlots(ctx context.Context) {
 }
 
 // loadRange reads slots that adjoin.
-func (b secondLevel) loadRange(ctx context.Context, loads []slotLoad) error {
+func (b secondLevel[W]) loadRange(ctx context.Context, loads []slotLoad) error {
 	type found struct {
 		k secondlevel.Key
 		m secondlevel.Meta
 	}
 	var page []found
 	tell := func() {
-		b.r.turn(func() {
+		b.d.turn(func() {
 			for i := range page {
 				k, m := &page[i].k, &page[i].m
 				r := keys.Record{
@@ -95,7 +95,7 @@ func (b secondLevel) loadRange(ctx context.Context, loads []slotLoad) error {
 	})
 	tell()
 	if errors.Is(err, secondlevel.ErrDamaged) {
-		b.r.opt.Log.Error().Err(err).Msg("some values in the second level of keys are lost")
+		b.d.opt.Log.Error().Err(err).Msg("some values in the second level of keys are lost")
 		return nil
 	}
 	return err

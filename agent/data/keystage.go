@@ -1,4 +1,4 @@
-package route
+package data
 
 import (
 	"bytes"
@@ -11,7 +11,6 @@ import (
 	"yr/agent/keys"
 	"yr/agent/values"
 	"yr/pkg/yr"
-	"yr/store"
 	"yr/store/secondlevel"
 )
 
@@ -23,17 +22,17 @@ import (
 func stages(w keys.Write) bool { return w.Size > secondlevel.RecordsMost && len(w.Nested) == 0 }
 
 // stageSet stages the large values of a request, and then binds all its keys, or none.
-func (s *Session) stageSet(corr uint64, asked *keys.Set) {
-	r, set := s.r, ownSet(asked)
-	patience := set.Deadline.Sub(r.now)
+func (s *Session[W]) stageSet(corr uint64, asked *keys.Set) {
+	d, set := s.d, ownSet(asked)
+	patience := set.Deadline.Sub(d.now)
 	if patience <= 0 {
 		patience = keyPatience
 	}
-	r.background(func(ctx context.Context) {
+	d.background(func(ctx context.Context) {
 		ctx, stop := context.WithTimeout(ctx, patience)
 		defer stop()
-		staged, err := r.keyring.second.stage(ctx, set)
-		r.turn(func() {
+		staged, err := d.keyring.second.stage(ctx, set)
+		d.turn(func() {
 			if err == nil && s.closed { // its program may have been started again, and have written something newer
 				err = yr.E("set", yr.Interrupted, "the session has ended")
 			}
@@ -57,7 +56,7 @@ func ownSet(asked *keys.Set) *keys.Set {
 }
 
 // stage returns what it has staged, by the index of the write, also with an error.
-func (b secondLevel) stage(ctx context.Context, set *keys.Set) ([]secondlevel.Staged, error) {
+func (b secondLevel[W]) stage(ctx context.Context, set *keys.Set) ([]secondlevel.Staged, error) {
 	staged := make([]secondlevel.Staged, len(set.Writes))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(largeThreads)
@@ -76,26 +75,26 @@ func (b secondLevel) stage(ctx context.Context, set *keys.Set) ([]secondlevel.St
 }
 
 // bindStaged goes on with a request when staging has ended.
-func (s *Session) bindStaged(corr uint64, set *keys.Set, staged []secondlevel.Staged, err error) {
-	k := &s.r.keyring
+func (s *Session[W]) bindStaged(corr uint64, set *keys.Set, staged []secondlevel.Staged, err error) {
+	k := &s.d.keyring
 	for i, one := range staged {
 		if one != nil {
 			k.second.staged[set.Writes[i].Object] = one
 		}
 	}
-	held := s.r.holdUnsaved(set)
+	held := s.d.holdUnsaved(set)
 	done := func(failed []keys.Outcome, err error) {
-		s.r.unholdAll(held)
+		s.d.unholdAll(held)
 		for i := range set.Writes {
 			if unused := k.second.takeStaged(set.Writes[i].Object); unused != nil {
-				s.r.background(func(context.Context) { unused.Discard() })
+				s.d.background(func(context.Context) { unused.Discard() })
 			}
 		}
 		s.keyDone(corr, failed, err)
 	}
 	if err == nil {
 		k.Set(set, done)
-		s.r.by(s.r.now.Add(set.TTL))
+		s.d.by(s.d.now.Add(set.TTL))
 		return
 	}
 	failed := make([]keys.Outcome, len(set.Writes))
@@ -109,24 +108,26 @@ func (s *Session) bindStaged(corr uint64, set *keys.Set, staged []secondlevel.St
 }
 
 // holdUnsaved keeps the objects of a write-through: another write may replace one before it is saved, and then fail.
-func (r *Router) holdUnsaved(set *keys.Set) (held []*store.Name[waiter]) {
+func (d *System[W]) holdUnsaved(set *keys.Set) (held []func()) {
 	for i := 0; set.Mode == yr.WriteThrough && i < len(set.Writes); i++ {
-		if object := r.names.Get(set.Writes[i].Object); object != nil {
-			r.names.Hold(object)
-			held = append(held, object)
+		if object := set.Writes[i].Object; !object.IsZero() {
+			if letGo := d.keyring.Objects().Hold(object); letGo != nil {
+				held = append(held, letGo)
+			}
 		}
 	}
 	return held
 }
 
-func (r *Router) unholdAll(held []*store.Name[waiter]) {
-	for _, object := range held {
-		r.names.Unhold(object)
+func (d *System[W]) unholdAll(held []func()) {
+	for _, letGo := range held {
+		d.lock()
+		letGo()
 	}
 }
 
 // takeStaged hands over what was staged of an object; nil if nothing was.
-func (b secondLevel) takeStaged(object yr.ID) secondlevel.Staged {
+func (b secondLevel[W]) takeStaged(object yr.ID) secondlevel.Staged {
 	staged := b.staged[object]
 	delete(b.staged, object)
 	return staged

@@ -1,4 +1,4 @@
-package route
+package data
 
 import (
 	"time"
@@ -11,9 +11,9 @@ import (
 )
 
 // keyAnswer is the answer to a KEY_GET. agent/values puts it together.
-type keyAnswer struct {
-	values.Read[waiter]
-	s     *Session
+type keyAnswer[W any] struct {
+	values.Read[W]
+	s     *Session[W]
 	corr  uint64
 	parts []wire.KeyPart // of the values that are wanted; nil: all of them
 }
@@ -25,14 +25,14 @@ const keyFrame = session.WriteAt
 // keyGet reads keys.
 //
 // hot: every read of keys.
-func (s *Session) keyGet(flags uint8, corr uint64, body []byte) error {
-	r := s.r
-	k := &r.keyring
+func (s *Session[W]) keyGet(flags uint8, corr uint64, body []byte) error {
+	d := s.d
+	k := &d.keyring
 	timeout, count, rest, err := wire.DecodeKeyGet(body)
 	if err != nil {
 		return err
 	}
-	a := &keyAnswer{s: s, corr: corr}
+	a := &keyAnswer[W]{s: s, corr: corr}
 	a.Tenant, a.Session, a.Keys, a.Reader = s.realm(flags), s.id, k.names[:0], a
 	k.names = nil // an answer may lead to others
 	for range count {
@@ -51,27 +51,27 @@ func (s *Session) keyGet(flags uint8, corr uint64, body []byte) error {
 		a.parts = append(a.parts, p)
 	}
 	if timeout > 0 {
-		a.Deadline = r.now.Add(time.Duration(timeout) * time.Millisecond)
+		a.Deadline = d.now.Add(time.Duration(timeout) * time.Millisecond)
 	}
 	if k.Read(&a.Read) {
 		k.names = a.Keys
 	}
 	if timeout > 0 {
-		r.by(a.Deadline)
+		d.by(a.Deadline)
 	}
 	return nil
 }
 
 // Gone is documented at values.Reader.
-func (a *keyAnswer) Gone() bool { return a.s.closed }
+func (a *keyAnswer[W]) Gone() bool { return a.s.closed }
 
 // comingEvery is how often a session is told that its values are still on their way.
 const comingEvery = 2 * time.Second
 
 // Slow is documented at values.Reader. The session is sent parts of the answer that have no values.
-func (a *keyAnswer) Slow() {
-	a.s.r.later(comingEvery, func() {
-		if a.Gone() || !a.Coming(a.s.r.now) {
+func (a *keyAnswer[W]) Slow() {
+	a.s.d.later(comingEvery, func() {
+		if a.Gone() || !a.Coming(a.s.d.now) {
 			return
 		}
 		a.s.queue(func(dst []byte) []byte {
@@ -84,7 +84,7 @@ func (a *keyAnswer) Slow() {
 // Answer sends the values, in as many frames as it takes.
 //
 // hot: every read of keys.
-func (a *keyAnswer) Answer(list []values.Value[waiter]) {
+func (a *keyAnswer[W]) Answer(list []values.Value[W]) {
 	a.s.keysRead(a.corr, list)
 	h := wire.KeyHead{}
 	if len(list) > 0 && !anyFound(list) {
@@ -119,7 +119,7 @@ func (a *keyAnswer) Answer(list []values.Value[waiter]) {
 	}
 }
 
-func anyFound(list []values.Value[waiter]) bool {
+func anyFound[W any](list []values.Value[W]) bool {
 	for i := range list {
 		if list[i].Code == yr.OK {
 			return true
@@ -132,15 +132,14 @@ func anyFound(list []values.Value[waiter]) bool {
 // reference to the object from now on.
 //
 // hot: every key that is read.
-func (a *keyAnswer) value(i int, from *values.Value[waiter]) (id yr.ID, v wire.Value) {
-	r := a.s.r
+func (a *keyAnswer[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Value) {
 	switch {
 	case from.Code != yr.OK:
 		return id, wire.Value{Kind: wire.Failed, Code: from.Code}
 	case from.Object == nil:
 		v = wire.Value{Data: from.Small}
 	default:
-		v = r.wireValue(from.Object)
+		v = a.s.d.keyring.Objects().Value(from.Object)
 	}
 	if a.parts != nil && !cut(&v, a.parts[i]) {
 		return id, wire.Value{Kind: wire.Failed, Code: yr.OutOfRange, Data: []byte("the value ends before that offset")}
@@ -148,10 +147,10 @@ func (a *keyAnswer) value(i int, from *values.Value[waiter]) (id yr.ID, v wire.V
 	if v.Kind != wire.Placed {
 		return id, v
 	}
-	if err := a.s.holder.Retain(from.Object.ID, 1); err != nil {
-		return id, errorValue(err)
+	if err := a.s.holder.Retain(from.Object.ID); err != nil {
+		return id, wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Data: []byte(err.Error())}
 	}
-	r.keyring.Gave(from.Object)
+	a.s.d.keyring.Objects().Gave(from.Object)
 	return from.Object.ID, v
 }
 

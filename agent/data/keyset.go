@@ -1,4 +1,4 @@
-package route
+package data
 
 import (
 	"slices"
@@ -12,13 +12,13 @@ import (
 // keySet binds keys to values. Those in the session's slabs become objects first.
 //
 // hot: every write of keys.
-func (s *Session) keySet(flags uint8, corr uint64, body []byte) error {
+func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	h, rest, err := wire.DecodeKeySet(body)
 	if err != nil {
 		return err
 	}
-	r := s.r
-	k := &r.keyring
+	d := s.d
+	k := &d.keyring
 	writes := k.writes[:0]
 	k.writes = nil // an answer may come back here
 	var w wire.KeyWrite
@@ -50,14 +50,14 @@ func (s *Session) keySet(flags uint8, corr uint64, body []byte) error {
 	set := &keys.Set{
 		Tenant: tenant, Session: s.id, Mode: h.Mode, Existence: h.Existence, Consistency: h.Consistency,
 		Disk: h.Flags&wire.SetDisk != 0, Seal: h.Flags&wire.SetSeals != 0, TTL: time.Duration(h.TTL) * time.Second,
-		Deadline: r.now.Add(time.Duration(h.Timeout) * time.Millisecond), Writes: writes,
+		Deadline: d.now.Add(time.Duration(h.Timeout) * time.Millisecond), Writes: writes,
 	}
-	if large && h.Mode == yr.WriteThrough && r.opt.Second != nil && slices.ContainsFunc(writes, stages) {
+	if large && h.Mode == yr.WriteThrough && d.opt.Second != nil && slices.ContainsFunc(writes, stages) {
 		s.stageSet(corr, set)
 	} else {
-		now, held := true, r.holdUnsaved(set)
+		now, held := true, d.holdUnsaved(set)
 		k.Set(set, func(failed []keys.Outcome, err error) {
-			r.unholdAll(held)
+			d.unholdAll(held)
 			if len(failed) > 0 && now && s.tryAgain(corr, set, failed) {
 				return
 			}
@@ -65,11 +65,11 @@ func (s *Session) keySet(flags uint8, corr uint64, body []byte) error {
 		})
 		now = false
 	}
-	if large && !r.spill.MayWrite() {
-		k.Evict(r.opt.Store.Crowded()) // before somebody has to wait for it
+	if large && !d.opt.Router.Spills() { // the turn has its lock
+		k.Evict(d.opt.Store.Crowded()) // before somebody has to wait for it
 	}
 	if h.TTL > 0 {
-		r.by(r.now.Add(set.TTL))
+		d.by(d.now.Add(set.TTL))
 	}
 	clear(writes)
 	k.writes = writes
@@ -77,14 +77,14 @@ func (s *Session) keySet(flags uint8, corr uint64, body []byte) error {
 }
 
 // tryAgain answers a question later in which writes found no memory, if there are any.
-func (s *Session) tryAgain(corr uint64, set *keys.Set, failed []keys.Outcome) bool {
-	return s.r.keyring.Again(set, failed, func() bool { return s.closed }, func(failed []keys.Outcome, err error) { s.keyDone(corr, failed, err) })
+func (s *Session[W]) tryAgain(corr uint64, set *keys.Set, failed []keys.Outcome) bool {
+	return s.d.keyring.Again(set, failed, func() bool { return s.closed }, func(failed []keys.Outcome, err error) { s.keyDone(corr, failed, err) })
 }
 
 // keyBinding fills an empty b with what a written key will be bound to.
 //
 // hot: every key that is written.
-func (s *Session) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Binding) (err error) {
+func (s *Session[W]) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Binding) (err error) {
 	switch v := &w.Value; {
 	case v.Kind == wire.Inline && len(v.Data) <= wire.MaxInlinePut:
 		b.Value = v.Data
@@ -92,7 +92,11 @@ func (s *Session) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Binding
 		return yr.E("set "+string(w.Key), yr.ParamInvalid, "%d bytes are over the limit of %d for a value inside its message; write it to a slab", len(v.Data), wire.MaxInlinePut)
 	case v.Kind == wire.Placed:
 		b.Size = v.Place.Length
-		b.Object, err = s.keep(tenant, w.Key, v)
+		objects := s.d.keyring.Objects()
+		var place yr.Place
+		if place, err = s.holder.Publish(v.Place); err == nil {
+			b.Object, err = objects.Keep(tenant, w.Key, place, v.Contains.List())
+		}
 	default:
 		return yr.E("set "+string(w.Key), yr.ParamInvalid, "a key cannot be bound to an error")
 	}
@@ -100,7 +104,7 @@ func (s *Session) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Binding
 }
 
 // keyDone answers a question whose answer has no values.
-func (s *Session) keyDone(corr uint64, outcomes []keys.Outcome, err error) {
+func (s *Session[W]) keyDone(corr uint64, outcomes []keys.Outcome, err error) {
 	s.keysAnswered(corr)
 	h := wire.KeyHead{Code: yr.CodeOf(err), N: len(outcomes)}
 	if err != nil {

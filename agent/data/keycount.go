@@ -1,4 +1,4 @@
-package route
+package data
 
 import (
 	"time"
@@ -8,7 +8,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// What this node counts of the keys that its sessions ask for. Guarded by Router.mu.
+// What this node counts of keys and streams. Guarded by System.mu.
 
 // keyCounts are totals since the daemon began.
 type keyCounts struct {
@@ -28,19 +28,19 @@ type keyQuestion struct {
 // keysAsked notes a question about keys.
 //
 // hot: once per question.
-func (s *Session) keysAsked(h wire.Header, body []byte) {
-	q := keyQuestion{since: s.r.now}
+func (s *Session[W]) keysAsked(h wire.Header, body []byte) {
+	q := keyQuestion{since: s.d.now}
 	switch h.Type { //nolint:exhaustive // others are rare
 	case wire.KeySetType:
 		if head, _, err := wire.DecodeKeySet(body); err == nil {
-			s.r.keyring.counts.written += uint64(head.N) //nolint:gosec // not negative
+			s.d.keyring.counts.written += uint64(head.N) //nolint:gosec // not negative
 		}
 	case wire.KeyGetType:
 		q.operation = 1
 	case wire.KeyNamesType:
 		q.operation = 2
 		if what, _, n, _, err := wire.DecodeKeyAsked(body); err == nil && what == wire.KeyDelete {
-			s.r.keyring.counts.deleted += uint64(n) //nolint:gosec // not negative
+			s.d.keyring.counts.deleted += uint64(n) //nolint:gosec // not negative
 		}
 	default:
 		return
@@ -54,20 +54,20 @@ func (s *Session) keysAsked(h wire.Header, body []byte) {
 // keysAnswered measures how long the question took, as its session sees it.
 //
 // hot: once per question.
-func (s *Session) keysAnswered(corr uint64) {
+func (s *Session[W]) keysAnswered(corr uint64) {
 	q, ok := s.questions[corr]
 	if !ok {
 		return
 	}
 	delete(s.questions, corr)
-	s.r.keyring.counts.latency[q.operation].Add(s.r.opt.Now().Sub(q.since))
+	s.d.keyring.counts.latency[q.operation].Add(s.d.opt.Now().Sub(q.since))
 }
 
 // keysRead counts what an answer has and what it lacks.
 //
 // hot: every read of keys.
-func (s *Session) keysRead(corr uint64, list []values.Value[waiter]) {
-	c := &s.r.keyring.counts
+func (s *Session[W]) keysRead(corr uint64, list []values.Value[W]) {
+	c := &s.d.keyring.counts
 	for i := range list {
 		if list[i].Code == yr.OK {
 			c.hits++
@@ -78,23 +78,30 @@ func (s *Session) keysRead(corr uint64, list []values.Value[waiter]) {
 	s.keysAnswered(corr)
 }
 
-// keyCounters are the counts by name.
-func (r *Router) keyCounters() map[string]uint64 {
-	c, k := &r.keyring.counts, &r.keyring
+// Counters are sizes and totals by name.
+func (d *System[W]) Counters() map[string]uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c, k, f := &d.keyring.counts, &d.keyring, d.streams.Flow()
 	return map[string]uint64{
 		"keys": uint64(max(0, k.AtHome(k.table.Len))), "keys_table_bytes": k.table.Stats().Segments,
 		"keys_written_total": c.written, "keys_deleted_total": c.deleted, "keys_hits_total": c.hits, "keys_misses_total": c.misses,
 		"keys_evicted_total": k.Stats().Evicted, "keys_second_level_reads_total": k.Stats().Reloaded,
+
+		"streams":                         uint64(d.streams.Len()), //nolint:gosec // not negative
+		"streams_elements_received_total": f.In.N, "streams_received_bytes_total": f.In.Bytes,
+		"streams_elements_delivered_total": f.Out.N, "streams_delivered_bytes_total": f.Out.Bytes,
+		"streams_elements_dropped_total": f.Dropped.N, "streams_dropped_bytes_total": f.Dropped.Bytes,
 	}
 }
 
 // KeyLatencies says how long questions about keys took, by kind.
-func (r *Router) KeyLatencies() map[string]yr.Latency {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (d *System[W]) KeyLatencies() map[string]yr.Latency {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	all := make(map[string]yr.Latency, len(keyOperations))
 	for i, name := range keyOperations {
-		all[name] = r.keyring.counts.latency[i]
+		all[name] = d.keyring.counts.latency[i]
 	}
 	return all
 }

@@ -1,4 +1,4 @@
-package route
+package data
 
 import (
 	"encoding/binary"
@@ -12,13 +12,13 @@ import (
 
 // keyNames answers a question that has nothing but names: delete, exist, expire,
 // references.
-func (s *Session) keyNames(flags uint8, corr uint64, body []byte) error {
+func (s *Session[W]) keyNames(flags uint8, corr uint64, body []byte) error {
 	what, argument, count, rest, err := wire.DecodeKeyAsked(body)
 	if err != nil {
 		return err
 	}
-	r := s.r
-	k := &r.keyring
+	d := s.d
+	k := &d.keyring
 	names := k.names[:0]
 	k.names = nil // an answer may come back here
 	for range count {
@@ -30,18 +30,18 @@ func (s *Session) keyNames(flags uint8, corr uint64, body []byte) error {
 	}
 	q := &keys.Names{
 		What: keys.What(what), Tenant: s.realm(flags), Session: s.id, Keys: names,
-		TTL: time.Duration(argument) * time.Second, Deadline: r.now.Add(keyPatience),
+		TTL: time.Duration(argument) * time.Second, Deadline: d.now.Add(keyPatience),
 	}
 	k.Names(q, func(outcomes []keys.Outcome, err error) { s.keyDone(corr, outcomes, err) })
 	if what == wire.KeyExpire && argument > 0 {
-		r.by(r.now.Add(q.TTL))
+		d.by(d.now.Add(q.TTL))
 	}
 	k.names = names
 	return nil
 }
 
 // keyAsk answers the rare questions.
-func (s *Session) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
+func (s *Session[W]) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 	answer := func(a *wirepb.KeyAnswer, err error) {
 		a.Status = wire.StatusOf(err)
 		s.queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.KeyAnswerType, corr, a) })
@@ -54,24 +54,24 @@ func (s *Session) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 	case *wirepb.KeyAsk_Stat:
 		s.statKeys(ask.Stat.GetKeys(), answer)
 	case *wirepb.KeyAsk_Invalidate:
-		q := &keys.Names{What: keys.Delete, Tenant: s.job.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: s.r.now.Add(keyPatience)}
-		s.r.keyring.Names(q, func(_ []keys.Outcome, err error) { answer(&wirepb.KeyAnswer{}, err) })
+		q := &keys.Names{What: keys.Delete, Tenant: s.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: s.d.now.Add(keyPatience)}
+		s.d.keyring.Names(q, func(_ []keys.Outcome, err error) { answer(&wirepb.KeyAnswer{}, err) })
 	default:
 		answer(&wirepb.KeyAnswer{}, yr.E("ask about keys", yr.ParamInvalid, "this node does not know the question; install the same yr version on both sides"))
 	}
 }
 
-func (s *Session) latch(m *wirepb.KeyLatch, patience time.Duration, answer func(error)) {
+func (s *Session[W]) latch(m *wirepb.KeyLatch, patience time.Duration, answer func(error)) {
 	q := &keys.Latch{
-		Tenant: s.job.tenant, Session: s.id, ID: m.GetOwner(), Key: m.GetKey(), Exclusive: m.GetWrite(), Deadline: s.r.now.Add(patience),
+		Tenant: s.tenant, Session: s.id, ID: m.GetOwner(), Key: m.GetKey(), Exclusive: m.GetWrite(), Deadline: s.d.now.Add(patience),
 	}
 	if m.GetRelease() {
-		s.r.keyring.Unlatch(q)
+		s.d.keyring.Unlatch(q)
 		answer(nil)
 		return
 	}
-	s.r.keyring.Latch(q, answer)
-	s.r.by(q.Deadline)
+	s.d.keyring.Latch(q, answer)
+	s.d.by(q.Deadline)
 }
 
 // defaultListed is how many keys a list has that names no limit, maxListedKeys how
@@ -81,7 +81,7 @@ const (
 	maxListedKeys = 10_000
 )
 
-func (s *Session) listKeys(tenant yr.Tenant, m *wirepb.KeyList, answer func(*wirepb.KeyAnswer, error)) {
+func (s *Session[W]) listKeys(tenant yr.Tenant, m *wirepb.KeyList, answer func(*wirepb.KeyAnswer, error)) {
 	q := &keys.List{Tenant: tenant, Prefix: m.GetPrefix(), Limit: defaultListed}
 	if m.GetLimit() > 0 {
 		q.Limit = int(min(m.GetLimit(), maxListedKeys))
@@ -89,7 +89,7 @@ func (s *Session) listKeys(tenant yr.Tenant, m *wirepb.KeyList, answer func(*wir
 	if c := m.GetCursor(); len(c) == 8 {
 		q.Cursor = binary.LittleEndian.Uint64(c)
 	}
-	s.r.keyring.List(q, func(list []keys.Listed, next uint64, err error) {
+	s.d.keyring.List(q, func(list []keys.Listed, next uint64, err error) {
 		a := &wirepb.KeyAnswer{Keys: make([]*wirepb.KeyStat, len(list))}
 		for i, l := range list {
 			a.Keys[i] = &wirepb.KeyStat{Key: l.Key, Size: l.Size, Version: l.Version}
@@ -102,7 +102,7 @@ func (s *Session) listKeys(tenant yr.Tenant, m *wirepb.KeyList, answer func(*wir
 }
 
 // statKeys answers when everything is known of all keys.
-func (s *Session) statKeys(list [][]byte, answer func(*wirepb.KeyAnswer, error)) {
+func (s *Session[W]) statKeys(list [][]byte, answer func(*wirepb.KeyAnswer, error)) {
 	if len(list) == 0 || len(list) > maxListedKeys {
 		answer(&wirepb.KeyAnswer{}, yr.E("stat", yr.ParamInvalid, "%d keys in one request; give 1 to %d", len(list), maxListedKeys))
 		return
@@ -110,37 +110,34 @@ func (s *Session) statKeys(list [][]byte, answer func(*wirepb.KeyAnswer, error))
 	a := &wirepb.KeyAnswer{Keys: make([]*wirepb.KeyStat, len(list))}
 	var first error
 	missing := 0
-	wait := &awaited{waits: len(list)}
-	wait.then = func() {
-		if missing < len(list) {
-			first = nil
-		}
-		answer(a, first)
-	}
+	waits := len(list)
 	for i, key := range list {
 		a.Keys[i] = &wirepb.KeyStat{Key: key}
-		s.r.keyring.Stat(s.job.tenant, key, func(known *keys.Stat, err error) {
+		s.d.keyring.Stat(s.tenant, key, func(known *keys.Stat, err error) {
 			if err == nil {
-				s.r.fillStat(a.Keys[i], known)
+				s.d.fillStat(a.Keys[i], known)
 			} else if missing++; first == nil {
 				first = err
 			}
-			wait.arrived()
+			if waits--; waits > 0 {
+				return
+			}
+			if missing < len(list) {
+				first = nil
+			}
+			answer(a, first)
 		})
 	}
 }
 
-func (r *Router) fillStat(m *wirepb.KeyStat, known *keys.Stat) {
+func (d *System[W]) fillStat(m *wirepb.KeyStat, known *keys.Stat) {
 	m.Size, m.Version, m.Mode, m.Consistency = known.Size, known.Version, uint32(known.Mode), uint32(known.Consistency)
 	m.Sealed, m.References, m.Home = known.Sealed, uint32(known.References), string(known.Home) //nolint:gosec // a count of sessions
 	if !known.Expires.IsZero() {
 		m.ExpiresMs = known.Expires.UnixMilli()
 	}
-	switch tag := known.Object.Tag(); {
-	case known.Object.IsZero():
-	case !r.isRemote(known.Object):
-		m.Keeper = string(r.opt.Node)
-	case r.tagged[tag] != nil:
-		m.Keeper = string(r.tagged[tag].node)
+	if !known.Object.IsZero() {
+		d.lock()
+		m.Keeper = string(d.opt.Router.Home(known.Object))
 	}
 }

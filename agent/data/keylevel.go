@@ -1,4 +1,4 @@
-package route
+package data
 
 import (
 	"bytes"
@@ -15,16 +15,16 @@ import (
 )
 
 // The second level of keys, as agent/keys and agent/values need it: work that waits for
-// storage is done in the background and reports back in a turn of the router.
+// storage is done in the background and reports back in a turn.
 
 // secondLevel is the second level as agent/keys sees it.
-type secondLevel struct {
-	r     *Router
+type secondLevel[W any] struct {
+	d     *System[W]
 	level secondlevel.Level
 	busy  chan struct{} // bounds what is asked of the level at a time
 	bulk  chan struct{} // the same for saving large values, which nothing else has to wait for
 
-	staged map[yr.ID]secondlevel.Staged // by object, until its key is bound; guarded by Router.mu
+	staged map[yr.ID]secondlevel.Staged // by object, until its key is bound; guarded by System.mu
 }
 
 const (
@@ -35,18 +35,18 @@ const (
 	levelPause    = time.Second // after a failure
 )
 
-func newSecondLevel(r *Router, level secondlevel.Level) secondLevel {
-	return secondLevel{
-		r: r, level: level, busy: make(chan struct{}, levelThreads), bulk: make(chan struct{}, largeThreads),
+func newSecondLevel[W any](d *System[W], level secondlevel.Level) secondLevel[W] {
+	return secondLevel[W]{
+		d: d, level: level, busy: make(chan struct{}, levelThreads), bulk: make(chan struct{}, largeThreads),
 		staged: map[yr.ID]secondlevel.Staged{},
 	}
 }
 
 // work runs f when the level has time for it.
-func (b secondLevel) work(f func(ctx context.Context)) { b.workIn(b.busy, f) }
+func (b secondLevel[W]) work(f func(ctx context.Context)) { b.workIn(b.busy, f) }
 
-func (b secondLevel) workIn(lane chan struct{}, f func(ctx context.Context)) {
-	b.r.background(func(ctx context.Context) {
+func (b secondLevel[W]) workIn(lane chan struct{}, f func(ctx context.Context)) {
+	b.d.background(func(ctx context.Context) {
 		select {
 		case lane <- struct{}{}:
 			defer func() { <-lane }()
@@ -61,24 +61,23 @@ func secondKey(key []byte) secondlevel.Key {
 }
 
 // Save is documented at keys.SecondLevel.
-func (b secondLevel) Save(key []byte, v *keys.Record, done func(error)) {
-	r, k := b.r, secondKey(key)
+func (b secondLevel[W]) Save(key []byte, v *keys.Record, done func(error)) {
+	d, k := b.d, secondKey(key)
 	m := secondlevel.Meta{Version: v.Version, Expires: v.Expires, Mode: v.Mode, Consistency: v.Consistency, Flags: v.Flags, Size: v.Size, Extra: v.Extra}
 	if staged := b.staged[v.Object]; staged != nil && len(v.Extra) == 0 {
 		delete(b.staged, v.Object)
 		b.work(func(ctx context.Context) {
 			err := staged.Commit(ctx, m)
-			r.turn(func() { done(err) })
+			d.turn(func() { done(err) })
 		})
 		return
 	}
-	var object *store.Name[waiter]
+	var letGo func()
 	if !v.Object.IsZero() {
-		if object = r.names.Get(v.Object); object == nil { // the key has been bound anew: its new value is saved
-			r.background(func(context.Context) { r.turn(func() { done(nil) }) })
+		if letGo = d.keyring.Objects().Hold(v.Object); letGo == nil { // the key has been bound anew: its new value is saved
+			d.background(func(context.Context) { d.turn(func() { done(nil) }) })
 			return
 		}
-		r.names.Hold(object)
 	}
 	lane := b.busy
 	if v.Size > secondlevel.RecordsMost {
@@ -86,16 +85,17 @@ func (b secondLevel) Save(key []byte, v *keys.Record, done func(error)) {
 	}
 	b.workIn(lane, func(ctx context.Context) {
 		err := b.put(ctx, k, m, v)
-		r.turn(func() {
-			if object != nil {
-				r.names.Unhold(object)
+		d.turn(func() {
+			if letGo != nil {
+				d.lock()
+				letGo()
 			}
 			done(err)
 		})
 	})
 }
 
-func (b secondLevel) put(ctx context.Context, k secondlevel.Key, m secondlevel.Meta, v *keys.Record) error {
+func (b secondLevel[W]) put(ctx context.Context, k secondlevel.Key, m secondlevel.Meta, v *keys.Record) error {
 	if v.Object.IsZero() {
 		return b.level.Put(ctx, k, m, bytes.NewReader(v.Value))
 	}
@@ -103,8 +103,8 @@ func (b secondLevel) put(ctx context.Context, k secondlevel.Key, m secondlevel.M
 }
 
 // withBytes lets use read an object where it lies.
-func (b secondLevel) withBytes(ctx context.Context, object yr.ID, use func(value io.ReaderAt) error) error {
-	f, offset, length, release, err := b.r.Bytes(ctx, object)
+func (b secondLevel[W]) withBytes(ctx context.Context, object yr.ID, use func(value io.ReaderAt) error) error {
+	f, offset, length, release, err := b.d.opt.Router.Bytes(ctx, object)
 	if err != nil {
 		return err
 	}
@@ -114,18 +114,18 @@ func (b secondLevel) withBytes(ctx context.Context, object yr.ID, use func(value
 }
 
 // awaitSaves waits until the second level has what was written back.
-func (r *Router) awaitSaves(ctx context.Context) {
+func (d *System[W]) awaitSaves(ctx context.Context) {
 	ctx, stop := context.WithTimeout(ctx, drainPatience)
 	defer stop()
-	for r.keyring.Node != nil {
+	for d.keyring.Node != nil {
 		left := 0
-		r.turn(func() { left = r.keyring.Unsaved() })
+		d.turn(func() { left = d.keyring.Unsaved() })
 		if left == 0 {
 			return
 		}
 		select {
 		case <-ctx.Done():
-			r.opt.Log.Error().Int("values", left).Msg("the node stops, and the second level has not taken all that was written back")
+			d.opt.Log.Error().Int("values", left).Msg("the node stops, and the second level has not taken all that was written back")
 			return
 		case <-time.After(5 * time.Millisecond):
 		}
@@ -133,41 +133,41 @@ func (r *Router) awaitSaves(ctx context.Context) {
 }
 
 // GaveUp is documented at keys.SecondLevel.
-func (b secondLevel) GaveUp(key []byte, cause error) {
+func (b secondLevel[W]) GaveUp(key []byte, cause error) {
 	if counting, ok := b.level.(*secondlevel.Configured); ok {
 		counting.GaveUp()
 	}
-	b.r.opt.Log.Error().Err(cause).Bytes("key", key).Msg("a value that was written back could not be saved, and is in memory only")
+	b.d.opt.Log.Error().Err(cause).Bytes("key", key).Msg("a value that was written back could not be saved, and is in memory only")
 }
 
 // Expire is documented at keys.SecondLevel.
-func (b secondLevel) Expire(key []byte, version uint64, expires int64) {
+func (b secondLevel[W]) Expire(key []byte, version uint64, expires int64) {
 	k := secondKey(key)
 	b.work(func(ctx context.Context) {
 		if err := b.level.Expire(ctx, k, version, expires); err != nil {
-			b.r.opt.Log.Warn().Err(err).Msg("the second level does not know when a key expires")
+			b.d.opt.Log.Warn().Err(err).Msg("the second level does not know when a key expires")
 		}
 	})
 }
 
 // Delete is documented at keys.SecondLevel.
-func (b secondLevel) Delete(key []byte, upTo uint64, done func()) {
+func (b secondLevel[W]) Delete(key []byte, upTo uint64, done func()) {
 	k := secondKey(key)
 	b.work(func(ctx context.Context) {
 		if b.insist(ctx, func() error { return b.level.Delete(ctx, k, upTo) }) {
-			b.r.turn(done)
+			b.d.turn(done)
 		}
 	})
 }
 
-// insist tries until f succeeds. It reports false when the router closes before.
-func (b secondLevel) insist(ctx context.Context, f func() error) bool {
+// insist tries until f succeeds. It reports false when Close comes first.
+func (b secondLevel[W]) insist(ctx context.Context, f func() error) bool {
 	for {
 		err := f()
 		if err == nil {
 			return true
 		}
-		b.r.opt.Log.Warn().Err(err).Msg("the second level of keys fails; it is tried again")
+		b.d.opt.Log.Warn().Err(err).Msg("the second level of keys fails; it is tried again")
 		select {
 		case <-ctx.Done():
 			return false
@@ -177,7 +177,7 @@ func (b secondLevel) insist(ctx context.Context, f func() error) bool {
 }
 
 // load reads a value into memory: a small one just so, a large one into shared memory.
-func (b secondLevel) load(ctx context.Context, k secondlevel.Key, version uint64) (l values.Loaded, err error) {
+func (b secondLevel[W]) load(ctx context.Context, k secondlevel.Key, version uint64) (l values.Loaded, err error) {
 	var room *store.Reservation
 	m, err := b.level.Get(ctx, k, version, func(size uint64) (_ []byte, err error) {
 		if room != nil { // the value was replaced while it was read
@@ -188,7 +188,7 @@ func (b secondLevel) load(ctx context.Context, k secondlevel.Key, version uint64
 			l.Value = make([]byte, size)
 			return l.Value, nil
 		}
-		if room, err = b.r.reserveRoom(ctx, size); err != nil {
+		if room, err = b.d.opt.Router.Reserve(ctx, size); err != nil {
 			return nil, err
 		}
 		return room.Bytes(), nil
