@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"time"
+	"unique"
 
 	"google.golang.org/protobuf/proto"
 
@@ -33,12 +34,13 @@ type instance struct {
 	since      time.Time
 	reason     string // why it waits, or why it ended
 	worker     *worker
-	lastWorker yr.ID       // names its log files when it has ended
-	ctor       *call       // the constructor's arguments
-	ctorNo     uint64      // its delivery number, while it runs
-	span       *span       // of its creation, until that has ended
-	remote     *remoteHome // it is at home on another node
-	boundTo    *instance   // the named instance that already existed
+	lastWorker yr.ID                 // names its log files when it has ended
+	alike      unique.Handle[string] // see kind
+	ctor       *call                 // the constructor's arguments
+	ctorNo     uint64                // its delivery number, while it runs
+	span       *span                 // of its creation, until that has ended
+	remote     *remoteHome           // it is at home on another node
+	boundTo    *instance             // the named instance that already existed
 	failure    wire.Value
 	restarts   int
 	moves      int       // of the restarts, those because its node was left
@@ -193,8 +195,28 @@ func (r *Router) ctorReady(in *instance) {
 		return
 	}
 	in.set(yr.StateScheduling, waitsFor(in.need))
-	r.creating = append(r.creating, in)
-	r.placeInstances()
+	if r.creating = append(r.creating, in); len(r.creating) <= triedAlike {
+		r.placeInstances()
+	} else {
+		r.hungry = true // once for all of this turn
+	}
+}
+
+// triedAlike is how many instances of one kind may find no room before the others are left waiting behind them.
+const triedAlike = 64
+
+// kind is equal for instances that fit in the same places.
+type kind struct {
+	caller  *Session
+	options unique.Handle[string]
+}
+
+func (in *instance) kind() kind {
+	if in.alike == (unique.Handle[string]{}) {
+		options, _ := proto.MarshalOptions{Deterministic: true}.Marshal(in.options) // they came out of a message
+		in.alike = unique.Make(string(in.job.id) + string(options))
+	}
+	return kind{in.ctor.caller, in.alike}
 }
 
 // placeInstances starts workers for instances, first come first served; one that
@@ -208,8 +230,14 @@ func (r *Router) placeInstances() {
 	if r.opt.MaxPriority > 0 {
 		slices.SortStableFunc(waiting, func(a, b *instance) int { return int(b.options.GetPriority() - a.options.GetPriority()) })
 	}
+	refused := map[kind][]*instance{}
 	for _, in := range waiting {
 		if in.state != yr.StateScheduling {
+			continue
+		}
+		if alike := refused[in.kind()]; len(alike) == triedAlike {
+			in.reason = alike[0].reason
+			r.creating = append(r.creating, in)
 			continue
 		}
 		if r.isolated && in.keep != nil {
@@ -227,6 +255,7 @@ func (r *Router) placeInstances() {
 			r.placed(in, w)
 			continue
 		}
+		refused[in.kind()] = append(refused[in.kind()], in)
 		code := yr.CodeOf(err)
 		if r.asks(in.job, in.options) && (code == yr.ResourceNotEnough || code == yr.ResourceConfigError) {
 			r.creating = append(r.creating, in)
@@ -281,6 +310,10 @@ func (r *Router) placed(in *instance, w *worker) {
 
 // tickInstances ends instances whose time to be scheduled, or to shut down, is over.
 func (r *Router) tickInstances() {
+	if r.now.Before(r.instancesDue) {
+		return
+	}
+	r.instancesDue = r.now.Add(time.Duration(len(r.instances)/50) * time.Millisecond) // the more, the more seldom
 	r.placeInstances()
 	for _, in := range r.creating {
 		if in.state == yr.StateScheduling && r.recovery == nil && !in.expires.IsZero() && r.now.After(in.expires) {

@@ -128,34 +128,35 @@ type Router struct {
 	opt  Options
 	data *data.System[waiter]
 
-	mu         sync.Mutex
-	now        time.Time // of the current turn
-	sessions   map[yr.Prefix]*Session
-	jobs       map[yr.Job]*job
-	calls      idmap.Map[call]
-	names      *store.Names[waiter]
-	functions  uint32 // last number given to a function
-	pools      map[poolKey]*pool
-	workers    map[yr.ID]*worker
-	instances  map[yr.ID]*instance
-	creating   []*instance // wait for resources, in order
-	generators int         // calls that give items
-	node       scheduler.Node
-	free       yr.Resources             // node.Available
-	leaving    yr.Resources             // of pool workers that are being ended
-	offers     map[yr.ID]*offer         // by their instances
-	promised   map[yr.ID]scheduler.Plan // by their placements
-	named      map[nameKey]*instance
-	registry   registryQueue
-	deadlines  deadlines
-	outgoing   []byte     // scratch: a frame for a link
-	dirty      []*Session // have frames queued in this turn
-	hungry     bool       // resources or a worker became free: look at what waits
-	recovery   *restart   // after a restart, until sessions are back
-	closing    bool
-	resting    bool      // see Rest
-	isolated   bool      // the leader does not hear of this node
-	ended      graveyard // why things ended, for `yr why`
+	mu           sync.Mutex
+	now          time.Time // of the current turn
+	sessions     map[yr.Prefix]*Session
+	jobs         map[yr.Job]*job
+	calls        idmap.Map[call]
+	names        *store.Names[waiter]
+	functions    uint32 // last number given to a function
+	pools        map[poolKey]*pool
+	workers      map[yr.ID]*worker
+	instances    map[yr.ID]*instance
+	creating     []*instance // wait for resources, in order
+	instancesDue time.Time   // when the clock looks at them again
+	generators   int         // calls that give items
+	node         scheduler.Node
+	free         yr.Resources             // node.Available
+	leaving      yr.Resources             // of pool workers that are being ended
+	offers       map[yr.ID]*offer         // by their instances
+	promised     map[yr.ID]scheduler.Plan // by their placements
+	named        map[nameKey]*instance
+	registry     registryQueue
+	deadlines    deadlines
+	outgoing     []byte     // scratch: a frame for a link
+	dirty        []*Session // have frames queued in this turn
+	hungry       bool       // resources or a worker became free: look at what waits
+	recovery     *restart   // after a restart, until sessions are back
+	closing      bool
+	resting      bool      // see Rest
+	isolated     bool      // the leader does not hear of this node
+	ended        graveyard // why things ended, for `yr why`
 
 	neighbours      map[yr.Node]*neighbour
 	tagged          map[yr.Tag]*neighbour
