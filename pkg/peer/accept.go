@@ -26,13 +26,14 @@ const (
 // handshake when TLS is configured (plain HTTP is then told so and refused).
 // ln yields *net.TCPConn; anything else is passed on unseen. A connection that
 // says nothing for as long as a handshake may take is closed, an HTTP client's too.
-// Closing the listener closes ln.
+// Closing the listener leaves ln open for nodes, until Close: the parent of a daemon has that socket too, so a
+// node that dialled it would get neither an answer nor a refusal for as long as the daemon takes to stop.
 func (p *Peers) Split(ln net.Listener) net.Listener {
 	s := &split{Listener: ln, others: make(chan net.Conn), done: make(chan struct{})}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		_ = s.Close()
+		_, _ = s.Close(), ln.Close()
 		return s
 	}
 	p.splits = append(p.splits, s)
@@ -59,12 +60,9 @@ func (s *split) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (s *split) Close() (err error) {
-	s.once.Do(func() {
-		close(s.done)
-		err = s.Listener.Close()
-	})
-	return err
+func (s *split) Close() error {
+	s.once.Do(func() { close(s.done) })
+	return nil
 }
 
 // give passes a connection on.
@@ -93,7 +91,7 @@ func (p *Peers) accept(s *split) {
 			p.opt.Log.Error().Err(err).Msg("cannot accept a connection")
 			select {
 			case <-time.After(pause):
-			case <-s.done:
+			case <-p.ctx.Done():
 				return
 			}
 			pause = min(2*pause, acceptPauseMost)

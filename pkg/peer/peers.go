@@ -159,7 +159,7 @@ func (p *Peers) Close(ctx context.Context) error {
 		_ = s.Close()
 	}
 	for _, s := range splits {
-		_ = s.Close()
+		_, _ = s.Close(), s.Listener.Close()
 	}
 	p.closePools(func(poolKey) bool { return true })
 	p.closeAccepted(func(*accepted) bool { return true })

@@ -154,6 +154,13 @@ func TestOnePortServesNodesAndHTTP(t *testing.T) {
 	}
 }
 
+func TestNodesAreAnsweredAfterHTTPHasStopped(t *testing.T) {
+	a, b := start(t, "a"), start(t, "b")
+	require.NoError(t, b.others.Close())
+	_, err := a.Dial(t.Context(), b.address, "echo")
+	require.ErrorIs(t, err, ErrProtocol)
+}
+
 func TestCloseEndsEverythingAndLeaksNothing(t *testing.T) {
 	before := descriptors(t)
 	live := certificates(t)
