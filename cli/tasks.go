@@ -114,8 +114,8 @@ func ShowProjects(out *Output, projects ...tasks.Project) error {
 				s := p.Schedules[name]
 				schedules = append(schedules, fmt.Sprintf("%s: %s, next at %s", brief(name, 32), s.Cron, taskTime(s.Next)))
 			}
-			rows = append(rows, []any{brief(p.Name, tasks.MaxProjectName), state, time.Duration(p.Retention) * time.Second, strings.Join(schedules, "\n")})
+			rows = append(rows, []any{brief(p.Name, tasks.MaxProjectName), state, string(p.Home), time.Duration(p.Retention) * time.Second, strings.Join(schedules, "\n")})
 		}
-		out.Table([]any{"PROJECT", "STATE", "RETENTION", "SCHEDULES"}, rows)
+		out.Table([]any{"PROJECT", "STATE", "HOME", "RETENTION", "SCHEDULES"}, rows)
 	})
 }

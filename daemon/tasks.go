@@ -16,8 +16,13 @@ func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*home.Sea
 	}
 	seat := home.NewSeat(home.Options{
 		Member: d.owner, Packages: d.packages, Hosts: hosts.Instances{Workers: d.workers, Node: d.owner.Node}, Room: &d.workers.Room,
-		Alone: func() bool { return d.masters != nil && len(*d.masters.list.Load()) <= 1 },
-		Now:   time.Now, Tracer: d.tracer, Log: logs.For("function_master"),
+		Masters: func() int {
+			if d.masters == nil {
+				return 0
+			}
+			return len(*d.masters.list.Load())
+		},
+		Now: time.Now, Tracer: d.tracer, Log: logs.For("function_master"),
 	})
 	return seat, d.open(ctx, "tasks", seat)
 }

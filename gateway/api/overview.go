@@ -51,7 +51,7 @@ type Figures struct {
 	*API
 	Summary  func() yr.Summary
 	Recorder *usage.Recorder
-	Tasks    prometheus.Gatherer // has figures only on the master that runs tasks
+	Tasks    prometheus.Gatherer // has figures of the projects whose home this master is
 }
 
 // Register adds these routes and those of log files to mux.

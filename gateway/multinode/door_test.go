@@ -14,6 +14,7 @@ import (
 
 	"yr/gateway/tasks/way"
 	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
 	"yr/workloads/tasks/hometest"
 )
 
@@ -71,6 +72,26 @@ func (s *stage) refuses(request, body string, status int, detail string) {
 	got, answer := s.ask(request, body)
 	require.Equal(s.t, fields{"detail": detail}, answer, request)
 	require.Equal(s.t, status, got, request)
+}
+
+func TestProjectsOfDifferentHomesAreListedAndMayBeParents(t *testing.T) {
+	t.Parallel()
+	s := &stage{Stage: hometest.New(t), t: t, auth: "bearer secret"}
+	seat := s.Spread()
+	s.door = New(Options{Way: way.New(seat, nil), Token: "secret"})
+	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
+	require.NotEqual(t, home.ShareOf("p"), home.ShareOf("q"))
+	for _, name := range []string{"p", "q"} {
+		s.Pass(time.Second)
+		s.must("PUT /projects/"+name, "")
+		s.must("POST /projects/"+name+"/versions", version(spec("plain", 1, 0)))
+	}
+	require.Equal(t, []any{s.must("GET /projects/q", ""), s.must("GET /projects/p", "")}, s.must("GET /projects", "")["projects"])
+
+	id := s.must("POST "+functions+"plain/invocations", `{"input":""}`)["invocation_id"]
+	child := s.must("POST /projects/q/versions/latest/functions/plain/invocations",
+		fmt.Sprintf(`{"input":"","parent_invocation":{"function_name":"plain","invocation_id":%q}}`, id))
+	require.Equal(t, id, child["parent_invocation"].(fields)["invocation_id"])
 }
 
 func TestRefusalsAreExact(t *testing.T) {

@@ -19,18 +19,19 @@ type parent struct {
 }
 
 // parentOf is nil if id is of no function, in any project.
-func (c *call) parentOf(id tasks.ID) *parent {
+func (c *call) parentOf(id tasks.ID) (p *parent, err error) {
 	if id.Valid() {
-		if f := c.Home.Function(id.Queue()); f != nil {
-			return &parent{f.Name, id}
+		var f *tasks.Function
+		if f, err = c.Home.Function(c.Context(), id.Queue()); f != nil {
+			p = &parent{f.Name, id}
 		}
 	}
-	return nil
+	return p, err
 }
 
-func (c *call) knows(p parent) bool {
-	known := c.parentOf(p.ID)
-	return known != nil && *known == p
+func (c *call) knows(p parent) (bool, error) {
+	known, err := c.parentOf(p.ID)
+	return known != nil && *known == p, err
 }
 
 func createInvocation(c *call) (any, error) {
@@ -44,9 +45,10 @@ func createInvocation(c *call) (any, error) {
 	}
 	s := home.Start{Queue: c.f.Queue, Inputs: [][]byte{[]byte(*body.Input)}}
 	if body.Parent != nil {
-		if s.Parent = body.Parent.ID; !c.knows(*body.Parent) {
-			return nil, tasks.ErrNoParent
+		if known, err := c.knows(*body.Parent); !known {
+			return nil, cmp.Or(err, tasks.ErrNoParent)
 		}
+		s.Parent = body.Parent.ID
 	}
 	return c.invocationAnswer(c.Home.StartOne(c.Context(), s))
 }
@@ -72,7 +74,8 @@ func (c *call) invocationAnswer(v *tasks.Invocation, err error) (any, error) {
 		executions[i] = attemptShape(v, i)
 	}
 	shape := joined(fields{"input": textOf(v.Input), "executions": executions, "parent_invocation": nil}, namesShape(c.f), specShape(c.f), stateShape(v))
-	if p := c.parentOf(v.Parent); p != nil {
+	p, err := c.parentOf(v.Parent)
+	if p != nil {
 		switch now, err := c.Home.Get(c.Context(), p.ID); {
 		case err == nil:
 			shape["parent_invocation"] = joined(stateShape(now), fields{"function_name": p.Function})
@@ -80,7 +83,7 @@ func (c *call) invocationAnswer(v *tasks.Invocation, err error) (any, error) {
 			return nil, err
 		}
 	}
-	return shape, nil
+	return shape, err
 }
 
 func listInvocations(c *call) (any, error) {
@@ -91,7 +94,8 @@ func listInvocations(c *call) (any, error) {
 	found, next, err := c.Home.List(c.Context(), s)
 	items := make([]fields, len(found))
 	for i, view := range found {
-		items[i] = joined(stateShape(view.Invocation), fields{"parent_invocation": c.parentOf(view.Invocation.Parent)})
+		p, unread := c.parentOf(view.Invocation.Parent)
+		items[i], err = joined(stateShape(view.Invocation), fields{"parent_invocation": p}), cmp.Or(err, unread)
 	}
 	shape := joined(namesShape(c.f), fields{"invocations": items, "next_offset": nil})
 	if next != nil {
@@ -114,12 +118,13 @@ func (c *call) search() (s home.Search, err error) {
 	case q.Has("initial_offset"):
 		s.From, err = offset(q.Get("initial_offset"))
 	}
-	possible := of.ID == "" || c.knows(of)
+	known, unread := c.knows(of)
+	possible := of.ID == "" || known
 	s.Of = func(f *tasks.Function) bool { return possible && f.Queue == c.f.Queue }
 	s.Match = func(v *tasks.Invocation) bool {
 		return (status == "" || status == statusOf(v)) && (of.ID == "" || of.ID == v.Parent)
 	}
-	return s, err
+	return s, cmp.Or(err, unread)
 }
 
 // offset reads "SECOND,ID". With a foreign ID the list begins at the end of that second.

@@ -3,6 +3,7 @@
 package multinode
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"maps"
@@ -111,16 +112,25 @@ func (d *Door) serve(w http.ResponseWriter, r *http.Request, methods map[string]
 	if err != nil {
 		return err
 	}
-	return d.Way.Serve(w, r, maxBody, func(r way.Request) error {
-		if worker != "" && !r.Home.HasWorker(worker) {
-			return errKey
-		}
-		v, err := to.serve(&call{Request: r})
-		if err == nil {
-			answer.JSON(w, v)
-		}
-		return err
-	})
+	route := way.Route{
+		About: func(r way.Request) way.Subject { return way.Subject{Project: r.PathValue("project")} },
+		Here: func(w http.ResponseWriter, r way.Request) error {
+			if worker != "" {
+				if known, err := r.Home.HasWorker(r.Context(), worker); !known {
+					return cmp.Or(err, error(errKey))
+				}
+			}
+			v, err := to.serve(&call{Request: r})
+			if err == nil {
+				answer.JSON(w, v)
+			}
+			return err
+		},
+	}
+	if r.URL.Path == Path+"/projects" {
+		route.Merge = mergeProjects
+	}
+	return d.Way.Serve(w, r, maxBody, route)
 }
 
 // admit returns the key if it may be a worker's, which only the home can tell.
@@ -135,7 +145,7 @@ func (d *Door) admit(r *http.Request, to route) (worker string, err error) {
 		return "", nil
 	case !to.workers || !strings.HasPrefix(key, home.KeyPrefix):
 		return "", errKey
-	case d.Way.Home() != nil:
+	case d.Way.Home(home.Whole) != nil || d.Way.IsSpread():
 		return key, nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), home.Patience)

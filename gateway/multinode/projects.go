@@ -2,9 +2,14 @@ package multinode
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"slices"
 	"unicode/utf8"
 
+	"yr/gateway/answer"
+	"yr/gateway/tasks/way"
 	"yr/workloads/tasks"
 )
 
@@ -24,6 +29,23 @@ func listProjects(c *call) (any, error) {
 		all = append(all, projectShape(p))
 	}
 	return fields{"projects": all}, nil
+}
+
+// mergeProjects keeps the order of listProjects.
+func mergeProjects(w http.ResponseWriter, _ way.Request, parts [][]byte) error {
+	all := []fields{}
+	for _, part := range parts {
+		var some map[string][]fields
+		if err := json.Unmarshal(part, &some); err != nil {
+			return err
+		}
+		all = append(all, some["projects"]...)
+	}
+	slices.SortFunc(all, func(a, b fields) int {
+		return cmp.Or(cmp.Compare(b["creation_time"].(float64), a["creation_time"].(float64)), cmp.Compare(a["project_name"].(string), b["project_name"].(string)))
+	})
+	answer.JSON(w, fields{"projects": all})
+	return nil
 }
 
 func projectAnswer(p *tasks.Project, err error) (any, error) {

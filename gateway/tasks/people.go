@@ -17,9 +17,13 @@ import (
 
 // The routes of those who look after tasks.
 
+func limitOf(r way.Request) (int, error) {
+	return answer.Number(r.URL.Query(), "limit", 100, 1, shapes.MaxPage)
+}
+
 func list(r way.Request) (any, error) {
 	q := r.URL.Query()
-	limit, err := answer.Number(q, "limit", 100, 1, shapes.MaxPage)
+	limit, err := limitOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +105,14 @@ func log(r way.Request) (any, error) {
 }
 
 func projects(r way.Request) (any, error) {
-	all := append([]*tasks.Project{}, r.Home.Projects()...)
-	return slices.DeleteFunc(all, func(p *tasks.Project) bool { return checkProject(r, p.Name) != nil }), nil
+	all := []tasks.Project{}
+	for _, p := range r.Home.Projects() {
+		if shown := *p; checkProject(r, p.Name) == nil {
+			shown.Home = r.Home.Node()
+			all = append(all, shown)
+		}
+	}
+	return all, nil
 }
 
 func retain(r way.Request, p tasks.Project) (any, error) {

@@ -30,9 +30,12 @@ func declare(r way.Request, d home.Declaration) (any, error) {
 	return queueOf(r.Home.Declare(r.Context(), d))
 }
 
+func projectOf(r way.Request) string {
+	return cmp.Or(r.URL.Query().Get("project"), string(tenantOf(r)))
+}
+
 func find(r way.Request) (any, error) {
-	q := r.URL.Query()
-	f, err := r.Home.Latest(cmp.Or(q.Get("project"), string(tenantOf(r))), q.Get("name"))
+	f, err := r.Home.Latest(projectOf(r), r.URL.Query().Get("name"))
 	if err == nil {
 		err = checkQueue(r, f.Queue)
 	}
@@ -47,9 +50,9 @@ func queueOf(f *tasks.Function, err error) (any, error) {
 }
 
 func start(r way.Request, s home.Start) (any, error) {
-	f := r.Home.Function(s.Queue)
+	f, err := r.Home.Function(r.Context(), s.Queue)
 	ofSDK := len(s.Values) > 0 || s.Parent != "" || s.Step != nil || f != nil && f.Environment.Runner != "native" // multinode's JSON can name code
-	if err := cmp.Or(checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, ofSDK, s.Inputs...)); err != nil {
+	if err := cmp.Or(err, checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, ofSDK, s.Inputs...)); err != nil {
 		return nil, err
 	}
 	return r.Home.Start(r.Context(), s)

@@ -27,62 +27,85 @@ func Register(mux *http.ServeMux, to *way.Way) {
 	mux.HandleFunc("GET "+Path+"/pulse", func(w http.ResponseWriter, r *http.Request) {
 		_ = write(w, way.Request{Request: r}, to.Pulse().Seconds())
 	})
-	for pattern, f := range map[string]func(way.Request) (any, error){
-		"GET " + Path:                   list,
-		"POST " + Path:                  with(start),
-		"POST " + Path + "/wait":        with(wait),
-		"GET " + Path + "/{id}":         show,
-		"POST " + Path + "/{id}/cancel": cancel,
-		"POST " + Path + "/{id}/retry":  retry,
-		"POST " + Path + "/{id}/events": with(send),
-		"GET " + Path + "/{id}/events":  event,
-		"GET " + Path + "/{id}/steps":   steps,
-		"GET " + Path + "/{id}/log":     log,
-		"GET " + Path + "/{id}/step":    step,
-		"GET " + Path + "/functions":    find,
-		"POST " + Path + "/functions":   with(declare),
-		"GET " + Path + "/values":       getValue,
-		"POST " + Path + "/values":      with(putValue),
-		"POST " + Path + "/news":        with(report),
-		"GET " + Path + "/projects":     projects,
-		"PATCH " + Path + "/projects":   with(retain),
-		"DELETE " + Path + "/projects":  deleteProject,
+	for pattern, one := range map[string]route{
+		"GET " + Path:                   {list, byParameter("project"), mergePages},
+		"POST " + Path:                  {with(start), byQueueInBody, nil},
+		"POST " + Path + "/wait":        {with(wait), byFirstID, nil},
+		"GET " + Path + "/{id}":         {show, byPath, nil},
+		"POST " + Path + "/{id}/cancel": {cancel, byPath, nil},
+		"POST " + Path + "/{id}/retry":  {retry, byPath, nil},
+		"POST " + Path + "/{id}/events": {with(send), byPath, nil},
+		"GET " + Path + "/{id}/events":  {event, byPath, nil},
+		"GET " + Path + "/{id}/steps":   {steps, byPath, nil},
+		"GET " + Path + "/{id}/log":     {log, byPath, nil},
+		"GET " + Path + "/{id}/step":    {step, byPath, nil},
+		"GET " + Path + "/functions":    {find, byFunction, nil},
+		"POST " + Path + "/functions":   {with(declare), byDeclaration, nil},
+		"GET " + Path + "/values":       {getValue, byQueue, nil},
+		"POST " + Path + "/values":      {with(putValue), byQueueInBody, nil},
+		"POST " + Path + "/news":        {with(report), byNews, nil},
+		"GET " + Path + "/projects":     {projects, byNothing, mergeProjects},
+		"PATCH " + Path + "/projects":   {with(retain), byProject, nil},
+		"DELETE " + Path + "/projects":  {deleteProject, byParameter("name"), nil},
 	} {
+		route := one.onTheWay()
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			markPlain(r)
-			err := to.Serve(w, r, maxBody, func(r way.Request) error {
-				if err := checkTasks(r, idOf(r)); err != nil {
-					return err
-				}
-				v, err := f(r)
-				if err != nil {
-					return err
-				}
-				return write(w, r, v)
-			})
-			if err != nil {
+			if err := to.Serve(w, r, maxBody, route); err != nil {
 				answer.Fail(w, err)
 			}
 		})
 	}
 }
 
+// route is a way.Route whose answers are values.
+type route struct {
+	serve func(way.Request) (any, error)
+	about func(way.Request) way.Subject
+	merge func(way.Request, [][]byte) (any, error)
+}
+
+func (rt route) onTheWay() way.Route {
+	to := way.Route{About: rt.about, Here: func(w http.ResponseWriter, r way.Request) error {
+		if err := checkTasks(r, idOf(r)); err != nil {
+			return err
+		}
+		v, err := rt.serve(r)
+		if err != nil {
+			return err
+		}
+		return write(w, r, v)
+	}}
+	if rt.merge != nil {
+		to.Merge = func(w http.ResponseWriter, r way.Request, parts [][]byte) error {
+			v, err := rt.merge(r, parts)
+			if err != nil {
+				return err
+			}
+			return write(w, r, v)
+		}
+	}
+	return to
+}
+
 func packed(r way.Request) bool { return r.Header.Get("Content-Type") == messagePack }
 
 // with gives a route its body.
 func with[T any](f func(way.Request, T) (any, error)) func(way.Request) (any, error) {
-	return func(r way.Request) (_ any, err error) {
+	return func(r way.Request) (any, error) {
 		var body T
-		if packed(r) {
-			err = portable.Decode(r.Body, &body, nil)
-		} else {
-			err = json.Unmarshal(r.Body, &body)
-		}
-		if err != nil {
+		if err := read(r, &body); err != nil {
 			return nil, tasks.Invalid("the request is not understood: %v", err)
 		}
 		return f(r, body)
 	}
+}
+
+func read(r way.Request, into any) error {
+	if packed(r) {
+		return portable.Decode(r.Body, into, nil)
+	}
+	return json.Unmarshal(r.Body, into)
 }
 
 func write(w http.ResponseWriter, r way.Request, v any) error {

@@ -52,7 +52,9 @@ func checkQueue(r way.Request, q tasks.Queue) error {
 	if tenant == "" {
 		return nil
 	}
-	switch f := r.Home.Function(q); {
+	switch f, err := r.Home.Function(r.Context(), q); {
+	case err != nil:
+		return err
 	case f == nil:
 		return tasks.ErrNoVersion
 	case !owns(tenant, f):
@@ -68,9 +70,9 @@ func checkTasks(r way.Request, ids ...tasks.ID) error {
 		if tenant == "" || id == "" {
 			continue
 		}
-		var f *tasks.Function
-		if id.Valid() {
-			f = r.Home.Function(id.Queue())
+		f, err := r.Home.Function(r.Context(), byID(id).Queue)
+		if err != nil {
+			return err
 		}
 		if f == nil {
 			return tasks.About(id, tasks.ErrNoInvocation)

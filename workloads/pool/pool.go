@@ -58,6 +58,8 @@ type Kind struct {
 	// Do calls f where the workload's state, and so its pools, may be touched. It need not once Life has ended.
 	Do   func(f func())
 	Room *Room
+	// AskOthers is called as by Do when no pool of this daemon gives way to one of so many workers. It may be nil. See Room.Yield.
+	AskOthers func(workers int)
 
 	Replace  bool // a worker whose node is drained serves until another is ready
 	Turns    bool // a pool gives its last worker to one that has none
@@ -321,6 +323,8 @@ func (p *Pool[H]) failed(h H, err error) {
 			if other := p.kind.Room.largest(p, len(p.Ready)); other != nil {
 				p.kind.Room.owe(p)
 				time.AfterFunc(roomTimeout, func() { other.giveWay(p) }) // when the starts of others have ended
+			} else if p.kind.AskOthers != nil {
+				p.kind.AskOthers(len(p.Ready))
 			}
 		}
 	case len(p.Ready) > 0:

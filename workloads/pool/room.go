@@ -42,6 +42,13 @@ func (r *Room) largest(needy giver, size int) (found giver) {
 	return found
 }
 
+// Yield has a pool give way to one of another daemon that has so many workers, if one would to a pool of this daemon.
+func (r *Room) Yield(workers int) {
+	if p := r.largest(nil, workers); p != nil {
+		p.giveWay(nil)
+	}
+}
+
 // owe keeps the room that is given up for a pool from others that lack room too. Otherwise they might get it every time.
 func (r *Room) owe(to giver) {
 	r.mu.Lock()

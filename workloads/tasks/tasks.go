@@ -3,6 +3,7 @@
 package tasks
 
 import (
+	"cmp"
 	"time"
 
 	"yr/pkg/telemetry/tracectx"
@@ -34,6 +35,12 @@ type Project struct {
 	Deleted   Time                `json:"deleted,omitempty"`   // when that was asked for
 	Retention Seconds             `json:"retention"`           // of an invocation after its end
 	Schedules map[string]Schedule `json:"schedules,omitempty"` // by the function's name
+	Home      yr.Node             `json:"home,omitempty"`      // the master that runs its tasks now; only in lists
+}
+
+// NewestFirst is the order in which projects are listed.
+func NewestFirst(a, b *Project) int {
+	return cmp.Or(cmp.Compare(b.Created.Time().Unix(), a.Created.Time().Unix()), cmp.Compare(a.Name, b.Name))
 }
 
 // Version is code as it was deployed. Only its Order changes.
@@ -161,7 +168,7 @@ type View struct {
 	Project    string      `json:"project"`
 	Version    string      `json:"version"`
 	Function   string      `json:"function"`
-	Home       yr.Node     `json:"home"` // the master that runs tasks now
+	Home       yr.Node     `json:"home"` // the master that runs its project's tasks now
 	Reason     string      `json:"reason"`
 	Invocation *Invocation `json:"invocation"`
 	Steps      []Step      `json:"steps,omitempty"` // not in lists

@@ -1,4 +1,4 @@
-// Package way brings a request about tasks from any node to their home.
+// Package way brings a request about tasks from any node to the home of their project.
 package way
 
 import (
@@ -10,17 +10,23 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
+	"yr/workloads/tasks"
 	"yr/workloads/tasks/home"
 )
 
 const (
-	// forwardedHeader marks a request that goes no further.
+	// forwardedHeader marks a request that another node has passed on. With lastHop it goes no further;
+	// a node of d82a33a says "1", and knows only one home.
 	forwardedHeader = "X-Yr-Tasks-Forwarded"
+	lastHop         = "last"
+	// shareHeader names the home that a part of a list is for.
+	shareHeader = "X-Yr-Tasks-Share"
 
 	dialTimeout   = 2 * time.Second
 	answerTimeout = 2 * home.Patience
@@ -29,14 +35,15 @@ const (
 
 var (
 	errNotThere = errors.New("the home is not there")
+	errAllHomes = errors.New("the request is for all homes")
 	errNoHome   = yr.E("tasks", yr.InitConnection, "no master has taken the request within %v, and nothing was done; a majority of them must run, see `yr nodes`", home.Patience)
 )
 
 // Way is that of one node.
 type Way struct {
 	*home.Seat
-	nodes  *http.Transport
-	holder atomic.Pointer[ownership.Owner] // the last one that answered
+	nodes   *http.Transport
+	holders [home.Whole + 1]atomic.Pointer[ownership.Owner] // the last ones that answered
 }
 
 // New makes one. dial reaches the gateway of another node.
@@ -62,30 +69,53 @@ type Request struct {
 	Body []byte
 }
 
-// Serve has a request answered: by here if this node is the home. After an error nothing was answered.
-func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, here func(Request) error) error {
+// Subject is what a request is about: a project, or else a queue. Any home answers one that is about neither.
+type Subject struct {
+	Project string
+	Queue   tasks.Queue
+}
+
+// Route is how one kind of request is answered.
+type Route struct {
+	// About is asked only if tasks are spread. Its Request has no Home.
+	About func(Request) Subject
+	// Here answers at the home. After an error nothing was answered.
+	Here func(http.ResponseWriter, Request) error
+	// Merge is set for a list: unless that is about one project, it makes the answer from those of all homes, which are JSON.
+	Merge func(w http.ResponseWriter, r Request, parts [][]byte) error
+}
+
+// Serve has a request answered. After an error nothing was answered.
+func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, route Route) error {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
 		return yr.E("tasks", yr.ParamInvalid, "the request's body, of at most %d bytes, cannot be read: %v", maxBody, err)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), home.Patience)
 	defer cancel()
-	for pause := time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
-		if h := way.Home(); h != nil {
-			return here(Request{r.WithContext(ctx), h, body})
-		}
-		if r.Header.Get(forwardedHeader) != "" {
-			w.WriteHeader(http.StatusMisdirectedRequest)
-			return nil
-		}
-		if to := way.find(ctx); to != nil {
-			err := way.pass(w, r, body, *to)
-			if err == nil {
-				way.holder.Store(to)
+	here := Request{Request: r.WithContext(ctx), Body: body}
+	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+		share, err := way.shareOf(here, route)
+		switch {
+		case errors.Is(err, errAllHomes):
+			return way.gather(w, here, route)
+		case err == nil:
+			if here.Home = way.Home(share); here.Home != nil {
+				return route.Here(w, here)
+			}
+			if r.Header.Get(forwardedHeader) == lastHop {
+				w.WriteHeader(http.StatusMisdirectedRequest)
 				return nil
 			}
-			if way.holder.Store(nil); !errors.Is(err, errNotThere) && r.Method != http.MethodGet {
-				return yr.E("tasks", yr.Communication, "master %s was lost with the request, which may have been done or not: %v", to.Node, err)
+			if to := way.find(ctx, share); to != nil {
+				err := way.pass(w, r, body, share, *to)
+				if err == nil {
+					way.holders[share].Store(to)
+					return nil
+				}
+				if way.holders[share].Store(nil); !errors.Is(err, errNotThere) && r.Method != http.MethodGet {
+					return yr.E("tasks", yr.Communication, "master %s was lost with the request, which may have been done or not: %v", to.Node, err)
+				}
 			}
 		}
 		if !ownership.Pause(ctx, pause) {
@@ -94,29 +124,48 @@ func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, her
 	}
 }
 
-// find returns the other node that is the home, if there is one.
-func (way *Way) find(ctx context.Context) *ownership.Owner {
-	if known := way.holder.Load(); known != nil {
+// shareOf fails while the records do, or with errAllHomes.
+func (way *Way) shareOf(r Request, route Route) (home.Share, error) {
+	if route.Merge != nil {
+		if n, err := strconv.Atoi(r.Header.Get(shareHeader)); err == nil && n >= 0 && n < home.Shares {
+			return home.Share(n), nil
+		}
+	}
+	if !way.IsSpread() {
+		return home.Whole, nil
+	}
+	switch about := route.About(r); {
+	case about.Project != "":
+		return home.ShareOf(about.Project), nil
+	case route.Merge != nil:
+		return 0, errAllHomes
+	default:
+		return way.ShareOfQueue(r.Context(), about.Queue)
+	}
+}
+
+// find returns the other node that is a home, if there is one.
+func (way *Way) find(ctx context.Context, share home.Share) *ownership.Owner {
+	if known := way.holders[share].Load(); known != nil {
 		return known
 	}
-	holder, _ := way.Holder(ctx) // failures are tried again until ctx ends
-	switch holder.Node {
-	case "":
+	holder, _ := way.Holder(ctx, share) // failures are tried again until ctx ends
+	if holder.Node == "" && !way.IsSpread() {
 		_ = way.Want(ctx)
-		return nil
-	case way.Node:
+	}
+	if holder.Node == "" || holder.Node == way.Node {
 		return nil
 	}
 	return &holder
 }
 
 // pass waits for a node's answer as long as that is the home, or has its lease.
-func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, to ownership.Owner) error {
+func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, share home.Share, to ownership.Owner) error {
 	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
 	defer time.AfterFunc(watchEvery, func() {
 		for ownership.Pause(ctx, watchEvery) {
-			if now, err := way.Holder(ctx); err == nil && now.Node != to.Node && way.Ended(ctx, to.Lease) {
+			if now, err := way.Holder(ctx, share); err == nil && now.Node != to.Node && way.Ended(ctx, to.Lease) {
 				cancel()
 			}
 		}
@@ -125,8 +174,8 @@ func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, to own
 	if err != nil {
 		return err
 	}
-	out.Header = http.Header{forwardedHeader: {"1"}}
-	for _, name := range []string{"Content-Type", "Authorization", "Traceparent", "X-Trace-Id"} {
+	out.Header = http.Header{forwardedHeader: {lastHop}}
+	for _, name := range []string{"Content-Type", "Authorization", "Traceparent", "X-Trace-Id", shareHeader} {
 		out.Header[name] = r.Header[name]
 	}
 	in, err := way.nodes.RoundTrip(out)

@@ -56,7 +56,7 @@ func (h *Home) commit() {
 	if len(b.writes) > 0 && h.life.Err() == nil {
 		// The records seek each key, which is quicker in order.
 		slices.SortFunc(b.writes, func(x, y durable.Write) int { return strings.Compare(x.Key, y.Key) })
-		result, err := h.opt.Records.Apply(h.life, durable.Txn{If: []durable.Condition{{Key: seatKey, Revision: h.term}}, Do: b.writes})
+		result, err := h.opt.Records.Apply(h.life, durable.Txn{If: []durable.Condition{{Key: h.fence, Revision: h.term}}, Do: b.writes})
 		if h.check(err) && !result.OK {
 			h.end(errDeposed)
 		}

@@ -8,7 +8,7 @@ import (
 
 // Every change of an invocation goes through save, which keeps queues, timers, groups, lists and tallies true in the same transaction.
 
-// load returns nil if there is no such invocation.
+// load returns nil if this home has no such invocation.
 func (h *Home) load(id tasks.ID) *tasks.Invocation {
 	v := h.running[id]
 	if v == nil && id.Valid() && h.queues[id.Queue()] != nil && !h.get(taskKey(id), &v) {
@@ -56,9 +56,10 @@ func (h *Home) save(old, v *tasks.Invocation) {
 	if old.Due() != 0 {
 		h.remove(dueKey(old))
 	}
-	if due := v.Due(); due != 0 {
-		h.put(dueKey(v), nil)
-		h.nextDue = min(h.nextDue, due)
+	if v.Due() != 0 {
+		key := dueKey(v)
+		h.put(key, nil)
+		h.nextDue = min(h.nextDue, key)
 	}
 	if v.State == tasks.Running {
 		h.running[v.ID] = v

@@ -19,16 +19,16 @@ func (h *Home) regroup(q *queue, old, v *tasks.Invocation) {
 		h.put(lineKey(name, before.Tail), encode(v.ID))
 	}
 	if *g != before {
-		h.saveGroup(name, g)
+		h.saveGroup(name, g, q.f.Project)
 	}
 }
 
-func (h *Home) saveGroup(name string, g *tasks.Group) {
+func (h *Home) saveGroup(name string, g *tasks.Group, project string) {
 	w := durable.Write{Key: groupPrefix + name, Value: encode(g)}
 	switch line := g.Head < g.Tail; {
 	case line && g.HasRoom():
-		h.put(roomyPrefix+name, nil)
-		h.roomy[name] = true
+		h.put(roomyPrefix+name, []byte(project))
+		h.roomy[name] = project
 	case line || g.Open > 0:
 	case g.Next > h.now: // only its rate is left to remember
 		w.TTL = time.Duration(g.Next.Since(h.now)+1) * time.Second
@@ -40,8 +40,8 @@ func (h *Home) saveGroup(name string, g *tasks.Group) {
 
 // admit gives their turns to those that are next in groups with room.
 func (h *Home) admit() {
-	for name := range h.roomy {
-		for h.admitNext(name) {
+	for name, project := range h.roomy {
+		for h.admitNext(name, project) {
 			continue
 		}
 		h.remove(roomyPrefix + name)
@@ -49,7 +49,7 @@ func (h *Home) admit() {
 	}
 }
 
-func (h *Home) admitNext(name string) bool {
+func (h *Home) admitNext(name, project string) bool {
 	h.reserve()
 	var id tasks.ID
 	g := new(tasks.Group)
@@ -65,13 +65,15 @@ func (h *Home) admitNext(name string) bool {
 		g.Admit(v, h.now)
 		h.save(old, v)
 	} else {
-		h.saveGroup(name, g)
+		h.saveGroup(name, g, project)
 	}
 	return h.life.Err() == nil
 }
 
 func (h *Home) restoreGroups() {
 	for r := range h.all(roomyPrefix) {
-		h.roomy[strings.TrimPrefix(r.Key, roomyPrefix)] = true
+		if project := string(r.Value); h.owns(project) {
+			h.roomy[strings.TrimPrefix(r.Key, roomyPrefix)] = project
+		}
 	}
 }

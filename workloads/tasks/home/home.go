@@ -1,5 +1,5 @@
-// Package home runs durable tasks: one master applies the rules of workloads/tasks to the records, and hands
-// invocations to workers. Nothing is answered or handed over before it is on disk. See ../DESIGN.md.
+// Package home runs durable tasks: the master that has a project applies the rules of workloads/tasks to the records,
+// and hands invocations to workers. Nothing is answered or handed over before it is on disk. See ../DESIGN.md.
 package home
 
 import (
@@ -21,18 +21,21 @@ const (
 	idleEvery = time.Second           // without: the clock may have jumped
 )
 
-// Home is one term of a master as the owner of tasks.
+// Home is one term of a master as the owner of a share of the projects.
 type Home struct {
-	opt     Options
-	term    durable.Revision // the condition of every write
-	kind    pool.Kind
-	life    context.Context
-	end     context.CancelCauseFunc
-	working sync.WaitGroup
-	inbox   chan func()
-	untidy  chan struct{}
-	waiters waiters
-	metrics metrics
+	opt       Options
+	share     Share
+	directory *directory
+	fence     string           // the record that names the owner
+	term      durable.Revision // its revision: the condition of every write
+	kind      pool.Kind
+	life      context.Context
+	end       context.CancelCauseFunc
+	working   sync.WaitGroup
+	inbox     chan func()
+	untidy    chan struct{}
+	waiters   waiters
+	metrics   metrics
 
 	// The loop writes these under mu and reads them without. Projects and versions are replaced, never changed.
 	mu       sync.RWMutex
@@ -44,29 +47,35 @@ type Home struct {
 	// The loop's own.
 	now     tasks.Time
 	batch   batch
-	number  uint32
 	active  map[*queue]bool // with workers, or work for them
 	running map[tasks.ID]*tasks.Invocation
 	busy    map[limit]int
-	roomy   map[string]bool // groups
-	nextDue tasks.Time      // no invocation is due earlier
+	roomy   map[string]string // groups, and their projects
+	nextDue string            // no invocation of this home has an earlier dueKey
 }
 
-func newHome(ctx context.Context, o Options, term durable.Revision) *Home {
+func (s *Seat) newHome(ctx context.Context, share Share, term durable.Revision) *Home {
 	h := &Home{
-		opt: o, term: term, inbox: make(chan func(), 1024), untidy: make(chan struct{}, 1), metrics: newMetrics(),
+		opt: s.Options, share: share, directory: &s.directory, fence: s.key(share).Name, term: term, nextDue: dueAt(0),
+		inbox: make(chan func(), 1024), untidy: make(chan struct{}, 1), metrics: newMetrics(),
 		projects: map[string]*tasks.Project{}, versions: map[string]*tasks.Version{}, queues: map[tasks.Queue]*queue{},
 		workers: map[string]*worker{}, active: map[*queue]bool{}, running: map[tasks.ID]*tasks.Invocation{}, busy: map[limit]int{},
-		roomy: map[string]bool{}, batch: batch{at: map[string]int{}, tallies: map[*queue]bool{}}, waiters: waiters{of: map[tasks.ID][]*waiter{}},
+		roomy: map[string]string{}, batch: batch{at: map[string]int{}, tallies: map[*queue]bool{}}, waiters: waiters{of: map[tasks.ID][]*waiter{}},
 	}
 	h.life, h.end = context.WithCancelCause(ctx)
-	h.kind = pool.Kind{Life: h.life, Working: &h.working, Do: h.post, Room: o.Room, Turns: true, Outlives: true}
+	h.kind = pool.Kind{Life: h.life, Working: &h.working, Do: h.post, Room: s.Room, Turns: true, Outlives: true}
+	if share != Whole {
+		h.kind.AskOthers = h.askForRoom
+	}
 	return h
 }
 
 // run is the loop: all that has come meanwhile is one transaction.
 func (h *Home) run() {
 	h.working.Go(h.keepTidy)
+	if h.share != Whole {
+		h.working.Go(h.readLetters)
+	}
 	tick := time.NewTimer(0)
 	defer tick.Stop()
 	for wake := time.Now(); h.life.Err() == nil; {
@@ -106,7 +115,7 @@ func (h *Home) rest() time.Duration {
 	if len(h.active) > 0 {
 		most = tickEvery
 	}
-	return time.Duration(min(most.Seconds(), h.nextDue.Since(h.now)) * float64(time.Second))
+	return time.Duration(min(most.Seconds(), timeIn(h.nextDue).Since(h.now)) * float64(time.Second))
 }
 
 // post has the loop do something, unless it has ended.

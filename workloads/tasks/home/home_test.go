@@ -35,7 +35,7 @@ func open(t *testing.T) *stage {
 
 func (s *stage) declare(code, cron string) {
 	var err error
-	s.f, err = s.seat.Home().Declare(s.t.Context(), home.Declaration{
+	s.f, err = s.seat.Home(home.Whole).Declare(s.t.Context(), home.Declaration{
 		Function: tasks.Function{Project: "p", Name: "f", Policy: tasks.Policy{Concurrency: 1, Crashes: 5, Grace: 9}}, Code: []byte(code), Deploy: true, Cron: cron,
 	})
 	require.NoError(s.t, err)
@@ -50,13 +50,13 @@ func (s *stage) start(n int, start home.Start) []tasks.ID {
 	if start.Queue = s.f.Queue; start.Inputs == nil {
 		start.Inputs = make([][]byte, n)
 	}
-	ids, err := s.seat.Home().Start(s.t.Context(), start)
+	ids, err := s.seat.Home(home.Whole).Start(s.t.Context(), start)
 	require.NoError(s.t, err)
 	return ids
 }
 
 func (s *stage) ended(ids ...tasks.ID) []*tasks.Invocation {
-	all, err := s.seat.Home().Wait(s.t.Context(), ids, time.Minute, func(v *tasks.Invocation) bool { return v.Ended != 0 })
+	all, err := s.seat.Home(home.Whole).Wait(s.t.Context(), ids, time.Minute, func(v *tasks.Invocation) bool { return v.Ended != 0 })
 	require.NoError(s.t, err)
 	require.Len(s.t, all, len(ids))
 	return all
@@ -106,7 +106,7 @@ func TestABacklogBeyondMemoryRunsByPriorityAndAge(t *testing.T) {
 
 func TestOfTwoHomesOnlyTheLaterOneCounts(t *testing.T) {
 	s := open(t)
-	id, old := s.start(1, home.Start{})[0], s.seat.Home()
+	id, old := s.start(1, home.Start{})[0], s.seat.Home(home.Whole)
 	stale := s.Next()
 	require.NoError(t, durable.Delete(t.Context(), s.Records, "tasks/seat")) // as when its lease runs out unnoticed
 	s.seat = s.Master("b")
@@ -115,7 +115,7 @@ func TestOfTwoHomesOnlyTheLaterOneCounts(t *testing.T) {
 	succeed(stale, home.News{Output: []byte("stale")})
 	_, err := old.Start(t.Context(), home.Start{Queue: s.f.Queue, Inputs: make([][]byte, 1)})
 	require.ErrorIs(t, err, yr.Communication)
-	_, err = s.seat.Home().Report(t.Context(), stale.Key, nil)
+	_, err = s.seat.Home(home.Whole).Report(t.Context(), stale.Key, nil)
 	require.ErrorIs(t, err, tasks.ErrNoWorker)
 
 	succeed(fresh, home.News{Output: []byte("fresh")})
@@ -138,7 +138,7 @@ func TestACancellationReachesAllDescendantsOverARestart(t *testing.T) {
 	for _, parent := range []int{0, 0, 400} {
 		all = append(all, s.start(tasks.MaxBatch, home.Start{Delay: 99, Parent: all[parent]})...)
 	}
-	_, err := s.seat.Home().Cancel(t.Context(), all[0])
+	_, err := s.seat.Home(home.Whole).Cancel(t.Context(), all[0])
 	require.NoError(t, err)
 	s.restart()
 	for _, v := range s.ended(append(all, s.start(1, home.Start{Parent: all[0]})...)...) {
@@ -162,7 +162,7 @@ func TestAClockThatJumpsMakesUpForAScheduleOnce(t *testing.T) {
 
 func TestRetentionAndDeletionLeaveNothing(t *testing.T) {
 	s := open(t)
-	h := s.seat.Home()
+	h := s.seat.Home(home.Whole)
 	sum := fmt.Sprintf("%x", sha256.Sum256([]byte("large")))
 	require.NoError(t, h.PutValue(t.Context(), s.f.Queue, []byte("large")))
 	s.start(1, home.Start{Key: "k", Values: []string{sum}})
@@ -182,7 +182,7 @@ func TestRetentionAndDeletionLeaveNothing(t *testing.T) {
 	_, err = h.DeleteProject(t.Context(), "p")
 	require.NoError(t, err)
 	s.Until(func() bool {
-		return slices.Equal(s.keys("tasks/"), []string{"tasks/number", "tasks/seat", "tasks/wanted"})
+		return slices.Equal(s.keys("tasks/"), []string{"tasks/number", "tasks/seat", "tasks/shares/masters/a", "tasks/wanted"})
 	})
 }
 
@@ -196,7 +196,7 @@ func TestTheLargestRequestsFitAndLargerOnesAreRefused(t *testing.T) {
 		{Inputs: inputs(2, 0), Key: "k"}, {Inputs: inputs(1, 0), Key: string(make([]byte, tasks.MaxName+1))}, {Inputs: inputs(1, 0), Parent: "x"},
 	} {
 		bad.Queue = s.f.Queue
-		_, err := s.seat.Home().Start(t.Context(), bad)
+		_, err := s.seat.Home(home.Whole).Start(t.Context(), bad)
 		require.ErrorIs(t, err, yr.ParamInvalid)
 	}
 }
@@ -204,7 +204,7 @@ func TestTheLargestRequestsFitAndLargerOnesAreRefused(t *testing.T) {
 func (s *stage) list(state tasks.State, match func(*tasks.Invocation) bool) (ids []tasks.ID) {
 	search := home.Search{Of: func(*tasks.Function) bool { return true }, State: state, Match: match, Limit: 7}
 	for {
-		found, next, err := s.seat.Home().List(s.t.Context(), search)
+		found, next, err := s.seat.Home(home.Whole).List(s.t.Context(), search)
 		require.NoError(s.t, err)
 		for _, view := range found {
 			ids = append(ids, view.Invocation.ID)
@@ -256,7 +256,7 @@ func TestSeededHistoriesOfGroupsAndSleeps(t *testing.T) {
 				turn.End <- news
 				for _, n := range news {
 					if n.Sleep != nil { // before or after the home hears of the sleep
-						_, err := s.seat.Home().Send(t.Context(), n.ID, home.Message{Name: "go"})
+						_, err := s.seat.Home(home.Whole).Send(t.Context(), n.ID, home.Message{Name: "go"})
 						require.NoError(t, err)
 					}
 				}
@@ -271,7 +271,7 @@ func TestSeededHistoriesOfGroupsAndSleeps(t *testing.T) {
 func TestARateHoldsAfterABacklogAndAfterAPause(t *testing.T) {
 	s := open(t)
 	var err error
-	s.f, err = s.seat.Home().Declare(t.Context(), home.Declaration{
+	s.f, err = s.seat.Home(home.Whole).Declare(t.Context(), home.Declaration{
 		Function: tasks.Function{Project: "p", Name: "g", Policy: tasks.Policy{Concurrency: 1, GroupConcurrency: 9, GroupRate: 0.1}}, Code: []byte("code"),
 	})
 	require.NoError(t, err)
@@ -281,7 +281,7 @@ func TestARateHoldsAfterABacklogAndAfterAPause(t *testing.T) {
 	succeed(first, home.News{})
 	succeed(s.Next(), home.News{})
 	s.ended(ids...)
-	v, err := s.seat.Home().Get(t.Context(), s.start(1, home.Start{Group: "g"})[0])
+	v, err := s.seat.Home(home.Whole).Get(t.Context(), s.start(1, home.Start{Group: "g"})[0])
 	require.NoError(t, err)
 	require.InDelta(t, 10, v.NotBefore.Since(v.Created), 0.001)
 }
@@ -289,7 +289,7 @@ func TestARateHoldsAfterABacklogAndAfterAPause(t *testing.T) {
 func TestAListByStateReadsNoOthersAlsoAfterAnUpgrade(t *testing.T) {
 	s := open(t)
 	ids := s.start(20, home.Start{Delay: 99})
-	_, err := s.seat.Home().Cancel(t.Context(), ids[0])
+	_, err := s.seat.Home(home.Whole).Cancel(t.Context(), ids[0])
 	require.NoError(t, err)
 	require.NoError(t, s.seat.Close(t.Context()))
 	for _, key := range s.keys("tasks/s/") {

@@ -15,7 +15,7 @@ type Hosts interface {
 	Start(ctx context.Context, l Launch) (Host, error)
 	// Try says why the code of an environment cannot be loaded.
 	Try(ctx context.Context, e tasks.Environment) error
-	// Find lists those that earlier homes have made.
+	// Find lists those that any home has made.
 	Find(ctx context.Context) ([]Found, error)
 	// Adopt takes one of them. After an error it runs no more, or a later home has it.
 	Adopt(ctx context.Context, f Found, term durable.Revision) (Host, error)

@@ -2,6 +2,7 @@ package home
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -108,12 +109,18 @@ func (h *Home) loads() (map[[2]string]*load, error) {
 // Describe implements prometheus.Collector.
 func (*Seat) Describe(chan<- *prometheus.Desc) {}
 
-// Collect implements prometheus.Collector. Only the home has figures.
+// Collect implements prometheus.Collector. A master has the figures of its own projects.
 func (s *Seat) Collect(to chan<- prometheus.Metric) {
-	h := s.Home()
-	if h == nil {
-		return
+	var asking sync.WaitGroup
+	for share := range Whole + 1 {
+		if h := s.Home(share); h != nil {
+			asking.Go(func() { h.collect(to) })
+		}
 	}
+	asking.Wait()
+}
+
+func (h *Home) collect(to chan<- prometheus.Metric) {
 	for _, vec := range h.metrics.all() {
 		vec.Collect(to)
 	}

@@ -8,11 +8,21 @@ import (
 	"yr/workloads/tasks"
 )
 
-// HasWorker reports whether a key is that of a living worker.
-func (h *Home) HasWorker(key string) bool {
+// HasWorker reports whether a key is that of a living worker, of any home.
+func (h *Home) HasWorker(ctx context.Context, key string) (bool, error) {
 	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return h.workers[key] != nil
+	own := h.workers[key] != nil
+	h.mu.RUnlock()
+	if own || h.share == Whole {
+		return own, nil
+	}
+	found, err := h.opt.Hosts.Find(ctx)
+	at := slices.IndexFunc(found, func(f Found) bool { return f.Key == key })
+	if err != nil || at < 0 {
+		return false, err
+	}
+	f, err := h.foreign(ctx, found[at].Queue)
+	return f != nil, err
 }
 
 // Report takes news from a host that is at work, and answers with what it must know of the attempts that it still has.

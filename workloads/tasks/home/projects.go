@@ -1,7 +1,6 @@
 package home
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -13,9 +12,7 @@ import (
 func (h *Home) Projects() []*tasks.Project {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	return slices.SortedFunc(maps.Values(h.projects), func(a, b *tasks.Project) int {
-		return cmp.Or(cmp.Compare(b.Created.Time().Unix(), a.Created.Time().Unix()), cmp.Compare(a.Name, b.Name))
-	})
+	return slices.SortedFunc(maps.Values(h.projects), tasks.NewestFirst)
 }
 
 // Project finds one.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"yr/pkg/durable"
+	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
 
@@ -21,6 +22,9 @@ func (h *Home) Get(ctx context.Context, id tasks.ID) (v *tasks.Invocation, err e
 	}
 	return v, err
 }
+
+// Node is the master that this home is on.
+func (h *Home) Node() yr.Node { return h.opt.Node }
 
 // View shows an invocation to people.
 func (h *Home) View(v *tasks.Invocation) tasks.View {

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"yr/pkg/durable"
 	"yr/pkg/portable"
@@ -18,7 +20,11 @@ const (
 	format = 1
 
 	wantedKey     = "tasks/wanted"
-	seatKey       = "tasks/seat"
+	seatKey       = "tasks/seat"      // the home of all projects, or that they are spread
+	sharePrefix   = "tasks/shares/"   // see ownership.Shares
+	queuePrefix   = "tasks/queues/"   // QUEUE: the directory
+	letterPrefix  = "tasks/letters/"  // SHARE/RANDOM ID
+	crowdedPrefix = "tasks/crowded/"  // NODE: it finds no room for a function that has so many workers
 	numberKey     = "tasks/number"    // the last one that a version or queue was given
 	projectPrefix = "tasks/projects/" // NAME
 	versionPrefix = "tasks/versions/" // ID
@@ -36,20 +42,19 @@ const (
 	statePrefix   = "tasks/s/"        // STATE/ID
 	groupPrefix   = "tasks/groups/"   // DIGEST
 	linePrefix    = "tasks/lines/"    // DIGEST PLACE: an ID that is held in that group
-	roomyPrefix   = "tasks/roomy/"    // DIGEST: that group has room for the next in its line
+	roomyPrefix   = "tasks/roomy/"    // DIGEST: that group has room for the next in its line; its project
 
 	idLen = 36
 )
 
-func taskKey(id tasks.ID) string      { return taskPrefix + string(id) }
-func extrasOf(id tasks.ID) string     { return extraPrefix + string(id) + "/" }
-func childrenOf(id tasks.ID) string   { return extrasOf(id) + "child/" }
-func waitersOf(id tasks.ID) string    { return extrasOf(id) + "waiter/" }
-func describedOf(id tasks.ID) string  { return extrasOf(id) + "described/" }
-func logOf(id tasks.ID, n int) string { return fmt.Sprintf("%slog/%d/", extrasOf(id), n) }
-func dueKey(v *tasks.Invocation) string {
-	return duePrefix + sortable(v.Due()) + string(v.ID)
-}
+func taskKey(id tasks.ID) string                   { return taskPrefix + string(id) }
+func extrasOf(id tasks.ID) string                  { return extraPrefix + string(id) + "/" }
+func childrenOf(id tasks.ID) string                { return extrasOf(id) + "child/" }
+func waitersOf(id tasks.ID) string                 { return extrasOf(id) + "waiter/" }
+func describedOf(id tasks.ID) string               { return extrasOf(id) + "described/" }
+func logOf(id tasks.ID, n int) string              { return fmt.Sprintf("%slog/%d/", extrasOf(id), n) }
+func dueAt(t tasks.Time) string                    { return duePrefix + sortable(t) }
+func dueKey(v *tasks.Invocation) string            { return dueAt(v.Due()) + string(v.ID) }
 func stepKey(id tasks.ID, name string) string      { return extrasOf(id) + "step/" + digest(name) }
 func describedKey(id tasks.ID, name string) string { return describedOf(id) + digest(name) }
 func sentKey(id tasks.ID, name string) string      { return extrasOf(id) + "sent/" + digest(name) }
@@ -68,6 +73,15 @@ func (q *queue) readyKey(v *tasks.Invocation) string {
 
 // idIn is the ID that a key ends with.
 func idIn(key string) tasks.ID { return tasks.ID(key[len(key)-idLen:]) }
+
+// queueIn is the queue that a key ends with.
+func queueIn(key string) tasks.Queue { return tasks.ID(key[strings.LastIndex(key, "/")+1:]).Queue() }
+
+// timeIn is the time that a key of dueAt or dueKey has.
+func timeIn(key string) tasks.Time {
+	at, _ := strconv.ParseInt(key[len(duePrefix):][:16], 16, 64)
+	return tasks.Time(at)
+}
 
 func sortable[N ~int64](n N) string {
 	var b [8]byte

@@ -6,40 +6,40 @@ import (
 	"yr/workloads/tasks"
 )
 
-// restore reads what is deployed, and takes over the workers of the last home. It reads no backlog.
+// restore reads what is deployed in its share, and takes over the workers of the last home. It reads no backlog.
 func (h *Home) restore() {
-	h.get(numberKey, &h.number)
 	for r := range h.all(projectPrefix) {
-		if p := new(tasks.Project); h.check(decode(r, p)) {
+		if p := new(tasks.Project); h.check(decode(r, p)) && h.owns(p.Name) {
 			h.projects[p.Name] = p
 		}
 	}
 	for r := range h.all(versionPrefix) {
-		if v := new(tasks.Version); h.check(decode(r, v)) {
+		if v := new(tasks.Version); h.check(decode(r, v)) && h.owns(v.Project) {
 			h.install(v)
 		}
 	}
-	for _, q := range h.queues {
+	for r := range h.all(tallyPrefix) {
 		var t tally
-		if h.get(tallyPrefix+q.f.Queue.Prefix(), &t) {
-			q.tally = t
-		}
-		if t.Open > 0 {
-			q.rest, h.active[q] = q.prefix, true
+		if q := h.queues[queueIn(r.Key)]; q != nil && h.check(decode(r, &t)) {
+			if q.tally = t; t.Open > 0 {
+				q.rest, h.active[q] = q.prefix, true
+			}
 		}
 	}
 	h.restoreGroups()
 	handed := map[string][]tasks.ID{}
 	for r := range h.all(workerPrefix) {
 		var ids []tasks.ID
-		if h.check(decode(r, &ids)) {
+		if h.check(decode(r, &ids)) && !h.isForeign(ids[0]) {
 			handed[strings.TrimPrefix(r.Key, workerPrefix)] = ids
 		}
 	}
 	found, err := h.opt.Hosts.Find(h.life)
 	h.check(err)
 	for _, f := range found {
-		h.inherit(f, handed[f.ID])
+		if _, other := h.elsewhere(f.Queue); !other {
+			h.inherit(f, handed[f.ID])
+		}
 		delete(handed, f.ID)
 	}
 	for instance, ids := range handed {

@@ -29,30 +29,30 @@ func (h *Home) sleep(v *tasks.Invocation, s *tasks.Sleep) {
 // await has a waiter told of the ends of invocations, and returns how many are to come.
 func (h *Home) await(waiter tasks.ID, ids []tasks.ID) (missing int) {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		v := h.load(id)
-		if v == nil || v.Ended != 0 {
-			continue
+		if v := h.peek(id); v != nil && v.Ended == 0 {
+			missing++
+			h.reserve()
+			h.tell(id, hasWaiters)
+			h.put(waitersOf(id)+string(waiter), nil)
 		}
-		if missing++; !v.Awaited {
-			h.change(v, func(v *tasks.Invocation) { v.Awaited, v.Extras = true, true })
-		}
-		h.reserve()
-		h.put(waitersOf(id)+string(waiter), nil)
 	}
 	return missing
 }
 
 // tellWaiters reaches some of those that wait for one that has ended; it stays due until none is left.
 func (h *Home) tellWaiters(ended *tasks.Invocation) {
-	page := h.page(waitersOf(ended.ID), "", atOnce)
+	more := h.tellSomeWaiters(ended.ID)
+	h.change(ended, func(v *tasks.Invocation) { v.Awaited = more })
+}
+
+func (h *Home) tellSomeWaiters(id tasks.ID) (more bool) {
+	page := h.page(waitersOf(id), "", atOnce)
 	for _, r := range page.Records {
-		if waiter := h.load(idIn(r.Key)); waiter != nil && waiter.Missing > 0 {
-			h.change(waiter, (*tasks.Invocation).Miss)
-		}
+		h.tell(idIn(r.Key), oneEnded)
 		h.reserve()
 		h.remove(r.Key)
 	}
-	h.change(ended, func(v *tasks.Invocation) { v.Awaited = page.More })
+	return page.More
 }
 
 // Message is an event on its way to an invocation.

@@ -97,8 +97,10 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 		memo.Key, memo.TTL = keyPrefix+digest(s.Request), requestKept
 	}
 	if (s.Key != "" || s.Again) && memo.Key != "" && h.get(memo.Key, &ids) {
-		if parent := h.load(s.Parent); parent != nil && s.Step != nil {
-			h.withExtras(parent)
+		if parent := h.peek(s.Parent); parent != nil && s.Step != nil {
+			if h.reserve(); !h.send(parent.ID, hasChildren) {
+				h.withExtras(parent)
+			}
 			h.keepStart(&s, ids)
 		}
 		return ids, nil
@@ -112,7 +114,9 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 	if err := cmp.Or(h.use(q, s.Values), h.adopt(&like)); err != nil {
 		return nil, err
 	}
-	h.reserveFor(len(s.Inputs))
+	if h.reserveFor(len(s.Inputs)); s.Parent != "" {
+		h.send(s.Parent, hasChildren) // not before them: its home would find none to cancel
+	}
 	for _, like.Input = range s.Inputs {
 		ids = append(ids, h.begin(q, like).ID)
 	}
@@ -141,15 +145,15 @@ func (h *Home) adopt(child *tasks.Invocation) error {
 	if child.Parent == "" {
 		return nil
 	}
-	parent := h.load(child.Parent)
+	parent := h.peek(child.Parent)
 	if parent == nil {
 		return tasks.About(child.Parent, tasks.ErrNoParent)
 	}
 	if parent.Cancelled != 0 {
 		child.Cancel(h.now)
 	}
-	if !parent.Children {
-		h.change(parent, func(v *tasks.Invocation) { v.Children, v.Extras = true, true })
+	if !h.isForeign(parent.ID) {
+		h.tell(parent.ID, hasChildren)
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (h *Home) sweepPage(q *queue, from string) string {
 
 // isAskedAgain reports whether its parent sleeps, or has slept: that reads its children's results whenever it wakes.
 func (h *Home) isAskedAgain(v *tasks.Invocation) bool {
-	parent := h.load(v.Parent)
+	parent := h.peek(v.Parent)
 	return parent != nil && parent.Ended == 0 && (parent.Asleep() || slices.ContainsFunc(parent.Attempts, func(a tasks.Attempt) bool { return a.Wakes > 0 }))
 }
 
@@ -169,6 +169,10 @@ func (h *Home) dropVersion(v *tasks.Version) {
 	h.remove(codePrefix + v.ID)
 	h.remove(versionPrefix + v.ID)
 	h.locked(func() { delete(h.versions, v.ID) })
+	for _, f := range v.Functions {
+		h.reserve()
+		h.remove(queueKey(f.Queue))
+	}
 }
 
 func (h *Home) dropProject(name string) {

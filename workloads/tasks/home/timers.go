@@ -2,7 +2,6 @@ package home
 
 import (
 	"math"
-	"strconv"
 
 	"yr/workloads/tasks"
 )
@@ -10,17 +9,20 @@ import (
 // atOnce bounds what one turn of the loop does on its own account, so that requests come between.
 const atOnce = 200
 
-// fireDue looks at invocations whose time has come.
+// fireDue looks at invocations whose time has come. All homes have theirs in one order, and pass over the others'.
 func (h *Home) fireDue() {
-	if h.now < h.nextDue {
+	if h.now < timeIn(h.nextDue) {
 		return
 	}
-	page := h.page(duePrefix, duePrefix+sortable(h.nextDue), atOnce)
-	h.nextDue = math.MaxInt64
+	page := h.page(duePrefix, h.nextDue, atOnce)
+	h.nextDue = dueAt(math.MaxInt64)
 	for i, r := range page.Records {
-		at, _ := strconv.ParseInt(r.Key[len(duePrefix):len(r.Key)-idLen], 16, 64)
-		if due := tasks.Time(at); due > h.now || i == atOnce-1 {
-			h.nextDue = min(h.nextDue, due)
+		last := page.More && i == len(page.Records)-1
+		if !last && h.isForeign(idIn(r.Key)) {
+			continue
+		}
+		if last || timeIn(r.Key) > h.now {
+			h.nextDue = min(h.nextDue, r.Key)
 			return
 		}
 		switch v := h.load(idIn(r.Key)); {
@@ -41,9 +43,7 @@ func (h *Home) fireDue() {
 func (h *Home) cancelChildren(parent *tasks.Invocation) {
 	page := h.page(childrenOf(parent.ID), "", atOnce)
 	for _, r := range page.Records {
-		if child := h.load(idIn(r.Key)); child != nil && child.Ended == 0 {
-			h.change(child, h.cancel)
-		}
+		h.tell(idIn(r.Key), cancelled)
 		h.reserve()
 		h.remove(r.Key)
 	}

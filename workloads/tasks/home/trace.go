@@ -32,7 +32,7 @@ func attemptSpan(v *tasks.Invocation) tracectx.Span {
 func (h *Home) callerOf(v *tasks.Invocation) tracectx.Span {
 	caller := v.Caller
 	if caller.IsZero() && v.Parent != "" {
-		if parent := h.running[v.Parent]; parent != nil {
+		if parent := h.runs(v.Parent); parent != nil {
 			caller = attemptSpan(parent)
 		}
 	} else {

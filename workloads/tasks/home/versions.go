@@ -62,12 +62,12 @@ func (h *Home) name(f *tasks.Function) string {
 	return f.Name
 }
 
-// Function finds that of a queue; nil: it is gone.
-func (h *Home) Function(number tasks.Queue) *tasks.Function {
+// Function finds that of a queue; nil: it is gone. Of another home's it has only the names and the tenant.
+func (h *Home) Function(ctx context.Context, number tasks.Queue) (*tasks.Function, error) {
 	if q := h.queue(number); q != nil {
-		return q.f
+		return q.f, nil
 	}
-	return nil
+	return h.foreign(ctx, number)
 }
 
 func (h *Home) queue(number tasks.Queue) *queue {
@@ -85,7 +85,7 @@ func (h *Home) Deploy(ctx context.Context, project string, functions []*tasks.Fu
 	return ask(ctx, h, func() (*tasks.Version, error) {
 		err := h.takesVersions(project)
 		if err == nil {
-			h.addVersion(v, true)
+			h.addVersion(v, nil, true)
 		}
 		return v, err
 	})
@@ -124,10 +124,10 @@ func (h *Home) Declare(ctx context.Context, d Declaration) (*tasks.Function, err
 		if known := h.versions[v.ID]; known == nil {
 			d.Function.Name = h.name(&d.Function)
 			latest, _ := h.Latest(v.Project, d.Function.Name)
-			h.put(codePrefix+v.ID, d.Code)
-			h.addVersion(v, d.Deploy || !d.ByTask || latest == nil)
+			h.addVersion(v, d.Code, d.Deploy || !d.ByTask || latest == nil)
 		} else if *v = *known; d.Deploy {
-			h.saveVersion(v, true)
+			v.Order = h.numbers(1)
+			h.saveVersion(v)
 		}
 		f := v.Functions[0]
 		if s.Queue = f.Queue; d.Deploy {
@@ -165,21 +165,41 @@ func (h *Home) takesVersions(project string) error {
 	return err
 }
 
-func (h *Home) addVersion(v *tasks.Version, latest bool) {
-	v.Created = h.now
-	for _, f := range v.Functions {
-		h.number++
-		f.Queue = tasks.Queue(h.number)
+// numbers takes so many from the counter that all homes share, and returns the first.
+func (h *Home) numbers(count int) uint32 {
+	for {
+		var last uint32
+		r, found, err := h.opt.Records.Get(h.life, numberKey)
+		if !h.check(err) || found && !h.check(decode(r, &last)) {
+			return 0
+		}
+		_, taken, err := durable.CompareAndSet(h.life, h.opt.Records, numberKey, r.Revision, encode(last+uint32(count))) //nolint:gosec // a version is small
+		if !h.check(err) || taken {
+			return last + 1
+		}
 	}
-	h.saveVersion(v, latest)
 }
 
-func (h *Home) saveVersion(v *tasks.Version, latest bool) {
-	if latest {
-		h.number++
-		v.Order = h.number
+func (h *Home) addVersion(v *tasks.Version, code []byte, latest bool) {
+	v.Created = h.now
+	number := h.numbers(len(v.Functions) + 1)
+	for _, f := range v.Functions {
+		f.Queue = tasks.Queue(number)
+		if number++; h.share != Whole {
+			h.reserve()
+			h.put(queueKey(f.Queue), listed(f))
+		}
 	}
-	h.put(numberKey, encode(h.number))
+	if latest {
+		v.Order = number
+	}
+	if code != nil {
+		h.put(codePrefix+v.ID, code)
+	}
+	h.saveVersion(v)
+}
+
+func (h *Home) saveVersion(v *tasks.Version) {
 	h.put(versionPrefix+v.ID, encode(v))
 	h.commit()
 	h.install(v)

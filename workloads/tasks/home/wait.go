@@ -62,12 +62,15 @@ func (ws *waiters) add(w *waiter, ids []tasks.ID) func() {
 }
 
 // Wait returns those invocations that are far enough: when all are, when the answer is large, or when the time is over.
-// enough is asked again when one has an output or ends.
+// enough is asked again when one has an output or ends. Those of other homes are read, but not waited for.
 func (h *Home) Wait(ctx context.Context, ids []tasks.ID, most time.Duration, enough func(*tasks.Invocation) bool) ([]*tasks.Invocation, error) {
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	w := &waiter{enough: enough, missing: make(map[tasks.ID]bool, len(ids)), done: make(chan struct{})}
 	leave := h.waiters.add(w, ids)
 	err := h.offerStored(ctx, w, ids)
+	if err == nil && h.share != Whole {
+		h.skipForeign(w, ids)
+	}
 	if err == nil {
 		select {
 		case <-w.done:
@@ -78,6 +81,19 @@ func (h *Home) Wait(ctx context.Context, ids []tasks.ID, most time.Duration, eno
 	}
 	leave()
 	return w.found, err
+}
+
+func (h *Home) skipForeign(w *waiter, ids []tasks.ID) {
+	others := slices.DeleteFunc(slices.Clone(ids), func(id tasks.ID) bool { return h.queue(id.Queue()) != nil })
+	h.waiters.mu.Lock()
+	defer h.waiters.mu.Unlock()
+	for _, id := range others {
+		delete(w.missing, id)
+	}
+	if w.missing != nil && len(w.missing) == 0 {
+		w.missing = nil
+		close(w.done)
+	}
 }
 
 // offerStored reads invocations by sorted IDs. Those that were started together are neighbours, and cost one read.

@@ -56,8 +56,21 @@ func (h *Home) blockedParent(q *queue) yr.Node {
 		return ""
 	}
 	next := h.load(idIn(q.head[0].key))
+	if next == nil {
+		return ""
+	}
+	parent := h.runs(next.Parent)
+	if parent == nil {
+		return ""
+	}
+	if h.isForeign(parent.ID) {
+		found, _ := h.opt.Hosts.Find(h.life) // or the next start finds it
+		if at := slices.IndexFunc(found, func(f Found) bool { return f.ID == parent.Last().Worker }); at >= 0 {
+			return found[at].Node
+		}
+	}
 	for _, w := range h.workers {
-		if next != nil && w.host != nil && h.attempt(w, next.Parent) != nil {
+		if w.host != nil && w.id == parent.Last().Worker {
 			return w.host.Node()
 		}
 	}

@@ -47,15 +47,52 @@ func New(t *testing.T) *Stage {
 // Pass moves the clock.
 func (s *Stage) Pass(d time.Duration) { s.now.Add(int64(d)) }
 
-// Master opens a seat, and waits until it is the home.
-func (s *Stage) Master(node yr.Node) *home.Seat {
-	member := ownership.New(ownership.Options{Node: node, Master: true, Records: s.Records, LeaseTime: time.Hour})
-	seat := home.NewSeat(home.Options{Member: member, Room: new(pool.Room), Hosts: s, Now: func() time.Time { return time.Unix(0, s.now.Load()) }})
+// Seat opens that of one of so many masters.
+func (s *Stage) Seat(node yr.Node, masters int) *home.Seat {
+	seat := home.NewSeat(home.Options{
+		Member:  ownership.New(ownership.Options{Node: node, Master: true, Records: s.Records, LeaseTime: time.Hour}),
+		Masters: func() int { return masters }, Room: new(pool.Room), Hosts: s, Now: func() time.Time { return time.Unix(0, s.now.Load()) },
+	})
 	require.NoError(s.t, seat.Open(s.t.Context()))
 	s.t.Cleanup(func() { require.NoError(s.t, seat.Close(context.Background())) })
 	require.NoError(s.t, seat.Want(s.t.Context()))
-	s.Until(func() bool { return seat.Home() != nil })
 	return seat
+}
+
+// Master opens a seat, and waits until it is the home of all projects. Its cluster has masters that never stand for shares.
+func (s *Stage) Master(node yr.Node) *home.Seat {
+	seat := s.Seat(node, 3)
+	s.Until(func() bool { return seat.Home(home.Whole) != nil })
+	return seat
+}
+
+// Divided waits until some seats have all shares, each as many as the others.
+func (s *Stage) Divided(seats ...*home.Seat) {
+	s.t.Helper()
+	s.Until(func() bool {
+		total := 0
+		for _, seat := range seats {
+			own := 0
+			for share := range home.Share(home.Shares) {
+				if seat.Home(share) != nil {
+					own++
+				}
+			}
+			if total += own; own < home.Shares/len(seats) || own > (home.Shares+len(seats)-1)/len(seats) {
+				return false
+			}
+		}
+		return total == home.Shares
+	})
+}
+
+// Spread returns a seat that has all shares, as the last of several masters has.
+func (s *Stage) Spread() *home.Seat {
+	a, b := s.Seat("a", 2), s.Seat("b", 2)
+	s.Divided(a, b)
+	require.NoError(s.t, b.Close(s.t.Context()))
+	s.Divided(a)
+	return a
 }
 
 // Until waits for a condition.

@@ -1,0 +1,70 @@
+package tasks
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/gateway/tasks/shapes"
+	"yr/gateway/tasks/way"
+	"yr/pkg/yr"
+	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/hometest"
+)
+
+func ask[T any](t *testing.T, door http.Handler, status int, method, path string, body any) (answer T) {
+	t.Helper()
+	text, err := json.Marshal(body)
+	require.NoError(t, err)
+	w := httptest.NewRecorder()
+	door.ServeHTTP(w, httptest.NewRequest(method, Path+path, bytes.NewReader(text)))
+	require.Equal(t, status, w.Code, w.Body.String())
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
+	return answer
+}
+
+func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
+	s, door := hometest.New(t), http.NewServeMux()
+	Register(door, way.New(s.Spread(), nil))
+	var queues []tasks.Queue
+	for i := range 6 {
+		f := tasks.Function{Project: fmt.Sprint("p", i), Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}, Environment: tasks.Environment{Tenant: yr.Tenant(fmt.Sprint("t", i/2))}}
+		queues = append(queues, ask[shapes.Queue](t, door, 200, "POST", "/functions", home.Declaration{Function: f, Code: []byte("code")}).Queue)
+	}
+	start := func(status int, query string, q tasks.Queue, parent tasks.ID) json.RawMessage {
+		s.Pass(time.Second)
+		return ask[json.RawMessage](t, door, status, "POST", query, home.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Parent: parent})
+	}
+	var ids []tasks.ID
+	for i := range 40 {
+		var one []tasks.ID
+		require.NoError(t, json.Unmarshal(start(200, "", queues[i*i/20%len(queues)], ""), &one))
+		ids = slices.Insert(ids, 0, one...)
+	}
+	var listed []tasks.ID
+	for page := (shapes.Page{Next: "first"}); page.Next != ""; {
+		page = ask[shapes.Page](t, door, 200, "GET", "?limit=3&from="+string(page.Next), nil)
+		require.LessOrEqual(t, len(page.Items), 3)
+		for _, v := range page.Items {
+			listed = append(listed, v.Invocation.ID)
+		}
+	}
+	require.Equal(t, ids, listed)
+	require.Len(t, ask[[]tasks.Project](t, door, 200, "GET", "/projects", nil), len(queues))
+	require.Len(t, ask[[]tasks.Project](t, door, 200, "GET", "/projects?tenant=t1", nil), 2)
+	ask[any](t, door, 400, "GET", "?state=none", nil)
+	ask[any](t, door, 404, "GET", "/"+string(tasks.NewID(999, 0, 0)), nil)
+
+	ofFirst := ids[len(ids)-1]
+	require.NotContains(t, []home.Share{home.ShareOf("p1"), home.ShareOf("p2")}, home.ShareOf("p0"))
+	start(200, "?tenant=t0", queues[1], ofFirst)
+	start(403, "?tenant=t1", queues[2], ofFirst)
+}
