@@ -268,6 +268,15 @@ func TestSeededHistoriesOfGroupsAndSleeps(t *testing.T) {
 	}
 }
 
+func TestDelayedTasksOfAGroupKeepTheirOrder(t *testing.T) {
+	s := open(t)
+	ids := s.start(3, home.Start{Group: "g", Delay: 1})
+	s.Pass(time.Minute)
+	for _, id := range ids {
+		require.Equal(t, []tasks.ID{id}, succeed(s.Next(), home.News{}))
+	}
+}
+
 func TestARateHoldsAfterABacklogAndAfterAPause(t *testing.T) {
 	s := open(t)
 	var err error

@@ -118,7 +118,9 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 		h.send(s.Parent, hasChildren) // not before them: its home would find none to cancel
 	}
 	for _, like.Input = range s.Inputs {
-		ids = append(ids, h.begin(q, like).ID)
+		if ids = append(ids, h.begin(q, like).ID); s.Delay > 0 && s.Group != "" {
+			like.NotBefore++ // they join their group's line when they are due, and of equal times the newest comes first
+		}
 	}
 	if memo.Key != "" {
 		memo.Value = encode(ids)
