@@ -138,8 +138,14 @@ func (p *Program) Signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 // Says waits until the program has printed a line that contains text, and returns that line.
 func (p *Program) Says(text string) string {
 	p.c.t.Helper()
+	return p.SaysWithin(Patience, text)
+}
+
+// SaysWithin is Says for a program that may need longer than Patience.
+func (p *Program) SaysWithin(most time.Duration, text string) string {
+	p.c.t.Helper()
 	var line string
-	Eventually(p.c.t, fmt.Sprintf("%q from the program", text), func() (bool, string) {
+	state, ok := within(most, func() (bool, string) {
 		over := p.over()
 		for l := range strings.Lines(p.out.String()) {
 			if strings.Contains(l, text) && strings.HasSuffix(l, "\n") {
@@ -152,6 +158,9 @@ func (p *Program) Says(text string) string {
 		}
 		return false, p.out.String() + p.err.String()
 	})
+	if !ok {
+		p.c.t.Fatalf("%q from the program: not within %v; now: %s", text, most, state)
+	}
 	return line
 }
 

@@ -3,6 +3,7 @@
 Arguments: a folder, a name, the port for services, a function there, and "calm" if nothing may fail.
 """
 
+import faulthandler
 import itertools
 import json
 import os
@@ -11,9 +12,11 @@ import threading
 import time
 import urllib.request
 from dataclasses import dataclass, field
+from typing import Any
 
 import yr
 from yr import actors
+from yr._tasks import door
 
 folder, name, frontend, function, mood = sys.argv[1:]
 PATIENCE = 120
@@ -32,12 +35,20 @@ class Ledger(actors.Actor[Entries]):
         return self.state.numbers
 
 
-@yr.task(cpu=300, memory=128, concurrency=2)
 def double(number):
     with open(f"{folder}/{name}.attempts", "a") as file:
         file.write(f"{number} {yr.tasks.current().number}\n")
     time.sleep(0.05)
     return 2 * number, yr.tasks.current().number
+
+
+def of_each_home() -> dict[str, yr.tasks.Task[..., Any]]:
+    """Deploy double in more shares than one master has. d82a33a has one home, and does not name it."""
+    projects = [f"load-{n}" for n in range(13)]
+    deployed = {one: yr.task(project=one, cpu=300, memory=128, concurrency=2)(double) for one in projects}
+    for task in deployed.values():
+        task.deploy()
+    return {one.get("home"): deployed[one["name"]] for one in door.get("/projects") if one["name"] in deployed}
 
 
 @yr.invoke
@@ -81,7 +92,7 @@ def ledger(number):
 KINDS = {
     "request": request,
     "later": request_later,
-    "task": double.start,
+    "task": lambda number: doubles[number % len(doubles)].start(number),
     "actor": lambda number: ledger(number).add(number),
     "key": key,
     "call": call,
@@ -140,21 +151,30 @@ def audit():
             assert yr.kv_read(f"{name}-{number % 8}") == value(number)
 
 
+faulthandler.dump_traceback_later(PATIENCE)  # where it stands, should it never begin
+steps = [("", time.monotonic())]
 yr.init()
+doubles = list(of_each_home().values())
+assert mood != "calm" or len(doubles) > 1, "the queues have different owners"
+steps.append(("deployments", time.monotonic()))
 actors.register(Ledger)
 for number in range(6):  # the first call on each node starts a process, whatever happens to the cluster
     ledger(number).read()
+steps.append(("actors", time.monotonic()))
 for kind, do in KINDS.items():
     acknowledged[kind][0] = do(0)
+    steps.append((kind, time.monotonic()))
+faulthandler.cancel_dump_traceback_later()
 threads = [threading.Thread(target=work, args=(kind,)) for kind in KINDS]
 for thread in threads:
     thread.start()
-print("working", flush=True)
+took = (f"{step} {end - begin:.1f} s" for (_, begin), (step, end) in zip(steps, steps[1:]))
+print("working, after", ", ".join(took), flush=True)
 for thread in threads:
     thread.join()
 print(
     ", ".join(f"{kind}: {len(acknowledged[kind])}, the slowest {slowest[kind]:.2f} s" for kind in KINDS),
-    f"{len(failed)} failed",
+    f"{len(failed)} failed; queues of {len(doubles)} owners",
     *failed[:5],
     sep="\n",
 )
