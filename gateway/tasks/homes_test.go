@@ -1,11 +1,15 @@
 package tasks
 
 import (
+	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"slices"
 	"testing"
 	"time"
@@ -15,6 +19,7 @@ import (
 	"yr/gateway/tasks/shapes"
 	"yr/gateway/tasks/way"
 	"yr/pkg/yr"
+	"yr/workloads/ownership"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/home"
 	"yr/workloads/tasks/hometest"
@@ -67,4 +72,32 @@ func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
 	require.NotContains(t, []home.Share{home.ShareOf("p1"), home.ShareOf("p2")}, home.ShareOf("p0"))
 	start(200, "?tenant=t0", queues[1], ofFirst)
 	start(403, "?tenant=t1", queues[2], ofFirst)
+}
+
+func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
+	s, atHome, far := hometest.New(t), http.NewServeMux(), http.NewServeMux()
+	seat := s.Spread()
+	Register(atHome, way.New(seat, nil))
+	var last []byte // request that the network has carried
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		last, _ = httputil.DumpRequest(r, true)
+		atHome.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	agent := home.NewSeat(home.Options{Member: ownership.New(ownership.Options{Node: "agent", Records: s.Records})})
+	Register(far, way.New(agent, func(ctx context.Context, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
+	}))
+	f := tasks.Function{Project: "p", Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}}
+	q := ask[shapes.Queue](t, far, 200, "POST", "/functions", home.Declaration{Function: f, Code: []byte("code")}).Queue
+	ask[[]tasks.ID](t, far, 200, "POST", "", home.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Request: "r"})
+	late, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(last)))
+	require.NoError(t, err)
+
+	require.NoError(t, seat.Close(t.Context()))
+	back, door := s.Seat("a", 2), http.NewServeMux()
+	s.Divided(back)
+	Register(door, way.New(back, nil))
+	door.ServeHTTP(httptest.NewRecorder(), late)
+	require.Len(t, ask[shapes.Page](t, door, 200, "GET", "", nil).Items, 1)
 }

@@ -3,6 +3,7 @@
 Arguments: a folder, a name, the port for services, a function there, and "calm" if nothing may fail.
 """
 
+import collections
 import faulthandler
 import itertools
 import json
@@ -37,7 +38,7 @@ class Ledger(actors.Actor[Entries]):
 
 def double(number):
     with open(f"{folder}/{name}.attempts", "a") as file:
-        file.write(f"{number} {yr.tasks.current().number}\n")
+        file.write(f"{number} {yr.tasks.current().number} {yr.tasks.current().id}\n")
     time.sleep(0.05)
     return 2 * number, yr.tasks.current().number
 
@@ -131,10 +132,13 @@ def result(request_id):
 
 def audit():
     results = dict(zip(acknowledged["task"], yr.tasks.results(acknowledged["task"].values(), timeout=PATIENCE)))
-    attempts = list(zip(words("attempts")[::2], words("attempts")[1::2]))
-    assert len(set(attempts)) == len(attempts), "no attempt runs twice"
+    with open(f"{folder}/{name}.attempts") as file:
+        attempts = [line.split() for line in file]
+    counts = collections.Counter((number, attempt) for number, attempt, _ in attempts)
+    twice = [(number, attempt, task) for number, attempt, task in attempts if counts[number, attempt] > 1]
+    assert not twice, f"no task is started twice, and no attempt runs twice: {twice}"
     assert all(doubled == 2 * number for number, (doubled, _) in results.items())
-    assert mood != "calm" or all(attempt == 1 for _, attempt in attempts), "no attempt is cut off"
+    assert mood != "calm" or all(attempt == "1" for _, attempt, _ in attempts), "no attempt is cut off"
 
     entries = [number for one in range(6) for number in ledger(one).read()]
     assert len(set(entries)) == len(entries) and set(acknowledged["actor"]) <= set(entries)

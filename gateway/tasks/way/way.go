@@ -11,9 +11,11 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"yr/pkg/durable"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/tasks"
@@ -21,10 +23,11 @@ import (
 )
 
 const (
-	// forwardedHeader marks a request that another node has passed on. With lastHop it goes no further;
-	// a node of d82a33a says "1", and knows only one home.
+	// forwardedHeader marks a request that another node has passed on. After forTerm it names the only home that may
+	// answer: the network may deliver it long after it was given up and sent again, to a master that has the share once more.
+	// A node of d82a33a says "1". It knows only one home, so its requests are passed on.
 	forwardedHeader = "X-Yr-Tasks-Forwarded"
-	lastHop         = "last"
+	forTerm         = "term "
 	// shareHeader names the home that a part of a list is for.
 	shareHeader = "X-Yr-Tasks-Share"
 
@@ -94,16 +97,17 @@ func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, rou
 	ctx, cancel := context.WithTimeout(r.Context(), home.Patience)
 	defer cancel()
 	here := Request{Request: r.WithContext(ctx), Body: body}
+	term, lastHop := strings.CutPrefix(r.Header.Get(forwardedHeader), forTerm)
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		share, err := way.shareOf(here, route)
 		switch {
 		case errors.Is(err, errAllHomes):
 			return way.gather(w, here, route)
 		case err == nil:
-			if here.Home = way.Home(share); here.Home != nil {
+			if here.Home = way.Home(share); here.Home != nil && (!lastHop || term == termText(here.Home.Term())) {
 				return route.Here(w, here)
 			}
-			if r.Header.Get(forwardedHeader) == lastHop {
+			if lastHop {
 				w.WriteHeader(http.StatusMisdirectedRequest)
 				return nil
 			}
@@ -123,6 +127,8 @@ func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, rou
 		}
 	}
 }
+
+func termText(term durable.Revision) string { return strconv.FormatUint(uint64(term), 10) }
 
 // shareOf fails while the records do, or with errAllHomes.
 func (way *Way) shareOf(r Request, route Route) (home.Share, error) {
@@ -174,7 +180,7 @@ func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, share 
 	if err != nil {
 		return err
 	}
-	out.Header = http.Header{forwardedHeader: {lastHop}}
+	out.Header = http.Header{forwardedHeader: {forTerm + termText(to.Term)}}
 	for _, name := range []string{"Content-Type", "Authorization", "Traceparent", "X-Trace-Id", shareHeader} {
 		out.Header[name] = r.Header[name]
 	}

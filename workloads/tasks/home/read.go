@@ -26,6 +26,9 @@ func (h *Home) Get(ctx context.Context, id tasks.ID) (v *tasks.Invocation, err e
 // Node is the master that this home is on.
 func (h *Home) Node() yr.Node { return h.opt.Node }
 
+// Term tells it from the other homes that its share has had.
+func (h *Home) Term() durable.Revision { return h.term }
+
 // View shows an invocation to people.
 func (h *Home) View(v *tasks.Invocation) tasks.View {
 	f, obstacle := new(tasks.Function), "its project is gone"

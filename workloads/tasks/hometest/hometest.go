@@ -50,7 +50,7 @@ func (s *Stage) Pass(d time.Duration) { s.now.Add(int64(d)) }
 // Seat opens that of one of so many masters.
 func (s *Stage) Seat(node yr.Node, masters int) *home.Seat {
 	seat := home.NewSeat(home.Options{
-		Member:  ownership.New(ownership.Options{Node: node, Master: true, Records: s.Records, LeaseTime: time.Hour}),
+		Member:  ownership.New(ownership.Options{Node: node, Address: string(node), Master: true, Records: s.Records, LeaseTime: time.Hour}),
 		Masters: func() int { return masters }, Room: new(pool.Room), Hosts: s, Now: func() time.Time { return time.Unix(0, s.now.Load()) },
 	})
 	require.NoError(s.t, seat.Open(s.t.Context()))
