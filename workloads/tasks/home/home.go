@@ -74,7 +74,7 @@ func (s *Seat) newHome(ctx context.Context, share Share, term durable.Revision) 
 func (h *Home) run() {
 	h.working.Go(h.keepTidy)
 	if h.share != Whole {
-		h.working.Go(h.readLetters)
+		h.working.Go(h.readNotices)
 	}
 	tick := time.NewTimer(0)
 	defer tick.Stop()

@@ -23,7 +23,7 @@ const (
 	seatKey       = "tasks/seat"      // the home of all projects, or that they are spread
 	sharePrefix   = "tasks/shares/"   // see ownership.Shares
 	queuePrefix   = "tasks/queues/"   // QUEUE: the directory
-	letterPrefix  = "tasks/letters/"  // SHARE/RANDOM ID
+	noticePrefix  = "tasks/notices/"  // SHARE/RANDOM ID
 	crowdedPrefix = "tasks/crowded/"  // NODE: it finds no room for a function that has so many workers
 	numberKey     = "tasks/number"    // the last one that a version or queue was given
 	projectPrefix = "tasks/projects/" // NAME
