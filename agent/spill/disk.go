@@ -30,6 +30,8 @@ type writes[W any] struct {
 }
 
 type restores[W any] struct {
+	wanted  []*restore[W] // not admitted yet
+	rested  time.Time     // nor before this
 	queue   []*restore[W]
 	running int
 	pumping bool // room is being made for them
@@ -160,7 +162,7 @@ func (m *Memory[W]) Explain(err error) error {
 // live place or with an error: StoreFull if there was no room for long, DiskFailed if the
 // bytes are lost. The caller holds n.
 func (m *Memory[W]) Restore(n *store.Name[W], done func(place yr.Place, err error)) {
-	m.restores.queue = append(m.restores.queue, &restore[W]{n: n, id: n.ID, spot: n.Value.Source.Spot, done: done})
+	m.restores.wanted = append(m.restores.wanted, &restore[W]{n: n, id: n.ID, spot: n.Value.Source.Spot, done: done})
 	m.host.Wake() // not now: who waits for it is known when the caller is done
 }
 
@@ -172,13 +174,9 @@ func (m *Memory[W]) pump() {
 	}
 	q.pumping = true
 	defer func() { q.pumping = false }()
-	m.unpin()
-	for q.running < threads {
-		i := m.nextRestore()
-		if i < 0 {
-			return
-		}
-		t := q.queue[i]
+	m.admit()
+	for q.running < threads && len(q.queue) > 0 {
+		t := q.queue[0]
 		now := m.host.Now()
 		if t.until.IsZero() {
 			t.until = now.Add(roomPatience)
@@ -190,7 +188,8 @@ func (m *Memory[W]) pump() {
 				return
 			}
 		}
-		q.queue = slices.Delete(q.queue, i, i+1)
+		q.queue[0] = nil
+		q.queue = q.queue[1:]
 		q.running++
 		m.MakeRoom(0) // for the next one, while this one is read
 	}

@@ -71,6 +71,9 @@ func (m *Memory[W]) MakeRoom(size uint64) {
 	if now := m.host.Now(); want > 0 && now.Sub(l.lookedDeep) >= deepEvery {
 		l.lookedDeep = now
 		moves = m.chooseAny(&want, m.host.Undelivered(), moves)
+		if size > 0 && l.bytes == 0 && !m.restores.pumping {
+			m.pins.yields = now.Add(yieldFor)
+		}
 	}
 	m.ask(moves)
 	if want > 0 {

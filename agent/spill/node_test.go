@@ -53,9 +53,11 @@ type call struct {
 	arguments []yr.ID
 	lacks     int
 	delivered bool
+	looks     int // at its arguments
 }
 
 func (c *call) Arguments(f func(yr.ID)) {
+	c.looks++
 	for _, id := range c.arguments {
 		f(id)
 	}
@@ -158,18 +160,26 @@ func (n *node) Tight() bool { return n.diskFull }
 func (n *node) run() {
 	n.t.Helper()
 	for range 10000 {
-		if busy := n.memory.Tick(); len(n.later) == 0 && !busy {
+		if !n.step() {
 			return
 		}
-		later := n.later
-		n.later = nil
-		for _, f := range later {
-			f()
-			require.NoError(n.t, n.memory.Check())
-		}
-		n.now = n.now.Add(10 * time.Millisecond)
 	}
 	n.t.Fatal("it never comes to rest")
+}
+
+// step lets 10 ms pass; false if there is nothing to do.
+func (n *node) step() bool {
+	if busy := n.memory.Tick(); len(n.later) == 0 && !busy {
+		return false
+	}
+	later := n.later
+	n.later = nil
+	for _, f := range later {
+		f()
+		require.NoError(n.t, n.memory.Check())
+	}
+	n.now = n.now.Add(10 * time.Millisecond)
+	return true
 }
 
 func (n *node) session() *session {

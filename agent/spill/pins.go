@@ -1,6 +1,7 @@
 package spill
 
 import (
+	"slices"
 	"time"
 
 	"yr/pkg/yr"
@@ -13,10 +14,15 @@ import (
 // for ever, and no call would ever have all of its own.
 
 const (
-	// pinShare: one part in so many of memory is for the arguments of such calls.
-	pinShare = 2
+	// pinShare: one part in so many of memory is for the arguments of such calls. Those that
+	// run need room too, for their arguments and their results.
+	pinShare = 4
 	// pinFor bounds how long arguments wait for a worker that does not come.
 	pinFor = 10 * time.Second
+	// yieldFor is how long pins give way after a writer found nothing else that could leave.
+	yieldFor = 200 * time.Millisecond
+	// restEach is some twenty times what admit spends on a restore or a call.
+	restEach = 2 * time.Microsecond
 )
 
 // pins are the calls whose arguments stay in memory.
@@ -24,6 +30,9 @@ type pins struct {
 	calls   map[Call]pinnedCall
 	objects map[yr.ID]int // arguments of these calls
 	bytes   uint64
+	refused map[Call]uint64 // with the bytes of their arguments, when admit looked last
+	// Until then a writer lacks room. It may be the very worker that pinned calls wait for.
+	yields time.Time
 }
 
 type pinnedCall struct {
@@ -33,15 +42,22 @@ type pinnedCall struct {
 }
 
 // pin has the arguments of a call stay in memory until it is delivered, if there
-// is room for that. At least one call always has its arguments here.
-func (m *Memory[W]) pin(c Call) bool {
+// is room for that. At least one call always has its arguments here. If not,
+// the call is added to refused.
+func (m *Memory[W]) pin(c Call, refused map[Call]uint64) bool {
 	f := &m.pins
 	if _, ok := f.calls[c]; ok {
 		return true
 	}
-	size := uint64(0)
-	m.eachArgument(c, func(n *store.Name[W]) { size += n.Size() })
-	if len(f.calls) > 0 && f.bytes+size > m.host.Capacity()/pinShare {
+	if _, ok := refused[c]; ok {
+		return false
+	}
+	size, known := f.refused[c]
+	if !known {
+		m.eachArgument(c, func(n *store.Name[W]) { size += n.Size() })
+	}
+	if len(f.calls) > 0 && (m.host.Now().Before(f.yields) || f.bytes+size > m.host.Capacity()/pinShare) {
+		refused[c] = size
 		return false
 	}
 	v := pinnedCall{bytes: size, until: m.host.Now().Add(pinFor)}
@@ -55,11 +71,12 @@ func (m *Memory[W]) pin(c Call) bool {
 	return true
 }
 
-// unpin lets go of the arguments of calls that were delivered, or have ended.
+// unpin lets go of the arguments of calls that were delivered, or have ended. Those that
+// only wait for a worker keep theirs for some time, unless a writer needs the room.
 func (m *Memory[W]) unpin() {
-	f := &m.pins
+	f, now := &m.pins, m.host.Now()
 	for c, v := range f.calls {
-		if undelivered, lacks := c.Waits(); undelivered && (lacks || m.host.Now().Before(v.until)) {
+		if undelivered, lacks := c.Waits(); undelivered && (lacks || now.Before(v.until) && !now.Before(f.yields)) {
 			continue
 		}
 		delete(f.calls, c)
@@ -81,23 +98,27 @@ func (m *Memory[W]) eachArgument(c Call, f func(*store.Name[W])) {
 	})
 }
 
-// nextRestore is the position of the restore that comes next, -1 if none may: what
-// sessions and other nodes wait for, in order, and arguments that may be pinned.
-func (m *Memory[W]) nextRestore() int {
-	queue := m.restores.queue
-	for i := range min(len(queue), lookAt) {
-		if m.mayRestore(queue[i].n) {
-			return i
-		}
+// admit lets those restores begin that may: what sessions and other nodes wait for, and
+// arguments that can be pinned. It looks at all of them, so the more there are, the
+// longer it rests afterwards.
+func (m *Memory[W]) admit() {
+	q, now := &m.restores, m.host.Now()
+	if len(q.wanted)+len(m.pins.calls) == 0 || now.Before(q.rested) {
+		return
 	}
-	return -1
-}
-
-func (m *Memory[W]) mayRestore(n *store.Name[W]) bool {
-	for _, w := range n.Waiters {
-		if c := m.host.Call(w); c == nil || m.pin(c) {
-			return true
-		}
+	m.unpin()
+	refused := make(map[Call]uint64, len(m.pins.refused))
+	may := func(w W) bool {
+		c := m.host.Call(w)
+		return c == nil || m.pin(c, refused)
 	}
-	return len(n.Waiters) == 0
+	q.wanted = slices.DeleteFunc(q.wanted, func(t *restore[W]) bool {
+		if len(t.n.Waiters) > 0 && !slices.ContainsFunc(t.n.Waiters, may) {
+			return false
+		}
+		q.queue = append(q.queue, t)
+		return true
+	})
+	m.pins.refused = refused
+	q.rested = now.Add(time.Duration(len(q.wanted)+len(m.pins.calls)) * restEach)
 }

@@ -232,7 +232,7 @@ func (m *Memory[W]) Tick() bool {
 	m.settle()
 	m.expireRounds()
 	m.pump()
-	return len(m.evictions.rounds) > 0 || len(m.restores.queue) > 0 || len(m.pins.calls) > 0
+	return len(m.evictions.rounds) > 0 || len(m.restores.wanted) > 0 || len(m.restores.queue) > 0 || len(m.pins.calls) > 0
 }
 
 // Stats returns the totals.

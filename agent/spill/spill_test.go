@@ -131,6 +131,59 @@ func TestEveryCallGetsAllOfItsArguments(t *testing.T) {
 		}
 		n.calls = append(n.calls, c)
 	}
+	n.bringArguments()
+	for k, c := range n.calls {
+		require.True(t, c.delivered, "call %d lacks %d arguments", k, c.lacks)
+	}
+}
+
+// The reducers of a shuffle: all of them want all of their pieces at once.
+func TestWaitingCallsAreNotLookedThroughForEveryArgument(t *testing.T) {
+	const calls, pieces = 48, 48
+	n := newNode(t)
+	s := n.session()
+	for range calls {
+		c := &call{}
+		for range pieces {
+			c.arguments = append(c.arguments, s.mustPut(128<<10))
+		}
+		n.calls = append(n.calls, c)
+	}
+	n.run()
+	n.bringArguments()
+	for _, c := range n.calls {
+		require.True(t, c.delivered)
+		require.Less(t, c.looks, 10)
+	}
+}
+
+func TestArgumentsThatWaitForAWorkerMakeRoomForItsResult(t *testing.T) {
+	n := newNode(t)
+	s := n.session()
+	id := s.mustPut(30 * mib)
+	s.mustPut(30 * mib)
+	s.mustPut(30 * mib)
+	n.run()
+	require.False(t, n.here(id))
+	c := &call{arguments: []yr.ID{id}, lacks: 1}
+	name := n.names.Get(id)
+	name.Waiters = append(name.Waiters, c)
+	n.restore(name, func(err error) {
+		require.NoError(t, err)
+		name.Waiters, c.lacks = nil, 0
+	})
+	for c.lacks > 0 {
+		n.step()
+	}
+	for tries := 0; n.used+40*mib > capacity; tries++ {
+		require.Less(t, tries, 100, "a writer gives up after some seconds")
+		n.memory.MakeRoom(40 * mib)
+		n.step()
+	}
+}
+
+// bringArguments has every call wait for its arguments, and delivers it when they are here.
+func (n *node) bringArguments() {
 	waiting := map[yr.ID]bool{}
 	var begin func(c *call)
 	begin = func(c *call) {
@@ -146,7 +199,7 @@ func TestEveryCallGetsAllOfItsArguments(t *testing.T) {
 			}
 			waiting[id] = true
 			n.restore(name, func(err error) {
-				require.NoError(t, err)
+				require.NoError(n.t, err)
 				delete(waiting, id)
 				waiters := name.Waiters
 				name.Waiters = nil
@@ -163,9 +216,6 @@ func TestEveryCallGetsAllOfItsArguments(t *testing.T) {
 		begin(c)
 	}
 	n.run()
-	for k, c := range n.calls {
-		require.True(t, c.delivered, "call %d lacks %d arguments", k, c.lacks)
-	}
 }
 
 func TestNothingIsLostWhateverHappens(t *testing.T) {
