@@ -111,6 +111,11 @@ bench: build ## our own benchmarks, each with its floor (ARGS="--quick call-sync
 bench-peers: build ## the same workloads on yr and on Ray, side by side (ARGS as for bench); bench-keys and bench-streams have other peers
 	bench/peers.sh $(ARGS)
 
+.PHONY: bench-apps
+bench-apps: build ## a sort, a parameter server, inference and a search on yr and on Ray (ARGS="sort --scale 1 --only yr")
+	@scripts/setup.sh apps
+	bench/apps.sh $(ARGS)
+
 # Another commit, built.
 build/releases/%/build/yr:
 	mkdir -p build/releases/$* && git archive $* | tar -xC build/releases/$*

@@ -18,6 +18,7 @@
 #   - with `scripts/setup.sh browser`: Debian's Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
+#   - with `scripts/setup.sh apps`: those, Ray, transformers, and a model of 90 MB from Hugging Face, into build/tools
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
 #   - with `scripts/setup.sh http`: Debian's wrk; vegeta, Ray Serve and uvicorn, into build/tools
 # What conda-forge cannot deliver is skipped with a message. Its packages are cached in ~/.cache/rattler.
@@ -51,6 +52,7 @@ golangci_lint=v2.15.0
 nfpm=v2.48.0
 playwright=1.66.1
 ray=2.61.0
+model=sentence-transformers/all-MiniLM-L6-v2
 vegeta=v12.13.0
 protoc_gen_go=v1.36.12
 protoc_gen_go_grpc=v1.6.2
@@ -233,6 +235,17 @@ case ${1:-} in
       cp test/ml/requirements.txt "$tools/ml/"
     fi
     ;;
+  apps)
+    scripts/setup.sh ml
+    if [[ ! -f $tools/apps/specs || $(<"$tools/apps/specs") != "$ray $model" ]]; then
+      say "installing Ray, transformers and $model into build/tools"
+      "$tools/ml/bin/python" -m venv --system-site-packages "$tools/apps"
+      "$tools/apps/bin/python" -m pip install -q --disable-pip-version-check "ray==$ray" "transformers>=5"
+      "$tools/apps/bin/hf" download --quiet --local-dir "$tools/apps/model" "$model" \
+        config.json model.safetensors tokenizer.json tokenizer_config.json
+      echo "$ray $model" >"$tools/apps/specs"
+    fi
+    ;;
   http)
     command -v wrk >/dev/null || apt_install wrk
     go_tool vegeta github.com/tsenart/vegeta/v12 "$vegeta"
@@ -244,5 +257,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|packages|image|test-packages|ray|ml|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|packages|image|test-packages|ray|ml|apps|http|generate]" ;;
 esac
