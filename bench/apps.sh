@@ -12,7 +12,7 @@ export YR_BINARY=${YR_BINARY:-$root/build/yr}
 export YR_BENCH_MODEL=$apps/model
 # One thread in every process of both sides, so that sums are rounded alike.
 export OMP_NUM_THREADS=1 TOKENIZERS_PARALLELISM=false
-export HF_HUB_DISABLE_PROGRESS_BARS=1
+export HF_HUB_DISABLE_PROGRESS_BARS=1 HF_HUB_OFFLINE=1
 unset PYTHONDONTWRITEBYTECODE # or every worker compiles torch anew
 
 exec "$root/bench/offline.sh" "$apps/bin/python" "$root/bench/apps/compare.py" "$@"
