@@ -68,6 +68,17 @@ def test_a_written_page_does_not_hide_the_next_value_in_that_place():
         del got
 
 
+@pytest.mark.parametrize("locked", [False, True])
+def test_a_mapping_that_was_written_to_is_not_served_as_it_is(locked):
+    ref = yr.put(ones(300_000))
+    for _ in range(3):
+        got = yr.get(ref)
+        assert spoil(got)
+        if locked:  # the kernel then refuses to drop its pages
+            assert ctypes.CDLL(None).mlock(ctypes.c_void_p(got.ctypes.data), ctypes.c_size_t(1)) == 0
+        del got
+
+
 def test_pages_are_not_mapped_anew_for_every_reader():
     ref = yr.put(ones(32 << 20))
 

@@ -15,8 +15,11 @@ from .wire import (
     KEY_GET,
     KEY_NAMES,
     KEY_SET,
+    PLACE,
+    PLACE_FIELDS,
     VALUE_HEAD,
     FrameError,
+    Place,
     decode_value,
     encode_value,
 )
@@ -176,12 +179,14 @@ def _alike(buf: bytes, pos: int, end: int, n: int) -> tuple:
 def decode_values(buf: bytes, pos: int, end: int) -> Answer:
     """hot: read a KEY_VALUES body."""
     if end - pos >= ONE_VALUE.size:
-        code, ntext, n, _, kind, _, ncontains, size = ONE_VALUE.unpack_from(buf, pos)
+        code, ntext, n, id, kind, _, ncontains, size = ONE_VALUE.unpack_from(buf, pos)
         if n == 1 and not code and not ntext and kind == INLINE and not ncontains:
             if ONE_VALUE.size + size > end - pos:
                 raise FrameError("value of a key is cut off")
             pos += ONE_VALUE.size
             return Answer(0, "", [(b"", buf[pos : pos + size])], True)
+        if n == 1 and not code and not ntext and kind == PLACE and end - pos == ONE_VALUE.size + PLACE_FIELDS.size:
+            return Answer(0, "", [(id, Place(*PLACE_FIELDS.unpack_from(buf, pos + ONE_VALUE.size)))])
     code, text, n, pos = _answer_head(buf, pos, end)
     if n > 1 and end - pos > ID_LEN + VALUE_HEAD.size:
         values = _alike(buf, pos, end, n)

@@ -62,6 +62,11 @@ def map_privately(fd: int, offset: int, length: int, at: int | None = None) -> i
     return address
 
 
+def forget_pages(address: int, length: int) -> bool:
+    """Have a private mapping show its segment again, whatever was written to it; false if its pages are locked."""
+    return not _libc.madvise(address, length, mmap.MADV_DONTNEED)
+
+
 class Mapping:
     """A mapped segment. It stays mapped while it, or an array made from it, is referred to."""
 

@@ -2,7 +2,8 @@
 
 Torch, ctypes and native code write to a buffer whatever its flags say. So no two views share writable memory: a small
 blob is copied, a large one is mapped privately. A new mapping takes a page fault for every 64 KiB that is read, which
-doubles the time of reading. Therefore the mapping of a view that has ended serves the next one, if nobody wrote to it.
+doubles the time of reading. Therefore the mapping of a view that has ended serves the next one: with its pages if
+nobody wrote to them, else without.
 
 Nothing here takes a lock: whoever takes an entry out of a table has it.
 """
@@ -20,7 +21,7 @@ import weakref
 from collections import OrderedDict
 from typing import Any, Callable, NamedTuple
 
-from .memory import KEPT_DESCRIPTORS, SPARE_SECONDS, Descriptor, Mapping, map_privately, size_class, unmap
+from .memory import KEPT_DESCRIPTORS, SPARE_SECONDS, Descriptor, Mapping, forget_pages, map_privately, size_class, unmap
 from .origin import ours
 from .wire import Place
 
@@ -50,20 +51,14 @@ class Private(Mapping):
         self.size = min(offset + length, os.fstat(fd).st_size)
         self._counted = _counted
 
-    def unwritten(self) -> bool:
-        """Say whether every page is still the segment's; false if the kernel does not tell."""
+    def unwritten(self, pagemap: Descriptor) -> bool:
+        """Say whether every page is still the segment's."""
         at, end = self.start // mmap.PAGESIZE * 8, -(-(self.start + self.length) // mmap.PAGESIZE) * 8
-        try:
-            pagemap = Descriptor(os.open("/proc/self/pagemap", os.O_RDONLY))
-            while at < end:
-                entries = os.pread(pagemap.fd, min(end - at, _PAGEMAP_STEP), at)
-                if not entries or entries[_TOP::8].translate(None, _UNWRITTEN):
-                    return False
-                at += len(entries)
-        except OSError as e:
-            if not ours(e):
-                raise
-            return False
+        while at < end:
+            entries = os.pread(pagemap.fd, min(end - at, _PAGEMAP_STEP), at)
+            if not entries or entries[_TOP::8].translate(None, _UNWRITTEN):
+                return False
+            at += len(entries)
         return True
 
 
@@ -96,7 +91,8 @@ class Views:
             last = None
         usage = resource.getrusage(resource.RUSAGE_SELF)  # only now: until its end a view may be written to
         faults, cpu = usage.ru_minflt + usage.ru_majflt, usage.ru_utime + usage.ru_stime
-        if last is not None and _serves_again(last, faults, cpu):
+        # The first write to a page is a fault; some sandboxes count none.
+        if last is not None and (0 < faults == last.faults or self._renew(last, faults, cpu)):
             mapping = last.mapping
         elif sys.getrefcount(_counted) > MOST_MAPPINGS:
             return None
@@ -110,9 +106,24 @@ class Views:
 
     def descriptor(self, place: Place) -> Descriptor:
         """Return a descriptor of the segment in which a blob lies."""
-        key = (place.segment, place.generation)
+        return self._kept((place.segment, place.generation), self._open)
+
+    def _renew(self, last: _Lent, faults: int, cpu: float) -> bool:
+        """Have a mapping that may have been written to show the segment again; false if it cannot."""
+        mapping = last.mapping
+        try:
+            # Who had no time to read much of it is better off without its pages.
+            worth = faults and (cpu - last.cpu) * READ_RATE > mapping.length
+            if worth and mapping.unwritten(self._kept((-1, os.getpid()), _open_pagemap)):
+                return True
+        except OSError as e:
+            if not ours(e):
+                raise  # else the kernel does not tell
+        return forget_pages(mapping.start, mapping.length)
+
+    def _kept(self, key: tuple[int, int], fetch: Callable[[int, int], Descriptor]) -> Descriptor:
         known = self._descriptors.pop(key, None)
-        descriptor = known[0] if known else self._open(*key)
+        descriptor = known[0] if known else fetch(*key)
         _keep(self._descriptors, key, (descriptor, time.monotonic()), KEPT_DESCRIPTORS)
         return descriptor
 
@@ -132,13 +143,9 @@ class Views:
         self._descriptors.clear()
 
 
-def _serves_again(last: _Lent, faults: int, cpu: float) -> bool:
-    if not faults:  # some sandboxes count no faults
-        return False
-    if faults == last.faults:  # the first write to a page is one
-        return True
-    # Who had no time to read much of it is better off with a new one.
-    return (cpu - last.cpu) * READ_RATE > last.mapping.length and last.mapping.unwritten()
+def _open_pagemap(*key: int) -> Descriptor:
+    """It shows the process that opened it, so it is kept under the pid."""
+    return Descriptor(os.open("/proc/self/pagemap", os.O_RDONLY))
 
 
 def _keep(table: OrderedDict[Any, Any], key: Any, entry: Any, most: int) -> None:

@@ -297,8 +297,9 @@ class KVClient:
 
     def get_read_only_buffers(self, keys: list[str], timeout_ms: int = 0) -> list[ReadOnlyBuffer | None]:
         """Return values where they lie, with latches. Otherwise like ``get``."""
-        Validator.check_args_types([["keys", keys, list]])
-        _check_timeout("timeout_ms", timeout_ms)
+        if type(keys) is not list or type(timeout_ms) is not int or timeout_ms:
+            Validator.check_args_types([["keys", keys, list]])
+            _check_timeout("timeout_ms", timeout_ms)
         return self._wrapped(*self._client.GetReadOnlyBuffers(keys, timeout_ms))
 
     def read(self, read_params: list[ReadParam]) -> list[ReadOnlyBuffer | None]:
