@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from yr._core import http
 from yr.err_type import ErrorInfo, ModuleCode
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
@@ -27,6 +26,8 @@ def resources() -> list[dict[str, Any]]:
     Example:
         free = sum(node["allocatable"]["CPU"] for node in yr.resources())
     """
+    from yr._core import http  # its imports cost more than the rest of this package
+
     runtime = global_runtime.get_runtime()
     try:
         session = runtime.session

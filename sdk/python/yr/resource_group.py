@@ -18,7 +18,6 @@ import uuid
 from dataclasses import dataclass, field
 from typing import Any
 
-from yr._core import http
 from yr._core.groups import CREATE, PENDING, REMOVE, WAIT
 from yr.common import types
 from yr.common.types import ResourceGroupUnit
@@ -206,6 +205,8 @@ def resource_group_table(resource_group_id: str | None = None) -> ResourceGroupU
     Args:
         resource_group_id: the name of one; None is all.
     """
+    from yr._core import http  # its imports cost more than the rest of this package
+
     runtime = global_runtime.get_runtime()
     if resource_group_id is None:
         groups = http.items(runtime.session.path, "/yr/v1/groups", _LIST_TIMEOUT, tenant=runtime.tenant)

@@ -70,6 +70,12 @@ def test_a_worker_loads_nothing_of_programs():
     assert {name for name in loaded if not name.startswith(("yr._core", "yr._worker"))} == OF_BOTH
 
 
+def test_what_takes_long_to_load_waits_until_it_is_used():
+    program = "import sys, yr._worker.main, yr.apis, yr.cluster_mode_runtime; print(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=30, check=True)
+    assert not {"asyncio", "http.client", "ssl"} & set(done.stdout.split())
+
+
 def test_a_program_loads_nothing_of_workers():
     loaded = loaded_by("import yr.apis, yr.cluster_mode_runtime, yr.checkpoint, yr.fcc")
     assert not {name for name in loaded if name.startswith("yr._worker")}

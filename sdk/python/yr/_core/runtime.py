@@ -10,6 +10,7 @@ import functools
 import os
 import sys
 import time
+from types import MethodType
 from typing import TYPE_CHECKING, Any, Callable
 
 from yr.exception import remote_error
@@ -30,13 +31,13 @@ from .keys import Keys
 from .measures import Measures
 from .serialization import SCALARS
 from .session import ROLE_DRIVER, ROLE_WORKER, Session
-from .streams import Streams
 from .switching import RLock
 from .values import FINALIZED, Values
 from .wire import Failure
 
 if TYPE_CHECKING:
     from .remote import Remote
+    from .streams import Streams
 
 DEFAULT_TENANT = "default"  # of who names none; pkg/yr.DefaultTenant
 INLINE_ARGS_MAX = 64 << 10
@@ -106,7 +107,7 @@ class Runtime(Values):
             "prefix": "",  # the agent gives one that says on which node its things are at home
             "language": LANGUAGE,
             "language_version": "{}.{}.{}".format(*sys.version_info[:3]),
-            "sdk_version": _version(),
+            "sdk_version": _VERSION,
             "pid": os.getpid(),
             "tenant": tenant,
             "job": job,
@@ -243,6 +244,8 @@ class Runtime(Values):
     @property
     def streams(self) -> Streams:
         """The producers and consumers of this process."""
+        from .streams import Streams
+
         with self._define_lock:
             if self._streams is None:
                 self._streams = Streams(self.session, self._memory, self.blocked)
@@ -321,7 +324,8 @@ class Runtime(Values):
                 head = _PACK_CALL(size, 16, flags, 0, 0, id, target, n, len(deps), nvals, len(method), returns, 0)
                 frame = b"".join((head, *deps, method, body, tail))
         if ids is None and not deps:
-            ref, calls, values, out = ObjectRef(id), self._calls, self._values, self._out
+            ref, calls, values, out = _new(ObjectRef), self._calls, self._values, self._out
+            ref._id, ref.__del__ = id, MethodType(_drop, id)  # as ObjectRef(id) does
             # At once: the call is under way, and the reference waits for its result.
             calls[id] = frame
             values[id] = None
@@ -546,6 +550,7 @@ class Runtime(Values):
         return reply
 
 
+_new, _drop = object.__new__, references.drop
 _PACK_CALL = wire.CALL_HEAD.pack
 _PACK_DEADLINE = wire.DEADLINE_TAIL.pack
 
@@ -572,6 +577,9 @@ def _version() -> str:
         return __version__
     except ImportError:
         return "0"
+
+
+_VERSION = _version()  # in the template: to look for it costs a worker a twentieth of its start
 
 
 def _getcwd() -> str:

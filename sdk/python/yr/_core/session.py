@@ -25,7 +25,7 @@ from collections import deque
 from threading import get_ident
 from typing import Any, Callable
 
-from . import wire
+from . import background, wire
 from .connection import (
     RECV_TICK,
     ConnectError as ConnectError,
@@ -125,7 +125,7 @@ class Session(Incoming):
         """Start the background thread, once."""
         with self._corr_lock:
             if self._thread is None and not self.closed:
-                self._thread = threading.Thread(target=self._background, name="yr-io", daemon=True)
+                self._thread = threading.Thread(target=background.run, args=(self,), name="yr-io", daemon=True)
                 self._thread.start()
 
     def _connect(self) -> Any:
@@ -498,11 +498,6 @@ class Session(Incoming):
         except OSError as e:
             if not ours(e):
                 raise  # else it is full: the thread is awake; or closed: it is gone
-
-    def _background(self) -> None:
-        from .background import run
-
-        run(self)
 
     # ---- a broken connection
 

@@ -6,7 +6,6 @@ neither memory nor anybody else's time. A waiting producer gives its CPU share b
 
 from __future__ import annotations
 
-import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Iterator
 from typing import TYPE_CHECKING, Any
@@ -51,6 +50,8 @@ class Giver:
     def run(self, generator: Any) -> int:
         """Give the items of a generator, in this thread; return how many there were."""
         if hasattr(generator, "__aiter__"):
+            import asyncio
+
             return asyncio.run(self.run_async(generator))
         items: Iterator = iter(generator)
         for item in items:
@@ -103,6 +104,8 @@ class Giver:
 
     async def _room(self) -> None:
         """Wait until the caller has taken enough."""
+        import asyncio
+
         runtime, session = self._tasks.runtime, self._session
         loop = asyncio.get_running_loop()
         job = runtime.awaiting(None, 1)
@@ -123,6 +126,8 @@ class Giver:
 
 async def _in_turns(generator: Any) -> AsyncIterator:
     """Let the event loop do other things between the items of a plain generator."""
+    import asyncio
+
     for item in generator:
         yield item
         await asyncio.sleep(0)

@@ -22,7 +22,7 @@ from yr._core.runtime import Runtime
 from yr._core.session import Dismissed
 
 from .ending import THREAD_SECONDS, flush_files, flush_stdio, leave, leave_beside
-from .executor import Loop, Pool, Serial
+from .executor import Pool, Serial
 from .tasks import Tasks
 
 ASYNC_CONCURRENCY = 1000
@@ -100,6 +100,8 @@ class Worker:
         options = assignment["options"] or control.decode(control.OPTIONS, b"")
         concurrency = assignment["concurrency"] or options["concurrency"]
         if options["is_async"] and not self.tasks.stateless:
+            from .loop import Loop
+
             return Loop(self.runtime, self.tasks, self._page, concurrency or ASYNC_CONCURRENCY)
         if concurrency > 1:
             return Pool(self.runtime, self.tasks, self._page, concurrency, lazy="YR_LAZY_THREADS" in os.environ)

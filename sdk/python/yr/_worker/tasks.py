@@ -5,8 +5,8 @@ Whatever user code does, exactly one RESULT leaves for each task that was starte
 
 from __future__ import annotations
 
-import asyncio
 import inspect
+import sys
 from collections import deque
 from typing import Any, Callable
 
@@ -193,7 +193,7 @@ class Tasks:
         elif flags & 4:  # ITEMS
             self.give(task, value)
         else:
-            self.returned(task, value)
+            self.returned(task, value, serialization.encode)
         return None
 
     def _traced(self, task: tuple) -> None:
@@ -234,7 +234,12 @@ class Tasks:
                 data = encode(value)
                 if type(data) is bytes and len(data) <= self.runtime.result_max:
                     n = len(data)
-                    self._queue(_PACK_RESULT(32 + n, 18, 0, 0, delivery, id, 1, 0, 0, 0, n) + data)
+                    frame = _PACK_RESULT(32 + n, 18, 0, 0, delivery, id, 1, 0, 0, 0, n) + data
+                    if 48 + n <= KEPT_SMALL:
+                        self._kept.append(frame)
+                    else:
+                        self.keep(frame)
+                    self.out.append(frame)
                     return
                 encoded = [data]
             else:
@@ -252,6 +257,8 @@ class Tasks:
 
     def _run_coroutine(self, task: tuple, coroutine: Any) -> None:
         """Finish a task whose function is asynchronous behind a decorator that is not."""
+        import asyncio
+
         try:
             value = asyncio.run(coroutine)
         except BaseException as e:
@@ -323,7 +330,8 @@ class Tasks:
     def raised(self, task: tuple, e: BaseException) -> None:
         """Queue the RESULT of a task that raised. A stateless worker takes no more work after it."""
         self.failed = True
-        if not isinstance(e, Exception) and not self.stateless and not isinstance(e, asyncio.CancelledError):
+        cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", ())
+        if not isinstance(e, Exception) and not self.stateless and not isinstance(e, cancelled):
             self.fatal = True
         if isinstance(e, LoadError):
             self._fail(task, USER_CODE_LOAD, False, str(e).encode(errors="replace"))

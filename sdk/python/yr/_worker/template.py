@@ -20,7 +20,6 @@ import faulthandler
 import gc
 import json
 import os
-import random
 import select
 import signal
 import socket
@@ -34,7 +33,7 @@ _MARK = _HEADER.pack(0)  # the empty message
 
 # Libraries that user code is likely to import, loaded while nothing is asked for:
 # the first worker does not wait for them, the later ones have them.
-_PRELOAD = ("asyncio", "concurrent.futures", "logging", "msgpack", "yr._service.host", "numpy")
+_PRELOAD = ("yr._worker.loop", "msgpack", "yr._service.host", "yr.apis", "yr._core.streams", "numpy")
 _IDLE_BEFORE_PRELOAD_MS = 50
 
 # BLAS and OpenMP read these when they are loaded and then start their threads.
@@ -197,7 +196,7 @@ def _become(order: dict[str, Any]) -> None:
     sys.path[:0] = order["paths"]
     sys.argv[:] = ["yr-worker", order["worker"]]
 
-    random.seed()
+    # The module random seeds itself after a fork.
     numpy_random = sys.modules.get("numpy.random")
     if numpy_random is not None:
         numpy_random.seed()  # the legacy global generator; default_rng() asks the kernel each time
@@ -222,8 +221,8 @@ def _widen_numpy() -> None:
 def _entitle(title: str) -> None:
     """Put ``title`` where the kernel has the command line of this process, for ps and top."""
     with contextlib.suppress(OSError, ValueError):
-        with open("/proc/self/stat", encoding="utf-8", errors="replace") as file:
-            fields = file.read().rpartition(")")[2].split()
+        with open("/proc/self/stat", "rb", buffering=0) as file:
+            fields = file.read().rpartition(b")")[2].split()
         start, end = int(fields[45]), int(fields[46])  # arg_start and arg_end of proc_pid_stat(5)
         room = end - start
         with open("/proc/self/mem", "r+b", buffering=0) as memory:
@@ -305,5 +304,5 @@ def _close_all_but(kept: set[int]) -> None:
 
 
 def _write(path: str, text: str) -> None:
-    with contextlib.suppress(OSError), open(path, "w", encoding="ascii") as file:
-        file.write(text)
+    with contextlib.suppress(OSError), open(path, "wb", buffering=0) as file:
+        file.write(text.encode())

@@ -1,0 +1,118 @@
+"""Tasks on an event loop. A module of its own, because importing asyncio takes a tenth of a template's start."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import inspect
+import threading
+from typing import Any
+
+from yr._core import tracing, wire
+from yr._core.runtime import Runtime
+
+from .executor import Beside, new_event_loop
+from .tasks import Tasks
+
+# The task of an event loop that this code runs for; inherited by the asyncio tasks that it starts.
+_job: contextvars.ContextVar[Any] = contextvars.ContextVar("yr_job", default=None)
+
+
+class Loop(Beside):
+    """Coroutine methods interleave on one event loop, up to ``n`` at a time; other methods block it."""
+
+    def __init__(self, runtime: Runtime, tasks: Tasks, page: memoryview, n: int) -> None:
+        self._session = runtime.session
+        self._tasks = tasks
+        self._page = page
+        self._free = n
+        self._loop = new_event_loop()
+        self._running: dict[Any, Any] = {}  # future -> identifier of its task; also keeps the futures alive
+        self._waiting: dict[Any, Any] = {}  # future -> how many references it awaits, if any
+        self._told = False  # the agent knows that every running task waits
+        runtime.awaiting = self._awaiting
+        threading.Thread(target=self._serve, name="yr-loop", daemon=True).start()
+
+    def start_pending(self) -> None:
+        """Have the loop look at what was delivered."""
+        if self._session.tasks:
+            self._loop.call_soon_threadsafe(self._start)
+
+    def running(self) -> list[bytes]:
+        """Return the identifiers of tasks that were started and have not ended."""
+        return list(self._running.values())
+
+    def say_again(self, out: list[bytes]) -> None:
+        """Resuming: tasks that wait still do."""
+        if self._told:
+            out.append(wire.blocked(wire.NO_YIELD))
+
+    def _awaiting(self, job: asyncio.Future[Any] | None, change: int) -> asyncio.Future[Any] | None:
+        """A task begins to await a reference, or goes on; both on the loop. Returns the task."""
+        job = job or _job.get()
+        if job is not None:
+            n = self._waiting.get(job, 0) + change
+            if n > 0:
+                self._waiting[job] = n
+            else:
+                self._waiting.pop(job, None)
+            self._tell()
+        return job
+
+    def _tell(self) -> None:
+        stuck = bool(self._running) and all(job in self._waiting for job in self._running)
+        if stuck != self._told:
+            self._told = stuck
+            self._session.out.append(wire.blocked(wire.NO_YIELD) if stuck else wire.frame(wire.UNBLOCKED))
+            self._session.arm()
+
+    def _serve(self) -> None:
+        asyncio.set_event_loop(self._loop)
+        self._loop.run_forever()
+
+    def _start(self) -> None:
+        pending = self._session.tasks
+        while pending and self._free > 0:
+            task = pending.popleft()
+            self._page[0] = max(self._page[0], task[0])
+            self._free -= 1
+            # A future for every task, so that all of them start in the order of their delivery.
+            job = asyncio.ensure_future(self._run(task), loop=self._loop)
+            self._running[job] = task[1]
+            job.add_done_callback(self._ended)
+        self._tell()
+
+    async def _run(self, task: tuple[Any, ...]) -> None:
+        if task[7] & wire.FLAG_TRACED:
+            with tracing.Scope(task[7].span):
+                await self._run((*task[:7], task[7] & ~wire.FLAG_TRACED))
+            return
+        _job.set(asyncio.current_task())
+        tasks = self._tasks
+        construct = task[7] & wire.FLAG_CONSTRUCT
+        try:
+            if construct:
+                value = tasks.construct(task)
+            else:
+                function = tasks.method(task[3])
+                args, kwargs = tasks.arguments(task)
+                value = function(*args, **kwargs)
+                if task[7] & wire.FLAG_ITEMS:
+                    await tasks.give_async(task, value)
+                    return
+                if inspect.isawaitable(value):
+                    value = await value
+        except BaseException as e:
+            tasks.raised(task, e)
+            return
+        if construct:
+            tasks.constructed(task, value)
+        else:
+            tasks.returned(task, value)
+
+    def _ended(self, job: asyncio.Future[Any]) -> None:
+        del self._running[job]
+        self._waiting.pop(job, None)
+        self._free += 1
+        self._start()
+        self._session.flush()
