@@ -171,6 +171,8 @@ def put(obj: Any, create_param: CreateParam = _DEFAULT_CREATE_PARAM) -> ObjectRe
         yr.get(total.invoke(matrix))
     """
     runtime = global_runtime.get_runtime()
+    if type(obj) is bytes and obj and create_param is _DEFAULT_CREATE_PARAM:
+        return runtime.put(obj)
     if obj is None or (isinstance(obj, (bytes, bytearray, memoryview)) and not memoryview(obj).nbytes):
         raise YRValueError("value is None or has zero length")
     if isinstance(obj, ObjectRef):
@@ -207,6 +209,8 @@ def get(obj_refs: Any, timeout: float = DEFAULT_GET_TIMEOUT, allow_partial: bool
     """
     read = _forked.get if core.forked_from else global_runtime.get_runtime().get
     seconds = limit(timeout)
+    if type(obj_refs) is ObjectRef:
+        return read([obj_refs], seconds, allow_partial)[0]
     if obj_refs == () and isinstance(obj_refs, tuple):
         return []
     if isinstance(obj_refs, RgObjectRef):

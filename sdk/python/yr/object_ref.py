@@ -21,6 +21,7 @@ if TYPE_CHECKING:  # imported where they are used: they cost more than the rest 
 __all__ = ["ObjectRef", "ObjectRefDirect"]
 
 _ID_LENGTH = 20
+_new = object.__new__
 
 
 class ObjectRef:
@@ -238,10 +239,11 @@ def _counted(id: str) -> bytes:
 
 def _restore(id: bytes) -> ObjectRef:
     """Unpickle a reference: it counts in this process from now on."""
-    ref = ObjectRef.__new__(ObjectRef)
+    ref = _new(ObjectRef)
     ref._id = id
-    if nested.table is not None:
-        nested.table.adopt(id, ref)
+    table = nested.table
+    if table is not None:
+        table.adopt(id, ref)
         return ref
     runtime = current()
     if runtime is not None:

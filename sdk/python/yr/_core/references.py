@@ -18,7 +18,7 @@ from types import MethodType
 from typing import Any, Callable
 
 from .origin import ours
-from .switching import RLock
+from .switching import STEPS_NEED_NO_LOCK, RLock
 from .wire import Place
 
 dropped: deque = deque()  # identifiers of references that died; process-wide, drained by the live session
@@ -174,7 +174,15 @@ class Objects:
 
     def adopt(self, id: bytes, ref: Any = None) -> None:
         """Count one more local reference, ``ref`` if that is new; of the first the agent must be told."""
-        values, extra, retained, end = self.values, self.extra, self.retained, at_end(id)
+        values, retained, end = self.values, self.retained, MethodType(drop, id)
+        # At once: the first reference, as most of those in a large value are.
+        if STEPS_NEED_NO_LOCK and ref is not None and id not in values:
+            ref.__del__ = end
+            values[id] = FOREIGN
+            retained.append(id)
+            return
+
+        extra = self.extra
         with self.lock:
             # At once: it is counted, and will tell of its end.
             if ref is not None:

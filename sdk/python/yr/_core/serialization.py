@@ -44,6 +44,7 @@ _ZEROS = bytes(ALIGN)
 _dumps = pickle.dumps
 _loads = pickle.loads
 _pack_head = HEAD.pack
+_unpack_head = HEAD.unpack_from
 
 
 @contextmanager
@@ -158,6 +159,8 @@ def encode(obj: Any) -> bytes | Serialized:
     if obj is None:
         return NONE
     kind = type(obj)
+    if kind is bytes and len(obj) < RAW_ALIGNED_FROM:
+        return _pack_head(BYTES, 0, len(obj)) + obj
     raw = _RAW_KINDS.get(kind)
     if raw is not None:
         return _encode_raw(raw, obj)
@@ -222,9 +225,12 @@ def decode(buf: bytes | memoryview) -> Any:
     """hot: the inverse of :func:`encode`. ``buf`` is what views of the value will keep alive."""
     if buf[:8] == PLAIN_PICKLE:
         return _loads(buf[HEAD_LEN:])
-    if len(buf) < HEAD_LEN:
-        raise ValueError(f"value of {len(buf)} bytes has no header")
-    kind, nbuffers, nbody = HEAD.unpack_from(buf)
+    size = len(buf)
+    if size < HEAD_LEN:
+        raise ValueError(f"value of {size} bytes has no header")
+    kind, nbuffers, nbody = _unpack_head(buf)
+    if kind == BYTES and size == HEAD_LEN + nbody and 1 < nbody < RAW_ALIGNED_FROM and type(buf) is bytes:
+        return memoryview(buf[HEAD_LEN:])
     if kind == PICKLE:
         # Bytes may be read again, and torch writes to what it is given.
         view = memoryview(bytearray(buf)).toreadonly() if type(buf) is bytes else memoryview(buf)

@@ -13,6 +13,7 @@ import sys
 import threading
 
 SWITCHES_ANYWHERE = sys.version_info < (3, 10)
+STEPS_NEED_NO_LOCK = sys.version_info >= (3, 11)  # 3.10 also switches at a branch that is taken
 
 if sys.version_info >= (3, 14):
     import _thread

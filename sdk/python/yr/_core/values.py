@@ -6,6 +6,7 @@ every thread.
 
 from __future__ import annotations
 
+import itertools
 import operator
 import time
 from collections.abc import Iterator
@@ -32,6 +33,8 @@ PAUSE = 60.0  # seconds until it may be told again
 
 _FOREVER = float("inf")
 _MISSING = object()
+_OR_FOREIGN = itertools.repeat(FOREIGN)
+_NOT_HERE = frozenset(map(type, (None, FOREIGN, AWAY)))
 _id_of = operator.attrgetter("_id")
 _PACK_PUT = wire.PUT_HEAD.pack
 
@@ -114,13 +117,13 @@ class Values:
         """
         values = self._values
         ids = [ref._id for ref in refs]
-        raw = [values.get(id, FOREIGN) for id in ids]
+        raw = list(map(values.get, ids, _OR_FOREIGN))
         deadline = _FOREVER if timeout is None else time.monotonic() + timeout
-        if None in raw or FOREIGN in raw or AWAY in raw:
+        if not _NOT_HERE.isdisjoint(map(type, raw)):
             self._ask_for(ids, AWAY)
             self._settle(ids, len(ids), deadline)
-            raw = [values.get(id, FOREIGN) for id in ids]
-            missing = sum(1 for v in raw if v is None)
+            raw = list(map(values.get, ids, _OR_FOREIGN))
+            missing = raw.count(None)
             if missing and (not allow_partial or missing == len(raw)):
                 raise _get_timeout(allow_partial)
         decode, holding = serialization.decode, self._objects.contains
