@@ -15,4 +15,6 @@ export OMP_NUM_THREADS=1 TOKENIZERS_PARALLELISM=false
 export HF_HUB_DISABLE_PROGRESS_BARS=1 HF_HUB_OFFLINE=1
 unset PYTHONDONTWRITEBYTECODE # or every worker compiles torch anew
 
-exec "$root/bench/offline.sh" "$apps/bin/python" "$root/bench/apps/compare.py" "$@"
+# OpenMP leaves a file in /dev/shm for every process that is killed, so the run has one of its own.
+exec "$root/bench/offline.sh" unshare --mount sh -c 'mount -t tmpfs tmpfs /dev/shm && exec "$@"' sh \
+  "$apps/bin/python" "$root/bench/apps/compare.py" "$@"
