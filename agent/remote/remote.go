@@ -42,6 +42,9 @@ type entry[W any] struct {
 	since  time.Time
 }
 
+// Len is how many there are.
+func (s *Workers[W]) Len() int { return len(s.list) }
+
 // Add notes that a worker is being asked for, and returns its number.
 func (s *Workers[W]) Add(w W, need yr.Resources, now time.Time) (number uint32) {
 	s.Resume(s.last+1, w, need, now)

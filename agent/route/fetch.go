@@ -238,6 +238,16 @@ func (r *Router) Bytes(ctx context.Context, id yr.ID) (f *os.File, offset, lengt
 	return r.bytes(ctx, id, r.names.Get)
 }
 
+// BytesOfCopy is Bytes of an object that is in memory or on its way here. It is not fetched for the one who asks.
+func (r *Router) BytesOfCopy(ctx context.Context, id yr.ID) (f *os.File, offset, length int64, release func(), err error) {
+	return r.bytes(ctx, id, func(id yr.ID) *store.Name[waiter] {
+		if n := r.names.Get(id); n != nil && (n.Value.Kind == store.Shared || r.transfers.Has(id)) {
+			return n
+		}
+		return nil
+	})
+}
+
 // bytes is Bytes of the object that find finds, which may be one that is only being borrowed.
 func (r *Router) bytes(ctx context.Context, id yr.ID, find func(yr.ID) *store.Name[waiter]) (f *os.File, offset, length int64, release func(), err error) {
 	op := "read object " + id.String()

@@ -136,6 +136,15 @@ func (n *neighbour) silent() bool {
 	return n.link.met && n.r.now.Sub(n.link.Heard()) > silence
 }
 
+// Watches reports whether either node runs workers for the other. Their link must not rest then: its silence ends them.
+func (r *Router) Watches(node yr.Node) (watches bool) {
+	r.turn(func() {
+		n := r.neighbours[node]
+		watches = n != nil && len(n.relays)+n.workers.Len() > 0
+	})
+	return watches
+}
+
 // refused gives up a worker for which the other node had no room after all. Whoever
 // needs the worker looks for room again, on that node only when it was heard of anew.
 func (r *Router) refused(w *worker, cause error, available yr.Resources) {
