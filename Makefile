@@ -185,7 +185,11 @@ soak-ds: build ## keys and streams under a mixed load for YR_SOAK_SECONDS (600):
 
 .PHONY: bench-nodes
 bench-nodes: build ## calls, bytes and failover between nodes in network namespaces, beside the bare network (YR_ROUNDS=5)
-	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x -timeout 30m ./bench/several
+	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench 'Nodes|Failover' -benchtime 1x -timeout 30m ./bench/several
+
+.PHONY: bench-scale
+bench-scale: build ## 8 and 64 nodes in network namespaces: joining, what an idle node costs, and a broadcast
+	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench Scale -benchtime 1x ./bench/several
 
 .PHONY: soak-nodes
 soak-nodes: build build/releases/d82a33a/build/yr ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade

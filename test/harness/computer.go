@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -62,7 +63,7 @@ func NewComputer(t testing.TB, n int) *Computer {
 	})
 	c := &Computer{t: t, Lab: l}
 	for i, host := range l.Hosts {
-		node := &Node{Cluster: New(t), Name: string(rune('a' + i)), Host: host, Token: Token, Binary: Binary(t), computer: c}
+		node := &Node{Cluster: New(t), Name: nodeName(i), Host: host, Token: Token, Binary: Binary(t), computer: c}
 		node.host = host
 		l.After("rm -rf '" + node.Prefix + "'") // a killed test removes no directories
 		c.Nodes = append(c.Nodes, node)
@@ -71,12 +72,21 @@ func NewComputer(t testing.TB, n int) *Computer {
 	return c
 }
 
+// nodeName counts "a" to "z", then "a1" to "z1", and so on.
+func nodeName(i int) string {
+	name := string(rune('a' + i%26))
+	if i >= 26 {
+		name += strconv.Itoa(i / 26)
+	}
+	return name
+}
+
 // StartComputer starts masters and further nodes, and waits until all know each other.
 func StartComputer(t testing.TB, masters, others int, args ...string) *Computer {
 	t.Helper()
 	c := NewComputer(t, masters+others)
 	c.StartMasters(masters, args...)
-	c.startAll(c.Nodes[masters:], append([]string{"--join", c.Nodes[0].Scheduler()}, args...)...)
+	c.Join(c.Nodes[masters:], args...)
 	c.Whole()
 	return c
 }
@@ -109,6 +119,12 @@ func (c *Computer) StartMasters(n int, args ...string) {
 		all = append(all, "--masters", strings.Join(addresses, ","))
 	}
 	c.startAll(c.Nodes[:n], append(all, args...)...)
+}
+
+// Join starts further nodes, all at once.
+func (c *Computer) Join(nodes []*Node, args ...string) {
+	c.t.Helper()
+	c.startAll(nodes, append([]string{"--join", c.Nodes[0].Scheduler()}, args...)...)
 }
 
 // startAll starts nodes at the same time: masters wait for each other.

@@ -1,6 +1,9 @@
 package lab
 
-import "fmt"
+import (
+	"fmt"
+	"os/exec"
+)
 
 // nowhere is a hardware address that no host has: frames to it reach nobody, and nobody learns of it.
 const nowhere = "02:22:ff:ff:ff:ff"
@@ -81,3 +84,12 @@ func (h *Host) Unplug() error { return ip(h.lab.name, "link set "+h.port+" down"
 
 // Plug puts it back.
 func (h *Host) Plug() error { return ip(h.lab.name, "link set "+h.port+" up") }
+
+// Limit lets the host send at most so many megabits a second, to all others together.
+func (h *Host) Limit(megabits int) error {
+	limit := exec.Command("tc", "-n", h.Name, "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", fmt.Sprint(megabits, "mbit"), "burst", "256k", "latency", "200ms")
+	if out, err := limit.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", limit, err, out)
+	}
+	return nil
+}

@@ -181,3 +181,22 @@ func (h *Host) Traffic() (t Traffic, err error) {
 	})
 	return t, err
 }
+
+// Connections counts the host's established TCP connections.
+func (h *Host) Connections() (n int, err error) {
+	err = h.Do(func() error {
+		for _, table := range []string{"tcp", "tcp6"} {
+			all, err := os.ReadFile("/proc/thread-self/net/" + table)
+			if err != nil && !os.IsNotExist(err) {
+				return err
+			}
+			for line := range strings.Lines(string(all)) {
+				if columns := strings.Fields(line); len(columns) > 3 && columns[3] == "01" {
+					n++
+				}
+			}
+		}
+		return nil
+	})
+	return n, err
+}
