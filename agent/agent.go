@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/devices"
+	"yr/agent/fetch"
 	"yr/agent/launch"
 	"yr/agent/line"
 	"yr/agent/records"
@@ -96,6 +97,8 @@ type Options struct {
 
 // Agent serves sessions. New, Open, Close.
 type Agent struct {
+	readers fetch.Readers // of this node's objects
+
 	opt      Options
 	router   *route.Router
 	launched *tenantLauncher

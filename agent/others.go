@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"time"
 
@@ -77,30 +76,6 @@ func (o *others) ScheduleGroup(ctx context.Context, g scheduler.Group) (schedule
 	return o.client.ScheduleGroup(ctx, g)
 }
 
-func (o *others) Fetch(ctx context.Context, node yr.Node, id yr.ID, room func(size int64) ([]byte, error)) error {
-	for until := time.Now().Add(restartPatience); ; {
-		err := o.fetchOnce(ctx, node, id, room) // it pauses between its own attempts
-		if !errors.Is(err, peer.ErrNotReady) || time.Now().After(until) {
-			return err
-		}
-	}
-}
-
-// restartPatience is how long a transfer waits for a daemon that is being restarted: the bytes
-// are still in its node's memory.
-const restartPatience = 15 * time.Second
-
-func (o *others) fetchOnce(ctx context.Context, node yr.Node, id yr.ID, room func(size int64) ([]byte, error)) error {
-	n, err := o.client.LocateNode(ctx, node)
-	if errors.Is(err, client.ErrGone) {
-		return yr.E("fetch "+id.String(), yr.Communication, "node %s was lost", node)
-	}
-	if err == nil {
-		_, err = o.peers.Fetch(ctx, node, n.Address, id[:], room)
-	}
-	return err
-}
-
 // Authority, SlotsInSync and SlotsAlone are the client's.
 func (o *others) Authority() time.Time { return o.client.Authority() }
 
@@ -138,19 +113,8 @@ func (a *Agent) Frames(l *peer.Link, frames []byte) error {
 	return a.router.FromNode(l.Node(), frames)
 }
 
-// bytesPatience bounds how long another node's read waits for a disk here.
-const bytesPatience = 30 * time.Second
-
-// Source serves bulk reads of objects.
-func (a *Agent) Source(request []byte) (f *os.File, offset, length int64, release func(), err error) {
-	id, err := yr.ParseID(string(request))
-	if err != nil {
-		return nil, 0, 0, nil, yr.Wrap("read object", yr.ParamInvalid, err)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), bytesPatience)
-	defer cancel()
-	return a.router.Bytes(ctx, id)
-}
+// Watches reports whether something here must notice at once when a node falls silent.
+func (a *Agent) Watches(node yr.Node) bool { return a.router.Watches(node) }
 
 // NodeDead is told of a node's death; it, Isolated, Regained and Reborn are what
 // the leader's client tells.

@@ -35,6 +35,7 @@ func (d *Daemon) openPeers(ctx context.Context, logs *telemetry.Logs) error {
 	o := peer.Options{
 		Node: s.NodeID, Address: address(s.HostIP, s.Ports.Bus), Version: d.plan.Version, Token: s.Token,
 		Handler: hearer{d}, Source: source{d}, Log: logs.For("function_proxy"),
+		Watched: func(node yr.Node) bool { return d.agent.Watches(node) },
 	}
 	if s.TLS.Enabled {
 		live, err := certs.Open(certs.Files{CA: s.TLS.CAFile, Cert: s.TLS.CertFile, Key: s.TLS.KeyFile}, certs.LiveOptions{OptionalClient: true})

@@ -2,8 +2,8 @@
 // when somebody wants to read them: from another node, or from this node's disk.
 //
 // Whoever wants the same object meanwhile waits for the same transfer, so bytes come once
-// to a node however many read them there. It is called under the router's lock and does no
-// I/O.
+// to a node however many read them there. Transfers are called under the router's lock.
+// Readers is the other end: who sends to whom. Neither does I/O.
 package fetch
 
 import (

@@ -41,6 +41,8 @@ const (
 	MaxConnections = 256
 	// MaxFetches is how many bulk transfers from one node run at a time; others wait.
 	MaxFetches = 8
+	// restless is how many links a node may have without letting any rest: so few cost next to nothing.
+	restless = 8
 	// maxFenced is how many fenced nodes are remembered, the oldest forgotten first.
 	// An incarnation that old is long replaced in the registry.
 	maxFenced = 16384
@@ -57,6 +59,7 @@ type pace struct {
 	ack         time.Duration // how long an acknowledgement may be held back
 	stall       time.Duration // without progress, after which a bulk transfer's connection is given up
 	idle        time.Duration // how long a bulk connection is kept for the next request
+	rest        time.Duration // without a frame either way, after which a link may rest
 }
 
 var defaultPace = pace{
@@ -69,6 +72,7 @@ var defaultPace = pace{
 	ack:         5 * time.Millisecond,
 	stall:       10 * time.Second,
 	idle:        time.Minute,
+	rest:        10 * time.Second,
 }
 
 // The protocols of this package itself; the others are streams.

@@ -158,6 +158,7 @@ func (s *side) begin() {
 	s.mu.Unlock()
 	s.node = prepare(s.t, s.name, incarnation(s.incarnation), via(s.x), withTLS(s.tls))
 	s.opt.Handler = s
+	crowd(s.node, nobody)
 	s.open()
 }
 
@@ -191,6 +192,16 @@ func runFaults(t *testing.T, seed uint64) {
 			other = sides[1]
 		}
 		switch k := r.IntN(40); {
+		case k < 2: // whether or not it is the time for it
+			for _, v := range s.Links() {
+				l := s.Link(v.Node, "")
+				l.mu.Lock()
+				out, end := l.out, l.backlog.end
+				l.mu.Unlock()
+				if out != nil {
+					l.rest(out, end)
+				}
+			}
 		case k < 26:
 			s.send(r, 1+r.IntN(30))
 		case k < 30:

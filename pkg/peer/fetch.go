@@ -28,9 +28,15 @@ const (
 
 // The states of an answer.
 const (
-	answerBytes = 0
-	answerError = 1
+	answerBytes    = 0
+	answerError    = 1
+	answerReferral = 2 // the text is a node's name
 )
+
+// A Referral is a Source's answer that another node is to be asked. Nodes of d82a33a do not understand it.
+type Referral struct{ Node yr.Node }
+
+func (r Referral) Error() string { return "ask node " + string(r.Node) }
 
 // readWorth is how much should have come before a transfer is woken to read it:
 // being woken less often was worth some throughput on two busy cores.
@@ -190,6 +196,9 @@ func (t *transfer) failed(sock *socket, h [answerHeader]byte) (clean bool, err e
 		return false, err
 	}
 	t.final = true
+	if h[0] == answerReferral {
+		return true, Referral{yr.Node(text)}
+	}
 	op, msg, _ := strings.Cut(string(text), "\x00")
 	return true, &yr.Error{Op: op, Code: yr.Code(int32(le.Uint32(h[4:]))), Msg: msg} //nolint:gosec // a code is 32 bits
 }

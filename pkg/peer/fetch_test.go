@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -48,6 +49,9 @@ func newShelf(t testing.TB, items map[string][]byte) *shelf {
 func (s *shelf) Open(request []byte) (*os.File, int64, int64, func(), error) {
 	if s.gate != nil {
 		<-s.gate
+	}
+	if to, ok := strings.CutPrefix(string(request), "at "); ok {
+		return nil, 0, 0, nil, Referral{yr.Node(to)}
 	}
 	p, ok := s.places[string(request)]
 	if !ok {
@@ -118,6 +122,12 @@ func TestASourcesErrorArrivesAsItIs(t *testing.T) {
 	require.Equal(t, []byte{1}, got)
 	_, err = fetch(a, b, string(make([]byte, MaxRequest+1)))
 	require.Equal(t, yr.ParamInvalid, yr.CodeOf(err))
+}
+
+func TestAReferralArrivesAsItIs(t *testing.T) {
+	a, b := start(t, "a"), start(t, "b", source(newShelf(t, map[string][]byte{"one": {1}})))
+	_, err := fetch(a, b, "at c")
+	require.Equal(t, Referral{"c"}, err)
 }
 
 func TestABrokenFetchGoesOnWhereItStopped(t *testing.T) {

@@ -83,6 +83,7 @@ func (l *Link) accept(in *inbound, peer identity) (received uint64, own identity
 		l.in.end()
 	}
 	l.in = in
+	l.wake() // what comes is likely to be answered
 	in.received.Store(l.received)
 	now := l.p.now()
 	in.heard.Store(now)
@@ -195,6 +196,7 @@ func (in *inbound) hand(frames []byte) error {
 		return nil
 	}
 	l := in.l
+	l.arrived.Store(true)
 	in.busy.Store(true)
 	l.handling.Lock()
 	if in.dead.Load() {

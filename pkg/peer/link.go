@@ -20,10 +20,11 @@ type Link struct {
 	p    *Peers
 	node yr.Node
 
-	ctx    context.Context // ends with the link
-	cancel context.CancelFunc
-	kick   chan struct{} // cap 1: there may be a better moment to connect than the next planned one
-	heard  atomic.Int64  // when the last byte came, as of Peers.now; 0: never
+	ctx     context.Context // ends with the link
+	cancel  context.CancelFunc
+	kick    chan struct{} // cap 1: there may be a better moment to connect than the next planned one
+	heard   atomic.Int64  // when the last byte came, as of Peers.now; 0: never
+	arrived atomic.Bool   // frames have come since the last tick
 
 	// handling serialises the calls of the Handler for this peer, and the meetings
 	// that decide which incarnations the link is between. It is taken before mu.
@@ -44,6 +45,10 @@ type Link struct {
 	writing    bool          // somebody writes to a connection; whoever queues need not
 	room       chan struct{} // closed when there is room again; nil if nobody waits
 	trouble    string        // why there is no connection
+
+	resting  bool          // it has no connection to the peer, and wants none
+	quiet    time.Duration // for how long it has carried nothing
+	quietEnd uint64        // what had been queued at the last tick
 }
 
 func newLink(p *Peers, node yr.Node) *Link {
@@ -71,8 +76,15 @@ func (l *Link) Incarnation() uint64 {
 }
 
 // Heard is when the last byte came from the peer; zero if none ever did. Pings
-// keep it younger than a second while the peer can be reached.
+// keep it younger than a second while the peer can be reached. A link that rests
+// has no reason to doubt its peer, and says now.
 func (l *Link) Heard() time.Time {
+	l.mu.Lock()
+	resting := l.resting
+	l.mu.Unlock()
+	if resting {
+		return time.Now()
+	}
 	if ns := l.heard.Load(); ns != 0 {
 		return l.p.began.Add(time.Duration(ns))
 	}
@@ -272,6 +284,7 @@ func (l *Link) judge(own, peer identity) (fresh bool, err error) {
 // startOver drops everything of the link's present life; mu is held.
 func (l *Link) startOver() {
 	l.met, l.stale = false, false
+	l.wake()
 	if l.out != nil {
 		l.out.sock.drop()
 		l.out = nil

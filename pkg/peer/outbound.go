@@ -44,6 +44,9 @@ func (l *Link) run() {
 		if l.ctx.Err() != nil {
 			return
 		}
+		if errors.Is(err, errResting) {
+			continue
+		}
 		l.note(err)
 		if progress || time.Since(begun) > l.p.pace.backoffMost {
 			pause = l.p.pace.backoff
@@ -59,9 +62,11 @@ func (l *Link) run() {
 	}
 }
 
-// idle says that there is nobody to connect to, or that we are nobody.
+// idle says that there is nobody to connect to, that we are nobody, or that the link rests.
 func (l *Link) idle() bool {
-	return l.Address() == "" || l.p.opt.Handler == nil || l.p.own(0).incarnation == 0
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.resting || l.address == "" || l.p.opt.Handler == nil || l.p.own(0).incarnation == 0
 }
 
 // note keeps why there is no connection, and logs it when that is news.
@@ -193,6 +198,9 @@ func (l *Link) acknowledged(out *outbound, upTo uint64) error {
 // hot: once per turn.
 func (l *Link) Flush() {
 	l.mu.Lock()
+	if l.resting && l.backlog.unsent() > 0 {
+		l.wake()
+	}
 	if l.writing || l.out == nil || l.backlog.unsent() == 0 {
 		l.mu.Unlock()
 		return

@@ -32,6 +32,10 @@ type Options struct {
 	Handler Handler // nil: this node takes and makes no links
 	Source  Source  // nil: this node serves no bulk reads
 	Log     zerolog.Logger
+
+	// Watched reports whether Link.Heard of a node has to stay true while nothing is said, so that its link must not
+	// rest. nil: no link rests.
+	Watched func(node yr.Node) bool
 }
 
 // TLS gives the configuration for the next TLS handshake, so that certificates
@@ -67,7 +71,7 @@ type Source interface {
 	// Open finds the bytes of a request of at most MaxRequest bytes. The same
 	// request must mean the same bytes for as long as somebody reads them. release
 	// is called once, when the bytes are not needed any more. An error with a
-	// public code reaches the asking node as it is.
+	// public code reaches the asking node as it is, and so does a Referral.
 	Open(request []byte) (f *os.File, offset, length int64, release func(), err error)
 }
 
@@ -301,6 +305,7 @@ func (p *Peers) keep() {
 			p.mu.Unlock()
 			for _, l := range links {
 				l.tick(awake)
+				l.tire(p.opt.Watched != nil && len(links) > restless)
 			}
 			p.agePools(now)
 		}

@@ -114,6 +114,9 @@ func errorAnswer(err error) []byte {
 	text := printable(op, maxText/4) + "\x00" + printable(msg, maxText/2)
 	b := make([]byte, answerHeader, answerHeader+len(text))
 	b[0] = answerError
+	if to, ok := errors.AsType[Referral](err); ok {
+		b[0], text = answerReferral, printable(string(to.Node), maxName)
+	}
 	le.PutUint16(b[2:], uint16(len(text)))             //nolint:gosec // below maxText
 	le.PutUint32(b[4:], uint32(int32(yr.CodeOf(err)))) //nolint:gosec // a code is 32 bits
 	return append(b, text...)
