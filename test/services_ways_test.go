@@ -3,9 +3,13 @@ package test
 import (
 	"bufio"
 	"encoding/base64"
+	"fmt"
 	"io"
+	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -177,6 +181,36 @@ func TestWebApplications(t *testing.T) {
 		f.Ask("DELETE "+functionsAt+"/0@demo@fast", nil).OK()
 		f.Marks("shutdown", 1)
 		f.Ask("GET /apps/demo/fast/", nil).Fails(404, 150424, "no function")
+	})
+	part("get small requests as they get all others", func(t *testing.T, _ *harness.Cluster, f *harness.Frontend) {
+		f.Register("mirror", object{"handler": "webapps.mirror"})
+		const at = " /apps/demo/mirror/a%2Fb"
+
+		// A body that is announced as small, and comes in pieces, is passed on as it comes.
+		conn, err := net.Dial("tcp", f.Address)
+		require.NoError(t, err)
+		defer conn.Close()
+		fmt.Fprintf(conn, "PUT%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 6\r\nConnection: close\r\n\r\none", at)
+		f.Marks("piece", 1)
+		fmt.Fprint(conn, "two")
+		whole, err := io.ReadAll(conn)
+		require.NoError(t, err)
+		require.Contains(t, string(whole), "b'onetwo'")
+
+		for _, connection := range []string{"Connection: keep-alive", "Connection: X-Color"} {
+			headers := []string{connection, "X-Color: red", "X-Trace-Id: t", "Proxy-Authorization: p", "X-Yr-App: mine"}
+			small := f.Ask("POST"+at+"?x=1;y", "body", headers...)
+			chunked := f.Ask("POST"+at+"?x=1;y", io.MultiReader(strings.NewReader("body")), headers...)
+			require.Equal(t, chunked.OK(), small.OK())
+			require.ElementsMatch(t, slices.Collect(maps.Keys(chunked.Header)), slices.Collect(maps.Keys(small.Header)))
+			require.Equal(t, []string{"a=1", "b=2"}, small.Header["Set-Cookie"])
+			require.NotEmpty(t, small.Header["Date"])
+		}
+		require.Empty(t, f.Ask("HEAD"+at, nil).OK())
+		require.Zero(t, f.Ask("POST"+at+"?midway", "body").Status, "half an answer is none")
+		f.Ask("POST"+at+"?afterwards", "body").OK()
+		f.Marks("hung up", 1)
+		require.Contains(t, f.Ask("POST"+at, "again").OK(), "b'again'")
 	})
 	part("Flask", func(t *testing.T, _ *harness.Cluster, f *harness.Frontend) {
 		f.Register("", object{"name": "0@default@site", "handler": "webapps.classic"})

@@ -113,7 +113,7 @@ func BenchmarkWarm(b *testing.B) {
 		_, _ = io.WriteString(w, `"hello yuanrong"`)
 	}))
 	defer floor.Close()
-	uvicorn := c.Command(harness.Python(b), "-m", "uvicorn", "--app-dir", here, "--port", uvicornPort, "--workers", "2", "--log-level", "critical", "peers:app")
+	uvicorn := c.Command(harness.Python(b), "-m", "uvicorn", "--app-dir", here, "--port", uvicornPort, "--workers", "2", "--log-level", "critical", "--no-access-log", "peers:app")
 	defer uvicorn.Wait()
 	defer uvicorn.Signal(syscall.SIGTERM)
 	f.Register("app", harness.JSON{"handler": "peers.app", "minInstance": 2})

@@ -39,9 +39,17 @@ func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 	}
 	instance := ""
 	defer func() { d.observe(c, instance, err) }() // an answer that breaks off is a panic
+	body, small := readSmall(w, r)
 	err = d.Services.Visit(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
-		return d.passToApp(w, r, c, app, prefix)
+		return d.passToApp(r, c, app, prefix, func(ctx context.Context, to hop) error {
+			if small && app.Local() {
+				if err := d.passSmall(ctx, w, r, to, app, body); !errors.Is(err, errStale) {
+					return err
+				}
+			}
+			return d.pass(ctx, w, r, to)
+		})
 	})
 	if err != nil {
 		c.fail(w, err)
@@ -95,14 +103,14 @@ func dialApp(ctx context.Context, _ string) (net.Conn, error) {
 }
 
 // passToApp gives an application the function's timeout to begin its answer, and any time to finish it.
-func (d *Door) passToApp(w http.ResponseWriter, r *http.Request, c *call, app *services.App, prefix string) (reached bool, err error) {
+func (d *Door) passToApp(r *http.Request, c *call, app *services.App, prefix string, pass func(context.Context, hop) error) (reached bool, err error) {
 	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), appKey{}, app))
 	defer cancel(nil)
 	defer context.AfterFunc(app.Life, func() { cancel(errors.New("its process has ended")) })()
 	limit := time.Duration(c.Function.Service.Timeout) * time.Second
 	timeout := time.AfterFunc(limit, func() { cancel(services.Timeout) })
 	defer timeout.Stop()
-	err = d.pass(ctx, w, r, hop{
+	err = pass(ctx, hop{
 		over: d.apps, host: app.Socket,
 		send: func(out *http.Request) {
 			clients := first(r.Header, "X-Forwarded-For")

@@ -46,6 +46,7 @@ type Door struct {
 	results results.Store
 
 	nodes, apps, webhooks *http.Transport
+	idle                  idleConns   // to applications of this node
 	complaints            *log.Logger // of proxies
 
 	life      context.Context
@@ -58,7 +59,7 @@ func New(life context.Context, o Options) *Door {
 	d := &Door{
 		Options: o, life: life, metrics: newMetrics(o.Registry),
 		nodes: transport(o.Dial), apps: transport(dialApp), webhooks: &http.Transport{DisableKeepAlives: true},
-		complaints: log.New(o.Log, "", 0),
+		idle: idleConns{to: map[string][]*appConn{}}, complaints: log.New(o.Log, "", 0),
 	}
 	if o.Services != nil {
 		d.results = results.Store{Records: o.Records, Member: o.Services.Member()}

@@ -95,6 +95,30 @@ async def deaf(scope, receive, send):
         mark("ended")
 
 
+async def mirror(scope, receive, send):
+    """Answers with what it was asked, and fails where the query says."""
+    assert scope["type"] == "http"
+    body, more = b"", True
+    while more:
+        part = await receive()
+        body, more = body + part["body"], part["more_body"]
+        mark("piece")
+    framing = (b"content-length", b"transfer-encoding", b"traceparent", b"x-request-id")
+    asked = [scope["method"], scope["raw_path"], scope["query_string"], body]
+    text = repr(asked + [pair for pair in sorted(scope["headers"]) if pair[0] not in framing]).encode()
+    headers = [(b"set-cookie", b"a=1"), (b"set-cookie", b"b=2"), (b"keep-alive", b"max=1")]
+    await send(
+        {"type": "http.response.start", "status": 200, "headers": [*headers, (b"content-length", b"%d" % len(text))]}
+    )
+    if scope["query_string"] == b"midway":
+        await send({"type": "http.response.body", "body": text[:1], "more_body": True})
+        raise RuntimeError("midway")
+    await send({"type": "http.response.body", "body": text})
+    if scope["query_string"] == b"afterwards":
+        asyncio.get_running_loop().call_later(0.01, mark, "hung up")
+        raise RuntimeError("uvicorn closes the connection for this")
+
+
 def demanding():
     """Does what only the main thread may."""
     signal.signal(signal.SIGHUP, lambda *_: mark("hangup"))

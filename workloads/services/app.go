@@ -65,9 +65,12 @@ func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, erro
 	return reached, err
 }
 
+// Local reports whether the application runs on this node.
+func (a *App) Local() bool { return a.in.Node == a.s.opt.Member.Node }
+
 // Dial connects to the application, on whichever node it runs.
 func (a *App) Dial(ctx context.Context) (net.Conn, error) {
-	if a.in.Node == a.s.opt.Member.Node {
+	if a.Local() {
 		return dialApp(ctx, a.Socket)
 	}
 	conn, err := a.s.opt.Dial(ctx, a.in.address)

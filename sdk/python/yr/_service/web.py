@@ -62,6 +62,7 @@ class Server:
             access_log=False,
             proxy_headers=False,
             server_header=False,
+            date_header=False,  # the daemon adds it
             backlog=BACKLOG,
             timeout_keep_alive=KEEP_ALIVE,
             timeout_graceful_shutdown=int(os.environ["PRE_STOP_TIMEOUT"]),

@@ -1,0 +1,171 @@
+package frontend
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+
+	"yr/workloads/services"
+)
+
+// A small request goes to an application of this node in one write, and its own goroutine reads the answer.
+// httputil.ReverseProxy, which passes all others, writes headers and body apart and needs two more goroutines.
+
+// smallBody is the most that such a request brings, in bytes.
+const smallBody = 16 << 10
+
+// hopHeaders concern one connection, and are not passed on.
+var hopHeaders = [...]string{"Connection", "Proxy-Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
+
+// errStale says that a connection had ended while it was idle, and that the request can be sent again.
+var errStale = errors.New("an idle connection was closed")
+
+// readSmall returns the body of a request that asks nothing of its connection, if that body is small and has come
+// in one piece. Either way r keeps its body.
+func readSmall(w http.ResponseWriter, r *http.Request) (body []byte, small bool) {
+	h := r.Header
+	special := func(said string) bool {
+		return !strings.EqualFold(said, "keep-alive") && !strings.EqualFold(said, "close")
+	}
+	if r.ContentLength < 0 || r.ContentLength > smallBody || r.Method == http.MethodConnect ||
+		h["Expect"] != nil || h["Te"] != nil || slices.ContainsFunc(h["Connection"], special) {
+		return nil, false
+	}
+	if r.ContentLength == 0 {
+		return nil, true
+	}
+	body = make([]byte, r.ContentLength)
+	n, _ := (&upload{r.Body, http.NewResponseController(w)}).Read(body) // after an error the next reader misses the rest
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body[:n]), r.Body))
+	return body, n == len(body)
+}
+
+// passSmall is pass for such a request.
+//
+// hot: once per request.
+func (d *Door) passSmall(ctx context.Context, w http.ResponseWriter, r *http.Request, to hop, app *services.App, body []byte) error {
+	c := d.idle.take(app)
+	old := c != nil
+	if !old {
+		conn, err := to.over.DialContext(ctx, "", to.host)
+		if err != nil {
+			return err
+		}
+		c = &appConn{Conn: conn, in: bufio.NewReader(conn)}
+	}
+	stop, reusable := context.AfterFunc(ctx, func() { _ = c.Close() }), false
+	defer func() {
+		if !stop() || !reusable || !d.idle.put(app, c) {
+			_ = c.Close()
+		}
+	}()
+
+	err := sendSmall(c, r, to, body)
+	unread := err != nil
+	if err == nil {
+		_, err = c.in.Peek(1)
+		unread = errors.Is(err, syscall.ECONNRESET) // a Unix socket was closed with bytes in it
+	}
+	if err != nil && old && ctx.Err() == nil && (unread || repeatable(r)) {
+		return errStale
+	}
+	var said *http.Response
+	for err == nil && (said == nil || said.StatusCode < http.StatusOK) {
+		said, err = http.ReadResponse(c.in, r) //nolint:bodyclose // its connection is closed, or has nothing left of it
+	}
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	dropHopHeaders(said.Header)
+	if err := to.answer(said); err != nil {
+		return err
+	}
+	if err := relay(w, said); err != nil {
+		panic(http.ErrAbortHandler) // the visitor must not take a part for the whole
+	}
+	reusable = !said.Close && c.in.Buffered() == 0
+	return nil
+}
+
+var requestBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+func sendSmall(c *appConn, r *http.Request, to hop, body []byte) error {
+	at := *r.URL
+	out := &http.Request{URL: &at, Header: maps.Clone(r.Header)}
+	dropHopHeaders(out.Header)
+	if delete(out.Header, "Content-Length"); len(body) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
+		out.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
+	}
+	to.send(out)
+	b := requestBuffers.Get().(*bytes.Buffer)
+	defer requestBuffers.Put(b)
+	b.Reset()
+	for _, part := range [...]string{r.Method, " ", at.RequestURI(), " HTTP/1.1\r\nHost: ", cmp.Or(r.Host, to.host), "\r\n"} {
+		b.WriteString(part)
+	}
+	_ = out.Header.Write(b) // a Buffer takes everything
+	b.WriteString("\r\n")
+	b.Write(body)
+	_, err := c.Write(b.Bytes())
+	return err
+}
+
+func dropHopHeaders(h http.Header) {
+	for _, named := range h["Connection"] {
+		for name := range strings.SplitSeq(named, ",") {
+			h.Del(strings.TrimSpace(name))
+		}
+	}
+	for _, name := range hopHeaders {
+		delete(h, name)
+	}
+}
+
+// repeatable holds for what http.Transport, too, sends again when an old connection ends without an answer.
+func repeatable(r *http.Request) bool {
+	safe := slices.Contains([]string{http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace}, r.Method)
+	return r.ContentLength == 0 && (safe || r.Header["Idempotency-Key"] != nil || r.Header["X-Idempotency-Key"] != nil)
+}
+
+// relay gives the visitor an answer; a stream piece by piece, as it comes.
+func relay(w http.ResponseWriter, said *http.Response) error {
+	h := w.Header()
+	for name, values := range said.Header {
+		if own := h[name]; own != nil {
+			values = slices.Concat(own, values)
+		}
+		h[name] = values
+	}
+	w.WriteHeader(said.StatusCode)
+	streams := said.ContentLength < 0 || strings.HasPrefix(first(said.Header, "Content-Type"), "text/event-stream")
+	buf := copyPool.Get().(*copyBuffer)
+	defer copyPool.Put(buf)
+	for {
+		if streams {
+			if err := http.NewResponseController(w).Flush(); err != nil {
+				return err
+			}
+		}
+		n, err := said.Body.Read(buf[:])
+		if n > 0 {
+			if _, err := w.Write(buf[:n]); err != nil {
+				return err
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+}
