@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"yr/master"
 	"yr/master/server"
 	"yr/pkg/cluster"
 	"yr/pkg/config"
@@ -70,7 +71,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 		Leader: m.cluster.Leader(), Nodes: m.cluster.Nodes(), Names: m.cluster.Names(), Slots: m.cluster.Slots(),
 		Masters: func() []string { return *m.list.Load() }, OnDead: d.recover, Log: log,
 	})
-	m.rpc, m.store = grpc.NewServer(), grpc.NewServer(grpc.MaxRecvMsgSize(durable.MaxMessage))
+	m.rpc, m.store = grpc.NewServer(grpc.StaticStreamWindowSize(master.Window), grpc.StaticConnWindowSize(master.Window)), grpc.NewServer(grpc.MaxRecvMsgSize(durable.MaxMessage))
 	m.service.Attach(m.rpc)
 	life, stop := context.WithCancel(context.Background())
 	m.stop = stop

@@ -29,6 +29,10 @@ const (
 // MaxSample is the most neighbours that the answer to a report names.
 const MaxSample = 32
 
+// Window is how many bytes may be under way between a node and the leader. If it is not fixed, gRPC measures the line
+// with a ping after every report and every answer.
+const Window = 1 << 20
+
 // MaxRunning is the most different labels of instances that a node reports.
 const MaxRunning = 4096
 

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"yr/master"
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
 	"yr/pkg/yr"
@@ -415,6 +416,7 @@ func (l *leaders) connect(address string) (*conn, error) {
 	c.grpc, err = grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // dial's connections are authenticated
 		grpc.WithNoProxy(),
+		grpc.WithStaticStreamWindowSize(master.Window), grpc.WithStaticConnWindowSize(master.Window),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			nc, err := l.dial(ctx, address)
 			l.mu.Lock()

@@ -125,6 +125,7 @@ func (c *Client) connect(ctx context.Context, address string) (*grpc.ClientConn,
 		conn, err = grpc.NewClient("passthrough:///"+address,
 			grpc.WithTransportCredentials(insecure.NewCredentials()), // Dial authenticates
 			grpc.WithContextDialer(c.options.Dial),
+			grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
 			// A voter that swallows connections must not hold one back after it is well again.
 			grpc.WithConnectParams(grpc.ConnectParams{
 				Backoff:           backoff.Config{BaseDelay: firstPause, Multiplier: 2, Jitter: 0.2, MaxDelay: lastPause},
@@ -470,3 +471,7 @@ func (c *Client) follow(ctx context.Context, end func(), stream grpc.ServerStrea
 		silence.Reset(c.options.Patience)
 	}
 }
+
+// window is how many bytes of answers may be under way. If it is not fixed, gRPC measures the line with a ping after
+// every sign of life of a watch.
+const window = 4 << 20

@@ -104,6 +104,11 @@ func (s *service) Revoke(ctx context.Context, r *pb.LeaseRequest) (*pb.LeaseAnsw
 // that is cut off.
 const signOfLife = 500 * time.Millisecond
 
+// untilSignOfLife has all watches speak at the same moment, so that those of one node share a packet.
+func untilSignOfLife() time.Duration {
+	return signOfLife - time.Duration(time.Now().UnixNano())%signOfLife
+}
+
 func (s *service) Watch(r *pb.WatchRequest, stream grpc.ServerStreamingServer[pb.WatchAnswer]) error {
 	g, err := s.group(r.Group)
 	if err != nil {
@@ -119,7 +124,7 @@ func (s *service) Watch(r *pb.WatchRequest, stream grpc.ServerStreamingServer[pb
 	if err := stream.Send(&pb.WatchAnswer{}); err != nil {
 		return err
 	}
-	tick := time.NewTicker(signOfLife)
+	tick := time.NewTimer(untilSignOfLife())
 	defer tick.Stop()
 	for {
 		var c Changes
@@ -130,6 +135,7 @@ func (s *service) Watch(r *pb.WatchRequest, stream grpc.ServerStreamingServer[pb
 				return nil
 			}
 		case <-tick.C:
+			tick.Reset(untilSignOfLife())
 		}
 		a := &pb.WatchAnswer{Failure: failure(c.Err), Revision: uint64(c.Revision), Events: make([]*pb.Event, len(c.Events))}
 		for i, e := range c.Events {
