@@ -53,7 +53,7 @@ func BenchmarkScale(b *testing.B) {
 // measureJoining times the last nodes, one by one. The others start in waves: all at once they would leave the masters
 // no time on the cores that they share.
 func measureJoining(b *testing.B, c *harness.Computer, t figures.Table) {
-	const timed, wave = 3, 10
+	const timed, wave = 3, 6
 	began := time.Now()
 	c.StartMasters(masters)
 	last := len(c.Nodes) - timed

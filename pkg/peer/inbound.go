@@ -44,6 +44,7 @@ func (p *Peers) acceptLink(g *accepted, t *transcript) error {
 		err := refuse(refusedUnknown, "node %q takes no links", p.opt.Node)
 		return errors.Join(err, p.answer(sock, t, p.own(0), 0, err))
 	}
+	p.awaitMembership()
 	own := p.own(0)
 	err := p.checkFence(peer.node, peer.incarnation)
 	if err == nil && own.incarnation == 0 {

@@ -200,6 +200,20 @@ func TestLinksWaitForMembership(t *testing.T) {
 	b.met("a", 2)
 }
 
+func TestANodeThatStartsIsDialedOnce(t *testing.T) {
+	x := newProxy(t, "")
+	a, b := prepare(t, "a", incarnation(0), via(x)), prepare(t, "b")
+	for _, n := range []*node{a, b} {
+		n.pace.backoffMost, n.pace.dial, n.pace.handshake, n.pace.silence = patience, patience, patience, patience
+		n.open()
+	}
+	b.Link("a", a.address)
+	eventually(t, "b waits at a", func() bool { return len(a.acceptedList()) == 1 })
+	a.Renew(1)
+	b.met("a", 1)
+	require.Equal(t, 1, x.connections())
+}
+
 func TestAFencedPeerIsRefused(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b", source(newMemory(t, []byte("x"))))
 	ab, ba := join(a, b)

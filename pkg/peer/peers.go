@@ -93,6 +93,7 @@ type Peers struct {
 	opened      bool
 	closed      bool
 	incarnation uint64
+	renewed     chan struct{} // closed and replaced by Renew
 	links       map[yr.Node]*Link
 	fenced      fences
 	streams     map[string]*listener
@@ -107,6 +108,7 @@ func New(opt Options) *Peers {
 	p := &Peers{
 		opt: opt, speaks: speaks{OldestVersion, Version}, pace: defaultPace, began: time.Now(),
 		incarnation: opt.Incarnation,
+		renewed:     make(chan struct{}),
 		links:       make(map[yr.Node]*Link),
 		streams:     make(map[string]*listener),
 		accepted:    make(map[yr.Node]map[*accepted]struct{}),
@@ -206,10 +208,28 @@ func (p *Peers) Link(node yr.Node, address string) *Link {
 func (p *Peers) Renew(incarnation uint64) {
 	p.mu.Lock()
 	p.incarnation = incarnation
+	close(p.renewed)
+	p.renewed = make(chan struct{})
 	links := p.allLinks()
 	p.mu.Unlock()
 	for _, l := range links {
 		l.renew(incarnation)
+	}
+}
+
+// awaitMembership waits a moment for this node to have an incarnation. Everybody dials a node as soon as the leader
+// knows of it, and if they were refused they would all try again and again while it starts.
+func (p *Peers) awaitMembership() {
+	p.mu.Lock()
+	member, renewed := p.incarnation != 0, p.renewed
+	p.mu.Unlock()
+	if member {
+		return
+	}
+	select {
+	case <-renewed:
+	case <-p.ctx.Done():
+	case <-time.After(p.pace.backoffMost):
 	}
 }
 
