@@ -44,6 +44,7 @@ func (p *Peers) acceptLink(g *accepted, t *transcript) error {
 		err := refuse(refusedUnknown, "node %q takes no links", p.opt.Node)
 		return errors.Join(err, p.answer(sock, t, p.own(0), 0, err))
 	}
+	p.awaitMembership()
 	own := p.own(0)
 	err := p.checkFence(peer.node, peer.incarnation)
 	if err == nil && own.incarnation == 0 {
@@ -83,6 +84,7 @@ func (l *Link) accept(in *inbound, peer identity) (received uint64, own identity
 		l.in.end()
 	}
 	l.in = in
+	l.wake() // what comes is likely to be answered
 	in.received.Store(l.received)
 	now := l.p.now()
 	in.heard.Store(now)
@@ -195,6 +197,7 @@ func (in *inbound) hand(frames []byte) error {
 		return nil
 	}
 	l := in.l
+	l.arrived.Store(true)
 	in.busy.Store(true)
 	l.handling.Lock()
 	if in.dead.Load() {

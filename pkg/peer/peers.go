@@ -32,6 +32,10 @@ type Options struct {
 	Handler Handler // nil: this node takes and makes no links
 	Source  Source  // nil: this node serves no bulk reads
 	Log     zerolog.Logger
+
+	// Watched reports whether Link.Heard of a node has to stay true while nothing is said, so that its link must not
+	// rest. nil: no link rests.
+	Watched func(node yr.Node) bool
 }
 
 // TLS gives the configuration for the next TLS handshake, so that certificates
@@ -67,7 +71,7 @@ type Source interface {
 	// Open finds the bytes of a request of at most MaxRequest bytes. The same
 	// request must mean the same bytes for as long as somebody reads them. release
 	// is called once, when the bytes are not needed any more. An error with a
-	// public code reaches the asking node as it is.
+	// public code reaches the asking node as it is, and so does a Referral.
 	Open(request []byte) (f *os.File, offset, length int64, release func(), err error)
 }
 
@@ -89,6 +93,7 @@ type Peers struct {
 	opened      bool
 	closed      bool
 	incarnation uint64
+	renewed     chan struct{} // closed and replaced by Renew
 	links       map[yr.Node]*Link
 	fenced      fences
 	streams     map[string]*listener
@@ -103,6 +108,7 @@ func New(opt Options) *Peers {
 	p := &Peers{
 		opt: opt, speaks: speaks{OldestVersion, Version}, pace: defaultPace, began: time.Now(),
 		incarnation: opt.Incarnation,
+		renewed:     make(chan struct{}),
 		links:       make(map[yr.Node]*Link),
 		streams:     make(map[string]*listener),
 		accepted:    make(map[yr.Node]map[*accepted]struct{}),
@@ -202,10 +208,28 @@ func (p *Peers) Link(node yr.Node, address string) *Link {
 func (p *Peers) Renew(incarnation uint64) {
 	p.mu.Lock()
 	p.incarnation = incarnation
+	close(p.renewed)
+	p.renewed = make(chan struct{})
 	links := p.allLinks()
 	p.mu.Unlock()
 	for _, l := range links {
 		l.renew(incarnation)
+	}
+}
+
+// awaitMembership waits a moment for this node to have an incarnation. Everybody dials a node as soon as the leader
+// knows of it, and if they were refused they would all try again and again while it starts.
+func (p *Peers) awaitMembership() {
+	p.mu.Lock()
+	member, renewed := p.incarnation != 0, p.renewed
+	p.mu.Unlock()
+	if member {
+		return
+	}
+	select {
+	case <-renewed:
+	case <-p.ctx.Done():
+	case <-time.After(p.pace.backoffMost):
 	}
 }
 
@@ -301,6 +325,7 @@ func (p *Peers) keep() {
 			p.mu.Unlock()
 			for _, l := range links {
 				l.tick(awake)
+				l.tire(p.opt.Watched != nil && len(links) > restless)
 			}
 			p.agePools(now)
 		}
