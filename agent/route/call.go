@@ -2,8 +2,6 @@ package route
 
 import (
 	"math"
-	"slices"
-	"sync"
 	"time"
 
 	"yr/agent/lineage"
@@ -37,7 +35,6 @@ type call struct {
 	held     wire.IDs // those of deps that the object table keeps alive for this call
 	method   []byte
 	args     []byte
-	bytes    []byte // that deps, method and args lie in
 	nvals    int
 	returns  uint8
 	argsBlob bool
@@ -47,7 +44,6 @@ type call struct {
 
 	state    callState
 	resent   bool // by a session that resumes: its instance's home may know it
-	detoured bool // something other than a queue and its worker may have kept a pointer to it; see recycle
 	boxed    bool // in the mailbox of its instance
 	waiting  int  // dependencies without a value
 	depth    int  // how many calls it is nested in
@@ -106,10 +102,11 @@ func (s *Session) call(flags uint8, body []byte) error {
 	if s.node != nil && s.toldMoved(t.in) {
 		return nil
 	}
-	c := spareCalls.Get().(*call) //nolint:forcetypeassert // nothing else is in there
-	c.id, c.caller, c.job, c.fn, c.in = m.ID, s, s.job, t.fn, t.in
-	c.nvals, c.returns, c.argsBlob, c.direct = m.NVals, m.Returns, flags&wire.ArgsBlob != 0, flags&wire.Direct != 0
-	c.since, c.resent = r.now, flags&wire.Resent != 0
+	c := &call{
+		id: m.ID, caller: s, job: s.job, fn: t.fn, in: t.in,
+		nvals: m.NVals, returns: m.Returns, argsBlob: flags&wire.ArgsBlob != 0, direct: flags&wire.Direct != 0,
+		since: r.now, resent: flags&wire.Resent != 0,
+	}
 	if flags&wire.Items != 0 {
 		c.items = &items{}
 	}
@@ -180,30 +177,14 @@ func (s *Session) call(flags uint8, body []byte) error {
 	return nil
 }
 
-// own copies what aliases the frame: one allocation for all of it, at most.
+// own copies what aliases the frame: one allocation for all of it.
 func (c *call) own(m *wire.Call) {
 	nd, nm := len(m.Deps), len(m.Method)
-	b := append(append(append(slices.Grow(c.bytes, nd+nm+len(m.Args)), m.Deps...), m.Method...), m.Args...)
-	c.bytes = b
+	b := make([]byte, nd+nm+len(m.Args))
+	copy(b, m.Deps)
+	copy(b[nd:], m.Method)
+	copy(b[nd+nm:], m.Args)
 	c.deps, c.method, c.args = wire.IDs(b[:nd:nd]), b[nd:nd+nm:nd+nm], b[nd+nm:]
-}
-
-// spareCalls are empty but for their bytes. Allocating and collecting calls would be a third of what the node does for one.
-var spareCalls = sync.Pool{New: func() any { return new(call) }}
-
-// spareBytes is the most that a spare call keeps.
-const spareBytes = 256
-
-// recycle takes a call that a worker has just answered, if it went the straight way: into a queue, and from there to
-// that worker. Any other may be remembered somewhere, and is left to the collector.
-//
-// hot: once per call.
-func (c *call) recycle() {
-	if c.detoured || c.resent || len(c.deps) > 0 || c.items != nil || c.origin != nil || c.span.recorded() || c.fn != nil && c.fn.retries > 0 {
-		return
-	}
-	*c = call{bytes: c.bytes[:0]}
-	spareCalls.Put(c)
 }
 
 // submit holds the dependencies and goes on when they have their values.
@@ -442,9 +423,7 @@ func (r *Router) end(c *call) {
 	}
 	r.deadlines.remove(c)
 	r.letGo(c)
-	if c.args = nil; cap(c.bytes) > spareBytes { // queues forget ended calls late
-		c.bytes = nil
-	}
+	c.args = nil // queues forget ended calls late
 	if c.caller != nil {
 		c.caller.unfinished--
 	}
@@ -478,7 +457,7 @@ func (r *Router) requeue(c *call) {
 		r.fail(c, yr.E("call "+c.name(), yr.WorkerLost, "its worker ended after it had given %d items; a second run would repeat them", c.items.given))
 		return
 	}
-	c.worker, c.delivery, c.detoured = nil, 0, true
+	c.worker, c.delivery = nil, 0
 	if c.in != nil {
 		c.state = callWaiting
 		c.in.reenter(c)

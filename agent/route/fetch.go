@@ -139,7 +139,6 @@ func (r *Router) here(c *call, w *worker) bool {
 			c.waiting += r.transfers.Want(n, waiter{call: c})
 		}
 	}
-	c.detoured = c.detoured || c.waiting > 0
 	return c.waiting == 0
 }
 

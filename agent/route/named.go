@@ -179,7 +179,7 @@ func (r *Router) bindTo(in, first *instance) {
 	}
 	slices.SortFunc(moved, func(a, b *call) int { return slices.Compare(a.id[:], b.id[:]) })
 	for _, c := range moved {
-		c.in, c.detoured = first, true
+		c.in = first
 		if first.remote != nil {
 			c.waiting = 0
 			r.forward(c, c.resent)

@@ -64,7 +64,6 @@ func (r *Router) bindAt(n *neighbour, in *instance) {
 //
 // hot: once per call of an instance of another node.
 func (r *Router) forward(c *call, resent bool) {
-	c.detoured = true
 	f := c.in.remote
 	c.state = callRunning
 	if f.home == nil {

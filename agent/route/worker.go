@@ -212,7 +212,6 @@ func (r *Router) result(w *worker, number uint64, id yr.ID, values []wire.Value,
 		return
 	}
 	r.complete(c, values, maker)
-	c.recycle()
 }
 
 // settled closes the books on a chunk of results: how long the calls took, and

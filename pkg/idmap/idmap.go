@@ -2,8 +2,7 @@
 //
 // A session numbers its IDs, and uses them in about that order. Go's map scatters them, so
 // with a hundred thousand calls under way each lookup misses the processor's cache. Here
-// sixteen neighbours share a page. An entry without neighbours costs the whole page, 160 bytes.
-// The pages that were used last are found without hashing.
+// sixteen neighbours share a page. An entry without neighbours costs the whole page, 144 bytes.
 package idmap
 
 import (
@@ -14,18 +13,16 @@ import (
 
 const pageLen = 16
 
-// Map is ready to use when zero. It is not safe for concurrent use, not even of Get.
+// Map is ready to use when zero. It is not safe for concurrent use.
 type Map[V any] struct {
 	pages   map[yr.ID]*page[V]
-	recent  [32]*page[V] // by recentAt
 	len     int
 	emptied yr.ID // the page that was emptied last stays: its next entry may come at once
 }
 
 type page[V any] struct {
 	values [pageLen]*V
-	key    yr.ID
-	len    int32
+	len    int
 }
 
 // locate splits an ID, which need not be well-formed, into the key of its page and its place there.
@@ -42,31 +39,13 @@ func locate(id yr.ID) (key yr.ID, at byte) {
 	return id, last % pageLen
 }
 
-// recentAt gives pages that follow each other different places.
-func (m *Map[V]) recentAt(key *yr.ID) **page[V] {
-	return &m.recent[(key[yr.IDLen-2]+3*key[yr.IDLen-3]+key[yr.PrefixLen-1])%byte(len(m.recent))]
-}
-
-// find returns nil if there is no such page.
-func (m *Map[V]) find(key *yr.ID) *page[V] {
-	recent := m.recentAt(key)
-	if p := *recent; p != nil && p.key == *key {
-		return p
-	}
-	p := m.pages[*key]
-	if p != nil {
-		*recent = p
-	}
-	return p
-}
-
 // Len is the number of entries.
 func (m *Map[V]) Len() int { return m.len }
 
 // Get returns nil if there is no such entry.
 func (m *Map[V]) Get(id yr.ID) *V {
 	key, at := locate(id)
-	if p := m.find(&key); p != nil {
+	if p := m.pages[key]; p != nil {
 		return p.values[at]
 	}
 	return nil
@@ -75,12 +54,12 @@ func (m *Map[V]) Get(id yr.ID) *V {
 // Set adds or replaces an entry; v is not nil.
 func (m *Map[V]) Set(id yr.ID, v *V) {
 	key, at := locate(id)
-	p := m.find(&key)
+	p := m.pages[key]
 	if p == nil {
 		if m.pages == nil {
 			m.pages = make(map[yr.ID]*page[V])
 		}
-		p = &page[V]{key: key}
+		p = new(page[V])
 		m.pages[key] = p
 	}
 	if p.values[at] == nil {
@@ -93,7 +72,7 @@ func (m *Map[V]) Set(id yr.ID, v *V) {
 // Delete removes an entry, if there is one.
 func (m *Map[V]) Delete(id yr.ID) {
 	key, at := locate(id)
-	p := m.find(&key)
+	p := m.pages[key]
 	if p == nil || p.values[at] == nil {
 		return
 	}
@@ -104,7 +83,6 @@ func (m *Map[V]) Delete(id yr.ID) {
 	}
 	if before := m.pages[m.emptied]; before != nil && before.len == 0 {
 		delete(m.pages, m.emptied)
-		*m.recentAt(&m.emptied) = nil
 	}
 	m.emptied = key
 }
