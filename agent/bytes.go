@@ -117,7 +117,7 @@ func (a *Agent) Source(request []byte) (f *os.File, offset, length int64, releas
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), bytesPatience)
 	defer cancel()
-	f, offset, length, letGo, err := a.router.Bytes(ctx, id)
+	f, offset, length, letGo, err := closing(a.router.Bytes(ctx, id))
 	if err != nil || !mayRefer || length < fetch.SharedFrom {
 		return f, offset, length, letGo, err
 	}
@@ -131,9 +131,14 @@ func (a *Agent) Source(request []byte) (f *os.File, offset, length int64, releas
 func (a *Agent) sourceOfCopy(id yr.ID) (f *os.File, offset, length int64, release func(), err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), copyEvery)
 	defer cancel()
-	f, offset, length, release, err = a.router.BytesOfCopy(ctx, id)
+	f, offset, length, release, err = closing(a.router.BytesOfCopy(ctx, id))
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = peer.Referral{Node: a.opt.Node}
 	}
 	return f, offset, length, release, err
+}
+
+// closing has release close the file too, which pkg/peer leaves to its Source.
+func closing(f *os.File, offset, length int64, release func(), err error) (*os.File, int64, int64, func(), error) {
+	return f, offset, length, func() { _ = f.Close(); release() }, err
 }

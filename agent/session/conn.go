@@ -58,9 +58,9 @@ type tryer interface {
 
 // Conn is one connection. Queue, Flush and Close may be called by anybody.
 type Conn struct {
-	nc   Stream
-	unix *net.UnixConn   // nc, of a process on this machine; else nil
-	raw  syscall.RawConn // of unix
+	nc   Stream          // changed by the reader, under mu and while nobody writes; see busy
+	unix *net.UnixConn   // nc until Serve, of a process on this machine; else nil
+	raw  syscall.RawConn // of nc, if there is unix
 	try  tryer           // nc, of a program in this process; else nil
 
 	mu      sync.Mutex
@@ -189,7 +189,10 @@ func firstDescriptor(fd int, oob []byte) int {
 func (c *Conn) Serve(h Handler) error {
 	buf := make([]byte, readBuffer)
 	start, end := 0, 0
-	for {
+	for reads := 1; ; reads++ {
+		if reads%busyReads == 0 {
+			c.busy()
+		}
 		n, err := c.nc.Read(buf[end:])
 		if n > 0 {
 			end += n
@@ -218,6 +221,19 @@ func (c *Conn) Serve(h Handler) error {
 			}
 			return err
 		}
+	}
+}
+
+// busy gives a local connection the socket of a busy session, if it can have one.
+func (c *Conn) busy() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, polled := c.nc.(*net.UnixConn); !polled || c.unix == nil || c.writing || c.closed {
+		return
+	}
+	if s, err := newSocket(c.raw); err == nil {
+		_ = c.nc.Close()
+		c.nc, c.raw = s, s.raw
 	}
 }
 
@@ -376,30 +392,13 @@ func (c *Conn) give(batch []byte) {
 // tryWrite writes without waiting and says how much the socket took.
 func (c *Conn) tryWrite(b []byte) (n int, err error) {
 	if c.try != nil {
+		handedOver.Add(1)
 		return c.try.TryWrite(b)
 	}
 	if c.raw == nil {
 		return 0, nil
 	}
-	werr := c.raw.Write(func(fd uintptr) bool {
-		for n < len(b) {
-			var k int
-			k, err = unix.SendmsgN(int(fd), b[n:], nil, nil, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
-			if errors.Is(err, unix.EINTR) {
-				continue
-			}
-			if errors.Is(err, unix.EAGAIN) {
-				err = nil
-				return true
-			}
-			if err != nil {
-				return true
-			}
-			n += k
-		}
-		return true
-	})
-	return n, errors.Join(werr, err)
+	return sendNow(c.raw, b)
 }
 
 // WaitRoom waits until the queue is below HighWater or the connection has ended.

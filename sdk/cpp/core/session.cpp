@@ -168,13 +168,12 @@ bool Session::Read(Lock &lock, Time deadline, const Condition *done) {
     reading_ = true;
     reader_done_ = done;
     const short events = stalled_ ? POLLIN | POLLOUT : POLLIN;
-    const bool soon = !requests_.empty();  // the node answers by itself; for a call, spinning gains nothing
     ssize_t n = 0;
     {
         Unlocked unlocked(lock);
         auto receive = [&] { return (n = connection_->Receive(in_.data() + received_, in_.size() - received_)) != 0; };
         const bool waits = done && deadline > Clock::now();
-        if (!waits || (!(soon && spinner_.Spin(receive)) && AwaitEvent(events, wake_reader_, deadline))) receive();
+        if (!waits || (!spinner_.Spin(receive) && AwaitEvent(events, wake_reader_, deadline))) receive();
     }
     reading_ = false;
     reader_done_ = nullptr;

@@ -60,6 +60,8 @@ def exchange(session: Session, frame: bytes, corr: int) -> bytes | None:
         if session.out:
             session.flush()
         session._reads += 1
+        if session.tells:
+            session.spinner.spin(session._sock)
         try:
             came += map(session._sock.recv, _MOST, WITHIN_TICK)  # type: ignore[union-attr]
         except OSError as e:

@@ -37,6 +37,7 @@ from .connection import (
 from .incoming import Incoming
 from .origin import ours
 from .references import Waiter
+from .spinner import Spinner
 from .switching import RLock, new_turns
 from .wire import FrameError
 
@@ -67,6 +68,7 @@ class Session(Incoming):
     def __init__(self, path: str, hello: dict, progress_fd: int = -1) -> None:
         super().__init__(separate=hello.get("role") == ROLE_DATA)
         self.path = path
+        self.spinner = Spinner()
         self.find_again: Callable[[], str] | None = None  # the socket of the same node, after it was started anew
         self._found_again = ""
         self.hello = hello
@@ -349,6 +351,8 @@ class Session(Incoming):
                     return False
                 if left < RECV_TICK and not _readable(self._sock, left):
                     return done()
+                if self.tells:
+                    self.spinner.spin(self._sock)
                 self.receive(WITHIN_TICK)
             return True
         finally:

@@ -1,0 +1,38 @@
+"""Looks for a frame for a moment before a thread sleeps for it: waking a core takes longer than most answers."""
+
+from __future__ import annotations
+
+import _thread
+import select
+from os import sched_yield
+from time import perf_counter
+from typing import Any
+
+MOMENT = 0.0002  # seconds
+MAX_PENALTY = 4096  # waits without spinning, after a miss
+
+
+class Spinner:
+    """Spins only while that pays. Each miss, from slow answers or a busy machine, makes it sit out more waits."""
+
+    def __init__(self) -> None:
+        self._skip = self._penalty = 0
+
+    def spin(self, sock: Any) -> None:
+        """hot: return when there is something to read, or after a moment. It can be left anywhere."""
+        if self._skip > 0:
+            self._skip -= 1
+            return
+        if _thread._count() > 1:  # beside the background thread; they would wait for the interpreter meanwhile
+            return
+        poller = select.poll()
+        poller.register(sock, select.POLLIN)
+        limit = perf_counter() + MOMENT
+        while True:
+            sched_yield()  # whoever is to answer may need this core
+            if perf_counter() > limit:
+                self._skip = self._penalty = min(4 * self._penalty + 1, MAX_PENALTY)
+                return
+            if poller.poll(0):
+                self._penalty -= (self._penalty + 15) // 16
+                return
