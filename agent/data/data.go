@@ -74,7 +74,7 @@ type System[W any] struct {
 // New returns a System that does nothing until Open.
 func New[W any](opt Options[W]) *System[W] {
 	d := &System[W]{opt: opt, peers: map[yr.Node]*peer[W]{}, met: map[yr.Node]bool{}, wake: make(chan struct{}, 1)}
-	d.ctx, d.cancel = context.WithCancel(context.Background())
+	d.ctx, d.cancel = context.WithCancel(context.Background()) //nolint:gosec // Close cancels
 	d.streams = streams.New(streams.Options{Host: streamHost[W]{d}, Registry: opt.Registry, Node: opt.Node, Tag: opt.Tag, Log: opt.Log})
 	return d
 }

@@ -79,7 +79,7 @@ func (n *neighbour) borrowed(body []byte) error {
 		return err
 	}
 	var lent, gone []yr.ID
-	for _, id := range wire.IDs(list).List() {
+	for _, id := range list.List() {
 		more := uint32(1)
 		if name := n.r.names.Get(id); name != nil && n.r.recovery != nil && n.peer.holder.References(name) > 0 {
 			more = 0 // it asks again for what it had, and a restarted daemon has heard of that already
@@ -105,7 +105,7 @@ func (n *neighbour) lent(body []byte) error {
 		return err
 	}
 	r := n.r
-	for _, id := range wire.IDs(lent).List() {
+	for _, id := range lent.List() {
 		switch {
 		case r.references.Granted(n, id):
 			if !r.values.Copied(id) {
@@ -115,7 +115,7 @@ func (n *neighbour) lent(body []byte) error {
 			n.Release(id) // nobody waits for it any more
 		}
 	}
-	for _, id := range wire.IDs(gone).List() {
+	for _, id := range gone.List() {
 		r.references.Refused(n, id, yr.E("get "+id.String(), yr.ObjectNotFound,
 			"no such object on node %s, where it was made: it was released, or its job has ended; keep a reference as long as it is needed", n.node))
 	}

@@ -414,3 +414,19 @@ func TestAWorkerThatIsGivenUpAfterItConnectedEnds(t *testing.T) {
 	}, 5*time.Second, time.Millisecond)
 	require.Equal(t, "y", d.result(d.call(f, "echo y")).text)
 }
+
+func TestManyInstancesThatWaitHoldUpNoSmallerOneAndAllGetTheirTurn(t *testing.T) {
+	d := newNode(t, cores(3)).driver(&wirepb.Hello{})
+	ids := make([]yr.ID, 200)
+	for i := range ids {
+		_, ids[i] = d.create("", &wirepb.Options{Cpu: 2000}, "echo")
+	}
+	_, small := d.create("", &wirepb.Options{Cpu: 1000}, "echo")
+	d.event(small, yr.StateRunning)
+	for _, id := range ids {
+		d.event(id, yr.StateRunning)
+		d.request(func(corr uint64) []byte {
+			return wire.AppendMessage(nil, wire.Kill, corr, &wirepb.Kill{InstanceId: id[:]})
+		})
+	}
+}

@@ -115,7 +115,7 @@ func (s *socket) receive(gate, fd uintptr) bool {
 	}
 	s.slept, s.relieved = true, false
 	event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT}
-	_, _, s.errno = unix.RawSyscall6(unix.SYS_EPOLL_CTL, gate, unix.EPOLL_CTL_MOD, fd, uintptr(unsafe.Pointer(&event)), 0, 0) //nolint:gosec // as in x/sys
+	_, _, s.errno = unix.RawSyscall6(unix.SYS_EPOLL_CTL, gate, unix.EPOLL_CTL_MOD, fd, uintptr(unsafe.Pointer(&event)), 0, 0)
 	return s.errno != 0
 }
 
@@ -130,11 +130,11 @@ func (s *socket) relieve() {
 
 // transfer receives or sends without waiting. The runtime is not told of that: it would wake its monitor for each.
 func transfer(call, fd uintptr, b []byte) (int, syscall.Errno) {
-	n, _, errno := unix.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0) //nolint:gosec // as in x/sys
+	n, _, errno := unix.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0)
 	if errno != 0 {
 		return 0, errno
 	}
-	return int(n), 0 //nolint:gosec // at most len(b)
+	return int(n), 0
 }
 
 // Write waits for room, with a descriptor that the poller has meanwhile.
@@ -164,8 +164,10 @@ func (s *socket) Write(b []byte) (n int, err error) {
 func sendNow(conn syscall.RawConn, b []byte) (n int, err error) {
 	var errno syscall.Errno
 	err = conn.Control(func(fd uintptr) {
-		for k := 0; n < len(b) && errno == 0; n += k {
+		for n < len(b) && errno == 0 {
+			var k int
 			k, errno = transfer(unix.SYS_SENDTO, fd, b[n:])
+			n += k
 		}
 	})
 	if errno != 0 && errno != unix.EAGAIN {

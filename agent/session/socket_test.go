@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -61,7 +62,7 @@ func stall(c *session.Conn) []byte {
 func TestABusySessionWakesAfterPausesOfAnyLength(t *testing.T) {
 	_, nc, end := busyPair(t)
 	for pause := time.Duration(0); pause < 300*time.Microsecond; pause += time.Microsecond {
-		for began := time.Now(); time.Since(began) < pause; { //nolint:revive // too short to sleep
+		for began := time.Now(); time.Since(began) < pause; { // too short to sleep
 		}
 		exchange(t, nc)
 	}
@@ -78,7 +79,7 @@ func TestABusySessionGivesASlowReaderEverythingAndItsLastWords(t *testing.T) {
 	c.Last([]byte("last"))
 	rest, err := io.ReadAll(nc)
 	require.NoError(t, err)
-	require.True(t, bytes.Equal(append(much, "last"...), append(got, rest...)))
+	require.True(t, bytes.Equal(append(much, "last"...), slices.Concat(got, rest)))
 	<-end
 }
 

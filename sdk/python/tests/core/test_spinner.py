@@ -1,0 +1,42 @@
+"""The spinner: it returns whatever comes, takes nothing, and stops looking where that does not pay."""
+
+import socket
+
+import pytest
+
+from yr._core import spinner
+
+
+@pytest.fixture
+def yields(monkeypatch):
+    """One entry for each look, on a clock that they move, in a process without threads."""
+    looks = []
+    monkeypatch.setattr(spinner, "sched_yield", lambda: looks.append(None))
+    monkeypatch.setattr(spinner, "perf_counter", lambda: len(looks) * spinner.MOMENT / 9.5)
+    monkeypatch.setattr(spinner._thread, "_count", lambda: 1)
+    return looks
+
+
+def test_what_has_come_is_found_at_once_and_left(yields):
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        theirs.send(b"x")
+        one = spinner.Spinner()
+        for _ in range(100):
+            one.spin(ours)
+        assert (len(yields), ours.recv(1)) == (100, b"x")
+
+
+def test_a_silent_peer_is_seldom_looked_for(yields):
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        one = spinner.Spinner()
+        for _ in range(10_000):
+            one.spin(ours)
+        assert 10 <= len(yields) <= 100
+
+
+def test_other_threads_are_not_kept_waiting(yields, monkeypatch):
+    monkeypatch.setattr(spinner._thread, "_count", lambda: 2)
+    spinner.Spinner().spin(None)
+    assert not yields
