@@ -208,7 +208,7 @@ func (n *neighbour) forget(body []byte) error {
 	if err != nil {
 		return err
 	}
-	for _, id := range wire.IDs(list).List() {
+	for _, id := range list.List() {
 		_ = n.r.cache.Release(id, 1) // an object that is not cached is nothing to forget
 	}
 	return nil
