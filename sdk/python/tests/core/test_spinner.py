@@ -3,7 +3,6 @@
 import socket
 
 import pytest
-
 from yr._core import spinner
 
 
