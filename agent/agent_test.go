@@ -88,8 +88,10 @@ func dial(t *testing.T, socket string, b []byte) *net.UnixConn {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = nc.Close() })
 	require.NoError(t, nc.SetDeadline(time.Now().Add(patience)))
-	_, err = nc.Write(b)
-	require.NoError(t, err)
+	if len(b) > 0 { // a node may have hung up on silence already
+		_, err = nc.Write(b)
+		require.NoError(t, err)
+	}
 	return nc
 }
 

@@ -171,6 +171,9 @@ const (
 // ask tries until an answer counts. size is how many bytes may travel. If it fails
 // with ErrUnavailable nothing was done; with ErrUnknown it cannot tell.
 func (c *Client) ask(ctx context.Context, size int, try attempt) error {
+	if ctx.Err() != nil {
+		return refused(ctx)
+	}
 	sent := false // to somebody who did not say what became of it
 	pause := firstPause
 	for {
