@@ -139,7 +139,7 @@ func (a *keyAnswer[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Val
 	case from.Object == nil:
 		v = wire.Value{Data: from.Small}
 	default:
-		v = a.s.d.keyring.Objects().Value(from.Object)
+		v = a.s.d.objects().Value(from.Object)
 	}
 	if a.parts != nil && !cut(&v, a.parts[i]) {
 		return id, wire.Value{Kind: wire.Failed, Code: yr.OutOfRange, Data: []byte("the value ends before that offset")}
@@ -150,7 +150,7 @@ func (a *keyAnswer[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Val
 	if err := a.s.holder.Retain(from.Object.ID); err != nil {
 		return id, wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Data: []byte(err.Error())}
 	}
-	a.s.d.keyring.Objects().Gave(from.Object)
+	a.s.d.objects().Gave(from.Object)
 	return from.Object.ID, v
 }
 

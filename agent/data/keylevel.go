@@ -74,7 +74,7 @@ func (b secondLevel[W]) Save(key []byte, v *keys.Record, done func(error)) {
 	}
 	var letGo func()
 	if !v.Object.IsZero() {
-		if letGo = d.keyring.Objects().Hold(v.Object); letGo == nil { // the key has been bound anew: its new value is saved
+		if letGo = d.objects().Hold(v.Object); letGo == nil { // the key has been bound anew: its new value is saved
 			d.background(func(context.Context) { d.turn(func() { done(nil) }) })
 			return
 		}

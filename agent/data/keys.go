@@ -21,12 +21,13 @@ import (
 // keyring is guarded by System.mu.
 type keyring[W any] struct {
 	*values.Node[W]
-	table  *binding.Table // what keys are bound to
-	places *binding.Table // where large values lie; under the router's lock
-	second secondLevel[W] // if there is one
-	loads  []slotLoad     // of the second level
-	life   uint64         // incarnation of this node, 0: not known yet
-	slots  *yr.SlotMap    // the last one
+	large  *values.Objects[W] // see objects
+	table  *binding.Table     // what keys are bound to
+	places *binding.Table     // where large values lie; under the router's lock
+	second secondLevel[W]     // if there is one
+	loads  []slotLoad         // of the second level
+	life   uint64             // incarnation of this node, 0: not known yet
+	slots  *yr.SlotMap        // the last one
 	counts keyCounts
 
 	// Scratch, so that a batch of ten thousand keys allocates nothing for each.
@@ -55,8 +56,15 @@ func (d *System[W]) openKeys() (err error) {
 		o.SecondLevel = k.second
 	}
 	d.lock()
-	k.Node = values.New(values.Options[W]{Host: valuesHost[W]{d}, Objects: d.opt.Objects(k.places), Bound: k.table, Keys: o, Log: d.opt.Log})
+	k.large = d.opt.Objects(k.places) // first: New saves values again that an earlier daemon was saving
+	k.Node = values.New(values.Options[W]{Host: valuesHost[W]{d}, Objects: k.large, Bound: k.table, Keys: o, Log: d.opt.Log})
 	return nil
+}
+
+// objects returns the large values, with the router's lock.
+func (d *System[W]) objects() *values.Objects[W] {
+	d.lock()
+	return d.keyring.large
 }
 
 // valuesHost is the data system as agent/values sees it.
@@ -110,7 +118,7 @@ func (s *Session[W]) realm(flags uint8) yr.Tenant {
 func (d *System[W]) Check() (err error) {
 	d.Whole(func() {
 		k := &d.keyring
-		err = errors.Join(k.table.Check(), k.places.Check(), k.Objects().Check(), d.streams.Check())
+		err = errors.Join(k.table.Check(), k.places.Check(), k.large.Check(), d.streams.Check())
 	})
 	return err
 }

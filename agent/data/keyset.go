@@ -92,7 +92,7 @@ func (s *Session[W]) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Bind
 		return yr.E("set "+string(w.Key), yr.ParamInvalid, "%d bytes are over the limit of %d for a value inside its message; write it to a slab", len(v.Data), wire.MaxInlinePut)
 	case v.Kind == wire.Placed:
 		b.Size = v.Place.Length
-		objects := s.d.keyring.Objects()
+		objects := s.d.objects()
 		var place yr.Place
 		if place, err = s.holder.Publish(v.Place); err == nil {
 			b.Object, err = objects.Keep(tenant, w.Key, place, v.Contains.List())

@@ -111,7 +111,7 @@ func (s *Session[W]) bindStaged(corr uint64, set *keys.Set, staged []secondlevel
 func (d *System[W]) holdUnsaved(set *keys.Set) (held []func()) {
 	for i := 0; set.Mode == yr.WriteThrough && i < len(set.Writes); i++ {
 		if object := set.Writes[i].Object; !object.IsZero() {
-			if letGo := d.keyring.Objects().Hold(object); letGo != nil {
+			if letGo := d.objects().Hold(object); letGo != nil {
 				held = append(held, letGo)
 			}
 		}

@@ -98,7 +98,7 @@ func (d *System[W]) MoveStreams(homes func() map[yr.Node]yr.Tag) {
 // streams that live here. It is called within Whole.
 func (d *System[W]) Left() (values int, streams []yr.Remainder) {
 	if d.keyring.Needed() {
-		values = d.keyring.Objects().Kept()
+		values = d.objects().Kept()
 	}
 	return values, d.streams.Remainders()
 }
