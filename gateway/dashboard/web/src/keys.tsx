@@ -1,6 +1,6 @@
 // Keyboard shortcuts. Everything they do can also be reached with Tab and Enter.
 
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { refresh } from "./api";
 import { Dialog } from "./ui";
 
@@ -27,7 +27,7 @@ function moveRow(by: number): void {
 
 export function Shortcuts({ pages }: { pages: { name: string; key: string; path: string }[] }) {
   const [help, setHelp] = useState(false);
-  useEffect(() => {
+  useLayoutEffect(() => {
     let previous = "";
     const actions: Record<string, () => void> = {
       j: () => moveRow(1),
