@@ -328,3 +328,14 @@ func TestTheNextNodeStartsItsProcessWhileActorsStillServe(t *testing.T) {
 	close(l.gate)
 	l.until("the move", func() bool { return b.call("x", "add", "") == "b" })
 }
+
+func TestACallThatAStoppingNodeIsPlacingGoesToAnother(t *testing.T) {
+	l := newLab(t)
+	a, b := l.node("a").hosts(), l.node("b").hosts()
+	a.until("two members", func() bool { return len(a.catalog.Load().members) == 2 })
+	b.line.slow.Store(new(func() { go b.stop() }))
+	for i := 0; !b.Stopping(); i++ {
+		require.Less(t, i, 1000)
+		require.Equal(t, "x", a.call(strconv.Itoa(i), "add", "x"))
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -46,7 +47,17 @@ type node struct {
 // line is a node's way to the records.
 type line struct {
 	durable.Store
-	cut, mute atomic.Bool // mute: writes happen, and their answers are lost
+	cut, mute atomic.Bool            // mute: writes happen, and their answers are lost
+	slow      atomic.Pointer[func()] // is told of a read of a head, which then gets no answer
+}
+
+func (l *line) Get(ctx context.Context, key string) (durable.Record, bool, error) {
+	if asked := l.slow.Load(); asked != nil && strings.HasPrefix(key, headsPrefix) {
+		(*asked)()
+		<-ctx.Done()
+		return durable.Record{}, false, ctx.Err()
+	}
+	return l.Store.Get(ctx, key)
 }
 
 func (l *line) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {

@@ -40,7 +40,11 @@ func (a *Actors) find(r *request) (*activation, *member, error) {
 	a.changing[r.To] = make(chan struct{})
 	a.mu.Unlock()
 	defer a.changed(r.To)
-	return a.place(r)
+	act, owner, err := a.place(r)
+	if err != nil && a.Stopping() { // which ends its questions to the records
+		err = errMoved
+	}
+	return act, owner, err
 }
 
 func (a *Actors) changed(id yr.Actor) {
