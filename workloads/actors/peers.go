@@ -80,11 +80,14 @@ func (p *peers) relay(to *member, t *Turn) (Outcome, error) {
 	return answer.Outcome, err
 }
 
+// lastAnswer is how long the answer of a member that has left may still be on its way.
+const lastAnswer = 250 * time.Millisecond
+
 // ask waits for a member as long as it has its lease.
 func (p *peers) ask(ctx context.Context, to *member, about yr.Actor, patience time.Duration, q peerQuestion) (answer peerAnswer, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, patience+p.a.opt.Timeout+storeTimeout)
 	defer cancel()
-	defer context.AfterFunc(to.life, cancel)()
+	defer context.AfterFunc(to.life, func() { time.AfterFunc(lastAnswer, cancel) })()
 	q.Known = p.a.catalog.Load().newest
 	connected := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
