@@ -50,6 +50,7 @@ func (s *Store) Lease(id yr.ID, size, wish uint64) (Lease, error) {
 	}
 	s.forget(h)
 	signal(s.short)
+	s.giveUpSlabs()
 	return Lease{}, s.full("lease "+bytes(size)+" of shared memory", size)
 }
 

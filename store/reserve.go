@@ -57,6 +57,7 @@ func (s *Store) Reserve(size uint64) (*Reservation, error) {
 	g, offset, err := s.gap(size)
 	if err == nil && g == nil {
 		err = s.full(op, size)
+		s.giveUpSlabs()
 	}
 	if err != nil {
 		return nil, err
@@ -169,6 +170,21 @@ func (s *Store) vacate(g *segment) {
 	if g.loose = g.size - g.live; g.live > 0 || len(g.reserved) > 0 {
 		return
 	}
+	s.giveUp(g)
+}
+
+// giveUpSlabs is for one who finds no room. A few small blobs may keep a whole slab of the daemon's; without a lease
+// it costs only their pages.
+func (s *Store) giveUpSlabs() {
+	for _, g := range slices.Clone(s.slabs) {
+		if len(g.reserved) == 0 && g.live <= g.size/4*3 {
+			s.giveUp(g)
+		}
+	}
+}
+
+// giveUp ends a lease of the daemon's.
+func (s *Store) giveUp(g *segment) {
 	if i := slices.Index(s.slabs, g); i >= 0 {
 		s.slabs = slices.Delete(s.slabs, i, i+1)
 	}

@@ -299,3 +299,25 @@ func TestExcessIsWhatIsBeyondThreeQuarters(t *testing.T) {
 	x.bring(2*mib, 1)
 	require.Equal(t, uint64(2*mib), x.Excess())
 }
+
+func TestAFewSmallBlobsDoNotKeepTheDaemonsSlabsFromOthers(t *testing.T) {
+	x := open(t, Options{Capacity: 16 * mib})
+	var places []yr.Place
+	for k := range byte(64) {
+		places = append(places, x.bring(256*kib, k))
+	}
+	for k, p := range places {
+		if k%4 > 0 {
+			x.Free(p)
+		}
+	}
+	writer := yr.NewID()
+	_, err := x.Lease(writer, 8*mib, 0)
+	code(t, yr.StoreFull, err)
+	x.tick()
+	x.lease(writer, 8*mib, 0)
+	for k := byte(0); k < 64; k += 4 {
+		x.reads(places[k], k)
+	}
+	require.NoError(t, x.Check())
+}
