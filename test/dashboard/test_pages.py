@@ -105,7 +105,7 @@ def test_a_task_is_cancelled_only_after_a_confirmation(page: Page, shop: Shop) -
     visit(page, f"tasks/{run.id}")
     page.get_by_role("button", name="Cancel task").click()
     page.keyboard.press("Escape")
-    expect(page.get_by_role("dialog")).to_have_count(0)
+    expect(page.locator("dialog")).to_have_count(0)
     assert run.status().state == "waiting"
     page.get_by_role("button", name="Cancel task").click()
     confirm(page, "Cancel task")

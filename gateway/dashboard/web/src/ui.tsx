@@ -1,7 +1,7 @@
 // The parts that pages are made of.
 
 import type { ComponentChildren as Children } from "preact";
-import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Failure, now, type Query, refresh, request, useQuery } from "./api";
 import { Cluster } from "./context";
 import { count, duration, millis } from "./format";
@@ -291,7 +291,7 @@ export function Filter({ name, label }: { name: string; label: string }) {
 
 export function Dialog(props: { title: string; onClose: () => void; children: Children }) {
   const dialog = useRef<HTMLDialogElement>(null);
-  useEffect(() => dialog.current?.showModal(), []);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
   return (
     <dialog ref={dialog} aria-label={props.title} onClose={props.onClose}>
       <h2>{props.title}</h2>
