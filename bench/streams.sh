@@ -10,10 +10,8 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 yr=${YR_BINARY:-$root/build/yr}
 tools=$root/build/nats
 [ -x "$tools/nats-server" ] || GOBIN=$tools go install github.com/nats-io/nats-server/v2@v2.15.3
-if [ "$root/bench/nats/main.go" -nt "$tools/bench" ]; then
-    cp "$root/go.mod" "$root/go.sum" "$tools/" # with NATS's client, which yr does not need
-    (cd "$root" && go get -modfile="$tools/go.mod" github.com/nats-io/nats.go@v1.56.0 && go build -modfile="$tools/go.mod" -o "$tools/bench" bench/nats/main.go)
-fi
+cp "$root/go.mod" "$root/go.sum" "$tools/" # with NATS's client, which yr does not need
+(cd "$root" && go get -modfile="$tools/go.mod" github.com/nats-io/nats.go@v1.56.0 && go build -modfile="$tools/go.mod" -o "$tools/bench" bench/nats/main.go)
 
 work=$(mktemp -d -t yr-bench-XXXXXX)
 server=

@@ -28,6 +28,9 @@ func (r *Router) Join(p Peer, h *wirepb.Hello) (*Session, error) {
 	var s *Session
 	var err error
 	r.turn(func() { s, err = r.openSession(p, h, page) })
+	if err == nil && s.role != yr.RoleWorker { // a worker is never made to wait: its results are what frees others
+		p.Conn.Throttle()
+	}
 	if page != nil && (err != nil || s.role != yr.RoleWorker) {
 		_ = page.Close()
 	}

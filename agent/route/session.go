@@ -80,8 +80,6 @@ func (s *Session) Frames(frames []byte) (err error) {
 	}
 	if err != nil {
 		s.r.turn(func() { s.reject(err) })
-	} else if s.role != yr.RoleWorker { // a worker is never made to wait: its results are what frees others
-		s.conn.WaitRoom()
 	}
 	return err
 }

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/socket"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -39,8 +40,8 @@ const (
 
 // Handler receives what a connection reads.
 type Handler interface {
-	// Frames is given one or more whole frames, by the reader's goroutine. The
-	// bytes are good until it returns. An error ends the connection.
+	// Frames is given one or more whole frames, by one goroutine at a time, which may read for other
+	// local connections too: so it waits for no peer. The bytes are good until it returns. An error ends the connection.
 	Frames(frames []byte) error
 }
 
@@ -60,8 +61,10 @@ type tryer interface {
 type Conn struct {
 	nc   Stream          // changed by the reader, under mu and while nobody writes; see busy
 	unix *net.UnixConn   // nc until Serve, of a process on this machine; else nil
-	raw  syscall.RawConn // of nc, if there is unix
+	raw  syscall.RawConn // of unix
 	try  tryer           // nc, of a program in this process; else nil
+
+	throttled bool // set before Serve
 
 	mu      sync.Mutex
 	drained sync.Cond
@@ -182,91 +185,6 @@ func firstDescriptor(fd int, oob []byte) int {
 		}
 	}
 	return fd
-}
-
-// Serve reads until the connection ends and gives the frames to h. It returns
-// nil when the peer closed in between two frames.
-func (c *Conn) Serve(h Handler) error {
-	buf := make([]byte, readBuffer)
-	start, end := 0, 0
-	for reads := 1; ; reads++ {
-		if reads%busyReads == 0 {
-			c.busy()
-		}
-		n, err := c.nc.Read(buf[end:])
-		if n > 0 {
-			end += n
-			used, ferr := whole(buf[start:end])
-			if used > 0 {
-				if err := h.Frames(buf[start : start+used]); err != nil {
-					return err
-				}
-				start += used
-			}
-			if ferr != nil {
-				return ferr
-			}
-			if start == end {
-				start, end = 0, 0
-				if len(buf) > 16*readBuffer { // one large frame should not be kept for ever
-					buf = make([]byte, readBuffer)
-				}
-			} else if len(buf)-end < readBuffer/2 {
-				buf, start, end = makeRoom(buf, start, end)
-			}
-		}
-		if err != nil {
-			if errors.Is(err, io.EOF) && start == end {
-				return nil
-			}
-			return err
-		}
-	}
-}
-
-// busy gives a local connection the socket of a busy session, if it can have one.
-func (c *Conn) busy() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, polled := c.nc.(*net.UnixConn); !polled || c.unix == nil || c.writing || c.closed {
-		return
-	}
-	if s, err := newSocket(c.raw); err == nil {
-		_ = c.nc.Close()
-		c.nc, c.raw = s, s.raw
-	}
-}
-
-// whole measures the frames at the front of b that are complete.
-//
-// hot: once per frame.
-func whole(b []byte) (int, error) {
-	used := 0
-	for {
-		_, _, rest, err := wire.Next(b[used:])
-		if err != nil {
-			if errors.Is(err, wire.ErrShort) {
-				err = nil
-			}
-			return used, err
-		}
-		used = len(b) - len(rest)
-	}
-}
-
-// makeRoom moves the unfinished frame to the front of a buffer that can hold it.
-func makeRoom(buf []byte, start, end int) ([]byte, int, int) {
-	need := readBuffer
-	if end-start >= wire.HeaderLen {
-		// Next refused lengths above MaxBody already.
-		need = max(need, wire.HeaderLen+int(uint32(buf[start])|uint32(buf[start+1])<<8|uint32(buf[start+2])<<16|uint32(buf[start+3])<<24))
-	}
-	to := buf
-	if len(buf) < need {
-		to = make([]byte, need)
-	}
-	n := copy(to, buf[start:end])
-	return to, 0, n
 }
 
 // Queue lets add append frames to what will be written, and returns the bytes
@@ -395,10 +313,19 @@ func (c *Conn) tryWrite(b []byte) (n int, err error) {
 		handedOver.Add(1)
 		return c.try.TryWrite(b)
 	}
+	if s, ok := c.nc.(*gated); ok {
+		return s.TryWrite(b)
+	}
 	if c.raw == nil {
 		return 0, nil
 	}
-	return sendNow(c.raw, b)
+	return socket.TryWrite(c.raw, b)
+}
+
+func (c *Conn) full() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.out)+c.rest > HighWater
 }
 
 // WaitRoom waits until the queue is below HighWater or the connection has ended.

@@ -41,6 +41,7 @@ func (s *Session) Ask(ctx context.Context, life uint64, add func(dst []byte, cor
 	if err != nil {
 		return Answer{}, err
 	}
+	s.Spin(func() bool { return len(q.done) > 0 })
 	select {
 	case a := <-q.done:
 		questions.Put(q)

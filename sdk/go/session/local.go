@@ -11,11 +11,11 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/discovery"
+	"yr/pkg/socket"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -44,13 +44,17 @@ func (l *Local) Connect(ctx context.Context) (io.ReadWriteCloser, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer conn.Close()
 	raw, err := conn.SyscallConn()
 	if err != nil {
-		_ = conn.Close()
 		return nil, err
 	}
+	sock, err := socket.New(raw)
+	if err != nil {
+		return nil, yr.Wrap(op, yr.InitConnection, err)
+	}
 	l.path.Store(&path)
-	return unixStream{conn, raw}, nil
+	return sock, nil
 }
 
 // Map implements Node, over a connection of its own.
@@ -108,34 +112,6 @@ func dialUnix(ctx context.Context, path string) (*net.UnixConn, error) {
 		return nil, yr.E(op, yr.InitConnection, "no daemon listens at %s (%v); `yr status` shows whether one runs", path, err)
 	}
 	return conn.(*net.UnixConn), nil
-}
-
-// unixStream is a connection to the daemon's socket.
-type unixStream struct {
-	*net.UnixConn
-	raw syscall.RawConn
-}
-
-// TryWrite writes as much as the socket takes at once.
-func (u unixStream) TryWrite(b []byte) (n int, err error) {
-	werr := u.raw.Write(func(fd uintptr) bool {
-		for n < len(b) {
-			var k int
-			k, err = unix.SendmsgN(int(fd), b[n:], nil, nil, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
-			switch {
-			case errors.Is(err, unix.EINTR):
-				continue
-			case errors.Is(err, unix.EAGAIN):
-				err = nil
-				return true
-			case err != nil:
-				return true
-			}
-			n += k
-		}
-		return true
-	})
-	return n, errors.Join(werr, err)
 }
 
 // socket finds the socket of the daemon, anew for every connection: a daemon that

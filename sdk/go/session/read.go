@@ -2,18 +2,37 @@ package session
 
 import (
 	"errors"
-	"io"
 	"maps"
 	"slices"
+	"sync"
+	"time"
 
+	"yr/pkg/socket"
 	"yr/pkg/wire"
 )
+
+// reader turns the bytes of one connection into frames.
+type reader struct {
+	s    *Session
+	conn stream
+	sock *socket.Socket // conn, if that leads to another process of this machine; else nil
+
+	mu      sync.Mutex // who has it reads: the session's goroutine, or one that waits for an answer
+	spinner socket.Spinner
+	buf     []byte
+	end     int    // of the bytes in buf, which are the beginning of a frame
+	long    []byte // the beginning of a frame that is longer than buf, with room for the rest
+	err     error  // why nothing is read any more
+}
 
 // run reads, and connects again, until the session is closed.
 func (s *Session) run(conn stream) {
 	for {
-		_ = s.read(conn) // whatever it is, the next connection tells more
-		_ = conn.Close()
+		r := &reader{s: s, conn: conn, buf: make([]byte, readBuffer)}
+		r.sock, _ = conn.(*socket.Socket)
+		s.reader.Store(r)
+		for r.next() { // whatever ends it, the next connection tells more
+		}
 		s.broke()
 		if conn = s.reconnect(); conn == nil {
 			return
@@ -24,46 +43,97 @@ func (s *Session) run(conn stream) {
 	}
 }
 
-func (s *Session) read(conn stream) error {
-	buf := make([]byte, readBuffer)
-	start, end := 0, 0
-	for {
-		n, err := conn.Read(buf[end:])
-		if err != nil {
-			return err
+// next waits for bytes and handles them. It reports whether the connection goes on.
+func (r *reader) next() bool {
+	read := r.conn.Read
+	if r.sock != nil {
+		r.sock.Wait()
+		read = r.sock.TryRead
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.read(read)
+	return r.err == nil
+}
+
+// Spin is called before sleeping for an answer. While that pays, the caller reads for a moment itself, until done
+// reports true: then no thread has to be woken. It holds no lock that a handler takes.
+//
+// hot: once per wait.
+func (s *Session) Spin(done func() bool) {
+	r := s.reader.Load()
+	if r == nil || r.sock == nil || !r.mu.TryLock() {
+		return
+	}
+	defer r.mu.Unlock()
+	if done() || !r.spinner.Worth() {
+		return
+	}
+	r.sock.Mute()
+	defer r.sock.Unmute()
+	for began := time.Now(); r.err == nil && time.Since(began) < socket.Moment; {
+		socket.Yield()
+		woke := r.read(r.sock.TryRead)
+		if done() {
+			r.spinner.Hit()
+			return
 		}
-		end += n
-		for start < end {
-			h, body, rest, err := wire.Next(buf[start:end])
-			if errors.Is(err, wire.ErrShort) {
-				if whole := wire.HeaderLen + int(h.Length); whole > readBuffer {
-					if err := s.readLong(conn, h, buf[start:end], whole); err != nil {
-						return err
-					}
-					start = end
-				}
-				break
-			}
-			if err != nil {
-				return err
-			}
-			start = end - len(rest)
-			s.dispatch(h, body, false)
+		if woke { // another goroutine, which needs the processor more
+			break
 		}
-		end = copy(buf, buf[start:end])
-		start = 0
+	}
+	r.spinner.Miss()
+}
+
+// read reads once and dispatches the frames that are whole. It reports whether one was the result or the answer of somebody.
+func (r *reader) read(read func([]byte) (int, error)) (answered bool) {
+	if r.err != nil {
+		return false
+	}
+	if r.long != nil {
+		answered, r.err = r.readLong(read)
+	} else {
+		answered, r.err = r.readShort(read)
+	}
+	if r.err != nil {
+		_ = r.conn.Close()
+	}
+	return answered
+}
+
+func (r *reader) readShort(read func([]byte) (int, error)) (answered bool, err error) {
+	n, err := read(r.buf[r.end:])
+	if n == 0 {
+		return false, err
+	}
+	for rest := r.buf[:r.end+n]; ; {
+		h, body, next, err := wire.Next(rest)
+		if err == nil {
+			r.s.dispatch(h, body, false)
+			rest, answered = next, answered || h.Corr != 0 || h.Type == wire.ResultType
+			continue
+		}
+		if !errors.Is(err, wire.ErrShort) {
+			return answered, err
+		}
+		if whole := wire.HeaderLen + int(h.Length); whole > readBuffer {
+			r.long, rest = append(make([]byte, 0, whole), rest...), nil
+		}
+		r.end = copy(r.buf, rest)
+		return answered, nil
 	}
 }
 
-// readLong reads the rest of a frame that is longer than the buffer. Its memory
-// goes to whoever asked for it.
-func (s *Session) readLong(conn stream, h wire.Header, begun []byte, whole int) error {
-	frame := make([]byte, whole)
-	if _, err := io.ReadFull(conn, frame[copy(frame, begun):]); err != nil {
-		return err
+// readLong goes on with a frame that is longer than the buffer. Its memory goes to whoever asked for it.
+func (r *reader) readLong(read func([]byte) (int, error)) (answered bool, err error) {
+	n, err := read(r.long[len(r.long):cap(r.long)])
+	if r.long = r.long[:len(r.long)+n]; len(r.long) < cap(r.long) {
+		return false, err
 	}
-	s.dispatch(h, frame[wire.HeaderLen:], true)
-	return nil
+	h, body, _, _ := wire.Next(r.long) // its header was read before
+	r.long = nil
+	r.s.dispatch(h, body, true)
+	return true, nil
 }
 
 // dispatch hands one frame to its handler, or to whoever asked for it. Who is

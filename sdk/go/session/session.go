@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"yr/pkg/wire"
@@ -53,13 +54,14 @@ type Options struct {
 //
 // Frames of all goroutines are gathered in out and written together: by whoever
 // has just added one as far as the other end takes them at once, by the writer the
-// rest. One goroutine reads; it runs the handlers and hands answers over.
+// rest. One goroutine at a time reads; it runs the handlers and hands answers over.
 //
 // New, then Handle, Joined and the like, Open, Close.
 type Session struct {
 	options Options
 	arena   *arena
 	maps    *segments
+	reader  atomic.Pointer[reader] // of the last connection
 
 	// Set before Open, called by the reader.
 	handlers [256]func(h wire.Header, body []byte)

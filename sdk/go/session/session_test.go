@@ -2,10 +2,12 @@ package session
 
 import (
 	"context"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -73,6 +75,26 @@ func TestARequestEndsWithItsContext(t *testing.T) {
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.NoError(t, syscall.Kill(child, syscall.SIGCONT))
 	require.NoError(t, ping(t.Context(), s))
+}
+
+func TestEachOfManyWhoAskGetsItsAnswer(t *testing.T) {
+	s := open(t, at(harness.Start(t)))
+	var all sync.WaitGroup
+	for i := range 8 {
+		all.Go(func() { // the last ones are alone, and read for themselves
+			for range 500 << i / 8 {
+				var asked uint64
+				a, err := s.Ask(t.Context(), 0, func(dst []byte, corr uint64) []byte {
+					asked = corr
+					return wire.AppendEmpty(dst, wire.Ping, corr)
+				}, nil)
+				if !assert.NoError(t, err) || !assert.Equal(t, asked, a.Head.Corr) {
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
 }
 
 func TestWhereNoDaemonIs(t *testing.T) {

@@ -295,6 +295,7 @@ func (os *objects) await(ctx context.Context, o *object) error {
 			return err
 		}
 	}
+	os.c.session.Spin(func() bool { return isClosed(o.ready) })
 	select {
 	case <-o.ready:
 		return nil

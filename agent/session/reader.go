@@ -1,0 +1,184 @@
+package session
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"yr/pkg/descriptors"
+	"yr/pkg/socket"
+	"yr/pkg/wire"
+)
+
+const (
+	// busyReads is after how many reads a session counts as busy.
+	busyReads = 256
+	// maxGates bounds the sessions that have a gate, which is one more open file.
+	maxGates = 256
+	// longRead is from how many bytes on a read keeps its reader busy for longer than it takes to wake a thread.
+	longRead = 16 << 10
+)
+
+var gates atomic.Int32
+
+// gated is the socket of a busy session.
+type gated struct {
+	*socket.Socket
+	counted sync.Once
+}
+
+// Close implements Stream.
+func (g *gated) Close() error {
+	g.counted.Do(func() { gates.Add(-1) })
+	return g.Socket.Close()
+}
+
+// reader turns the bytes of a connection into calls of its handler. It belongs to the goroutine of Serve, or to the round that it is in.
+type reader struct {
+	conn       *Conn
+	handler    Handler
+	buf        []byte
+	start, end int   // of what the handler has not had
+	err        error // why it reads no more
+	sock       *gated
+	relieved   bool // since it slept last
+	long       bool // its last read was
+	place
+}
+
+// Throttle has Serve read nothing while the queue is above HighWater. It is called before Serve.
+func (c *Conn) Throttle() { c.throttled = true }
+
+// Serve reads until the connection ends and gives the frames to h. It returns
+// nil when the peer closed in between two frames.
+func (c *Conn) Serve(h Handler) error {
+	r := &reader{conn: c, handler: h, buf: make([]byte, readBuffer)}
+	for reads := 1; r.err == nil; reads++ {
+		if reads%busyReads == 0 && r.sock == nil {
+			r.sock = c.busy()
+		}
+		r.read()
+		r.handle()
+		if c.throttled && r.err == nil {
+			c.WaitRoom()
+		}
+	}
+	if errors.Is(r.err, io.EOF) && r.start == r.end {
+		return nil
+	}
+	return r.err
+}
+
+// busy gives a local connection the socket of a busy session, if it can have one.
+func (c *Conn) busy() *gated {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, polled := c.nc.(*net.UnixConn); !polled || c.unix == nil || c.writing || c.closed {
+		return nil
+	}
+	if gates.Load() >= maxGates || descriptors.Check("session", 2*descriptors.ForWorker) != nil {
+		return nil
+	}
+	s, err := socket.New(c.raw)
+	if err != nil {
+		return nil
+	}
+	gates.Add(1)
+	_ = c.nc.Close()
+	g := &gated{Socket: s}
+	c.nc = g
+	return g
+}
+
+// read returns when there is something for handle, or for Serve to wait for.
+//
+// hot: once per read.
+func (r *reader) read() {
+	if r.sock == nil {
+		r.fill(r.conn.nc.Read)
+		return
+	}
+	if r.spin() {
+		return
+	}
+	if r.fill(r.sock.TryRead) == 0 && r.err == nil {
+		r.relieved = false
+		if r.fill(r.sock.Read) <= longRead {
+			return
+		}
+	}
+	r.relieve()
+}
+
+func (r *reader) fill(read func([]byte) (int, error)) (n int) {
+	n, r.err = read(r.buf[r.end:])
+	if n > 0 {
+		r.end, r.long = r.end+n, n > longRead
+	}
+	return n
+}
+
+// relieve is called before the goroutine stays on its thread for long.
+func (r *reader) relieve() {
+	if !r.relieved {
+		r.relieved = true
+		socket.Relieve()
+	}
+}
+
+// handle gives the handler the frames that are whole.
+//
+// hot: once per read.
+func (r *reader) handle() {
+	used, err := whole(r.buf[r.start:r.end])
+	if used > 0 {
+		if refused := r.handler.Frames(r.buf[r.start : r.start+used]); refused != nil {
+			r.err, r.end = refused, r.start
+			return
+		}
+		r.start += used
+	}
+	switch {
+	case err != nil:
+		r.err = err
+	case r.start == r.end:
+		r.start, r.end = 0, 0
+		if len(r.buf) > 16*readBuffer { // one large frame should not be kept for ever
+			r.buf = make([]byte, readBuffer)
+		}
+	case len(r.buf)-r.end < readBuffer/2:
+		r.makeRoom()
+	}
+}
+
+// whole measures the frames at the front of b that are complete.
+//
+// hot: once per frame.
+func whole(b []byte) (int, error) {
+	used := 0
+	for {
+		_, _, rest, err := wire.Next(b[used:])
+		if err != nil {
+			if errors.Is(err, wire.ErrShort) {
+				err = nil
+			}
+			return used, err
+		}
+		used = len(b) - len(rest)
+	}
+}
+
+// makeRoom moves the unfinished frame to the front of a buffer that can hold it.
+func (r *reader) makeRoom() {
+	begun := r.buf[r.start:r.end]
+	if len(begun) >= wire.HeaderLen {
+		// Next refused lengths above MaxBody already.
+		if need := wire.HeaderLen + int(binary.LittleEndian.Uint32(begun)); need > len(r.buf) {
+			r.buf = make([]byte, need)
+		}
+	}
+	r.start, r.end = 0, copy(r.buf, begun)
+}
