@@ -9,7 +9,7 @@ import (
 
 const (
 	// Moment is how long a reader looks for bytes before it sleeps.
-	Moment = 200 * time.Microsecond
+	Moment = 400 * time.Microsecond
 	// maxPenalty is the most waits that go without spinning after a miss.
 	maxPenalty = 4096
 )

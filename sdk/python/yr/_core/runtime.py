@@ -331,7 +331,10 @@ class Runtime(Values):
             values[id] = None
             out.append(frame)
 
-            self._queued()
+            if len(calls) > 1:
+                self._queued()
+            else:  # a lone call is mostly awaited next
+                session.flush()
             return ref
         refs = self._begin([id] if ids is None else ids[:returns], id, frame, deps)
         return refs[0] if returns == 1 else refs or None

@@ -8,7 +8,7 @@ from os import sched_yield
 from time import perf_counter
 from typing import Any
 
-MOMENT = 0.0002  # seconds
+MOMENT = 0.0004  # seconds
 MAX_PENALTY = 4096  # waits without spinning, after a miss
 
 

@@ -115,13 +115,21 @@ class Values:
 
         With ``allow_partial`` slots that are not ready in time are ``None``, unless none is ready.
         """
-        values = self._values
+        values, began = self._values, time.monotonic()
+        deadline = _FOREVER if timeout is None else began + timeout
+        if len(refs) == 1:  # hot: a program's call and its small result
+            id, soon = refs[0]._id, began + SILENCE
+            if values.get(id, FOREIGN) is None and self.blocking is None and soon < deadline:
+                self.session.flush()
+                self.session.wait(lambda: values.get(id, FOREIGN) is not None, soon, (id,))
+            value = values.get(id)
+            if type(value) is bytes and id not in self._objects.contains:
+                return [serialization.decode(value)]
         ids = [ref._id for ref in refs]
         raw = list(map(values.get, ids, _OR_FOREIGN))
-        deadline = _FOREVER if timeout is None else time.monotonic() + timeout
         if not _NOT_HERE.isdisjoint(map(type, raw)):
             self._ask_for(ids, AWAY)
-            self._settle(ids, len(ids), deadline)
+            self._settle(ids, len(ids), deadline, began)
             raw = list(map(values.get, ids, _OR_FOREIGN))
             missing = raw.count(None)
             if missing and (not allow_partial or missing == len(raw)):
@@ -175,7 +183,7 @@ class Values:
             self.session.poll()
         return self._objects.is_ready(ref._id)
 
-    def _settle(self, ids: list, num: int, deadline: float) -> None:
+    def _settle(self, ids: list, num: int, deadline: float, began: float = 0.0) -> None:
         """Wait until ``num`` of ``ids``, which were asked for, are ready or the time is over."""
         values = self._values
         pending = [id for id in dict.fromkeys(ids) if values.get(id, _MISSING) is None]
@@ -196,7 +204,7 @@ class Values:
 
         session = self.session
         session.flush()
-        soon = time.monotonic() + SILENCE
+        soon = (began or time.monotonic()) + SILENCE
         if self.blocking is None and soon < deadline:  # a program, in front of which somebody may sit
             if session.wait(done, soon, tuple(pending), missing):
                 return
