@@ -316,6 +316,16 @@ class Objects:
             self._end_views()
         last = [None]
         while dropped:
+            last[0] = None  # this may run a destructor
+            # At once: the only reference to a small result is gone, as mostly.
+            if STEPS_NEED_NO_LOCK and dropped:
+                id = dropped[0]
+                if id in values and id not in extra and id not in puts and id not in contains:
+                    last[0] = values[id]
+                    del dropped[0], values[id]
+                    gone.append(id)
+                    continue
+
             with lock:
                 # At once: one reference less.
                 if dropped:
@@ -341,7 +351,6 @@ class Objects:
                         else:
                             del lent[id]
                         gone.append(id)
-            last[0] = None  # this may run a destructor
         return gone
 
     def set(self, id: Any, value: Any) -> None:

@@ -34,7 +34,9 @@ PAUSE = 60.0  # seconds until it may be told again
 _FOREVER = float("inf")
 _MISSING = object()
 _OR_FOREIGN = itertools.repeat(FOREIGN)
-_NOT_HERE = frozenset(map(type, (None, FOREIGN, AWAY)))
+_NOT_ASKED = frozenset(map(type, (FOREIGN, AWAY)))
+_NOT_HERE = _NOT_ASKED | {type(None)}
+_INLINE = frozenset((bytes,))
 _id_of = operator.attrgetter("_id")
 _PACK_PUT = wire.PUT_HEAD.pack
 
@@ -125,18 +127,23 @@ class Values:
             value = values.get(id)
             if type(value) is bytes and id not in self._objects.contains:
                 return [serialization.decode(value)]
-        ids = [ref._id for ref in refs]
+        ids = list(map(_id_of, refs))
         raw = list(map(values.get, ids, _OR_FOREIGN))
-        if not _NOT_HERE.isdisjoint(map(type, raw)):
-            self._ask_for(ids, AWAY)
+        kinds = set(map(type, raw))
+        if not _NOT_HERE.isdisjoint(kinds):
+            if not _NOT_ASKED.isdisjoint(kinds):
+                self._ask_for(ids, AWAY)
             self._settle(ids, len(ids), deadline, began)
             raw = list(map(values.get, ids, _OR_FOREIGN))
-            missing = raw.count(None)
+            kinds = set(map(type, raw))
+            missing = raw.count(None) if type(None) in kinds else 0
             if missing and (not allow_partial or missing == len(raw)):
                 raise _get_timeout(allow_partial)
         decode, holding = serialization.decode, self._objects.contains
         if holding and not holding.keys().isdisjoint(ids):
             decode = self._decode
+        if kinds == _INLINE:
+            return list(map(decode, raw))
         return [decode(v) if type(v) is bytes else self._open(id, v, deadline) for id, v in zip(ids, raw)]
 
     def _decode(self, data: Any) -> Any:
