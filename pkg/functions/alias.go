@@ -56,7 +56,7 @@ func (r *Registry) DeleteAlias(ctx context.Context, u yr.URN) error {
 
 func checkAlias(name string, a *yr.Alias) error {
 	switch {
-	case !aliasName.MatchString(name) || name == "latest":
+	case len(name) > 63 || !aliasName.MatchString(name) || name == "latest":
 		return Invalid.Errorf("alias %.80q: up to 63 letters, digits, _ and - are possible, a letter first, but not latest", name)
 	case a.Version == "":
 		return Invalid.Errorf("alias %s stands for no version; name one", name)

@@ -153,7 +153,7 @@ func (r *Registry) Update(ctx context.Context, f *yr.Function, revision string) 
 func (r *Registry) Publish(ctx context.Context, u yr.URN, revision, note string) (*yr.Function, error) {
 	now := r.opt.Now().UTC().Truncate(time.Millisecond)
 	u.Version = cmp.Or(u.Version, now.Format("v20060102-150405"))
-	if !versionName.MatchString(u.Version) || u.Version == "latest" {
+	if len(u.Version) > 42 || !versionName.MatchString(u.Version) || u.Version == "latest" {
 		return nil, Invalid.Errorf("version %.64q: up to 42 letters and digits with ._- between them are possible, but not latest", u.Version)
 	}
 	var f yr.Function
@@ -217,7 +217,7 @@ func removal(u yr.URN, draft *yr.Function) []durable.Write {
 // Reserve sets how many instances of a version there are for requests with a label. The empty label is that of all others.
 func (r *Registry) Reserve(ctx context.Context, u yr.URN, label string, b yr.Bounds) error {
 	switch {
-	case label != "" && !labelName.MatchString(label):
+	case label != "" && (len(label) > 63 || !labelName.MatchString(label)):
 		return Invalid.Errorf("label %.80q: up to 63 letters, digits, - and . are possible", label)
 	case b.Min < 0 || b.Min > b.Max || b.Max > yr.MaxInstances:
 		return Invalid.Errorf("%d to %d instances: 0 <= minInstance <= maxInstance <= %d must hold", b.Min, b.Max, yr.MaxInstances)

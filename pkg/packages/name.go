@@ -24,7 +24,7 @@ const (
 const fileScheme = "file://"
 
 var (
-	storedURI = regexp.MustCompile(`^(ds|gcs)://[A-Za-z0-9_][A-Za-z0-9._+-]{0,199}$`)
+	storedURI = regexp.MustCompile(`^(ds|gcs)://[A-Za-z0-9_][A-Za-z0-9._+-]*$`)
 
 	// These are made of the content, by URIOf and by Ray's client: what they mean never changes.
 	digestURI = regexp.MustCompile(`^ds://code-[0-9a-f]{32}\.zip$`)
@@ -38,7 +38,10 @@ func IsURI(workingDir string) bool {
 }
 
 // IsStored reports whether uri can name a package in the records.
-func IsStored(uri string) bool { return storedURI.MatchString(uri) }
+func IsStored(uri string) bool {
+	_, name, _ := strings.Cut(uri, "://")
+	return len(name) <= 200 && storedURI.MatchString(uri)
+}
 
 // URIOf names a zip by its content.
 func URIOf(zip []byte) string {

@@ -101,7 +101,7 @@ type History struct {
 }
 
 var (
-	functionName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,126}[a-z0-9])?$`)
+	functionName = regexp.MustCompile(`^[a-z]([a-z0-9-]*[a-z0-9])?$`)
 	variableName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]*$`)
 	runtimes     = regexp.MustCompile(`^(python3(\.\d+)?|cpp11|java(1\.8|\d+)|go1\.\d+|rust|posix-custom-runtime)$`)
 )
@@ -121,7 +121,7 @@ func (f *Function) Check(name string) error {
 		bytes += len(key) + len(value)
 	}
 	switch {
-	case !functionName.MatchString(name):
+	case len(name) > 128 || !functionName.MatchString(name):
 		return fmt.Errorf("its name is no function's: small letters, digits and - are possible, a letter first")
 	case !runtimes.MatchString(strings.ToLower(f.Runtime)):
 		return fmt.Errorf("runtime is %q; python3.9 to python3.14, cpp11, java1.8 and the like are possible", f.Runtime)
