@@ -37,7 +37,7 @@ func TestBusySessionsGetTheirOwnFramesWhileOthersComeAndGo(t *testing.T) {
 		_, nc, end := busyPair(t)
 		all.Go(func() {
 			<-begin
-			random := rand.New(rand.NewPCG(1, uint64(i)))
+			random := rand.New(rand.NewPCG(1, uint64(i))) //nolint:gosec // a seed
 			for n := range 200 + 100*i {
 				sent := frame(fmt.Sprint(i, n, strings.Repeat("x", []int{0, 0, 0, 0, 0, 100, 20_000, 70_000}[random.IntN(8)])))
 				back := make([]byte, len(sent))

@@ -70,11 +70,13 @@ func (s *Socket) TryRead(b []byte) (int, error) { return s.receive(b, 0) }
 
 // Wait sleeps until TryRead has something to say. It may be called while another goroutine reads.
 func (s *Socket) Wait() {
-	_ = s.rawGate.Read(func(uintptr) bool { // TryRead tells what is wrong
-		var b [1]byte
-		n, err := s.receive(b[:], unix.MSG_PEEK)
-		return n > 0 || err != nil
-	})
+	_ = s.rawGate.Read(func(uintptr) bool { return s.readable() }) // TryRead tells what is wrong
+}
+
+func (s *Socket) readable() bool {
+	var b [1]byte
+	n, err := s.receive(b[:], unix.MSG_PEEK)
+	return n > 0 || err != nil
 }
 
 func (s *Socket) receive(b []byte, flags uintptr) (n int, err error) {
@@ -90,19 +92,31 @@ func (s *Socket) receive(b []byte, flags uintptr) (n int, err error) {
 }
 
 // Mute keeps bytes that come from waking anybody, until Unmute.
-func (s *Socket) Mute() { s.watch(0) }
+func (s *Socket) Mute() { s.watch(unix.EPOLL_CTL_MOD, 0) }
 
-// Unmute wakes who sleeps in Read or Wait, if bytes have come meanwhile.
-func (s *Socket) Unmute() { s.watch(unix.EPOLLIN) }
+// Unmute has bytes that come from now on wake who sleeps in Read or Wait.
+func (s *Socket) Unmute() { s.watch(unix.EPOLL_CTL_MOD, unix.EPOLLIN) }
 
-// watch fails only if the socket is closed, which wakes everybody.
-func (s *Socket) watch(events uint32) {
+// Rouse wakes who sleeps for bytes that came before Unmute. The gate tells of those only if the socket is new to it.
+func (s *Socket) Rouse() {
+	if s.readable() {
+		s.watch(unix.EPOLL_CTL_DEL, 0)
+		s.watch(unix.EPOLL_CTL_ADD, unix.EPOLLIN)
+	}
+}
+
+// watch changes what the gate tells of. If that fails the socket is closed, so that nobody sleeps for ever.
+func (s *Socket) watch(op uintptr, events uint32) {
+	var errno syscall.Errno
 	_ = s.rawGate.Control(func(gate uintptr) {
 		_ = s.raw.Control(func(fd uintptr) {
 			event := unix.EpollEvent{Events: events}
-			_, _, _ = unix.RawSyscall6(unix.SYS_EPOLL_CTL, gate, unix.EPOLL_CTL_MOD, fd, uintptr(unsafe.Pointer(&event)), 0, 0)
+			_, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_CTL, gate, op, fd, uintptr(unsafe.Pointer(&event)), 0, 0)
 		})
 	})
+	if errno != 0 {
+		_ = s.Close()
+	}
 }
 
 // transfer receives or sends without waiting. The runtime is not told of that: it would wake its monitor for each.

@@ -70,6 +70,7 @@ func (s *Session) Spin(done func() bool) {
 		return
 	}
 	r.sock.Mute()
+	defer r.sock.Rouse()
 	defer r.sock.Unmute()
 	for began := time.Now(); r.err == nil && time.Since(began) < socket.Moment; {
 		socket.Yield()
