@@ -7,6 +7,7 @@ import functools
 import random
 import signal
 import sys
+from pathlib import Path
 
 import pytest
 from yr._core import wire
@@ -14,6 +15,7 @@ from yr._core.runtime import Code
 
 CODE = Code(b"c" * 20, "m.f", b"blob")
 LARGE = bytes(2 << 20)
+TRIES = 10
 
 
 class Interruption(ConnectionResetError):
@@ -55,7 +57,9 @@ def calls(runtime, echo):
 
 
 def small_object(runtime, echo):
-    return runtime.get([runtime.put(b"small")], 10) == [b"small"]
+    ref = runtime.put(b"small")
+    runtime.session.flush()  # else the background thread mostly does
+    return runtime.get([ref], 10) == [b"small"]
 
 
 def large_object(runtime, echo):
@@ -102,6 +106,7 @@ class At:
 
     def __exit__(self, *exception):
         sys.settrace(None)
+        self._before.clear()  # the frames hold references
 
     def _function(self, frame, event, argument):
         if not frame.f_globals["__name__"].startswith("yr._core"):
@@ -120,7 +125,6 @@ class At:
             self.left -= 1
             if self.left < 0:
                 self.where = f"{code.co_filename}:{frame.f_lineno}"
-                self._before.clear()
                 raise Interruption(104, "in between")
         return self._instruction
 
@@ -141,6 +145,26 @@ def _listens(code, before, at):
     return listens and handlers[0] == handlers[1]
 
 
+def interrupt(n, action, runtime, echo, agent):
+    """Raise at the n-th moment of an action and say where that was; None if it has fewer.
+
+    How many it has depends on whether its frames leave at once and its answer is there already, so a short way is
+    not taken for the end.
+    """
+    for _ in range(TRIES):
+        raised = None
+        with At(n) as at:
+            try:
+                action(runtime, echo)
+            except Interruption as e:
+                raised = e
+        del raised
+        if at.where:
+            return at.where
+        at_rest(runtime, agent)
+    return None
+
+
 def spin_until(filled):
     """In a frame of its own: on Python 3.13 what is raised at a loop's jump back passes the `try` around it."""
     while not filled:
@@ -151,23 +175,16 @@ def spin_until(filled):
 @pytest.mark.parametrize("action", [call, calls, small_object, large_object, argument])
 def test_an_exception_at_any_moment_costs_nothing(runtime, echo, agent, freeing, action):
     assert action(runtime, echo)
-    for n in range(10_000):
-        raised = None
-        with At(n) as at:
-            try:
-                action(runtime, echo)
-            except Interruption as e:
-                raised = e
-        del raised
-        if at.where is None:
-            break
+    reached = []
+    while where := interrupt(len(reached), action, runtime, echo, agent):
+        reached.append(where)
         try:
             assert runtime.session.dead is None
             assert call(runtime, echo)
             at_rest(runtime, agent)
         except BaseException as e:
-            raise AssertionError(f"after an exception in {at.where}: {e}") from None
-    assert n > 30
+            raise AssertionError(f"after an exception in {where}: {e}") from None
+    assert {"values.py", "session.py", "serialization.py"} <= {Path(where).name.split(":")[0] for where in reached}
 
 
 RAISED = (TimeoutError, KeyboardInterrupt, ConnectionResetError, BlockingIOError, OSError, ValueError, SystemExit)
