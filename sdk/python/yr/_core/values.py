@@ -9,7 +9,7 @@ from __future__ import annotations
 import itertools
 import operator
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any, Callable
 
@@ -164,15 +164,15 @@ class Values:
 
         A program that waits for the next of a thousand calls comes here a thousand times with all of them.
         """
-        ids = list(map(_id_of, refs))
-        found = self._ready_among(ids, num)
+        found = self._ready_among(map(_id_of, refs), num)
         if len(found) < num:
+            ids = list(map(_id_of, refs))
             self._ask_for(ids)
             self._settle(ids, num, _FOREVER if timeout is None else time.monotonic() + timeout)
             found = self._ready_among(ids, num)
         return found
 
-    def _ready_among(self, ids: list, num: int) -> list:
+    def _ready_among(self, ids: Iterable[bytes], num: int) -> list:
         values, found = self._values, []
         for k, id in enumerate(ids):
             value = values.get(id, _MISSING)
