@@ -24,7 +24,7 @@ func TestStoreFull(t *testing.T) {
 	c.Run(`
 yr.init()
 held = []
-with fails(RuntimeError, "4202", "failed to put object"):
+with fails(RuntimeError, "4202", "failed to put object", "values.ds_worker.spill=true"):
     for _ in range(100):
         held.append(yr.put(bytes(8 << 20)))
 assert len(held) >= 4, len(held)

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"time"
@@ -26,6 +27,9 @@ func (s *Session) lease(corr uint64, body []byte) error {
 		s.r.makeRoom(m.GetSize())
 		err = s.r.spill.Explain(err)
 		l.Size = s.r.opt.Store.Capacity() // who asks for more need not try again
+		if s.r.opt.Disk == nil && m.GetSize() <= l.Size && yr.CodeOf(err) == yr.StoreFull {
+			err = fmt.Errorf("%w; with values.ds_worker.spill=true, objects that nobody reads go to disk", err)
+		}
 	}
 	answer := &wirepb.Lease{Status: wire.StatusOf(err), Segment: l.Segment, Generation: l.Generation, Size: l.Size}
 	s.queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.Leased, corr, answer) })
