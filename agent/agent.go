@@ -52,6 +52,20 @@ const (
 	DefaultGrace = 30 * time.Second
 )
 
+// Listener accepts the connections of programs on this machine. session.New says which kinds there are.
+type Listener interface {
+	net.Listener
+	SetDeadline(t time.Time) error
+}
+
+// Launcher starts and ends worker processes. The methods are those of launch.Launcher.
+type Launcher interface {
+	route.Launcher
+	Survivors() []launch.Survivor
+	Adopt(worker yr.ID, pid int) error
+	Match(ctx context.Context, language, interpreter, version string) string
+}
+
 // Options configure an Agent.
 type Options struct {
 	Node      yr.Node
@@ -66,7 +80,7 @@ type Options struct {
 	Access    Access
 	TLS       bool // between nodes; sessions are told
 	Master    bool
-	Listener  *net.UnixListener
+	Listener  Listener
 	Store     *store.Store
 	Registry  route.Registry
 	Functions *functions.Registry // opened; nil: no function is registered
@@ -79,7 +93,7 @@ type Options struct {
 	Devices   map[string][]int
 	Disk      *store.Disk       // opened; for objects that memory has no room for; nil: they stay
 	Restarted bool              // a daemon of this node crashed and this one takes over
-	Launcher  *launch.Launcher  // opened; its OnStarted and OnExit call WorkerStarted and WorkerExited
+	Launcher  Launcher          // opened; its OnStarted and OnExit call WorkerStarted and WorkerExited
 	Measures  route.Measures    // takes what user code measures; may be nil
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 	Log       zerolog.Logger
@@ -226,7 +240,7 @@ func (a *Agent) sign(text string) string {
 func (a *Agent) accept() {
 	defer a.wg.Done()
 	for {
-		nc, err := a.opt.Listener.AcceptUnix()
+		nc, err := a.opt.Listener.Accept()
 		if err != nil {
 			a.mu.Lock()
 			closed := a.closed
@@ -366,7 +380,7 @@ func (a *Agent) serve(c *session.Conn, grant *tokens.Grant, full bool, opened fu
 	if err == nil && !c.IsWithin() && hello.GetRole() != uint32(yr.RoleWorker) && len(hello.GetResumeToken()) == 0 {
 		err = descriptors.Check("session", descriptors.ForSession)
 	}
-	if err == nil && !c.Local() && !c.IsWithin() {
+	if err == nil && c.IsRemote() {
 		err = a.receive(hello)
 	}
 	if err != nil {

@@ -92,15 +92,19 @@ func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
 	if err != nil {
 		return err
 	}
-	member, err := m.etcdOf(ctx, node)
-	if err != nil {
-		return err
+	etcd, member := m.cluster.Member(), "" // there is no etcd with Host.Registry
+	if etcd != nil {
+		if member, err = m.etcdOf(ctx, node); err != nil {
+			return err
+		}
 	}
 	if err := m.records.RemoveVoter(ctx, node); err != nil {
 		return err
 	}
-	if err := m.cluster.Member().RemoveMember(ctx, member); err != nil {
-		return err
+	if etcd != nil {
+		if err := etcd.RemoveMember(ctx, member); err != nil {
+			return err
+		}
 	}
 	return m.cluster.Facts().DropMaster(ctx, node)
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,7 +17,6 @@ import (
 
 	"yr/agent"
 	deviceobjects "yr/agent/devices"
-	"yr/agent/launch"
 	"yr/gateway"
 	"yr/gateway/api"
 	"yr/master/client"
@@ -29,10 +27,9 @@ import (
 	"yr/pkg/packages"
 	"yr/pkg/peer"
 	"yr/pkg/session"
-	"yr/pkg/supervise"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
-	pythonsdk "yr/sdk/python"
+	sdksession "yr/sdk/go/session"
 	"yr/store"
 	"yr/store/secondlevel"
 	"yr/workloads/jobs"
@@ -42,14 +39,15 @@ import (
 
 // Options say what to be and who watches.
 type Options struct {
-	Plan  *session.Plan
-	Child *supervise.Child
+	Plan *session.Plan
+	Host Host
 }
 
 // Daemon is one node. Its parts are set by Open and closed in reverse order.
 type Daemon struct {
 	plan  *session.Plan
-	child *supervise.Child
+	host  Host
+	child Parent // of host
 	born  time.Time
 
 	warnings []string
@@ -87,7 +85,10 @@ type closer struct {
 
 // New makes a daemon that has opened nothing.
 func New(o Options) *Daemon {
-	return &Daemon{plan: o.Plan, child: o.Child, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
+	if o.Host.WallClock == nil {
+		o.Host.WallClock = time.Now
+	}
+	return &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
 }
 
 // Open opens every part. On error, and on ctx's end, what was opened stays for shut.
@@ -132,28 +133,9 @@ func (d *Daemon) Open(ctx context.Context) error {
 	sockets.split(d.peers)
 
 	// The launcher next: a template takes longer to warm than all the rest to open.
-	sdk := "" // a service of the data system starts no workers
-	if s.Data == nil {
-		if sdk, err = pythonsdk.Extract(filepath.Join(s.DataDir, "sdk")); err != nil {
-			return yr.Wrap("unpack the Python SDK", yr.DiskFailed, err)
-		}
-	}
-	launcher := launch.New(launch.Options{
-		Socket: p.Dir.Socket(), LogDir: p.Dir.Logs(), RunDir: p.Dir.Workers(),
-		Env: workerEnv(os.Environ(), s), Log: logs.For("function_agent"),
-		Languages:  languages(s, sdk),
-		SharedDirs: filepath.Join(s.DataDir, "shared"),
-		Unpack:     func(ctx context.Context, uri, job string) (string, error) { return d.packages.Dir(ctx, uri, job) },
-		Memory:     memoryLeft(s),
-		OnStarted:  func(worker yr.ID, pid int, err error) { d.agent.WorkerStarted(worker, pid, err) },
-		OnWaiting:  func(worker yr.ID, why string) { d.agent.WorkerWaits(worker, why) },
-		OnExit:     func(e launch.Exit) { d.agent.WorkerExited(e) },
-	})
-	if err := d.open(ctx, "launcher", launcher); err != nil {
+	launcher, err := d.openLauncher(ctx, logs)
+	if err != nil {
 		return err
-	}
-	if program := os.Getenv("YR_PYTHON"); program != "" && s.Data == nil { // said to be used, so there is no doubt what to warm
-		launcher.Warm("python", program, nil)
 	}
 	d.step("launcher")
 
@@ -354,12 +336,12 @@ func (d *Daemon) drop(name string) { _ = d.child.Drop(name) }
 
 // listeners are the sockets of a node.
 type listeners struct {
-	sessions *net.UnixListener // SDKs
-	api      net.Listener      // the yr commands
-	master   net.Listener      // views of the cluster over HTTP; nil: this node is no master
-	bus      net.Listener      // where an SDK that knows only an address begins
-	data     net.Listener      // the same for clients of the data system; nil: it is the same port
-	local    net.Listener      // that port of this machine's 127.0.0.1; nil: data has it, or somebody else
+	sessions agent.Listener // SDKs
+	api      net.Listener   // the yr commands
+	master   net.Listener   // views of the cluster over HTTP; nil: this node is no master
+	bus      net.Listener   // where an SDK that knows only an address begins
+	data     net.Listener   // the same for clients of the data system; nil: it is the same port
+	local    net.Listener   // that port of this machine's 127.0.0.1; nil: data has it, or somebody else
 
 	frontend, meta, public, dashboard door
 	multinode                         net.Listener // for its workers; nil: they use the bus port
@@ -385,7 +367,7 @@ func (d *Daemon) listen() (l listeners, err error) {
 	if err != nil {
 		return l, err
 	}
-	l.sessions = sessions.(*net.UnixListener)
+	l.sessions = sessions.(agent.Listener)
 	if l.api, err = d.listenUnix("api", p.Dir.APISocket()); err != nil {
 		return l, err
 	}
@@ -429,13 +411,11 @@ func (d *Daemon) announce(sockets *listeners) error {
 	return d.file.Write()
 }
 
-// shut closes everything, oldest last, ends every descendant, and removes what
-// must not outlive the daemon.
-func (d *Daemon) shut() (err error) {
+// Close closes everything, oldest last, and removes what must not outlive the daemon. The end of ctx cuts
+// the orderly shutdown of each part short.
+func (d *Daemon) Close(ctx context.Context) (err error) {
 	d.once.Do(func() {
 		close(d.done)
-		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-		defer cancel()
 		for i := len(d.closers) - 1; i >= 0; i-- {
 			c := d.closers[i]
 			if cerr := c.close(ctx); cerr != nil {
@@ -443,7 +423,7 @@ func (d *Daemon) shut() (err error) {
 			}
 		}
 		d.running.Wait()
-		supervise.EndDescendants(closeTimeout)
+		d.child.EndDescendants(closeTimeout)
 		file := d.file
 		if file == nil {
 			file = describe(d.plan, d.child.Restarts(), d.born)
@@ -455,6 +435,19 @@ func (d *Daemon) shut() (err error) {
 	})
 	return err
 }
+
+// shut is Close within closeTimeout.
+func (d *Daemon) shut() error {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	return d.Close(ctx)
+}
+
+// Node connects programs in this process to the open daemon.
+func (d *Daemon) Node() sdksession.Node { return d.agent }
+
+// Slots returns the newest slot map that the open daemon has received; nil before the first.
+func (d *Daemon) Slots() *yr.SlotMap { return d.client.Slots() }
 
 // Failed is closed when a part of the daemon can go on no longer.
 func (d *Daemon) Failed() <-chan struct{} { return d.failed }

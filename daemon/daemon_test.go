@@ -54,7 +54,7 @@ func open(t testing.TB, p *session.Plan) *Daemon {
 	t.Helper()
 	child, err := supervise.Inherit()
 	require.NoError(t, err)
-	d := New(Options{Plan: p, Child: child})
+	d := New(Options{Plan: p, Host: Host{Parent: child}})
 	t.Cleanup(func() {
 		_ = d.shut()
 		_ = child.Close()
@@ -128,7 +128,7 @@ func TestOpenFails(t *testing.T) {
 			row.set(p)
 			child, err := supervise.Inherit()
 			require.NoError(t, err)
-			d := New(Options{Plan: p, Child: child})
+			d := New(Options{Plan: p, Host: Host{Parent: child}})
 			err = d.Open(context.Background())
 			require.ErrorContains(t, err, row.says)
 			require.NoError(t, d.shut())

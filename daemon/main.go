@@ -50,7 +50,7 @@ func Main(planPath string) int {
 		starter.failed(err)
 		return supervise.ExitGiveUp
 	}
-	d := New(Options{Plan: plan, Child: child})
+	d := New(Options{Plan: plan, Host: Host{Parent: child}})
 	ended := d.ended(ctx)
 	if err := d.Open(ended); err != nil {
 		if child.Restarts() > 0 && ended.Err() == nil && !starter.waiting() {

@@ -59,7 +59,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	m.cluster = cluster.New(cluster.Options{
 		Dir: filepath.Join(s.DataDir, "etcd"), Node: s.NodeID, Fsync: s.Fsync && !d.plan.Temporary,
 		QuotaBytes: s.Registry.QuotaBytes, Compaction: cluster.Compaction{Mode: s.Registry.CompactMode, Retention: s.Registry.CompactRetention},
-		TablePrefix: s.TablePrefix, Peers: peers, Standby: true, Log: log,
+		TablePrefix: s.TablePrefix, Peers: peers, KV: d.host.Registry, Standby: true, Log: log,
 	})
 	if err := d.open(ctx, "etcd", m.cluster); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 			Dir: filepath.Join(s.DataDir, "records"), Node: s.NodeID, Address: self, Bootstrap: bootstrap,
 			Listener: d.peers.Listen("raft"),
 			Dial:     func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "raft") },
-			Log:      log,
+			LogFiles: d.host.LogFiles, Fault: d.host.DiskFault, Log: log,
 		})
 	}
 	if len(s.Masters) < 2 && len(s.Join) == 0 {
@@ -143,8 +143,8 @@ func (m *masters) close(ctx context.Context) error {
 // for none until it gets company.
 func (d *Daemon) etcdPeers() (*cluster.Peers, error) {
 	s := &d.plan.Settings
-	if d.plan.Temporary {
-		return nil, nil //nolint:nilnil // nil: alone for ever
+	if d.plan.Temporary || d.host.Registry != nil {
+		return nil, nil //nolint:nilnil // nil: alone for ever, or there is no etcd
 	}
 	files, err := certificatesOf(s, filepath.Join(s.DataDir, "etcd-tls"))
 	if err != nil {
@@ -224,7 +224,7 @@ func (d *Daemon) serveRecords() {
 // founds reports whether this master begins the records. The first one to ask does.
 func (m *masters) founds(ctx context.Context, s *config.Settings) (bool, error) {
 	key, own := s.TablePrefix+founderKey, []byte(s.NodeID)
-	out, err := m.cluster.Member().Commit(ctx, []cluster.Condition{{Key: key}}, []cluster.Write{{Key: key, Value: own}})
+	out, err := m.cluster.KV().Commit(ctx, []cluster.Condition{{Key: key}}, []cluster.Write{{Key: key, Value: own}})
 	return err == nil && (out.OK || string(out.Current[0].Value) == string(own)), err
 }
 

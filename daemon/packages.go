@@ -4,14 +4,13 @@ import (
 	"context"
 	"path/filepath"
 
-	"yr/agent/launch"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/telemetry"
 )
 
 // openPackages opens the zips of code, which stay while a registered function names them or a worker runs in them.
-func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher *launch.Launcher) error {
+func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher Launcher) error {
 	d.packages = packages.New(packages.Options{
 		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, "code"), Boot: bootID(),
 		Needed:      registered.Packages,

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"time"
 
 	"yr/pkg/telemetry"
 	"yr/workloads/tasks/home"
@@ -22,7 +21,7 @@ func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*home.Sea
 			}
 			return len(*d.masters.list.Load())
 		},
-		Now: time.Now, Tracer: d.tracer, Log: logs.For("function_master"),
+		Now: d.host.WallClock, Tracer: d.tracer, Log: logs.For("function_master"),
 	})
 	return seat, d.open(ctx, "tasks", seat)
 }

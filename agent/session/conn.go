@@ -62,8 +62,9 @@ type Conn struct {
 	nc   Stream          // changed by the reader, under mu and while nobody writes; see busy
 	unix *net.UnixConn   // nc until Serve, of a process on this machine; else nil
 	raw  syscall.RawConn // of unix
-	try  tryer           // nc, of a program in this process; else nil
+	try  tryer           // nc, if that is a connection in memory; else nil
 
+	within    bool // the program is part of the daemon, and ends with it
 	throttled bool // set before Serve
 
 	mu      sync.Mutex
@@ -77,8 +78,15 @@ type Conn struct {
 	wg sync.WaitGroup // goroutines that work for this connection; begun while it is open
 }
 
-// New wraps an accepted connection.
-func New(nc *net.UnixConn) (*Conn, error) {
+// New wraps an accepted connection of a program on this machine: a Unix socket, or a connection in memory
+// that has the method TryWrite.
+func New(conn net.Conn) (*Conn, error) {
+	if try, ok := conn.(tryer); ok {
+		c := Remote(conn)
+		c.try = try
+		return c, nil
+	}
+	nc := conn.(*net.UnixConn)
 	raw, err := nc.SyscallConn()
 	if err != nil {
 		return nil, err
@@ -100,12 +108,15 @@ func Remote(s Stream) *Conn {
 // Within wraps the connection of a program in this process, which maps shared memory as others do.
 func Within(end *End) *Conn {
 	c := Remote(end)
-	c.try = end
+	c.try, c.within = end, true
 	return c
 }
 
 // IsWithin says whether the program at the other end runs in this process.
-func (c *Conn) IsWithin() bool { return c.try != nil }
+func (c *Conn) IsWithin() bool { return c.within }
+
+// IsRemote says whether the program at the other end runs on another machine.
+func (c *Conn) IsRemote() bool { return c.unix == nil && c.try == nil }
 
 // Local says whether the process at the other end runs on this machine.
 func (c *Conn) Local() bool { return c.unix != nil }

@@ -127,6 +127,9 @@ func (c *Cluster) Facts() *Facts { return c.facts }
 // Slots is the slot map as the last leader left it.
 func (c *Cluster) Slots() *Slots { return c.slots }
 
+// KV is the store of the registry: the embedded etcd, or Options.KV.
+func (c *Cluster) KV() KV { return c.leader.kv }
+
 // Member is the embedded etcd: the masters, how to add and remove them, backup.
 // It is nil with Options.KV.
 func (c *Cluster) Member() *Member { return c.member }

@@ -217,7 +217,7 @@ func (c *testCluster) add(name string, bootstrap bool) *voter {
 	}
 	if c.lossy {
 		v.disk = newLossyDisk(v.options.Fault)
-		v.options.files = v.disk
+		v.options.LogFiles = v.disk
 	}
 	require.NoError(c.t, v.open(ln))
 	c.mu.Lock()

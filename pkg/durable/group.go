@@ -43,12 +43,12 @@ type Options struct {
 	Heartbeat time.Duration // 0: DefaultHeartbeat
 	Clock     Clock         // nil: SystemClock
 	Fault     Fault         // for tests
+	LogFiles  types.VFS     // holds the segments of the log; nil: the kernel's file system
 	Log       zerolog.Logger
 
 	// For tests.
-	files    types.VFS // of the log; nil: the kernel's
-	trailing uint64    // log entries that stay after a snapshot; 0: minTrailing and more
-	segment  int       // bytes of a log segment; 0: segmentBytes
+	trailing uint64 // log entries that stay after a snapshot; 0: minTrailing and more
+	segment  int    // bytes of a log segment; 0: segmentBytes
 }
 
 // Group is a voter of a Raft group. It answers as a Store while it leads; else
@@ -98,8 +98,8 @@ func New(o Options) *Group {
 	if o.Clock == nil {
 		o.Clock = SystemClock{}
 	}
-	if o.files == nil {
-		o.files = logFiles{FS: fs.New(), fault: o.Fault}
+	if o.LogFiles == nil {
+		o.LogFiles = logFiles{FS: fs.New(), fault: o.Fault}
 	}
 	if o.segment == 0 {
 		o.segment = segmentBytes
@@ -155,7 +155,7 @@ func (g *Group) openError(err error) error {
 // openDisk opens all that is on disk and checks that it fits together.
 func (g *Group) openDisk() error {
 	o := &g.options
-	log, err := openLog(filepath.Join(o.Dir, "log"), o.files, o.segment, raftLog(o.Log))
+	log, err := openLog(filepath.Join(o.Dir, "log"), o.LogFiles, o.segment, raftLog(o.Log))
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ const (
 // Split accepts on ln. Connections of nodes are served here; the returned
 // listener yields all others, as they are: *net.TCPConn, or *Secured after its
 // handshake when TLS is configured (plain HTTP is then told so and refused).
-// ln yields *net.TCPConn; anything else is passed on unseen. A connection that
+// ln yields *net.TCPConn or MemoryConn; anything else is passed on unseen. A connection that
 // says nothing for as long as a handshake may take is closed, an HTTP client's too.
 // Closing the listener leaves ln open for nodes, until Close: the parent of a daemon has that socket too, so a
 // node that dialled it would get neither an answer nor a refusal for as long as the daemon takes to stop.
@@ -98,7 +98,7 @@ func (p *Peers) accept(s *split) {
 			continue
 		}
 		pause = acceptPause
-		tcp, ok := conn.(*net.TCPConn)
+		tcp, ok := conn.(transport)
 		if !ok {
 			p.wg.Go(func() { s.give(conn) })
 			continue
@@ -179,8 +179,11 @@ func (p *Peers) passOn(s *split, st *stranger, conn net.Conn) {
 }
 
 // peek looks at the first byte of a connection without taking it.
-func peek(tcp *net.TCPConn) (first byte, err error) {
-	raw, err := tcp.SyscallConn()
+func peek(tcp transport) (first byte, err error) {
+	if memory, ok := tcp.(MemoryConn); ok {
+		return memory.Peek()
+	}
+	raw, err := tcp.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return 0, err
 	}
@@ -315,7 +318,7 @@ func (p *Peers) closeAccepted(which func(*accepted) bool) {
 }
 
 // A stranger is an accepted connection that has not said who it is.
-type stranger struct{ tcp *net.TCPConn }
+type stranger struct{ tcp transport }
 
 // strangers is all of them, the oldest first; no more than MaxStrangers.
 type strangers struct {
@@ -326,7 +329,7 @@ type strangers struct {
 }
 
 // add takes one in, at the cost of the oldest if there are too many.
-func (s *strangers) add(tcp *net.TCPConn) *stranger {
+func (s *strangers) add(tcp transport) *stranger {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {

@@ -25,12 +25,11 @@ func (p *Peers) dial(ctx context.Context, address, protocol string, expect yr.No
 	defer cancel()
 	stop := context.AfterFunc(p.ctx, cancel)
 	defer stop()
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", address)
+	conn, err := p.opt.Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, nil, yr.Wrap("peer: connect", yr.Communication, err)
 	}
-	tcp := conn.(*net.TCPConn)
+	tcp := conn.(transport)
 	sock, welcome, err := p.introduce(ctx, tcp, address, protocol, expect, own)
 	if err != nil {
 		_ = tcp.Close()
@@ -40,7 +39,7 @@ func (p *Peers) dial(ctx context.Context, address, protocol string, expect yr.No
 }
 
 // introduce is the dialing side of TLS and the handshake, within ctx.
-func (p *Peers) introduce(ctx context.Context, tcp *net.TCPConn, address, protocol string, expect yr.Node, own identity) (*socket, *message, error) {
+func (p *Peers) introduce(ctx context.Context, tcp transport, address, protocol string, expect yr.Node, own identity) (*socket, *message, error) {
 	release := context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Unix(1, 0)) })
 	sock, err := p.secure(ctx, tcp, address)
 	if err != nil {
@@ -61,7 +60,7 @@ func (p *Peers) introduce(ctx context.Context, tcp *net.TCPConn, address, protoc
 }
 
 // secure wraps a dialed connection in TLS if that is configured.
-func (p *Peers) secure(ctx context.Context, tcp *net.TCPConn, address string) (*socket, error) {
+func (p *Peers) secure(ctx context.Context, tcp transport, address string) (*socket, error) {
 	if p.opt.TLS == nil {
 		return plainSocket(tcp)
 	}

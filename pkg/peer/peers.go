@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -28,6 +29,9 @@ type Options struct {
 
 	Token string // the cluster's; never sent
 	TLS   TLS    // nil: plain TCP
+
+	// Dial opens a connection, which is a *net.TCPConn or a MemoryConn. nil: the kernel's network.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	Handler Handler // nil: this node takes and makes no links
 	Source  Source  // nil: this node serves no bulk reads
@@ -105,6 +109,9 @@ type Peers struct {
 
 // New makes Peers. It does nothing until Open, Split or Dial.
 func New(opt Options) *Peers {
+	if opt.Dial == nil {
+		opt.Dial = new(net.Dialer).DialContext
+	}
 	p := &Peers{
 		opt: opt, speaks: speaks{OldestVersion, Version}, pace: defaultPace, began: time.Now(),
 		incarnation: opt.Incarnation,

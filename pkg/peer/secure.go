@@ -31,7 +31,7 @@ func (s *Secured) Read(p []byte) (int, error) {
 
 // badRequest says why a connection is closed. It reads what is still coming, until the connection's
 // deadline: closing over unread bytes would take the answer back.
-func badRequest(tcp *net.TCPConn, why string) {
+func badRequest(tcp transport, why string) {
 	_, _ = io.WriteString(tcp, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n"+why+"\n")
 	_ = tcp.CloseWrite()
 	_, _ = io.Copy(io.Discard, io.LimitReader(tcp, 64<<10))

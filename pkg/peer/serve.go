@@ -92,7 +92,7 @@ func (p *Peers) serveRequest(sock *socket, request []byte, from uint64) error {
 		_, err := sock.Write(h)
 		return err
 	}
-	if sock.spill == nil {
+	if sock.spill == nil && sock.raw != nil {
 		return p.sendFile(sock, h, f, at, rest)
 	}
 	if _, err := sock.Write(h); err != nil {
@@ -210,7 +210,7 @@ type syscallFile interface {
 	Control(func(fd uintptr)) error
 }
 
-// copyFile sends through TLS.
+// copyFile sends through TLS or a MemoryConn.
 func (p *Peers) copyFile(sock *socket, f *os.File, at, n int64) error {
 	buf := copyBuffers.Get().(*[]byte)
 	defer copyBuffers.Put(buf)

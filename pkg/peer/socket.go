@@ -10,34 +10,54 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// A transport carries one connection: it is a *net.TCPConn or a MemoryConn.
+type transport interface {
+	net.Conn
+	CloseWrite() error
+	SetLinger(seconds int) error
+}
+
+// MemoryConn is a connection of a network in memory. It has no file descriptor, so it provides the two
+// operations for which a TCP connection needs system calls.
+type MemoryConn interface {
+	transport
+	// Peek waits for the first byte and returns it without consuming it.
+	Peek() (byte, error)
+	// TryWrite writes as much as it can without blocking.
+	TryWrite(b []byte) (int, error)
+}
+
 // A socket is a TCP connection that can be written without waiting, inside TLS
 // too: TLS records that the kernel does not take at once are kept in a spill, and
 // nothing more is encrypted until they are written.
 type socket struct {
 	net.Conn // what the peer's bytes are read from: TCP, or TLS over it
-	tcp      *net.TCPConn
-	raw      syscall.RawConn
-	low      int64   // bytes that must have come before a read is woken; of the reading goroutine
-	sender   *sender // of the goroutine that may call try; TLS sends through the spill
-	spill    *spill  // nil without TLS
+	tcp      transport
+	raw      syscall.RawConn           // nil for a MemoryConn
+	low      int64                     // bytes that must have come before a read is woken; of the reading goroutine
+	send     func([]byte) (int, error) // of the goroutine that may call try; TLS sends through the spill
+	spill    *spill                    // nil without TLS
 }
 
 // plainSocket is a connection without TLS.
-func plainSocket(tcp *net.TCPConn) (*socket, error) {
-	raw, err := tcp.SyscallConn()
+func plainSocket(tcp transport) (*socket, error) {
+	if memory, ok := tcp.(MemoryConn); ok {
+		return &socket{Conn: tcp, tcp: tcp, send: memory.TryWrite}, nil
+	}
+	raw, err := tcp.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return nil, err
 	}
-	return &socket{Conn: tcp, tcp: tcp, raw: raw, sender: newSender(raw)}, nil
+	return &socket{Conn: tcp, tcp: tcp, raw: raw, send: newSender(raw).send}, nil
 }
 
 // tlsSocket is a connection inside TLS; handshake makes the TLS side of it.
-func tlsSocket(tcp *net.TCPConn, begin func(net.Conn) *tls.Conn) (*socket, error) {
+func tlsSocket(tcp transport, begin func(net.Conn) *tls.Conn) (*socket, error) {
 	s, err := plainSocket(tcp)
 	if err != nil {
 		return nil, err
 	}
-	s.spill = &spill{TCPConn: tcp, sender: s.sender}
+	s.spill = &spill{transport: tcp, send: s.send}
 	s.Conn = begin(s.spill)
 	return s, nil
 }
@@ -60,7 +80,7 @@ func (s *socket) neverWait() {
 // hot: once per flush.
 func (s *socket) try(b []byte) (int, error) {
 	if s.spill == nil {
-		return s.sender.send(b)
+		return s.send(b)
 	}
 	if free, err := s.spill.tryFlush(); err != nil || !free {
 		return 0, err
@@ -86,7 +106,7 @@ func (s *socket) write(b []byte) (int, error) {
 // wakeAt makes the kernel wake the reader only when n bytes have come, or the end.
 // Inside TLS nobody knows how many bytes that would be, and nothing is changed.
 func (s *socket) wakeAt(n int64) error {
-	if s.spill != nil || s.low == n {
+	if s.spill != nil || s.raw == nil || s.low == n {
 		return nil
 	}
 	var err error
@@ -151,10 +171,10 @@ func (s *sender) attempt(fd uintptr) bool {
 // A spill is what TLS writes into. In eager mode it keeps what the kernel does not
 // take; whoever writes next, or flush, sends that first.
 type spill struct {
-	*net.TCPConn
+	transport
 
 	mu       sync.Mutex
-	sender   *sender
+	send     func([]byte) (int, error)
 	eager    bool
 	flushing bool // flush has some of it in its hands
 	held     []byte
@@ -165,12 +185,12 @@ func (s *spill) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.eager {
-		return s.TCPConn.Write(b)
+		return s.transport.Write(b)
 	}
 	n := 0
 	if len(s.held) == 0 && !s.flushing {
 		var err error
-		if n, err = s.sender.send(b); err != nil {
+		if n, err = s.send(b); err != nil {
 			return n, err
 		}
 	}
@@ -188,7 +208,7 @@ func (s *spill) tryFlush() (bool, error) {
 	if len(s.held) == 0 {
 		return true, nil
 	}
-	n, err := s.sender.send(s.held)
+	n, err := s.send(s.held)
 	s.held = s.held[:copy(s.held, s.held[n:])]
 	return len(s.held) == 0, err
 }
@@ -204,7 +224,7 @@ func (s *spill) flush() error {
 		if len(b) == 0 {
 			return nil
 		}
-		if _, err := s.TCPConn.Write(b); err != nil {
+		if _, err := s.transport.Write(b); err != nil {
 			return err
 		}
 	}

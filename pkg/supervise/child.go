@@ -100,6 +100,9 @@ func (c *Child) Restarts() int { return c.restarts }
 // ParentGone is closed when the parent has died, or when the Child is closed.
 func (c *Child) ParentGone() <-chan struct{} { return c.gone }
 
+// EndDescendants calls the function of that name for this process.
+func (c *Child) EndDescendants(timeout time.Duration) { EndDescendants(timeout) }
+
 // Names lists what was inherited and not yet taken, in order.
 func (c *Child) Names() []string {
 	c.mu.Lock()

@@ -1,0 +1,51 @@
+package daemon
+
+import (
+	"context"
+	"net"
+	"os"
+	"time"
+
+	"github.com/hashicorp/raft-wal/types"
+
+	"yr/agent"
+	"yr/agent/launch"
+	"yr/pkg/cluster"
+	"yr/pkg/durable"
+)
+
+// Host is what a daemon uses of the world outside its process. Main passes the parent process and leaves the other
+// fields zero, which selects the real network, disk, etcd, processes and clock. The simulation in test/sim replaces them all.
+type Host struct {
+	Parent Parent
+
+	Dial      func(ctx context.Context, network, address string) (net.Conn, error) // connects to other nodes
+	Registry  cluster.KV                                                           // replaces a master's embedded etcd
+	LogFiles  types.VFS                                                            // holds the segments of the Raft log
+	DiskFault durable.Fault                                                        // may delay or fail the other writes of the records
+	Launcher  func(launch.Options) Launcher                                        // makes the launcher of workers
+	WallClock func() time.Time                                                     // is the source of the times that tasks store
+}
+
+// Parent keeps listeners and shared memory while the daemon restarts. The methods are those of supervise.Child.
+type Parent interface {
+	Restarts() int
+	ParentGone() <-chan struct{}
+	EndDescendants(timeout time.Duration)
+
+	Listen(name, network, address string) (net.Listener, error)
+	Listener(name string) (ln net.Listener, inherited bool, err error)
+
+	Keep(name string, f *os.File) error
+	Drop(name string) error
+	Names() []string
+	File(name string) (*os.File, bool)
+}
+
+// Launcher runs the workers of a node. The methods are those of launch.Launcher.
+type Launcher interface {
+	agent.Launcher
+	component
+	MemoryUsed() map[string]float64
+	Unpacked() (dirs []string)
+}
