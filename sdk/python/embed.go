@@ -13,17 +13,17 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 )
 
-// What the Python programs of the source tree leave behind (__pycache__) may be
-// embedded too; it is never extracted.
+// The patterns leave out __pycache__, so running Python in the source tree does not change the binary.
 //
-//go:embed all:yr
+//go:embed yr/py.typed yr/*.py yr/*/*.py yr/*/*/*.py
 var embedded embed.FS
 
 // Extract puts the SDK into a directory below dir that is named by the SDK's
 // content, and returns that directory: the one to put on PYTHONPATH. It is kept
-// for the next daemon, together with the byte code that Python caches in it.
+// for the next daemon. Its bytecode is shared with the user's other nodes.
 //
 // The directory appears whole or not at all, whoever else extracts or is killed
 // meanwhile. One that another user owns or may write to is refused, and one whose
@@ -37,21 +37,29 @@ func Extract(dir string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // workers of other users read it
 		return "", fmt.Errorf("extract the SDK: %w", err)
 	}
-	if sources.areAt(target) {
-		return target, ours(target)
+	if !sources.areAt(target) {
+		if err := sources.install(target); err != nil {
+			return "", fmt.Errorf("extract the SDK: %w", err)
+		}
 	}
-	fresh, err := os.MkdirTemp(dir, ".sdk-")
+	if err := ours(target); err != nil {
+		return target, err
+	}
+	shareBytecode(target, sources)
+	return target, nil
+}
+
+// install writes the sources beside target and renames the result to target.
+func (all sources) install(target string) error {
+	fresh, err := os.MkdirTemp(filepath.Dir(target), ".sdk-")
 	if err != nil {
-		return "", fmt.Errorf("extract the SDK: %w", err)
+		return err
 	}
 	defer os.RemoveAll(fresh)
-	if err := sources.write(fresh); err != nil {
-		return "", fmt.Errorf("extract the SDK: %w", err)
+	if err := all.write(fresh); err != nil {
+		return err
 	}
-	if err := put(fresh, target, sources); err != nil {
-		return "", fmt.Errorf("extract the SDK: %w", err)
-	}
-	return target, ours(target)
+	return put(fresh, target, all)
 }
 
 // put renames fresh to target. A complete target that somebody else put there
@@ -132,6 +140,9 @@ func (all sources) write(dir string) error {
 			return err
 		}
 		if err := os.WriteFile(path, s.body, 0o644); err != nil { //nolint:gosec // workers of other users read it
+			return err
+		}
+		if err := os.Chtimes(path, time.Time{}, sourceTime); err != nil {
 			return err
 		}
 	}
