@@ -73,9 +73,8 @@ def greet(sock: Any, hello: dict[str, Any], progress_fd: int) -> dict[str, Any]:
         data = wire.hello(control.encode(control.HELLO, hello))
         if progress_fd >= 0:
             rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, progress_fd.to_bytes(4, "little"))]
-            sent = sock.sendmsg([data], rights)
-            sock.sendall(data[sent:])
-        else:
+            data = data[sock.sendmsg([data], rights) :]
+        if data:  # sending nothing fails too, if the agent has already answered and hung up
             sock.sendall(data)
         kind, _, _, body = read_frame(sock)
         if kind == wire.REJECT:
