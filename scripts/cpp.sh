@@ -9,7 +9,8 @@
 set -euo pipefail
 caller=$PWD
 cd "$(dirname "$0")/.."
-export CCACHE_BASEDIR=$PWD
+# Checkouts share ccache's results, although each has its own path and its own copy of the compiler.
+export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_COMPILERCHECK=content
 
 # configure DIRECTORY OPTION...: runs CMake unless it has run with these options.
 configure() {
@@ -54,29 +55,15 @@ copy_sdk() {
 }
 
 run_tests() {
-  PATH=$PWD/.venv/bin:$PATH ctest --test-dir "$1" --output-on-failure --no-tests=error
-}
-
-# instrument KIND...: builds the core's tests with each sanitizer.
-instrument() {
-  local kind
-  for kind; do
-    configure "build/cpp-${kind%%,*}" -DCMAKE_BUILD_TYPE=None -DYR_CORE_ONLY=ON -DYR_SANITIZE="$kind"
-    compile "build/cpp-${kind%%,*}" tests
-  done
+  PATH=$PWD/.venv/bin:$PATH ctest --test-dir "$1" --verbose --no-tests=error
 }
 
 sanitize() {
-  if (($# == 0)); then
-    scripts/cpp.sh sanitize thread &
-    local failed=0
-    scripts/cpp.sh sanitize address,undefined || failed=$?
-    wait $!
-    return $failed
-  fi
+  (($#)) || set -- thread address,undefined
   for kind; do
     local dir=build/cpp-${kind%%,*}
-    instrument "$kind"
+    configure "$dir" -DCMAKE_BUILD_TYPE=None -DYR_CORE_ONLY=ON -DYR_SANITIZE="$kind"
+    compile "$dir" tests
     # Reports go to files, so that those of workers count too.
     rm -f "$dir"/report.*
     local log=log_path=$PWD/$dir/report status=0
@@ -113,7 +100,7 @@ test)
   build tests
   run_tests build/cpp
   ;;
-instrument | sanitize) "$@" ;;
+sanitize) "$@" ;;
 fuzz) fuzz "${2:-20}" ;;
 lint) sources | xargs -0 clang-format --dry-run -Werror ;;
 format) sources | xargs -0 clang-format -i ;;

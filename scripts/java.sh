@@ -102,6 +102,11 @@ build() {
   step jars VERSION "$out/steps/classes" "$out/resources"
 }
 
+build_tests() {
+  build
+  step tests test/java/src "$out/steps/classes"
+}
+
 # install_as GROUP ARTIFACT VERSION
 install_as() {
   local more=()
@@ -128,10 +133,7 @@ paths=("${@:2}")
 
 case ${1:-} in
 build) build ;;
-build-tests)
-  build
-  step tests test/java/src "$out/steps/classes"
-  ;;
+build-tests) build_tests ;;
 package)
   if [[ $(uname -m) != aarch64 ]] && command -v aarch64-linux-gnu-g++ >/dev/null; then arm64; fi
   build
@@ -149,13 +151,12 @@ copy)
   build
   install -Dm644 -t "$2" "$sdk.jar" "$runtime" "$out/faas-function-sdk-1.0.0.jar" "$out/pom.xml"
   ;;
-test) exec .venv/bin/python -m pytest -q -p no:cacheprovider test/java "${@:2}" 9>&- ;;
+test) exec .venv/bin/python -m pytest -q test/java "${@:2}" 9>&- ;;
 lint)
   format --dry-run --set-exit-if-changed
-  build
   strict=(-Werror)
-  classes
-  tests
+  rm -f "$out"/steps/{classes,tests} # later builds reuse these classes
+  build_tests
   ;;
 format) format --replace ;;
 *)

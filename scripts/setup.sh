@@ -15,13 +15,14 @@
 #   - with `scripts/setup.sh packages`: nfpm, into build/tools; with `image`: Debian's mmdebstrap and umoci; with
 #     `test-packages`: all three, Debian's runc and systemd-container, and conda-forge's Helm, into build/tools
 #   - with `scripts/setup.sh dashboard`: Debian's Node.js and npm; the packages of gateway/dashboard/web, into its node_modules
-#   - with `scripts/setup.sh browser`: Debian's Chromium; Playwright, into build/tools
+#   - with `scripts/setup.sh browser`: Debian's headless Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh apps`: those, Ray, transformers, and a model of 90 MB from Hugging Face, into build/tools
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
 #   - with `scripts/setup.sh http`: Debian's wrk; vegeta, Ray Serve and uvicorn, into build/tools
-# What conda-forge cannot deliver is skipped with a message. Its packages are cached in ~/.cache/rattler.
+# What conda-forge cannot deliver is skipped with a message. Its packages are cached in ~/.cache/rattler,
+# and compiled C++ in ~/.cache/ccache.
 # Nothing else is changed, and pip never installs outside of .venv and build/tools.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -40,6 +41,7 @@ packages=(
 # command or file:package
 cpp=(
   g++:g++ cmake:cmake ninja:ninja-build pkg-config:pkgconf patchelf:patchelf
+  ccache:ccache # a second checkout compiles only what differs
   /usr/include/msgpack.hpp:libmsgpack-cxx-dev
   /usr/include/nlohmann/json.hpp:nlohmann-json3-dev
   /usr/include/gtest/gtest.h:libgtest-dev
@@ -215,7 +217,7 @@ case ${1:-} in
     fi
     ;;
   browser)
-    need chromium:chromium
+    need chromium-headless-shell:chromium-headless-shell
     if [ ! -e "$tools/playwright/$playwright" ]; then
       say "installing Playwright into build/tools"
       rm -rf "$tools/playwright"
