@@ -42,7 +42,7 @@ case ${1:-} in
     ;;
   test)
     scripts/setup.sh browser
-    PYTHONPATH=$root/build/tools/playwright:$root/sdk/python exec .venv/bin/python -m pytest -q -p no:cacheprovider test/dashboard "${@:2}"
+    exec .venv/bin/python -m pytest -q test/dashboard "${@:2}"
     ;;
   *)
     echo "usage: scripts/dashboard.sh build|format|lint|test" >&2

@@ -42,7 +42,7 @@ def main() -> None:
             first = time.monotonic()
         else:
             print("then:", yr.get(ref))
-    print("the first came well before the end:", time.monotonic() - first > 0.2)
+    print(f"the first came {time.monotonic() - first:.1f} s before the end")
 
     print("from a coroutine:", *asyncio.run(read(Writer.invoke())))
     yr.finalize()

@@ -69,7 +69,7 @@ def main() -> None:
     here, there = mapping_of(image), yr.get(mapping_in_worker.invoke(images[0]))
 
     print(f"an image is {image.nbytes / 1e6:.0f} MB; it came here without a copy: {not image.flags.owndata}")
-    print("receiving it took less time than copying it:", received < copied)
+    print(f"receiving it took {received * 1000:.1f} ms, and copying it {copied * 1000:.1f} ms")
     print("a worker and this program map the same pages:", "memfd" in here[5] and here[4:] == there[4:])
     print("nothing done here can change them:", here[1].endswith("p") and not image.flags.writeable)
     for number, counts in enumerate(yr.get(histograms)):

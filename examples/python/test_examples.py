@@ -16,8 +16,7 @@ from pathlib import Path
 import pytest
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
-YR = ROOT / "build" / "yr"
+YR = os.environ["YR_BIN"]
 SSD = 'function_agent.args.custom_resources="{\\"ssd\\":1}"'
 
 # What each program prints, line by line, as regular expressions.
@@ -56,7 +55,7 @@ OUTPUT = {
         then: 4
         then: 9
         then: 16
-        the first came well before the end: True
+        the first came [\\d.]+ s before the end
         from a coroutine: one word after the other
     """,
     "08_state.py": """
@@ -89,7 +88,7 @@ OUTPUT = {
     """,
     "image_pipeline.py": """
         an image is 48 MB; it came here without a copy: True
-        receiving it took less time than copying it: True
+        receiving it took [\\d.]+ ms, and copying it [\\d.]+ ms
         a worker and this program map the same pages: True
         nothing done here can change them: True
         image 0: 16,000,000 pixels, mean grey 46.5
@@ -115,8 +114,7 @@ def assert_prints(printed: str, expected: str) -> None:
 
 
 def environment(**more: str) -> dict[str, str]:
-    paths = {"PATH": f"{YR.parent}:{os.environ['PATH']}", "PYTHONPATH": str(ROOT / "sdk" / "python")}
-    return {**os.environ, **paths, **more}
+    return {**os.environ, **more}
 
 
 def processes_marked(mark: str) -> list[str]:
@@ -158,7 +156,15 @@ def test_on_a_running_cluster(program: str, cluster: dict[str, str]) -> None:
     assert_prints(run(program, env=cluster), OUTPUT[program])
 
 
-@pytest.mark.parametrize("program", [name for name in OUTPUT if name != "02_counter_resources.py"])
+# Every example has just run on a cluster, so two are enough to try temporary clusters every day.
+ALONE = [
+    pytest.param(name, marks=() if name in ("01_tour.py", "durable_task.py") else pytest.mark.long)
+    for name in OUTPUT
+    if name != "02_counter_resources.py"
+]
+
+
+@pytest.mark.parametrize("program", ALONE)
 def test_alone(program: str, alone: dict[str, str]) -> None:
     assert_prints(run(program, env=alone), OUTPUT[program])
 

@@ -9,7 +9,7 @@ from cpp_node import BUILD, HERE, ROOT, SANITIZE, SDK, Node, cmake, run
 
 
 @pytest.fixture(scope="session")
-def start_node():
+def start_node(cpp_sdk):
     """Gives a context manager for a node, whose arguments are those of `yr start`."""
     if SANITIZE:
         cmake(ROOT / "sdk" / "cpp", SDK.parent, "-DCMAKE_BUILD_TYPE=None", target="runtime")

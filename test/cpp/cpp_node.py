@@ -12,7 +12,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-YR = os.environ.get("YR_BINARY") or str(ROOT / "build" / "yr")
+YR = os.environ.get("YR_BIN") or str(ROOT / "build" / "yr")
 SANITIZE = os.environ.get("YR_CPP_SANITIZE", "")  # what to pass to -fsanitize=
 OUT = ROOT / "build" / SANITIZE.partition(",")[0]
 SDK = OUT / "cpp" / "sdk"
@@ -43,7 +43,8 @@ def cmake(source: Path, build: Path, *options: str, target: str = "all") -> Path
         cache = ["-DCMAKE_CXX_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
         flags = [f"-DCMAKE_CXX_FLAGS=-fsanitize={SANITIZE} -fno-sanitize-recover=all -g1"] if SANITIZE else []
         run("cmake", "-S", source, "-B", build, "-G", "Ninja", *cache, *flags, *options)
-    run("cmake", "--build", build, "--target", target, "-j", str(os.cpu_count()), timeout=None)
+    env = {**os.environ, "CCACHE_BASEDIR": str(ROOT)}
+    run("cmake", "--build", build, "--target", target, "-j", str(os.cpu_count()), timeout=None, env=env)
     return build
 
 

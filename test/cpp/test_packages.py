@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from cpp_node import ROOT, YR, run
 
+pytestmark = pytest.mark.long
+
 JAR = "java/yr-runtime-1.0.0.jar"  # is packed if it was built
 PROJECT = """
 cmake_minimum_required(VERSION 3.16)
@@ -30,7 +32,7 @@ def flags(prefix: Path, which: str) -> list[str]:
 
 
 @pytest.fixture(scope="module")
-def packages(tmp_path_factory):
+def packages(cpp_sdk, tmp_path_factory):
     folder = tmp_path_factory.mktemp("packages")
     run(ROOT / "scripts" / "packages.sh", folder, "tar", "deb", env={**os.environ, "YR_BIN": YR}, timeout=None)
     return folder

@@ -16,8 +16,11 @@ from urllib.parse import urlsplit
 import pytest
 import yr
 from node import PATIENCE, ROOT, Node, until
-from playwright.sync_api import Page, expect
 from yr import actors
+
+pytest.importorskip("playwright", reason="Playwright is not installed; type `scripts/setup.sh browser`")
+
+from playwright.sync_api import Page, expect
 
 HOSTILE = "<img src=x onerror=alert(1)>"
 PORTS = ["function_master.global_scheduler_port", "function_proxy.grpc_listen_port", "ds_worker.port"]

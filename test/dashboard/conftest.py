@@ -7,18 +7,33 @@ import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import pytest
-from playwright.sync_api import Browser, Page, expect, sync_playwright
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tasks"))
+HERE = Path(__file__).resolve().parent
+sys.path += [str(HERE.parent / "tasks"), str(HERE.parents[1] / "build" / "tools" / "playwright")]
 
-from cluster import Cluster, Shop, open_shop
-from node import PATIENCE
+from node import PATIENCE  # noqa: E402
+
+if TYPE_CHECKING:  # Playwright may be missing; importing `cluster` then skips the test file
+    from cluster import Shop
+    from playwright.sync_api import Browser, Page
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Runs these tests last: their fixtures keep an event loop and a driver in this process until the session ends."""
+    items.sort(key=lambda item: HERE in item.path.parents)
 
 
 @pytest.fixture(scope="session")
 def browser() -> Iterator[Browser]:
+    from playwright.sync_api import expect, sync_playwright
+
+    path = os.environ.get("YR_CHROMIUM") or shutil.which("chromium-headless-shell") or shutil.which("chromium")
+    if not path:
+        pytest.skip("Chromium is not installed; type `scripts/setup.sh browser`")
     flags = [
         "--disable-gpu",
         "--disable-quic",
@@ -27,7 +42,6 @@ def browser() -> Iterator[Browser]:
     ]
     expect.set_options(timeout=PATIENCE * 1000)
     with sync_playwright() as playwright:
-        path = os.environ.get("YR_CHROMIUM") or shutil.which("chromium")
         yield playwright.chromium.launch(executable_path=path, args=flags)
 
 
@@ -46,6 +60,8 @@ def tab(browser: Browser) -> Iterator[Page]:
 
 @pytest.fixture(scope="session")
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
+    from cluster import Cluster, open_shop
+
     cluster = Cluster(tmp_path_factory.mktemp("shop"))
     try:
         with open_shop(cluster) as shop:

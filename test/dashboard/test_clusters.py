@@ -97,6 +97,7 @@ def test_a_node_that_is_gone_is_shown_as_lost(tab: Page, make: Make) -> None:
     expect(tab.locator(".why")).to_be_visible()
 
 
+@pytest.mark.long
 def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make: Make) -> None:
     ips = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
     masters = {f"m{i}": make(f"m{i}") for i in range(3)}

@@ -50,6 +50,7 @@ def fill(cluster: Cluster) -> list[object]:
     return instances
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not os.environ.get("YR_LONG"), reason="a benchmark of several minutes; YR_LONG=1 runs it")
 @pytest.mark.timeout(3600)
 def test_first_view_and_three_viewers(tab: Page, tmp_path: Path) -> None:

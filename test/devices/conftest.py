@@ -11,7 +11,7 @@ _numbers = itertools.count()
 
 
 @pytest.fixture(scope="session", autouse=True)
-def libraries():
+def libraries(cpp_sdk):
     run(ROOT / "scripts" / "cpp.sh", "build", "yr-devices-shared")
     library, sources = STRICT / "libcuda.so.1", [HERE / "strict_driver.cpp", *ROOT.glob("sdk/cpp/devices/*_calls.h")]
     if not library.exists() or library.stat().st_mtime < max(source.stat().st_mtime for source in sources):

@@ -13,7 +13,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-YR = os.environ.get("YR_BINARY") or str(ROOT / "build" / "yr")
+YR = os.environ.get("YR_BIN") or str(ROOT / "build" / "yr")
 HARDWARE = os.environ.get("YR_TEST_DEVICE", "")  # cuda or ascend: the real driver instead of the strict ones
 STRICT = ROOT / "build" / "strict-driver"
 TOKEN = "0123456789abcdef0123456789abcdef"

@@ -1,6 +1,5 @@
 """Processes and daemons that die or stand still, drivers that fail, and arguments that are wrong."""
 
-import os
 import signal
 
 import pytest
@@ -123,7 +122,7 @@ def test_objects_outlive_crashes_of_daemons(start_own, start, key):
     assert receiver("client.get_meta_info(['gone', k], True)[0]") == ["gone"]
 
 
-@pytest.mark.skipif(os.environ.get("YR_LONG") != "1", reason="three masters take long to start")
+@pytest.mark.long  # three masters take long to start
 def test_the_table_moves_when_its_node_leaves(start_own, start, key):
     first, second, third = (start_own(votes=True) for _ in range(3))
     sender, receiver = start(second, req_timeout_ms=30000), start(third, req_timeout_ms=30000)

@@ -14,7 +14,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = ROOT / "build" / "downstream"
-YR = os.environ.get("YR_BINARY") or str(ROOT / "build" / "yr")
+YR = os.environ.get("YR_BIN") or str(ROOT / "build" / "yr")
 HOST, PORT = "127.0.0.1", 31501
 
 

@@ -18,7 +18,7 @@ def build_wheel(folder: Path, native: str) -> Path:
 
 
 @pytest.fixture(scope="session")
-def full_wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def full_wheel(java_sdk: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return build_wheel(tmp_path_factory.mktemp("full"), "yes")
 
 

@@ -8,8 +8,11 @@ from pathlib import Path
 import pytest
 from machine import LONG, ROOT, TOOLS, Machine
 
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+
 CONDA = ["3.9", "3.10", "3.11", "3.12", "3.13", "3.14"] if LONG else ["3.9", "3.14"]
 PYTEST = ("-m", "pytest", "-q", "-p", "no:cacheprovider")
+ON_WHEEL = (*PYTEST, "-o", "pythonpath=")  # import the installed SDK, not that of the checkout
 SUITE = ROOT / "sdk" / "python" / "tests"
 
 
@@ -31,8 +34,8 @@ def test_the_first_program_of_the_readme(machine: Machine, python_wheel: Path, n
 @pytest.mark.parametrize("name", CONDA)
 def test_the_examples_and_the_forms_of_the_language(machine: Machine, python_wheel: Path, name: str) -> None:
     python = machine.install(interpreter(name), python_wheel, "numpy", "pytest", "pytest-timeout") / "python"
-    machine.run(python, *PYTEST, ROOT / "examples" / "python", "-k", "running_cluster or named_instance")
-    machine.run(python, *PYTEST, SUITE / "system/test_written.py", SUITE / "system/test_switching.py")
+    machine.run(python, *ON_WHEEL, ROOT / "examples" / "python", "-k", "running_cluster or named_instance")
+    machine.run(python, *ON_WHEEL, SUITE / "system/test_written.py", SUITE / "system/test_switching.py")
 
 
 if LONG:
@@ -40,5 +43,4 @@ if LONG:
     @pytest.mark.parametrize("name", [*CONDA, "system"])
     def test_the_whole_suite(machine: Machine, name: str) -> None:
         folder = machine.install(interpreter(name), "pip", "-r", ROOT / "scripts" / "requirements.txt")
-        path = f"{ROOT / 'build'}:{folder}:{machine.env['PATH']}"
-        machine.run(folder / "python", *PYTEST, SUITE, PATH=path, PYTHONPATH=SUITE.parent)
+        machine.run(folder / "python", *PYTEST, SUITE)

@@ -13,6 +13,8 @@ from pathlib import Path
 import pytest
 from machine import HERE, LONG, ROOT, Machine
 
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.usefixtures("java_sdk")]
+
 RELEASES = ["d82a33a"]  # those that have these SDKs
 BUILD = ROOT / "build"
 SDK = BUILD / "cpp" / "sdk"

@@ -13,6 +13,8 @@ from pathlib import Path
 import pytest
 from machine import HERE, PIP, TOOLS, Machine
 
+pytestmark = pytest.mark.long
+
 ARCH = platform.machine()
 GCC = TOOLS / "gcc"
 TARGET = f"{ARCH}-conda-linux-gnu"

@@ -39,7 +39,7 @@ class Node:
 
 
 @pytest.fixture(scope="session")
-def node() -> Iterator[Node]:
+def node(java_sdk: None) -> Iterator[Node]:
     subprocess.run([ROOT / "scripts" / "java.sh", "build-tests"], check=True)
     home = Path(tempfile.mkdtemp(prefix="yr-java-"))  # short enough for a socket
     env = {name: value for name, value in os.environ.items() if not name.startswith("YR")}

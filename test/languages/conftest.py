@@ -7,17 +7,17 @@ import sys
 import pytest
 from peers import CPP_SDK, HERE, ROOT, Node
 
-sys.path[:0] = [str(ROOT / "sdk" / "python"), str(HERE / "python")]
+sys.path.insert(0, str(HERE / "python"))
 
 
 @pytest.fixture(scope="session")
-def core():
+def core(cpp_sdk):
     subprocess.run([ROOT / "scripts" / "cpp.sh", "build"], check=True)
     return ctypes.CDLL(str(CPP_SDK / "lib" / "libyr-api.so"))
 
 
 @pytest.fixture(scope="session")
-def node(core, tmp_path_factory):
+def node(core, java_sdk, tmp_path_factory):
     subprocess.run([ROOT / "scripts" / "java.sh", "build"], check=True)
     subprocess.run(["make", "-s", "-j2", "-C", HERE], check=True)
     node = Node(tmp_path_factory.mktemp("node"))

@@ -13,7 +13,7 @@ ROOT = HERE.parents[1]
 BUILT = ROOT / "build" / "languages"
 CPP_SDK = ROOT / "build" / "cpp" / "sdk"
 CLASS_PATH = ROOT / "build" / "java" / "yr-runtime-1.0.0.jar"
-YR = os.environ.get("YR_BINARY") or ROOT / "build" / "yr"
+YR = os.environ.get("YR_BIN") or ROOT / "build" / "yr"
 PATIENCE = 300  # seconds
 
 

@@ -13,6 +13,12 @@ def build(folder: Path, release: int, *kinds: str) -> Path:
     return folder
 
 
+@pytest.fixture(scope="session", autouse=True)
+def root():
+    if os.geteuid() != 0:
+        pytest.skip("these tests need root; type `sudo make test-packages`")
+
+
 @pytest.fixture(scope="session")
 def packages(tmp_path_factory):
     return build(tmp_path_factory.mktemp("packages"), 1, "deb", "rpm", "image")

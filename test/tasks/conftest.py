@@ -1,18 +1,15 @@
-"""The SDK under test is that of this tree."""
+"""The node that the tests of a file share."""
 
 import sys
 
 import pytest
-from node import ROOT, Node
-
-sys.path.insert(0, str(ROOT / "sdk" / "python"))
+import yr
+from node import Node
 
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
     """One with room for four workers, and this process as its program."""
-    import yr
-
     node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=sys.executable)
     try:
         node.start(cpu=2000)

@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-YR = os.environ.get("YR_BINARY") or str(ROOT / "build" / "yr")
+YR = os.environ.get("YR_BIN") or str(ROOT / "build" / "yr")
 PATIENCE = 90
 
 

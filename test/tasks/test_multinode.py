@@ -14,7 +14,8 @@ MULTINODE, PYTHON = BIN / "multinode", BIN / "python"
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    assert MULTINODE.exists(), "`scripts/setup.sh multinode` installs the client"
+    if not MULTINODE.exists():
+        pytest.skip("the multinode client is not installed; type `scripts/setup.sh multinode`")
     node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=str(PYTHON))
     try:
         node.start(cpu=3000)

@@ -56,6 +56,7 @@ def kill(node, chance):
 
 
 @pytest.mark.timeout(3600)
+@pytest.mark.long
 def test_money_and_stock_add_up(node, tmp_path):
     deploy(node, tmp_path / "0", 250)
     node.yr("deploy", f"{tmp_path / '0' / 'front.py'}:app", "--name", "shop")

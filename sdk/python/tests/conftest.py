@@ -5,17 +5,8 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-from pathlib import Path
 
 import pytest
-
-
-@pytest.fixture(scope="session")
-def binary():
-    """Return the path of the yr binary that is tested."""
-    path = Path(os.environ.get("YR_BINARY") or Path(__file__).resolve().parents[3] / "build" / "yr")
-    assert path.exists(), f"{path} is missing; `make build` makes it"
-    return path
 
 
 @pytest.fixture(scope="module")

@@ -1,6 +1,6 @@
 """Clusters that the tests of this directory run on: one node, and three that share the work.
 
-Each test is a driver of its own, from ``yr.init`` to ``yr.finalize``. ``YR_BINARY`` names the binary that is tested.
+Each test is a driver of its own, from ``yr.init`` to ``yr.finalize``. ``YR_BIN`` names the binary that is tested.
 """
 
 from __future__ import annotations
@@ -12,20 +12,17 @@ import os
 import re
 import signal
 import subprocess
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 import pytest
+import yr
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "sdk" / "python"))
-
-import yr  # noqa: E402  the package of this tree, wherever another one is installed
-
-START_SECONDS = 30
+START_SECONDS = 60
+# On three nodes some workers are on the driver's node and some are not, so one node adds little.
+SIZES = [pytest.param(1, id="one-node", marks=pytest.mark.long), pytest.param(3, id="three-nodes")]
 FREE_PORTS = ["values.function_proxy.grpc_listen_port=0", "values.ds_worker.port=0", "values.shared_memory_num=512"]
 SERVICES = """
 - service: shop
@@ -63,15 +60,7 @@ class Cluster:
                 os.kill(pid, signal.SIGKILL)
 
 
-@pytest.fixture(scope="session")
-def binary() -> Path:
-    """The ``yr`` that is tested."""
-    path = Path(os.environ.get("YR_BINARY") or ROOT / "build" / "yr")
-    assert path.exists(), f"{path} is missing; `make build` makes it"
-    return path
-
-
-@pytest.fixture(scope="session", params=[1, 3], ids=["one-node", "three-nodes"])
+@pytest.fixture(scope="session", params=SIZES)
 def cluster(
     request: pytest.FixtureRequest, binary: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Cluster]:
@@ -89,7 +78,7 @@ def cluster(
         yield made
 
 
-@pytest.fixture(scope="module", params=[1, 3], ids=["one-node", "three-nodes"])
+@pytest.fixture(scope="module", params=SIZES)
 def own_cluster(
     request: pytest.FixtureRequest, binary: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Cluster]:

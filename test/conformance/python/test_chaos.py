@@ -146,6 +146,7 @@ def echo(n):
 
 
 @pytest.mark.usefixtures("driver")
+@pytest.mark.long
 def test_every_call_ends_once_while_workers_are_killed():
     print(f"YR_SEED={SEED}")
     count, chance, over = 100_000 if LONG else 10_000, random.Random(SEED), threading.Event()

@@ -122,7 +122,7 @@ def test_a_checkpoint_ends_with_its_time():
     counter = Counter.invoke()
     id = counter.snapshot(ttl=1, leave_running=True)
     assert yr.list_checkpoints() == [id]
-    until = time.monotonic() + 10
+    until = time.monotonic() + 60
     while yr.list_checkpoints() and time.monotonic() < until:
         time.sleep(0.05)
     assert yr.list_checkpoints() == []

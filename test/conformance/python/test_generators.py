@@ -69,9 +69,9 @@ class Tap:
 
 
 def wait_until(condition):
-    end = time.monotonic() + 10
+    end = time.monotonic() + 60
     while not condition():
-        assert time.monotonic() < end, "the condition did not hold within 10 s"
+        assert time.monotonic() < end, "the condition did not hold within 60 s"
 
 
 @pytest.mark.parametrize("function", [count, count_async], ids=["sync", "async"])

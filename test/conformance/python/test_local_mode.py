@@ -279,7 +279,7 @@ def test_what_nobody_refers_to_is_let_go():
     for _ in range(100):
         yr.get(same.invoke(yr.put(Big())))
     yr.put(0)
-    end = time.monotonic() + 10
+    end = time.monotonic() + 60
     while Big.live > 5 and time.monotonic() < end:
         yr.put(0)
     assert Big.live <= 5

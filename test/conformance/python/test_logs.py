@@ -28,7 +28,7 @@ class Speaker:
         print("last words")
 
 
-def heard(capsys, line, text=None, seconds=10):
+def heard(capsys, line, text=None, seconds=60):
     """Wait until the driver has printed a line; return all that it has printed."""
     text, end = text or {"out": "", "err": ""}, time.monotonic() + seconds
     while line not in text["out"]:

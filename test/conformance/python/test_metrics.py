@@ -42,7 +42,7 @@ class Page:
 
     def shows(self, *patterns):
         """Wait until there is a line for each pattern; return the text."""
-        end = time.monotonic() + 10
+        end = time.monotonic() + 60
         while True:
             text = self.read()
             missing = [p for p in patterns if not re.search(f"^{p}$", text, re.M)]

@@ -168,6 +168,7 @@ def test_an_instance_moves_with_its_state_when_its_node_is_stopped(fragile, bina
     assert yr.get(instance.add.invoke()) == 7
 
 
+@pytest.mark.long
 def test_saved_state_outlives_the_node_of_an_instance_and_that_of_its_driver(fragile, monkeypatch):
     monkeypatch.setenv("YR_MASTER_INFO_PATH", str(fragile.info(1)))
     yr.init()

@@ -17,9 +17,9 @@ LARGE = 200_000  # bytes: the value lies in shared memory
 
 
 def wait_until(what, condition):
-    end = time.monotonic() + 10
+    end = time.monotonic() + 60
     while not condition():
-        assert time.monotonic() < end, f"not within 10 s: {what}"
+        assert time.monotonic() < end, f"not within 60 s: {what}"
 
 
 @pytest.fixture

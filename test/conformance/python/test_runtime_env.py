@@ -28,11 +28,9 @@ def options(runtime_env, **more) -> yr.InvokeOptions:
     return yr.InvokeOptions(runtime_env=runtime_env, **more)
 
 
-@pytest.fixture
-def one_node(cluster):
-    """Installing takes seconds, and the other nodes have a test of their own."""
-    if len(cluster.nodes) > 1:
-        pytest.skip("one node shows it")
+# Installing takes seconds, so each of these tests runs on one size of cluster.
+one_node = pytest.mark.parametrize("cluster", [1], indirect=True, ids=["one-node"])
+three_nodes = pytest.mark.parametrize("cluster", [3], indirect=True, ids=["three-nodes"])
 
 
 @yr.invoke
@@ -51,7 +49,8 @@ def import_it(name):
     return importlib.import_module(name).SAYS, numpy.ones(2).sum()
 
 
-def test_packages_are_installed_for_the_calls_that_ask_for_them(one_node, driver, tmp_path):
+@one_node
+def test_packages_are_installed_for_the_calls_that_ask_for_them(driver, tmp_path):
     wanted = options({"pip": ["--no-index", wheel(tmp_path, "tinyone", "hello")]})
     asked = import_it.create_opts_wrapper(wanted)
     assert yr.get([asked.invoke("tinyone"), asked.invoke("tinyone")]) == [("hello", 2.0)] * 2
@@ -59,16 +58,16 @@ def test_packages_are_installed_for_the_calls_that_ask_for_them(one_node, driver
         yr.get(import_it.invoke("tinyone"))
 
 
-def test_a_worker_on_another_node_has_them_too(driver, cluster, tmp_path):
-    if len(cluster.nodes) == 1:
-        pytest.skip("there is no other node")
+@three_nodes
+def test_a_worker_on_another_node_has_them_too(driver, tmp_path):
     packages = {"pip": ["--no-index", wheel(tmp_path, "tinyfar", "far")]}
     wanted = options(packages, memory=5000)  # more than the first node has
     assert yr.get(import_it.create_opts_wrapper(wanted).invoke("tinyfar")) == ("far", 2.0)
     assert yr.get(environment.create_opts_wrapper(wanted).invoke("NODE_ID"))[1] != ["node0"]
 
 
-def test_what_pip_says_reaches_the_caller(one_node, driver):
+@one_node
+def test_what_pip_says_reaches_the_caller(driver):
     wanted = options({"pip": ["--no-index", "no-such-package==7"]})
     with pytest.raises(RuntimeError, match="No matching distribution found for no-such-package==7"):
         yr.get(environment.create_opts_wrapper(wanted).invoke())

@@ -28,7 +28,7 @@ def sandbox():
     made.terminate()
 
 
-def gone(pid, seconds=10):
+def gone(pid, seconds=60):
     """Whether a process ends in time."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
@@ -47,7 +47,10 @@ def test_commands(sandbox):
     assert "/tmp/yr_sandbox_" in done["stdout"]
     assert sandbox.exec(["printf", "%s|", "a b", "$c"])["stdout"] == "a b|$c|"
     assert sandbox.exec(["no such program"])["returncode"] == -1
-    late = sandbox.exec("echo begun; sleep 60", timeout=0.3)
+    for timeout in (0.3, 3, 30):  # on a busy machine, the shell may not have begun in time
+        late = sandbox.exec("echo begun; sleep 600", timeout=timeout)
+        if late["stdout"]:
+            break
     assert (late["returncode"], late["stdout"]) == (-1, "begun\n")
     assert "timed out" in late["stderr"]
 
@@ -103,7 +106,7 @@ def test_everything_ends_with_the_sandbox(how):
         del sandbox
         gc.collect()
     assert gone(pid)
-    end = time.monotonic() + 10
+    end = time.monotonic() + 60
     while os.path.exists(where):
         assert time.monotonic() < end, "its directory is left"
         time.sleep(0.01)
@@ -114,7 +117,7 @@ def test_ports_have_an_address():
     sandbox.write_file("index.html", b"served")
     sandbox.exec("python3 -m http.server 18765 > /dev/null 2>&1 &")
     url = sandbox.get_internal_urls()[18765]
-    end = time.monotonic() + 20
+    end = time.monotonic() + 60
     while True:
         try:
             assert urllib.request.urlopen(url, timeout=5).read() == b"served"

@@ -109,7 +109,7 @@ TEST_F(Cluster, AStreamComesFromAWorkerInOrder) {
     EXPECT_YR_ERROR(producer->Flush(), 9000, "");
 }
 
-// test_data.py is at the other end.
+// test_cpp_data.py is at the other end.
 TEST(Scenario, EchoesPythonsData) {
     YR::Init(YR::Config{});
     YR::KV().Set("from-cpp", YR::KV().Get("from-python"));

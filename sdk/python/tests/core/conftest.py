@@ -4,14 +4,9 @@ from __future__ import annotations
 
 import gc
 import os
-import sys
 import threading
-from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).parent))
-
 from fake_agent import FakeAgent
 from yr._core import references, runtime as core
 

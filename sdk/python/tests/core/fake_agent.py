@@ -19,7 +19,7 @@ from yr._core import control, serialization, wire
 from yr._core.connection import _read_exactly
 from yr._core.memfd import memfd
 
-WAIT = 10.0
+WAIT = 60.0
 
 
 class Peer:

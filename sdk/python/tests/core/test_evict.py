@@ -62,11 +62,11 @@ def test_an_object_that_nobody_looks_at_may_go_and_is_asked_for_again(runtime, p
     peer.send(wire.freed([place]))
     other = runtime.put(b"x" * len(BIG))  # lies where the first one did
     got = []
-    getter = threading.Thread(target=lambda: got.extend(runtime.get([ref], 10)))
+    getter = threading.Thread(target=lambda: got.extend(runtime.get([ref], 60)))
     getter.start()
     agent.until(lambda: asked_for(peer, ref))
     peer.send(wire.object_frame(ref._id, put_elsewhere(agent, BIG)))
-    getter.join(10)
+    getter.join(60)
     assert got == [BIG]
     assert runtime.get([other], 1) == [b"x" * len(BIG)]
 
@@ -141,11 +141,11 @@ def test_get_asks_again_for_what_left_while_it_looked(runtime, peer, agent, monk
 
     monkeypatch.setattr(runtime._objects, "open_view", late)
     got = []
-    getter = threading.Thread(target=lambda: got.extend(runtime.get([ref], 10)))
+    getter = threading.Thread(target=lambda: got.extend(runtime.get([ref], 60)))
     getter.start()
     agent.until(lambda: asked_for(peer, ref))
     peer.send(wire.object_frame(ref._id, put_elsewhere(agent, BIG)))
-    getter.join(10)
+    getter.join(60)
     assert got == [BIG]
     assert len(times) == 2
 
@@ -159,14 +159,14 @@ def test_an_object_that_was_lost_on_its_way_raises(runtime, peer, agent):
 
     def get():
         with pytest.raises(YRRuntimeError, match=r"4203.*its sum is wrong") as e:
-            runtime.get([ref], 10)
+            runtime.get([ref], 60)
         errors.append(e)
 
     getter = threading.Thread(target=get)
     getter.start()
     agent.until(lambda: asked_for(peer, ref))
     peer.send(wire.object_frame(ref._id, Failure(4203, False, b"its sum is wrong")))
-    getter.join(10)
+    getter.join(60)
     assert len(errors) == 1
 
 
@@ -180,13 +180,13 @@ def test_no_room_to_read_it_is_not_for_ever(runtime, peer, agent):
     agent.until(lambda: asked_for(peer, ref))
     peer.send(wire.object_frame(ref._id, Failure(4202, False, b"no room")))
     with pytest.raises(YRRuntimeError, match=r"4202.*no room"):
-        runtime.get([ref], 10)
+        runtime.get([ref], 60)
     got = []
-    getter = threading.Thread(target=lambda: got.extend(runtime.get([ref], 10)))
+    getter = threading.Thread(target=lambda: got.extend(runtime.get([ref], 60)))
     getter.start()
     agent.until(lambda: len(asked_for(peer, ref)) == 2)
     peer.send(wire.object_frame(ref._id, put_elsewhere(agent, BIG)))
-    getter.join(10)
+    getter.join(60)
     assert got == [BIG]
 
 
@@ -233,7 +233,7 @@ def test_a_put_that_waits_for_room_takes_what_becomes_free_in_its_own_slabs(runt
     putter.start()
     agent.until(lambda: peer.of(wire.LEASE))
     peer.send(wire.freed([place]))
-    putter.join(10)
+    putter.join(60)
     assert len(got) == 1
     runtime.session.flush()
     assert agent.until(lambda: place_of(peer, got[0]))[:3] == place[:3]
@@ -258,7 +258,7 @@ def test_what_had_not_left_is_said_to_a_daemon_that_comes_back(runtime, peer, ag
     assert evict(agent, peer, *ids) == ids
     peer.send(wire.freed(places[:1]))
     got = []
-    getter = threading.Thread(target=lambda: got.extend(runtime.get([wanted], 10)))
+    getter = threading.Thread(target=lambda: got.extend(runtime.get([wanted], 60)))
     getter.start()
     agent.until(lambda: asked_for(peer, wanted))
     agent.crash()
@@ -271,5 +271,5 @@ def test_what_had_not_left_is_said_to_a_daemon_that_comes_back(runtime, peer, ag
     assert asked_for(again, wanted)
     assert not asked_for(again, leaving)
     again.send(wire.object_frame(wanted._id, places[2]))
-    getter.join(10)
+    getter.join(60)
     assert got == [b"w" * 300_000]

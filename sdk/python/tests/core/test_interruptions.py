@@ -47,28 +47,28 @@ def freeing(agent):
 
 
 def call(runtime, echo):
-    return runtime.get([runtime.invoke(echo, (1,), {})], 10) == [((1,), {})]
+    return runtime.get([runtime.invoke(echo, (1,), {})], 60) == [((1,), {})]
 
 
 def calls(runtime, echo):
     refs = [runtime.invoke(echo, (k,), {}) for k in range(3)]
     runtime.wait(refs, 2, 10)
-    return runtime.get(refs, 10) == [((k,), {}) for k in range(3)]
+    return runtime.get(refs, 60) == [((k,), {}) for k in range(3)]
 
 
 def small_object(runtime, echo):
     ref = runtime.put(b"small")
     runtime.session.flush()  # else the background thread mostly does
-    return runtime.get([ref], 10) == [b"small"]
+    return runtime.get([ref], 60) == [b"small"]
 
 
 def large_object(runtime, echo):
-    return runtime.get([runtime.put(LARGE)], 10) == [LARGE]
+    return runtime.get([runtime.put(LARGE)], 60) == [LARGE]
 
 
 def argument(runtime, echo):
     ref = runtime.put("value")
-    return runtime.get([runtime.invoke(echo, (ref,), {})], 10) is not None
+    return runtime.get([runtime.invoke(echo, (ref,), {})], 60) is not None
 
 
 def at_rest(runtime, agent):

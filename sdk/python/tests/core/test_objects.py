@@ -171,12 +171,12 @@ def test_a_reference_from_elsewhere_is_retained_asked_for_and_released(runtime, 
     runtime.adopt(FOREIGN[0])
     ref = ObjectRef(FOREIGN[0])
     got = []
-    t = threading.Thread(target=lambda refs: got.extend(runtime.get(refs, 10)), args=([ref],))
+    t = threading.Thread(target=lambda refs: got.extend(runtime.get(refs, 60)), args=([ref],))
     t.start()
     agent.until(lambda: ids_in(peer, wire.GET) == [FOREIGN[0]])
     assert ids_in(peer, wire.RETAIN) == [FOREIGN[0]]
     peer.send(wire.object_frame(FOREIGN[0], serialization.encode(42)))
-    t.join(5)
+    t.join(60)
     assert got == [42]
     assert runtime.get([ref], 1) == [42], "no second GET"
     del ref, t
@@ -192,7 +192,7 @@ def test_a_failed_object_raises_each_time(runtime, peer):
     errors = []
     for _ in range(2):
         with pytest.raises(YRRuntimeError, match=r"4299.*gone") as e:
-            runtime.get([ref], 5)
+            runtime.get([ref], 60)
         errors.append(e.value)
     assert errors[0] is not errors[1]
 
@@ -216,7 +216,7 @@ def test_a_view_keeps_its_object_alive(runtime, peer, agent):
     runtime.adopt(FOREIGN[0])
     ref = ObjectRef(FOREIGN[0])
     peer.send(wire.object_frame(FOREIGN[0], segment_with(agent, b"z" * 50_000)))
-    view = runtime.get([ref], 5)[0]
+    view = runtime.get([ref], 60)[0]
     part = view[10:20]
     del ref, view
     settle(runtime)
@@ -231,8 +231,8 @@ def test_views_outlive_the_session(runtime, peer, agent):
     runtime.adopt(FOREIGN[0])
     ref = ObjectRef(FOREIGN[0])
     peer.send(wire.object_frame(FOREIGN[0], segment_with(agent, b"z" * 50_000)))
-    view = runtime.get([ref], 5)[0]
-    own = runtime.get([runtime.put(b"o" * 50_000)], 5)[0]
+    view = runtime.get([ref], 60)[0]
+    own = runtime.get([runtime.put(b"o" * 50_000)], 60)[0]
     runtime.close()
     assert bytes(view) == b"z" * 50_000
     assert bytes(own) == b"o" * 50_000
@@ -242,7 +242,7 @@ def test_shared_memory_cannot_be_written_through_a_view(runtime, peer, agent):
     runtime.adopt(FOREIGN[0])
     ref = ObjectRef(FOREIGN[0])
     peer.send(wire.object_frame(FOREIGN[0], segment_with(agent, b"z" * 50_000)))
-    view = runtime.get([ref], 5)[0]
+    view = runtime.get([ref], 60)[0]
     with pytest.raises(TypeError, match="read-only"):
         view[0] = 1
 
@@ -252,7 +252,7 @@ def test_a_place_outside_its_segment_is_an_error(runtime, peer, agent):
     place = segment_with(agent, b"z" * 50_000)
     peer.send(wire.object_frame(FOREIGN[0], place._replace(length=1 << 40)))
     with pytest.raises(ValueError, match="outside a segment"):
-        runtime.get([ObjectRef(FOREIGN[0])], 5)
+        runtime.get([ObjectRef(FOREIGN[0])], 60)
 
 
 def test_references_may_die_inside_a_critical_section(runtime):
@@ -283,7 +283,7 @@ def test_arguments_name_what_they_depend_on(runtime, agent):
     agent.on_call = lambda peer, call: calls.append(call) or wire.result(call.id, [(serialization.NONE, [])])
     number = runtime.define(CODE, {})
     by_value, nested = runtime.put(1), runtime.put(2)
-    runtime.get([runtime.invoke(number, (by_value, [nested]), {"k": by_value})], 5)
+    runtime.get([runtime.invoke(number, (by_value, [nested]), {"k": by_value})], 60)
     assert calls[0].deps == [by_value._id, by_value._id, nested._id]
     assert calls[0].nvals == 2
 

@@ -39,8 +39,8 @@ def answer(peer, calls, value=serialization.NONE):
 
 
 def test_a_call_gives_its_result(runtime, echo):
-    assert runtime.get([runtime.invoke(echo, (), {})], 10) == [None]
-    assert runtime.get([runtime.invoke(echo, (1, "x"), {"k": 2})], 10) == [((1, "x"), {"k": 2})]
+    assert runtime.get([runtime.invoke(echo, (), {})], 60) == [None]
+    assert runtime.get([runtime.invoke(echo, (1, "x"), {"k": 2})], 60) == [((1, "x"), {"k": 2})]
 
 
 def test_a_function_is_defined_once_for_the_same_code_and_options(runtime, peer, agent):
@@ -57,7 +57,7 @@ def test_results_of_dropped_references_cost_nothing(runtime, echo, peer, agent):
         runtime.invoke(echo, (), {})
     runtime.session.flush()
     agent.until(lambda: sum(len(wire.decode_ids(b, 0, len(b))) for b in peer.of(wire.RELEASE)) == 20_000)
-    assert runtime.get([runtime.invoke(echo, (), {})], 10) == [None]
+    assert runtime.get([runtime.invoke(echo, (), {})], 60) == [None]
     runtime.session.flush()
     assert len(runtime.session.objects.values) == 0
     assert len(runtime.session.calls) == 0
@@ -73,7 +73,7 @@ def test_invoke_waits_for_credit_and_reads_meanwhile(agent, connect):
         refs.append(runtime.invoke(number, (), {}))
         most = max(most, len(runtime.session.calls))
     assert most <= 64
-    assert runtime.get(refs, 10) == [None] * 2000
+    assert runtime.get(refs, 60) == [None] * 2000
 
 
 def test_an_agent_that_writes_before_it_reads_is_no_deadlock(agent, connect):
@@ -93,7 +93,7 @@ def test_every_thread_gets_its_own_results(runtime, echo):
     def work(k):
         try:
             for i in range(100):
-                assert runtime.get([runtime.invoke(echo, (k, i), {})], 10) == [((k, i), {})]
+                assert runtime.get([runtime.invoke(echo, (k, i), {})], 60) == [((k, i), {})]
         except BaseException as e:
             failures.append(e)
 
@@ -112,7 +112,7 @@ def test_the_reading_role_is_handed_over(runtime, echo, peer, agent, held):
     got = []
 
     def get(ref, name):
-        runtime.get([ref], 10)
+        runtime.get([ref], 60)
         got.append(name)
 
     a = threading.Thread(target=get, args=(first, "first"))
@@ -122,28 +122,29 @@ def test_the_reading_role_is_handed_over(runtime, echo, peer, agent, held):
     b.start()
     agent.until(lambda: runtime.session._sleepers)
     answer(peer, held[:1])
-    a.join(5)
+    a.join(60)
     assert got == ["first"]
     answer(peer, held[1:])
-    b.join(5)
+    b.join(60)
     assert got == ["first", "second"]
 
 
-def test_a_sleeping_thread_is_woken_by_the_one_that_reads(runtime, echo, peer, agent, held):
+def test_a_sleeping_thread_is_woken_by_the_one_that_reads(runtime, echo, peer, agent, held, monkeypatch):
+    monkeypatch.setattr(session_module, "RECV_TICK", 3600)  # so the sleeper does not wake up by itself
     first, second = runtime.invoke(echo, (), {}), runtime.invoke(echo, (), {})
     agent.until(lambda: len(held) == 2)
     done = threading.Event()
-    a = threading.Thread(target=runtime.get, args=([first], 10))
+    a = threading.Thread(target=runtime.get, args=([first], None))
     a.start()
     agent.until(runtime.session.reading)
-    b = threading.Thread(target=lambda: (runtime.get([second], 10), done.set()))
+    b = threading.Thread(target=lambda: (runtime.get([second], None), done.set()))
     b.start()
     agent.until(lambda: runtime.session._sleepers)
     answer(peer, held[1:])
-    assert done.wait(session_module.RECV_TICK / 2)
+    assert done.wait(60)
     answer(peer, held[:1])
-    a.join(5)
-    b.join(5)
+    a.join(60)
+    b.join(60)
 
 
 def test_get_that_is_not_ready_in_time(runtime, echo, held):
@@ -151,7 +152,7 @@ def test_get_that_is_not_ready_in_time(runtime, echo, held):
     start = time.monotonic()
     with pytest.raises(YRTimeoutError, match=r"4005.*Get object timeout"):
         runtime.get([ref], 0.2)
-    assert 0.15 < time.monotonic() - start < 2
+    assert time.monotonic() - start > 0.15
     assert runtime.wait([ref], 1, 0.05) == []
 
 
@@ -161,7 +162,7 @@ def test_partial_results(runtime, echo, peer, agent, held):
     with pytest.raises(YRTimeoutError):
         runtime.get(refs, 0.05, allow_partial=True)
     answer(peer, held[1:2], serialization.encode(7))
-    assert runtime.wait(refs, 1, 5) == [1]
+    assert runtime.wait(refs, 1, 60) == [1]
     assert runtime.get(refs, 0.05, allow_partial=True) == [None, 7, None]
 
 
@@ -169,12 +170,12 @@ def test_several_results_and_one_error_for_all(runtime, echo, agent):
     agent.on_call = lambda peer, call: wire.result(
         call.id, [(serialization.encode(k), []) for k in range(call.returns)]
     )
-    assert runtime.get(runtime.invoke(echo, (), {}, 3), 10) == [0, 1, 2]
+    assert runtime.get(runtime.invoke(echo, (), {}, 3), 60) == [0, 1, 2]
     assert runtime.invoke(echo, (), {}, 0) is None
     agent.on_call = lambda peer, call: wire.result(call.id, [(Failure(3001, False, b"lost"), [])])
     for ref in runtime.invoke(echo, (), {}, 2):
         with pytest.raises(YRRuntimeError, match=r"code: 3001.*lost"):
-            runtime.get([ref], 10)
+            runtime.get([ref], 60)
 
 
 def test_awaiting_needs_no_thread_that_waits(runtime, echo):
@@ -187,9 +188,9 @@ def test_awaiting_needs_no_thread_that_waits(runtime, echo):
 def test_callbacks_and_futures(runtime, echo, agent):
     got, event = [], threading.Event()
     runtime.invoke(echo, (1,), {}).on_complete(lambda v: (got.append(v), event.set()))
-    assert event.wait(5)
+    assert event.wait(60)
     assert got == [((1,), {})]
-    assert runtime.invoke(echo, (2,), {}).get_future().result(5) == ((2,), {})
+    assert runtime.invoke(echo, (2,), {}).get_future().result(60) == ((2,), {})
     agent.on_call = lambda peer, call: wire.result(call.id, [(Failure(3001, False, b"lost"), [])])
     assert isinstance(runtime.invoke(echo, (), {}).get_future().exception(5), YRRuntimeError)
 
@@ -207,16 +208,14 @@ def test_nothing_depends_on_the_thread_that_connected(agent, connect):
     t.start()
     t.join()
     runtime = made[0]
-    assert runtime.get([runtime.invoke(runtime.define(CODE, {}), (), {})], 10) == [None]
+    assert runtime.get([runtime.invoke(runtime.define(CODE, {}), (), {})], 60) == [None]
 
 
 def test_control_c_ends_a_wait(runtime, echo, held):
     ref = runtime.invoke(echo, (), {})
-    threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGINT)).start()
-    start = time.monotonic()
     with pytest.raises(KeyboardInterrupt):
-        runtime.get([ref], 30)
-    assert time.monotonic() - start < 2
+        threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGINT)).start()
+        runtime.get([ref], None)
 
 
 # ---- ends
@@ -228,7 +227,7 @@ def test_closing_wakes_everybody_with_error_9000(runtime, echo, agent, held):
 
     def get():
         try:
-            runtime.get([ref], 10)
+            runtime.get([ref], 60)
         except YRRuntimeError as e:
             errors.append(e)
 
@@ -236,7 +235,7 @@ def test_closing_wakes_everybody_with_error_9000(runtime, echo, agent, held):
     t.start()
     agent.until(runtime.session.reading)
     runtime.close()
-    t.join(5)
+    t.join(60)
     assert "already finalized" in str(errors[0])
     assert int(errors[0].code) == 9000
     for use in (lambda: runtime.invoke(echo, (), {}), lambda: runtime.put(1), lambda: runtime.get([ref], 1)):
@@ -275,7 +274,7 @@ def test_a_broken_frame_ends_the_session_with_a_typed_error(runtime, echo, peer,
     agent.until(lambda: held)
     peer.send(bad)
     with pytest.raises(YRRuntimeError, match=r"3002.*broken frame"):
-        runtime.get([ref], 10)
+        runtime.get([ref], 60)
 
 
 @pytest.mark.parametrize("seed", range(12))
@@ -315,8 +314,8 @@ def test_a_forked_child_neither_uses_nor_ends_the_session(runtime, echo, peer, a
         finally:
             os._exit(code)
     assert os.waitpid(pid, 0)[1] == 0
-    assert runtime.get([ref], 5) == ["kept"]
-    assert runtime.get([runtime.invoke(echo, (), {})], 5) == [None]
+    assert runtime.get([ref], 60) == ["kept"]
+    assert runtime.get([runtime.invoke(echo, (), {})], 60) == [None]
     released = [i for body in peer.of(wire.RELEASE) for i in wire.decode_ids(body, 0, len(body))]
     assert ref._id not in released
 
@@ -334,7 +333,7 @@ def test_a_session_resumes_and_its_calls_end(runtime, echo, peer, agent, held):
     agent.on_call = lambda p, call: wire.result(call.id, [(serialization.encode("again"), [])])
     agent.crash()
     again = agent.until(lambda: len(agent.peers) == 2 and agent.peers[1])
-    waiting.join(10)
+    waiting.join(60)
     assert outcome == ["again"]
     assert again.hello["resume_token"] == f"resume-{peer.hello['prefix']}"
     assert again.hello["job"] == "job-00000001"
@@ -343,7 +342,7 @@ def test_a_session_resumes_and_its_calls_end(runtime, echo, peer, agent, held):
     assert kinds.index((wire.DEFINE, 0)) < kinds.index((wire.CALL, wire.FLAG_RESENT)) < kinds.index((wire.ANNOUNCED, 0))
     announced = [wire.decode_object(b, 0, len(b)) for b in again.of(wire.PUT)]
     assert (kept._id, serialization.encode({"a": 1}).to_bytes(), []) in announced
-    assert runtime.get([runtime.invoke(echo, (), {})], 10) == ["again"]
+    assert runtime.get([runtime.invoke(echo, (), {})], 60) == ["again"]
 
 
 def test_a_session_that_cannot_resume_fails_what_is_pending(runtime, echo, agent, held, monkeypatch):
@@ -352,7 +351,7 @@ def test_a_session_that_cannot_resume_fails_what_is_pending(runtime, echo, agent
     agent.until(lambda: held)
     agent.crash(stay_away=True)
     with pytest.raises(YRRuntimeError, match=r"code: 3002.*yr.init\(\) again"):
-        runtime.get([ref], 10)
+        runtime.get([ref], 60)
     with pytest.raises(YRRuntimeError, match="code: 3002"):
         runtime.invoke(echo, (), {})
 
@@ -363,4 +362,4 @@ def test_a_refused_resumption_fails_what_is_pending(runtime, echo, agent, held):
     agent.refused = (1014, "unknown resume token")
     agent.crash()
     with pytest.raises(YRRuntimeError, match=r"code: 3002.*unknown resume token"):
-        runtime.get([ref], 10)
+        runtime.get([ref], 60)

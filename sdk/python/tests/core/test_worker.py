@@ -399,7 +399,7 @@ def test_shutdown_runs_the_hook_and_exits_with_zero(drive):
     worker = drive(**INSTANCE)
     instance_of(worker, Counter, 3)
     worker.peer.send(wire.frame(wire.SHUTDOWN, control.encode(control.SHUTDOWN, {"grace_ms": 7000, "reason": "job"})))
-    out, _ = worker.process.communicate(timeout=10)
+    out, _ = worker.process.communicate(timeout=60)
     assert worker.process.returncode == 0
     assert out == b"shut down with 3 and 7\n"
 
@@ -411,7 +411,7 @@ def test_shutdown_does_not_wait_for_a_method_that_stays(drive):
     worker.peer.send(frame)
     assert worker.process.stdout.readline() == b"stays\n"
     worker.peer.send(wire.frame(wire.SHUTDOWN, control.encode(control.SHUTDOWN, {"grace_ms": 7000, "reason": "job"})))
-    out, _ = worker.process.communicate(timeout=10)
+    out, _ = worker.process.communicate(timeout=60)
     assert worker.process.returncode == 0
     assert out.endswith(b"shut down with 3 and 7\n")
 
@@ -420,7 +420,7 @@ def test_sigterm_is_an_orderly_end(drive):
     worker = drive(**INSTANCE)
     instance_of(worker, Counter, 3)
     worker.process.terminate()
-    out, _ = worker.process.communicate(timeout=10)
+    out, _ = worker.process.communicate(timeout=60)
     assert worker.process.returncode == 0
     assert out == b"shut down with 3 and 30\n"
 
@@ -433,7 +433,7 @@ def test_processes_that_user_code_forks_can_be_terminated(worker):
         child = multiprocessing.get_context("fork").Process(target=time.sleep, args=(60,))
         child.start()
         child.terminate()
-        child.join(10)
+        child.join(60)
         return child.exitcode
 
     assert worker.call(worker.define(fork)) == [-15]
@@ -455,7 +455,7 @@ def test_sys_exit_in_an_instance_fails_the_call_and_ends_the_process(drive):
     instance_of(worker, Counter)
     with pytest.raises(RuntimeError, match="SystemExit"):
         worker.call(0, method=b"leave")
-    worker.process.communicate(timeout=10)
+    worker.process.communicate(timeout=60)
     assert worker.process.returncode == 1
 
 
@@ -553,15 +553,16 @@ def test_a_worker_whose_agent_is_gone_ends_even_in_user_code(agent):
         "from yr._core import session; session.GONE_SECONDS = 0.1\n"
         f"from yr._worker.main import run; run({WORKER!r}, 'token', {agent.path!r})"
     )
-    process = subprocess.Popen([sys.executable, "-c", code], stderr=subprocess.PIPE)
+    process = subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     try:
         peer = agent.until(lambda: agent.peers and agent.peers[0])
-        blob = cloudpickle.dumps(lambda: __import__("time").sleep(60))
+        blob = cloudpickle.dumps(lambda: (print("begun", flush=True), __import__("time").sleep(3600)))
         define = {"number": 1, "code_id": b"c" * 20, "name": "m.f", "code": blob}
         peer.send(wire.frame(wire.DEFINE, control.encode(control.FUNCTION, define)))
         peer.send(wire.task(Task(b"caller00000000000001", 1, 1, [], b"", b"", {}), 1))
+        assert process.stdout.readline() == b"begun\n"
         agent.crash(stay_away=True)
-        _, err = process.communicate(timeout=10)
+        _, err = process.communicate(timeout=60)
         assert process.returncode == 1
         assert b"yr worker ends" in err
     finally:
@@ -578,4 +579,4 @@ def test_a_worker_that_is_not_wanted_any_more_ends_without_a_word(tmp_path):
             [sys.executable, "-c", MAIN.format(WORKER, path)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         )
         agent.accept()[0].close()
-        assert process.communicate(timeout=10)[0] == b""
+        assert process.communicate(timeout=60)[0] == b""

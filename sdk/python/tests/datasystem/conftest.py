@@ -53,7 +53,7 @@ def name():
     return lambda: f"key-{os.getpid()}-{next(_numbers)}"
 
 
-def _until(condition, seconds=5.0):
+def _until(condition, seconds=60.0):
     """Wait until ``condition()`` holds."""
     import time
 

@@ -7,9 +7,11 @@ import json
 import os
 import pickle
 import subprocess
+import threading
 import time
 
 import pytest
+from yr._core import shm
 from yr.datasystem import KVClient, ObjectClient
 from yr.datasystem.util import Context
 
@@ -128,18 +130,31 @@ def little(binary, tmp_path):
     subprocess.run([binary, "stop", "--log-dir-prefix", tmp_path], check=True, timeout=30, capture_output=True)
 
 
-def test_a_full_node_says_so_within_the_time_of_a_request(little, name):
-    for timeout in (0, 1000):  # a node that has just started may take longer for the first key
-        client = KVClient(*little, req_timeout_ms=timeout)
-        client.init()
-        client.set(name(), "x")
+class SteppingClock:
+    """Virtual time that advances by a quarter of a second whenever the main thread reads it."""
+
+    now = 10.0
+    sleep = staticmethod(time.sleep)
+
+    def monotonic(self):
+        if threading.current_thread() is threading.main_thread():
+            self.now += 0.25
+        return self.now
+
+
+def test_a_full_node_says_so_within_the_time_of_a_request(little, name, monkeypatch):
+    clock = SteppingClock()
+    monkeypatch.setattr(shm, "time", clock)
+    monkeypatch.setattr(shm, "FULL_PATIENCE", 3600)
+    client = KVClient(*little, req_timeout_ms=20_000)
+    client.init()
     keys = []
     with pytest.raises(RuntimeError, match="Out of memory"):
         while len(keys) < 100:
-            key, began = name(), time.monotonic()
+            key, began = name(), clock.now
             client.set(key, bytes(1 << 20))
             keys.append(key)
-    assert time.monotonic() - began < 4
+    assert 20 < clock.now - began < 25
     assert len(keys) > 30
     assert client.exist(keys) == [True] * len(keys)
     client.delete(keys)

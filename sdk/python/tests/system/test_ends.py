@@ -48,7 +48,7 @@ class Holder:
     def stay(self, place):
         try:
             (Path(place) / "stays").touch()
-            time.sleep(60)
+            time.sleep(600)
         finally:
             (Path(place) / "left").touch()
 
@@ -82,10 +82,10 @@ def stay(place):
     begin.get_original_func()(place)
     with tempfile.TemporaryDirectory(dir=place):
         (Path(place) / "stays").touch()
-        time.sleep(60)
+        time.sleep(600)
 
 
-def until(condition, seconds=15):
+def until(condition, seconds=60):
     end = time.monotonic() + seconds
     while not condition():
         assert time.monotonic() < end, f"not within {seconds} s"

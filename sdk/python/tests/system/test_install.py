@@ -21,10 +21,11 @@ def install(source: str, target: Path, **environment: str) -> subprocess.Complet
     command = [sys.executable, "-m", "pip", "install", "--disable-pip-version-check", "--no-deps"]
     command += ["--no-build-isolation", "--target", str(target), source]
     return subprocess.run(
-        command, env={**os.environ, **environment}, cwd=target.parent, capture_output=True, text=True, timeout=120
+        command, env={**os.environ, **environment}, cwd=target.parent, capture_output=True, text=True, timeout=500
     )
 
 
+@pytest.mark.long
 def test_the_url_is_enough(tmp_path):
     target = tmp_path / "here"
     done = install(f"git+file://{ROOT}", target, CXX="/no/compiler")  # Go and Python are all that it takes

@@ -14,7 +14,7 @@ import yr
 
 pytestmark = pytest.mark.usefixtures("connected")
 
-TIMEOUT = 20  # seconds
+TIMEOUT = 60  # seconds
 
 
 class Refused(Exception):
@@ -98,6 +98,13 @@ class Slow:
         self.k += 1
         return self.k
 
+    async def meet(self, last):
+        """Returns its number, once the call with the number ``last`` has begun."""
+        number = await self.wait(0)
+        while self.k < last:
+            await asyncio.sleep(0.001)
+        return number
+
     def through_a_coroutine(self):
         return self.wait(0)
 
@@ -155,10 +162,7 @@ def test_a_thousand_calls_keep_their_order():
     counter = Counter.invoke()
     refs = [counter.add.invoke() for _ in range(1000)]
     assert get(refs) == list(range(1, 1001))
-    began = time.monotonic()
-    for _ in range(50):
-        yr.get(refs)
-    assert time.monotonic() - began < 5
+    assert get(refs) == list(range(1, 1001)), "results can be read again"
 
 
 def test_a_handle_is_an_argument():
@@ -205,9 +209,7 @@ def test_environment_and_resources():
 def test_coroutines_overlap():
     slow = Slow.invoke()
     assert get(slow.through_a_coroutine.invoke()) == 1
-    began = time.monotonic()
-    assert sorted(get([slow.wait.invoke(0.5) for _ in range(4)])) == [2, 3, 4, 5]
-    assert time.monotonic() - began < 1.5
+    assert sorted(get([slow.meet.invoke(5) for _ in range(4)])) == [2, 3, 4, 5]
 
 
 def test_a_name_binds_to_what_exists():

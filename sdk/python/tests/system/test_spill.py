@@ -115,7 +115,7 @@ def test_views_stay_where_they_are(node):
     check(refs)
 
 
-@pytest.mark.skipif(not os.environ.get("YR_LONG"), reason="a getter waits ten seconds for room; YR_LONG=1")
+@pytest.mark.long  # a getter waits ten seconds for room
 def test_memory_full_of_views_is_an_error_that_ends_with_them(node):
     node()
     refs = put(2 * MEMORY)
@@ -128,6 +128,7 @@ def test_memory_full_of_views_is_an_error_that_ends_with_them(node):
     check(refs)
 
 
+@pytest.mark.long
 def test_calls_and_instances_take_what_is_on_disk(node):
     node()
     refs = put(3 * MEMORY)
@@ -142,6 +143,7 @@ def test_calls_and_instances_take_what_is_on_disk(node):
     assert yr.get(keeper.sums.invoke(), TIMEOUT) == [k * ITEMS for k in range(16)]
 
 
+@pytest.mark.long
 def test_threads_that_read_and_drop(node):
     node()
     refs, errors = put(2 * MEMORY), []
@@ -162,6 +164,7 @@ def test_threads_that_read_and_drop(node):
     assert errors == []
 
 
+@pytest.mark.long
 def test_a_full_disk_is_said_and_costs_nothing_that_was_made(node):
     node("ds_worker.args.spill_size_limit=16777216")
     refs = []
@@ -195,6 +198,7 @@ def test_a_damaged_file_loses_its_object_alone(node, tmp_path):
     check(refs[6:], 6)
 
 
+@pytest.mark.long
 def test_a_daemon_that_is_killed_finds_them_again(node):
     pid = node()["pid"]
     refs = put(2 * MEMORY)

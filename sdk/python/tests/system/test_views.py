@@ -126,7 +126,7 @@ def test_a_large_value_costs_no_descriptor(client):
 def test_mappings_and_descriptors_go_when_nothing_is_read(monkeypatch):
     monkeypatch.setattr(views, "SPARE_SECONDS", 0)
     yr.get(yr.invoke(ones).invoke(2_000_000))
-    kept, end = yr.apis.core.current()._memory._views, time.monotonic() + 10
+    kept, end = yr.apis.core.current()._memory._views, time.monotonic() + 60
     while kept._lent or kept._descriptors:
         assert time.monotonic() < end
         time.sleep(0.02)

@@ -12,7 +12,7 @@ from yr.log import get_logger
 
 pytestmark = pytest.mark.usefixtures("connected")
 
-TIMEOUT = 20  # seconds
+TIMEOUT = 60  # seconds
 
 
 @yr.instance

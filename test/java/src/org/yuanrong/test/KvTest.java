@@ -35,7 +35,7 @@ public class KvTest extends ClusterTest {
 
   private final KVManager kv = KVManager.getSingleton();
 
-  /** Echoes what test_data.py has written. Nothing is closed, and nothing may be lost. */
+  /** Echoes what test_java_data.py has written. Nothing is closed, and nothing may be lost. */
   public static void main(String[] args) throws YRException {
     YR.init();
     YR.kv().set("from-java", YR.kv().get("from-python"), ExistenceOpt.NONE);

@@ -11,7 +11,8 @@ import org.yuanrong.datasystem.DataSystemException;
 import org.yuanrong.datasystem.kv.KVClient;
 
 /**
- * The program of test_data.py that asks for protection, and tries each argument as the secret key.
+ * The program of test_java_data.py that asks for protection, and tries each argument as the secret
+ * key.
  */
 public final class Protection {
   private Protection() {}

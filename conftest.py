@@ -1,0 +1,57 @@
+"""What every pytest suite needs: the binary, an environment for child processes, and the choice of long tests."""
+
+from __future__ import annotations
+
+import gc
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parent
+BINARY = Path(os.environ.get("YR_BIN") or ROOT / "build" / "yr").resolve()
+os.environ["YR_BIN"] = str(BINARY)  # on import: the conftest.py files of the suites read it
+
+
+def prepend(variable: str, *folders: Path) -> None:
+    """Puts folders at the front of a search path in the environment."""
+    os.environ[variable] = os.pathsep.join(filter(None, [*map(str, folders), os.environ.get(variable)]))
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Gives child processes the tested binary, interpreter and SDK. Long tests run with `-m long` or YR_LONG=1."""
+    prepend("PATH", BINARY.parent, Path(sys.executable).parent, ROOT / "build" / "tools" / "bin")
+    prepend("PYTHONPATH", *config.getini("pythonpath"))
+    # Without cached bytecode, each of hundreds of drivers and nodes would compile the SDK.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    sys.dont_write_bytecode = False
+    if not config.option.markexpr and not os.environ.get("YR_LONG"):
+        config.option.markexpr = "not long"
+
+
+def pytest_collection_finish() -> None:
+    """Many tests run the garbage collector, which should not walk pytest's own objects each time."""
+    gc.collect()
+    gc.freeze()
+
+
+@pytest.fixture(scope="session")
+def binary() -> Path:
+    """The yr binary that is tested."""
+    assert BINARY.exists(), f"{BINARY} is missing; `make build` makes it"
+    return BINARY
+
+
+@pytest.fixture(scope="session")
+def cpp_sdk() -> None:
+    """Skips the test unless the C++ SDK has been built. The suites bring an existing build up to date."""
+    if not (ROOT / "build" / "cpp" / "sdk" / "lib" / "libyr-api.so").exists():
+        pytest.skip("the C++ SDK is not built; type `make sdks`")
+
+
+@pytest.fixture(scope="session")
+def java_sdk(cpp_sdk: None) -> None:
+    """Skips the test unless the Java SDK has been built."""
+    if not (ROOT / "build" / "java" / "pom.xml").exists():
+        pytest.skip("the Java SDK is not built; type `make sdks`")
