@@ -7,6 +7,7 @@ SHELL := /bin/bash
 export PATH := $(CURDIR)/build/tools/bin:$(CURDIR)/.venv/bin:$(PATH)
 
 PYTHON := .venv/bin/python
+TEST = $(PYTHON) scripts/test.py $(if $(JOBS),--jobs $(JOBS)) $(ONLY)
 WHEEL := $(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w
 
 .PHONY: help
@@ -32,7 +33,7 @@ java: ## build/java: the jars, with sources and javadoc
 	scripts/java.sh package
 
 .PHONY: sdks
-sdks: cpp
+sdks: cpp ## the SDKs for C++ and Java, which their tests need
 	@scripts/setup.sh java
 	scripts/java.sh build
 
@@ -57,20 +58,26 @@ demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
 	@scripts/demo.sh
 
 .PHONY: test
-test: build sdks ## every test: Go, Python, C++, Java, the whole system, the examples (ONLY=name for one step)
+test: build sdks ## the everyday tests: Go, Python, C++, Java, clusters, the dashboard, the examples (ONLY="go python" JOBS=1)
 	@scripts/setup.sh multinode
+	@scripts/setup.sh browser
+	@$(TEST)
+
+.PHONY: test-long
+test-long: build sdks ## what `make test` leaves out: the race detector, sanitizers, long fault tests, installs, other Pythons (ONLY, JOBS)
+	@scripts/setup.sh browser
 	@scripts/setup.sh pythons 3.9 3.14
-	@$(PYTHON) scripts/test.py $(ONLY)
+	@$(TEST) --long
 
 .PHONY: test-pythons
 test-pythons: build ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
 	@scripts/setup.sh pythons $(filter 3.%,$(or $(ONLY),3.9 3.10 3.11 3.12 3.13 3.14))
-	YR_LONG=1 $(PYTHON) -m pytest -v -rfEs -p no:cacheprovider test/installs/test_pythons.py -k '$(ONLY)'
+	YR_LONG=1 $(PYTHON) -m pytest -v test/installs/test_pythons.py -k '$(ONLY)'
 
 .PHONY: test-packages
 test-packages: build sdks ## as root: the deb under systemd in a clean Debian, the rpm, the image, and the Helm chart's pods
 	@scripts/setup.sh test-packages
-	$(PYTHON) -m pytest -q -p no:cacheprovider --timeout 1200 test/packages
+	$(PYTHON) -m pytest -q --timeout 1200 test/packages
 
 .PHONY: test-ray
 test-ray: build ## jobs submitted by Ray's own client, which it installs
@@ -80,12 +87,12 @@ test-ray: build ## jobs submitted by Ray's own client, which it installs
 .PHONY: test-ml
 test-ml: build ## torch, polars, scikit-learn and Dask, which it installs; then the time to get a tensor
 	@scripts/setup.sh ml
-	PATH=$(CURDIR)/build:$$PATH PYTHONPATH=$(CURDIR)/sdk/python build/tools/ml/bin/python -m pytest -q -p no:cacheprovider --timeout 300 test/ml
+	build/tools/ml/bin/python -m pytest -q --timeout 300 test/ml
 	build/yr bench --python build/tools/ml/bin/python -- get-tensor
 
 .PHONY: test-devices
 test-devices: build cpp ## device objects; with DEVICE=cuda or DEVICE=ascend on two real cards
-	YR_LONG=1 YR_TEST_DEVICE=$(DEVICE) PYTHONPATH=sdk/python $(PYTHON) -m pytest -q -p no:cacheprovider test/devices
+	YR_LONG=1 YR_TEST_DEVICE=$(DEVICE) $(PYTHON) -m pytest -q test/devices
 
 .PHONY: test-downstream
 test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-ascend and vllm-omni, which it installs with torch
@@ -211,6 +218,10 @@ soak-keys: ## keys, and homes of streams, simulated under 200 000 faults (FAULTS
 .PHONY: soak-durable
 soak-durable: ## records: a history under 1000 faults (FAULTS=n SEED=n) must be linearizable
 	YR_FAULTS=$(or $(FAULTS),1000) YR_SEED=$(SEED) go test ./pkg/durable -run TestLinearizableUnderFaults -count 1 -v -timeout 60m
+
+.PHONY: soak-sim
+soak-sim: ## a whole cluster, simulated in one process under 10 000 faults (FAULTS=n SEED=n)
+	YR_FAULTS=$(or $(FAULTS),10000) YR_SEED=$(SEED) go test ./test/sim -run TestFaults -count=1 -timeout 2h -v
 
 FUZZTIME ?= 20s
 .PHONY: fuzz

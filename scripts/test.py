@@ -1,217 +1,188 @@
-"""make test: runs every test of the project, says what passed, and exits 1 if anything failed.
+"""make test and make test-long: runs the steps of a suite side by side, and exits 1 if anything failed.
 
-    scripts/test.py [STEP...]
+    scripts/test.py [--long] [--jobs N] [STEP...]
 
-Each step writes its output to build/test/<step>.log; of a failed one, what failed is shown here too.
+Each step writes its output to build/test/<step>.log. The failures of a step are also printed here.
+With CI=true, a step in which no test passed fails.
 """
 
 from __future__ import annotations
 
-import json
+import argparse
+import contextlib
 import os
-import re
 import signal
 import subprocess
 import sys
+import tempfile
+import threading
 import time
-from collections import defaultdict
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Callable
 
+from outcomes import Outcome, read_go, read_gtest, read_pytest
+
 ROOT = Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build" / "test"
-SHOWN = 80  # lines of a failure
-
-# Packages whose goroutines share memory. The race detector costs minutes where etcd has to be compiled for it, and
-# what imports etcd is wiring. agent/keys has one goroutine.
-RACE = [
-    "./agent",
-    "./agent/launch/...",
-    "./agent/line",
-    "./agent/route",
-    "./agent/session",
-    "./store/...",
-    "./scheduler/...",
-    "./pkg/wire/...",
-    "./pkg/supervise/...",
-    "./pkg/peer/...",
-    "./pkg/durable/...",
-    "./workloads/tasks/home",
-    "./workloads/actors",
-    "./workloads/ownership",
-    "./workloads/pool",
-    "./master/table/...",
-]
-NOT_UNIT = {"test", "build"}
-UNIT = [f"./{d.name}/..." for d in sorted(ROOT.glob("[a-z]*/")) if d.name not in NOT_UNIT and any(d.rglob("*.go"))]
-
-
-@dataclass
-class Outcome:
-    """What the output of a step says: how many tests passed and failed, text for the log, and the part that failed."""
-
-    passed: int = 0
-    failed: int = 0
-    log: str = ""
-    failure: list[str] = field(default_factory=list)
-
-
-def read_plain(output: str) -> Outcome:
-    """Reads a command that counts nothing."""
-    return Outcome(log=output, failure=output.splitlines()[-SHOWN:])
-
-
-def read_pytest(output: str) -> Outcome:
-    """Reads pytest's last line."""
-
-    def count(pattern: str) -> int:
-        return sum(int(number) for number in re.findall(pattern, output))
-
-    failure = output.splitlines()[-SHOWN:]
-    return Outcome(count(r"(\d+) passed"), count(r"(\d+) (?:failed|errors?)\b"), output, failure)
-
-
-def before_logs(said: str) -> str:
-    """What a failed test said itself: the logs of its nodes follow that, and are long."""
-    return re.split(r"(?m)^ *cluster\.go:\d+: --- ", said, maxsplit=1)[0]
-
-
-def read_go(output: str) -> Outcome:
-    """Reads the events of `go test -json`; what is no event comes from the compiler."""
-    outcome, said, results = Outcome(), defaultdict(list), {}
-    hung = None
-    for line in output.splitlines(keepends=True):
-        if not line.startswith('{"'):
-            outcome.log += line
-            outcome.failure.append(line.rstrip())
-            continue
-        event = json.loads(line)
-        test = (event.get("Package") or event.get("ImportPath"), event.get("Test"))
-        text = event.get("Output", "")
-        outcome.log += text
-        said[test].append(text)
-        if text.startswith("panic: test timed out"):
-            hung = test
-        if event["Action"] in ("pass", "fail") and event.get("Test"):
-            results[test] = event["Action"]
-        if event["Action"] in ("fail", "build-fail"):
-            outcome.failure += before_logs("".join(said[test])).splitlines()[-SHOWN:]
-    if hung:
-        dump = "".join(said[hung]).partition("panic: test timed out")[2].splitlines()
-        outcome.failure += [*dump[:8], *[line for line in dump if str(ROOT) in line][:SHOWN]]
-    # A test that has subtests is counted by them.
-    parents = {(package, name.rpartition("/")[0]) for package, name in results}
-    leaves = [result for test, result in results.items() if test not in parents]
-    outcome.passed, outcome.failed = leaves.count("pass"), leaves.count("fail")
-    return outcome
+# The timeouts end what hangs. They leave room for a busy machine that has compiled nothing yet.
+STEP_SECONDS = 1500
+GO_PACKAGE_SECONDS = 1200  # less than a step's, so that Go names the test that hangs and prints its stacks
+CLEANUP_SECONDS = 30  # between SIGINT, on which pytest stops its nodes, and SIGKILL
 
 
 @dataclass
 class Step:
-    """One command, its bound in seconds, and the reader of its output."""
+    """One command, the reader of its output, and its timeout."""
 
     name: str
     command: list[str]
-    seconds: int
-    read: Callable[[str], Outcome] = read_plain
+    read: Callable[[str], Outcome]
+    seconds: float = STEP_SECONDS
 
 
-def go_test(name: str, *arguments: str, seconds: int, each: int = 0) -> Step:
-    """``each`` bounds one package, well within the step: so a test that hangs is named, with its stacks."""
-    return Step(name, ["go", "test", "-json", "-timeout", f"{each or seconds - 120}s", *arguments], seconds, read_go)
+def go_test(name: str, *arguments: str) -> Step:
+    # `make lint` runs vet.
+    command = ["go", "test", "-json", "-count=1", "-vet=off", f"-timeout={GO_PACKAGE_SECONDS}s", *arguments]
+    return Step(name, command, read_go)
 
 
-def pytest(name: str, *paths: str, seconds: int) -> Step:
-    return Step(name, [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *paths], seconds, read_pytest)
+def pytest(name: str, *arguments: str) -> Step:
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--durations=10", *arguments]
+    return Step(name, command, read_pytest)
 
 
-# The bounds end what hangs. They leave room for a busy machine that has compiled nothing yet.
-STEPS = [
-    Step("vet", ["go", "vet", "./..."], 900),
-    go_test("go", *UNIT, seconds=1500, each=600),
-    pytest("python", "sdk/python/tests", seconds=1200),
-    go_test("race", "-race", "-short", *RACE, seconds=1800, each=600),
-    go_test("system", "-count=1", "./test", "./test/harness/...", seconds=1500),
-    go_test("nodes", "-count=1", "-parallel=3", "./test/several", seconds=1500),
-    Step("native", ["scripts/cpp.sh", "test"], 1200),
-    pytest("cpp", "test/cpp", seconds=1500),
-    pytest("devices", "test/devices", seconds=900),
-    pytest("java", "test/java", seconds=1200),
-    pytest("languages", "test/languages", seconds=1200),
-    pytest("tasks", "test/tasks", seconds=1200),
-    Step("dashboard", ["scripts/dashboard.sh", "test"], 1200, read_pytest),
-    pytest("conformance", "test/conformance/python", seconds=1200),
-    Step("sanitizers", ["scripts/cpp.sh", "sanitize"], 1200),
-    pytest("examples", "examples/python", seconds=900),
-    pytest("installs", "-rfEs", "test/installs", seconds=1500),
-]
-
-# These steps leave a core idle. In a whole run it compiles for a later step, which reports whatever fails in that.
-MEANWHILE = {
-    "python": ["go", "list", "-race", "-export", "-test", "-deps", *RACE],
-    "conformance": ["scripts/cpp.sh", "instrument", "thread", "address,undefined"],
-}
+def go_packages() -> list[str]:
+    """Returns the Go packages outside test/ that have tests."""
+    template = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"
+    listed = subprocess.check_output(["go", "list", "-e", "-f", template, "./..."], cwd=ROOT, text=True)
+    return [package for package in listed.split() if not f"{package}/".startswith(("yr/test/", "yr/build/"))]
 
 
-def run_and_compile(step: Step) -> Outcome:
-    """Runs one step, and beside it what MEANWHILE names."""
-    command = ["nice", "-n", "19", *MEANWHILE.get(step.name, ["true"])]
-    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
-        return run(step)
+def daily_steps(packages: Sequence[str]) -> list[Step]:
+    """Returns the steps of `make test`, the longest first."""
+    return [
+        go_test("nodes", "./test/several"),
+        pytest("python", "sdk/python/tests", "scripts"),
+        go_test("go", *packages),
+        go_test("system", "./test", "./test/harness/..."),
+        pytest("dashboard", "test/dashboard"),
+        pytest("conformance", "test/conformance"),
+        pytest("cpp", "test/cpp"),
+        pytest("tasks", "test/tasks"),
+        Step("native", ["scripts/cpp.sh", "test"], read_gtest),
+        pytest("java", "test/java"),
+        pytest("languages", "test/languages"),
+        pytest("devices", "test/devices"),
+        pytest("examples", "examples/python"),
+    ]
 
 
-def run(step: Step) -> Outcome:
-    """Runs one step and prints a line about it, and what failed."""
-    print(f"{step.name:<12}", end="", flush=True)
-    began = time.monotonic()
-    process = subprocess.Popen(
-        step.command,
-        cwd=ROOT,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        errors="replace",
-    )
-    try:
-        output, _ = process.communicate(timeout=step.seconds)
-    except subprocess.TimeoutExpired:
-        process.kill()
-        output = process.communicate()[0] + f"\nended after {step.seconds} s\n"
-    outcome = step.read(output)
-    if process.returncode != 0:
+def long_steps(packages: Sequence[str]) -> list[Step]:
+    """Returns the steps of `make test-long`, the longest first."""
+    return [
+        go_test("race", "-race", "-short", *packages),
+        go_test("faults", "-tags=long", "-run=^TestLong", "./test/..."),
+        pytest("python-long", "-m", "long", "--ignore=test/installs"),
+        pytest("installs", "-m", "long", "test/installs"),
+        Step("sanitizers", ["scripts/cpp.sh", "sanitize"], read_gtest),
+    ]
+
+
+def end_group(process: subprocess.Popen[bytes]) -> None:
+    """Ends the process group of a step, after giving its leader time to clean up."""
+    with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
+        os.killpg(process.pid, signal.SIGINT)
+        process.wait(CLEANUP_SECONDS)
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
+
+
+def run(step: Step, interrupted: threading.Event, ci: bool) -> Outcome:
+    """Runs a step until it ends, times out or is interrupted."""
+    began, problem = time.monotonic(), ""
+    with tempfile.TemporaryFile() as output:  # a daemon that outlives the step would keep a pipe open
+        process = subprocess.Popen(
+            step.command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
+        )
+        while process.poll() is None:
+            if interrupted.wait(0.1) or time.monotonic() - began > step.seconds:
+                problem = f"the step was stopped after {time.monotonic() - began:.0f} s"
+                end_group(process)
+        output.seek(0)
+        outcome = step.read(output.read().decode(errors="replace"))
+    outcome.seconds = time.monotonic() - began
+    if not problem and not outcome.failed:
+        if process.returncode != 0:
+            problem = f"the step ended with status {process.returncode}"
+        elif ci and not outcome.passed:
+            problem = "no test of this step ran, which is a failure with CI=true"
+    if problem:
         outcome.failed = max(outcome.failed, 1)
-    log = LOGS / f"{step.name}.log"
-    log.write_text(outcome.log)
-
-    counts = (
-        f"{outcome.passed:>5} passed {outcome.failed:>5} failed" if outcome.passed + outcome.failed else f"{'ok':>12}"
-    )
-    print(f"{counts:<25} {time.monotonic() - began:>7.1f} s", flush=True)
-    for reason in re.findall(r"(?m)^SKIPPED \S+ \S+ (.*)", output):
-        print(f"  skipped: {reason}", flush=True)
-    if outcome.failed:
-        print("\n".join(["", *outcome.failure, ""]))
-        print(f"all of it: {log.relative_to(ROOT)}; again alone: make test ONLY={step.name}\n", flush=True)
+        outcome.failure.append(problem)
+        outcome.log += f"\n{problem}\n"
     return outcome
 
 
-def main() -> int:
-    """Runs the named steps, or all of them."""
-    unknown = set(sys.argv[1:]) - {step.name for step in STEPS}
-    if unknown:
-        print(f"no step {', '.join(sorted(unknown))}; there are {', '.join(step.name for step in STEPS)}")
-        return 2
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # ignored in a background job, and tests press Ctrl-C
-    LOGS.mkdir(parents=True, exist_ok=True)
-    os.environ["PYTHONPATH"] = str(ROOT / "sdk" / "python")
-    os.environ["PATH"] = f"{ROOT / 'build'}:{os.environ['PATH']}"
-    os.environ["YR_BIN"] = str(ROOT / "build" / "yr")
-    outcomes = [run(step) for step in STEPS if step.name in sys.argv[1:]] or list(map(run_and_compile, STEPS))
-    failed = sum(outcome.failed for outcome in outcomes)
-    print(f"\n{sum(outcome.passed for outcome in outcomes)} passed, {failed} failed")
+def report(step: Step, outcome: Outcome, target: str, logs: Path) -> None:
+    """Writes the log of a step, and prints its counts, the reasons of its skips and its failures."""
+    log = logs / f"{step.name}.log"
+    log.write_text(outcome.log)
+    counts = f"{outcome.passed:>5} passed {outcome.failed:>4} failed {outcome.skipped:>4} skipped"
+    print(f"{step.name:<12}{counts} {outcome.seconds:>7.1f} s")
+    for reason, count in outcome.skips.most_common():
+        print(f"  {count} skipped: {reason}")
+    if outcome.failed:
+        print("\n".join(["", *outcome.failure, ""]))
+        print(f"whole log: {os.path.relpath(log)}; to run it alone: make {target} ONLY={step.name}\n")
+    sys.stdout.flush()
+
+
+def run_all(steps: Sequence[Step], jobs: int, target: str, logs: Path, ci: bool) -> int:
+    """Runs the steps in their order, `jobs` at a time, and returns the exit status."""
+    logs.mkdir(parents=True, exist_ok=True)
+    interrupted, outcomes = threading.Event(), []
+    pool = ThreadPoolExecutor(jobs)
+    try:
+        running = {pool.submit(run, step, interrupted, ci): step for step in steps}
+        for future in as_completed(running):
+            outcomes.append(future.result())
+            report(running[future], outcomes[-1], target, logs)
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
+        interrupted.set()
+        pool.shutdown()
+    passed, failed = sum(each.passed for each in outcomes), sum(each.failed for each in outcomes)
+    print(f"\n{passed} passed, {failed} failed, {sum(each.skipped for each in outcomes)} skipped")
     return 1 if failed else 0
+
+
+def main() -> int:
+    """Runs the named steps of a suite, or all of them."""
+    parser = argparse.ArgumentParser(description="Runs the steps of a test suite side by side.")
+    parser.add_argument("--long", action="store_true", help="the suite of `make test-long`")
+    # Steps often wait for timers, so one step for each core would leave cores idle.
+    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)) + 1, help="steps at a time")
+    parser.add_argument("names", nargs="*", metavar="STEP")
+    arguments = parser.parse_args()
+    target, suite = ("test-long", long_steps) if arguments.long else ("test", daily_steps)
+    steps = suite(go_packages())
+    known = [step.name for step in steps]
+    if unknown := [name for name in arguments.names if name not in known]:
+        parser.error(f"make {target} has no step {', '.join(unknown)}; its steps are {', '.join(known)}")
+    # Steps have process groups of their own, so this process ends them. A handler for SIGINT also keeps the steps of
+    # a background job from inheriting an ignored SIGINT: tests press Ctrl-C.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or the Python programs of Go tests compile the SDK every time
+    chosen = [step for step in steps if not arguments.names or step.name in arguments.names]
+    try:
+        return run_all(chosen, arguments.jobs, target, LOGS, os.environ.get("CI") == "true")
+    except KeyboardInterrupt:
+        return 130
 
 
 if __name__ == "__main__":

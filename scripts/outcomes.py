@@ -1,0 +1,101 @@
+"""Reads the output of go test, pytest and GoogleTest for scripts/test.py: counts, reasons of skips, and failures."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+SHOWN = 80  # lines of a failure
+NO_REASON = "no reason given"
+
+
+@dataclass
+class Outcome:
+    """The result of one step."""
+
+    passed: int = 0
+    failed: int = 0
+    skips: Counter[str] = field(default_factory=Counter)  # skipped tests by reason
+    log: str = ""
+    failure: list[str] = field(default_factory=list)  # the lines to print if the step failed
+    seconds: float = 0
+
+    @property
+    def skipped(self) -> int:
+        """The number of skipped tests."""
+        return sum(self.skips.values())
+
+
+def total(pattern: str, text: str) -> int:
+    return sum(int(number) for number in re.findall(pattern, text))
+
+
+def read_pytest(output: str) -> Outcome:
+    """Reads the summary of `pytest -q -rs`. The text before it may quote the output of another pytest."""
+    outcome = Outcome(log=output, failure=output.splitlines()[-SHOWN:])
+    closing = re.findall(r"(?m)^\d+ \w+.* in [\d.]+s\b", output)
+    if closing:
+        outcome.passed = total(r"(\d+) passed", closing[-1])
+        outcome.failed = total(r"(\d+) (?:failed|errors?)\b", closing[-1])
+    summary = output.rpartition(" short test summary info ")[2]
+    for count, reason in re.findall(r"(?m)^SKIPPED \[(\d+)\] \S+ (.*)", summary):
+        outcome.skips[reason] += int(count)
+    return outcome
+
+
+def read_gtest(output: str) -> Outcome:
+    """Reads `ctest --verbose` of GoogleTest programs that run with --gtest_brief."""
+    text = re.sub(r"(?m)^\d+: ?", "", output)  # ctest puts the number of the program before each line
+    outcome = Outcome(log=output, failure=text.splitlines()[-SHOWN:])
+    outcome.passed = total(r"(?m)^\[  PASSED  \] (\d+) test", text)
+    outcome.failed = len(re.findall(r"(?m)^\[  FAILED  \] .* \(\d+ ms\)$", text))
+    outcome.skips.update(reason or NO_REASON for reason in re.findall(r"(?m)^\S+:\d+: Skipped\n(.*)", text))
+    return outcome
+
+
+def before_logs(said: str) -> str:
+    """Returns the output of a failed Go test without the long logs of its nodes."""
+    return re.split(r"(?m)^ *cluster\.go:\d+: --- ", said, maxsplit=1)[0]
+
+
+def skip_reason(said: str) -> str:
+    """Returns the last message of a skipped Go test, which is the argument of t.Skip."""
+    messages = re.findall(r"(?m)^ +\S+\.go:\d+: (.*)", said)
+    return (messages[-1] if messages else "") or NO_REASON
+
+
+def read_go(output: str) -> Outcome:
+    """Reads the events of `go test -json`. Other lines come from the compiler."""
+    outcome, log, hung = Outcome(), [], None
+    said: dict[tuple[str, str], list[str]] = defaultdict(list)
+    results: dict[tuple[str, str], str] = {}
+    for line in output.splitlines(keepends=True):
+        if not (line.startswith('{"') and line.endswith("}\n")):
+            log.append(line)
+            outcome.failure.append(line.rstrip())
+            continue
+        event = json.loads(line)
+        test = (event.get("Package") or event.get("ImportPath"), event.get("Test", ""))
+        text = event.get("Output", "")
+        log.append(text)
+        said[test].append(text)
+        if text.startswith("panic: test timed out"):
+            hung = test
+        if event["Action"] in ("pass", "fail", "skip") and event.get("Test"):
+            results[test] = event["Action"]
+        if event["Action"] in ("fail", "build-fail"):
+            outcome.failure += before_logs("".join(said[test])).splitlines()[-SHOWN:]
+    if hung:
+        dump = "".join(said[hung]).partition("panic: test timed out")[2].splitlines()
+        outcome.failure += [*dump[:8], *[line for line in dump if str(ROOT) in line][:SHOWN]]
+    # A test that has subtests is counted by them.
+    parents = {(package, name[: slash.start()]) for package, name in results for slash in re.finditer("/", name)}
+    leaves = {test: result for test, result in results.items() if test not in parents}
+    counts = Counter(leaves.values())
+    outcome.passed, outcome.failed, outcome.log = counts["pass"], counts["fail"], "".join(log)
+    outcome.skips.update(skip_reason("".join(said[test])) for test, result in leaves.items() if result == "skip")
+    return outcome
