@@ -68,6 +68,7 @@ def daily_steps(packages: Sequence[str]) -> list[Step]:
         pytest("python", "sdk/python/tests", "scripts"),
         go_test("go", *packages),
         go_test("system", "./test", "./test/harness/..."),
+        go_test("sim", "./test/sim/..."),
         pytest("dashboard", "test/dashboard"),
         pytest("conformance", "test/conformance"),
         pytest("cpp", "test/cpp"),
@@ -83,7 +84,7 @@ def daily_steps(packages: Sequence[str]) -> list[Step]:
 def long_steps(packages: Sequence[str]) -> list[Step]:
     """Returns the steps of `make test-long`, the longest first."""
     return [
-        go_test("race", "-race", "-short", *packages),
+        go_test("race", "-race", "-short", *packages, "./test/sim/..."),
         go_test("faults", "-tags=long", "-run=^TestLong", "./test/..."),
         pytest("python-long", "-m", "long", "--ignore=test/installs"),
         pytest("installs", "-m", "long", "test/installs"),
