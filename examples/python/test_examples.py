@@ -151,6 +151,14 @@ def alone(tmp_path: Path):
     assert processes_marked(mark) == []
 
 
+@pytest.fixture
+def needs(program: str, request: pytest.FixtureRequest) -> None:
+    """Device objects use a library of the C++ SDK."""
+    if program == "09_devices.py":
+        request.getfixturevalue("cpp_sdk")
+
+
+@pytest.mark.usefixtures("needs")
 @pytest.mark.parametrize("program", OUTPUT)
 def test_on_a_running_cluster(program: str, cluster: dict[str, str]) -> None:
     assert_prints(run(program, env=cluster), OUTPUT[program])
@@ -164,6 +172,7 @@ ALONE = [
 ]
 
 
+@pytest.mark.usefixtures("needs")
 @pytest.mark.parametrize("program", ALONE)
 def test_alone(program: str, alone: dict[str, str]) -> None:
     assert_prints(run(program, env=alone), OUTPUT[program])

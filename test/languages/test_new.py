@@ -4,7 +4,7 @@ import pytest
 from peers import ROOT, YR
 
 
-@pytest.mark.parametrize("language", ["cpp", "java"])
+@pytest.mark.parametrize("language", ["cpp", pytest.param("java", marks=pytest.mark.long)])  # Maven starts slowly
 def test_a_new_project_runs(node, language, tmp_path):
     folder = tmp_path / "my project"
     _, commands = node.run(YR, "new", language, folder).split("\n", 1)

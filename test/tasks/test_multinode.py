@@ -11,11 +11,13 @@ HERE = Path(__file__).parent
 BIN = ROOT / "build" / "tools" / "multinode" / "bin"
 MULTINODE, PYTHON = BIN / "multinode", BIN / "python"
 
+pytestmark = pytest.mark.skipif(
+    not MULTINODE.exists(), reason="the multinode client is not installed; type `scripts/setup.sh multinode`"
+)
+
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    if not MULTINODE.exists():
-        pytest.skip("the multinode client is not installed; type `scripts/setup.sh multinode`")
     node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=str(PYTHON))
     try:
         node.start(cpu=3000)
