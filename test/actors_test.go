@@ -158,9 +158,11 @@ func TestAStoredMessageThatKillsItsHostIsADeadLetter(t *testing.T) {
 }
 
 func TestClassesOfActorsOutliveTheirProgramAndTheNode(t *testing.T) {
-	t.Setenv(actors.KeyVariable, strings.Repeat("A", 43)+"=")
+	t.Parallel()
 	impatient := []string{"-s", "values.actors.timeout_seconds=4"}
-	c := harness.Start(t, impatient...)
+	c := harness.New(t)
+	c.Env = []string{actors.KeyVariable + "=" + strings.Repeat("A", 43) + "="}
+	c.MustStart(impatient...)
 	code := harness.Folder(t, map[string]string{"door.py": `
 from yr import actors
 def handler(event, context):
@@ -188,7 +190,7 @@ def takes_the_whole_node():
     return yr.actors.ref("Clock", "c").note("secret")
 
 assert yr.get(takes_the_whole_node.invoke()) == "SECRET"
-with fails(yr.actors.ActorError, "took longer", within=60):
+with fails(yr.actors.ActorError, "took longer"):
     Clock.named("c").hang()
 `, code)
 	c.Stop()
@@ -199,7 +201,7 @@ with fails(yr.actors.ActorError, "took longer", within=60):
 	c.MustYr("deploy", code+"/door.py:handler", "--name", "demo/door")
 	require.Contains(t, c.MustYr("invoke", "demo/door", `{"word": "web"}`), "WEB")
 	c.Stop()
-	t.Setenv(actors.KeyVariable, "")
+	c.Env = []string{actors.KeyVariable + "="}
 	c.MustStart(impatient...)
 	require.Contains(t, c.Yr("actors", "call", "c", "note", `"x"`).Err, actors.KeyVariable)
 }
@@ -212,6 +214,7 @@ func TestTheExampleOfActorsOnATemporaryCluster(t *testing.T) {
 
 // No package index has that SDK. It listens on fixed ports, so it runs in a network of its own.
 func TestSpawnsOwnPythonSDK(t *testing.T) {
+	t.Parallel()
 	python := os.Getenv("YR_TEST_SPAWN")
 	if python == "" {
 		t.Skip("YR_TEST_SPAWN names no Python that has eigr's spawn package")

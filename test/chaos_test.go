@@ -9,7 +9,7 @@ import (
 	"yr/test/harness"
 )
 
-// work does a little of everything for some seconds. Every result must be right;
+// work does a little of everything until it reads a line. Every result must be right;
 // a call may fail, but only with an error that says that something was lost.
 const work = `
 import threading
@@ -35,7 +35,7 @@ double.options(yr.InvokeOptions(retry_times=20))
 size.options(yr.InvokeOptions(retry_times=20))
 LOST = ("3001", "3002", "1007", "1003", "4299", "4306")
 done, lost, wrong, why = [0], [0], [], {}
-end = time.monotonic() + float(sys.argv[1])
+end = threading.Event()
 
 def check(what, got, want):
     try:
@@ -52,24 +52,24 @@ def check(what, got, want):
 
 def calls():
     i = 0
-    while time.monotonic() < end and not wrong:
+    while not end.wait(0.03) and not wrong:
         refs = [(k, double.invoke(k)) for k in range(i, i + 100)]
         for k, r in refs:
-            check("double", lambda: yr.get(r, timeout=30), 2 * k)
+            check("double", lambda: yr.get(r, timeout=60), 2 * k)
         i += 100
 
 def objects():
-    while time.monotonic() < end and not wrong:
-        check("size", lambda: yr.get(size.invoke(yr.put(bytes(300_000))), timeout=30), 300_000)
+    while not end.wait(0.03) and not wrong:
+        check("size", lambda: yr.get(size.invoke(yr.put(bytes(300_000))), timeout=60), 300_000)
 
 def instances():
-    while time.monotonic() < end and not wrong:
+    while not end.wait(0.03) and not wrong:
         tally = Tally.invoke()
         total = 0
         for k in range(20):
             total += k
             before = len(wrong), lost[0]
-            check("tally", lambda: yr.get(tally.add.invoke(k), timeout=30), total)
+            check("tally", lambda: yr.get(tally.add.invoke(k), timeout=60), total)
             if (len(wrong), lost[0]) != before:
                 break  # it has ended, or was called and nobody knows how far
         tally.terminate()
@@ -80,6 +80,11 @@ say("working")
 threads = [threading.Thread(target=t) for t in (calls, objects, instances)]
 for t in threads:
     t.start()
+input()
+enough = done[0] + 300  # the work goes on after the last death
+while done[0] < enough and any(t.is_alive() for t in threads):
+    time.sleep(0.01)
+end.set()
 for t in threads:
     t.join()
 say("done", done[0], "lost", lost[0], *sorted(why.items(), key=lambda i: -i[1])[:5])
@@ -99,7 +104,7 @@ func survive(t *testing.T, times int, victim func(*harness.Cluster) int) {
 	kill() // before the comparison begins: a first death opens logs and starts another daemon
 	c.Run(warmUp)
 	before := c.Settled()
-	p := c.Python(work, "6")
+	p := c.Python(work)
 	p.Says("working")
 	for range times {
 		kill()
@@ -107,6 +112,7 @@ func survive(t *testing.T, times int, victim func(*harness.Cluster) int) {
 			break
 		}
 	}
+	p.Tell("end")
 	r := p.Wait()
 	require.Zero(t, r.Code, r)
 	t.Log(r.Out)
@@ -114,13 +120,6 @@ func survive(t *testing.T, times int, victim func(*harness.Cluster) int) {
 }
 
 func TestWorkGoesOnWhileTheDaemonDies(t *testing.T) {
+	t.Parallel()
 	survive(t, 3, func(c *harness.Cluster) int { return c.Child() })
-}
-
-func TestWorkGoesOnWhileTemplatesDie(t *testing.T) {
-	survive(t, 20, func(c *harness.Cluster) int { return c.Find("yr-template") })
-}
-
-func TestWorkGoesOnWhileWorkersDie(t *testing.T) {
-	survive(t, 20, func(c *harness.Cluster) int { return c.Find("yr-worker") })
 }

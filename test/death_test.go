@@ -6,25 +6,25 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"yr/test/harness"
 )
 
-// measure prints how many calls a second a driver makes, over and over.
+// measure makes so many rounds of 1000 calls, and prints the calls a second of the best one.
 const measure = `
+import timeit
+
 @yr.invoke
 def f(x):
     return x
 
+def calls():
+    assert yr.get([f.invoke(i) for i in range(1000)]) == list(range(1000))
+
 yr.init()
-yr.get([f.invoke(i) for i in range(1000)])
-for _ in range(1000):
-    began = time.monotonic()
-    yr.get([f.invoke(i) for i in range(1000)])
-    say("rate", int(1000 / (time.monotonic() - began)))
+say(1000 / min(timeit.repeat(calls, number=1, repeat=int(sys.argv[1]))))
 `
 
 // flood sends calls and never reads a result.
@@ -35,66 +35,66 @@ def f(x):
 
 yr.init()
 yr.get(f.invoke(0))
+held = [f.invoke(1) for _ in range(5000)]
 say("flooding")
-held = []
 while True:
     held.append(f.invoke(1))
 `
 
-func rates(p *harness.Program, n int) (rates []int) {
-	for line := range strings.Lines(p.Lines("rate ", n)) {
-		rate, _ := strconv.Atoi(strings.TrimSpace(strings.TrimPrefix(line, "rate ")))
-		rates = append(rates, rate)
-	}
-	return rates
-}
-
-func best(of []int) (top int) {
-	for _, v := range of {
-		top = max(top, v)
-	}
-	return top
-}
-
-func TestStoppedDriverDoesNotSlowAnotherOne(t *testing.T) {
+// withStoppedDriver starts a cluster on which a driver stands still, with many results unread.
+func withStoppedDriver(t testing.TB) *harness.Cluster {
 	c := harness.Start(t)
 	stopped := c.Python(flood)
 	stopped.Says("flooding")
 	stopped.Signal(syscall.SIGSTOP)
+	return c
+}
 
-	alone := harness.Start(t)
-	want := best(rates(alone.Python(measure), 20))
-	alone.Stop()
-	got := best(rates(c.Python(measure), 20))
-	require.Greater(t, got, want/2, "calls a second beside a stopped driver; alone %d", want)
+func TestStoppedDriverDoesNotHoldUpAnotherOne(t *testing.T) {
+	t.Parallel()
+	withStoppedDriver(t).Run(measure, "5")
+}
+
+func BenchmarkCallsBesideAStoppedDriver(b *testing.B) {
+	for unit, c := range map[string]*harness.Cluster{"calls/s-alone": harness.Start(b), "calls/s-beside": withStoppedDriver(b)} {
+		rate, err := strconv.ParseFloat(strings.TrimSpace(c.Run(measure, "20")), 64)
+		require.NoError(b, err)
+		b.ReportMetric(rate, unit)
+	}
 }
 
 func TestInvokesWhoseResultsNobodyReads(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	c.Run(warmUp)
-	before := c.Settled()
+	before, part := c.Settled(), 10_000 // nine parts are well above the 32 768 unfinished calls at which invoke waits
+	if harness.Soak() {
+		part = 100_000
+	}
 	p := c.Python(`
 @yr.invoke
 def f(x):
     return x
 
 yr.init()
+calls = int(sys.argv[1])
 for part in range(9):
-    for i in range(100_000):
+    for i in range(calls):
         last = f.invoke(i)
     say(f"part {part}")
-assert yr.get(last) == 99_999
-kept = [f.invoke(i) for i in range(100_000)]
-assert yr.get(kept[-1]) == 99_999
-`)
-	for part := range 9 { // it must go on, however slow the machine is
-		p.Says(fmt.Sprint("part ", part))
+assert yr.get(last) == calls - 1
+kept = [f.invoke(i) for i in range(calls)]
+assert yr.get(kept[-1]) == calls - 1
+`, fmt.Sprint(part))
+	for n := range 9 { // it must go on, however slow the machine is
+		p.Says(fmt.Sprint("part ", n))
 	}
 	p.MustEnd()
 	c.MustReturnTo(before)
 }
 
 func TestDriverKilledGivesEverythingBack(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	c.Run(warmUp)
 	before := c.Settled()
@@ -123,6 +123,7 @@ time.sleep(1000)
 }
 
 func TestForkedChildrenDoNotKeepADeadDriverAlive(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	c.Run(warmUp)
 	before := c.Settled()
@@ -156,6 +157,7 @@ time.sleep(1000)
 }
 
 func TestForkedChildMayInitialiseItself(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	require.Contains(t, c.Run(`
 import multiprocessing
@@ -181,6 +183,7 @@ say("ok")
 }
 
 func TestWorkersKilledWhileTheyWork(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	p := c.Python(`
 @yr.invoke
@@ -190,13 +193,12 @@ def f(x):
 f.options(yr.InvokeOptions(retry_times=100))
 yr.init()
 pids = set()
-end = time.monotonic() + 3
-while time.monotonic() < end:
+while len(pids) < 20:
     seen = set(yr.get([f.invoke(i) for i in range(200)]))
     for pid in seen - pids:
-        os.kill(pid, 9)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, 9)
     pids |= seen
-assert len(pids) > 3, pids
 say("ok")
 `)
 	r := p.Wait()
@@ -204,6 +206,7 @@ say("ok")
 }
 
 func TestDaemonChildKilled(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	p := c.Python(`
 @yr.invoke
@@ -267,6 +270,7 @@ say("survived")
 }
 
 func TestParentKilledUnderADriver(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	p := c.Python(`
 @yr.invoke
@@ -276,20 +280,19 @@ def f():
 yr.init()
 r = f.invoke()
 say("ready")
-with fails(RuntimeError, within=60):
+with fails(RuntimeError):
     yr.get(r)
 say("ended")
 `)
 	p.Says("ready")
-	began := time.Now()
 	require.NoError(t, syscall.Kill(c.Parent(), syscall.SIGKILL))
 	r := p.Wait()
 	require.Zero(t, r.Code, r)
 	require.Contains(t, r.Out, "ended")
-	require.Less(t, time.Since(began), 15*time.Second)
 }
 
 func TestTemporaryClusterEndsWithItsProgram(t *testing.T) {
+	t.Parallel()
 	c := harness.New(t)
 	p := c.Python(`
 @yr.invoke

@@ -17,6 +17,7 @@ import (
 // TestKeysOutliveTheDaemon kills the daemon's process while a program writes keys:
 // whatever was answered is there afterwards.
 func TestKeysOutliveTheDaemon(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	client, err := datasystem.Dial(t.Context(), datasystem.Options{Socket: c.Session.Socket})
 	require.NoError(t, err)
@@ -64,7 +65,7 @@ func TestKeysOutliveTheDaemon(t *testing.T) {
 		_, err = fmt.Sscan(string(value), &got)
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, got, before)
-		require.Eventually(t, func() bool { return written.Load() > before }, 10*time.Second, time.Millisecond, "the writer goes on")
+		require.Eventually(t, func() bool { return written.Load() > before }, harness.Patience, time.Millisecond, "the writer goes on")
 
 		found, err := client.GetMany(t.Context(), names)
 		require.NoError(t, err)

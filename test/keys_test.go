@@ -13,6 +13,7 @@ import (
 )
 
 func TestKeysFromTheCommandLine(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	ok := func(args ...string) string {
 		t.Helper()
@@ -56,6 +57,7 @@ func TestKeysFromTheCommandLine(t *testing.T) {
 }
 
 func TestBenchmarkOfTheDataSystem(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	api := c.API()
 	nodes, err := api.Nodes(t.Context())

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -148,6 +147,7 @@ class Cart:
 `
 
 func TestPythonIsCalledByNameFromAnotherLanguage(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	code := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(code, "shop.py"), []byte(shop), 0o600))
@@ -186,10 +186,7 @@ func TestPythonIsCalledByNameFromAnotherLanguage(t *testing.T) {
 func services(t *testing.T) string {
 	t.Helper()
 	code := t.TempDir()
-	build := exec.Command("go", "build", "-o", filepath.Join(code, "calculator"), "./test/worker")
-	build.Dir = harness.Root()
-	out, err := build.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	require.NoError(t, os.Symlink(harness.Build(t, "yr/test/worker"), filepath.Join(code, "calculator")))
 	path := filepath.Join(t.TempDir(), "services.yaml")
 	require.NoError(t, os.WriteFile(filepath.Join(code, "shop.py"), []byte(shop), 0o600))
 	text := `
@@ -209,6 +206,7 @@ const (
 )
 
 func TestAProgramInGoIsAWorker(t *testing.T) {
+	t.Parallel()
 	c := harness.New(t)
 	c.MustStart("-p", services(t))
 	d := newDriver(t, c)
@@ -253,6 +251,7 @@ func TestAProgramInGoIsAWorker(t *testing.T) {
 }
 
 func TestPythonCallsAProgramInGo(t *testing.T) {
+	t.Parallel()
 	c := harness.New(t)
 	c.MustStart("-p", services(t))
 	require.Contains(t, c.Run(`

@@ -3,7 +3,6 @@ package test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 var aSmallStore = []string{"-s", "values.shared_memory_num=64"}
 
 func TestStoreFull(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, aSmallStore...)
 	c.Run(warmUp)
 	before := c.Settled()
@@ -43,6 +43,7 @@ for _ in range(20):
 }
 
 func TestPutAndDropReusesMemory(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, aSmallStore...)
 	c.Run(`
 yr.init()
@@ -53,6 +54,7 @@ for i in range(400):
 }
 
 func TestViewPinsItsObject(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, aSmallStore...)
 	c.Run(`
 import numpy
@@ -71,6 +73,7 @@ with fails(ValueError, "read-only"):
 
 // A client that writes to, or cuts, what it was given must harm nobody else.
 func TestClientCannotSpoilSharedMemory(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	c.Run(warmUp)
 	before, was := c.Settled(), c.Child()
@@ -159,6 +162,7 @@ say("ok", len(held))
 `
 
 func TestSmallMemoryGroup(t *testing.T) {
+	t.Parallel()
 	procs := memoryGroup(t, 512)
 	inside := func(argv ...string) []string {
 		return append([]string{"sh", "-c", `echo $$ > "$0" && exec "$@"`, procs}, argv...)
@@ -175,15 +179,13 @@ func TestSmallMemoryGroup(t *testing.T) {
 }
 
 func TestSmallSharedMemoryMount(t *testing.T) {
-	if os.Getuid() != 0 || exec.Command("unshare", "-m", "true").Run() != nil {
-		t.Skip("mount namespaces take root")
-	}
+	t.Parallel()
 	c := harness.New(t)
 	script := strings.Join([]string{
 		"mount -t tmpfs -o size=64m none /dev/shm",
 		fmt.Sprintf("exec %s --log-dir-prefix %s start --master -s values.memory_num=2048", harness.Binary(t), c.Prefix),
 	}, " && ")
-	r := c.Command("unshare", "-m", "sh", "-c", script).Wait()
+	r := c.Command(append(harness.Unshare(t, "--mount"), "sh", "-c", script)...).Wait()
 	require.Zero(t, r.Code, r)
 	c.Attach()
 	require.Contains(t, c.Run(`
@@ -196,20 +198,18 @@ def total(a):
 yr.init()
 big = yr.put(numpy.full(200 << 20, 1, dtype=numpy.uint8))
 assert yr.get(total.invoke(big)) == 200 << 20
+assert yr.get(yr.invoke(lambda: os.listdir("/dev/shm")).invoke()) == []
 say("ok")
 `), "ok")
 }
 
 // The node reads a /proc/meminfo that the program writes, so no memory has to be filled.
 func TestAShortNodeEndsTheWorkerFurthestOver(t *testing.T) {
-	if os.Getuid() != 0 || exec.Command("unshare", "-m", "true").Run() != nil {
-		t.Skip("mount namespaces take root")
-	}
 	t.Parallel()
 	c := harness.New(t)
 	meminfo := harness.Folder(t, map[string]string{"meminfo": "MemTotal: 8388608 kB\nMemAvailable: 1048576 kB\n"}) + "/meminfo"
 	script := fmt.Sprintf("mount --bind %s /proc/meminfo && exec %s --log-dir-prefix %s start --master --cpu_num 4000", meminfo, harness.Binary(t), c.Prefix)
-	r := c.Command("unshare", "-m", "sh", "-c", script).Wait()
+	r := c.Command(append(harness.Unshare(t, "--mount"), "sh", "-c", script)...).Wait()
 	require.Zero(t, r.Code, r)
 	c.Attach()
 	c.Run(fmt.Sprintf("meminfo, command = %q, [%q, '--log-dir-prefix', %q]\n", meminfo, harness.Binary(t), c.Prefix) + `

@@ -45,6 +45,7 @@ func monitoringExpressions(t *testing.T) (all []string) {
 }
 
 func TestPromtoolAcceptsTheAlertsAndTheDashboard(t *testing.T) {
+	t.Parallel()
 	path, err := exec.Command(filepath.Join(harness.Root(), "scripts", "promtool.sh")).Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 {
 		t.Skip(string(exit.Stderr))
@@ -70,6 +71,7 @@ func TestPromtoolAcceptsTheAlertsAndTheDashboard(t *testing.T) {
 
 // The node has tracing off, which is checked on the way.
 func TestANodeHasTheMetricsOfTheAlertsAndTheDashboard(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	f := c.Frontend()
 	f.Register("plain", harness.JSON{"handler": "shop.plain", "codePath": tracedShop})

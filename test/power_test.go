@@ -1,9 +1,10 @@
+//go:build long
+
 package test
 
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,9 +18,10 @@ import (
 
 // A lone master loses its power at a random moment of its first start, of a later start, and of its work.
 // Its first start is on an empty directory, from a backup, or moves a directory there.
-func TestLoneMasterLosesPower(t *testing.T) {
+func TestLongLoneMasterLosesPower(t *testing.T) {
+	t.Parallel()
 	seed, rounds := fault.Seed(), 6
-	if os.Getenv("YR_LONG") != "" {
+	if harness.Soak() {
 		rounds = 150
 	}
 	t.Logf("YR_SEED=%d", seed)

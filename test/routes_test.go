@@ -100,6 +100,7 @@ func mayUse(role tokens.Role, route string) bool {
 }
 
 func TestEveryRouteWithEveryRole(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, "-s", "values.frontend.enable_function_token_auth=true")
 	d := describe(t, c)
 	var registered []string

@@ -14,6 +14,7 @@ import (
 
 // A call whose environment is half-made when the daemon dies gets a whole one.
 func TestAnEnvironmentIsMadeAnewAfterTheDaemonWasKilled(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	home, packages := filepath.Join(dir, "conda"), filepath.Join(dir, "packages")
 	require.NoError(t, os.MkdirAll(filepath.Join(home, "bin"), 0o755))

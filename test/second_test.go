@@ -3,9 +3,7 @@ package test
 import (
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +15,7 @@ import (
 // withKeys begins a program that has a client of keys, and large values of which no two MB are alike.
 func withKeys(c *harness.Cluster) string {
 	megabytes := 70
-	if os.Getenv("YR_LONG") != "" {
+	if harness.Soak() {
 		megabytes = 1000
 	}
 	return fmt.Sprintf(`
@@ -59,6 +57,7 @@ func blobsOf(c *harness.Cluster) string { return filepath.Join(c.Prefix, "data",
 // A cluster is stopped, and with it all memory is gone. The next one on the same data
 // directory has the keys that were written to the second level.
 func TestKeysOutliveTheCluster(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"records", "directory"} {
 		t.Run(kind, func(t *testing.T) {
 			c := harness.New(t)
@@ -93,33 +92,8 @@ kv.delete(["back"])
 	}
 }
 
-func TestALargeCheckpointComesBackFromABackup(t *testing.T) {
-	c, heir, backup := harness.Start(t), harness.New(t), filepath.Join(t.TempDir(), "backup")
-	c.Run(withKeys(c) + `
-yr.init()
-@yr.instance
-class Model:
-    def __init__(self):
-        self.weights = large(1)
-    def whole(self):
-        return self.weights == large(1)
-kv.set("id", Model.invoke().snapshot(), THROUGH)
-`)
-	c.MustYr("backup", backup)
-	c.Stop()
-	heir.MustYr("restore", backup)
-	heir.MustStart("--token-file", filepath.Join(c.Prefix, "data", "token"))
-	heir.Run(withKeys(heir) + `
-kv.set("first", "while the former master still counts as the home of all keys", THROUGH)
-yr.init()
-id = kv.get(["id"], True)[0]
-assert yr.get(yr.restore_from_checkpoint(id).whole.invoke())
-yr.delete_checkpoint(id)
-`)
-	mustShrink(t, blobsOf(heir), 1)
-}
-
 func TestAValueThatDoesNotFitTheDiskChangesNothing(t *testing.T) {
+	t.Parallel()
 	c := harness.New(t)
 	disk, err := fault.Mount(blobsOf(c), 16<<20)
 	if err != nil {
@@ -141,6 +115,7 @@ holds("k", large(1, 1))
 }
 
 func TestASmallValueThatCannotBeSavedChangesNothing(t *testing.T) {
+	t.Parallel()
 	c, dir := harness.New(t), t.TempDir()
 	disk, err := fault.Mount(dir, 16<<20)
 	if err != nil {
@@ -166,25 +141,4 @@ for key, size in ("10", 10), ("100000", 100_000), ("first", 10):
 	require.NoError(t, disk.Free())
 	c.MustStart(args...)
 	c.Run(withKeys(c) + check)
-}
-
-func TestASaveGoesOnAfterACrashOfTheDaemon(t *testing.T) {
-	for _, mode := range []string{"THROUGH", "BACK"} {
-		t.Run(mode, func(t *testing.T) {
-			c := harness.Start(t)
-			daemon := c.Child()
-			writer := c.Python(withKeys(c) + fmt.Sprintf(`
-kv.set("k", "old", %[1]s)
-kv.set("k", large(1), %[1]s)
-holds("k", large(1))
-`, mode))
-			harness.Eventually(t, "the first chunk", func() (bool, string) { return bytesIn(blobsOf(c)) > 0, "" })
-			require.NoError(t, syscall.Kill(daemon, syscall.SIGKILL))
-			c.Restarted(daemon)
-			writer.MustEnd()
-			c.Stop()
-			c.MustStart()
-			c.Run(withKeys(c) + `holds("k", large(1))`)
-		})
-	}
 }

@@ -66,6 +66,7 @@ func doorAt(c *harness.Cluster, address string, secure *tls.Config) *harness.Fro
 }
 
 func TestHTTPS(t *testing.T) {
+	t.Parallel()
 	dir, browser, holder := issued(t)
 	base, list := `values.fs.tls.base_path="`+dir+`"`, "GET "+harness.FunctionsPath
 
@@ -86,7 +87,7 @@ func TestHTTPS(t *testing.T) {
 		c.Run(`
 url, token, at = sys.argv[1:]
 files = yr.UserTLSConfig(f"{at}/ca.crt", f"{at}/module.crt", f"{at}/module.key")
-with fails(Exception, "token", within=600):
+with fails(Exception, "token"):
     yr.init(yr.Config(server_address=url, enable_mtls=True, tls_config=files))
 yr.init(yr.Config(server_address=url, enable_mtls=True, tls_config=files, auth_token=token))
 assert yr.get(yr.put(1)) == 1
@@ -152,6 +153,7 @@ func gatewayPaths(t *testing.T) map[string]bool {
 }
 
 func TestThePublicPort(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, "--insecure", "-s", "values.frontend.public_port=0")
 	own, public := c.Frontend(), doorAt(c, endpointsOf(t, c).PublicURL, nil)
 	own.Register("open", harness.JSON{"public": true})
@@ -202,12 +204,13 @@ func TestThePublicPort(t *testing.T) {
 }
 
 func TestAccessKeysOfPythonClients(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, "-s", `ds_worker.args={tenant_access_key="app", tenant_secret_key="hunter2"}`)
 	p := c.Python(`
 from yr.datasystem import DsClient, KVClient, ObjectClient, StreamClient
 for kind in DsClient, KVClient, ObjectClient, StreamClient:
     for keys in {}, {"access_key": "app", "secret_key": "wrong"}:
-        with fails(RuntimeError, "Not authorized", within=600):
+        with fails(RuntimeError, "Not authorized"):
             kind("", 0, **keys).init()
     kind("", 0, access_key="app", secret_key="hunter2").init()
 yr.init()
@@ -232,6 +235,7 @@ assert kv.get(["k"]) == [b"v"]
 }
 
 func TestPromisesWithoutEffectWarn(t *testing.T) {
+	t.Parallel()
 	c := harness.New(t)
 	r := c.Yr("start", "--master", "--quota_config_file", "absent.json", "-s", `ds_worker.args.l2_cache_type="none"`)
 	require.Zero(t, r.Code, r)

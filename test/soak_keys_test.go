@@ -30,6 +30,7 @@ func soakTime() time.Duration {
 // Programs that write, read, delete and stream at random, and come and go, leave the
 // daemon as it was: its own memory does not grow, and all shared memory comes back.
 func TestMixedLoadOfTheDataSystemLeavesNothing(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, "-s", "values.shared_memory_num=1024")
 	first := soakKeys(t, c, time.Second) // what is made once and kept: tables, warm segments
 	before := c.Settled()

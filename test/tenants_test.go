@@ -30,7 +30,7 @@ from dataclasses import dataclass
 from yr import actors
 
 address, token, me = sys.argv[1:]
-with fails(Exception, "the token is for tenant " + me, within=600):
+with fails(Exception, "the token is for tenant " + me):
     yr.init(yr.Config(server_address=address, auth_token=token, in_cluster=False, enable_tls=False, tenant_id="default"))
 yr.init(yr.Config(server_address=address, auth_token=token, in_cluster=False, enable_tls=False))
 yr.kv_write("secret", me.encode())
@@ -76,7 +76,7 @@ say("made", json.dumps({"task": run.id, "call": call.id, "object": value.id}))
 input()
 assert yr.kv_read("secret") == me.encode()
 say("kept")
-with fails(Exception, "revoked", within=600):
+with fails(Exception, "revoked"):
     yr.get(call)
 say("ended")
 os._exit(0)
@@ -120,6 +120,7 @@ func settle(t *testing.T, c *harness.Cluster, d described, name string) *tenant 
 }
 
 func TestTenants(t *testing.T) {
+	t.Parallel()
 	c := harness.New(t)
 	c.MustYr(append([]string{"start", "--master"}, setAll("values.frontend.public_port=0", "values.cpu_num=16000", "values.memory_num=8000")...)...)
 	c.Attach()
@@ -288,11 +289,11 @@ developer, user, address = sys.argv[1:]
 kv = KVClient(token=developer)
 kv.init()
 assert kv.get(["secret"]) == [b"shop"]
-with fails(RuntimeError, "is for tenant shop", within=600):
+with fails(RuntimeError, "is for tenant shop"):
     KVClient(token=developer, tenant_id="bank").init()
-with fails(RuntimeError, "role developer", within=600):
+with fails(RuntimeError, "role developer"):
     KVClient(token=user).init()
-with fails(Exception, "role user may not open a session", within=600):
+with fails(Exception, "role user may not open a session"):
     yr.init(yr.Config(server_address=address, auth_token=user, in_cluster=False, enable_tls=False))
 `, shop.developer.Text, shop.user.Text, d.Address)
 	})
@@ -341,6 +342,7 @@ with fails(Exception, "role user may not open a session", within=600):
 }
 
 func TestTokensExpireAndSurviveRestarts(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	f := c.Frontend()
 	required := f.Ask("GET /iam-server/v1/token/require", nil, f.Token(), "X-Tenant-ID: shop", "X-Role: user", "X-TTL: 0")
@@ -377,6 +379,7 @@ func TestTokensExpireAndSurviveRestarts(t *testing.T) {
 }
 
 func TestQuotas(t *testing.T) {
+	t.Parallel()
 	dir := harness.Folder(t, map[string]string{
 		"good.json": `{"quotas": {"shop": {"max_instances": 2, "max_cpu": 1500}}}`, "bad.json": "{\"quotas\": {\n\"shop\": {\"max_gpu\": 1}}}",
 	})
@@ -404,12 +407,12 @@ def pid():
     return os.getpid()
 
 first = make(1000)
-with fails(Exception, "1005", "tenant shop has the quota max_cpu=1500, uses 1000 and needs 600 more", within=600):
+with fails(Exception, "1005", "tenant shop has the quota max_cpu=1500, uses 1000 and needs 600 more"):
     make(600)
 second = make()
-with fails(Exception, "max_instances=2, uses 2", within=600):
+with fails(Exception, "max_instances=2, uses 2"):
     make(300)
-with fails(Exception, "this worker alone needs 2000", within=600):
+with fails(Exception, "this worker alone needs 2000"):
     yr.get(pid.options(yr.InvokeOptions(cpu=2000)).invoke())
 second.terminate(is_sync=True)
 pid = pid.options(yr.InvokeOptions(cpu=300))

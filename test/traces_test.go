@@ -124,6 +124,7 @@ func listTraces(t *testing.T, f *harness.Frontend, query string) (list traces.Li
 }
 
 func TestOneTraceGoesThroughEverything(t *testing.T) {
+	t.Parallel()
 	const id, caller = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 	c := harness.NewComputer(t, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
@@ -196,6 +197,7 @@ POST demo/checkout
 }
 
 func TestTracesOfOneNode(t *testing.T) {
+	t.Parallel()
 	collector := new(otlpCollector)
 	server := httptest.NewServer(collector)
 	defer server.Close()
@@ -248,7 +250,7 @@ def own():
     from opentelemetry import trace
     return trace.get_current_span().get_span_context().span_id
 
-with fails(ValueError, within=120):
+with fails(ValueError):
     yr.get(broken.invoke())
 assert len({yr.get(own.invoke()) for _ in range(3)} - {0}) == 3
 with TracerProvider().get_tracer("t").start_as_current_span("outer") as span:
@@ -292,6 +294,7 @@ say(f"{span.context.trace_id:032x} {span.context.span_id:016x}")
 
 // The exporters wait for an hour here, so whatever waited for them would not end.
 func TestACollectorThatIsDownOrSlowDelaysNothing(t *testing.T) {
+	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // it accepts nobody
 	require.NoError(t, err)
 	defer silent.Close()

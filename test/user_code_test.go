@@ -138,7 +138,7 @@ def f():
         time.sleep(1)
 
 r = f.invoke()
-with fails(TimeoutError, within=3):
+with fails(TimeoutError):
     yr.get(r, timeout=1)
 yr.cancel(r)
 with fails(RuntimeError, "cancelled"):
@@ -149,7 +149,7 @@ with fails(RuntimeError, "cancelled"):
 def f():
     time.sleep(60)
 
-with fails(TimeoutError, "4005", within=2):
+with fails(TimeoutError, "4005"):
     yr.get(f.invoke(), timeout=1)
 for wrong in (0, -2):
     with fails(ValueError, "timeout"):
@@ -307,6 +307,7 @@ assert yr.get(mark.invoke(False))
 }
 
 func TestUserFaults(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	c.Run(warmUp)
 	before := c.Settled()

@@ -36,7 +36,7 @@ func exchange(t *testing.T, c *harness.Cluster, first, then []byte) (types []wir
 	conn, err := net.Dial("unix", c.Session.Socket)
 	require.NoError(t, err)
 	defer conn.Close()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(15*time.Second)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(harness.Patience)))
 	_, err = conn.Write(first)
 	require.NoError(t, err)
 	for {
@@ -79,6 +79,7 @@ func refusal(t *testing.T, body []byte) (yr.Code, string) {
 }
 
 func TestConnectionsThatBreakTheRules(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	c.Run(warmUp)
 	before := c.Settled()
@@ -134,6 +135,7 @@ func TestConnectionsThatBreakTheRules(t *testing.T) {
 }
 
 func TestConnectionsThatEndInTheMiddle(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	c.Run(warmUp)
 	before := c.Settled()
@@ -149,6 +151,7 @@ func TestConnectionsThatEndInTheMiddle(t *testing.T) {
 }
 
 func TestNoise(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t)
 	c.Run(warmUp)
 	before := c.Settled()

@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"yr/gateway/client"
 	"yr/pkg/session"
+	"yr/pkg/yr"
 	"yr/test/harness/lab"
 )
 
@@ -31,9 +31,9 @@ type Cluster struct {
 	Prefix  string
 	Env     []string      // NAME=VALUE for all its programs; these win
 	Session *session.File // of the last Start
-	shm     []string      // of /dev/shm before
 
 	ruins    map[string]bool // what was left when it could not tidy up
+	shm      map[string]bool // files of /dev/shm that its processes had mapped when it was stopped
 	host     *lab.Host       // where everything of it runs; nil: in the machine's own network
 	mayCrash bool            // the test did something that a daemon answers by giving up
 }
@@ -43,7 +43,7 @@ type Cluster struct {
 func New(t testing.TB) *Cluster {
 	t.Helper()
 	tellHowToRerun(t)
-	c := &Cluster{t: t, name: fmt.Sprintf("%d-%d", os.Getpid(), clusters.Add(1)), Prefix: t.TempDir(), shm: sharedMemory(), ruins: map[string]bool{}}
+	c := &Cluster{t: t, name: fmt.Sprintf("%d-%d", os.Getpid(), clusters.Add(1)), Prefix: t.TempDir(), shm: map[string]bool{}, ruins: map[string]bool{}}
 	t.Cleanup(c.mustVanish)
 	return c
 }
@@ -106,21 +106,23 @@ func (c *Cluster) MustYr(args ...string) string {
 	return r.Out
 }
 
-// Address is where the only node of a cluster answers HTTP, HOST:PORT.
+// Address is where the node answers HTTP, HOST:PORT.
 func (c *Cluster) Address() string {
 	c.t.Helper()
 	api := c.API()
 	defer api.Close()
 	nodes, err := api.Nodes(c.t.Context())
-	if err != nil {
-		c.t.Fatal(err)
+	own := slices.IndexFunc(nodes, func(n yr.NodeView) bool { return n.ID == c.Session.Node })
+	if own < 0 {
+		c.t.Fatalf("node %s is not among %v: %v", c.Session.Node, nodes, err)
 	}
-	return nodes[0].Address
+	return nodes[own].Address
 }
 
 // Stop runs `yr stop`, which must succeed.
 func (c *Cluster) Stop() {
 	c.t.Helper()
+	c.noteSharedMemory()
 	if r := c.Yr("stop"); r.Code != 0 {
 		c.t.Errorf("yr stop: %s", r)
 	}
@@ -210,9 +212,7 @@ func (c *Cluster) mustVanish() {
 		c.t.Log(c.Logs())
 	}
 	if c.Session != nil && c.Session.Alive() {
-		if r := c.Yr("stop"); r.Code != 0 {
-			c.t.Errorf("yr stop: %s", r)
-		}
+		c.Stop()
 	}
 	c.Gone()
 	for _, p := range c.Processes() {
@@ -224,17 +224,12 @@ func (c *Cluster) mustVanish() {
 // memory, and no file by which programs would look for it.
 func (c *Cluster) Gone() {
 	c.t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
-	var left []string
-	for {
-		if left = c.left(); len(left) == 0 {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.t.Errorf("left behind:\n%s", strings.Join(left, "\n"))
-			return
-		}
-		time.Sleep(5 * time.Millisecond)
+	left, gone := within(Patience, func() (bool, string) {
+		all := c.left()
+		return len(all) == 0, strings.Join(all, "\n")
+	})
+	if !gone {
+		c.t.Errorf("left behind:\n%s", left)
 	}
 }
 
@@ -242,9 +237,9 @@ func (c *Cluster) left() (left []string) {
 	for _, p := range c.Processes() {
 		left = append(left, "process "+p.String())
 	}
-	for _, name := range sharedMemory() {
-		if !slices.Contains(c.shm, name) {
-			left = append(left, "shared memory /dev/shm/"+name)
+	for path := range c.shm {
+		if _, err := os.Stat(path); err == nil {
+			left = append(left, "shared memory "+path)
 		}
 	}
 	_ = filepath.WalkDir(c.Prefix, func(path string, entry os.DirEntry, err error) error {
@@ -266,12 +261,16 @@ func (c *Cluster) left() (left []string) {
 	return slices.DeleteFunc(left, func(what string) bool { return c.ruins[what] })
 }
 
-func sharedMemory() (names []string) {
-	entries, _ := os.ReadDir("/dev/shm")
-	for _, e := range entries {
-		names = append(names, e.Name())
+var inSharedMemory = regexp.MustCompile(`/dev/shm/\S+`)
+
+// noteSharedMemory finds the cluster's own files in /dev/shm, which other programs of the machine use too.
+func (c *Cluster) noteSharedMemory() {
+	for _, p := range c.Processes() {
+		mapped, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.PID))
+		for _, path := range inSharedMemory.FindAll(mapped, -1) {
+			c.shm[string(path)] = true
+		}
 	}
-	return names
 }
 
 // environ is what everything of this cluster is started with.
@@ -283,11 +282,12 @@ func (c *Cluster) environ() []string {
 		"YR_PYTHON=" + Python(c.t),
 		"PATH=" + filepath.Dir(Binary(c.t)) + ":" + os.Getenv("PATH"),
 		"TMPDIR=" + c.Prefix,
-		"PYTHONDONTWRITEBYTECODE=", "PYTHONUNBUFFERED=1",
+		"PYTHONUNBUFFERED=1",
 	}
 	for _, pair := range os.Environ() {
 		name, _, _ := strings.Cut(pair, "=")
-		if name != "PATH" && name != "PYTHONPATH" && name != "TMPDIR" && !strings.HasPrefix(name, "YR_") {
+		// Without bytecode, every driver and template would compile the SDK again.
+		if !slices.Contains([]string{"PATH", "PYTHONPATH", "TMPDIR", "PYTHONDONTWRITEBYTECODE"}, name) && !strings.HasPrefix(name, "YR_") {
 			env = append(env, pair)
 		}
 	}

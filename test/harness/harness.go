@@ -1,11 +1,12 @@
 // Package harness starts real clusters for the tests of the whole system: it
-// builds the yr binary once, runs Python programs against it, interrupts what a
+// runs the yr binary and Python programs against it, interrupts what a
 // test wants interrupted, and compares what there was before and after.
 //
 // Environment:
 //
-//	YR_BIN          the binary to test; without it, the source tree is built
+//	YR_BIN          the binary to test; without it, build/yr, which is rebuilt if the source has changed
 //	YR_TEST_PYTHON  the interpreter of drivers and workers; without it, .venv's or python3
+//	YR_LONG         if set, tests take the sizes and numbers of rounds of a soak run
 package harness
 
 import (
@@ -20,9 +21,11 @@ import (
 	"time"
 )
 
-// Patience bounds every wait of a test. Faults must end within 10 s; the rest is
-// for a machine that does other things too.
-const Patience = 30 * time.Second
+// Patience bounds every wait of a test. It only ends what hangs, so it leaves room for an overloaded machine.
+const Patience = time.Minute
+
+// Soak reports whether tests run at full length.
+func Soak() bool { return os.Getenv("YR_LONG") != "" }
 
 // Root is the directory of the source tree.
 func Root() string {
@@ -30,57 +33,13 @@ func Root() string {
 	return filepath.Dir(filepath.Dir(filepath.Dir(file)))
 }
 
-// Main is the TestMain of a package of system tests: it removes what Binary built.
+// Main is the TestMain of a package of system tests: it removes what Build made.
 func Main(m *testing.M) {
 	code := m.Run()
 	if built.dir != "" {
 		_ = os.RemoveAll(built.dir)
 	}
 	os.Exit(code)
-}
-
-var built struct {
-	mu    sync.Mutex
-	dir   string
-	paths map[string]string // by version
-}
-
-// Binary returns the path of the yr binary under test.
-func Binary(t testing.TB) string {
-	t.Helper()
-	if path := os.Getenv("YR_BIN"); path != "" {
-		return path
-	}
-	version, err := os.ReadFile(filepath.Join(Root(), "VERSION"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return BinaryOf(t, strings.TrimSpace(string(version)))
-}
-
-// BinaryOf returns the path of a yr binary that says it has that version.
-func BinaryOf(t testing.TB, version string) string {
-	t.Helper()
-	built.mu.Lock()
-	defer built.mu.Unlock()
-	if path := built.paths[version]; path != "" {
-		return path
-	}
-	if built.dir == "" {
-		dir, err := os.MkdirTemp("", "yr-test-bin-") //nolint:usetesting // it outlives this test
-		if err != nil {
-			t.Fatal(err)
-		}
-		built.dir, built.paths = dir, map[string]string{}
-	}
-	path := filepath.Join(built.dir, version, "yr")
-	build := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.version="+version, "-o", path, ".")
-	build.Dir, build.Env = Root(), append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	built.paths[version] = path
-	return path
 }
 
 var python = sync.OnceValues(func() (string, error) {
@@ -118,8 +77,9 @@ func Eventually(t testing.TB, what string, done func() (bool, string)) {
 
 // within waits until done says so; state is what it said last.
 func within(most time.Duration, done func() (ok bool, state string)) (state string, ok bool) {
-	for deadline := time.Now().Add(most); ; time.Sleep(5 * time.Millisecond) {
-		if ok, state = done(); ok || time.Now().After(deadline) {
+	// Asking may start a process, so a long wait asks less often.
+	for began := time.Now(); ; time.Sleep(5*time.Millisecond + min(time.Since(began)/10, 200*time.Millisecond)) {
+		if ok, state = done(); ok || time.Since(began) > most {
 			return state, ok
 		}
 	}
@@ -130,7 +90,21 @@ func tellHowToRerun(t testing.TB) {
 	t.Cleanup(func() {
 		if t.Failed() {
 			here, _ := os.Getwd()
-			t.Logf("again alone: go test .%s -count=1 -v -run '^%s$'", strings.TrimPrefix(here, Root()), strings.ReplaceAll(t.Name(), "/", "$/^"))
+			t.Logf("again alone: go test -tags long .%s -count=1 -v -run '^%s$'", strings.TrimPrefix(here, Root()), strings.ReplaceAll(t.Name(), "/", "$/^"))
 		}
 	})
+}
+
+// Unshare returns the beginning of a command that runs in new namespaces, such as "--mount", and is root there.
+// The test is skipped where the machine does not permit that.
+func Unshare(t testing.TB, kind string) []string {
+	t.Helper()
+	argv := []string{"unshare", kind}
+	if os.Geteuid() != 0 {
+		argv = append(argv, "--map-root-user")
+	}
+	if out, err := exec.Command(argv[0], append(argv[1:], "true")...).CombinedOutput(); err != nil {
+		t.Skipf("needs root or user namespaces: %v: %s", err, out)
+	}
+	return argv
 }

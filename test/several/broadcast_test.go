@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -10,7 +12,7 @@ import (
 	"yr/test/harness"
 )
 
-func TestReadersOfOneObjectServeEachOther(t *testing.T) {
+func TestLongReadersOfOneObjectServeEachOther(t *testing.T) {
 	const size = 12_000_000
 	c := harness.StartComputer(t, 1, 5)
 	source, readers := c.Nodes[0], c.Nodes[1:]
@@ -29,14 +31,14 @@ class Reader:
 
 yr.init()
 readers = {n: Reader.options(yr.InvokeOptions(cpu=300, memory=128, custom_resources={n: 1})).invoke() for n in "bcdef"}
-yr.get([reader.check.invoke(b"") for reader in readers.values()], timeout=30)
+yr.get([reader.check.invoke(b"") for reader in readers.values()], timeout=60)
 say("ready")
 for _ in range(2):
     data = os.urandom(int(sys.argv[1]))
     ref = yr.put(data)
     first = [readers[n].check.invoke(ref) for n in input()]
     later = [readers[n].check.invoke(ref) for n in input()]
-    assert yr.get(later + first[1:], timeout=25) == [zlib.crc32(data)] * 4
+    assert yr.get(later + first[1:], timeout=60) == [zlib.crc32(data)] * 4
     say("read")
 `, fmt.Sprint(size))
 	p.Says("ready")
@@ -88,6 +90,6 @@ def reverse(data):
 yr.init()
 data = os.urandom(4_000_000)
 there = reverse.options(yr.InvokeOptions(custom_resources={"b": 1}))
-assert yr.get(there.invoke(yr.put(data)), timeout=30) == data[::-1]
+assert yr.get(there.invoke(yr.put(data)), timeout=60) == data[::-1]
 `)
 }

@@ -23,8 +23,8 @@ def puts():
 
 @yr.invoke
 def read(refs):
-    small, large, (inner,) = yr.get(refs, timeout=20)
-    return small, len(large), len(yr.get(inner, timeout=20))
+    small, large, (inner,) = yr.get(refs, timeout=60)
+    return small, len(large), len(yr.get(inner, timeout=60))
 
 @yr.instance
 class Ledger:
@@ -37,7 +37,7 @@ class Ledger:
         return len(self.entries)
 
     def all(self):
-        return self.entries, len(yr.get(self.kept, timeout=20))
+        return self.entries, len(yr.get(self.kept, timeout=60))
 
     def node(self):
         return yr.apis.get_node_id()
@@ -53,9 +53,9 @@ def write(ledger):
     def check():
         enough.set()
         writer.join()
-        assert yr.get(ledger.node.invoke(), timeout=20) != "b"
-        assert yr.get(counts, timeout=20) == list(range(1, len(counts) + 1))
-        assert yr.get(ledger.all.invoke(), timeout=20) == (list(range(len(counts))), 100_000)
+        assert yr.get(ledger.node.invoke(), timeout=60) != "b"
+        assert yr.get(counts, timeout=60) == list(range(1, len(counts) + 1))
+        assert yr.get(ledger.all.invoke(), timeout=60) == (list(range(len(counts))), 100_000)
     return check
 
 def on_b(cls, *args, **options):
@@ -102,15 +102,15 @@ say("ended")
 sys.stdin.readline()
 for check in checks:
     check()
-assert yr.get(read.options(on("c")).invoke(refs), timeout=20) == ("small", 300_000, 200_000)
+assert yr.get(read.options(on("c")).invoke(refs), timeout=60) == ("small", 300_000, 200_000)
 say("read")
 
 sys.stdin.readline()
-assert yr.get(read.options(on("b")).invoke(refs), timeout=20) == ("small", 300_000, 200_000), "where they were made"
+assert yr.get(read.options(on("b")).invoke(refs), timeout=60) == ("small", 300_000, 200_000), "where they were made"
 say("read again")
 
 sys.stdin.readline()
-assert len(yr.get(result, timeout=20)) == 3_000_000
+assert len(yr.get(result, timeout=60)) == 3_000_000
 `)
 	durable := datasystem.StreamOptions{Durable: true}
 	first, orders := openStream(t, b, "clicks", datasystem.StreamOptions{}), openStream(t, b, "orders", durable)
@@ -124,7 +124,7 @@ assert len(yr.get(result, timeout=20)) == 3_000_000
 	third.MustYr("uncordon", "c")
 	c.State(third, "ready")
 
-	drain := a.Command(a.Binary, "--log-dir-prefix", a.Prefix, "drain", "b", "--timeout", "60s")
+	drain := a.Command(a.Binary, "--log-dir-prefix", a.Prefix, "drain", "b", "--timeout", "120s")
 	for _, reason := range []string{
 		"cannot pickle '_thread.lock'", "no other node has room", "recover_retry_times", `stream "clicks" stays: a program on this node`,
 	} {
@@ -163,7 +163,7 @@ assert len(yr.get(result, timeout=20)) == 3_000_000
 	for _, n := range c.Nodes { // their IDs still say b
 		run(n, `
 yr.init()
-assert all(yr.get([yr.get_instance(name).add.invoke(0) for name in ("to a", "to c")], timeout=20))
+assert all(yr.get([yr.get_instance(name).add.invoke(0) for name in ("to a", "to c")], timeout=60))
 `)
 	}
 	run(b, `

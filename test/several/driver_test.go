@@ -2,7 +2,6 @@ package several
 
 import (
 	_ "embed" // several.py
-	"os"
 	"testing"
 
 	"yr/test/harness"
@@ -20,17 +19,6 @@ func driver(n *harness.Node, source string, args ...string) *harness.Program {
 // run runs a driver on a node to its end and returns what it printed.
 func run(n *harness.Node, source string, args ...string) string {
 	return n.Run(shared+source, args...)
-}
-
-// long says whether this is the run that takes its time.
-func long() bool { return os.Getenv("YR_LONG") != "" }
-
-// onlyLong skips a test that `make test` has no time for.
-func onlyLong(t *testing.T) {
-	t.Helper()
-	if !long() {
-		t.Skip("make soak-nodes runs it")
-	}
 }
 
 // traffic reads the counters of all cables, in the order of the nodes.

@@ -1,9 +1,7 @@
 package several
 
 import (
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -46,7 +44,7 @@ seat = Seat.options(on("b")).invoke()
 assert yr.get(seat.count.invoke()) == 1
 say("working")
 sys.stdin.readline()
-assert yr.get(running, timeout=20) == "b", "what runs may end"
+assert yr.get(running, timeout=60) == "b", "what runs may end"
 assert yr.get(seat.count.invoke()) == 2, "and be called"
 say("ended")
 sys.stdin.readline()
@@ -54,7 +52,7 @@ seat.terminate()
 say("over")
 `)
 		p.Says("working")
-		drain := a.Command(a.Binary, "--log-dir-prefix", a.Prefix, "drain", "b", "--timeout", "30s")
+		drain := a.Command(a.Binary, "--log-dir-prefix", a.Prefix, "drain", "b", "--timeout", "120s")
 		c.State(b, "draining")
 		p.Tell("b is being drained")
 		p.Says("ended")
@@ -79,10 +77,10 @@ assert yr.get(mortal.count.invoke()) == 1
 say("working")
 sys.stdin.readline()
 with fails(yr.YRError, "1013"):
-    yr.get(mortal.count.invoke(), timeout=20)
+    yr.get(mortal.count.invoke(), timeout=60)
 while True:
     try:
-        if yr.get(phoenix.node.invoke(), timeout=20) == "c":
+        if yr.get(phoenix.node.invoke(), timeout=60) == "c":
             break
     except yr.YRError:
         time.sleep(0.05)
@@ -97,28 +95,16 @@ say("moved")
 	})
 
 	t.Run("a node that leaves is not missed", func(t *testing.T) {
-		began := time.Now()
 		b.Stop()
-		harness.Eventually(t, "two nodes", func() (bool, string) {
-			views, err := a.Views()
-			var state strings.Builder
-			ready := 0
-			for _, v := range views {
-				state.WriteString(string(v.ID) + "=" + v.State + " ")
-				if v.State == "ready" {
-					ready++
-				}
-			}
-			return err == nil && ready == 2, state.String()
-		})
-		require.Less(t, time.Since(began), 3*time.Second, "nobody waits for the node to be missed")
+		c.State(b, "lost")
+		require.Contains(t, a.MustYr("nodes", "-o", "json"), "left the cluster", "nobody waits for the node to be missed")
 		run(a, `
 yr.init()
 where.options(on("c"))
 assert yr.get(where.invoke()) == "c"
 where.options(on("b"))
 with fails(yr.YRError, "1006"):
-    yr.get(where.invoke(), timeout=20)
+    yr.get(where.invoke(), timeout=60)
 `)
 		c.Again(b)
 		a.MustYr("uncordon", "b")

@@ -1,5 +1,6 @@
 # A program that works while things go wrong, and writes down what became of every single thing that it asked for: one
-# JSON object a line, tally.Operation. Its arguments: the file, the seconds, where things run ("-": anywhere), kinds.
+# JSON object a line, tally.Operation. It works until it reads a line. Its arguments: the file, the seconds between
+# batches, where things run ("-": anywhere), kinds.
 #
 #   call      a function with retries: its value, once, whatever dies
 #   instance  calls to an instance that comes back when it dies, ten at a time: in order, none twice, none missing
@@ -12,11 +13,10 @@ import collections
 import json
 import threading
 
-seconds, place, kinds = float(sys.argv[2]), sys.argv[3], sys.argv[4].split(",")
-patience = 30.0
+pause, place, kinds = float(sys.argv[2]), sys.argv[3], sys.argv[4].split(",")
+patience = 60.0
 retries = 100
 workers = 2  # of each function: there must be room for instances too
-pause = 0.01  # between batches: two cores carry several computers at once
 here = {} if place == "-" else {place: 1}
 
 
@@ -80,7 +80,7 @@ class Notes:
 
 
 notes = Notes(sys.argv[1])
-stop_at = time.monotonic() + seconds
+stop = threading.Event()
 
 
 def ask(kind, began, result, check):
@@ -114,7 +114,7 @@ def equal(want):
 def calls():
     double.options(options(retry_times=retries, max_instances=workers))
     number = 0
-    while time.monotonic() < stop_at:
+    while not stop.is_set():
         began, batch = time.monotonic(), []
         for _ in range(8):
             number += 1
@@ -159,7 +159,7 @@ class Order:
 def instances():
     number, order = 0, Order()
     ledger = Ledger.options(options(recover_retry_times=retries)).invoke()
-    while time.monotonic() < stop_at:
+    while not stop.is_set():
         began, batch = time.monotonic(), []
         for _ in range(10):
             number += 1
@@ -176,7 +176,7 @@ def instances():
 
 def creations():
     hello = Hello.options(options())
-    while time.monotonic() < stop_at:
+    while not stop.is_set():
         began = time.monotonic()
         instance = hello.invoke()
         ref = instance.hello.invoke()
@@ -187,7 +187,7 @@ def creations():
 
 def names():
     number = 0
-    while time.monotonic() < stop_at:
+    while not stop.is_set():
         began, number = time.monotonic(), number + 1
         name = f"load-{os.getpid()}-{number}"
 
@@ -204,7 +204,7 @@ def names():
 def objects():
     size.options(options(retry_times=retries, max_instances=workers))
     number = 0
-    while time.monotonic() < stop_at:
+    while not stop.is_set():
         began, number = time.monotonic(), number + 1
         data = number.to_bytes(16, "little") + bytes(300_000)
         try:
@@ -222,7 +222,7 @@ def results():
     size.options(options(retry_times=retries, max_instances=workers))
     maker = Maker.options(options(recover_retry_times=retries)).invoke()
     number, made = 0, collections.deque()
-    while time.monotonic() < stop_at:
+    while not stop.is_set():
         began, number = time.monotonic(), number + 1
         made.append((number.to_bytes(16, "little"), maker.large.invoke(number)))
         if len(made) > 8:
@@ -253,8 +253,10 @@ say("working")
 threads = [threading.Thread(target=kept, args=(kind,), daemon=True) for kind in kinds]
 for t in threads:
     t.start()
+sys.stdin.readline()
+stop.set()
 for t in threads:
-    t.join(seconds + 3 * patience)
+    t.join(3 * patience)
     assert not t.is_alive(), "a thread of the load hangs"
 yr.finalize()
 say("done")

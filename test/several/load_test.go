@@ -4,9 +4,9 @@ import (
 	_ "embed" // load.py
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -25,25 +25,50 @@ const anywhere = "-"
 type load struct {
 	t       *testing.T
 	notes   string
-	seconds int
+	kinds   []string
 	program *harness.Program
 }
 
 // startLoad starts the program on a node and returns when it works. Place is the
 // node that its work has to run on, or anywhere.
-func startLoad(t *testing.T, on *harness.Node, seconds int, place string, kinds ...string) *load {
+func startLoad(t *testing.T, on *harness.Node, place string, kinds ...string) *load {
 	t.Helper()
-	l := &load{t: t, seconds: seconds, notes: filepath.Join(t.TempDir(), "operations")}
-	l.program = on.Python(loadProgram, l.notes, fmt.Sprint(seconds), place, strings.Join(kinds, ","))
+	l := &load{t: t, kinds: kinds, notes: filepath.Join(t.TempDir(), "operations")}
+	pause := "0.1"
+	if harness.Soak() {
+		pause = "0.01"
+	}
+	l.program = on.Python(loadProgram, l.notes, pause, place, strings.Join(kinds, ","))
 	l.program.Says("working")
+	l.goesOn()
 	return l
 }
 
-// tally waits for the end of the program and counts what it did against the faults.
+// goesOn waits until work of every kind that was asked for from now on has been acknowledged.
+func (l *load) goesOn() {
+	l.t.Helper()
+	since := fault.Now().Seconds()
+	harness.Eventually(l.t, "work of every kind", func() (bool, string) {
+		operations, err := tally.Read(l.notes) // it fails on a line that is half written
+		waiting := slices.Clone(l.kinds)
+		for _, o := range operations {
+			if o.Began >= since && o.Outcome == tally.Acknowledged {
+				waiting = slices.DeleteFunc(waiting, func(kind string) bool { return kind == o.Kind })
+			}
+		}
+		if len(waiting) == 0 {
+			return true, ""
+		}
+		return false, fmt.Sprint("none of ", waiting, ", after ", operations[max(0, len(operations)-3):], err)
+	})
+}
+
+// tally ends the program once it goes on, and counts what it did against the faults.
 func (l *load) tally(faults []fault.Event) *tally.Tally {
 	l.t.Helper()
-	r := l.program.WaitFor(time.Duration(l.seconds)*time.Second + 2*harness.Patience)
-	require.Zero(l.t, r.Code, r)
+	l.goesOn()
+	l.program.Tell("stop")
+	l.program.MustEnd()
 	operations, err := tally.Read(l.notes)
 	require.NoError(l.t, err)
 	counted := tally.Count(operations, faults)

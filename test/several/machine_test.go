@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -7,26 +9,21 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"yr/test/harness"
 	"yr/test/harness/fault"
 	"yr/test/harness/lab"
 )
 
-// onePlease is a schedule of one fault of so many seconds.
-func onePlease(f fault.Fault, seconds int) fault.Schedule {
-	lasts := time.Duration(seconds) * time.Second
-	return fault.Schedule{Seed: fault.Seed(), Count: 1, Menu: []fault.Fault{f}, Lasts: [2]time.Duration{lasts, lasts}}
-}
-
-// TestWrongClocks sets the clocks of a master and of another node wrong, in both directions, and cuts the node off
+// TestLongWrongClocks sets the clocks of a master and of another node wrong, in both directions, and cuts the node off
 // meanwhile, so that it has to register with that clock.
-func TestWrongClocks(t *testing.T) {
+func TestLongWrongClocks(t *testing.T) {
 	t.Parallel()
 	c := harness.StartComputer(t, 1, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
-	l := startLoad(t, c.Nodes[2], 14, "c", "call", "create", "instance", "object")
-	faults, err := onePlease(fault.Fault{
+	l := startLoad(t, c.Nodes[2], "c", "call", "create", "instance", "object")
+	faults := survives(t, fault.Fault{
 		Name: "wrong clocks",
 		Begin: func() error {
 			if err := fault.SetClock(a.Child(), 36*time.Hour); err != nil {
@@ -38,9 +35,8 @@ func TestWrongClocks(t *testing.T) {
 			return c.Lab.Isolate(b.Host)
 		},
 		End: c.Lab.Heal,
-	}, 7).Run(t.Context())
-	require.NoError(t, err)
-	require.NoError(t, l.tally(faults).Err(missed))
+	}, 7, l)
+	require.NoError(t, l.tally(faults).Err())
 	c.Whole()
 	for _, n := range c.Nodes {
 		run(n, warmUp)
@@ -50,11 +46,15 @@ func TestWrongClocks(t *testing.T) {
 	run(b, warmUp)
 }
 
-// TestSlowAndLossyNetwork works over lines as they are between cities.
-func TestSlowAndLossyNetwork(t *testing.T) {
+// TestLongSlowAndLossyNetwork works over lines as they are between cities.
+func TestLongSlowAndLossyNetwork(t *testing.T) {
 	t.Parallel()
+	if err := unix.Access("/dev/net/tun", unix.R_OK|unix.W_OK); err != nil {
+		t.Skip("slow lines need /dev/net/tun: ", err)
+	}
 	c := harness.StartComputer(t, 1, 2)
 	seed := fault.Seed()
+	t.Logf("%s=%d", fault.SeedVariable, seed)
 	line := lab.Line{Delay: 20 * time.Millisecond, Jitter: 10 * time.Millisecond, Loss: 0.01}
 	each := func(do func(from, to *lab.Host) error) func() error {
 		return func() error {
@@ -71,40 +71,36 @@ func TestSlowAndLossyNetwork(t *testing.T) {
 			return nil
 		}
 	}
-	l := startLoad(t, c.Nodes[0], 12, harness.Far, "call", "create", "instance", "object")
-	s := onePlease(fault.Fault{
+	l := startLoad(t, c.Nodes[0], harness.Far, "call", "create", "instance", "object")
+	faults := survives(t, fault.Fault{
 		Name:  "slow and lossy lines",
 		Begin: each(func(from, to *lab.Host) error { return from.Slow(to, line, seed) }),
 		End:   each(func(from, to *lab.Host) error { return from.Fast(to) }),
-	}, 8)
-	t.Log(s)
-	faults, err := s.Run(t.Context())
-	require.NoError(t, err)
+	}, 8, l)
 	counted := l.tally(faults)
-	require.NoError(t, counted.Err(failover))
+	require.NoError(t, counted.Err())
 	require.Zero(t, counted.Outcomes["failed"], counted.Failures())
 }
 
-// TestOneWayLink has what a node sends vanish, while it still hears the others: it must not be half there for ever.
-func TestOneWayLink(t *testing.T) {
+// TestLongOneWayLink has what a node sends vanish, while it still hears the others: it must not be half there for ever.
+func TestLongOneWayLink(t *testing.T) {
 	t.Parallel()
 	c := harness.StartComputer(t, 1, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
-	l := startLoad(t, a, 15, harness.Far, "call", "create", "instance", "object")
-	faults, err := onePlease(fault.Fault{
+	l := startLoad(t, a, harness.Far, "call", "create", "instance", "object")
+	faults := survives(t, fault.Fault{
 		Name:  "b is heard by nobody",
 		Begin: func() error { return b.Host.Blackhole(c.Lab.Hosts...) },
 		End:   func() error { return b.Host.Reach(c.Lab.Hosts...) },
-	}, 8).Run(t.Context())
-	require.NoError(t, err)
-	require.NoError(t, l.tally(faults).Err(missed+missed))
+	}, 8, l)
+	require.NoError(t, l.tally(faults).Err())
 	c.Whole()
 	run(b, warmUp)
 }
 
-// TestMasterWithAFullDisk fills the disk of the only master: what needs the disk is refused with an error of its kind,
+// TestLongMasterWithAFullDisk fills the disk of the only master: what needs the disk is refused with an error of its kind,
 // the rest goes on, and what was acknowledged is there afterwards.
-func TestMasterWithAFullDisk(t *testing.T) {
+func TestLongMasterWithAFullDisk(t *testing.T) {
 	t.Parallel()
 	c := harness.NewComputer(t, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
@@ -120,8 +116,8 @@ func TestMasterWithAFullDisk(t *testing.T) {
 	told := memory{}
 	told.cordons(a, 4)
 
-	l := startLoad(t, b, 12, "b", "call", "create", "instance")
-	faults, err := onePlease(fault.Fault{
+	l := startLoad(t, b, "b", "call", "create", "instance")
+	faults := survives(t, fault.Fault{
 		Name: "full disk",
 		Begin: func() error {
 			if err := disk.Fill(); err != nil {
@@ -131,9 +127,8 @@ func TestMasterWithAFullDisk(t *testing.T) {
 			return nil
 		},
 		End: disk.Free,
-	}, 5).Run(t.Context())
-	require.NoError(t, err)
-	require.NoError(t, l.tally(faults).Err(missed))
+	}, 5, l)
+	require.NoError(t, l.tally(faults).Err())
 	told.must(c)
 	c.Whole()
 	run(a, `
@@ -143,8 +138,8 @@ assert yr.get(where.invoke()) == "b"
 `)
 }
 
-// TestMasterWhoseDiskFails has every fsync of the only master fail. It must not go on as if it had written.
-func TestMasterWhoseDiskFails(t *testing.T) {
+// TestLongMasterWhoseDiskFails has every fsync of the only master fail. It must not go on as if it had written.
+func TestLongMasterWhoseDiskFails(t *testing.T) {
 	t.Parallel()
 	c := harness.NewComputer(t, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
@@ -153,24 +148,20 @@ func TestMasterWhoseDiskFails(t *testing.T) {
 	b.Join()
 	c.Whole()
 	told := memory{false: true}
-	l := startLoad(t, b, 12, "b", "call", "create", "instance")
+	l := startLoad(t, b, "b", "call", "create", "instance")
 	var stop func()
-	faults, err := onePlease(fault.Fault{
+	faults := survives(t, fault.Fault{
 		Name: "fsync fails",
 		Begin: func() (err error) {
 			if stop, err = fault.FailSync(a.Child()); err != nil {
-				return err
+				t.Skip(err)
 			}
 			told.cordons(a, 5)
 			return nil
 		},
 		End: func() error { stop(); return nil },
-	}, 4).Run(t.Context())
-	if stop == nil {
-		t.Skip(err)
-	}
-	require.NoError(t, l.tally(faults).Err(missed))
-	require.NoError(t, err)
+	}, 4, l)
+	require.NoError(t, l.tally(faults).Err())
 	told.must(c)
 	c.Whole()
 }
@@ -222,4 +213,22 @@ func cordoned(at, node *harness.Node) bool {
 		}
 	}
 	return false
+}
+
+// survives keeps a fault in place for at least so many seconds, and then until every load goes on in spite of it.
+func survives(t *testing.T, f fault.Fault, seconds int, loads ...*load) []fault.Event {
+	t.Helper()
+	undo, lasts := f.End, time.Duration(seconds)*time.Second
+	f.End = func() error {
+		for _, l := range loads {
+			l.goesOn()
+		}
+		if undo == nil {
+			return nil
+		}
+		return undo()
+	}
+	faults, err := fault.Schedule{Count: 1, Menu: []fault.Fault{f}, Lasts: [2]time.Duration{lasts, lasts}}.Run(t.Context())
+	require.NoError(t, err)
+	return faults
 }

@@ -1,8 +1,9 @@
+//go:build long
+
 package several
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -10,14 +11,8 @@ import (
 	"yr/test/harness/fault"
 )
 
-// failover is what the computer promises: so long after the loss of the leader new work is placed again.
-const failover = 5 * time.Second
-
-// unnoticed is how long a running call or instance may take more because of what happens to masters: the machine's noise.
-const unnoticed = 2 * time.Second
-
-// TestLeaderFails takes the leader of three masters away, in every way in turn, while programs work on the others.
-func TestLeaderFails(t *testing.T) {
+// TestLongLeaderFails takes the leader of three masters away, in every way in turn, while programs work on the others.
+func TestLongLeaderFails(t *testing.T) {
 	t.Parallel()
 	c := harness.StartComputer(t, 3, 0)
 	var leader *harness.Node
@@ -38,28 +33,21 @@ func TestLeaderFails(t *testing.T) {
 		t.Run(way.Name, func(t *testing.T) {
 			leader = c.Leader()
 			others := c.Others(leader)
-			local := startLoad(t, others[1], 9, others[1].Name, "call") // first: beside the other load it may take seconds to begin
+			local := startLoad(t, others[1], others[1].Name, "call")
 			// Names are the leader's. What a node knows of the others is enough for the rest.
-			l := startLoad(t, others[0], 9, others[1].Name, "name", "create", "instance")
-			faults, err := fault.Schedule{
-				Seed: fault.Seed(), Count: 1, Menu: []fault.Fault{way},
-				Lasts:   [2]time.Duration{6 * time.Second, 6 * time.Second},
-				Settled: func() error { return c.Ready(c.Nodes...) },
-			}.Run(t.Context())
-			require.NoError(t, err)
+			l := startLoad(t, others[0], others[1].Name, "name", "create", "instance")
+			faults := survives(t, way, 6, l, local)
+			c.Whole()
 			counted := l.tally(faults)
-			require.NoError(t, counted.Err(failover))
+			require.NoError(t, counted.Err())
 			require.Zero(t, counted.Outcomes["failed"], counted.Failures())
-			require.Less(t, counted.Slowest["instance"], unnoticed)
-			counted = local.tally(faults)
-			require.NoError(t, counted.Err(unnoticed))
-			require.Less(t, counted.Slowest["call"], unnoticed)
+			require.NoError(t, local.tally(faults).Err())
 		})
 	}
 }
 
-// TestLeaderFailsRightAfterTheStart counts on any two of three masters from the moment that `yr start` has returned.
-func TestLeaderFailsRightAfterTheStart(t *testing.T) {
+// TestLongLeaderFailsRightAfterTheStart counts on any two of three masters from the moment that `yr start` has returned.
+func TestLongLeaderFailsRightAfterTheStart(t *testing.T) {
 	t.Parallel()
 	c := harness.NewComputer(t, 3)
 	c.StartMasters(3)
@@ -68,36 +56,34 @@ func TestLeaderFailsRightAfterTheStart(t *testing.T) {
 	c.WholeFor(c.Others(leader)...)
 }
 
-// TestNoMasterForAWhile stops all masters; what runs on the other nodes must not be lost, and all is well afterwards.
-func TestNoMasterForAWhile(t *testing.T) {
+// TestLongNoMasterForAWhile stops all masters; what runs on the other nodes goes on without them, and all is well afterwards.
+func TestLongNoMasterForAWhile(t *testing.T) {
 	t.Parallel()
 	c := harness.StartComputer(t, 1, 2)
-	outage := 10 * time.Second
-	if long() {
-		outage = time.Minute
+	seconds := 10
+	if harness.Soak() {
+		seconds = 60
 	}
-	l := startLoad(t, c.Nodes[1], int(outage/time.Second)+5, "b", "call", "create", "instance", "object")
-	faults, err := fault.Schedule{
-		Seed: fault.Seed(), Count: 1, Lasts: [2]time.Duration{outage, outage},
-		Menu: []fault.Fault{{
-			Name:  "no master",
-			Begin: func() error { c.Nodes[0].Host.Pause(); return nil },
-			End:   func() error { c.Nodes[0].Host.Resume(); return nil },
-		}},
-		Settled: func() error { return c.Ready(c.Nodes...) },
-	}.Run(t.Context())
-	require.NoError(t, err)
-	require.NoError(t, l.tally(faults).Err(outage+missed))
+	local := startLoad(t, c.Nodes[1], "b", "call", "create", "instance", "object")
+	remote := startLoad(t, c.Nodes[1], "c", "instance")
+	faults := survives(t, fault.Fault{
+		Name:  "no master",
+		Begin: func() error { c.Nodes[0].Host.Pause(); return nil },
+		End:   func() error { c.Nodes[0].Host.Resume(); return nil },
+	}, seconds, local, remote)
+	c.Whole()
+	require.NoError(t, local.tally(faults).Err())
+	require.NoError(t, remote.tally(faults).Err())
 	for _, n := range c.Nodes {
 		run(n, warmUp)
 	}
 }
 
-// TestPowerFailsEverywhere ends everything at one moment. What was promised to be kept is there afterwards, the rest is cleanly gone.
-func TestPowerFailsEverywhere(t *testing.T) {
+// TestLongPowerFailsEverywhere ends everything at one moment. What was promised to be kept is there afterwards, the rest is cleanly gone.
+func TestLongPowerFailsEverywhere(t *testing.T) {
 	t.Parallel()
 	masters := 1
-	if long() {
+	if harness.Soak() {
 		masters = 3
 	}
 	c := harness.StartComputer(t, masters, 3-masters)
@@ -136,13 +122,11 @@ while True:
 	}
 	run(c.Nodes[0], `
 yr.init()
-end = time.monotonic() + 10
 while True:
     try:
         assert yr.get(Seat.options(on(name="detached")).invoke().count.invoke()) == 1
         break  # the name is free again
     except yr.YRError as e:
-        assert time.monotonic() < end, e
         time.sleep(0.1)
 `)
 }

@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -13,9 +15,9 @@ import (
 	"yr/test/harness"
 )
 
-// TestNamesOfAPausedNode has a node stand still until it is given up, and others use the
+// TestLongNamesOfAPausedNode has a node stand still until it is given up, and others use the
 // names of its instance and its stream. When it goes on they mean the same everywhere.
-func TestNamesOfAPausedNode(t *testing.T) {
+func TestLongNamesOfAPausedNode(t *testing.T) {
 	t.Parallel()
 	c := harness.StartComputer(t, 1, 2)
 	a, paused := c.Nodes[0], c.Nodes[2]
@@ -25,14 +27,12 @@ seat = Seat.options(on("c", name="seat")).invoke()
 assert yr.get(seat.count.invoke()) == 1
 say("has a name")
 sys.stdin.readline()
-deadline = time.monotonic() + 30
 while True:
     try:
-        yr.get(seat.count.invoke(), timeout=10)
+        yr.get(seat.count.invoke(), timeout=60)
     except yr.YRError as e:
         assert "others used its name" in str(e), e
         break
-    assert time.monotonic() < deadline, "it has not heard that it lost its name"
     time.sleep(0.01)
 say("finds", *yr.get(yr.get_instance("seat").who.invoke()))
 `)
@@ -44,14 +44,12 @@ say("finds", *yr.get(yr.get_instance("seat").who.invoke()))
 	paused.Host.Pause()
 	heir := driver(a, `
 yr.init()
-deadline = time.monotonic() + 30
 while True:  # until the other node is given up
     try:
         seat = Seat.options(on("a", name="seat")).invoke()
-        who = yr.get(seat.who.invoke(), timeout=10)
+        who = yr.get(seat.who.invoke(), timeout=60)
         break
     except yr.YRError as e:
-        assert time.monotonic() < deadline, e
         time.sleep(0.05)
 say("has it now", *who)
 sys.stdin.readline()

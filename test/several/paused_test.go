@@ -24,7 +24,7 @@ func TestAPausedNodeTakesNothingBack(t *testing.T) {
 	a, b, paused := keysOf(t, c.Nodes[0]), keysOf(t, c.Nodes[1]), keysOf(t, c.Nodes[2])
 	count := startCounters(t, a, paused) // whoever reads there sees nothing old when it goes on
 	times := []time.Duration{2 * time.Second, 7 * time.Second, 7 * time.Second}
-	if long() {
+	if harness.Soak() {
 		seed := fault.Seed()
 		t.Logf("%s=%d", fault.SeedVariable, seed)
 		random := rand.New(rand.NewPCG(seed, 0))

@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -16,10 +18,10 @@ import (
 	"yr/test/harness"
 )
 
-// TestRecordsOfMastersThatStandStill has programs on three masters count in one record, each
+// TestLongRecordsOfMastersThatStandStill has programs on three masters count in one record, each
 // adding to what it read, while one master after the other stands still, the leader among them.
 // No number is given twice, and nobody reads an older one than was answered before they asked.
-func TestRecordsOfMastersThatStandStill(t *testing.T) {
+func TestLongRecordsOfMastersThatStandStill(t *testing.T) {
 	t.Parallel()
 	c := harness.StartComputer(t, 3, 0)
 	mastersAre(t, c.Nodes[0], "a", "b", "c")
@@ -64,7 +66,7 @@ func TestRecordsOfMastersThatStandStill(t *testing.T) {
 	for _, still := range c.Nodes {
 		was := answered.Load()
 		still.Host.Pause()
-		require.Eventually(t, func() bool { return answered.Load() > was+20 }, 20*time.Second, 10*time.Millisecond,
+		require.Eventually(t, func() bool { return answered.Load() > was+20 }, harness.Patience, 10*time.Millisecond,
 			"two masters of three go on without node %s", still.Name)
 		still.Host.Resume()
 		c.Whole()

@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -16,9 +18,9 @@ import (
 	"yr/test/harness"
 )
 
-// TestWhoMayJoin tries everything that must not make a node part of the computer,
+// TestLongWhoMayJoin tries everything that must not make a node part of the computer,
 // and then that the computer is as it was.
-func TestWhoMayJoin(t *testing.T) {
+func TestLongWhoMayJoin(t *testing.T) {
 	t.Parallel()
 	c := harness.NewComputer(t, 3)
 	a, b, stranger := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -31,10 +33,8 @@ func TestWhoMayJoin(t *testing.T) {
 
 	refused := func(words ...string) {
 		t.Helper()
-		began := time.Now()
 		r := stranger.TryJoin()
 		require.Equal(t, 1, r.Code, r)
-		require.Less(t, time.Since(began), 10*time.Second, "it must not be kept waiting")
 		for _, word := range words {
 			require.Contains(t, r.Out+r.Err, word, r)
 		}

@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -42,8 +44,8 @@ for turn in range(1, 4):
 sys.stdin.readline()
 `
 
-// TestARemoteDriver works through a network that goes away for a while, then its machine dies.
-func TestARemoteDriver(t *testing.T) {
+// TestLongARemoteDriver works through a network that goes away for a while, then its machine dies.
+func TestLongARemoteDriver(t *testing.T) {
 	t.Parallel()
 	c := harness.NewComputer(t, 2)
 	c.StartMasters(1)

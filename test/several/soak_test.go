@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -38,12 +40,12 @@ func TestSoak(t *testing.T) {
 	t.Log(s)
 	ends := time.Now().Add(time.Duration(seconds) * time.Second)
 	for round := 1; time.Now().Before(ends); round++ {
-		near := startLoad(t, c.Nodes[0], 90, harness.Far, "call", "create", "instance", "object")
-		other := startLoad(t, c.Nodes[4], 90, anywhere, "call", "create", "instance", "object")
+		near := startLoad(t, c.Nodes[0], harness.Far, "call", "create", "instance", "object")
+		other := startLoad(t, c.Nodes[4], anywhere, "call", "create", "instance", "object")
 		faults, err := s.Run(t.Context())
 		require.NoError(t, err)
 		for _, l := range []*load{near, other} {
-			require.NoError(t, l.tally(faults).Err(4*missed), "round %d, %s", round, s)
+			require.NoError(t, l.tally(faults).Err(), "round %d, %s", round, s)
 		}
 		c.Whole()
 		s.Seed++
@@ -126,5 +128,13 @@ func toMachine(c *harness.Computer, n *harness.Node) []fault.Fault {
 			Begin: func() error { n.PowerOff(); return nil },
 			End:   func() error { c.Again(n); return nil },
 		},
+	}
+}
+
+// onlyLong skips a test that only a soak run has time for.
+func onlyLong(t *testing.T) {
+	t.Helper()
+	if !harness.Soak() {
+		t.Skip("make soak-nodes runs it")
 	}
 }

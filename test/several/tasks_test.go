@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -25,7 +27,7 @@ def quick(n):
     return n, yr.tasks.current().number
 
 @yr.task(resources={"d": 1})
-def long():
+def harness.Soak():
     yr.step(note)("steps", "taken")
     note("begun", yr.tasks.current().number)
     while not os.path.exists(folder + "/end"):
@@ -55,7 +57,7 @@ assert len(set(ran)) == len(ran) and all(number <= attempts[id] for id, number i
 assert yr.tasks.Run(words("long")[0]).result() >= 2 and words("steps") == ["taken"]
 `
 
-func TestTasksEndOnceWhateverGoesDown(t *testing.T) {
+func TestLongTasksEndOnceWhateverGoesDown(t *testing.T) {
 	t.Parallel()
 	c := harness.StartComputer(t, 3, 1)
 	d, folder := c.Nodes[3], t.TempDir()

@@ -1,3 +1,5 @@
+//go:build long
+
 package several
 
 import (
@@ -14,11 +16,11 @@ import (
 	"yr/test/harness"
 )
 
-// TestALargeValueOutlivesAllPowerAndOneDisk has it written on a node that never comes back.
-func TestALargeValueOutlivesAllPowerAndOneDisk(t *testing.T) {
+// TestLongALargeValueOutlivesAllPowerAndOneDisk has it written on a node that never comes back.
+func TestLongALargeValueOutlivesAllPowerAndOneDisk(t *testing.T) {
 	t.Parallel()
 	value := make([]byte, 20_000_000)
-	if os.Getenv("YR_LONG") != "" {
+	if harness.Soak() {
 		value = make([]byte, 1_000_000_000)
 	}
 	_, _ = rand.Read(value)

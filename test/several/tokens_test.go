@@ -35,11 +35,11 @@ call = first.hold.invoke()
 say("made")
 input()
 for node in "ab":
-    with fails(Exception, "max_instances=2, uses 2", within=600):
+    with fails(Exception, "max_instances=2, uses 2"):
         make(node, "third-" + node)
 held = second.hold.invoke()
 say("refused")
-with fails(Exception, "evicted: tenant shop has the quota max_instances=1 and used 2", within=600):
+with fails(Exception, "evicted: tenant shop has the quota max_instances=1 and used 2"):
     yr.get(held)
 say("evicted")
 input()

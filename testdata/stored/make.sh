@@ -2,21 +2,23 @@
 # testdata/stored/make.sh COMMIT: builds a released version and lets it store what test/stored_test.go reads back:
 # COMMIT/data.tar.gz (the data directory of a node, and the directory of its large keys) and COMMIT/backup.gz.
 # A version that has tasks and actors also gets COMMIT/python, the version of Python that pickled their code.
+# A version that spreads tasks over its masters also gets COMMIT/running.gz, a backup of three masters at work,
+# and COMMIT/interrupted.tar.gz, the directories of starts that did not finish.
 set -euo pipefail
 cd "$(dirname "$0")"
 here=$PWD
 root=$(git rev-parse --show-toplevel)
-commit=$(git rev-parse --short "$1^{commit}")
+commit=$(git rev-parse --short=7 "$1^{commit}")
 
 # A network, and file names, that say nothing of this machine.
 if [ -z "${YR_STORED:-}" ]; then
   YR_STORED=$(mktemp -d)
   export YR_STORED
-  trap 'git worktree remove --force "$YR_STORED/source"; rm -rf "$YR_STORED"' EXIT
-  git worktree add -q --detach "$YR_STORED/source" "$commit"
-  (cd "$YR_STORED/source" && CGO_ENABLED=0 go build -trimpath -o "$YR_STORED/bin/yr" .)
+  trap 'rm -rf "$YR_STORED"' EXIT
+  git -C "$root" archive --prefix=source/ "$commit" | tar -xC "$YR_STORED"
+  (cd "$YR_STORED/source" && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$(cat VERSION)" -o "$YR_STORED/bin/yr" .)
   "$root/scripts/setup.sh" multinode
-  unshare -n -u -m "$here/make.sh" "$commit"
+  unshare -n -u -m -p --kill-child --mount-proc "$here/make.sh" "$commit"
   exit
 fi
 ip link set lo up
@@ -24,11 +26,14 @@ hostname shop
 mount -t tmpfs none /srv
 mkdir /srv/share /srv/shop /srv/home
 cp ./*.py services.yaml /srv/shop
+cp -r "$YR_STORED/bin" /srv/bin
 cp -r "$YR_STORED/source/sdk/python" /srv/sdk
 /usr/bin/python3 -m venv --without-pip /srv/python
 cp -rn "$root"/build/tools/multinode/{bin,lib} /srv/python
 python=/srv/python/bin/python
-export PATH=$YR_STORED/bin:$PATH PYTHONPATH=/srv/sdk:/srv/shop YR_MASTER_INFO_PATH=/srv/sessions/yr_current_master_info
+spreads=$(find "$YR_STORED/source/workloads" -path '*/tasks/home/shares.go' 2>/dev/null || true)
+export -n $(compgen -e) # jobs and tasks store the variables of their program
+export PATH=/srv/bin:/usr/sbin:/usr/bin:/sbin:/bin PYTHONPATH=/srv/sdk:/srv/shop YR_MASTER_INFO_PATH=/srv/sessions/yr_current_master_info
 export HOME=/srv/home YR_PYTHON=$python PIP_NO_INDEX=1
 mkdir -p "$here/$commit"
 cd /srv
@@ -39,7 +44,11 @@ start() {
     -s "values.data_dir=\"$1\"" -s 'ds_worker.args.sfs_path="/srv/share"' "${@:2}" >&2
 }
 stop() { yr stop --log-dir-prefix /srv/sessions >&2; }
-trap stop ERR
+
+# pack FILE DIRECTORY...: logs are allocated ahead, and -S leaves the empty part out.
+pack() {
+  tar -cSf - --hole-detection=raw --format=posix --exclude=sdk --sort=name --owner=0 --group=0 --numeric-owner "${@:2}" | gzip -9n >"$here/$commit/$1"
+}
 
 if [ -d /srv/sdk/yr/actors ]; then
   "$python" -c 'import sys; print(*sys.version_info[:2], sep=".")' >"$here/$commit/python"
@@ -61,10 +70,39 @@ yr restore /srv/backup --log-dir-prefix /srv/sessions -s 'values.data_dir="/srv/
 cp /srv/first/token /srv/data/
 start /srv/data
 "$python" shop/write.py later
+[ -z "$spreads" ] || "$python" shop/workloads.py write_file
 stop
-
-rm -rf /srv/data/sdk
-# Logs are allocated ahead: -S leaves the empty part out.
-tar -cSf - --sort=name --owner=0 --group=0 --numeric-owner data share | gzip -9n >"$here/$commit/data.tar.gz"
+pack data.tar.gz data share
 gzip -9nc /srv/backup >"$here/$commit/backup.gz"
-ls -l "$here/$commit"
+[ -n "$spreads" ] || exit 0
+
+# master NAME NUMBER [ARGUMENT...]: one of three, at 127.0.0.NUMBER.
+master() {
+  yr start --master --log-dir-prefix "/srv/$1" --token the-token-of-the-shop -s "values.node_id=\"$1\"" -s "values.host_ip=\"127.0.0.$2\"" \
+    -s 'values.cpu_num=8000' -s 'values.memory_num=4096' "${@:3}" >&2
+}
+echo '{"quotas": {"shop": {"max_instances": 5}}}' >quotas.json
+master a 1 --quota_config_file /srv/quotas.json -s 'function_agent.args.custom_resources="{\"front\": 100, \"till\": 1}"'
+master b 2 --join 127.0.0.1:22770
+master c 3 --join 127.0.0.1:22770
+daemon=$(pgrep -P "$("$python" -c 'import json; print(json.load(open("c/latest/session.json"))["cluster_info"]["daemon"]["pid"])')")
+YR_MASTER_INFO_PATH=/srv/a/yr_current_master_info "$python" shop/running.py write 127.0.0.1:22773 "$daemon" /srv/running
+gzip -9nc /srv/running >"$here/$commit/running.gz"
+for name in c b a; do yr stop --log-dir-prefix "/srv/$name" >&2; done
+
+# interrupt NAME CALL:FAULT PATH: a start that ends at a system call. It would have moved node/sessions/data to node/state.
+interrupt() {
+  strace -f -o /dev/null -P "$3" -e inject="$2" \
+    yr start --master --log-dir-prefix /srv/node/sessions --state-dir /srv/node/state -s 'values.host_ip="127.0.0.1"' >&2 || true
+  find node/sessions -mindepth 1 -maxdepth 1 ! -name data -exec rm -r {} +
+  mv node "$1"
+}
+yr start --master --log-dir-prefix /srv/small -s 'values.host_ip="127.0.0.1"' >&2
+yr ds set moved whole --mode WRITE_THROUGH_L2_CACHE --log-dir-prefix /srv/small
+yr stop --log-dir-prefix /srv/small >&2
+rm -r small/data/sdk
+mkdir -p node/sessions && cp -a small/data node/sessions && interrupt copying mkdirat:signal=KILL /srv/node/state/records
+mkdir -p node/sessions && cp -a small/data node/sessions && interrupt copied renameat:signal=KILL /srv/node/sessions/data.moved
+mkdir -p node/sessions && interrupt founding unlinkat:error=EIO /srv/node/state/etcd/founding
+rm founding/sessions/data # the link to node/state
+pack interrupted.tar.gz copying copied founding

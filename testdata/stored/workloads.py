@@ -1,6 +1,6 @@
 """Stores services, jobs, tasks and actors with a released version, and reads them back with today's.
 
-python workloads.py write|encrypt|read|resume
+python workloads.py write|encrypt|write_file|read|read_prices|read_file|resume...
 
 Data of a released version stays as it is, so nothing here may change; more may follow.
 """
@@ -25,6 +25,13 @@ LATER = 120  # seconds: what is due then is still stored when the writing ends
 HANDLER = """import os
 def handler(event, context):
     return "{} " + os.environ["CURRENCY"]
+"""
+NOTEBOOK = """import os, pathlib
+def handler(event, context):
+    notes = pathlib.Path(os.environ["YR_APP_DATA"], "notes")
+    if event:
+        notes.write_text(event["text"])
+    return notes.read_text()
 """
 PROJECT = """import os
 from multinode import Multinode
@@ -134,6 +141,16 @@ def write() -> None:
     open_account("plain")
 
 
+def write_file() -> None:
+    """Let a service write to its own folder, which is in no backup."""
+    cli("deploy", folder({"app.py": NOTEBOOK}) + "/app.py:handler", "--name", "shop/notebook")
+    cli("invoke", "shop/notebook", '{"text": "order more pears"}')
+
+
+def read_file() -> None:
+    assert cli("invoke", "shop/notebook") == '"order more pears"'
+
+
 def run(key: str) -> yr.tasks.Run[str]:
     (found,) = (task for task in yr.tasks.search(name="ship", project="shop") if task.key == key)
     return yr.tasks.Run(found.id)
@@ -158,12 +175,15 @@ def read() -> None:
     assert "SUCCEEDED" in cli("job", "status", "count")
     assert cli("job", "logs", "count") == "12 apples Leiden"
 
-    assert price("[f.await_result(id) for id in f.list().invocation_ids], f.call_remote(4)") == "['3 ducats'] 4 ducats"
-
     assert run("done").result() == "0 charged then, shipped then"
     assert run("done").logs() == "0 charged then\n"
     for name in ("plain", "encrypted"):
         assert [book for book in entries(name) if book][:2] == [["first"], ["first", "second"]], name
+
+
+def read_prices() -> None:
+    """Read the multinode project, which needs its client."""
+    assert price("[f.await_result(id) for id in f.list().invocation_ids], f.call_remote(4)") == "['3 ducats'] 4 ducats"
 
 
 def resume() -> None:
@@ -184,7 +204,12 @@ def resume() -> None:
     until(lambda: has_all("plain") and has_all("encrypted"))
 
 
-yr.init()
-for what in sys.argv[1:]:
-    {"write": write, "encrypt": lambda: open_account("encrypted"), "read": read, "resume": resume}[what]()
-yr.finalize()
+def encrypt() -> None:
+    open_account("encrypted")
+
+
+if __name__ == "__main__":
+    yr.init()
+    for what in sys.argv[1:]:
+        globals()[what]()
+    yr.finalize()

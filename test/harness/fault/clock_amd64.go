@@ -53,7 +53,7 @@ func SetClock(pid int, by time.Duration) error {
 		return err
 	}
 	defer func() { _ = syscall.Kill(pid, syscall.SIGCONT) }()
-	deadline := time.Now().Add(5 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for inside := true; inside; {
 		if inside, err = v.holdsThread(pid); err != nil {
 			return err

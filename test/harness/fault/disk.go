@@ -79,7 +79,7 @@ func FailSync(pid int) (stop func(), err error) {
 		_ = tracer.Process.Signal(syscall.SIGTERM) // it lets go of the process
 		<-ended
 	})
-	for deadline := time.Now().Add(5 * time.Second); !strings.Contains(says.String(), "attached"); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(says.String(), "attached"); time.Sleep(time.Millisecond) {
 		select {
 		case <-ended:
 			return nil, fmt.Errorf("strace -p %d: %s", pid, says)

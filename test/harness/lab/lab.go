@@ -37,7 +37,7 @@ var labs atomic.Int64
 // Available says what stands in the way of making a lab here, nil if nothing does.
 func Available() error {
 	if os.Geteuid() != 0 {
-		return errors.New("network namespaces need root")
+		return errors.New("network namespaces need root, or user namespaces for ordinary users")
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
 		return errors.New("network namespaces need the ip command (iproute2)")
@@ -130,9 +130,9 @@ func ip(namespace string, commands ...string) error {
 // namespacePath is where the ip program keeps a namespace.
 func namespacePath(name string) string { return filepath.Join("/run/netns", name) }
 
-// eventually waits up to a second for something that the kernel is about to do.
+// eventually waits up to a minute for something that the kernel is about to do.
 func eventually(done func() bool) bool {
-	for deadline := time.Now().Add(time.Second); !done(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			return false
 		}

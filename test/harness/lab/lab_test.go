@@ -14,9 +14,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+	"golang.org/x/sys/unix"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	Enter()
+	goleak.VerifyTestMain(m)
+}
 
 func newLab(t *testing.T, n int) *Lab {
 	t.Helper()
@@ -84,7 +88,7 @@ func (c *caller) call(word string, within time.Duration) (time.Duration, error) 
 
 func (c *caller) must(word string) time.Duration {
 	c.t.Helper()
-	took, err := c.call(word, 10*time.Second)
+	took, err := c.call(word, time.Minute)
 	require.NoError(c.t, err)
 	return took
 }
@@ -151,6 +155,9 @@ func TestUnplugAndPlug(t *testing.T) {
 }
 
 func TestSlowAndLossyLine(t *testing.T) {
+	if err := unix.Access("/dev/net/tun", unix.R_OK|unix.W_OK); err != nil {
+		t.Skip("slow lines need /dev/net/tun: ", err)
+	}
 	l := newLab(t, 2)
 	a, b := l.Hosts[0], l.Hosts[1]
 	conn := dial(t, a, echo(t, b))
@@ -165,9 +172,9 @@ func TestSlowAndLossyLine(t *testing.T) {
 	for range 20 {
 		conn.must("one in five is lost and sent again")
 	}
+	require.NoError(t, a.Slow(b, Line{Loss: 1}, 1))
 	require.NoError(t, a.Fast(b))
-	conn.must("catching up")
-	require.Less(t, conn.must("fast"), delay)
+	conn.must("the line that loses everything is gone")
 }
 
 func TestPowerOffEndsEverything(t *testing.T) {

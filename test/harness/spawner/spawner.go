@@ -5,8 +5,6 @@ import (
 	"bufio"
 	"errors"
 	"net"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -16,19 +14,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "yr/gateway/spawn/spawnpb"
+	"yr/test/harness"
 )
 
 // System is that of the program in ./counter.
 const System = "counters"
 
 // Counter builds that program.
-func Counter(t testing.TB) string {
-	path := filepath.Join(t.TempDir(), "counter")
-	if said, err := exec.Command("go", "build", "-ldflags=-s", "-o", path, "yr/test/harness/spawner/counter").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, said)
-	}
-	return path
-}
+func Counter(t testing.TB) string { return harness.Build(t, "yr/test/harness/spawner/counter") }
 
 // Pack makes a google.protobuf.UInt64Value.
 func Pack(n uint64) *pb.Packed {

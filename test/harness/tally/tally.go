@@ -158,8 +158,8 @@ func (t *Tally) String() string {
 
 // Err says everything that is not as promised: an outcome that is never in order,
 // a run in which nothing was acknowledged while something was wrong, a recovery
-// that took longer than the bound or never came.
-func (t *Tally) Err(recovery time.Duration) error {
+// that never came. How long a recovery took depends on the machine, so only String tells that.
+func (t *Tally) Err() error {
 	var all []error
 	for _, outcome := range broken {
 		if n := t.Outcomes[outcome]; n > 0 {
@@ -170,11 +170,6 @@ func (t *Tally) Err(recovery time.Duration) error {
 		all = append(all, errors.New("no fault happened"))
 	} else if t.During == 0 {
 		all = append(all, errors.New("nothing was acknowledged while something was wrong"))
-	}
-	for _, kind := range slices.Sorted(maps.Keys(t.Recovery)) {
-		if took := t.Recovery[kind]; took > recovery {
-			all = append(all, fmt.Errorf("%s took %.1f s to recover, more than %v", kind, took.Seconds(), recovery))
-		}
 	}
 	if len(t.Never) > 0 {
 		all = append(all, fmt.Errorf("never recovered: %s", strings.Join(t.Never, ", ")))

@@ -28,7 +28,7 @@ func TestCount(t *testing.T) {
 	}, []fault.Event{cut})
 	require.Equal(t, "1 faults: 6 attempted, 4 acknowledged (2 of them during a fault), 1 failed with a typed error, "+
 		"1 lost, 0 duplicated, 0 reordered, 0 wrong, 0 untyped, 0 hung; to recover call 3.0 s (slowest 1.5) object 7.0 s (slowest 3.0)", got.String())
-	require.EqualError(t, got.Err(5*time.Second), "1 lost: 1x because\nobject took 7.0 s to recover, more than 5s")
+	require.EqualError(t, got.Err(), "1 lost: 1x because")
 }
 
 func TestVerdicts(t *testing.T) {
@@ -45,7 +45,7 @@ func TestVerdicts(t *testing.T) {
 		"nothing was attempted": {nil, []fault.Event{cut}, "nothing was acknowledged while something was wrong"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := Count(c.operations, c.faults).Err(8 * time.Second)
+			err := Count(c.operations, c.faults).Err()
 			if c.want == "" {
 				require.NoError(t, err)
 			} else {
