@@ -136,7 +136,7 @@ var recordsAtWork = strings.Fields(`
 	secrets/key services/calls/ services/requests/ owners/jobs/ owners/services/ workers/ tokens/valid/ audit/ quota/
 	access/packages/ access/results/ access/actors/ keys/uploads/ keys/active/ keys/chunks/.*/1$
 	tasks/x/.*/described/ tasks/x/.*/event/ tasks/x/.*/sent/ tasks/x/.*/waiter/ tasks/groups/ tasks/lines/ tasks/roomy/ tasks/s/
-	tasks/shares/ tasks/queues/ tasks/notices/ tasks/crowded/ actors/letters\.tasks/ actors/letters\.dead/ actors/receipts/`)
+	tasks/shares/ tasks/queues/ tasks/notices/ actors/letters\.tasks/ actors/letters\.dead/ actors/receipts/`)
 
 // stoppedClock keeps records from expiring.
 type stoppedClock struct{ durable.SystemClock }

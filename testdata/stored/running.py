@@ -22,8 +22,9 @@ from typing import Any, Callable
 
 import yr
 from shop import filler
-from workloads import TEN_YEARS, cli, folder, until, when
 from yr import actors
+
+from workloads import TEN_YEARS, cli, folder, until, when
 
 LARGE = filler("film", 2_200_000)  # two chunks
 # A home passes over cancelled tasks in a group's line, and commits after each thousand. Until it has passed
@@ -146,7 +147,7 @@ def write_tenants() -> dict[str, str]:
         event, later = json.dumps({"name": name}).encode(), {"X-Invoke-Type": "async"}
         _, accepted = http(f"POST /invocations/shop/slow/{name}/", notes["shop"], event, **later)
         notes[name] = json.loads(accepted)["requestId"]
-        until(lambda: os.path.exists(f"/srv/begun-{name}"))
+        until(lambda name=name: os.path.exists(f"/srv/begun-{name}"))
 
     yr.init(yr.Config(tenant_id="shop"))
     actors.register(Retired)
@@ -188,7 +189,7 @@ def write() -> None:
     grouped = task(in_line, there).options(group="ada")
     first = grouped.start("first")
     for sleeper in packing, joining, watching, first:
-        until(lambda: sleeper.status().attempts and sleeper.status().state == "waiting")
+        until(lambda run=sleeper: run.status().attempts and run.status().state == "waiting")
     joined = run("child")
     with ThreadPoolExecutor(32) as threads:
         list(threads.map(yr.tasks.Run.cancel, grouped.map(["cancelled"] * CANCELLED)))
