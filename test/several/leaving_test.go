@@ -1,6 +1,7 @@
 package several
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -96,8 +97,10 @@ say("moved")
 
 	t.Run("a node that leaves is not missed", func(t *testing.T) {
 		b.Stop()
-		c.State(b, "lost")
-		require.Contains(t, a.MustYr("nodes", "-o", "json"), "left the cluster", "nobody waits for the node to be missed")
+		harness.Eventually(t, "two nodes, since one that was missed would be listed as lost", func() (bool, string) {
+			views, err := a.Views()
+			return err == nil && len(views) == 2, fmt.Sprint(views, err)
+		})
 		run(a, `
 yr.init()
 where.options(on("c"))
