@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"yr/pkg/wire"
@@ -27,7 +26,7 @@ type Answer struct {
 	err  error
 }
 
-var questions = sync.Pool{New: func() any { return &question{done: make(chan Answer, 1)} }}
+func newQuestion() any { return &question{done: make(chan Answer, 1)} }
 
 // Ask sends a request and waits for its answer. The request belongs to one life of
 // the connection (0: to any): in another one it fails with ErrBroken, as it does
@@ -36,7 +35,7 @@ var questions = sync.Pool{New: func() any { return &question{done: make(chan Ans
 //
 // hot: once per request.
 func (s *Session) Ask(ctx context.Context, life uint64, add func(dst []byte, corr uint64) []byte, late func(Answer)) (Answer, error) {
-	q := questions.Get().(*question)
+	q := s.questions.Get().(*question)
 	corr, err := s.ask(ctx, life, q, add)
 	if err != nil {
 		return Answer{}, err
@@ -44,7 +43,7 @@ func (s *Session) Ask(ctx context.Context, life uint64, add func(dst []byte, cor
 	s.Spin(func() bool { return len(q.done) > 0 })
 	select {
 	case a := <-q.done:
-		questions.Put(q)
+		s.questions.Put(q)
 		return a, a.err
 	case <-ctx.Done():
 	}

@@ -63,6 +63,8 @@ type Session struct {
 	maps    *segments
 	reader  atomic.Pointer[reader] // of the last connection
 
+	questions sync.Pool // not shared between sessions: a channel must not pass from one synctest bubble to another
+
 	// Set before Open, called by the reader.
 	handlers [256]func(h wire.Header, body []byte)
 	joined   []func(resumed bool)
@@ -94,6 +96,7 @@ type Session struct {
 // New makes a session that is not open.
 func New(o Options) *Session {
 	s := &Session{options: o, asked: make(map[uint64]*question), changed: make(chan struct{}), wake: make(chan struct{}, 1)}
+	s.questions.New = newQuestion
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.handlers[wire.Reject], s.handlers[wire.Ping] = s.rejected, s.pinged
 	s.maps = newSegments(s)
