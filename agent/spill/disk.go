@@ -1,6 +1,7 @@
 package spill
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -24,9 +25,10 @@ const (
 type writes[W any] struct {
 	queue   []*move[W]
 	running int
-	paused  time.Time // nothing is written before, but swaps if the disk is only full
-	full    bool      // that is the trouble
-	trouble string    // why not
+	failed  []*move[W] // since the queue was last empty
+	paused  time.Time  // nothing is written before, but swaps if the disk is only full
+	full    bool       // that is the trouble
+	trouble string     // why not
 }
 
 type restores[W any] struct {
@@ -78,6 +80,22 @@ func (m *Memory[W]) write() {
 			m.write()
 		})
 	}
+	if w.running == 0 {
+		m.restoreOrder()
+	}
+}
+
+// restoreOrder makes the objects that could not be written the oldest again, unless they were used meanwhile.
+// choose has moved them to the front of their list, and keys are evicted from its back.
+func (m *Memory[W]) restoreOrder() {
+	w := &m.writes
+	slices.SortFunc(w.failed, func(a, b *move[W]) int { return cmp.Compare(b.used, a.used) })
+	for _, v := range w.failed {
+		if v.e.used == v.used {
+			v.e.list.MoveToBack(v.e.at) // does nothing if the object is gone
+		}
+	}
+	w.failed = nil
 }
 
 // written takes the outcome of a write.
@@ -116,6 +134,7 @@ func (m *Memory[W]) written(v *move[W], spot store.Spot, err error) {
 func (m *Memory[W]) failed(v *move[W], err error) {
 	w := &m.writes
 	m.stay(v)
+	w.failed = append(w.failed, v)
 	m.stats.WriteErrors++
 	w.paused = m.host.Now().Add(pause)
 	w.trouble, w.full = err.Error(), yr.CodeOf(err) == yr.DiskFull

@@ -37,10 +37,11 @@ type move[W any] struct {
 	e       *resident[W]
 	id      yr.ID
 	place   yr.Place
-	waits   int  // answers
-	swap    bool // makes room for an object that comes back from disk
-	writing bool // its bytes are on their way to disk; the name is held
-	over    bool // it has left, or stays
+	used    uint64 // e.used when the object was chosen
+	waits   int    // answers
+	swap    bool   // makes room for an object that comes back from disk
+	writing bool   // its bytes are on their way to disk; the name is held
+	over    bool   // it has left, or stays
 }
 
 // round is one question to several processes.
@@ -108,7 +109,7 @@ func (m *Memory[W]) choose(l *list.List, want *uint64, undelivered map[yr.ID]int
 		if e.move != nil || now.Before(e.spared) || n.Holds() != undelivered[n.ID] || m.pins.objects[n.ID] > 0 {
 			continue
 		}
-		e.move = &move[W]{e: e, id: n.ID, place: n.Value.Place, swap: m.restores.pumping}
+		e.move = &move[W]{e: e, id: n.ID, place: n.Value.Place, used: e.used, swap: m.restores.pumping}
 		moves = append(moves, e.move)
 		m.evictions.bytes += n.Size()
 		*want -= min(*want, n.Size())

@@ -95,6 +95,7 @@ type Memory[W any] struct {
 	in map[*store.Name[W]]*resident[W]
 	// Least recently used last. What is also elsewhere goes first: it costs nothing.
 	elsewhere, onlyHere list.List
+	uses                uint64 // counts placements and uses
 
 	evictions evictions[W]
 	writes    writes[W]
@@ -110,6 +111,7 @@ type resident[W any] struct {
 	at     *list.Element
 	move   *move[W]  // under way
 	spared time.Time // not asked for before
+	used   uint64    // Memory.uses when it was placed or used last
 	gone   bool      // the name was freed
 }
 
@@ -150,6 +152,8 @@ func (m *Memory[W]) placed(n *store.Name[W]) {
 		e.list = &m.elsewhere
 	}
 	e.at = e.list.PushFront(e)
+	m.uses++
+	e.used = m.uses
 	if len(n.Waiters) > 0 {
 		e.spared = m.host.Now().Add(spareFresh)
 	}
@@ -167,6 +171,8 @@ func (m *Memory[W]) Used(n *store.Name[W]) {
 func (m *Memory[W]) used(n *store.Name[W]) {
 	if e := m.in[n]; e != nil {
 		e.list.MoveToFront(e.at)
+		m.uses++
+		e.used = m.uses
 		if e.move != nil {
 			m.stay(e.move)
 		}

@@ -114,6 +114,35 @@ func TestAFullDiskIsExplainedAndKeysAreAsked(t *testing.T) {
 	require.Same(t, other, n.memory.Explain(other))
 }
 
+// Keys end in the order of Oldest. The disk is tried again every second, each time with the oldest objects.
+func TestObjectsThatAFullDiskRefusesStayTheOldest(t *testing.T) {
+	n := newNode(t)
+	n.diskFull = true
+	s := n.session()
+	var want []yr.ID
+	for range 14 {
+		want = append(want, s.mustPut(4*mib))
+		n.run()
+	}
+	for range 3 {
+		n.now = n.now.Add(2 * time.Second)
+		tried := len(n.writes)
+		n.memory.MakeRoom(16 * mib)
+		n.step() // the session agrees
+		n.step() // the first writes fail
+		require.NoError(t, n.get(want[1]))
+		want = slices.Concat(want[:1], want[2:], want[1:2])
+		n.run()
+		require.Len(t, n.writes, tried+6)
+
+		var got []yr.ID
+		for name := range n.memory.Oldest(len(want)) {
+			got = append(got, name.ID)
+		}
+		require.Equal(t, want, got)
+	}
+}
+
 // Each of these calls needs half of memory. Brought in in the order in which they were
 // asked for, the arguments of one would push out those of the next.
 func TestEveryCallGetsAllOfItsArguments(t *testing.T) {
