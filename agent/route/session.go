@@ -347,8 +347,10 @@ func (r *Router) leave(s *Session, cause error) {
 		return
 	}
 	delete(r.sessions, s.prefix)
-	s.closed = true
-	s.conn.Close()
+	if !s.closed { // reject closes the connection itself, once the reason is written
+		s.closed = true
+		s.conn.Close()
+	}
 	if cause != nil && !errors.Is(cause, errLeft) {
 		r.opt.Log.Debug().Err(cause).Stringer("session", s.id).Msg("session ended")
 	}
