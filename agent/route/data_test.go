@@ -2,6 +2,7 @@ package route_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +13,7 @@ import (
 	"yr/sdk/go/datasystem"
 )
 
+// On the real clock: virtual time stands still while the router's own goroutine waits for its lock.
 func TestSmallKeysAndStreamsDoNotWaitForTheRouter(t *testing.T) {
 	n := newNode(t, cores(1))
 	d, c := n.keyClient(), n.client()
@@ -29,24 +31,26 @@ func TestSmallKeysAndStreamsDoNotWaitForTheRouter(t *testing.T) {
 }
 
 func TestFramesForBothOwnersTakeEffectInTheirOrder(t *testing.T) {
-	d := newNode(t, cores(1)).keyClient()
-	var frames []byte
-	var want, got []uint64
-	for corr := uint64(1); corr < 100; corr++ {
-		if want = append(want, corr); corr%3 == 0 {
-			frames = wire.AppendEmpty(frames, wire.Ping, corr)
-			continue
+	synctest.Test(t, func(t *testing.T) {
+		d := newNode(t, cores(1)).keyClient()
+		var frames []byte
+		var want, got []uint64
+		for corr := uint64(1); corr < 100; corr++ {
+			if want = append(want, corr); corr%3 == 0 {
+				frames = wire.AppendEmpty(frames, wire.Ping, corr)
+				continue
+			}
+			get, at := wire.AppendKeyGet(frames, 0, corr, 0, 1)
+			frames = wire.EndKeys(wire.AppendKey(get, []byte("key")), at)
 		}
-		get, at := wire.AppendKeyGet(frames, 0, corr, 0, 1)
-		frames = wire.EndKeys(wire.AppendKey(get, []byte("key")), at)
-	}
-	d.send(frames)
-	for range want {
-		h, _, err := d.next(20 * time.Second)
-		require.NoError(t, err)
-		got = append(got, h.Corr)
-	}
-	require.Equal(t, want, got)
+		d.send(frames)
+		for range want {
+			h, _, err := d.next(20 * time.Second)
+			require.NoError(t, err)
+			got = append(got, h.Corr)
+		}
+		require.Equal(t, want, got)
+	})
 }
 
 // BenchmarkKeysBesideCalls reads a key while another session keeps the router busy. -mutexprofile shows who waits for whom.

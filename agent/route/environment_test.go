@@ -2,6 +2,7 @@ package route
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,70 +25,80 @@ func shop() *Router {
 }
 
 func TestWhatOptionsSayWinsOverRuntimeEnvAndThatOverTheFunction(t *testing.T) {
-	j := &job{runtimeEnv: launch.RuntimeEnv{Packages: language.Packages{Pip: []string{"x"}}, EnvVars: map[string]string{"D": "job"}}}
-	o := &wirepb.Options{
-		Function: cart, Memory: 500,
-		RuntimeEnv: `{"env_vars":{"B":"runtime_env","C":"runtime_env"}}`, EnvVars: map[string]string{"C": "options"},
-	}
-	require.NoError(t, shop().completeOptions(j, o, &code{}))
-	require.Equal(t, map[string]string{
-		"A": "function", "B": "runtime_env", "C": "options", "D": "job",
-		"YR_FUNCTION_LIB_PATH": "/shop", "LAYER_LIB_PATH": "/layer",
-	}, o.GetEnvVars())
-	require.Equal(t, []string{"/layer", "/shop"}, o.GetCodePaths())
-	require.JSONEq(t, `{"pip":["x"]}`, o.GetRuntimeEnv())
-	require.InDelta(t, 700, o.GetCpu(), 0)
-	require.InDelta(t, 500, o.GetMemory(), 0)
-	require.Equal(t, "python3.11", o.GetRuntime())
+	synctest.Test(t, func(t *testing.T) {
+		j := &job{runtimeEnv: launch.RuntimeEnv{Packages: language.Packages{Pip: []string{"x"}}, EnvVars: map[string]string{"D": "job"}}}
+		o := &wirepb.Options{
+			Function: cart, Memory: 500,
+			RuntimeEnv: `{"env_vars":{"B":"runtime_env","C":"runtime_env"}}`, EnvVars: map[string]string{"C": "options"},
+		}
+		require.NoError(t, shop().completeOptions(j, o, &code{}))
+		require.Equal(t, map[string]string{
+			"A": "function", "B": "runtime_env", "C": "options", "D": "job",
+			"YR_FUNCTION_LIB_PATH": "/shop", "LAYER_LIB_PATH": "/layer",
+		}, o.GetEnvVars())
+		require.Equal(t, []string{"/layer", "/shop"}, o.GetCodePaths())
+		require.JSONEq(t, `{"pip":["x"]}`, o.GetRuntimeEnv())
+		require.InDelta(t, 700, o.GetCpu(), 0)
+		require.InDelta(t, 500, o.GetMemory(), 0)
+		require.Equal(t, "python3.11", o.GetRuntime())
+	})
 }
 
 func TestAProgramsPackagesAreForItsOwnLanguage(t *testing.T) {
-	j := &job{language: "python", runtimeEnv: launch.RuntimeEnv{Packages: language.Packages{Pip: []string{"x"}}}}
-	for speaks, want := range map[string]string{"python": `{"pip":["x"]}`, "go": ""} {
-		o := &wirepb.Options{Language: speaks}
-		require.NoError(t, shop().completeOptions(j, o, &code{}))
-		require.Equal(t, want, o.GetRuntimeEnv())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		j := &job{language: "python", runtimeEnv: launch.RuntimeEnv{Packages: language.Packages{Pip: []string{"x"}}}}
+		for speaks, want := range map[string]string{"python": `{"pip":["x"]}`, "go": ""} {
+			o := &wirepb.Options{Language: speaks}
+			require.NoError(t, shop().completeOptions(j, o, &code{}))
+			require.Equal(t, want, o.GetRuntimeEnv())
+		}
+	})
 }
 
 func TestCodeIsCalledInTheLanguageOfItsFunction(t *testing.T) {
-	named := &code{name: "total", symbol: &wirepb.Symbol{Name: "total"}}
-	err := shop().completeOptions(&job{language: "python"}, &wirepb.Options{Function: cart, Language: "java"}, named)
-	require.Equal(t, yr.ParamInvalid, yr.CodeOf(err))
-	require.ErrorContains(t, err, "call total: it was called as code in java, and the workers of "+cart+" run python3.11")
-	for _, speaks := range []string{"python", "program"} {
-		require.NoError(t, shop().completeOptions(&job{}, &wirepb.Options{Function: cart, Language: speaks}, named))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		named := &code{name: "total", symbol: &wirepb.Symbol{Name: "total"}}
+		err := shop().completeOptions(&job{language: "python"}, &wirepb.Options{Function: cart, Language: "java"}, named)
+		require.Equal(t, yr.ParamInvalid, yr.CodeOf(err))
+		require.ErrorContains(t, err, "call total: it was called as code in java, and the workers of "+cart+" run python3.11")
+		for _, speaks := range []string{"python", "program"} {
+			require.NoError(t, shop().completeOptions(&job{}, &wirepb.Options{Function: cart, Language: speaks}, named))
+		}
+	})
 }
 
 // A program in Go calls a function in Python, which calls another one of its own module: that is
 // found where the first one was, of which the job says nothing.
 func TestAWorkerInAnotherLanguageCallsCodeThatLiesBesideItsOwn(t *testing.T) {
-	for _, row := range []struct{ driver, called, want string }{
-		{"go", "python", cart},
-		{"go", "cpp", ""},
-		{"python", "python", ""}, // what the job says counts
-	} {
-		s := &Session{job: &job{language: row.driver}, worker: &worker{pool: &pool{options: &wirepb.Options{Language: "python", Function: cart}}}}
-		require.Equal(t, row.want, s.optionsFor(&wirepb.Function{Language: row.called}, nil).GetFunction(), "%+v", row)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for _, row := range []struct{ driver, called, want string }{
+			{"go", "python", cart},
+			{"go", "cpp", ""},
+			{"python", "python", ""}, // what the job says counts
+		} {
+			s := &Session{job: &job{language: row.driver}, worker: &worker{pool: &pool{options: &wirepb.Options{Language: "python", Function: cart}}}}
+			require.Equal(t, row.want, s.optionsFor(&wirepb.Function{Language: row.called}, nil).GetFunction(), "%+v", row)
+		}
+	})
 }
 
 func TestADriverNamesItsFunction(t *testing.T) {
-	h := &wirepb.Hello{Function: cart, Language: "python", CodePaths: []string{"/own"}, EnvVars: map[string]string{"A": "driver"}}
-	require.NoError(t, shop().completeJob(h))
-	require.Equal(t, []string{"/layer", "/shop", "/own"}, h.GetCodePaths())
-	require.Equal(t, "driver", h.GetEnvVars()["A"])
-	require.Equal(t, "function", h.GetEnvVars()["B"])
+	synctest.Test(t, func(t *testing.T) {
+		h := &wirepb.Hello{Function: cart, Language: "python", CodePaths: []string{"/own"}, EnvVars: map[string]string{"A": "driver"}}
+		require.NoError(t, shop().completeJob(h))
+		require.Equal(t, []string{"/layer", "/shop", "/own"}, h.GetCodePaths())
+		require.Equal(t, "driver", h.GetEnvVars()["A"])
+		require.Equal(t, "function", h.GetEnvVars()["B"])
 
-	for _, row := range []struct {
-		hello *wirepb.Hello
-		code  yr.Code
-	}{
-		{&wirepb.Hello{Function: cart + "1"}, yr.FunctionNotFound},
-		{&wirepb.Hello{Function: cart, Language: "cpp"}, yr.ParamInvalid},
-		{&wirepb.Hello{RuntimeEnv: "{"}, yr.ParamInvalid},
-	} {
-		require.Equal(t, row.code, yr.CodeOf(shop().completeJob(row.hello)))
-	}
+		for _, row := range []struct {
+			hello *wirepb.Hello
+			code  yr.Code
+		}{
+			{&wirepb.Hello{Function: cart + "1"}, yr.FunctionNotFound},
+			{&wirepb.Hello{Function: cart, Language: "cpp"}, yr.ParamInvalid},
+			{&wirepb.Hello{RuntimeEnv: "{"}, yr.ParamInvalid},
+		} {
+			require.Equal(t, row.code, yr.CodeOf(shop().completeJob(row.hello)))
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -39,29 +40,31 @@ func (r *records) Find(_ context.Context, id yr.ID) ([]byte, bool, error) {
 // An instance was made anew here when its node was lost. Then this node's daemon crashes, and
 // later the instance's process: it is restarted all the same.
 func TestAnInstanceOfALostNodeIsRecoveredAfterARestart(t *testing.T) {
-	n := newNode(t, cores(1))
-	n.keeper = &records{}
-	n.crash()
-	id := yr.NewID()
-	record, err := proto.Marshal(&wirepb.KeptInstance{Node: "lost", Job: &wirepb.JobInfo{Job: "job-1", Language: "test"}, Create: &wirepb.Create{
-		InstanceId: id[:], CodeId: []byte("class"), Name: "m.C", Code: []byte("C"), Args: []byte("echo"),
-		Options: &wirepb.Options{Cpu: 500, Detached: true, RecoverRetryTimes: 5, ScheduleTimeoutMs: -1},
-	}})
-	require.NoError(t, err)
-	require.NoError(t, n.current().Revive(record))
-	running := func(starts int) func() bool {
-		return func() bool {
-			list := n.current().Instances()
-			return n.started() == starts && len(list) == 1 && list[0].State == yr.StateRunning.String()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		n.keeper = &records{}
+		n.crash()
+		id := yr.NewID()
+		record, err := proto.Marshal(&wirepb.KeptInstance{Node: "lost", Job: &wirepb.JobInfo{Job: "job-1", Language: "test"}, Create: &wirepb.Create{
+			InstanceId: id[:], CodeId: []byte("class"), Name: "m.C", Code: []byte("C"), Args: []byte("echo"),
+			Options: &wirepb.Options{Cpu: 500, Detached: true, RecoverRetryTimes: 5, ScheduleTimeoutMs: -1},
+		}})
+		require.NoError(t, err)
+		require.NoError(t, n.current().Revive(record))
+		running := func(starts int) func() bool {
+			return func() bool {
+				list := n.current().Instances()
+				return n.started() == starts && len(list) == 1 && list[0].State == yr.StateRunning.String()
+			}
 		}
-	}
-	require.Eventually(t, running(1), 10*time.Second, time.Millisecond)
-	n.crash()
-	require.Eventually(t, running(1), 10*time.Second, time.Millisecond)
-	n.mu.Lock()
-	workers := slices.Collect(maps.Keys(n.workers))
-	n.mu.Unlock()
-	require.Len(t, workers, 1)
-	n.Kill(workers[0])
-	require.Eventually(t, running(2), 10*time.Second, time.Millisecond)
+		require.Eventually(t, running(1), 10*time.Second, time.Millisecond)
+		n.crash()
+		require.Eventually(t, running(1), 10*time.Second, time.Millisecond)
+		n.mu.Lock()
+		workers := slices.Collect(maps.Keys(n.workers))
+		n.mu.Unlock()
+		require.Len(t, workers, 1)
+		n.Kill(workers[0])
+		require.Eventually(t, running(2), 10*time.Second, time.Millisecond)
+	})
 }

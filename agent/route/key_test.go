@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -149,175 +150,193 @@ func (d *keyClient) question(m *wirepb.KeyAsk) *wirepb.KeyAnswer {
 }
 
 func TestKeysAreSetAndRead(t *testing.T) {
-	n := newNode(t, cores(1))
-	a, b := n.keyClient(), n.keyClient()
-	a.set("k", "one")
-	require.Equal(t, "one", string(b.read("k").v.Data))
-	b.set("k", "two")
-	f := a.read("k")
-	require.Equal(t, "two", string(f.v.Data))
-	require.True(t, f.id.IsZero(), "small values need no reference")
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a, b := n.keyClient(), n.keyClient()
+		a.set("k", "one")
+		require.Equal(t, "one", string(b.read("k").v.Data))
+		b.set("k", "two")
+		f := a.read("k")
+		require.Equal(t, "two", string(f.v.Data))
+		require.True(t, f.id.IsZero(), "small values need no reference")
 
-	f = a.read("absent")
-	require.Equal(t, wire.Failed, f.v.Kind)
-	require.Equal(t, yr.ObjectNotFound, f.v.Code)
-	require.Equal(t, yr.ObjectNotFound, a.heads[a.corr].Code)
-	require.Contains(t, string(a.heads[a.corr].Text), "absent")
+		f = a.read("absent")
+		require.Equal(t, wire.Failed, f.v.Kind)
+		require.Equal(t, yr.ObjectNotFound, f.v.Code)
+		require.Equal(t, yr.ObjectNotFound, a.heads[a.corr].Code)
+		require.Contains(t, string(a.heads[a.corr].Text), "absent")
+	})
 }
 
 func TestALargeValueStaysWhereItWasWrittenAsLongAsItIsNeeded(t *testing.T) {
-	n := newNode(t, cores(1))
-	a, b := n.keyClient(), n.keyClient()
-	place := a.setLarge(wire.KeySet{}, "k", 8192)
-	first := a.contents["k"]
-	f := b.read("k")
-	require.Equal(t, place, f.v.Place)
-	require.False(t, f.id.IsZero())
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a, b := n.keyClient(), n.keyClient()
+		place := a.setLarge(wire.KeySet{}, "k", 8192)
+		first := a.contents["k"]
+		f := b.read("k")
+		require.Equal(t, place, f.v.Place)
+		require.False(t, f.id.IsZero())
 
-	second := a.setLarge(wire.KeySet{}, "k", 4097)
-	require.Equal(t, second, a.read("k").v.Place)
-	_, failed := a.names(wire.KeyDelete, 0, "k")
-	require.Empty(t, failed)
-	require.Equal(t, yr.ObjectNotFound, b.read("k").v.Code)
-	require.NoError(t, n.router.Check())
-	got, err := n.store.Read(place)
-	require.NoError(t, err, "who reads a value keeps it")
-	require.True(t, bytes.Equal(content(first, 8192), got))
+		second := a.setLarge(wire.KeySet{}, "k", 4097)
+		require.Equal(t, second, a.read("k").v.Place)
+		_, failed := a.names(wire.KeyDelete, 0, "k")
+		require.Empty(t, failed)
+		require.Equal(t, yr.ObjectNotFound, b.read("k").v.Code)
+		require.NoError(t, n.router.Check())
+		got, err := n.store.Read(place)
+		require.NoError(t, err, "who reads a value keeps it")
+		require.True(t, bytes.Equal(content(first, 8192), got))
 
-	b.release(f.id)
-	a.release(a.values[a.corr-1][0].id)
-	a.wait("FREED of both", func() bool { return a.slabs[place] == nil && a.slabs[second] == nil })
-	require.Zero(t, n.store.Stats().Live)
+		b.release(f.id)
+		a.release(a.values[a.corr-1][0].id)
+		a.wait("FREED of both", func() bool { return a.slabs[place] == nil && a.slabs[second] == nil })
+		require.Zero(t, n.store.Stats().Live)
+	})
 }
 
 func TestAValueThatIsNotBoundIsFreed(t *testing.T) {
-	n := newNode(t, cores(1))
-	a := n.keyClient()
-	a.set("k", "old")
-	p := a.write(a.id(), 8192)
-	corr := a.bind(wire.KeySet{Existence: yr.NewKey}, "k", wire.Value{Kind: wire.Placed, Place: p})
-	require.Zero(t, a.answered(corr).Code)
-	require.Equal(t, []wire.KeyOutcome{{Code: yr.KeyExists}}, a.dones[corr])
-	a.wait("FREED", func() bool { return a.slabs[p] == nil })
-	require.Equal(t, "old", string(a.read("k").v.Data))
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a := n.keyClient()
+		a.set("k", "old")
+		p := a.write(a.id(), 8192)
+		corr := a.bind(wire.KeySet{Existence: yr.NewKey}, "k", wire.Value{Kind: wire.Placed, Place: p})
+		require.Zero(t, a.answered(corr).Code)
+		require.Equal(t, []wire.KeyOutcome{{Code: yr.KeyExists}}, a.dones[corr])
+		a.wait("FREED", func() bool { return a.slabs[p] == nil })
+		require.Equal(t, "old", string(a.read("k").v.Data))
+	})
 }
 
 func TestAReaderWaitsForAKey(t *testing.T) {
-	n := newNode(t, cores(1))
-	a, b := n.keyClient(), n.keyClient()
-	a.set("first", "1")
-	corr := b.ask(10_000, "first", "second")
-	b.settle()
-	require.Empty(t, b.heads)
-	a.set("second", "2")
-	b.answered(corr)
-	require.Equal(t, "1", string(b.values[corr][0].v.Data))
-	require.Equal(t, "2", string(b.values[corr][1].v.Data))
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a, b := n.keyClient(), n.keyClient()
+		a.set("first", "1")
+		corr := b.ask(10_000, "first", "second")
+		b.settle()
+		require.Empty(t, b.heads)
+		a.set("second", "2")
+		b.answered(corr)
+		require.Equal(t, "1", string(b.values[corr][0].v.Data))
+		require.Equal(t, "2", string(b.values[corr][1].v.Data))
 
-	begun := time.Now()
-	corr = b.ask(50, "first", "never")
-	require.Zero(t, b.answered(corr).Code)
-	require.Equal(t, yr.ObjectNotFound, b.values[corr][1].v.Code)
-	require.Less(t, time.Since(begun), 200*time.Millisecond, "an idle node does not oversleep")
+		begun := time.Now()
+		corr = b.ask(50, "first", "never")
+		require.Zero(t, b.answered(corr).Code)
+		require.Equal(t, yr.ObjectNotFound, b.values[corr][1].v.Code)
+		require.Equal(t, 50*time.Millisecond, time.Since(begun), "an idle node does not oversleep")
+	})
 }
 
 func TestPartsOfValues(t *testing.T) {
-	n := newNode(t, cores(1))
-	a := n.keyClient()
-	a.set("small", "0123456789")
-	place := a.setLarge(wire.KeySet{}, "large", 8192)
-	part := func(key string, p wire.KeyPart) wire.Value {
-		corr := a.begin(func(corr uint64) ([]byte, int) {
-			b, at := wire.AppendKeyGet(nil, wire.KeyParts, corr, 0, 1)
-			return wire.AppendKeyPart(wire.AppendKey(b, []byte(key)), p), at
-		})
-		a.answered(corr)
-		return a.values[corr][0].v
-	}
-	require.Equal(t, "234", string(part("small", wire.KeyPart{Offset: 2, Size: 3}).Data))
-	require.Equal(t, "89", string(part("small", wire.KeyPart{Offset: 8, Size: 3}).Data))
-	require.Equal(t, yr.OutOfRange, part("small", wire.KeyPart{Offset: 10}).Code)
-	got := part("large", wire.KeyPart{Offset: 8000}).Place
-	require.Equal(t, yr.Place{Segment: place.Segment, Generation: place.Generation, Offset: place.Offset + 8000, Length: 192}, got)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a := n.keyClient()
+		a.set("small", "0123456789")
+		place := a.setLarge(wire.KeySet{}, "large", 8192)
+		part := func(key string, p wire.KeyPart) wire.Value {
+			corr := a.begin(func(corr uint64) ([]byte, int) {
+				b, at := wire.AppendKeyGet(nil, wire.KeyParts, corr, 0, 1)
+				return wire.AppendKeyPart(wire.AppendKey(b, []byte(key)), p), at
+			})
+			a.answered(corr)
+			return a.values[corr][0].v
+		}
+		require.Equal(t, "234", string(part("small", wire.KeyPart{Offset: 2, Size: 3}).Data))
+		require.Equal(t, "89", string(part("small", wire.KeyPart{Offset: 8, Size: 3}).Data))
+		require.Equal(t, yr.OutOfRange, part("small", wire.KeyPart{Offset: 10}).Code)
+		got := part("large", wire.KeyPart{Offset: 8000}).Place
+		require.Equal(t, yr.Place{Segment: place.Segment, Generation: place.Generation, Offset: place.Offset + 8000, Length: 192}, got)
+	})
 }
 
 func TestALongAnswerComesInSeveralFrames(t *testing.T) {
-	n := newNode(t, cores(1))
-	a := n.keyClient()
-	value := string(bytes.Repeat([]byte("v"), wire.MaxInlinePut))
-	a.set("k", value)
-	list := make([]string, yr.MaxKeys)
-	for i := range list {
-		list[i] = "k"
-	}
-	corr := a.ask(0, list...)
-	a.answered(corr)
-	require.Len(t, a.values[corr], len(list))
-	for _, f := range a.values[corr] {
-		require.Equal(t, value, string(f.v.Data))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a := n.keyClient()
+		value := string(bytes.Repeat([]byte("v"), wire.MaxInlinePut))
+		a.set("k", value)
+		list := make([]string, yr.MaxKeys)
+		for i := range list {
+			list[i] = "k"
+		}
+		corr := a.ask(0, list...)
+		a.answered(corr)
+		require.Len(t, a.values[corr], len(list))
+		for _, f := range a.values[corr] {
+			require.Equal(t, value, string(f.v.Data))
+		}
+	})
 }
 
 func TestQuestionsAboutKeys(t *testing.T) {
-	n := newNode(t, cores(1))
-	a, b := n.keyClient(), n.keyClient()
-	a.set("k", "12345")
-	a.setLarge(wire.KeySet{}, "l", 5000)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a, b := n.keyClient(), n.keyClient()
+		a.set("k", "12345")
+		a.setLarge(wire.KeySet{}, "l", 5000)
 
-	_, sizes := a.names(wire.KeyExist, 0, "k", "absent", "l")
-	require.Equal(t, []wire.KeyOutcome{{Index: 0, Number: 5}, {Index: 2, Number: 5000}}, sizes)
+		_, sizes := a.names(wire.KeyExist, 0, "k", "absent", "l")
+		require.Equal(t, []wire.KeyOutcome{{Index: 0, Number: 5}, {Index: 2, Number: 5000}}, sizes)
 
-	head, failed := a.names(wire.KeyExpire, 1, "k", "absent")
-	require.Zero(t, head.Code)
-	require.Equal(t, []wire.KeyOutcome{{Index: 1, Code: yr.ObjectNotFound}}, failed)
-	require.Eventually(t, func() bool { return a.read("k").v.Code == yr.ObjectNotFound }, 5*time.Second, 10*time.Millisecond)
+		head, failed := a.names(wire.KeyExpire, 1, "k", "absent")
+		require.Zero(t, head.Code)
+		require.Equal(t, []wire.KeyOutcome{{Index: 1, Code: yr.ObjectNotFound}}, failed)
+		require.Eventually(t, func() bool { return a.read("k").v.Code == yr.ObjectNotFound }, 5*time.Second, 10*time.Millisecond)
 
-	a.names(wire.KeyRefer, 0, "l")
-	b.names(wire.KeyRefer, 0, "l")
-	_, count := a.names(wire.KeyReferences, 0, "l")
-	require.Equal(t, []wire.KeyOutcome{{Number: 2}}, count)
-	a.names(wire.KeyUnrefer, 0, "l")
-	_ = b.nc.Close() // the last reference goes with its session, and the key with it
-	require.Eventually(t, func() bool { return a.read("l").v.Code == yr.ObjectNotFound }, 5*time.Second, 10*time.Millisecond)
+		a.names(wire.KeyRefer, 0, "l")
+		b.names(wire.KeyRefer, 0, "l")
+		_, count := a.names(wire.KeyReferences, 0, "l")
+		require.Equal(t, []wire.KeyOutcome{{Number: 2}}, count)
+		a.names(wire.KeyUnrefer, 0, "l")
+		_ = b.nc.Close() // the last reference goes with its session, and the key with it
+		require.Eventually(t, func() bool { return a.read("l").v.Code == yr.ObjectNotFound }, 5*time.Second, 10*time.Millisecond)
+	})
 }
 
 func TestRareQuestionsAboutKeys(t *testing.T) {
-	n := newNode(t, cores(1))
-	a, b := n.keyClient(), n.keyClient()
-	a.set("k:1", "12345")
-	a.setLarge(wire.KeySet{Consistency: yr.Causal, TTL: 60}, "k:2", 5000)
-	a.set("other", "1")
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a, b := n.keyClient(), n.keyClient()
+		a.set("k:1", "12345")
+		a.setLarge(wire.KeySet{Consistency: yr.Causal, TTL: 60}, "k:2", 5000)
+		a.set("other", "1")
 
-	list := a.question(&wirepb.KeyAsk{Ask: &wirepb.KeyAsk_List{List: &wirepb.KeyList{Prefix: []byte("k:")}}})
-	require.Len(t, list.GetKeys(), 2)
-	require.Empty(t, list.GetCursor())
+		list := a.question(&wirepb.KeyAsk{Ask: &wirepb.KeyAsk_List{List: &wirepb.KeyList{Prefix: []byte("k:")}}})
+		require.Len(t, list.GetKeys(), 2)
+		require.Empty(t, list.GetCursor())
 
-	stat := a.question(&wirepb.KeyAsk{Ask: &wirepb.KeyAsk_Stat{Stat: &wirepb.KeyStats{Keys: [][]byte{[]byte("k:2"), []byte("absent")}}}})
-	require.Zero(t, stat.GetStatus().GetCode())
-	require.Equal(t, uint64(5000), stat.GetKeys()[0].GetSize())
-	require.Equal(t, "node-1", stat.GetKeys()[0].GetKeeper())
-	require.Equal(t, uint32(yr.Causal), stat.GetKeys()[0].GetConsistency())
-	require.NotZero(t, stat.GetKeys()[0].GetExpiresMs())
-	require.Zero(t, stat.GetKeys()[1].GetVersion())
+		stat := a.question(&wirepb.KeyAsk{Ask: &wirepb.KeyAsk_Stat{Stat: &wirepb.KeyStats{Keys: [][]byte{[]byte("k:2"), []byte("absent")}}}})
+		require.Zero(t, stat.GetStatus().GetCode())
+		require.Equal(t, uint64(5000), stat.GetKeys()[0].GetSize())
+		require.Equal(t, "node-1", stat.GetKeys()[0].GetKeeper())
+		require.Equal(t, uint32(yr.Causal), stat.GetKeys()[0].GetConsistency())
+		require.NotZero(t, stat.GetKeys()[0].GetExpiresMs())
+		require.Zero(t, stat.GetKeys()[1].GetVersion())
 
-	latch := func(d *keyClient, write, release bool) *wirepb.Status {
-		return d.question(&wirepb.KeyAsk{TimeoutMs: 50, Ask: &wirepb.KeyAsk_Latch{Latch: &wirepb.KeyLatch{Key: []byte("k:1"), Write: write, Release: release}}}).GetStatus()
-	}
-	require.Zero(t, latch(a, true, false).GetCode())
-	require.NotZero(t, latch(b, false, false).GetCode())
-	require.Zero(t, latch(a, true, true).GetCode())
-	require.Zero(t, latch(b, false, false).GetCode())
+		latch := func(d *keyClient, write, release bool) *wirepb.Status {
+			return d.question(&wirepb.KeyAsk{TimeoutMs: 50, Ask: &wirepb.KeyAsk_Latch{Latch: &wirepb.KeyLatch{Key: []byte("k:1"), Write: write, Release: release}}}).GetStatus()
+		}
+		require.Zero(t, latch(a, true, false).GetCode())
+		require.NotZero(t, latch(b, false, false).GetCode())
+		require.Zero(t, latch(a, true, true).GetCode())
+		require.Zero(t, latch(b, false, false).GetCode())
 
-	a.question(&wirepb.KeyAsk{Ask: &wirepb.KeyAsk_Invalidate{Invalidate: []byte("k:1")}})
-	require.Equal(t, yr.ObjectNotFound, b.read("k:1").v.Code)
+		a.question(&wirepb.KeyAsk{Ask: &wirepb.KeyAsk_Invalidate{Invalidate: []byte("k:1")}})
+		require.Equal(t, yr.ObjectNotFound, b.read("k:1").v.Code)
+	})
 }
 
 func TestTenantsHaveKeysOfTheirOwn(t *testing.T) {
-	n := newNode(t, cores(1))
-	a := n.keyClient()
-	a.set("k", "mine")
-	b := knowsKeys(&reader{driver: n.driver(&wirepb.Hello{Tenant: "acme"})})
-	require.Equal(t, yr.ObjectNotFound, b.read("k").v.Code)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a := n.keyClient()
+		a.set("k", "mine")
+		b := knowsKeys(&reader{driver: n.driver(&wirepb.Hello{Tenant: "acme"})})
+		require.Equal(t, yr.ObjectNotFound, b.read("k").v.Code)
+	})
 }
 
 func TestWhatASessionMayNotSayAboutKeys(t *testing.T) {
@@ -333,52 +352,56 @@ func TestWhatASessionMayNotSayAboutKeys(t *testing.T) {
 		"a frame that nodes send": func(d *keyClient) { d.send(wire.AppendEmpty(nil, 103, 1)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := newNode(t, cores(1)).keyClient()
-			frame(d)
-			h, _, err := d.next(5 * time.Second)
-			require.NoError(t, err)
-			require.Equal(t, wire.Reject, h.Type)
+			synctest.Test(t, func(t *testing.T) {
+				d := newNode(t, cores(1)).keyClient()
+				frame(d)
+				h, _, err := d.next(5 * time.Second)
+				require.NoError(t, err)
+				require.Equal(t, wire.Reject, h.Type)
+			})
 		})
 	}
 }
 
 func TestKeysSurviveACrashOfTheDaemon(t *testing.T) {
-	n := newNode(t, cores(1))
-	a := n.keyClient()
-	a.set("small", "value")
-	a.set("rewritten", "old")
-	a.set("rewritten", "new")
-	a.set("deleted", "value")
-	a.names(wire.KeyDelete, 0, "deleted")
-	a.setLarge(wire.KeySet{}, "deleted-large", 8192)
-	a.names(wire.KeyDelete, 0, "deleted-large")
-	sizes := map[string]int{"large": 8192, "first": 4 * mib}
-	a.setLarge(wire.KeySet{}, "first", 4*mib)
-	a.setLarge(wire.KeySet{}, "large", 8192)
-	for i := range 20 { // more than memory holds: the first ones go to disk
-		key := fmt.Sprint("filling-", i)
-		sizes[key] = 4 * mib
-		a.setLarge(wire.KeySet{}, key, 4*mib)
-	}
-	require.NotZero(t, n.disk.Stats().Blobs)
-
-	for range 2 {
-		n.crash()
-		b := n.keyClient()
-		require.Equal(t, "value", string(b.read("small").v.Data))
-		require.Equal(t, "new", string(b.read("rewritten").v.Data))
-		require.Equal(t, yr.ObjectNotFound, b.read("deleted").v.Code)
-		require.Equal(t, yr.ObjectNotFound, b.read("deleted-large").v.Code)
-		for key, size := range sizes {
-			b.readsLarge(key, a.contents[key], size)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		a := n.keyClient()
+		a.set("small", "value")
+		a.set("rewritten", "old")
+		a.set("rewritten", "new")
+		a.set("deleted", "value")
+		a.names(wire.KeyDelete, 0, "deleted")
+		a.setLarge(wire.KeySet{}, "deleted-large", 8192)
+		a.names(wire.KeyDelete, 0, "deleted-large")
+		sizes := map[string]int{"large": 8192, "first": 4 * mib}
+		a.setLarge(wire.KeySet{}, "first", 4*mib)
+		a.setLarge(wire.KeySet{}, "large", 8192)
+		for i := range 20 { // more than memory holds: the first ones go to disk
+			key := fmt.Sprint("filling-", i)
+			sizes[key] = 4 * mib
+			a.setLarge(wire.KeySet{}, key, 4*mib)
 		}
-	}
-	b := n.keyClient()
-	for key := range sizes {
-		b.names(wire.KeyDelete, 0, key)
-	}
-	n.swept()
-	require.Eventually(t, func() bool { return n.store.Stats().Live == 0 }, 5*time.Second, time.Millisecond, "what was read back is freed")
+		require.NotZero(t, n.disk.Stats().Blobs)
+
+		for range 2 {
+			n.crash()
+			b := n.keyClient()
+			require.Equal(t, "value", string(b.read("small").v.Data))
+			require.Equal(t, "new", string(b.read("rewritten").v.Data))
+			require.Equal(t, yr.ObjectNotFound, b.read("deleted").v.Code)
+			require.Equal(t, yr.ObjectNotFound, b.read("deleted-large").v.Code)
+			for key, size := range sizes {
+				b.readsLarge(key, a.contents[key], size)
+			}
+		}
+		b := n.keyClient()
+		for key := range sizes {
+			b.names(wire.KeyDelete, 0, key)
+		}
+		n.swept()
+		require.Eventually(t, func() bool { return n.store.Stats().Live == 0 }, 5*time.Second, time.Millisecond, "what was read back is freed")
+	})
 }
 
 // readsLarge reads a large value, looks at it and lets it go.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -12,48 +13,52 @@ import (
 	"yr/pkg/yr"
 )
 
-// withoutDisk is a node whose memory is all that it has.
+// withoutDisk is a node whose disk is full, so its memory is all that it has.
 func withoutDisk(t *testing.T) (*node, *keyClient) {
-	n := newNode(t, cores(1))
-	spillJunk(t, n, 479*mib)
+	n := newNode(t, cores(1), withDisk(1))
 	return n, n.keyClient()
 }
 
 func TestKeysThatMayEndMakeRoom(t *testing.T) {
 	for _, size := range []int{8 << 10, mib} { // objects below 64 KiB are not tracked one by one
 		t.Run(fmt.Sprint(size>>10, " KiB"), func(t *testing.T) {
-			n, a := withoutDisk(t)
-			a.setLarge(wire.KeySet{}, "stays", 4*mib)
-			count := 128 * mib / size // twice what memory holds
-			if size < mib {
-				count = 400 // each has a slab of its own here
-			}
-			key := func(i int) string { return fmt.Sprint("k", i) }
-			for i := range count {
-				a.setLarge(wire.KeySet{Mode: yr.MemoryEvict}, key(i), size)
-			}
-			a.readsLarge(key(count-1), a.contents[key(count-1)], size)
-			a.readsLarge("stays", a.contents["stays"], 4*mib)
-			// The order is not exact, and the last room of the disk may have taken one.
-			require.True(t, slices.ContainsFunc([]int{0, 1, 2, 3}, func(i int) bool { return a.read(key(i)).v.Code == yr.ObjectNotFound }))
-			require.Positive(t, n.router.Counters()["keys_evicted_total"])
+			synctest.Test(t, func(t *testing.T) {
+				n, a := withoutDisk(t)
+				a.setLarge(wire.KeySet{}, "stays", 4*mib)
+				count := 128 * mib / size // twice what memory holds
+				if size < mib {
+					count = 400 // each has a slab of its own here
+				}
+				key := func(i int) string { return fmt.Sprint("k", i) }
+				for i := range count {
+					a.setLarge(wire.KeySet{Mode: yr.MemoryEvict}, key(i), size)
+					time.Sleep(30 * time.Millisecond) // so the disk is tried several times, each time with the oldest values
+				}
+				a.readsLarge(key(count-1), a.contents[key(count-1)], size)
+				a.readsLarge("stays", a.contents["stays"], 4*mib)
+				// The order is not exact.
+				require.True(t, slices.ContainsFunc([]int{0, 1, 2, 3}, func(i int) bool { return a.read(key(i)).v.Code == yr.ObjectNotFound }))
+				require.Positive(t, n.router.Counters()["keys_evicted_total"])
+			})
 		})
 	}
 }
 
 func TestKeysThatMustStayFillTheNode(t *testing.T) {
-	_, a := withoutDisk(t)
-	for i := range 12 {
-		a.setLarge(wire.KeySet{}, fmt.Sprint("k", i), 4*mib)
-	}
-	_, refused := a.lease(32*mib, 100*time.Millisecond)
-	require.Equal(t, yr.StoreFull, yr.Code(refused.GetCode()))
-	for i := range 12 {
-		a.readsLarge(fmt.Sprint("k", i), a.contents[fmt.Sprint("k", i)], 4*mib)
-	}
-	a.names(wire.KeyDelete, 0, "k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7")
-	_, refused = a.lease(32*mib, 10*time.Second)
-	require.Nil(t, refused)
+	synctest.Test(t, func(t *testing.T) {
+		_, a := withoutDisk(t)
+		for i := range 12 {
+			a.setLarge(wire.KeySet{}, fmt.Sprint("k", i), 4*mib)
+		}
+		_, refused := a.lease(32*mib, 100*time.Millisecond)
+		require.Equal(t, yr.StoreFull, yr.Code(refused.GetCode()))
+		for i := range 12 {
+			a.readsLarge(fmt.Sprint("k", i), a.contents[fmt.Sprint("k", i)], 4*mib)
+		}
+		a.names(wire.KeyDelete, 0, "k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7")
+		_, refused = a.lease(32*mib, 10*time.Second)
+		require.Nil(t, refused)
+	})
 }
 
 // fill writes small values, a batch at a time, until one is refused or all are written.
@@ -75,18 +80,22 @@ func (d *keyClient) fill(mode yr.WriteMode, name string, batches int) wire.KeyHe
 }
 
 func TestSmallValuesThatMayEndMakeRoom(t *testing.T) {
-	_, a := withoutDisk(t)
-	a.set("stays", "value")
-	head := a.fill(yr.MemoryEvict, "cache", 40) // 160 MB
-	require.Zero(t, head.Code, "%s", head.Text)
-	require.Equal(t, "value", string(a.read("stays").v.Data))
+	synctest.Test(t, func(t *testing.T) {
+		_, a := withoutDisk(t)
+		a.set("stays", "value")
+		head := a.fill(yr.MemoryEvict, "cache", 40) // 160 MB
+		require.Zero(t, head.Code, "%s", head.Text)
+		require.Equal(t, "value", string(a.read("stays").v.Data))
+	})
 }
 
 func TestSmallValuesThatMustStayAreRefusedInTheEnd(t *testing.T) {
-	_, a := withoutDisk(t)
-	a.fill(yr.MemoryOnly, "data", 40)
-	refused := a.dones[a.corr]
-	require.NotEmpty(t, refused, "160 MB do not fit")
-	require.Equal(t, yr.StoreFull, refused[len(refused)-1].Code)
-	require.Len(t, a.read("data-0-0").v.Data, 4000)
+	synctest.Test(t, func(t *testing.T) {
+		_, a := withoutDisk(t)
+		a.fill(yr.MemoryOnly, "data", 40)
+		refused := a.dones[a.corr]
+		require.NotEmpty(t, refused, "160 MB do not fit")
+		require.Equal(t, yr.StoreFull, refused[len(refused)-1].Code)
+		require.Len(t, a.read("data-0-0").v.Data, 4000)
+	})
 }

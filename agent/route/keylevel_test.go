@@ -2,6 +2,7 @@ package route_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,28 +21,30 @@ func on(t *testing.T, level secondlevel.Level) *keyClient {
 }
 
 func TestValuesOutliveAllMemory(t *testing.T) {
-	level, err := secondlevel.New(secondlevel.Options{Config: config.SecondLevel{Dir: t.TempDir()}, ID: "cluster"})
-	require.NoError(t, err)
-	require.NoError(t, level.Open(t.Context()))
-	t.Cleanup(func() { require.NoError(t, level.Close(t.Context())) })
-	a := on(t, level)
-	through := wire.KeySet{Mode: yr.WriteThrough}
-	head := a.answered(a.bind(through, "small", wire.Value{Data: []byte("value")}))
-	require.Zero(t, head.Code, "%s", head.Text)
-	a.setLarge(through, "large", mib)
-	a.set("forgotten", "only in memory")
+	synctest.Test(t, func(t *testing.T) {
+		level, err := secondlevel.New(secondlevel.Options{Config: config.SecondLevel{Dir: t.TempDir()}, ID: "cluster"})
+		require.NoError(t, err)
+		require.NoError(t, level.Open(t.Context()))
+		t.Cleanup(func() { require.NoError(t, level.Close(t.Context())) })
+		a := on(t, level)
+		through := wire.KeySet{Mode: yr.WriteThrough}
+		head := a.answered(a.bind(through, "small", wire.Value{Data: []byte("value")}))
+		require.Zero(t, head.Code, "%s", head.Text)
+		a.setLarge(through, "large", mib)
+		a.set("forgotten", "only in memory")
 
-	b := on(t, level) // another machine, that knows nothing
-	for range 2 {
-		require.Equal(t, "value", string(b.read("small").v.Data))
-		b.readsLarge("large", a.contents["large"], mib)
-	}
-	require.Equal(t, yr.ObjectNotFound, b.read("forgotten").v.Code)
-	_, exist := b.names(wire.KeyExist, 0, "large")
-	require.Equal(t, uint64(mib), exist[0].Number)
+		b := on(t, level) // another machine, that knows nothing
+		for range 2 {
+			require.Equal(t, "value", string(b.read("small").v.Data))
+			b.readsLarge("large", a.contents["large"], mib)
+		}
+		require.Equal(t, yr.ObjectNotFound, b.read("forgotten").v.Code)
+		_, exist := b.names(wire.KeyExist, 0, "large")
+		require.Equal(t, uint64(mib), exist[0].Number)
 
-	b.names(wire.KeyDelete, 0, "small", "large")
-	c := on(t, level)
-	require.Equal(t, yr.ObjectNotFound, c.read("small").v.Code)
-	require.Equal(t, yr.ObjectNotFound, c.read("large").v.Code)
+		b.names(wire.KeyDelete, 0, "small", "large")
+		c := on(t, level)
+		require.Equal(t, yr.ObjectNotFound, c.read("small").v.Code)
+		require.Equal(t, yr.ObjectNotFound, c.read("large").v.Code)
+	})
 }

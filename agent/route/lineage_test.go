@@ -2,6 +2,7 @@ package route_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -31,44 +32,50 @@ func busy(nodes []*node) *node {
 }
 
 func TestObjectsThatWereLostWithANodeAreMadeAgain(t *testing.T) {
-	l, nodes := newLab(t, cores(1), cores(4), cores(4))
-	d := nodes[0].driver(&wirepb.Hello{Evicts: true}) // it is told that the bytes are elsewhere, and does not bring them here
-	f := d.define(&wirepb.Options{Cpu: 2000, RetryTimes: 1})
-	first := d.call(f, "large 300000")
-	require.Equal(t, wire.Away, d.result(first).v[0].Kind)
-	second := d.call(f, "double", first)
-	require.Equal(t, wire.Away, d.result(second).v[0].Kind)
-	d.send(wire.AppendIDs(nil, wire.Release, 0, []yr.ID{first})) // only the lineage of the second knows it now
-	d.settle()
-	l.kill(busy(nodes))
-	got := d.get(second)
-	require.Equal(t, yr.OK, got.code, got.text)
-	require.Equal(t, uint64(600000), got.v[0].Place.Length)
+	synctest.Test(t, func(t *testing.T) {
+		l, nodes := newLab(t, cores(1), cores(4), cores(4))
+		d := nodes[0].driver(&wirepb.Hello{Evicts: true}) // it is told that the bytes are elsewhere, and does not bring them here
+		f := d.define(&wirepb.Options{Cpu: 2000, RetryTimes: 1})
+		first := d.call(f, "large 300000")
+		require.Equal(t, wire.Away, d.result(first).v[0].Kind)
+		second := d.call(f, "double", first)
+		require.Equal(t, wire.Away, d.result(second).v[0].Kind)
+		d.send(wire.AppendIDs(nil, wire.Release, 0, []yr.ID{first})) // only the lineage of the second knows it now
+		d.settle()
+		l.kill(busy(nodes))
+		got := d.get(second)
+		require.Equal(t, yr.OK, got.code, got.text)
+		require.Equal(t, uint64(600000), got.v[0].Place.Length)
 
-	d.send(wire.AppendIDs(nil, wire.Release, 0, []yr.ID{second}))
-	require.Eventually(t, func() bool { return nodes[0].router.Counters()["objects"] == 0 }, 5*time.Second, time.Millisecond)
+		d.send(wire.AppendIDs(nil, wire.Release, 0, []yr.ID{second}))
+		require.Eventually(t, func() bool { return nodes[0].router.Counters()["objects"] == 0 }, 5*time.Second, time.Millisecond)
+	})
 }
 
 func TestACallThatWaitsForALostObjectRuns(t *testing.T) {
-	l, nodes := newLab(t, cores(1), cores(4), cores(4))
-	d := nodes[0].driver(&wirepb.Hello{Evicts: true})
-	f := d.define(&wirepb.Options{Cpu: 2000, RetryTimes: 1})
-	first := d.call(f, "large 300000")
-	d.result(first)
-	l.kill(busy(nodes))
-	require.Equal(t, "300000", d.result(d.call(f, "size", first)).text)
+	synctest.Test(t, func(t *testing.T) {
+		l, nodes := newLab(t, cores(1), cores(4), cores(4))
+		d := nodes[0].driver(&wirepb.Hello{Evicts: true})
+		f := d.define(&wirepb.Options{Cpu: 2000, RetryTimes: 1})
+		first := d.call(f, "large 300000")
+		d.result(first)
+		l.kill(busy(nodes))
+		require.Equal(t, "300000", d.result(d.call(f, "size", first)).text)
+	})
 }
 
 func TestWhatMayNotRunTwiceIsLostAndNamesTheNode(t *testing.T) {
-	l, nodes := newLab(t, cores(1), cores(4), cores(4))
-	d := nodes[0].driver(&wirepb.Hello{Evicts: true})
-	f := d.define(&wirepb.Options{Cpu: 2000})
-	id := d.call(f, "large 300000")
-	d.result(id)
-	dead := busy(nodes)
-	l.kill(dead)
-	got := d.get(id)
-	require.Equal(t, yr.Communication, got.code)
-	require.Contains(t, got.text, "node "+string(dead.name)+" was lost")
-	require.Contains(t, got.text, "retry_times")
+	synctest.Test(t, func(t *testing.T) {
+		l, nodes := newLab(t, cores(1), cores(4), cores(4))
+		d := nodes[0].driver(&wirepb.Hello{Evicts: true})
+		f := d.define(&wirepb.Options{Cpu: 2000})
+		id := d.call(f, "large 300000")
+		d.result(id)
+		dead := busy(nodes)
+		l.kill(dead)
+		got := d.get(id)
+		require.Equal(t, yr.Communication, got.code)
+		require.Contains(t, got.text, "node "+string(dead.name)+" was lost")
+		require.Contains(t, got.text, "retry_times")
+	})
 }

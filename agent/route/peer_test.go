@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -22,17 +21,21 @@ import (
 	"yr/pkg/yr"
 	"yr/store"
 	"yr/store/secondlevel"
+	"yr/test/inprocess"
 )
 
-// A node for tests: a real router, store, registry and real connections; only
-// the processes are goroutines of this one. A task's arguments are a command to
-// the worker (see worker.run), so that each test says what its functions do.
+// A node for tests: a real router, store and registry; the processes are goroutines
+// of this one. Tests connect in memory and run on virtual time, and benchmarks
+// connect to a Unix socket. A task's arguments are a command to the worker
+// (see worker.run), so that each test says what its functions do.
 type node struct {
 	keeper route.Keeper // from the next router on; nil: none
 	t      testing.TB
 	router *route.Router
 	store  *store.Store
-	socket string
+	// connect makes a connection, on which nothing was said yet.
+	connect func() (net.Conn, error)
+	socket  string // of a benchmark
 
 	name      yr.Node
 	tag       yr.Tag
@@ -41,6 +44,7 @@ type node struct {
 	kept      *kept
 	disk      *store.Disk
 	spillDir  string
+	diskSize  uint64
 	registry  route.Registry
 	names     *daemonsNames     // the same, for the present daemon
 	second    secondlevel.Level // of keys, from the next daemon on
@@ -56,16 +60,19 @@ type node struct {
 	failing error       // what starting a worker ends in
 }
 
-func newNode(t testing.TB, resources yr.Resources) *node {
+func newNode(t testing.TB, resources yr.Resources, options ...func(*node)) *node {
 	t.Helper()
-	return newNodeOf(t, "node-1", resources, newNames(), nil)
+	return newNodeOf(t, "node-1", resources, newNames(), nil, options...)
 }
 
-func newNodeOf(t testing.TB, name yr.Node, resources yr.Resources, registry route.Registry, others *lab) *node {
+func newNodeOf(t testing.TB, name yr.Node, resources yr.Resources, registry route.Registry, others *lab, options ...func(*node)) *node {
 	t.Helper()
 	n := &node{
-		t: t, socket: filepath.Join(t.TempDir(), "s"), workers: map[yr.ID]*worker{},
+		t: t, diskSize: 512 * mib, workers: map[yr.ID]*worker{},
 		kept: &kept{files: map[string]*os.File{}}, resources: resources, name: name, tag: yr.NewTag(), registry: registry,
+	}
+	for _, option := range options {
+		option(n)
 	}
 	if others != nil {
 		n.cluster, n.lab = others.add(n), others
@@ -76,12 +83,11 @@ func newNodeOf(t testing.TB, name yr.Node, resources yr.Resources, registry rout
 	n.openDisk()
 	n.router = n.newRouter()
 	require.NoError(t, n.router.Open(t.Context()))
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: n.socket})
-	require.NoError(t, err)
+	l := n.listen()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
-			nc, err := l.AcceptUnix()
+			nc, err := l.Accept()
 			if err != nil {
 				return
 			}
@@ -106,6 +112,20 @@ func newNodeOf(t testing.TB, name yr.Node, resources yr.Resources, registry rout
 	return n
 }
 
+// listen opens the node's listener, and sets connect.
+func (n *node) listen() net.Listener {
+	if _, benchmark := n.t.(*testing.B); !benchmark {
+		l := inprocess.Listen()
+		n.connect = func() (net.Conn, error) { return l.Dial(context.Background()) }
+		return l
+	}
+	n.socket = filepath.Join(n.t.TempDir(), "s")
+	n.connect = func() (net.Conn, error) { return net.Dial("unix", n.socket) }
+	l, err := net.Listen("unix", n.socket)
+	require.NoError(n.t, err)
+	return l
+}
+
 func (n *node) newRouter() *route.Router {
 	n.names = &daemonsNames{Registry: n.registry}
 	return route.New(route.Options{
@@ -116,10 +136,13 @@ func (n *node) newRouter() *route.Router {
 	})
 }
 
-func (n *node) serve(nc *net.UnixConn) {
-	c, err := session.New(nc)
-	if err != nil {
-		return
+func (n *node) serve(nc net.Conn) {
+	c := session.Remote(nc)
+	if socket, ok := nc.(*net.UnixConn); ok {
+		var err error
+		if c, err = session.New(socket); err != nil {
+			return
+		}
 	}
 	first, body, fd, err := c.ReadFirst()
 	if err != nil {
@@ -173,7 +196,7 @@ func (n *node) await(c *session.Conn) *route.Router {
 			return r
 		}
 		n.mu.Unlock()
-		runtime.Gosched()
+		time.Sleep(time.Millisecond)
 	}
 }
 
@@ -262,15 +285,16 @@ func (n *node) started() int {
 
 // peer is one end of a session as an SDK has it.
 type peer struct {
-	nc      *net.UnixConn
+	nc      net.Conn
 	buf     []byte
+	chunk   [64 << 10]byte
 	welcome wirepb.Welcome
 	prefix  yr.Prefix
 	seq     uint64
 }
 
 func dial(n *node, hello []byte) *peer {
-	nc, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: n.socket})
+	nc, err := n.connect()
 	require.NoError(n.t, err)
 	p := &peer{nc: nc}
 	p.send(hello)
@@ -283,21 +307,20 @@ var errTimeout = errors.New("no frame came in time")
 
 // next returns the next frame.
 func (p *peer) next(patience time.Duration) (wire.Header, []byte, error) {
-	chunk := make([]byte, 64<<10)
 	for {
 		if h, body, rest, err := wire.Next(p.buf); err == nil {
-			p.buf = append([]byte(nil), rest...)
+			p.buf = rest
 			return h, append([]byte(nil), body...), nil
 		}
 		_ = p.nc.SetReadDeadline(time.Now().Add(patience))
-		n, err := p.nc.Read(chunk)
+		n, err := p.nc.Read(p.chunk[:])
 		if n == 0 || err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				err = errTimeout
 			}
 			return wire.Header{}, nil, err
 		}
-		p.buf = append(p.buf, chunk[:n]...)
+		p.buf = append(p.buf, p.chunk[:n]...)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -23,10 +24,13 @@ import (
 
 const mib = 1 << 20
 
+// withDisk is an option of newNode. A sixteenth of the size is for swapping alone.
+func withDisk(size uint64) func(*node) { return func(n *node) { n.diskSize = size } }
+
 // openDisk gives the node a disk, or the one that it had before a restart.
 func (n *node) openDisk() {
 	n.t.Helper()
-	n.disk = store.NewDisk(store.DiskOptions{Dir: n.spillDir, Capacity: 512 * mib, Log: zerolog.Nop()})
+	n.disk = store.NewDisk(store.DiskOptions{Dir: n.spillDir, Capacity: n.diskSize, Log: zerolog.Nop()})
 	require.NoError(n.t, n.disk.Open(context.Background()))
 }
 
@@ -116,8 +120,8 @@ func (d *reader) lease(size uint64, patience time.Duration) (*wirepb.Lease, *wir
 
 // pause handles what comes within a few milliseconds.
 func (d *reader) pause() {
-	end := time.Now().Add(10 * time.Millisecond)
-	for time.Now().Before(end) {
+	for range 5 {
+		time.Sleep(2 * time.Millisecond)
 		want := d.pongs + 1
 		d.send(wire.AppendEmpty(nil, wire.Ping, 1))
 		d.wait("PONG", func() bool { return d.pongs >= want })
@@ -184,80 +188,86 @@ func (d *reader) release(ids ...yr.ID) {
 }
 
 func TestMoreObjectsThanMemoryHolds(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	var ids []yr.ID
-	for range 64 { // 256 MiB in a store of 64
-		ids = append(ids, d.put(4*mib))
-	}
-	require.GreaterOrEqual(t, n.disk.Stats().Blobs, 45)
-	for _, id := range ids {
-		d.reads(id, 4*mib)
-	}
-	require.NoError(t, n.router.Check())
-	for _, k := range []int{3, 60, 3, 17, 60} { // and again, in another order
-		d.reads(ids[k], 4*mib)
-	}
-	require.NoError(t, n.disk.Check())
-	d.release(ids...)
-	n.swept()
-	require.Zero(t, n.store.Stats().Live)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		var ids []yr.ID
+		for range 64 { // 256 MiB in a store of 64
+			ids = append(ids, d.put(4*mib))
+		}
+		require.GreaterOrEqual(t, n.disk.Stats().Blobs, 45)
+		for _, id := range ids {
+			d.reads(id, 4*mib)
+		}
+		require.NoError(t, n.router.Check())
+		for _, k := range []int{3, 60, 3, 17, 60} { // and again, in another order
+			d.reads(ids[k], 4*mib)
+		}
+		require.NoError(t, n.disk.Check())
+		d.release(ids...)
+		n.swept()
+		require.Zero(t, n.store.Stats().Live)
+	})
 }
 
 func TestSmallOnesStayAndOldOnesGoFirst(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	small := d.put(60 << 10)
-	first, second := d.put(8*mib), d.put(8*mib)
-	var later []yr.ID
-	d.reads(first, 8*mib) // it is used again
-	for range 5 {
-		later = append(later, d.put(8*mib))
-	}
-	d.pause()
-	require.NotEmpty(t, d.asked)
-	require.Equal(t, second, d.asked[0])
-	require.NotContains(t, d.asked, small)
-	d.reads(second, 8*mib)
-	d.release(append(later, first, second, small)...)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		small := d.put(60 << 10)
+		first, second := d.put(8*mib), d.put(8*mib)
+		var later []yr.ID
+		d.reads(first, 8*mib) // it is used again
+		for range 5 {
+			later = append(later, d.put(8*mib))
+		}
+		d.pause()
+		require.NotEmpty(t, d.asked)
+		require.Equal(t, second, d.asked[0])
+		require.NotContains(t, d.asked, small)
+		d.reads(second, 8*mib)
+		d.release(append(later, first, second, small)...)
+	})
 }
 
 func TestWhatIsLookedAtStays(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	var ids []yr.ID
-	var places []yr.Place
-	for k := range 30 {
-		id := d.put(4 * mib)
-		ids = append(ids, id)
-		if k%3 == 0 {
-			v := d.get(id)
-			d.views[id] = true
-			places = append(places, v.Place)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		var ids []yr.ID
+		var places []yr.Place
+		for k := range 30 {
+			id := d.put(4 * mib)
+			ids = append(ids, id)
+			if k%3 == 0 {
+				v := d.get(id)
+				d.views[id] = true
+				places = append(places, v.Place)
+			}
 		}
-	}
-	for k, p := range places {
-		require.Equal(t, p, d.get(ids[3*k]).Place, "it has not moved")
-		b, err := n.store.Read(p)
-		require.NoError(t, err)
-		require.True(t, bytes.Equal(content(ids[3*k], 4*mib), b))
-	}
-	for _, id := range ids {
-		d.reads(id, 4*mib)
-	}
-	for _, id := range ids { // now there is no room for more, whatever is asked
-		if n.store.Stats().Live < 48*mib {
-			d.get(id)
-			d.views[id] = true
+		for k, p := range places {
+			require.Equal(t, p, d.get(ids[3*k]).Place, "it has not moved")
+			b, err := n.store.Read(p)
+			require.NoError(t, err)
+			require.True(t, bytes.Equal(content(ids[3*k], 4*mib), b))
 		}
-	}
-	_, refused := d.lease(32*mib, 100*time.Millisecond)
-	require.Equal(t, yr.StoreFull, yr.Code(refused.GetCode()), "%s", refused.GetMessage())
-	clear(d.views)
-	l, refused := d.lease(32*mib, 10*time.Second)
-	require.Nil(t, refused)
-	d.send(wire.AppendReturn(nil, l.GetSegment(), l.GetGeneration()))
-	d.release(ids...)
+		for _, id := range ids {
+			d.reads(id, 4*mib)
+		}
+		for _, id := range ids { // now there is no room for more, whatever is asked
+			if n.store.Stats().Live < 48*mib {
+				d.get(id)
+				d.views[id] = true
+			}
+		}
+		_, refused := d.lease(32*mib, 100*time.Millisecond)
+		require.Equal(t, yr.StoreFull, yr.Code(refused.GetCode()), "%s", refused.GetMessage())
+		clear(d.views)
+		l, refused := d.lease(32*mib, 10*time.Second)
+		require.Nil(t, refused)
+		d.send(wire.AppendReturn(nil, l.GetSegment(), l.GetGeneration()))
+		d.release(ids...)
+	})
 }
 
 func TestWhoDoesNotAnswerKeepsWhatItHas(t *testing.T) {
@@ -266,122 +276,132 @@ func TestWhoDoesNotAnswerKeepsWhatItHas(t *testing.T) {
 		evicts bool
 	}{{"it is silent", true}, {"it does not know EVICT", false}} {
 		t.Run(c.name, func(t *testing.T) {
-			n := newNode(t, cores(1))
-			d := n.reader()
-			other := &reader{driver: n.driver(&wirepb.Hello{Evicts: c.evicts}), views: map[yr.ID]bool{}, silent: true}
-			shared := d.put(8 * mib)
-			d.pause()
-			other.send(wire.AppendIDs(nil, wire.Retain, 0, []yr.ID{shared}))
-			where := other.get(shared).Place
-			ids := []yr.ID{shared}
-			for range 20 {
-				ids = append(ids, d.put(4*mib))
-			}
-			require.Equal(t, where, d.get(shared).Place)
-			require.Equal(t, c.evicts, slices.Contains(d.asked, shared), "nobody is asked in vain")
-			require.Equal(t, where, other.get(shared).Place)
+			synctest.Test(t, func(t *testing.T) {
+				n := newNode(t, cores(1))
+				d := n.reader()
+				other := &reader{driver: n.driver(&wirepb.Hello{Evicts: c.evicts}), views: map[yr.ID]bool{}, silent: true}
+				shared := d.put(8 * mib)
+				d.pause()
+				other.send(wire.AppendIDs(nil, wire.Retain, 0, []yr.ID{shared}))
+				where := other.get(shared).Place
+				ids := []yr.ID{shared}
+				for range 20 {
+					ids = append(ids, d.put(4*mib))
+				}
+				require.Equal(t, where, d.get(shared).Place)
+				require.Equal(t, c.evicts, slices.Contains(d.asked, shared), "nobody is asked in vain")
+				require.Equal(t, where, other.get(shared).Place)
 
-			_ = other.nc.Close() // who is gone objects no more
-			for end := time.Now().Add(20 * time.Second); d.slabs[where] != nil; {
-				require.True(t, time.Now().Before(end), "it stays for ever")
-				ids = append(ids, d.put(4*mib))
-				d.release(ids[1])
-				ids = slices.Delete(ids, 1, 2)
-			}
-			d.reads(shared, 8*mib)
-			d.release(ids...)
+				_ = other.nc.Close() // who is gone objects no more
+				for end := time.Now().Add(20 * time.Second); d.slabs[where] != nil; {
+					require.True(t, time.Now().Before(end), "it stays for ever")
+					ids = append(ids, d.put(4*mib))
+					d.release(ids[1])
+					ids = slices.Delete(ids, 1, 2)
+				}
+				d.reads(shared, 8*mib)
+				d.release(ids...)
+			})
 		})
 	}
 }
 
 func TestWhatIsWantedWhileItLeavesStays(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	d.silent = true
-	var ids []yr.ID
-	for range 8 {
-		ids = append(ids, d.put(8*mib))
-	}
-	d.wait("EVICT", func() bool { return len(d.asked) > 0 })
-	id := d.asked[0]
-	place := d.get(id).Place // the answer to EVICT comes after this
-	d.send(wire.AppendIDs(nil, wire.Evicted, 1, d.asked))
-	d.pause()
-	require.Equal(t, place, d.get(id).Place)
-	b, err := n.store.Read(place)
-	require.NoError(t, err)
-	require.True(t, bytes.Equal(content(id, 8*mib), b))
-	d.release(ids...)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		d.silent = true
+		var ids []yr.ID
+		for range 8 {
+			ids = append(ids, d.put(8*mib))
+		}
+		d.wait("EVICT", func() bool { return len(d.asked) > 0 })
+		id := d.asked[0]
+		place := d.get(id).Place // the answer to EVICT comes after this
+		d.send(wire.AppendIDs(nil, wire.Evicted, 1, d.asked))
+		d.pause()
+		require.Equal(t, place, d.get(id).Place)
+		b, err := n.store.Read(place)
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(content(id, 8*mib), b))
+		d.release(ids...)
+	})
 }
 
 func TestCallsFindTheirArguments(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	f := d.define(&wirepb.Options{Cpu: 1000})
-	var ids, calls []yr.ID
-	for range 40 {
-		ids = append(ids, d.put(4*mib))
-		d.pause()
-	}
-	for k, id := range ids { // what these calls need fills memory five times, and each needs two of it at once
-		calls = append(calls, d.call(f, "size", id), d.call(f, "size", id, ids[len(ids)-1-k]))
-	}
-	d.wait("results", func() bool { return len(d.results) == len(calls) })
-	for _, id := range calls {
-		require.Zero(t, d.results[id].code, "%s", d.results[id].text)
-	}
-	require.NoError(t, n.router.Check())
-	d.release(ids...)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		f := d.define(&wirepb.Options{Cpu: 1000})
+		var ids, calls []yr.ID
+		for range 40 {
+			ids = append(ids, d.put(4*mib))
+			d.pause()
+		}
+		for k, id := range ids { // what these calls need fills memory five times, and each needs two of it at once
+			calls = append(calls, d.call(f, "size", id), d.call(f, "size", id, ids[len(ids)-1-k]))
+		}
+		d.wait("results", func() bool { return len(d.results) == len(calls) })
+		for _, id := range calls {
+			require.Zero(t, d.results[id].code, "%s", d.results[id].text)
+		}
+		require.NoError(t, n.router.Check())
+		d.release(ids...)
+	})
 }
 
 func TestAFullDiskIsSaidAndKeepsWhatIsInMemory(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	junk := spillJunk(t, n, 476*mib)
-	var ids []yr.ID
-	for range 8 {
-		ids = append(ids, d.put(6*mib))
-	}
-	_, refused := d.lease(32*mib, 300*time.Millisecond)
-	require.Equal(t, yr.StoreFull, yr.Code(refused.GetCode()))
-	require.Contains(t, refused.GetMessage(), "nothing can be moved to disk")
-	require.Contains(t, refused.GetMessage(), "are taken")
-	for _, id := range ids {
-		d.reads(id, 6*mib)
-	}
-	n.disk.Delete(junk)
-	l, refused := d.lease(32*mib, 10*time.Second)
-	require.Nil(t, refused)
-	d.send(wire.AppendReturn(nil, l.GetSegment(), l.GetGeneration()))
-	for _, id := range ids {
-		d.reads(id, 6*mib)
-	}
-	d.release(ids...)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1), withDisk(64*mib))
+		d := n.reader()
+		junk := spillJunk(t, n, 56*mib)
+		var ids []yr.ID
+		for range 8 {
+			ids = append(ids, d.put(6*mib))
+		}
+		_, refused := d.lease(32*mib, 300*time.Millisecond)
+		require.Equal(t, yr.StoreFull, yr.Code(refused.GetCode()))
+		require.Contains(t, refused.GetMessage(), "nothing can be moved to disk")
+		require.Contains(t, refused.GetMessage(), "are taken")
+		for _, id := range ids {
+			d.reads(id, 6*mib)
+		}
+		n.disk.Delete(junk)
+		l, refused := d.lease(32*mib, 10*time.Second)
+		require.Nil(t, refused)
+		d.send(wire.AppendReturn(nil, l.GetSegment(), l.GetGeneration()))
+		for _, id := range ids {
+			d.reads(id, 6*mib)
+		}
+		d.release(ids...)
+	})
 }
 
 func TestAFullDiskAndAFullMemoryAreExchanged(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	junk := spillJunk(t, n, 440*mib)
-	var ids []yr.ID
-	for {
-		l, refused := d.lease(4*mib, 500*time.Millisecond)
-		if refused != nil {
-			require.Contains(t, refused.GetMessage(), "nothing can be moved to disk")
-			break
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1), withDisk(256*mib))
+		d := n.reader()
+		junk := spillJunk(t, n, 200*mib)
+		var ids []yr.ID
+		for {
+			l, refused := d.lease(4*mib, 500*time.Millisecond)
+			if refused != nil {
+				require.Contains(t, refused.GetMessage(), "nothing can be moved to disk")
+				break
+			}
+			d.send(wire.AppendReturn(nil, l.GetSegment(), l.GetGeneration()))
+			ids = append(ids, d.put(4*mib))
 		}
-		d.send(wire.AppendReturn(nil, l.GetSegment(), l.GetGeneration()))
-		ids = append(ids, d.put(4*mib))
-	}
-	require.Greater(t, len(ids), 20)
-	for range 2 {
-		for _, id := range ids {
-			d.reads(id, 4*mib)
+		require.Greater(t, len(ids), 20)
+		for range 2 {
+			for _, id := range ids {
+				d.reads(id, 4*mib)
+			}
 		}
-	}
-	n.disk.Delete(junk)
-	d.release(ids...)
-	n.swept()
+		n.disk.Delete(junk)
+		d.release(ids...)
+		n.swept()
+	})
 }
 
 // zeros reads as nothing but zeros.
@@ -400,30 +420,32 @@ func spillJunk(t *testing.T, n *node, size int64) store.Spot {
 }
 
 func TestACorruptObjectIsLostAloneAndSaysWhy(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	var ids []yr.ID
-	for range 24 {
-		ids = append(ids, d.put(4*mib))
-	}
-	d.pause()
-	require.NotZero(t, n.disk.Stats().Blobs)
-	bad := corrupt(t, n.spillDir, ids)
-	v := d.get(bad)
-	require.Equal(t, wire.Failed, v.Kind)
-	require.Equal(t, yr.DiskFailed, v.Code, "%s", v.Data)
-	require.Contains(t, string(v.Data), store.ErrCorrupt.Error())
-	f := d.define(&wirepb.Options{Cpu: 1000})
-	call := d.call(f, "size", bad)
-	d.wait("result", func() bool { _, ok := d.results[call]; return ok })
-	require.NotZero(t, d.results[call].code)
-	for _, id := range ids {
-		if id != bad {
-			d.reads(id, 4*mib)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		var ids []yr.ID
+		for range 24 {
+			ids = append(ids, d.put(4*mib))
 		}
-	}
-	d.release(ids...)
-	n.swept()
+		d.pause()
+		require.NotZero(t, n.disk.Stats().Blobs)
+		bad := corrupt(t, n.spillDir, ids)
+		v := d.get(bad)
+		require.Equal(t, wire.Failed, v.Kind)
+		require.Equal(t, yr.DiskFailed, v.Code, "%s", v.Data)
+		require.Contains(t, string(v.Data), store.ErrCorrupt.Error())
+		f := d.define(&wirepb.Options{Cpu: 1000})
+		call := d.call(f, "size", bad)
+		d.wait("result", func() bool { _, ok := d.results[call]; return ok })
+		require.NotZero(t, d.results[call].code)
+		for _, id := range ids {
+			if id != bad {
+				d.reads(id, 4*mib)
+			}
+		}
+		d.release(ids...)
+		n.swept()
+	})
 }
 
 // corrupt flips a bit of one of these objects on disk and says of which.
@@ -448,47 +470,51 @@ func corrupt(t *testing.T, dir string, ids []yr.ID) yr.ID {
 }
 
 func TestSpilledObjectsSurviveARestart(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	inside, outer := d.put(4*mib), d.put(4*mib)
-	box := d.put(4*mib, inside) // it alone refers to inside from here on
-	d.release(inside)
-	var ids []yr.ID
-	for range 20 {
-		ids = append(ids, d.put(4*mib))
-	}
-	d.wait("the first ones to leave", func() bool {
-		d.pause()
-		return d.slabs[d.places[inside]] == nil && d.slabs[d.places[outer]] == nil && d.slabs[d.places[box]] == nil
-	})
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		inside, outer := d.put(4*mib), d.put(4*mib)
+		box := d.put(4*mib, inside) // it alone refers to inside from here on
+		d.release(inside)
+		var ids []yr.ID
+		for range 20 {
+			ids = append(ids, d.put(4*mib))
+		}
+		d.wait("the first ones to leave", func() bool {
+			d.pause()
+			return d.slabs[d.places[inside]] == nil && d.slabs[d.places[outer]] == nil && d.slabs[d.places[box]] == nil
+		})
 
-	require.NoError(t, n.disk.Close(context.Background())) // a daemon that is killed deletes nothing
-	n.crash(d.driver)
-	d.objects = map[yr.ID]outcome{}
-	var frames []byte
-	frames = wire.AppendIDs(frames, wire.Retain, 0, append([]yr.ID{outer, box}, ids[:4]...))
-	frames = wire.AppendIDs(frames, wire.Get, 0, []yr.ID{outer})
-	d.slabs = map[yr.Place]*wirepb.Lease{}
-	d.resume(nil, frames)
-	d.wait("OBJECT", func() bool { _, ok := d.objects[outer]; return ok })
-	d.reads(outer, 4*mib)
-	d.reads(box, 4*mib)
-	d.send(wire.AppendIDs(nil, wire.Retain, 0, []yr.ID{inside}))
-	d.reads(inside, 4*mib)
-	d.release(append([]yr.ID{outer, box, inside}, ids[:4]...)...)
-	n.swept()
+		require.NoError(t, n.disk.Close(context.Background())) // a daemon that is killed deletes nothing
+		n.crash(d.driver)
+		d.objects = map[yr.ID]outcome{}
+		var frames []byte
+		frames = wire.AppendIDs(frames, wire.Retain, 0, append([]yr.ID{outer, box}, ids[:4]...))
+		frames = wire.AppendIDs(frames, wire.Get, 0, []yr.ID{outer})
+		d.slabs = map[yr.Place]*wirepb.Lease{}
+		d.resume(nil, frames)
+		d.wait("OBJECT", func() bool { _, ok := d.objects[outer]; return ok })
+		d.reads(outer, 4*mib)
+		d.reads(box, 4*mib)
+		d.send(wire.AppendIDs(nil, wire.Retain, 0, []yr.ID{inside}))
+		d.reads(inside, 4*mib)
+		d.release(append([]yr.ID{outer, box, inside}, ids[:4]...)...)
+		n.swept()
+	})
 }
 
 func TestEvictedThatNobodyAskedFor(t *testing.T) {
-	n := newNode(t, cores(1))
-	d := n.reader()
-	id := d.put(mib)
-	place := d.get(id).Place
-	d.send(wire.AppendIDs(nil, wire.Evicted, 7, []yr.ID{id, d.id()}))
-	d.send(wire.AppendIDs(nil, wire.Evicted, 0, nil))
-	require.Equal(t, place, d.get(id).Place)
-	d.send(wire.AppendBytes(nil, wire.Evicted, 0, 0, []byte{1, 2}))
-	h, _, err := d.next(5 * time.Second)
-	require.NoError(t, err)
-	require.Equal(t, wire.Reject, h.Type)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		id := d.put(mib)
+		place := d.get(id).Place
+		d.send(wire.AppendIDs(nil, wire.Evicted, 7, []yr.ID{id, d.id()}))
+		d.send(wire.AppendIDs(nil, wire.Evicted, 0, nil))
+		require.Equal(t, place, d.get(id).Place)
+		d.send(wire.AppendBytes(nil, wire.Evicted, 0, 0, []byte{1, 2}))
+		h, _, err := d.next(5 * time.Second)
+		require.NoError(t, err)
+		require.Equal(t, wire.Reject, h.Type)
+	})
 }

@@ -2,7 +2,6 @@ package route_test
 
 import (
 	"bytes"
-	"net"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -122,7 +121,7 @@ func (w *worker) run() {
 
 // resume connects again after the daemon was restarted.
 func (w *worker) resume() bool {
-	nc, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: w.node.socket})
+	nc, err := w.node.connect()
 	if err != nil {
 		return false
 	}
