@@ -1,0 +1,104 @@
+package services_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/yr"
+	"yr/test/inprocess"
+	"yr/test/inprocess/servicetest"
+	"yr/workloads/services"
+)
+
+// newRelease takes three seconds to start, and answers "new".
+var newRelease = servicetest.Code{
+	Initializer: func(w *inprocess.Worker) error { servicetest.Sleep(w, 3*time.Second); return nil },
+	Handler:     func(*servicetest.Request) (string, error) { return "new", nil },
+}
+
+func TestAfterAnUpdateRunningRequestsFinishWithTheOldCodeAndTheQueueGetsTheNew(t *testing.T) {
+	onNode(t, func(t *testing.T, f *fixture) {
+		f.deploy(oneSlot)
+		running, waiting := f.send("8s"), f.send("waiting")
+		f.Deploy(name, oneSlot, newRelease)
+		require.Equal(t, "new", waiting().body)
+		require.Equal(t, "8s", running().body)
+		advance(tick)
+		require.Equal(t, 1, f.Agent.Workers())
+	})
+}
+
+func TestAnUpdateLeavesPublishedVersionsAlone(t *testing.T) {
+	onNode(t, func(t *testing.T, f *fixture) {
+		f.deploy(yr.Service{})
+		v1 := servicetest.URN(name, "v1")
+		_, err := f.Registry.Publish(t.Context(), v1, f.Registry.Get(draft).Revision, "")
+		require.NoError(t, err)
+		ofV1 := func(r *services.Request) { r.URN = v1 }
+		before := f.call("old", ofV1)
+		f.Deploy(name, yr.Service{}, newRelease)
+		require.Equal(t, "new", f.call("old").body)
+		after := f.call("old", ofV1)
+		require.Equal(t, []string{"old", before.instance}, []string{after.body, after.instance})
+	})
+}
+
+func TestACheckedReleaseTakesOverWithTheInstancesOfItsCheck(t *testing.T) {
+	onNode(t, func(t *testing.T, f *fixture) {
+		service := yr.Service{Instances: yr.Bounds{Min: 2}}
+		f.deploy(service)
+		advance(tick)
+		release := f.cluster.Function(name, service, newRelease)
+		warning, err := f.Check(t.Context(), release)
+		require.NoError(t, err)
+		require.Empty(t, warning)
+		require.Equal(t, yr.InterfaceEvent, release.Service.Interface)
+		require.Equal(t, "old", f.call("old").body)
+
+		f.Store(release)
+		first := f.call("old")
+		require.Equal(t, "new", first.body)
+		require.Less(t, first.took, tick, "the initializer has run already")
+		advance(tick)
+		require.Equal(t, 2, f.view().Instances)
+		require.Equal(t, 2, f.Agent.Workers())
+	})
+}
+
+func TestAReleaseThatFailsItsCheckLeavesNoInstance(t *testing.T) {
+	raises := servicetest.Code{Handler: newRelease.Handler, Initializer: func(*inprocess.Worker) error { return errors.New("no database") }}
+	for want, code := range map[services.Kind]servicetest.Code{services.LoadFailed: {}, services.InitFailed: raises} {
+		t.Run(string(want), func(t *testing.T) {
+			onNode(t, func(t *testing.T, f *fixture) {
+				f.deploy(yr.Service{})
+				before := f.call("old")
+				_, err := f.Check(t.Context(), f.cluster.Function(name, yr.Service{}, code))
+				require.ErrorIs(t, err, want)
+				require.Equal(t, before.instance, f.call("old").instance)
+				advance(tick)
+				require.Equal(t, 1, f.Agent.Workers())
+			})
+		})
+	}
+}
+
+func TestAFunctionHasOneOwnerAndItsMinimumMovesWhenThatStops(t *testing.T) {
+	onNode(t, func(t *testing.T, f *fixture) {
+		f.deploy(yr.Service{Instances: yr.Bounds{Min: 1}})
+		advance(tick)
+		other := f.cluster.Node("b")
+		advance(3 * time.Second)
+		require.Equal(t, f.Name, other.Owners().Of(draft, time.Now()).Node)
+		require.Empty(t, other.Views())
+
+		require.NoError(t, f.Close(t.Context()))
+		require.NoError(t, f.Member().Close(t.Context()))
+		advance(3 * time.Second)
+		require.Equal(t, other.Name, other.Owners().Of(draft, time.Now()).Node)
+		require.Len(t, other.Views(), 1)
+		require.Equal(t, 1, other.Views()[0].Instances)
+	})
+}
