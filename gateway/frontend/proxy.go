@@ -65,6 +65,9 @@ func (d *Door) pass(ctx context.Context, w http.ResponseWriter, r *http.Request,
 	out := r.WithContext(ctx)
 	out.Body = &upload{r.Body, controller}
 	proxy.ServeHTTP(w, out)
+	if err != nil && r.ContentLength != 0 { // net/http panics when it reuses a full-duplex connection whose body was left unread
+		w.Header().Set("Connection", "close")
+	}
 	return err
 }
 
