@@ -23,6 +23,7 @@ import (
 	"yr/sdk/go/datasystem"
 	"yr/sdk/go/records"
 	sdk "yr/sdk/go/yr"
+	"yr/test/harness"
 )
 
 // plan describes a small master on loopback.
@@ -169,6 +170,7 @@ func TestDataClientsFindTheNodeAtLocalhost(t *testing.T) {
 }
 
 func TestFrontDoorsCallFunctions(t *testing.T) {
+	t.Setenv("YR_PYTHON", harness.Python(t))
 	d := open(t, plan(t))
 	clients := within.New(d.agent)
 	client, err := clients.Of(t.Context(), "")
@@ -214,6 +216,7 @@ func TestFrontDoorsCallFunctions(t *testing.T) {
 
 // A call of a front door and its answer, one after the other and many at once.
 func BenchmarkFrontDoorCall(b *testing.B) {
+	b.Setenv("YR_PYTHON", harness.Python(b))
 	d := open(b, plan(b))
 	client, err := sdk.Open(b.Context(), sdk.Options{Node: d.agent})
 	require.NoError(b, err)
