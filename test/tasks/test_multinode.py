@@ -11,10 +11,13 @@ HERE = Path(__file__).parent
 BIN = ROOT / "build" / "tools" / "multinode" / "bin"
 MULTINODE, PYTHON = BIN / "multinode", BIN / "python"
 
+pytestmark = pytest.mark.skipif(
+    not MULTINODE.exists(), reason="the multinode client is not installed; type `scripts/setup.sh multinode`"
+)
+
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    assert MULTINODE.exists(), "`scripts/setup.sh multinode` installs the client"
     node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=str(PYTHON))
     try:
         node.start(cpu=3000)
