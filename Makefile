@@ -205,7 +205,7 @@ bench-scale: build ## 8 and 64 nodes in network namespaces: joining, what an idl
 
 .PHONY: soak-nodes
 soak-nodes: build build/releases/d82a33a/build/yr ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
-	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/build/releases/d82a33a/build/yr YR_BIN=$(CURDIR)/build/yr go test -count=1 -timeout 8h -v ./test/several
+	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/build/releases/d82a33a/build/yr YR_BIN=$(CURDIR)/build/yr go test -tags long -count=1 -timeout 8h -v ./test/several
 
 .PHONY: bench-durable
 bench-durable: ## records: writes and reads a second on one and three voters, a lone write against fdatasync
