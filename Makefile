@@ -70,7 +70,7 @@ test-long: build sdks ## what `make test` leaves out: the race detector, sanitiz
 	@$(TEST) --long
 
 .PHONY: test-pythons
-test-pythons: build ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
+test-pythons: build sdks ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
 	@scripts/setup.sh pythons $(filter 3.%,$(or $(ONLY),3.9 3.10 3.11 3.12 3.13 3.14))
 	YR_LONG=1 $(PYTHON) -m pytest -v test/installs/test_pythons.py -k '$(ONLY)'
 

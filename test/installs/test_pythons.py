@@ -32,8 +32,9 @@ def test_the_first_program_of_the_readme(machine: Machine, python_wheel: Path, n
 
 
 @pytest.mark.parametrize("name", CONDA)
-def test_the_examples_and_the_forms_of_the_language(machine: Machine, python_wheel: Path, name: str) -> None:
-    python = machine.install(interpreter(name), python_wheel, "numpy", "pytest", "pytest-timeout") / "python"
+def test_the_examples_and_the_forms_of_the_language(machine: Machine, full_wheel: Path, name: str) -> None:
+    # The example of device objects needs a library that only the full wheel has.
+    python = machine.install(interpreter(name), full_wheel, "numpy", "pytest", "pytest-timeout") / "python"
     machine.run(python, *ON_WHEEL, ROOT / "examples" / "python", "-k", "running_cluster or named_instance")
     machine.run(python, *ON_WHEEL, SUITE / "system/test_written.py", SUITE / "system/test_switching.py")
 
