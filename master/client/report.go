@@ -20,7 +20,11 @@ var errFenced = yr.E("report", yr.Communication, "the leader has declared this n
 
 // join registers the node, for Open.
 func (c *Client) join(ctx context.Context) error {
-	try, cancel := context.WithTimeout(ctx, openPatience)
+	timeout := openPatience
+	if c.options.Machine.Master {
+		timeout = masterJoinTimeout
+	}
+	try, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	refused := make(chan error, 1)
 	go func() { // a wrong token shows only in how connections fail

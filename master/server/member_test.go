@@ -52,6 +52,30 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestAMasterWaitsLongerForALeaderThanOtherNodes(t *testing.T) {
+	for _, isMaster := range []bool{false, true} {
+		inWorld(t, 1, func(t *testing.T, w *world) {
+			reachable := time.Now().Add(30 * time.Second)
+			n := w.node("a", func(o *client.Options) {
+				o.Machine.Master = isMaster
+				dial := o.Dial
+				o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+					if time.Now().Before(reachable) {
+						return nil, yr.E("connect", yr.Communication, "the master is still starting")
+					}
+					return dial(ctx, address)
+				}
+			})
+			if err := n.Open(t.Context()); isMaster {
+				require.NoError(t, err)
+			} else {
+				require.Equal(t, yr.InitConnection, yr.CodeOf(err), "%v", err)
+			}
+			require.NoError(t, n.Close(t.Context()))
+		})
+	}
+}
+
 func TestOneVersionApartWorksTogether(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		for _, version := range []string{"0.4.0", "0.6.3"} {
