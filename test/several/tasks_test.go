@@ -27,7 +27,7 @@ def quick(n):
     return n, yr.tasks.current().number
 
 @yr.task(resources={"d": 1})
-def harness.Soak():
+def long():
     yr.step(note)("steps", "taken")
     note("begun", yr.tasks.current().number)
     while not os.path.exists(folder + "/end"):
