@@ -298,7 +298,14 @@ func (c *Client) Apply(ctx context.Context, t Txn) (Result, error) {
 		}
 		c.learned.Store(true)
 	}
-	return c.send(ctx, t, c.name[:])
+	for {
+		// The group remembers that it has refused a transaction, but not what the conditions saw. Nothing was
+		// written, so a repeated request that gets such an answer is sent as a new one.
+		result, err := c.send(ctx, t, c.name[:])
+		if err != nil || result.OK || len(result.Current) == len(t.If) {
+			return result, err
+		}
+	}
 }
 
 func (c *Client) send(ctx context.Context, t Txn, name []byte) (result Result, err error) {

@@ -1,0 +1,20 @@
+package durable
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestARepeatedRefusalSaysWhatItsConditionsSaw(t *testing.T) {
+	behaviour(t, func(t *testing.T, s Store, _ *testClock) {
+		apply(t, s, Txn{Do: []Write{put("taken", "by another")}})
+		claim := Txn{If: []Condition{{Key: "taken"}}, Do: []Write{put("taken", "by us")}}
+		first := apply(t, s, claim)
+		require.False(t, first.OK)
+		if client, ok := s.(*Client); ok {
+			client.sequence.Store(client.sequence.Load() - 1) // the answer was lost, and the request is sent again
+		}
+		require.Equal(t, first.Current, apply(t, s, claim).Current)
+	})
+}
