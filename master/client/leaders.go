@@ -386,7 +386,7 @@ func (l *leaders) unheard(address string) {
 		return
 	}
 	if c.mute++; c.mute >= muteSearches {
-		_ = c.grpc.Close()
+		l.wg.Go(func() { _ = c.grpc.Close() }) // it may wait for seconds, and heartbeats need mu
 		delete(l.conns, address)
 	}
 }
