@@ -2,7 +2,6 @@ package actors
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +18,7 @@ type activation struct {
 
 	// mu protects all below. It is held while the records are asked, and not while a host is, so that
 	// a slow action delays no snapshot. It is taken before Actors.mu.
-	mu       sync.Mutex
+	mu       ioMutex
 	head     head
 	enlisted *Type
 	traced   typeTenant
@@ -35,9 +34,16 @@ type activation struct {
 	alarmAt  time.Time // zero: it is not set
 }
 
+// ioMutex is a mutex that may be held during I/O. Virtual time stands still while a goroutine waits for a sync.Mutex,
+// so the I/O would never end in a simulation.
+type ioMutex chan struct{}
+
+func (m ioMutex) Lock()   { m <- struct{}{} }
+func (m ioMutex) Unlock() { <-m }
+
 // activate needs a.mu.
 func (a *Actors) activate(s seat, h head) *activation {
-	act := &activation{a: a, seat: s, typeName: h.Type, head: h}
+	act := &activation{a: a, seat: s, typeName: h.Type, head: h, mu: make(ioMutex, 1)}
 	act.lease.Store(uint64(h.Lease))
 	a.active[s] = act
 	return act
