@@ -53,7 +53,7 @@ func (n *Node) letGo(items []byte) {
 // clear forgets the records of a slot but those of objects that this node keeps.
 func (n *Node) clear(at yr.Slot) {
 	s := &n.slots[at]
-	s.born, s.holders, s.latches = 0, nil, nil
+	s.born, s.holders, s.latches, s.unconfirmed = 0, nil, nil, nil
 	kept := n.announce(at, nil)
 	n.table.Clear(at)
 	for len(kept) > 0 {
@@ -61,7 +61,27 @@ func (n *Node) clear(at yr.Slot) {
 		kept = next(kept, &i)
 		r := recordOf(&i)
 		_ = n.put(at, i.Key, &r) // there was room for it a moment ago
+		if s.role == roleReplica {
+			if s.unconfirmed == nil {
+				s.unconfirmed = map[string]bool{}
+			}
+			s.unconfirmed[string(i.Key)] = true
+		}
 	}
+}
+
+// dropUnconfirmed runs at the end of a copy. A key that clear has kept and the home has not sent was deleted while
+// this node could not be told. As a part of the copy it would exist again when this node becomes the home.
+func (n *Node) dropUnconfirmed(at yr.Slot) {
+	s := &n.slots[at]
+	for key := range s.unconfirmed {
+		if r, ok := n.table.Get(at, []byte(key)); ok {
+			object := r.Object
+			n.table.Delete(at, []byte(key))
+			n.drop(object)
+		}
+	}
+	s.unconfirmed = nil
 }
 
 // announce tells the home of a slot that begins from nothing what is kept here for its keys.
@@ -149,7 +169,7 @@ func (n *Node) keptBy(from *peer, flags uint8, version uint64, items []byte) {
 		items = next(items, &i)
 		at := yr.SlotOf("", i.Key)
 		s := &n.slots[at]
-		if s.role != roleHome || s.open {
+		if s.role != roleHome || s.gather == 0 {
 			continue
 		}
 		if old, ok := n.table.Get(at, i.Key); !ok || old.Version < i.Number {

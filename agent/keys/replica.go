@@ -483,6 +483,7 @@ func (n *Node) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
 	}
 	switch i.Code {
 	case copyPut:
+		delete(s.unconfirmed, string(i.Key))
 		r := &n.home.record
 		own := r.Extra
 		*r = recordOf(i)
@@ -514,6 +515,7 @@ func (n *Node) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
 	case copyBegin:
 		n.clear(at)
 	case copyEnd:
+		n.dropUnconfirmed(at)
 		return n.mark(at, i.Number)
 	case copyDone:
 		n.seats.once.note(i.Tag, effect{i.Order, uint32(i.Number), at}) //nolint:gosec // it was one

@@ -65,6 +65,8 @@ type slot struct {
 	changed uint64 // number of the last copy that concerns the slot
 	cursor  uint64 // of copySending
 
+	unconfirmed map[string]bool // of a replica during a copy: keys of objects that it keeps, which the home has not sent yet
+
 	// Of questions of this node: keys that are being asked for, and where; keys that
 	// wait for those. Of questions to this node: keys that wait for it to decide.
 	flying, parked, queued int32
