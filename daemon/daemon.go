@@ -446,8 +446,8 @@ func (d *Daemon) shut() error {
 // Node connects programs in this process to the open daemon.
 func (d *Daemon) Node() sdksession.Node { return d.agent }
 
-// Slots returns the newest slot map that the open daemon has received; nil before the first.
-func (d *Daemon) Slots() *yr.SlotMap { return d.client.Slots() }
+// Membership returns the open daemon's client of the leader, which knows the slot map and when the leader last answered.
+func (d *Daemon) Membership() *client.Client { return d.client }
 
 // Failed is closed when a part of the daemon can go on no longer.
 func (d *Daemon) Failed() <-chan struct{} { return d.failed }

@@ -126,7 +126,11 @@ func (m *masters) isReady() bool {
 func (m *masters) close(ctx context.Context) error {
 	m.stop()
 	m.rpc.Stop()
-	<-m.done
+	select {
+	case <-m.done:
+	case <-ctx.Done(): // Pebble never returns from an Open during which its disk failed
+		return yr.E("close the records", yr.DiskFailed, "they are still being opened")
+	}
 	if m.isReady() && len(*m.list.Load()) > 1 {
 		last, cancel := context.WithTimeout(ctx, time.Second)
 		_ = m.records.TransferLeadership(last, "") // or it does not lead, or the others elect
@@ -206,6 +210,15 @@ func (d *Daemon) openRecords(life context.Context, records func(bootstrap bool) 
 		m.records = records(founds)
 		break
 	}
+	// Open does not return if the disk fails while Pebble opens, and the master would run without voting.
+	d.running.Go(func() {
+		select {
+		case <-m.records.Failed():
+			d.fail(m.records.Err())
+		case <-m.done:
+		case <-life.Done():
+		}
+	})
 	if err := m.records.Open(life); err != nil {
 		d.fail(yr.Wrap("open the records", yr.CodeOf(err), err))
 		return
