@@ -251,7 +251,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 		}
 	}
 	g.serving.Wait()
-	g.frontend.Close()
+	g.frontend.Close(ctx)
 	errs = append(errs, g.clients.Close(ctx))
 	g.fan.Close()
 	return errors.Join(errs...)

@@ -75,7 +75,7 @@ func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 		ctx := context.Background()
 		require.NoError(t, n.Close(ctx))
 		end()
-		n.door.Close()
+		n.door.Close(context.Background())
 		require.NoError(t, errors.Join(n.server.Close(), clients.Close(ctx), n.Member().Close(ctx)))
 		n.client.CloseIdleConnections()
 	})

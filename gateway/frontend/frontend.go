@@ -69,10 +69,10 @@ func New(life context.Context, o Options) *Door {
 	return d
 }
 
-// Close waits until the results of the asynchronous calls that run are stored.
-func (d *Door) Close() {
+// Close waits until the results of the asynchronous calls that run are stored, or ctx ends.
+func (d *Door) Close(ctx context.Context) {
 	if d.later != nil {
-		d.later.Close()
+		d.later.Close(ctx)
 	}
 	d.nodes.CloseIdleConnections()
 	d.apps.CloseIdleConnections()

@@ -68,10 +68,10 @@ func (js *Jobs) Open(context.Context) error {
 }
 
 // Close leaves the jobs of this node to their next home.
-func (js *Jobs) Close(context.Context) error {
+func (js *Jobs) Close(ctx context.Context) error {
 	js.stop()
 	js.opening.Wait()
-	js.duties.Close()
+	js.duties.Close(ctx)
 	return nil
 }
 

@@ -44,12 +44,12 @@ func (d *Duties) Open(looks func() bool, wants func(context.Context, durable.Rec
 	})
 }
 
-// Close ends this node's terms, and waits for them.
-func (d *Duties) Close() {
+// Close ends this node's terms, and waits for them as long as ctx lasts.
+func (d *Duties) Close(ctx context.Context) {
 	d.mu.Lock()
 	d.end()
 	d.mu.Unlock()
-	d.working.Wait()
+	Wait(ctx, &d.working)
 }
 
 func (d *Duties) sweep(wants func(context.Context, durable.Record) bool) {

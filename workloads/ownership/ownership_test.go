@@ -135,7 +135,7 @@ func (h *history) nodes(context.Context) (views []yr.NodeView, _ error) {
 }
 
 func (m *master) stop() {
-	m.duties.Close()
+	m.duties.Close(context.Background())
 	_ = m.Close(context.Background())
 }
 
