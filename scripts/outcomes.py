@@ -91,7 +91,7 @@ def read_go(output: str) -> Outcome:
             outcome.failure += before_logs("".join(said[test])).splitlines()[-SHOWN:]
     if hung:
         dump = "".join(said[hung]).partition("panic: test timed out")[2].splitlines()
-        outcome.failure += [*dump[:8], *[line for line in dump if str(ROOT) in line][:SHOWN]]
+        outcome.failure += [*dump[:8], *[line for line in dump if str(ROOT) in line or "\tyr/" in line][:SHOWN]]
     # A test that has subtests is counted by them.
     parents = {(package, name[: slash.start()]) for package, name in results for slash in re.finditer("/", name)}
     leaves = {test: result for test, result in results.items() if test not in parents}

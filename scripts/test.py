@@ -46,6 +46,9 @@ class Step:
 def go_test(name: str, *arguments: str) -> Step:
     # `make lint` runs vet.
     command = ["go", "test", "-json", "-count=1", "-vet=off", f"-timeout={GO_PACKAGE_SECONDS}s", *arguments]
+    if "-race" not in arguments:
+        # As scripts/build.sh builds: its compiled packages are reused, in any checkout, and no C linker runs.
+        command = ["env", "CGO_ENABLED=0", *command[:2], "-trimpath", *command[2:]]
     return Step(name, command, read_go)
 
 
