@@ -1,0 +1,151 @@
+package sim
+
+// The two ways to use a node: HTTP from any process, and the Go SDK from a program on the node.
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+
+	"yr/gateway/answer"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+	sdk "yr/sdk/go/yr"
+)
+
+var errNoNode = errors.New("no node is open")
+
+type client struct{ http http.Transport }
+
+func newClient(p *process) *client {
+	return &client{http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 8}}
+}
+
+// request sends and receives JSON. A header is "Name: value". An error that the node answers with has its code.
+func (c *client) request(ctx context.Context, to *node, method, path string, body, reply any, headers ...string) error {
+	if to == nil {
+		return errNoNode
+	}
+	var text []byte
+	if body != nil {
+		text, _ = json.Marshal(body)
+	}
+	r, err := http.NewRequestWithContext(ctx, method, "http://"+to.address()+path, bytes.NewReader(text))
+	check(err)
+	r.Header.Set("Authorization", "Bearer "+token)
+	for _, header := range headers {
+		name, value, _ := strings.Cut(header, ": ")
+		r.Header.Set(name, value)
+	}
+	response, err := c.http.RoundTrip(r)
+	if err != nil {
+		return fmt.Errorf("%s at %s: %w", path, to.name, err)
+	}
+	defer response.Body.Close()
+	if text, err = io.ReadAll(response.Body); err != nil {
+		return fmt.Errorf("%s at %s: %w", path, to.name, err)
+	}
+	if response.StatusCode >= http.StatusMultipleChoices {
+		var refusal answer.Error
+		json.Unmarshal(text, &refusal)
+		return yr.E(fmt.Sprint(path, " at ", to.name), refusal.Code, "%d %s", response.StatusCode, bytes.TrimSpace(text))
+	}
+	if raw, ok := reply.(*[]byte); ok {
+		*raw = text
+	} else if reply != nil {
+		return json.Unmarshal(text, reply)
+	}
+	return nil
+}
+
+// program is a process on a node with a session of the Go SDK. It ends when the node loses power.
+type program struct {
+	*process
+	node   *node
+	socket string
+	open   chan struct{} // closed when one of the next two is set
+	sdk    *sdk.Client
+	err    error
+	users  sync.WaitGroup
+}
+
+func (n *node) startProgram(p *parent) *program {
+	started := &program{process: n.spawn(p.ctx), node: n, socket: p.plan.Dir.Socket(), open: make(chan struct{})}
+	go func() {
+		started.sdk, started.err = sdk.Open(started.ctx, sdk.Options{Node: started})
+		close(started.open)
+		if started.err != nil {
+			started.end()
+			return
+		}
+		<-started.ctx.Done()
+		started.sdk.Close()
+	}()
+	return started
+}
+
+// Connect and Map implement session.Node.
+func (p *program) Connect(ctx context.Context) (io.ReadWriteCloser, error) {
+	return p.dial(ctx, "unix", p.socket)
+}
+
+func (p *program) Map(ctx context.Context, m *wirepb.MapRequest) (int, error) {
+	run := p.node.current().run
+	if !run.open.Load() || p.ended() {
+		return -1, yr.E("map", yr.Communication, "the daemon is gone")
+	}
+	return run.Node().Map(ctx, m)
+}
+
+// use runs f in the program, with a context that ends when the program does.
+func (p *program) use(ctx context.Context, f func(context.Context, *sdk.Client) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(p.ctx, cancel)()
+	<-p.open
+	err := p.err
+	if err == nil {
+		err = f(ctx, p.sdk)
+	}
+	if err != nil {
+		return fmt.Errorf("on %s: %w", p.node.name, err)
+	}
+	return nil
+}
+
+// inProgram runs f in the node's long-lived program.
+func (n *node) inProgram(ctx context.Context, f func(context.Context, *sdk.Client) error) error {
+	if n == nil {
+		return errNoNode
+	}
+	n.mu.Lock()
+	if n.program == nil || n.program.ended() {
+		n.program = n.startProgram(n.parent)
+	}
+	p := n.program
+	p.users.Add(1)
+	n.mu.Unlock()
+	defer p.users.Done()
+	return p.use(ctx, f)
+}
+
+// endProgram lets the long-lived program finish its work and exit.
+func (n *node) endProgram() {
+	n.mu.Lock()
+	p := n.program
+	n.program = nil
+	n.mu.Unlock()
+	if p != nil {
+		p.users.Wait()
+		if p.sdk != nil {
+			p.sdk.Close()
+		}
+		p.end()
+	}
+}

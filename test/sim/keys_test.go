@@ -1,0 +1,202 @@
+package sim
+
+// Keys: each has one writer at a time and rising versions, and is read on any node.
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"yr/pkg/yr"
+	"yr/sdk/go/datasystem"
+	sdk "yr/sdk/go/yr"
+)
+
+type keyLoad struct {
+	*simulation
+	keys []*key
+}
+
+type key struct {
+	name string
+	mode yr.WriteMode
+	size int
+
+	mu           sync.Mutex
+	writing      bool
+	newest       version // that was tried
+	least        version // no read may return an older one
+	lastDeletion uint64  // the number of the newest one that was tried
+}
+
+// version is a value of a key. An even number stands for a deletion.
+type version struct {
+	number  uint64
+	written time.Time // when the write began
+}
+
+func (v version) deleted() bool { return v.number%2 == 0 }
+
+func newKeyLoad(s *simulation) *keyLoad {
+	l := &keyLoad{simulation: s}
+	for _, class := range []struct {
+		name        string
+		mode        yr.WriteMode
+		size, count int
+	}{
+		{"small", yr.MemoryOnly, 64, 6}, {"large", yr.MemoryOnly, 8 << 10, 3},
+		{"small-durable", yr.WriteThrough, 64, 3}, {"large-durable", yr.WriteThrough, 8 << 10, 2}, {"chunked-durable", yr.WriteThrough, 260 << 10, 1},
+	} {
+		for i := range class.count {
+			l.keys = append(l.keys, &key{name: fmt.Sprint(class.name, "-", i), mode: class.mode, size: class.size})
+		}
+	}
+	return l
+}
+
+func (l *keyLoad) operate(ctx context.Context, number int) error {
+	if number%8 == 0 {
+		return l.race(ctx, number)
+	}
+	k := pick(l.random, l.keys)
+	return errors.Join(l.read(ctx, k), l.write(ctx, k), l.read(ctx, k), l.read(ctx, pick(l.random, l.keys)))
+}
+
+func (k *key) value(number uint64) []byte {
+	return bytes.Repeat(binary.BigEndian.AppendUint64(nil, number), k.size/8)
+}
+
+func (l *keyLoad) write(ctx context.Context, k *key) error {
+	k.mu.Lock()
+	if k.writing {
+		k.mu.Unlock()
+		return nil
+	}
+	v := version{k.newest.number + 1, time.Now()}
+	if v.deleted() && l.random.intN(6) > 0 {
+		v.number++
+	}
+	k.writing, k.newest = true, v
+	k.mu.Unlock()
+
+	n := l.anyNode()
+	err := n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+		l.tracef("key %s: version %d is written on %s", k.name, v.number, n.name)
+		if v.deleted() {
+			k.mu.Lock()
+			k.lastDeletion = v.number
+			k.mu.Unlock()
+			return c.Data().Delete(ctx, k.name)
+		}
+		return c.Data().Set(ctx, k.name, k.value(v.number), datasystem.Mode(k.mode))
+	})
+	l.tracef("key %s: version %d: %v", k.name, v.number, err)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.writing = false; err == nil {
+		k.least = v
+	}
+	return err
+}
+
+func (l *keyLoad) read(ctx context.Context, k *key) error {
+	k.mu.Lock()
+	least := k.least
+	k.mu.Unlock()
+	n := l.anyNode()
+	return n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+		value, err := c.Data().Get(ctx, k.name)
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		switch {
+		case errors.Is(err, datasystem.ErrNotFound):
+			if k.lastDeletion < least.number && !l.mayBeLost(k, least) {
+				l.violationf("key %s is missing on %s although version %d was acknowledged: %v", k.name, n.name, least.number, err)
+			}
+			return nil
+		case err != nil:
+			return err
+		}
+		if len(value) != k.size {
+			l.violationf("key %s has %d bytes on %s, and no such value was written", k.name, len(value), n.name)
+		}
+		number := binary.BigEndian.Uint64(value)
+		if number < least.number || number > k.newest.number || !bytes.Equal(value, k.value(number)) {
+			l.violationf("key %s has version %d, or a damaged value, on %s; version %d was acknowledged", k.name, number, n.name, least.number)
+		}
+		return nil
+	})
+}
+
+func (l *keyLoad) mayBeLost(k *key, v version) bool {
+	return k.mode == yr.MemoryOnly && (l.losses.possibleSince(smallValues, v.written) || k.size > 4<<10 && l.losses.possibleSince(largeValues, v.written))
+}
+
+// race has all nodes create the same key. If two succeed, its slot has had two owners.
+func (l *keyLoad) race(ctx context.Context, number int) error {
+	name, began, nodes := fmt.Sprint("race-", number), time.Now(), l.all()
+	results := make(chan error, len(nodes))
+	for _, n := range nodes {
+		go func() {
+			if !n.current().usable {
+				results <- datasystem.ErrExists
+				return
+			}
+			results <- n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+				return c.Data().Set(ctx, name, []byte(n.name), datasystem.IfAbsent())
+			})
+		}()
+	}
+	var failure error
+	for winners := 0; len(nodes) > 0; nodes = nodes[1:] {
+		switch err := <-results; {
+		case err == nil:
+			if winners++; winners > 1 && !l.losses.possibleSince(smallValues, began) {
+				l.violationf("two nodes have created key %s", name)
+			}
+		case !errors.Is(err, datasystem.ErrExists):
+			failure = err
+		}
+	}
+	return failure
+}
+
+func (l *keyLoad) verify() {
+	for _, k := range l.keys {
+		l.confirm("key "+k.name+" can be read", func(ctx context.Context) error { return l.read(ctx, k) })
+	}
+}
+
+// The node that has the bytes of a large value remembers its key, and does not hear of a deletion while it is cut off.
+func TestADeletedValueDoesNotReturnWithItsNode(t *testing.T) {
+	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
+		s := startCluster(t, 1, 1, 2)
+		other, holder := s.all()[0], s.all()[2]
+		var names []string
+		for i := range 30 { // enough that some are at home on each node
+			names = append(names, fmt.Sprint("large-", i))
+			check(holder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+				return c.Data().Set(ctx, names[i], make([]byte, 8<<10))
+			}))
+		}
+		heal := s.net.drop([][2]*machine{{holder.machine, other.machine}, {holder.machine, s.all()[1].machine}})
+		time.Sleep(8 * time.Second)
+		check(other.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error { return c.Data().Delete(ctx, names...) }))
+		heal()
+		s.awaitHealthy()
+		time.Sleep(5 * time.Second) // it gets its slots back
+		check(other.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+			exist, err := c.Data().Exist(ctx, names...)
+			if at := slices.Index(exist, true); at >= 0 {
+				s.violationf("key %s exists again", names[at])
+			}
+			return err
+		}))
+	})
+}

@@ -1,0 +1,89 @@
+package sim
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"yr/agent/launch"
+	"yr/pkg/yr"
+)
+
+// launcher starts simulated workers for one daemon. It implements daemon.Launcher.
+type launcher struct {
+	child
+	node    *node
+	options launch.Options
+}
+
+var lastPID atomic.Int32
+
+func (l *launcher) Start(spec launch.Spec) {
+	if l.daemon.ended() {
+		go l.options.OnStarted(spec.Worker, 0, yr.E("start worker", yr.Finalized, "the daemon has ended"))
+		return
+	}
+	w := &worker{process: l.parent.spawn(l.parent.ctx), node: l.node, spec: spec, pid: int(lastPID.Add(1)), socket: l.options.Socket}
+	l.parent.mu.Lock()
+	l.parent.workers[spec.Worker] = w
+	l.parent.mu.Unlock()
+	go func() {
+		sleep(l.daemon.ctx, time.Millisecond)
+		_ = l.daemon.awaitRunning() // a dead daemon is told too, so that it closes quickly
+		l.options.OnStarted(spec.Worker, w.pid, nil)
+		go w.run()
+		l.watch(w)
+	}()
+}
+
+// watch reports the end of a worker. To a dead daemon all workers have ended.
+func (l *launcher) watch(w *worker) {
+	select {
+	case <-w.ctx.Done():
+	case <-l.daemon.ctx.Done():
+	}
+	if l.daemon.awaitRunning() == nil {
+		l.parent.mu.Lock()
+		delete(l.parent.workers, w.spec.Worker)
+		l.parent.mu.Unlock()
+	}
+	l.options.OnExit(launch.Exit{Worker: w.spec.Worker, PID: w.pid, Code: 1, Text: "exit code 1"})
+}
+
+func (l *launcher) find(id yr.ID) *worker {
+	l.parent.mu.Lock()
+	defer l.parent.mu.Unlock()
+	return l.parent.workers[id]
+}
+
+func (l *launcher) Kill(id yr.ID) {
+	go func() {
+		if w := l.find(id); w != nil && l.daemon.awaitRunning() == nil {
+			w.end()
+		}
+	}()
+}
+
+func (l *launcher) Survivors() (all []launch.Survivor) {
+	l.parent.mu.Lock()
+	defer l.parent.mu.Unlock()
+	for id, w := range l.parent.workers {
+		if !w.ended() {
+			all = append(all, launch.Survivor{Worker: id, PID: w.pid, Job: w.spec.Job, Note: w.spec.Note})
+		}
+	}
+	return all
+}
+
+func (l *launcher) Adopt(id yr.ID, _ int) error {
+	go l.watch(l.find(id))
+	return nil
+}
+
+func (*launcher) Open(context.Context) error                           { return nil }
+func (*launcher) Close(context.Context) error                          { return nil }
+func (*launcher) Warm(string, string, map[string]string)               {}
+func (*launcher) Knows(string) error                                   { return nil }
+func (*launcher) Match(context.Context, string, string, string) string { return "" }
+func (*launcher) MemoryUsed() map[string]float64                       { return nil }
+func (*launcher) Unpacked() []string                                   { return nil }

@@ -1,0 +1,70 @@
+package sim
+
+// The masters' etcd: one store in memory, which a master can use while it is connected to a majority of the masters.
+
+import (
+	"context"
+	"time"
+
+	"yr/pkg/cluster"
+	"yr/pkg/yr"
+)
+
+const registryTimeout = 8 * time.Second // as that of the embedded etcd
+
+// registry is one daemon's access to the store. Masters use neither leases nor watches, so those are not delayed.
+type registry struct {
+	cluster.KV
+	daemon      *process
+	hasMajority func() bool // called under the network's lock
+}
+
+// request runs do between two exchanges with a majority, so a write may be applied although it fails.
+func (r registry) request(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, registryTimeout)
+	defer cancel()
+	defer context.AfterFunc(r.daemon.ctx, cancel)()
+	exchange := func() error {
+		sleep(ctx, r.daemon.net.random.between(200*time.Microsecond, 2*time.Millisecond))
+		err := r.daemon.net.await(ctx, func() bool { return !r.daemon.ended() && !r.daemon.paused && r.hasMajority() })
+		if err != nil {
+			return yr.E("registry", yr.Communication, "a majority of the masters does not answer: %v", err)
+		}
+		return nil
+	}
+	if err := exchange(); err != nil {
+		return err
+	}
+	if err := do(ctx); err != nil {
+		return err
+	}
+	return exchange()
+}
+
+func (r registry) Get(ctx context.Context, key string) (e cluster.Entry, ok bool, err error) {
+	err = r.request(ctx, func(ctx context.Context) (err error) {
+		e, ok, err = r.KV.Get(ctx, key)
+		return err
+	})
+	return e, ok, err
+}
+
+func (r registry) List(ctx context.Context, prefix, after string, limit int) (entries []cluster.Entry, more bool, err error) {
+	err = r.request(ctx, func(ctx context.Context) (err error) {
+		entries, more, err = r.KV.List(ctx, prefix, after, limit)
+		return err
+	})
+	return entries, more, err
+}
+
+func (r registry) Commit(ctx context.Context, conditions []cluster.Condition, writes []cluster.Write) (cluster.Outcome, error) {
+	var outcome cluster.Outcome
+	err := r.request(ctx, func(ctx context.Context) (err error) {
+		outcome, err = r.KV.Commit(ctx, conditions, writes)
+		return err
+	})
+	if err != nil {
+		return cluster.Outcome{}, err
+	}
+	return outcome, nil
+}

@@ -1,0 +1,59 @@
+package sim
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+)
+
+const (
+	faultsPerSeed = 25
+	defaultFaults = 300
+)
+
+func setting(name string, fallback uint64) uint64 {
+	if n, err := strconv.ParseUint(os.Getenv(name), 10, 64); err == nil {
+		return n
+	}
+	return fallback
+}
+
+// YR_FAULTS faults happen, in one cluster for every 25. YR_SEED is the seed of the first cluster.
+func TestFaults(t *testing.T) {
+	total, first := setting("YR_FAULTS", defaultFaults), setting("YR_SEED", 1)
+	if testing.Short() {
+		total = faultsPerSeed
+	}
+	for i := range (total + faultsPerSeed - 1) / faultsPerSeed {
+		seed := first + i
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			simulate(t, fmt.Sprintf("make soak-sim SEED=%d FAULTS=%d", seed, faultsPerSeed), func(t *testing.T) {
+				fmt.Println("seed", seed)
+				l := startLoad(startCluster(t, seed, 3, 2), time.Second)
+				l.inject(seed, faultsPerSeed)
+				l.beginCalm()
+				time.Sleep(5 * time.Second)
+				l.printf("%d faults; %s", faultsPerSeed, l.finish())
+			})
+		})
+	}
+}
+
+// Every node in turn is drained, stopped and started. No operation may fail or wait for more than calmLimit.
+func TestDrain(t *testing.T) {
+	seed := setting("YR_SEED", 1)
+	simulate(t, fmt.Sprintf("YR_SEED=%d go test ./test/sim -run TestDrain", seed), func(t *testing.T) {
+		l := startLoad(startCluster(t, seed, 3, 2), 200*time.Millisecond)
+		l.beginCalm()
+		for _, n := range l.all() {
+			l.printf("drain and restart of %s", n.name)
+			restart := drainAndStop(l, n, nil)
+			time.Sleep(time.Second)
+			restart()
+			l.awaitHealthy()
+		}
+		l.printf("%s", l.finish())
+	})
+}

@@ -1,0 +1,182 @@
+package sim
+
+// Durable tasks in projects of all masters, and the host that runs them as sdk/python/yr/_tasks/host.py does.
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"yr/gateway/tasks/shapes"
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+	"yr/workloads/pool"
+	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
+)
+
+const projects = 4
+
+type taskLoad struct {
+	*simulation
+	queues []tasks.Queue
+
+	mu      sync.Mutex
+	started map[tasks.ID]string // their inputs
+}
+
+func newTaskLoad(s *simulation) *taskLoad {
+	l := &taskLoad{simulation: s, started: map[tasks.ID]string{}}
+	for range projects {
+		d := home.Declaration{Code: []byte("echo"), Function: tasks.Function{
+			Project: fmt.Sprint("project-", s.random.intN(1000)), Name: "echo",
+			Policy: tasks.Policy{Concurrency: 1, Crashes: 100, Backoff: 0.1, MaxBackoff: 1, Grace: 1},
+		}}
+		var declared shapes.Queue
+		s.confirm("a task is declared", func(ctx context.Context) error {
+			return s.outside.request(ctx, s.anyNode(), http.MethodPost, shapes.Path+"/functions", d, &declared)
+		})
+		l.queues = append(l.queues, declared.Queue)
+	}
+	return l
+}
+
+// operate starts a task, and repeats the request after an error as the SDK does.
+func (l *taskLoad) operate(ctx context.Context, number int) (err error) {
+	input := fmt.Sprint(number)
+	start := home.Start{Queue: pick(l.random, l.queues), Inputs: [][]byte{[]byte(input)}, Request: "request-" + input}
+	if number%5 == 0 {
+		start.Delay = 1
+	}
+	for n := l.anyNode(); ; start.Again = true {
+		var ids []tasks.ID
+		if err = l.outside.request(ctx, n, http.MethodPost, shapes.Path, start, &ids); err == nil {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.started[ids[0]] = input
+			return nil
+		}
+		if l.calm.Load() || !sleep(ctx, 500*time.Millisecond) {
+			return err
+		}
+	}
+}
+
+func (l *taskLoad) verify() {
+	for id, input := range l.started {
+		l.confirm(fmt.Sprint("task ", id, " with input ", input, " succeeds"), func(ctx context.Context) error {
+			var results []shapes.Result
+			waiting := shapes.Waiting{IDs: []tasks.ID{id}, Seconds: 5}
+			if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, shapes.Path+"/wait", waiting, &results); err != nil {
+				return err
+			}
+			if len(results) != 1 || results[0].State != tasks.Succeeded || string(results[0].Output) != input {
+				return fmt.Errorf("%+v", results)
+			}
+			return nil
+		})
+	}
+}
+
+type taskHost struct {
+	*worker
+	client *client
+	queue  tasks.Queue
+	key    string
+
+	term     durable.Revision
+	lastWork []home.Work
+	lastNews []home.News
+}
+
+func newTaskHost(w *worker, args arguments) *taskHost {
+	return &taskHost{worker: w, client: newClient(w.process), queue: argument[tasks.Function](args, 0).Queue, key: argument[string](args, 2)}
+}
+
+func (h *taskHost) call(method string, args arguments) any {
+	work := argument[[]home.Work](args, 0)
+	if method == "rejoin" {
+		return h.rejoin(work, argument[durable.Revision](args, 1))
+	}
+	news := []home.News{}
+	if work[0].Term < h.term {
+		return news
+	}
+	for waiting := work; len(waiting) > 0; {
+		news, waiting = h.attempt(waiting[0], news, waiting[1:])
+	}
+	h.lastWork, h.lastNews = work, news
+	return news
+}
+
+// attempt makes one attempt. If that takes long, it reports the news so far and gives the waiting attempts back.
+func (h *taskHost) attempt(work home.Work, news []home.News, waiting []home.Work) ([]home.News, []home.Work) {
+	if h.ended() {
+		return news, nil
+	}
+	ledger := &h.node.cluster.ledger
+	ledger.once(h.worker, "attempt %d of the task with input %s", work.Attempt, work.Input)
+	release := ledger.exclusive(h.worker, "queue %d, whose concurrency is 1,", h.queue)
+	running, done := context.WithCancel(h.ctx)
+	go func() {
+		h.work()
+		release()
+		done()
+	}()
+	go h.watchDaemon(running)
+	for wait := 50 * time.Millisecond; sleep(running, wait); wait = 500 * time.Millisecond {
+		for _, back := range waiting {
+			news = append(news, home.News{ID: back.ID, Back: true})
+		}
+		h.report(append(news, home.News{ID: work.ID}))
+		news, waiting = nil, nil
+	}
+	return append(news, home.News{ID: work.ID, Outcome: tasks.Succeeded, Output: work.Input}), waiting
+}
+
+func (h *taskHost) report(news []home.News) {
+	passing := []yr.Code{yr.Communication, yr.InitConnection, yr.Finalized, yr.Interrupted, yr.DeadlineExceeded}
+	for ; !h.ended(); sleep(h.ctx, 200*time.Millisecond) {
+		err := h.client.request(h.ctx, h.node, http.MethodPost, shapes.Path+"/news", map[string]any{"key": h.key, "news": news}, nil)
+		if err == nil {
+			return
+		}
+		if refusal, answered := err.(*yr.Error); answered && !slices.Contains(passing, refusal.Code) { //nolint:errorlint // request wraps other errors
+			h.end() // the home has given this worker up
+		}
+	}
+}
+
+// watchDaemon ends the worker if its daemon does not answer while an attempt runs.
+func (h *taskHost) watchDaemon(running context.Context) {
+	for sleep(running, 500*time.Millisecond) {
+		ctx, cancel := context.WithTimeout(h.ctx, pool.Pulse)
+		for h.client.request(ctx, h.node, http.MethodGet, shapes.Path+"/pulse", nil, nil) != nil {
+			if !sleep(ctx, 100*time.Millisecond) {
+				h.end()
+				break
+			}
+		}
+		cancel()
+	}
+}
+
+func (h *taskHost) rejoin(work []home.Work, term durable.Revision) []home.News {
+	h.term = max(h.term, term)
+	news := []home.News{}
+	for _, one := range work {
+		if !slices.ContainsFunc(h.lastWork, func(made home.Work) bool { return made.ID == one.ID && made.Attempt == one.Attempt }) {
+			news = append(news, home.News{ID: one.ID, Back: true})
+			continue
+		}
+		for _, known := range h.lastNews {
+			if known.ID == one.ID {
+				news = append(news, known)
+			}
+		}
+	}
+	return news
+}
