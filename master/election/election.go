@@ -38,8 +38,8 @@ const (
 	// strangerAfter is how long a node that does not belong to the cluster yet leaves
 	// leading to those who do.
 	strangerAfter = 10 * time.Second
-	// tryFor bounds one request.
-	tryFor = time.Second
+	// tryFor bounds one request. The two writes of an election fit into one term.
+	tryFor = term / 2
 )
 
 // Options say who stands for election, and where. All are needed but Log.
@@ -185,18 +185,20 @@ func (e *Election) follow(life context.Context, held cluster.Entry) {
 func (e *Election) stand(life context.Context) {
 	asked := time.Now()
 	try, cancel := context.WithTimeout(life, tryFor)
-	defer cancel()
 	lease, err := e.options.KV.Grant(try, term)
+	cancel()
 	if err != nil {
 		pause(life, renewEvery)
 		return
 	}
 	value, _ := json.Marshal(ballot{1, e.options.Address}) // text and a number
+	try, cancel = context.WithTimeout(life, tryFor)
 	outcome, err := e.options.KV.Commit(try, []cluster.Condition{{Key: e.key}}, []cluster.Write{{Key: e.key, Value: value, Lease: lease}})
+	cancel()
 	if err == nil && outcome.OK {
 		e.options.Log.Info().Msg("this master was elected")
 		e.set(e.options.Address, uint64(outcome.Revision), asked.Add(term)) //nolint:gosec // revisions are positive
-		e.lead(life, lease, uint64(outcome.Revision))                       //nolint:gosec // revisions are positive
+		e.lead(life, lease, uint64(outcome.Revision), asked)                //nolint:gosec // revisions are positive
 	}
 	// Whatever became of the key, it goes with the lease.
 	last, cancel := context.WithTimeout(context.WithoutCancel(life), tryFor)
@@ -204,10 +206,11 @@ func (e *Election) stand(life context.Context) {
 	_ = e.options.KV.Revoke(last, lease) // or it runs out
 }
 
-// lead renews the lease until it is over.
-func (e *Election) lead(life context.Context, lease cluster.LeaseID, number uint64) {
+// lead renews the lease until it is over. The first renewal is timed from when the
+// lease was requested, because slow writes may have used up most of it.
+func (e *Election) lead(life context.Context, lease cluster.LeaseID, number uint64, requested time.Time) {
 	defer func() { e.set("", 0, time.Time{}) }()
-	for pause(life, renewEvery) {
+	for wait := renewEvery - time.Since(requested); pause(life, wait); wait = renewEvery {
 		asked := time.Now()
 		try, cancel := context.WithTimeout(life, renewEvery)
 		err := e.options.KV.Renew(try, lease)

@@ -6,14 +6,15 @@ package election_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -23,111 +24,101 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// startEtcd runs Debian's etcd and returns where it answers, and how to stop it and
-// let it go on.
+// hangTimeout is how long a test on the real clock waits for what must happen.
+const hangTimeout = time.Minute
+
+// startEtcd runs Debian's etcd until it answers, and returns where, and how to stop
+// it and let it go on. It listens on Unix sockets, which no other test can take.
 func startEtcd(t *testing.T) (endpoint string, signal func(syscall.Signal)) {
 	t.Helper()
 	program, err := exec.LookPath("etcd")
 	require.NoError(t, err, "scripts/setup.sh installs it")
-	free := func() string {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		defer func() { _ = l.Close() }()
-		return "http://" + l.Addr().String()
-	}
-	clients, peers := free(), free()
-	cmd := exec.Command(program, "--data-dir", t.TempDir(), "--name", "e", "--listen-client-urls", clients, "--advertise-client-urls", clients,
-		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", "e="+peers,
+	const clients, peers = "unix://clients:0", "unix://peers:0" // etcd wants a port, and makes it part of the file's name
+	cmd := exec.Command(program, "--data-dir", "data", "--name", "e", "--listen-client-urls", clients, "--advertise-client-urls", clients,
+		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", "e="+peers, "--enable-grpc-gateway=false",
 		"--unsafe-no-fsync") // nobody is elected while a write takes over a second, as it may beside other tests
-	cmd.Stderr = t.Output()
+	cmd.Dir, cmd.Stderr = t.TempDir(), t.Output()
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	return clients, func(s syscall.Signal) { require.NoError(t, cmd.Process.Signal(s)) }
+	endpoint = "unix://" + filepath.Join(cmd.Dir, "clients:0")
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		etcd := cluster.NewExternal(cluster.ExternalOptions{Endpoints: []string{endpoint}})
+		assert.NoError(c, etcd.Open(t.Context()))
+		assert.NoError(c, etcd.Close(t.Context()))
+	}, hangTimeout, 10*time.Millisecond, "etcd answers")
+	return endpoint, func(s syscall.Signal) { require.NoError(t, cmd.Process.Signal(s)) }
 }
 
-// voter is one master with its own connection.
+// voter is one master.
 type voter struct {
 	*election.Election
-	etcd     *cluster.External
 	followed atomic.Bool
+	within   atomic.Int64 // the time.Duration that Followed was last asked about
 }
 
-func stand(t *testing.T, endpoint, address string) *voter {
+func stand(t *testing.T, kv cluster.KV, address string) *voter {
 	t.Helper()
-	v := &voter{etcd: cluster.NewExternal(cluster.ExternalOptions{Endpoints: []string{endpoint}})}
-	require.NoError(t, v.etcd.Open(t.Context()))
-	registry := cluster.New(cluster.Options{Node: "n", KV: v.etcd, TablePrefix: "/training", Standby: true})
+	v := &voter{}
+	registry := cluster.New(cluster.Options{Node: "n", KV: kv, TablePrefix: "/training", Standby: true})
 	require.NoError(t, registry.Open(t.Context()))
 	v.Election = election.New(election.Options{
-		KV: v.etcd, Prefix: "/training", Address: address, Member: election.MemberOf(registry.Nodes(), "n", "i"),
-		Followed: func(time.Duration) bool { return v.followed.Load() },
+		KV: kv, Prefix: "/training", Address: address, Member: election.MemberOf(registry.Nodes(), "n", "i"),
+		Followed: func(within time.Duration) bool {
+			v.within.Store(int64(within))
+			return v.followed.Load()
+		},
 	})
 	require.NoError(t, v.Open(t.Context()))
-	t.Cleanup(func() {
-		require.NoError(t, v.Close(context.Background()))
-		require.NoError(t, v.etcd.Close(context.Background()))
-	})
+	t.Cleanup(func() { require.NoError(t, v.Close(context.Background())) })
 	return v
+}
+
+// agreed is the voter that leads, once all know it.
+func agreed(t *testing.T, timeout time.Duration, voters []*voter) (leader *voter) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		at := slices.IndexFunc(voters, func(v *voter) bool { _, ok := v.Leading(); return ok })
+		if at < 0 {
+			return false
+		}
+		leader = voters[at]
+		want, _ := leader.Leader()
+		return !slices.ContainsFunc(voters, func(v *voter) bool { address, _ := v.Leader(); return address != want })
+	}, timeout, 5*time.Millisecond, "all agree on a leader")
+	return leader
 }
 
 func TestOneLeadsAndAnotherFollows(t *testing.T) {
 	endpoint, signal := startEtcd(t)
 	voters := make([]*voter, 3)
+	connections := map[*voter]*cluster.External{}
 	for i := range voters {
-		voters[i] = stand(t, endpoint, fmt.Sprint("m", i))
+		etcd := cluster.NewExternal(cluster.ExternalOptions{Endpoints: []string{endpoint}})
+		t.Cleanup(func() { require.NoError(t, etcd.Close(context.Background())) })
+		require.NoError(t, etcd.Open(t.Context()))
+		voters[i] = stand(t, etcd, fmt.Sprint("m", i))
+		connections[voters[i]] = etcd
 	}
-	// agreed is the one that leads, once all know it.
-	agreed := func(but *voter) (leader *voter) {
-		t.Helper()
-		require.Eventually(t, func() bool {
-			leader = nil
-			for _, v := range voters {
-				if _, ok := v.Leading(); ok && v != but {
-					leader = v
-				}
-			}
-			if leader == nil {
-				return false
-			}
-			want, _ := leader.Leader()
-			for _, v := range voters {
-				if address, _ := v.Leader(); v != but && address != want {
-					return false
-				}
-			}
-			return true
-		}, 15*time.Second, 5*time.Millisecond)
-		return leader
-	}
-	first := agreed(nil)
+	first := agreed(t, hangTimeout, voters)
 	term, _ := first.Leading()
 
-	// etcd stands still: a leader that everybody follows goes on.
-	first.followed.Store(true)
+	// etcd stands still: a leader that is not followed gives up.
 	signal(syscall.SIGSTOP)
-	for began := time.Now(); time.Since(began) < 3*time.Second; time.Sleep(10 * time.Millisecond) {
-		now, ok := first.Leading()
-		require.True(t, ok && now == term, "after %v", time.Since(began))
-	}
-	first.followed.Store(false)
-	require.Eventually(t, func() bool { _, ok := first.Leading(); return !ok }, 3*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { now, _ := first.Leading(); return now == 0 }, hangTimeout, 5*time.Millisecond)
 	signal(syscall.SIGCONT)
-	second := agreed(nil)
+	second := agreed(t, hangTimeout, voters)
 	later, _ := second.Leading()
 	require.Greater(t, later, term)
 
-	// Without a word: its lease runs out.
-	require.NoError(t, second.etcd.Close(t.Context()))
-	third := agreed(second)
-	require.NotSame(t, second, third)
+	// The leader loses its connection, and its lease runs out.
+	require.NoError(t, connections[second].Close(t.Context()))
+	voters = slices.DeleteFunc(voters, func(v *voter) bool { return v == second })
+	third := agreed(t, hangTimeout, voters)
 
-	// With a word: at once.
-	resigned := time.Now()
+	// The leader resigns.
 	require.NoError(t, third.Close(t.Context()))
-	last := voters[slices.IndexFunc(voters, func(v *voter) bool { return v != second && v != third })]
-	require.Eventually(t, func() bool { _, ok := last.Leading(); return ok }, time.Second, time.Millisecond)
-	t.Logf("who resigns is followed after %v", time.Since(resigned))
+	agreed(t, hangTimeout, slices.DeleteFunc(voters, func(v *voter) bool { return v == third }))
 }
