@@ -187,10 +187,25 @@ func TestAConnectionThatSaysNothingIsClosed(t *testing.T) {
 
 func TestASessionMayBeSilentForLongerThanAHello(t *testing.T) {
 	_, socket := open(t, func(o *agent.Options) { o.HelloTimeout = 20 * time.Millisecond })
-	nc, _ := join(t, socket)
-	require.NoError(t, nc.SetReadDeadline(time.Now().Add(60*time.Millisecond)))
-	_, err := nc.Read(make([]byte, 1))
-	require.ErrorIs(t, err, os.ErrDeadlineExceeded, "nothing came, and nothing ended")
+	var nc *net.UnixConn
+	require.Eventually(t, func() bool {
+		nc = dial(t, socket, nil)
+		_, _ = nc.Write(hello(&wirepb.Hello{Token: "secret"})) // a failure shows in the answer
+		h, _, _, err := read(nc)
+		return err == nil && h.Type == wire.Welcome
+	}, patience, time.Millisecond, "a hello arrives before its timeout")
+
+	// Later connections time out, so the session's own timeout has passed too.
+	for range 3 {
+		_, err := dial(t, socket, nil).Read(make([]byte, 1))
+		require.ErrorIs(t, err, io.EOF)
+	}
+	require.NoError(t, nc.SetDeadline(time.Now().Add(patience)))
+	_, err := nc.Write(wire.AppendEmpty(nil, wire.Ping, 1))
+	require.NoError(t, err)
+	h, _, _, err := read(nc)
+	require.NoError(t, err)
+	require.Equal(t, wire.Pong, h.Type, "nothing else came, and nothing ended")
 }
 
 func TestAFullNodeSaysSo(t *testing.T) {

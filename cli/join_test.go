@@ -103,12 +103,13 @@ func TestAMasterThatIsNotFound(t *testing.T) {
 		{"one that never answers", "http://" + silent.Addr().String(), "no master was found", yr.GetTimeout},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			at := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // with a deadline, ask.DefaultTimeout does not apply
+			defer cancel()
 			opt := StartOptions{Config: configured(t), MasterURL: row.url}
-			_, err := opt.settings(t.Context())
+			_, err := opt.settings(ctx)
 			require.ErrorContains(t, err, row.says)
 			require.Equal(t, row.code, yr.CodeOf(err))
-			require.Less(t, time.Since(at), discoverTimeout+time.Second)
+			require.NoError(t, ctx.Err(), "the search ends by its own timeout")
 		})
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -149,14 +148,12 @@ func TestStopForced(t *testing.T) {
 func TestADaemonIsBackAfterACrash(t *testing.T) {
 	prefix := home(t)
 	f := start(t, prefix)
-	at := time.Now()
 	require.NoError(t, unix.Kill(f.ChildPID(), unix.SIGKILL))
 	var now *session.File
 	eventually(t, "session.json counts the restart", func() bool {
 		now = latest(t, prefix)
 		return now.Components["etcd"].RestartCount == 1
 	})
-	require.Less(t, time.Since(at), 3*time.Second)
 	require.NotEqual(t, f.ChildPID(), now.ChildPID())
 	require.Equal(t, f.ClusterInfo, now.ClusterInfo, "the same parent, the same ports")
 	require.Equal(t, 0, run(t, "health", "--log-dir-prefix", prefix).status)

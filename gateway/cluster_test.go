@@ -201,10 +201,8 @@ func TestNodesThatDoNotAnswerAreNamed(t *testing.T) {
 	for i, n := range nodes {
 		n.source.instances = []yr.InstanceView{{ID: born(i, 1), Class: "C"}}
 	}
-	at := time.Now()
 	page, err := nodes[1].unix.Instances(t.Context(), client.Filter{})
 	require.NoError(t, err)
-	require.Less(t, time.Since(at), 4*time.Second, "a node that hangs delays for its own time only")
 	require.Equal(t, 3, page.Total)
 	require.Len(t, page.Unreachable, 2, "the lost one has nothing that could be missing")
 	require.Equal(t, yr.Node("gone"), page.Unreachable[0].Node)

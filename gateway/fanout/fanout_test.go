@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -69,11 +70,38 @@ func TestWhoIsNotAskedInTimeIsMissed(t *testing.T) {
 		<-r.Context().Done()
 	})
 	others, _ := f.Others(ctx)
-	at := time.Now()
 	missed := Each(ctx, f, others, number, func(yr.NodeView, int) { t.Error("nobody answers") })
 	require.Len(t, missed, 199, "every one of them, by name")
 	require.Equal(t, yr.Node("n0001"), missed[0].Node)
-	require.Less(t, time.Since(at), NodeTimeout)
+}
+
+func TestHowLongNodesThatHangDelayAnAnswer(t *testing.T) {
+	for _, row := range []struct {
+		name          string
+		nodes         int
+		timeout, want time.Duration
+	}{
+		{"they are waited for together", Parallel, time.Hour, NodeTimeout},
+		{"very many", 100 * Parallel, time.Hour, wholeTimeout},
+		{"the caller gives up", 200, NodeTimeout / 2, NodeTimeout / 2},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := New(Options{})
+				defer f.Close()
+				ctx, cancel := context.WithTimeout(t.Context(), row.timeout)
+				defer cancel()
+				hang := func(ctx context.Context, _ *ask.Asker) (int, error) {
+					<-ctx.Done()
+					return 0, ctx.Err()
+				}
+				began := time.Now()
+				missed := Each(ctx, f, make([]yr.NodeView, row.nodes), hang, func(yr.NodeView, int) { t.Error("nobody answers") })
+				require.Len(t, missed, row.nodes)
+				require.Equal(t, row.want, time.Since(began))
+			})
+		})
+	}
 }
 
 func TestNodesAreFound(t *testing.T) {

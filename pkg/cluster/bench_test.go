@@ -53,3 +53,19 @@ func BenchmarkOpenAlone(b *testing.B) {
 		b.StartTimer()
 	}
 }
+
+// How long the first write takes after the leader of three voters has died.
+func BenchmarkFailover(b *testing.B) {
+	m := newMasters(b, 3)
+	m.start(0, 1, 2)
+	for b.Loop() {
+		b.StopTimer()
+		leader := m.leader(0)
+		m.kill(leader)
+		b.StartTimer()
+		put(b, m.live[(leader+1)%3], "k", "v")
+		b.StopTimer()
+		m.start(leader)
+		b.StartTimer()
+	}
+}

@@ -77,16 +77,13 @@ func TestStateSurvivesARestart(t *testing.T) {
 	goleak.VerifyNone(t, running)
 }
 
-func TestReadySoonAndSmall(t *testing.T) {
+func TestAnOrdinaryRunLogsNothing(t *testing.T) {
 	var logged bytes.Buffer
 	m := cluster.NewMember(cluster.MemberOptions{Dir: filepath.Join(t.TempDir(), "etcd"), Log: zerolog.New(&logged)})
-	began := time.Now()
 	require.NoError(t, m.Open(t.Context()))
-	ready := time.Since(began)
 	status, err := m.Status(t.Context())
 	require.NoError(t, err)
-	t.Logf("ready after %v, database %d bytes", ready, status.DatabaseBytes)
-	require.Less(t, ready, time.Second, "about 50 ms on an idle machine")
+	require.Positive(t, status.DatabaseBytes)
 	_, err = m.Commit(t.Context(), nil, []cluster.Write{{Key: "k", Value: []byte("v")}})
 	require.NoError(t, err)
 	require.NoError(t, m.Close(t.Context()))

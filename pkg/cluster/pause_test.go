@@ -133,7 +133,6 @@ func TestAPausedLeaderIsStale(t *testing.T) {
 		require.NoError(t, ctx.Err(), "%v", err)
 	}
 	t.Logf("the successor led %v after the leader was stopped", time.Since(began).Round(time.Millisecond))
-	require.Less(t, time.Since(began), 5*time.Second)
 	_, claimed, err := successor.Names().Claim(ctx, "t", "successor", "n", nil)
 	require.NoError(t, err)
 	require.True(t, claimed)

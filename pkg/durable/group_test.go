@@ -448,9 +448,12 @@ func TestTablesThatCannotBeWritten(t *testing.T) {
 	require.ErrorIs(t, leader.Err(), ErrFailed)
 	_, err = Put(ctx, client, "b", []byte("1"))
 	require.NoError(t, err, "the others go on")
-	start := time.Now()
-	leader.kill()
-	require.Less(t, time.Since(start), 5*time.Second, "it can be closed all the same")
+	var closed atomic.Bool
+	go func() {
+		leader.kill()
+		closed.Store(true)
+	}()
+	c.eventually("it can be closed all the same", closed.Load)
 }
 
 func TestFullDisk(t *testing.T) {

@@ -119,9 +119,8 @@ func TestPingsKeepALinkFresh(t *testing.T) {
 	eventually(t, "both ways connected", func() bool { return ab.View().Receiving && ab.View().Sending })
 	made := x.connections() + y.connections()
 	from := time.Now()
-	eventually(t, "a silence passes", func() bool { return time.Since(from) > a.pace.silence*3/2 })
+	eventually(t, "b is still heard after an idle time longer than the timeout", func() bool { return ab.Heard().Sub(from) > a.pace.silence*3/2 })
 	require.Equal(t, made, x.connections()+y.connections(), "an idle link keeps its connections")
-	require.Less(t, time.Since(ab.Heard()), a.pace.silence)
 }
 
 func TestARestartedPeerStartsFromNothing(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -104,7 +105,7 @@ func (f *family) ends() int {
 
 func (f *family) pid() int { return f.cmd.Process.Pid }
 
-func TestACrashedChildIsBackWithinThreeSeconds(t *testing.T) {
+func TestACrashedChildIsRestarted(t *testing.T) {
 	for _, row := range []struct {
 		name  string
 		crash func(*family, int)
@@ -116,12 +117,21 @@ func TestACrashedChildIsBackWithinThreeSeconds(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			f := start(t)
 			pid := f.born(0)
-			at := time.Now()
 			row.crash(f, pid)
 			require.NotEqual(t, pid, f.born(1))
-			require.Less(t, time.Since(at), 3*time.Second)
 		})
 	}
+}
+
+func TestARestartWaitsTwoSecondsAtMost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &Parent{born: time.Now()}
+		for _, ms := range []time.Duration{0, 100, 200, 400, 800, 1600, 2000, 2000} {
+			require.Equal(t, ms*time.Millisecond, p.nextPause())
+		}
+		time.Sleep(healthyLife)
+		require.Zero(t, p.nextPause(), "a child that ran for long is restarted at once")
+	})
 }
 
 func TestRepeatedCrashesAreRestartedForEver(t *testing.T) {

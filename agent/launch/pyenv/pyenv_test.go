@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -184,37 +185,44 @@ func TestAnEnvironmentHasWhatItsInterpreterHas(t *testing.T) {
 }
 
 func TestAFailureHasThePipsOwnWordsAndLeavesNothing(t *testing.T) {
-	s := newStore(t)
+	var commands atomic.Int64
+	s := newStore(t, func(o *Options) {
+		o.Run = func(ctx context.Context, cmd *exec.Cmd) error {
+			commands.Add(1)
+			return run(ctx, cmd)
+		}
+	})
 	want := Want{Interpreter: python3(t), Pip: offline("no-such-package==7")}
 	_, err := s.Get(t.Context(), want, func(string) {})
 	require.ErrorContains(t, err, "pip install --no-index no-such-package==7 failed (exit status 1)")
 	require.ErrorContains(t, err, "No matching distribution found for no-such-package==7")
 	require.Equal(t, yr.UserCodeLoad, yr.CodeOf(err))
-	begun := time.Now()
+	before := commands.Load()
 	_, again := s.Get(t.Context(), want, func(string) {})
 	require.Equal(t, err, again, "it stands for a while")
-	require.Less(t, time.Since(begun), 100*time.Millisecond)
+	require.Equal(t, before, commands.Load(), "nothing is run again")
 	left, _ := filepath.Glob(filepath.Join(s.opt.Dir, "*-*"))
 	require.Empty(t, left)
 }
 
 func TestWhatNobodyWaitsForIsNotMade(t *testing.T) {
-	began := make(chan struct{})
+	began, ended := make(chan struct{}), make(chan error, 1)
 	s := newStore(t, func(o *Options) {
 		o.Run = func(ctx context.Context, cmd *exec.Cmd) error {
 			if strings.Contains(strings.Join(cmd.Args, " "), "pip install") {
 				close(began)
-				return run(ctx, exec.Command("sleep", "60"))
+				err := run(ctx, exec.Command("sleep", "60"))
+				ended <- err
+				return err
 			}
 			return run(ctx, cmd)
 		}
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-began; cancel() }()
-	begun := time.Now()
 	_, err := s.Get(ctx, Want{Interpreter: python3(t), Pip: []string{"anything"}}, func(string) {})
 	require.Error(t, err)
-	require.Less(t, time.Since(begun), 20*time.Second)
+	require.ErrorContains(t, <-ended, "signal: killed")
 	left, _ := filepath.Glob(filepath.Join(s.opt.Dir, "*-*"))
 	require.Empty(t, left)
 }
