@@ -70,7 +70,7 @@ test-long: build sdks ## what `make test` leaves out: the race detector, sanitiz
 	@$(TEST) --long
 
 .PHONY: test-pythons
-test-pythons: build ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
+test-pythons: build sdks ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
 	@scripts/setup.sh pythons $(filter 3.%,$(or $(ONLY),3.9 3.10 3.11 3.12 3.13 3.14))
 	YR_LONG=1 $(PYTHON) -m pytest -v test/installs/test_pythons.py -k '$(ONLY)'
 
@@ -205,7 +205,7 @@ bench-scale: build ## 8 and 64 nodes in network namespaces: joining, what an idl
 
 .PHONY: soak-nodes
 soak-nodes: build build/releases/d82a33a/build/yr ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
-	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/build/releases/d82a33a/build/yr YR_BIN=$(CURDIR)/build/yr go test -count=1 -timeout 8h -v ./test/several
+	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/build/releases/d82a33a/build/yr YR_BIN=$(CURDIR)/build/yr go test -tags long -count=1 -timeout 8h -v ./test/several
 
 .PHONY: bench-durable
 bench-durable: ## records: writes and reads a second on one and three voters, a lone write against fdatasync
