@@ -14,8 +14,6 @@ import (
 const (
 	operationTimeout = 15 * time.Second
 	maxInFlight      = 6 // operations of each kind
-	// calmLimit bounds every operation while nothing is wrong, also during a drain. It includes the start of a worker.
-	calmLimit = time.Second
 )
 
 // workload is one kind of work.
@@ -28,11 +26,12 @@ type workload interface {
 
 type load struct {
 	*simulation
-	kinds    []*kind
-	numbers  atomic.Int64
-	interval time.Duration // between two operations of a kind, on average
-	stopped  atomic.Bool
-	running  sync.WaitGroup
+	kinds     []*kind
+	numbers   atomic.Int64
+	interval  time.Duration // between two operations of a kind, on average
+	calmLimit time.Duration // for an operation while there is no fault
+	stopped   atomic.Bool
+	running   sync.WaitGroup
 }
 
 type kind struct {
@@ -90,7 +89,7 @@ func (l *load) begin(k *kind, after time.Duration) {
 		hung.Stop()
 		took := time.Since(began)
 		l.tracef("%s %d took %v: %v", k.name, number, took, err)
-		if calm && l.calm.Load() && (err != nil || took > calmLimit) {
+		if calm && l.calm.Load() && (err != nil || took > l.calmLimit) {
 			l.violationf("%s %d took %v although there is no fault: %v", k.name, number, took, err)
 		}
 		if err == nil {
@@ -101,10 +100,11 @@ func (l *load) begin(k *kind, after time.Duration) {
 	})
 }
 
-// beginCalm waits until operations that have met a fault are over. From then on all must succeed quickly.
-func (l *load) beginCalm() {
+// beginCalm waits until operations that have met a fault are over. From then on all must succeed within the limit.
+func (l *load) beginCalm(limit time.Duration) {
 	l.awaitHealthy()
 	time.Sleep(operationTimeout)
+	l.calmLimit = limit
 	l.calm.Store(true)
 }
 
