@@ -138,6 +138,7 @@ func (n *Node) saveThrough(q *question, i wire.KeyItem, r *Record) {
 }
 
 func (n *Node) saveBack(key []byte, r *Record, tries int) {
+	r.Size = bindingOf(r).Size // the table keeps no size for a small value
 	n.secondLevel.Save(key, r, func(err error) {
 		n.turn()
 		if err != nil && tries == saveTries && !n.through(r.Mode) { // this may last, and the value that it replaces must not come back

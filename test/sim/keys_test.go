@@ -200,3 +200,30 @@ func TestADeletedValueDoesNotReturnWithItsNode(t *testing.T) {
 		}))
 	})
 }
+
+// A node that takes a slot over saves the values again that are not known to be saved.
+func TestValuesThatANewHomeSavesAreWhole(t *testing.T) {
+	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
+		s := startCluster(t, 1, 1, 2)
+		l, keys := &load{simulation: s}, &keyLoad{simulation: s}
+		master, lost := s.all()[0], s.all()[2]
+		lost.setDraining(true) // no write comes from it
+		repairDisk := slowDisk(l, master, nil)
+		var writes sync.WaitGroup
+		for i := range 30 {
+			k := &key{name: fmt.Sprint("durable-", i), mode: yr.WriteThrough, size: 64}
+			keys.keys = append(keys.keys, k)
+			writes.Go(func() { keys.write(t.Context(), k) })
+		}
+		time.Sleep(20 * time.Millisecond) // the keys are bound, and the disk has none of them yet
+		restart := losePower(l, lost, nil)
+		repairDisk()
+		restart()
+		writes.Wait()
+		s.awaitHealthy()
+		time.Sleep(time.Second)
+		loseAllPower(l, master, nil)()
+		s.awaitHealthy()
+		keys.verify()
+	})
+}
