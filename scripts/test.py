@@ -11,6 +11,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -31,6 +32,7 @@ LOGS = ROOT / "build" / "test"
 STEP_SECONDS = 1500
 GO_PACKAGE_SECONDS = 1200  # less than a step's, so that Go names the test that hangs and prints its stacks
 CLEANUP_SECONDS = 30  # between SIGINT, on which pytest stops its nodes, and SIGKILL
+STARTS_GOROUTINES = r"(?m)^\s*go [\w.]+\(|\.Go\(|\bAfterFunc\("
 
 
 @dataclass
@@ -84,10 +86,20 @@ def daily_steps(packages: Sequence[str]) -> list[Step]:
     ]
 
 
+def mentions(package: str, pattern: str, in_tests: bool) -> bool:
+    """Says whether the tests, or the other sources, of a Go package match a regular expression."""
+    files = (ROOT / package.removeprefix("yr/")).glob("*.go")
+    return any(re.search(pattern, file.read_text()) for file in files if file.name.endswith("_test.go") == in_tests)
+
+
 def long_steps(packages: Sequence[str]) -> list[Step]:
     """Returns the steps of `make test-long`, the longest first."""
+    concurrent = [package for package in packages if mentions(package, STARTS_GOROUTINES, in_tests=False)]
+    virtual = [package for package in concurrent if mentions(package, r"\bsynctest\.", in_tests=True)]
     return [
-        go_test("race", "-race", "-short", *packages, "./test/sim/..."),
+        go_test("race", "-race", "-short", *[package for package in concurrent if package not in virtual]),
+        # With several threads, the detector itself can crash under synctest ("ThreadSanitizer: CHECK failed").
+        go_test("race-virtual", "-race", "-short", "-cpu=1", "-parallel=2", *virtual, "./test/sim/..."),
         go_test("faults", "-tags=long", "-run=^TestLong", "./test/..."),
         pytest("python-long", "-m", "long", "--ignore=test/installs"),
         pytest("installs", "-m", "long", "test/installs"),
@@ -136,7 +148,7 @@ def report(step: Step, outcome: Outcome, target: str, logs: Path) -> None:
     log = logs / f"{step.name}.log"
     log.write_text(outcome.log)
     counts = f"{outcome.passed:>5} passed {outcome.failed:>4} failed {outcome.skipped:>4} skipped"
-    print(f"{step.name:<12}{counts} {outcome.seconds:>7.1f} s")
+    print(f"{step.name:<13}{counts} {outcome.seconds:>7.1f} s")
     for reason, count in outcome.skips.most_common():
         print(f"  {count} skipped: {reason}")
     if outcome.failed:

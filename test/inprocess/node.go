@@ -62,7 +62,7 @@ func Open(t testing.TB, o Options) *Node {
 		Store:     n.Store, Second: o.Second, StreamDir: o.StreamDir, Launcher: &n.launcher,
 		Sign: func(string) string { return "signed" },
 	})
-	require.NoError(t, n.Router.Open(t.Context()))
+	require.NoError(t, n.Open(t.Context()))
 	t.Cleanup(n.Stop)
 	return n
 }

@@ -24,6 +24,6 @@ func Enter() {
 	}
 	argv = append(argv, "sh", "-ec", setUp, "sh")
 	if exec.Command(unshare, append(argv[1:], "true")...).Run() == nil {
-		_ = syscall.Exec(unshare, append(argv, os.Args...), append(os.Environ(), enteredVariable+"=1")) //nolint:gosec // this program
+		_ = syscall.Exec(unshare, append(argv, os.Args...), append(os.Environ(), enteredVariable+"=1"))
 	}
 }
