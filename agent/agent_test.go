@@ -87,8 +87,8 @@ func dial(t *testing.T, socket string, b []byte) *net.UnixConn {
 	nc, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = nc.Close() })
-	require.NoError(t, nc.SetDeadline(time.Now().Add(10 * time.Minute))) // for the whole life of the socket, so only against hangs
-	if len(b) > 0 { // a node may have hung up on silence already
+	require.NoError(t, nc.SetDeadline(time.Now().Add(10*time.Minute))) // for the whole life of the socket, so only against hangs
+	if len(b) > 0 {                                                    // a node may have hung up on silence already
 		_, err = nc.Write(b)
 		require.NoError(t, err)
 	}

@@ -1,6 +1,7 @@
 package route_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -53,6 +54,7 @@ type node struct {
 
 	mu      sync.Mutex
 	workers map[yr.ID]*worker
+	exited  map[yr.ID]bool
 	conns   []*session.Conn
 	down    bool // between two daemons: connections wait in the backlog
 	starts  int
@@ -68,7 +70,7 @@ func newNode(t testing.TB, resources yr.Resources, options ...func(*node)) *node
 func newNodeOf(t testing.TB, name yr.Node, resources yr.Resources, registry route.Registry, others *lab, options ...func(*node)) *node {
 	t.Helper()
 	n := &node{
-		t: t, diskSize: 512 * mib, workers: map[yr.ID]*worker{},
+		t: t, diskSize: 512 * mib, workers: map[yr.ID]*worker{}, exited: map[yr.ID]bool{},
 		kept: &kept{files: map[string]*os.File{}}, resources: resources, name: name, tag: yr.NewTag(), registry: registry,
 	}
 	for _, option := range options {
@@ -98,7 +100,9 @@ func newNodeOf(t testing.TB, name yr.Node, resources yr.Resources, registry rout
 		require.NoError(t, n.router.Check())
 		require.NoError(t, n.store.Check())
 		ctx := context.Background()
-		require.NoError(t, n.router.Close(ctx))
+		closing, cancel := context.WithTimeout(ctx, 10*time.Minute) // on virtual time, an endless wait would spin
+		defer cancel()
+		require.NoError(t, n.router.Close(closing))
 		_ = l.Close()
 		wg.Wait()
 		n.router.Rest()
@@ -234,6 +238,11 @@ func (n *node) Start(s launch.Spec) {
 		})), node: n, id: s.Worker, released: make(chan string, 16)}
 		w.prefix = prefix
 		n.mu.Lock()
+		if n.exited[s.Worker] { // killed while it connected; the router waits for the connection to end
+			n.mu.Unlock()
+			_ = w.nc.Close()
+			return
+		}
 		n.workers[s.Worker] = w
 		n.mu.Unlock()
 		w.run()
@@ -262,7 +271,9 @@ func (n *node) Kill(id yr.ID) {
 
 func (n *node) exit(w *worker, id yr.ID, text string) {
 	n.mu.Lock()
+	w = cmp.Or(w, n.workers[id])
 	delete(n.workers, id)
+	n.exited[id] = true
 	if w != nil {
 		w.dead.Store(true)
 		_ = w.nc.Close()

@@ -35,8 +35,8 @@ func pair(t *testing.T) (*session.Conn, *net.UnixConn) {
 		nc, err := net.FileConn(f)
 		require.NoError(t, err)
 		_ = f.Close()
-		ends[i] = nc.(*net.UnixConn) //nolint:forcetypeassert // a Unix socket
-		require.NoError(t, ends[i].SetDeadline(time.Now().Add(10 * time.Minute))) // for the whole life of the socket, so only against hangs
+		ends[i] = nc.(*net.UnixConn)                                            //nolint:forcetypeassert // a Unix socket
+		require.NoError(t, ends[i].SetDeadline(time.Now().Add(10*time.Minute))) // for the whole life of the socket, so only against hangs
 	}
 	c, err := session.New(ends[0])
 	require.NoError(t, err)
