@@ -30,6 +30,7 @@ func TestAWaitingReaderIsAnsweredWhenItsLastKeyIsWritten(t *testing.T) {
 	onNode(t, func(t *testing.T, n *node) {
 		time.AfterFunc(time.Second, func() { n.set("small", []byte("value")) })
 		time.AfterFunc(7*time.Second, func() { n.set("large", filled(large, 'l')) })
+		defer advance(time.Second) // the reader may be answered before the writer
 		began := time.Now()
 		views, err := n.Client("").Data().GetMany(t.Context(), []string{"small", "large"}, datasystem.Wait(time.Minute))
 		require.NoError(t, err)
