@@ -21,9 +21,6 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what must happen.
-const patience = 10 * time.Second
-
 // pair is a connection and its peer's bare socket.
 func pair(t *testing.T) (*session.Conn, *net.UnixConn) {
 	t.Helper()

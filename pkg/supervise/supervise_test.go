@@ -126,8 +126,8 @@ func TestACrashedChildIsRestarted(t *testing.T) {
 func TestARestartWaitsTwoSecondsAtMost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &Parent{born: time.Now()}
-		for _, ms := range []time.Duration{0, 100, 200, 400, 800, 1600, 2000, 2000} {
-			require.Equal(t, ms*time.Millisecond, p.nextPause())
+		for _, ms := range []int{0, 100, 200, 400, 800, 1600, 2000, 2000} {
+			require.Equal(t, time.Duration(ms)*time.Millisecond, p.nextPause())
 		}
 		time.Sleep(healthyLife)
 		require.Zero(t, p.nextPause(), "a child that ran for long is restarted at once")

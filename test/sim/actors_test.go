@@ -104,7 +104,7 @@ type actorHost struct{ *worker }
 func (h actorHost) call(_ string, args arguments) any {
 	action, state, payload := argument[string](args, 2), argument[[]byte](args, 3), argument[[]byte](args, 5)
 	list := []json.RawMessage{}
-	json.Unmarshal(state, &list) // a new actor has no state
+	_ = json.Unmarshal(state, &list) // a new actor has no state
 	value := func(v any) map[string]any {
 		text, _ := json.Marshal(v)
 		return map[string]any{"data": text}

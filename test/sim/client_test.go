@@ -53,7 +53,7 @@ func (c *client) request(ctx context.Context, to *node, method, path string, bod
 	}
 	if response.StatusCode >= http.StatusMultipleChoices {
 		var refusal answer.Error
-		json.Unmarshal(text, &refusal)
+		_ = json.Unmarshal(text, &refusal)
 		return yr.E(fmt.Sprint(path, " at ", to.name), refusal.Code, "%d %s", response.StatusCode, bytes.TrimSpace(text))
 	}
 	if raw, ok := reply.(*[]byte); ok {
@@ -85,7 +85,7 @@ func (n *node) startProgram(p *parent) *program {
 			return
 		}
 		<-started.ctx.Done()
-		started.sdk.Close()
+		_ = started.sdk.Close()
 	}()
 	return started
 }
@@ -144,7 +144,7 @@ func (n *node) endProgram() {
 	if p != nil {
 		p.users.Wait()
 		if p.sdk != nil {
-			p.sdk.Close()
+			_ = p.sdk.Close()
 		}
 		p.end()
 	}

@@ -213,7 +213,7 @@ func TestValuesThatANewHomeSavesAreWhole(t *testing.T) {
 		for i := range 30 {
 			k := &key{name: fmt.Sprint("durable-", i), mode: yr.WriteThrough, size: 64}
 			keys.keys = append(keys.keys, k)
-			writes.Go(func() { keys.write(t.Context(), k) })
+			writes.Go(func() { _ = keys.write(t.Context(), k) })
 		}
 		time.Sleep(20 * time.Millisecond) // the keys are bound, and the disk has none of them yet
 		restart := losePower(l, lost, nil)

@@ -99,7 +99,7 @@ func runBubble(t *testing.T, dir string, f func(t *testing.T)) {
 
 func exitWithStacks(dir string) {
 	stacks := make([]byte, 64<<20)
-	os.WriteFile(filepath.Join(dir, "stacks.txt"), stacks[:runtime.Stack(stacks, true)], 0o600)
+	_ = os.WriteFile(filepath.Join(dir, "stacks.txt"), stacks[:runtime.Stack(stacks, true)], 0o600)
 	pprof.StopCPUProfile()
 	os.Exit(1)
 }

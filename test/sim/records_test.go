@@ -62,7 +62,7 @@ func (l *recordLoad) read(ctx context.Context, c *sdk.Client, counter int) (coun
 		return 0, 0, err
 	}
 	var writer int
-	fmt.Sscan(string(r.Value), &count, &writer)
+	_, _ = fmt.Sscan(string(r.Value), &count, &writer)
 	if count < least {
 		l.violationf("record counter-%d was read as %d after it had been %d", counter, count, least)
 	}

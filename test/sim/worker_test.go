@@ -94,14 +94,14 @@ func (w *worker) join() (*bufio.Reader, error) {
 		}
 	}
 	w.mu.Unlock()
-	conn.Write(wire.AppendHello(nil, wire.OldestVersion, wire.Version, hello))
-	conn.SetReadDeadline(time.Now().Add(resumeTimeout))
+	_, _ = conn.Write(wire.AppendHello(nil, wire.OldestVersion, wire.Version, hello))
+	_ = conn.SetReadDeadline(time.Now().Add(resumeTimeout))
 	frames := bufio.NewReader(conn)
 	_, body, err := nextFrame(frames)
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	conn.SetReadDeadline(time.Time{})
+	_ = conn.SetReadDeadline(time.Time{})
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -174,7 +174,7 @@ func (w *worker) handle(h wire.Header, body []byte) {
 
 func (w *worker) send(frames []byte) {
 	if w.conn != nil {
-		w.conn.Write(frames) // the reader notices a broken connection
+		_, _ = w.conn.Write(frames) // the reader notices a broken connection
 	}
 }
 
