@@ -29,8 +29,8 @@ from outcomes import Outcome, read_go, read_gtest, read_pytest
 ROOT = Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build" / "test"
 # The timeouts end what hangs. They leave room for a busy machine that has compiled nothing yet.
-STEP_SECONDS = 1500
-GO_PACKAGE_SECONDS = 1200  # less than a step's, so that Go names the test that hangs and prints its stacks
+STEP_SECONDS = 3000
+GO_PACKAGE_SECONDS = 2400  # less than a step's, so that Go names the test that hangs and prints its stacks
 CLEANUP_SECONDS = 30  # between SIGINT, on which pytest stops its nodes, and SIGKILL
 STARTS_GOROUTINES = r"(?m)^\s*go [\w.]+\(|\.Go\(|\bAfterFunc\("
 
@@ -96,7 +96,7 @@ def long_steps(packages: Sequence[str]) -> list[Step]:
     """Returns the steps of `make test-long`, the longest first."""
     concurrent = [package for package in packages if mentions(package, STARTS_GOROUTINES, in_tests=False)]
     # Under the detector, its clusters of several etcds miss their own timeouts. The tests of daemon run one etcd.
-    concurrent.remove("yr/pkg/cluster")
+    concurrent = [package for package in concurrent if package != "yr/pkg/cluster"]
     virtual = [package for package in concurrent if mentions(package, r"\bsynctest\.", in_tests=True)]
     return [
         go_test("race", "-race", "-short", *[package for package in concurrent if package not in virtual]),
