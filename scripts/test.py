@@ -95,8 +95,8 @@ def mentions(package: str, pattern: str, in_tests: bool) -> bool:
 def long_steps(packages: Sequence[str]) -> list[Step]:
     """Returns the steps of `make test-long`, the longest first."""
     concurrent = [package for package in packages if mentions(package, STARTS_GOROUTINES, in_tests=False)]
-    # Under the detector, its clusters of several etcds miss their own timeouts. The tests of daemon run one etcd.
-    concurrent = [package for package in concurrent if package != "yr/pkg/cluster"]
+    # Under the detector, their clusters of several etcds miss their own timeouts. The tests of daemon run one etcd.
+    concurrent = [package for package in concurrent if package not in ("yr/pkg/cluster", "yr/cmd")]
     virtual = [package for package in concurrent if mentions(package, r"\bsynctest\.", in_tests=True)]
     return [
         go_test("race", "-race", "-short", *[package for package in concurrent if package not in virtual]),

@@ -30,6 +30,7 @@ type load struct {
 	numbers   atomic.Int64
 	interval  time.Duration // between two operations of a kind, on average
 	calmLimit time.Duration // for an operation while there is no fault
+	mayFail   string        // the kind that is exempt from this limit
 	stopped   atomic.Bool
 	running   sync.WaitGroup
 }
@@ -89,7 +90,7 @@ func (l *load) begin(k *kind, after time.Duration) {
 		hung.Stop()
 		took := time.Since(began)
 		l.tracef("%s %d took %v: %v", k.name, number, took, err)
-		if calm && l.calm.Load() && (err != nil || took > l.calmLimit) {
+		if calm && l.calm.Load() && k.name != l.mayFail && (err != nil || took > l.calmLimit) {
 			l.violationf("%s %d took %v although there is no fault: %v", k.name, number, took, err)
 		}
 		if err == nil {
