@@ -182,8 +182,7 @@ def main() -> int:
     """Runs the named steps of a suite, or all of them."""
     parser = argparse.ArgumentParser(description="Runs the steps of a test suite side by side.")
     parser.add_argument("--long", action="store_true", help="the suite of `make test-long`")
-    # Steps often wait for timers, so one step for each core would leave cores idle.
-    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)) + 1, help="steps at a time")
+    parser.add_argument("--jobs", type=int, help="steps at a time")
     parser.add_argument("names", nargs="*", metavar="STEP")
     arguments = parser.parse_args()
     target, suite = ("test-long", long_steps) if arguments.long else ("test", daily_steps)
@@ -197,8 +196,10 @@ def main() -> int:
         signal.signal(number, signal.default_int_handler)
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or the Python programs of Go tests compile the SDK every time
     chosen = [step for step in steps if not arguments.names or step.name in arguments.names]
+    # Everyday steps often wait for timers, so one step for each core would leave cores idle. The long ones compute.
+    jobs = arguments.jobs or len(os.sched_getaffinity(0)) + (0 if arguments.long else 1)
     try:
-        return run_all(chosen, arguments.jobs, target, LOGS, os.environ.get("CI") == "true")
+        return run_all(chosen, jobs, target, LOGS, os.environ.get("CI") == "true")
     except KeyboardInterrupt:
         return 130
 

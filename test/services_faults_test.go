@@ -100,8 +100,8 @@ func TestServicesUnderFaults(t *testing.T) {
 	})
 }
 
+// It is not parallel: its 2000 clients have to send their headers within the gateway's 5 s.
 func TestServicesBoundTheirQueues(t *testing.T) {
-	t.Parallel()
 	f := harness.Start(t).Frontend()
 	f.Register("narrow", object{"maxInstance": 1, "concurrentNum": 1})
 	f.Register("other", nil)
