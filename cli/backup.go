@@ -1,16 +1,17 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
-	"slices"
+	"time"
 
 	"yr/gateway/client"
-	"yr/pkg/config"
+	"yr/master/backup"
 	"yr/pkg/datadir"
 	"yr/pkg/disk"
 	"yr/pkg/session"
@@ -18,10 +19,10 @@ import (
 )
 
 // Backup writes the durable state of the cluster to a file, which appears when it
-// is whole and on disk; "-" is standard output.
-func Backup(ctx context.Context, c *client.Client, path string, out *Output) error {
+// is whole and on disk; "-" is standard output. local takes it from the master that is asked.
+func Backup(ctx context.Context, c *client.Client, path string, local bool, out *Output) error {
 	if path == "-" {
-		_, err := c.Backup(ctx, out.Out)
+		_, err := c.Backup(ctx, out.Out, local)
 		return err
 	}
 	path, err := filepath.Abs(path)
@@ -33,7 +34,10 @@ func Backup(ctx context.Context, c *client.Client, path string, out *Output) err
 		return yr.E("backup", yr.ParamInvalid, "%v", err)
 	}
 	defer func() { _ = os.Remove(file.Name()) }()
-	n, err := c.Backup(ctx, file)
+	n, err := c.Backup(ctx, file, local)
+	if n == 0 && !local && yr.CodeOf(err) == yr.Communication {
+		err = fmt.Errorf("%w\nWithout a majority, `yr backup --local FILE` on a master saves what that master has", err)
+	}
 	if err == nil && n == 0 {
 		err = yr.E("backup", yr.Internal, "the leader sent nothing")
 	}
@@ -48,80 +52,85 @@ func Backup(ctx context.Context, c *client.Client, path string, out *Output) err
 	return nil
 }
 
-// RestoreOptions say where a restored cluster will live.
-type RestoreOptions struct {
-	File   string
-	Prefix string
-	Config *config.Config
-}
-
-// Restore puts a backup into an empty data directory, from which the next
-// `yr start --master` begins.
-func Restore(opt RestoreOptions, out *Output) error {
-	settings, err := opt.Config.Settings()
-	if err != nil {
-		return err
-	}
-	dataDir := settings.DataDir
-	if dataDir == "" {
-		if dataDir, err = placeData(opt.Prefix, "", out); err != nil {
+// VerifyBackup checks a backup and says what it holds. "-" is standard input.
+func VerifyBackup(ctx context.Context, path string, out *Output) error {
+	from := os.Stdin
+	if path != "-" {
+		var err error
+		if from, err = openBackup(path); err != nil {
 			return err
 		}
+		defer from.Close()
 	}
-	from, err := os.Open(opt.File)
-	if err != nil {
-		return yr.E("restore", yr.ParamInvalid, "%v", err)
-	}
-	defer func() { _ = from.Close() }()
-	if st, err := from.Stat(); err != nil || !st.Mode().IsRegular() || st.Size() == 0 {
-		return yr.E("restore", yr.ParamInvalid, "%s is not a backup: it is empty, or no file", opt.File)
-	}
-	lock, err := datadir.Lock(dataDir)
+	c, err := backup.Verify(ctx, from)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = lock.Close() }()
-	if err := emptyData(dataDir); err != nil {
+	return out.Value(c, func() { out.Printf("%s is intact. %s", path, describeBackup(c)) })
+}
+
+func openBackup(path string) (*os.File, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, yr.E("read the backup", yr.ParamInvalid, "%v", err)
+	}
+	return f, nil
+}
+
+func describeBackup(c backup.Contents) string {
+	text := fmt.Sprintf("It has %s of records, and was taken at %s", size(uint64(c.RecordsBytes)), c.Taken.UTC().Format(time.RFC3339)) //nolint:gosec // a length
+	if c.Cluster != "" {
+		text += fmt.Sprintf(" by master %s of cluster %s", c.Node, c.Cluster)
+	}
+	if c.Local {
+		text += ", without a majority, so it may lack the last acknowledged writes"
+	}
+	return text + ".\n"
+}
+
+// Restore verifies a backup and unpacks it into an unused data directory, where the next `yr start --master` begins a
+// new cluster from it.
+func Restore(ctx context.Context, path string, place DataPlace, out *Output) error {
+	from, err := openBackup(path)
+	if err != nil {
 		return err
 	}
-	if err := copyFile(from, session.RestoreFile(dataDir)); err != nil {
-		return yr.Wrap("restore", yr.DiskFailed, err)
+	defer from.Close()
+	if st, err := from.Stat(); err != nil || !st.Mode().IsRegular() {
+		return yr.E("restore", yr.ParamInvalid, "%s is not a backup: it is no file", path)
 	}
-	out.Printf("%s lies in %s; `yr start --master` on this data directory begins from it.\n"+
-		"Give it the old token (--token-file): environments and code in the backup are encrypted with it.\n", opt.File, dataDir)
+	c, err := backup.Verify(ctx, from)
+	if err != nil {
+		return err
+	}
+	dir, lock, err := place.lock(out)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := checkUnused(dir); err != nil {
+		return err
+	}
+	if err := backup.Restore(ctx, io.NewSectionReader(from, 0, math.MaxInt64), dir); err != nil {
+		return err
+	}
+	out.Printf("%s is restored in %s. %s`yr start --master` on this data directory begins a new cluster from it.\n"+
+		"Give it the old token (--token-file): environments and code in the backup are encrypted with it.\n", path, dir, describeBackup(c))
 	return nil
 }
 
-// keptOverRestore are files of a data directory that do not say that a cluster
-// has lived there: who the node is, and what is unpacked from the binary.
-var keptOverRestore = []string{"LOCK", "node_id", "token", "sdk"}
-
-func emptyData(dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return yr.Wrap("restore", yr.DiskFailed, err)
+// checkUnused refuses a data directory in which a node has run, or a backup has been restored.
+func checkUnused(dir string) error {
+	if m, err := datadir.ReadMembership(dir); err != nil || m.Unfinished == backup.Restoring {
+		return err
 	}
-	for _, e := range entries {
-		if !slices.Contains(keptOverRestore, e.Name()) {
+	for _, name := range []string{datadir.RegistryDir, datadir.RecordsDir, datadir.IdentityFile, filepath.Base(session.RestoreFile(dir))} {
+		if exists(filepath.Join(dir, name)) {
 			return yr.E("restore", yr.KeyExists,
-				"the data directory %s is in use: it holds %s. Choose an empty one with -s 'values.data_dir=\"DIR\"', or move the old one away", dir, e.Name())
+				"the data directory %s is in use: it holds %s. Choose an empty one with %s, or set its contents aside with `yr reset-node`", dir, name, datadir.Option)
 		}
 	}
 	return nil
-}
-
-// copyFile copies to a file that appears when it is whole and on disk.
-func copyFile(from io.Reader, path string) error {
-	to, err := os.CreateTemp(filepath.Dir(path), ".restore.")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(to.Name()) }()
-	_, err = io.Copy(to, bufio.NewReaderSize(from, 1<<20))
-	if err = errors.Join(err, syncClose(to, err)); err != nil {
-		return err
-	}
-	return errors.Join(os.Rename(to.Name(), path), disk.SyncDir(filepath.Dir(path)))
 }
 
 // syncClose waits for the disk, unless what was written is of no use anyway.

@@ -17,7 +17,6 @@ import (
 	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/client"
-	"yr/pkg/datadir"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -31,7 +30,7 @@ type leader struct {
 func (*leader) Nodes(context.Context) ([]yr.NodeView, error) {
 	return []yr.NodeView{{ID: "n1", Leader: true, Master: true}}, nil
 }
-func (l *leader) Backup(_ context.Context, w io.Writer) error { return l.backup(w) }
+func (l *leader) Backup(_ context.Context, w io.Writer, _ bool) error { return l.backup(w) }
 
 func TestBackupsAreWholeOrAbsent(t *testing.T) {
 	l := &leader{}
@@ -52,13 +51,13 @@ func TestBackupsAreWholeOrAbsent(t *testing.T) {
 		_, _ = w.Write(whole[:len(whole)/2])
 		return errors.New("the disk is gone")
 	}
-	require.Error(t, Backup(t.Context(), c, path, out))
+	require.Error(t, Backup(t.Context(), c, path, false, out))
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, left, "half a backup is none")
 
 	l.backup = func(w io.Writer) error { _, err := w.Write(whole); return err }
-	require.NoError(t, Backup(t.Context(), c, path, out))
+	require.NoError(t, Backup(t.Context(), c, path, false, out))
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(whole, text))
@@ -67,44 +66,9 @@ func TestBackupsAreWholeOrAbsent(t *testing.T) {
 	require.Equal(t, os.FileMode(0o600), st.Mode().Perm())
 
 	stdout := &bytes.Buffer{}
-	require.NoError(t, Backup(t.Context(), c, "-", &Output{Out: stdout}))
+	require.NoError(t, Backup(t.Context(), c, "-", false, &Output{Out: stdout}))
 	require.True(t, bytes.Equal(whole, stdout.Bytes()))
-	require.Equal(t, yr.ParamInvalid, yr.CodeOf(Backup(t.Context(), c, "/absent/backup", out)))
-}
-
-func TestRestore(t *testing.T) {
-	dir := t.TempDir()
-	file, empty := filepath.Join(dir, "backup"), filepath.Join(dir, "empty")
-	require.NoError(t, os.WriteFile(file, []byte("state"), 0o600))
-	require.NoError(t, os.WriteFile(empty, nil, 0o600))
-	data := filepath.Join(dir, "data")
-	out := &Output{Out: &bytes.Buffer{}, Err: io.Discard}
-	restore := func(file string) error {
-		return Restore(RestoreOptions{File: file, Prefix: dir, Config: configured(t)}, out)
-	}
-	require.Equal(t, yr.ParamInvalid, yr.CodeOf(restore(empty)))
-	require.Equal(t, yr.ParamInvalid, yr.CodeOf(restore(dir)))
-	require.Equal(t, yr.ParamInvalid, yr.CodeOf(restore("/absent")))
-
-	require.NoError(t, os.MkdirAll(data, 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(data, "token"), []byte("secret"), 0o600))
-	require.NoError(t, restore(file), "a token may be there already")
-	text, err := os.ReadFile(session.RestoreFile(data))
-	require.NoError(t, err)
-	require.Equal(t, "state", string(text))
-	require.ErrorContains(t, restore(file), "in use", "another backup would be lost")
-
-	other := filepath.Join(dir, "other")
-	require.NoError(t, os.MkdirAll(filepath.Join(other, "etcd"), 0o700))
-	err = Restore(RestoreOptions{File: file, Config: configured(t, `values.data_dir="`+other+`"`)}, out)
-	require.Equal(t, yr.KeyExists, yr.CodeOf(err))
-	require.ErrorContains(t, err, "etcd")
-
-	lock, err := datadir.Lock(other)
-	require.NoError(t, err)
-	defer func() { _ = lock.Close() }()
-	err = Restore(RestoreOptions{File: file, Config: configured(t, `values.data_dir="`+other+`"`)}, out)
-	require.Equal(t, yr.AlreadyRunning, yr.CodeOf(err))
+	require.Equal(t, yr.ParamInvalid, yr.CodeOf(Backup(t.Context(), c, "/absent/backup", false, out)))
 }
 
 func TestProgressIsToldWhenItChanges(t *testing.T) {

@@ -72,6 +72,11 @@ func TestANodeStaysItself(t *testing.T) {
 
 	third := settings("chosen", true, "mine")
 	require.NoError(t, resolveIdentity(&third))
+	afterFailure := settings("host-3", false, "")
+	require.NoError(t, resolveIdentity(&afterFailure))
+	require.Equal(t, first, afterFailure, "a start that has failed replaces neither the name nor the token")
+
+	require.NoError(t, keepIdentity(&third))
 	fourth := settings("host-4", false, "")
 	require.NoError(t, resolveIdentity(&fourth))
 	require.Equal(t, yr.Node("chosen"), fourth.NodeID, "what was chosen is remembered")
@@ -79,6 +84,11 @@ func TestANodeStaysItself(t *testing.T) {
 	st, err := os.Stat(filepath.Join(dir, "token"))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), st.Mode().Perm())
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "token"), []byte("\n"), 0o600))
+	emptied := settings("host-5", false, "")
+	require.ErrorContains(t, resolveIdentity(&emptied), "token is empty")
+	require.NoError(t, resolveIdentity(&third), "the token is given")
 }
 
 func TestEndedTemporarySessionsAreBounded(t *testing.T) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -11,68 +12,69 @@ import (
 	"strings"
 
 	"yr/pkg/config"
+	"yr/pkg/datadir"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
 
-// resolveIdentity makes a node the same node, with the same token, whenever it
-// starts on the same data directory. What the configuration says wins, and is
-// what the next start finds. Only the first master of a cluster makes a token.
+// resolveIdentity makes a node the same node, with the same token, whenever it starts on the same data directory. The
+// configuration wins, but replaces what is stored only after a successful start (keepIdentity). Only the first master
+// of a cluster makes a token.
 func resolveIdentity(s *config.Settings) error {
-	id := ""
-	if s.NodeIDChosen {
-		id = string(s.NodeID)
-	}
-	id, err := remember(filepath.Join(s.DataDir, "node_id"), 0o644, id, func() string { return string(s.NodeID) })
+	name, err := readStored(namePath(s), s.NodeIDChosen, "set values.node_id")
 	if err != nil {
 		return err
 	}
-	s.NodeID = yr.Node(id)
+	token, err := readStored(tokenPath(s), s.Token != "", "give the cluster's token with --token-file FILE")
+	if err != nil {
+		return err
+	}
+	if name != "" && !s.NodeIDChosen {
+		s.NodeID = yr.Node(name)
+	}
 	s.Label()
-	switch {
-	case len(s.Join) > 0 && s.Token != "":
-		return nil // kept by keepToken, once the cluster has accepted it
-	case len(s.Join) > 0 || len(s.Masters) > 0:
-		s.Token, err = remember(tokenPath(s), 0o600, s.Token, func() string { return "" })
-	default:
-		s.Token, err = remember(tokenPath(s), 0o600, s.Token, newToken)
+	if s.Token = cmp.Or(s.Token, token); s.Token == "" && len(s.Join) == 0 && len(s.Masters) == 0 {
+		s.Token = newToken()
 	}
-	if err != nil {
+	if err := needToken(s); err != nil {
 		return err
 	}
-	return needToken(s)
-}
-
-// keepToken lets the next start find the token with which this one has joined.
-func keepToken(s *config.Settings) error {
-	_, err := remember(tokenPath(s), 0o600, s.Token, nil)
+	if name == "" {
+		err = store(namePath(s), string(s.NodeID), 0o644)
+	}
+	if token == "" && len(s.Join) == 0 { // the token of a node that joins may be wrong
+		err = errors.Join(err, store(tokenPath(s), s.Token, 0o600))
+	}
 	return err
 }
 
+// keepIdentity lets the next start find the name and the token with which this one has succeeded.
+func keepIdentity(s *config.Settings) error {
+	return errors.Join(store(namePath(s), string(s.NodeID), 0o644), store(tokenPath(s), s.Token, 0o600))
+}
+
+func namePath(s *config.Settings) string  { return filepath.Join(s.DataDir, datadir.NameFile) }
 func tokenPath(s *config.Settings) string { return filepath.Join(s.DataDir, "token") }
 
-// remember returns chosen, else what the file holds, else a new value; the file
-// then holds it.
-func remember(path string, mode os.FileMode, chosen string, fresh func() string) (string, error) {
+// readStored returns "" for a file that does not exist. An empty file is an error, unless the configuration has the value.
+func readStored(path string, configured bool, advice string) (string, error) {
 	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	known := strings.TrimSpace(string(text))
-	value := chosen
-	if value == "" {
-		value = known
-	}
-	if value == "" {
-		value = fresh()
-	}
-	if value == "" {
+	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
-	if value == known {
-		return value, os.Chmod(path, mode)
+	value := strings.TrimSpace(string(text))
+	if err == nil && value == "" && !configured {
+		return "", yr.E("start", yr.ParamInvalid, "%s is empty; put its contents back, or %s", path, advice)
 	}
-	return value, session.WriteAtomic(path, []byte(value), mode)
+	return value, err
+}
+
+// store writes a file unless it has that value.
+func store(path, value string, mode os.FileMode) error {
+	if text, err := os.ReadFile(path); err == nil && strings.TrimSpace(string(text)) == value {
+		return os.Chmod(path, mode)
+	}
+	return session.WriteAtomic(path, []byte(value), mode)
 }
 
 // readSmall reads a file that a person wrote.

@@ -162,7 +162,7 @@ func TestOnlyAClusterOfItsOwnMakesAToken(t *testing.T) {
 			if len(s.Join) > 0 {
 				require.NoFileExists(t, filepath.Join(s.DataDir, "token"), "it may be wrong")
 			}
-			require.NoError(t, keepToken(&given))
+			require.NoError(t, keepIdentity(&given))
 			again := s
 			require.NoError(t, resolveIdentity(&again), "it is kept")
 			require.Equal(t, "secret", again.Token)

@@ -29,12 +29,34 @@ func Cordon(ctx context.Context, c *client.Client, node yr.Node, cordoned bool, 
 
 // Drain cordons a node and waits until it is empty, saying what is still there.
 func Drain(ctx context.Context, c *client.Client, node yr.Node, timeout time.Duration, out *Output) error {
-	if err := c.Drain(ctx, node, timeout, tellProgress(out)); err != nil {
+	if err := drain(ctx, c, node, timeout, out); err != nil {
 		return err
 	}
 	out.Printf("node %s is empty, and gets no new work until `yr uncordon %s`\n", node, node)
 	return nil
 }
+
+// drain asks again for as long as the timeout lasts while the cluster has no leader, or the daemon restarts.
+func drain(ctx context.Context, c *client.Client, node yr.Node, timeout time.Duration, out *Output) error {
+	until, progress := time.Now().Add(timeout), tellProgress(out)
+	for left := timeout; ; {
+		err := c.Drain(ctx, node, left, progress)
+		if yr.CodeOf(err) != yr.Communication || time.Until(until) <= drainRetry {
+			return err
+		}
+		if left == timeout {
+			out.Printf("waiting for the masters: %v\n", err)
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(drainRetry / 2):
+		}
+		left = max(time.Until(until).Round(time.Millisecond), time.Millisecond)
+	}
+}
+
+const drainRetry = time.Second
 
 // Evict cordons a node, gives what runs there some time, and ends the rest.
 func Evict(ctx context.Context, c *client.Client, node yr.Node, grace time.Duration, out *Output) error {
@@ -83,7 +105,7 @@ func Leave(ctx context.Context, f *session.File, timeout time.Duration, out *Out
 	c := client.Unix(f.APISocket)
 	defer c.Close()
 	if timeout > 0 {
-		err := c.Drain(ctx, f.Node, timeout, tellProgress(out))
+		err := drain(ctx, c, f.Node, timeout, out)
 		switch {
 		case yr.CodeOf(err) == yr.DeadlineExceeded:
 			return fmt.Errorf("%w\nThe node stays cordoned. `yr leave --timeout 0s` leaves and gives up what is there, `yr uncordon %s` stays", err, f.Node)

@@ -33,10 +33,13 @@ func Serve(ctx context.Context, opt ServeOptions, out *Output) (status int, err 
 	_ = sign(lock, os.Getpid(), plan.Dir) // for people only
 	greeted := make(chan error, 1)
 	go func() {
-		greeting, err := greet(starter)
+		greeting, err := greet(starter, func(string) {}) // the daemon's log has the notices
 		if err == nil {
 			for _, w := range greeting.Warnings {
 				out.Warnf("%s", w)
+			}
+			if s := &plan.Settings; len(s.Data.Etcd.Endpoints) == 0 { // otherwise the daemon stores the token that etcd has
+				_ = keepIdentity(s) // the configuration names both at the next start too
 			}
 			opt.Ready()
 		}

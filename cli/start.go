@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,7 +25,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// readyTimeout is how long a daemon may take to be ready.
+// readyTimeout is how long a daemon may take to be ready, or to say what it waits for.
 const readyTimeout = 120 * time.Second
 
 // signalDelay is how long a signal may take to end a context, on a busy machine.
@@ -86,9 +85,9 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 		return nil, err
 	}
 	if others := others(settings.Masters, settings.MasterIndex); len(others) > 0 {
-		out.Printf("Waiting for a majority of the masters; run the same command on %s\n", strings.Join(others, ", "))
+		out.Printf("Waiting for the other masters; run the same command on %s\n", strings.Join(others, ", "))
 	}
-	greeting, err := s.await(ctx, starter)
+	greeting, err := s.await(ctx, starter, out)
 	if err != nil {
 		s.Stop()
 		if ctx.Err() != nil {
@@ -101,8 +100,8 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 		out.Warnf("%s", w)
 	}
 	s.Timing = greeting.Timing
-	if err := keepToken(settings); err != nil {
-		out.Warnf("the token was not kept, so give it to the next start again: %v", err)
+	if err := keepIdentity(settings); err != nil {
+		out.Warnf("the name and the token were not kept, so give them to the next start again: %v", err)
 	}
 	if s.Session, err = session.Load(dir.File()); err != nil {
 		s.Stop()
@@ -336,11 +335,16 @@ func launch(plan *session.Plan, lock *os.File) (*Started, *os.File, error) {
 }
 
 // await reads the daemon's greeting. It owns and closes starter.
-func (s *Started) await(ctx context.Context, starter *os.File) (*session.Greeting, error) {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+func (s *Started) await(ctx context.Context, starter *os.File, out *Output) (*session.Greeting, error) {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	timeout := time.AfterFunc(readyTimeout, cancel)
+	defer timeout.Stop()
 	defer context.AfterFunc(ctx, func() { _ = starter.SetReadDeadline(time.Now()) })()
-	g, err := greet(starter)
+	g, err := greet(starter, func(notice string) {
+		timeout.Reset(readyTimeout)
+		out.Printf("%s\n", notice)
+	})
 	if errors.Is(err, errNeverReady) {
 		// A Ctrl-C also ends a parent that has not left this process group yet, and that may be heard of first.
 		select {
@@ -354,18 +358,22 @@ func (s *Started) await(ctx context.Context, starter *os.File) (*session.Greetin
 	return g, err
 }
 
-// greet waits for the daemon's greeting. It closes starter.
-func greet(starter *os.File) (*session.Greeting, error) {
+// greet waits for the daemon's greeting, and passes on the notices before it. It closes starter.
+func greet(starter *os.File, notify func(notice string)) (*session.Greeting, error) {
 	defer func() { _ = starter.Close() }()
-	line, err := bufio.NewReader(starter).ReadBytes('\n')
-	g := &session.Greeting{}
-	switch {
-	case err != nil || json.Unmarshal(line, g) != nil:
-		return nil, errNeverReady
-	case !g.Ready:
-		return nil, &yr.Error{Op: "start", Code: g.Code, Msg: g.Error}
+	for lines := json.NewDecoder(starter); ; {
+		g := &session.Greeting{}
+		switch err := lines.Decode(g); {
+		case err != nil:
+			return nil, errNeverReady
+		case g.Notice != "":
+			notify(g.Notice)
+		case !g.Ready:
+			return nil, &yr.Error{Op: "start", Code: g.Code, Msg: g.Error}
+		default:
+			return g, nil
+		}
 	}
-	return g, nil
 }
 
 // Stop ends the session and waits for it.

@@ -115,7 +115,7 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 	root.AddCommand(
 		a.start(), a.stop(), a.status(), a.health(), a.doctor(), a.versionCommand(), a.configCommand(),
 		a.list(), a.stream(), a.why(), a.logs(), a.bench(), a.supervise(), a.daemon(),
-		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.cert(), a.dataSystem(), a.top(),
+		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.recover(), a.resetNode(), a.cert(), a.dataSystem(), a.top(),
 		a.tasks(), a.multinode(),
 		a.job(), a.deploy(), a.rollback(), a.invoke(), a.result(), a.publish(), a.alias(), a.undeploy(),
 		a.actors(), a.newProject(), a.dashboard(), a.token(), a.audit(),

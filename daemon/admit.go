@@ -1,95 +1,188 @@
 package daemon
 
+// What masters ask each other before they are members: one line of JSON each way, over a connection that proves the token.
+
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
-	"fmt"
+	"errors"
 	"io"
-	"net"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
+	"yr/pkg/cluster"
+	"yr/pkg/datadir"
 	"yr/pkg/yr"
 )
 
-// How a further master gets into the masters' registry: it asks one of them, over
-// a connection that proves that it knows the cluster's token.
+const (
+	admitProtocol  = "admit"         // add my etcd
+	statusProtocol = "master-status" // who are you, and do you have a registry?
+	forgetProtocol = "forget-voter"  // my records are empty, so take away the vote that I had
 
-// admission asks for, and admitted answers with, membership among the etcds.
+	admitTimeout = time.Minute // growing from one master restarts its etcd
+	maxMessage   = 64 << 10
+)
+
+// failure is the part of every answer that carries an error.
+type failure struct {
+	Code  yr.Code `json:"code,omitempty"`
+	Error string  `json:"error,omitempty"`
+}
+
 type admission struct {
 	Name    string `json:"name"`    // of the new etcd
 	Address string `json:"address"` // host:port of it
 }
 
 type admitted struct {
-	Cluster string  `json:"cluster,omitempty"` // what the new etcd starts with
-	Code    yr.Code `json:"code,omitempty"`
-	Error   string  `json:"error,omitempty"`
+	Cluster string `json:"cluster,omitempty"` // what the new etcd starts with
 }
 
-const (
-	admitProtocol = "admit"
-	admitPatience = time.Minute // growing from one master restarts its etcd
-	maxAdmission  = 64 << 10
-)
+type masterStatus struct {
+	Node     yr.Node `json:"node"`
+	Identity string  `json:"identity"`
+	Founded  bool    `json:"founded"`          // it has a registry
+	Backup   string  `json:"backup,omitempty"` // that was restored there
+}
 
-// askAdmission is what a joining master's registry calls.
-func (d *Daemon) askAdmission(ctx context.Context, name, address string) (cluster string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, admitPatience)
+type emptyVoter struct {
+	Node    yr.Node `json:"node"`
+	Address string  `json:"address"`
+}
+
+// askMaster sends one request to the master at an address.
+func (d *Daemon) askMaster(ctx context.Context, at, protocol string, timeout time.Duration, request, answer any) error {
+	op := "ask master " + at
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for _, at := range d.plan.Settings.Join {
-		if cluster, err = d.askAdmissionAt(ctx, at, admission{name, address}); err == nil {
-			return cluster, nil
-		}
-	}
-	return "", err
-}
-
-func (d *Daemon) askAdmissionAt(ctx context.Context, at string, a admission) (string, error) {
-	conn, err := d.peers.Dial(ctx, at, admitProtocol)
+	conn, err := d.peers.Dial(ctx, at, protocol)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer conn.Close()
-	if deadline, ok := ctx.Deadline(); ok {
-		_ = conn.SetDeadline(deadline)
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	var raw json.RawMessage
+	var failed failure
+	if err = json.NewEncoder(conn).Encode(request); err == nil {
+		err = json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&raw)
 	}
-	if err := json.NewEncoder(conn).Encode(a); err != nil {
-		return "", err
+	if err == nil {
+		err = errors.Join(json.Unmarshal(raw, &failed), json.Unmarshal(raw, answer))
 	}
-	var answer admitted
-	if err := json.NewDecoder(io.LimitReader(conn, maxAdmission)).Decode(&answer); err != nil {
-		return "", fmt.Errorf("master %s did not answer: %w", at, err)
+	if failed.Error != "" {
+		return yr.E(op, failed.Code, "%s", failed.Error)
 	}
-	if answer.Error != "" {
-		return "", yr.E("join the masters", answer.Code, "%s", answer.Error)
-	}
-	return answer.Cluster, nil
+	return yr.Wrap(op, yr.Communication, err)
 }
 
-// serveAdmissions answers those who want to become masters.
-func (d *Daemon) serveAdmissions(life context.Context, l net.Listener) {
-	stop := context.AfterFunc(life, func() { _ = l.Close() })
-	defer stop()
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			return
+// askAnyMaster returns at the first success. Otherwise it prefers an error that waiting cannot cure.
+func (d *Daemon) askAnyMaster(ctx context.Context, addresses []string, protocol string, request, answer any) error {
+	var errs []error
+	for _, at := range addresses {
+		err := d.askMaster(ctx, at, protocol, admitTimeout, request, answer)
+		if err == nil {
+			return nil
 		}
-		d.running.Go(func() {
-			defer conn.Close()
-			_ = conn.SetDeadline(time.Now().Add(admitPatience))
-			var a admission
-			if json.NewDecoder(io.LimitReader(conn, maxAdmission)).Decode(&a) != nil {
+		errs = append(errs, err)
+	}
+	if at := slices.IndexFunc(errs, func(err error) bool { return !mayPass(err) }); at >= 0 {
+		return errs[at]
+	}
+	texts := make([]string, len(errs))
+	for i, err := range errs {
+		texts[i] = err.Error()
+	}
+	return yr.E("ask the masters", yr.Communication, "%s", strings.Join(texts, "; "))
+}
+
+// serveMasters answers the requests of one protocol until ctx ends.
+func serveMasters[Request, Answer any](ctx context.Context, d *Daemon, protocol string, handle func(context.Context, Request) (Answer, error)) {
+	l := d.peers.Listen(protocol)
+	context.AfterFunc(ctx, func() { _ = l.Close() })
+	d.running.Go(func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
 				return
 			}
-			ctx, cancel := context.WithTimeout(life, admitPatience)
-			defer cancel()
-			var answer admitted
-			answer.Cluster, err = d.masters.cluster.Member().AddMember(ctx, a.Name, a.Address)
-			if err != nil {
-				answer.Code, answer.Error = yr.CodeOf(err), err.Error()
-			}
-			_ = json.NewEncoder(conn).Encode(answer) // if it went away, it asks again
-		})
+			d.running.Go(func() {
+				defer conn.Close()
+				ctx, cancel := context.WithTimeout(ctx, admitTimeout)
+				defer cancel()
+				defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+				var request Request
+				if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&request) != nil {
+					return
+				}
+				var reply any
+				reply, err := handle(ctx, request)
+				if err != nil {
+					reply = failure{yr.CodeOf(err), err.Error()}
+				}
+				_ = json.NewEncoder(conn).Encode(reply) // a master that went away asks again
+			})
+		}
+	})
+}
+
+// otherMasters are the addresses that the command line names, and those that the data directory remembers.
+func (d *Daemon) otherMasters() []string {
+	list := d.masterAddresses()[1:]
+	for _, at := range d.membership().Masters {
+		if !slices.Contains(list, at) {
+			list = append(list, at)
+		}
 	}
+	return list
+}
+
+// askAdmission implements cluster.Peers.Join.
+func (d *Daemon) askAdmission(ctx context.Context, name, address string) (string, error) {
+	var answer admitted
+	err := d.askAnyMaster(ctx, d.otherMasters(), admitProtocol, admission{name, address}, &answer)
+	return answer.Cluster, err
+}
+
+func (m *masters) admit(ctx context.Context, a admission) (answer admitted, err error) {
+	answer.Cluster, err = m.cluster.Member().AddMember(ctx, a.Name, a.Address)
+	return answer, err
+}
+
+func (d *Daemon) askStatus(ctx context.Context, at string) (status masterStatus, err error) {
+	err = d.askMaster(ctx, at, statusProtocol, probeTimeout, struct{}{}, &status)
+	return status, err
+}
+
+func (d *Daemon) status(context.Context, struct{}) (masterStatus, error) {
+	s := &d.plan.Settings
+	founded := cluster.Exists(filepath.Join(s.DataDir, datadir.RegistryDir))
+	return masterStatus{Node: s.NodeID, Identity: d.identity, Founded: founded, Backup: d.membership().Backup}, nil
+}
+
+// survey implements cluster.Peers.Survey. The token derives from the identities of all founders, so that masters with
+// new disks at the same addresses never found a second cluster that etcd takes for the first.
+func (d *Daemon) survey(ctx context.Context) (token string, founded bool, err error) {
+	s := &d.plan.Settings
+	identities := []string{d.identity}
+	for i, other := range s.Masters {
+		if i == s.MasterIndex {
+			continue
+		}
+		status, err := d.askStatus(ctx, other.Address())
+		if err != nil {
+			return "", false, err
+		}
+		if slices.Contains(identities, status.Identity) {
+			return "", false, yr.E("start", yr.AlreadyRunning, "the data directory of master %s is a copy of another's; run `yr reset-node` there", other.Address())
+		}
+		identities, founded = append(identities, status.Identity), founded || status.Founded
+	}
+	slices.Sort(identities)
+	sum := sha256.Sum256([]byte(strings.Join(identities, " ")))
+	return hex.EncodeToString(sum[:]), founded, nil
 }

@@ -2,14 +2,10 @@ package daemon
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"yr/agent"
@@ -17,10 +13,10 @@ import (
 	"yr/master/client"
 	"yr/pkg/certs"
 	"yr/pkg/config"
+	"yr/pkg/datadir"
 	"yr/pkg/durable"
 	"yr/pkg/peer"
 	"yr/pkg/secrets"
-	"yr/pkg/session"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
@@ -44,7 +40,13 @@ func (d *Daemon) openPeers(ctx context.Context, logs *telemetry.Logs) error {
 		}
 		o.TLS = live
 	}
+	if !d.plan.Master && d.elected == nil {
+		o.AdoptCluster = d.adoptCluster
+	}
 	d.peers = peer.New(o)
+	if d.elected == nil {
+		d.peers.SetCluster(d.membership().Cluster)
+	}
 	return d.open(ctx, "peers", d.peers)
 }
 
@@ -64,15 +66,14 @@ func (s source) Open(request []byte) (*os.File, int64, int64, func(), error) {
 // join makes this node a member of the cluster: its own, if it is the only master.
 func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	p, s := d.plan, &d.plan.Settings
-	identity, err := identityOf(s.DataDir)
-	if err != nil {
-		return err
+	if !p.Master {
+		d.leaveReplacedCluster(ctx)
 	}
 	d.client = client.New(client.Options{
 		Masters: d.masterAddresses(),
 		Dial:    func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "rpc") },
 		Machine: master.Machine{
-			ID: s.NodeID, Identity: identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,
+			ID: s.NodeID, Identity: d.identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,
 			Capacity: s.Resources, Labels: s.Labels, Started: d.born,
 		},
 		Load: d.load,
@@ -128,7 +129,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		return err
 	}
 	encrypting := secrets.New(secrets.Options{
-		Records: records, Node: s.NodeID, Nodes: d.client.Nodes, Token: s.Token, KeyFile: filepath.Join(s.DataDir, "secrets.key"),
+		Records: records, Node: s.NodeID, Nodes: d.client.Nodes, Token: s.Token, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
 		Master: p.Master, Discard: os.Getenv(secrets.DiscardVariable) == "1", Log: logs.For("function_master"),
 	})
 	d.records = encrypting
@@ -177,7 +178,7 @@ const (
 // member opens and closes the place in the cluster: a node that goes says so.
 type member struct{ d *Daemon }
 
-func (m member) Open(ctx context.Context) error { return m.d.client.Open(ctx) }
+func (m member) Open(ctx context.Context) error { return m.d.unlessFailed(ctx, m.d.client.Open) }
 
 func (m member) Close(ctx context.Context) error {
 	if m.d.client.Joined() {
@@ -233,26 +234,6 @@ func (d *Daemon) masterAddresses() []string {
 
 // leaveTimeout bounds saying goodbye to the leader.
 const leaveTimeout = 2 * time.Second
-
-// identityMark begins the identity of a data directory that was made since clusters have areas of their own on the second level.
-const identityMark = "v2-"
-
-// identityOf tells this data directory from any other, so that a restarted daemon
-// gets its place back and a second one with the same node id does not.
-func identityOf(dataDir string) (string, error) {
-	path := filepath.Join(dataDir, "identity")
-	text, err := os.ReadFile(path)
-	if err == nil && len(strings.TrimSpace(string(text))) > 0 {
-		return strings.TrimSpace(string(text)), nil
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", yr.Wrap("read the node's identity", yr.DiskFailed, err)
-	}
-	var raw [16]byte
-	_, _ = rand.Read(raw[:]) // crypto/rand.Read never fails on Linux
-	identity := identityMark + hex.EncodeToString(raw[:])
-	return identity, session.WriteAtomic(path, []byte(identity+"\n"), 0o600)
-}
 
 // certificatesOf are the files with which masters' etcds prove themselves to each
 // other: configured ones, or made from the cluster's token.

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"time"
@@ -59,52 +60,53 @@ func (c commands) Masters(ctx context.Context) ([]api.MasterView, error) {
 	if err != nil {
 		return nil, err
 	}
-	voters, err := m.records.Members()
-	if err != nil {
-		return nil, err
-	}
-	var list []api.MasterView
-	for _, n := range nodes {
-		if !n.Master {
-			continue
-		}
-		v := api.MasterView{Node: n.ID, Address: n.Address, Leader: n.Leader, State: "joining", Reason: "it does not vote yet"}
-		for _, voter := range voters {
-			if voter.Node == n.ID && voter.Voter {
-				v.State, v.Reason = "ready", ""
-			}
-		}
-		if n.State == "lost" {
-			if v.State != "ready" {
-				continue // it was taken out of the masters
-			}
-			v.State, v.Reason = "lost", n.Reason
-		}
-		list = append(list, v)
-	}
-	return list, nil
+	members, err := m.records.Members()
+	return masterViews(nodes, members), err
 }
 
 // RemoveMaster takes a master's votes away: in the records first, where the leader
 // is, then in the registry.
 func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
-	m, err := c.master("remove master")
+	views, err := c.Masters(ctx)
 	if err != nil {
 		return err
 	}
+	m := c.d.masters
 	etcd, member := m.cluster.Member(), "" // there is no etcd with Host.Registry
 	if etcd != nil {
 		if member, err = m.etcdOf(ctx, node); err != nil {
 			return err
 		}
 	}
-	if err := m.records.RemoveVoter(ctx, node); err != nil {
+	unlock, err := m.lockVoters(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	members, err := m.records.Members()
+	if err != nil {
+		return err
+	}
+	if err := checkRemoval(views, members, node); err != nil {
+		return err
+	}
+	self := node == c.d.plan.Settings.NodeID
+	if self { // it can write nothing afterwards
+		if err := m.cluster.Facts().DropMaster(ctx, node); err != nil {
+			return err
+		}
+	}
+	if err := m.removeVoter(ctx, node); err != nil {
 		return err
 	}
 	if etcd != nil {
-		if err := etcd.RemoveMember(ctx, member); err != nil {
-			return err
-		}
+		err = etcd.RemoveMember(ctx, member)
+	}
+	switch {
+	case self && errors.Is(err, cluster.ErrRemoved):
+		return nil
+	case self || err != nil:
+		return err
 	}
 	return m.cluster.Facts().DropMaster(ctx, node)
 }
@@ -136,11 +138,11 @@ func (m *masters) etcdOf(ctx context.Context, node yr.Node) (name string, err er
 	return "", yr.E("remove master", yr.ParamInvalid, "node %s is no master of this cluster; `yr masters list` shows them", node)
 }
 
-func (c commands) Backup(ctx context.Context, w io.Writer) error {
+func (c commands) Backup(ctx context.Context, w io.Writer, local bool) error {
 	if _, err := c.master("back up"); err != nil {
 		return err
 	}
-	return c.d.writeBackup(ctx, w)
+	return c.d.writeBackup(ctx, w, local)
 }
 
 // recover is told of every node that was declared dead, on the leader: what

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"yr/agent"
@@ -21,6 +22,7 @@ import (
 	"yr/gateway/api"
 	"yr/master/client"
 	"yr/pkg/config"
+	"yr/pkg/datadir"
 	"yr/pkg/devices"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
@@ -41,6 +43,8 @@ import (
 type Options struct {
 	Plan *session.Plan
 	Host Host
+	// Notify is told, during Open, what a master waits for. It may be nil.
+	Notify func(notice string)
 }
 
 // Daemon is one node. Its parts are set by Open and closed in reverse order.
@@ -49,6 +53,13 @@ type Daemon struct {
 	host  Host
 	child Parent // of host
 	born  time.Time
+
+	identity string                             // of the data directory
+	stored   atomic.Pointer[datadir.Membership] // as it is in the data directory
+	storing  sync.Mutex                         // held while it is changed
+
+	notify     func(notice string)
+	waitingFor atomic.Pointer[string]
 
 	warnings []string
 	timing   []session.Step
@@ -88,7 +99,10 @@ func New(o Options) *Daemon {
 	if o.Host.WallClock == nil {
 		o.Host.WallClock = time.Now
 	}
-	return &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
+	if o.Notify == nil {
+		o.Notify = func(string) {}
+	}
+	return &Daemon{plan: o.Plan, host: o.Host, notify: o.Notify, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
 }
 
 // Open opens every part. On error, and on ctx's end, what was opened stays for shut.
@@ -114,6 +128,11 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err := d.openTraces(ctx, logs); err != nil {
 		return err
 	}
+
+	if err := d.loadMembership(ctx); err != nil {
+		return err
+	}
+	defer d.sendNotices()()
 
 	// Sockets first: whoever connects while the rest opens waits in the backlog.
 	d.holdDirectories()
@@ -204,7 +223,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 	d.agent = agent.New(agent.Options{
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
-		StreamDir: filepath.Join(s.DataDir, "streams"),
+		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir),
 		Store:     objects, Disk: disk, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
@@ -282,7 +301,9 @@ func (d *Daemon) Open(ctx context.Context) error {
 		}
 	}
 	if d.masters != nil {
-		d.awaitVote(ctx)
+		if err := d.unlessFailed(ctx, d.awaitVote); err != nil {
+			return err
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err

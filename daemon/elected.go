@@ -64,18 +64,14 @@ func (d *Daemon) openElected(ctx context.Context, logs *telemetry.Logs) error {
 	if err := d.open(ctx, "registry", registry); err != nil {
 		return err
 	}
-	identity, err := identityOf(s.DataDir)
-	if err != nil {
-		return err
-	}
 	var service *server.Server
 	vote := election.New(election.Options{
-		KV: e.etcd, Prefix: s.TablePrefix, Address: self, Member: election.MemberOf(registry.Nodes(), s.NodeID, identity), Log: log,
+		KV: e.etcd, Prefix: s.TablePrefix, Address: self, Member: election.MemberOf(registry.Nodes(), s.NodeID, d.identity), Log: log,
 		Followed: func(within time.Duration) bool { return service.Followed(within) },
 	})
 	service = server.New(server.Options{
 		Node: s.NodeID, Address: self, Version: d.plan.Version, Leadership: vote, Overlap: election.Overlap,
-		Leader: registry.Leader(), Nodes: registry.Nodes(), Names: registry.Names(), Slots: registry.Slots(), Log: log,
+		Leader: registry.Leader(), Nodes: registry.Nodes(), Names: registry.Names(), Slots: registry.Slots(), Runs: d.runs, Log: log,
 		Begun: func(epoch uint64) {
 			if c := e.member.Load(); c != nil {
 				c.LeaderBegun(epoch)

@@ -50,10 +50,10 @@ func Main(planPath string) int {
 		starter.failed(err)
 		return supervise.ExitGiveUp
 	}
-	d := New(Options{Plan: plan, Host: Host{Parent: child}})
+	d := New(Options{Plan: plan, Host: Host{Parent: child}, Notify: starter.notify})
 	ended := d.ended(ctx)
 	if err := d.Open(ended); err != nil {
-		if child.Restarts() > 0 && ended.Err() == nil && !starter.waiting() {
+		if child.Restarts() > 0 && ended.Err() == nil && !starter.waiting() && !errors.Is(err, cluster.ErrRemoved) {
 			logf("cannot start again: %v", err)
 			return 1 // it ran before, so it may run again: what it left stays for the next try
 		}
@@ -111,12 +111,19 @@ func (s *starter) ready(d *Daemon) {
 	s.tell(session.Greeting{Ready: true, Warnings: d.warnings, Timing: d.timing})
 }
 
+func (s *starter) notify(notice string) { s.send(session.Greeting{Notice: notice}) }
+
+func (s *starter) send(g session.Greeting) {
+	if s.file != nil {
+		_ = json.NewEncoder(s.file).Encode(g) // the start command may have gone; then nobody wants to know
+	}
+}
+
 func (s *starter) tell(g session.Greeting) {
 	if s.file == nil {
 		return
 	}
-	line, _ := json.Marshal(g)
-	_, _ = s.file.Write(append(line, '\n')) // the start command may have gone; then nobody wants to know
+	s.send(g)
 	_ = s.file.Close()
 	_ = s.child.Drop("starter")
 	s.file = nil

@@ -1,21 +1,22 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
-	"errors"
 	"net"
+	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
 
+	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 
 	"yr/master"
 	"yr/master/server"
 	"yr/pkg/cluster"
-	"yr/pkg/config"
+	"yr/pkg/datadir"
 	"yr/pkg/durable"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
@@ -36,72 +37,63 @@ type masters struct {
 	ready   chan struct{}            // records is open
 	stop    context.CancelFunc
 	done    chan struct{} // nobody opens records any more
+
+	changing chan struct{} // holds a value while the voters are being changed
+	wasEmpty bool          // the data directory had no records at the start
 }
 
 // openMaster starts them. The only master is ready when it returns; one of several
 // waits for the others in the background.
 func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
-	s := &d.plan.Settings
-	m := &masters{ready: make(chan struct{}), done: make(chan struct{}), revived: make(map[yr.Node]uint64)}
+	s, log := &d.plan.Settings, logs.For("function_master")
+	m := &masters{ready: make(chan struct{}), done: make(chan struct{}), changing: make(chan struct{}, 1), revived: make(map[yr.Node]uint64)}
 	d.masters = m
-	self := address(s.HostIP, s.Ports.Bus)
-	m.list.Store(&[]string{self})
+	m.list.Store(&[]string{d.address()})
+	life, stop := context.WithCancel(context.Background())
+	m.stop = stop
+	d.closers = append(d.closers, closer{"requests of masters", func(context.Context) error { stop(); return nil }})
+	serveMasters(life, d, statusProtocol, d.status)
 
-	peers, err := d.etcdPeers()
-	if err != nil {
+	if err := d.refuseClonedMaster(ctx); err != nil {
 		return err
 	}
-	backup, err := d.unpackBackup(ctx)
-	if err != nil {
-		return err
+	if d.membership().NewCluster {
+		if err := d.deferToEarlierRestore(ctx); err != nil {
+			return err
+		}
 	}
-	log := logs.For("function_master")
-	m.cluster = cluster.New(cluster.Options{
-		Dir: filepath.Join(s.DataDir, "etcd"), Node: s.NodeID, Fsync: s.Fsync && !d.plan.Temporary,
-		QuotaBytes: s.Registry.QuotaBytes, Compaction: cluster.Compaction{Mode: s.Registry.CompactMode, Retention: s.Registry.CompactRetention},
-		TablePrefix: s.TablePrefix, Peers: peers, KV: d.host.Registry, Standby: true, Log: log,
-	})
-	if err := d.open(ctx, "etcd", m.cluster); err != nil {
+	if err := d.openRegistry(ctx, log); err != nil {
 		return err
 	}
 	d.step("etcd")
 
 	m.service = server.New(server.Options{
-		Node: s.NodeID, Address: self, Version: d.plan.Version, Leadership: leadership{m},
+		Node: s.NodeID, Address: d.address(), Version: d.plan.Version, Leadership: leadership{m},
 		Leader: m.cluster.Leader(), Nodes: m.cluster.Nodes(), Names: m.cluster.Names(), Slots: m.cluster.Slots(),
-		Masters: func() []string { return *m.list.Load() }, OnDead: d.recover, Log: log,
+		Masters: func() []string { return *m.list.Load() }, OnDead: d.recover, Runs: d.runs, Log: log,
 	})
 	m.rpc, m.store = grpc.NewServer(grpc.StaticStreamWindowSize(master.Window), grpc.StaticConnWindowSize(master.Window)), grpc.NewServer(grpc.MaxRecvMsgSize(durable.MaxMessage))
 	m.service.Attach(m.rpc)
-	life, stop := context.WithCancel(context.Background())
-	m.stop = stop
 	d.closers = append(d.closers, closer{"masters", m.close})
-	records := func(bootstrap bool) *durable.Group {
-		return durable.New(durable.Options{
-			Dir: filepath.Join(s.DataDir, "records"), Node: s.NodeID, Address: self, Bootstrap: bootstrap,
-			Listener: d.peers.Listen("raft"),
-			Dial:     func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "raft") },
-			LogFiles: d.host.LogFiles, Fault: d.host.DiskFault, Log: log,
-		})
+	voter := durable.Options{
+		Dir: filepath.Join(s.DataDir, datadir.RecordsDir), Node: s.NodeID, Address: d.address(),
+		Dial:     func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "raft") },
+		LogFiles: d.host.LogFiles, Fault: d.host.DiskFault, Log: log,
 	}
-	if len(s.Masters) < 2 && len(s.Join) == 0 {
-		close(m.done)
-		m.records = records(true)
-		if err := m.records.Open(ctx); err != nil {
+	m.wasEmpty = !durable.Exists(voter.Dir)
+	etcd := m.cluster.Member()
+	if d.membership().NewCluster || len(d.otherMasters()) == 0 && (etcd == nil || !etcd.Several()) {
+		voter.Bootstrap = true
+		if err := d.openRecords(ctx, voter); err != nil {
 			return err
 		}
-		if _, err := m.founds(ctx, s); err != nil {
-			return err
-		}
-		if backup != nil {
-			if err := backup.finish(ctx, m); err != nil {
-				return err
-			}
-		}
-		d.serveRecords()
-		close(m.ready)
 	} else {
-		go d.openRecords(life, records)
+		d.waitFor("a majority of the masters; %s", yr.RecoveryAdvice)
+		go func() { // close waits for m.done
+			if err := d.openRecords(life, voter); err != nil && life.Err() == nil {
+				d.fail(err)
+			}
+		}()
 	}
 	go func() { _ = m.rpc.Serve(d.peers.Listen("rpc")) }() // ends with Stop
 	if err := d.open(ctx, "leader", m.service); err != nil {
@@ -109,9 +101,26 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	}
 	d.running.Go(func() { d.tendMasters(life) })
 	d.running.Go(func() { d.watchMaster(life) })
-	d.running.Go(func() { d.serveAdmissions(life, d.peers.Listen(admitProtocol)) })
+	serveMasters(life, d, admitProtocol, m.admit)
+	serveMasters(life, d, forgetProtocol, d.forgetVoter)
 	d.step("records")
 	return nil
+}
+
+// openRegistry starts etcd. A master without a registry first waits until it can found one with the others, or join theirs.
+func (d *Daemon) openRegistry(ctx context.Context, log zerolog.Logger) error {
+	s, m := &d.plan.Settings, d.masters
+	peers, err := d.etcdPeers()
+	if err != nil {
+		return err
+	}
+	m.cluster = cluster.New(cluster.Options{
+		Dir: filepath.Join(s.DataDir, datadir.RegistryDir), Node: s.NodeID, Fsync: s.Fsync && !d.plan.Temporary,
+		QuotaBytes: s.Registry.QuotaBytes, Compaction: cluster.Compaction{Mode: s.Registry.CompactMode, Retention: s.Registry.CompactRetention},
+		TablePrefix: s.TablePrefix, Peers: peers, KV: d.host.Registry, Standby: true, Log: log,
+	})
+	d.closers = append(d.closers, closer{"etcd", m.cluster.Close})
+	return d.retry(ctx, "the other masters, because this one has no data yet", m.cluster.Open)
 }
 
 func (m *masters) isReady() bool {
@@ -165,16 +174,12 @@ func (d *Daemon) etcdPeers() (*cluster.Peers, error) {
 	for _, m := range s.Masters {
 		addresses = append(addresses, net.JoinHostPort(m.IP, strconv.Itoa(m.PeerPort)))
 	}
-	switch {
-	case len(s.Join) > 0:
-		p.Name, p.Join = string(s.NodeID), d.askAdmission
-		if len(addresses) > 0 {
-			p.Address = addresses[s.MasterIndex]
-		}
-		return p, nil
-	case len(addresses) < 2:
-		if len(addresses) == 1 {
-			p.Address = addresses[0]
+	if len(d.otherMasters()) > 0 && !d.membership().NewCluster {
+		p.Join = d.askAdmission
+	}
+	if len(addresses) < 2 {
+		if p.Join != nil {
+			p.Name = string(s.NodeID)
 		}
 		return p, nil
 	}
@@ -182,49 +187,94 @@ func (d *Daemon) etcdPeers() (*cluster.Peers, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Voters, p.Name, p.Address = voters, voters[self].Name, voters[self].Address
+	p.Voters, p.Name, p.Address, p.Survey = voters, voters[self].Name, voters[self].Address, d.survey
 	return p, nil
 }
 
 // founderKey names the master that begins the records; the others are added by it.
 const founderKey = "/yr/!/founder"
 
-// openRecords opens the records of one of several masters: one of them, whoever
-// is first, founds the group.
-func (d *Daemon) openRecords(life context.Context, records func(bootstrap bool) *durable.Group) {
-	m := d.masters
+// openRecords waits for the registry, learns the cluster's ID from it, and opens this master's voter.
+func (d *Daemon) openRecords(ctx context.Context, voter durable.Options) error {
+	m, restored := d.masters, d.membership().NewCluster
 	defer close(m.done)
-	if err := m.cluster.WaitReady(life); err != nil {
-		return
+	if err := m.cluster.WaitReady(ctx); err != nil {
+		return err
 	}
-	for {
-		founds, err := m.founds(life, &d.plan.Settings)
-		switch {
-		case life.Err() != nil:
-			return
-		case err != nil:
-			logf("the masters' registry does not answer: %v", err)
-			pause(life, time.Second)
-			continue
+	if restored {
+		if err := d.beginNewCluster(ctx, voter); err != nil {
+			return err
 		}
-		m.records = records(founds)
-		break
 	}
+	err := d.retry(ctx, "a majority of the masters", func(ctx context.Context) (err error) {
+		voter.Bootstrap, err = d.prepareVoter(ctx, voter.Bootstrap)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	voter.Listener = d.peers.Listen("raft")
+	m.records = durable.New(voter)
 	// Open does not return if the disk fails while Pebble opens, and the master would run without voting.
 	d.running.Go(func() {
 		select {
 		case <-m.records.Failed():
 			d.fail(m.records.Err())
 		case <-m.done:
-		case <-life.Done():
+		case <-d.done:
 		}
 	})
-	if err := m.records.Open(life); err != nil {
-		d.fail(yr.Wrap("open the records", yr.CodeOf(err), err))
-		return
+	if err := m.records.Open(ctx); err != nil {
+		return yr.Wrap("open the records", yr.CodeOf(err), err)
+	}
+	if err := d.checkName(); err != nil {
+		return err
+	}
+	if restored {
+		if err := d.finishNewCluster(ctx); err != nil {
+			return err
+		}
 	}
 	d.serveRecords()
 	close(m.ready)
+	return nil
+}
+
+// prepareVoter reports whether this master begins the records if it has none: the only master does, and of several the
+// first one to ask. Any other master with empty records gives up the vote that it may have had.
+func (d *Daemon) prepareVoter(ctx context.Context, only bool) (begins bool, err error) {
+	m, s := d.masters, &d.plan.Settings
+	if err := d.identifyCluster(ctx); err != nil {
+		return only, err
+	}
+	key, own := s.TablePrefix+founderKey, []byte(s.NodeID)
+	out, err := m.cluster.KV().Commit(ctx, []cluster.Condition{{Key: key}}, []cluster.Write{{Key: key, Value: own}})
+	if err != nil || only {
+		return only, err
+	}
+	known, err := m.cluster.Facts().Masters(ctx)
+	switch {
+	case err != nil:
+		return false, err
+	case len(known) == 0: // the records have never had a leader
+		return out.OK || bytes.Equal(out.Current[0].Value, own), nil
+	case m.wasEmpty:
+		return false, d.giveUpFormerVote(ctx, known)
+	}
+	return false, nil
+}
+
+// checkName fails if the records know this master under the name of an earlier start.
+func (d *Daemon) checkName() error {
+	s := &d.plan.Settings
+	text, _ := os.ReadFile(filepath.Join(s.DataDir, datadir.NameFile))
+	former := yr.Node(bytes.TrimSpace(text))
+	members, err := d.masters.records.Members()
+	_, wasMember := findMember(members, former)
+	if _, isMember := findMember(members, s.NodeID); wasMember && !isMember {
+		return yr.E("start", yr.ParamInvalid, "this master is called %q and cannot become %q; start it without values.node_id", former, s.NodeID)
+	}
+	return err
 }
 
 // serveRecords answers nodes that read and write records.
@@ -234,43 +284,11 @@ func (d *Daemon) serveRecords() {
 	go func() { _ = m.store.Serve(d.peers.Listen("records")) }() // ends with Stop
 }
 
-// founds reports whether this master begins the records. The first one to ask does.
-func (m *masters) founds(ctx context.Context, s *config.Settings) (bool, error) {
-	key, own := s.TablePrefix+founderKey, []byte(s.NodeID)
-	out, err := m.cluster.KV().Commit(ctx, []cluster.Condition{{Key: key}}, []cluster.Write{{Key: key, Value: own}})
-	return err == nil && (out.OK || string(out.Current[0].Value) == string(own)), err
-}
-
 func pause(ctx context.Context, how time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(how):
 	}
-}
-
-// voteTimeout bounds a new master's wait for its vote: it has all records to fetch first.
-const voteTimeout = 15 * time.Second
-
-// awaitVote waits until this master votes in the records. Whoever has started three masters
-// counts on any two of them from that moment.
-func (d *Daemon) awaitVote(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
-	defer cancel()
-	for !d.masters.votes(d.plan.Settings.NodeID) {
-		if pause(ctx, 10*time.Millisecond); ctx.Err() != nil {
-			d.warn("this master does not vote yet, and cannot stand in for another; `yr masters list` shows it as ready when it does")
-			return
-		}
-	}
-}
-
-// votes reports whether the node is a voter of the records, as far as this master knows.
-func (m *masters) votes(node yr.Node) bool {
-	if !(leadership{m}).open() {
-		return false
-	}
-	members, err := m.records.Members()
-	return err == nil && slices.ContainsFunc(members, func(v durable.Member) bool { return v.Node == node && v.Voter })
 }
 
 // watchMaster notices when the registry or the records can go on no longer.
@@ -291,71 +309,6 @@ func (d *Daemon) watchMaster(life context.Context) {
 	case <-m.records.Failed():
 		d.fail(m.records.Err())
 	}
-}
-
-// tendMasters keeps, on the leader, the list of masters and the voters what the
-// registered masters are.
-func (d *Daemon) tendMasters(life context.Context) {
-	m := d.masters
-	for life.Err() == nil {
-		if _, leading := (leadership{m}).Leading(); leading {
-			if err := d.tendOnce(life); err != nil && !errors.Is(err, context.Canceled) {
-				logf("the list of masters could not be brought up to date: %v", err)
-			}
-		} else if list, err := m.cluster.Facts().Masters(life); err == nil && len(list) > 0 {
-			addresses := make([]string, 0, len(list))
-			for _, one := range list {
-				addresses = append(addresses, one.Address)
-			}
-			m.list.Store(&addresses)
-		}
-		pause(life, time.Second)
-	}
-}
-
-// tendOnce makes every registered master a voter and names it to those who join.
-func (d *Daemon) tendOnce(ctx context.Context) error {
-	m := d.masters
-	nodes, err := m.cluster.Nodes().List(ctx)
-	if err != nil {
-		return err
-	}
-	known, err := m.cluster.Facts().Masters(ctx)
-	if err != nil {
-		return err
-	}
-	voters, err := m.records.Members()
-	if err != nil {
-		return err
-	}
-	var addresses []string
-	for _, n := range nodes {
-		if n.State == cluster.NodeLeft && m.revived[n.ID] < n.Incarnation {
-			m.revived[n.ID] = n.Incarnation
-			d.recover(ctx, n) // what outlives it goes on here
-		}
-		if !n.Master || n.State == cluster.NodeLeft {
-			continue
-		}
-		addresses = append(addresses, n.Address)
-		if n.State != cluster.NodeAlive {
-			continue
-		}
-		if !slices.ContainsFunc(known, func(k cluster.Master) bool { return k.Node == n.ID && k.Address == n.Address }) {
-			if err := m.cluster.Facts().PutMaster(ctx, cluster.Master{Node: n.ID, Name: string(n.ID), Address: n.Address}); err != nil {
-				return err
-			}
-		}
-		if !slices.ContainsFunc(voters, func(v durable.Member) bool { return v.Node == n.ID && v.Address == n.Address && v.Voter }) {
-			if err := m.records.AddVoter(ctx, n.ID, n.Address); err != nil {
-				return err
-			}
-		}
-	}
-	if len(addresses) > 0 {
-		m.list.Store(&addresses)
-	}
-	return nil
 }
 
 // leadership is the records' leadership as the leader's service asks for it.

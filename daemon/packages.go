@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 
+	"yr/pkg/datadir"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/telemetry"
@@ -12,7 +13,7 @@ import (
 // openPackages opens the zips of code, which stay while a registered function names them or a worker runs in them.
 func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher Launcher) error {
 	d.packages = packages.New(packages.Options{
-		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, "code"), Boot: bootID(),
+		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, datadir.CodeDir), Boot: bootID(),
 		Needed:      registered.Packages,
 		KeepsNeeded: d.plan.Master, InUse: launcher.Unpacked, Log: logs.For("function_agent"),
 	})

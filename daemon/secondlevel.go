@@ -6,21 +6,19 @@ import (
 	"encoding/hex"
 	"strings"
 
+	"yr/pkg/datadir"
 	"yr/store/secondlevel"
 )
 
 // openSecondLevel opens the place where values of keys outlive memory; nil if there is none.
 func (d *Daemon) openSecondLevel(ctx context.Context) (secondlevel.Level, error) {
 	s := &d.plan.Settings
-	identity, err := identityOf(s.DataDir)
-	if err != nil {
-		return nil, err
-	}
+	var err error
 	id := sha256.Sum256([]byte("second level " + s.SecondLevel.Cluster + " " + s.Token))
 	d.second, err = secondlevel.New(secondlevel.Options{
-		Config: s.SecondLevel, Records: d.records,
+		Config: s.SecondLevel, Records: d.records, Cluster: d.peers.Cluster(),
 		ID:      hex.EncodeToString(id[:4]), // too short to give the token away
-		Veteran: !strings.HasPrefix(identity, identityMark), Tidies: d.plan.Master, Resumed: d.child.Restarts() > 0,
+		Veteran: !strings.HasPrefix(d.identity, datadir.IdentityPrefix), Tidies: d.plan.Master, Resumed: d.child.Restarts() > 0,
 		Warn: func(format string, args ...any) {
 			if d.child.Restarts() > 0 { // it may come from the background then, and no start command listens
 				logf(format, args...)

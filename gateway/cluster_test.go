@@ -73,7 +73,7 @@ func (m *members) Leave(context.Context) error                 { return m.note("
 func (m *members) RemoveMaster(_ context.Context, node yr.Node) error {
 	return m.note("remove", string(node))
 }
-func (m *members) Backup(_ context.Context, w io.Writer) error { return m.backup(w) }
+func (m *members) Backup(_ context.Context, w io.Writer, _ bool) error { return m.backup(w) }
 func (m *members) Masters(context.Context) ([]api.MasterView, error) {
 	return []api.MasterView{{Node: "n1", Leader: true, State: "ready"}}, nil
 }
@@ -421,7 +421,7 @@ func TestMastersAndBackupsAreTheLeadersBusiness(t *testing.T) {
 		for _, at := range []*fixture{nodes[0], nodes[2]} {
 			m.backup = row.backup
 			var out bytes.Buffer
-			n, err := at.unix.Backup(ctx, &out)
+			n, err := at.unix.Backup(ctx, &out, false)
 			if row.says != "" {
 				require.ErrorContains(t, err, row.says, name)
 				continue

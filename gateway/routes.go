@@ -88,6 +88,7 @@ func clusterRows() []rule {
 		lists[api.MasterView](row("GET /yr/v1/masters", admin, whole, "The masters.")),
 		row("DELETE /yr/v1/masters/{node}", admin, whole, "Remove a master's vote.").gives(done{}),
 		row("GET /yr/v1/backup", admin, whole, "The durable state of the cluster. A backup that fails breaks the connection.").loud().gives(rawBytes),
+		row("GET /yr/v1/backup/local", admin, whole, "A backup of what this master has. It needs no majority, and may lack the last writes.").loud().gives(rawBytes),
 		row("GET /yr/v1/memory", admin, whole, "The MB that each worker of this node uses, by its ID.").gives(map[string]float64{}),
 		row("GET /yr/v1/counters", admin, whole, "This node's counters.").gives(counters{}),
 		lists[yr.LoadView](row("GET /yr/v1/load", admin, whole, "The counters and shared memory of every node. Two answers give rates.").query("local")),

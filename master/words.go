@@ -26,6 +26,9 @@ const (
 	LostAfter   = 4 * time.Second
 )
 
+// StartTimeout is how long a starting master waits for the other masters, and for its vote.
+const StartTimeout = 15 * time.Minute
+
 // MaxSample is the most neighbours that the answer to a report names.
 const MaxSample = 32
 
@@ -145,4 +148,10 @@ func parseVersion(s string) (v version, err error) {
 
 func badVersion(s string) error {
 	return yr.E("join", yr.VersionMismatch, "%s is not a version of yr", fmt.Sprintf("%.40q", s))
+}
+
+// CloneError refuses a node whose data directory is a copy of that of a running node.
+func CloneError(original yr.Node, address string) error {
+	return yr.E("join", yr.AlreadyRunning,
+		"this data directory is a copy of that of node %q, which runs at %s; `yr reset-node` makes this one a new node", original, address)
 }

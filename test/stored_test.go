@@ -179,10 +179,13 @@ func openRecords(t *testing.T, backup string) *durable.Group {
 	stream, err := os.Open(filepath.Join(dir, "records"))
 	require.NoError(t, err)
 	defer stream.Close()
-	group := durable.New(durable.Options{Dir: filepath.Join(dir, "group"), Node: "reader", Bootstrap: true, Clock: stoppedClock{}})
+	options := durable.Options{Dir: filepath.Join(dir, "group"), Node: "reader", Clock: stoppedClock{}}
+	require.NoError(t, durable.Unpack(stream, 0, options.Dir))
+	_, err = durable.Recover(options)
+	require.NoError(t, err)
+	group := durable.New(options)
 	require.NoError(t, group.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, group.Close(context.WithoutCancel(t.Context()))) })
-	require.NoError(t, group.Restore(t.Context(), stream))
 	return group
 }
 

@@ -38,8 +38,8 @@ type Cluster interface {
 	Masters(ctx context.Context) ([]MasterView, error)
 	// RemoveMaster takes a master's vote away, whether it lives or not.
 	RemoveMaster(ctx context.Context, node yr.Node) error
-	// Backup writes the durable state of the cluster.
-	Backup(ctx context.Context, w io.Writer) error
+	// Backup writes the durable state of the cluster. With local any master writes what it has, and needs no majority.
+	Backup(ctx context.Context, w io.Writer, local bool) error
 }
 
 // MasterView shows a master.
@@ -68,7 +68,8 @@ func (a *API) registerCluster(mux *http.ServeMux) {
 	mux.HandleFunc("POST /yr/v1/leave", a.several(a.leave))
 	mux.HandleFunc("GET /yr/v1/masters", a.atLeader(a.masters))
 	mux.HandleFunc("DELETE /yr/v1/masters/{node}", a.atLeader(a.removeMaster))
-	mux.HandleFunc("GET /yr/v1/backup", a.atLeader(a.backup))
+	mux.HandleFunc("GET /yr/v1/backup", a.atLeader(a.backup(false)))
+	mux.HandleFunc("GET /yr/v1/backup/local", a.several(a.backup(true)))
 }
 
 // several answers 501 where this node is alone.
@@ -177,17 +178,19 @@ func (a *API) done(w http.ResponseWriter, err error) {
 }
 
 // backup streams the backup. One that could not be written to its end breaks off.
-func (a *API) backup(w http.ResponseWriter, r *http.Request) {
-	out := &lateHeader{w: w}
-	err := a.options.Cluster.Backup(r.Context(), out)
-	switch {
-	case err == nil:
-		out.begin()
-	case !out.begun:
-		answer.Fail(w, err)
-	default:
-		a.options.Log.Warn().Err(err).Msg("a backup could not be written to its end")
-		panic(http.ErrAbortHandler)
+func (a *API) backup(local bool) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		out := &lateHeader{w: w}
+		err := a.options.Cluster.Backup(r.Context(), out, local)
+		switch {
+		case err == nil:
+			out.begin()
+		case !out.begun:
+			answer.Fail(w, err)
+		default:
+			a.options.Log.Warn().Err(err).Msg("a backup could not be written to its end")
+			panic(http.ErrAbortHandler)
+		}
 	}
 }
 

@@ -87,14 +87,18 @@ func (c *Client) RemoveMaster(ctx context.Context, node yr.Node) error {
 }
 
 // Backup copies the durable state of the cluster to w. What is written when it
-// fails is no backup.
-func (c *Client) Backup(ctx context.Context, w io.Writer) (int64, error) {
-	resp, err := c.at.Stream(ctx, http.MethodGet, "/yr/v1/backup", nil)
+// fails is no backup. With local it is the state of the master that is asked.
+func (c *Client) Backup(ctx context.Context, w io.Writer, local bool) (int64, error) {
+	path := "/yr/v1/backup"
+	if local {
+		path += "/local"
+	}
+	resp, err := c.at.Stream(ctx, http.MethodGet, path, nil)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	n, err := io.Copy(w, resp.Body)
+	n, err := io.CopyBuffer(struct{ io.Writer }{w}, resp.Body, make([]byte, 1<<20))
 	if err != nil {
 		return n, yr.Wrap("backup", yr.Communication, err)
 	}

@@ -56,8 +56,6 @@ const (
 	reportSpacing = 50 * time.Millisecond
 	// openPatience is how long Open looks for a leader if its context allows.
 	openPatience = 10 * time.Second
-	// masterJoinTimeout replaces it on a master, without which the others may have no majority to elect a leader.
-	masterJoinTimeout = time.Minute
 	// askPatience bounds a question whose context has no deadline.
 	askPatience = 10 * time.Second
 )
@@ -100,7 +98,7 @@ func New(o Options) *Client {
 }
 
 // Open registers this node and begins to report. It tries every master for ten
-// seconds (a minute if this node is a master) or until ctx ends. What waiting cannot
+// seconds (master.StartTimeout if this node is a master) or until ctx ends. What waiting cannot
 // cure fails at once: another live daemon has this node's id (AlreadyRunning), the
 // versions are too far apart (VersionMismatch), the token is wrong (Unauthorized).
 // If no master answers the code is InitConnection and the text names those that

@@ -58,6 +58,9 @@ func (c *Client) empty(ctx context.Context, node yr.Node, timeout time.Duration,
 			return yr.E("drain", yr.DeadlineExceeded, "node %q is not empty after %v", node, timeout)
 		}
 		drained, err := c.drainOnce(ctx, &masterpb.DrainRequest{Node: string(node), LeftMs: left.Milliseconds() + 1, End: end})
+		if yr.CodeOf(err) == yr.Communication && ctx.Err() == nil && time.Now().Before(over) {
+			err = nil // there may be a leader again in time
+		}
 		if err != nil || drained {
 			return err
 		}

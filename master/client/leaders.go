@@ -211,9 +211,19 @@ func (l *leaders) unanswered(ctx context.Context, last error) error {
 		return yr.Wrap("ask the leader", yr.Interrupted, context.Canceled)
 	}
 	if last != nil && !errors.Is(last, context.DeadlineExceeded) {
-		return yr.E("ask the leader", yr.Communication, "no master answered in time; the last said: %v", last)
+		return yr.E("ask the leader", yr.Communication, "no master answered in time; the last said: %v%s", last, l.advice())
 	}
-	return yr.E("ask the leader", yr.Communication, "no master answered in time (%s)", l.state())
+	return yr.E("ask the leader", yr.Communication, "no master answered in time (%s)%s", l.state(), l.advice())
+}
+
+// advice ends an error about a missing leader. It is empty if this node knows of fewer than three masters.
+func (l *leaders) advice() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.masters) < 3 {
+		return ""
+	}
+	return "; " + yr.RecoveryAdvice
 }
 
 // leader is the address to ask, and a channel that closes when that changes.

@@ -22,7 +22,7 @@ var errFenced = yr.E("report", yr.Communication, "the leader has declared this n
 func (c *Client) join(ctx context.Context) error {
 	timeout := openPatience
 	if c.options.Machine.Master {
-		timeout = masterJoinTimeout
+		timeout = master.StartTimeout // the others may have no majority without this one
 	}
 	try, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -38,6 +38,10 @@ func (c *Client) join(ctx context.Context) error {
 		}
 	}()
 	_, err := c.register(try)
+	// A master with a new disk may be back before its former self is declared dead.
+	for until := time.Now().Add(master.Silence + 2*time.Second); c.options.Machine.Master && yr.CodeOf(err) == yr.AlreadyRunning && time.Now().Before(until) && pause(try, searchLast); {
+		_, err = c.register(try)
+	}
 	cancel()
 	if hopeless := <-refused; err != nil && hopeless != nil {
 		return yr.Wrap("join", yr.CodeOf(hopeless), hopeless)
@@ -49,7 +53,7 @@ func (c *Client) join(ctx context.Context) error {
 		return yr.Wrap("join", yr.Interrupted, err)
 	case yr.CodeOf(err) == yr.Interrupted || yr.CodeOf(err) == yr.Communication:
 		return yr.E("join", yr.InitConnection,
-			"no master could be joined: %s; check that a master runs there, that its port is open, and that both are of the same cluster", c.leaders.state())
+			"no master could be joined: %s; check that a master runs there, that its port is open, and that both are of the same cluster%s", c.leaders.state(), c.leaders.advice())
 	}
 	return err
 }

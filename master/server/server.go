@@ -41,6 +41,9 @@ type Options struct {
 	// since the old one may have ended before it was done. ctx ends with the reign.
 	OnDead func(ctx context.Context, dead cluster.NodeRecord)
 
+	// Runs reports whether a daemon of that name answers as the owner of that address. nil: no node is taken for a clone.
+	Runs func(ctx context.Context, node yr.Node, address string) bool
+
 	// Overlap is how much longer than Leadership promises the former leader may go on
 	// after this one has begun. Nobody is declared dead and no slot is given away for
 	// that much longer.

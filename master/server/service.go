@@ -82,6 +82,9 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 		if err := master.Compatible(s.options.Version, machine.Version); err != nil {
 			return nil, err
 		}
+		if err := s.refuseClone(ctx, machine); err != nil {
+			return nil, err
+		}
 		record, err := s.write(ctx, r, func(ctx context.Context) (cluster.NodeRecord, error) {
 			return s.register(ctx, machine, q.GetIncarnation())
 		})
@@ -99,6 +102,22 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 			Tag: yr.Tag(record.Tag).String(), Incarnation: record.Incarnation, First: s.encode(r, answer),
 		}, nil
 	})
+}
+
+// refuseClone fails if another running node has the machine's identity. A node that has only moved is not kept waiting.
+func (s *Server) refuseClone(ctx context.Context, m master.Machine) error {
+	if s.options.Runs == nil {
+		return nil
+	}
+	s.mu.Lock()
+	same := s.table.WithIdentity(m.Identity)
+	s.mu.Unlock()
+	for _, n := range same {
+		if n.Address != m.Address && s.options.Runs(ctx, n.ID, n.Address) {
+			return master.CloneError(n.ID, n.Address)
+		}
+	}
+	return nil
 }
 
 // register gives a machine its next incarnation, higher than the one it had: a

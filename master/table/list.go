@@ -136,3 +136,13 @@ func (t *Table) Empty(id yr.Node, until time.Time) (drained bool) {
 	n.drain.until = until
 	return n.drain.empty
 }
+
+// WithIdentity returns the living nodes whose data directory has that identity.
+func (t *Table) WithIdentity(identity string) (records []cluster.NodeRecord) {
+	for _, n := range t.nodes {
+		if n.Identity == identity && n.State == cluster.NodeAlive {
+			records = append(records, n.NodeRecord)
+		}
+	}
+	return records
+}

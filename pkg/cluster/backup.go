@@ -69,7 +69,12 @@ func (m *Member) Salvage(ctx context.Context, w io.Writer) error {
 // voter that holds a backup. It belongs to a new cluster, so that members of the
 // lost one that turn up later cannot mix with it; it is grown like any other. A
 // Restore that is interrupted leaves dir as it was.
-func Restore(ctx context.Context, r io.Reader, dir string) (err error) {
+func Restore(ctx context.Context, r io.Reader, dir string) error {
+	return create(dir, func(database string) error { return copyDatabase(ctx, r, database) })
+}
+
+// create makes the directory of a new cluster's only voter around the database that write makes.
+func create(dir string, write func(database string) error) (err error) {
 	work := filepath.Join(dir, "restoring")
 	defer func() {
 		if err != nil {
@@ -92,7 +97,7 @@ func Restore(ctx context.Context, r io.Reader, dir string) (err error) {
 	if err := os.MkdirAll(datadir.ToSnapDir(work), 0o700); err != nil {
 		return err
 	}
-	if err := copyDatabase(ctx, r, datadir.ToBackendFileName(work)); err != nil {
+	if err := write(datadir.ToBackendFileName(work)); err != nil {
 		return err
 	}
 	if err := refound(work); err != nil {
@@ -118,22 +123,29 @@ func copyDatabase(ctx context.Context, r io.Reader, path string) error {
 	if err != nil {
 		return err
 	}
-	if size <= sumBytes || size%pageBytes != sumBytes {
-		return yr.E("restore the registry", yr.ParamInvalid, "%d bytes are no complete backup", size)
-	}
-	size -= sumBytes
-	want := make([]byte, sumBytes)
-	if _, err := f.ReadAt(want, size); err != nil {
+	if err := Verify(io.NewSectionReader(f, 0, size), size); err != nil {
 		return err
 	}
-	sum := sha256.New()
-	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, size)); err != nil {
+	return errors.Join(f.Truncate(size-sumBytes), f.Sync())
+}
+
+// Verify reads a backup of size bytes and checks its checksum.
+func Verify(r io.Reader, size int64) error {
+	const op = "verify the registry"
+	if size <= sumBytes || size%pageBytes != sumBytes {
+		return yr.E(op, yr.ParamInvalid, "%d bytes are no complete backup", size)
+	}
+	sum, want := sha256.New(), make([]byte, sumBytes)
+	if _, err := io.CopyN(sum, r, size-sumBytes); err != nil {
+		return err
+	}
+	if _, err := io.ReadFull(r, want); err != nil {
 		return err
 	}
 	if !bytes.Equal(sum.Sum(nil), want) {
-		return yr.E("restore the registry", yr.ParamInvalid, "the backup is damaged: its checksum does not fit")
+		return yr.E(op, yr.ParamInvalid, "the backup is damaged: its checksum does not fit")
 	}
-	return errors.Join(f.Truncate(size), f.Sync())
+	return nil
 }
 
 // reader ends with ctx.

@@ -27,7 +27,9 @@ func TestBackupAndRestore(t *testing.T) {
 	require.True(t, claimed)
 	_, err = old.Nodes().Register(ctx, node("a", "ia"))
 	require.NoError(t, err)
-	id, err := old.Facts().EnsureID(ctx)
+	_, err = old.Facts().EnsureID(ctx, "original")
+	require.NoError(t, err)
+	err = old.Facts().PutMaster(ctx, cluster.Master{Node: "a", Address: "a:1"})
 	require.NoError(t, err)
 	var backup bytes.Buffer
 	require.NoError(t, m.live[2].Backup(ctx, &backup), "any member can be asked")
@@ -59,9 +61,16 @@ func TestBackupAndRestore(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, ok, "it came after the backup")
 	require.Equal(t, old.Leader().Epoch()+1, c.Leader().Epoch(), "epochs go on")
-	again, err := c.Facts().ID(ctx)
+	require.NoError(t, c.BeginAnew(ctx, "copy", "identity"))
+	id, err := c.Facts().EnsureID(ctx, "another")
 	require.NoError(t, err)
-	require.Equal(t, id, again)
+	require.EqualValues(t, "copy", id)
+	a, _, err := c.Nodes().Get(ctx, "a")
+	require.NoError(t, err)
+	require.Equal(t, cluster.NodeDead, a.State)
+	known, err := c.Facts().Masters(ctx)
+	require.NoError(t, err)
+	require.Empty(t, known)
 	views, err := m.live[0].Members(ctx)
 	require.NoError(t, err)
 	require.Len(t, views, 1, "the lost masters are not waited for")
@@ -74,6 +83,28 @@ func TestBackupAndRestore(t *testing.T) {
 	m.kill(0)
 	put(t, m.live[1], "k", "v")
 	requireValue(t, m.live[2], "/yr/t/names//n", "\x01record")
+}
+
+// A power failure leaves a database that is older than the log.
+func TestRecoverAppliesTheLog(t *testing.T) {
+	t.Parallel()
+	lost, recovered := t.TempDir(), t.TempDir()
+	database := filepath.Join(lost, "etcd", "member", "snap", "db")
+	write := func(key string) {
+		m := openMember(t, lost)
+		put(t, m, key, "v")
+		require.NoError(t, m.Close(t.Context()))
+	}
+	write("in the database")
+	older, err := os.ReadFile(database)
+	require.NoError(t, err)
+	write("only in the log")
+	require.NoError(t, os.WriteFile(database, older, 0o600))
+
+	require.NoError(t, cluster.Recover(filepath.Join(lost, "etcd"), filepath.Join(recovered, "etcd")))
+	m := openMember(t, recovered)
+	requireValue(t, m, "in the database", "v")
+	requireValue(t, m, "only in the log", "v")
 }
 
 func TestDamagedBackups(t *testing.T) {

@@ -90,9 +90,9 @@ func (c *Cluster) Open(ctx context.Context) (err error) {
 	c.names = &Names{kv: kv, keys: keys, leader: c.leader}
 	c.config = &Config{kv: kv, keys: keys, leader: c.leader}
 	c.nodes = &Nodes{kv: kv, keys: keys, leader: c.leader, now: o.Now, random: o.Random}
-	c.facts = &Facts{kv: kv, keys: keys, leader: c.leader, random: o.Random}
+	c.facts = &Facts{kv: kv, keys: keys, leader: c.leader}
 	c.slots = &Slots{kv: kv, keys: keys, leader: c.leader}
-	if o.Standby || c.member != nil && c.member.several() {
+	if o.Standby || c.member != nil && c.member.Several() {
 		return nil
 	}
 	if _, err := c.leader.TakeOver(ctx); err != nil {

@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
-	"io"
 	"sort"
 
 	"yr/pkg/yr"
@@ -15,7 +13,6 @@ type Facts struct {
 	kv     KV
 	keys   keyspace
 	leader *Leader
-	random io.Reader
 }
 
 // Master is how a master is found, by nodes that join and by nodes that have lost
@@ -31,8 +28,8 @@ type Master struct {
 const MaxMasters = 16
 
 type idRecord struct {
-	V  int    `json:"v"`
-	ID string `json:"id"`
+	V  int          `json:"v"`
+	ID yr.ClusterID `json:"id"`
 }
 
 type mastersRecord struct {
@@ -40,40 +37,18 @@ type mastersRecord struct {
 	Masters []Master `json:"masters"`
 }
 
-// ID is the random name of this cluster, "" if no leader has given it one yet.
-func (f *Facts) ID(ctx context.Context) (string, error) {
-	var r idRecord
-	entry, ok, err := f.kv.Get(ctx, f.keys.clusterID())
-	if err != nil || !ok {
+// EnsureID returns the cluster's ID. If the cluster has none yet, it gets the proposed one. Any master may call it.
+func (f *Facts) EnsureID(ctx context.Context, proposed yr.ClusterID) (yr.ClusterID, error) {
+	key, r := f.keys.clusterID(), idRecord{V: formatVersion, ID: proposed}
+	value, err := json.Marshal(r)
+	if err != nil {
 		return "", err
 	}
-	err = decode(entry.Key, entry.Value, &r)
+	outcome, err := f.kv.Commit(ctx, []Condition{{Key: key}}, []Write{{Key: key, Value: value}})
+	if err == nil && !outcome.OK {
+		err = decode(key, outcome.Current[0].Value, &r)
+	}
 	return r.ID, err
-}
-
-// EnsureID gives the cluster a name, unless it has one, and returns it.
-func (f *Facts) EnsureID(ctx context.Context) (string, error) {
-	key := f.keys.clusterID()
-	if id, err := f.ID(ctx); err != nil || id != "" {
-		return id, err
-	}
-	raw := make([]byte, 8)
-	if _, err := io.ReadFull(f.random, raw); err != nil {
-		return "", yr.Wrap("name the cluster", yr.Internal, err)
-	}
-	id := hex.EncodeToString(raw)
-	value, err := json.Marshal(idRecord{V: formatVersion, ID: id})
-	if err != nil {
-		return "", err
-	}
-	outcome, err := f.leader.Commit(ctx, []Condition{{Key: key}}, []Write{{Key: key, Value: value}})
-	if err != nil {
-		return "", err
-	}
-	if !outcome.OK {
-		return f.ID(ctx)
-	}
-	return id, nil
 }
 
 // Masters are the masters by their names.

@@ -98,7 +98,7 @@ func (m *Member) startError(p plan, err error) error {
 
 // ErrRemoved is why a member fails that the others have removed.
 var ErrRemoved = yr.E("etcd", yr.ParamInvalid,
-	"this master was removed from the cluster; to let it come back, move its etcd directory away and start it again as a new one")
+	"this master was removed from the cluster; to let it come back, run `yr reset-node` and start it again")
 
 // ErrNoQuorum is inside the error of a request for which no majority of the
 // masters could be found. The cluster goes on by itself once one is back.
@@ -131,7 +131,7 @@ func (m *Member) requestError(op string, err error) error {
 	missing := m.prober.missing()
 	switch {
 	case len(missing) > 0 && len(missing) > len(m.otherVoters())/2:
-		return &yr.Error{Op: op, Code: yr.Communication, Msg: describe(missing) + " cannot be reached", Err: fmt.Errorf("%w: %w", ErrNoQuorum, err)}
+		return &yr.Error{Op: op, Code: yr.Communication, Msg: describe(missing) + " cannot be reached; " + yr.RecoveryAdvice, Err: fmt.Errorf("%w: %w", ErrNoQuorum, err)}
 	default:
 		return &yr.Error{Op: op, Code: yr.Communication, Msg: "the masters have not agreed in time; they may be electing a leader", Err: err}
 	}

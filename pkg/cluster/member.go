@@ -201,8 +201,8 @@ func (m *Member) Err() error {
 	}
 }
 
-// several reports whether this member is, or starts as, one of several.
-func (m *Member) several() bool {
+// Several reports whether this member is, or starts as, one of several.
+func (m *Member) Several() bool {
 	e := m.engine.Load()
 	return e != nil && e.plan.several
 }

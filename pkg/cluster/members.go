@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -67,7 +68,8 @@ func (m *Member) Members(ctx context.Context) ([]MemberView, error) {
 // AddMember admits a master at address (host:peer_port) to the cluster, as a
 // learner, and returns the initial cluster with which it starts. A master that
 // has been alone is first made reachable for the others (see grow). It may be
-// called again, with the same arguments, until the new one has started.
+// called again, with the same arguments, until the new one has started. The caller's directory is empty, so an
+// earlier member at that address is removed first, unless it answers.
 func (m *Member) AddMember(ctx context.Context, name, address string) (initialCluster string, err error) {
 	if _, _, err := net.SplitHostPort(address); err != nil || name == "" || strings.ContainsAny(name+address, ",=/") {
 		return "", yr.E("add a master", yr.ParamInvalid, "a master needs a name and a peer address host:port, not %q and %q", name, address)
@@ -87,9 +89,18 @@ func (m *Member) AddMember(ctx context.Context, name, address string) (initialCl
 		return "", err
 	}
 	if known != nil && known.IsStarted() {
-		return "", yr.E("add a master", yr.AlreadyRunning, "%s (%s) is a master already; if its data is lost, remove it first", known.Name, address)
+		if m.prober.anyAnswers(ctx, []Voter{{known.Name, address}}) {
+			return "", yr.E("add a master", yr.AlreadyRunning, "%s (%s) is a running master already", known.Name, address)
+		}
+		if err := m.RemoveMember(ctx, known.ID.String()); err != nil {
+			return "", err
+		}
+		known = nil
 	}
 	if known == nil {
+		if err := m.makeRoomForLearner(ctx, e); err != nil {
+			return "", err
+		}
 		err = m.insist(ctx, func(ctx context.Context) error {
 			_, err := e.client.MemberAddAsLearner(ctx, []string{peerURL(address)})
 			return err
@@ -99,6 +110,35 @@ func (m *Member) AddMember(ctx context.Context, name, address string) (initialCl
 		}
 	}
 	return writeCluster(e.members(), name, address), nil
+}
+
+// makeRoomForLearner removes a learner that has run and no longer answers, if no further learner is allowed.
+func (m *Member) makeRoomForLearner(ctx context.Context, e *engine) error {
+	learners := slices.DeleteFunc(e.members(), func(member *membership.Member) bool { return !member.IsLearner })
+	if len(learners) < maxLearners {
+		return nil
+	}
+	for _, l := range learners {
+		if l.IsStarted() && !m.prober.anyAnswers(ctx, []Voter{{l.Name, addressOf(l)}}) {
+			return m.RemoveMember(ctx, l.ID.String())
+		}
+	}
+	return nil
+}
+
+// Voters returns how many members vote, and whether this one does, as far as it knows.
+func (m *Member) Voters(ctx context.Context) (count int, self bool, err error) {
+	e, err := m.usable(ctx)
+	if err != nil {
+		return 0, false, err
+	}
+	for _, member := range e.members() {
+		if !member.IsLearner {
+			count++
+			self = self || member.ID == e.etcd.Server.MemberID()
+		}
+	}
+	return count, self, nil
 }
 
 // PromoteMember makes a learner, named by its id, name or address, a voter. A
@@ -152,8 +192,11 @@ func (m *Member) grow(ctx context.Context) error {
 	m.change.Lock()
 	defer m.change.Unlock()
 	e := m.engine.Load()
-	if e == nil || e.plan.several || m.Err() != nil {
+	if e == nil || m.Err() != nil {
 		return m.Err()
+	}
+	if e.plan.several {
+		return m.markGrown() // it may be one of several only by its configuration so far
 	}
 	if m.options.Peers == nil {
 		return yr.E("add a master", yr.ParamInvalid, "this master has no peer address; set values.etcd.address and restart it")

@@ -212,6 +212,19 @@ func (n *Nodes) SetCordoned(ctx context.Context, id yr.Node, on bool) (NodeRecor
 	})
 }
 
+// Demote marks a node as no master, until it registers as one again. A node without a record is no error.
+func (n *Nodes) Demote(ctx context.Context, id yr.Node) error {
+	_, err := n.change(ctx, "demote", id, func(r *NodeRecord) (bool, error) {
+		was := r.Master
+		r.Master = false
+		return was, nil
+	})
+	if errors.Is(err, ErrFenced) {
+		return nil
+	}
+	return err
+}
+
 // Forget removes the record of an incarnation that is dead or has left. Its tag
 // and its number are never given out again. A record that is not there is no error.
 func (n *Nodes) Forget(ctx context.Context, id yr.Node, incarnation uint64) error {

@@ -228,17 +228,12 @@ func TestFacts(t *testing.T) {
 	onEvery(t, func(t *testing.T, kv cluster.KV) {
 		ctx := t.Context()
 		c := openCluster(t, kv, "m")
-		id, err := c.Facts().ID(ctx)
-		require.NoError(t, err)
-		require.Empty(t, id)
-		id, err = c.Facts().EnsureID(ctx)
-		require.NoError(t, err)
-		require.Len(t, id, 16)
-		again, err := openCluster(t, kv, "other").Facts().EnsureID(ctx)
-		require.NoError(t, err)
-		require.Equal(t, id, again)
-		_, err = c.Facts().EnsureID(ctx)
-		require.NoError(t, err, "reading needs no leader")
+		openCluster(t, kv, "other")
+		for _, proposed := range []yr.ClusterID{"first", "second"} {
+			id, err := c.Facts().EnsureID(ctx, proposed)
+			require.NoError(t, err, "it needs no leader")
+			require.EqualValues(t, "first", id)
+		}
 
 		c = openCluster(t, kv, "m")
 		for _, m := range []cluster.Master{{Node: "n2", Name: "etcd1", Address: "b:1"}, {Node: "n1", Name: "etcd0", Address: "a:1"}, {Node: "n2", Name: "etcd1", Address: "c:1", Peer: "c:2"}} {
@@ -273,7 +268,6 @@ func TestAStaleLeaderCannotTouchNodesOrFacts(t *testing.T) {
 				_, err := old.Nodes().Restrain(ctx, "a", 1, cluster.Restraint{Evicted: true})
 				return err
 			},
-			"id":      func() error { _, err := old.Facts().EnsureID(ctx); return err },
 			"masters": func() error { return old.Facts().PutMaster(ctx, cluster.Master{Node: "n", Address: "a"}) },
 		} {
 			require.ErrorIs(t, write(), cluster.ErrStale, name)

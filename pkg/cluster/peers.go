@@ -65,6 +65,11 @@ type Peers struct {
 	// alone: the master is alone, and listens only once it has been grown.
 	Voters []Voter
 
+	// Survey asks all other Voters, before this one founds a cluster with them, and fails unless all answer. It returns a
+	// token that each of them computes alike and no other cluster has, and whether one of them has a registry already.
+	// nil: this master founds a cluster unless another one's etcd answers.
+	Survey func(ctx context.Context) (token string, founded bool, err error)
+
 	// Join asks the existing cluster to admit this master and returns the initial
 	// cluster for it: AddMember, called on any member. It is called by Open, if the
 	// data directory is empty and either no other voters are configured or they

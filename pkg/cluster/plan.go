@@ -13,15 +13,12 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
-	"go.etcd.io/etcd/server/v3/storage/datadir"
-	"go.etcd.io/etcd/server/v3/storage/wal"
 
 	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
-// foundingToken is part of what several configured masters derive the cluster's
-// id from, each for itself.
+// foundingToken is what several configured masters derive the cluster's id from, unless Peers.Survey gives another.
 const foundingToken = "etcd-cluster-1" //nolint:gosec // a name, not a secret
 
 // A voter that is alone has a name instead of an address; growing replaces it.
@@ -52,7 +49,7 @@ func (m *Member) plan(ctx context.Context) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	fresh := !wal.Exist(datadir.ToWALDir(m.options.Dir))
+	fresh := !Exists(m.options.Dir)
 	if peers == nil {
 		if grown {
 			return plan{}, yr.E("start etcd", yr.ParamInvalid, "%s belongs to one of several masters, and no peer address is configured for it; set values.etcd.address", m.options.Dir)
@@ -83,26 +80,36 @@ func severalPlan(p *Peers, cluster, state string) plan {
 	return plan{several: true, fresh: true, name: p.name(), cluster: cluster, token: foundingToken, state: state}
 }
 
-// enter founds a cluster with the other voters, or joins the one they have.
+// enter founds a cluster with the other voters, or joins the one they have. Errors with the code Communication may pass.
 func (m *Member) enter(ctx context.Context, peers *Peers) (plan, error) {
 	founding := severalPlan(peers, peers.initialCluster(), embed.ClusterStateFlagNew)
 	join := len(peers.Voters) < 2
+	var doubt error // why this master must not found a cluster unless another founder answers
+	if !join && peers.Survey != nil {
+		var founded bool
+		if founding.token, founded, doubt = peers.Survey(ctx); founded && doubt == nil {
+			doubt = yr.E("join the masters", yr.Communication, "another master has a registry, which does not answer at its peer port")
+		}
+	}
 	answers, errs := m.prober.askAll(ctx, peers.others())
 	for i, a := range answers {
 		if errs[i] != nil {
 			continue
 		}
-		id, err := foundedID(founding.cluster)
+		id, err := foundedID(founding)
 		if err != nil {
 			return plan{}, yr.Wrap("masters", yr.ParamInvalid, err)
 		}
-		if a.cluster != id {
-			join = true // they have a cluster that was not founded by this configuration
-		} else if started(a.members, peers.Address) {
+		ranBefore := started(a.members, peers.Address)
+		if ranBefore && peers.Join == nil {
 			return plan{}, yr.E("start etcd", yr.DiskFailed,
 				"the other masters know %s (%s), but %s is empty; remove the old one from the cluster and let this one join, or restore the directory",
 				peers.name(), peers.Address, m.options.Dir)
 		}
+		join, doubt = join || ranBefore || a.cluster != id, nil
+	}
+	if doubt != nil {
+		return plan{}, doubt
 	}
 	if !join {
 		return founding, m.markGrown()
@@ -172,12 +179,12 @@ func (m *Member) agree(ctx context.Context, cluster string) error {
 }
 
 // foundedID is the id of the cluster that these voters found together.
-func foundedID(cluster string) (string, error) {
-	urls, err := types.NewURLsMap(cluster)
+func foundedID(p plan) (string, error) {
+	urls, err := types.NewURLsMap(p.cluster)
 	if err != nil {
 		return "", err
 	}
-	c, err := membership.NewClusterFromURLsMap(nil, foundingToken, urls)
+	c, err := membership.NewClusterFromURLsMap(nil, p.token, urls)
 	if err != nil {
 		return "", err
 	}
@@ -219,7 +226,7 @@ func (e *engine) checkCluster(ctx context.Context) error {
 	for i, a := range answers {
 		if errs[i] == nil && a.cluster != e.etcd.Server.Cluster().ID().String() {
 			return &yr.Error{Op: "start etcd", Code: yr.ParamInvalid, Err: ErrOtherCluster,
-				Msg: describe(strangers[i:i+1]) + " and this master have separate clusters; move the etcd directory of the one away that holds nothing, and let it join the other"}
+				Msg: describe(strangers[i:i+1]) + " and this master have separate clusters; run `yr reset-node` on the one whose data is not wanted, and start it again"}
 		}
 	}
 	return nil

@@ -215,7 +215,7 @@ func ended(ctx context.Context, sent bool, last error) error {
 	if sent {
 		sentinel = ErrUnknown
 	}
-	return &yr.Error{Op: sentinel.Op, Code: sentinel.Code, Msg: "the last voter that was asked: " + last.Error(), Err: errors.Join(sentinel, ctx.Err())}
+	return &yr.Error{Op: sentinel.Op, Code: sentinel.Code, Msg: "the last voter that was asked: " + last.Error() + "; " + yr.RecoveryAdvice, Err: errors.Join(sentinel, ctx.Err())}
 }
 
 func (c *Client) askOnce(ctx context.Context, size int, try attempt, sent *bool) error {

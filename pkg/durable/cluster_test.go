@@ -443,12 +443,11 @@ func TestABackupHasNothingThatWasReplaced(t *testing.T) {
 	t.Parallel()
 	g := openCluster(t, 1, nil).leader()
 	const old, present = "QZXWJKVBNMPL7362", "h8d1f5s9a0g4ytre"
-	var backup bytes.Buffer
+	var backup []byte
 	for _, value := range []string{old, present} { // the first backup brings the old one into a table
 		apply(t, g, Txn{Do: []Write{put("a", value)}})
-		backup.Reset()
-		require.NoError(t, g.Backup(t.Context(), &backup))
-		require.True(t, bytes.Contains(backup.Bytes(), []byte(value)))
+		backup = backupOf(t, g.Group)
+		require.True(t, bytes.Contains(backup, []byte(value)))
 	}
-	require.False(t, bytes.Contains(backup.Bytes(), []byte(old)))
+	require.False(t, bytes.Contains(backup, []byte(old)))
 }

@@ -1,7 +1,6 @@
 package durable
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
@@ -20,20 +19,19 @@ func TestAFirstStartCutOffAfterItsTerm(t *testing.T) {
 	apply(t, openLone(t, Options{Dir: dir}), Txn{Do: []Write{put("a", "1")}})
 }
 
-func TestARestoreCutOffBeforeTheLogWasEmptied(t *testing.T) {
+func TestARecoveryCutOffBeforeTheLogWasEmptied(t *testing.T) {
 	t.Parallel()
 	dir, ctx := t.TempDir(), t.Context()
 	log, earlier := filepath.Join(dir, "log"), filepath.Join(t.TempDir(), "log")
 	g := openLone(t, Options{Dir: dir})
 	apply(t, g, Txn{Do: []Write{put("a", "1")}})
-	var backup bytes.Buffer
-	require.NoError(t, g.Backup(ctx, &backup))
-	require.NoError(t, os.CopyFS(earlier, os.DirFS(log)))
-	require.NoError(t, g.Restore(ctx, &backup))
 	require.NoError(t, g.Close(ctx))
+	require.NoError(t, os.CopyFS(earlier, os.DirFS(log)))
+	must(Recover(g.options))
 	require.NoError(t, os.RemoveAll(log))
 	require.NoError(t, os.Rename(earlier, log))
 
+	must(Recover(g.options))
 	g = openLone(t, Options{Dir: dir})
 	apply(t, g, Txn{Do: []Write{put("b", "2")}})
 	require.Len(t, must(g.Range(ctx, "", "", 0)).Records, 2)

@@ -230,7 +230,7 @@ func (g *Group) startRaft() error {
 	config.NoSnapshotRestoreOnStart = true // the tables are durable themselves
 	config.NoLegacyTelemetry = true
 
-	g.streams = newStreams(o, g.blobs, func() uint64 { return g.fsm.m.index.Load() })
+	g.streams = newStreams(o, g.blobs, g.progress)
 	g.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: g.streams, MaxPool: 3, Timeout: max(2*time.Second, 4*o.Heartbeat), Logger: config.Logger,
 		// No pipelining: when Raft 1.8 gives a pipeline up while it is full, its sender

@@ -362,51 +362,6 @@ func TestCompactedHistory(t *testing.T) {
 	require.NoError(t, m.Check(t.Context()))
 }
 
-func TestBackupAndRestore(t *testing.T) {
-	t.Parallel()
-	c := openCluster(t, 3, nil)
-	ctx := t.Context()
-	client := c.client("client")
-	big := bytes.Repeat([]byte("big"), MaxInline)
-	lease, err := client.Grant(ctx, time.Hour)
-	require.NoError(t, err)
-	apply(t, client, Txn{Do: []Write{put("a", "1"), {Key: "big", Value: big}, {Key: "leased", Lease: lease}}})
-	var backup bytes.Buffer
-	require.NoError(t, c.leader().Backup(ctx, &backup))
-
-	require.NoError(t, Delete(ctx, client, "big"))
-	after, err := Put(ctx, client, "a", []byte("2"))
-	require.NoError(t, err)
-	require.NoError(t, c.leader().Restore(ctx, bytes.NewReader(backup.Bytes())))
-	for _, v := range c.voters {
-		c.eventually("every voter has the state", func() bool {
-			r, ok, err := v.find("a")
-			return err == nil && ok && string(r.value) == "1" && v.Check(ctx) == nil
-		})
-	}
-	r, _, err := client.Get(ctx, "big")
-	require.NoError(t, err)
-	require.True(t, bytes.Equal(big, r.Value))
-	next, err := Put(ctx, client, "b", nil)
-	require.NoError(t, err)
-	require.Greater(t, next, after, "no revision is given twice")
-	require.NoError(t, client.Renew(ctx, lease))
-
-	damaged := bytes.Clone(backup.Bytes())
-	damaged[len(damaged)-10] ^= 1
-	require.ErrorIs(t, c.leader().Restore(ctx, bytes.NewReader(damaged)), ErrCorrupt)
-	_, _, err = client.Get(ctx, "b")
-	require.NoError(t, err, "a damaged backup changes nothing")
-
-	fresh := openLone(t, Options{})
-	require.NoError(t, fresh.Restore(ctx, bytes.NewReader(backup.Bytes())))
-	r, _, err = fresh.Get(ctx, "big")
-	require.NoError(t, err)
-	require.True(t, bytes.Equal(big, r.Value), "a new group takes it too")
-	other := openLone(t, Options{Group: 7})
-	require.ErrorIs(t, other.Restore(ctx, bytes.NewReader(backup.Bytes())), ErrFormat, "of another group")
-}
-
 func TestFailedSyncStopsTheVoter(t *testing.T) {
 	t.Parallel()
 	c := openCluster(t, 3, nil)

@@ -28,11 +28,15 @@ func (g *Group) Members() ([]Member, error) {
 		return nil, err
 	}
 	_, leader := g.raft.LeaderWithID()
+	return membersOf(c, leader), nil
+}
+
+func membersOf(c raft.Configuration, leader raft.ServerID) []Member {
 	members := make([]Member, len(c.Servers))
 	for i, s := range c.Servers {
 		members[i] = Member{Node: yr.Node(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter, Leader: s.ID == leader}
 	}
-	return members, nil
+	return members
 }
 
 // learnerLag is how many log entries a learner may be behind when it gets its vote.
@@ -43,22 +47,29 @@ const learnerLag = 64
 // the group down. Only the leader can do it; when ctx ends first the node stays a
 // learner, and AddVoter may be called again.
 func (g *Group) AddVoter(ctx context.Context, node yr.Node, address string) error {
-	if err := g.leads(ctx); err != nil {
+	if err := g.AddLearner(ctx, node, address); err != nil {
+		return err
+	}
+	if err := g.CaughtUp(ctx, address); err != nil {
 		return err
 	}
 	id, to := raft.ServerID(node), raft.ServerAddress(address)
-	if err := g.changeMembers(ctx, func() raft.IndexFuture { return g.raft.AddNonvoter(id, to, 0, 0) }); err != nil {
-		return err
-	}
-	if err := g.caughtUp(ctx, address); err != nil {
-		return err
-	}
 	g.alone.Store(false) // before anybody else could be elected
 	err := g.changeMembers(ctx, func() raft.IndexFuture { return g.raft.AddVoter(id, to, 0, 0) })
 	if c, e := g.configuration(); e == nil {
 		g.votersChanged(c)
 	}
 	return err
+}
+
+// AddLearner adds a node that gets the log and no vote. A member of that name only gets the address, and keeps its vote.
+func (g *Group) AddLearner(ctx context.Context, node yr.Node, address string) error {
+	if err := g.leads(ctx); err != nil {
+		return err
+	}
+	return g.changeMembers(ctx, func() raft.IndexFuture {
+		return g.raft.AddNonvoter(raft.ServerID(node), raft.ServerAddress(address), 0, 0)
+	})
 }
 
 // RemoveVoter removes a node, dead or alive. Removing the leader itself makes it
@@ -145,14 +156,14 @@ func (g *Group) await(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// caughtUp waits until a learner has nearly all of the log.
-func (g *Group) caughtUp(ctx context.Context, address string) error {
+// CaughtUp waits until a learner has nearly all of the log, and all its large values.
+func (g *Group) CaughtUp(ctx context.Context, address string) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		goal := g.fsm.m.index.Load()
 		at, err := g.streams.progress(ctx, address)
-		if err == nil && at+learnerLag >= goal {
+		if err == nil && at+learnerLag >= goal && (at > 0 || goal == 0) {
 			return nil
 		}
 		select {
@@ -166,4 +177,15 @@ func (g *Group) caughtUp(ctx context.Context, address string) error {
 			return g.notLeader()
 		}
 	}
+}
+
+// progress is the index of the last entry that this member has applied, or 0 while it lacks large values.
+func (g *Group) progress() uint64 {
+	index := g.fsm.m.index.Load()
+	g.fetch.mu.Lock()
+	defer g.fetch.mu.Unlock()
+	if len(g.fetch.wanted) > 0 {
+		return 0
+	}
+	return index
 }

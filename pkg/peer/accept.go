@@ -233,7 +233,7 @@ func (p *Peers) host(st *stranger, sock *socket) {
 		err = p.serve(g, t, hello.protocol)
 	}
 	if err != nil && !p.quiet(err) {
-		p.opt.Log.Warn().Err(err).Str("peer", string(hello.node)).Str("protocol", hello.protocol).Msg("a connection of a peer ended")
+		p.noisy.Warn().Err(err).Str("peer", string(hello.node)).Str("protocol", hello.protocol).Msg("a connection of a peer ended")
 	}
 }
 
@@ -259,7 +259,12 @@ func (p *Peers) quiet(err error) bool {
 
 // check looks at who wants to come in.
 func (p *Peers) check(hello *message) error {
+	p.mu.Lock()
+	foreign := p.checkCluster(identityOf(hello))
+	p.mu.Unlock()
 	switch {
+	case foreign != nil:
+		return foreign
 	case hello.node == "":
 		return malformed("a peer without a name")
 	case hello.expect != "" && hello.expect != p.opt.Node:
@@ -279,6 +284,9 @@ func (p *Peers) admit(g *accepted) error {
 	defer p.mu.Unlock()
 	if p.closed || !p.opened {
 		return refuse(refusedEarly, "node %q is starting or closing", p.opt.Node)
+	}
+	if err := p.checkCluster(g.who); err != nil { // the ID may have been set since check
+		return err
 	}
 	of := p.accepted[g.who.node]
 	if len(of) >= MaxConnections {

@@ -23,7 +23,7 @@ const Preamble = "YRP1"
 // The versions of the protocol between nodes that this build speaks. A build
 // speaks its own and the one before it, so nodes one version apart work together.
 const (
-	Version       = 1
+	Version       = 2
 	OldestVersion = 1
 )
 

@@ -19,6 +19,8 @@ var (
 	ErrSameNode = errors.New("two processes have one node id")
 	// ErrOtherNode says that somebody else answered at a node's address.
 	ErrOtherNode = errors.New("another node answers at this address")
+	// ErrOtherCluster says that the two ends have the same token and different cluster IDs.
+	ErrOtherCluster = errors.New("the nodes belong to different clusters")
 	// ErrProtocol says that the other end does not serve what was asked for.
 	ErrProtocol = errors.New("this protocol is not served here")
 	// ErrBusy says that the other end has as many connections as it takes.
@@ -45,6 +47,7 @@ const (
 	refusedBusy    reason = 7
 	refusedEarly   reason = 8
 	refusedPlain   reason = 9
+	refusedCluster reason = 10
 )
 
 var refusals = map[reason]struct {
@@ -60,6 +63,7 @@ var refusals = map[reason]struct {
 	refusedBusy:    {ErrBusy, yr.RateLimited},
 	refusedEarly:   {ErrNotReady, yr.Communication},
 	refusedPlain:   {ErrTLS, yr.InitConnection},
+	refusedCluster: {ErrOtherCluster, yr.InitConnection},
 }
 
 // refuse makes the error of a refusal, by us or by the peer.

@@ -85,6 +85,7 @@ func binding(conn net.Conn) ([]byte, error) {
 // identity is who one end of a connection is.
 type identity struct {
 	node        yr.Node
+	cluster     yr.ClusterID
 	address     string
 	software    string
 	incarnation uint64
@@ -93,12 +94,12 @@ type identity struct {
 }
 
 func (id *identity) fill(m *message) {
-	m.node, m.address, m.software = id.node, id.address, id.software
+	m.node, m.cluster, m.address, m.software = id.node, id.cluster, id.address, id.software
 	m.incarnation, m.generation, m.boot = id.incarnation, id.generation, id.boot
 }
 
 func identityOf(m *message) identity {
-	return identity{node: m.node, address: m.address, software: m.software,
+	return identity{node: m.node, cluster: m.cluster, address: m.address, software: m.software,
 		incarnation: m.incarnation, generation: m.generation, boot: m.boot}
 }
 
@@ -120,7 +121,9 @@ func (p *Peers) greet(conn net.Conn, own identity, protocol string, expect yr.No
 	if err != nil {
 		return nil, err
 	}
-	hello := message{kind: kindHello, oldest: p.speaks.oldest, newest: p.speaks.newest, protocol: protocol, expect: expect}
+	own.cluster = p.Cluster()
+	ours := p.versions(own.cluster)
+	hello := message{kind: kindHello, oldest: ours.oldest, newest: ours.newest, protocol: protocol, expect: expect}
 	own.fill(&hello)
 	_, _ = rand.Read(hello.nonce[:]) // never fails on Linux
 	t := transcript{key: p.secret, said: bound}
@@ -167,7 +170,7 @@ func (p *Peers) checkAnswer(m *message, expect yr.Node) error {
 	if m.node == p.opt.Node && m.boot != p.boot {
 		return refuse(refusedSame, "another process calls itself %q as this one does; give each node its own id (values.node_id)", m.node)
 	}
-	return nil
+	return p.learnCluster(identityOf(m))
 }
 
 // notAPeer explains a connection that ended where an answer was due.
@@ -220,11 +223,11 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 		p.turnAway(conn, err)
 		return nil, nil, err
 	}
-	theirs := speaks{hello.oldest, hello.newest}
-	version := p.speaks.common(theirs)
+	ours, theirs := p.versions(p.Cluster()), speaks{hello.oldest, hello.newest}
+	version := ours.common(theirs)
 	if version == 0 {
 		err := refuse(refusedVersion, "node %q (yr %s) speaks versions %d to %d of the protocol between nodes, node %q (yr %s) speaks %d to %d; upgrade the older one, one version at a time",
-			hello.node, hello.software, theirs.oldest, theirs.newest, p.opt.Node, p.opt.Version, p.speaks.oldest, p.speaks.newest)
+			hello.node, hello.software, theirs.oldest, theirs.newest, p.opt.Node, p.opt.Version, ours.oldest, ours.newest)
 		p.turnAway(conn, err)
 		return nil, nil, err
 	}
@@ -252,6 +255,7 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 // comes from.
 func (p *Peers) answer(conn net.Conn, t *transcript, own identity, received uint64, refused error) error {
 	m := message{kind: kindWelcome, received: received}
+	own.cluster = p.Cluster()
 	own.fill(&m)
 	if refused != nil {
 		m.reason, m.text = reasonOf(refused), tellable(refused)

@@ -55,6 +55,7 @@ const (
 	tagReason      tag = 13
 	tagText        tag = 14
 	tagReceived    tag = 15
+	tagCluster     tag = 16
 )
 
 // message is any of the four; each kind uses some of the fields.
@@ -64,6 +65,7 @@ type message struct {
 	oldest, newest uint64 // protocol versions; in a challenge newest is the one chosen
 	software       string // version of the build, for people
 	node           yr.Node
+	cluster        yr.ClusterID
 	address        string // where others reach the node
 	incarnation    uint64
 	generation     uint64 // of the link, within the incarnation
@@ -103,6 +105,7 @@ func (m *message) encode() []byte {
 	number(tagNewest, m.newest)
 	text(tagSoftware, m.software)
 	text(tagNode, string(m.node))
+	text(tagCluster, string(m.cluster))
 	text(tagAddress, m.address)
 	number(tagIncarnation, m.incarnation)
 	number(tagGeneration, m.generation)
@@ -192,6 +195,8 @@ func (m *message) set(t tag, v []byte) error {
 		return name(&m.software, t, v, maxSoftware)
 	case tagNode:
 		return name((*string)(&m.node), t, v, maxName)
+	case tagCluster:
+		return name((*string)(&m.cluster), t, v, maxSoftware)
 	case tagAddress:
 		return name(&m.address, t, v, maxName)
 	case tagProtocol:

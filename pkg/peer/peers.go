@@ -27,6 +27,10 @@ type Options struct {
 	// streams (to ask for membership) work.
 	Incarnation uint64
 
+	// AdoptCluster is called when this node has no cluster ID and a node that it dials has one. Unless it fails, this
+	// node has that ID from then on. nil: only SetCluster gives this node an ID.
+	AdoptCluster func(yr.ClusterID) error
+
 	Token string // the cluster's; never sent
 	TLS   TLS    // nil: plain TCP
 
@@ -96,6 +100,7 @@ type Peers struct {
 	mu          sync.Mutex // never held while a Link's locks are taken
 	opened      bool
 	closed      bool
+	cluster     yr.ClusterID
 	incarnation uint64
 	renewed     chan struct{} // closed and replaced by Renew
 	links       map[yr.Node]*Link

@@ -7,8 +7,9 @@ import (
 )
 
 // Greeting is what a daemon tells the start command, once, through the pipe that
-// it inherits as "starter": one line of JSON.
+// it inherits as "starter": one line of JSON. Lines with a Notice may come before it.
 type Greeting struct {
+	Notice   string   `json:"notice,omitempty"` // what the daemon still waits for
 	Ready    bool     `json:"ready"`
 	Code     yr.Code  `json:"code,omitempty"`
 	Error    string   `json:"error,omitempty"`

@@ -25,6 +25,8 @@ type Options struct {
 	ID      string // of a cluster without Records
 	Veteran bool   // the node has run with a version that had no areas
 	Tidies  bool   // this node removes what crashes leave in the records; some node must
+	// Cluster is the ID of the node's cluster. A restored cluster gets the area of its original only while that is stopped.
+	Cluster yr.ClusterID
 	// Resumed says that programs already depend on the node, so Open does not wait for the storage.
 	Resumed bool
 	Warn    func(format string, args ...any)
@@ -140,6 +142,9 @@ func (c *Configured) claim(ctx context.Context) error {
 	name, other := cmp.Or(c.opt.Config.Cluster, "default"), id
 	if c.records != nil { // without the heads in these records the values are of no use, so nobody succeeds this cluster
 		name, other = other, name
+	}
+	if c.opt.Cluster.Restored() {
+		id += " " + string(c.opt.Cluster)
 	}
 	t.self, t.areas = owner{ID: id, Name: name}, []string{firstArea, firstArea + "-" + fold(name), firstArea + "-" + fold(other)}
 	area, err := t.claim(ctx)

@@ -264,3 +264,16 @@ func Wait(ctx context.Context, group *sync.WaitGroup) {
 	case <-ctx.Done():
 	}
 }
+
+// RevokeAll ends the leases of all daemons, and so frees all that they own. It is for the first start of a restored cluster.
+func RevokeAll(ctx context.Context, records durable.Store) error {
+	for r, err := range durable.All(ctx, records, presencePrefix) {
+		if err == nil {
+			err = records.Revoke(ctx, r.Lease)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,162 @@
+package daemon
+
+// Which node and which cluster a daemon is. A master takes the cluster's ID from the registry, and an agent from the
+// first master that it reaches. pkg/peer then refuses the nodes of other clusters.
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"time"
+
+	"yr/master"
+	"yr/pkg/datadir"
+	"yr/pkg/peer"
+	"yr/pkg/yr"
+)
+
+// probeTimeout bounds a look at what runs at an address.
+const probeTimeout = time.Second
+
+// loadMembership reads what the data directory says of this node and its cluster.
+func (d *Daemon) loadMembership(ctx context.Context) (err error) {
+	dir := d.plan.Settings.DataDir
+	if d.plan.Master {
+		if err := unpackLeftBackup(ctx, dir); err != nil {
+			return err
+		}
+	}
+	m, err := datadir.ReadMembership(dir)
+	switch {
+	case err != nil:
+		return err
+	case m.Unfinished != "":
+		return yr.E("start", yr.ParamInvalid, "`yr %s` has not finished in %s; run it again", m.Unfinished, dir)
+	case m.NewCluster && !d.plan.Master:
+		return yr.E("start", yr.ParamInvalid, "%s holds a restored cluster; start it with --master", dir)
+	case m.NewCluster:
+		m.Cluster = "" // of an interrupted start
+	}
+	d.stored.Store(&m)
+	d.identity, err = datadir.Identity(dir)
+	return err
+}
+
+func (d *Daemon) membership() datadir.Membership { return *d.stored.Load() }
+
+// remember changes the stored membership.
+func (d *Daemon) remember(change func(*datadir.Membership)) error {
+	d.storing.Lock()
+	defer d.storing.Unlock()
+	next := d.membership()
+	change(&next)
+	if !d.plan.Temporary && !reflect.DeepEqual(next, d.membership()) {
+		if err := next.Write(d.plan.Settings.DataDir); err != nil {
+			return err
+		}
+	}
+	d.stored.Store(&next)
+	return nil
+}
+
+// identifyCluster reads the cluster's ID from a master's registry. A new cluster gets its ID here, and so does one of a
+// released version when its first master is upgraded.
+func (d *Daemon) identifyCluster(ctx context.Context) error {
+	proposed := d.membership().Cluster
+	if proposed == "" {
+		proposed = yr.NewClusterID()
+	}
+	id, err := d.masters.cluster.Facts().EnsureID(ctx, proposed)
+	if err != nil {
+		return err
+	}
+	d.peers.SetCluster(id)
+	return d.remember(func(m *datadir.Membership) { m.Cluster, m.Address = id, d.address() })
+}
+
+// adoptCluster makes an agent a member of the cluster that it has reached.
+func (d *Daemon) adoptCluster(id yr.ClusterID) error {
+	if former := d.membership().Cluster; former != id && (former != "" || id.Restored()) {
+		if d.hasRun() {
+			return errors.New("the master belongs to a restored cluster; restart this node to join it")
+		}
+		logf("this node joins cluster %s, and drops what it has cached of its former cluster", id)
+		if err := datadir.DropCaches(d.plan.Settings.DataDir); err != nil {
+			return err
+		}
+	}
+	return d.remember(func(m *datadir.Membership) { *m = datadir.Membership{Cluster: id} })
+}
+
+// hasRun reports whether the node's memory or workers may hold state of a cluster.
+func (d *Daemon) hasRun() bool {
+	select {
+	case <-d.agentOpen:
+		return true
+	default:
+		return d.child.Restarts() > 0
+	}
+}
+
+// leaveReplacedCluster lets a starting agent forget its cluster if only masters of another one answer at its addresses.
+func (d *Daemon) leaveReplacedCluster(ctx context.Context) {
+	if d.peers.Cluster() == "" || d.hasRun() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	addresses, replaced := d.masterAddresses(), false
+	answers := make(chan error, len(addresses))
+	for _, at := range addresses {
+		d.running.Go(func() {
+			conn, err := d.peers.Dial(ctx, at, "rpc")
+			if err == nil {
+				_ = conn.Close()
+			}
+			answers <- err
+		})
+	}
+	for range addresses {
+		err := <-answers
+		if err == nil || errors.Is(err, peer.ErrProtocol) {
+			return
+		}
+		replaced = replaced || errors.Is(err, peer.ErrOtherCluster)
+	}
+	if replaced {
+		d.peers.SetCluster("")
+	}
+}
+
+// refuseClonedMaster fails if this data directory's master still runs at its former address. The leader would refuse
+// the clone too, but only after its etcd and its voter had taken the original's place.
+func (d *Daemon) refuseClonedMaster(ctx context.Context) error {
+	former := d.membership().Address
+	if former == "" || former == d.address() {
+		return nil
+	}
+	status, err := d.askStatus(ctx, former)
+	switch {
+	case errors.Is(err, peer.ErrSameNode):
+		return master.CloneError(d.plan.Settings.NodeID, former)
+	case err == nil && status.Identity == d.identity && status.Node != d.plan.Settings.NodeID:
+		return master.CloneError(status.Node, former)
+	}
+	return nil
+}
+
+// runs reports whether a daemon of that name answers as the owner of that address.
+func (d *Daemon) runs(ctx context.Context, node yr.Node, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	conn, err := d.peers.Dial(ctx, address, "http")
+	if err != nil {
+		return errors.Is(err, peer.ErrSameNode)
+	}
+	defer conn.Close()
+	other := conn.RemoteAddr().(peer.Addr)
+	return other.Node == node && other.Address == address
+}
+
+// address is where other nodes reach this one.
+func (d *Daemon) address() string { return address(d.plan.Settings.HostIP, d.plan.Settings.Ports.Bus) }

@@ -1,0 +1,129 @@
+package datadir
+
+// The files that say which node a data directory belongs to, and which cluster.
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"yr/pkg/disk"
+	"yr/pkg/session"
+	"yr/pkg/yr"
+)
+
+// Entries of a data directory that several packages use.
+const (
+	NameFile       = "node_id"
+	IdentityFile   = "identity"
+	MembershipFile = "cluster.json"
+	SecretsKeyFile = "secrets.key"
+	RegistryDir    = "etcd"
+	RecordsDir     = "records"
+	StreamsDir     = "streams"
+	CodeDir        = "code"
+)
+
+// IdentityPrefix begins the identities that were made since clusters have areas of their own on the second level.
+const IdentityPrefix = "v2-"
+
+// Identity returns the random text that tells this data directory from all others, and makes it at the first call.
+func Identity(dir string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(dir, IdentityFile))
+	if identity := strings.TrimSpace(string(text)); err == nil && identity != "" {
+		return identity, nil
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", yr.Wrap("read the node's identity", yr.DiskFailed, err)
+	}
+	return NewIdentity(dir, IdentityPrefix)
+}
+
+// NewIdentity replaces the identity of a data directory.
+func NewIdentity(dir, prefix string) (string, error) {
+	var raw [16]byte
+	_, _ = rand.Read(raw[:]) // never fails on Linux
+	identity := prefix + hex.EncodeToString(raw[:])
+	return identity, session.WriteAtomic(filepath.Join(dir, IdentityFile), []byte(identity+"\n"), 0o600)
+}
+
+// Membership is what a node remembers of its cluster between starts. All fields are empty in a new data directory.
+type Membership struct {
+	Cluster yr.ClusterID `json:"cluster,omitempty"`
+
+	// Address is where this master last ran, and Masters are where the other masters did.
+	Address string   `json:"address,omitempty"`
+	Masters []string `json:"masters,omitempty"`
+
+	// Unfinished names the command, "restore" or "recover", that is changing the directory or was interrupted.
+	Unfinished string `json:"unfinished,omitempty"`
+	// NewCluster says that the next start makes a new cluster of the registry and records in the directory.
+	NewCluster bool `json:"new_cluster,omitempty"`
+	// Backup identifies the backup that was restored here.
+	Backup string `json:"backup,omitempty"`
+}
+
+// ReadMembership reads MembershipFile.
+func ReadMembership(dir string) (m Membership, err error) {
+	path := filepath.Join(dir, MembershipFile)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return m, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &m)
+	}
+	if err != nil {
+		return m, yr.E("read "+path, yr.DiskFailed, "%v; remove the file, and the node learns its cluster's ID again", err)
+	}
+	return m, nil
+}
+
+// Write replaces MembershipFile atomically.
+func (m Membership) Write(dir string) error {
+	text, err := json.Marshal(m)
+	if err == nil {
+		err = session.WriteAtomic(filepath.Join(dir, MembershipFile), append(text, '\n'), 0o600)
+	}
+	return yr.Wrap("write "+MembershipFile, yr.DiskFailed, err)
+}
+
+// SetAside moves entries of a data directory, in their order, into a new directory inside it, and returns its path.
+// The path is empty if none of the entries exists.
+func SetAside(dir string, names ...string) (aside string, err error) {
+	for _, name := range names {
+		if !exists(filepath.Join(dir, name)) {
+			continue
+		}
+		if aside == "" {
+			if aside, err = os.MkdirTemp(dir, AsidePrefix+time.Now().UTC().Format("20060102T150405Z-")); err != nil {
+				return "", err
+			}
+		}
+		if err := errors.Join(os.Rename(filepath.Join(dir, name), filepath.Join(aside, name)), disk.SyncDir(aside), disk.SyncDir(dir)); err != nil {
+			return aside, err
+		}
+	}
+	return aside, nil
+}
+
+// AsidePrefix begins the names of the directories that SetAside makes.
+const AsidePrefix = "old-"
+
+// DropCaches removes an agent's copies of what its cluster stores.
+func DropCaches(dir string) error {
+	return errors.Join(os.RemoveAll(filepath.Join(dir, CodeDir)), os.RemoveAll(filepath.Join(dir, SecretsKeyFile)))
+}
+
+// ResetNode makes a locked data directory that of a new node in no cluster. The token and the files of services stay.
+// It returns where the former node's state is now.
+func ResetNode(dir string) (aside string, err error) {
+	aside, err = SetAside(dir, RegistryDir, RecordsDir, StreamsDir, filepath.Base(session.RestoreFile(dir)), SecretsKeyFile, MembershipFile, NameFile, IdentityFile)
+	return aside, yr.Wrap("reset the node", yr.DiskFailed, errors.Join(err, DropCaches(dir)))
+}
