@@ -184,8 +184,9 @@ def test_a_damaged_file_loses_its_object_alone(node, tmp_path):
         data = bytearray(file.read_bytes())
         at = data.find(array(5).tobytes()[:4096])
         if at >= 0:
-            data[at + 500_000] ^= 1
-            file.write_bytes(data)
+            with file.open("r+b") as opened:  # in place: the node may still be adding objects to this file
+                opened.seek(at + 500_000)
+                opened.write(bytes([data[at + 500_000] ^ 1]))
             break
     else:
         pytest.fail("the oldest objects are not on disk")
