@@ -43,6 +43,10 @@ type Report struct {
 // Planner makes maps. The zero value is ready to use; what it remembers only saves
 // the work of ranking the same nodes again.
 type Planner struct {
+	// Unconfirmed are nodes that may have died unnoticed. Their slots keep the replicas that are in sync,
+	// because a new replica would never get its copy, and the keys would be lost.
+	Unconfirmed map[yr.Node]bool
+
 	ranked  []contender
 	home    [yr.Slots]uint16 // index in the map's Nodes, or yr.NoNode
 	replica [yr.Slots]uint16
@@ -52,7 +56,7 @@ type Planner struct {
 // are all nodes that have not been declared dead. changed is false if the next map
 // says nothing new.
 func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, reports []Report) (next *yr.SlotMap, changed bool) {
-	s := &step{SlotMap: begin(m)}
+	s := &step{SlotMap: begin(m), unconfirmed: p.Unconfirmed}
 	s.Version = version
 	for _, r := range reports {
 		s.hear(r)
@@ -88,6 +92,8 @@ type step struct {
 	fates   []fate // parallel to Nodes
 	left    int    // slots that may be set in motion yet
 	changed bool
+
+	unconfirmed map[yr.Node]bool
 }
 
 // fate is what became of a node since the map before.
@@ -242,7 +248,7 @@ func (s *step) move(slot int, home, replica uint16) {
 		}
 	case next == to:
 	case sync == yr.SlotInSync:
-		if s.left > 0 {
+		if s.left > 0 && !s.unconfirmed[s.Nodes[now].ID] {
 			s.left--
 			s.line(slot, now, to, yr.SlotCopying)
 		}

@@ -303,3 +303,16 @@ func TestARingAsToolsShowIt(t *testing.T) {
 	}
 	require.Len(t, covered, yr.Slots)
 }
+
+func TestAHomeThatMayBeDeadKeepsItsReplicas(t *testing.T) {
+	h := &history{t: t}
+	h.join("a", "b", "c")
+	h.settle()
+	born := h.m.Born
+	h.join("d")
+	h.Unconfirmed = map[yr.Node]bool{"a": true}
+	h.step()
+	h.die("a")
+	h.settle()
+	require.True(t, born == h.m.Born, "a slot began from nothing")
+}
