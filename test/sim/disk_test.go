@@ -24,6 +24,10 @@ type disk struct {
 
 // access delays or fails an operation of a process. It is a durable.Fault.
 func (d *disk) access(p *process, op, path string) error {
+	// A dead daemon that is still closing must not replace the log's metadata after its files were put back.
+	if strings.HasSuffix(path, "/wal-meta.db") && p.awaitRunning() != nil {
+		return fs.ErrClosed
+	}
 	// Pebble is exempt. It writes under a mutex, for which virtual time does not advance.
 	if strings.Contains(path, "/tables") || p.awaitRunning() != nil {
 		return nil //nolint:nilerr // what a dead daemon writes is undone before its successor starts

@@ -227,3 +227,68 @@ func TestValuesThatANewHomeSavesAreWhole(t *testing.T) {
 		keys.verify()
 	})
 }
+
+// The homes bind the keys, but the writer never hears of it and so saves nothing. Readers then have the writes rolled back.
+func TestAWriteThroughThatWasRolledBackIsNotAcknowledged(t *testing.T) {
+	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
+		s := startCluster(t, 1, 1, 2)
+		l, writer, reader := &load{simulation: s}, s.all()[2], s.all()[0]
+		check(writer.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error { return c.Data().Set(ctx, "first", []byte("x")) }))
+		s.awaitHealthy()
+		heal := partition(false, true)(l, writer, nil)
+		var writes sync.WaitGroup
+		answers, name := make([]error, 30), func(i int) string { return fmt.Sprint("durable-", i) }
+		read := func(i int) error {
+			return reader.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+				_, err := c.Data().Get(ctx, name(i))
+				return err
+			})
+		}
+		for i := range answers {
+			writes.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				answers[i] = writer.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+					return c.Data().Set(ctx, name(i), make([]byte, 8<<10), datasystem.Mode(yr.WriteThrough))
+				})
+			})
+		}
+		time.Sleep(12 * time.Second)
+		for i := range answers {
+			_ = read(i)
+		}
+		heal()
+		writes.Wait()
+		s.awaitHealthy()
+		for i, answer := range answers {
+			if err := read(i); answer == nil && err != nil {
+				s.violationf("the write of %s was acknowledged: %v", name(i), err)
+			}
+		}
+	})
+}
+
+func TestANodeThatJoinsBeforeADeathIsNoticedCostsNoKey(t *testing.T) {
+	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
+		s := startCluster(t, 1, 1, 2)
+		master, names := s.all()[0], make([]string, 300)
+		s.awaitHealthy()
+		check(master.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) (err error) {
+			for i := 0; i < len(names) && err == nil; i++ {
+				names[i] = fmt.Sprint("small-", i)
+				err = c.Data().Set(ctx, names[i], []byte("x"))
+			}
+			return err
+		}))
+		s.all()[2].powerOff()
+		s.addNode(false).awaitOpen()
+		time.Sleep(10 * time.Second)
+		check(master.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+			exist, err := c.Data().Exist(ctx, names...)
+			if at := slices.Index(exist, false); at >= 0 {
+				s.violationf("key %s is lost", names[at])
+			}
+			return err
+		}))
+	})
+}

@@ -11,7 +11,7 @@ import (
 const (
 	faultsPerSeed = 25
 	defaultFaults = 100
-	defaultSeed   = 3 // seed 2 can meet the first open fault that DESIGN.md lists
+	defaultSeed   = 1
 )
 
 func setting(name string, fallback uint64) uint64 {
