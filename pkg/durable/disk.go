@@ -1,24 +1,17 @@
 package durable
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
-	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
-	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/fs"
-	"github.com/hashicorp/raft-wal/metadb"
-	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 	"golang.org/x/sys/unix"
 
@@ -86,120 +79,6 @@ func (f logFile) Sync() error {
 	return f.WritableFile.Sync()
 }
 
-// openLog opens the Raft log and what Raft must not forget: term and vote.
-func openLog(dir string, files types.VFS, segmentSize int, log hclog.Logger) (*guardedLog, error) {
-	if err := disk.MakeDir(dir); err != nil {
-		return nil, err
-	}
-	meta := &metadb.BoltMetaDB{}
-	w, err := wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentFiler(segment.NewFiler(dir, files)), wal.WithSegmentSize(segmentSize), wal.WithLogger(log))
-	if err != nil {
-		return nil, errors.Join(err, meta.Close())
-	}
-	return &guardedLog{WAL: w, meta: meta}, nil
-}
-
-// guardedLog is the log as Raft sees it. The first failure is final: a log whose
-// sync failed has unknown contents, so nothing is written or acknowledged after it.
-//
-// Raft panics where it cannot go on without its disk. Once it runs, such a call
-// ends its goroutine instead of returning, and the voter is shut down from outside.
-type guardedLog struct {
-	*wal.WAL
-	meta    *metadb.BoltMetaDB
-	fault   Fault
-	running atomic.Bool
-	broken  atomic.Pointer[error]
-	failed  func(error)
-}
-
-// Close closes the log and, which the log itself leaves open, its meta data.
-func (l *guardedLog) Close() error { return errors.Join(l.WAL.Close(), l.meta.Close()) }
-
-func (l *guardedLog) fail(op string, err error) error {
-	err = diskError(op, err)
-	if l.broken.CompareAndSwap(nil, &err) {
-		l.failed(err)
-	}
-	return *l.broken.Load()
-}
-
-func (l *guardedLog) err() error {
-	if p := l.broken.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
-
-// leave ends the goroutine of a call that Raft would answer with a panic.
-func (l *guardedLog) leave(err error) error {
-	if err != nil && l.running.Load() {
-		runtime.Goexit()
-	}
-	return err
-}
-
-func (l *guardedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
-
-func (l *guardedLog) StoreLogs(entries []*raft.Log) error {
-	if err := l.err(); err != nil {
-		return err
-	}
-	if err := l.WAL.StoreLogs(entries); err != nil {
-		return l.fail("write the log", err)
-	}
-	return nil
-}
-
-func (l *guardedLog) DeleteRange(from, to uint64) error {
-	if err := l.err(); err != nil {
-		return err
-	}
-	if err := l.WAL.DeleteRange(from, to); err != nil {
-		return l.fail("truncate the log", err)
-	}
-	return nil
-}
-
-func (l *guardedLog) GetLog(index uint64, entry *raft.Log) error {
-	err := l.WAL.GetLog(index, entry)
-	if err == nil {
-		return nil
-	}
-	if errors.Is(err, raft.ErrLogNotFound) {
-		first, e1 := l.FirstIndex()
-		last, e2 := l.LastIndex()
-		if e1 == nil && e2 == nil && (index < first || index > last) {
-			return err // Raft asks in order to learn this
-		}
-	}
-	return l.leave(l.fail("read the log", fmt.Errorf("entry %d: %w", index, err)))
-}
-
-func (l *guardedLog) Set(key, value []byte) error {
-	return l.remember(func() error { return l.WAL.Set(key, value) })
-}
-
-func (l *guardedLog) SetUint64(key []byte, value uint64) error {
-	return l.remember(func() error { return l.WAL.SetUint64(key, value) })
-}
-
-// CurrentTerm is the term that Raft last wrote.
-func (l *guardedLog) CurrentTerm() (uint64, error) { return l.GetUint64([]byte("CurrentTerm")) }
-
-func (l *guardedLog) remember(set func() error) error {
-	err := l.err()
-	if err == nil {
-		if err = l.fault.check("sync", "wal-meta.db"); err == nil {
-			err = set()
-		}
-		if err != nil {
-			err = l.fail("write term or vote", err)
-		}
-	}
-	return l.leave(err)
-}
-
 // tableOptions say where the tables are and who is told that they broke.
 type tableOptions struct {
 	fs       vfs.FS
@@ -220,7 +99,10 @@ func openTables(dir string, o tableOptions) (*pebble.DB, error) {
 		MemTableSize:       o.memTable, MemTableStopWritesThreshold: 4,
 		MaxOpenFiles:               256,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
-		EventListener:              &pebble.EventListener{BackgroundError: o.broken},
+		EventListener: &pebble.EventListener{
+			BackgroundError: o.broken,
+			DataCorruption:  func(info pebble.DataCorruptionInfo) { o.broken(disk.Damaged(info.Path, "%v", info.Details)) },
+		},
 	}
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
 	return pebble.Open(dir, options)

@@ -63,15 +63,20 @@ func (f *fsm) open(from *snapshots) error {
 		return err
 	}
 	f.m = newMachine(db, f.group)
+	if err := verifyTables(f.tables(), db); err != nil {
+		return err
+	}
 	if err := f.m.load(); err != nil {
-		_ = db.Close()
 		return err
 	}
 	from.mu.Lock()
 	newest, err := from.newest()
 	from.mu.Unlock()
-	if err != nil || newest == nil || newest.State.Index <= f.m.meta.index {
+	if err != nil || newest == nil {
 		return err
+	}
+	if newest.State.Index <= f.m.meta.index {
+		return from.verify(newest, linkedIn(f.tables()))
 	}
 	_, stream, err := from.Open(newest.Raft.ID)
 	if err != nil {
@@ -81,11 +86,32 @@ func (f *fsm) open(from *snapshots) error {
 	return f.replace(stream)
 }
 
+// openDB opens the tables. When the disk fails meanwhile, Pebble never returns, so it opens in another goroutine.
 func (f *fsm) openDB() (*pebble.DB, error) {
-	return openTables(f.tables(), tableOptions{
-		fs: diskFS(f.fault), memTable: memTableBytes,
-		broken: func(err error) { _ = f.fail("write the tables", err) },
-	})
+	type result struct {
+		db  *pebble.DB
+		err error
+	}
+	opened := make(chan result)
+	go func() {
+		db, err := openTables(f.tables(), tableOptions{
+			fs: diskFS(f.fault), memTable: memTableBytes,
+			broken: func(err error) { _ = f.fail("use the tables", err) },
+		})
+		select {
+		case opened <- result{db, asDamage(f.tables(), err)}:
+		case <-f.down:
+			if err == nil {
+				_ = db.Close()
+			}
+		}
+	}()
+	select {
+	case r := <-opened:
+		return r.db, r.err
+	case <-f.down:
+		return nil, *f.broken.Load()
+	}
 }
 
 func (f *fsm) fail(op string, err error) error {
@@ -256,6 +282,7 @@ func (f *fsm) replace(stream io.Reader) error {
 	if f.closed {
 		return ErrClosed
 	}
+	f.closed = true // stays so if the new tables do not open
 	if err := f.m.db.Close(); err != nil {
 		return err
 	}
@@ -273,6 +300,6 @@ func (f *fsm) replace(stream io.Reader) error {
 	if err != nil {
 		return err
 	}
-	f.m.db = db
+	f.m.db, f.closed = db, false
 	return errors.Join(f.m.load(), os.RemoveAll(dir))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 	"github.com/rs/zerolog"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -159,12 +160,12 @@ func (g *Group) openDisk() error {
 	if err != nil {
 		return err
 	}
-	log.fault, log.failed = o.Fault, g.fail
+	log.meta.fault, log.failed = o.Fault, g.fail
 	g.log = log
 	if g.blobs, err = openBlobs(filepath.Join(o.Dir, "blobs"), o.Fault); err != nil {
 		return err
 	}
-	if g.snapshots, err = openSnapshots(filepath.Join(o.Dir, "snapshots"), o.Group, o.Fault); err != nil {
+	if g.snapshots, err = openSnapshots(filepath.Join(o.Dir, "snapshots"), o.Group, o.Fault, g.failIfDamaged); err != nil {
 		return err
 	}
 	g.fsm = &fsm{
@@ -172,6 +173,9 @@ func (g *Group) openDisk() error {
 		failed: g.fail, restored: g.stateReplaced, voters: g.votersChanged,
 	}
 	if err := g.fsm.open(g.snapshots); err != nil {
+		return err
+	}
+	if err := g.checkLogFollowsSnapshot(); err != nil {
 		return err
 	}
 	if err := g.dropOvertakenLog(); err != nil {
@@ -197,6 +201,27 @@ func (g *Group) openDisk() error {
 		return err
 	}
 	return g.fetch.wantMissing()
+}
+
+// checkLogFollowsSnapshot finds a log or a snapshot that is missing as a whole.
+func (g *Group) checkLogFollowsSnapshot() error {
+	newest, errList := g.snapshots.List()
+	first, errFirst := g.log.FirstIndex()
+	term, errTerm := g.log.CurrentTerm()
+	if err := errors.Join(errList, errFirst, errTerm); err != nil {
+		return err
+	}
+	var covered uint64
+	if len(newest) > 0 {
+		covered = newest[0].Index
+	}
+	switch {
+	case first > covered+1:
+		return disk.Damaged(g.snapshots.dir, "no snapshot has the entries %d to %d, which precede the log", covered+1, first-1)
+	case term == 0 && g.fsm.m.meta.index > 0:
+		return disk.Damaged(g.log.dir, "it is empty, although the tables have applied entries")
+	}
+	return nil
 }
 
 // dropOvertakenLog empties a log that ends before the snapshot. Raft does so itself after it has installed
@@ -386,6 +411,12 @@ func (g *Group) fail(cause error) {
 			go g.stop() // Close waits for it
 		}
 	})
+}
+
+func (g *Group) failIfDamaged(err error) {
+	if errors.Is(err, disk.ErrDamaged) {
+		g.fail(err)
+	}
 }
 
 // Failed is closed when the voter has stopped because its disk failed; Err says why.

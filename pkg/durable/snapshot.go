@@ -28,6 +28,8 @@ type snapshots struct {
 	group uint32
 	fault Fault
 
+	damaged func(error) // is told of a snapshot that cannot be sent
+
 	mu     sync.Mutex // protects what follows
 	open   map[string]int
 	serial uint64
@@ -38,15 +40,16 @@ type snapshotRecord struct {
 	Version int               `json:"version"`
 	Raft    raft.SnapshotMeta `json:"raft"`
 	State   streamHeader      `json:"state"` // without Files
+	Files   fileChecksums     `json:"files"` // absent from the snapshots of released versions
 }
 
 const snapshotVersion = 1
 
-func openSnapshots(dir string, group uint32, fault Fault) (*snapshots, error) {
+func openSnapshots(dir string, group uint32, fault Fault, damaged func(error)) (*snapshots, error) {
 	if err := disk.MakeDir(dir); err != nil {
 		return nil, err
 	}
-	s := &snapshots{dir: dir, group: group, fault: fault, open: make(map[string]int)}
+	s := &snapshots{dir: dir, group: group, fault: fault, damaged: damaged, open: make(map[string]int)}
 	return s, s.reap()
 }
 
@@ -83,18 +86,27 @@ func (s *snapshots) newest() (best *snapshotRecord, err error) {
 }
 
 func (s *snapshots) record(id string) (*snapshotRecord, error) {
-	b, err := os.ReadFile(filepath.Join(s.dir, id, "snapshot.json"))
+	path := filepath.Join(s.dir, id, "snapshot.json")
+	b, err := os.ReadFile(path)
+	if err == nil && !json.Valid(b) { // released versions wrote no checksum after the JSON
+		b, err = disk.VerifyChecksum(path, b)
+	}
 	if err != nil {
 		return nil, err
 	}
 	var r snapshotRecord
 	if err := json.Unmarshal(b, &r); err != nil {
-		return nil, detail(ErrFormat, "snapshot %s: %v", id, err)
+		return nil, disk.Damaged(path, "%v", err)
 	}
 	if r.Version != snapshotVersion {
 		return nil, detail(ErrFormat, "snapshot %s has version %d, this program reads %d", id, r.Version, snapshotVersion)
 	}
 	return &r, nil
+}
+
+// verify checks the files of a snapshot, except those for which skip is true.
+func (s *snapshots) verify(r *snapshotRecord, skip func(path string) bool) error {
+	return r.Files.verify(filepath.Join(s.dir, r.Raft.ID), skip)
 }
 
 // reap removes all but the newest and those that are read.
@@ -142,6 +154,10 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 func (s *snapshots) stream(id string) (*snapshotRecord, io.ReadCloser, error) {
 	r, err := s.record(id)
 	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.verify(r, nil); err != nil {
+		s.damaged(err)
 		return nil, nil, err
 	}
 	f, err := os.Open(filepath.Join(s.dir, id, "stream"))
@@ -283,12 +299,16 @@ func (s *sink) finish() error {
 		h.Files = nil
 		s.record.State = *h
 	}
+	var err error
+	if s.record.Files, err = checksumsOf(s.dir); err != nil {
+		return err
+	}
 	b, err := json.Marshal(&s.record)
 	if err != nil {
 		return err
 	}
 	err = writeDurably(filepath.Join(s.dir, "snapshot.json"), s.of.fault, func(w io.Writer) error {
-		_, err := w.Write(b)
+		_, err := w.Write(disk.WithChecksum(b))
 		return err
 	})
 	if err != nil {

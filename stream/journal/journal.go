@@ -33,6 +33,8 @@ const (
 	retryAfter = 500 * time.Millisecond
 	// keepBuffer is the largest buffer that is kept between writes.
 	keepBuffer = 4 << 20
+	// markAfter is how long after a write the stream's mark (mark.go) is brought up to date.
+	markAfter = time.Second
 )
 
 // Options configure a Journal.
@@ -55,6 +57,10 @@ type Journal struct {
 	closed  bool
 	more    chan struct{}
 	stopped chan struct{}
+
+	// Of the journal's goroutine.
+	unmarked map[*log][]byte  // logs whose marks are behind, with their states
+	markDue  <-chan time.Time // nil while there are none
 }
 
 // log is the log of one stream. Journal.mu guards what is above files, the journal's
@@ -87,7 +93,10 @@ func New(opt Options) *Journal {
 	if opt.FileSize == 0 {
 		opt.FileSize = DefaultFileSize
 	}
-	return &Journal{opt: opt, logs: make(map[stream.Key]*log), more: make(chan struct{}, 1), stopped: make(chan struct{})}
+	return &Journal{
+		opt: opt, logs: make(map[stream.Key]*log), more: make(chan struct{}, 1), stopped: make(chan struct{}),
+		unmarked: make(map[*log][]byte),
+	}
 }
 
 // Open starts the writing. Load comes before it.
@@ -173,16 +182,26 @@ func (j *Journal) run() {
 		j.mu.Unlock()
 		if len(dirty) == 0 {
 			if closed {
+				j.writeMarks()
 				for _, l := range j.logs {
 					l.release()
 				}
 				return
 			}
-			<-j.more
+			select {
+			case <-j.more:
+			case <-j.markDue:
+				j.writeMarks()
+			}
 			continue
 		}
 		for _, l := range dirty {
 			j.commit(l, closed)
+		}
+		select {
+		case <-j.markDue:
+			j.writeMarks()
+		default:
 		}
 	}
 }
@@ -197,6 +216,7 @@ func (j *Journal) commit(l *log, closing bool) {
 	j.mu.Unlock()
 	if removed {
 		l.release()
+		delete(j.unmarked, l)
 		gone := filepath.Join(filepath.Dir(l.dir), removedPrefix+filepath.Base(l.dir))
 		_ = os.RemoveAll(gone)
 		_ = os.Rename(l.dir, gone) // at once, so that a crash leaves all of it or nothing
@@ -227,6 +247,7 @@ func (j *Journal) commit(l *log, closing bool) {
 	j.mu.Unlock()
 	if last > l.upTo {
 		l.upTo = last
+		j.markLater(l, state)
 		j.opt.Synced(l.key, last, nil)
 	}
 }

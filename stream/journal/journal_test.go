@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -141,8 +143,56 @@ func TestATornRecordAtTheEndWasNeverThere(t *testing.T) {
 	st, err := os.Stat(file)
 	require.NoError(t, err)
 	require.NoError(t, os.Truncate(file, st.Size()-9))
+	require.NoError(t, os.Remove(filepath.Join(filepath.Dir(file), markFile))) // no mark follows a torn write
 	_, found := load(t, dir)
 	require.Equal(t, []string{"1:a"}, found)
+}
+
+func TestAFileThatWasCutShortReportsItsLostElements(t *testing.T) {
+	dir := t.TempDir()
+	d := newDisk(t, dir)
+	d.open()
+	d.append(1, "aaaaaaaa", "bbbbbbbb")
+	d.close()
+	file := onlyFile(t, dir)
+	st, err := os.Stat(file)
+	require.NoError(t, err)
+	for size := st.Size() - 1; size >= 0; size-- {
+		require.NoError(t, os.Truncate(file, size))
+		want := []string{"1:broken"}
+		if size >= st.Size()-headSize-8 {
+			want = []string{"1:aaaaaaaa", "2:broken"}
+		}
+		state, found := load(t, dir)
+		require.Equal(t, "state", state, "cut at %d", size)
+		require.Equal(t, want, found, "cut at %d", size)
+	}
+}
+
+func TestTheMarkFollowsWithoutAClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		d := newDisk(t, dir)
+		d.open()
+		defer d.close()
+		d.append(1, "a")
+		require.NoError(t, d.await(1))
+		time.Sleep(markAfter)
+		synctest.Wait()
+		require.NoError(t, os.Truncate(onlyFile(t, dir), 0))
+		_, found := load(t, dir)
+		require.Equal(t, []string{"1:broken"}, found)
+	})
+}
+
+func TestElementsWithoutAStateFailTheStart(t *testing.T) {
+	dir := t.TempDir()
+	orphan := filepath.Join(dir, directory(jobs))
+	require.NoError(t, os.Mkdir(orphan, 0o700))
+	element := appendRecord(nil, &stream.Record{First: 1, Count: 1, Body: []byte("a")})
+	require.NoError(t, os.WriteFile(filepath.Join(orphan, "1.log"), element, 0o600))
+	err := newDisk(t, dir).j.Load(stream.Known, func(stream.Key, stream.Record) { t.Error("an element was replayed") })
+	require.ErrorContains(t, err, orphan+" is damaged")
 }
 
 func TestAFullDiskIsToldAndGoneOnFrom(t *testing.T) {

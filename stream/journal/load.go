@@ -1,11 +1,13 @@
 package journal
 
 import (
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"yr/pkg/disk"
 	"yr/stream"
 )
 
@@ -56,9 +58,13 @@ func (j *Journal) load(dir string, known func([]byte) (stream.Key, bool), each f
 			break
 		}
 	}
+	marked, markedState := l.readMark()
+	if l.state == nil {
+		l.state = markedState
+	}
 	k, ok := known(l.state)
 	if !ok {
-		return nil // nobody can tell whose it is; it stays for a person to look at
+		return l.checkEmpty()
 	}
 	l.key = k
 	j.logs[k] = l
@@ -78,7 +84,26 @@ func (j *Journal) load(dir string, known func([]byte) (stream.Key, bool), each f
 			return err
 		}
 	}
+	if marked > l.last { // these elements were acknowledged, so this is no torn write
+		count := min(marked-l.last, math.MaxUint32)
+		each(k, stream.Record{First: marked - count + 1, Count: uint32(count)}) //nolint:gosec // bounded above
+		l.last = marked
+	}
 	l.upTo = l.last
+	return nil
+}
+
+// checkEmpty fails if a log without a state has elements. A first write that was torn leaves none.
+func (l *log) checkEmpty() error {
+	for i := range l.files {
+		found := false
+		if err := l.scan(i, func(r stream.Record, _ bool) { found = found || r.First != 0 }); err != nil {
+			return err
+		}
+		if found {
+			return disk.Damaged(l.dir, "it has elements but not the name of their stream; move it away to start without that stream")
+		}
+	}
 	return nil
 }
 
