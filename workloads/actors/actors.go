@@ -108,6 +108,7 @@ func (a *Actors) Open(context.Context) error {
 				a.start(a.peers.serve)
 				a.start(a.followCatalog)
 				a.start(a.post.follow)
+				a.start(a.post.watchClock)
 				a.start(a.sweep)
 				a.stayMember()
 				return

@@ -29,6 +29,10 @@ func (l *letter) filedUnder() yr.Actor {
 // nextTick is the letter that follows a timer's. Ticks that were missed are one.
 func (l *letter) nextTick() letter {
 	next := letter{Message: l.Message, Every: l.Every}
+	if time.Until(l.Due) > clockTolerance { // a clock that was ahead has stored it
+		next.Due = time.Now().Add(l.Every)
+		return next
+	}
 	next.Due = l.Due.Add(max(time.Since(l.Due), 0).Truncate(l.Every) + l.Every)
 	return next
 }
@@ -139,7 +143,7 @@ func (a *Actors) deliver(key string, at durable.Revision) (again time.Time, _ er
 	switch {
 	case err != nil:
 		return again, err
-	case time.Now().Before(l.retryAt()):
+	case time.Now().Before(l.retryAt()) && time.Until(l.Failed.Time) <= clockTolerance: // or a clock was ahead at the failure
 		return l.retryAt(), nil
 	case l.published():
 		err = a.fanOut(&r, &l)

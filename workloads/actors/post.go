@@ -36,7 +36,8 @@ type post struct {
 type slip struct {
 	key         string
 	due         time.Time
-	retryAt     time.Time // after a failure; known once the letter has been read
+	period      time.Duration // of a timer; else 0
+	retryAt     time.Time     // after a failure; known once the letter has been read
 	at, created durable.Revision
 	lane        *lane
 	index       int
@@ -96,8 +97,10 @@ func (p *post) follow() {
 	}
 }
 
-func slipOf(r durable.Record) *slip {
-	return &slip{key: r.Key, due: stamp(r), at: r.Revision, created: r.Created}
+func (p *post) slipOf(r durable.Record) *slip {
+	s := &slip{key: r.Key, due: stamp(r), period: p.a.store.timerPeriod(r), at: r.Revision, created: r.Created}
+	s.limitToPeriod()
+	return s
 }
 
 // load replaces all slips by those of one revision; what is newer comes from the watch, in order.
@@ -110,7 +113,7 @@ func (p *post) load() (revision durable.Revision, _ error) {
 		revision = cmp.Or(revision, page.Revision)
 		for _, r := range page.Records {
 			if r.Created <= revision {
-				all = append(all, slipOf(r))
+				all = append(all, p.slipOf(r))
 			}
 		}
 	}
@@ -138,7 +141,7 @@ func (p *post) changed(events []durable.Event) error {
 			}
 		}
 		if !e.Deleted && e.Revision != 0 {
-			slips[i] = slipOf(e.Record)
+			slips[i] = p.slipOf(e.Record)
 		}
 	}
 	p.mu.Lock()

@@ -29,6 +29,9 @@ func (g *Group) HasRoom() bool { return g.Open < g.Concurrency && (g.Rate == 0 |
 func (g *Group) Admit(v *Invocation, now Time) {
 	if v.Turn = Admitted; g.Next > now {
 		v.NotBefore = g.Next
+		if g.Rate > 0 { // Next is later than this only if a clock was ahead, or the rate has been raised
+			v.NotBefore = min(g.Next, now.Add(1/g.Rate))
+		}
 	}
 }
 

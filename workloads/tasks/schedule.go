@@ -32,6 +32,19 @@ func (s Schedule) After(now Time) (Schedule, error) {
 	return s, nil
 }
 
+// clockTolerance is how far clocks may differ before a stored time counts as the work of a wrong clock.
+// Without it, a master whose clock is a second behind its predecessor's would repeat the last run.
+const clockTolerance Seconds = 60
+
+// Corrected returns the schedule with its next time after now, if a clock that was ahead has stored a later one.
+func (s Schedule) Corrected(now Time) (_ Schedule, changed bool) {
+	if latest, err := s.After(now.Add(clockTolerance)); err != nil || s.Next <= latest.Next {
+		return s, false
+	}
+	s, _ = s.After(now) // it has just worked
+	return s, true
+}
+
 // nextTime reads hours that a schedule names as a wall clock shows them. So a time that the change of the clocks
 // repeats counts the first time only, and one that it skips comes as much later as the clocks were put forward.
 func nextTime(times cron.Schedule, now time.Time) time.Time {

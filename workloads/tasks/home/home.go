@@ -52,6 +52,8 @@ type Home struct {
 	busy    map[limit]int
 	roomy   map[string]string // groups, and their projects
 	nextDue string            // no invocation of this home has an earlier dueKey
+
+	corrected tasks.Time // when correctSchedules last ran
 }
 
 func (s *Seat) newHome(ctx context.Context, share Share, term durable.Revision) *Home {

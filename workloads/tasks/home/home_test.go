@@ -148,7 +148,7 @@ func TestACancellationReachesAllDescendantsOverARestart(t *testing.T) {
 
 func TestAClockThatJumpsMakesUpForAScheduleOnce(t *testing.T) {
 	s := open(t)
-	s.declare("code", "@hourly")
+	s.declare("code", "@every 10h")
 	s.Pass(30 * time.Hour)
 	s.restart()
 	s.ended(succeed(s.Next(), home.News{})...)

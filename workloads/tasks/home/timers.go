@@ -52,6 +52,7 @@ func (h *Home) cancelChildren(parent *tasks.Invocation) {
 
 // fireSchedules starts an invocation and moves its schedule on in one transaction.
 func (h *Home) fireSchedules() {
+	h.correctSchedules()
 	for _, p := range h.projects {
 		for _, s := range p.Schedules {
 			if s.Next > h.now {
@@ -65,6 +66,27 @@ func (h *Home) fireSchedules() {
 			}
 			h.begin(q, tasks.Invocation{})
 			h.schedule(q.f, next)
+		}
+	}
+}
+
+// correctEvery is how often schedules are checked against the clock. A jump in either direction is checked at once.
+const correctEvery tasks.Seconds = 10
+
+// correctSchedules brings back the schedules that a wrong clock, of this master or an earlier one, has moved into the future.
+func (h *Home) correctSchedules() {
+	if since := h.now.Since(h.corrected); since >= 0 && since < correctEvery {
+		return
+	}
+	h.corrected = h.now
+	for _, p := range h.projects {
+		for _, s := range p.Schedules {
+			if next, changed := s.Corrected(h.now); changed {
+				f := h.queues[s.Queue].f
+				h.opt.Log.Warn().Str("function", f.Name).Time("was", s.Next.Time()).Msg("a clock was ahead; the schedule goes on from now")
+				h.reserve()
+				h.schedule(f, next)
+			}
 		}
 	}
 }
