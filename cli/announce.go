@@ -44,8 +44,8 @@ func Announce(s *Started, out *Output) error {
 		return json.NewEncoder(out.Out).Encode(startedView{
 			Session: f.SessionID, Node: string(f.Node), Mode: f.Mode, PID: f.ClusterInfo.Daemon.PID, Deploy: f.Dir.Path,
 			Socket: f.Socket, APISocket: f.APISocket,
-			ServerAddress: join["agent.ip"] + ":" + join["function_proxy.grpc_port"],
-			MasterAddress: join["function_master.ip"] + ":" + join["function_master.port"],
+			ServerAddress: net.JoinHostPort(join["agent.ip"], join["function_proxy.grpc_port"]),
+			MasterAddress: net.JoinHostPort(join["function_master.ip"], join["function_master.port"]),
 			Logs:          f.Dir.Logs(), Data: f.DataDir, Temporary: f.Temporary, Timing: s.Timing,
 		})
 	}

@@ -115,7 +115,7 @@ func (i Info) MasterAddresses() []string {
 
 // ForJoin is the same knowledge as session.json has it.
 func (i Info) ForJoin() map[string]string {
-	etcd := []string{fmt.Sprintf("%s:%d", i.MasterIP, i.Ports.Etcd.Number)}
+	etcd := []string{net.JoinHostPort(i.MasterIP, strconv.Itoa(i.Ports.Etcd.Number))}
 	if len(i.Masters) > 0 {
 		etcd = etcd[:0]
 		for _, m := range i.Masters {

@@ -156,7 +156,7 @@ func current() (string, error) {
 	if host == "" || port == "" {
 		return "", yr.E(op, yr.InitConnection, "%s does not say where a daemon is; name its address", path)
 	}
-	return host + ":" + port, nil
+	return net.JoinHostPort(host, port), nil
 }
 
 func askEndpoint(ctx context.Context, address string) (string, error) {

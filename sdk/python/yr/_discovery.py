@@ -124,9 +124,10 @@ def parse_master_info(line: str) -> MasterInfo:
     local_ip, bus = fields.get("local_ip"), fields.get("bus")
     if not local_ip or not bus:
         raise ValueError(f"invalid master info {line.strip()!r}: local_ip and bus are needed")
-    hosts = fields.get("etcd_addr_list") or fields.get("master_ip") or []
+    hosts = ";".join(fields.get("etcd_addr_list") or fields.get("master_ip") or []).split(";")
+    hosts = [host.partition(":")[0] if host.count(":") == 1 else host for host in hosts if host]  # without etcd's port
     ports = fields.get("global_scheduler_port") or []
-    masters = [f"{host.split(':')[0]}:{ports[0]}" for host in hosts] if ports else []
+    masters = [f"[{host}]:{ports[0]}" if ":" in host else f"{host}:{ports[0]}" for host in hosts] if ports else []
     return MasterInfo(check_address(f"{local_ip[0]}:{bus[0]}"), masters)
 
 

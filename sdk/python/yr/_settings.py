@@ -57,7 +57,7 @@ class Address:
     port: int
 
     def __str__(self) -> str:
-        return f"{self.host}:{self.port}"
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
 def fill(conf: Config) -> None:
@@ -143,7 +143,7 @@ def locate(conf: Config) -> Address | None:
 
 
 def check_address(text: str, default_port: int = 0) -> Address:
-    """Parse ``host:port`` or, with a default port, a bare IP address.
+    """Parse ``host:port`` or ``[IPv6]:port`` or, with a default port, a bare IP address.
 
     Raises:
         ValueError: naming the address and what is wrong with it.
@@ -153,17 +153,18 @@ def check_address(text: str, default_port: int = 0) -> Address:
             "invalid address: it is empty; set Config.server_address and Config.ds_address, "
             "or the environment variables YR_SERVER_ADDRESS and YR_DS_ADDRESS"
         )
+    if default_port and _is_ip(_without_brackets(text)):
+        return Address(_without_brackets(text), default_port)
     host, colon, port = text.rpartition(":")
     if not colon:
-        if not default_port or not _is_ipv4(text):
-            raise ValueError(f"invalid address {text!r}: expect host:port")
-        return Address(text, default_port)
+        raise ValueError(f"invalid address {text!r}: expect host:port")
+    host = _without_brackets(host)
     if not port.isascii() or not port.isdigit():
         raise ValueError(f"invalid address {text!r}: port {port!r} is not an integer")
     if not 1 <= int(port) <= 65535:
         raise ValueError(f"invalid address {text!r}: port {port} is outside 1 to 65535")
-    if not _is_ipv4(host) and not _is_domain(host):
-        raise ValueError(f"invalid address {text!r}: host {host!r} is neither an IPv4 address nor a domain name")
+    if not _is_ip(host) and not _is_domain(host):
+        raise ValueError(f"invalid address {text!r}: host {host!r} is neither an IP address nor a domain name")
     return Address(host, int(port))
 
 
@@ -287,9 +288,13 @@ def _tenant_of(token: str) -> str:
         return ""
 
 
-def _is_ipv4(host: str) -> bool:
+def _without_brackets(host: str) -> str:
+    return host[1:-1] if host.startswith("[") and host.endswith("]") and ":" in host else host
+
+
+def _is_ip(host: str) -> bool:
     try:
-        ipaddress.IPv4Address(host)
+        ipaddress.ip_address(host)
     except ValueError:
         return False
     return True

@@ -66,6 +66,13 @@ def test_master_info_of_several_masters():
     assert info.masters == ["127.0.0.3:22770", "127.0.0.4:22770"]
 
 
+def test_master_info_with_ipv6():
+    line = "local_ip:fd00::7,global_scheduler_port:22770,bus:8000,etcd_addr_list:fd00::1;fd00::2,"
+    info = _discovery.parse_master_info(line)
+    assert (info.server.host, str(info.server)) == ("fd00::7", "[fd00::7]:8000")
+    assert info.masters == ["[fd00::1]:22770", "[fd00::2]:22770"]
+
+
 @pytest.mark.parametrize("line", ["", "nonsense", "local_ip:127.0.0.1,", "local_ip:127.0.0.1,bus:port,"])
 def test_incomplete_master_info(line, tmp_path):
     with pytest.raises(ValueError):

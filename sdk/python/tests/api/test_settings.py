@@ -130,7 +130,7 @@ def test_an_empty_address_names_the_variables():
         _settings.check_address("")
 
 
-@pytest.mark.parametrize("text", ["127.0.0.1:80", "localhost:80", "node-1.example.com:65535"])
+@pytest.mark.parametrize("text", ["127.0.0.1:80", "[fd00::7]:80", "localhost:80", "node-1.example.com:65535"])
 def test_good_addresses(text):
     assert str(_settings.check_address(text)) == text
 

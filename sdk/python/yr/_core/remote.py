@@ -55,7 +55,7 @@ class Remote:
     proxy: tuple | None = None  # (host, port) of an HTTP proxy
 
     def __str__(self) -> str:
-        return f"{self.host}:{self.port}"
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
     def connect(self, protocol: str = PROTOCOL) -> Plain | Secure:
         """Return a connection that the node has let in. Raises ``Refused``, or ``OSError``: try again."""

@@ -196,12 +196,13 @@ class CoordinatorServiceDiscovery(_Discovery):
 
 def _is_here(address: str) -> bool:
     """Say whether an address belongs to this machine: nobody can bind another's."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.bind((_split(address)[0], 0))
-            return True
-        except OSError:
-            return False
+    host = _split(address)[0]
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.bind((host, 0))
+    except OSError:
+        return False
+    return True
 
 
 def _member(value: bytes) -> dict:
@@ -214,4 +215,4 @@ def _member(value: bytes) -> dict:
 
 def _split(address: str) -> tuple[str, int]:
     host, _, port = address.rpartition(":")
-    return host, int(port)
+    return host.strip("[]"), int(port)
