@@ -20,6 +20,7 @@ type Host struct {
 	CPUs      int
 	CPUQuota  int64 // of its cgroup, in millicores; 0: none
 	MemoryMB  int64 // what this process may use: the cgroup's limit, else the machine's memory
+	Limited   bool  // MemoryMB is a cgroup's limit
 }
 
 // Detect looks at this machine.
@@ -28,9 +29,10 @@ func Detect() Host {
 	if err != nil || name == "" {
 		name = "node"
 	}
+	memory := memoryMB("/")
 	return Host{
 		Name: name, PID: os.Getpid(), IP: outboundIP(), Addresses: interfaceIPs(),
-		CPUs: runtime.NumCPU(), CPUQuota: cpuQuota("/"), MemoryMB: memoryMB("/"),
+		CPUs: runtime.NumCPU(), CPUQuota: cpuQuota("/"), MemoryMB: memory, Limited: memory < memTotal("/")>>20,
 	}
 }
 
@@ -42,6 +44,19 @@ func (h Host) Millicores() int64 {
 		return cores
 	}
 	return min(cores, max(h.CPUQuota, 1000))
+}
+
+// maxDaemonReserveMB bounds the eighth of a cgroup's limit that is left to the daemon and its templates.
+const maxDaemonReserveMB = 512
+
+// OfferedMB is the memory that a node offers to workers by default. The store takes a third of that on top, and its
+// pages count in the cgroup. So under a limit the workers, the store and the daemon must fit into it together:
+// there is no swap to absorb more, and with cgroup v2 Kubernetes ends the whole container at the first OOM kill.
+func (h Host) OfferedMB() int64 {
+	if !h.Limited {
+		return h.MemoryMB
+	}
+	return (h.MemoryMB - min(h.MemoryMB/8, maxDaemonReserveMB)) * 3 / 4
 }
 
 // tree is the layer of found-out values; an unknown one is absent.
@@ -57,7 +72,7 @@ func (h Host) tree() map[string]any {
 		values["cpu_num"] = h.Millicores()
 	}
 	if h.MemoryMB > 0 {
-		values["memory_num"] = h.MemoryMB
+		values["memory_num"] = h.OfferedMB()
 	}
 	return map[string]any{"values": values}
 }

@@ -84,3 +84,12 @@ func TestDetect(t *testing.T) {
 	require.Positive(t, h.CPUs)
 	require.Positive(t, h.MemoryMB)
 }
+
+func TestUnderALimitTheWorkersTheStoreAndTheDaemonFitTogether(t *testing.T) {
+	for limit, want := range map[int64]int64{512: 336, 4096: 2688, 65536: 48768} {
+		offered := Host{MemoryMB: limit, Limited: true}.OfferedMB()
+		require.Equal(t, want, offered)
+		require.Less(t, offered+offered/3, limit)
+		require.Equal(t, limit, Host{MemoryMB: limit}.OfferedMB(), "a machine offers all its memory")
+	}
+}
