@@ -72,6 +72,7 @@ func (c *Config) DataService() (Settings, error) {
 	s.Resources = yr.Resources{yr.CPU: 0, yr.Memory: 0}
 	s.StoreCapacity = uint64(r.atLeast(1, "ds_worker", "args", "shared_memory_size_mb")) << 20
 	s.GPUs, s.NPUs = false, "off"
+	s.Handover = 0 // a service has Data.Handover
 	s.LogLevel = ServiceLevel(int(r.number("ds_worker", "args", "minloglevel")), int(r.number("ds_worker", "args", "v")))
 	s.Log = Log{
 		MaxSizeMB: int(r.atLeast(1, "ds_worker", "args", "max_log_size")), MaxFiles: int(r.atLeast(1, "ds_worker", "args", "max_log_file_num")),

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -23,6 +24,10 @@ type Bucket struct {
 	Endpoint, Name       string
 	AccessKey, SecretKey string
 	HTTPS                bool
+	Region               string // empty: the store is asked
+	Addressing           string // "path" or "virtual"; empty chooses by the endpoint
+	UseRole              bool   // temporary keys come from the role of the pod, container or instance
+	RoleEndpoint         string // of the service that gives them; empty: Amazon's
 }
 
 // secondLevel reads the arguments of ds_worker that say so.
@@ -33,8 +38,16 @@ func (r *reader) secondLevel() SecondLevel {
 		Cluster: cmp.Or(arg("cluster_name"), strings.Trim(r.text("values", "etcd", "table_prefix"), "/")),
 		Bucket: Bucket{
 			Endpoint: arg("obs_endpoint"), Name: arg("obs_bucket"), AccessKey: arg("obs_access_key"), SecretKey: arg("obs_secret_key"),
-			HTTPS: r.truth("ds_worker", "args", "obs_https_enabled"),
+			HTTPS:  r.truth("ds_worker", "args", "obs_https_enabled"),
+			Region: arg("obs_region"), Addressing: strings.ToLower(arg("obs_addressing")),
+			UseRole: r.truth("ds_worker", "args", "obs_use_role"), RoleEndpoint: arg("obs_role_endpoint"),
 		},
+	}
+	if !slices.Contains([]string{"", "path", "virtual"}, s.Bucket.Addressing) {
+		r.fail(wrong([]string{"ds_worker", "args", "obs_addressing"}, s.Bucket.Addressing, "path or virtual, or nothing"))
+	}
+	if s.Bucket.UseRole && s.Bucket.AccessKey != "" {
+		r.fail(wrong([]string{"ds_worker", "args", "obs_use_role"}, "true", "false, or no obs_access_key"))
 	}
 	key := []string{"ds_worker", "args", "l2_cache_type"}
 	needs := func(name, value string) {

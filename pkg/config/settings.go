@@ -23,6 +23,7 @@ type Settings struct {
 	TokenAlways   bool   // services and jobs ask this machine's own user for it too
 	LogLevel      string // debug, info, warn, error
 	Log           Log
+	WorkerLogs    WorkerLogs
 	Resources     yr.Resources        // CPU, Memory and custom resources
 	Labels        map[string][]string // INIT_LABELS, NODE_ID and HOST_IP
 	StoreCapacity uint64              // bytes of shared memory for objects; 0: the store's choice
@@ -50,7 +51,8 @@ type Settings struct {
 
 	FrontendTLS, MetaTLS HTTPS // the public port speaks as the frontend does
 
-	Grace time.Duration // for shutdown hooks
+	Grace    time.Duration // for shutdown hooks
+	Handover time.Duration // for giving keys to other nodes at a stop; 0: they are not given
 
 	MaxPriority int  // of functions and instances; 0: priorities mean nothing
 	Preemption  bool // work may be ended for what is more important, if it allows that
@@ -70,6 +72,7 @@ type Settings struct {
 // Log bounds the log files.
 type Log struct {
 	MaxSizeMB, MaxFiles, MaxDays int
+	MaxSessions                  int // ended ones whose directories are kept; 0: all
 	Compress                     bool
 	Stderr                       bool
 }
@@ -100,6 +103,9 @@ type Ports struct {
 // kill_process_timeout_seconds is 0.
 const DefaultGrace = 30 * time.Second
 
+// maxHandoverSeconds is within the longest drain that the leader accepts.
+const maxHandoverSeconds = 3600
+
 // Settings checks the configuration and returns its typed view.
 func (c *Config) Settings() (Settings, error) {
 	r := reader{c: c}
@@ -123,11 +129,12 @@ func (c *Config) Settings() (Settings, error) {
 		GPUs:         r.truth("function_agent", "args", "gpu_collection_enable"),
 		NPUs:         strings.ToLower(r.text("function_agent", "args", "npu_collection_mode")),
 		Log: Log{
-			MaxSizeMB: int(r.number("values", "fs", "log", "rolling_max_size")),
-			MaxFiles:  int(r.number("values", "fs", "log", "rolling_max_files")),
-			MaxDays:   int(r.number("values", "fs", "log", "rolling_retention_days")),
-			Compress:  r.truth("values", "fs", "log", "compress_enable"),
-			Stderr:    r.truth("values", "fs", "log", "also_log_to_stderr"),
+			MaxSizeMB:   int(r.number("values", "fs", "log", "rolling_max_size")),
+			MaxFiles:    int(r.number("values", "fs", "log", "rolling_max_files")),
+			MaxDays:     int(r.number("values", "fs", "log", "rolling_retention_days")),
+			MaxSessions: int(r.atLeast(0, "values", "fs", "log", "max_sessions")),
+			Compress:    r.truth("values", "fs", "log", "compress_enable"),
+			Stderr:      r.truth("values", "fs", "log", "also_log_to_stderr"),
 		},
 		Ports: Ports{
 			Master:   r.port("values", "function_master", "global_scheduler_port"),
@@ -156,6 +163,8 @@ func (c *Config) Settings() (Settings, error) {
 	if shared := r.atLeast(1, "values", "shared_memory_num"); c.SetByUser("values", "shared_memory_num") {
 		s.StoreCapacity = uint64(shared * (1 << 20))
 	}
+	s.Handover = time.Duration(min(r.atLeast(0, "values", "stop_handover_seconds"), maxHandoverSeconds) * float64(time.Second))
+	s.WorkerLogs = r.workerLogs()
 	s.WatchMemory = r.truth("values", "watch_memory")
 	s.WorkerEnv = r.workerEnv()
 	s.Services = r.services()
