@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"yr/pkg/config"
 	"yr/pkg/yr"
@@ -28,10 +27,7 @@ type bucket struct {
 	area      string // with its slash
 }
 
-// bucketTries is how often a request is made. The library's ten take longer than clients wait.
-const bucketTries = 4
-
-// newBucket makes no request. Without keys, requests are not signed.
+// newBucket makes no request.
 func newBucket(o config.Bucket) (*bucket, error) {
 	op := "open the second level at " + o.Endpoint
 	if o.Name == "" {
@@ -41,8 +37,7 @@ func newBucket(o config.Bucket) (*bucket, error) {
 	if err != nil {
 		return nil, yr.Wrap(op, yr.ParamInvalid, err)
 	}
-	signer := credentials.NewStaticV4(o.AccessKey, o.SecretKey, "")
-	client, err := minio.New(o.Endpoint, &minio.Options{Creds: signer, Secure: o.HTTPS, Transport: transport, MaxRetries: bucketTries})
+	client, err := NewS3Client(o, transport)
 	if err != nil {
 		return nil, yr.E(op, yr.ParamInvalid, "%v; ds_worker.args.obs_endpoint is HOST or HOST:PORT", err)
 	}
@@ -224,7 +219,8 @@ func (b *bucket) failed(err error) error {
 	case answer.Code == minio.NoSuchBucket:
 		return yr.E(op, yr.ParamInvalid, "there is no such bucket; make it, or name another one in ds_worker.args.obs_bucket")
 	case answer.StatusCode == http.StatusForbidden, answer.StatusCode == http.StatusUnauthorized:
-		return &yr.Error{Op: op, Code: yr.Unauthorized, Msg: "it refuses us; look at ds_worker.args.obs_access_key and obs_secret_key", Err: err}
+		return &yr.Error{Op: op, Code: yr.Unauthorized, Msg: "the request was refused; check the credentials " +
+			"(ds_worker.args.obs_access_key and obs_secret_key, the AWS variables, or obs_use_role), obs_region and obs_addressing", Err: err}
 	case answer.StatusCode == http.StatusInsufficientStorage, strings.Contains(answer.Code, "Quota"), strings.Contains(answer.Code, "StorageFull"):
 		return yr.Wrap(op, yr.DiskFull, err)
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):

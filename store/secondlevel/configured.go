@@ -92,6 +92,9 @@ func (c *Configured) Open(ctx context.Context) error {
 	if err := c.look(ctx); err != nil && !c.opt.Resumed {
 		return err
 	}
+	if _, isBucket := c.tenancy.storage.(*bucket); isBucket && (c.opt.Tidies || c.opt.Records == nil) {
+		c.running.Go(func() { c.sweepUploads(life) })
+	}
 	c.running.Go(func() {
 		for pause(life, c.tenancy.period) {
 			_ = c.look(life) // View tells

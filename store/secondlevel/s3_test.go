@@ -17,6 +17,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/minio/minio-go/v7"
 )
 
 // s3 is as much of the S3 protocol as an object store needs, in memory.
@@ -26,16 +28,18 @@ type s3 struct {
 	mu      sync.Mutex
 	objects map[string][]byte // by path
 	parts   map[string]map[int][]byte
+	uploads map[string]string         // keys of those that have not ended, by their IDs
 	refuse  func(r *http.Request) int // status to answer with; nil, 0: none
 }
 
 const (
-	s3Key  = "access"
-	s3Page = 5 // objects of a listing at a time
+	s3Key    = "access"
+	s3Domain = ".store.test" // after a bucket in the host name
+	s3Page   = 5             // objects of a listing at a time
 )
 
 func newS3(t testing.TB) *s3 {
-	s := &s3{objects: map[string][]byte{}, parts: map[string]map[int][]byte{}}
+	s := &s3{objects: map[string][]byte{}, parts: map[string]map[int][]byte{}, uploads: map[string]string{}}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	s.URL = strings.TrimPrefix(server.URL, "http://")
@@ -53,6 +57,9 @@ func (s *s3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+	if bucket, ok := strings.CutSuffix(r.Host, s3Domain); ok {
+		r.URL.Path = "/" + bucket + r.URL.Path
+	}
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch {
 	case !strings.Contains(r.Header.Get("Authorization"), "Credential="+s3Key+"/"):
@@ -61,6 +68,14 @@ func (s *s3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s3Fail(w, http.StatusNotFound, "NoSuchBucket")
 	case query.Has("location"):
 		fmt.Fprint(w, `<LocationConstraint xmlns="http://s3.amazonaws.com/doc/2006-03-01/"></LocationConstraint>`)
+	case key == "" && query.Has("uploads"):
+		result := minio.ListMultipartUploadsResult{}
+		for id, key := range s.uploads {
+			if strings.HasPrefix(key, query.Get("prefix")) {
+				result.Uploads = append(result.Uploads, minio.ObjectMultipartInfo{Key: key, UploadID: id})
+			}
+		}
+		_ = xml.NewEncoder(w).Encode(result)
 	case key == "":
 		s.list(w, query.Get("prefix"), max(query.Get("continuation-token"), query.Get("start-after")))
 	case query.Has("uploads"), query.Has("uploadId"):
@@ -88,13 +103,19 @@ func (s *s3) multipart(w http.ResponseWriter, r *http.Request, key string, body 
 	switch {
 	case query.Has("uploads"):
 		id = strconv.Itoa(len(s.parts) + 1)
-		s.parts[id] = map[int][]byte{}
+		s.parts[id], s.uploads[id] = map[int][]byte{}, key
 		fmt.Fprintf(w, `<InitiateMultipartUploadResult><Bucket>bucket</Bucket><Key>%s</Key><UploadId>%s</UploadId></InitiateMultipartUploadResult>`, key, id) //nolint:gosec // for no browser
 	case r.Method == http.MethodPut:
 		n, _ := strconv.Atoi(query.Get("partNumber"))
 		s.parts[id][n] = body
 		w.Header().Set("ETag", s3Tag(body))
+	case r.Method == http.MethodGet:
+		fmt.Fprint(w, "<ListPartsResult>"+strings.Repeat("<Part></Part>", len(s.parts[id]))+"</ListPartsResult>") //nolint:gosec // as above
+	case r.Method == http.MethodDelete:
+		delete(s.uploads, id)
+		w.WriteHeader(http.StatusNoContent)
 	case r.Method == http.MethodPost:
+		delete(s.uploads, id)
 		var all []byte
 		for _, n := range slices.Sorted(maps.Keys(s.parts[id])) {
 			all = append(all, s.parts[id][n]...)

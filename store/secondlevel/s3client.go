@@ -1,0 +1,57 @@
+package secondlevel
+
+// How the settings of a bucket become a client: its credentials, region and addressing.
+
+import (
+	"cmp"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"yr/pkg/config"
+)
+
+const (
+	// bucketTries is how often a request is made. The library's ten take longer than clients wait.
+	bucketTries = 4
+	// roleTimeout bounds one request for temporary keys.
+	roleTimeout = 4 * time.Second
+)
+
+// NewS3Client makes a client that uses the transport. It makes no request.
+func NewS3Client(o config.Bucket, transport http.RoundTripper) (*minio.Client, error) {
+	host, _, _ := strings.Cut(strings.ToLower(o.Endpoint), ":")
+	options := &minio.Options{Creds: credentialsOf(o, transport), Secure: o.HTTPS, Transport: transport, MaxRetries: bucketTries, Region: o.Region}
+	switch {
+	case o.Addressing == "path":
+		options.BucketLookup = minio.BucketLookupPath
+	case o.Addressing == "virtual", strings.HasSuffix(host, ".myhuaweicloud.com"): // OBS refuses paths, which the library does not know
+		options.BucketLookup = minio.BucketLookupDNS
+	}
+	if strings.Contains(host, ".amazonaws.com") { // for another store the variables may name a region that it does not have
+		options.Region = cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	}
+	client, err := minio.New(o.Endpoint, options)
+	if err != nil {
+		return nil, err
+	}
+	client.SetS3EnableDualstack(strings.Contains(host, "dualstack")) // private endpoints and firewalls know the name that was configured
+	return client, nil
+}
+
+// credentialsOf asks a metadata service only if the settings say so. Without any keys, requests are not signed.
+func credentialsOf(o config.Bucket, transport http.RoundTripper) *credentials.Credentials {
+	switch {
+	case o.AccessKey != "":
+		return credentials.NewStaticV4(o.AccessKey, o.SecretKey, "")
+	case o.UseRole:
+		return credentials.New(&credentials.IAM{
+			Endpoint: o.RoleEndpoint, Region: o.Region, Client: &http.Client{Transport: transport, Timeout: roleTimeout},
+		})
+	}
+	return credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
+}
