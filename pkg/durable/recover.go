@@ -49,6 +49,7 @@ type Recovered struct {
 // Recover can be repeated.
 func Recover(o Options) (r Recovered, err error) {
 	g := New(o)
+	g.recovering = true
 	defer func() { err = errors.Join(err, g.close()) }()
 	if g.lock, err = lockDir(o.Dir); err != nil {
 		return r, g.openError(err)
