@@ -86,7 +86,7 @@ func (j *Journal) load(dir string, known func([]byte) (stream.Key, bool), each f
 	}
 	if marked > l.last { // these elements were acknowledged, so this is no torn write
 		count := min(marked-l.last, math.MaxUint32)
-		each(k, stream.Record{First: marked - count + 1, Count: uint32(count)}) //nolint:gosec // bounded above
+		each(k, stream.Record{First: marked - count + 1, Count: uint32(count)})
 		l.last = marked
 	}
 	l.upTo = l.last
