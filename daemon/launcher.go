@@ -16,7 +16,7 @@ func (d *Daemon) openLauncher(ctx context.Context, logs *telemetry.Logs) (Launch
 	p, s := d.plan, &d.plan.Settings
 	launcher, err := d.newLauncher(launch.Options{
 		Socket: p.Dir.Socket(), LogDir: p.Dir.Logs(), RunDir: p.Dir.Workers(),
-		Env: workerEnv(os.Environ(), s), Log: logs.For("function_agent"),
+		Env: workerEnv(os.Environ(), s), Log: logs.For("function_agent"), Logs: s.WorkerLogs,
 		SharedDirs: filepath.Join(s.DataDir, "shared"),
 		Unpack:     func(ctx context.Context, uri, job string) (string, error) { return d.packages.Dir(ctx, uri, job) },
 		Memory:     memoryLeft(s),

@@ -20,8 +20,9 @@ const (
 	tokenVariable  = "YR_WORKER_TOKEN" //nolint:gosec // its name
 )
 
-// oomScore is higher than the daemon's: workers are killed first when memory runs out.
-const oomScore = "900"
+// oomScore is the highest there is, so that workers are killed first when memory runs out.
+// The daemon's own can be 999: the kubelet gives that to a Burstable pod with a small request.
+const oomScore = "1000"
 
 // execute starts the program that is the worker w. It takes the packages that w keeps in use.
 func (l *Launcher) execute(w *worker, packages *os.File) {

@@ -22,6 +22,7 @@ import (
 
 	"yr/agent/launch/language"
 	"yr/agent/launch/memory"
+	"yr/pkg/config"
 	"yr/pkg/descriptors"
 	"yr/pkg/yr"
 )
@@ -48,6 +49,7 @@ type Options struct {
 	LogDir string // runtime-<worker>.out and .err
 	RunDir string // <worker>.json while a worker lives
 	Log    zerolog.Logger
+	Logs   config.WorkerLogs // zero: workers' logs have no limit
 
 	// Env is what templates inherit, as in os.Environ; nil means the daemon's own.
 	Env []string
@@ -155,6 +157,7 @@ func (l *Launcher) Open(context.Context) error {
 	l.dirs.inherit()
 	l.running.Go(l.sweep)
 	l.running.Go(l.patrol)
+	l.running.Go(l.tendLogs)
 	if l.opt.Memory != nil {
 		l.running.Go(l.watchMemory)
 	}

@@ -87,7 +87,7 @@ print(json.dumps({
 	require.Equal(t, "1", *saw.Env["OMP_NUM_THREADS"], "it has reserved no core")
 	require.Nil(t, saw.Env["MKL_NUM_THREADS"], "what the template sets for its imports does not show")
 	require.Equal(t, 1, saw.Threads)
-	require.Equal(t, 900, saw.Oom)
+	require.Equal(t, 1000, saw.Oom)
 	log := filepath.Join(f.l.opt.LogDir, "runtime-"+id.String())
 	require.Equal(t, []string{"/dev/null", log + ".err", log + ".out"}, saw.Fds, "no other descriptors")
 	require.Equal(t, "warning\n", f.output(id, ".err"))

@@ -72,6 +72,7 @@ func (t *template) spawn(ctx context.Context, program string, preload bool) (*pr
 		return nil, &language.Failure{Program: program, Why: reason(err)}
 	}
 	p.pid = cmd.Process.Pid
+	preferForOOM(p.pid) // its workers inherit that
 	l.running.Go(func() {
 		p.how, p.killed = howEnded(cmd)
 		l.mu.Lock()

@@ -4,8 +4,10 @@ package logs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/logfile"
 	"yr/pkg/yr"
 )
 
@@ -133,17 +136,20 @@ func validWorker(id string) bool {
 }
 
 // follower copies one file as it grows. A file that does not exist yet is empty;
-// one that has become shorter was rolled, and is read from its beginning.
+// one that was replaced or emptied is read from its beginning.
 type follower struct {
 	path   string
 	tail   int
 	bytes  int64
 	byLine bool // write whole lines only, so that two files can be mixed
 
-	file    *os.File
+	file    *logfile.Log
 	offset  int64
 	pending []byte // of an unfinished line
 }
+
+// rotatedAway stands for output that a reader was too slow for.
+const rotatedAway = "\n[yr: %d bytes of output are missing here, because the log was rotated]\n"
 
 func (f *follower) close() {
 	if f.file != nil {
@@ -152,25 +158,36 @@ func (f *follower) close() {
 }
 
 func (f *follower) copy(ctx context.Context, w io.Writer, more bool) error {
-	if err := f.open(); err != nil || f.file == nil {
-		return err
+	if f.file != nil && f.file.Replaced() {
+		f.close()
+		f.file, f.tail, f.bytes = nil, -1, 0
 	}
-	if err := f.rewindIfRolled(); err != nil {
+	if err := f.open(); err != nil || f.file == nil {
 		return err
 	}
 	buf := make([]byte, block)
 	for ctx.Err() == nil {
-		n, err := f.file.Read(buf)
+		n, err := f.file.ReadAt(buf, f.offset)
 		f.offset += int64(n)
 		if werr := f.write(w, buf[:n]); werr != nil {
 			return werr
 		}
-		if errors.Is(err, io.EOF) {
+		if err == nil {
+			continue
+		}
+		first, end, boundsErr := f.file.Bounds()
+		if !errors.Is(err, io.EOF) || boundsErr != nil {
+			return yr.Wrap("read log", yr.DiskFailed, cmp.Or(boundsErr, err))
+		}
+		if f.offset >= first && f.offset <= end {
 			break
 		}
-		if err != nil {
-			return yr.Wrap("read log", yr.DiskFailed, err)
+		if f.offset < first {
+			if err := f.write(w, fmt.Appendf(nil, rotatedAway, first-f.offset)); err != nil {
+				return err
+			}
 		}
+		f.offset = first
 	}
 	if !more && len(f.pending) > 0 {
 		_, err := w.Write(f.pending)
@@ -184,7 +201,7 @@ func (f *follower) open() error {
 	if f.file != nil {
 		return nil
 	}
-	file, err := openRegular(f.path)
+	file, err := logfile.Open(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		f.tail, f.bytes = -1, 0 // whatever comes later is new
 		return nil
@@ -195,24 +212,6 @@ func (f *follower) open() error {
 	f.file = file
 	f.offset, err = seekTail(file, f.tail, f.bytes)
 	return err
-}
-
-// rewindIfRolled starts anew when the path names another file, or a shorter one.
-func (f *follower) rewindIfRolled() error {
-	now, err := os.Lstat(f.path)
-	if err != nil {
-		return nil //nolint:nilerr // removed: what is open is read to its end
-	}
-	open, err := f.file.Stat()
-	if err != nil {
-		return yr.Wrap("read log", yr.DiskFailed, err)
-	}
-	if os.SameFile(now, open) && now.Size() >= f.offset {
-		return nil
-	}
-	f.close()
-	f.file, f.offset, f.tail, f.bytes = nil, 0, -1, 0
-	return f.open()
 }
 
 func (f *follower) write(w io.Writer, p []byte) error {
@@ -235,16 +234,16 @@ func (f *follower) write(w io.Writer, p []byte) error {
 	return nil
 }
 
-// seekTail positions a file at the beginning of its last n lines, but no more than most bytes before its
+// seekTail finds the beginning of a log's last n lines, but no more than most bytes before its
 // end. A negative n and a most of 0 set no bound.
-func seekTail(file *os.File, n int, most int64) (int64, error) {
-	size, err := file.Seek(0, io.SeekEnd)
+func seekTail(file *logfile.Log, n int, most int64) (int64, error) {
+	floor, size, err := file.Bounds()
 	if err != nil || n == 0 {
 		return size, err
 	}
-	at, floor := size, int64(0)
+	at := size
 	if most > 0 {
-		floor = max(0, size-most)
+		floor = max(floor, size-most)
 	}
 	buf := make([]byte, block)
 	for n > 0 && at > floor {
@@ -259,10 +258,10 @@ func seekTail(file *os.File, n int, most int64) (int64, error) {
 				continue
 			}
 			if n--; n == 0 {
-				return file.Seek(from+int64(i)+1, io.SeekStart)
+				return from + int64(i) + 1, nil
 			}
 		}
 		at = from
 	}
-	return file.Seek(floor, io.SeekStart)
+	return floor, nil
 }

@@ -2,12 +2,13 @@ package logs
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
+	"yr/pkg/logfile"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -110,25 +111,27 @@ func (r Reader) Sweep(job yr.Job, at *Cursor) (pieces []Piece, text []byte, err 
 // appendNew adds what a file has behind offset, up to its last whole line if it
 // may grow, and says whether there is more to be read at once.
 func appendNew(text *[]byte, path string, offset *int64, grows bool) (size int, more bool, err error) {
-	info, err := os.Lstat(path)
+	file, err := logfile.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, false, nil
 	}
 	if err != nil {
 		return 0, false, yr.Wrap("read output", yr.DiskFailed, err)
 	}
-	if info.Size() < *offset {
-		*offset = 0 // it was rolled
-	}
-	if info.Size() == *offset {
-		return 0, false, nil
-	}
-	file, err := openRegular(path)
+	defer func() { _ = file.Close() }()
+	first, end, err := file.Bounds()
 	if err != nil {
 		return 0, false, yr.Wrap("read output", yr.DiskFailed, err)
 	}
-	defer func() { _ = file.Close() }()
-	want := min(info.Size()-*offset, sweepBytes)
+	if *offset < first {
+		notice := fmt.Sprintf(rotatedAway, first-*offset)
+		*text, *offset = append(*text, notice...), first
+		return len(notice), true, nil
+	}
+	if end < *offset {
+		*offset = first // it was emptied
+	}
+	want := min(end-*offset, sweepBytes)
 	from := len(*text)
 	*text = slices.Grow(*text, int(want))[:from+int(want)]
 	size, err = file.ReadAt((*text)[from:], *offset)
@@ -136,7 +139,7 @@ func appendNew(text *[]byte, path string, offset *int64, grows bool) (size int, 
 		*text = (*text)[:from]
 		return 0, false, yr.Wrap("read output", yr.DiskFailed, err)
 	}
-	atEnd := *offset+int64(size) == info.Size()
+	atEnd := *offset+int64(size) == end
 	size = wholeLines((*text)[from:from+size], grows || !atEnd)
 	*text = (*text)[:from+size]
 	*offset += int64(size)

@@ -51,11 +51,11 @@ func AddToRoll(dir, job string, e RollEntry) error {
 }
 
 // ReadRoll reads the entries of a roll from an offset on, and returns where the
-// next ones will begin. A roll that does not exist yet is empty.
+// next ones will begin. A roll that does not exist, or has expired, is empty and begins anew.
 func ReadRoll(dir, job string, offset int64) ([]RollEntry, int64, error) {
 	file, err := os.Open(Roll(dir, job))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, offset, nil
+		return nil, 0, nil
 	}
 	if err != nil {
 		return nil, offset, err

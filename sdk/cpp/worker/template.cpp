@@ -9,7 +9,6 @@
 
 #include <csignal>
 #include <cstring>
-#include <fstream>
 #include <string>
 
 #include "json.hpp"
@@ -18,8 +17,6 @@
 namespace {
 
 using nlohmann::json;
-
-constexpr int kOomScore = 900;  // above the daemon's: workers are killed first when memory runs out
 
 void ReceiveExactly(int control, void *into, size_t size) {
     for (char *at = static_cast<char *>(into), *end = at + size; at < end;) {
@@ -109,7 +106,6 @@ void Become(const json &order) {
 // What every worker inherits.
 void Prepare() {
     prctl(PR_SET_NAME, "yr-template");
-    std::ofstream("/proc/self/oom_score_adj") << kOomScore;
     for (int number : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGCHLD, SIGUSR1, SIGUSR2}) std::signal(number, SIG_DFL);
     sigset_t none;
     sigemptyset(&none);

@@ -54,9 +54,6 @@ _THREAD_SETTERS = {
     "": ["flexiblas_set_num_threads", "omp_set_num_threads"],
 }
 
-# Higher is killed first when memory runs out: a worker before its daemon.
-_OOM_SCORE_ADJ = "900"
-
 _THREADS_STARTED = 75  # exit code: a preloaded library started threads; run without preloading
 
 
@@ -68,7 +65,6 @@ def main() -> NoReturn:
     _close_all_but({0, 1, 2, control} | kept)
     for fd in kept:
         os.set_inheritable(fd, False)
-    _write("/proc/self/oom_score_adj", _OOM_SCORE_ADJ)
     _write("/proc/self/comm", "yr-template")
 
     from yr._worker import main as worker

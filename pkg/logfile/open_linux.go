@@ -1,4 +1,4 @@
-package logs
+package logfile
 
 import (
 	"os"
@@ -10,8 +10,10 @@ import (
 
 // openRegular opens a file that is neither a link nor a pipe: user code may
 // write to the directory, and what it leaves there must not lead elsewhere.
-func openRegular(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+func openRegular(path string) (*os.File, error) { return openRegularWith(path, os.O_RDONLY) }
+
+func openRegularWith(path string, flags int) (*os.File, error) {
+	f, err := os.OpenFile(path, flags|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,167 @@
+package launch
+
+// Workers' logs are rotated while they grow, and removed some time after their workers have ended.
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"yr/pkg/config"
+	"yr/pkg/logfile"
+	"yr/pkg/session"
+)
+
+const (
+	// rotateEvery is how often sizes are checked. A log exceeds its limit by what its worker prints in that time.
+	rotateEvery = 2 * time.Second
+	// readGrace is how long an ended worker's log stays whatever the number and size of the others: its driver may still read it.
+	readGrace = time.Minute
+)
+
+// logCleaner applies the limits to one directory. One goroutine uses it.
+type logCleaner struct {
+	dir, runDir string
+	limits      config.WorkerLogs
+	log         zerolog.Logger
+
+	running map[string]bool      // the workers at the last rotation
+	ended   map[string]time.Time // when each worker was first seen to have ended; a silent worker's files are older
+}
+
+// endedLogs are the files of one worker that has ended.
+type endedLogs struct {
+	worker string
+	names  []string
+	bytes  int64
+}
+
+// tendLogs runs until the launcher closes.
+func (l *Launcher) tendLogs() {
+	c := &logCleaner{dir: l.opt.LogDir, runDir: l.opt.RunDir, limits: l.opt.Logs, log: l.opt.Log}
+	tick := time.NewTicker(rotateEvery)
+	defer tick.Stop()
+	for cleaned := time.Now(); ; {
+		select {
+		case <-l.ctx.Done():
+			return
+		case now := <-tick.C:
+			c.rotate()
+			if every := c.limits.CleanEvery; every > 0 && now.Sub(cleaned) >= every {
+				c.expire(now)
+				cleaned = now
+			}
+		}
+	}
+}
+
+// live lists the workers that have a run file, which includes those that an earlier daemon started.
+func (c *logCleaner) live() (map[string]bool, error) {
+	entries, err := os.ReadDir(c.runDir)
+	workers := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		if worker, ok := strings.CutSuffix(e.Name(), ".json"); ok {
+			workers[worker] = true
+		}
+	}
+	return workers, err
+}
+
+// rotate checks the logs of the workers that run, or have ended since the last time.
+func (c *logCleaner) rotate() {
+	if c.limits.FileBytes == 0 {
+		return
+	}
+	live, _ := c.live() // the next time, then
+	for worker := range c.running {
+		if !live[worker] {
+			c.rotateWorker(worker)
+		}
+	}
+	for worker := range live {
+		c.rotateWorker(worker)
+	}
+	c.running = live
+}
+
+func (c *logCleaner) rotateWorker(worker string) {
+	for _, stream := range []string{".out", ".err"} {
+		path := filepath.Join(c.dir, "runtime-"+worker+stream)
+		if info, err := os.Lstat(path); err != nil || info.Size() <= c.limits.FileBytes {
+			continue
+		}
+		if err := logfile.Rotate(path, logfile.Limits{Size: c.limits.FileBytes, Files: c.limits.Files}); err != nil {
+			c.log.Warn().Err(err).Str("worker", worker).Msg("a worker's log could not be rotated")
+		}
+	}
+}
+
+// expire removes the logs of ended workers that are beyond the limits, the oldest first.
+func (c *logCleaner) expire(now time.Time) {
+	entries, err := os.ReadDir(c.dir)
+	live, liveErr := c.live() // afterwards, so that a worker that starts meanwhile counts as live
+	if err = cmp.Or(err, liveErr); err != nil {
+		c.log.Warn().Err(err).Msg("old logs of workers could not be removed")
+		return
+	}
+	var files int
+	var bytes int64
+	for _, logs := range c.newestFirst(entries, live, now) {
+		files, bytes = files+len(logs.names), bytes+logs.bytes
+		age, l := now.Sub(c.ended[logs.worker]), c.limits
+		tooMany := l.MaxFiles > 0 && files > l.MaxFiles || l.MaxBytes > 0 && bytes > l.MaxBytes
+		if age > l.MaxAge || tooMany && age >= readGrace {
+			for _, name := range logs.names {
+				_ = os.Remove(filepath.Join(c.dir, name))
+			}
+			delete(c.ended, logs.worker)
+		}
+	}
+	for _, e := range entries {
+		c.expireWorkerList(e, live, now)
+	}
+}
+
+// newestFirst groups the files of ended workers, and brings c.ended up to date.
+func (c *logCleaner) newestFirst(entries []os.DirEntry, live map[string]bool, now time.Time) (list []*endedLogs) {
+	ended := make(map[string]time.Time, len(c.ended))
+	for _, e := range entries { // sorted, so the files of a worker are adjacent
+		rest, ok := strings.CutPrefix(e.Name(), "runtime-")
+		worker, extension, _ := strings.Cut(rest, ".")
+		if !ok || live[worker] || !strings.HasPrefix(extension, "out") && !strings.HasPrefix(extension, "err") {
+			continue
+		}
+		if len(list) == 0 || list[len(list)-1].worker != worker {
+			list = append(list, &endedLogs{worker: worker})
+			ended[worker] = cmp.Or(c.ended[worker], now)
+		}
+		logs := list[len(list)-1]
+		logs.names = append(logs.names, e.Name())
+		if info, err := e.Info(); err == nil {
+			logs.bytes += info.Size()
+		}
+	}
+	c.ended = ended
+	slices.SortStableFunc(list, func(a, b *endedLogs) int { return ended[b.worker].Compare(ended[a.worker]) })
+	return list
+}
+
+// expireWorkerList removes a job's list of workers once none of them runs or has a log.
+func (c *logCleaner) expireWorkerList(e os.DirEntry, live map[string]bool, now time.Time) {
+	job, isList := strings.CutPrefix(strings.TrimSuffix(e.Name(), ".jsonl"), "workers-")
+	if !isList {
+		return
+	}
+	if info, err := e.Info(); err != nil || now.Sub(info.ModTime()) < readGrace {
+		return
+	}
+	workers, _, err := session.ReadRoll(c.dir, job, 0)
+	if err == nil && !slices.ContainsFunc(workers, func(w session.RollEntry) bool { return live[w.Worker] || !c.ended[w.Worker].IsZero() }) {
+		_ = os.Remove(filepath.Join(c.dir, e.Name()))
+	}
+}
