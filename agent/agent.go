@@ -102,11 +102,13 @@ type Options struct {
 	Tokens        *tokens.Store    // of tenants; nil: there are none
 	Quotas        *quota.Ledger    // likewise
 
-	Grace        time.Duration // 0: DefaultGrace
-	MaxPriority  int           // 0: priorities mean nothing
-	Preemption   bool          // see route.Options
-	HelloTimeout time.Duration // 0: DefaultHelloTimeout
-	MaxSessions  int           // 0: DefaultMaxSessions
+	Grace       time.Duration // 0: DefaultGrace
+	MaxPriority int           // 0: priorities mean nothing
+	Preemption  bool          // see route.Options
+
+	HandOverKeys func(context.Context) // see route.Options
+	HelloTimeout time.Duration         // 0: DefaultHelloTimeout
+	MaxSessions  int                   // 0: DefaultMaxSessions
 }
 
 // Agent serves sessions. New, Open, Close.
@@ -163,8 +165,9 @@ func New(opt Options) *Agent {
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,
 		Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices,
 		Store: opt.Store, Disk: opt.Disk, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
-		Remember: func(node yr.Node) { a.sessions.remember(node) },
-		Log:      opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
+		HandOverKeys: opt.HandOverKeys,
+		Remember:     func(node yr.Node) { a.sessions.remember(node) },
+		Log:          opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 	})
 	return a
 }

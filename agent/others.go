@@ -155,5 +155,8 @@ func (a *Agent) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) 
 // Offer is documented at Where.
 func (a *Agent) Offer(instance yr.ID, wanted func()) { a.router.Offer(instance, wanted) }
 
+// KeysHeld counts the keys whose home is this node, and the large values in its memory.
+func (a *Agent) KeysHeld() (keys, values int) { return a.router.KeysHeld() }
+
 // Drain does what the leader asks of a node that is to get no new work, or is being emptied.
 func (a *Agent) Drain(d master.Drain) { a.router.Drain(d.Cordoned, d.Draining, d.End) }

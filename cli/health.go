@@ -16,6 +16,7 @@ type healthView struct {
 	Components []componentHealth `json:"components"`
 
 	SecondLevel yr.SecondLevelView `json:"second_level,omitzero"`
+	Findings    []yr.Finding       `json:"findings,omitempty"`
 }
 
 type componentHealth struct {
@@ -26,8 +27,8 @@ type componentHealth struct {
 }
 
 // Health shows whether the components run. They share a process, so they live or
-// die together, and they run when the daemon answers. A second level that fails is shown
-// beside them; it leaves the node healthy, since a restart would not mend it.
+// die together, and they run when the daemon answers. Trouble with the second level, the cluster or
+// the certificates is shown beside them; it leaves the node healthy, since a restart would not help.
 func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -46,10 +47,20 @@ func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, er
 	if data, err := c.DataSystem(ctx); err == nil {
 		v.SecondLevel = data.SecondLevel
 	}
+	if health, err := c.Health(ctx); err == nil {
+		v.Findings = health.Findings
+	}
 	return healthy, out.Value(v, func() {
 		out.Printf("System Status: %s\nStart Time: %s\nSession ID: %s\nComponents:\n", v.Status, v.StartTime, v.SessionID)
 		for _, c := range v.Components {
 			out.Printf("  %s  %s (PID: %d) (Restart Count: %d)\n", c.Name, c.Status, c.PID, c.RestartCount)
+		}
+		for _, f := range v.Findings {
+			kind := "Warning"
+			if f.Problem {
+				kind = "Problem"
+			}
+			out.Printf("%s: %s\n  %s\n", kind, Plain(f.Found), Plain(f.Advice))
 		}
 		if l := v.SecondLevel; l.Error != "" {
 			out.Printf("Second Level: FAILING: %s\n", l.Error)

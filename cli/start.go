@@ -44,6 +44,9 @@ type StartOptions struct {
 	MasterURL string // ask here where to join
 	Config    *config.Config
 
+	// LogCopy gets the daemon's log from its first line on; nil: nobody does.
+	LogCopy *LogCopy
+
 	// DataService: be what [ds_worker.args] says, a worker or a coordinator of the data system.
 	DataService bool
 
@@ -85,6 +88,7 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 		undo()
 		return nil, err
 	}
+	opt.LogCopy.begin(dir)
 	if others := others(settings.Masters, settings.MasterIndex); len(others) > 0 {
 		out.Printf("Waiting for a majority of the masters; run the same command on %s\n", strings.Join(others, ", "))
 	}
@@ -165,6 +169,7 @@ func prepare(opt *StartOptions, settings *config.Settings, out *Output) (dir ses
 	}
 	prefixIsNew := !exists(opt.Prefix)
 	ClearStale(opt.Prefix)
+	session.Prune(opt.Prefix, settings.Log.MaxSessions)
 	if err := refuseSecond(opt); err != nil {
 		return dir, nil, nil, err
 	}
@@ -314,7 +319,7 @@ func launch(plan *session.Plan, lock *os.File) (*Started, *os.File, error) {
 		return nil, nil, fmt.Errorf("close inherited descriptors: %w", err)
 	}
 	cmd := exec.Command("/proc/self/exe")
-	cmd.Args = []string{"yr", "supervise", "--keep", "lock=3", "--keep", "starter=4",
+	cmd.Args = []string{"yr", "supervise", "--keep", "lock=3", "--keep", "starter=4", "--handover", plan.Settings.Handover.String(),
 		"--", "yr", "daemon", plan.Dir.Plan()}
 	cmd.Dir = plan.Dir.Path
 	cmd.Stdout, cmd.Stderr = log, log

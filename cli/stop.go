@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -11,14 +12,14 @@ import (
 )
 
 const (
-	// stopTimeout is how long `yr stop` waits for a daemon to end.
+	// stopTimeout is how long `yr stop` waits for a daemon to end, besides the time for handing over keys.
 	stopTimeout = 40 * time.Second
 	// forceTimeout is the same for --force.
 	forceTimeout = 90 * time.Second
 )
 
 // Stop ends the session's daemon and everything it started. Without force it
-// asks, and after 40 s only says so; with force it kills. The daemon
+// asks, and only warns if the daemon takes too long; with force it kills. The daemon
 // tells the cluster that its node leaves when nothing runs there any more.
 func Stop(f *session.File, force bool, out *Output) error {
 	pid := f.ClusterInfo.Daemon.PID
@@ -36,14 +37,22 @@ func Stop(f *session.File, force bool, out *Output) error {
 		out.Printf("session %s killed\n", f.SessionID)
 		return nil
 	}
+	timeout := stopTimeout
+	if plan, err := session.ReadPlan(f.Dir.Plan()); err == nil {
+		timeout += plan.Settings.Handover
+	}
+	_ = os.Remove(f.Dir.StopWarning()) // of an earlier session in the same directory
 	if err := unix.Kill(pid, unix.SIGTERM); err != nil && err != unix.ESRCH {
 		return yr.E("stop", yr.Unauthorized, "cannot signal the daemon (pid %d): %v", pid, err)
 	}
-	if !waitGone(pid, stopTimeout) {
-		out.Warnf("the daemon (pid %d) has not ended within %v; `yr stop --force` kills it", pid, stopTimeout)
+	if !waitGone(pid, timeout) {
+		out.Warnf("the daemon (pid %d) has not ended within %v; `yr stop --force` kills it", pid, timeout)
 		return nil
 	}
 	f.Dir.Clean(f) // the daemon did it, unless it was killed on the way
+	if text, err := os.ReadFile(f.Dir.StopWarning()); err == nil {
+		out.Warnf("%s", text)
+	}
 	out.Printf("session %s stopped\n", f.SessionID)
 	return nil
 }

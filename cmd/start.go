@@ -24,6 +24,7 @@ type startFlags struct {
 	token                           tokenFlags
 	prefix, policy, block, output   string
 	owner                           int
+	logToStdout                     bool
 }
 
 func (a *app) start() *cobra.Command {
@@ -56,6 +57,7 @@ environment, that over the file, and that over the built-in values, which
 	flags.StringArrayVarP(&f.set, "set", "s", nil, "set a configuration `KEY=VALUE` (TOML); may be repeated")
 	flags.StringVar(&f.policy, "port-policy", "RANDOM", "`policy` for a default port that is busy: RANDOM takes a free one, FIX fails")
 	flags.StringVar(&f.block, "block", "false", "`true`: stay until the cluster ends; Ctrl-C leaves it running, SIGTERM ends it")
+	flags.BoolVar(&f.logToStdout, "log-to-stdout", false, "print the logs of all components while the command runs; for containers, with --block true")
 	flags.StringVar(&f.prefix, "log-dir-prefix", "", "`directory` of sessions, logs and data (default "+discovery.OwnPrefix()+", with the data in this user's place for state)")
 	flags.StringVar(&f.stateDir, "state-dir", "", "keep the data in this `directory` unless values.data_dir is set, and move it there from the directory of sessions")
 	flags.BoolVar(&f.temporary, "temporary", false, "a cluster on loopback that ends, with its data, when its owner does")
@@ -69,6 +71,10 @@ environment, that over the file, and that over the built-in values, which
 		opt, err := a.startOptions(f, legacyTree(flags, f.master || f.temporary))
 		if err != nil {
 			return err
+		}
+		if f.logToStdout {
+			opt.Config, opt.LogCopy = opt.Config.With(true, "values", "fs", "log", "also_log_to_stderr"), &cli.LogCopy{To: a.out.Out}
+			defer opt.LogCopy.Close()
 		}
 		signals := cli.BlockSignals()
 		started, err := cli.Start(c.Context(), opt, a.out)

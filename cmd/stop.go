@@ -13,8 +13,8 @@ func (a *app) stop() *cobra.Command {
 		Use:   "stop [--force]",
 		Short: "End the node on this machine",
 		Long: `End the node on this machine: its workers, its sockets and its shared memory. One
-that has joined a cluster tells it goodbye. Logs and data stay. Without --force it
-waits up to 40 s for an orderly end.`,
+that has joined a cluster first gives its keys to the other nodes. Logs and data stay.
+Without --force it waits up to 40 s plus values.stop_handover_seconds (30).`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			f, err := where.Find()

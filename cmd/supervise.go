@@ -5,6 +5,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,7 @@ import (
 // supervise is the parent of the daemon.
 func (a *app) supervise() *cobra.Command {
 	var keep []string
+	var handover time.Duration
 	c := &cobra.Command{
 		Use:    "supervise [--keep NAME=FD]... -- ARGV...",
 		Hidden: true,
@@ -35,10 +37,11 @@ func (a *app) supervise() *cobra.Command {
 				}
 				kept[name] = os.NewFile(uintptr(fd), name)
 			}
-			p := &supervise.Parent{Argv: args, Env: os.Environ(), Kept: kept, Log: cli.LogParent}
+			p := &supervise.Parent{Argv: args, Env: os.Environ(), Kept: kept, Grace: supervise.DefaultGrace + handover, Log: cli.LogParent}
 			return exitStatus(p.Run(context.Background()), nil)
 		},
 	}
 	c.Flags().StringArrayVar(&keep, "keep", nil, "a descriptor that the child gets, `NAME=FD`")
+	c.Flags().DurationVar(&handover, "handover", 0, "further `time` that the child may take to stop")
 	return c
 }

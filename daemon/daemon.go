@@ -13,7 +13,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"yr/agent"
 	deviceobjects "yr/agent/devices"
@@ -69,6 +72,8 @@ type Daemon struct {
 	agentOpen chan struct{} // closed when agent is there
 	file      *session.File
 
+	stopping atomic.Bool // SIGTERM or `yr stop` has come
+
 	failOnce sync.Once
 	failed   chan struct{} // closed when a part gave up for good
 	failure  error         // why; written before
@@ -104,6 +109,8 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err := d.open(ctx, "logs", logs); err != nil {
 		return err
 	}
+
+	d.running.Go(d.rotateDaemonLog)
 
 	if s.Data == nil { // a service of the data system has printed them before it started
 		for _, w := range s.Warnings {
@@ -152,6 +159,9 @@ func (d *Daemon) Open(ctx context.Context) error {
 		return err
 	}
 	if err := d.join(ctx, logs); err != nil {
+		return err
+	}
+	if err := d.endEarlierHandover(ctx); err != nil {
 		return err
 	}
 	for _, key := range s.Services.Ignored {
@@ -209,7 +219,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
-		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled,
+		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled, HandOverKeys: d.handOverKeys,
 		Log: logs.For("function_proxy"),
 	})
 	if err := d.open(ctx, "agent", d.agent); err != nil {
@@ -265,8 +275,8 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
 		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer,
-		Metrics: telemetry.NewMetrics(d.agent, measures),
-		Log:     logs.For("frontend"),
+		Metrics: prometheus.Gatherers{d.healthMetrics(), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
+		Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
 		return err
@@ -436,9 +446,9 @@ func (d *Daemon) Close(ctx context.Context) (err error) {
 	return err
 }
 
-// shut is Close within closeTimeout.
+// shut is Close within closeTimeout, and the time for handing over keys.
 func (d *Daemon) shut() error {
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout+d.plan.Settings.Handover)
 	defer cancel()
 	return d.Close(ctx)
 }

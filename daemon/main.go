@@ -73,6 +73,7 @@ func Main(planPath string) int {
 	case <-ended.Done():
 		logf("stopping: %v", context.Cause(ended))
 		if errors.Is(context.Cause(ended), errAsked) {
+			d.stopping.Store(true)
 			d.handOver()
 		}
 	case <-d.Failed():

@@ -126,6 +126,9 @@ type Options struct {
 	Dashboard Dashboard
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 
+	Health   func() yr.Health // nil: not offered
+	NotReady func() string    // why /health/ready fails, or ""; nil: it never does
+
 	Metrics prometheus.Gatherer // for /metrics; nil: not offered
 	Log     zerolog.Logger
 }
@@ -299,6 +302,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		}
 	}
 	views.FrontendURL, views.PublicURL = o.FrontendURL, o.PublicURL
+	views.NotReady = o.NotReady
 	views.Actors = spawn.Addresses(o.SpawnPorts)
 	scheduler.New(views).Register(mux)
 	g.frontend.Register(mux)

@@ -89,6 +89,7 @@ func clusterRows() []rule {
 		row("DELETE /yr/v1/masters/{node}", admin, whole, "Remove a master's vote.").gives(done{}),
 		row("GET /yr/v1/backup", admin, whole, "The durable state of the cluster. A backup that fails breaks the connection.").loud().gives(rawBytes),
 		row("GET /yr/v1/memory", admin, whole, "The MB that each worker of this node uses, by its ID.").gives(map[string]float64{}),
+		row("GET /yr/v1/health", admin, whole, "Whether this node is ready, and what is wrong with its cluster or certificates.").gives(yr.Health{}),
 		row("GET /yr/v1/counters", admin, whole, "This node's counters.").gives(counters{}),
 		lists[yr.LoadView](row("GET /yr/v1/load", admin, whole, "The counters and shared memory of every node. Two answers give rates.").query("local")),
 		row("GET /yr/v1/config", admin, whole, "The merged configuration, without secrets.").gives(object{}),
@@ -291,7 +292,7 @@ func sandboxRows() []rule {
 func schedulerRows() []rule {
 	const global, manager, pages = "/global-scheduler/", "/instance-manager/", "page page_size"
 	return []rule{
-		row("GET "+strings.Join(scheduler.HealthPaths, ", GET "), everybody, shared, "Whether the daemon serves.").gives(map[string]string{}),
+		row("GET "+strings.Join(scheduler.HealthPaths, ", GET "), everybody, shared, "Whether the daemon serves. /health/ready answers 503 while the node has no leader, is stopping, or is a master without a vote.").gives(map[string]string{}),
 		row("GET "+scheduler.PublicPath, everybody, shared, "Where the masters are. With a token, also the nodes and this node's ports.").gives(scheduler.MasterInfo{}),
 		row("GET "+global+"queryagentcount", view, shared, "The number of live nodes.").gives(0),
 		row("GET "+global+"resources, POST "+global+"resources", view, shared, "The resources of the cluster and of each node.").gives(scheduler.Resources{}),

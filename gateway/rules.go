@@ -163,6 +163,9 @@ func (g *Gateway) registerOwn(mux *http.ServeMux) {
 	described := sync.OnceValue(func() any { return document(g.options.Endpoint.Version) })
 	mux.HandleFunc("GET /yr/v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, described()) })
 	mux.HandleFunc("GET /yr/v1/debug/routes", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, patternsOf(mux)) })
+	if health := g.options.Health; health != nil {
+		mux.HandleFunc("GET /yr/v1/health", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, health()) })
+	}
 	mux.HandleFunc("GET "+whosePath, func(w http.ResponseWriter, r *http.Request) {
 		answer.JSON(w, g.whoseHere(r.URL.Query().Get("kind"), r.URL.Query().Get("id")))
 	})

@@ -91,7 +91,7 @@ with yr.trace.SpanContext("unseen"):
 	words := regexp.MustCompile(`\b[a-z]+_\w+\b\(?`) // every metric has an underscore but up, which is Prometheus's own
 	for _, expression := range monitoringExpressions(t) {
 		for _, name := range words.FindAllString(labels.ReplaceAllString(expression, ""), -1) {
-			if !strings.HasSuffix(name, "(") {
+			if !strings.HasSuffix(name, "(") && name != "yr_certificate_expiry_timestamp_seconds" { // only with TLS; daemon/health_test.go has it
 				require.True(t, strings.Contains(page, "\n"+name+" ") || strings.Contains(page, "\n"+name+"{"), "no metric %s, of %s", name, expression)
 			}
 		}

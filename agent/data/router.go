@@ -102,3 +102,8 @@ func (d *System[W]) Left() (values int, streams []yr.Remainder) {
 	}
 	return values, d.streams.Remainders()
 }
+
+// Held counts the keys whose home is this node, and the large values in its memory. It runs in Whole.
+func (d *System[W]) Held() (keys, values int) {
+	return d.keyring.AtHome(d.keyring.table.Len), d.objects().Kept()
+}

@@ -275,3 +275,9 @@ func (r *Router) instancesLeft() (list []yr.Remainder) {
 	}
 	return list
 }
+
+// KeysHeld counts the keys whose home is this node, and the large values in its memory.
+func (r *Router) KeysHeld() (keys, values int) {
+	r.data.Whole(func() { keys, values = r.data.Held() })
+	return keys, values
+}

@@ -83,28 +83,31 @@ type Registry interface {
 
 // Options configure a Router. All fields but Cluster, Tag, MaxWorkers, Devices and Now are needed.
 type Options struct {
-	Node       yr.Node
-	NodeIP     string
-	Version    string
-	LogDir     string
-	Resources  yr.Resources // what this node offers
-	Labels     map[string][]string
-	Devices    map[string][]int // accelerators by resource name, "GPU/<model>/count" -> card ids
-	Store      *store.Store
-	Disk       *store.Disk       // for objects that memory has no room for; nil: none
-	Second     secondlevel.Level // of keys: where values outlive memory; nil: nowhere
-	Launcher   Launcher
-	Registry   Registry
-	Functions  Functions           // registered ones; nil: there are none
-	Keeper     Keeper              // nil: nothing outlives its home
-	Cluster    Cluster             // nil: there are no other nodes, and never will be
-	Tag        yr.Tag              // of this node, in the IDs that are made here
-	Sign       func(string) string // proves that this node said it, across restarts
-	Measures   Measures            // nil: what user code measures is forgotten
-	Tracer     *telemetry.Tracer   // nil: nothing is traced
-	Quotas     *quota.Ledger       // nil: tenants have none
-	Log        zerolog.Logger
-	StreamDir  string        // where durable streams are kept; "": nowhere
+	Node      yr.Node
+	NodeIP    string
+	Version   string
+	LogDir    string
+	Resources yr.Resources // what this node offers
+	Labels    map[string][]string
+	Devices   map[string][]int // accelerators by resource name, "GPU/<model>/count" -> card ids
+	Store     *store.Store
+	Disk      *store.Disk       // for objects that memory has no room for; nil: none
+	Second    secondlevel.Level // of keys: where values outlive memory; nil: nowhere
+	Launcher  Launcher
+	Registry  Registry
+	Functions Functions           // registered ones; nil: there are none
+	Keeper    Keeper              // nil: nothing outlives its home
+	Cluster   Cluster             // nil: there are no other nodes, and never will be
+	Tag       yr.Tag              // of this node, in the IDs that are made here
+	Sign      func(string) string // proves that this node said it, across restarts
+	Measures  Measures            // nil: what user code measures is forgotten
+	Tracer    *telemetry.Tracer   // nil: nothing is traced
+	Quotas    *quota.Ledger       // nil: tenants have none
+	Log       zerolog.Logger
+	StreamDir string // where durable streams are kept; "": nowhere
+	// HandOverKeys runs in Close, when no session is left and other nodes can still read the values here. It may be nil.
+	HandOverKeys func(context.Context)
+
 	Remember   func(yr.Node) // marks that this node has to do with another one, for a restart; must not block, may be nil
 	Grace      time.Duration // for shutdown hooks that name no time of their own
 	MaxWorkers int           // 0: DefaultMaxWorkers
@@ -264,6 +267,9 @@ func (r *Router) Close(ctx context.Context) error {
 			s.reject(yr.E("session", yr.Communication, "the node is shutting down"))
 		}
 	})
+	if r.opt.HandOverKeys != nil {
+		r.opt.HandOverKeys(ctx)
+	}
 	r.registry.close(ctx)
 	r.data.Close(ctx)
 	r.cancel()

@@ -60,6 +60,7 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 	r := &report{}
 	kernel(r.on("kernel"))
 	n := findNode(ctx, r.on("node"), o)
+	cluster(r.on("cluster"), n.health)
 	python(ctx, r, n)
 	openFiles(r.on("limits"), n.pid)
 	if s := n.settings; s != nil {
@@ -67,6 +68,7 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 		data(r.on("data"), s.DataDir, n.pid != 0)
 		secondLevel(r.on("second level"), n.second)
 		access(r.on("access"), s)
+		certificates(r.on("certificates"), s)
 		for _, w := range s.Warnings {
 			r.on("settings").add(warning, w, "change the setting, and start the node again")
 		}

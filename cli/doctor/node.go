@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"yr/gateway/client"
+	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/session"
@@ -21,7 +23,8 @@ type node struct {
 	pid      int              // of its daemon; 0: none runs, or it cannot be looked into
 	settings *config.Settings // nil: unknown
 	second   yr.SecondLevelView
-	foreign  bool // it is another user's
+	health   *yr.Health // nil: the node does not run, or does not tell
+	foreign  bool       // it is another user's
 }
 
 func findNode(ctx context.Context, c check, o Options) node {
@@ -82,6 +85,9 @@ func running(ctx context.Context, c check, f *session.File, version string) (n n
 	defer api.Close()
 	view, err := api.DataSystem(ctx)
 	n.second = view.SecondLevel
+	if health, err := api.Health(ctx); err == nil {
+		n.health = &health
+	}
 	var st unix.Stat_t
 	n.foreign = unix.Stat(f.Dir.File(), &st) != nil || int(st.Uid) != os.Getuid()
 	switch {
@@ -116,6 +122,36 @@ func (n node) getenv(name string) string {
 		}
 	}
 	return ""
+}
+
+// cluster reports a missing majority, a node that is cut off, and a master without a vote.
+func cluster(c check, h *yr.Health) {
+	if h != nil && !c.addAll(h.Findings) {
+		c.ok("the node reaches the leader")
+	}
+}
+
+// certificates reads the files itself, so it also works before a start.
+func certificates(c check, s *config.Settings) {
+	if uses := s.Certificates(); len(uses) > 0 && !c.addAll(certs.Check(uses, time.Now())) {
+		c.ok("all are valid, and none expires soon")
+	}
+}
+
+// addAll adds the findings of this check, and reports whether there were any.
+func (c check) addAll(findings []yr.Finding) (added bool) {
+	for _, f := range findings {
+		if f.Check != c.name {
+			continue
+		}
+		s := warning
+		if f.Problem {
+			s = problem
+		}
+		c.add(s, f.Found, f.Advice)
+		added = true
+	}
+	return added
 }
 
 func secondLevel(c check, v yr.SecondLevelView) {

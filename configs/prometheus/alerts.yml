@@ -8,6 +8,30 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.instance }} does not answer. See `yr nodes`."
+      - alert: YrNoMajority
+        expr: max by (job) (yr_master_has_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No master leads: a majority of the masters is down or cannot be reached. See `yr doctor` on a master."
+      - alert: YrNodeCutOff
+        expr: yr_node_joined == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.instance }} runs, but reaches no leader. See `yr doctor` there."
+      - alert: YrMasterNotVoting
+        expr: yr_master_votes * yr_master_has_leader == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Master {{ $labels.instance }} does not count toward the majority. See `yr masters list`."
+      - alert: YrCertificateExpiring
+        expr: yr_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.file }} on {{ $labels.instance }} expires within 14 days, or has expired. See `yr doctor` there."
       - alert: YrDaemonRestarting
         expr: changes(process_start_time_seconds{job="yr"}[15m]) > 2
         labels: {severity: warning}

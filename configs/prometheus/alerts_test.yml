@@ -14,6 +14,48 @@ tests:
             exp_annotations: {summary: "Node a does not answer. See `yr nodes`."}
   - interval: 1m
     input_series:
+      - {series: 'yr_master_has_leader{job="yr",instance="a"}', values: 0x10 0x30}
+      - {series: 'yr_master_has_leader{job="yr",instance="b"}', values: 1x10 0x30}
+    alert_rule_test:
+      - {alertname: YrNoMajority, eval_time: 10m}
+      - alertname: YrNoMajority
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: yr}
+            exp_annotations: {summary: "No master leads: a majority of the masters is down or cannot be reached. See `yr doctor` on a master."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_node_joined{instance="a"}', values: 1x10 0x30}
+    alert_rule_test:
+      - {alertname: YrNodeCutOff, eval_time: 10m}
+      - alertname: YrNodeCutOff
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "Node a runs, but reaches no leader. See `yr doctor` there."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_master_votes{instance="a"}', values: 1x10 0x30}
+      - {series: 'yr_master_has_leader{instance="a"}', values: 1x10 1x30}
+    alert_rule_test:
+      - {alertname: YrMasterNotVoting, eval_time: 10m}
+      - alertname: YrMasterNotVoting
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "Master a does not count toward the majority. See `yr masters list`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_certificate_expiry_timestamp_seconds{instance="a",file="module.crt"}', values: 1210260x41}
+    alert_rule_test:
+      - {alertname: YrCertificateExpiring, eval_time: 10m}
+      - alertname: YrCertificateExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, file: module.crt}
+            exp_annotations: {summary: "module.crt on a expires within 14 days, or has expired. See `yr doctor` there."}
+  - interval: 1m
+    input_series:
       - {series: 'process_start_time_seconds{job="yr",instance="a"}', values: 1x10 2+1x30}
     alert_rule_test:
       - {alertname: YrDaemonRestarting, eval_time: 10m}

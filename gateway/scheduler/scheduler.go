@@ -37,6 +37,8 @@ type Options struct {
 	Cordon    func(ctx context.Context, node yr.Node, cordoned bool) error
 	Evict     func(ctx context.Context, node yr.Node, grace time.Duration) error
 
+	NotReady func() string // why /health/ready fails, or ""; nil: it never does
+
 	Now func() time.Time
 }
 
@@ -92,6 +94,11 @@ func (s *Scheduler) healthy(w http.ResponseWriter, r *http.Request) {
 	}
 	if h := r.Header.Get("PID"); h != "" && h != pid {
 		answer.Fail(w, yr.E("health", yr.ParamInvalid, "this is process %s, not %.20q", pid, h))
+		return
+	}
+	if r.URL.Path == "/health/ready" && s.options.NotReady != nil && s.options.NotReady() != "" {
+		// The reason names the masters, and this route asks for no token.
+		answer.Write(w, http.StatusServiceUnavailable, answer.Error{Code: yr.Communication, Message: "this node is not ready; `yr health` on it says why"})
 		return
 	}
 	answer.JSON(w, map[string]string{"status": "ok", "node": string(node)})

@@ -259,11 +259,7 @@ func Released(m *yr.SlotMap, node yr.Node) bool {
 	if m == nil {
 		return false // not known yet
 	}
-	others := func(n yr.SlotNode) bool { return n.ID != "" && n.ID != node && !yields(n.State) }
-	if !slices.ContainsFunc(m.Nodes, others) {
-		return true
-	}
-	return !Has(m, node)
+	return !HasSuccessor(m, node) || !Has(m, node)
 }
 
 // Has reports whether a node is home or replica of any slot.

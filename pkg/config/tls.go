@@ -1,10 +1,12 @@
 package config
 
 import (
+	"crypto/tls"
 	"os"
 	"slices"
 	"strings"
 
+	"yr/pkg/certs"
 	"yr/pkg/yr"
 )
 
@@ -21,6 +23,24 @@ func (c *Config) TLSFiles() (TLS, error) {
 	r := reader{c: c}
 	files := r.tls(true, "values", "fs", "tls")
 	return files, r.err
+}
+
+// Certificates lists the certificate files that the node uses, each once.
+func (s *Settings) Certificates() (uses []certs.Use) {
+	add := func(enabled bool, u certs.Use) {
+		if enabled && !slices.Contains(uses, u) {
+			uses = append(uses, u)
+		}
+	}
+	for _, t := range []TLS{s.TLS, s.EtcdTLS} {
+		add(t.Enabled, certs.Use{File: t.CertFile})
+		add(t.Enabled, certs.Use{File: t.CAFile, Authorities: true})
+	}
+	for _, h := range []HTTPS{s.FrontendTLS, s.MetaTLS} {
+		add(h.Enabled, certs.Use{File: h.CertFile})
+		add(h.Enabled && h.Clients != tls.NoClientCert, certs.Use{File: h.CAFile, Authorities: true})
+	}
+	return uses
 }
 
 // tls reads the files of one end of mutual TLS, and that they can be read.

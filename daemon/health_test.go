@@ -1,0 +1,40 @@
+package daemon
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/certs"
+)
+
+func TestHealthAndMetricsTellOfACertificateThatExpires(t *testing.T) {
+	dir, issued := t.TempDir(), time.Now().AddDate(0, 0, -90)
+	authority, err := certs.NewAuthority(dir, issued)
+	require.NoError(t, err)
+	pair, err := authority.Issue(certs.Request{Name: "n", Hosts: []string{"127.0.0.1"}, Life: 100 * 24 * time.Hour, Now: issued})
+	require.NoError(t, err)
+	require.NoError(t, pair.Write(filepath.Join(dir, "module.crt"), filepath.Join(dir, "module.key")))
+	d := open(t, plan(t, "values.frontend.ssl_enable=true", `values.fs.tls.base_path="`+dir+`"`))
+
+	health := d.health()
+	require.True(t, health.Ready, health.Reason)
+	require.Len(t, health.Findings, 1)
+	require.Contains(t, health.Findings[0].Found, "module.crt expires at")
+
+	families, err := d.healthMetrics().Gather()
+	require.NoError(t, err)
+	values := map[string]float64{}
+	for _, f := range families {
+		values[f.GetName()] = f.GetMetric()[0].GetGauge().GetValue()
+	}
+	require.InDeltaMapValues(t, map[string]float64{
+		"yr_node_joined": 1, "yr_master_has_leader": 1, "yr_master_votes": 1,
+		"yr_certificate_expiry_timestamp_seconds": float64(issued.Add(100 * 24 * time.Hour).Unix()),
+	}, values, 0.5)
+
+	d.stopping.Store(true)
+	require.False(t, d.health().Ready)
+}

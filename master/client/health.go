@@ -1,0 +1,30 @@
+package client
+
+// What a node knows about its own place in the cluster, and how it gives that place up when it stops.
+
+import (
+	"context"
+	"time"
+
+	"yr/master/masterpb"
+)
+
+// BeginOwnDrain asks the leader to move this node's slots and values to other nodes, and returns without waiting for that.
+func (c *Client) BeginOwnDrain(ctx context.Context, timeout time.Duration) error {
+	_, err := c.drainOnce(ctx, &masterpb.DrainRequest{Node: string(c.options.Machine.ID), LeftMs: timeout.Milliseconds() + 1})
+	c.Kick()
+	return err
+}
+
+// MasterStates describes the last contact with each master, and reports whether any of them answered.
+// It makes no request. The result is current only while the node looks for a leader.
+func (c *Client) MasterStates() (description string, anyAnswers bool) {
+	l := c.leaders
+	description = l.state()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for address, conn := range l.conns {
+		anyAnswers = anyAnswers || conn.mute == 0 && l.failures[address] == nil && address != l.current
+	}
+	return description, anyAnswers
+}
