@@ -79,6 +79,11 @@ test-packages: build sdks ## as root: the deb under systemd in a clean Debian, t
 	@scripts/setup.sh test-packages
 	$(PYTHON) -m pytest -q --timeout 1200 test/packages
 
+.PHONY: test-kubernetes
+test-kubernetes: build ## as root, with cgroup v1: the Helm chart under load on a real Kubernetes, in private namespaces
+	@scripts/setup.sh kubernetes
+	test/kubernetes/run.sh $(PYTHON) -m pytest -v -x --timeout 900 test/kubernetes
+
 .PHONY: test-ray
 test-ray: build ## jobs submitted by Ray's own client, which it installs
 	@scripts/setup.sh ray

@@ -3,6 +3,7 @@
 #   tar        the binary and the SDKs for C++ and Java
 #   deb, rpm   those, the SDK for Python and a systemd service
 #   image      Debian with the deb, as an OCI archive; name it after deb
+# YR_SDKS=no leaves the SDKs for C++ and Java out of the deb, the rpm and the image.
 # YR_BIN is a binary to use instead of building one. YR_RELEASE orders packages of one version; by default it counts the commits.
 set -euo pipefail
 out=$(realpath -m "${1:?name a directory, and kinds of packages}")
@@ -19,18 +20,21 @@ arch=$(go env GOARCH)
 name=yr-$version-linux-$(uname -m)
 
 programs() {
-  scripts/cpp.sh install "$usr/lib/yr/cpp"
-  [[ ! -f build/java/pom.xml ]] || scripts/java.sh copy "$usr/lib/yr/java" # if the Java SDK was built here
   [[ -n ${YR_BIN:-} ]] || scripts/build.sh
   install -D "${YR_BIN:-build/yr}" "$usr/bin/yr"
   for other in yrcli dscli dsbench datasystem_worker datasystem_coordinator; do ln -s yr "$usr/bin/$other"; done
+}
+
+native_sdks() {
+  scripts/cpp.sh install "$usr/lib/yr/cpp"
+  [[ ! -f build/java/pom.xml ]] || scripts/java.sh copy "$usr/lib/yr/java" # if the Java SDK was built here
   mkdir "$usr"/lib/{cmake,pkgconfig}
   for config in "$usr"/lib/yr/cpp/lib/cmake/*; do ln -sr "$config" "$usr/lib/cmake"; done
   sed '/^prefix=/s|/\.\.$|/yr/cpp|' build/cpp/sdk/lib/pkgconfig/yr.pc >"$usr/lib/pkgconfig/yr.pc"
 }
 
 python_sdk() {
-  mkdir "$usr/lib/yr/python"
+  mkdir -p "$usr/lib/yr/python"
   git -C sdk/python ls-files -z yr datasystem | tar -C sdk/python --null -cT - | tar -xC "$usr/lib/yr/python"
   cp VERSION configs/datasystem/*.json "$usr/lib/yr/python/yr/datasystem"
 }
@@ -55,10 +59,12 @@ archive() {
 }
 
 system_package() {
-  local glibc gcc
+  local glibc=2.17 gcc=8
   scripts/setup.sh packages
-  glibc=$(objdump -p "$usr"/lib/yr/cpp/{bin/*,lib/lib{yr-*,datasystem,functionsdk}.so} | sed -n 's/.* GLIBC_2/2/p' | sort -V | tail -n 1)
-  gcc=$(readelf -p .comment "$usr/lib/yr/cpp/bin/runtime" | sed -n 's/.*GCC: ([^)]*) \([0-9]*\).*/\1/p' | sort -n | tail -n 1)
+  if [[ -d $usr/lib/yr/cpp ]]; then
+    glibc=$(objdump -p "$usr"/lib/yr/cpp/{bin/*,lib/lib{yr-*,datasystem,functionsdk}.so} | sed -n 's/.* GLIBC_2/2/p' | sort -V | tail -n 1)
+    gcc=$(readelf -p .comment "$usr/lib/yr/cpp/bin/runtime" | sed -n 's/.*GCC: ([^)]*) \([0-9]*\).*/\1/p' | sort -n | tail -n 1)
+  fi
   ln -sf "$PWD"/{packaging,configs} "$stage"
   (cd "$stage" && VERSION=$version RELEASE=$release ARCH=$arch GLIBC=$glibc GCC=$gcc nfpm package -f packaging/nfpm.yaml -p "$1" -t "$out" >/dev/null)
 }
@@ -79,7 +85,7 @@ image() {
   local config=(--config.user=10001:10001 --config.volume=/var/lib/yuanrong --config.env=HOME=/var/lib/yuanrong)
   config+=(--config.env=PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin --config.label="org.opencontainers.image.version=$version")
   for word in tini -- yr; do config+=("--config.entrypoint=$word"); done
-  for word in start --master --block true -o json --log-dir-prefix /var/log/yuanrong --state-dir /var/lib/yuanrong; do config+=("--config.cmd=$word"); done
+  for word in start --master --block true --log-to-stdout -o json --log-dir-prefix /var/log/yuanrong --state-dir /var/lib/yuanrong; do config+=("--config.cmd=$word"); done
   for port in 8888 9080 22770 22773 31182 31501; do config+=("--config.exposedports=$port/tcp"); done
   umoci config --image "$tag" "${config[@]}"
   umoci gc --layout "$stage/oci"
@@ -88,6 +94,7 @@ image() {
 
 mkdir -p "$out"
 programs
+[[ ${YR_SDKS:-} == no ]] || native_sdks
 python_sdk
 manuals
 for kind; do

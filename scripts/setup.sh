@@ -14,6 +14,8 @@
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh packages`: nfpm, into build/tools; with `image`: Debian's mmdebstrap and umoci; with
 #     `test-packages`: all three, Debian's runc and systemd-container, and conda-forge's Helm, into build/tools
+#   - with `scripts/setup.sh kubernetes`: conda-forge's Kubernetes, Helm, etcd and CoreDNS, and the files of Debian's
+#     containerd, runc and CNI plugins, into build/tools
 #   - with `scripts/setup.sh dashboard`: Debian's Node.js and npm; the packages of gateway/dashboard/web, into its node_modules
 #   - with `scripts/setup.sh browser`: Debian's headless Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
@@ -208,6 +210,15 @@ case ${1:-} in
     need mmdebstrap:mmdebstrap umoci:umoci runc:runc systemd-nspawn:systemd-container
     conda_forge helm kubernetes-helm || die "conda-forge did not deliver Helm, which these tests need"
     ;;
+  kubernetes)
+    conda_forge kubernetes kubernetes-{server,node,client}=1.34 kubernetes-helm etcd coredns ||
+      die "conda-forge did not deliver Kubernetes, which these tests need"
+    if [ ! -x "$tools/kubernetes/debian/usr/bin/containerd" ]; then # not installed, which would start a service
+      say "unpacking containerd, runc and the CNI plugins into build/tools"
+      (cd "$tools/kubernetes" && apt-get download -qq containerd runc containernetworking-plugins 2>/dev/null &&
+        for deb in *.deb; do dpkg -x "$deb" debian && rm "$deb"; done) || die "could not download them; as root, type: apt-get update"
+    fi
+    ;;
   dashboard)
     need node:nodejs npm:npm
     web=gateway/dashboard/web
@@ -259,5 +270,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|packages|image|test-packages|ray|ml|apps|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|http|generate]" ;;
 esac

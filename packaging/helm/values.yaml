@@ -1,37 +1,86 @@
 # The image of `make image` in your registry, or one built on it with your packages.
 image: ""
+imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
 # The name of a Secret whose key `token` is the cluster's token. Empty: the chart makes one, and keeps it when
-# the release is removed, because the volumes cannot be read without it. Name one if you deploy with `helm template`.
+# the release is removed, because the volumes cannot be read without it. Name one if you deploy with `helm template`,
+# which would make a new token each time.
 tokenSecret: ""
+
+# The name of a Secret with ca.crt, tls.crt and tls.key, as cert-manager makes them. All ports then speak TLS.
+# The certificate must allow both server and client authentication. A renewed one is used without a restart.
+# Nodes with and without TLS refuse each other, so a change needs all pods to be restarted together.
+tlsSecret: ""
 
 clusterDomain: cluster.local
 
 # The port for public functions and web applications, with a Service of its own. 0: none.
 publicPort: 0
 publicServiceType: LoadBalancer
+publicServiceAnnotations: {}
 
 # Further settings of all nodes, as for `yr start -s`, such as: values.log_level="DEBUG"
+# They are visible in the pods' arguments, so give secrets with env or envFrom.
 settings: []
+
+# These are for the pods of masters and agents alike, in the form that Kubernetes has for them.
+# Workers inherit the variables, such as AWS_ACCESS_KEY_ID or OTEL_EXPORTER_OTLP_ENDPOINT.
+env: []
+envFrom: []
+volumes: []
+volumeMounts: []
+podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+# Code can write to /tmp and to its home, /var/lib/yuanrong.
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+
+serviceAccount:
+  create: false
+  # Empty: the release's name if the chart creates the account, else the namespace's default account.
+  name: ""
+  annotations: {}
+  # yr does not use the Kubernetes API. Your code may.
+  automountToken: false
+
+# How long a pod goes on serving after it was told to end, so that Services and load balancers stop sending it requests.
+shutdownDelaySeconds: 5
 
 masters:
   # 1, 3 or 5. It cannot be changed in a release that is installed.
   replicas: 3
+  # Kubernetes refuses to change these two in a release that is installed. Resize each PersistentVolumeClaim instead.
   storage: 10Gi
   storageClass: ""
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 2Gi}
+  # How long a master that is to end may take to give its keys to other nodes.
+  handoverSeconds: 120
+  # The pause between two masters in a rolling restart. DNS caches keep a master's old address for 30 s.
+  minReadySeconds: 30
   nodeSelector: {}
   tolerations: []
+  affinity: {}
 
 agents:
   replicas: 2
-  # A node offers its limits to programs.
+  # A node offers its limits to programs, less what its shared memory and its daemon need.
   resources:
     limits: {cpu: "2", memory: 4Gi}
   # How long a pod that is to end may take to move its work and data to other nodes.
   drainSeconds: 600
   nodeSelector: {}
   tolerations: []
+  affinity: {}

@@ -18,43 +18,84 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ .Values.tokenSecret | default (printf "%s-token" .Release.Name) }}
 {{- end }}
 
+{{- define "yr.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (ternary .Release.Name "default" .Values.serviceAccount.create) }}
+{{- end }}
+
+{{/* A pod's metadata. It takes a list of the chart and the component's name. */}}
+{{- define "yr.podMetadata" -}}
+{{- $chart := first . -}}
+annotations: {{ toJson $chart.Values.podAnnotations }}
+labels: {{- include "yr.labels" $chart | nindent 2 }}
+  app.kubernetes.io/component: {{ last . }}
+  {{- range $name, $value := $chart.Values.podLabels }}
+  {{ quote $name }}: {{ quote $value }}
+  {{- end }}
+{{- end }}
+
 {{/* What the pods of masters and agents have in common. Both take a list of the chart and the role's values. */}}
 {{- define "yr.pod" -}}
 {{- $chart := first . }}{{ $role := last . -}}
-automountServiceAccountToken: false
+serviceAccountName: {{ include "yr.serviceAccount" $chart | quote }}
+automountServiceAccountToken: {{ $chart.Values.serviceAccount.automountToken }}
 enableServiceLinks: false
 imagePullSecrets: {{ toJson $chart.Values.imagePullSecrets }}
+priorityClassName: {{ quote $chart.Values.priorityClassName }}
 nodeSelector: {{ toJson $role.nodeSelector }}
 tolerations: {{ toJson $role.tolerations }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+affinity: {{ toJson $role.affinity }}
+securityContext: {{ toJson $chart.Values.podSecurityContext }}
+volumes:
+  - {name: logs, emptyDir: {}}
+  - {name: tmp, emptyDir: {}}
+  {{- with $chart.Values.tlsSecret }}
+  - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}} # 0440
+  {{- end }}
+  {{- range $chart.Values.volumes }}
+  - {{ toJson . }}
+  {{- end }}
 {{- end }}
 
-{{- define "yr.container" -}}
+{{/* What every container of a pod has, also one that runs before the node. */}}
+{{- define "yr.image" -}}
 {{- $chart := first . }}{{ $role := last . -}}
-name: yr
 image: {{ required "set image: the one of `make image`, in your registry" $chart.Values.image | quote }}
+imagePullPolicy: {{ quote $chart.Values.imagePullPolicy }}
 resources: {{ toJson $role.resources }}
-securityContext:
-  allowPrivilegeEscalation: false
-  capabilities: {drop: [ALL]}
+securityContext: {{ toJson $chart.Values.securityContext }}
 env:
   - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
   - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+{{- end }}
+
+{{- define "yr.container" -}}
+{{- $chart := first . -}}
+name: yr
+{{ include "yr.image" . }}
   - {name: YR_TOKEN, valueFrom: {secretKeyRef: {name: {{ include "yr.tokenSecret" $chart | quote }}, key: token}}}
+  {{- range $chart.Values.env }}
+  - {{ toJson . }}
+  {{- end }}
+envFrom: {{ toJson $chart.Values.envFrom }}
 volumeMounts:
   - {name: data, mountPath: /var/lib/yuanrong}
+  - {name: logs, mountPath: /var/log/yuanrong}
+  - {name: tmp, mountPath: /tmp}
+  {{- if $chart.Values.tlsSecret }}
+  - {name: tls, mountPath: /etc/yuanrong/tls, readOnly: true}
+  {{- end }}
+  {{- range $chart.Values.volumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
 readinessProbe:
-  httpGet: {path: /health/ready, port: 22773}
+  httpGet: {path: /health/ready, port: 22773, scheme: {{ if $chart.Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}
   periodSeconds: 2
+  timeoutSeconds: 2
+terminationMessagePolicy: FallbackToLogsOnError
 args:
   - start
   - --block=true
+  - --log-to-stdout
   - --output=json
   - --port-policy=FIX
   - --log-dir-prefix=/var/log/yuanrong
@@ -63,6 +104,12 @@ args:
   - --set=values.local_ip="$(POD_IP)"
   {{- with $chart.Values.publicPort }}
   - --set=values.frontend.public_port={{ int . }}
+  {{- end }}
+  {{- if $chart.Values.tlsSecret }}
+  - --set=values.fs.tls.enable=true
+  - --set=values.fs.tls.base_path="/etc/yuanrong/tls"
+  - --set=values.fs.tls.cert_file="tls.crt"
+  - --set=values.fs.tls.key_file="tls.key"
   {{- end }}
   {{- range $chart.Values.settings }}
   - {{ printf "--set=%s" . | quote }}

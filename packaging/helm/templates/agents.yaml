@@ -11,11 +11,11 @@ spec:
     matchLabels: {{- include "yr.labels" . | nindent 6 }}
       app.kubernetes.io/component: agent
   template:
-    metadata:
-      labels: {{- include "yr.labels" . | nindent 8 }}
-        app.kubernetes.io/component: agent
+    metadata: {{- include "yr.podMetadata" (list . "agent") | nindent 6 }}
     spec: {{- include "yr.pod" (list . .Values.agents) | nindent 6 }}
-      terminationGracePeriodSeconds: {{ add .Values.agents.drainSeconds 45 }}
+        - {name: data, emptyDir: {}}
+      # After a drain that has failed, a stop takes up to 30 s for the keys and 45 s for the rest.
+      terminationGracePeriodSeconds: {{ add .Values.shutdownDelaySeconds .Values.agents.drainSeconds 75 }}
       containers:
         - {{- include "yr.container" (list . .Values.agents) | nindent 10 }}
             - --join={{ include "yr.masters" . }}
@@ -23,6 +23,4 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [yr, leave, "--timeout={{ int .Values.agents.drainSeconds }}s"]
-      volumes:
-        - {name: data, emptyDir: {}}
+                command: [sh, -c, "sleep {{ int .Values.shutdownDelaySeconds }}; exec yr leave --timeout={{ int .Values.agents.drainSeconds }}s"]

@@ -15,16 +15,15 @@ metadata:
 spec:
   replicas: {{ $replicas }}
   serviceName: {{ .Release.Name }}-masters
+  minReadySeconds: {{ int .Values.masters.minReadySeconds }}
   podManagementPolicy: Parallel # none is ready without a majority
   selector:
     matchLabels: {{- include "yr.labels" . | nindent 6 }}
       app.kubernetes.io/component: master
   template:
-    metadata:
-      labels: {{- include "yr.labels" . | nindent 8 }}
-        app.kubernetes.io/component: master
+    metadata: {{- include "yr.podMetadata" (list . "master") | nindent 6 }}
     spec: {{- include "yr.pod" (list . .Values.masters) | nindent 6 }}
-      terminationGracePeriodSeconds: 45
+      terminationGracePeriodSeconds: {{ add .Values.shutdownDelaySeconds .Values.masters.handoverSeconds 45 }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -32,6 +31,23 @@ spec:
           labelSelector:
             matchLabels: {{- include "yr.labels" . | nindent 14 }}
               app.kubernetes.io/component: master
+      initContainers:
+        # A master that joins gets keys and requests at once, so the others must be able to find it by then.
+        # The final dot skips /etc/hosts. Ten answers in a row are likely to have come from every DNS server.
+        - name: wait-for-dns
+          {{- include "yr.image" (list . .Values.masters) | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - |
+              trap exit TERM
+              right=0
+              for _ in `seq 450`; do
+                if getent ahosts "$POD_NAME.{{ include "yr.domain" . }}." | grep -q "^$POD_IP "; then right=`expr $right + 1`; else right=0; fi
+                [ $right -lt 10 ] || exit 0
+                sleep 0.2
+              done
+              echo "DNS does not have this pod's address after 90 s; starting all the same"
       containers:
         - {{- include "yr.container" (list . .Values.masters) | nindent 10 }}
             - --master
@@ -40,6 +56,11 @@ spec:
             {{- end }}
             - --set=values.host_ip="$(POD_NAME).{{ include "yr.domain" . }}"
             - --set=values.cpu_num=1
+            - --set=values.stop_handover_seconds={{ int .Values.masters.handoverSeconds }}
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, "{{ int .Values.shutdownDelaySeconds }}"]
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

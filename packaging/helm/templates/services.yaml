@@ -33,6 +33,7 @@ kind: Service
 metadata:
   name: {{ $.Release.Name }}-public
   labels: {{- include "yr.labels" $ | nindent 4 }}
+  annotations: {{ toJson $.Values.publicServiceAnnotations }}
 spec:
   type: {{ quote $.Values.publicServiceType }}
   selector: {{- include "yr.labels" $ | nindent 4 }}
