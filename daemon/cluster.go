@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"yr/agent"
@@ -66,12 +67,13 @@ func (s source) Open(request []byte) (*os.File, int64, int64, func(), error) {
 // join makes this node a member of the cluster: its own, if it is the only master.
 func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	p, s := d.plan, &d.plan.Settings
-	if !p.Master {
-		d.leaveReplacedCluster(ctx)
+	timeout := s.StartTimeout
+	if s.Data != nil && !p.Master {
+		timeout = 0 // `dscli start` has a short timeout of its own
 	}
 	d.client = client.New(client.Options{
-		Masters: d.masterAddresses(),
-		Dial:    func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "rpc") },
+		Masters: d.masterAddresses(), JoinTimeout: timeout,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "rpc") },
 		Machine: master.Machine{
 			ID: s.NodeID, Identity: d.identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,
 			Capacity: s.Resources, Labels: s.Labels, Started: d.born,
@@ -178,7 +180,28 @@ const (
 // member opens and closes the place in the cluster: a node that goes says so.
 type member struct{ d *Daemon }
 
-func (m member) Open(ctx context.Context) error { return m.d.unlessFailed(ctx, m.d.client.Open) }
+func (m member) Open(ctx context.Context) error {
+	d := m.d
+	if d.waitingFor.Load() == nil {
+		d.waitingFor.Store(new(func() string {
+			states, _ := d.client.MasterStates()
+			return "a master that leads (" + states + ")"
+		}))
+	}
+	defer d.waitingFor.Store(nil)
+	if !d.plan.Master {
+		joining, cancel := context.WithCancel(ctx)
+		var probing sync.WaitGroup
+		defer probing.Wait()
+		defer cancel()
+		probing.Go(func() {
+			for ; joining.Err() == nil; pause(joining, probeTimeout) {
+				d.leaveReplacedCluster(joining)
+			}
+		})
+	}
+	return d.unlessFailed(ctx, d.client.Open)
+}
 
 func (m member) Close(ctx context.Context) error {
 	if m.d.client.Joined() {

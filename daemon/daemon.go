@@ -45,7 +45,7 @@ import (
 type Options struct {
 	Plan *session.Plan
 	Host Host
-	// Notify is told, during Open, what a master waits for. It may be nil.
+	// Notify is told, during Open, what the start waits for. It may be nil.
 	Notify func(notice string)
 }
 
@@ -61,7 +61,7 @@ type Daemon struct {
 	storing  sync.Mutex                         // held while it is changed
 
 	notify     func(notice string)
-	waitingFor atomic.Pointer[string]
+	waitingFor atomic.Pointer[func() string]
 
 	warnings []string
 	timing   []session.Step

@@ -99,11 +99,11 @@ func (d *Daemon) hasRun() bool {
 }
 
 // leaveReplacedCluster lets a starting agent forget its cluster if only masters of another one answer at its addresses.
-func (d *Daemon) leaveReplacedCluster(ctx context.Context) {
+func (d *Daemon) leaveReplacedCluster(joining context.Context) {
 	if d.peers.Cluster() == "" || d.hasRun() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(joining, probeTimeout)
 	defer cancel()
 	addresses, replaced := d.masterAddresses(), false
 	answers := make(chan error, len(addresses))
@@ -123,7 +123,7 @@ func (d *Daemon) leaveReplacedCluster(ctx context.Context) {
 		}
 		replaced = replaced || errors.Is(err, peer.ErrOtherCluster)
 	}
-	if replaced {
+	if replaced && joining.Err() == nil && !d.client.Joined() {
 		d.peers.SetCluster("")
 	}
 }

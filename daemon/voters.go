@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"yr/gateway/api"
-	"yr/master"
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
 	"yr/pkg/durable"
@@ -290,7 +289,7 @@ func (d *Daemon) awaitVote(ctx context.Context) error {
 		return nil
 	}
 	d.waitFor("this master's vote, which it gets when it has copied the records")
-	limited, cancel := context.WithTimeout(ctx, master.StartTimeout)
+	limited, cancel := context.WithTimeout(ctx, d.plan.Settings.StartTimeout)
 	defer cancel()
 	for began := time.Now(); limited.Err() == nil; pause(limited, 20*time.Millisecond) {
 		if m.isReady() && d.hasItsPlace(limited, time.Since(began) > othersTimeout) {
@@ -300,7 +299,7 @@ func (d *Daemon) awaitVote(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return yr.E("start", yr.DeadlineExceeded, "this master has not got its vote within %v; `yr masters list` on another node shows the masters", master.StartTimeout)
+	return yr.E("start", yr.DeadlineExceeded, "this master has not got its vote within %v; `yr masters list` on another node shows the masters", d.plan.Settings.StartTimeout)
 }
 
 // hasItsPlace reports whether the start of a master may return. With late it no longer waits for other masters' votes.

@@ -1,6 +1,6 @@
 package daemon
 
-// A starting master waits for the other masters, and tells the start command what it waits for.
+// A starting node waits for the masters, and tells the start command what it waits for.
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"yr/master"
 	"yr/pkg/peer"
 	"yr/pkg/yr"
 )
@@ -22,7 +21,7 @@ const (
 
 // waitFor sets what the next notice says.
 func (d *Daemon) waitFor(format string, args ...any) {
-	d.waitingFor.Store(new(fmt.Sprintf(format, args...)))
+	d.waitingFor.Store(new(func() string { return fmt.Sprintf(format, args...) }))
 }
 
 // sendNotices reports what the start waits for, until stop is called.
@@ -32,9 +31,10 @@ func (d *Daemon) sendNotices() (stop func()) {
 	go func() {
 		defer close(ended)
 		for pause(ctx, firstNotice); ctx.Err() == nil; pause(ctx, noticeEvery) {
-			if what := d.waitingFor.Load(); what != nil {
-				logf("waiting for %s", *what)
-				d.notify(fmt.Sprintf("Waiting up to %.0f minutes for %s", master.StartTimeout.Minutes(), *what))
+			if describe := d.waitingFor.Load(); describe != nil {
+				what := (*describe)()
+				logf("waiting for %s", what)
+				d.notify(fmt.Sprintf("Waiting up to %v for %s", d.plan.Settings.StartTimeout, what))
 			}
 		}
 	}()
@@ -49,20 +49,21 @@ func mayPass(err error) bool {
 	return yr.CodeOf(err) == yr.Communication || yr.CodeOf(err) == yr.RateLimited || errors.Is(err, peer.ErrProtocol)
 }
 
-// retry repeats a step of the start that needs other masters, for up to master.StartTimeout.
+// retry repeats a step of the start that needs other masters, until the start timeout.
 func (d *Daemon) retry(ctx context.Context, what string, step func(context.Context) error) error {
-	until := time.Now().Add(master.StartTimeout)
+	until := time.Now().Add(d.plan.Settings.StartTimeout)
 	for wait := retryPause; ; wait = min(wait*5/4, time.Second) {
 		err := step(ctx)
 		switch {
 		case err == nil:
+			d.waitingFor.Store(nil)
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case !mayPass(err):
 			return err
 		case time.Now().After(until):
-			return yr.Wrap(fmt.Sprintf("gave up after %v of waiting for %s", master.StartTimeout, what), yr.InitConnection, err)
+			return yr.Wrap(fmt.Sprintf("gave up after %v of waiting for %s", d.plan.Settings.StartTimeout, what), yr.InitConnection, err)
 		}
 		d.waitFor("%s: %v", what, err)
 		pause(ctx, wait)

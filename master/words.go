@@ -26,9 +26,6 @@ const (
 	LostAfter   = 4 * time.Second
 )
 
-// StartTimeout is how long a starting master waits for the other masters, and for its vote.
-const StartTimeout = 15 * time.Minute
-
 // MaxSample is the most neighbours that the answer to a report names.
 const MaxSample = 32
 

@@ -28,6 +28,8 @@ type Options struct {
 	Masters []string // addresses to begin with; the leader tells the rest
 	Dial    func(ctx context.Context, address string) (net.Conn, error)
 
+	JoinTimeout time.Duration // how long Open looks for a leader; 0: ten seconds
+
 	Machine master.Machine
 	Load    func() master.Load // called for each report; must not block
 
@@ -97,8 +99,8 @@ func New(o Options) *Client {
 	}
 }
 
-// Open registers this node and begins to report. It tries every master for ten
-// seconds (master.StartTimeout if this node is a master) or until ctx ends. What waiting cannot
+// Open registers this node and begins to report. It tries every master for
+// Options.JoinTimeout or until ctx ends. What waiting cannot
 // cure fails at once: another live daemon has this node's id (AlreadyRunning), the
 // versions are too far apart (VersionMismatch), the token is wrong (Unauthorized).
 // If no master answers the code is InitConnection and the text names those that

@@ -4,6 +4,7 @@ package client
 // after Open; the time of an acknowledgement is when the report was *asked*.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -20,11 +21,7 @@ var errFenced = yr.E("report", yr.Communication, "the leader has declared this n
 
 // join registers the node, for Open.
 func (c *Client) join(ctx context.Context) error {
-	timeout := openPatience
-	if c.options.Machine.Master {
-		timeout = master.StartTimeout // the others may have no majority without this one
-	}
-	try, cancel := context.WithTimeout(ctx, timeout)
+	try, cancel := context.WithTimeout(ctx, cmp.Or(c.options.JoinTimeout, openPatience))
 	defer cancel()
 	refused := make(chan error, 1)
 	go func() { // a wrong token shows only in how connections fail

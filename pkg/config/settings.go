@@ -54,6 +54,8 @@ type Settings struct {
 	Grace    time.Duration // for shutdown hooks
 	Handover time.Duration // for giving keys to other nodes at a stop; 0: they are not given
 
+	StartTimeout time.Duration // for each step of a start that needs the masters
+
 	MaxPriority int  // of functions and instances; 0: priorities mean nothing
 	Preemption  bool // work may be ended for what is more important, if it allows that
 
@@ -105,6 +107,8 @@ const DefaultGrace = 30 * time.Second
 
 // maxHandoverSeconds is within the longest drain that the leader accepts.
 const maxHandoverSeconds = 3600
+
+const maxStartSeconds = 86400
 
 // Settings checks the configuration and returns its typed view.
 func (c *Config) Settings() (Settings, error) {
@@ -164,6 +168,7 @@ func (c *Config) Settings() (Settings, error) {
 		s.StoreCapacity = uint64(shared * (1 << 20))
 	}
 	s.Handover = time.Duration(min(r.atLeast(0, "values", "stop_handover_seconds"), maxHandoverSeconds) * float64(time.Second))
+	s.StartTimeout = time.Duration(min(r.atLeast(1, "values", "start_timeout_seconds"), maxStartSeconds) * float64(time.Second))
 	s.WorkerLogs = r.workerLogs()
 	s.WatchMemory = r.truth("values", "watch_memory")
 	s.WorkerEnv = r.workerEnv()

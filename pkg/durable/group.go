@@ -56,8 +56,6 @@ type Options struct {
 // with a NotLeaderError.
 type Group struct {
 	options Options
-	// recovering is set by Recover, whose tables may come from a backup and then have no log.
-	recovering bool
 
 	lock      *os.File
 	log       *guardedLog
@@ -220,7 +218,7 @@ func (g *Group) checkLogFollowsSnapshot() error {
 	switch {
 	case first > covered+1:
 		return disk.Damaged(g.snapshots.dir, "no snapshot has the entries %d to %d, which precede the log", covered+1, first-1)
-	case term == 0 && g.fsm.m.meta.index > 0 && !g.recovering:
+	case term == 0 && g.fsm.m.meta.index > 0 && !isUnpacked(g.options.Dir):
 		return disk.Damaged(g.log.dir, "it is empty, although the tables have applied entries")
 	}
 	return nil

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
+
+	"yr/pkg/disk"
 )
 
 // Exists reports whether a voter has ever been opened in dir.
@@ -32,8 +34,18 @@ func (discard) Close() error                { return nil }
 
 // Unpack writes the contents of a backup into a new directory, for Recover.
 func Unpack(r io.Reader, group uint32, dir string) error {
-	_, err := unpack(r, group, dir)
-	return err
+	if _, err := unpack(r, group, dir); err != nil {
+		return err
+	}
+	return errors.Join(os.WriteFile(filepath.Join(dir, unpackedFile), nil, 0o600), disk.SyncDir(dir))
+}
+
+// unpackedFile marks tables that come from a backup, until Recover has begun their log. No other tables may lack a log.
+const unpackedFile = "unpacked"
+
+func isUnpacked(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, unpackedFile))
+	return err == nil
 }
 
 // Recovered describes the state with which a new group begins.
@@ -49,7 +61,6 @@ type Recovered struct {
 // Recover can be repeated.
 func Recover(o Options) (r Recovered, err error) {
 	g := New(o)
-	g.recovering = true
 	defer func() { err = errors.Join(err, g.close()) }()
 	if g.lock, err = lockDir(o.Dir); err != nil {
 		return r, g.openError(err)
@@ -80,6 +91,9 @@ func (g *Group) recover(r *Recovered) error {
 	m := g.fsm.m
 	term = max(term, m.meta.term) + 1
 	if err := g.log.SetUint64([]byte("CurrentTerm"), term); err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(filepath.Join(g.options.Dir, unpackedFile)), disk.SyncDir(g.options.Dir)); err != nil {
 		return err
 	}
 	if r.Dropped, err = g.incompleteRecords(); err != nil {

@@ -5,11 +5,13 @@ import (
 	"crypto/sha256"
 	"io"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -87,4 +89,15 @@ func TestRecoverFromOneOfThree(t *testing.T) {
 	require.NoError(t, g.Check(ctx))
 	_, err := Recover(o)
 	require.Equal(t, yr.AlreadyRunning, yr.CodeOf(err))
+}
+
+func TestRecoverRefusesTablesWhoseLogIsGone(t *testing.T) {
+	t.Parallel()
+	o := Options{Dir: t.TempDir(), Node: "n1"}
+	require.NoError(t, Unpack(bytes.NewReader(backupOf(t, openLone(t, Options{}))), 0, o.Dir))
+	must(Recover(o))
+	must(Recover(o))
+	require.NoError(t, os.RemoveAll(filepath.Join(o.Dir, "log")))
+	_, err := Recover(o)
+	require.ErrorIs(t, err, disk.ErrDamaged)
 }
