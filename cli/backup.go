@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -13,7 +12,6 @@ import (
 	"yr/gateway/client"
 	"yr/master/backup"
 	"yr/pkg/datadir"
-	"yr/pkg/disk"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -29,22 +27,23 @@ func Backup(ctx context.Context, c *client.Client, path string, local bool, out 
 	if err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".")
-	if err != nil {
+	var n int64
+	began := false
+	err = backup.WriteFile(path, func(w io.Writer) (err error) {
+		began = true
+		n, err = c.Backup(ctx, w, local)
+		switch {
+		case n == 0 && !local && yr.CodeOf(err) == yr.Communication:
+			return fmt.Errorf("%w\nWithout a majority, `yr backup --local FILE` on a master saves what that master has", err)
+		case n == 0 && err == nil:
+			return yr.E("backup", yr.Internal, "the leader sent nothing")
+		}
+		return err
+	})
+	if !began {
 		return yr.E("backup", yr.ParamInvalid, "%v", err)
 	}
-	defer func() { _ = os.Remove(file.Name()) }()
-	n, err := c.Backup(ctx, file, local)
-	if n == 0 && !local && yr.CodeOf(err) == yr.Communication {
-		err = fmt.Errorf("%w\nWithout a majority, `yr backup --local FILE` on a master saves what that master has", err)
-	}
-	if err == nil && n == 0 {
-		err = yr.E("backup", yr.Internal, "the leader sent nothing")
-	}
-	if err = errors.Join(err, syncClose(file, err)); err != nil {
-		return err
-	}
-	if err := errors.Join(os.Rename(file.Name(), path), disk.SyncDir(filepath.Dir(path))); err != nil {
+	if err != nil {
 		return yr.Wrap("backup", yr.DiskFailed, err)
 	}
 	out.Printf("%s written, %s; it holds the cluster's state, so keep it as carefully as the token.\n"+
@@ -131,12 +130,4 @@ func checkUnused(dir string) error {
 		}
 	}
 	return nil
-}
-
-// syncClose waits for the disk, unless what was written is of no use anyway.
-func syncClose(f *os.File, failed error) error {
-	if failed != nil {
-		return f.Close()
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

@@ -21,6 +21,9 @@ import (
 // configuration wins, but replaces what is stored only after a successful start (keepIdentity). Only the first master
 // of a cluster makes a token.
 func resolveIdentity(s *config.Settings) error {
+	if _, err := datadir.Name(s.DataDir); err != nil && !errors.Is(err, fs.ErrNotExist) { // it repairs a damaged name
+		return err
+	}
 	name, err := readStored(namePath(s), s.NodeIDChosen, "set values.node_id")
 	if err != nil {
 		return err

@@ -46,7 +46,8 @@ type admitted struct {
 type masterStatus struct {
 	Node     yr.Node `json:"node"`
 	Identity string  `json:"identity"`
-	Founded  bool    `json:"founded"`          // it has a registry
+	Founded  bool    `json:"founded"` // it has a registry
+	Leads    bool    `json:"leads"`
 	Backup   string  `json:"backup,omitempty"` // that was restored there
 }
 
@@ -161,7 +162,8 @@ func (d *Daemon) askStatus(ctx context.Context, at string) (status masterStatus,
 func (d *Daemon) status(context.Context, struct{}) (masterStatus, error) {
 	s := &d.plan.Settings
 	founded := cluster.Exists(filepath.Join(s.DataDir, datadir.RegistryDir))
-	return masterStatus{Node: s.NodeID, Identity: d.identity, Founded: founded, Backup: d.membership().Backup}, nil
+	_, leads := leadership{d.masters}.Leading()
+	return masterStatus{Node: s.NodeID, Identity: d.identity, Founded: founded, Leads: leads, Backup: d.membership().Backup}, nil
 }
 
 // survey implements cluster.Peers.Survey. The token derives from the identities of all founders, so that masters with

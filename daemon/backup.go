@@ -4,6 +4,9 @@ import (
 	"context"
 	"io"
 
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+
 	"yr/master/backup"
 	"yr/pkg/secrets"
 	"yr/pkg/yr"
@@ -24,4 +27,79 @@ func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool) error
 		Manifest: backup.Manifest{Cluster: d.peers.Cluster(), Node: s.NodeID, Version: d.plan.Version, Taken: d.host.WallClock().UTC(), Local: local},
 		Identity: d.identity, Records: m.records, Registry: m.cluster.Member(), TempDir: s.DataDir,
 	})
+}
+
+// scheduleBackups starts the scheduled backups of a master, if the settings ask for them.
+func (d *Daemon) scheduleBackups() error {
+	s := &d.plan.Settings.Backups
+	if d.masters == nil || d.plan.Temporary || s.Dir == "" && s.Bucket.Name == "" {
+		return nil
+	}
+	var storage backup.Storage = backup.Directory(s.Dir)
+	if s.Dir == "" {
+		bucket, err := backup.NewBucket(s.Bucket)
+		if err != nil {
+			return yr.E("schedule backups", yr.ParamInvalid, "%v; values.backup.obs_endpoint is HOST or HOST:PORT", err)
+		}
+		storage, d.closers = bucket, append(d.closers, closer{"bucket of backups", bucket.Close})
+	}
+	d.backups = &backup.Schedule{
+		Storage: storage, Interval: s.Interval, Keep: s.Keep, Now: d.host.WallClock,
+		Leads: func() bool {
+			_, leads := leadership{d.masters}.Leading()
+			return leads
+		},
+		Write:  func(ctx context.Context, w io.Writer) error { return d.writeBackup(ctx, w, false) },
+		Failed: func(err error) { logf("the scheduled backup failed: %v", err) },
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		select {
+		case <-d.masters.ready: // the cluster's ID is known
+			d.backups.Run(ctx, d.peers.Cluster())
+		case <-ctx.Done():
+		}
+	}()
+	d.closers = append(d.closers, closer{"scheduled backups", func(ctx context.Context) error {
+		cancel()
+		select {
+		case <-ended:
+			return nil
+		case <-ctx.Done(): // a network file system may hang
+			return ctx.Err()
+		}
+	}})
+	return nil
+}
+
+func (d *Daemon) backupStatus() (status backup.Status, ok bool) {
+	if d.backups == nil {
+		return status, false
+	}
+	return d.backups.Status()
+}
+
+func (d *Daemon) backupFindings() []yr.Finding {
+	status, ok := d.backupStatus()
+	if !ok || status.Failure == nil {
+		return nil
+	}
+	return []yr.Finding{{Check: "backups", Found: "the scheduled backup failed: " + status.Failure.Error(), Advice: "check the settings in [values.backup]; the master tries again every minute"}}
+}
+
+// backupMetrics exist only on the leader, so that a former leader reports no stale age.
+func (d *Daemon) backupMetrics() ([]*dto.MetricFamily, error) {
+	status, ok := d.backupStatus()
+	if !ok {
+		return nil, nil
+	}
+	r := prometheus.NewRegistry()
+	gauge := func(name, help string, value float64) {
+		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value }))
+	}
+	gauge("yr_backup_age_seconds", "Age of the newest scheduled backup; +Inf if there is none.", status.AgeSeconds)
+	gauge("yr_backup_interval_seconds", "Configured time between two scheduled backups.", d.backups.Interval.Seconds())
+	return r.Gather()
 }

@@ -22,6 +22,7 @@ import (
 	deviceobjects "yr/agent/devices"
 	"yr/gateway"
 	"yr/gateway/api"
+	"yr/master/backup"
 	"yr/master/client"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
@@ -77,7 +78,8 @@ type Daemon struct {
 	second    *secondlevel.Configured
 	owner     *ownership.Member // nil: this node has no workloads
 	workers   *pool.Workers
-	jobs      *jobs.Jobs // nil: this node takes none
+	jobs      *jobs.Jobs       // nil: this node takes none
+	backups   *backup.Schedule // nil: this node takes none
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
 	file      *session.File
@@ -110,7 +112,8 @@ func New(o Options) *Daemon {
 }
 
 // Open opens every part. On error, and on ctx's end, what was opened stays for shut.
-func (d *Daemon) Open(ctx context.Context) error {
+func (d *Daemon) Open(ctx context.Context) (err error) {
+	defer func() { err = d.planRepair(err) }()
 	p, s := d.plan, &d.plan.Settings
 	d.step("daemon process")
 
@@ -179,6 +182,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err := d.join(ctx, logs); err != nil {
 		return err
 	}
+	d.rememberSelf()
 	if err := d.endEarlierHandover(ctx); err != nil {
 		return err
 	}
@@ -264,6 +268,10 @@ func (d *Daemon) Open(ctx context.Context) error {
 	}
 	d.step("agent")
 
+	if err := d.scheduleBackups(); err != nil {
+		return err
+	}
+
 	// The front doors.
 	served := d.newServices(logs, registered)
 	virtual, err := d.newActors(logs, seat)
@@ -293,7 +301,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
 		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer,
-		Metrics: prometheus.Gatherers{d.healthMetrics(), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
+		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backupMetrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
 		Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {

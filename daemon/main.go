@@ -53,6 +53,10 @@ func Main(planPath string) int {
 	d := New(Options{Plan: plan, Host: Host{Parent: child}, Notify: starter.notify})
 	ended := d.ended(ctx)
 	if err := d.Open(ended); err != nil {
+		if errors.Is(err, errRestart) && ended.Err() == nil {
+			logf("%v", err)
+			return 1
+		}
 		if child.Restarts() > 0 && ended.Err() == nil && !starter.waiting() && !errors.Is(err, cluster.ErrRemoved) {
 			logf("cannot start again: %v", err)
 			return 1 // it ran before, so it may run again: what it left stays for the next try

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"net"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	"yr/master/server"
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
+	"yr/pkg/disk"
 	"yr/pkg/durable"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
@@ -40,6 +40,7 @@ type masters struct {
 
 	changing chan struct{} // holds a value while the voters are being changed
 	wasEmpty bool          // the data directory had no records at the start
+	isNew    bool          // it lacked the records or the registry
 }
 
 // openMaster starts them. The only master is ready when it returns; one of several
@@ -57,11 +58,15 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	if err := d.refuseClonedMaster(ctx); err != nil {
 		return err
 	}
+	if err := d.setDamageAside(ctx); err != nil {
+		return err
+	}
 	if d.membership().NewCluster {
 		if err := d.deferToEarlierRestore(ctx); err != nil {
 			return err
 		}
 	}
+	m.isNew = d.host.Registry == nil && !cluster.Exists(filepath.Join(s.DataDir, datadir.RegistryDir))
 	if err := d.openRegistry(ctx, log); err != nil {
 		return err
 	}
@@ -81,6 +86,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 		LogFiles: d.host.LogFiles, Fault: d.host.DiskFault, Log: log,
 	}
 	m.wasEmpty = !durable.Exists(voter.Dir)
+	m.isNew = m.isNew || m.wasEmpty
 	etcd := m.cluster.Member()
 	if d.membership().NewCluster || len(d.otherMasters()) == 0 && (etcd == nil || !etcd.Several()) {
 		voter.Bootstrap = true
@@ -137,7 +143,7 @@ func (m *masters) close(ctx context.Context) error {
 	m.rpc.Stop()
 	select {
 	case <-m.done:
-	case <-ctx.Done(): // Pebble never returns from an Open during which its disk failed
+	case <-ctx.Done():
 		return yr.E("close the records", yr.DiskFailed, "they are still being opened")
 	}
 	if m.isReady() && len(*m.list.Load()) > 1 {
@@ -215,15 +221,6 @@ func (d *Daemon) openRecords(ctx context.Context, voter durable.Options) error {
 	}
 	voter.Listener = d.peers.Listen("raft")
 	m.records = durable.New(voter)
-	// Open does not return if the disk fails while Pebble opens, and the master would run without voting.
-	d.running.Go(func() {
-		select {
-		case <-m.records.Failed():
-			d.fail(m.records.Err())
-		case <-m.done:
-		case <-d.done:
-		}
-	})
 	if err := m.records.Open(ctx); err != nil {
 		return yr.Wrap("open the records", yr.CodeOf(err), err)
 	}
@@ -249,15 +246,17 @@ func (d *Daemon) prepareVoter(ctx context.Context, only bool) (begins bool, err 
 	}
 	key, own := s.TablePrefix+founderKey, []byte(s.NodeID)
 	out, err := m.cluster.KV().Commit(ctx, []cluster.Condition{{Key: key}}, []cluster.Write{{Key: key, Value: own}})
-	if err != nil || only {
+	if err != nil || only && !m.wasEmpty {
 		return only, err
 	}
 	known, err := m.cluster.Facts().Masters(ctx)
 	switch {
 	case err != nil:
-		return false, err
+		return only, err
 	case len(known) == 0: // the records have never had a leader
-		return out.OK || bytes.Equal(out.Current[0].Value, own), nil
+		return only || out.OK || bytes.Equal(out.Current[0].Value, own), nil
+	case only:
+		return only, disk.Damaged(filepath.Join(s.DataDir, datadir.RecordsDir), "its log is missing")
 	case m.wasEmpty:
 		return false, d.giveUpFormerVote(ctx, known)
 	}
@@ -267,8 +266,8 @@ func (d *Daemon) prepareVoter(ctx context.Context, only bool) (begins bool, err 
 // checkName fails if the records know this master under the name of an earlier start.
 func (d *Daemon) checkName() error {
 	s := &d.plan.Settings
-	text, _ := os.ReadFile(filepath.Join(s.DataDir, datadir.NameFile))
-	former := yr.Node(bytes.TrimSpace(text))
+	name, _ := datadir.Name(s.DataDir)
+	former := yr.Node(name)
 	members, err := d.masters.records.Members()
 	_, wasMember := findMember(members, former)
 	if _, isMember := findMember(members, s.NodeID); wasMember && !isMember {
@@ -314,31 +313,22 @@ func (d *Daemon) watchMaster(life context.Context) {
 // leadership is the records' leadership as the leader's service asks for it.
 type leadership struct{ m *masters }
 
-func (l leadership) open() bool {
-	select {
-	case <-l.m.ready:
-		return true
-	default:
-		return false
-	}
-}
-
 func (l leadership) Leading() (term uint64, ok bool) {
-	if !l.open() {
+	if !l.m.isReady() {
 		return 0, false
 	}
 	return l.m.records.Leading()
 }
 
 func (l leadership) Changes() <-chan struct{} {
-	if !l.open() {
+	if !l.m.isReady() {
 		return l.m.ready
 	}
 	return l.m.records.Leadership()
 }
 
 func (l leadership) Leader() (address string, ok bool) {
-	if !l.open() {
+	if !l.m.isReady() {
 		return "", false
 	}
 	address = l.m.records.LeaderAddress()

@@ -5,7 +5,9 @@ package daemon
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"reflect"
 	"time"
 
@@ -39,7 +41,19 @@ func (d *Daemon) loadMembership(ctx context.Context) (err error) {
 	}
 	d.stored.Store(&m)
 	d.identity, err = datadir.Identity(dir)
-	return err
+	return yr.Wrap("read the node's identity", yr.DiskFailed, err)
+}
+
+// rememberSelf notes with what this node has joined, so that a later start notices a change or damage.
+func (d *Daemon) rememberSelf() {
+	s := &d.plan.Settings
+	token := fmt.Sprintf("%x", sha256.Sum256([]byte(d.identity+s.Token)))
+	if former := d.membership(); d.plan.Master && former.Identity == d.identity && former.Token != token {
+		d.warn("the token is not that of the last start. It replaces the cluster's token, so other nodes and later backups need it too")
+	}
+	if err := d.remember(func(m *datadir.Membership) { m.Node, m.Identity, m.Token = s.NodeID, d.identity, token }); err != nil {
+		d.warn("%v", err)
+	}
 }
 
 func (d *Daemon) membership() datadir.Membership { return *d.stored.Load() }
@@ -85,7 +99,11 @@ func (d *Daemon) adoptCluster(id yr.ClusterID) error {
 			return err
 		}
 	}
-	return d.remember(func(m *datadir.Membership) { *m = datadir.Membership{Cluster: id} })
+	err := d.remember(func(m *datadir.Membership) { m.Cluster, m.Address, m.Masters = id, "", nil })
+	if err != nil && !d.hasRun() {
+		d.fail(err) // or the start would wait for a master
+	}
+	return err
 }
 
 // hasRun reports whether the node's memory or workers may hold state of a cluster.

@@ -285,7 +285,7 @@ func (m *masters) votes(node yr.Node) bool {
 // survives the loss of any one of them.
 func (d *Daemon) awaitVote(ctx context.Context) error {
 	m, node := d.masters, d.plan.Settings.NodeID
-	if !m.wasEmpty && m.votes(node) {
+	if !m.isNew && m.votes(node) {
 		return nil
 	}
 	d.waitFor("this master's vote, which it gets when it has copied the records")

@@ -72,7 +72,7 @@ func TestPromtoolAcceptsTheAlertsAndTheDashboard(t *testing.T) {
 // The node has tracing off, which is checked on the way.
 func TestANodeHasTheMetricsOfTheAlertsAndTheDashboard(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t)
+	c := harness.Start(t, "-s", `values.backup.dir="`+t.TempDir()+`"`)
 	f := c.Frontend()
 	f.Register("plain", harness.JSON{"handler": "shop.plain", "codePath": tracedShop})
 	f.Ask(harness.Invocation("plain"), "{}", "Traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01").OK()

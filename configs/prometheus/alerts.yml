@@ -26,6 +26,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Master {{ $labels.instance }} does not count toward the majority. See `yr masters list`."
+      - alert: YrBackupOverdue
+        expr: yr_backup_age_seconds > 2 * yr_backup_interval_seconds
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Master {{ $labels.instance }} has missed a scheduled backup. See `yr doctor` there."
       - alert: YrCertificateExpiring
         expr: yr_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m

@@ -35,6 +35,17 @@ tests:
             exp_annotations: {summary: "Node a runs, but reaches no leader. See `yr doctor` there."}
   - interval: 1m
     input_series:
+      - {series: 'yr_backup_age_seconds{instance="a"}', values: 0+60x60}
+      - {series: 'yr_backup_interval_seconds{instance="a"}', values: 600x60}
+    alert_rule_test:
+      - {alertname: YrBackupOverdue, eval_time: 30m}
+      - alertname: YrBackupOverdue
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "Master a has missed a scheduled backup. See `yr doctor` there."}
+  - interval: 1m
+    input_series:
       - {series: 'yr_master_votes{instance="a"}', values: 1x10 0x30}
       - {series: 'yr_master_has_leader{instance="a"}', values: 1x10 1x30}
     alert_rule_test:

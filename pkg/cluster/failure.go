@@ -35,12 +35,19 @@ func (m *Member) preflight() error {
 	if err := unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
 		return m.broken(fmt.Errorf("%s: %w", dir, err))
 	}
+	if err := verifyChecksums(dir); err != nil {
+		return m.broken(err)
+	}
+	if err := dropChecksums(dir); err != nil {
+		return m.broken(err)
+	}
 	free, err := disk.Free(dir)
 	if err != nil {
 		return m.broken(err)
 	}
 	database := filepath.Join(dir, "member", "snap", "db")
-	if _, err := os.Stat(database); err != nil {
+	stat, err := os.Stat(database)
+	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return m.broken(err)
 		}
@@ -52,9 +59,24 @@ func (m *Member) preflight() error {
 	// Timeout is not zero, which would wait for ever, and too short to wait.
 	db, err := bbolt.Open(database, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Millisecond})
 	if err != nil {
-		return m.broken(err)
+		return m.broken(asDamage(database, err))
 	}
-	return db.Close()
+	defer db.Close()
+	return db.View(func(tx *bbolt.Tx) error {
+		if tx.Size() > stat.Size() { // reading the missing pages would end the process
+			return m.broken(disk.Damaged(database, "it has %d of its %d bytes", stat.Size(), tx.Size()))
+		}
+		return nil
+	})
+}
+
+// asDamage blames an error of etcd on the contents of path, unless the system refused something.
+func asDamage(path string, err error) error {
+	var errno syscall.Errno
+	if errors.Is(err, disk.ErrDamaged) || errors.Is(err, bolterrors.ErrTimeout) || errors.As(err, &errno) {
+		return err
+	}
+	return disk.Damaged(path, "%v", err)
 }
 
 // broken gives an error of etcd's directory a public code and says what to do.
@@ -75,6 +97,7 @@ func (m *Member) broken(err error) error {
 	case errors.Is(err, syscall.ENOTDIR):
 		return fail(yr.ParamInvalid, "%s is not a directory; point values.data_dir elsewhere", dir)
 	default:
+		err = asDamage(dir, err)
 		return fail(yr.DiskFailed, "the registry in %s is broken; restore a copy of it, or move it away to start with an empty one (named instances and cluster settings are then forgotten)", dir)
 	}
 }

@@ -184,6 +184,11 @@ func (m *Member) Close(ctx context.Context) error {
 	}
 	m.engine.Store(nil)
 	m.end()
+	if m.Err() == nil && (m.options.Fsync || e.plan.several) {
+		if err := writeChecksums(m.options.Dir); err != nil {
+			m.options.Log.Warn().Err(err).Msg("the next start cannot verify the registry's files")
+		}
+	}
 	return nil
 }
 

@@ -33,6 +33,9 @@ func Exists(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
 // Recover is Restore from the directory of a stopped member, which it only reads. The result has all that the member's
 // log has, committed or not.
 func Recover(from, to string) error {
+	if err := verifyChecksums(from); err != nil {
+		return err
+	}
 	return create(to, func(database string) error {
 		if err := copyFile(datadir.ToBackendFileName(from), database); err != nil {
 			return err

@@ -36,18 +36,7 @@ func (r *reader) secondLevel() SecondLevel {
 	s := SecondLevel{
 		Dir:     arg("sfs_path"),
 		Cluster: cmp.Or(arg("cluster_name"), strings.Trim(r.text("values", "etcd", "table_prefix"), "/")),
-		Bucket: Bucket{
-			Endpoint: arg("obs_endpoint"), Name: arg("obs_bucket"), AccessKey: arg("obs_access_key"), SecretKey: arg("obs_secret_key"),
-			HTTPS:  r.truth("ds_worker", "args", "obs_https_enabled"),
-			Region: arg("obs_region"), Addressing: strings.ToLower(arg("obs_addressing")),
-			UseRole: r.truth("ds_worker", "args", "obs_use_role"), RoleEndpoint: arg("obs_role_endpoint"),
-		},
-	}
-	if !slices.Contains([]string{"", "path", "virtual"}, s.Bucket.Addressing) {
-		r.fail(wrong([]string{"ds_worker", "args", "obs_addressing"}, s.Bucket.Addressing, "path or virtual, or nothing"))
-	}
-	if s.Bucket.UseRole && s.Bucket.AccessKey != "" {
-		r.fail(wrong([]string{"ds_worker", "args", "obs_use_role"}, "true", "false, or no obs_access_key"))
+		Bucket:  r.bucket("ds_worker", "args"),
 	}
 	key := []string{"ds_worker", "args", "l2_cache_type"}
 	needs := func(name, value string) {
@@ -77,4 +66,23 @@ func (r *reader) secondLevel() SecondLevel {
 		r.fail(wrong([]string{"ds_worker", "args", "sfs_path"}, s.Dir, "an absolute path"))
 	}
 	return s
+}
+
+// bucket reads the settings of a table that begin with obs_.
+func (r *reader) bucket(table ...string) Bucket {
+	key := func(name string) []string { return append(slices.Clone(table), name) }
+	arg := func(name string) string { return r.text(key(name)...) }
+	b := Bucket{
+		Endpoint: arg("obs_endpoint"), Name: arg("obs_bucket"), AccessKey: arg("obs_access_key"), SecretKey: arg("obs_secret_key"),
+		HTTPS:  r.truth(key("obs_https_enabled")...),
+		Region: arg("obs_region"), Addressing: strings.ToLower(arg("obs_addressing")),
+		UseRole: r.truth(key("obs_use_role")...), RoleEndpoint: arg("obs_role_endpoint"),
+	}
+	if !slices.Contains([]string{"", "path", "virtual"}, b.Addressing) {
+		r.fail(wrong(key("obs_addressing"), b.Addressing, "path or virtual, or nothing"))
+	}
+	if b.UseRole && b.AccessKey != "" {
+		r.fail(wrong(key("obs_use_role"), "true", "false, or no obs_access_key"))
+	}
+	return b
 }

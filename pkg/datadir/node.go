@@ -22,7 +22,7 @@ import (
 const (
 	NameFile       = "node_id"
 	IdentityFile   = "identity"
-	MembershipFile = "cluster.json"
+	MembershipFile = "membership"
 	SecretsKeyFile = "secrets.key"
 	RegistryDir    = "etcd"
 	RecordsDir     = "records"
@@ -35,14 +35,31 @@ const IdentityPrefix = "v2-"
 
 // Identity returns the random text that tells this data directory from all others, and makes it at the first call.
 func Identity(dir string) (string, error) {
-	text, err := os.ReadFile(filepath.Join(dir, IdentityFile))
-	if identity := strings.TrimSpace(string(text)); err == nil && identity != "" {
-		return identity, nil
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", yr.Wrap("read the node's identity", yr.DiskFailed, err)
+	identity, err := readChecked(dir, IdentityFile, func(m Membership) string { return m.Identity })
+	if identity != "" || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return identity, err
 	}
 	return NewIdentity(dir, IdentityPrefix)
+}
+
+// Name returns the stored name of the node. Its error is fs.ErrNotExist if there is none.
+func Name(dir string) (string, error) {
+	return readChecked(dir, NameFile, func(m Membership) string { return string(m.Node) })
+}
+
+// readChecked reads a file of plain text, and repairs it from its copy in the membership, which has a checksum.
+func readChecked(dir, name string, copyIn func(Membership) string) (string, error) {
+	path := filepath.Join(dir, name)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	m, err := ReadMembership(dir)
+	value := strings.TrimSpace(string(text))
+	if want := copyIn(m); want != "" && want != value {
+		return want, session.WriteAtomic(path, []byte(want), 0o600)
+	}
+	return value, err
 }
 
 // NewIdentity replaces the identity of a data directory.
@@ -57,6 +74,11 @@ func NewIdentity(dir, prefix string) (string, error) {
 type Membership struct {
 	Cluster yr.ClusterID `json:"cluster,omitempty"`
 
+	// Node, Identity and the SHA-256 of the token are those with which the node last joined.
+	Node     yr.Node `json:"node,omitempty"`
+	Identity string  `json:"identity,omitempty"`
+	Token    string  `json:"token_sha256,omitempty"`
+
 	// Address is where this master last ran, and Masters are where the other masters did.
 	Address string   `json:"address,omitempty"`
 	Masters []string `json:"masters,omitempty"`
@@ -67,6 +89,10 @@ type Membership struct {
 	NewCluster bool `json:"new_cluster,omitempty"`
 	// Backup identifies the backup that was restored here.
 	Backup string `json:"backup,omitempty"`
+
+	// DamagedPart is RegistryDir or RecordsDir if the next daemon is to replace that part, and Damage says why.
+	DamagedPart string `json:"damaged_part,omitempty"`
+	Damage      string `json:"damage,omitempty"`
 }
 
 // ReadMembership reads MembershipFile.
@@ -77,10 +103,13 @@ func ReadMembership(dir string) (m Membership, err error) {
 		return m, nil
 	}
 	if err == nil {
+		text, err = disk.VerifyChecksum(path, text)
+	}
+	if err == nil {
 		err = json.Unmarshal(text, &m)
 	}
 	if err != nil {
-		return m, yr.E("read "+path, yr.DiskFailed, "%v; remove the file, and the node learns its cluster's ID again", err)
+		return m, yr.E("read the node's membership", yr.DiskFailed, "%v; remove the file, and the node learns its cluster's ID again", err)
 	}
 	return m, nil
 }
@@ -89,7 +118,7 @@ func ReadMembership(dir string) (m Membership, err error) {
 func (m Membership) Write(dir string) error {
 	text, err := json.Marshal(m)
 	if err == nil {
-		err = session.WriteAtomic(filepath.Join(dir, MembershipFile), append(text, '\n'), 0o600)
+		err = session.WriteAtomic(filepath.Join(dir, MembershipFile), disk.WithChecksum(text), 0o600)
 	}
 	return yr.Wrap("write "+MembershipFile, yr.DiskFailed, err)
 }

@@ -85,6 +85,10 @@ func (g *Group) checkpointForBackup(dir string) error {
 	if err := g.fsm.flush(); err != nil {
 		return err
 	}
+	if err := verifyTables(g.fsm.tables(), g.fsm.m.db); err != nil {
+		g.failIfDamaged(err)
+		return diskError("back up", err)
+	}
 	if err := g.fsm.m.db.Checkpoint(dir); err != nil {
 		return diskError("back up", err)
 	}

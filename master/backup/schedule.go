@@ -1,0 +1,147 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"yr/pkg/yr"
+)
+
+const (
+	checkEvery = time.Second // whether this master leads, and a backup is due
+	retryAfter = time.Minute // a failed backup, unless the interval is shorter
+	// attemptTimeout ends a backup to a storage that hangs, unless the interval is longer.
+	attemptTimeout = time.Hour
+
+	timeLayout = "20060102T150405Z"
+	nameSuffix = ".tar"
+)
+
+// Storage is a directory or a bucket.
+type Storage interface {
+	// Put stores what write writes. The name appears only when the contents are complete.
+	Put(ctx context.Context, name string, write func(io.Writer) error) error
+	List(ctx context.Context, prefix string) (names []string, err error)
+	Remove(ctx context.Context, name string) error
+	// Sweep removes what interrupted calls of Put have left.
+	Sweep(ctx context.Context, prefix string) error
+}
+
+// Schedule takes backups while its master leads. It keeps no state of its own: the names in the storage tell a new
+// leader when the next backup is due. The names have the cluster's ID, so clusters may share a storage.
+type Schedule struct {
+	Storage  Storage
+	Interval time.Duration
+	Keep     int // the newest backups
+	Leads    func() bool
+	Write    func(context.Context, io.Writer) error
+	Now      func() time.Time
+	Failed   func(error) // is told of each failure
+
+	prefix string // of the names; set by Run
+
+	mu      sync.Mutex
+	active  bool      // this master leads, and has looked into the storage
+	newest  time.Time // zero: there is no backup
+	failure error     // of the last attempt
+}
+
+// Status describes the scheduled backups, as the leader knows them.
+type Status struct {
+	AgeSeconds float64 // of the newest backup; +Inf if there is none
+	Failure    error   // of the last attempt
+}
+
+// Status is not ok on a master that does not lead.
+func (s *Schedule) Status() (status Status, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status = Status{AgeSeconds: math.Inf(1), Failure: s.failure}
+	if !s.newest.IsZero() {
+		status.AgeSeconds = max(0, s.Now().Sub(s.newest).Seconds())
+	}
+	return status, s.active
+}
+
+// Run returns when ctx ends.
+func (s *Schedule) Run(ctx context.Context, cluster yr.ClusterID) {
+	s.prefix = "yr-" + string(cluster) + "-"
+	tick := time.NewTicker(checkEvery)
+	defer tick.Stop()
+	for next := time.Now(); ctx.Err() == nil; {
+		switch {
+		case !s.Leads():
+			next = time.Now()
+			s.update(func() { s.active = false })
+		case !time.Now().Before(next):
+			wait, err := s.attempt(ctx)
+			if err != nil && ctx.Err() == nil {
+				wait = min(retryAfter, s.Interval)
+				s.Failed(err)
+			}
+			next = time.Now().Add(wait)
+			s.update(func() { s.active, s.failure = true, err })
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (s *Schedule) update(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+// attempt takes a backup if one is due, and returns how long it is until the next one.
+func (s *Schedule) attempt(ctx context.Context) (wait time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, max(attemptTimeout, s.Interval))
+	defer cancel()
+	now := s.Now().UTC().Truncate(time.Second)
+	taken, err := s.list(ctx, now)
+	if err != nil {
+		return 0, err
+	}
+	var newest time.Time
+	if len(taken) > 0 {
+		newest = taken[len(taken)-1]
+	}
+	s.update(func() { s.active, s.newest = true, newest })
+	if age := now.Sub(newest); age < s.Interval {
+		return s.Interval - age, nil
+	}
+	_ = s.Storage.Sweep(ctx, s.prefix) // a bucket may forbid it, which must not stop backups
+	if err := s.Storage.Put(ctx, s.name(now), func(w io.Writer) error { return s.Write(ctx, w) }); err != nil {
+		return 0, err
+	}
+	s.update(func() { s.newest = now })
+	for _, old := range taken[:max(0, len(taken)+1-s.Keep)] {
+		err = errors.Join(err, s.Storage.Remove(ctx, s.name(old)))
+	}
+	return s.Interval - s.Now().Sub(now), err
+}
+
+func (s *Schedule) name(taken time.Time) string {
+	return s.prefix + taken.Format(timeLayout) + nameSuffix
+}
+
+// list returns the times of the stored backups, oldest first. It leaves out those of a clock that was ahead, which
+// would otherwise delay new backups and displace them.
+func (s *Schedule) list(ctx context.Context, now time.Time) (taken []time.Time, err error) {
+	names, err := s.Storage.List(ctx, s.prefix)
+	for _, name := range names {
+		if at, err := time.Parse(timeLayout+nameSuffix, strings.TrimPrefix(name, s.prefix)); err == nil && !at.After(now) {
+			taken = append(taken, at)
+		}
+	}
+	slices.SortFunc(taken, time.Time.Compare)
+	return taken, err
+}
