@@ -24,7 +24,7 @@ A restore needs the cluster's present token, which is not in the file.`,
 		},
 	}, &t)
 	c.Flags().BoolVar(&local, "local", false, "save what this master has, without a majority; the last writes may be missing")
-	c.AddCommand(a.formatFlag(&cobra.Command{
+	verify := a.formatFlag(&cobra.Command{
 		Use:   "verify FILE",
 		Short: "Check that a backup is complete and undamaged",
 		Long: `Check that a backup is complete and undamaged, and show when it was taken.
@@ -32,7 +32,10 @@ It needs no cluster and no token, and writes nothing. "-" is standard input.`,
 		Example: `  yr backup verify /backup/yr-2026-11-21`,
 		Args:    oneArg("the file that yr backup wrote"),
 		RunE:    func(c *cobra.Command, args []string) error { return cli.VerifyBackup(c.Context(), args[0], a.out) },
-	}))
+	})
+	verify.Flags().String("log-dir-prefix", "", "") // scripts give it to every command
+	_ = verify.Flags().MarkHidden("log-dir-prefix")
+	c.AddCommand(verify)
 	return c
 }
 

@@ -182,12 +182,13 @@ type member struct{ d *Daemon }
 
 func (m member) Open(ctx context.Context) error {
 	d := m.d
-	if d.waitingFor.Load() == nil {
-		d.waitingFor.Store(new(func() string {
-			states, _ := d.client.MasterStates()
-			return "a master that leads (" + states + ")"
-		}))
-	}
+	d.waitingFor.Store(new(func() string {
+		states, anyAnswers := d.client.MasterStates()
+		if anyAnswers {
+			return "a majority of the masters (" + states + "); " + yr.RecoveryAdvice
+		}
+		return "a master (" + states + ")"
+	}))
 	defer d.waitingFor.Store(nil)
 	if !d.plan.Master {
 		joining, cancel := context.WithCancel(ctx)

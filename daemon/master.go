@@ -94,7 +94,6 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 			return err
 		}
 	} else {
-		d.waitFor("a majority of the masters; %s", yr.RecoveryAdvice)
 		go func() { // close waits for m.done
 			if err := d.openRecords(life, voter); err != nil && life.Err() == nil {
 				d.fail(err)

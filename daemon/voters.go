@@ -200,7 +200,11 @@ func (d *Daemon) forgetVoter(ctx context.Context, v emptyVoter) (none struct{}, 
 		if former.Node != v.Node && former.Address != v.Address {
 			continue
 		}
-		if err = m.removeVoter(ctx, former.Node); err == nil {
+		remove := m.removeVoter
+		if former.Node == v.Node { // it may have registered already, and tendVoters is to add it again
+			remove = m.records.RemoveVoter
+		}
+		if err = remove(ctx, former.Node); err == nil {
 			err = m.cluster.Facts().DropMaster(ctx, former.Node)
 		}
 		if err != nil {

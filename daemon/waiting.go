@@ -56,7 +56,6 @@ func (d *Daemon) retry(ctx context.Context, what string, step func(context.Conte
 		err := step(ctx)
 		switch {
 		case err == nil:
-			d.waitingFor.Store(nil)
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()

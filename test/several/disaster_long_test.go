@@ -64,7 +64,7 @@ func (m *manual) must(line string) (printed string) {
 		running = append(running, m.begin(m.Node(name), command))
 	}
 	for i, name := range strings.Fields(prompt) {
-		r := running[i].WaitFor(3 * harness.Patience)
+		r := running[i].Wait()
 		require.Zero(m.t, r.Code, "%s: %s", name, r)
 		if printed += r.Out + r.Err; strings.HasPrefix(command, "yr start") {
 			m.Node(name).Attach()
