@@ -67,6 +67,11 @@ func (o *others) Locate(ctx context.Context, tag yr.Tag) (yr.Node, error) {
 	return n.ID, err
 }
 
+func (o *others) Gone(ctx context.Context, node yr.Node) bool {
+	_, err := o.client.LocateNode(ctx, node)
+	return errors.Is(err, client.ErrGone)
+}
+
 func (o *others) Schedule(ctx context.Context, r scheduler.Request) (scheduler.Plan, error) {
 	plan, _, err := o.client.Schedule(ctx, r)
 	return plan, err

@@ -27,6 +27,8 @@ type Cluster interface {
 	// Locate asks the leader which node has a tag. The error has code ObjectNotFound
 	// if none ever had it, Communication if it is dead or nobody can tell.
 	Locate(ctx context.Context, tag yr.Tag) (yr.Node, error)
+	// Gone reports whether the leader says that no living node has this name.
+	Gone(ctx context.Context, node yr.Node) bool
 	// Schedule asks the leader, which knows all nodes, where a request fits.
 	Schedule(ctx context.Context, r scheduler.Request) (scheduler.Plan, error)
 	// ScheduleGroup asks the leader for room for the bundles of a resource group, all or none.

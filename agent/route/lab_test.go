@@ -187,6 +187,12 @@ func (p *place) Locate(_ context.Context, tag yr.Tag) (yr.Node, error) {
 	return "", yr.E("locate", yr.ObjectNotFound, "no node has tag %s", tag)
 }
 
+func (p *place) Gone(_ context.Context, node yr.Node) bool {
+	p.lab.mu.Lock()
+	defer p.lab.mu.Unlock()
+	return p.lab.nodes[node] == nil || p.lab.dead[node]
+}
+
 func (p *place) Schedule(_ context.Context, request scheduler.Request) (scheduler.Plan, error) {
 	return scheduler.Place(p.state(), request), nil
 }

@@ -267,8 +267,10 @@ func (r *Router) findElsewhere(key nameKey, then func(f *wirepb.Found)) {
 		if err == nil && ok {
 			err = json.Unmarshal(record, &holder)
 		}
+		// A node that died before this one joined would never answer, and its death is not told again.
+		absent := err != nil || !ok || holder.Node == r.opt.Node || r.opt.Cluster.Gone(r.ctx, holder.Node)
 		r.turn(func() {
-			if err != nil || !ok || holder.Node == r.opt.Node {
+			if absent {
 				then(&wirepb.Found{})
 				return
 			}
