@@ -59,6 +59,7 @@ type slot struct {
 	heard       uint64 // the last that this node has told the home what it keeps for
 	since       uint64 // map in which home or replica changed last
 	stopped     uint64 // map with which the former home has stopped
+	first       uint64 // lower versions of its keys were given out before this daemon opened it
 
 	replica *peer // of a home: who gets copies. Of a home that does not decide yet: who decides
 	copying copying
@@ -383,6 +384,7 @@ func (n *Node) open(at yr.Slot) {
 			})
 		}
 	})
+	s.first = n.nextVersion()
 	if n.cluster != nil {
 		n.releaseOf(at, func(tag yr.Tag) bool { return tag != n.self.tag && n.seats.tags[tag] == nil })
 	}

@@ -194,7 +194,7 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	case ok && n.through(old.Mode) && old.Version < version: // a rollback has gone too far back
 		_ = n.withdraw(at, key, &old) // without room, it is found when the key is read from the second level
 		return yr.OK
-	case !ok && n.slots[at].born > version>>32: // home and replica have died since the write, which may have gone with them
+	case !ok && version < n.slots[at].first: // an earlier home may have lost the write or rolled it back
 		n.deleteStored(at, key, version)
 		return yr.Communication
 	case !ok: // deleted since. The home sees to it, so that no rollback finds it
