@@ -28,6 +28,7 @@ func (s *Session[W]) stageSet(corr uint64, asked *keys.Set) {
 	if patience <= 0 {
 		patience = keyPatience
 	}
+	d.markStaging(set, true)
 	d.background(func(ctx context.Context) {
 		ctx, stop := context.WithTimeout(ctx, patience)
 		defer stop()
@@ -36,9 +37,19 @@ func (s *Session[W]) stageSet(corr uint64, asked *keys.Set) {
 			if err == nil && s.closed { // its program may have been started again, and have written something newer
 				err = yr.E("set", yr.Interrupted, "the session has ended")
 			}
+			d.markStaging(set, false)
 			s.bindStaged(corr, set, staged, err)
 		})
 	})
+}
+
+// markStaging keeps the values of a request from being taken for orphans while no key is bound to them.
+func (d *System[W]) markStaging(set *keys.Set, staging bool) {
+	for i := range set.Writes {
+		if object := set.Writes[i].Object; !object.IsZero() {
+			d.objects().Staging(object, staging)
+		}
+	}
 }
 
 // ownSet copies a request out of its frame.

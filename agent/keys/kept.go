@@ -42,12 +42,17 @@ func (n *Node) letGo(items []byte) {
 	for len(items) > 0 {
 		var i wire.KeyItem
 		items = next(items, &i)
-		at := yr.SlotOf("", i.Key)
-		if r, ok := n.table.Get(at, i.Key); ok && r.Object == i.Object && n.slots[at].role == roleNone {
-			n.table.Delete(at, i.Key)
-		}
-		n.drop(i.Object)
+		n.Unbound(i.Key, i.Object)
 	}
+}
+
+// Unbound drops an object of this node that its key, an internal name, is no longer bound to.
+func (n *Node) Unbound(key []byte, object yr.ID) {
+	at := yr.SlotOf("", key)
+	if r, ok := n.table.Get(at, key); ok && r.Object == object && n.slots[at].role == roleNone {
+		n.table.Delete(at, key)
+	}
+	n.drop(object)
 }
 
 // clear forgets the records of a slot but those of objects that this node keeps.

@@ -34,6 +34,7 @@ type leaving struct {
 // Map takes a new slot map, as keys.Node does.
 func (n *Node[W]) Map(m *yr.SlotMap, incarnation uint64) {
 	n.Node.Map(m, incarnation)
+	n.checkAfterLoss(m)
 	l := &n.leaving
 	l.tags, l.others = make(map[yr.Tag]bool), false
 	for i := range m.Nodes {

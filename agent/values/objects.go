@@ -27,6 +27,8 @@ type Objects[W any] struct {
 	changes int        // since places was cleaned
 	unnoted bool       // there was no memory for a note once
 
+	staging map[yr.ID]bool // see Staging
+
 	copies map[yr.ID]bool // of other nodes' values, with a reference there
 	cache  *store.Holder[W]
 
@@ -94,7 +96,7 @@ func NewObjects[W any](o ObjectOptions[W]) *Objects[W] {
 	id := o.Tag.NewID()
 	return &Objects[W]{
 		host: o.Host, names: o.Names, log: o.Log, tag: o.Tag, holder: o.Names.Join(id, ""), prefix: id.Prefix(),
-		places: o.Places, copies: make(map[yr.ID]bool), cache: o.Copies,
+		places: o.Places, staging: make(map[yr.ID]bool), copies: make(map[yr.ID]bool), cache: o.Copies,
 	}
 }
 

@@ -10,18 +10,16 @@ import (
 	"yr/store"
 )
 
-// orphan is a value that an earlier daemon kept, and that perhaps no key is bound to.
-type orphan struct {
-	object yr.ID
-	key    []byte // full name
-}
-
 // eachNote visits what is noted of values. f must not change that.
 func (o *Objects[W]) eachNote(f func(object yr.ID, r *keys.Record)) {
 	for slot := range yr.Slot(yr.Slots) {
-		for cursor, more := uint64(0), true; more; {
-			cursor, more = o.places.Range(slot, cursor, 1<<20, func(id []byte, r keys.Record) { f(yr.ID(id), &r) })
-		}
+		o.eachNoteOf(slot, f)
+	}
+}
+
+func (o *Objects[W]) eachNoteOf(slot yr.Slot, f func(object yr.ID, r *keys.Record)) {
+	for cursor, more := uint64(0), true; more; {
+		cursor, more = o.places.Range(slot, cursor, 1<<20, func(id []byte, r keys.Record) { f(yr.ID(id), &r) })
 	}
 }
 
@@ -46,13 +44,13 @@ func (n *Node[W]) recover() (bound [][]byte) {
 			continue
 		}
 		if r, ok := n.bound.Get(yr.SlotOf("", f.key), f.key); !ok || r.Object != f.object {
-			n.orphans = append(n.orphans, f.orphan)
+			n.orphans.suspects = append(n.orphans.suspects, f.orphan)
 		} else {
 			bound = append(bound, f.key)
 		}
 	}
 	if len(list) > 0 {
-		n.log.Info().Int("values", len(list)).Int("orphans", len(n.orphans)).Msg("the values of keys survived the restart")
+		n.log.Info().Int("values", len(list)).Int("orphans", len(n.orphans.suspects)).Msg("the values of keys survived the restart")
 	}
 	return bound
 }
@@ -73,24 +71,6 @@ func (o *Objects[W]) revive(object yr.ID, place yr.Place) bool {
 	}
 	o.host.Placed(name)
 	return true
-}
-
-// settleOrphans drops objects whose keys are bound to something else. The homes of the keys
-// know; those that do not answer are asked again.
-func (n *Node[W]) settleOrphans() {
-	orphans := n.orphans
-	n.orphans = nil
-	for _, o := range orphans {
-		tenant, key := cutName(o.key)
-		n.Get(&keys.Get{Tenant: tenant, Keys: [][]byte{key}}, func(found []keys.Found) {
-			switch f := &found[0]; {
-			case f.Code != yr.OK && f.Code != yr.ObjectNotFound:
-				n.orphans = append(n.orphans, o)
-			case f.Object != o.object:
-				n.Drop(o.object)
-			}
-		})
-	}
 }
 
 // Check verifies that what is noted is what there is.

@@ -64,7 +64,7 @@ type Node[W any] struct {
 	log     zerolog.Logger
 	tag     yr.Tag
 
-	orphans   []orphan
+	orphans   orphanCheck
 	bound     Table
 	evictNext time.Time // no key is asked to leave memory before
 	leaving   leaving
@@ -103,8 +103,11 @@ func (n *Node[W]) Stats() Stats { return n.stats }
 
 // Tick does what time brings about. It returns when it wants to be called next; 0: no need.
 func (n *Node[W]) Tick() time.Duration {
-	n.settleOrphans()
-	return n.Node.Tick()
+	more, next := n.checkOrphans(), n.Node.Tick()
+	if more && (next == 0 || next > orphanPause) {
+		return orphanPause
+	}
+	return next
 }
 
 // FullName appends a key as it is called on the whole node: with its tenant.

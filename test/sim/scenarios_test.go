@@ -1,0 +1,139 @@
+package sim
+
+// Sequences of faults that the seeded runs produce too rarely.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"yr/pkg/yr"
+	"yr/sdk/go/datasystem"
+	sdk "yr/sdk/go/yr"
+)
+
+func scenario(t *testing.T, masters, agents int, run func(t *testing.T, l *load)) {
+	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
+		s := startCluster(t, 1, masters, agents)
+		s.awaitHealthy()
+		run(t, &load{simulation: s})
+	})
+}
+
+func setKey(ctx context.Context, n *node, key string, size int, mode yr.WriteMode) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+		return c.Data().Set(ctx, key, make([]byte, size), datasystem.Mode(mode))
+	})
+}
+
+func getKey(ctx context.Context, n *node, key string) error {
+	return n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+		_, err := c.Data().Get(ctx, key)
+		return err
+	})
+}
+
+// rollBackWrites has the homes bind keys whose writer cannot save them. Readers then have the writes rolled back.
+func rollBackWrites(ctx context.Context, l *load, writer *node, cut func() (heal func()), afterRollback func()) {
+	reader := l.all()[0]
+	check(setKey(ctx, writer, "first", 1, yr.MemoryOnly))
+	heal := cut()
+	var writes sync.WaitGroup
+	answers, name := make([]error, 30), func(i int) string { return fmt.Sprint("durable-", i) }
+	for i := range answers {
+		writes.Go(func() { answers[i] = setKey(ctx, writer, name(i), 8<<10, yr.WriteThrough) })
+	}
+	time.Sleep(12 * time.Second)
+	for i := range answers {
+		_ = getKey(ctx, reader, name(i))
+	}
+	afterRollback()
+	heal()
+	writes.Wait()
+	l.awaitHealthy()
+	for i, answer := range answers {
+		if err := getKey(ctx, reader, name(i)); answer == nil && err != nil {
+			l.violationf("the write of %s was acknowledged: %v", name(i), err)
+		}
+	}
+}
+
+func TestAWriteThroughThatWasRolledBackIsNotAcknowledged(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		writer := l.all()[2]
+		rollBackWrites(t.Context(), l, writer, func() func() { return partition(false, true)(l, writer, nil) }, func() {})
+	})
+}
+
+func TestAWriteThroughThatAnEarlierHomeRolledBackIsNotAcknowledged(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		master, home, writer := l.all()[0], l.all()[1], l.all()[2]
+		cut := func() func() {
+			return l.net.drop([][2]*machine{{writer.machine, master.machine}, {master.machine, writer.machine}})
+		}
+		rollBackWrites(t.Context(), l, writer, cut, func() {
+			home.crashDaemon()
+			home.awaitOpen()
+		})
+	})
+}
+
+func TestValuesThatWereReplacedWhileTheirNodeWasCutOffAreFreed(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		write := func(n *node) {
+			for i := range 10 {
+				check(setKey(t.Context(), n, fmt.Sprint("large-", i), 8<<10, yr.MemoryOnly))
+			}
+		}
+		keeper := l.all()[2]
+		write(keeper)
+		heal := partition(true, true)(l, keeper, nil)
+		time.Sleep(10 * time.Second)
+		write(l.all()[0])
+		heal()
+		l.awaitHealthy()
+		drainAndStop(l, keeper, nil)()
+	})
+}
+
+func TestAMasterRestartsAfterBothOthersWereReplaced(t *testing.T) {
+	scenario(t, 3, 0, func(_ *testing.T, l *load) {
+		first := l.masters()
+		for _, n := range first[:2] {
+			replaceMaster(l, n, nil)()
+			l.awaitHealthy()
+		}
+		first[2].crashDaemon()
+		l.awaitHealthy()
+	})
+}
+
+func TestANodeThatJoinsBeforeADeathIsNoticedCostsNoKey(t *testing.T) {
+	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
+		s := startCluster(t, 1, 1, 2)
+		master, names := s.all()[0], make([]string, 300)
+		s.awaitHealthy()
+		check(master.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) (err error) {
+			for i := 0; i < len(names) && err == nil; i++ {
+				names[i] = fmt.Sprint("small-", i)
+				err = c.Data().Set(ctx, names[i], []byte("x"))
+			}
+			return err
+		}))
+		s.all()[2].powerOff()
+		s.addNode(false).awaitOpen()
+		time.Sleep(10 * time.Second)
+		check(master.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+			exist, err := c.Data().Exist(ctx, names...)
+			if at := slices.Index(exist, false); at >= 0 {
+				s.violationf("key %s is lost", names[at])
+			}
+			return err
+		}))
+	})
+}
