@@ -163,8 +163,9 @@ func New(opt Options) *Agent {
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,
 		Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices,
 		Store: opt.Store, Disk: opt.Disk, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
-		Remember: func(node yr.Node) { a.sessions.remember(node) },
-		Log:      opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
+		WorkerLog: workerLog{&a.sessions, opt.Log},
+		Remember:  func(node yr.Node) { a.sessions.remember(node) },
+		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 	})
 	return a
 }

@@ -77,7 +77,7 @@ func (f *sessionFiles) alive() []yr.ID {
 	}
 	var list []yr.ID
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), nodePrefix) {
+		if strings.HasPrefix(e.Name(), nodePrefix) || strings.HasPrefix(e.Name(), workerPrefix) {
 			continue
 		}
 		name, num, _ := strings.Cut(e.Name(), ".")

@@ -51,6 +51,7 @@ type node struct {
 	second    secondlevel.Level // of keys, from the next daemon on
 	resources yr.Resources
 	serving   sync.WaitGroup
+	workerLog workerLog
 
 	mu      sync.Mutex
 	workers map[yr.ID]*worker
@@ -135,7 +136,7 @@ func (n *node) newRouter() *route.Router {
 	return route.New(route.Options{
 		Node: n.name, Tag: n.tag, Cluster: n.cluster, NodeIP: "127.0.0.1", Version: "test", LogDir: "logs", Resources: n.resources,
 		Store: n.store, Disk: n.disk, Second: n.second, Launcher: n, Registry: n.names, Log: zerolog.Nop(), Grace: time.Second,
-		MaxPriority: 10, Preemption: true, Keeper: n.keeper,
+		MaxPriority: 10, Preemption: true, Keeper: n.keeper, WorkerLog: &n.workerLog,
 		Sign: func(string) string { return "signed" },
 	})
 }

@@ -286,6 +286,7 @@ func (r *Router) joined(w *worker) {
 		p.starting--
 		p.failures, p.failure, p.startAt = 0, nil, time.Time{}
 		p.workers = append(p.workers, w)
+		r.logWorker(w)
 		r.dispatch(p)
 		return
 	}
@@ -329,6 +330,9 @@ func (r *Router) stopWorker(w *worker, why string, graceful bool) {
 		return
 	}
 	w.ending = why
+	if graceful { // it is idle
+		r.unlogWorker(w)
+	}
 	if w.pool != nil {
 		w.pool.without(w)
 	}
@@ -452,6 +456,7 @@ func (r *Router) workerLeft(w *worker) {
 // workerGone buries a worker: process and connection are gone, or it never started.
 func (r *Router) workerGone(w *worker, cause error) {
 	delete(r.workers, w.id)
+	r.unlogWorker(w)
 	if r.opt.Measures != nil {
 		r.opt.Measures.Gone(w.id)
 	}

@@ -26,6 +26,8 @@ import (
 type restart struct {
 	*recovery.Restart[*call, *worker, outcome]
 	holder *store.Holder[waiter] // keeps what other nodes told, until those who need it are back
+
+	unreported map[yr.ID]yr.Job // the logged workers that have not said what they run
 }
 
 // outcome is what a worker answered, or one item of it, and in whose memory it lies.
@@ -44,7 +46,10 @@ func (r *Router) Recover(workers []launch.Survivor, sessions []yr.ID, nodes []yr
 	}
 	// Workers remember function numbers of the daemon before; start beyond them.
 	r.functions = uint32(r.opt.Now().Unix()&0x7ff) << 20
-	r.recovery = &restart{recovery.New[*call, *worker, outcome](recoveryHost{r}, r.opt.Now(), before), r.names.Join(yr.NewID(), "")}
+	r.recovery = &restart{Restart: recovery.New[*call, *worker, outcome](recoveryHost{r}, r.opt.Now(), before), holder: r.names.Join(yr.NewID(), "")}
+	if r.opt.WorkerLog != nil {
+		r.recovery.unreported = r.opt.WorkerLog.Workers()
+	}
 	r.names.BeginRecovery()
 }
 
@@ -116,6 +121,7 @@ func (r *Router) recover() {
 		}
 	}
 	r.failBegun()
+	r.failUnknown(rec.unreported)
 	for _, w := range r.workers {
 		w.resumed = w.pool != nil && len(r.resumedAt(w)) > 0
 	}
@@ -285,6 +291,7 @@ func (r *Router) resumeWorker(s *Session, h *wirepb.Hello) (*worker, error) {
 		return w, nil
 	}
 	j.workers++
+	r.logWorker(w) // the daemon before may have told it to end
 	r.claimRunning(w, h.GetWorker())
 	return w, nil
 }
@@ -332,6 +339,7 @@ func readInstance(a *wirepb.WorkerAssignment) (id yr.ID, m *wirepb.Create, err e
 
 // claimRunning notes what a worker said it runs.
 func (r *Router) claimRunning(w *worker, state *wirepb.WorkerState) {
+	delete(r.recovery.unreported, w.id)
 	for _, raw := range state.GetRunning() {
 		if id, err := yr.ParseID(string(raw)); err == nil {
 			r.recovery.Runs(id, w)

@@ -304,6 +304,7 @@ func (n *neighbour) kept(m *wirepb.KeptWorker) error {
 		j.workers++
 		if w.joined {
 			p.workers = append(p.workers, w)
+			r.logWorker(w) // it may have connected while this daemon was down
 		} else {
 			p.starting++
 		}

@@ -105,6 +105,7 @@ type Options struct {
 	Quotas     *quota.Ledger       // nil: tenants have none
 	Log        zerolog.Logger
 	StreamDir  string        // where durable streams are kept; "": nowhere
+	WorkerLog  WorkerLog     // may be nil
 	Remember   func(yr.Node) // marks that this node has to do with another one, for a restart; must not block, may be nil
 	Grace      time.Duration // for shutdown hooks that name no time of their own
 	MaxWorkers int           // 0: DefaultMaxWorkers

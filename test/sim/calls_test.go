@@ -5,7 +5,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"time"
 
 	sdk "yr/sdk/go/yr"
 )
@@ -58,9 +57,7 @@ func (f functions) call(name string, args arguments) any {
 		panic(fmt.Sprint("there is no function ", name))
 	}
 	number := argument[int](args, 0)
-	if s := f.node.cluster; !s.losses.possibleSince(callHistory, time.Now().Add(-operationTimeout)) {
-		s.ledger.once(f.worker, "call %d", number)
-	}
+	f.node.cluster.ledger.once(f.worker, "call %d", number)
 	f.work()
 	return 2 * number
 }

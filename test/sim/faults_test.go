@@ -54,7 +54,7 @@ func (l *load) inject(seed uint64, count int) {
 		round := []fault{pick(r, weighted)}
 		if second := pick(r, weighted); r.intN(4) == 0 && count > 1 && !round[0].alone && !second.alone {
 			round = append(round, second)
-			l.losses.allow(smallValues, callHistory)
+			l.losses.allow(smallValues)
 		}
 		var taken []*node
 		var running sync.WaitGroup

@@ -140,7 +140,6 @@ const (
 	largeValues loss = iota // of keys that are only in memory, with any node
 	smallValues             // of such keys, with two nodes
 	diskContent             // durable streams, with the disk of their node
-	callHistory             // that a call has begun, with the daemon of its caller and the node of its worker
 	lossKinds
 )
 
