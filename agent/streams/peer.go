@@ -157,7 +157,9 @@ func (p *Peer) Lost(cause string) {
 	}
 	lost := yr.E("stream", yr.StreamWorkerLost, "%s", cause)
 	for _, e := range p.remote {
-		e.lose(lost)
+		if !e.opening { // openThere tries again or fails
+			e.lose(lost)
+		}
 	}
 	p.remote, p.part = make(map[uint32]*remoteEnd), nil
 	p.client.Close()

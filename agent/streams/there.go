@@ -19,13 +19,14 @@ const memoryRetry = 10 * time.Millisecond
 // remoteEnd is an endpoint of a session whose stream lives at p.
 type remoteEnd struct {
 	closedEnd
-	p      *Peer
-	number uint32 // of the session
-	far    uint32 // of the link
-	lost   error
-	closed bool
-	paused *pausedEnd // stands in its place while the stream moves
-	copies []elementCopy
+	p       *Peer
+	number  uint32 // of the session
+	far     uint32 // of the link
+	lost    error
+	closed  bool
+	paused  *pausedEnd // stands in its place while the stream moves
+	copies  []elementCopy
+	opening bool // the node has not answered yet
 }
 
 // elementCopy is where elements lie until the consumer acknowledges the last of them.
@@ -38,19 +39,20 @@ type elementCopy struct {
 func (c *Client) openThere(corr uint64, key stream.Key, e *wire.Endpoint, p *Peer, tries int) {
 	n := c.n
 	p.ends++
-	end := &remoteEnd{closedEnd: closedEnd{c}, p: p, number: e.Number, far: p.ends}
+	end := &remoteEnd{closedEnd: closedEnd{c}, p: p, number: e.Number, far: p.ends, opening: true}
 	p.remote[end.far] = end
 	there := *e
 	there.Number, there.Tail = end.far, wire.AppendTail(nil, &wire.Tail{Tenant: string(key.Tenant)})
 	number := p.link.Expect(func(_ wire.Header, body []byte, err error) {
-		position := uint64(0)
+		end.opening = false
+		position, nodeLost := uint64(0), err != nil
 		if err == nil {
 			position, err = wire.DecodeStreamDone(body)
 		}
 		if err != nil {
 			delete(p.remote, end.far)
 			delete(n.homes, key)
-			if yr.CodeOf(err) == yr.StreamNotFound && tries > 1 { // deleted meanwhile: ask the registry again
+			if (nodeLost || yr.CodeOf(err) == yr.StreamNotFound) && tries > 1 { // it may have moved or been deleted: ask the registry again
 				c.openAtHome(corr, key, e, tries-1)
 				return
 			}

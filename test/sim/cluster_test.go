@@ -27,18 +27,19 @@ import (
 const recoveryTimeout = 40 * time.Second
 
 type simulation struct {
-	t        *testing.T
-	dir      string
-	began    time.Time
-	random   *random
-	net      *network
-	registry *inprocess.KV
-	outside  *client // on a machine that no fault touches
-	ledger   ledger
-	losses   losses
-	trace    *os.File
-	idle     chan struct{} // admits one caller of synctest.Wait
-	calm     atomic.Bool   // no request may fail or be slow
+	t         *testing.T
+	dir       string
+	began     time.Time
+	random    *random
+	net       *network
+	registry  *inprocess.KV
+	outside   *client // on a machine that no fault touches
+	ledger    ledger
+	losses    losses
+	trace     *os.File
+	idle      chan struct{} // admits one caller of synctest.Wait
+	calm      atomic.Bool   // no request may fail or be slow
+	quickWork atomic.Bool   // no user code takes long
 
 	mu      sync.Mutex // may be taken under the network's lock
 	nodes   []*node

@@ -30,7 +30,6 @@ type load struct {
 	numbers   atomic.Int64
 	interval  time.Duration // between two operations of a kind, on average
 	calmLimit time.Duration // for an operation while there is no fault
-	mayFail   string        // the kind that is exempt from this limit
 	stopped   atomic.Bool
 	running   sync.WaitGroup
 }
@@ -90,7 +89,7 @@ func (l *load) begin(k *kind, after time.Duration) {
 		hung.Stop()
 		took := time.Since(began)
 		l.tracef("%s %d took %v: %v", k.name, number, took, err)
-		if calm && l.calm.Load() && k.name != l.mayFail && (err != nil || took > l.calmLimit) {
+		if calm && l.calm.Load() && (err != nil || took > l.calmLimit) {
 			l.violationf("%s %d took %v although there is no fault: %v", k.name, number, took, err)
 		}
 		if err == nil {
@@ -101,10 +100,11 @@ func (l *load) begin(k *kind, after time.Duration) {
 	})
 }
 
-// beginCalm waits until operations that have met a fault are over. From then on all must succeed within the limit.
-func (l *load) beginCalm(limit time.Duration) {
+// beginCalm waits for a pause in which the operations under way end. From then on all must succeed within the limit.
+func (l *load) beginCalm(pause, limit time.Duration) {
 	l.awaitHealthy()
-	time.Sleep(operationTimeout)
+	l.quickWork.Store(true)
+	time.Sleep(pause)
 	l.calmLimit = limit
 	l.calm.Store(true)
 }

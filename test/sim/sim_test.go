@@ -34,7 +34,7 @@ func TestFaults(t *testing.T) {
 				fmt.Println("seed", seed)
 				l := startLoad(startCluster(t, seed, 3, 2), time.Second)
 				l.inject(seed, faultsPerSeed)
-				l.beginCalm(operationTimeout)
+				l.beginCalm(operationTimeout, operationTimeout)
 				time.Sleep(5 * time.Second)
 				l.printf("%d faults; %s", faultsPerSeed, l.finish())
 			})
@@ -42,13 +42,12 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// Every node in turn is drained, stopped and started. No operation but those on streams may fail or wait for more than a second.
+// Every node in turn is drained, stopped and started. No operation may fail or wait for more than a second.
 func TestDrain(t *testing.T) {
 	seed := setting("YR_SEED", 1)
 	simulate(t, fmt.Sprintf("YR_SEED=%d go test ./test/sim -run TestDrain", seed), func(t *testing.T) {
 		l := startLoad(startCluster(t, seed, 3, 2), 200*time.Millisecond)
-		l.mayFail = "streams" // rarely, an operation under way still meets the node that has stopped
-		l.beginCalm(time.Second)
+		l.beginCalm(2*longestWork, time.Second)
 		for _, n := range l.all() {
 			l.printf("drain and restart of %s", n.name)
 			restart := drainAndStop(l, n, nil)

@@ -23,6 +23,7 @@ import (
 
 const (
 	maxStartTime  = 300 * time.Millisecond // of a Python process that imports its code
+	longestWork   = 3 * time.Second
 	resumeTimeout = 30 * time.Second
 	keptResults   = 64
 )
@@ -230,8 +231,8 @@ func (w *worker) construct(module string, args arguments) object {
 // work takes a short time, and now and then a long one.
 func (w *worker) work() {
 	longest := 5 * time.Millisecond
-	if !w.node.cluster.calm.Load() && w.net.random.intN(10) == 0 {
-		longest = 3 * time.Second
+	if !w.node.cluster.quickWork.Load() && w.net.random.intN(10) == 0 {
+		longest = longestWork
 	}
 	sleep(w.ctx, w.net.random.between(0, longest))
 }
