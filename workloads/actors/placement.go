@@ -28,6 +28,9 @@ func (a *Actors) find(r *request) (*activation, *member, error) {
 	}
 	a.mu.Lock()
 	act, owner, change := a.active[seat{Actor: r.To}], c.members[a.seen[r.To]], a.changing[r.To]
+	if owner != nil && owner.Leaving { // it may have freed the actor and be about to stop, so the head is read again
+		owner = nil
+	}
 	if act != nil || owner != nil {
 		a.mu.Unlock()
 		return act, owner, nil
