@@ -408,6 +408,9 @@ func (r *Router) tickRelay(w *worker) time.Duration {
 // relayGone buries the worker and tells its owner how far it had come.
 func (r *Router) relayGone(w *worker, text string, started uint64, known bool) {
 	g := w.relay
+	if !known { // without a progress page it is still certain that later tasks never reached the worker
+		started, known = g.Last(), true
+	}
 	g.End()
 	if !g.options.GetDetached() {
 		w.job.workers--
