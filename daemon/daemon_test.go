@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 	"golang.org/x/sync/errgroup"
 
+	"yr/agent"
 	"yr/gateway/within"
 	"yr/pkg/config"
 	"yr/pkg/session"
@@ -242,4 +243,14 @@ func BenchmarkFrontDoorCall(b *testing.B) {
 			}
 		})
 	})
+}
+
+func TestADaemonThatStopsStillTellsItsAgent(t *testing.T) {
+	d, told := New(Options{}), 0
+	close(d.agentOpen)
+	close(d.done)
+	for range 100 {
+		d.whenReady(func(*agent.Agent) { told++ })
+	}
+	require.Equal(t, 100, told)
 }

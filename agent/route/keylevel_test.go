@@ -1,8 +1,11 @@
 package route_test
 
 import (
+	"context"
+	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -46,5 +49,31 @@ func TestValuesOutliveAllMemory(t *testing.T) {
 		c := on(t, level)
 		require.Equal(t, yr.ObjectNotFound, c.read("small").v.Code)
 		require.Equal(t, yr.ObjectNotFound, c.read("large").v.Code)
+	})
+}
+
+// stalledLevel is a second level that never finishes saving a value.
+type stalledLevel struct{ secondlevel.Level }
+
+func (stalledLevel) Put(ctx context.Context, _ secondlevel.Key, _ secondlevel.Meta, _ io.ReaderAt) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestTheNextDaemonFinishesALargeWriteBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		level, err := secondlevel.New(secondlevel.Options{Config: config.SecondLevel{Dir: t.TempDir()}, ID: "cluster"})
+		require.NoError(t, err)
+		require.NoError(t, level.Open(t.Context()))
+		t.Cleanup(func() { require.NoError(t, level.Close(t.Context())) })
+		n := newNode(t, cores(1))
+		n.second = stalledLevel{level}
+		n.crash()
+		a := n.keyClient()
+		a.setLarge(wire.KeySet{Mode: yr.WriteBack}, "large", mib)
+		n.second = level
+		n.crash()
+		time.Sleep(10 * time.Second)
+		on(t, level).readsLarge("large", a.contents["large"], mib)
 	})
 }

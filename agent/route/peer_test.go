@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,6 +53,8 @@ type node struct {
 	resources yr.Resources
 	serving   sync.WaitGroup
 	workerLog workerLog
+
+	resumeDelay atomic.Int64 // before a worker connects to the next daemon
 
 	mu      sync.Mutex
 	workers map[yr.ID]*worker

@@ -333,3 +333,19 @@ func TestAWorkerThatRunsSinceBeforeTheCrashIsNotIdle(t *testing.T) {
 		require.Equal(t, "held", d.result(id).text)
 	})
 }
+
+func TestANameIsFoundWhileItsInstanceComesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(2))
+		d := n.driver(&wirepb.Hello{})
+		_, id := d.create("counter", half, "echo")
+		d.event(id, yr.StateRunning)
+		n.resumeDelay.Store(int64(time.Second))
+		n.crash(d)
+		d.resume(nil, nil)
+		d.corr++
+		d.send(wire.AppendMessage(nil, wire.Lookup, d.corr, &wirepb.Lookup{Name: "counter"}))
+		d.until("FOUND", func() bool { return d.found[d.corr] != nil })
+		require.True(t, d.found[d.corr].GetFound())
+	})
+}

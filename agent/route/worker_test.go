@@ -121,6 +121,7 @@ func (w *worker) run() {
 
 // resume connects again after the daemon was restarted.
 func (w *worker) resume() bool {
+	time.Sleep(time.Duration(w.node.resumeDelay.Load()))
 	nc, err := w.node.connect()
 	if err != nil {
 		return false

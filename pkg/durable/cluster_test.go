@@ -452,3 +452,13 @@ func TestABackupHasNothingThatWasReplaced(t *testing.T) {
 	}
 	require.False(t, bytes.Contains(backup.Bytes(), []byte(old)))
 }
+
+func TestAConnectedClientSendsNoCancelledRequest(t *testing.T) {
+	client := openCluster(t, 1, nil).client("a")
+	apply(t, client, Txn{Do: []Write{put("a", "1")}})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := client.Apply(ctx, Txn{Do: []Write{put("a", "2")}})
+	require.ErrorIs(t, err, context.Canceled)
+	require.ErrorIs(t, err, ErrUnavailable, "the caller knows that nothing was done")
+}
