@@ -15,37 +15,44 @@ import (
 	"yr/master/masterpb"
 )
 
-// candidate is a master that leads from some time on.
+// candidate is a master that leads from some time on. Without such a time it never answers.
 type candidate struct {
 	masterpb.UnimplementedMasterServer
 	elected time.Time
 }
 
-func (c candidate) Masters(context.Context, *masterpb.MastersRequest) (*masterpb.MastersResponse, error) {
+func (c candidate) Masters(ctx context.Context, _ *masterpb.MastersRequest) (*masterpb.MastersResponse, error) {
+	if c.elected.IsZero() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	return &masterpb.MastersResponse{Leading: time.Now().After(c.elected), Epoch: 2}, nil
+}
+
+func (c candidate) serve(t *testing.T) *bufconn.Listener {
+	listener, server := bufconn.Listen(1<<16), grpc.NewServer()
+	masterpb.RegisterMasterServer(server, c)
+	go func() { _ = server.Serve(listener) }()
+	t.Cleanup(server.Stop)
+	return listener
 }
 
 func TestANewLeaderIsFoundWithinASecondWhileTheOldOneIsSilent(t *testing.T) {
 	for after := time.Second; after < 6*time.Second; after += 250 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
-			next, listener, server := candidate{elected: time.Now().Add(after)}, bufconn.Listen(1<<16), grpc.NewServer()
-			masterpb.RegisterMasterServer(server, next)
-			go func() { _ = server.Serve(listener) }()
-			defer server.Stop()
+			next := candidate{elected: time.Now().Add(after)}
+			masters := map[string]*bufconn.Listener{"old:1": candidate{}.serve(t), "next:1": next.serve(t)}
 			l := newLeaders([]string{"old:1", "next:1"}, func(ctx context.Context, address string) (net.Conn, error) {
-				if address == "old:1" {
-					<-ctx.Done()
-					return nil, ctx.Err()
-				}
-				return listener.DialContext(ctx)
+				return masters[address].DialContext(ctx)
 			}, zerolog.Nop())
 			life, end := context.WithCancel(t.Context())
 			l.open(life)
 			defer l.close()
 			defer end()
-			_, found := l.leader()
 			l.search()
-			<-found
+			for leader, changed := l.leader(); leader == ""; leader, changed = l.leader() {
+				<-changed
+			}
 			require.LessOrEqual(t, time.Since(next.elected), searchTimeout)
 		})
 	}
