@@ -108,6 +108,7 @@ type Options struct {
 	// HandOverKeys runs in Close, when no session is left and other nodes can still read the values here. It may be nil.
 	HandOverKeys func(context.Context)
 
+	WorkerLog  WorkerLog     // may be nil
 	Remember   func(yr.Node) // marks that this node has to do with another one, for a restart; must not block, may be nil
 	Grace      time.Duration // for shutdown hooks that name no time of their own
 	MaxWorkers int           // 0: DefaultMaxWorkers
