@@ -2,6 +2,7 @@ package durable
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -10,6 +11,9 @@ import (
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"yr/pkg/disk"
 )
 
 // Backup writes the whole group, as of one revision, with its large values. Any
@@ -27,7 +31,15 @@ func (g *Group) Backup(ctx context.Context, begin func(size int64) (io.Writer, e
 	if err := g.checkpointForBackup(dir); err != nil {
 		return err
 	}
+	linked, err := filepath.Glob(filepath.Join(dir, "*"+tableSuffix))
+	if err != nil {
+		return err
+	}
 	m, values, err := g.prune(ctx, dir)
+	if damage := g.verifyLinked(linked); damage != nil {
+		g.failIfDamaged(damage)
+		return diskError("back up", damage)
+	}
 	if err != nil {
 		return err
 	}
@@ -63,6 +75,37 @@ func (g *Group) Backup(ctx context.Context, begin func(size int64) (io.Writer, e
 	return nil
 }
 
+// verifyLinked verifies the files of a checkpoint that pruning has left. Pebble has verified those that it rewrote.
+func (g *Group) verifyLinked(paths []string) error {
+	for _, path := range paths {
+		err := verifyTableFile(path)
+		if damage := (*disk.DamageError)(nil); errors.As(err, &damage) {
+			damage.Path = filepath.Join(g.fsm.tables(), filepath.Base(path))
+		}
+		if err != nil && !missing(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// unsyncedFS holds a checkpoint that is deleted after its use, and so need not reach the disk.
+type unsyncedFS struct{ vfs.FS }
+
+func (fs unsyncedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := fs.FS.Create(name, category)
+	if err != nil {
+		return nil, err
+	}
+	return unsyncedFile{f}, nil
+}
+
+type unsyncedFile struct{ vfs.File }
+
+func (unsyncedFile) Sync() error                { return nil }
+func (unsyncedFile) SyncData() error            { return nil }
+func (unsyncedFile) SyncTo(int64) (bool, error) { return true, nil }
+
 // intact reports whether a large value is on this disk as it was written.
 func (b *blobs) intact(of sum) bool {
 	f, err := os.Open(b.path(of))
@@ -85,10 +128,6 @@ func (g *Group) checkpointForBackup(dir string) error {
 	if err := g.fsm.flush(); err != nil {
 		return err
 	}
-	if err := verifyTables(g.fsm.tables(), g.fsm.m.db); err != nil {
-		g.failIfDamaged(err)
-		return diskError("back up", err)
-	}
 	if err := g.fsm.m.db.Checkpoint(dir); err != nil {
 		return diskError("back up", err)
 	}
@@ -98,7 +137,9 @@ func (g *Group) checkpointForBackup(dir string) error {
 // prune takes the past out of a checkpoint: a restore has no use for it, and what was replaced or deleted may
 // be secret. It returns where the tables are, and the large values of their records.
 func (g *Group) prune(ctx context.Context, dir string) (m meta, values []sum, err error) {
-	db, err := openTables(dir, tableOptions{fs: diskFS(nil), memTable: memTableBytes})
+	ctx, fail := context.WithCancelCause(ctx) // Pebble repeats a compaction that fails, for ever
+	defer fail(nil)
+	db, err := openTables(dir, tableOptions{fs: unsyncedFS{vfs.Default}, memTable: memTableBytes, broken: fail})
 	if err != nil {
 		return m, nil, diskError("open tables", err)
 	}
@@ -111,7 +152,13 @@ func (g *Group) prune(ctx context.Context, dir string) (m meta, values []sum, er
 		return m, nil, err
 	}
 	lower, upper := g.fsm.m.keys.bounds(tableHistory)
-	if err := errors.Join(db.DeleteRange(lower, upper, pebble.NoSync), db.Flush(), db.Compact(ctx, []byte{0}, bytes.Repeat([]byte{0xff}, len(upper)), false)); err != nil {
+	if err = db.DeleteRange(lower, upper, pebble.NoSync); err == nil {
+		err = flushUnlessDone(ctx, db)
+	}
+	if err == nil {
+		err = db.Compact(ctx, []byte{0}, bytes.Repeat([]byte{0xff}, len(upper)), false)
+	}
+	if err = cmp.Or(context.Cause(ctx), err); err != nil {
 		return m, nil, diskError("back up", err)
 	}
 	err = newMachine(db, g.options.Group).blobs(db, func(of sum, _ blobState) error {
@@ -119,6 +166,19 @@ func (g *Group) prune(ctx context.Context, dir string) (m meta, values []sum, er
 		return nil
 	})
 	return m, values, err
+}
+
+func flushUnlessDone(ctx context.Context, db *pebble.DB) error {
+	flushed, err := db.AsyncFlush()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-flushed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // writerOf is a writer that ends with a context.

@@ -2,13 +2,16 @@ package durable
 
 import (
 	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/disk"
@@ -100,4 +103,30 @@ func TestRecoverRefusesTablesWhoseLogIsGone(t *testing.T) {
 	require.NoError(t, os.RemoveAll(filepath.Join(o.Dir, "log")))
 	_, err := Recover(o)
 	require.ErrorIs(t, err, disk.ErrDamaged)
+}
+
+func TestABackupHasNoDamagedTable(t *testing.T) {
+	t.Parallel()
+	for name, compacted := range map[string]bool{"a file that is rewritten": false, "a file that is copied": true} {
+		t.Run(name, func(t *testing.T) {
+			g, value := openLone(t, Options{}), make([]byte, 100<<10)
+			_, _ = rand.Read(value)
+			apply(t, g, Txn{Do: []Write{{Key: "a", Value: value}}})
+			require.NoError(t, g.fsm.flush())
+			if db := g.fsm.m.db; compacted {
+				lower, upper := g.fsm.m.keys.bounds(tableHistory)
+				require.NoError(t, errors.Join(db.DeleteRange(lower, upper, pebble.NoSync), db.Compact(t.Context(), []byte{0}, bytes.Repeat([]byte{0xff}, 16), false)))
+			}
+			for _, path := range must(filepath.Glob(filepath.Join(g.fsm.tables(), "*.sst"))) {
+				if contents, _ := os.ReadFile(path); len(contents) > len(value) {
+					contents[len(value)/2] ^= 1
+					require.NoError(t, os.WriteFile(path, contents, 0o600))
+				}
+			}
+			err := g.Backup(t.Context(), func(int64) (io.Writer, error) { return io.Discard, nil })
+			require.ErrorIs(t, err, disk.ErrDamaged)
+			require.ErrorContains(t, err, g.fsm.tables())
+			require.Error(t, g.Err(), "the voter stops, so that it is repaired")
+		})
+	}
 }
