@@ -20,7 +20,6 @@ func TestAScheduleGoesOnAfterAClockThatWasAheadIsCorrected(t *testing.T) {
 	require.NoError(t, err)
 	ahead := p.Schedules["f"].Next
 	s.Pass(-month)
-	s.restart()
 	require.Eventually(t, func() bool {
 		p, err := s.seat.Home(home.Whole).Project("p")
 		return err == nil && p.Schedules["f"].Next < ahead

@@ -75,7 +75,7 @@ const correctEvery tasks.Seconds = 10
 
 // correctSchedules brings back the schedules that a wrong clock, of this master or an earlier one, has moved into the future.
 func (h *Home) correctSchedules() {
-	if since := h.now.Since(h.corrected); since >= 0 && since < correctEvery {
+	if h.now >= h.corrected && h.now < h.corrected.Add(correctEvery) {
 		return
 	}
 	h.corrected = h.now
