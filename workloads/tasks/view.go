@@ -1,19 +1,20 @@
 package tasks
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 )
 
 // ViewOf shows an invocation; obstacle is what those of its queue wait for.
-func ViewOf(f *Function, v *Invocation, obstacle string) View {
+func ViewOf(f *Function, v *Invocation, obstacle string, now Time) View {
 	v = v.Clone()
 	v.Input = nil
 	for i := range v.Attempts {
 		v.Attempts[i].Output = nil
 	}
-	view := View{Project: f.Project, Version: f.Version, Function: f.Name, Reason: v.reason(&f.Policy, obstacle), Invocation: v}
+	view := View{Project: f.Project, Version: f.Version, Function: f.Name, Reason: v.reason(&f.Policy, obstacle) + v.clockWarning(now), Invocation: v}
 	if !v.Caller.IsZero() {
 		view.Trace = v.Caller.TraceID.String()
 	}
@@ -45,6 +46,17 @@ func (v *Invocation) reason(p *Policy, obstacle string) string {
 		return failure
 	}
 	return "it ended at " + at(v.Ended)
+}
+
+// clockWarning points out a wait that began in the future. The wait is not moved: the clock that is wrong may be
+// the present one, and a wait that was moved back would end too early.
+func (v *Invocation) clockWarning(now Time) string {
+	began := cmp.Or(v.Last().Ended, v.Created)
+	if v.State != Waiting || v.NotBefore == 0 || v.NotBefore == never || began.Since(now) <= clockTolerance {
+		return ""
+	}
+	return fmt.Sprintf("; a clock is or was wrong, because this wait began at %s, which is in the future. If the clock is right now, cancel the task and start it again",
+		began.Time().Format(time.RFC3339))
 }
 
 func (v *Invocation) awaits() string {

@@ -35,7 +35,7 @@ func (h *Home) View(v *tasks.Invocation) tasks.View {
 	if q := h.queue(v.ID.Queue()); q != nil {
 		f, obstacle = q.f, q.obstacle.Load().(string)
 	}
-	view := tasks.ViewOf(f, v, obstacle)
+	view := tasks.ViewOf(f, v, obstacle, tasks.TimeOf(h.opt.Now()))
 	view.Home = h.opt.Node
 	return view
 }
