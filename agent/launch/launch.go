@@ -112,6 +112,8 @@ type Launcher struct {
 	spares    []*spare             // the oldest first
 
 	refilling sync.Mutex // held from counting spares until a new one is among them; before mu
+
+	warnedOfShortage time.Time // owned by watchMemory
 }
 
 // New returns a launcher that has done nothing yet.

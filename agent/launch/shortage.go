@@ -17,6 +17,7 @@ import (
 const (
 	blameless = 250 * time.Millisecond // between two searches on a node that is short while no worker is over
 	giveBack  = 2 * time.Second        // how long the memory of an ended worker is waited for
+	warnEvery = time.Minute            // between two warnings of a shortage that no worker is to blame for
 )
 
 // MemoryUsed measures the workers that run, in MB. It takes about a millisecond for each.
@@ -85,6 +86,11 @@ func (l *Launcher) relieve(pace *memory.Pace) time.Duration {
 	node := l.opt.Memory() // measuring took its time
 	chosen, ok := memory.Choose(node, suspects)
 	if !ok {
+		if node.Short() && time.Since(l.warnedOfShortage) >= warnEvery {
+			l.warnedOfShortage = time.Now()
+			l.opt.Log.Warn().Uint64("free_mb", node.Free/memory.MB).Uint64("total_mb", node.Total/memory.MB).
+				Msg("memory is short although no worker exceeds its reservation, so the kernel may kill a process; shared memory counts too, so lower values.memory_num")
+		}
 		return blameless
 	}
 	l.endForMemory(workers[chosen.PID], families[chosen.PID], memory.Why(node, chosen))

@@ -76,7 +76,8 @@ masters:
 
 agents:
   replicas: 2
-  # A node offers its limits to programs, less what its shared memory and its daemon need.
+  # A node offers its limits to programs. Shared memory and the daemon count against the memory limit too: if workers use
+  # all that they reserve, put two thirds of it into settings, such as values.memory_num=2688 for 4Gi.
   resources:
     limits: {cpu: "2", memory: 4Gi}
   # How long a pod that is to end may take to move its work and data to other nodes.

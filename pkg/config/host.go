@@ -2,6 +2,7 @@ package config
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -49,14 +50,12 @@ func (h Host) Millicores() int64 {
 // maxDaemonReserveMB bounds the eighth of a cgroup's limit that is left to the daemon and its templates.
 const maxDaemonReserveMB = 512
 
-// OfferedMB is the memory that a node offers to workers by default. The store takes a third of that on top, and its
-// pages count in the cgroup. So under a limit the workers, the store and the daemon must fit into it together:
-// there is no swap to absorb more, and with cgroup v2 Kubernetes ends the whole container at the first OOM kill.
-func (h Host) OfferedMB() int64 {
-	if !h.Limited {
-		return h.MemoryMB
-	}
-	return (h.MemoryMB - min(h.MemoryMB/8, maxDaemonReserveMB)) * 3 / 4
+// FittingMB is the most that a node can offer so that full workers, a full store and the daemon fit into MemoryMB together.
+// sharedMB is the size of the store; 0 means the default, a third of the offer.
+// The default offer is all of MemoryMB, because a program may reserve that much.
+func (h Host) FittingMB(sharedMB int64) int64 {
+	rest := h.MemoryMB - min(h.MemoryMB/8, maxDaemonReserveMB)
+	return max(rest-cmp.Or(sharedMB, rest/4), 0)
 }
 
 // tree is the layer of found-out values; an unknown one is absent.
@@ -72,7 +71,7 @@ func (h Host) tree() map[string]any {
 		values["cpu_num"] = h.Millicores()
 	}
 	if h.MemoryMB > 0 {
-		values["memory_num"] = h.OfferedMB()
+		values["memory_num"] = h.MemoryMB
 	}
 	return map[string]any{"values": values}
 }

@@ -85,11 +85,13 @@ func TestDetect(t *testing.T) {
 	require.Positive(t, h.MemoryMB)
 }
 
-func TestUnderALimitTheWorkersTheStoreAndTheDaemonFitTogether(t *testing.T) {
+func TestANodeOffersItsWholeLimitAndKnowsWhatWouldFit(t *testing.T) {
 	for limit, want := range map[int64]int64{512: 336, 4096: 2688, 65536: 48768} {
-		offered := Host{MemoryMB: limit, Limited: true}.OfferedMB()
-		require.Equal(t, want, offered)
-		require.Less(t, offered+offered/3, limit)
-		require.Equal(t, limit, Host{MemoryMB: limit}.OfferedMB(), "a machine offers all its memory")
+		h := Host{MemoryMB: limit, Limited: true}
+		require.Equal(t, map[string]any{"memory_num": limit}, h.tree()["values"])
+		require.Equal(t, want, h.FittingMB(0))
+		require.Less(t, want+want/3, limit)
 	}
+	require.EqualValues(t, 3484, Host{MemoryMB: 4096}.FittingMB(100))
+	require.Zero(t, Host{MemoryMB: 4096}.FittingMB(4096))
 }
