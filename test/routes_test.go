@@ -76,7 +76,7 @@ func (d described) Ask(request string, body any, headers ...string) harness.Answ
 
 // What roles may do is written here a second time, so that a slip in the table of routes shows.
 var (
-	openRoutes  = regexp.MustCompile(`^GET .*(health|/yr/v1/endpoint|/openapi.json|/masterinfo|/capabilities)`)
+	openRoutes  = regexp.MustCompile(`^GET /health$|^GET .*(healthy|componentshealth|/health/|/yr/v1/endpoint|/openapi.json|/masterinfo|/capabilities)`)
 	adminRoutes = regexp.MustCompile(`/yr/v1/(tokens|nodes/|masters|backup|leave|remainders|memory|health|counters|load|config|debug|written|whose|overview|owners|logfiles|actors/(port|schema)|tasks/(news|pulse))|` +
 		`/token/require|/metrics|scheduling_queue|localschedulingstatus|evictagent|queryinstances|named-ins|debug-instances|rgroup|/api/(v1/(instances|prometheus)|cluster_status|logs|serve)`)
 	userRoutes = regexp.MustCompile(`/invocations|async-results|/sessions/|/subscribe|/whoami|/dashboard|/token/(auth|abandon)|^POST /actors|` +
