@@ -18,6 +18,14 @@ const (
 	forceTimeout = 90 * time.Second
 )
 
+// SkipHandover makes the next Stop end the node without giving its keys to other nodes.
+func SkipHandover(f *session.File) error {
+	if err := os.WriteFile(f.Dir.NoHandover(), nil, 0o600); err != nil {
+		return yr.E("stop", yr.Unauthorized, "cannot tell the daemon to skip the handover: %v", err)
+	}
+	return nil
+}
+
 // Stop ends the session's daemon and everything it started. Without force it
 // asks, and only warns if the daemon takes too long; with force it kills. The daemon
 // tells the cluster that its node leaves when nothing runs there any more.

@@ -8,7 +8,7 @@ import (
 
 func (a *app) stop() *cobra.Command {
 	where := cli.Where{Own: true}
-	var force bool
+	var force, noHandover bool
 	c := &cobra.Command{
 		Use:   "stop [--force]",
 		Short: "End the node on this machine",
@@ -21,9 +21,15 @@ Without --force it waits up to 40 s plus values.stop_handover_seconds (30).`,
 			if err != nil {
 				return err
 			}
+			if noHandover && !force {
+				if err := cli.SkipHandover(f); err != nil {
+					return err
+				}
+			}
 			return cli.Stop(f, force, a.out)
 		},
 	}
 	c.Flags().BoolVar(&force, "force", false, "kill instead of asking")
+	c.Flags().BoolVar(&noHandover, "no-handover", false, "do not give the keys to other nodes; for stopping a whole cluster")
 	return a.whereFlags(c, &where)
 }

@@ -9,14 +9,24 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"yr/master"
 	"yr/master/slots"
 	"yr/pkg/session"
+	"yr/pkg/yr"
 )
 
-// handoverPoll is how often a stopping node checks what it still holds.
-const handoverPoll = 20 * time.Millisecond
+const (
+	handoverPoll = 20 * time.Millisecond // how often a stopping node checks what it still holds
+	handoverAsk  = time.Second           // bounds one request to the leader
+)
+
+var (
+	errLastNode   = errors.New("this is the last node")
+	errOthersStop = errors.New("all other nodes are stopping too")
+)
 
 // handoverMarker is a file that exists from before a stopping node asks for its drain until its next start.
 // The drain is in the registry, and stays there if the node is killed or cannot tell the leader that it leaves.
@@ -24,18 +34,22 @@ func (d *Daemon) handoverMarker() string { return filepath.Join(d.plan.Settings.
 
 // handOverKeys runs while the agent closes, after its sessions have ended: nothing can write a new value into this node's memory.
 func (d *Daemon) handOverKeys(ctx context.Context) {
-	node, timeout := d.plan.Settings.NodeID, d.plan.Settings.Handover
-	if !d.stopping.Load() || timeout == 0 || !slots.HasSuccessor(d.client.Slots(), node) {
+	node, timeout, m := d.plan.Settings.NodeID, d.plan.Settings.Handover, d.client.Slots()
+	skip := os.Remove(d.plan.Dir.NoHandover()) == nil
+	if skip || !d.stopping.Load() || timeout == 0 || m == nil {
 		return
 	}
 	keys, values := d.agent.KeysHeld()
-	if keys+values == 0 && slots.Replicated(d.client.Slots(), node) {
+	if keys+values == 0 && (!slots.HasSuccessor(m, node) || slots.Replicated(m, node) || !d.client.Joined()) {
 		return
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := d.drainKeys(ctx)
+	if errors.Is(err, errLastNode) {
+		return
+	}
 	if keys, values = d.agent.KeysHeld(); err == nil || keys+values == 0 {
 		logf("the handover of keys ended after %v", time.Since(began).Round(time.Millisecond))
 		return
@@ -49,36 +63,58 @@ func (d *Daemon) handOverKeys(ctx context.Context) {
 // drainKeys returns when this node has no slot and no large value, or no other node can take them.
 func (d *Daemon) drainKeys(ctx context.Context) error {
 	s := &d.plan.Settings
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	d.running.Go(func() {
-		for ; ctx.Err() == nil; pause(ctx, handoverPoll) {
-			if !d.client.Joined() {
-				cancel(errors.New("no leader answers"))
-			}
-		}
-	})
-	if !d.client.Draining().Draining {
-		if err := session.WriteAtomic(d.handoverMarker(), nil, 0o600); err != nil {
-			logf("if the node is still draining after its next start, run `yr uncordon %s`: %v", s.NodeID, err)
-		}
-		if err := d.client.BeginOwnDrain(ctx, s.Handover); err != nil && ctx.Err() == nil {
-			return err
-		}
-	}
-	for ; ctx.Err() == nil; pause(ctx, handoverPoll) {
+	answered := time.Now()
+	for begun := false; ctx.Err() == nil; pause(ctx, handoverPoll) {
 		m := d.client.Slots()
 		if _, values := d.agent.KeysHeld(); values == 0 && !slots.Has(m, s.NodeID) {
 			return nil
 		}
-		if !slots.HasSuccessor(m, s.NodeID) {
-			return errors.New("all other nodes are stopping too")
+		if begun && d.client.Joined() && slots.HasSuccessor(m, s.NodeID) {
+			answered = time.Now()
+			continue
+		}
+		err := d.confirmDrain(ctx, begun)
+		if err == nil {
+			begun, answered = true, time.Now()
+			continue
+		}
+		if errors.Is(err, errLastNode) || errors.Is(err, errOthersStop) {
+			return err
+		}
+		// Masters that answer may be electing a leader. They get a tenth of the time.
+		if _, anyAnswers := d.client.MasterStates(); !d.client.Joined() && (!anyAnswers || time.Since(answered) >= s.Handover/10) {
+			return errors.New("no leader answers")
 		}
 	}
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("%v (values.stop_handover_seconds) did not suffice, or the other nodes have no room", s.Handover)
+	return fmt.Errorf("%v (values.stop_handover_seconds) did not suffice, or the other nodes have no room", s.Handover)
+}
+
+// confirmDrain asks the leader whether another node can take the keys, and begins the drain unless it has begun.
+// The slot map cannot tell: a new leader keeps the old one for some seconds, so it may lack a master that has just restarted.
+func (d *Daemon) confirmDrain(ctx context.Context, begun bool) error {
+	s := &d.plan.Settings
+	ctx, cancel := context.WithTimeout(ctx, handoverAsk)
+	defer cancel()
+	nodes, err := d.client.Nodes(ctx)
+	if err != nil {
+		return err
 	}
-	return context.Cause(ctx)
+	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool {
+		_, keyless := n.Labels[master.LabelNoKeys]
+		return n.ID == s.NodeID || keyless
+	})
+	switch {
+	case len(nodes) == 0 && !begun:
+		return errLastNode
+	case !slices.ContainsFunc(nodes, func(n yr.NodeView) bool { return n.State == "ready" || n.State == "cordoned" }):
+		return errOthersStop
+	case begun || d.client.Draining().Draining:
+		return nil
+	}
+	if err := session.WriteAtomic(d.handoverMarker(), nil, 0o600); err != nil {
+		logf("if the node is still draining after its next start, run `yr uncordon %s`: %v", s.NodeID, err)
+	}
+	return d.client.BeginOwnDrain(ctx, s.Handover)
 }
 
 // endEarlierHandover lifts the drain that this node's last stop has left in the registry.

@@ -155,6 +155,9 @@ func (d Dir) Logs() string {
 // DaemonLog is the log of the parent and of whatever the daemon prints.
 func (d Dir) DaemonLog() string { return filepath.Join(d.Logs(), "yr_daemon.log") }
 
+// NoHandover is a file that tells the daemon to stop without giving its keys to other nodes.
+func (d Dir) NoHandover() string { return filepath.Join(d.Logs(), "no_handover") }
+
 // StopWarning is a file that the daemon writes if its stop has lost something, for `yr stop` to print.
 func (d Dir) StopWarning() string { return filepath.Join(d.Logs(), "stop_warning.txt") }
 

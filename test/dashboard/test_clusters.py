@@ -35,7 +35,7 @@ def make(tmp_path: Path) -> Iterator[Make]:
 
 def stop(node: Cluster) -> None:
     with contextlib.suppress(AssertionError):  # it was killed
-        node.yr("stop")
+        node.yr("stop", "--no-handover")
 
 
 def kill(node: Cluster) -> None:

@@ -65,7 +65,7 @@ class Node:
     def stop(self) -> None:
         if not self.stopped:
             self.stopped = True
-            self.yr("stop")
+            self.yr("stop", "--no-handover")
 
 
 class Process:

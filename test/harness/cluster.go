@@ -212,6 +212,7 @@ func (c *Cluster) mustVanish() {
 		c.t.Log(c.Logs())
 	}
 	if c.Session != nil && c.Session.Alive() {
+		_ = os.WriteFile(c.Session.Dir.NoHandover(), nil, 0o600) // released versions lack the flag
 		c.Stop()
 	}
 	c.Gone()

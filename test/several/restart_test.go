@@ -77,6 +77,14 @@ func TestStopsAndRestarts(t *testing.T) {
 	t.Log("a rolling restart loses no key")
 	restartsLoseNoKey(t, c)
 
+	t.Log("--no-handover skips the handover")
+	require.NoError(t, keysOf(t, agent).Set(t.Context(), "left", largeValue(0)))
+	require.Empty(t, agent.Yr("stop", "--no-handover").Err)
+	log, err := os.ReadFile(agent.Session.Dir.DaemonLog())
+	require.NoError(t, err)
+	require.NotContains(t, string(log), "handover of keys")
+	c.Again(agent)
+
 	t.Log("a node that was killed during its handover does not stay drained")
 	require.NoError(t, os.WriteFile(filepath.Join(agent.Session.DataDir, "handover"), nil, 0o600))
 	master.MustYr("drain", string(agent.Session.Node))

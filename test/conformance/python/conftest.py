@@ -112,7 +112,11 @@ def _made(
         yield made
     finally:
         for prefix in reversed(made.prefixes):
-            subprocess.run([binary, "stop", "--log-dir-prefix", prefix], timeout=START_SECONDS, capture_output=True)
+            subprocess.run(
+                [binary, "stop", "--no-handover", "--log-dir-prefix", prefix],
+                timeout=START_SECONDS,
+                capture_output=True,
+            )
         crashed = [line for prefix in made.prefixes for line in _crashes(prefix)]
         assert not crashed, f"a daemon crashed, although its parent made up for it: {crashed}"
 
