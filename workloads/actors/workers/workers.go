@@ -219,7 +219,10 @@ func (p *process) Start(ctx context.Context) (pool.Process, error) {
 	c := p.code
 	p.worker, p.err = p.workers.Start(ctx, pool.Spec{
 		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Language: yr.Python, Module: hostModule, Class: hostClass, Args: []any{c.Pickle},
-		Options: yr.InvokeOptions{CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second},
+		Options: yr.InvokeOptions{
+			CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second,
+			EnvVars: map[string]string{"YR_LAZY_THREADS": "1"}, // an actor that moves cannot wait for that many threads to start
+		},
 	})
 	return p.worker, p.err
 }
