@@ -57,6 +57,7 @@ func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(s
 		return a, err
 	}
 	install := []string{"-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-warn-script-location", "--progress-bar", "off"}
+	install = append(install, "--no-user", "--target=") // a pip.conf may set either
 	if err := c.run(ctx, python, append(install, args...)...); err != nil {
 		return a, err
 	}
@@ -205,14 +206,14 @@ func (c *command) listen(from io.Reader) string {
 	}
 }
 
-// environment is what pip and conda find around them: nothing that bends the search path of Python.
+// environment is what pip and conda find around them: nothing that changes the search path of Python, or where pip installs.
 func (c *command) environment() []string {
 	env := map[string]string{}
 	for _, pair := range c.s.opt.Env {
 		name, value, _ := strings.Cut(pair, "=")
 		env[name] = value
 	}
-	for _, name := range []string{"PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV"} {
+	for _, name := range []string{"PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV", "PIP_USER", "PIP_TARGET", "PIP_PREFIX", "PIP_ROOT"} {
 		delete(env, name)
 	}
 	env["CONDA_ALWAYS_YES"] = "true"

@@ -153,8 +153,14 @@ func TestAnIncludedFileIsPartOfTheKey(t *testing.T) {
 	require.Len(t, keys, 2)
 }
 
+// The node's own settings for pip name other places to install to.
 func TestPipObeysHashesConstraintsAndVariables(t *testing.T) {
-	s, dir := newStore(t), t.TempDir()
+	dir, elsewhere := t.TempDir(), t.TempDir()
+	conf := filepath.Join(dir, "pip.conf")
+	require.NoError(t, os.WriteFile(conf, []byte("[install]\nuser = true\ntarget = "+elsewhere+"\n"), 0o600))
+	s := newStore(t, func(o *Options) {
+		o.Env = append(o.Env, "PIP_CONFIG_FILE="+conf, "PIP_USER=1", "PIP_TARGET="+elsewhere, "PIP_PREFIX="+elsewhere, "PIP_ROOT="+elsewhere)
+	})
 	old, err := os.ReadFile(wheel(t, dir, "tiny", "1.0", "old"))
 	require.NoError(t, err)
 	wheel(t, dir, "tiny", "2.0", "new")
