@@ -38,6 +38,8 @@ while IFS=: read -r _ controllers path; do
   mkdir "$parent/yr-kubernetes-$$"
   groups+=("$parent/yr-kubernetes-$$")
   [[ $controllers != cpuset ]] || cp "$parent"/cpuset.{cpus,mems} "${groups[-1]}"
+  # On a busy machine the whole cluster would otherwise get the CPU time of one process.
+  [[ ! -f ${groups[-1]}/cpu.shares ]] || echo 4096 >"${groups[-1]}/cpu.shares"
 done </proc/self/cgroup
 
 rm -rf build/test/kubernetes
