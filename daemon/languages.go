@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"os"
 	"path/filepath"
 
 	"yr/agent/launch/cpp"
@@ -14,9 +15,10 @@ import (
 
 // languages are those whose workers this node can make; the first is for functions that name none.
 func languages(s *config.Settings, pythonSDK string) []language.Language {
+	binary, _ := os.Executable() // without it, only PATH is searched
 	return []language.Language{
 		python.New(python.Options{
-			SDKDir:   pythonSDK,
+			SDKDir: pythonSDK, BinaryDir: filepath.Dir(binary),
 			Packages: pyenv.Options{Dir: s.Packages.Dir, MaxBytes: s.Packages.MaxBytes, MaxIdle: s.Packages.MaxIdle},
 		}),
 		cpp.New(cpp.Options{}),

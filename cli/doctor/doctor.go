@@ -11,7 +11,7 @@ import (
 	"yr/pkg/config"
 )
 
-// patience bounds each question to the node or to an interpreter.
+// patience bounds each question to the node.
 const patience = 10 * time.Second
 
 // Options say what to check.

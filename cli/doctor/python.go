@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 //go:embed probe.py
@@ -27,8 +28,11 @@ type interpreter struct {
 	Rivals    []string // other packages that have installed some of them
 }
 
+// startTimeout is how long a node waits for an interpreter. With less, the doctor would pass over one that the node uses.
+const startTimeout = 30 * time.Second
+
 func ask(ctx context.Context, program, modules string) (i interpreter, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "-B", "-c", probe)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = "/", append(os.Environ(), "PYTHONPATH="+modules), patience
@@ -46,15 +50,15 @@ func ask(ctx context.Context, program, modules string) (i interpreter, err error
 
 // python checks the interpreter that the node takes for services and jobs, and our package in the user's.
 func python(ctx context.Context, r *report, n node) {
+	self, _ := os.Executable()
 	switch c, chosen := r.on("python"), n.getenv("YR_PYTHON"); {
 	case n.foreign: // root must not run a program that another user has chosen
 		c.add(warning, "the node is another user's, so its interpreter was not tried", "run `yr doctor` as the node's user to check it")
 	case chosen != "":
 		workers(ctx, c, []string{chosen}, n.getenv("PYTHONPATH"))
 	default:
-		workers(ctx, c, onPath(n.getenv("PATH")), n.getenv("PYTHONPATH"))
+		workers(ctx, c, onPath(n.getenv("PATH")+":"+filepath.Dir(self)), n.getenv("PYTHONPATH"))
 	}
-	self, _ := os.Executable()
 	if users := onPath(filepath.Dir(self) + ":" + os.Getenv("PATH")); len(users) > 0 {
 		if i, err := ask(ctx, users[0], os.Getenv("PYTHONPATH")); err == nil && !i.TooOld {
 			installation(r.on("package"), i)

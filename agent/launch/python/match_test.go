@@ -66,3 +66,20 @@ func TestAFunctionRunsInTheVersionThatItNames(t *testing.T) {
 		})
 	}
 }
+
+func TestThePythonBesideTheBinaryIsTheLastResort(t *testing.T) {
+	onPath, beside := interpreter(t, "3.93"), interpreter(t, "3.93")
+	for name, row := range map[string]struct {
+		env  map[string]string
+		want []string
+	}{
+		"after those on PATH":    {map[string]string{"PATH": filepath.Dir(onPath)}, []string{onPath, beside}},
+		"with none on PATH":      {nil, []string{beside}},
+		"once, if it is on PATH": {map[string]string{"PATH": filepath.Dir(beside)}, []string{beside}},
+		"not if one is named":    {map[string]string{"YR_PYTHON": onPath}, []string{onPath}},
+	} {
+		p := New(Options{BinaryDir: filepath.Dir(beside)})
+		p.Open(language.Host{Env: row.env})
+		require.Equal(t, row.want, p.Template(&language.Spec{}).Programs, name)
+	}
+}

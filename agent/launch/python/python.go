@@ -46,8 +46,11 @@ type Options struct {
 	SDKDir string // directory that holds the worker side of the SDK (the parent of "yr")
 
 	// Interpreter runs workers for which none is named. If it is empty, $YR_PYTHON is used,
-	// else the first python3 on $PATH that can import the SDK.
+	// else the first python3 on $PATH that can import the SDK, else the one in BinaryDir.
 	Interpreter string
+
+	// BinaryDir holds the yr binary. After `pipx install` it also has the only python3 with yr's dependencies.
+	BinaryDir string
 
 	// Packages say where environments for runtime_env are kept, and how many; Open sets Env and Run.
 	Packages pyenv.Options
@@ -83,12 +86,12 @@ func (p *Python) interpreters() []string {
 	if chosen := p.env["YR_PYTHON"]; chosen != "" {
 		return []string{chosen}
 	}
-	return p.onPath("python3")
+	return p.onPath("python3", p.opt.BinaryDir)
 }
 
-// onPath lists the programs of that name, first first.
-func (p *Python) onPath(name string) (found []string) {
-	for _, dir := range filepath.SplitList(p.env["PATH"]) {
+// onPath lists the programs of that name on $PATH, and then those in further directories.
+func (p *Python) onPath(name string, further ...string) (found []string) {
+	for _, dir := range append(filepath.SplitList(p.env["PATH"]), further...) {
 		path := filepath.Join(dir, name)
 		if _, err := exec.LookPath(path); err == nil && filepath.IsAbs(path) && !slices.Contains(found, path) {
 			found = append(found, path)
