@@ -75,3 +75,15 @@ func (d *Daemon) anotherMasterLeads(ctx context.Context) error {
 	}
 	return yr.E("repair", yr.Communication, "no other master leads; %s", yr.RecoveryAdvice)
 }
+
+// checkRecordsNotLost keeps an only master from beginning empty records in a cluster that has run.
+func (d *Daemon) checkRecordsNotLost(ctx context.Context) error {
+	if !d.masters.wasEmpty || d.membership().NewCluster {
+		return nil
+	}
+	nodes, err := d.masters.cluster.Nodes().List(ctx)
+	if err == nil && len(nodes) > 0 {
+		err = disk.Damaged(filepath.Join(d.plan.Settings.DataDir, datadir.RecordsDir), "its log is missing")
+	}
+	return err
+}

@@ -16,7 +16,6 @@ import (
 	"yr/master/server"
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
-	"yr/pkg/disk"
 	"yr/pkg/durable"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
@@ -245,17 +244,18 @@ func (d *Daemon) prepareVoter(ctx context.Context, only bool) (begins bool, err 
 	}
 	key, own := s.TablePrefix+founderKey, []byte(s.NodeID)
 	out, err := m.cluster.KV().Commit(ctx, []cluster.Condition{{Key: key}}, []cluster.Write{{Key: key, Value: own}})
-	if err != nil || only && !m.wasEmpty {
+	if err != nil {
 		return only, err
+	}
+	if only {
+		return true, d.checkRecordsNotLost(ctx)
 	}
 	known, err := m.cluster.Facts().Masters(ctx)
 	switch {
 	case err != nil:
-		return only, err
+		return false, err
 	case len(known) == 0: // the records have never had a leader
-		return only || out.OK || bytes.Equal(out.Current[0].Value, own), nil
-	case only:
-		return only, disk.Damaged(filepath.Join(s.DataDir, datadir.RecordsDir), "its log is missing")
+		return out.OK || bytes.Equal(out.Current[0].Value, own), nil
 	case m.wasEmpty:
 		return false, d.giveUpFormerVote(ctx, known)
 	}
