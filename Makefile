@@ -148,6 +148,10 @@ bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--q
 bench-through: build ## large keys written through and read after a restart, beside a write and fsync (ARGS="100 1000", in MB)
 	PYTHONPATH=sdk/python $(PYTHON) bench/write_through.py $(ARGS)
 
+.PHONY: bench-backup
+bench-backup: build ## backup and restore, beside a plain copy with fsync (ARGS="100 1000", in MB)
+	PYTHONPATH=sdk/python $(PYTHON) bench/backup.py $(ARGS)
+
 .PHONY: bench-room
 bench-room: build ## the wait for room that an idle worker of another kind holds, beside an empty node (ARGS=5 rounds)
 	PYTHONPATH=sdk/python $(PYTHON) bench/room.py $(ARGS)

@@ -71,8 +71,12 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	if s.Data != nil && !p.Master {
 		timeout = 0 // `dscli start` has a short timeout of its own
 	}
+	addresses := d.masterAddresses()
+	if p.Master { // the first master's command line names no other
+		addresses = append(addresses[:1], d.otherMasters()...)
+	}
 	d.client = client.New(client.Options{
-		Masters: d.masterAddresses(), JoinTimeout: timeout,
+		Masters: addresses, JoinTimeout: timeout,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "rpc") },
 		Machine: master.Machine{
 			ID: s.NodeID, Identity: d.identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,

@@ -263,23 +263,15 @@ func TestLongLostMastersAsTheManualSays(t *testing.T) {
 	require.Contains(t, m.must("m2$ "+strings.TrimSuffix(startOfThree, " --token-file token")), "db is damaged", "with the stored token")
 	m.voters(m.m1, "m1", "m2", "m3")
 
-	m.must("m1$ yr stop")
-	m.m1.MayCrash()
-	log := m.flip(data(m.m1, "records", "log", "*.wal"), 100)
-	require.Contains(t, m.must("m1$ "+startOfThree), log+" is damaged")
-	m.voters(m.m2, "m1", "m2", "m3")
-	m.set(m.m1, "13")
-
 	m.m3.PowerOff()
 	m.WholeFor(m.m1, m.m2)
 	m.follow("A master is gone for good", 0)
 	m.voters(m.m1, "m1", "m2", "spare")
 	m.refused(m.m3, startOfThree, "yr reset-node")
 
+	m.m2.PowerOff() // so that m1 is of the majority of the next write
+	m.WholeFor(m.m1, m.spare)
 	m.set(m.m1, "14")
-	m.has(m.m1, "14")
-	m.must("m1$ yr backup /backup/before")
-	m.m2.PowerOff()
 	m.spare.PowerOff()
 	m.must("m1$ yr backup --local /backup/local")
 	require.Contains(t, m.must("m1$ yr backup verify /backup/local"), "without a majority")
@@ -288,6 +280,13 @@ func TestLongLostMastersAsTheManualSays(t *testing.T) {
 	require.Contains(t, m.follow("A majority of the masters is lost", 1), "votes when one more master has joined")
 	m.voters(m.m1, "m1", "m2", "m3")
 	m.set(m.m2, "15")
+
+	m.must("m1$ yr stop")
+	m.m1.MayCrash()
+	log := m.flip(data(m.m1, "records", "log", "*.wal"), 100)
+	require.Contains(t, m.must("m1$ yr start --master"), log+" is damaged", "its command line names no other master")
+	m.voters(m.m2, "m1", "m2", "m3")
+	m.has(m.m1, "15")
 
 	leader := m.Leader()
 	for _, n := range m.Others(leader, m.a1, m.spare) {
