@@ -297,3 +297,32 @@ func TestLongLostMastersAsTheManualSays(t *testing.T) {
 	m.follow("All masters have new addresses", 0)
 	m.has(m.spare, "15")
 }
+
+func TestLongARestoreLeavesAReleasedOriginalAlone(t *testing.T) {
+	t.Parallel()
+	released := os.Getenv("YR_TEST_RELEASED")
+	if released == "" {
+		t.Skip("make soak-nodes runs it")
+	}
+	m := newManual(t)
+	for _, n := range m.Nodes[:4] {
+		n.Binary = released
+	}
+	m.StartMasters(3)
+	m.set(m.m1, "12")
+	m.m1.MustYr("backup", m.backups+"/yr.tar")
+	m.set(m.m1, "11")
+
+	m.spare.Name = "m1"
+	m.spare.MustYr("restore", m.backups+"/yr.tar")
+	m.spare.StartMaster()
+	m.has(m.spare, "12")
+	m.set(m.spare, "5")
+	refused := m.a1.Command(released, "--log-dir-prefix", m.a1.Prefix, "start", "--join", m.spare.Scheduler(), "--token", harness.Token).Wait()
+	require.Contains(t, refused.Err, "VERSION_MISMATCH", refused)
+
+	m.WholeFor(m.spare)
+	m.WholeFor(m.m1, m.m2, m.m3)
+	m.has(m.m2, "11")
+	m.powerOffAll()
+}

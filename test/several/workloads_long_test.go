@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/datadir"
 	"yr/pkg/yr"
 	"yr/test/harness"
 	"yr/test/harness/fault"
@@ -235,4 +236,12 @@ func TestAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 			c.Whole()
 		})
 	}
+	ids := map[yr.ClusterID]bool{}
+	for _, n := range c.Nodes {
+		m, err := datadir.ReadMembership(filepath.Join(n.Prefix, "data"))
+		require.NoError(t, err)
+		require.NotEmpty(t, m.Cluster, n.Name)
+		ids[m.Cluster] = true
+	}
+	require.Len(t, ids, 1, "the cluster has got one ID")
 }
