@@ -230,7 +230,7 @@ func TestNodesThatMayNotJoin(t *testing.T) {
 	t.Parallel()
 	m, token := begin(t, "m")
 	other := join(t, "a", "--join", masterOf(m), "--token", token)
-	nobody := meanwhile(t, append([]string{"start", "--join", "127.0.0.1:1", "--token", token}, nodeArgs(home(t), "nobody")...)...)
+	nobody := meanwhile(t, append([]string{"start", "--join", "127.0.0.1:1", "--token", token, "-s", "values.start_timeout_seconds=2"}, nodeArgs(home(t), "nobody")...)...)
 	for _, row := range []struct {
 		name, version string
 		args          []string
@@ -259,7 +259,7 @@ func TestNodesThatMayNotJoin(t *testing.T) {
 		})
 	}
 	r := nobody()
-	require.Equal(t, 1, r.status, "no master there, however long one waits")
+	require.Equal(t, 1, r.status, "no master there until the start timeout")
 	require.Contains(t, r.err, "127.0.0.1:1")
 	require.Contains(t, r.err, "refused")
 	require.Equal(t, "a ready, m ready", names(t, other))

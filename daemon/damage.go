@@ -44,7 +44,7 @@ func (d *Daemon) planRepair(cause error) error {
 	if err := d.remember(func(m *datadir.Membership) { m.DamagedPart, m.Damage = part, damage.Error() }); err != nil {
 		return errors.Join(cause, err)
 	}
-	return fmt.Errorf("%w; %w", damage, errRestart)
+	return fmt.Errorf("%w; %w", cause, errRestart)
 }
 
 // setDamageAside waits for a leader first: without one, the damaged copy may be the best that is left.

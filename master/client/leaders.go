@@ -24,6 +24,7 @@ import (
 	"yr/master"
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
+	"yr/pkg/peer"
 	"yr/pkg/yr"
 )
 
@@ -445,13 +446,12 @@ func (l *leaders) connect(address string) (*conn, error) {
 }
 
 // hopeless is why waiting for a leader is of no use: a master has refused the
-// connection itself, for the token or the version.
+// connection itself, for the token, the version or TLS.
 func (l *leaders) hopeless() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, err := range l.failures {
-		switch yr.CodeOf(err) {
-		case yr.Unauthorized, yr.VersionMismatch:
+		if code := yr.CodeOf(err); code == yr.Unauthorized || code == yr.VersionMismatch || errors.Is(err, peer.ErrTLS) {
 			return err
 		}
 	}

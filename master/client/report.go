@@ -13,11 +13,15 @@ import (
 	"yr/master"
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
+	"yr/pkg/peer"
 	"yr/pkg/yr"
 )
 
 // errFenced says that this incarnation was declared dead.
 var errFenced = yr.E("report", yr.Communication, "the leader has declared this node dead; it must register again")
+
+// tlsMismatchAfter spans several connections, because a master that stops during a handshake also looks like one without TLS.
+const tlsMismatchAfter = 3 * time.Second
 
 // join registers the node, for Open.
 func (c *Client) join(ctx context.Context) error {
@@ -26,8 +30,11 @@ func (c *Client) join(ctx context.Context) error {
 	refused := make(chan error, 1)
 	go func() { // a wrong token shows only in how connections fail
 		defer close(refused)
-		for pause(try, searchFirst) {
-			if err := c.leaders.hopeless(); err != nil {
+		for since := time.Now(); pause(try, searchFirst); {
+			err := c.leaders.hopeless()
+			if err == nil {
+				since = time.Now()
+			} else if !errors.Is(err, peer.ErrTLS) || time.Since(since) > tlsMismatchAfter {
 				refused <- err
 				cancel()
 				return

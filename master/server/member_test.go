@@ -52,12 +52,12 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func TestAMasterWaitsLongerForALeaderThanOtherNodes(t *testing.T) {
-	for _, isMaster := range []bool{false, true} {
+func TestANodeWaitsForALeaderUntilItsJoinTimeout(t *testing.T) {
+	for _, timeout := range []time.Duration{20 * time.Second, time.Minute} {
 		inWorld(t, 1, func(t *testing.T, w *world) {
 			reachable := time.Now().Add(30 * time.Second)
 			n := w.node("a", func(o *client.Options) {
-				o.Machine.Master = isMaster
+				o.JoinTimeout = timeout
 				dial := o.Dial
 				o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 					if time.Now().Before(reachable) {
@@ -66,7 +66,7 @@ func TestAMasterWaitsLongerForALeaderThanOtherNodes(t *testing.T) {
 					return dial(ctx, address)
 				}
 			})
-			if err := n.Open(t.Context()); isMaster {
+			if err := n.Open(t.Context()); timeout == time.Minute {
 				require.NoError(t, err)
 			} else {
 				require.Equal(t, yr.InitConnection, yr.CodeOf(err), "%v", err)

@@ -76,7 +76,7 @@ func asDamage(path string, err error) error {
 	if errors.Is(err, disk.ErrDamaged) || errors.Is(err, bolterrors.ErrTimeout) || errors.As(err, &errno) {
 		return err
 	}
-	return disk.Damaged(path, "%v", err)
+	return fmt.Errorf("%w: %w", disk.Damaged(path, "etcd cannot use it"), err)
 }
 
 // broken gives an error of etcd's directory a public code and says what to do.
