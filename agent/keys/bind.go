@@ -66,7 +66,7 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 		n.embrace(askHold, key, r.Extra)
 	}
 	if unbound != b.Object {
-		n.release(unbound, key)
+		n.releaseReplaced(slot, unbound, key)
 	}
 	if n.slots[slot].waiting != nil {
 		n.wakeReaders(slot, key)

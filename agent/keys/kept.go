@@ -1,6 +1,8 @@
 package keys
 
 import (
+	"bytes"
+
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -35,6 +37,27 @@ func (n *Node) release(object yr.ID, key []byte) {
 			return wire.AppendHomeNote(dst, wire.KeyDrop, 0, 0, n.seats.version(), wire.AppendKeyItem(nil, &wire.KeyItem{Key: key, Object: object}))
 		})
 	}
+}
+
+// releaseReplaced is release for an object that a write has just replaced. It waits until the replica has the write:
+// if this home died before that, the key would still be bound to the object.
+//
+// hot: every write.
+func (n *Node) releaseReplaced(at yr.Slot, object yr.ID, key []byte) {
+	s := &n.slots[at]
+	if !inMemory(object) || s.copying != copyWaiting {
+		n.release(object, key)
+		return
+	}
+	request, name := n.promise, bytes.Clone(key)
+	n.promise = promises{}
+	n.promise.owe(s)
+	n.whenKnown(func(replicated bool) {
+		if replicated { // otherwise the object's node finds out by itself
+			n.release(object, name)
+		}
+	})
+	n.promise = request
 }
 
 // letGo takes a DROP frame.

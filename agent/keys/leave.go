@@ -58,7 +58,7 @@ func (n *Node) move(at yr.Slot, i *wire.KeyItem) yr.Code {
 		return yr.CodeOf(err)
 	}
 	n.version = r.Version
-	n.release(old.Object, i.Key)
+	n.releaseReplaced(at, old.Object, i.Key)
 	if i.Object.Tag() == n.self.tag {
 		n.SaveAgain(i.Key)
 	}

@@ -53,7 +53,12 @@ func (n *Node[W]) Map(m *yr.SlotMap, incarnation uint64) {
 }
 
 // Leave is told whether this node is asked to leave.
-func (n *Node[W]) Leave(asked bool) { n.leaving.asked = asked }
+func (n *Node[W]) Leave(asked bool) {
+	if asked && !n.leaving.asked { // no home would fetch an orphan
+		n.orphans.slotsLeft = yr.Slots
+	}
+	n.leaving.asked = asked
+}
 
 // Needed reports whether this node leaves with values that another one can take, and has
 // not taken yet.

@@ -27,7 +27,7 @@ type fault struct {
 }
 
 var faults = []fault{
-	{name: "daemon crash", weight: 5, begin: crashDaemon, allows: []loss{largeValues}},
+	{name: "daemon crash", weight: 5, begin: crashDaemon},
 	{name: "worker crash", weight: 1, begin: crashWorkers},
 	{name: "power loss", weight: 4, begin: losePower, allows: []loss{largeValues}},
 	{name: "power loss of all nodes, last", weight: 1, begin: loseAllPower, alone: true, allows: []loss{largeValues, smallValues}},
@@ -39,7 +39,7 @@ var faults = []fault{
 	{name: "slow disk", weight: 2, begin: slowDisk, onMaster: true},
 	{name: "full disk", weight: 2, begin: fillDisk, onMaster: true, allows: []loss{largeValues}},
 	{name: "clock jump", weight: 2, begin: jumpClock},
-	{name: "drain and restart", weight: 2, begin: drainAndStop, alone: true},
+	{name: "drain and restart", weight: 2, begin: drainAndStop, alone: true, allows: []loss{valuePlaces}},
 	{name: "replacement", weight: 1, begin: replaceMaster, onMaster: true, alone: true, allows: []loss{largeValues, diskContent}},
 }
 
@@ -69,6 +69,9 @@ func (l *load) inject(seed uint64, count int) {
 		running.Wait()
 		l.awaitHealthy()
 		l.losses.end()
+		for _, n := range taken {
+			n.losses.end()
+		}
 		time.Sleep(r.between(0, time.Second))
 		count -= len(round)
 	}
@@ -88,6 +91,7 @@ func (l *load) victim(f fault, r *random, taken []*node) *node {
 func (l *load) run(f fault, n *node, r *random) {
 	lasts := pick(r, []time.Duration{r.between(0, 2*time.Second), r.between(2*time.Second, 6*time.Second), r.between(5*time.Second, 10*time.Second)})
 	l.losses.allow(f.allows...)
+	n.losses.allow(f.allows...)
 	l.burst()
 	l.printf("%s of %s", f.name, n.name)
 	repair := f.begin(l, n, r)

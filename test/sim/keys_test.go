@@ -32,6 +32,7 @@ type key struct {
 	writing      bool
 	newest       version // that was tried
 	least        version // no read may return an older one
+	writers      []*node // of all versions that were tried
 	lastDeletion uint64  // the number of the newest one that was tried
 }
 
@@ -39,6 +40,7 @@ type key struct {
 type version struct {
 	number  uint64
 	written time.Time // when the write began
+	index   int       // of its node in writers
 }
 
 func (v version) deleted() bool { return v.number%2 == 0 }
@@ -78,14 +80,13 @@ func (l *keyLoad) write(ctx context.Context, k *key) error {
 		k.mu.Unlock()
 		return nil
 	}
-	v := version{k.newest.number + 1, time.Now()}
+	v, n := version{k.newest.number + 1, time.Now(), len(k.writers)}, l.anyNode()
 	if v.deleted() && l.random.intN(6) > 0 {
 		v.number++
 	}
-	k.writing, k.newest = true, v
+	k.writing, k.newest, k.writers = true, v, append(k.writers, n)
 	k.mu.Unlock()
 
-	n := l.anyNode()
 	err := n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
 		l.tracef("key %s: version %d is written on %s", k.name, v.number, n.name)
 		if v.deleted() {
@@ -135,7 +136,17 @@ func (l *keyLoad) read(ctx context.Context, k *key) error {
 }
 
 func (l *keyLoad) mayBeLost(k *key, v version) bool {
-	return k.mode == yr.MemoryOnly && (l.losses.possibleSince(smallValues, v.written) || k.size > 4<<10 && l.losses.possibleSince(largeValues, v.written))
+	switch {
+	case k.mode != yr.MemoryOnly:
+		return false
+	case l.losses.possibleSince(smallValues, v.written):
+		return true
+	case k.size <= 4<<10:
+		return false
+	case l.losses.possibleSince(valuePlaces, v.written):
+		return l.losses.possibleSince(largeValues, v.written)
+	}
+	return slices.ContainsFunc(k.writers[v.index:], func(n *node) bool { return n != nil && n.losses.possibleSince(largeValues, v.written) })
 }
 
 // race has all nodes create the same key. If two succeed, its slot has had two owners.

@@ -137,9 +137,10 @@ func (s *simulation) confirm(what string, try func(ctx context.Context) error) {
 type loss int
 
 const (
-	largeValues loss = iota // of keys that are only in memory, with any node
+	largeValues loss = iota // of keys that are only in memory, with the node where they were written
 	smallValues             // of such keys, with two nodes
 	diskContent             // durable streams, with the disk of their node
+	valuePlaces             // a drain moves large values to other nodes
 	lossKinds
 )
 

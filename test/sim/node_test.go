@@ -27,6 +27,7 @@ const (
 
 type node struct {
 	*machine
+	losses  losses // that faults of this node allow
 	cluster *simulation
 	name    yr.Node
 	master  bool

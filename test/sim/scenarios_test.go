@@ -137,3 +137,28 @@ func TestANodeThatJoinsBeforeADeathIsNoticedCostsNoKey(t *testing.T) {
 		}))
 	})
 }
+
+func TestAnOverwriteWhoseHomeDiesLeavesTheOldOrTheNewValue(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		replica, home, keeper := l.all()[0], l.all()[1], l.all()[2]
+		name := func(i int) string { return fmt.Sprint("large-", i) }
+		for i := range 30 {
+			check(setKey(t.Context(), keeper, name(i), 8<<10, yr.MemoryOnly))
+		}
+		check(setKey(t.Context(), home, "first", 1, yr.MemoryOnly))
+		l.net.drop([][2]*machine{{home.machine, replica.machine}})
+		var writes sync.WaitGroup
+		for i := range 30 {
+			writes.Go(func() { _ = setKey(t.Context(), home, name(i), 64, yr.MemoryOnly) })
+		}
+		time.Sleep(100 * time.Millisecond)
+		home.powerOff()
+		writes.Wait()
+		time.Sleep(10 * time.Second)
+		for i := range 30 {
+			if err := getKey(t.Context(), keeper, name(i)); err != nil {
+				l.violationf("key %s: %v", name(i), err)
+			}
+		}
+	})
+}
