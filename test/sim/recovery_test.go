@@ -44,6 +44,9 @@ func (n *node) powerOffAndWait() {
 func TestAMasterWithAnEmptyDiskVotesAgain(t *testing.T) {
 	underLoad(t, 0, func(l *load) {
 		l.losses.allow(largeValues, diskContent)
+		for _, n := range l.all() {
+			n.losses.allow(largeValues)
+		}
 		for _, n := range l.masters()[1:] { // the founder's command line names no other master
 			l.burst()
 			n.powerOffAndWait()
