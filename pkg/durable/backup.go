@@ -1,7 +1,6 @@
 package durable
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -9,8 +8,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"yr/pkg/disk"
@@ -28,23 +31,23 @@ func (g *Group) Backup(ctx context.Context, begin func(size int64) (io.Writer, e
 		return diskError("back up", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	if err := g.checkpointForBackup(dir); err != nil {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return diskError("back up", err)
+	}
+	checkpoint, tables := filepath.Join(dir, "checkpoint"), filepath.Join(dir, "tables")
+	if err := g.checkpointForBackup(checkpoint); err != nil {
 		return err
 	}
-	linked, err := filepath.Glob(filepath.Join(dir, "*"+tableSuffix))
+	m, values, err := g.export(ctx, checkpoint, tables)
+	if damage := (*disk.DamageError)(nil); errors.As(err, &damage) {
+		damage.Path = strings.Replace(damage.Path, checkpoint, g.fsm.tables(), 1) // the checkpoint has links to these files
+		g.fail(damage)
+	}
 	if err != nil {
-		return err
-	}
-	m, values, err := g.prune(ctx, dir)
-	if damage := g.verifyLinked(linked); damage != nil {
-		g.failIfDamaged(damage)
-		return diskError("back up", damage)
-	}
-	if err != nil {
-		return err
+		return diskError("back up", err)
 	}
 	h := headerOf(g.options.Group, m)
-	if err := h.add(tablesPart, dir, anyFile); err != nil {
+	if err := h.add(tablesPart, tables, anyFile); err != nil {
 		return diskError("back up", err)
 	}
 	for _, of := range values {
@@ -75,21 +78,7 @@ func (g *Group) Backup(ctx context.Context, begin func(size int64) (io.Writer, e
 	return nil
 }
 
-// verifyLinked verifies the files of a checkpoint that pruning has left. Pebble has verified those that it rewrote.
-func (g *Group) verifyLinked(paths []string) error {
-	for _, path := range paths {
-		err := verifyTableFile(path)
-		if damage := (*disk.DamageError)(nil); errors.As(err, &damage) {
-			damage.Path = filepath.Join(g.fsm.tables(), filepath.Base(path))
-		}
-		if err != nil && !missing(err) {
-			return err
-		}
-	}
-	return nil
-}
-
-// unsyncedFS holds a checkpoint that is deleted after its use, and so need not reach the disk.
+// unsyncedFS holds tables that are deleted after their use, and so need not reach the disk.
 type unsyncedFS struct{ vfs.FS }
 
 func (fs unsyncedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -134,51 +123,76 @@ func (g *Group) checkpointForBackup(dir string) error {
 	return nil
 }
 
-// prune takes the past out of a checkpoint: a restore has no use for it, and what was replaced or deleted may
-// be secret. It returns where the tables are, and the large values of their records.
-func (g *Group) prune(ctx context.Context, dir string) (m meta, values []sum, err error) {
-	ctx, fail := context.WithCancelCause(ctx) // Pebble repeats a compaction that fails, for ever
+// exportBytes is the size of the table files of a backup.
+const exportBytes = 32 << 20
+
+// export copies a checkpoint into new tables, in one pass that verifies each block. It leaves the past out: a restore
+// has no use for it, and what was replaced or deleted may be secret. It returns where the tables are, and the large
+// values of their records.
+func (g *Group) export(ctx context.Context, checkpoint, dir string) (m meta, values []sum, err error) {
+	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	db, err := openTables(dir, tableOptions{fs: unsyncedFS{vfs.Default}, memTable: memTableBytes, broken: fail})
+	defer func() { err = cmp.Or(context.Cause(ctx), err) }() // the cause names the damaged file
+	from, err := openTables(checkpoint, tableOptions{fs: vfs.Default, memTable: memTableBytes, readOnly: true, broken: fail})
 	if err != nil {
-		return m, nil, diskError("open tables", err)
-	}
-	defer func() {
-		if e := db.Close(); err == nil {
-			err = e
-		}
-	}()
-	if m, _, err = load(db, g.fsm.m.keys.meta(), decodeMeta); err != nil {
 		return m, nil, err
 	}
+	defer func() { err = errors.Join(err, from.Close()) }()
+	to, err := openTables(dir, tableOptions{fs: unsyncedFS{vfs.Default}, memTable: memTableBytes})
+	if err != nil {
+		return m, nil, err
+	}
+	defer func() { err = errors.Join(err, to.Close()) }()
+
+	w := tableWriter{db: to, path: filepath.Join(filepath.Dir(dir), "next"+tableSuffix)}
+	add := func(key, value []byte) (bool, error) { return true, cmp.Or(ctx.Err(), w.add(ctx, key, value)) }
 	lower, upper := g.fsm.m.keys.bounds(tableHistory)
-	if err = db.DeleteRange(lower, upper, pebble.NoSync); err == nil {
-		err = flushUnlessDone(ctx, db)
+	if err = scan(from, nil, lower, add); err == nil {
+		err = scan(from, upper, nil, add)
 	}
-	if err == nil {
-		err = db.Compact(ctx, []byte{0}, bytes.Repeat([]byte{0xff}, len(upper)), false)
+	if err := errors.Join(err, w.finish(ctx)); err != nil {
+		return m, nil, err
 	}
-	if err = cmp.Or(context.Cause(ctx), err); err != nil {
-		return m, nil, diskError("back up", err)
+	if m, _, err = load(from, g.fsm.m.keys.meta(), decodeMeta); err != nil {
+		return m, nil, err
 	}
-	err = newMachine(db, g.options.Group).blobs(db, func(of sum, _ blobState) error {
+	err = newMachine(from, g.options.Group).blobs(from, func(of sum, _ blobState) error {
 		values = append(values, of)
 		return nil
 	})
 	return m, values, err
 }
 
-func flushUnlessDone(ctx context.Context, db *pebble.DB) error {
-	flushed, err := db.AsyncFlush()
-	if err != nil {
+// tableWriter adds keys in ascending order to an empty database, as whole files.
+type tableWriter struct {
+	db   *pebble.DB
+	path string
+	file *sstable.Writer // nil between two files
+}
+
+func (w *tableWriter) add(ctx context.Context, key, value []byte) error {
+	if w.file == nil {
+		f, err := unsyncedFS{vfs.Default}.Create(w.path, vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return err
+		}
+		w.file = sstable.NewWriter(objstorageprovider.NewFileWritable(f), sstable.WriterOptions{TableFormat: w.db.TableFormat(), FilterPolicy: bloom.FilterPolicy(10)})
+	}
+	if err := w.file.Set(key, value); err != nil || w.file.Raw().EstimatedSize() < exportBytes {
 		return err
 	}
-	select {
-	case <-flushed:
+	return w.finish(ctx)
+}
+
+func (w *tableWriter) finish(ctx context.Context) error {
+	file := w.file
+	if w.file = nil; file == nil {
 		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
+	if err := file.Close(); err != nil {
+		return err
+	}
+	return w.db.Ingest(ctx, []string{w.path})
 }
 
 // writerOf is a writer that ends with a context.

@@ -81,6 +81,7 @@ func (f logFile) Sync() error {
 
 // tableOptions say where the tables are and who is told that they broke.
 type tableOptions struct {
+	readOnly bool // the tables are read once, so they get a small cache
 	fs       vfs.FS
 	memTable uint64
 	broken   func(error)
@@ -91,10 +92,14 @@ func openTables(dir string, o tableOptions) (*pebble.DB, error) {
 	if o.broken == nil {
 		o.broken = func(error) {}
 	}
-	cache := pebble.NewCache(cacheBytes)
+	size := int64(cacheBytes)
+	if o.readOnly {
+		size = 1 << 20
+	}
+	cache := pebble.NewCache(size)
 	defer cache.Unref()
 	options := &pebble.Options{
-		FS: o.fs, Cache: cache, DisableWAL: true, Logger: tableLog{o.broken},
+		FS: o.fs, Cache: cache, DisableWAL: true, ReadOnly: o.readOnly, Logger: tableLog{o.broken},
 		FormatMajorVersion: pebble.FormatTableFormatV6,
 		MemTableSize:       o.memTable, MemTableStopWritesThreshold: 4,
 		MaxOpenFiles:               256,

@@ -4,14 +4,13 @@ import (
 	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/disk"
@@ -107,26 +106,35 @@ func TestRecoverRefusesTablesWhoseLogIsGone(t *testing.T) {
 
 func TestABackupHasNoDamagedTable(t *testing.T) {
 	t.Parallel()
-	for name, compacted := range map[string]bool{"a file that is rewritten": false, "a file that is copied": true} {
-		t.Run(name, func(t *testing.T) {
-			g, value := openLone(t, Options{}), make([]byte, 100<<10)
-			_, _ = rand.Read(value)
-			apply(t, g, Txn{Do: []Write{{Key: "a", Value: value}}})
-			require.NoError(t, g.fsm.flush())
-			if db := g.fsm.m.db; compacted {
-				lower, upper := g.fsm.m.keys.bounds(tableHistory)
-				require.NoError(t, errors.Join(db.DeleteRange(lower, upper, pebble.NoSync), db.Compact(t.Context(), []byte{0}, bytes.Repeat([]byte{0xff}, 16), false)))
-			}
-			for _, path := range must(filepath.Glob(filepath.Join(g.fsm.tables(), "*.sst"))) {
-				if contents, _ := os.ReadFile(path); len(contents) > len(value) {
-					contents[len(value)/2] ^= 1
-					require.NoError(t, os.WriteFile(path, contents, 0o600))
-				}
-			}
-			err := g.Backup(t.Context(), func(int64) (io.Writer, error) { return io.Discard, nil })
-			require.ErrorIs(t, err, disk.ErrDamaged)
-			require.ErrorContains(t, err, g.fsm.tables())
-			require.Error(t, g.Err(), "the voter stops, so that it is repaired")
-		})
+	g, value := openLone(t, Options{}), make([]byte, 1<<10)
+	_, _ = rand.Read(value)
+	apply(t, g, Txn{Do: []Write{{Key: "a", Value: value}}})
+	require.NoError(t, g.fsm.flush())
+	for _, path := range must(filepath.Glob(filepath.Join(g.fsm.tables(), "*.sst"))) {
+		contents := must(os.ReadFile(path))
+		require.NoError(t, os.WriteFile(path, bytes.ReplaceAll(contents, value[500:520], make([]byte, 20)), 0o600))
+	}
+	err := g.Backup(t.Context(), func(int64) (io.Writer, error) { return io.Discard, nil })
+	require.ErrorIs(t, err, disk.ErrDamaged)
+	require.ErrorContains(t, err, g.fsm.tables())
+	require.Error(t, g.Err(), "the voter stops, so that it is repaired")
+}
+
+func TestABackupOfSeveralTableFilesIsWhole(t *testing.T) {
+	t.Parallel()
+	g, value, count := openLone(t, Options{}), make([]byte, MaxInline), exportBytes/MaxInline+5
+	_, _ = rand.Read(value)
+	for i := range count {
+		apply(t, g, Txn{Do: []Write{{Key: strconv.Itoa(i), Value: value}}})
+	}
+	o := Options{Dir: t.TempDir(), Node: "n1"}
+	require.NoError(t, Unpack(bytes.NewReader(backupOf(t, g)), 0, o.Dir))
+	must(Recover(o))
+	restored := openLone(t, o)
+	require.NoError(t, restored.Check(t.Context()))
+	for i := range count {
+		r, _, err := restored.Get(t.Context(), strconv.Itoa(i))
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(value, r.Value), i)
 	}
 }
