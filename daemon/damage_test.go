@@ -49,7 +49,7 @@ func tryOpen(t *testing.T, dir, token string) (*Daemon, error) {
 
 func copyOf(t *testing.T, from, to string) string {
 	require.NoError(t, os.CopyFS(to, os.DirFS(from)))
-	require.NoError(t, filepath.WalkDir(to, func(path string, _ fs.DirEntry, _ error) error { return os.Chmod(path, 0o700) }))
+	require.NoError(t, filepath.WalkDir(to, func(path string, _ fs.DirEntry, _ error) error { return os.Chmod(path, 0o700) })) //nolint:gosec // directories too
 	return to
 }
 
