@@ -21,6 +21,8 @@ import (
 // After the first failure it applies nothing more, answers every proposal with
 // that failure, and the voter is shut down from outside: Raft would panic.
 type fsm struct {
+	restoring atomic.Bool // a snapshot is being installed, and its missing large values are not known yet
+
 	dir   string // holds tables/, and parts of snapshots for a while
 	group uint32
 	fault Fault
@@ -260,6 +262,8 @@ func (f *fsm) Restore(stream io.ReadCloser) error {
 	if f.broken.Load() != nil {
 		return nil
 	}
+	f.restoring.Store(true)
+	defer f.restoring.Store(false)
 	if err := f.replace(stream); err != nil {
 		_ = f.fail("restore a snapshot", err)
 		return nil

@@ -182,6 +182,9 @@ func (g *Group) CaughtUp(ctx context.Context, address string) error {
 // progress is the index of the last entry that this member has applied, or 0 while it lacks large values.
 func (g *Group) progress() uint64 {
 	index := g.fsm.m.index.Load()
+	if g.fsm.restoring.Load() {
+		return 0
+	}
 	g.fetch.mu.Lock()
 	defer g.fetch.mu.Unlock()
 	if len(g.fetch.wanted) > 0 {
