@@ -66,6 +66,7 @@ test: build sdks ## the everyday tests: Go, Python, C++, Java, clusters, the das
 .PHONY: test-long
 test-long: build sdks ## what `make test` leaves out: the race detector, sanitizers, long fault tests, installs, other Pythons (ONLY, JOBS)
 	@scripts/setup.sh browser
+	@scripts/setup.sh frameworks
 	@scripts/setup.sh pythons 3.9 3.14
 	@$(TEST) --long
 
@@ -181,6 +182,12 @@ bench-java: build sdks ## calls and keys from Java, beside an echo, Ray and Redi
 bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with FastAPI, and Ray Serve (YR_ROUNDS=5)
 	@scripts/setup.sh http
 	bench/http.sh
+
+.PHONY: bench-batching
+bench-batching: build ## MiniLM behind a URL with and without yr.batch, beside Ray Serve with its batching (YR_ROUNDS=5)
+	@command -v wrk >/dev/null || scripts/setup.sh http
+	@scripts/setup.sh apps
+	YR_TEST_PYTHON=$(CURDIR)/build/tools/apps/bin/python YR_BENCH_MODEL=$(CURDIR)/build/tools/apps/model bench/http.sh Batching
 
 .PHONY: bench-actors
 bench-actors: build ## virtual actors beside their hosts alone, and Proto.Actor (YR_ROUNDS=5; YR_TEST_SPAWN=a Python with Spawn's SDK adds that)

@@ -7,9 +7,11 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"time"
 
+	"yr/gateway/client"
 	"yr/pkg/yr"
 )
 
@@ -61,7 +63,11 @@ func (h ActorHost) Run(ctx context.Context, where Where) (int, error) {
 }
 
 func (h ActorHost) openPort(ctx context.Context, where Where) (int, io.ReadCloser, error) {
-	c, err := where.Ask()
+	ask := where.Ask
+	if socket := os.Getenv("YR_AGENT_SOCKET"); socket != "" && os.Getenv("RUNTIME_FUNC_NAME") != "" { // the command of a service uses its own node
+		ask = func() (*client.Client, error) { return client.Unix(filepath.Join(filepath.Dir(socket), "api.sock")), nil }
+	}
+	c, err := ask()
 	if err != nil {
 		return 0, nil, err
 	}

@@ -35,19 +35,11 @@ type DeployOptions struct {
 
 // Deploy uploads a function or a web application, registers or updates it, and says where it answers.
 func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error {
-	e, err := readEntry(opt.Entry, opt.Code.Source)
+	e, u, err := opt.target()
 	if err != nil {
 		return err
 	}
 	opt.Code.Source = e.folder
-	last := e.module[strings.LastIndexAny(e.module, "./$")+1:]
-	u, err := FunctionName(cmp.Or(opt.Name, strings.ToLower(strings.ReplaceAll(last, "_", "-"))), opt.Tenant)
-	if err != nil {
-		return err
-	}
-	if u.Version != "" {
-		return yr.E("deploy", yr.ParamInvalid, "%q names a version; deploy without it, then `yr publish` makes one", opt.Name)
-	}
 	c, err := w.Ask()
 	if err != nil {
 		return err
@@ -86,8 +78,15 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	if err != nil {
 		return err
 	}
+	if _, known := d["affinity"]; !known && (opt.Affinity != "" || opt.QueueTimeout+opt.QueueLength != yr.DefaultQueueLength) {
+		out.Warnf("the node runs an earlier version of yr, which ignores --affinity, --queue-timeout and --queue-length")
+	}
+	if d.Text("interface") == yr.InterfaceBackground {
+		warn(d, out)
+		return out.Value(d, func() { out.Printf("%s is deployed, and is kept running\n", shortName(u)) })
+	}
 	d["url"] = fmt.Sprintf("%s/invocations/%s/%s/", base, u.Tenant, shortName(u))
-	if kind := d.Text("interface"); kind == yr.InterfaceASGI || kind == yr.InterfaceWSGI {
+	if yr.IsWebApp(d.Text("interface")) {
 		d["url"] = appURL(base, u, opt.Hosts)
 	}
 	if used := d.Text("runtimeUsed"); !isRuntime(used, strings.ToLower(opt.Runtime)) {
@@ -98,6 +97,23 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	}
 	warn(d, out)
 	return out.Value(d, func() { out.Printf("%s is deployed; %s\n%s\n", shortName(u), callers(d), d["url"]) })
+}
+
+// target finds the code and the name of the function.
+func (opt *DeployOptions) target() (e entry, u yr.URN, err error) {
+	if opt.Command != "" {
+		folder := cmp.Or(opt.Code.Source, ".")
+		full, _ := filepath.Abs(folder)
+		e = entry{folder, strings.TrimSuffix(filepath.Base(full), ".zip"), "python3", "command"}
+	} else if e, err = readEntry(opt.Entry, opt.Code.Source); err != nil {
+		return e, u, err
+	}
+	last := e.module[strings.LastIndexAny(e.module, "./$")+1:]
+	u, err = FunctionName(cmp.Or(opt.Name, strings.ToLower(strings.ReplaceAll(last, "_", "-"))), opt.Tenant)
+	if err == nil && u.Version != "" {
+		err = yr.E("deploy", yr.ParamInvalid, "%q names a version; deploy without it, then `yr publish` makes one", opt.Name)
+	}
+	return e, u, err
 }
 
 // Rollback brings back the release before the present one.
@@ -238,6 +254,8 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Des
 		"cpu":   opt.CPU, "memory": opt.Memory, "customResources": resources,
 		"minInstance": opt.Instances.Min, "maxInstance": opt.Instances.Max, "concurrentNum": opt.Concurrency,
 		"timeout": opt.Timeout, "idleTime": opt.IdleTime,
+		"queueTimeout": opt.QueueTimeout, "queueLength": opt.QueueLength, "affinity": opt.Affinity,
+		"command": opt.Command, "readyPath": opt.ReadyPath, "noPort": opt.NoPort,
 		"extendedHandler": map[string]string{"initializer": named(opt.Initializer), "pre_stop": named(opt.PreStop)},
 		"extendedTimeout": map[string]int{"initializer": opt.InitTimeout, "pre_stop": opt.PreStopTimeout},
 		"public":          opt.Public, "idempotent": opt.Idempotent, "enableAgentSession": opt.Sessions, "enableSessionCtx": opt.Contexts,

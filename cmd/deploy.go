@@ -9,14 +9,16 @@ import (
 
 func (a *app) deploy() *cobra.Command {
 	var t target
+	var watch bool
 	opt := cli.DeployOptions{Service: yr.Service{}.WithDefaults()}
 	c := &cobra.Command{
-		Use:   "deploy FILE[:OBJECT] [--name SERVICE/NAME]",
-		Short: "Put a function or web application behind a URL",
-		Long: `Uploads the folder of the file, loads the code in a worker, and registers it.
-In a Python file OBJECT is a handler(event, context), or an ASGI or WSGI
-application, or a factory of one. In a jar it is CLASS::METHOD. A C++ program
-needs none.
+		Use:   "deploy FILE[:OBJECT] | --command COMMAND [--name SERVICE/NAME]",
+		Short: "Put a function, web application or command behind a URL",
+		Long: `Uploads the folder of the file, starts an instance, and registers the function.
+In a Python file OBJECT is a handler(event, context), an ASGI or WSGI application,
+a factory of one, or a Gradio interface. In a jar it is CLASS::METHOD. A C++ program
+needs none. With --command, any program that listens on $PORT is served from the
+current folder.
 
 Deploying a name again replaces its code and its options: an option that is
 left out has its default again. Published versions do not change.`,
@@ -24,13 +26,27 @@ left out has its default again. Published versions do not change.`,
   yr deploy shop.web:app --name shop -r requirements.txt --min 1 --public
   yr deploy 'shop.py:create_app("live")' --public --host shop.example.com
   yr deploy target/app.jar:com.example.Greeter::serve
-  yr deploy build/greeter`,
-		Args: oneArg("such as app.py:handler"),
+  yr deploy build/greeter
+  yr deploy --command 'streamlit run app.py --server.port $PORT' --pip streamlit
+  yr deploy app.py:app --watch`,
+		Args: func(c *cobra.Command, args []string) error {
+			if opt.Command != "" && len(args) > 0 {
+				return usagef("give either --command or a file, and put the command in quotes; %q is left over", args[0])
+			} else if opt.Command != "" {
+				return nil
+			}
+			return oneArg("such as app.py:handler")(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) error {
-			opt.Entry = args[0]
+			if len(args) > 0 {
+				opt.Entry = args[0]
+			}
 			where, err := a.resolve(&t)
 			if err != nil {
 				return err
+			}
+			if watch {
+				return cli.Watch(c.Context(), where, opt, a.out)
 			}
 			return cli.Deploy(c.Context(), where, opt, a.out)
 		},
@@ -51,8 +67,15 @@ left out has its default again. Published versions do not change.`,
 	flags.IntVar(&opt.Concurrency, "concurrency", opt.Concurrency, "`N` requests at once in one instance")
 	flags.Var((*wholeSeconds)(&opt.Timeout), "timeout", "how long a request may run")
 	flags.Var((*wholeSeconds)(&opt.IdleTime), "idle-time", "how long an instance stays that is not needed")
+	flags.Var((*wholeSeconds)(&opt.QueueTimeout), "queue-timeout", "how long a request may wait for a slot (default: while the queue moves, up to --timeout)")
+	flags.IntVar(&opt.QueueLength, "queue-length", opt.QueueLength, "at most `N` requests wait")
+	flags.StringVar(&opt.Affinity, "affinity", "", "keep visitors at one instance by `cookie`, header:NAME or none (default: cookie for commands and Gradio)")
+	flags.StringVar(&opt.Command, "command", "", "a shell `command` that listens on 127.0.0.1:$PORT, in place of a file")
+	flags.StringVar(&opt.ReadyPath, "ready-path", "", "the command is ready when this `path` answers with a success (default: when it listens)")
+	flags.BoolVar(&opt.NoPort, "no-port", false, "the command takes no requests; --min copies of it are kept running")
+	flags.BoolVar(&watch, "watch", false, "deploy again whenever a file is saved, and show the logs")
 	flags.StringVar(&opt.Initializer, "initializer", "", "a `function` that each instance calls before its first request")
-	flags.Var((*wholeSeconds)(&opt.InitTimeout), "initializer-timeout", "how long the initializer may run")
+	flags.Var((*wholeSeconds)(&opt.InitTimeout), "initializer-timeout", "how long the code may take to load and initialize, or a command to become ready")
 	flags.StringVar(&opt.PreStop, "pre-stop", "", "a `function` that each instance calls before it ends")
 	flags.Var((*wholeSeconds)(&opt.PreStopTimeout), "pre-stop-timeout", "how long that function may run")
 	flags.BoolVar(&opt.Public, "public", false, "callers need no token; publish values.frontend.public_port for them, and no other port")

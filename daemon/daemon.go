@@ -264,7 +264,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		MasterAddress: masterAddress(p),
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
-		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer,
+		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer, TrustedProxies: s.TrustedProxies,
 		Metrics: telemetry.NewMetrics(d.agent, measures),
 		Log:     logs.For("frontend"),
 	})

@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -126,6 +127,8 @@ type Options struct {
 	Dashboard Dashboard
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 
+	TrustedProxies []netip.Prefix // see frontend.Options
+
 	Metrics prometheus.Gatherer // for /metrics; nil: not offered
 	Log     zerolog.Logger
 }
@@ -170,6 +173,7 @@ func (g *Gateway) Open(context.Context) error {
 	})
 	g.frontend = frontend.New(life, frontend.Options{
 		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Clients: g.clients, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,
+		TrustedProxies: o.TrustedProxies,
 	})
 	g.mux = g.routes()
 	g.openActors(life, g.mux)
@@ -274,7 +278,7 @@ func (g *Gateway) apiOptions() api.Options {
 	}
 	return api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
-		Devices: o.Devices, MemoryUsed: o.MemoryUsed,
+		Devices: o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL,
 	}
 }
 
@@ -306,7 +310,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	g.registerTasks(mux, ofServices)
 	ofServices.MustRegister(g.actorMetrics()...)
 	if o.Services != nil {
-		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check}.Register(mux)
+		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check, Serve: o.Services.Serve}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
 	}
 	g.registerTraces(mux, ofServices)

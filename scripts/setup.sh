@@ -16,6 +16,7 @@
 #     `test-packages`: all three, Debian's runc and systemd-container, and conda-forge's Helm, into build/tools
 #   - with `scripts/setup.sh dashboard`: Debian's Node.js and npm; the packages of gateway/dashboard/web, into its node_modules
 #   - with `scripts/setup.sh browser`: Debian's headless Chromium; Playwright, into build/tools
+#   - with `scripts/setup.sh frameworks`: Gradio, Streamlit and the MCP SDK, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh apps`: those, Ray, transformers, and a model of 90 MB from Hugging Face, into build/tools
@@ -189,12 +190,14 @@ case ${1:-} in
     ;;
   pythons) pythons "${@:2}" ;;
   redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
-  multinode)
-    if ! cmp -s test/tasks/requirements.txt "$tools/multinode/requirements.txt"; then
-      say "installing multinode into build/tools"
-      python3 -m venv "$tools/multinode"
-      "$tools/multinode/bin/python" -m pip install -q --disable-pip-version-check -r test/tasks/requirements.txt
-      cp test/tasks/requirements.txt "$tools/multinode/"
+  multinode | frameworks)
+    requirements=test/tasks/requirements.txt
+    [ "$1" = multinode ] || requirements=test/dashboard/frameworks.txt
+    if ! cmp -s "$requirements" "$tools/$1/requirements.txt"; then
+      say "installing $1 into build/tools"
+      python3 -m venv "$tools/$1"
+      "$tools/$1/bin/python" -m pip install -q --disable-pip-version-check -r "$requirements"
+      cp "$requirements" "$tools/$1/requirements.txt"
     fi
     ;;
   lint)
@@ -239,13 +242,13 @@ case ${1:-} in
     ;;
   apps)
     scripts/setup.sh ml
-    if [[ ! -f $tools/apps/specs || $(<"$tools/apps/specs") != "$ray $model" ]]; then
+    if [[ ! -f $tools/apps/specs || $(<"$tools/apps/specs") != "serve $ray $model" ]]; then
       say "installing Ray, transformers and $model into build/tools"
       "$tools/ml/bin/python" -m venv --system-site-packages "$tools/apps"
-      "$tools/apps/bin/python" -m pip install -q --disable-pip-version-check "ray==$ray" "transformers>=5"
+      "$tools/apps/bin/python" -m pip install -q --disable-pip-version-check "ray[serve]==$ray" "transformers>=5"
       "$tools/apps/bin/hf" download --quiet --local-dir "$tools/apps/model" "$model" \
         config.json model.safetensors tokenizer.json tokenizer_config.json
-      echo "$ray $model" >"$tools/apps/specs"
+      echo "serve $ray $model" >"$tools/apps/specs"
     fi
     ;;
   http)

@@ -116,12 +116,12 @@ func TestServicesBoundTheirQueues(t *testing.T) {
 		(<-answers).Fails(429, 200429, "maxInstance is 1")
 	}
 	f.Run("other", "1").Is("1")
-	for range queue {
-		(<-answers).Fails(500, 150429, "did not run")
-	}
 	f.Free("narrow")
 	(<-running).OK()
-	require.Len(t, f.Marks("narrow", 1), 1)
+	for range queue {
+		(<-answers).OK()
+	}
+	require.Len(t, f.Marks("narrow", 1+queue), 1+queue)
 }
 
 func TestServicesScaleAndLeaveNothing(t *testing.T) {

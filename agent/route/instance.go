@@ -553,8 +553,11 @@ func (r *Router) instanceWorkerGone(w *worker, list []dispatch.Task[*call], text
 	if w.endCode != yr.OK {
 		code = w.endCode
 	}
-	in.failure = errorValue(yr.E("instance "+in.label(), code,
-		"its process ended (%s); see `yr logs %s`, or set recover_retry_times to have it restarted", text, in.id))
+	name, advice := in.label(), ", or set recover_retry_times to have it restarted"
+	if service := yr.ServiceOf(in.options.GetLabels()); service != "" { // its pool replaces it
+		name, advice = name+" of the service "+service, ""
+	}
+	in.failure = errorValue(yr.E("instance "+name, code, "its process ended (%s); see `yr logs %s`%s", text, in.id, advice))
 	in.set(yr.StateFatal, string(in.failure.Data))
 	r.failDeliveries(in, w, list)
 	r.failCalls(in)

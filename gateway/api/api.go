@@ -48,6 +48,8 @@ type Endpoint struct {
 
 // Options of the API.
 type Options struct {
+	FrontendURL string // where this node serves functions; may be empty
+
 	Source    Source
 	Functions func() []yr.Function // registered ones; nil: there are none
 	Services  Services             // nil: this node runs none

@@ -39,8 +39,14 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 	}
 	views = nil
 	for _, f := range a.options.Functions() {
-		if views = append(views, running[f.URN]...); f.Kind == yr.KindService && running[f.URN] == nil {
-			views = append(views, f.AtRest())
+		if f.Kind == yr.KindService && running[f.URN] == nil {
+			running[f.URN] = []yr.ServiceView{f.AtRest()}
+		}
+		for _, v := range running[f.URN] {
+			if path := f.Path(); path != "" && a.options.FrontendURL != "" {
+				v.URL = a.options.FrontendURL + path
+			}
+			views = append(views, v)
 		}
 	}
 	part, err := answer.Cut(query, slices.DeleteFunc(views, func(v yr.ServiceView) bool {

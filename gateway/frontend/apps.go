@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -16,14 +15,20 @@ import (
 // appHeader brings the server of an application its secret, the path that the application is at, and the client's address.
 const appHeader = "X-Yr-App"
 
+// requestHeader brings it the ID by which it is asked whether it has finished the request.
+const requestHeader = "X-Yr-Request"
+
+// livenessTimeout is the least time that an application gets to show that it still runs.
+const livenessTimeout = 10 * time.Second
+
 // visit passes a request to a web application.
 func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 	c := begin(r)
-	c.app = true
+	c.app, c.Endless = true, isWebSocket(r.Header)
 	var prefix string
 	c.asked, prefix = d.findApp(r)
 	if _, passed := r.Header[forwardedHeader]; !passed {
-		noteClient(r)
+		d.noteClient(r)
 		noteSite(r)
 	}
 	answered, err := d.forward(w, r, c)
@@ -32,6 +37,9 @@ func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		err = d.prepare(r, c)
+	}
+	if errors.Is(err, badCookie) {
+		setCookie(w.Header(), r, rootOf(r, prefix), "")
 	}
 	if err != nil {
 		d.refuse(w, c, err)
@@ -43,7 +51,7 @@ func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 	err = d.Services.Visit(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
 		return d.passToApp(r, c, app, prefix, func(ctx context.Context, to hop) error {
-			if small && app.Local() {
+			if small && app.Local() && !app.Command {
 				if err := d.passSmall(ctx, w, r, to, app, body); !errors.Is(err, errStale) {
 					return err
 				}
@@ -79,15 +87,6 @@ func (d *Door) findApp(r *http.Request) (u yr.URN, prefix string) {
 	return urnOf(tenantOf(r), one, two), long
 }
 
-// noteClient says in the usual headers who asks, and how.
-func noteClient(r *http.Request) {
-	client, _, _ := net.SplitHostPort(r.RemoteAddr)
-	r.Header.Set("X-Forwarded-For", strings.Join(append(r.Header["X-Forwarded-For"], cmp.Or(client, "127.0.0.1")), ", "))
-	if r.TLS != nil {
-		r.Header.Set("X-Forwarded-Proto", "https")
-	}
-}
-
 // identifyBeside is identify, but an X-Request-Id that the visitor or the application has given stays.
 func (c *call) identifyBeside(h http.Header) {
 	own := h["X-Request-Id"]
@@ -102,40 +101,81 @@ func dialApp(ctx context.Context, _ string) (net.Conn, error) {
 	return ctx.Value(appKey{}).(*services.App).Dial(ctx)
 }
 
-// passToApp gives an application the function's timeout to begin its answer, and any time to finish it.
+// rootOf is the path under which the visitor sees the application.
+func rootOf(r *http.Request, prefix string) string {
+	if _, site := r.Header[siteHeader]; site {
+		return ""
+	}
+	return prefix
+}
+
+// passToApp gives an application the function's timeout to begin its answer, and any time to finish it. It returns
+// when the application has finished the request, even if the visitor has left before.
 func (d *Door) passToApp(r *http.Request, c *call, app *services.App, prefix string, pass func(context.Context, hop) error) (reached bool, err error) {
-	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), appKey{}, app))
+	visitor, answering, root := r.Context(), false, rootOf(r, prefix)
+	if app.Command { // only its answer says that it has finished
+		visitor = context.WithoutCancel(visitor)
+	}
+	ctx, cancel := context.WithCancelCause(context.WithValue(visitor, appKey{}, app))
 	defer cancel(nil)
 	defer context.AfterFunc(app.Life, func() { cancel(errors.New("its process has ended")) })()
-	limit := time.Duration(c.Function.Service.Timeout) * time.Second
+	limit, began := time.Duration(c.Function.Service.Timeout)*time.Second, time.Now()
 	timeout := time.AfterFunc(limit, func() { cancel(services.Timeout) })
 	defer timeout.Stop()
+	timedOut := func() error {
+		return services.Timeout.Errorf("%s did not begin to answer within its timeout of %v; its instance is replaced", c.URN, limit)
+	}
+	whole := false
+	defer func() { // an answer that breaks off is a panic
+		if answering && !whole && app.Tracks && !app.Finish(c.ID, limit) && !app.Finish("", livenessTimeout) {
+			app.Discard()
+		}
+	}()
 	err = pass(ctx, hop{
 		over: d.apps, host: app.Socket,
-		send: func(out *http.Request) {
-			clients := first(r.Header, "X-Forwarded-For")
-			c.identifyBeside(out.Header)
-			root := prefix
-			if _, site := r.Header[siteHeader]; site {
-				root = ""
-				cutPrefix(out, prefix)
-			}
-			out.Header[appHeader] = []string{app.Secret + " " + root + " " + clients[strings.LastIndexByte(clients, ' ')+1:]}
-		},
+		send: func(out *http.Request) { c.address(out, app, prefix, root) },
 		answer: func(said *http.Response) error {
-			timeout.Stop()
-			c.status = said.StatusCode
+			if timeout.Stop(); app.Command {
+				context.AfterFunc(r.Context(), func() { cancel(nil) })
+			}
+			c.status, answering = said.StatusCode, true
 			c.identifyBeside(said.Header)
+			c.showAffinity(said.Header, r, app, root)
 			return nil
 		},
 	})
-	switch {
+	switch whole = true; {
 	case err == nil:
 		return true, nil
-	case r.Context().Err() != nil:
-		return true, services.CallerGone.Errorf("the caller has gone")
 	case errors.Is(context.Cause(ctx), services.Timeout):
-		return true, services.Timeout.Errorf("%s did not begin to answer within its timeout of %v; its instance is replaced", c.URN, limit)
+		return true, timedOut()
+	case r.Context().Err() == nil:
+		return !errors.Is(err, errNotReached), services.Lost.Errorf("%s gave no answer, and the request may have run: %v. See `yr logs %s`", c.URN, err, app.Instance)
+	case app.Tracks && !app.Finish(c.ID, limit-time.Since(began)):
+		return true, timedOut()
 	}
-	return !errors.Is(err, errNotReached), services.Lost.Errorf("%s gave no answer, and the request may have run: %v. See `yr logs %s`", c.URN, err, app.Instance)
+	return true, services.CallerGone.Errorf("the caller has gone")
+}
+
+// address gives a request what the application's server needs to know.
+func (c *call) address(out *http.Request, app *services.App, prefix, root string) {
+	h := out.Header
+	client := first(h, clientHeader)
+	if client == "" { // a node of an earlier version has passed it on
+		hops := first(h, "X-Forwarded-For")
+		client = hops[strings.LastIndexByte(hops, ' ')+1:]
+	}
+	delete(h, clientHeader)
+	c.identifyBeside(h)
+	if hideAffinity(h); root == "" || app.Command {
+		cutPrefix(out, prefix)
+	}
+	if !app.Command {
+		h[appHeader] = []string{app.Secret + " " + root + " " + client}
+	} else if root != "" {
+		h["X-Forwarded-Prefix"] = []string{root}
+	}
+	if app.Tracks {
+		h[requestHeader] = []string{c.ID}
+	}
 }

@@ -25,7 +25,7 @@ type call struct {
 	asked  yr.URN        // its version may be an alias
 	caller tracectx.Span // the parent of own
 	own    tracectx.Span // also Request.Parent, if it is traced
-	span   string        // own as a traceparent
+	span   string        // the traceparent for users' code and the answer
 	begun  time.Time
 	app    bool
 	status int // of a success
@@ -41,7 +41,7 @@ func first(h http.Header, name string) string {
 	return ""
 }
 
-// begin gives a request its id and its place in a trace. It has a traceparent even while tracing is off.
+// begin gives a request its id and its place in a trace.
 func begin(r *http.Request) *call {
 	id := tracectx.NewTraceID()
 	c := &call{begun: time.Now(), status: http.StatusOK, method: r.Method, path: r.URL.Path}
@@ -54,8 +54,19 @@ func begin(r *http.Request) *call {
 		c.Trace = c.caller.TraceID.String()
 	}
 	c.own = c.caller.Child()
-	c.span = c.own.String()
+	c.span = c.untraced().String()
 	return c
+}
+
+// untraced is the parent for users' code while tracing is off, which must leave the code's own tracing working. So it is
+// the caller's, or else a sampled one: OpenTelemetry's default sampler follows the parent.
+func (c *call) untraced() tracectx.Span {
+	if c.caller.SpanID.IsValid() {
+		return c.caller
+	}
+	parent := c.own
+	parent.Sampled = true
+	return parent
 }
 
 // trace decides whether a request is recorded, unless its caller has. Users' code is told of a caller's decision either way.
@@ -63,10 +74,12 @@ func (d *Door) trace(c *call) {
 	switch {
 	case d.Tracer == nil:
 	case c.caller.SpanID.IsValid():
-		c.Parent = c.own
-	case d.Tracer.Sample():
-		c.own.Sampled = true
 		c.Parent, c.span = c.own, c.own.String()
+	default:
+		if c.own.Sampled = d.Tracer.Sample(); c.own.Sampled {
+			c.Parent = c.own
+		}
+		c.span = c.own.String()
 	}
 }
 
@@ -134,6 +147,16 @@ func (d *Door) admit(r *http.Request, c *call) (err error) {
 // route chooses the version. A session stays with the one that an alias has led it to.
 func (d *Door) route(r *http.Request, c *call) (err error) {
 	u := c.asked
+	if draft := d.Registry.Get(u.Draft()); draft != nil && c.app {
+		if c.Affinity, err = readAffinity(r, &draft.Service); err != nil {
+			return err
+		}
+		if alias, ok := draft.Aliases[u.Version]; ok && c.Affinity != (services.Affinity{}) {
+			if bound, ok := d.Services.VersionOf(u, functions.Targets(alias), &c.Request); ok {
+				u = bound
+			}
+		}
+	}
 	if c.Session.ID != "" {
 		if draft := d.Registry.Get(u.Draft()); draft != nil {
 			if pinned, ok := d.Services.Pinned(u, functions.Targets(draft.Aliases[u.Version]), c.Session.ID); ok {
@@ -145,6 +168,9 @@ func (d *Door) route(r *http.Request, c *call) (err error) {
 	if c.Function, c.URN, err = d.Registry.Route(u, parameters); err != nil {
 		d.Registry.Refresh(r.Context(), u)
 		c.Function, c.URN, err = d.Registry.Route(u, parameters)
+	}
+	if err == nil && c.app && c.URN != c.URN.Draft() { // a version keeps the setting that it was published with
+		c.Affinity, err = readAffinity(r, &c.Function.Service)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"errors"
+	"math"
 	"net/http"
 	"strconv"
 
@@ -16,6 +17,7 @@ const (
 	largeBody   services.Kind = "body too large"
 	unreachable services.Kind = "owner unreachable"
 	noStream    services.Kind = "no stream"
+	badCookie   services.Kind = "bad affinity cookie"
 )
 
 // codes are openYuanrong's numbers, and the HTTP status that says the same.
@@ -24,6 +26,7 @@ var codes = []struct {
 	code, status int
 }{
 	{services.BadRequest, 200400, http.StatusBadRequest},
+	{badCookie, 200400, http.StatusBadRequest},
 	{answer.ErrForbidden, 200403, http.StatusForbidden},
 	{yr.Unauthorized, 200401, http.StatusUnauthorized},
 	{services.NoSession, 200404, http.StatusNotFound},
@@ -84,10 +87,12 @@ func (c *call) fail(w http.ResponseWriter, err error) {
 	f := c.failureOf(err)
 	c.identify(w.Header())
 	w.Header().Set("X-Inner-Code", strconv.Itoa(f.Code))
-	switch f.status {
-	case http.StatusUnauthorized:
+	if f.status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
-	case http.StatusTooManyRequests:
+	}
+	if own, ok := errors.AsType[*services.Failure](err); ok && own.RetryAfter > 0 {
+		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(own.RetryAfter.Seconds()))))
+	} else if f.status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
 	answer.Write(w, f.status, f)

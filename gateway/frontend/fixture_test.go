@@ -48,7 +48,10 @@ type node struct {
 // onNode runs a test on virtual time.
 func onNode(t *testing.T, test func(t *testing.T, n *node)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { test(t, newNode(t, servicetest.New(t), "a")) })
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // a request that outlasts its node waits for its session's timeout
+		test(t, newNode(t, servicetest.New(t), "a"))
+	})
 }
 
 func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {

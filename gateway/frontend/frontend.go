@@ -7,6 +7,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 
@@ -35,6 +36,9 @@ type Options struct {
 	Clients  *within.Clients
 	Tracer   *telemetry.Tracer                                           // nil: nothing is traced
 	Dial     func(ctx context.Context, address string) (net.Conn, error) // to the gateway of another node
+
+	// TrustedProxies may say who their visitors are. If there are any, the same headers of others are dropped.
+	TrustedProxies []netip.Prefix
 
 	Access, Log zerolog.Logger
 }

@@ -279,3 +279,14 @@ func TestRequestsAreCountedByStatusWhileTheirFunctionExists(t *testing.T) {
 		require.Empty(t, counts())
 	})
 }
+
+func TestWhileTracingIsOffAHandlerGetsTheCallersParentOrASampledOne(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		n.deploy(yr.Service{}, func(r *servicetest.Request) (string, error) { return r.Properties["Traceparent"], nil })
+		require.Regexp(t, "^00-.{32}-.{16}-01$", n.post(path, "{}").ok())
+		for _, flags := range []string{"00", "01"} {
+			parent := "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-" + flags
+			require.Equal(t, parent, n.post(path, "{}", "Traceparent", parent).ok())
+		}
+	})
+}

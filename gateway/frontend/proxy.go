@@ -50,7 +50,13 @@ func (d *Door) pass(ctx context.Context, w http.ResponseWriter, r *http.Request,
 	controller := http.NewResponseController(w)
 	_ = controller.EnableFullDuplex()
 	proxy := httputil.ReverseProxy{
-		Transport: to.over, ModifyResponse: to.answer, BufferPool: copyBuffers{}, ErrorLog: d.complaints,
+		Transport: to.over, BufferPool: copyBuffers{}, ErrorLog: d.complaints,
+		ModifyResponse: func(said *http.Response) error {
+			if endWithCloseFrame(said); to.answer == nil {
+				return nil
+			}
+			return to.answer(said)
+		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, failed error) { err = failed },
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host, p.Out.URL.RawQuery = "http", to.host, r.URL.RawQuery

@@ -24,11 +24,14 @@ type description struct {
 	Name, Kind, Runtime, RevisionID string
 	StorageType, CodePath           string
 
-	Description, Handler *string
-	CPU, Memory          *number
-	CustomResources      *map[string]float64
-	Environment          *map[string]string
-	Layers, Pip, Hosts   *[]string
+	Description, Handler         *string
+	Command, ReadyPath, Affinity *string
+	QueueTimeout, QueueLength    *number
+	NoPort                       *bool
+	CPU, Memory                  *number
+	CustomResources              *map[string]float64
+	Environment                  *map[string]string
+	Layers, Pip, Hosts           *[]string
 
 	ExtendedHandler *struct {
 		Initializer string
@@ -89,7 +92,7 @@ func (b *description) over(f *yr.Function) error {
 	}
 
 	s := &f.Service
-	s.Interface, s.Runtime = "", ""
+	s.Interface, s.Runtime, s.Sticky = "", "", false
 	if h := b.ExtendedHandler; h != nil {
 		s.Initializer, s.PreStop = h.Initializer, h.PreStop
 	}
@@ -106,6 +109,17 @@ func (b *description) over(f *yr.Function) error {
 	set(&s.Contexts, b.EnableSessionCtx)
 	set(&s.Public, b.Public)
 	set(&s.Idempotent, b.Idempotent)
+	setNumber(&s.QueueTimeout, b.QueueTimeout)
+	setNumber(&s.QueueLength, b.QueueLength)
+	set(&s.Affinity, b.Affinity)
+	if b.Handler != nil && b.Command == nil { // a client of an earlier version replaces a command with a handler
+		s.Command, s.ReadyPath, s.NoPort = "", "", false
+	}
+	set(&s.Command, b.Command)
+	set(&s.ReadyPath, b.ReadyPath)
+	if set(&s.NoPort, b.NoPort); s.Command != "" {
+		f.Runtime, f.Handler = cmp.Or(f.Runtime, "python3"), cmp.Or(f.Handler, "command")
+	}
 	return b.policies(s)
 }
 
@@ -177,6 +191,7 @@ func show(f *yr.Function) fields {
 
 		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "pip": append([]string{}, f.Pip...),
 		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
+		"queueTimeout": s.QueueTimeout, "queueLength": s.QueueLength, "affinity": s.Affinity, "command": s.Command, "readyPath": s.ReadyPath, "noPort": s.NoPort,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},
 		"extendedTimeout": fields{"initializer": s.InitTimeout, "pre_stop": s.PreStopTimeout},
 

@@ -65,10 +65,10 @@ func (d Door) describe(r *http.Request, b *description, f *yr.Function) error {
 	if err := functions.Check(f); err != nil || !check || f.Kind != yr.KindService {
 		return err
 	}
-	if b.warning, err = d.Check(r.Context(), f); err != nil || len(f.Hosts) == 0 || f.Service.Interface != yr.InterfaceEvent {
+	if b.warning, err = d.Check(r.Context(), f); err != nil || len(f.Hosts) == 0 || yr.IsWebApp(f.Service.Interface) {
 		return err
 	}
-	return functions.Invalid.Errorf("%s is a handler of events, and only a web application can have a host; leave the host out", f.Handler)
+	return functions.Invalid.Errorf("%s is a handler or has no port, and only a web application can have a host; leave the host out", f.Handler)
 }
 
 func (d Door) get(r *http.Request) (fields, error) {

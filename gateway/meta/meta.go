@@ -28,6 +28,7 @@ type Door struct {
 	Registry *functions.Registry
 	Packages *packages.Store
 	Check    func(context.Context, *yr.Function) (warning string, _ error) // loads the code
+	Serve    func(*yr.Function)                                            // takes over the instances of Check, once the function is stored
 }
 
 // fields are those of an answer.

@@ -35,6 +35,7 @@ func (d Door) rollback(r *http.Request) (fields, error) {
 	if err := d.Registry.Update(r.Context(), f, old.Revision); err != nil {
 		return nil, err
 	}
+	d.Serve(f)
 	return success(fields{"function": show(f), "released": released, "warnings": d.warnings(r.Context(), f, old.Package, warning)}), nil
 }
 
@@ -42,6 +43,7 @@ func (d Door) rollback(r *http.Request) (fields, error) {
 func (d Door) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
 	said := fields{"function": show(f)}
 	if check, _ := answer.Flag(r.URL.Query(), "check"); check {
+		d.Serve(f)
 		said["warnings"] = d.warnings(r.Context(), f, oldPackage, warning)
 	}
 	return success(said)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -48,6 +49,7 @@ type Settings struct {
 	TLS     TLS // between nodes, and for HTTP over TCP
 	EtcdTLS TLS // between the masters' etcd members; not enabled: made from the token
 
+	TrustedProxies       []netip.Prefix
 	FrontendTLS, MetaTLS HTTPS // the public port speaks as the frontend does
 
 	Grace time.Duration // for shutdown hooks
@@ -169,6 +171,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.EtcdTLS = r.tls(strings.EqualFold(r.text("values", "etcd", "auth_type"), "TLS"), "values", "etcd", "auth")
 	s.Labels = r.labels()
 	s.Label()
+	s.TrustedProxies = r.trustedProxies()
 	s.FrontendTLS, s.MetaTLS = r.https("frontend", s.TLS), r.https("meta_service", s.TLS)
 	s.Dashboard, s.Tracing, s.Tenants = r.dashboard(s.TLS), r.tracing(), r.tenants()
 	r.warnOfKeys("", c.chosen)

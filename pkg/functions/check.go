@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
+
+	"golang.org/x/net/http/httpguts"
 
 	"yr/pkg/yr"
 )
@@ -18,6 +21,7 @@ const (
 
 	maxDescription = 1024
 	maxHandler     = 255
+	maxCommand     = 4096
 	MaxCPU         = 16000
 )
 
@@ -27,6 +31,7 @@ var (
 	versionName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 	aliasName   = regexp.MustCompile(`^[A-Za-z]([A-Za-z0-9_-]*[A-Za-z0-9])?$`)
 	labelName   = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
+	readyPath   = regexp.MustCompile(`^/[!-~]*$`)
 	fullNames   = map[string]*regexp.Regexp{
 		yr.KindService: regexp.MustCompile(`^0@[A-Za-z0-9]{1,16}@(.*)$`),
 		yr.KindSDK:     regexp.MustCompile(`^0-[A-Za-z0-9]{1,16}-(.*)$`),
@@ -91,10 +96,28 @@ func checkService(s yr.Service) error {
 		{"concurrentNum", s.Concurrency, 1, yr.MaxConcurrency},
 		{"maxInstance", s.Instances.Max, 1, yr.MaxInstances},
 		{"minInstance", s.Instances.Min, 0, s.Instances.Max},
+		{"queueTimeout", s.QueueTimeout, 0, yr.MaxTimeout},
+		{"queueLength", s.QueueLength, 1, yr.MaxQueueLength},
+		{"the length of command", len(s.Command), 0, maxCommand},
 	} {
 		if n.value < n.least || n.value > n.most {
 			return fmt.Errorf("%s is %d; %d to %d are possible", n.name, n.value, n.least, n.most)
 		}
+	}
+	header, byHeader := strings.CutPrefix(s.Affinity, yr.AffinityHeader)
+	switch {
+	case byHeader && !httpguts.ValidHeaderFieldName(header), !byHeader && !slices.Contains([]string{"", yr.AffinityCookie, yr.AffinityNone}, s.Affinity):
+		return fmt.Errorf("affinity is %.80q; cookie, header:NAME and none are possible", s.Affinity)
+	case s.Command == "" && (s.NoPort || s.ReadyPath != ""):
+		return errors.New("readyPath and noPort describe a command; give one, or leave them out")
+	case strings.ContainsRune(s.Command, 0):
+		return errors.New("command has a NUL; remove it")
+	case s.Command != "" && (s.Initializer != "" || s.PreStop != ""):
+		return errors.New("a command has no initializer and no pre_stop; put them into the command, which gets SIGTERM before it ends")
+	case s.ReadyPath != "" && (s.NoPort || !readyPath.MatchString(s.ReadyPath)):
+		return fmt.Errorf("readyPath is %.80q; write a path such as /healthz, of a command that listens on $PORT", s.ReadyPath)
+	case s.NoPort && s.Instances.Min == 0:
+		return errors.New("no request starts a command without a port; set minInstance to the number of copies")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -71,6 +72,22 @@ func Pack(folder string, exclude ...string) (Packed, error) {
 func Zip(folder string, exclude ...string) ([]byte, error) {
 	p, err := Pack(folder, exclude...)
 	return p.Zip, err
+}
+
+// Fingerprint changes when a file changes that Pack would pack. It reads only names, sizes and times.
+func Fingerprint(folder string, exclude ...string) (string, error) {
+	p := &packer{folder: folder}
+	if err := p.survey(exclude); err != nil {
+		return "", err
+	}
+	sum := sha256.New()
+	for _, e := range p.entries {
+		fmt.Fprintln(sum, e.name, e.mode)
+		if info, err := os.Stat(filepath.Join(folder, e.name)); err == nil && !info.IsDir() {
+			fmt.Fprintln(sum, info.Size(), info.ModTime().UnixNano())
+		}
+	}
+	return string(sum.Sum(nil)), nil
 }
 
 type packer struct {

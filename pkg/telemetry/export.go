@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
@@ -144,13 +145,47 @@ func (e *export) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(e.life, cancel)()
-	if err := e.SpanExporter.ExportSpans(ctx, spans); err != nil {
-		e.failed.Add(uint64(len(spans)))
-		e.log.Warn().Err(err).Str("exporter", e.name).Int("spans", len(spans)).Msg("spans could not be exported and are dropped; check the collector")
-	} else {
-		e.exported.Add(uint64(len(spans)))
+	for len(spans) > 0 {
+		count := fitting(spans)
+		if err := e.SpanExporter.ExportSpans(ctx, spans[:count]); err != nil {
+			e.failed.Add(uint64(count)) //nolint:gosec // positive
+			e.log.Warn().Err(err).Str("exporter", e.name).Int("spans", count).Msg("spans could not be exported and are dropped; check the collector")
+		} else {
+			e.exported.Add(uint64(count)) //nolint:gosec // positive
+		}
+		spans = spans[count:]
 	}
 	return nil
+}
+
+// requestBytes bounds the estimated size of one request. gRPC servers take 4 MiB by default.
+const requestBytes = 2 << 20
+
+// fitting returns how many of the first spans go into one request; at least one.
+func fitting(spans []sdktrace.ReadOnlySpan) int {
+	const overhead = 16 // of encoding one field
+	size := 0
+	addAll := func(attributes []attribute.KeyValue) {
+		for _, a := range attributes {
+			size += overhead + len(a.Key) + len(a.Value.Emit())
+		}
+	}
+	for i, s := range spans {
+		size += 8*overhead + len(s.Name()) + len(s.Status().Description)
+		addAll(s.Attributes())
+		for _, event := range s.Events() {
+			size += overhead + len(event.Name)
+			addAll(event.Attributes)
+		}
+		for _, link := range s.Links() {
+			size += 4 * overhead
+			addAll(link.Attributes)
+		}
+		if size > requestBytes {
+			return max(i, 1)
+		}
+	}
+	return len(spans)
 }
 
 // close exports what is queued until ctx ends, and then gives up the rest.

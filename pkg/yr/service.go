@@ -2,6 +2,7 @@ package yr
 
 import (
 	"cmp"
+	"strings"
 	"time"
 )
 
@@ -9,6 +10,7 @@ import (
 type Service struct {
 	Interface   string `json:"interface,omitempty"` // as it was found when the code was checked
 	Runtime     string `json:"runtime,omitempty"`   // likewise; empty if its host does not say
+	Sticky      bool   `json:"sticky,omitempty"`    // likewise: the application keeps the state of its visitors
 	Initializer string `json:"initializer,omitempty"`
 	PreStop     string `json:"pre_stop,omitempty"`
 
@@ -22,6 +24,16 @@ type Service struct {
 	RoundRobin  bool   `json:"round_robin,omitempty"` // instances take turns; else the least loaded one is next
 	OneShot     bool   `json:"one_shot,omitempty"`    // each request has a fresh instance
 
+	QueueTimeout int `json:"queue_timeout,omitempty"` // 0: a request waits while the queue can move, up to Timeout
+	QueueLength  int `json:"queue_length,omitempty"`
+
+	// Affinity is AffinityCookie, AffinityNone, or AffinityHeader and a header's name. Empty leaves it to the application.
+	Affinity string `json:"affinity,omitempty"`
+
+	Command   string `json:"command,omitempty"`    // a shell command that runs in place of the handler
+	ReadyPath string `json:"ready_path,omitempty"` // answers once the command is ready; empty: its port is enough
+	NoPort    bool   `json:"no_port,omitempty"`    // the command takes no requests, and is only kept running
+
 	Sessions   bool `json:"sessions,omitempty"`   // sessions have histories, and their requests take turns
 	Contexts   bool `json:"contexts,omitempty"`   // no instance serves two session contexts
 	Idempotent bool `json:"idempotent,omitempty"` // a request may run again when its instance died
@@ -33,14 +45,31 @@ const (
 	InterfaceEvent = "event"
 	InterfaceASGI  = "asgi"
 	InterfaceWSGI  = "wsgi"
+
+	InterfaceHTTP       = "http"       // a command that listens on a port
+	InterfaceBackground = "background" // a command that does not
 )
+
+// The values of Service.Affinity.
+const (
+	AffinityCookie = "cookie"
+	AffinityNone   = "none"
+	AffinityHeader = "header:"
+)
+
+// IsWebApp reports whether an interface is served below /apps/.
+func IsWebApp(kind string) bool {
+	return kind == InterfaceASGI || kind == InterfaceWSGI || kind == InterfaceHTTP
+}
 
 // Limits of a Service.
 const (
-	MaxInstances      = 1000
-	MaxConcurrency    = 500
-	MaxTimeout        = 100 * 24 * 3600
-	MaxPreStopTimeout = 180
+	MaxInstances       = 1000
+	MaxConcurrency     = 500
+	MaxTimeout         = 100 * 24 * 3600
+	MaxPreStopTimeout  = 180
+	MaxQueueLength     = 100_000
+	DefaultQueueLength = 1000
 )
 
 // WithDefaults fills in what was not said.
@@ -51,6 +80,7 @@ func (s Service) WithDefaults() Service {
 	s.IdleTime = cmp.Or(s.IdleTime, 60)
 	s.Instances.Max = cmp.Or(s.Instances.Max, max(100, s.Instances.Min))
 	s.Concurrency = cmp.Or(s.Concurrency, 100)
+	s.QueueLength = cmp.Or(s.QueueLength, DefaultQueueLength)
 	if s.OneShot {
 		s.Concurrency = 1
 	}
@@ -143,6 +173,35 @@ type ServiceView struct {
 	Running   int    `json:"running"` // requests
 	Queued    int    `json:"queued"`
 	Reason    string `json:"reason,omitempty"` // why the last instance did not start
+
+	URL      string           `json:"url,omitempty"`      // at the node that was asked
+	Failures []ServiceFailure `json:"failures,omitempty"` // the last ones that the node with the queue has seen, the newest first
+}
+
+// ServiceFailure is a request that has failed.
+type ServiceFailure struct {
+	Request   string    `json:"request"`
+	At        time.Time `json:"at"`
+	Message   string    `json:"message"`
+	Traceback string    `json:"traceback,omitempty"`
+}
+
+// Path is where the frontend serves the function; empty if it takes no requests.
+func (f *Function) Path() string {
+	u, _ := ParseURN(f.URN)
+	service, name := u.Service()
+	if u != u.Draft() {
+		name += ":" + u.Version
+	}
+	switch kind := f.Service.Interface; {
+	case kind == InterfaceBackground:
+		return ""
+	case !IsWebApp(kind):
+		return "/invocations/" + string(u.Tenant) + "/" + service + "/" + name + "/"
+	case u.Tenant != DefaultTenant:
+		return "/apps/" + string(u.Tenant) + "@" + service + "/" + name + "/"
+	}
+	return "/apps/" + service + "/" + name + "/"
 }
 
 // AtRest is the view of a service that has neither instances nor requests.
@@ -152,4 +211,20 @@ func (f *Function) AtRest() ServiceView {
 	return ServiceView{
 		URN: f.URN, Tenant: u.Tenant, Name: service + "/" + name, Version: u.Version, Interface: f.Service.Interface, Bounds: f.Service.Instances,
 	}
+}
+
+// ServiceLabel begins a label of each instance of a service. The function's URN follows, with slashes for colons.
+const ServiceLabel = "service="
+
+// ServiceOf returns SERVICE/FUNCTION for the labels of an instance of a service, and "" for others.
+func ServiceOf(labels []string) string {
+	for _, label := range labels {
+		if urn, ok := strings.CutPrefix(label, ServiceLabel); ok {
+			if u, err := ParseURN(strings.ReplaceAll(urn, "/", ":")); err == nil {
+				service, name := u.Service()
+				return service + "/" + name
+			}
+		}
+	}
+	return ""
 }

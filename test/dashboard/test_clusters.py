@@ -125,3 +125,23 @@ def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make:
     shows(tab, "The cluster has no leader")
     kill(last)
     shows(tab, "The master that serves this page does not answer")
+
+
+def test_a_service_that_fails_shows_its_url_and_its_exception(make: Make, tab: Page, tmp_path: Path) -> None:
+    node, code = make("a"), tmp_path / "code" / "stock.py"
+    code.parent.mkdir()
+    code.write_text("def handler(event, context):\n    raise LookupError('no such shelf')\n")
+    node.lead("a")
+    url = json.loads(node.yr("deploy", f"{code}:handler", "-o", "json"))["url"]
+    node.yr("invoke", "stock", status=1)
+    node.log_in(tab)
+    visit(tab, "services/default/default%2Fstock")
+    for text in (url, "failing", "no such shelf"):
+        shows(tab, text)
+    tab.locator("summary").click()
+    expect(tab.get_by_text('stock.py", line 2')).to_be_visible()
+    tab.set_viewport_size({"width": 390, "height": 800})
+    visit(tab, "services")
+    shows(tab, "no such shelf")
+    box = tab.locator("td.text").first.bounding_box()
+    assert box is not None and box["width"] > 250

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	core "yr/pkg/yr"
@@ -16,6 +17,9 @@ const (
 	socketPrefix  = "@yr-app-"
 	socketNameLen = 32
 	tunnelTimeout = 10 * time.Second
+
+	// A command listens on a TCP port of the loopback interface instead. Its name begins with portPrefix and five digits.
+	portPrefix = "port"
 )
 
 // deathNotice is how long the news of a process's end may take.
@@ -27,6 +31,9 @@ type App struct {
 	Socket   string          // names it among all
 	Secret   string          // that each request must bring
 	Life     context.Context // ends with the instance
+	Token    string          // see Affinity
+	Command  bool            // it is not behind the SDK's server, so it needs no secret and knows no prefix
+	Tracks   bool            // it can say when it has finished a request; see Finish
 
 	s  *Services
 	in *instance
@@ -48,11 +55,17 @@ func (s *Services) Visit(ctx context.Context, r *Request, visit func(*App) (reac
 func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, error) {
 	defer s.release(r)
 	in := r.in
+	if in.Interface == core.InterfaceBackground {
+		return true, BadRequest.Errorf("%s is a command without a port, and takes no requests", r.URN)
+	}
 	if in.Interface == core.InterfaceEvent {
 		service, name := r.URN.Service()
 		return true, BadRequest.Errorf("%s is no web application; POST its events to /invocations/%s/%s/%s/", r.URN, r.URN.Tenant, service, name)
 	}
-	reached, err := visit(&App{Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Life: in.Life, s: s, in: in})
+	reached, err := visit(&App{
+		Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Life: in.Life, Token: in.token,
+		Command: in.Interface == core.InterfaceHTTP, Tracks: in.Tracks, s: s, in: in,
+	})
 	if reached && errors.Is(err, Lost) { // a socket closes before its process is known to be dead: nobody else is to get this slot
 		select {
 		case <-in.Done():
@@ -64,6 +77,20 @@ func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, erro
 	}
 	return reached, err
 }
+
+// Finish waits until the application has finished a request whose caller has gone, and reports whether it has within
+// the limit. Without an ID it only waits for a sign that the application's event loop runs.
+func (a *App) Finish(request string, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(a.Life, limit)
+	defer cancel()
+	ref := a.in.Call(context.WithoutCancel(ctx), "finish", request, limit.Seconds()+1)
+	defer ref.Release()
+	_ = ref.Wait(ctx) // an instance that has ended has finished it too
+	return !errors.Is(ctx.Err(), context.DeadlineExceeded)
+}
+
+// Discard has an instance replaced that does not respond.
+func (a *App) Discard() { a.s.discard(a.in, nil) }
 
 // Local reports whether the application runs on this node.
 func (a *App) Local() bool { return a.in.Node == a.s.opt.Member.Node }
@@ -103,6 +130,9 @@ func (s *Services) locate(ctx context.Context, h *host) error {
 }
 
 func dialApp(ctx context.Context, socket string) (net.Conn, error) {
+	if rest, ok := strings.CutPrefix(socket, portPrefix); ok && len(socket) == socketNameLen {
+		return new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+rest[:5])
+	}
 	return new(net.Dialer).DialContext(ctx, "unix", socketPrefix+socket)
 }
 

@@ -124,6 +124,9 @@ func (s *Services) recordAttempt(r *Request, id tracectx.Span, number int, err e
 // attempt runs a request in the instance that it was given. again: it failed, and may run in another.
 func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Span, reply *Reply, deadline time.Time) (again bool, err error) {
 	in, service := r.in, &r.in.job.f.Service
+	if in.Interface == core.InterfaceBackground {
+		return false, BadRequest.Errorf("%s is a command without a port, and takes no requests", r.URN)
+	}
 	if in.Interface != core.InterfaceEvent {
 		name, function := r.URN.Service()
 		return false, BadRequest.Errorf("%s is a web application; it is at /apps/%s/%s/", r.URN, name, function)
@@ -133,6 +136,10 @@ func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Spa
 	}
 	ctx, cancel := context.WithDeadline(span.Into(context.Background()), deadline)
 	defer cancel()
+	if in.Batches {
+		id := r.ID
+		defer context.AfterFunc(caller, func() { in.tell("abandon", id) })()
+	}
 	safe := true // to run it again
 	args, event, err := s.arguments(ctx, r)
 	if event != nil {
@@ -174,7 +181,7 @@ func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event
 		}
 		w.Session = r.pin.number
 	}
-	if w.Session != 0 || w.Tail || r.Emit != nil {
+	if w.Session != 0 || w.Tail || r.Emit != nil || r.in.Batches {
 		args[3] = w
 	}
 	if len(r.Event) >= largeEvent {

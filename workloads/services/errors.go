@@ -1,6 +1,9 @@
 package services
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // Kind is why a request has no answer of its handler. errors.Is and errors.As find it.
 type Kind string
@@ -39,13 +42,17 @@ type Failure struct {
 	Code      int    `json:"code"` // that the handler has chosen; 0: that of the kind
 	Message   string `json:"message"`
 	Traceback string `json:"traceback"` // for whoever runs the function, not for its caller
+
+	RetryAfter time.Duration `json:"-"` // of an overloaded service
 }
 
 func (f *Failure) Error() string { return f.Message }
 func (f *Failure) Unwrap() error { return f.Kind }
 
 // Errorf makes an error of this kind.
-func (k Kind) Errorf(format string, args ...any) error {
+func (k Kind) Errorf(format string, args ...any) error { return k.failure(format, args...) }
+
+func (k Kind) failure(format string, args ...any) *Failure {
 	return &Failure{Kind: k, Message: fmt.Sprintf(format, args...)}
 }
 

@@ -44,11 +44,22 @@ type loaded struct {
 	Missing   []string  `json:"missing"` // packages that a web application needs around it
 	Socket    string    `json:"socket"`  // where a web application listens
 	Secret    string    `json:"secret"`  // without which it takes no request
+	Sticky    bool      `json:"sticky"`  // a web application that keeps the state of its visitors
+	Tracks    bool      `json:"tracks"`  // the host has the method finish
+	Batches   bool      `json:"batches"` // the code forms batches, so the host wants to hear of callers that leave
 	Failure   *Failure  `json:"failure"`
 }
 
-// load makes a host and calls its method inspect, or start: then it is ready for requests.
-func (j *job) load(ctx context.Context, spec pool.Spec, method string) (*host, error) {
+// missingPackages is the failure of a web application that lacks the packages of its server.
+type missingPackages struct {
+	*Failure
+	names []string
+}
+
+func (m *missingPackages) Unwrap() error { return m.Failure }
+
+// load makes a host and calls its method inspect, or start, or both: after start it is ready for requests.
+func (j *job) load(ctx context.Context, spec pool.Spec, methods ...string) (*host, error) {
 	h, err := j.create(ctx, spec)
 	if err != nil {
 		return nil, err
@@ -56,22 +67,27 @@ func (j *job) load(ctx context.Context, spec pool.Spec, method string) (*host, e
 	limit := seconds(j.f.Service.InitTimeout)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	ref := h.Call(context.WithoutCancel(ctx), method)
-	defer ref.Release()
-	switch h.loaded, err = yr.Get[loaded](ctx, ref); {
-	case err != nil && ctx.Err() != nil:
-		err = InitTimeout.Errorf("loading and initializing %s took longer than %v; raise the initializer's timeout, or see `yr logs %s`", j.f.URN, limit, h.ID())
-	case err != nil:
-		err = Lost.Errorf("an instance of %s ended while it started: %s", j.f.URN, core.Reason(err))
-	case h.Failure != nil:
-		err = h.Failure
-	default:
-		if err = j.s.locate(ctx, h); err == nil {
-			return h, nil
+	for _, method := range methods {
+		ref := h.Call(context.WithoutCancel(ctx), method)
+		h.loaded, err = yr.Get[loaded](ctx, ref)
+		switch ref.Release(); {
+		case err != nil && ctx.Err() != nil:
+			err = InitTimeout.Errorf("loading and initializing %s took longer than %v; raise the initializer's timeout, or see `yr logs %s`", j.f.URN, limit, h.ID())
+		case err != nil:
+			err = Lost.Errorf("an instance of %s ended while it started: %s", j.f.URN, core.Reason(err))
+		case h.Failure != nil:
+			err = h.Failure
+		case method == "inspect" && len(h.Missing) > 0:
+			err = &missingPackages{LoadFailed.failure("a web application needs the packages %v; add them to pip", h.Missing), h.Missing}
+		default:
+			err = j.s.locate(ctx, h)
+		}
+		if err != nil {
+			j.s.working.Go(func() { h.Stop(j.s.life) })
+			return nil, err
 		}
 	}
-	j.s.working.Go(func() { h.Stop(j.s.life) })
-	return nil, err
+	return h, nil
 }
 
 func (j *job) create(ctx context.Context, spec pool.Spec) (*host, error) {

@@ -28,6 +28,10 @@ type instance struct {
 
 	used     int         // slots, of requests and of sessions
 	deadline *time.Timer // of a retired one
+	broken   bool        // it is dead or stuck
+
+	token   string    // of a web application, see Affinity
+	visited time.Time // by the last request with an affinity; zero: they do not keep it
 }
 
 func (p *line) newInstance() *instance {
@@ -59,10 +63,15 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 // Started implements pool.Host.
 func (in *instance) Started(err error) {
 	p, d, s, now := in.p, &in.p.demand, in.job.s, time.Now()
-	d.Crowded = time.Time{}
+	if d.Crowded = (time.Time{}); in.job == p.v.job {
+		p.v.hasTrial = false
+	}
 	switch {
 	case err == nil:
-		d.Failures = 0
+		if d.Failures = 0; in.Secret != "" {
+			in.token = tokenOf(in.host)
+			s.byToken[in.token] = in
+		}
 		d.Need(now, len(p.Ready))
 		s.startsOf(p.v.urn).add(now.Sub(in.Born))
 		p.dispatch(now)
@@ -98,6 +107,7 @@ func (in *instance) Gone(why error) {
 	if in.deadline != nil {
 		in.deadline.Stop()
 	}
+	in.forgetAffinity()
 	if errors.Is(why, yr.InstanceExited) || errors.Is(why, yr.Communication) {
 		in.job.s.opt.Log.Warn().Str("function", in.job.f.URN).Err(why).Msg("an instance of a service has ended")
 	}
@@ -114,6 +124,7 @@ func (in *instance) take(slots int) {
 func (s *Services) discard(in *instance, stuck *pin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	in.broken = true
 	if in.Retire(); stuck != nil {
 		stuck.drop()
 	}

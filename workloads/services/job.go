@@ -46,6 +46,10 @@ func (j *job) spec(key Pool, apart bool) (pool.Spec, error) {
 		return s, LoadFailed.Errorf("%s has the runtime %s; services run in Python, Java and C++ (%s)", f.URN, f.Runtime, core.RuntimeProgram)
 	case f.Service.Sessions && !j.class.sessions:
 		return s, LoadFailed.Errorf("%s has enableAgentSession, which only handlers in Python and Java can use; register it without", f.URN)
+	case f.Service.Command != "" && s.Language != yr.Python:
+		return s, LoadFailed.Errorf("%s has a command and the runtime %s; a Python worker supervises commands, so leave the runtime out", f.URN, f.Runtime)
+	case f.Service.Command != "":
+		s.Module, s.Args = "yr._service.command", []any{f.Service.Command, f.Service.ReadyPath, !f.Service.NoPort}
 	case s.Language == yr.Python:
 		s.Args = []any{o.Runtime, o.RuntimeEnv, f.Service.Concurrency}
 	case s.Language == yr.Cpp:
@@ -74,7 +78,7 @@ func environment(u core.URN, f *core.Function) map[string]string {
 // options are those of an instance of a pool.
 func (j *job) options(key Pool, spread bool) (o yr.InvokeOptions, err error) {
 	f := j.f
-	label := "service=" + strings.ReplaceAll(f.URN, ":", "/")
+	label := core.ServiceLabel + strings.ReplaceAll(f.URN, ":", "/")
 	o = yr.InvokeOptions{
 		CPU: max(cmp.Or(key.CPU, f.CPU), pool.LeastCPU), Memory: max(cmp.Or(key.Memory, f.Memory), pool.LeastMemory), CustomResources: maps.Clone(f.Resources),
 		Runtime: f.Runtime, RuntimeEnv: map[string]any{}, Labels: []string{label},

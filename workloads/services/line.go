@@ -27,8 +27,10 @@ type line struct {
 
 	turn           int // of a round robin
 	queue          []*Request
-	queuedSessions int       // requests of sessions in it
-	excused        time.Time // until when it waited for the first instance to be made
+	queuedSessions int                  // requests in it that have a session or an affinity
+	moved          time.Time            // when the queue last moved, or could be expected to
+	ending         int                  // running requests that are not endless
+	byKey          map[string]*instance // see Affinity.Key
 	pins           map[string]*pin
 
 	demand core.Demand // Used, and what is remembered, are always true; scale fills in the rest
@@ -45,6 +47,9 @@ func (p *line) scale(now time.Time) {
 	d.Bounds, _ = v.bounds(p.key.Label)
 	if p.key != (Pool{Label: p.key.Label}) {
 		d.Min = 0
+	}
+	if p.key == (Pool{}) && v.hasTrial && !v.foreign {
+		d.Min = max(d.Min, 1)
 	}
 	d.Max = max(0, d.Max-(v.held[p.key.Label]-d.Ready-d.Starting))
 	if d.Ready == 0 && d.Wanted > 0 && d.Max == 0 && v.makeWay(p.key.Label) {
@@ -66,7 +71,7 @@ func (p *line) reset(letGo func(*instance)) {
 }
 
 func (p *line) unused(now time.Time) bool {
-	return len(p.Ready)+len(p.Starting)+len(p.queue)+len(p.pins)+p.demand.Min == 0 &&
+	return len(p.Ready)+len(p.Starting)+len(p.queue)+len(p.pins)+len(p.byKey)+p.demand.Min == 0 &&
 		(p.demand.Failures == 0 || now.Sub(p.demand.Failed) > failureMemory)
 }
 

@@ -11,15 +11,8 @@ import (
 	core "yr/pkg/yr"
 )
 
-// The bounds of what waits for one version of a function.
-const (
-	MaxQueue      = 1000
-	MaxQueueBytes = 256 << 20
-
-	queueTimeout   = 20 * time.Second
-	fullTimeout    = 10 * time.Second // when no instance may be added
-	PatientTimeout = time.Hour
-)
+// MaxQueueBytes bounds the events that wait for one version of a function.
+const MaxQueueBytes = 256 << 20
 
 // Request is one call of a function.
 type Request struct {
@@ -28,9 +21,11 @@ type Request struct {
 	URN       core.URN
 	Function  *core.Function `json:"-"` // as Route has found it
 
-	Pool    Pool
-	Session Session
-	Patient bool // nobody waits for the answer, so it may wait up to PatientTimeout for its turn
+	Pool     Pool
+	Session  Session
+	Affinity Affinity `json:"-"`
+	Endless  bool     `json:"-"` // a WebSocket, which may hold its slot for good
+	Patient  bool     // nobody waits for the answer, so it may wait up to PatientTimeout for its turn
 
 	Properties []byte `json:"-"` // lines of "name:value", for the handler's context
 	Event      []byte `json:"-"` // JSON
@@ -88,9 +83,8 @@ func (s *Services) admit(r *Request, now time.Time) (*line, error) {
 	if p.place(r, now) { // it overtakes nobody: whoever could have had the slot was given it
 		return nil, nil
 	}
-	if v.queued >= MaxQueue || v.queuedBytes+len(r.Event) > MaxQueueBytes {
-		return nil, QueueFull.Errorf("%d requests with %d MiB wait for %s, and no more may: %s. Try again later, or raise maxInstance or concurrentNum",
-			v.queued, v.queuedBytes>>20, r.URN, p.obstacle())
+	if err := p.refuseAtOnce(r); err != nil {
+		return nil, err
 	}
 	if len(p.queue) == 0 {
 		p.demand.QueuedSince = now
@@ -105,7 +99,7 @@ func (s *Services) admit(r *Request, now time.Time) (*line, error) {
 func (p *line) count(r *Request, n int) {
 	p.v.queued += n
 	p.v.queuedBytes += n * len(r.Event)
-	if r.Session.ID != "" {
+	if r.Session.ID != "" || r.Affinity != (Affinity{}) {
 		p.queuedSessions += n
 	}
 }
@@ -118,12 +112,14 @@ func (p *line) place(r *Request, now time.Time) bool {
 		}
 		r.in = r.pin.in
 	} else {
-		if r.in = p.pick(1); r.in == nil {
+		if r.in = p.pickFor(r, now); r.in == nil {
 			return false
 		}
 		r.in.take(1)
 	}
-	r.since = now
+	if r.since, p.moved = now, now; !r.Endless {
+		r.in.p.ending++
+	}
 	r.in.Begin()
 	r.in.Use() // its pool has it, or another request
 	p.v.running[r] = struct{}{}
@@ -139,7 +135,15 @@ func (s *Services) release(r *Request) {
 	defer s.mu.Unlock()
 	now, in, p := time.Now(), r.in, r.in.p
 	delete(p.v.running, r)
-	p.demand.Took(now, now.Sub(r.since))
+	if r.Endless {
+		p.demand.Need(now, (p.demand.Used+p.demand.Concurrency-1)/p.demand.Concurrency)
+	} else {
+		p.ending--
+		p.demand.Took(now, now.Sub(r.since))
+	}
+	if !in.visited.IsZero() {
+		in.visited = now
+	}
 	in.End(now, now.Sub(r.since))
 	if r.pin != nil {
 		r.pin.leave(now)
@@ -192,32 +196,11 @@ func (p *line) wanted() int {
 		if id := r.Session.ID; !seen[id] && p.pins[id] == nil {
 			seen[id] = true
 			slots += r.Session.slots(&p.v.f.Service)
+		} else if id == "" && r.Affinity != (Affinity{}) && p.boundTo(r) == nil {
+			slots++
 		}
 	}
 	return slots
-}
-
-// expireQueue refuses those who have waited too long. The time does not count in which the
-// first instance installs packages or runs its initializer: that has bounds of its own.
-func (p *line) expireQueue(now time.Time) {
-	if len(p.Ready) == 0 && slices.ContainsFunc(p.Starting, func(in *instance) bool { return now.Sub(in.Born) > placeTimeout }) {
-		p.excused = now
-	}
-	kind, limit := Waited, queueTimeout
-	if len(p.Ready) >= p.demand.Max {
-		kind, limit = AtMost, fullTimeout
-	}
-	if now.Sub(p.excused) < limit {
-		return
-	}
-	p.remove(func(r *Request) (bool, error) {
-		waited := now.Sub(r.since)
-		if waited < limit || r.Patient && waited < PatientTimeout {
-			return false, nil
-		}
-		return true, kind.Errorf("the request has waited %v for %s, and did not run: %s. Try again later, or give the function more room",
-			waited.Round(time.Second), r.URN, p.obstacle())
-	})
 }
 
 // obstacle says why there is a queue.

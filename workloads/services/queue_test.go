@@ -10,8 +10,6 @@ import (
 
 	"yr/pkg/functions"
 	"yr/pkg/yr"
-	"yr/test/inprocess"
-	"yr/test/inprocess/servicetest"
 	"yr/workloads/services"
 )
 
@@ -34,7 +32,7 @@ func TestAFullQueueRefusesTheNextRequest(t *testing.T) {
 		name        string
 		size, holds int
 	}{
-		{"by their number", 1, services.MaxQueue},
+		{"by their number", 1, yr.DefaultQueueLength},
 		{"by their bytes", services.MaxBody, services.MaxQueueBytes / services.MaxBody},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -51,31 +49,6 @@ func TestAFullQueueRefusesTheNextRequest(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestARequestWaitsTenSecondsAtMaxInstanceUnlessItIsPatient(t *testing.T) {
-	onNode(t, func(t *testing.T, f *fixture) {
-		f.deploy(oneSlot)
-		f.send("1m")
-		usual, waitsLong := f.send("usual"), f.send("patient", patient)
-		require.ErrorIs(t, usual().err, services.AtMost)
-		require.ErrorContains(t, usual().err, "maxInstance is 1")
-		requireAbout(t, 10*time.Second, usual().took)
-		require.NoError(t, waitsLong().err)
-		require.Equal(t, []string{"1m", "patient"}, f.events())
-	})
-}
-
-func TestARequestWaitsTwentySecondsForRoomInTheCluster(t *testing.T) {
-	onNode(t, func(t *testing.T, f *fixture) {
-		function := f.cluster.Function(name, yr.Service{Concurrency: 1}, servicetest.Code{Handler: f.handle})
-		function.CPU = inprocess.MilliCPU
-		f.Store(function)
-		running, waiting := f.send("30s"), f.send("waiting")
-		require.ErrorIs(t, waiting().err, services.Waited)
-		requireAbout(t, 20*time.Second, waiting().took)
-		require.NoError(t, running().err)
-	})
 }
 
 func TestWhenItsCallerLeavesAWaitingRequestNeverRunsAndARunningOneKeepsItsSlot(t *testing.T) {

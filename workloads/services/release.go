@@ -69,27 +69,41 @@ func (j *job) adopt(ctx context.Context, spec pool.Spec) *host {
 	return nil
 }
 
-// Check loads the code of a function that need not be registered, and notes in f what it is. A web application is
-// given the packages of its server, where they are missing. If f is to replace a function, it is also started as it will be.
+// Check starts a function that need not be registered, as it will run, and notes in f what it is. A web application is
+// given the packages of its server, where they are missing. The instances wait for Serve.
 func (s *Services) Check(ctx context.Context, f *core.Function) (warning string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
-	found, err := s.inspect(ctx, *f)
-	if err == nil && len(found.Missing) > 0 {
-		f.Pip = slices.Concat(f.Pip, found.Missing)
-		found, err = s.inspect(ctx, *f)
+	found, warning, err := s.rehearse(ctx, *f)
+	if missing, ok := errors.AsType[*missingPackages](err); ok {
+		f.Pip = slices.Concat(f.Pip, missing.names)
+		found, warning, err = s.rehearse(ctx, *f)
 	}
-	f.Service.Interface, f.Service.Runtime = found.Interface, found.Runtime
-	if u, _ := core.ParseURN(f.URN); err != nil || s.opt.Registry.Get(u) == nil {
-		return "", err
-	}
-	return s.rehearse(ctx, *f)
+	f.Service.Interface, f.Service.Runtime, f.Service.Sticky = found.Interface, found.Runtime, found.Sticky
+	return warning, err
 }
 
+// Serve takes over the instances that Check has started, now that the function is stored. If another node has the
+// function's queue, that one does so.
+func (s *Services) Serve(f *core.Function) {
+	u, _ := core.ParseURN(f.URN)
+	if f = s.opt.Registry.Get(u); f == nil || f.Kind != core.KindService || s.owners.Of(u.Draft(), time.Now()).Node != s.opt.Member.Node {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := s.versions[u] != nil
+	if v, err := s.version(u, f); err == nil {
+		v.hasTrial = v.hasTrial || !known
+		v.tend(time.Now())
+	}
+}
+
+// inspect loads the code without the function's resources, which the running release may hold.
 func (s *Services) inspect(ctx context.Context, f core.Function) (loaded, error) {
-	f.Service, f.CPU, f.Memory, f.Resources = f.Service.WithDefaults(), 0, 0, nil // the running revision may hold the only card
-	h, _, err := s.newJob(&f).try(ctx, "inspect", queueTimeout)
+	f.CPU, f.Memory, f.Resources = 0, 0, nil
+	h, _, err := s.newJob(&f).try(ctx, stalledTimeout, "inspect")
 	if err != nil {
 		return loaded{}, err
 	}
@@ -97,17 +111,17 @@ func (s *Services) inspect(ctx context.Context, f core.Function) (loaded, error)
 	return h.loaded, nil
 }
 
-// rehearse starts a release with its resources, initializer and lifespan while the one before it serves. If that has
-// instances, the new ones are left for the owner, who then needs no time to change over.
-func (s *Services) rehearse(ctx context.Context, f core.Function) (warning string, failure error) {
+// rehearse starts a release with its resources, initializer and lifespan while the one before it serves. The instances
+// are left for the owner, who then needs no time to change over.
+func (s *Services) rehearse(ctx context.Context, f core.Function) (found loaded, warning string, failure error) {
 	f.Service = f.Service.WithDefaults()
-	j := s.newJob(&f)
-	running, _ := s.opt.Workers.Find(ctx, j.group())
+	u, _ := core.ParseURN(f.URN)
+	j, first := s.newJob(&f), s.opt.Registry.Get(u) == nil
 	hosts, errs := make([]*host, max(1, f.Service.Instances.Min)), make(chan error)
 	var spec pool.Spec
 	for i := range hosts {
 		go func() {
-			h, made, err := j.try(ctx, "start", time.Second)
+			h, made, err := j.try(ctx, time.Second, "inspect", "start")
 			if hosts[i] = h; i == 0 {
 				spec = made
 			}
@@ -115,31 +129,37 @@ func (s *Services) rehearse(ctx context.Context, f core.Function) (warning strin
 		}()
 	}
 	for range hosts {
-		if err := <-errs; errors.Is(err, yr.ResourceNotEnough) { // the release before it may hold the cards, and must end first
+		switch err := <-errs; {
+		case first && (errors.Is(err, yr.ResourceNotEnough) || errors.Is(err, BadResources)): // a node may be added later
+			warning = "no instance can start now, so requests wait or fail until a node has its resources: " + core.Reason(err)
+		case errors.Is(err, yr.ResourceNotEnough): // the release before it may hold the cards, and must end first
 			warning = "the new release found no room to start beside the old one, so requests wait while it starts, and `yr rollback` helps if it does not: " + core.Reason(err)
-		} else if err != nil {
+		case err != nil:
 			failure = err
 		}
 	}
 	for _, h := range slices.DeleteFunc(hosts, func(h *host) bool { return h == nil }) {
-		if failure == nil && len(running)+f.Service.Instances.Min > 0 && j.publish(ctx, h, spec, onTrial) == nil {
+		if found = h.loaded; failure == nil && j.publish(ctx, h, spec, onTrial) == nil {
 			h.Release(false)
 		} else {
 			h.Stop(ctx)
 		}
 	}
-	return warning, failure
+	if failure == nil && found.Interface == "" {
+		found, failure = s.inspect(ctx, f)
+	}
+	return found, warning, failure
 }
 
 // try makes an instance that no queue wants. It does not wait for CPU and memory, and for other room only so long.
-func (j *job) try(ctx context.Context, method string, patience time.Duration) (*host, pool.Spec, error) {
+func (j *job) try(ctx context.Context, patience time.Duration, methods ...string) (*host, pool.Spec, error) {
 	spec, err := j.spec(Pool{}, j.f.Service.Instances.Min > 1)
 	if err != nil {
 		return nil, spec, err
 	}
 	spec.Overcommit = j.s.opt.Member.Node
 	for begun := time.Now(); ; {
-		h, err := j.load(ctx, spec, method)
+		h, err := j.load(ctx, spec, methods...)
 		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > patience || !ownership.Pause(ctx, tendEvery) {
 			return h, spec, err
 		}

@@ -102,3 +102,33 @@ func TestAFunctionHasOneOwnerAndItsMinimumMovesWhenThatStops(t *testing.T) {
 		require.Equal(t, 1, other.Views()[0].Instances)
 	})
 }
+
+func TestTheInstanceOfAFirstCheckGoesOnToServe(t *testing.T) {
+	onNode(t, func(t *testing.T, f *fixture) {
+		starts, code := 0, newRelease
+		code.Initializer = func(*inprocess.Worker) error { starts++; return nil }
+		release := f.cluster.Function(name, yr.Service{IdleTime: 300}, code)
+		_, err := f.Check(t.Context(), release)
+		require.NoError(t, err)
+		f.Serve(f.Store(release))
+		advance(200 * time.Second)
+		require.Equal(t, "new", f.call("").body)
+		require.Equal(t, 1, starts)
+		advance(310 * time.Second)
+		require.Zero(t, f.Agent.Workers())
+	})
+}
+
+func TestAServiceWithoutInstancesShowsItsLastFailures(t *testing.T) {
+	onNode(t, func(t *testing.T, f *fixture) {
+		f.deploy(yr.Service{})
+		f.Owners().Of(draft, time.Now())
+		for _, id := range []string{"1", "2", "3", "4", "5", "6"} {
+			f.Failed(&services.Request{ID: id, URN: draft}, "", &services.Failure{Kind: services.Raised, Message: "no stock", Traceback: "line 3"})
+		}
+		f.Failed(&services.Request{ID: "7", URN: draft}, "", services.CallerGone)
+		failures := f.view().Failures
+		require.Len(t, failures, 5)
+		require.Equal(t, yr.ServiceFailure{Request: "6", At: time.Now(), Message: "no stock", Traceback: "line 3"}, failures[0])
+	})
+}

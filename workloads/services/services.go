@@ -60,13 +60,14 @@ type Services struct {
 	pins     uint64          // the number of the last; those of an earlier owner are less
 	failed   []failedRequest // the last requests that did
 	started  map[core.URN]*starts
+	byToken  map[string]*instance
 }
 
 // New makes Services that take requests, and begin to keep time with Open.
 func New(opt Options) *Services {
 	s := &Services{
 		opt: opt, wake: make(chan struct{}, 1), taken: make(chan struct{}, 1), pins: uint64(time.Now().UnixMicro()),
-		versions: map[core.URN]*version{}, started: map[core.URN]*starts{},
+		versions: map[core.URN]*version{}, started: map[core.URN]*starts{}, byToken: map[string]*instance{},
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.owners = ownership.NewTable(opt.Member, ownership.TableOptions[core.URN]{

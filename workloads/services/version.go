@@ -10,11 +10,12 @@ import (
 
 // version is a version of a function while it has instances or requests.
 type version struct {
-	s       *Services
-	urn     core.URN
-	f       *core.Function // as it is now
-	job     *job           // of that revision
-	foreign bool           // another node has become the owner
+	s        *Services
+	urn      core.URN
+	f        *core.Function // as it is now
+	job      *job           // of that revision
+	foreign  bool           // another node has become the owner
+	hasTrial bool           // Check has left an instance, which is adopted although no request waits
 
 	lines map[Pool]*line
 	held  map[string]int // instances that are ready or starting, by label
@@ -51,7 +52,7 @@ func (v *version) follow() error {
 	}
 	changed := f.Revision != v.f.Revision
 	if v.f = f; changed {
-		v.job = v.s.newJob(f)
+		v.job, v.hasTrial = v.s.newJob(f), f.Service.Interface != ""
 		for _, p := range v.lines {
 			p.reset((*instance).Retire)
 		}
@@ -96,7 +97,7 @@ func (v *version) makeWay(label string) bool {
 func (v *version) line(key Pool) *line {
 	p := v.lines[key]
 	if p == nil {
-		p = &line{v: v, key: key, pins: map[string]*pin{}}
+		p = &line{v: v, key: key, pins: map[string]*pin{}, byKey: map[string]*instance{}}
 		p.Pool = pool.NewPool(&v.s.kind, p.newInstance)
 		p.demand.Concurrency = v.f.Service.Concurrency
 		v.lines[key] = p
@@ -112,7 +113,7 @@ func (v *version) tend(now time.Time) {
 		v.foreign = owner != v.s.opt.Member.Node
 	}
 	warm := func(label string) {
-		if b, _ := v.bounds(label); b.Min > 0 {
+		if b, _ := v.bounds(label); b.Min > 0 || v.hasTrial && label == "" {
 			v.line(Pool{Label: label})
 		}
 	}
@@ -122,6 +123,7 @@ func (v *version) tend(now time.Time) {
 	}
 	for key, p := range v.lines {
 		p.expirePins(now)
+		p.expireVisits(now)
 		p.dispatch(now)
 		if p.expireQueue(now); v.foreign && len(p.queue) == 0 {
 			p.reset((*instance).Release)

@@ -30,12 +30,46 @@ func (s *Services) Views() (views []core.ServiceView) {
 				view.Reason = p.Failure.Error()
 			}
 		}
+		view.Failures = s.failuresOf(v.urn)
 		views = append(views, view)
+	}
+	seen := map[core.URN]bool{}
+	for _, failed := range s.failed { // a service that fails has often no instance
+		u := failed.urn
+		if seen[u] || s.versions[u] != nil || time.Since(failed.at) > failureMemory {
+			continue
+		}
+		seen[u] = true
+		if f := s.opt.Registry.Get(u); f != nil && s.owners.Known(u.Draft()).Node == s.opt.Member.Node {
+			view := f.AtRest()
+			view.Failures = s.failuresOf(u)
+			views = append(views, view)
+		}
 	}
 	return views
 }
 
+// shownFailures is how many of them the view of a service has.
+const shownFailures = 5
+
+func (s *Services) failuresOf(u core.URN) (list []core.ServiceFailure) {
+	for _, f := range slices.Backward(s.failed) {
+		if f.urn != u || errors.Is(f.err, CallerGone) || errors.Is(f.err, BadRequest) {
+			continue
+		}
+		shown := core.ServiceFailure{Request: f.id, At: f.at, Message: f.err.Error()}
+		if failure, ok := errors.AsType[*Failure](f.err); ok {
+			shown.Traceback = failure.Traceback
+		}
+		if list = append(list, shown); len(list) == shownFailures {
+			break
+		}
+	}
+	return list
+}
+
 type failedRequest struct {
+	urn                 core.URN
 	id, trace, instance string
 	at                  time.Time
 	err                 error
@@ -45,7 +79,7 @@ type failedRequest struct {
 func (s *Services) Failed(r *Request, instance string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.failed = append(s.failed[max(0, len(s.failed)-keptFailures+1):], failedRequest{r.ID, r.Trace, instance, time.Now(), err})
+	s.failed = append(s.failed[max(0, len(s.failed)-keptFailures+1):], failedRequest{r.URN, r.ID, r.Trace, instance, time.Now(), err})
 }
 
 // Why explains a request that waits, runs or has failed, by its id or its trace; or a

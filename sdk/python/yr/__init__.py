@@ -133,6 +133,8 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "AlarmInfo": ("yr.metrics", "AlarmInfo"),
     "AlarmSeverity": ("yr.metrics", "AlarmSeverity"),
     "trace": ("yr.trace", None),
+    # Request batching
+    "batch": ("yr.batching", "batch"),
     # Durable tasks
     "tasks": ("yr.tasks", None),
     "task": ("yr.tasks", "task"),
@@ -160,6 +162,7 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
 
 # `from yr import *` leaves out what openYuanrong's leaves out.
 _NOT_IN_STAR = {
+    "batch",
     "tasks",
     "task",
     "step",
@@ -248,6 +251,7 @@ if TYPE_CHECKING:
         resources as resources,
         wait as wait,
     )
+    from yr.batching import batch as batch
     from yr.checkpoint import (
         SnapstartInfo as SnapstartInfo,
         SnapstartResponse as SnapstartResponse,

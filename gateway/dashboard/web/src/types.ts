@@ -53,6 +53,8 @@ export type Service = {
   running: number;
   queued: number;
   reason?: string;
+  url?: string;
+  failures?: { request: string; at: string; message: string; traceback?: string }[];
 };
 
 export type Load = { rate: number; errors: number; p50: number; p99: number };

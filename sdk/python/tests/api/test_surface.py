@@ -25,6 +25,7 @@ NAMES = """
 # Durable tasks, which are yr's own
 - tasks                         module
 - task                          function
+- batch                         function  function=None, max_size=32, max_wait=0.005, split=False
 - step                          function  function=None
 # Objects
   put                           function  obj, create_param=CreateParam()

@@ -20,7 +20,7 @@ class VisitorLeft(BrokenPipeError):
         super().__init__("the visitor has left")
 
 
-def _gone(send: Any) -> bool:
+def has_left(send: Any) -> bool:
     """ASGI tells it only through ``receive``, whose messages are the application's; uvicorn's request knows."""
     return bool(getattr(getattr(send, "__self__", None), "disconnected", False))
 
@@ -35,7 +35,7 @@ def of_asgi(app: App) -> App:
             nonlocal sized, since
             if isinstance(headers := message.get("headers"), (list, tuple)):
                 sized = any(name.lower() == b"content-length" for name, _ in headers)
-            elif not sized and message.get("more_body") and _gone(send):
+            elif not sized and message.get("more_body") and has_left(send):
                 since = since or time.monotonic()
                 if time.monotonic() - since > LINGER:
                     raise VisitorLeft
@@ -82,7 +82,7 @@ def of_wsgi(app: App, adapt: Callable[[App], App]) -> App:
                 raise VisitorLeft
             return message
 
-        scope[_GONE] = lambda: _gone(send)
+        scope[_GONE] = lambda: has_left(send)
         await adapted(scope, receive_or_raise, send)
 
     return serve

@@ -19,7 +19,7 @@ _FORMS = "a handler takes (event, context), a web application (scope, receive, s
 def load(entry: str) -> tuple[Callable[..., Any], str]:
     """The code that an entry names, and its interface. A factory is called, with the literals in ``name(...)``."""
     name, called, arguments = entry.partition("(")
-    code = find(name)
+    code = _served(find(name))
     interface = None if called else _interface(code)
     if interface:
         return code, interface
@@ -27,12 +27,30 @@ def load(entry: str) -> tuple[Callable[..., Any], str]:
         raise Failure("load", f"{name} takes {deferred.signature(code, follow_wrapped=False)}; {_FORMS}")
     args, kwargs = _literals(entry, arguments or ")")
     try:
-        made = code(*args, **kwargs)
+        made = _served(code(*args, **kwargs))
     except BaseException as e:
         raise Failure("load", f"{name} was called as the factory of an application, and failed: {located(e)}") from e
     if not callable(made) or not (interface := _interface(made)):
         raise Failure("load", f"{name} was called as a factory, and returned a {type(made).__name__}; {_FORMS}")
     return made, interface
+
+
+def _served(code: Any) -> Any:
+    """Return the ASGI application of a Gradio interface, which is callable but no handler; else the code."""
+    gradio = sys.modules.get("gradio")
+    if gradio is None or not isinstance(code, getattr(gradio, "Blocks", ())):
+        return code
+    try:
+        return gradio.mount_gradio_app(importlib.import_module("fastapi").FastAPI(openapi_url=None), code, path="")
+    except Exception as e:
+        raise Failure("load", f"the Gradio interface cannot be served: {located(e)}") from e
+
+
+def has_gradio(app: Any) -> bool:
+    """Say whether a Gradio interface is mounted in an application. Its queue is in the memory of one instance."""
+    routes = getattr(app, "routes", None) if "gradio" in sys.modules else None
+    mounted = [getattr(route, "app", None) for route in routes] if isinstance(routes, list) else []
+    return any(type(inner).__module__.startswith("gradio.") for inner in (app, *mounted))
 
 
 def find(name: str) -> Callable[..., Any]:

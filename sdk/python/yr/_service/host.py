@@ -7,8 +7,11 @@ import json
 import logging
 import os
 import sys
+import threading
 from collections.abc import Iterator
+from concurrent.futures import wait
 from contextlib import ExitStack
+from contextvars import ContextVar
 from types import CoroutineType, ModuleType
 from typing import Any, Callable
 
@@ -38,6 +41,8 @@ class Host:
         self._events: dict[str, Events] = {}
         self._server: web.Server | None = None
         self._started = False
+        self._requests: dict[str, threading.Event] = {}  # that run and may wait for a batch; set when the caller leaves
+        self._caller_left: ContextVar[Callable[[], bool] | None] | None = None  # if the code forms batches
         self._found: dict[str, Any] | None = None
         self._main = MainThread()
         _options.inherited.update(runtime=runtime, runtime_env=runtime_env)
@@ -66,7 +71,8 @@ class Host:
         self._main.shares_loop = interface == entries.ASGI or inspect.iscoroutinefunction(self._handler)
         missing = [] if interface == entries.EVENT else web.missing(interface)
         runtime = f"python{sys.version_info.major}.{sys.version_info.minor}"
-        return {"interface": interface, "missing": missing, "node": os.environ["NODE_ID"], "runtime": runtime}
+        found = {"interface": interface, "missing": missing, "node": os.environ["NODE_ID"], "runtime": runtime}
+        return {**found, "sticky": entries.has_gradio(self._handler)}
 
     def start(self) -> dict[str, Any]:
         """Load the code, and make it ready for requests."""
@@ -75,9 +81,13 @@ class Host:
             return found
         try:
             self._initialize()
-            if found["interface"] != entries.EVENT:
+            self._caller_left = getattr(sys.modules.get("yr.batching"), "caller_left", None)
+            if found["interface"] == entries.EVENT:
+                found["batches"] = self._caller_left is not None
+            else:
                 self._server = web.Server(self._handler, found["interface"], self._concurrency, self._main)
-                found.update(socket=self._server.name, secret=self._server.secret)
+                self._server.caller_left = self._caller_left
+                found.update(socket=self._server.name, secret=self._server.secret, tracks=True)
         except Failure as failure:
             return {"failure": failure.report()}
         self._started = True
@@ -126,6 +136,10 @@ class Host:
             if session := self._sessions.get(wishes["session"]):
                 context._session = session
                 around.enter_context(session.request(report))
+            if self._caller_left is not None:
+                left = self._requests[wishes["id"]] = threading.Event()
+                around.callback(self._requests.pop, wishes["id"], None)
+                around.callback(self._caller_left.reset, self._caller_left.set(left.is_set))
             if wishes["tail"]:
                 around.enter_context(tail(report))
             try:
@@ -153,9 +167,18 @@ class Host:
             del self._events[wishes["id"]]
 
     def abandon(self, request: str) -> None:
-        """The client of a stream has gone."""
+        """The client of a stream, or of a request that may wait for a batch, has gone."""
         if events := self._events.get(request):
             events.abandoned = True
+        if left := self._requests.get(request):
+            left.set()
+
+    def finish(self, request: str, seconds: float) -> None:
+        """Return when the web application has finished a request, or after so many seconds."""
+        assert self._server is not None
+        waiting = self._main.start(self._server.finished(request.encode()))
+        wait([waiting], seconds)
+        waiting.cancel()
 
     def relay(self, name: str, version: str, headers: dict[str, str], body: str) -> Any:
         """Call another function for a handler."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import hmac
 import importlib
 import importlib.util
@@ -9,6 +10,7 @@ import os
 import socket
 from concurrent.futures import wait
 from contextlib import suppress
+from contextvars import ContextVar
 from functools import partial
 from typing import Any, Callable
 
@@ -20,6 +22,8 @@ from .failure import Failure, located
 from .mainthread import MainThread
 
 HEADER = b"x-yr-app"  # "SECRET PREFIX CLIENT"
+REQUEST_HEADER = b"x-yr-request"  # the ID by which the daemon asks whether a request is finished
+ARRIVAL = 0.01  # seconds in which the event loop begins a request that has already been sent
 KEEP_ALIVE = 300  # seconds; longer than the daemon keeps a connection, so that none is closed under a request
 BACKLOG = 2048
 STARTED_EVERY = 0.002
@@ -39,6 +43,8 @@ class Server:
     """Runs on the main thread's loop from the start. If it ends by itself, as on SIGTERM, so does the process."""
 
     def __init__(self, app: Callable[..., Any], interface: str, concurrency: int, main: MainThread) -> None:
+        self.caller_left: ContextVar[Callable[[], bool] | None] | None = None  # see yr.batching
+        self._running: dict[bytes, asyncio.Event | None] = {}  # requests, and what waits for their end
         try:
             uvicorn = importlib.import_module("uvicorn")
             if interface == WSGI:
@@ -83,6 +89,13 @@ class Server:
         self._server.should_exit = True
         wait([self._serving], seconds)
 
+    async def finished(self, request: bytes) -> None:
+        """Return when the application does not run a request."""
+        await asyncio.sleep(ARRIVAL)
+        if request in self._running:
+            ended = self._running[request] = self._running[request] or asyncio.Event()
+            await ended.wait()
+
     async def _serve(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
         if scope["type"] == "lifespan":
             await self._live(scope, receive, send)
@@ -97,8 +110,17 @@ class Server:
         if headers.get(b"x-forwarded-proto") == b"https":
             scope["scheme"] += "s"
         span = tracing.of_traceparent(headers.get(b"traceparent", b"")) if tracing.on else b""
-        with suppress(departures.VisitorLeft), tracing.Scope(span):
-            await self._app(scope, receive, send)
+        if request := headers.get(REQUEST_HEADER, b""):
+            scope["headers"].remove((REQUEST_HEADER, request))
+            self._running[request] = None
+        if self.caller_left is not None:
+            self.caller_left.set(partial(departures.has_left, send))
+        try:
+            with suppress(departures.VisitorLeft), tracing.Scope(span):
+                await self._app(scope, receive, send)
+        finally:
+            if ended := self._running.pop(request, None):
+                ended.set()
 
     async def _live(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
         """Keep the reason of a startup that fails, which uvicorn only logs."""

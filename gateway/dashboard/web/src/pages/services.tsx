@@ -3,7 +3,24 @@ import { byTime, Chart, INTERVAL } from "../chart";
 import { count, duration, figure, percent, sum } from "../format";
 import { path, withQuery } from "../route";
 import type { List, Load, Service, ServiceLog, Traffic } from "../types";
-import { Ago, Begin, Card, type Column, Empty, Filter, Listing, Loaded, listURL, NodeLink, Page, State, Table, Why, WhyLink } from "../ui";
+import {
+  Ago,
+  Begin,
+  Card,
+  type Column,
+  Empty,
+  Filter,
+  Folded,
+  Listing,
+  Loaded,
+  listURL,
+  NodeLink,
+  Page,
+  State,
+  Table,
+  Why,
+  WhyLink,
+} from "../ui";
 
 const MINUTES = 15;
 
@@ -20,7 +37,14 @@ export function loadOf(traffic: Traffic[], urn: string): Load {
   };
 }
 
-const stateOf = (s: Service) => (s.instances > 0 ? "running" : s.reason ? "failing" : s.starting > 0 ? "starting" : "idle");
+/** A service is failing if its instances do not start, or if most requests of the last minute have failed. */
+function stateOf(s: Service, load: Load): string {
+  const failedLately = now() - Date.parse(s.failures?.[0]?.at ?? "") < 60_000;
+  if (load.rate > 0 ? load.errors > load.rate / 2 : failedLately) return "failing";
+  return s.instances > 0 ? "running" : s.reason ? "failing" : s.starting > 0 ? "starting" : "idle";
+}
+
+const reasonOf = (s: Service, load: Load) => s.reason ?? (stateOf(s, load) === "failing" ? s.failures?.[0]?.message : undefined);
 
 export function serviceColumns(traffic: Traffic[]): Column<Service>[] {
   const measure = (show: (l: Load) => string) => (s: Service) => {
@@ -31,8 +55,8 @@ export function serviceColumns(traffic: Traffic[]): Column<Service>[] {
     ["Service", (s) => <a href={serviceLink(s)}>{s.name}</a>],
     ["Version", (s) => s.version],
     ["Tenant", (s) => s.tenant],
-    ["State", (s) => <State state={stateOf(s)} />],
-    ["Why", (s) => s.reason, "text"],
+    ["State", (s) => <State state={stateOf(s, loadOf(traffic, s.urn))} />],
+    ["Why", (s) => reasonOf(s, loadOf(traffic, s.urn)), "text"],
     ["Instances", (s) => count(s.instances), "number"],
     ["Queued", (s) => count(s.queued), "number"],
     ["Requests/s", measure((l) => figure(l.rate)), "number"],
@@ -100,9 +124,17 @@ export function ServicePage({ tenant, name }: { tenant: string; name: string }) 
   const traffic = useQuery<List<Traffic>>(withQuery("/yr/v1/services/traffic", of));
   const logs = useQuery<List<ServiceLog>>(withQuery("/yr/v1/services/logs", { ...of, limit: 20 }), 10_000);
   const versions = services.data?.items.filter((s) => s.name === name);
+  const reason = versions?.map((s) => reasonOf(s, loadOf(traffic.data?.items ?? [], s.urn))).find(Boolean);
+  const failures = (versions ?? []).flatMap((s) => s.failures ?? []).sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  const url = (versions?.find((s) => s.version === "latest") ?? versions?.[0])?.url;
   return (
     <Page title={name} parent={["Services", "#/services"]}>
-      <Why state="failed" reason={versions?.find((s) => s.reason)?.reason} />
+      <Why state="failed" reason={reason} />
+      {url && (
+        <p>
+          URL: <code>{url}</code>
+        </p>
+      )}
       <Loaded query={traffic}>{({ items }) => <TrafficCharts traffic={items} />}</Loaded>
       <Card title="Versions">
         <Loaded query={services}>
@@ -120,6 +152,19 @@ export function ServicePage({ tenant, name }: { tenant: string; name: string }) 
           )}
         </Loaded>
       </Card>
+      {failures.length > 0 && (
+        <Card title="Last failures">
+          <Table
+            rows={failures}
+            id={(f) => f.request}
+            columns={[
+              ["When", (f) => <Ago time={f.at} />],
+              ["Why", (f) => <Folded text={`${f.message}\n${f.traceback ?? ""}`} />, "text"],
+              ["Request", (f) => <WhyLink id={f.request} />],
+            ]}
+          />
+        </Card>
+      )}
       <Card title="Logs of its instances">
         <Loaded query={logs}>
           {({ items }) => (

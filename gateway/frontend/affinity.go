@@ -1,0 +1,93 @@
+package frontend
+
+// How clients carry their session affinity: in a cookie, in a header of their own, or in MCP's session ID.
+
+import (
+	"net/http"
+	"strings"
+
+	"yr/pkg/yr"
+	"yr/workloads/services"
+)
+
+const (
+	affinityCookie = "yr-affinity"
+	// affinityHeader tells a client that the instance of its session has ended.
+	affinityHeader = "X-Yr-Affinity"
+	// The application makes the ID in mcpHeader. The client gets it with mcpMark and the token of the instance, so no node
+	// has to remember it.
+	mcpHeader = "Mcp-Session-Id"
+	mcpMark   = ".yr"
+)
+
+func usesCookie(s *yr.Service) bool {
+	return s.Affinity == yr.AffinityCookie || s.Affinity == "" && s.Sticky
+}
+
+func isToken(text string) bool {
+	return len(text) == services.TokenLength && strings.Trim(text, "0123456789abcdef") == ""
+}
+
+// cutToken splits a session ID of MCP.
+func cutToken(id string) (own, token string) {
+	if at := strings.LastIndex(id, mcpMark); at >= 0 && isToken(id[at+len(mcpMark):]) {
+		return id[:at], id[at+len(mcpMark):]
+	}
+	return id, ""
+}
+
+// readAffinity finds the affinity of a request for a web application.
+func readAffinity(r *http.Request, s *yr.Service) (a services.Affinity, _ error) {
+	if _, a.Token = cutToken(first(r.Header, mcpHeader)); a.Token != "" {
+		return a, nil
+	}
+	if name, ok := strings.CutPrefix(s.Affinity, yr.AffinityHeader); ok {
+		a.Key = r.Header.Get(name)
+	} else if usesCookie(s) {
+		if cookie, err := r.Cookie(affinityCookie); err == nil {
+			if a.Token = cookie.Value; !isToken(a.Token) {
+				return services.Affinity{}, badCookie.Errorf("the cookie %s is not one that yr has set; it is deleted, so send the request again", affinityCookie)
+			}
+		}
+	}
+	return a, nil
+}
+
+// setCookie sets the cookie for the application at root, or deletes it if token is empty.
+func setCookie(h http.Header, r *http.Request, root, token string) {
+	cookie := http.Cookie{Name: affinityCookie, Value: token, Path: root, HttpOnly: true, SameSite: http.SameSiteLaxMode} //nolint:gosec // also over HTTP
+	if cookie.Secure = first(r.Header, "X-Forwarded-Proto") == "https"; root == "" {
+		cookie.Path = "/"
+	}
+	if token == "" {
+		cookie.MaxAge = -1
+	}
+	h.Add("Set-Cookie", cookie.String())
+}
+
+// hideAffinity gives the application the session ID that it has made.
+func hideAffinity(out http.Header) {
+	if own, token := cutToken(first(out, mcpHeader)); token != "" {
+		out[mcpHeader] = []string{own}
+	}
+}
+
+// showAffinity gives the client the token of the instance that has answered.
+func (c *call) showAffinity(h http.Header, r *http.Request, app *services.App, root string) {
+	s, begins := &c.Function.Service, c.Affinity.Token != app.Token
+	if begins && c.Affinity.Token != "" {
+		h.Set(affinityHeader, "reassigned")
+	}
+	id := first(h, mcpHeader)
+	switch {
+	case id != "" && s.Affinity != yr.AffinityNone:
+		h[mcpHeader] = []string{id + mcpMark + app.Token}
+	case begins && usesCookie(s):
+		setCookie(h, r, root, app.Token)
+	default:
+		return
+	}
+	if begins {
+		app.BeginSession()
+	}
+}
