@@ -129,6 +129,6 @@ class Release:
     def uninstall(self):
         (LOGS / f"{self.name}-events.txt").write_text(run("kubectl", "get", "events"))
         run("helm", "uninstall", self.name, "--ignore-not-found")
-        until("no pod is left", lambda: not self.pods)
+        until("no pod is left", lambda: not self.pods, 150)
         self._ended.set()
         self._watcher.join()
