@@ -120,9 +120,9 @@ func Why(ctx context.Context, c *client.Client, id string, out *Output) error {
 		return err
 	}
 	return out.Value(e, func() {
-		out.Printf("%s %s is %s: %s\n", e.Kind, e.ID, e.State, e.Reason)
+		out.Printf("%s %s is %s: %s\n", e.Kind, e.ID, e.State, Plain(e.Reason))
 		for i, step := range e.Trail {
-			out.Printf("%s%s\n", strings.Repeat("  ", i+1), step)
+			out.Printf("%s%s\n", strings.Repeat("  ", i+1), Plain(step))
 		}
 	})
 }

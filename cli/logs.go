@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"io"
 
 	"yr/gateway/client"
 	"yr/gateway/logs"
@@ -12,6 +13,14 @@ import (
 // deployed function, wherever in the cluster they ran. A living daemon knows which worker that is;
 // after its end only the files of workers, by their own IDs, can be read.
 func Logs(ctx context.Context, w Where, id string, tenant yr.Tenant, opt client.LogOptions, out *Output) error {
+	return out.Relay(func(to io.Writer) error {
+		plain := *out
+		plain.Out = to
+		return copyLogs(ctx, w, id, tenant, opt, &plain)
+	})
+}
+
+func copyLogs(ctx context.Context, w Where, id string, tenant yr.Tenant, opt client.LogOptions, out *Output) error {
 	if w.Address == "" {
 		f, err := w.Find()
 		if err != nil {

@@ -439,7 +439,7 @@ func (r *Router) failInstance(in *instance, state yr.InstanceState, v wire.Value
 	in.failure = v
 	reason := string(v.Data)
 	if v.Serialized {
-		reason = "its constructor raised an exception"
+		reason = "its constructor raised " + cmp.Or(wire.ExceptionSummary(v.Data), "an exception")
 	}
 	in.set(state, reason)
 	r.forgetName(in)

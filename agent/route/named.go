@@ -355,11 +355,7 @@ func (g *graveyard) find(id string) (yr.Explanation, bool) {
 }
 
 func (g *graveyard) call(c *call, v wire.Value) {
-	reason := "the function raised an exception"
-	if !v.Serialized {
-		reason = string(v.Data)
-	}
-	e := yr.Explanation{ID: c.id.String(), Kind: "call", State: "failed", Reason: c.name() + ": " + reason}
+	e := yr.Explanation{ID: c.id.String(), Kind: "call", State: "failed", Reason: c.name() + ": " + errorText(&v)}
 	if c.worker != nil {
 		e.Worker = c.worker.id.String()
 	}

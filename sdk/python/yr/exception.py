@@ -389,6 +389,14 @@ def remote_error(code: int, payload: bytes, serialized: bool, prefix: str = "fai
 _SCHEDULE = "schedule: "  # who says that something fits on no node
 
 
+def summary_of(payload: bytes) -> str:
+    """The class and text of what :func:`pack_user_exception` made, without loading the exception itself."""
+    try:
+        return str(pickle.loads(payload)[2])
+    except Exception:
+        return "its exception cannot be read"
+
+
 def _unpack(payload: bytes) -> YRInvokeError:
     try:
         version, pickled, summary, text = pickle.loads(payload)

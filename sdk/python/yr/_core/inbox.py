@@ -58,6 +58,8 @@ class Inbox:
         frame = calls.get(id)
         returns = frame[wire.CALL_RETURNS] if frame is not None else len(results)
         failure = next((v for v, _ in results if isinstance(v, Failure)), None)
+        if failure is not None and failure.serialized:
+            self._objects.unread.arrived(id, failure.payload)
         for k, result_id in enumerate(_result_ids(id, returns)):
             if failure is not None:
                 self._set(result_id, failure, [])

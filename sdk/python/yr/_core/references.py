@@ -19,6 +19,7 @@ from typing import Any, Callable
 
 from .origin import ours
 from .switching import STEPS_NEED_NO_LOCK, RLock
+from .unread import Unread
 from .wire import Place
 
 dropped: deque = deque()  # identifiers of references that died; process-wide, drained by the live session
@@ -170,6 +171,7 @@ class Objects:
         self.contains: dict = {}  # id -> references inside its value, where there are any
         self.inline_puts: dict = {}  # id -> bytes held by the agent for an inline put
         self.inline_bytes = 0
+        self.unread = Unread()
         self.lock = RLock()
 
     def adopt(self, id: bytes, ref: Any = None) -> None:

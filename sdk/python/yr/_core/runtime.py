@@ -174,6 +174,7 @@ class Runtime(Values):
         _leaving.discard(self)
         if self._streams is not None:
             self._streams.finish()
+        session.objects.unread.report()
 
     def catch_up(self) -> None:
         """Return when the agent has heard what this session has said, or does not answer."""

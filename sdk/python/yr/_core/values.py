@@ -280,6 +280,8 @@ class Values:
 
     def failure(self, value: Failure) -> Exception:
         """Return the exception for an object that failed; a new one each time."""
+        if value.serialized:
+            self.session.objects.unread.read(value.payload)
         error: Exception = self._loaded(
             remote_error, value.code, value.payload, value.serialized, "failed to get object"
         )
