@@ -11,8 +11,10 @@ import (
 
 	"yr/gateway/multinode"
 	"yr/gateway/scheduler"
+	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/session"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -40,11 +42,11 @@ func webTLS(own config.TLS) *tls.Config {
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	if ca, err := os.ReadFile(own.CAFile); err == nil {
+	if ca, err := textfile.Read(own.CAFile); err == nil {
 		roots.AppendCertsFromPEM(ca)
 	}
 	secure := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
-	if pair, err := tls.LoadX509KeyPair(own.CertFile, own.KeyFile); err == nil {
+	if pair, err := certs.LoadPair(own.CertFile, own.KeyFile); err == nil {
 		secure.Certificates = []tls.Certificate{pair}
 	}
 	return secure
@@ -66,9 +68,9 @@ func multinodeBundle(login string) string { return filepath.Join(filepath.Dir(lo
 // keepAuthorities writes the cluster's authority beside multinode's login. The system's go with it,
 // since SSL_CERT_FILE, the only way to tell that client, replaces them for the whole program.
 func keepAuthorities(w Where, login string, out *Output) error {
-	all, _ := os.ReadFile(w.ownFiles().CAFile) // a public authority's certificate needs none
+	all, _ := textfile.Read(w.ownFiles().CAFile) // a public authority's certificate needs none
 	for _, path := range append([]string{os.Getenv("SSL_CERT_FILE")}, systemBundles...) {
-		if more, err := os.ReadFile(path); err == nil && !bytes.Contains(all, more) { //nolint:gosec // the user's own choice
+		if more, err := textfile.Read(path); err == nil && !bytes.Contains(all, more) { //nolint:gosec // the user's own choice
 			all = append(append(all, '\n'), more...)
 		}
 	}

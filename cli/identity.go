@@ -36,6 +36,9 @@ func resolveIdentity(s *config.Settings) error {
 		s.NodeID = yr.Node(name)
 	}
 	s.Label()
+	if token == "\ufeff"+s.Token { // released versions took a token file's byte order mark for a part of the token
+		s.Token = token
+	}
 	if s.Token = cmp.Or(s.Token, token); s.Token == "" && len(s.Join) == 0 && len(s.Masters) == 0 {
 		s.Token = newToken()
 	}

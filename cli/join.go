@@ -15,6 +15,7 @@ import (
 	"yr/gateway/scheduler"
 	"yr/pkg/certs"
 	"yr/pkg/config"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -184,6 +185,9 @@ func needToken(s *config.Settings) error {
 // ReadToken reads a token from a file; spaces around it do not count.
 func ReadToken(path string) (string, error) {
 	text, err := readSmall(path)
+	if err == nil {
+		text, err = textfile.Decode(path, text)
+	}
 	if err != nil {
 		return "", yr.E("read token", yr.ParamInvalid, "%v", err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"yr/gateway/multinode"
 	"yr/pkg/session"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -68,7 +69,7 @@ func readMultinodeLogin() (login multinodeLogin, err error) {
 	if err != nil {
 		return login, err
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return login, nil
 	}

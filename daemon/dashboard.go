@@ -4,11 +4,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 
 	"yr/gateway"
 	"yr/gateway/dashboard/rest"
+	"yr/pkg/certs"
 	"yr/pkg/config"
+	"yr/pkg/textfile"
 	"yr/store"
 )
 
@@ -38,11 +39,11 @@ func (d *Daemon) dashboardOptions(at door) gateway.Dashboard {
 
 // prometheusTLS reads the files for each query, so renewed ones are used. Unlike between nodes, the server's host name is checked.
 func prometheusTLS(files config.TLS) (*tls.Config, error) {
-	pair, err := tls.LoadX509KeyPair(files.CertFile, files.KeyFile)
+	pair, err := certs.LoadPair(files.CertFile, files.KeyFile)
 	if err != nil {
 		return nil, err
 	}
-	authorities, err := os.ReadFile(files.CAFile)
+	authorities, err := textfile.Read(files.CAFile)
 	if err != nil {
 		return nil, err
 	}

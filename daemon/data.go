@@ -13,6 +13,7 @@ import (
 
 	"yr/pkg/config"
 	"yr/pkg/telemetry"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -106,7 +107,7 @@ func (p probes) tend() {
 // heed makes the changes that can be made to a running service: how much it logs.
 // Everything else in the file is for a worker of openYuanrong.
 func heed(path string) error {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return err
 	}

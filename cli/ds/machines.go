@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -37,7 +38,7 @@ func ReadMachines(path string) (*Machines, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, yr.Wrap(op, yr.ParamInvalid, err)
 	}

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
-	"os"
 	"strconv"
 	"sync"
 
 	"yr/configs"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -63,7 +63,7 @@ func ReadConfig(path string) ([]Setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, yr.Wrap("read the configuration", yr.ParamInvalid, err)
 	}

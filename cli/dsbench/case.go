@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"os"
 	"regexp"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -40,7 +40,7 @@ func Cases() []Case {
 
 // ReadCases reads a JSON list of cases.
 func ReadCases(path string) ([]Case, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, yr.Wrap("test cases", yr.ParamInvalid, err)
 	}

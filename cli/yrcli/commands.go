@@ -12,6 +12,7 @@ import (
 	"yr/gateway/answer"
 	"yr/gateway/client"
 	"yr/pkg/packages"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -48,7 +49,7 @@ func (u User) Deploy(ctx context.Context, code cli.Code, file string, update boo
 }
 
 func readDescription(file string) (d client.Description, err error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err == nil {
 		err = json.Unmarshal(text, &d)
 	}

@@ -12,8 +12,10 @@ import (
 
 	"yr/cli"
 	"yr/gateway/client"
+	"yr/pkg/certs"
 	"yr/pkg/discovery"
 	"yr/pkg/session"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -56,7 +58,7 @@ func (s Server) Connect() (*client.Client, error) {
 func (s Server) tls() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.Insecure} //nolint:gosec // what --insecure asks for
 	if s.CA != "" {
-		text, err := os.ReadFile(s.CA)
+		text, err := textfile.Read(s.CA)
 		if err != nil {
 			return nil, yr.Wrap("--ca-cert", yr.ParamInvalid, err)
 		}
@@ -68,7 +70,7 @@ func (s Server) tls() (*tls.Config, error) {
 	case s.AuthType != "mutual" && s.AuthType != "one-way":
 		return nil, yr.E(connecting, yr.ParamInvalid, "--client-auth-type %.40q is neither mutual nor one-way", s.AuthType)
 	case s.AuthType == "mutual" && s.Cert+s.Key != "":
-		own, err := tls.LoadX509KeyPair(s.Cert, s.Key)
+		own, err := certs.LoadPair(s.Cert, s.Key)
 		if err != nil {
 			return nil, yr.Wrap("--client-cert and --client-key", yr.ParamInvalid, err)
 		}

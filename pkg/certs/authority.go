@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -79,11 +80,11 @@ func OpenAuthority(dir string) (*Authority, error) {
 	fail := func(err error) (*Authority, error) {
 		return nil, yr.Wrap("certs: open the authority in "+dir, yr.ParamInvalid, err)
 	}
-	certPEM, err := os.ReadFile(filepath.Join(dir, AuthorityCert))
+	certPEM, err := textfile.Read(filepath.Join(dir, AuthorityCert))
 	if err != nil {
 		return fail(err)
 	}
-	keyPEM, err := os.ReadFile(filepath.Join(dir, AuthorityKey))
+	keyPEM, err := textfile.Read(filepath.Join(dir, AuthorityKey))
 	if err != nil {
 		return fail(err)
 	}

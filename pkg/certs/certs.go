@@ -26,6 +26,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -83,7 +84,7 @@ type Details struct {
 
 // Inspect shows every certificate in a file.
 func Inspect(file string) ([]Details, error) {
-	b, err := os.ReadFile(file)
+	b, err := textfile.Read(file)
 	if err != nil {
 		return nil, yr.Wrap("certs: inspect", yr.ParamInvalid, err)
 	}
@@ -157,8 +158,21 @@ func (l *loaded) chain() []*x509.Certificate {
 	return certs
 }
 
+// LoadPair is tls.LoadX509KeyPair for files that may have been saved on Windows.
+func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := textfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := textfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
 func load(f Files) (*loaded, error) {
-	ca, err := os.ReadFile(f.CA)
+	ca, err := textfile.Read(f.CA)
 	if err != nil {
 		return nil, yr.Wrap("certs: read the authority", yr.ParamInvalid, err)
 	}
@@ -170,7 +184,7 @@ func load(f Files) (*loaded, error) {
 	for _, c := range authorities {
 		l.pool.AddCert(c)
 	}
-	if l.pair, err = tls.LoadX509KeyPair(f.Cert, f.Key); err != nil {
+	if l.pair, err = LoadPair(f.Cert, f.Key); err != nil {
 		return nil, yr.Wrap("certs: "+f.Cert+" with "+f.Key, yr.ParamInvalid, err)
 	}
 	return l, nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -55,7 +55,7 @@ const (
 
 // ReadServices reads a services file. ignored names what it says and has no meaning here.
 func ReadServices(path string) (functions []yr.Function, ignored []string, err error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, nil, yr.E("read services", yr.ParamInvalid, "%v", err)
 	}

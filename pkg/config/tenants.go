@@ -3,9 +3,9 @@ package config
 import (
 	"errors"
 	"io/fs"
-	"os"
 
 	"yr/pkg/quota"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -19,7 +19,7 @@ func (r *reader) tenants() (t Tenants) {
 	if path == "" {
 		return t
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		r.noEffect("function_master.args.quota_config_file", "there is no file "+path+", so this node sets no quotas")
 		return t

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -43,7 +44,7 @@ func readFile(path string) (map[string]any, error) {
 	if !named {
 		path = DefaultFile
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		if !named && os.IsNotExist(err) {
 			return nil, nil

@@ -14,9 +14,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/git-pkgs/gitignore"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -70,9 +69,8 @@ func (p *patterns) read(folder fs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text) // PowerShell writes UTF-16
-	if err != nil || bytes.IndexByte(text, 0) >= 0 || p.file == ignoreFile && !utf8.Valid(text) {
-		return fmt.Errorf("%s is neither UTF-8 nor UTF-16 with a byte order mark; save it as UTF-8", name)
+	if text, err = textfile.Decode(name, text); err != nil || p.file == ignoreFile && !utf8.Valid(text) {
+		return fmt.Errorf("%s %w", name, textfile.ErrEncoding)
 	}
 	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))
 	p.AddPatternsWithSource([]byte(lines), path.Join("/", p.base, dir)[1:], name)

@@ -11,10 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
-	"golang.org/x/text/transform"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -33,8 +31,11 @@ var (
 // Requirements returns the lines of one file as pip sees them: decoded, joined where they are continued, without
 // comments. Files that it includes are left to the node, which looks for them in the working directory.
 func Requirements(text string) (pip []string) {
+	if decoded, err := textfile.Decode("", []byte(text)); err == nil { // else pip names the line
+		text = string(decoded)
+	}
 	begun := ""
-	for _, line := range lineEnd.Split(decode(text)+"\n", -1) {
+	for _, line := range lineEnd.Split(text+"\n", -1) {
 		if strings.HasPrefix(strings.TrimSpace(line), "#") {
 			line = ""
 		}
@@ -48,18 +49,6 @@ func Requirements(text string) (pip []string) {
 		}
 	}
 	return pip
-}
-
-// decode obeys a byte order mark. Without one the bytes stay, so that comments may be in any encoding.
-func decode(text string) string {
-	decoder := unicode.BOMOverride(transform.Nop)
-	if strings.HasPrefix(text, "\xff\xfe\x00\x00") || strings.HasPrefix(text, "\x00\x00\xfe\xff") {
-		decoder = utf32.UTF32(utf32.BigEndian, utf32.ExpectBOM).NewDecoder()
-	}
-	if decoded, _, err := transform.String(decoder, text); err == nil {
-		return decoded
-	}
-	return text
 }
 
 // ReadRequirements returns the lines of files, and of those that they include with -r and -c. Of a pyproject.toml
@@ -140,12 +129,12 @@ func (r *requirements) uploaded(path string) (string, bool) {
 }
 
 func linesOf(file string) ([]string, error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
 	if filepath.Ext(file) == ".toml" {
-		lines, err := dependencies(decode(string(text)))
+		lines, err := dependencies(string(text))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
