@@ -72,6 +72,10 @@ func ReadServices(path string) (functions []yr.Function, ignored []string, err e
 			if err := f.check(name); err != nil {
 				return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: function %s of service %s: %v", path, name, s.Service, err)
 			}
+			if earlier := slices.IndexFunc(functions, func(f yr.Function) bool { return f.URN == urn(name) }); earlier >= 0 {
+				functions = slices.Delete(functions, earlier, earlier+1)
+				ignored = append(ignored, s.Service+"."+name+" twice; the later definition replaces the earlier one")
+			}
 			var service yr.Service
 			if kind == yr.KindService {
 				service = f.service()

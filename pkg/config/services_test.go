@@ -92,3 +92,12 @@ func TestEveryDocumentOfAServicesFileCounts(t *testing.T) {
 	_, _, err = ReadServices(servicesFile(t, one+"---\nnonsense\n"))
 	require.ErrorContains(t, err, "line 3")
 }
+
+func TestAFunctionThatIsDefinedTwiceIsReported(t *testing.T) {
+	functions, ignored, err := ReadServices(servicesFile(t,
+		"- {service: shop, functions: {cart: {runtime: cpp11, cpu: 1}}}\n- {service: shop, functions: {cart: {runtime: cpp11, cpu: 2}}}\n"))
+	require.NoError(t, err)
+	require.Len(t, functions, 1)
+	require.EqualValues(t, 2, functions[0].CPU)
+	require.Equal(t, []string{"shop.cart twice; the later definition replaces the earlier one"}, ignored)
+}
