@@ -70,7 +70,7 @@ func multinodeBundle(login string) string { return filepath.Join(filepath.Dir(lo
 func keepAuthorities(w Where, login string, out *Output) error {
 	all, _ := textfile.Read(w.ownFiles().CAFile) // a public authority's certificate needs none
 	for _, path := range append([]string{os.Getenv("SSL_CERT_FILE")}, systemBundles...) {
-		if more, err := textfile.Read(path); err == nil && !bytes.Contains(all, more) { //nolint:gosec // the user's own choice
+		if more, err := textfile.Read(path); err == nil && !bytes.Contains(all, more) {
 			all = append(append(all, '\n'), more...)
 		}
 	}

@@ -82,7 +82,7 @@ func resources(c check, s *config.Settings, pid int) {
 			"lower values.cpu_num and values.memory_num, or leave them out")
 		return
 	}
-	if fitting := host.FittingMB(int64(s.StoreCapacity >> 20)); known && host.Limited && memory > fitting { //nolint:gosec // shifted into range
+	if fitting := host.FittingMB(int64(s.StoreCapacity >> 20)); known && host.Limited && memory > fitting {
 		c.add(warning, fmt.Sprintf("%s, and shared memory and the daemon count against the same limit of %d MB", found, host.MemoryMB),
 			fmt.Sprintf("if workers use all that they reserve, set values.memory_num=%d or raise the limit, so that the kernel kills none", fitting))
 		return

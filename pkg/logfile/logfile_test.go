@@ -37,7 +37,7 @@ func TestALogKeepsItsOffsetsOverRotations(t *testing.T) {
 					for all.Len() < from+size {
 						fmt.Fprintf(&all, "line at %d\n", all.Len())
 					}
-					writer.Write(all.Bytes()[from:])
+					_, _ = writer.Write(all.Bytes()[from:])
 					require.NoError(t, rotateLog(path, Limits{Size: fileSize, Files: files}))
 
 					first, end, err := log.Bounds()

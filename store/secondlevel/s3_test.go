@@ -110,7 +110,7 @@ func (s *s3) multipart(w http.ResponseWriter, r *http.Request, key string, body 
 		s.parts[id][n] = body
 		w.Header().Set("ETag", s3Tag(body))
 	case r.Method == http.MethodGet:
-		fmt.Fprint(w, "<ListPartsResult>"+strings.Repeat("<Part></Part>", len(s.parts[id]))+"</ListPartsResult>") //nolint:gosec // as above
+		fmt.Fprint(w, "<ListPartsResult>"+strings.Repeat("<Part></Part>", len(s.parts[id]))+"</ListPartsResult>")
 	case r.Method == http.MethodDelete:
 		delete(s.uploads, id)
 		w.WriteHeader(http.StatusNoContent)
