@@ -1,7 +1,7 @@
 """The image under runc, and the pods of the Helm chart made from it.
 
-There is no Kubernetes here; test/kubernetes has one. The test does what it would do for a pod: a network namespace with a new address, a
-name for it, the volume, and the variables, arguments, probe and hook that the chart renders.
+There is no Kubernetes here; test/kubernetes has one. The test does what it would do for a pod: a network namespace
+with a new address, a name for it, the volume, and the variables, arguments, probe and hook that the chart renders.
 """
 
 import base64

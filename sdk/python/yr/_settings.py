@@ -16,6 +16,7 @@ import sys
 from dataclasses import dataclass
 from typing import Any
 
+from yr import _env_file
 from yr._core.warn import USE_TLS, no_effect
 from yr._runtime_env import is_package
 from yr.config import Config
@@ -69,7 +70,7 @@ def fill(conf: Config) -> None:
         YRRuntimeError: the environment says that there is no data system.
     """
     if conf.env_file:
-        _read_env_file(conf.env_file)
+        os.environ.update(_env_file.read(conf.env_file))
     if conf.bypass_datasystem is None:
         conf.bypass_datasystem = _flag("YR_BYPASS_DATASYSTEM")
     if without_data_system() and not conf.bypass_datasystem:
@@ -252,28 +253,6 @@ def _flag(variable: str, default: bool = False) -> bool:
     if value in ("0", "false", "no", "off"):
         return False
     return default
-
-
-def _read_env_file(path: str) -> None:
-    try:
-        with open(path, encoding="utf-8-sig") as file:
-            lines = file.read().splitlines()
-    except OSError as e:
-        raise ValueError(f"invalid env_file {path!r}: {e.strerror}") from None
-    for line in lines:
-        entry = line.strip()
-        if entry and not entry.startswith("#"):
-            key, equals, value = entry.partition("=")
-            if not equals or not key.strip():
-                raise ValueError(f"invalid env_file {path!r}: {entry!r} is not KEY=VALUE")
-            os.environ[re.sub(r"^export\s+", "", key).strip()] = _env_value(value)
-
-
-def _env_value(text: str) -> str:
-    """Without its quotes and its comment, which begins at a ``#`` behind a space."""
-    if quoted := re.fullmatch(r"""\s*(?:"([^"]*)"|'([^']*)')(?:\s+#.*)?""", text):
-        return quoted[1] or quoted[2] or ""
-    return re.split(r"\s#", text)[0].strip()
 
 
 def _tenant_of(token: str) -> str:

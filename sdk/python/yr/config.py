@@ -87,7 +87,8 @@ class Config:
         rt_server_address: for workers; ``POSIX_LISTEN_ADDR``.
         log_dir: where the SDK logs to a file too, ``<job>-driver.log``; ``YR_LOG_PATH``, else ``./``, which is no file.
         env_file: a file of ``KEY=VALUE`` lines that is read into the environment first. Quotes around a value,
-            ``export`` and comments, also behind a value, are dropped.
+            ``export`` and comments, also behind a value, are dropped. A quoted value may span lines, and in double
+            quotes a backslash escapes ``n``, ``r``, ``t``, a quote and itself.
         log_file_size_max: MB, at which it is rolled; 0 is 40.
         log_file_num_max: rolled files that are kept; 0 is 20.
         log_flush_interval: seconds.

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 import yr
-from yr import _settings
+from yr import _env_file, _settings
 from yr.config import Config
 from yr.config_manager import ConfigManager
 
@@ -72,6 +72,11 @@ def test_an_env_file_is_read_first(tmp_path, monkeypatch):
         ('YR_TENANT_ID = "a # b" # "c"', "a # b"),
         ("\ufeffexport YR_TENANT_ID='a'\r\n", "a"),
         ("YR_TENANT_ID= # none", ""),
+        ('YR_TENANT_ID="one\r\n# two\r\nX=3" # c\r\n', "one\n# two\nX=3"),
+        (r'YR_TENANT_ID="a \"b\"\n\\n\d"', 'a "b"\n\\n\\d'),
+        (r"YR_TENANT_ID='C:\new'", r"C:\new"),
+        ('YR_TENANT_ID="a","b"\n  \n# the end', '"a","b"'),
+        ("YR_TENANT_ID=it's", "it's"),
     ],
 )
 def test_comments_and_quotes_of_an_env_file_are_no_part_of_a_value(tmp_path, monkeypatch, line, value):
@@ -80,7 +85,21 @@ def test_comments_and_quotes_of_an_env_file_are_no_part_of_a_value(tmp_path, mon
     assert filled(env_file=str(tmp_path / "env")).tenant_id == value
 
 
-@pytest.mark.parametrize("content", [None, "nonsense"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16-le", "utf-16-be", "utf-32-le"])
+def test_an_env_file_as_windows_saves_it(tmp_path, encoding):
+    mark = "" if encoding == "utf-8-sig" else "\ufeff"
+    (tmp_path / "env").write_bytes(f"{mark}A=größe\r\nB=2\r\n".encode(encoding))
+    assert _env_file.read(str(tmp_path / "env")) == {"A": "größe", "B": "2"}
+
+
+@pytest.mark.parametrize("second, said", [("A=2", "A is set again"), ("B C=2", "the name 'B C' has a space")])
+def test_a_doubtful_entry_of_an_env_file_gets_a_warning(tmp_path, second, said):
+    (tmp_path / "env").write_text(f"A=1\n\n{second}\n")
+    with pytest.warns(RuntimeWarning, match=f"line 3: {said}"):
+        _env_file.read(str(tmp_path / "env"))
+
+
+@pytest.mark.parametrize("content", [None, "nonsense", 'A="open\nB="2"', "A='open", "A\0=\0"])
 def test_a_bad_env_file_is_named(tmp_path, content):
     path = tmp_path / "env"
     if content is not None:
