@@ -80,6 +80,11 @@ test-packages: build sdks ## as root: the deb under systemd in a clean Debian, t
 	@scripts/setup.sh test-packages
 	$(PYTHON) -m pytest -q --timeout 1200 test/packages
 
+.PHONY: test-kubernetes
+test-kubernetes: build ## as root, with cgroup v1: the Helm chart under load on a real Kubernetes, in private namespaces
+	@scripts/setup.sh kubernetes
+	test/kubernetes/run.sh $(PYTHON) -m pytest -v -x --timeout 900 test/kubernetes
+
 .PHONY: test-ray
 test-ray: build ## jobs submitted by Ray's own client, which it installs
 	@scripts/setup.sh ray
@@ -143,6 +148,10 @@ bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--q
 .PHONY: bench-through
 bench-through: build ## large keys written through and read after a restart, beside a write and fsync (ARGS="100 1000", in MB)
 	PYTHONPATH=sdk/python $(PYTHON) bench/write_through.py $(ARGS)
+
+.PHONY: bench-backup
+bench-backup: build ## backup and restore, beside a plain copy with fsync (ARGS="100 1000", in MB)
+	PYTHONPATH=sdk/python $(PYTHON) bench/backup.py $(ARGS)
 
 .PHONY: bench-room
 bench-room: build ## the wait for room that an idle worker of another kind holds, beside an empty node (ARGS=5 rounds)

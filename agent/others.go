@@ -67,6 +67,11 @@ func (o *others) Locate(ctx context.Context, tag yr.Tag) (yr.Node, error) {
 	return n.ID, err
 }
 
+func (o *others) Gone(ctx context.Context, node yr.Node) bool {
+	_, err := o.client.LocateNode(ctx, node)
+	return errors.Is(err, client.ErrGone)
+}
+
 func (o *others) Schedule(ctx context.Context, r scheduler.Request) (scheduler.Plan, error) {
 	plan, _, err := o.client.Schedule(ctx, r)
 	return plan, err
@@ -154,6 +159,9 @@ func (a *Agent) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) 
 
 // Offer is documented at Where.
 func (a *Agent) Offer(instance yr.ID, wanted func()) { a.router.Offer(instance, wanted) }
+
+// KeysHeld counts the keys whose home is this node, and the large values in its memory.
+func (a *Agent) KeysHeld() (keys, values int) { return a.router.KeysHeld() }
 
 // Drain does what the leader asks of a node that is to get no new work, or is being emptied.
 func (a *Agent) Drain(d master.Drain) { a.router.Drain(d.Cordoned, d.Draining, d.End) }

@@ -129,6 +129,9 @@ type Options struct {
 
 	TrustedProxies []netip.Prefix // see frontend.Options
 
+	Health   func() yr.Health // nil: not offered
+	NotReady func() string    // why /health/ready fails, or ""; nil: it never does
+
 	Metrics prometheus.Gatherer // for /metrics; nil: not offered
 	Log     zerolog.Logger
 }
@@ -303,6 +306,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		}
 	}
 	views.FrontendURL, views.PublicURL = o.FrontendURL, o.PublicURL
+	views.NotReady = o.NotReady
 	views.Actors = spawn.Addresses(o.SpawnPorts)
 	scheduler.New(views).Register(mux)
 	g.frontend.Register(mux)

@@ -72,7 +72,7 @@ func TestPromtoolAcceptsTheAlertsAndTheDashboard(t *testing.T) {
 // The node has tracing off, which is checked on the way.
 func TestANodeHasTheMetricsOfTheAlertsAndTheDashboard(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t)
+	c := harness.Start(t, "-s", `values.backup.dir="`+t.TempDir()+`"`)
 	f := c.Frontend()
 	f.Register("plain", harness.JSON{"handler": "shop.plain", "codePath": tracedShop})
 	f.Ask(harness.Invocation("plain"), "{}", "Traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01").OK()
@@ -91,7 +91,7 @@ with yr.trace.SpanContext("unseen"):
 	words := regexp.MustCompile(`\b[a-z]+_\w+\b\(?`) // every metric has an underscore but up, which is Prometheus's own
 	for _, expression := range monitoringExpressions(t) {
 		for _, name := range words.FindAllString(labels.ReplaceAllString(expression, ""), -1) {
-			if !strings.HasSuffix(name, "(") {
+			if !strings.HasSuffix(name, "(") && name != "yr_certificate_expiry_timestamp_seconds" { // only with TLS; daemon/health_test.go has it
 				require.True(t, strings.Contains(page, "\n"+name+" ") || strings.Contains(page, "\n"+name+"{"), "no metric %s, of %s", name, expression)
 			}
 		}

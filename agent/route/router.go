@@ -116,6 +116,9 @@ type Options struct {
 	MaxPriority int  // 0: priorities mean nothing
 	Preemption  bool // work may be ended for what is more important, if it allows that
 	Now         func() time.Time
+
+	// HandOverKeys runs in Close, when no session is left and other nodes can still read the values here. It may be nil.
+	HandOverKeys func(context.Context)
 }
 
 // Measures takes what user code in workers of this node measures.
@@ -265,6 +268,9 @@ func (r *Router) Close(ctx context.Context) error {
 			s.reject(yr.E("session", yr.Communication, "the node is shutting down"))
 		}
 	})
+	if r.opt.HandOverKeys != nil {
+		r.opt.HandOverKeys(ctx)
+	}
 	r.registry.close(ctx)
 	r.data.Close(ctx)
 	r.cancel()

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -20,6 +21,7 @@ type Host struct {
 	CPUs      int
 	CPUQuota  int64 // of its cgroup, in millicores; 0: none
 	MemoryMB  int64 // what this process may use: the cgroup's limit, else the machine's memory
+	Limited   bool  // MemoryMB is a cgroup's limit
 }
 
 // Detect looks at this machine.
@@ -28,9 +30,10 @@ func Detect() Host {
 	if err != nil || name == "" {
 		name = "node"
 	}
+	memory := memoryMB("/")
 	return Host{
 		Name: name, PID: os.Getpid(), IP: outboundIP(), Addresses: interfaceIPs(),
-		CPUs: runtime.NumCPU(), CPUQuota: cpuQuota("/"), MemoryMB: memoryMB("/"),
+		CPUs: runtime.NumCPU(), CPUQuota: cpuQuota("/"), MemoryMB: memory, Limited: memory < memTotal("/")>>20,
 	}
 }
 
@@ -42,6 +45,17 @@ func (h Host) Millicores() int64 {
 		return cores
 	}
 	return min(cores, max(h.CPUQuota, 1000))
+}
+
+// maxDaemonReserveMB bounds the eighth of a cgroup's limit that is left to the daemon and its templates.
+const maxDaemonReserveMB = 512
+
+// FittingMB is the most that a node can offer so that full workers, a full store and the daemon fit into MemoryMB together.
+// sharedMB is the size of the store; 0 means the default, a third of the offer.
+// The default offer is all of MemoryMB, because a program may reserve that much.
+func (h Host) FittingMB(sharedMB int64) int64 {
+	rest := h.MemoryMB - min(h.MemoryMB/8, maxDaemonReserveMB)
+	return max(rest-cmp.Or(sharedMB, rest/4), 0)
 }
 
 // tree is the layer of found-out values; an unknown one is absent.

@@ -11,11 +11,11 @@ spec:
     matchLabels: {{- include "yr.labels" . | nindent 6 }}
       app.kubernetes.io/component: agent
   template:
-    metadata:
-      labels: {{- include "yr.labels" . | nindent 8 }}
-        app.kubernetes.io/component: agent
+    metadata: {{- include "yr.podMetadata" (list . "agent") | nindent 6 }}
     spec: {{- include "yr.pod" (list . .Values.agents) | nindent 6 }}
-      terminationGracePeriodSeconds: {{ add .Values.agents.drainSeconds 45 }}
+        - {name: data, emptyDir: {}}
+      # After a drain that has failed, a stop takes up to 30 s for the keys and 45 s for the rest.
+      terminationGracePeriodSeconds: {{ add .Values.shutdownDelaySeconds .Values.agents.drainSeconds 75 }}
       containers:
         - {{- include "yr.container" (list . .Values.agents) | nindent 10 }}
             - --join={{ include "yr.masters" . }}
@@ -23,6 +23,14 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [yr, leave, "--timeout={{ int .Values.agents.drainSeconds }}s"]
-      volumes:
-        - {name: data, emptyDir: {}}
+                # The drain waits for masters that are away, but not after `helm uninstall`, which also removes the Service.
+                command:
+                  - sh
+                  - -c
+                  - |
+                    sleep {{ int .Values.shutdownDelaySeconds }}
+                    yr leave --timeout={{ int .Values.agents.drainSeconds }}s &
+                    while sleep 1 && kill -0 $! 2>/dev/null; do
+                      getent hosts {{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}. >/dev/null || yr nodes >/dev/null 2>&1 || kill $!
+                    done
+                    wait $!

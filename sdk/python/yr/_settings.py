@@ -16,6 +16,7 @@ import sys
 from dataclasses import dataclass
 from typing import Any
 
+from yr import _env_file
 from yr._core.warn import USE_TLS, no_effect
 from yr._runtime_env import is_package
 from yr.config import Config
@@ -57,7 +58,7 @@ class Address:
     port: int
 
     def __str__(self) -> str:
-        return f"{self.host}:{self.port}"
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
 def fill(conf: Config) -> None:
@@ -69,7 +70,7 @@ def fill(conf: Config) -> None:
         YRRuntimeError: the environment says that there is no data system.
     """
     if conf.env_file:
-        _read_env_file(conf.env_file)
+        os.environ.update(_env_file.read(conf.env_file))
     if conf.bypass_datasystem is None:
         conf.bypass_datasystem = _flag("YR_BYPASS_DATASYSTEM")
     if without_data_system() and not conf.bypass_datasystem:
@@ -143,7 +144,7 @@ def locate(conf: Config) -> Address | None:
 
 
 def check_address(text: str, default_port: int = 0) -> Address:
-    """Parse ``host:port`` or, with a default port, a bare IP address.
+    """Parse ``host:port`` or ``[IPv6]:port`` or, with a default port, a bare IP address.
 
     Raises:
         ValueError: naming the address and what is wrong with it.
@@ -153,17 +154,18 @@ def check_address(text: str, default_port: int = 0) -> Address:
             "invalid address: it is empty; set Config.server_address and Config.ds_address, "
             "or the environment variables YR_SERVER_ADDRESS and YR_DS_ADDRESS"
         )
+    if default_port and _is_ip(_without_brackets(text)):
+        return Address(_without_brackets(text), default_port)
     host, colon, port = text.rpartition(":")
     if not colon:
-        if not default_port or not _is_ipv4(text):
-            raise ValueError(f"invalid address {text!r}: expect host:port")
-        return Address(text, default_port)
+        raise ValueError(f"invalid address {text!r}: expect host:port")
+    host = _without_brackets(host)
     if not port.isascii() or not port.isdigit():
         raise ValueError(f"invalid address {text!r}: port {port!r} is not an integer")
     if not 1 <= int(port) <= 65535:
         raise ValueError(f"invalid address {text!r}: port {port} is outside 1 to 65535")
-    if not _is_ipv4(host) and not _is_domain(host):
-        raise ValueError(f"invalid address {text!r}: host {host!r} is neither an IPv4 address nor a domain name")
+    if not _is_ip(host) and not _is_domain(host):
+        raise ValueError(f"invalid address {text!r}: host {host!r} is neither an IP address nor a domain name")
     return Address(host, int(port))
 
 
@@ -253,28 +255,6 @@ def _flag(variable: str, default: bool = False) -> bool:
     return default
 
 
-def _read_env_file(path: str) -> None:
-    try:
-        with open(path, encoding="utf-8-sig") as file:
-            lines = file.read().splitlines()
-    except OSError as e:
-        raise ValueError(f"invalid env_file {path!r}: {e.strerror}") from None
-    for line in lines:
-        entry = line.strip()
-        if entry and not entry.startswith("#"):
-            key, equals, value = entry.partition("=")
-            if not equals or not key.strip():
-                raise ValueError(f"invalid env_file {path!r}: {entry!r} is not KEY=VALUE")
-            os.environ[re.sub(r"^export\s+", "", key).strip()] = _env_value(value)
-
-
-def _env_value(text: str) -> str:
-    """Without its quotes and its comment, which begins at a ``#`` behind a space."""
-    if quoted := re.fullmatch(r"""\s*(?:"([^"]*)"|'([^']*)')(?:\s+#.*)?""", text):
-        return quoted[1] or quoted[2] or ""
-    return re.split(r"\s#", text)[0].strip()
-
-
 def _tenant_of(token: str) -> str:
     """``sub`` of a JWT, whose signature the cluster checks; "" for another kind of token."""
     parts = token.split(".")
@@ -287,9 +267,13 @@ def _tenant_of(token: str) -> str:
         return ""
 
 
-def _is_ipv4(host: str) -> bool:
+def _without_brackets(host: str) -> str:
+    return host[1:-1] if host.startswith("[") and host.endswith("]") and ":" in host else host
+
+
+def _is_ip(host: str) -> bool:
     try:
-        ipaddress.IPv4Address(host)
+        ipaddress.ip_address(host)
     except ValueError:
         return False
     return True
