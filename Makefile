@@ -90,6 +90,12 @@ test-ray: build ## jobs submitted by Ray's own client, which it installs
 	@scripts/setup.sh ray
 	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr go test ./test -run TestRaysOwnClient -count=1
 
+.PHONY: test-s3
+test-s3: build ## code of functions from SeaweedFS, which it installs
+	@scripts/setup.sh seaweedfs
+	go test -c -o build/test-s3 ./test
+	cd test && YR_TEST_WEED=$(CURDIR)/build/tools/seaweedfs/bin/weed YR_BIN=$(CURDIR)/build/yr ../bench/offline.sh ../build/test-s3 -test.run TestCodeFromS3 -test.v
+
 .PHONY: test-ml
 test-ml: build ## torch, polars, scikit-learn and Dask, which it installs; then the time to get a tensor
 	@scripts/setup.sh ml

@@ -300,7 +300,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		MasterAddress: masterAddress(p),
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
-		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer, TrustedProxies: s.TrustedProxies,
+		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer, TrustedProxies: s.TrustedProxies, CodeStore: s.CodeStore,
 		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backupMetrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
 		Log: logs.For("frontend"),
 	})

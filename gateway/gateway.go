@@ -38,6 +38,7 @@ import (
 	"yr/gateway/spawn"
 	"yr/gateway/within"
 	"yr/pkg/audit"
+	"yr/pkg/config"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
@@ -128,6 +129,7 @@ type Options struct {
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 
 	TrustedProxies []netip.Prefix // see frontend.Options
+	CodeStore      config.Bucket  // see meta.Door
 
 	Health   func() yr.Health // nil: not offered
 	NotReady func() string    // why /health/ready fails, or ""; nil: it never does
@@ -314,7 +316,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	g.registerTasks(mux, ofServices)
 	ofServices.MustRegister(g.actorMetrics()...)
 	if o.Services != nil {
-		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check, Serve: o.Services.Serve}.Register(mux)
+		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check, Serve: o.Services.Serve, CodeStore: o.CodeStore}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
 	}
 	g.registerTraces(mux, ofServices)

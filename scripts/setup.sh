@@ -19,6 +19,7 @@
 #   - with `scripts/setup.sh dashboard`: Debian's Node.js and npm; the packages of gateway/dashboard/web, into its node_modules
 #   - with `scripts/setup.sh browser`: Debian's headless Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh frameworks`: Gradio, Streamlit and the MCP SDK, into build/tools
+#   - with `scripts/setup.sh seaweedfs`: an S3 server, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh apps`: those, Ray, transformers, and a model of 90 MB from Hugging Face, into build/tools
@@ -238,6 +239,9 @@ case ${1:-} in
       .venv/bin/python -m pip install -q --disable-pip-version-check --target "$tools/playwright" "playwright==$playwright"
       touch "$tools/playwright/$playwright"
     fi
+    ;;
+  seaweedfs)
+    conda_forge seaweedfs "seaweedfs 4.*" || die "conda-forge did not deliver SeaweedFS, which this test needs"
     ;;
   ray)
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"

@@ -1,4 +1,4 @@
-"""The model of examples/services/embeddings.py behind Ray Serve, with its batching: ``python embeddings_peer.py PORT``."""
+"""The model of examples/services/embeddings.py behind Ray Serve with its batching. The argument is the port."""
 
 import importlib
 import sys

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"time"
 
 	"yr/pkg/functions"
 	"yr/pkg/packages"
@@ -23,6 +24,7 @@ type description struct {
 
 	Name, Kind, Runtime, RevisionID string
 	StorageType, CodePath           string
+	S3CodePath                      s3Object
 
 	Description, Handler         *string
 	Command, ReadyPath, Affinity *string
@@ -144,11 +146,17 @@ func (b *description) policies(s *yr.Service) error {
 	return fmt.Errorf("schedulePolicy is %.40q; concurrency, round-robin and microservice are possible", m.SchedulePolicy)
 }
 
-// locate notes where the code is. The folder of a copy becomes a package.
+// locate notes where the code is. The folder of a copy, and an object in S3, become a package.
 func (d Door) locate(r *http.Request, b *description, f *yr.Function) (err error) {
 	switch storage := cmp.Or(b.StorageType, r.Header.Get("X-Storage-Type"), "local"); {
+	case storage == "s3":
+		uri, err := d.copyFromS3(r.Context(), b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
+		if err == nil {
+			f.CodePath, f.Package = "", uri
+		}
+		return err
 	case storage != "local" && storage != "copy" && storage != "working_dir":
-		return functions.Invalid.Errorf("storageType is %.40q; local, copy and working_dir are possible, and `yr deploy` uploads code from any machine", storage)
+		return functions.Invalid.Errorf("storageType is %.40q; local, copy, working_dir and s3 are possible, and `yr deploy` uploads code from any machine", storage)
 	case b.CodePath == "":
 	case packages.IsStored(b.CodePath):
 		f.CodePath, f.Package = "", b.CodePath

@@ -15,6 +15,7 @@ import (
 	"yr/gateway/answer"
 	"yr/gateway/caller"
 	"yr/gateway/fanout"
+	"yr/pkg/config"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
@@ -23,12 +24,13 @@ import (
 
 // Door answers the routes.
 type Door struct {
-	Node     yr.Node
-	Fan      *fanout.Fan
-	Registry *functions.Registry
-	Packages *packages.Store
-	Check    func(context.Context, *yr.Function) (warning string, _ error) // loads the code
-	Serve    func(*yr.Function)                                            // takes over the instances of Check, once the function is stored
+	Node      yr.Node
+	Fan       *fanout.Fan
+	Registry  *functions.Registry
+	Packages  *packages.Store
+	CodeStore config.Bucket                                                 // for storageType s3; a Name is the only bucket that functions may use
+	Check     func(context.Context, *yr.Function) (warning string, _ error) // loads the code
+	Serve     func(*yr.Function)                                            // takes over the instances of Check, once the function is stored
 }
 
 // fields are those of an answer.

@@ -57,6 +57,7 @@ type Settings struct {
 	Handover time.Duration // for giving keys to other nodes at a stop; 0: they are not given
 
 	Backups      Backups
+	CodeStore    Bucket        // for functions whose storageType is s3
 	StartTimeout time.Duration // for each step of a start that needs the masters
 
 	MaxPriority int  // of functions and instances; 0: priorities mean nothing
@@ -172,7 +173,7 @@ func (c *Config) Settings() (Settings, error) {
 	}
 	s.Handover = time.Duration(min(r.atLeast(0, "values", "stop_handover_seconds"), maxHandoverSeconds) * float64(time.Second))
 	s.StartTimeout = time.Duration(min(r.atLeast(1, "values", "start_timeout_seconds"), maxStartSeconds) * float64(time.Second))
-	s.Backups = r.backups()
+	s.Backups, s.CodeStore = r.backups(), r.bucket("values", "code")
 	s.WorkerLogs = r.workerLogs()
 	s.WatchMemory = r.truth("values", "watch_memory")
 	s.WorkerEnv = r.workerEnv()
