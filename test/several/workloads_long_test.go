@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/datadir"
 	"yr/pkg/yr"
 	"yr/test/harness"
 	"yr/test/harness/fault"
@@ -225,7 +226,7 @@ func TestAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 			harness.Eventually(t, "tasks are spread", func() (bool, string) { return len(homesOfProjects(c.Nodes[0])) > 1, "" })
 			require.Equal(t, "1", hold(t, n, n.Name).end(n))
 			require.Contains(t, n.MustYr("tasks", "list"), "held")
-		} else if i > 0 {
+		} else if i > 0 && strings.Contains(released, "d82a33a") { // later releases spread tasks too
 			require.LessOrEqual(t, len(homesOfProjects(c.Nodes[0])), 1, "while a master is old")
 		}
 		underLoad(t, c.Others(n)[0], "warm", false, func() {
@@ -235,4 +236,12 @@ func TestAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 			c.Whole()
 		})
 	}
+	ids := map[yr.ClusterID]bool{}
+	for _, n := range c.Nodes {
+		m, err := datadir.ReadMembership(filepath.Join(n.Prefix, "data"))
+		require.NoError(t, err)
+		require.NotEmpty(t, m.Cluster, n.Name)
+		ids[m.Cluster] = true
+	}
+	require.Len(t, ids, 1, "the cluster has got one ID")
 }
