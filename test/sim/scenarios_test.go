@@ -101,14 +101,17 @@ func TestValuesThatWereReplacedWhileTheirNodeWasCutOffAreFreed(t *testing.T) {
 	})
 }
 
-func TestAMasterRestartsAfterBothOthersWereReplaced(t *testing.T) {
+func TestAMasterComesBackFromAFullDiskAfterBothOthersWereReplaced(t *testing.T) {
 	scenario(t, 3, 0, func(_ *testing.T, l *load) {
 		first := l.masters()
 		for _, n := range first[:2] {
 			replaceMaster(l, n, nil)()
 			l.awaitHealthy()
 		}
+		freeSpace := fillDisk(l, first[2], nil)
 		first[2].crashDaemon()
+		time.Sleep(7 * time.Second)
+		freeSpace()
 		l.awaitHealthy()
 	})
 }
