@@ -65,7 +65,9 @@ func (h ActorHost) Run(ctx context.Context, where Where) (int, error) {
 func (h ActorHost) openPort(ctx context.Context, where Where) (int, io.ReadCloser, error) {
 	ask := where.Ask
 	if socket := os.Getenv("YR_AGENT_SOCKET"); socket != "" && os.Getenv("RUNTIME_FUNC_NAME") != "" { // the command of a service uses its own node
-		ask = func() (*client.Client, error) { return client.Unix(filepath.Join(filepath.Dir(socket), "api.sock")), nil }
+		ask = func() (*client.Client, error) {
+			return client.Unix(filepath.Join(filepath.Dir(socket), "api.sock")), nil
+		}
 	}
 	c, err := ask()
 	if err != nil {

@@ -283,6 +283,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
 		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent,
 		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,
+		HasPython: func(ctx context.Context, version string) bool {
+			return launcher.Match(ctx, "python", "", version) != "python"+version
+		},
 		Actors: virtual, SpawnPorts: d.listenSpawn(), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },

@@ -128,8 +128,9 @@ type Options struct {
 	Dashboard Dashboard
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 
-	TrustedProxies []netip.Prefix // see frontend.Options
-	CodeStore      config.Bucket  // see meta.Door
+	TrustedProxies []netip.Prefix                                 // see frontend.Options
+	CodeStore      config.Bucket                                  // see meta.Door
+	HasPython      func(ctx context.Context, version string) bool // likewise
 
 	Health   func() yr.Health // nil: not offered
 	NotReady func() string    // why /health/ready fails, or ""; nil: it never does
@@ -316,7 +317,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	g.registerTasks(mux, ofServices)
 	ofServices.MustRegister(g.actorMetrics()...)
 	if o.Services != nil {
-		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check, Serve: o.Services.Serve, CodeStore: o.CodeStore}.Register(mux)
+		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check, Serve: o.Services.Serve, CodeStore: o.CodeStore, HasPython: o.HasPython}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
 	}
 	g.registerTraces(mux, ofServices)

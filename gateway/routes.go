@@ -147,7 +147,7 @@ func serviceRows() []rule {
 		lists[logs.Instance](row("GET /yr/v1/services/logs", view, filtered, "The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log.").query("name")),
 
 		meta("POST", "", develop, filtered, "Register a function; see docs/services.md for the fields.").query("check").takes(object{}),
-		meta("GET", "", view, filtered, "List functions.").query("name versionNumber pageIndex pageSize"),
+		meta("GET", "", view, filtered, "List functions, and say whether the node has a Python runtime.").query("name versionNumber pageIndex pageSize hasRuntime"),
 		meta("GET", "/{name}", view, byURN, "Show a version of a function.").query("versionNumber"),
 		meta("PUT", "/{name}", develop, byURN, "Change a function.").query("check").takes(object{}),
 		meta("DELETE", "/{name}", develop, byURN, "Delete a function or one version.").query("versionNumber"),

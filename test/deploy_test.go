@@ -135,7 +135,9 @@ func TestDeployWithYrcliOverTLS(t *testing.T) {
 	})
 	require.NotContains(t, yrcli("--help", 0, "(?s).*"), harness.Token)
 	yrcli("run-spark", 2, "not part of yr")
-	yrcli("deploy-language-rt --runtime=python3.11 --no-rootfs", 0, "needs no deployment")
+	yrcli("deploy-language-rt --runtime=python3.99 --no-rootfs", 0, "needs no deployment")
+	own := c.Command(harness.Python(t), "-c", "import sys; print('python%d.%d' % sys.version_info[:2])").MustEnd()
+	yrcli("deploy-language-rt --runtime "+own, 0, "Successfully deployed FaaS language runtime function")
 	yrcli("deploy-language-rt --runtime python3.11 --sdk --cpu=700 --environment.A=1", 0, "is deployed")
 	yrcli("query -f 0-defaultservice-py311", 0, `(?s)"cpu": 700.*"A": "1"`)
 

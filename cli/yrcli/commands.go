@@ -81,17 +81,24 @@ func (u User) DeployRuntime(ctx context.Context, runtime, file string, fields []
 		if d, err = readDescription(file); err != nil {
 			return err
 		}
-	} else if len(fields) == 0 {
-		if _, _, err = u.At.DescribeAll(ctx, u.Tenant, 1, 1); err == nil {
-			u.Out.Printf("%s needs no deployment: workers run on the Python that their node has\n", runtime)
-		}
-		return err
 	}
 	for _, field := range fields {
 		name, value, _ := strings.Cut(field, "=")
 		setField(d, name, value)
 	}
-	return u.register(ctx, d, true)
+	if file != "" || len(fields) > 0 {
+		if err := u.register(ctx, d, true); err != nil {
+			return err
+		}
+	}
+	has, err := u.At.HasRuntime(ctx, u.Tenant, strings.ToLower(d.Text("runtime")))
+	switch {
+	case has:
+		u.Out.Printf("Successfully deployed FaaS language runtime function %s\n", cli.Plain(d.Text("name")))
+	case err == nil && file == "":
+		u.Out.Printf("%s needs no deployment, but the node has none with cloudpickle on its PATH: workers run on the Python that it has\n", runtime)
+	}
+	return err
 }
 
 // setField takes a value for JSON if it is that, and a variable's always for text.

@@ -72,12 +72,13 @@ type AliasWeight struct {
 
 // metaAnswer has the fields of all answers of the meta service.
 type metaAnswer struct {
-	Function Description
-	Warnings []string
-	Released string
-	Alias    Alias
-	Aliases  []Alias
-	Result   struct {
+	Function   Description
+	Warnings   []string
+	Released   string
+	HasRuntime bool
+	Alias      Alias
+	Aliases    []Alias
+	Result     struct {
 		Functions []Description
 		Total     int
 	}
@@ -112,6 +113,12 @@ func (c *Client) Describe(ctx context.Context, u yr.URN) (Description, error) {
 func (c *Client) DescribeAll(ctx context.Context, tenant yr.Tenant, page, size int) (some []Description, total int, err error) {
 	a, err := c.meta(ctx, tenant, http.MethodGet, "", url.Values{"pageIndex": {strconv.Itoa(page)}, "pageSize": {strconv.Itoa(size)}}, nil)
 	return a.Result.Functions, a.Result.Total, err
+}
+
+// HasRuntime reports whether the node can run workers in a runtime such as python3.12.
+func (c *Client) HasRuntime(ctx context.Context, tenant yr.Tenant, runtime string) (bool, error) {
+	a, err := c.meta(ctx, tenant, http.MethodGet, "", url.Values{"pageSize": {"1"}, "hasRuntime": {runtime}}, nil)
+	return a.HasRuntime, err
 }
 
 // Deploy registers a function, if a worker can load its code. With update it changes the one that has the name.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -102,12 +103,18 @@ func (d Door) publish(r *http.Request) (fields, error) {
 	return success(fields{"function": show(f)}), nil
 }
 
+var pythonRuntime = regexp.MustCompile(`^python3\.\d\d?$`)
+
 func (d Door) list(r *http.Request) (fields, error) {
 	of, name, version := tenant(r), r.URL.Query().Get("name"), r.URL.Query().Get("versionNumber")
 	shown, info, err := d.page(r, func(u yr.URN) bool {
 		return u.Tenant == of && strings.Contains(u.Name, name) && (version == "" || u.Version == version)
 	})
-	return success(fields{"result": fields{"functions": shown, "total": info["total"]}}), err
+	said := fields{"result": fields{"functions": shown, "total": info["total"]}}
+	if runtime := r.URL.Query().Get("hasRuntime"); runtime != "" {
+		said["hasRuntime"] = runtime == "python3" || pythonRuntime.MatchString(runtime) && d.HasPython(r.Context(), strings.TrimPrefix(runtime, "python"))
+	}
+	return success(said), err
 }
 
 func (d Door) versions(r *http.Request) (fields, error) {

@@ -28,6 +28,7 @@ type Door struct {
 	Fan       *fanout.Fan
 	Registry  *functions.Registry
 	Packages  *packages.Store
+	HasPython func(ctx context.Context, version string) bool                // on this node, such as 3.12
 	CodeStore config.Bucket                                                 // for storageType s3; a Name is the only bucket that functions may use
 	Check     func(context.Context, *yr.Function) (warning string, _ error) // loads the code
 	Serve     func(*yr.Function)                                            // takes over the instances of Check, once the function is stored
