@@ -11,32 +11,39 @@ docs/tasks.md has the whole of it.
 """
 
 from yr._tasks.attempt import Attempt, current, progress
-from yr._tasks.errors import Cancelled, Failed, NoEvent, NotFound, TaskError, TimedOut
+from yr._tasks.errors import Cancelled, Failed, Fatal, NoEvent, NotFound, StepTimedOut, TaskError, TimedOut
 from yr._tasks.run import Run, Status, results, search
-from yr._tasks.steps import step, step_key
+from yr._tasks.steps import now, random, step, step_key, uuid
 from yr._tasks.task import Task, find, task
-from yr._tasks.waits import join, sleep, wait_for
+from yr._tasks.waits import first, join, restart, sleep, wait_for
 
 __all__ = [
     "Attempt",
     "Cancelled",
     "Failed",
+    "Fatal",
     "NoEvent",
     "NotFound",
     "Run",
     "Status",
+    "StepTimedOut",
     "Task",
     "TaskError",
     "TimedOut",
     "current",
     "find",
+    "first",
     "join",
+    "now",
     "progress",
+    "random",
+    "restart",
     "results",
     "search",
     "sleep",
     "step",
     "step_key",
     "task",
+    "uuid",
     "wait_for",
 ]

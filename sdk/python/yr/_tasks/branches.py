@@ -9,10 +9,13 @@ import functools
 import threading
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, Callable
+from typing import TYPE_CHECKING, Any, Callable
 
 from . import attempt as attempts
 from .attempt import Attempt
+
+if TYPE_CHECKING:
+    from .calls import Call
 
 
 class Branch:
@@ -20,7 +23,7 @@ class Branch:
 
     def __init__(self, attempt: Attempt, path: str = "") -> None:
         self.attempt, self.path = attempt, path
-        self.call: Any = None  # the step that runs in it, or in which it was made
+        self.call: Call | None = None  # the step in which it was made
         self.told = False  # to stop
         self.counts = False  # as a thread that may yet take steps
         self._made: dict[str, int] = {}
@@ -29,18 +32,32 @@ class Branch:
         """Make the next one for a function."""
         if self.in_step():  # it will not be made when the step is replayed, so it takes no number
             child = Branch(self.attempt, self.path)
-            child.call = self.call
+            child.call = self.step()
             return child
-        name = getattr(function, "__qualname__", type(function).__name__)
+        child = Branch(self.attempt, f"{self.path}{self.label(function)}/")
+        if steps := self.attempt._steps:
+            steps.journal.forked[child.path] = steps.journal.position
+        return child
+
+    def label(self, function: Any, kind: str = "") -> str:
+        """Name the next use of a function in this branch."""
+        name = kind + getattr(function, "__qualname__", type(function).__name__)
         self._made[name] = number = self._made.get(name, 0) + 1
-        return Branch(self.attempt, f"{self.path}{name} {number}/")
+        return f"{name} {number}"
+
+    def step(self) -> Call | None:
+        """The running step that the calling code is part of."""
+        call = running_step.get() or self.call
+        return call if call is not None and call.runs else None
 
     def in_step(self) -> bool:
-        """Say whether its code is that of a step."""
-        return self.call is not None and self.call.runs
+        """Say whether the calling code is that of a step."""
+        return self.step() is not None
 
 
 _branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("yr_branch", default=None)
+# Not a field of the branch: asyncio.to_thread lends the caller's branch to a thread, and both may then run.
+running_step: contextvars.ContextVar[Call | None] = contextvars.ContextVar("yr_step", default=None)
 _in_submit = threading.local()
 
 
@@ -54,8 +71,21 @@ def current() -> Branch | None:
     return attempt._root if attempt else None
 
 
+def outside_steps() -> Branch | None:
+    """That of the calling code, unless it is outside of a task or inside of a step."""
+    branch = current()
+    return None if branch is None or branch.in_step() else branch
+
+
+def attempt_of_context() -> Attempt | None:
+    """The attempt whose branch the calling code is in, for a process that runs several."""
+    branch = _branch.get()
+    return branch.attempt if branch else None
+
+
 @contextlib.contextmanager
-def _within(branch: Branch) -> Iterator[None]:
+def within(branch: Branch) -> Iterator[None]:
+    """Run a block in a branch."""
     token = _branch.set(branch)
     try:
         yield
@@ -66,12 +96,15 @@ def _within(branch: Branch) -> Iterator[None]:
 @functools.cache
 def follow() -> None:
     """Have branches made, in this process. Neither threads nor asyncio tasks have stable names of their own."""
-    _wrap(threading.Thread, "start", _start)
-    _wrap(ThreadPoolExecutor, "submit", _submit)
-    _wrap(asyncio.BaseEventLoop, "create_task", _create_task)
+    wrap(threading.Thread, "start", _start)
+    wrap(ThreadPoolExecutor, "submit", _submit)
+    wrap(asyncio.BaseEventLoop, "create_task", _create_task)
+    for module in (asyncio, asyncio.tasks):
+        wrap(module, "as_completed", _as_completed)
 
 
-def _wrap(cls: type, name: str, wrapper: Callable[..., Any]) -> None:
+def wrap(cls: Any, name: str, wrapper: Callable[..., Any]) -> None:
+    """Have ``wrapper`` get a task's calls of a function or method, behind the branch and the original."""
     original = getattr(cls, name)
 
     @functools.wraps(original)
@@ -88,7 +121,7 @@ def _start(parent: Branch, start: Any, thread: Any) -> None:
 
     def run_in_branch() -> None:
         try:
-            with _within(branch):
+            with within(branch):
                 run()
         finally:
             branch.attempt._threads.discard(branch)
@@ -107,7 +140,7 @@ def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any
 
     def run_in_branch() -> Any:
         try:
-            with _within(branch):
+            with within(branch):
                 return function(*args, **kwargs)
         finally:
             branch.attempt._threads.discard(branch)
@@ -118,13 +151,21 @@ def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any
     finally:
         _in_submit.now = False
     branch.attempt._threads.add(branch)
+    vars(future)["_yr_branch"] = branch.path
     future.add_done_callback(lambda _: branch.attempt._threads.discard(branch))
     return future
 
 
 def _create_task(parent: Branch, create: Any, loop: Any, /, *args: Any, **kwargs: Any) -> Any:
-    with _within(parent.fork(args[0] if args else kwargs.get("coro"))):  # the task copies the context
+    with within(parent.fork(args[0] if args else kwargs.get("coro"))):  # the task copies the context
         return create(loop, *args, **kwargs)
+
+
+def _as_completed(_: Branch, as_completed: Any, awaitables: Any, **options: Any) -> Any:
+    """Make the tasks in the given order. asyncio uses that of a set, which would name branches at random."""
+    if running_loop() and not asyncio.isfuture(awaitables):
+        awaitables = [asyncio.ensure_future(one) for one in dict.fromkeys(awaitables)]
+    return as_completed(awaitables, **options)
 
 
 def has_threads(attempt: Attempt) -> bool:

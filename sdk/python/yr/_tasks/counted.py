@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from . import attempt, door, values
-from .steps import Call, branch_for_step
+from . import attempt, branches, door, values
+from .calls import Call
 
 
 class Step:
@@ -13,10 +13,10 @@ class Step:
 
     def __init__(self, name: str) -> None:
         self.known, self._call = b"", None
-        if branch := branch_for_step():
+        if branch := branches.outside_steps():
             self._call = call = Call(branch, name, None, f"{name}(...)")
             call.decide()
-            if call.steps.resumed:
+            if branch.attempt._resumed:
                 self.known = door.get(f"/{branch.attempt.id}/step", name=call.record.name)
 
     def __enter__(self) -> Step:
@@ -33,7 +33,7 @@ class Step:
         if call := self._call:
             name = call.record.name
             returned = values.dumps(value, f"the result of step {name}", values.MAX_OUTPUT)
-            call.steps.host.remember({"id": call.steps.attempt.id, "step": name, "returned": returned})
+            call.steps.save({"step": name, "returned": returned})
         return value
 
 

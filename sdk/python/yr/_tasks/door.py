@@ -6,7 +6,7 @@ import contextlib
 import json
 import os
 import time
-from typing import Any
+from typing import Any, Callable
 from urllib.parse import urlencode
 
 import msgpack
@@ -29,6 +29,7 @@ _KINDS: dict[int, type[YRError]] = {
 }
 
 _idle: list[tuple[tuple[int, Any], KeptConnection]] = []  # with the process and the node that each is for
+local: Callable[[str, str, dict[str, Any]], Any] | None = None  # under yr.testing: answers a method, path and request
 
 
 class Away(YRRuntimeError):
@@ -46,6 +47,8 @@ def session() -> Any:
 
 def node() -> tuple[Any, Any]:
     """Changes when this process may be speaking to other records than before."""
+    if local:
+        return local, None
     own = session()
     return own, own.node_path()
 
@@ -62,7 +65,7 @@ def blocking() -> Any:
 
 def get(path: str, **query: Any) -> Any:
     """Read something."""
-    return _ask("GET", f"{path}?{urlencode(query)}", None, PATIENCE)
+    return local("GET", path, query) if local else _ask("GET", f"{path}?{urlencode(query)}", None, PATIENCE)
 
 
 def pulse(patience: float) -> float:
@@ -72,7 +75,7 @@ def pulse(patience: float) -> float:
 
 def post(path: str, body: dict[str, Any], patience: float = PATIENCE) -> Any:
     """Have something done. When it has to be sent again, ``body["again"]`` says so."""
-    return _ask("POST", path, body, patience)
+    return local("POST", path, body) if local else _ask("POST", path, body, patience)
 
 
 def _ask(method: str, path: str, body: dict[str, Any] | None, patience: float) -> Any:

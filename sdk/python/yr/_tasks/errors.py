@@ -27,6 +27,14 @@ class NoEvent(TaskError, TimeoutError):
     """The event that a task waits for has not come in time."""
 
 
+class StepTimedOut(TaskError, TimeoutError):
+    """A step took longer than its ``timeout``. Raised where the step was called."""
+
+
+class Fatal(Exception):
+    """Raise this, or a subclass, for an error that neither the step's nor the task's ``retries`` should repeat."""
+
+
 class NotFound(TaskError, LookupError):
     """There is no such task, or its retention is over."""
 

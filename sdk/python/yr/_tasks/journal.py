@@ -1,20 +1,28 @@
-"""The steps of a task, and which of them a call is. No I/O; see workloads/tasks/DESIGN.md for the reasons."""
+"""The decisions that a task has observed, and which of them a call gets. No I/O; see workloads/tasks/DESIGN.md."""
 
 from __future__ import annotations
 
-import bisect
 import collections
 import dataclasses
 import heapq
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Iterator
 from typing import Any
 
 import msgpack
 
 from .likeness import Likeness
 
-SUCCEEDED, FAILED, WAITING = "succeeded", "failed", "waiting"
+SUCCEEDED, FAILED, WAITING, CANCELLED = "succeeded", "failed", "waiting", "cancelled"
+
+# Kinds of records.
+STEP = "step"  # may have an effect
+WAIT = "wait"
+VALUE = "value"  # something that the task has looked at, such as the clock
+RACE = "race"  # the moment at which a timer or a thread came between other decisions
+
 _SHOWN = ("name", "order", "attempt", "call", "outcome", "result", "again", "value")
+# A worker of 7e3a5e4 refuses a mark with other fields than these. It keeps the end of `span`, so the rest goes there.
+_MARKED = ("function", "branch", "keyed", "number", "ended", "read", "aside", "until", "revive")
 
 
 @dataclasses.dataclass(eq=False)
@@ -25,12 +33,25 @@ class Record:
     likeness: Likeness
     branch: str
     keyed: bool = False  # a call with another likeness is another one
-    number: int = 0  # among those of its function and likeness that have succeeded, or may
-    ended: int = 0  # in the count of ``order``
+    number: int = 0  # among those of its function and likeness that have succeeded, or may; of an event, its number
+    ended: int = 0  # in the count of ``order``: a replay delivers outcomes in this order
     read: bool = False  # it has changed nothing
-    aside: bool = False  # it followed a failure that is tried again, so it may never be called again
+    aside: bool = False  # a replay need not call it, as when it followed a failure that is tried again
     until: float = 0.0  # when a wait ends; 0: never
     revive: list[str] = dataclasses.field(default_factory=list)  # children whose end has ended an attempt
+
+    kind: str = STEP
+    round: int = 0  # how often the task had restarted
+    began: float = 0.0  # seconds since 1970; 0: the record is of 7e3a5e4
+    finished: float = 0.0
+    started: bool = False  # the code of the step has run
+    site: str = ""  # where a sleep is called
+    seconds: float = 0.0  # of a sleep
+    event: str = ""  # that a wait has taken
+    hazard: str = ""  # what is reported if the outcome is replayed
+    transaction: str = ""  # see transactions.py
+    cleanup: bool = False  # it ran because its attempt was failing
+    undo: bool = False  # it has an undo step that has not run
 
     name: str = ""
     order: int = 0
@@ -42,16 +63,41 @@ class Record:
     value: bytes = b""
 
     def pack(self) -> dict[str, Any]:
-        """As the home has it."""
-        mark = dict(vars(self), likeness=vars(self.likeness))
-        shown = {field: mark.pop(field) for field in _SHOWN}
-        return {**shown, "mark": msgpack.packb(mark, unicode_errors="backslashreplace")}
+        """hot: as the home has it."""
+        rest = dict(vars(self))
+        like = rest.pop("likeness")
+        step = {field: rest.pop(field) for field in _SHOWN}
+        mark = {field: rest.pop(field) for field in _MARKED}
+        span = [*like.span, {field: value for field, value in rest.items() if value}, like.data, like.state]
+        mark["likeness"] = {"exact": like.exact, "loose": like.loose, "times": like.times, "span": span}
+        step["mark"] = msgpack.packb(mark, unicode_errors="backslashreplace")
+        step["began"], step["finished"], step["round"] = int(self.began * 1e6), int(self.finished * 1e6), self.round
+        if self.event:
+            step["event"] = {"name": self.event, "number": self.number}
+        return step
 
     @classmethod
     def unpack(cls, step: dict[str, Any]) -> Record:
-        """The reverse."""
-        mark = msgpack.unpackb(step.pop("mark"))
-        return cls(**{**mark, "likeness": Likeness(**mark["likeness"])}, **step)
+        """The reverse. Fields of later versions are ignored."""
+        mark = msgpack.unpackb(step["mark"])
+        like = mark["likeness"]
+        span, (rest, data, state) = like["span"][:2], like["span"][2:5] or (_older(mark), b"", b"")
+        fields = {name: value for name, value in rest.items() if name in cls.__dataclass_fields__}
+        fields.update({name: mark[name] for name in _MARKED}, **{name: step[name] for name in _SHOWN if name in step})
+        return cls(likeness=Likeness(like["exact"], like["loose"], like["times"], span, data, state), **fields)
+
+    def has_effect(self) -> bool:
+        """Say whether it is a step that has succeeded and may have changed something."""
+        return self.kind == STEP and self.outcome == SUCCEEDED and not self.read
+
+    def position(self) -> int:
+        """Its place in the history."""
+        return self.order if self.outcome == WAITING else self.ended
+
+
+def _older(mark: dict[str, Any]) -> dict[str, Any]:
+    is_wait = mark["keyed"] and mark["function"] in ("sleep", "wait_for", "join")
+    return {"kind": WAIT} if is_wait else {"started": True}
 
 
 class _Numbers:
@@ -81,21 +127,37 @@ class Journal:
 
     def __init__(self, stored: Iterable[Record], attempt: int) -> None:
         self.attempt = attempt
+        self.stored = list(stored)
         self.records: list[Record] = []  # those that this attempt has called
         self.shuffled = False  # calls have changed their branches
         self.wanted: set[Record] = set()  # by calls in other branches
+        self.position = 0  # of the last outcome that was delivered
+        self.forked: dict[str, int] = {}  # the position at which each branch began
+        self.events: dict[bytes, set[int]] = collections.defaultdict(set)  # numbers that wait_for has taken, by likeness
         self._clock = 0
         self._names: dict[str, _Numbers] = collections.defaultdict(lambda: _Numbers(1))
         self._numbers: dict[Hashable, _Numbers] = collections.defaultdict(_Numbers)
         self._unclaimed: dict[Hashable, dict[Record, None]] = collections.defaultdict(collections.OrderedDict)
-        for record in stored:
-            self._clock = max(self._clock, record.order, record.ended)
-            if not record.again or record.outcome == SUCCEEDED:
-                self._names[record.function].taken.add(int(record.name.rpartition(" ")[2]))
-            if record.outcome == SUCCEEDED or (record.outcome == WAITING and not record.again):
-                self._numbers[record.function, record.likeness.loose].taken.add(record.number)
-            for key in () if record.again else _keys(record):
-                self._unclaimed[key][record] = None
+        for record in self.stored:
+            self._index(record)
+        expected = sorted((one for one in self.stored if not (one.again or one.aside)), key=Record.position)
+        # What a replay has yet to deliver, in its order.
+        self.history: dict[Record, None] = collections.OrderedDict.fromkeys(expected)
+
+    def _index(self, record: Record) -> None:
+        self._clock = max(self._clock, record.order, record.ended)
+        if not record.again or record.outcome == SUCCEEDED or record.undo:
+            self._names[record.function].taken.add(int(record.name.rpartition(" ")[2]))
+        if record.outcome == SUCCEEDED and record.kind == STEP:
+            self._numbers[record.function, record.likeness.loose].taken.add(record.number)
+        if record.outcome == SUCCEEDED and record.function == "wait_for":
+            self.events[record.likeness.exact].add(record.number)
+        for key in () if record.again else _keys(record):
+            self._unclaimed[key][record] = None
+
+    def candidates(self, call: Record) -> Iterable[Record]:
+        """The unclaimed records of the call's function, likeness and branch."""
+        return self._unclaimed.get(("exact", call.function, call.branch, call.likeness.exact), ())
 
     def own(self, call: Record) -> Record | None:
         """The first outcome of the same call in its branch that nobody has got."""
@@ -118,56 +180,134 @@ class Journal:
         return None
 
     def claim(self, record: Record) -> Record:
-        """Give an outcome to one call."""
-        for key in _keys(record):
-            del self._unclaimed[key][record]
+        """Give a record to one call."""
+        for key in {*_keys(record), (record.function, record.branch)}:
+            self._unclaimed.get(key, {}).pop(record, None)
         self.records.append(record)
         return record
+
+    def is_claimed(self, record: Record) -> bool:
+        """Say whether a call has got a stored record."""
+        return record not in self.candidates(record)
+
+    def deliver(self, record: Record) -> None:
+        """Note that the task has observed a stored outcome again."""
+        self.history.pop(record, None)
+        self.position = max(self.position, record.position())
+
+    def missed(self, branch: str | None) -> list[Record]:
+        """What a branch, or the whole task, called before and has not called now."""
+        return [one for one in self.history if branch in (None, one.branch) and not self.is_claimed(one)]
+
+    def skip(self, record: Record) -> None:
+        """Stop expecting a record. A call can still claim it."""
+        self.history.pop(record, None)
+        record.aside = True
 
     def begin(self, call: Record) -> Record:
         """Name a call that is new."""
         self._clock += 1
         call.name = f"{call.function} {self._names[call.function].take()}"
-        call.number = self._numbers[call.function, call.likeness.loose].take()
         call.order, call.attempt = self._clock, self.attempt
         self.records.append(call)
+        self.assign_number(call)
         return call
+
+    def assign_number(self, record: Record) -> None:
+        """Give a step that is about to run the number in its idempotency key."""
+        if record.kind == STEP:
+            record.number = self._numbers[record.function, record.likeness.loose].take()
 
     def end(self, record: Record, outcome: str) -> None:
         """Note how it came out; nothing if it was cut off. The next try of what has not succeeded has its number."""
-        self._clock += 1
-        record.outcome, record.ended = outcome, self._clock
-        if outcome != SUCCEEDED:
+        self.stamp(record)
+        record.outcome = outcome
+        if outcome != SUCCEEDED and record.kind == STEP:
             self._numbers[record.function, record.likeness.loose].free(record.number)
 
-    def reopen(self, causes: Iterable[Record]) -> list[Record]:
-        """Prepare the retry of an attempt that has raised, and return what that changes.
+    def stamp(self, record: Record) -> None:
+        """Put a record at the end of the history that later replays get."""
+        self._clock += 1
+        record.ended = self.position = self._clock
+        record.aside = False
 
-        Failures and reads are made again if they are ``causes`` of its end, or if nothing was done that builds on them.
+    def reopen(self, causes: Iterable[Record], cleanup: Iterable[Record]) -> list[Record]:
+        """Prepare the retry of an attempt that has raised, and return the records that this changes.
+
+        Failures, cancellations and reads are made again if they are ``causes`` of its end, or if nothing builds on them.
         """
-        done: dict[str, list[Record]] = collections.defaultdict(list)  # by branch, in their order
-        for record in sorted(self.records, key=lambda record: record.order):
-            if record.outcome != FAILED and not record.read:  # what was cut off may have been done
-                done[record.branch].append(record)
-        orders = {branch: [record.order for record in records] for branch, records in done.items()}
+        known = list(dict.fromkeys([*self.records, *self.history]))
         changed: dict[Record, None] = {}
-        fatal = set(causes)
+        for record in cleanup:
+            if record.has_effect():
+                record.cleanup, record.aside, changed[record] = True, True, None
+        for cause in dict.fromkeys(causes):
+            for later in self._followers(cause, known):
+                later.cleanup = later.cleanup or (later.has_effect() and later.branch == cause.branch)
+                set_aside(later)
+                changed[later] = None
+            _forget(cause)
+            changed[cause] = None
+        latest: dict[str, Record] = {}  # by branch, the last call that may have done something
+        for record in sorted(known, key=lambda one: one.order):
+            if record not in changed and _builds(record):
+                latest[record.branch] = record
         for record in self.records:
-            if record.outcome != FAILED and not record.read:
-                continue
-            related = [b for b in done if b.startswith(record.branch) or record.branch.startswith(b)]
-            if record in fatal or all(orders[branch][-1] < record.ended for branch in related):
-                record.again, changed[record] = True, None
-                for branch in related:
-                    for later in done[branch][bisect.bisect(orders[branch], record.ended) :]:
-                        later.aside, changed[later] = True, None
+            if record.outcome == WAITING:
+                record.aside, changed[record] = True, None
+            elif _is_tentative(record) and not any(self._followers(record, latest.values())):
+                _forget(record)
+                changed[record] = None
         return [record for record in changed if record.outcome]
+
+    def _followers(self, record: Record, among: Iterable[Record]) -> Iterator[Record]:
+        """The calls that began after an outcome, in branches that can have seen it."""
+        own = record.branch
+        for other in among:
+            if other.order > record.ended and (
+                other.branch.startswith(own)
+                or own.startswith(other.branch)
+                or self.forked.get(_first_apart(other.branch, own), 0) >= record.ended
+            ):
+                yield other
+
+
+def set_aside(record: Record) -> None:
+    """Prepare a record for a retry that may take another path before it."""
+    record.aside = True
+    if record.kind == RACE or record.outcome == CANCELLED or (record.read and record.kind == VALUE):
+        _forget(record)
+
+
+def _forget(record: Record) -> None:
+    if record.kind == WAIT and record.outcome == CANCELLED:  # it keeps its deadline
+        record.outcome, record.aside, record.result, record.finished = WAITING, True, "", 0.0
+    else:
+        record.again = True
+
+
+def _is_tentative(record: Record) -> bool:
+    return record.outcome in (FAILED, CANCELLED) or record.read
+
+
+def _builds(record: Record) -> bool:
+    if record.outcome == CANCELLED:
+        return record.started  # what was cut off may have been done
+    return record.kind in (STEP, WAIT) and record.outcome != FAILED and not record.read
+
+
+def _first_apart(branch: str, other: str) -> str:
+    """The first ancestor of a branch, or the branch itself, that is no ancestor of the other."""
+    end = branch.find("/") + 1
+    while other.startswith(branch[:end]):
+        end = branch.index("/", end) + 1
+    return branch[:end]
 
 
 def _keys(record: Record) -> list[Hashable]:
     name, like = record.function, record.likeness
     keys: list[Hashable] = [("exact", name, branch, like.exact) for branch in (record.branch, None)]
     keys += [("loose", name, branch, like.loose) for branch in (record.branch, None) if like.times]
-    if record.outcome == SUCCEEDED and not (record.aside or record.read):
+    if record.has_effect() and not record.aside:
         keys.append((name, record.branch))
     return keys

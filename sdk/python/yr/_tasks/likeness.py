@@ -21,8 +21,11 @@ from typing import Any
 
 from yr.object_ref import ObjectRef
 
+from . import modules
+
 _CLOSES = ("close", "aclose", "disconnect", "__exit__", "__aexit__")
 _EXACT = frozenset((str, bytes, int, bool, type(None)))
+_SCALARS = _EXACT | {float}
 _NAMED = (type, types.FunctionType, types.BuiltinFunctionType, types.ModuleType)
 _DEEPEST, _MOST_TIMES, _LONG = 40, 32, 64
 _EPOCH = 1.5e9, 4e9  # seconds since 1970 that a number may be
@@ -33,17 +36,24 @@ _short.maxstring = _short.maxother = 120
 
 
 def show(value: Any) -> str:
-    """A value for people."""
+    """hot: a value for people."""
+    if value is None or (type(value) is int and -(10**18) < value < 10**18):
+        return repr(value)
     try:
-        return _short.repr(value)[:400]
+        return _short.repr(value)[:400].encode(errors="backslashreplace").decode()
     except Exception:
         return f"<{type(value).__name__}>"
 
 
 def show_call(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
     """A call for people."""
-    given = [*map(show, args), *(f"{key}={show(value)}" for key, value in kwargs.items())]
-    return f"{name}({', '.join(given)})"[:1000]
+    return f"{name}({show_arguments(args, kwargs, 1000)})"[:1000]
+
+
+def show_arguments(args: tuple[Any, ...], kwargs: dict[str, Any], most: int = 300) -> str:
+    """hot: arguments for people, in ``most`` characters."""
+    text = ", ".join([*map(show, args), *(f"{key}={show(value)}" for key, value in kwargs.items())])
+    return text if len(text) <= most else text[: most - 3] + "..."
 
 
 @dataclasses.dataclass
@@ -54,9 +64,14 @@ class Likeness:
     loose: bytes  # the same without the times that may come from a clock
     times: list[Any]  # those, each with its precision in seconds
     span: Any  # from the beginning of the attempt until the call
+    # The first two leave out objects that can be closed. These are digests of such objects, if there are any.
+    data: bytes = b""  # of dataclasses and the like
+    state: bytes = b""  # of the attributes of the user's other classes, which may be data or connections
 
     def matches(self, earlier: Likeness) -> bool:
         """Say whether the arguments are equal, but for times that have moved as the clock has."""
+        if self.data != earlier.data and self.data and earlier.data:
+            return False
         if self.exact == earlier.exact:
             return True
         least, most = self.span[0] - earlier.span[1], self.span[1] - earlier.span[0]
@@ -68,9 +83,43 @@ class Likeness:
 
 def of(value: Any, begun: float) -> Likeness:
     """Describe arguments, in an attempt that has run since ``begun``."""
+    return examine(value, begun)[0]
+
+
+def examine(value: Any, begun: float) -> tuple[Likeness, list[Any]]:
+    """The same, and the objects among the arguments that can be closed."""
     walk = _Walk((begun, time.time()))
-    exact, loose = walk.digests(value)
-    return Likeness(exact, loose, walk.times, walk.span)
+    like = Likeness(*walk.digests(value), walk.times, walk.span)
+    closable = list(walk.closable.values())
+    if data := [_attributes(one) for one in closable if _is_data(one)]:
+        inner = _Walk(walk.span, data_by_value=True)
+        like.data = inner.digests(data)[1]
+        closable += inner.closable.values()
+    if state := [_scalars(one) for one in closable if not _is_data(one) and modules.is_own_class(type(one))]:
+        like.state = _Walk(walk.span).digests(state)[1]
+    return like, closable
+
+
+def _is_data(value: Any) -> bool:
+    kind = type(value)
+    declared = dataclasses.is_dataclass(kind) or hasattr(kind, "__attrs_attrs__") or hasattr(kind, "model_fields")
+    return declared or (kind.__eq__ is not object.__eq__ and modules.is_own_class(kind))
+
+
+def _attributes(value: Any) -> dict[str, Any]:
+    slots = [name for cls in type(value).__mro__ for name in getattr(cls, "__slots__", ())]
+    names = [*getattr(value, "__dict__", ()), *slots]
+    found = {name: getattr(value, name, None) for name in names if not name.startswith("_")}
+    return {**found, "": dict(value)} if isinstance(value, dict) else found
+
+
+def _scalars(value: Any) -> dict[str, Any]:
+    return {name: part for name, part in _attributes(value).items() if isinstance(part, (*_SCALARS, os.PathLike))}
+
+
+def is_immutable(args: tuple[Any, ...], kwargs: dict[str, Any]) -> bool:
+    """hot: say whether arguments are certain not to change."""
+    return _SCALARS.issuperset(map(type, args)) and _SCALARS.issuperset(map(type, kwargs.values()))
 
 
 def captured(function: Any) -> Any:
@@ -102,8 +151,9 @@ def _assigned(code: types.CodeType) -> set[str]:
 class _Walk:
     """Writes a value down so that equal ones are equal in every process."""
 
-    def __init__(self, span: tuple[float, float]) -> None:
-        self.span = span
+    def __init__(self, span: tuple[float, float], data_by_value: bool = False) -> None:
+        self.span, self._data_by_value = span, data_by_value
+        self.closable: dict[int, Any] = {}  # that were left out, by id
         self.times: list[tuple[float, float]] = []
         self._within: list[int] = []
 
@@ -156,7 +206,12 @@ class _Walk:
             return [path] if isinstance(path, str) and not path.startswith(tempfile.gettempdir() + "/tmp") else ()
         if isinstance(value, os.PathLike):
             return [os.fspath(value)]
-        if isinstance(value, ObjectRef) or _is_connection(value):
+        if isinstance(value, ObjectRef):
+            return ()
+        if _is_closable(value):
+            if self._data_by_value and _is_data(value):
+                return [_attributes(value)]
+            self.closable[id(value)] = value
             return ()
         if isinstance(value, Mapping):
             return [part for key in sorted(value, key=self._rank) for part in (key, value[key])]
@@ -201,6 +256,5 @@ class _Walk:
         return 0.0, 0.0
 
 
-def _is_connection(value: Any) -> bool:
-    """What can be closed is a means, and no data."""
+def _is_closable(value: Any) -> bool:
     return any(callable(getattr(type(value), name, None)) for name in _CLOSES)

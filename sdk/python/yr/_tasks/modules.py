@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import functools
 import importlib.abc
 import importlib.machinery
 import importlib.util
@@ -56,6 +57,25 @@ def pack(elsewhere: str) -> bytes:
     whole = {"sources": dict(sorted(sources.items())), "django": settings}
     data = zlib.compress(msgpack.packb(whole, unicode_errors="surrogateescape"), 1)
     return data + len(data).to_bytes(8, "big") + _END
+
+
+@functools.lru_cache(maxsize=1024)
+def is_own(path: str) -> bool:
+    """Say whether a source file is the user's: not of Python, of an installed package or of this SDK."""
+    return not (is_builtin(path) or {"site-packages", "dist-packages"} & set(path.split(os.sep)))
+
+
+def is_builtin(path: str) -> bool:
+    """Say whether a source file is part of Python or of this SDK."""
+    installed = {"site-packages", "dist-packages"} & set(path.split(os.sep))
+    standard = path.startswith(("<frozen", os.path.dirname(os.__file__) + os.sep)) and not installed
+    return standard or path.startswith(_SDK + os.sep)
+
+
+def is_own_class(cls: type) -> bool:
+    """Say whether a class is the user's. One that came by value may have no module here."""
+    module = sys.modules.get(cls.__module__)
+    return module is None or cls.__module__ == "__main__" or is_own(getattr(module, "__file__", None) or "<frozen")
 
 
 def _read(path: Any) -> bytes:

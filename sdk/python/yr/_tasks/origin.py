@@ -11,7 +11,7 @@ from typing import Any, Callable
 from yr._runtime_env import is_package
 from yr.exception import YRValueError
 
-from . import attempt, door, errors, modules, values
+from . import attempt, door, errors, execution, modules, values, variables
 
 
 @dataclasses.dataclass
@@ -25,6 +25,8 @@ class Origin:
     needs: dict[str, Any] = dataclasses.field(default_factory=dict)
     cron: str = ""
     module: str = ""  # where it is defined, unless its name was chosen
+    env: tuple[str, ...] = ()  # names of variables
+    no_retry: Any = ()
     found: tuple[Any, dict[str, Any]] | None = None  # door.node(), and the cluster's answer
 
     def __getstate__(self) -> dict[str, Any]:
@@ -48,12 +50,18 @@ class Origin:
         """Store the function as it is now."""
         if self.function is None:
             raise YRValueError(errors.INVALID, message=f"task {self.name} was found by its name; deploy its definition")
+        if door.local:
+            self.found = door.node(), door.post("/functions", {"origin": self, "deploy": deploy})
+            return self.found[1]
         environment = {**_inherited(), **self.needs}
+        environment["variables"] = {**environment.get("variables", {}), **variables.named(self.name, self.env)}
+        policy = {**self.policy, "strict": True} if variables.is_strict() else self.policy
+        stored = execution.WithOptions(self.function, self.no_retry) if self.no_retry else self.function
         names = {"project": self._project(), "name": self.name, "module": self.module}
-        function, what = {**names, "policy": self.policy, "environment": environment}, f"the code of task {self.name}"
+        function, what = {**names, "policy": policy, "environment": environment}, f"the code of task {self.name}"
         uploaded = os.getcwd() if is_package(environment.get("working_dir", "")) else ""
         own = modules.kept if attempt.host else modules.pack(uploaded)
-        code = values.bounded(values.dumps(self.function, what, values.MAX_VALUE) + own, what, values.MAX_VALUE)
+        code = values.bounded(values.dumps(stored, what, values.MAX_VALUE) + own, what, values.MAX_VALUE)
         body = {"function": function, "code": code, "deploy": deploy, "cron": self.cron, "by_task": bool(attempt.host)}
         answer: dict[str, Any] = door.post("/functions", body)
         self.found = door.node(), answer
@@ -91,5 +99,6 @@ def _inherited() -> dict[str, Any]:
         "code_paths": hello["code_paths"],
         "working_dir": given.get("working_dir", ""),
         "pip": pip.get("packages", []) if isinstance(pip, dict) else pip,
+        "program_variables": variables.of_program(),
         "variables": {**hello["env_vars"], **given.get("env_vars", {})},
     }

@@ -39,6 +39,6 @@ class Output:
         if size and (last or self._taken > MAX_LOG):
             os.ftruncate(self._fd, 0)
         if last:
-            if "sleep" in news:
-                news["sleep"]["logged"] = self._taken
+            if leaving := news.get("sleep") or news.get("restart"):
+                leaving["logged"] = self._taken
             self._taken = 0

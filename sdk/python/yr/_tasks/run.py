@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import datetime
+import hashlib
 import math
 import os
 import re
@@ -13,9 +14,11 @@ from collections.abc import Generator, Iterable, Iterator
 from typing import Any, Generic, TypeVar
 from urllib.parse import urlencode
 
+from yr import _idempotency
 from yr.exception import GetTimeoutError, YRValueError
 
-from . import attempt, door, errors, values
+from . import attempt, branches, door, errors, likeness, values
+from .calls import observed
 from .steps import once
 
 R = TypeVar("R")
@@ -41,6 +44,10 @@ class Status:
     error: str  # of the last attempt
     key: str
     started: datetime.datetime
+    version: str = ""
+    paused: bool = False
+    warnings: tuple[str, ...] = ()  # signs that the task may not replay correctly
+    pending_events: tuple[str, ...] = ()  # the names of those that no wait has taken; empty in a search
 
 
 def _status(view: dict[str, Any]) -> Status:
@@ -56,6 +63,10 @@ def _status(view: dict[str, Any]) -> Status:
         error=attempts[-1].get("error", "") if attempts else "",
         key=task.get("key", ""),
         started=datetime.datetime.fromtimestamp(task["created"] / 1e6, datetime.timezone.utc),
+        version=view["version"],
+        paused=task.get("paused", False),
+        warnings=tuple(task.get("warnings", ())),
+        pending_events=tuple(event["name"] for event in view.get("pending", ())),
     )
 
 
@@ -83,6 +94,10 @@ class Run(Generic[R]):
         return self._result().__await__()
 
     async def _result(self) -> Any:
+        if branch := branches.outside_steps():
+            from .waits import result_of
+
+            return await result_of(branch, self)
         pause = 0.0  # short requests, so that many can wait on the few threads of a loop
         with door.blocking():
             while not (ended := await asyncio.to_thread(door.post, "/wait", {"ids": [self.id], "seconds": 0.01})):
@@ -105,7 +120,8 @@ class Run(Generic[R]):
 
     def status(self) -> Status:
         """Say how far it is."""
-        return _status(door.get(f"/{self.id}"))
+        status: Status = observed("status", (self.id,), lambda: _status(door.get(f"/{self.id}")))
+        return status
 
     def logs(self) -> str:
         """Return what its attempts have printed until now."""
@@ -117,6 +133,9 @@ class Run(Generic[R]):
 
     def cancel(self) -> bool:
         """Ask for its end, and for that of the tasks that it has started. ``False``: it has ended before."""
+        return bool(observed("cancel", (self.id,), self._cancel, read=False))
+
+    def _cancel(self) -> bool:
         try:
             door.post(f"/{self.id}/cancel", {})
         except errors.TaskError as e:
@@ -129,38 +148,74 @@ class Run(Generic[R]):
         """Begin again after a bad end, with all retries. Steps that were taken stay so, up to ``from_step``."""
         return Run(door.post(f"/{self.id}/retry?{urlencode({'from': from_step})}", {})["invocation"]["id"])
 
-    def send(self, event: str, value: Any = None) -> None:
-        """Store an event for the task's ``wait_for``, which may come later. Raises ``TaskError`` if it has ended."""
-        data = values.dumps(value, f"event {event}", _MAX_EVENT)
+    def pause(self) -> None:
+        """Keep it from getting a worker until ``resume``. An attempt that runs goes on until it sleeps or ends."""
+        door.post(f"/{self.id}/pause", {})
 
-        def post(key: str | None) -> tuple[None, bool]:
-            door.post(f"/{self.id}/events", {"name": event, "value": data, "request": key or os.urandom(16).hex()})
+    def resume(self) -> None:
+        """Undo ``pause``."""
+        door.post(f"/{self.id}/resume", {})
+
+    def move(self, version: str = "", *, dry_run: bool = False, force: bool = False) -> None:
+        """Have a waiting or failed task go on with another version of its function, by default the latest.
+
+        Its journal is first replayed against that code, unless ``force`` is set. With ``dry_run`` nothing else is done.
+
+        Raises:
+            TaskError: the replay differs, or the task runs or has succeeded.
+        """
+        (moved,) = door.post("/move", {"ids": [self.id], "to": version, "dry_run": dry_run, "force": force})
+        if moved.get("error"):
+            raise errors.TaskError(errors.CONFLICT, message=f"task {self.id} is not moved: {moved['error']}")
+
+    def send(self, event: str, value: Any = None, *, key: str | None = None) -> None:
+        """Store an event for the task's ``wait_for``, which may come later. Raises ``TaskError`` if it has ended.
+
+        A further event of this name with the same ``key`` is dropped, as long as the task is kept.
+        """
+        if key is not None and not (isinstance(key, str) and key):
+            raise YRValueError(errors.INVALID, message=f"the key of an event is text, and not empty: {key!r:.60}")
+        key = key or _idempotency.next_key("send", self.id, event, value)
+        data, shown = values.dumps(value, f"event {event}", _MAX_EVENT), likeness.show(value)
+        of_key = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # a home of 7e3a5e4 knows no keys
+
+        def post(of_step: str | None) -> tuple[None, bool]:
+            body = {"name": event, "value": data, "shown": shown, "key": key or ""}
+            door.post(f"/{self.id}/events", {**body, "request": of_key or of_step or os.urandom(16).hex()})
             return None, True
 
         once("send", (self.id, event, value), post)
 
-    async def send_async(self, event: str, value: Any = None) -> None:
+    async def send_async(self, event: str, value: Any = None, *, key: str | None = None) -> None:
         """``send`` for a coroutine."""
-        await asyncio.to_thread(self.send, event, value)
+        await asyncio.to_thread(self.send, event, value, key=key)
 
 
 def results(runs: Iterable[Run[R]], timeout: float | None = None) -> list[R]:
     """``Run.result`` of many, in their order and with few requests."""
-    ids = [run.id for run in runs]
-    deadline = math.inf if timeout is None else time.monotonic() + timeout
-    ended: dict[str, Any] = {}
-    with door.blocking():
-        for at in range(0, len(ids), AT_ONCE):
-            while missing := [id for id in ids[at : at + AT_ONCE] if id not in ended]:
-                news = _wait(missing, max(0.0, deadline - time.monotonic()))
-                if not news and time.monotonic() >= deadline:
-                    text = f"task {missing[0]} has not ended within {timeout} s; see `yr why {missing[0]}`"
-                    raise GetTimeoutError(4005, message=text)
-                ended.update((now["id"], now) for now in news)
+    ids, ended = [run.id for run in runs], dict[str, Any]()
+    if timeout is not None:  # in a task, whether they ended in time is a decision
+        observed("result", (ids,), lambda: _collect(ids, ended, timeout))
+    _collect(ids, ended, math.inf)
     return _values([ended[id] for id in ids])
 
 
+def _collect(ids: list[str], ended: dict[str, Any], timeout: float) -> None:
+    clock = attempt.host.now if door.local and attempt.host else time.monotonic
+    deadline = clock() + timeout
+    with door.blocking():
+        for at in range(0, len(ids), AT_ONCE):
+            while missing := [id for id in ids[at : at + AT_ONCE] if id not in ended]:
+                news = _wait(missing, max(0.0, deadline - clock()))
+                if not news and clock() >= deadline:
+                    text = f"task {missing[0]} has not ended within {timeout} s; see `yr why {missing[0]}`"
+                    raise GetTimeoutError(4005, message=text)
+                ended.update((now["id"], now) for now in news)
+
+
 def _wait(ids: list[str], left: float) -> Any:
+    if door.local:
+        return door.post("/wait", {"ids": ids, "seconds": left})
     try:
         return door.post("/wait", {"ids": ids, "seconds": min(left, _LONGEST)}, min(left + _SLACK, door.PATIENCE))
     except door.Away:
@@ -173,8 +228,7 @@ def _values(ended: list[dict[str, Any]]) -> list[Any]:
     try:
         return list(map(_value, ended))
     except errors.TaskError as e:
-        if (running := attempt.current()) and running._steps:
-            running._steps.failed_children.append((e, [one["id"] for one in ended if one["state"] != "succeeded"]))
+        vars(e)["_yr_children"] = [one["id"] for one in ended if one["state"] != "succeeded"]  # for a parent's retry
         raise
 
 

@@ -4,263 +4,64 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import datetime
 import functools
-import hashlib
 import inspect
-import os
-import pickle
-import threading
+import random as chance
 import time
-from typing import TYPE_CHECKING, Any, Callable, NoReturn, TypeVar, overload
+import uuid as uuids
+from typing import Any, Callable, TypeVar, Union, overload
 
 from yr import trace
 from yr._core import tracing
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt as attempts, branches, door, errors, likeness, stops, values
-from .attempt import Attempt
+from . import attempt as attempts, branches, errors, likeness, sequencer, timeouts, undo as undoing
 from .branches import Branch
-from .journal import FAILED, SUCCEEDED, WAITING, Journal, Record
-
-if TYPE_CHECKING:
-    from .waits import Wait
+from .calls import Call, observed
 
 F = TypeVar("F", bound=Callable[..., Any])
+Exceptions = Union[type[BaseException], tuple[type[BaseException], ...]]
 
-PAUSE = 0.002  # seconds until a call that may be another branch's is looked at again
-_QUIET = 2.0  # seconds without any step, after which no other branch is expected to claim an outcome
-_MAX_EXCEPTION = 32 << 10  # bytes
-_MAX_RETRIES, _MAX_BACKOFF, _MAX_HALTS = 100, 600.0, 20_000
-_making = threading.Lock()
-
-
-class Steps:
-    """Those of one attempt. The lock is that of the journal and the counts."""
-
-    def __init__(self, attempt: Attempt) -> None:
-        assert attempts.host
-        self.host, self.attempt = attempts.host, attempt
-        self.resumed = attempt.number > 1 or bool(attempt._work.get("wakes"))
-        stored = []
-        if self.resumed:
-            with contextlib.suppress(errors.NotFound):  # a home of d82a33a has no descriptions
-                stored = door.get(f"/{attempt.id}/steps")
-        self.journal = Journal(map(Record.unpack, stored), attempt.number)
-        self.lock = threading.Lock()
-        self.running = 0
-        self.moved = time.monotonic()  # when a step last began or ended
-        self.raised: list[tuple[BaseException, Record]] = []
-        self.starts: dict[str, Record] = {}  # by the IDs of their children
-        self.failed_children: list[tuple[BaseException, list[str]]] = []
-        self.waits: dict[Any, Wait] = {}  # by their asyncio tasks
-        self.awaitable: dict[Wait, Any] = {}  # the coroutines of those that have not begun
-        self.halts = 0
-        self.sleep: dict[str, Any] | None = None  # what it waits for, once it has given its worker up
-        self.fault = ""  # why it cannot go on
-
-    def unawaited(self) -> str:
-        """The fault of an attempt that has ended without awaiting a wait."""
-        for wait, coroutine in self.awaitable.items():
-            if inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
-                return f"in a coroutine, a wait of yr.tasks must be awaited; this was not: {wait.call.record.call}"
-        return ""
-
-    def halt(self, fault: str) -> NoReturn:
-        """End the attempt with an error that its code cannot take for a step's."""
-        self.fault = self.fault or fault
-        raise stops.Halt(self.fault)
-
-    def reopen(self, error: BaseException | None) -> None:
-        """Say what the next attempt does again, after this one has ended badly."""
-        causes = {id(cause) for cause in stops.chain(error)}
-        with self.lock:
-            changed = self.journal.reopen(record for raised, record in self.raised if id(raised) in causes)
-        children = [child for raised, ids in self.failed_children if id(raised) in causes for child in ids]
-        for child in list(self.starts) if self.attempt._stop == "cancelled" else children:
-            if start := self.starts.get(child):
-                start.revive.append(child)
-                changed.append(start)
-        for record in dict.fromkeys(changed):
-            self.note(record)
-
-    def note(self, record: Record) -> None:
-        """Have a description stored with the next news."""
-        self.host.note({"id": self.attempt.id, "described": record.pack()})
-
-
-class Call:
-    """One call of a step: once it is not ``undecided`` it is ``replayed`` or made, and it ends with ``close``."""
-
-    def __init__(self, branch: Branch, function: str, given: Any, shown: str, keyed: bool = False) -> None:
-        attempt = branch.attempt
-        with _making:
-            attempt._steps = attempt._steps or Steps(attempt)
-        self.steps: Steps = attempt._steps
-        self.branch, branch.counts = branch, True
-        self.record = Record(function, likeness.of(given, attempt._begun), branch.path, keyed, call=shown)
-        self.replayed = self.runs = False
-
-    def undecided(self, can_wait: bool = True) -> bool:
-        """Find the outcome of an earlier attempt, or make the call a new one, unless that depends on other branches."""
-        steps, attempt = self.steps, self.steps.attempt
-        if steps.fault or steps.sleep or attempt is not attempts.current():
-            steps.halts += 1
-            if steps.halts > _MAX_HALTS:
-                print("yr: the task catches BaseException in a loop, so it can neither sleep nor end", flush=True)
-                steps.host.remember({"id": attempt.id})
-                os._exit(1)
-            raise stops.Halt(steps.fault or f"attempt {attempt.number} has given its worker up")
-        if not attempt._waking:
-            stops.check(self.branch)
-        with steps.host.runner.undisturbed(), steps.lock:
-            settled = not can_wait or (not steps.running and time.monotonic() - steps.moved > _QUIET)
-            found = steps.journal.own(self.record)
-            if not found and (found := steps.journal.stray(self.record)):
-                if not (settled or steps.journal.shuffled):
-                    steps.journal.wanted.add(found)
-                    return True
-                steps.journal.shuffled = True
-            elif not found and (rival := steps.journal.rival(self.record)):
-                if rival in steps.journal.wanted and can_wait:
-                    steps.journal.shuffled = True
-                    steps.journal.wanted.remove(rival)
-                    steps.moved = time.monotonic()
-                    return True
-                if not settled:
-                    return True
-                steps.halt(_mismatch(self.record, rival))
-            self.record = steps.journal.claim(found) if found else steps.journal.begin(self.record)
-            self.replayed, steps.moved = self.record.outcome in (SUCCEEDED, FAILED), time.monotonic()
-        if not self.replayed and attempt._waking:
-            steps.host.awake()
-            stops.check(self.branch)
-        return False
-
-    def decide(self) -> None:
-        """Ask ``undecided`` until it is false. A loop's other branches cannot go on meanwhile."""
-        can_wait = not branches.running_loop()
-        while self.undecided(can_wait):
-            time.sleep(PAUSE)
-
-    def replay(self) -> Any:
-        """Return or raise what the call did in an earlier attempt."""
-        record = self.record
-        if record.outcome == SUCCEEDED:
-            return values.loads(record.value or self._stored())
-        error = pickle.loads(record.value)
-        self.steps.raised.append((error, record))
-        raise error
-
-    def _stored(self) -> bytes:
-        return door.get(f"/{self.steps.attempt.id}/step", name=self.record.name) or b""
-
-    def inherit(self) -> None:
-        """Take the result that d82a33a has stored under the name of a new call, without a description."""
-        if not self.replayed and self.steps.attempt.number > 1 and self._stored():
-            self.replayed, self.record.result = True, "stored by an earlier version"
-            self.end(SUCCEEDED)
-            self.steps.note(self.record)
-
-    def begin(self) -> None:
-        """Say that the step's own code runs."""
-        with self.steps.lock:
-            self.runs, self.branch.call = True, self
-            self.steps.running += 1
-
-    def key(self) -> str:
-        """A name that is the same in all tries of the call."""
-        record = self.record
-        text = ascii((self.steps.attempt.id, record.function, record.likeness.loose, record.number))
-        return hashlib.sha256(text.encode()).hexdigest()[:32]
-
-    def succeed(self, value: Any, stored: bytes = b"") -> Any:
-        """Return a value when it is on disk."""
-        record = self.record
-        stored = stored or values.dumps(value, f"the result of step {record.name}", values.MAX_OUTPUT)
-        record.result = likeness.show(value)
-        self._keep(SUCCEEDED, step=record.name, returned=stored)
-        return value
-
-    def fail(self, error: BaseException) -> None:
-        """Return when a failure is on disk. What has cut the step off from outside is none."""
-        if isinstance(error, Exception) and not self.steps.attempt._stop:
-            record = self.record
-            record.value, record.result = _packed(error), likeness.show(error)
-            self.steps.raised.append((error, record))
-            self._keep(FAILED)
-
-    def _keep(self, outcome: str, **news: Any) -> None:
-        with self.steps.host.runner.undisturbed():
-            self.end(outcome)
-            self.steps.host.remember({"id": self.steps.attempt.id, "described": self.record.pack(), **news})
-
-    def end(self, outcome: str) -> None:
-        """Note how it came out, in this process."""
-        with self.steps.lock:
-            self.steps.journal.end(self.record, outcome)
-
-    def close(self) -> None:
-        """Say that nothing of it runs."""
-        if self.runs:
-            if self.record.outcome not in (SUCCEEDED, FAILED, WAITING):
-                self.end("")
-            with self.steps.lock:
-                self.runs, self.steps.moved = False, time.monotonic()
-                self.steps.running -= 1
-
-
-def _mismatch(call: Record, earlier: Record) -> str:
-    return (
-        f"StepMismatch: attempt {earlier.attempt} called step {earlier.call}, which succeeded, and now {call.call} is"
-        " called in its place. Whether that is the same call is not known, so it is neither made nor given that"
-        " result. Get what changes between attempts from a step of its own, or say with @yr.step(key=...) what tells"
-        f" calls apart. `yr tasks retry ID --from '{earlier.name}'` runs it anew."
-    )
-
-
-def _packed(error: Exception) -> bytes:
-    for form in (error, _Bare(type(error), str(error)[:4000])):
-        with contextlib.suppress(Exception):
-            data = values.dumps(form, "an exception", _MAX_EXCEPTION)
-            pickle.loads(data)
-            return data
-    return pickle.dumps(RuntimeError(likeness.show(error)))
-
-
-class _Bare:
-    """Pickles as an exception of a class, with nothing but a text."""
-
-    def __init__(self, cls: type[Exception], text: str) -> None:
-        self._parts = cls, text
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return _bare, self._parts
+_MAX_RETRIES, _MAX_BACKOFF = 100, 600.0
+_system_random = chance.SystemRandom()
 
 
 def _bare(cls: type[Exception], text: str) -> Exception:
+    """Exceptions that 7e3a5e4 has recorded name this function."""
     error = cls.__new__(cls)
     error.args = (text,)
     return error
 
 
-def branch_for_step() -> Branch | None:
-    """That of the calling code, unless it is outside of a task or inside of a step."""
-    branch = branches.current()
-    return None if branch is None or branch.in_step() else branch
-
-
 def step_key() -> str:
     """A name for the step that runs, the same in all its tries: the idempotency key for a service that it calls."""
     branch = branches.current()
-    if branch is None or not branch.in_step():
+    if branch is None or not (call := branch.step()):
         raise YRValueError(errors.INVALID, message="step_key() is known only inside of a step that a task has called")
-    key: str = branch.call.key()
-    return key
+    return call.key()
+
+
+def now() -> datetime.datetime:
+    """The time, in UTC. In a task it is recorded, so a replay gets the same."""
+    clock = attempts.host.now if attempts.host else time.time
+    return datetime.datetime.fromtimestamp(observed("now", (), clock), datetime.timezone.utc)
+
+
+def random() -> float:
+    """A number from 0 to below 1. In a task it is recorded, so replays and retries get the same."""
+    number: float = observed("random", (), _system_random.random, read=False)
+    return number
+
+
+def uuid() -> uuids.UUID:
+    """A random UUID. In a task it is recorded, so replays and retries get the same."""
+    return uuids.UUID(observed("uuid", (), lambda: uuids.uuid4().hex, read=False))
 
 
 def once(name: str, args: tuple[Any, ...], request: Callable[[str | None], tuple[Any, bool]]) -> Any:
     """Make a request that is a step if a task makes it. It gets its key, and says whether it has changed something."""
-    if not (branch := branch_for_step()):
+    if not (branch := branches.outside_steps()):
         return request(None)[0]
     with contextlib.closing(Call(branch, name, args, likeness.show_call(name, args, {}))) as call:
         call.decide()
@@ -276,8 +77,19 @@ def once(name: str, args: tuple[Any, ...], request: Callable[[str | None], tuple
         return call.succeed(value)
 
 
+def check_exceptions(given: Any) -> None:
+    """Refuse a ``no_retry`` that ``isinstance`` would."""
+    classes = given if isinstance(given, tuple) else (given,)
+    if not all(isinstance(one, type) and issubclass(one, BaseException) for one in classes):
+        raise YRTypeError(errors.INVALID, message=f"no_retry is {given!r:.80}; give a class of exceptions, or a tuple")
+
+
 class _Step:
-    """A function with its options."""
+    """A function with its options. Stored code holds instances of this class, so later options have defaults."""
+
+    timeout: float | None = None
+    no_retry: Exceptions = ()
+    undo: Callable[..., Any] | None = None
 
     def __init__(self, function: Any, retries: int, backoff: float, key: Any) -> None:
         self.function, self.retries, self.backoff, self.key = function, retries, backoff, key
@@ -295,59 +107,144 @@ class _Step:
         return contextlib.nullcontext()
 
     def _pause(self, call: Call, tries: int, error: BaseException) -> float | None:
-        """Seconds until the next try; ``None`` if there is none, and then the failure is kept."""
-        if isinstance(error, Exception) and tries < self.retries and not call.steps.attempt._stop:
-            return float(min(self.backoff * 2**tries, max(self.backoff, _MAX_BACKOFF)))
-        call.fail(error)
-        return None
+        """Seconds until the next try; ``None`` if there is none."""
+        final = isinstance(error, (errors.Fatal, self.no_retry)) or not isinstance(error, Exception)
+        if final or tries >= self.retries or call.attempt._stop:
+            return None
+        return float(min(self.backoff * 2**tries, max(self.backoff, _MAX_BACKOFF)))
 
     def run(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        if not (branch := branch_for_step()):
-            return self.function(*args, **kwargs)
+        if not (branch := branches.outside_steps()):
+            return (attempts.host.substitute(self.function) if attempts.host else self.function)(*args, **kwargs)
         with contextlib.closing(self._call(branch, args, kwargs)) as call:
             call.decide()
             call.inherit()
             if call.replayed:
                 return call.replay()
-            call.begin()
-            for tries in range(self.retries + 1):
-                try:
-                    with self._span(tries):
-                        value = self.function(*args, **kwargs)
-                    break
-                except BaseException as e:
-                    if (pause := self._pause(call, tries, e)) is None:
-                        raise
-                time.sleep(pause)
-            return call.succeed(value)
+            execution = _Execution(self, call, args, kwargs)
+            try:
+                value = self._try(call, execution.function)
+            except BaseException as e:
+                execution.fail(e)
+                raise
+            return execution.succeed(value)
+
+    def _try(self, call: Call, function: Callable[[], Any]) -> Any:
+        tries = 0
+        while True:
+            try:
+                with self._span(tries):
+                    return timeouts.call(function, self.name, self.timeout) if self.timeout else function()
+            except BaseException as e:
+                if (pause := self._pause(call, tries, e)) is None:
+                    raise
+            call.steps.host.pause(pause)
+            tries += 1
 
     async def run_async(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        if not (branch := branch_for_step()):
-            return await self.function(*args, **kwargs)
+        if not (branch := branches.outside_steps()):
+            return await (attempts.host.substitute(self.function) if attempts.host else self.function)(*args, **kwargs)
+        order = sequencer.of(branch.attempt)
         with contextlib.closing(self._call(branch, args, kwargs)) as call:
-            while call.undecided():
-                await asyncio.sleep(PAUSE)
+            await order.enter(call)
             call.inherit()
             if call.replayed:
                 return call.replay()
-            call.begin()
-            for tries in range(self.retries + 1):
-                try:
-                    with self._span(tries):
-                        value = await self.function(*args, **kwargs)
-                    break
-                except BaseException as e:
-                    if (pause := self._pause(call, tries, e)) is None:
-                        raise
-                await asyncio.sleep(pause)
-            return call.succeed(value)
+            execution = _Execution(self, call, args, kwargs)
+            try:
+                value = await self._try_async(call, execution.function)
+            except asyncio.CancelledError as e:
+                await order.finish(call)
+                order.cancel(call, e)
+                raise
+            except Exception as e:
+                if cancelled := await order.finish(call):
+                    order.cancel(call, cancelled)
+                    raise cancelled from e
+                execution.fail(e)
+                raise
+            if cancelled := await order.finish(call):
+                execution.keep_undo(value)
+                order.cancel(call, cancelled)
+                raise cancelled
+            return execution.succeed(value)
+
+    async def _try_async(self, call: Call, function: Callable[[], Any]) -> Any:
+        tries = 0
+        while True:
+            try:
+                with self._span(tries):
+                    return await (timeouts.wait(function(), self.name, self.timeout) if self.timeout else function())
+            except BaseException as e:
+                if (pause := self._pause(call, tries, e)) is None:
+                    raise
+            await asyncio.sleep(pause)
+            tries += 1
+
+
+class _Execution:
+    """A call of a step that is made, with what a replay of its outcome would miss."""
+
+    def __init__(self, step: _Step, call: Call, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        self._step, self._call = step, call
+        self.function = functools.partial(call.steps.host.substitute(step.function), *args, **kwargs)
+        self._undo = undoing.prepare(call, step.undo, args, kwargs) if step.undo else None
+        self._given = None if likeness.is_immutable(args, kwargs) else (args, kwargs)
+        self._before = likeness.of(self._given, call.attempt._begun) if self._given else None
+        call.begin()
+
+    def _check_arguments(self) -> list[Any]:
+        """Return those that can be closed."""
+        if not self._before:
+            return []
+        record, before = self._call.record, self._before
+        after, closable = likeness.examine(self._given, self._call.attempt._begun)
+        if (before.exact, before.data) != (after.exact, after.data):
+            record.hazard = (
+                f"ChangedArgument: step {record.name} has changed its argument, and a replay does not: {record.call[:300]}."
+                " Return the new value from the step."
+            )
+        return closable
+
+    def fail(self, error: BaseException) -> None:
+        self._check_arguments()
+        if isinstance(error, self._step.no_retry):
+            self._call.steps.fatal.append(error)
+        self._call.fail(error)
+
+    def succeed(self, value: Any) -> Any:
+        call = self._call
+        call.steps.transactions.track(call.record, self._check_arguments())
+        return call.succeed(value, b"", *([self._undo(value)] if self._undo else ()))
+
+    def keep_undo(self, value: Any) -> None:
+        """The step has finished, but the task has cancelled it before it got the result."""
+        if self._undo:
+            self._call.steps.host.note({"id": self._call.attempt.id, **self._undo(value)})
 
 
 @overload
 def step(function: F) -> F: ...
 @overload
-def step(*, retries: int = ..., backoff: float = ..., key: Callable[..., Any] | None = ...) -> Callable[[F], F]: ...
-def step(function: Any = None, *, retries: int = 0, backoff: float = 1.0, key: Callable[..., Any] | None = None) -> Any:
+def step(
+    *,
+    retries: int = ...,
+    backoff: float = ...,
+    key: Callable[..., Any] | None = ...,
+    timeout: float | None = ...,
+    no_retry: Exceptions = ...,
+    undo: Callable[..., Any] | None = ...,
+) -> Callable[[F], F]: ...
+def step(
+    function: Any = None,
+    *,
+    retries: int = 0,
+    backoff: float = 1.0,
+    key: Callable[..., Any] | None = None,
+    timeout: float | None = None,
+    no_retry: Exceptions = (),
+    undo: Callable[..., Any] | None = None,
+) -> Any:
     """Remember how each call of a function comes out in a task: a later attempt gets that, and does not call it.
 
     Outside of a task, and inside of a step, it is the plain function.
@@ -357,15 +254,24 @@ def step(function: Any = None, *, retries: int = 0, backoff: float = 1.0, key: C
         retries: further tries after it has raised, in the same worker.
         backoff: seconds before the first of them; it doubles.
         key: gets the arguments, and returns what tells one call from another. By default all of them do.
+        timeout: seconds for each try; then ``StepTimedOut`` is raised.
+        no_retry: exceptions after which neither the step nor, if they end it, the task is tried again.
+        undo: called as ``undo(result, *args, **kwargs)`` if the task later fails for good or is cancelled.
     """
     if not (isinstance(retries, int) and 0 <= retries <= _MAX_RETRIES and 0 <= backoff < float("inf")):
         text = f"retries is {retries!r} and backoff {backoff!r}; give 0 to {_MAX_RETRIES}, and seconds"
         raise YRValueError(errors.INVALID, message=text)
+    if timeout is not None and not 0 < timeout < 1e9:
+        raise YRValueError(errors.INVALID, message=f"timeout is {timeout!r}; give seconds above 0, or None")
+    if undo is not None and not callable(undo):
+        raise YRTypeError(errors.INVALID, message=f"undo is {undo!r:.80}; give a function")
+    check_exceptions(no_retry)
 
     def declare(function: Any) -> Any:
         if not callable(function):
             raise YRTypeError(errors.INVALID, message=f"yr.step takes a function, or options by name: {function!r:.80}")
         this = _Step(function, retries, backoff, key)
+        this.timeout, this.no_retry, this.undo = timeout, no_retry, undo
 
         def plain(*args: Any, **kwargs: Any) -> Any:
             return this.run(args, kwargs)

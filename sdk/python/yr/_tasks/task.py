@@ -9,14 +9,16 @@ import typing
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, overload
 
+from yr import _idempotency
 from yr._core import tracing
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt, door, errors, likeness, values
+from . import attempt, branches, door, errors, likeness, values, variables
+from .calls import Call
 from .journal import SUCCEEDED
 from .origin import Origin, module_of
 from .run import Run
-from .steps import Call, branch_for_step
+from .steps import Exceptions, check_exceptions
 
 R = TypeVar("R")
 if TYPE_CHECKING:
@@ -76,6 +78,8 @@ class Task(Generic[P, R]):
 
     def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Start it, and return when that is on disk."""
+        if "key" not in self._options and (key := _idempotency.next_key("start", self._origin.name, args, kwargs)):
+            return self.options(key=key).start(*args, **kwargs)
         inputs = self._inputs()
         return self._start([inputs.of(args, kwargs)], inputs, args, kwargs)[0]
 
@@ -87,13 +91,16 @@ class Task(Generic[P, R]):
         """Start it as the built-in ``map`` would call it, with one write to the disk for up to 250."""
         if "key" in self._options:
             raise YRValueError(errors.INVALID, message="a key names one task; use start() with it, not map()")
+        if _idempotency.is_active():  # each needs a key of its own
+            start: Any = self.start
+            return [start(*args) for args in zip(*iterables)]
         runs: list[Run[R]] = []
         batch, given, size, inputs = [], [], 0, self._inputs()
         group = len(str(self._options.get("group", "")).encode(errors="backslashreplace"))
         for args in zip(*iterables):
             batch.append(inputs.of(args, {}))
             given.append(args)
-            size += len(batch[-1]) + group
+            size += len(batch[-1]) + len(inputs.shown[-1]) + group
             if len(batch) == _BATCH or size > _BATCH_BYTES or len(inputs.values) > _BATCH_VALUES or inputs.plain:
                 runs += self._start(batch, inputs, (given,), {})
                 batch, given, size, inputs = [], [], 0, self._inputs()
@@ -103,12 +110,20 @@ class Task(Generic[P, R]):
         """Make this the function that ``find`` finds, and its ``cron`` the schedule; without one, end the schedule."""
         self._origin.declare(deploy=True)
 
+    def pause(self) -> None:
+        """Give no task of this function, in any version, a worker until ``resume``. Starts are still stored."""
+        door.post("/functions/pause", {"queue": self._origin.find()["queue"]})
+
+    def resume(self) -> None:
+        """Undo ``pause``."""
+        door.post("/functions/resume", {"queue": self._origin.find()["queue"]})
+
     def _inputs(self) -> values.Inputs:
         return values.Inputs(plain=self._origin.find()["runner"] != "native")
 
     def _start(self, batch: list[bytes], inputs: values.Inputs, args: Any, kwargs: Any) -> list[Run[R]]:
         """In a task it is a step, which the home stores with the children."""
-        if not (branch := branch_for_step()):
+        if not (branch := branches.outside_steps()):
             return self._send(batch, inputs, {})
         origin, key = self._origin, self._options.get("key")
         name, given = f"{origin.name}.start", (origin.project, origin.module, key or (args, kwargs))
@@ -120,7 +135,7 @@ class Task(Generic[P, R]):
                 _revive(call)
             else:
                 call.begin()
-                with call.steps.host.runner.undisturbed():
+                with call.steps.host.undisturbed():
                     runs = self._send(batch, inputs, {"step": {**record.pack(), "outcome": SUCCEEDED}})
                     call.end(SUCCEEDED)
             if not key:
@@ -129,6 +144,7 @@ class Task(Generic[P, R]):
 
     def _send(self, batch: list[bytes], inputs: values.Inputs, body: dict[str, Any]) -> list[Run[R]]:
         body.update(self._options, inputs=batch, values=list(inputs.values), request=os.urandom(16).hex())
+        body["shown"], body["strict"] = inputs.shown, variables.is_strict()
         if traceparent := tracing.traceparent():
             body["traceparent"] = traceparent
         if self._origin.function is None:
@@ -196,6 +212,10 @@ def task(
     memory: float = ...,
     resources: Mapping[str, float] | None = ...,
     pip: Sequence[str] | None = ...,
+    env: Sequence[str] = ...,
+    strict: bool = ...,
+    no_retry: Exceptions = ...,
+    overlap: bool = ...,
 ) -> _Decorator: ...
 def task(
     function: Any = None,
@@ -219,6 +239,10 @@ def task(
     memory: float = 128,
     resources: Mapping[str, float] | None = None,
     pip: Sequence[str] | None = None,
+    env: Sequence[str] = (),
+    strict: bool = False,
+    no_retry: Exceptions = (),
+    overlap: bool = True,
 ) -> Any:
     """Make a function, a coroutine function or a generator a durable task. Times are seconds.
 
@@ -242,7 +266,15 @@ def task(
         memory: MB of each worker.
         resources: others that each worker needs.
         pip: packages to install for it.
+        env: names of this program's environment variables that its workers get. They are stored encrypted.
+        strict: it fails where it would otherwise warn that it may not replay correctly.
+        no_retry: exceptions that end it without a retry, as ``yr.tasks.Fatal`` does.
+        overlap: ``False`` skips a time of ``cron`` while the last scheduled run has not ended.
     """
+    check_exceptions(no_retry)
+    names = (env,) if isinstance(env, str) else tuple(env)
+    if isinstance(env, Mapping) or not all(isinstance(one, str) for one in names):
+        raise YRTypeError(errors.INVALID, message="env takes the names of variables; their values are this program's")
     policy = {
         "retries": retries,
         "backoff": backoff,
@@ -254,6 +286,8 @@ def task(
         "concurrency": concurrency,
         "group_concurrency": group_concurrency,
         "group_rate": group_rate or 0,
+        "strict": bool(strict),
+        "no_overlap": not overlap,
     }
     needs: dict[str, Any] = {"cpu": cpu, "memory": memory, "resources": dict(resources or {})}
     if pip is not None:
@@ -262,9 +296,8 @@ def task(
     def declare(function: Any) -> Any:
         if not callable(function):
             raise YRTypeError(errors.INVALID, message=f"yr.task takes a function, or options by name: {function!r:.80}")
-        origin = Origin(
-            name or function.__name__, project, function, policy, needs, cron, "" if name else module_of(function)
-        )
+        module = "" if name else module_of(function)
+        origin = Origin(name or function.__name__, project, function, policy, needs, cron, module, names, no_retry)
         return Task(origin, {"priority": priority})
 
     return declare if function is None else declare(function)

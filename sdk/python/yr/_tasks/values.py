@@ -13,7 +13,7 @@ from yr._core.serialization import SCALARS
 from yr.exception import YRValueError
 from yr.object_ref import ObjectRef
 
-from . import door, errors
+from . import door, errors, likeness
 
 INLINE = 64 << 10  # bytes of arguments; larger ones are a stored value
 MAX_VALUE = 60 << 20
@@ -58,10 +58,12 @@ class Inputs:
     def __init__(self, plain: bool) -> None:
         self.plain = plain  # JSON, for a function of multinode
         self.values: dict[str, bytes] = {}  # by SHA-256
+        self.shown: list[str] = []  # the inputs for people
         self._objects: dict[ObjectRef, Stored] = {}
 
     def of(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         """hot: one input."""
+        self.shown.append(likeness.show_arguments(args, kwargs))
         if self.plain:
             return as_json([args, kwargs], "the input of a task", MAX_VALUE)
         if not kwargs and SCALARS.issuperset(map(type, args)):
@@ -88,7 +90,7 @@ class Inputs:
 class Stored:
     """Stands in an input for a value of the task's queue, and is that value when a worker unpickles it."""
 
-    queue = 0  # of this worker
+    task = ""  # that this worker runs. Its ID has the queue in which it was started
 
     def __init__(self, digest: str) -> None:
         self._digest = digest
@@ -103,4 +105,4 @@ def _stored(digest: str) -> Any:
 
 @functools.lru_cache(maxsize=2)
 def _fetch(digest: str) -> Any:
-    return door.get("/values", queue=Stored.queue, sha256=digest)
+    return door.get("/values", queue=int(Stored.task[4:12], 16), sha256=digest)

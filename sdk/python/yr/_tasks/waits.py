@@ -3,41 +3,60 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import datetime
 import math
+import sys
 import time
+import zlib
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, NamedTuple, NoReturn
 
-from yr.exception import YRValueError
+from yr.exception import YRTypeError, YRValueError
 
-from . import branches, door, errors, likeness, stops, values
+from . import attempt as attempts, branches, door, errors, likeness, modules, sequencer, stops, values
 from .branches import Branch
-from .journal import WAITING
+from .calls import PAUSE, Call
+from .journal import WAIT, WAITING, Record
 from .run import AT_ONCE, Run, results
-from .steps import PAUSE, Call, branch_for_step
 
-_SHORT = 0.1  # seconds that are not worth giving a worker up for
-_SELDOM = 0.25  # seconds between the looks of a wait that keeps its worker
 _LONGEST = 10 * 365 * 86400
 _MAX_NAME = 1024
-_JOINS = ("_wait", "_wait_for_one", "__aexit__", "_aexit")  # where asyncio waits for its own tasks
+_MAX_INPUT = 1 << 20  # bytes of the arguments of restart
+_SAME_DEADLINE = 1.0  # seconds by which two computations of one deadline may differ
+
+
+class _Arrival(NamedTuple):
+    """What can end a wait before its deadline."""
+
+    at: float  # seconds since 1970; 0: unknown
+    source: int  # among the things that the wait is for
+    event: str = ""
+    number: int = 0
+    value: bytes = b""
 
 
 class Wait:
-    """One for a time. In a coroutine it is awaited."""
+    """One for a time. Subclasses add events and other tasks. In a coroutine it is awaited."""
+
+    suspends = True
 
     def __init__(self, branch: Branch, function: str, given: Any, shown: str, seconds: float) -> None:
-        self.call = Call(branch, function, given, shown, keyed=True)
-        self.call.record.until = time.time() + seconds if seconds < math.inf else 0.0
-        self.steps = self.call.steps
+        self.call = Call(branch, function, given, shown, keyed=True, kind=WAIT)
+        self.steps, self.host = self.call.steps, self.call.steps.host
+        self.call.record.until = self.host.now() + seconds if seconds < math.inf else 0.0
+        self.told = False  # it has looked at the order to stop
+        self._seconds = seconds
+        self._arrival: _Arrival | None = None
+        self._looked, self._waited = -math.inf, False
+        self._error: Exception | None = None  # of the last look
 
-    def look(self) -> bool:
-        """Say whether it is over. Then ``conclude`` follows."""
-        return self.left() <= 0
+    def look(self) -> _Arrival | None:
+        """Ask the home for the earliest thing that has come."""
+        return None
 
-    def conclude(self) -> Any:
-        """Store how it came out."""
+    def conclude(self, arrival: _Arrival | None) -> Any:
+        """Store how the wait came out."""
         return self.call.succeed(None)
 
     def finish(self, value: Any) -> Any:
@@ -47,9 +66,36 @@ class Wait:
     def describe(self, sleep: dict[str, Any]) -> None:
         """Add what would end it, besides its time."""
 
-    def left(self) -> float:
-        """Seconds until its time."""
-        return self.call.record.until - time.time() if self.call.record.until else math.inf
+    def deadline(self) -> float:
+        """When it ends if nothing comes."""
+        return self.call.record.until or math.inf
+
+    def refresh(self, since: float) -> None:
+        """Look, unless that was done after a time or something has come. What comes after the deadline is late."""
+        if self._arrival or self._looked >= since:
+            return
+        at_once, self._looked = self.call.is_new and not self._waited, self.host.now()
+        try:
+            arrival = self.look()
+        except Exception as e:
+            self._error, arrival = e, _Arrival(0.0, 0)
+        if arrival and at_once:  # whatever the home's clock says
+            arrival = arrival._replace(at=min(arrival.at, self.deadline()))
+        self._arrival = arrival if arrival and arrival.at <= self.deadline() else None
+        self._waited = True
+
+    def forget_if_taken_by(self, other: Wait) -> None:
+        """Look again if another wait takes the event that this one has seen."""
+        if self._arrival and other._arrival and self._arrival.event and self._arrival.event == other._arrival.event:
+            self._arrival, self._looked = None, -math.inf
+
+    def ends_at(self) -> float:
+        """When it has ended, or will unless something comes."""
+        return self._arrival.at if self._arrival else self.deadline()
+
+    def is_over(self) -> bool:
+        """Say whether ``conclude`` may follow."""
+        return self._arrival is not None or self.deadline() <= self._looked
 
     def outcome(self) -> Any:
         """Wait, or return what a coroutine awaits."""
@@ -57,142 +103,252 @@ class Wait:
             self.steps.awaitable[self] = self._await()
             return self.steps.awaitable[self]
         self.call.decide()
-        for pause in self._pauses():
-            if self.call.branch.path == "" and self._is_alone([self]):
+        pause = PAUSE
+        while not self.call.replayed:
+            self.refresh(math.inf)
+            if self.is_over():
+                break
+            self._note_waiting()
+            if self.call.branch.path == "" and self.suspend([self]):
                 raise stops.Halt("the task has gone to sleep")
             with door.blocking():
-                time.sleep(pause)
+                self.host.pause(max(0.0, min(pause, self.deadline() - self.host.now())), until_news=True)
+            pause = self.host.next_poll(pause)
+            stops.check(self.call.branch)
         return self._result()
 
     async def _await(self) -> Any:
-        waits, task, loop = self.steps.waits, asyncio.current_task(), asyncio.get_running_loop()
+        call, order = self.call, sequencer.of(self.call.attempt)
         del self.steps.awaitable[self]
-        self.call.branch = branches.current() or self.call.branch
-        self.call.record.branch = self.call.branch.path
-        while self.call.undecided():
-            await asyncio.sleep(PAUSE)
-        waits[task] = self
-        try:
-            for pause in self._pauses():
-                if _all_wait(loop, waits) and self._is_alone(list(waits.values())):
-                    for other in asyncio.all_tasks():
-                        other.cancel()
-                    raise asyncio.CancelledError
-                rung = loop.create_future()
-                timer = loop.call_later(pause, _ring, rung)
-                try:
-                    await rung
-                finally:
-                    timer.cancel()
-        finally:
-            del waits[task]
+        call.branch = branches.current() or call.branch
+        call.record.branch = call.branch.path
+        await order.enter(call)
+        while not call.replayed:
+            self._note_waiting()
+            try:
+                await order.wait(self)
+            except asyncio.CancelledError as e:
+                order.cancel(call, e)
+                raise
+            if call.attempt._stop and not self.told:
+                self.told = True
+                stops.check(call.branch)
+            else:
+                break
         return self._result()
 
-    def _pauses(self) -> Iterable[float]:
-        record, pause = self.call.record, PAUSE
-        while not self.call.replayed and not self.look():
-            if not record.outcome:
-                record.outcome = WAITING
-                self.steps.note(record)
-            yield max(0.0, min(pause, self.left()))
-            pause = min(2 * pause, _SELDOM)
-            stops.check(self.call.branch)
+    def _note_waiting(self) -> None:
+        record = self.call.record
+        if not record.outcome or record.aside:
+            record.outcome, record.aside = WAITING, False
+            self.steps.note(record)
 
     def _result(self) -> Any:
-        return self.finish(self.call.replay() if self.call.replayed else self.conclude())
+        if self._error:
+            raise self._error
+        return self.finish(self.call.replay() if self.call.replayed else self.conclude(self._arrival))
 
-    def _is_alone(self, waits: list[Wait]) -> bool:
-        """Say whether the attempt goes to sleep, given all its waits."""
-        steps, left = self.steps, min(wait.left() for wait in waits)
-        if left < _SHORT or steps.running or steps.attempt._stop or branches.has_threads(steps.attempt):
+    def suspend(self, waits: list[Wait]) -> bool:
+        """Put the attempt to sleep if these, which are all its waits, are worth that. Say whether it sleeps."""
+        steps, attempt = self.steps, self.steps.attempt
+        left = min(wait.deadline() for wait in waits) - self.host.now()
+        busy = steps.running or attempt._stop or branches.has_threads(attempt)
+        if busy or not self.host.is_worth_sleeping(left) or not all(wait.suspends for wait in waits):
             return False
-        steps.sleep = {"seconds": left if left < math.inf else 0, "events": [], "tasks": []}
+        sleep = {"seconds": left if left < math.inf else 0, "events": [], "tasks": []}
         for wait in waits:
-            wait.describe(steps.sleep)
+            wait.describe(sleep)
+        steps.leave({"sleep": sleep})
         return True
 
+    def _take(self, arrival: _Arrival) -> Any:
+        """Return the value of an event, which the record of this wait will take from the task's pending ones."""
+        value = values.loads(arrival.value)
+        self.call.record.event, self.call.record.number = arrival.event, arrival.number
+        self.steps.journal.events[likeness.of(arrival.event, 0).exact].add(arrival.number)
+        return value
 
-def _ring(rung: asyncio.Future[None]) -> None:
-    if not rung.done():
-        rung.set_result(None)
-
-
-def _all_wait(loop: Any, waits: dict[Any, Wait]) -> bool:
-    """Say whether nothing can happen in a loop until one of the waits ends. In doubt something can."""
-    timers = getattr(loop, "_scheduled", None)
-    return (
-        timers is not None
-        and all(task in waits or _joins(task) for task in asyncio.all_tasks(loop))
-        and all(timer.cancelled() or timer._callback is _ring for timer in timers)
-    )
-
-
-def _joins(task: Any) -> bool:
-    awaited = getattr(task, "_fut_waiter", None)
-    if awaited is None or awaited.done():
-        return False
-    if isinstance(awaited, asyncio.Task):
-        return True
-    if (members := getattr(awaited, "_children", None)) is not None:  # gather
-        return not all(member.done() for member in members) and all(isinstance(m, asyncio.Task) for m in members)
-    inner = task.get_coro()
-    while hasattr(getattr(inner, "cr_await", None), "cr_code"):
-        inner = inner.cr_await
-    frame = getattr(inner, "cr_frame", None)
-    return bool(frame and frame.f_code.co_name in _JOINS and frame.f_globals["__name__"].startswith("asyncio."))
-
-
-class _Event(Wait):
-    def __init__(self, branch: Branch, name: str, seconds: float) -> None:
-        super().__init__(branch, "wait_for", name, likeness.show_call("wait_for", (name,), {}), seconds)
-        self._name, self._seconds = name, seconds
-        self._found: list[bytes] = []
-
-    def _event(self) -> dict[str, Any]:
-        return {"name": self._name, "number": self.call.record.number}
-
-    def look(self) -> bool:
-        over = super().look()
-        self._found = door.get(f"/{self.steps.attempt.id}/events", **self._event())
-        return over or bool(self._found)
-
-    def conclude(self) -> Any:
-        if self._found:
-            return self.call.succeed(values.loads(self._found[0] or b""), self._found[0])
-        error = errors.NoEvent(errors.NO_EVENT, message=f"event {self._name!r} has not come within {self._seconds:g} s")
+    def _time_out(self, what: str) -> NoReturn:
+        error = errors.NoEvent(errors.NO_EVENT, message=f"{what} has not come within {self._seconds:g} s")
         self.call.fail(error)
         raise error
 
+
+class _Sleep(Wait):
+    """Sleeps have no arguments that tell them apart, so each is known by the place in the code that calls it."""
+
+    def __init__(self, branch: Branch, seconds: float) -> None:
+        super().__init__(branch, "sleep", None, f"sleep({seconds:g})", seconds)
+        self.call.record.site, self.call.record.seconds = _call_site(), seconds
+        self.call.find_own, self.call.moves = self._find, False
+
+    def _find(self, call: Record) -> Record | None:
+        attempt, same_site = self.steps.attempt, None
+        other_code = attempt._work.get("moved") or self.steps.dry_run
+        for record in self.steps.journal.candidates(call):
+            if record.site in ("", call.site):
+                same_site = record
+                break
+            if other_code and self._is_as_long(call, record):
+                return record
+        if same_site and not self._is_as_long(call, same_site):
+            text = f"it called {same_site.call} before, and now {call.call} in the same place, which keeps the first end"
+            self.steps.report_path(text)
+        return same_site
+
+    def _is_as_long(self, call: Record, record: Record) -> bool:
+        same_deadline = abs(call.until - max(record.until, self.host.now())) < _SAME_DEADLINE
+        return call.call == record.call or (same_deadline and call.seconds < (record.seconds or math.inf))
+
+
+def _call_site() -> str:
+    """A digest of the user's frames, with lines counted from the top of each function."""
+    frame: Any = sys._getframe(1)
+    places = []
+    while frame and frame.f_globals.get("__name__") not in ("asyncio.events", "yr._tasks.execution"):
+        if modules.is_own(frame.f_code.co_filename):
+            places.append((frame.f_code.co_name, frame.f_lineno - frame.f_code.co_firstlineno))
+        frame = frame.f_back
+    return f"{zlib.crc32(ascii(places).encode()):x}"
+
+
+class _EventSource:
+    """The next event of a name."""
+
+    def __init__(self, wait: Wait, name: str) -> None:
+        self._id, self._name, self._number = wait.steps.attempt.id, name, 0
+        self._taken = wait.steps.journal.events[likeness.of(name, 0).exact]
+
+    def look(self, index: int) -> _Arrival | None:
+        while True:
+            while self._number in self._taken:
+                self._number += 1
+            found = self._ask()
+            self._number = found["number"]
+            if self._number not in self._taken:
+                break
+        if not found["sent"]:
+            return None
+        return _Arrival(found["at"] / 1e6, index, self._name, self._number, found["value"] or b"")
+
+    def _ask(self) -> Any:
+        with contextlib.suppress(errors.NotFound):
+            return door.get(f"/{self._id}/next-event", name=self._name, number=self._number)
+        found = door.get(f"/{self._id}/events", name=self._name, number=self._number)  # a home of 7e3a5e4
+        return {"number": self._number, "sent": bool(found), "at": 0, "value": found[0] if found else b""}
+
     def describe(self, sleep: dict[str, Any]) -> None:
-        sleep["events"].append(self._event())
+        sleep["events"].append({"name": self._name, "number": self._number})
 
 
-class _Join(Wait):
-    def __init__(self, branch: Branch, runs: list[Run[Any]]) -> None:
-        self._runs, self._missing = runs, [run.id for run in runs]
-        super().__init__(branch, "join", self._missing, likeness.show_call("join", (runs,), {}), math.inf)
+class _TaskSource:
+    """The end of all of some tasks."""
 
-    def look(self) -> bool:
+    def __init__(self, runs: list[Run[Any]]) -> None:
+        self._missing, self._ended = [run.id for run in runs], 0.0
+
+    def look(self, index: int) -> _Arrival | None:
         while self._missing:  # from the last, which is likely to end last
             last = self._missing[-AT_ONCE:]
-            ended = {one["id"] for one in door.post("/wait", {"ids": last, "seconds": 0})}
+            ended = {one["id"]: one.get("ended", 0) for one in door.post("/wait", {"ids": last, "seconds": 0})}
             if not ended:
-                return False
+                return None
             self._missing[-AT_ONCE:] = [one for one in last if one not in ended]
-        return True
-
-    def finish(self, value: Any) -> Any:
-        return results(self._runs)
+            self._ended = max(self._ended, max(ended.values()) / 1e6)
+        return _Arrival(self._ended, index)
 
     def describe(self, sleep: dict[str, Any]) -> None:
         sleep["tasks"].append(self._missing[-AT_ONCE:])
 
 
-def _seconds(given: float | datetime.timedelta) -> float:
+class _SourceWait(Wait):
+    sources: list[_EventSource | _TaskSource]
+
+    def look(self) -> _Arrival | None:
+        return min(filter(None, (source.look(index) for index, source in enumerate(self.sources))), default=None)
+
+    def describe(self, sleep: dict[str, Any]) -> None:
+        for source in self.sources:
+            source.describe(sleep)
+
+    def _results(self, runs: list[Run[Any]]) -> list[Any]:
+        """A failure is recorded, since somebody may retry the task that has failed."""
+        try:
+            return results(runs)
+        except errors.TaskError as e:
+            self.call.fail(e)
+            raise
+
+
+class _Event(_SourceWait):
+    def __init__(self, branch: Branch, name: str, seconds: float) -> None:
+        super().__init__(branch, "wait_for", name, likeness.show_call("wait_for", (name,), {}), seconds)
+        self._name, self.sources = name, [_EventSource(self, name)]
+
+    def conclude(self, arrival: _Arrival | None) -> Any:
+        if not arrival:
+            self._time_out(f"event {self._name!r}")
+        return self.call.succeed(self._take(arrival), arrival.value)
+
+
+class _Join(_SourceWait):
+    def __init__(self, branch: Branch, runs: list[Run[Any]], function: str = "join") -> None:
+        super().__init__(branch, function, [run.id for run in runs], likeness.show_call(function, (runs,), {}), math.inf)
+        self._runs, self.sources = runs, [_TaskSource(runs)]
+
+    def conclude(self, arrival: _Arrival | None) -> Any:
+        found = self._results(self._runs)
+        self.call.succeed(None)
+        return found
+
+    def finish(self, value: Any) -> Any:
+        return results(self._runs) if self.call.replayed else value
+
+
+class _First(_SourceWait):
+    def __init__(self, branch: Branch, things: tuple[str | Run[Any], ...], seconds: float) -> None:
+        given = [one if isinstance(one, str) else (one.id,) for one in things]
+        super().__init__(branch, "first", given, likeness.show_call("first", things, {}), seconds)
+        self._things = things
+        self.sources = [_EventSource(self, one) if isinstance(one, str) else _TaskSource([one]) for one in things]
+
+    def conclude(self, arrival: _Arrival | None) -> Any:
+        if not arrival:
+            self._time_out(f"any of {likeness.show(self._things)}")
+        winner = self._things[arrival.source]
+        value = self._take(arrival) if isinstance(winner, str) else self._results([winner])[0]
+        return self.call.succeed((arrival.source, value))
+
+    def finish(self, value: Any) -> Any:
+        return self._things[value[0]], value[1]
+
+
+async def result_of(branch: Branch, run: Run[Any]) -> Any:
+    """``await run`` in a task. Like ``result``, it keeps the worker."""
+    wait = _Join(branch, [run], "await")
+    wait.suspends, wait.call.record.read = False, True
+    with door.blocking():
+        return (await wait.outcome())[0]
+
+
+def _seconds(given: float | datetime.timedelta | None) -> float:
+    if given is None:
+        return math.inf
     seconds = given.total_seconds() if isinstance(given, datetime.timedelta) else given
     if not seconds <= _LONGEST:
         raise YRValueError(errors.INVALID, message=f"cannot wait for {given!r}; give seconds, up to ten years")
     return max(0.0, seconds)
+
+
+def _check_event(event: str) -> None:
+    if not (isinstance(event, str) and 0 < len(event) <= _MAX_NAME and event.isprintable()):
+        raise YRValueError(errors.INVALID, message=f"event {event!r:.80}: give 1 to {_MAX_NAME} printable characters")
+
+
+def _task_branch(to: str) -> Branch:
+    if not (branch := branches.outside_steps()):
+        raise YRValueError(errors.INVALID, message=f"only a task can {to}, and not inside of a step")
+    return branch
 
 
 def sleep(seconds: float | datetime.timedelta) -> Any:
@@ -200,10 +356,14 @@ def sleep(seconds: float | datetime.timedelta) -> Any:
 
     Await it in a coroutine. Outside of a task, and inside of a step, it is a plain sleep.
     """
+    if seconds is None:
+        raise YRTypeError(errors.INVALID, message="sleep needs seconds or a timedelta")
     seconds = _seconds(seconds)
-    if branch := branch_for_step():
-        return Wait(branch, "sleep", None, f"sleep({seconds:g})", seconds).outcome()
-    return asyncio.sleep(seconds) if branches.running_loop() else time.sleep(seconds)
+    if branch := branches.outside_steps():
+        return _Sleep(branch, seconds).outcome()
+    if branches.running_loop():
+        return asyncio.sleep(seconds)
+    return attempts.host.pause(seconds) if attempts.host else time.sleep(seconds)
 
 
 def wait_for(event: str, timeout: float | datetime.timedelta | None = None) -> Any:
@@ -212,16 +372,49 @@ def wait_for(event: str, timeout: float | datetime.timedelta | None = None) -> A
     Raises:
         NoEvent: none has come within ``timeout``.
     """
-    if not (isinstance(event, str) and 0 < len(event) <= _MAX_NAME and event.isprintable()):
-        raise YRValueError(errors.INVALID, message=f"event {event!r:.80}: give 1 to {_MAX_NAME} printable characters")
-    if not (branch := branch_for_step()):
-        raise YRValueError(errors.INVALID, message="only a task can wait for an event, and not inside of a step")
-    return _Event(branch, event, math.inf if timeout is None else _seconds(timeout)).outcome()
+    _check_event(event)
+    return _Event(_task_branch("wait for an event"), event, _seconds(timeout)).outcome()
 
 
 def join(runs: Iterable[Run[Any]]) -> Any:
     """Return the list of ``results``. It waits as ``sleep`` does."""
     runs = list(runs)
-    if branch := branch_for_step():
+    if branch := branches.outside_steps():
         return _Join(branch, runs).outcome()
     return asyncio.to_thread(results, runs) if branches.running_loop() else results(runs)
+
+
+def first(*things: str | Run[Any], timeout: float | datetime.timedelta | None = None) -> Any:
+    """Wait for the first of several events and runs. It waits as ``sleep`` does.
+
+    Return the name or the run that came first, and its value or result. The other events stay pending, and the other
+    runs go on.
+
+    Raises:
+        NoEvent: nothing has come within ``timeout``.
+        Failed, Cancelled, TimedOut: the first run has ended so.
+    """
+    if not things:
+        raise YRValueError(errors.INVALID, message="first() needs the names of events, or runs")
+    for one in things:
+        if not isinstance(one, Run):
+            _check_event(one)
+    return _First(_task_branch("call first()"), things, _seconds(timeout)).outcome()
+
+
+def restart(*args: Any, **kwargs: Any) -> NoReturn:
+    """End this run of the task's function, and call it again with these arguments and an empty journal.
+
+    The task keeps its ID, its version and its pending events. Steps taken so far can no longer be undone.
+    """
+    call = Call(_task_branch("restart"), "restart", None, "restart()", kind=WAIT)
+    attempt, steps = call.attempt, call.steps
+    given, what = attempt._work["input"], "the input of restart"
+    if given and not values.is_pickle(given):
+        data = values.as_json([args, kwargs], what, _MAX_INPUT)
+    else:
+        data = values.dumps((args, kwargs), what, _MAX_INPUT)
+    call.admit()
+    steps.check_path("restarts", None)
+    call.go_live()
+    raise steps.leave({"restart": {"input": data, "call": likeness.show_arguments(args, kwargs)}})

@@ -1,0 +1,169 @@
+"""Runs the function of a task for one attempt, and says how it came out. Workers and ``yr.testing`` share this."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import time
+import types
+from collections.abc import AsyncGenerator, Coroutine, Generator
+from typing import Any, Callable
+
+from yr.exception import describe_user_exception
+
+from . import branches, errors, faults, futures, likeness, sequencer, sources, stops, undo, values
+from .attempt import Attempt, progress
+from .calls import DRY_RUN_PASSED, LONG_JOURNAL, steps_of
+
+_MAX_ERROR = 16_000  # characters
+
+
+class WithOptions:
+    """The stored code of a task whose options hold classes, which only a worker can read."""
+
+    def __init__(self, function: Callable[..., Any], no_retry: Any) -> None:
+        self.function, self.no_retry = function, no_retry
+
+
+def follow() -> None:
+    """Prepare this process for tasks."""
+    branches.follow()
+    sequencer.follow()
+    futures.follow()
+
+
+def call(attempt: Attempt, function: Callable[..., Any]) -> Any:
+    """hot: return what the function does, or run the undo steps if that is what the attempt is for."""
+    work = attempt._work
+    if work.get("undo"):
+        attempt._waking = False
+        return undo.run(attempt)
+    faults.check(attempt)
+    if attempt._waking:
+        _prepare_replay(attempt)
+    args, kwargs = values.loads(work["input"]) if work["input"] else ((), {})
+    sources.watch(attempt)
+    try:
+        value = function(*args, **kwargs)
+        if isinstance(value, types.GeneratorType):
+            return _exhaust(value)
+        if isinstance(value, types.AsyncGeneratorType):
+            value = _exhaust_async(value)
+        return asyncio.run(_as_main(attempt, value)) if isinstance(value, types.CoroutineType) else value
+    finally:
+        sources.stop_watching(attempt)
+
+
+def _prepare_replay(attempt: Attempt) -> None:
+    steps = steps_of(attempt)
+    if steps.dry_run and not steps.journal.history:
+        raise steps.leave(DRY_RUN_PASSED)
+    if not steps.journal.stored:  # it has restarted
+        faults.end_replay(attempt)
+    elif len(steps.journal.stored) > LONG_JOURNAL:
+        faults.warn(
+            attempt,
+            f"LongJournal: the task has more than {LONG_JOURNAL} records, and replays them all each time that it wakes."
+            " Let a long loop call yr.tasks.restart().",
+        )
+
+
+async def _as_main(attempt: Attempt, coroutine: Coroutine[Any, Any, Any]) -> Any:
+    attempt._main = asyncio.current_task()
+    sequencer.of(attempt)
+    return await coroutine
+
+
+def conclude(attempt: Attempt, value: Any, error: BaseException | None, no_retry: Any) -> dict[str, Any]:
+    """hot: the last news of an attempt whose function has returned ``value`` or raised ``error``."""
+    attempt._over, steps = True, attempt._steps
+    news: dict[str, Any] = {"outcome": "failed"}
+    if error is None:
+        try:
+            output = attempt._dumps(value, "the result of a task")
+            news = {"outcome": "succeeded", "output": output, "result": likeness.show(value)}
+        except Exception as e:
+            error = e
+    if steps or attempt._orders or attempt._fault or error is not None:
+        news = _conclude_journal(attempt, news, error, no_retry)
+    faults.print_warnings(attempt)
+    return news
+
+
+def _conclude_journal(
+    attempt: Attempt, news: dict[str, Any], error: BaseException | None, no_retry: Any
+) -> dict[str, Any]:
+    steps = attempt._steps
+    if steps:
+        while steps.running and not attempt._stop:  # in other threads
+            time.sleep(0.005)
+        if error is not None or attempt._leaving:
+            steps.transactions.conclude()
+        if attempt._leaving and not attempt._fault:
+            return attempt._leaving
+        if error is None and not attempt._work.get("undo"):
+            _check_end(attempt)
+    if error is not None:
+        cancelled = attempt._orders and isinstance(error, asyncio.CancelledError)
+        news["error"] = _describe(attempt._orders[0] if cancelled else error)
+        named = steps is not None and any(error is one for one in steps.fatal)
+        news["final"] = named or isinstance(error, (errors.Fatal, no_retry))
+    if attempt._fault:
+        news = {"outcome": "failed", "error": attempt._fault, "final": attempt._final, "halted": True}
+    if attempt._orders:
+        news["outcome"] = "stopped"
+    if steps and news["outcome"] != "succeeded" and not attempt._work.get("undo"):
+        steps.reopen(error)
+    return news
+
+
+def _check_end(attempt: Attempt) -> None:
+    """Look for faults of an attempt that has returned."""
+    steps = steps_of(attempt)
+    for wait, coroutine in steps.awaitable.items():
+        if inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED and not attempt._fault:
+            attempt._fault = f"in a coroutine, a wait of yr.tasks must be awaited; this was not: {wait.call.record.call}"
+    steps.check_path("returns", None)
+    steps.check_cleanup()
+
+
+def interrupt(attempt: Attempt) -> errors.TaskError | None:
+    """Tell an attempt to stop. Return the exception to raise in its thread, unless its coroutine is cancelled."""
+    branch, main = branches.current(), attempt._main
+    if not branch or branch.told or (attempt._orders and main):
+        return None
+    branch.told, error = True, stops.order(attempt)
+    if main and not main.done() and not asyncio.current_task(main.get_loop()):
+        main.get_loop().call_soon_threadsafe(main.cancel)  # the loop itself would swallow the exception
+        return None
+    return error
+
+
+def _exhaust(items: Generator[Any, None, Any]) -> Any:
+    """What a generator returns, or else the last that it has yielded."""
+    latest = None
+    try:
+        latest = next(items)
+        while True:
+            try:
+                progress(latest)
+                latest = next(items)
+            except (errors.Cancelled, errors.TimedOut) as e:  # between two items it has not reached the generator
+                latest = items.throw(e)
+    except StopIteration as end:
+        return latest if end.value is None else end.value
+
+
+async def _exhaust_async(items: AsyncGenerator[Any, None]) -> Any:
+    latest = None
+    async for latest in items:
+        progress(latest)
+    return latest
+
+
+def _describe(e: BaseException) -> str:
+    frames = e.__traceback__
+    while frames and frames.tb_frame.f_globals.get("__name__", "").startswith(("yr._tasks.", "yr.testing.")):
+        frames = frames.tb_next
+    text = describe_user_exception(e.with_traceback(frames)).encode(errors="backslashreplace").decode()
+    return text if len(text) <= _MAX_ERROR else f"{text[: _MAX_ERROR // 2]}\n...\n{text[-_MAX_ERROR // 2 :]}"

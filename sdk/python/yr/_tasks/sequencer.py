@@ -1,0 +1,499 @@
+"""Delivers decisions to an event loop one at a time, so that a replay can repeat their order.
+
+A decision is the end of an async step, of a wait, of a timer or of a job in an executor. The next one is delivered only
+when the task's own code has nothing left to run. That code is then a function of the order of decisions, which the
+journal has.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import contextlib
+import contextvars
+import functools
+import math
+import threading
+import time
+from typing import TYPE_CHECKING, Any, Callable
+
+from . import branches, faults, sources
+from .attempt import Attempt
+from .branches import Branch
+from .calls import DRY_RUN_PASSED, PAUSE, QUIET, Call, Steps, steps_of
+from .journal import CANCELLED, RACE, SUCCEEDED, Record
+from .likeness import Likeness
+
+if TYPE_CHECKING:
+    from .waits import Wait
+
+Release = Callable[[], None]
+
+_MAX_SPINS = 200  # iterations of a loop that never rests, after which a decision is delivered all the same
+# Seconds for which a replay waits for code outside of steps to reach the next recorded call: while a new call is held
+# back, and otherwise.
+_STALL_HOLDING, _STALL = 5.0, 30.0
+_JOINS = ("_wait", "_wait_for_one", "__aexit__", "_aexit")  # where asyncio waits for its own tasks
+_TIMED = ("sleep", "wait_for")  # and for a timer
+
+
+def of(attempt: Attempt) -> Sequencer:
+    """That of the running loop."""
+    loop = asyncio.get_running_loop()
+    if loop not in attempt._sequencers:
+        attempt._sequencers[loop] = Sequencer(attempt, loop)
+        attempt._host.adopt(attempt._sequencers[loop])
+    return attempt._sequencers[loop]
+
+
+@functools.cache
+def follow() -> None:
+    """Have the timers and jobs of tasks pass through their sequencers, in this process."""
+    branches.wrap(asyncio.BaseEventLoop, "call_at", _call_at)
+    branches.wrap(asyncio.BaseEventLoop, "run_in_executor", _run_in_executor)
+
+
+def _sequencer_for(branch: Branch, loop: Any) -> Sequencer | None:
+    """``None`` inside of a step, and for a loop that a library runs in a thread of its own."""
+    attempt = branch.attempt
+    ours = loop in attempt._sequencers or threading.get_ident() == attempt._thread
+    if not ours or loop is not branches.running_loop() or branch.in_step():
+        return None
+    return of(attempt)
+
+
+def _call_at(branch: Branch, call_at: Any, loop: Any, when: float, callback: Any, *args: Any, context: Any = None) -> Any:
+    if isinstance(getattr(callback, "__self__", None), Sequencer) or not (order := _sequencer_for(branch, loop)):
+        return call_at(loop, when, callback, *args, context=context)
+    timer = _Timer(order, branch, when - loop.time(), functools.partial(callback, *args), context)
+    timer.handle = call_at(loop, when, timer)
+    order.add_timer(timer)
+    return timer.handle
+
+
+def _run_in_executor(branch: Branch, run: Any, loop: Any, executor: Any, func: Any, *args: Any) -> Any:
+    running = run(loop, executor, func, *args)
+    order = _sequencer_for(branch, loop)
+    return order.add_job(branch, running) if order else running
+
+
+def _race(branch: Branch, function: str, label: str, shown: str) -> Record:
+    like = Likeness(label.encode(), b"", [], (0, 0))
+    return Record(function, like, branch.path, True, kind=RACE, read=True, call=shown)
+
+
+class _Timer:
+    """A callback of ``loop.call_at``. The loop calls this object in its place."""
+
+    handle: asyncio.TimerHandle
+
+    def __init__(self, order: Sequencer, branch: Branch, delay: float, callback: Any, context: Any) -> None:
+        self._order, self._callback, self._context = order, callback, context or contextvars.copy_context()
+        self.record = _race(branch, "timer", branch.label(callback.func, "timer "), f"timer({max(delay, 0):.3g})")
+        self.at = branch.attempt._host.now() + delay
+        self.recorded = False
+
+    def __call__(self) -> None:
+        if not self.recorded:
+            self._order.timer_is_due(self)
+
+    def fire(self) -> None:
+        if not self.handle.cancelled():
+            self.handle.cancel()
+            self._order.loop.call_soon(self._callback, context=self._context)
+
+
+class Sequencer:
+    """That of one attempt and one loop. Only the loop's thread uses it."""
+
+    def __init__(self, attempt: Attempt, loop: asyncio.AbstractEventLoop) -> None:
+        self.attempt, self.loop = attempt, loop
+        self._replays: dict[Record, Release] = {}  # outcomes that wait for their place in the history
+        self._uncancelled: dict[Record, Release] = {}  # calls that the task cancelled before, and has not yet now
+        self._held: dict[Call, Release] = {}  # new calls, until the history is over
+        self._finished: dict[Any, Release] = collections.OrderedDict()  # new outcomes of steps
+        self._waits: dict[Wait, Release] = {}
+        self._due: collections.deque[_Timer] = collections.deque()
+        self._done_jobs: collections.deque[tuple[Record, Release]] = collections.deque()
+        self._running_jobs = self._recorded_jobs = 0  # the second are those of the first that have a record
+        self._parked: set[Any] = set()  # the asyncio tasks that wait here
+        self._last_timer: Record | None = None  # if that was the last decision
+        self._woken, self._unwinding, self._spins, self._pause = False, False, 0, PAUSE
+        self._alarm: asyncio.TimerHandle | None = None
+        self._stale_before = 0.0  # waits that were last looked at before this time are looked at again
+        self._own_context = contextvars.Context()
+
+    # What calls, timers and jobs do.
+
+    async def enter(self, call: Call) -> None:
+        """Return when a call is to be made, or its recorded outcome is next."""
+        call.admit()
+        if not call.claim():
+            if call.steps.journal.history or self.attempt._waking:
+                await self._hold(call)
+            if not call.record.name:
+                call.settle()
+        record = call.record
+        if record.outcome == CANCELLED:
+            await self._replay_cancellation(call)
+            call.go_live()
+        elif call.replayed:
+            await self._replay(call)
+
+    async def _hold(self, call: Call) -> None:
+        try:
+            await self._park(self._held, call)
+        except asyncio.CancelledError as e:
+            if not call.record.name:
+                call.name()
+                self.cancel(call, e)
+            raise
+
+    async def _replay(self, call: Call) -> None:
+        record, steps = call.record, call.steps
+        if record not in steps.journal.history:  # a retry has come back to it, perhaps in another order
+            await self._park(self._finished, record)
+            with steps.lock:
+                steps.journal.stamp(record)
+            steps.note(record)
+            return
+        while True:
+            try:
+                return await self._park(self._replays, record)
+            except asyncio.CancelledError:
+                if self._is_ending():
+                    raise
+                if not record.started:  # a step may have caught its cancellation, but no wait does
+                    self._deliver(record)
+                    steps.report_path(f"{record.call} ended before, and now it is cancelled")
+                    raise
+
+    async def _replay_cancellation(self, call: Call) -> None:
+        """Raise when the task cancels the call again. Return if it does not."""
+        record = call.record
+        if record not in call.steps.journal.history:
+            return
+        try:
+            await self._park(self._uncancelled, record)
+        except asyncio.CancelledError as e:
+            if record.started:
+                await self._park_uncancellable(self._replays, record)
+            self._deliver(record)
+            self._blame(call, e)
+            raise
+
+    async def finish(self, call: Call) -> asyncio.CancelledError | None:
+        """Wait until the end of a step may be delivered. Return the cancellation that has come meanwhile."""
+        call.leave_step()
+        return await self._park_uncancellable(self._finished, call)
+
+    def cancel(self, call: Call, error: BaseException) -> None:
+        """Record that the task has cancelled a call."""
+        if not self._is_ending() or call.record.undo:
+            call.end(CANCELLED)
+            call.steps.note(call.record)
+            self._blame(call, error)
+
+    def _blame(self, call: Call, error: BaseException) -> None:
+        """If the timeout that this cancellation becomes ends the attempt, the retry makes call and timer again."""
+        if self._last_timer:
+            call.steps.raised += [(error, call.record), (error, self._last_timer)]
+
+    async def wait(self, wait: Wait) -> None:
+        """Return when a wait is over and next, or when it has to look at an order to stop."""
+        self._pause = PAUSE
+        await self._park(self._waits, wait)
+
+    def add_timer(self, timer: _Timer) -> None:
+        """Have a timer that fired before fire at its place in the history."""
+        if record := self._claim(timer.record):
+            timer.recorded = True
+            self._replays[record] = timer.fire
+            self.wake()
+
+    def timer_is_due(self, timer: _Timer) -> None:
+        """Queue a timer. A task without a journal has nothing to order."""
+        if self.attempt._steps and not self._is_ending():
+            self._due.append(timer)
+            self.wake()
+        else:
+            timer.fire()
+
+    def add_job(self, branch: Branch, running: asyncio.Future[Any]) -> asyncio.Future[Any]:
+        """Return a future that ends as ``running`` does, but as a decision."""
+        delivered = self.loop.create_future()
+        new = _race(branch, "thread", branch.label(None, "job "), "thread()")
+        record = self._claim(new)
+        release = functools.partial(_copy, running, delivered)
+        self._running_jobs += 1
+        self._recorded_jobs += bool(record)
+
+        def ended(_: Any) -> None:
+            self._running_jobs -= 1
+            self._recorded_jobs -= bool(record)
+            if not self.attempt._steps or self._is_ending() or running.cancelled():
+                release()
+            elif record:
+                self._replays[record] = release
+            else:
+                self._done_jobs.append((new, release))
+            self.wake()
+
+        running.add_done_callback(ended)
+        delivered.add_done_callback(lambda _: running.cancel())
+        return delivered
+
+    def _claim(self, race: Record) -> Record | None:
+        if not self.attempt._resumed:
+            return None
+        steps = steps_of(self.attempt)
+        with steps.lock:
+            found = steps.journal.own(race)
+            return steps.journal.claim(found) if found and found in steps.journal.history else None
+
+    async def _park(self, table: dict[Any, Release], key: Any) -> None:
+        released, task = self.loop.create_future(), asyncio.current_task()
+        table[key] = functools.partial(_resolve, released)
+        self._parked.add(task)
+        self.wake()
+        sources.watch(self.attempt)
+        try:
+            await released
+        finally:
+            table.pop(key, None)
+            self._parked.discard(task)
+            self.wake()
+
+    async def _park_uncancellable(self, table: dict[Any, Release], key: Any) -> asyncio.CancelledError | None:
+        cancelled = None
+        while not self._is_ending():
+            try:
+                await self._park(table, key)
+                break
+            except asyncio.CancelledError as e:
+                cancelled = e
+        return cancelled
+
+    def _is_ending(self) -> bool:
+        """Say whether cancellations come from the end of the attempt, and are no decisions of the task."""
+        attempt = self.attempt
+        stopped = attempt._stop and not attempt._waking
+        returned = attempt._main is not None and attempt._main.done()
+        return bool(attempt._leaving or attempt._fault or stopped or returned or attempt._over)
+
+    # Choosing the next decision.
+
+    def wake(self) -> None:
+        """Have the next decision looked for, when the loop has run what is ready."""
+        if not self._woken and not self.loop.is_closed():
+            self._woken = True
+            self.loop.call_soon(self._tick, context=self._own_context)
+
+    def poll(self) -> None:
+        """The same, with a new look at events and other tasks."""
+        self._stale_before = math.inf
+        self.wake()
+
+    def _tick(self) -> None:
+        self._woken = False
+        if not (steps := self.attempt._steps) or self.attempt._over:
+            return
+        if self._spins < _MAX_SPINS and self._is_busy():
+            self._spins += 1
+            self.wake()
+            return
+        self._spins = 0
+        if self._alarm:
+            self._alarm.cancel()
+        with branches.within(self.attempt._root or Branch(self.attempt)):
+            sources.stop_watching(self.attempt)
+            if self._unwind():
+                return
+            if self._replay_next(steps) if steps.journal.history else self._decide_next(steps):
+                self.wake()
+            sources.watch(self.attempt)
+
+    def _is_busy(self) -> bool:
+        """Say whether code of the task, outside of steps, is ready to run. In doubt it is."""
+        ready = getattr(self.loop, "_ready", None)
+        if ready is None:
+            return self._spins < _MAX_SPINS // 10
+        for handle in list(ready):
+            call = handle._context.get(branches.running_step)
+            if not handle.cancelled() and not (call and call.runs):
+                return True
+        return False
+
+    def _unwind(self) -> bool:
+        """Cancel all asyncio tasks if the attempt is to sleep, or has a fault. Say whether that is so."""
+        if not (self.attempt._leaving or self.attempt._fault):
+            return False
+        for task in self._parked if self._unwinding else asyncio.all_tasks(self.loop):
+            task.cancel()
+        self._unwinding = True
+        while self._due:
+            self._due.popleft().fire()
+        while self._done_jobs:
+            self._done_jobs.popleft()[1]()
+        return True
+
+    def _deliver(self, record: Record) -> None:
+        steps = steps_of(self.attempt)
+        with steps.lock:
+            steps.journal.deliver(record)
+            steps.moved = time.monotonic()
+
+    def _replay_next(self, steps: Steps) -> bool:
+        with steps.lock:
+            head = next(iter(steps.journal.history), None)
+        if head is None:
+            return True
+        if release := self._replays.pop(head, None):
+            self._deliver(head)
+            self._last_timer = head if head.function == "timer" else None
+            release()
+            return True
+        # Timers and jobs that raced with nothing have no record, and neither has any of 7e3a5e4.
+        timers_count = not self._held or not head.began
+        if not self._recorded_jobs and (self._done_jobs or (self._due and timers_count)):
+            release = self._done_jobs.popleft()[1] if self._done_jobs else self._due.popleft().fire
+            release()
+            steps.moved = time.monotonic()
+            return True
+        if not (self._parked or self._replays or self._due or self._done_jobs):
+            return False
+        return self._resolve_stall(steps, head, self._is_idle(timers_count))
+
+    def _resolve_stall(self, steps: Steps, head: Record, stuck: bool) -> bool:
+        """The next record has no call. Wait for one, let held calls take records of other branches, or skip it."""
+        quiet = 0.0 if self._recorded_jobs else time.monotonic() - steps.moved
+        if stuck or quiet > QUIET or steps.journal.shuffled:
+            moved = [call for call in self._held if call.claim(strays=True)]
+            for call in moved:
+                self._held.pop(call)()
+            if moved:
+                return True
+        if not stuck and quiet < (_STALL_HOLDING if self._held and not self.attempt._waking else _STALL):
+            self._alarm = self.loop.call_later(10 * PAUSE, self.wake, context=self._own_context)
+            return False
+        if release := self._uncancelled.pop(head, None):
+            self._deliver(head)
+            steps.report_path(f"it cancelled {head.call} before, and now it does not")
+            release()
+        else:
+            steps.skip([head], f"calls {next(iter(self._held)).record.call}" if self._held else "does not")
+        return True
+
+    def _decide_next(self, steps: Steps) -> bool:
+        if not (self._parked or self._due or self._done_jobs):
+            return False
+        if steps.dry_run:
+            steps.leave(DRY_RUN_PASSED)
+            return self._unwind()
+        faults.end_replay(self.attempt)
+        told = [wait for wait in self._waits if self.attempt._stop and not wait.told]
+        if self._held or told:
+            for release in [*self._held.values(), *map(self._waits.pop, told)]:
+                release()
+            self._held.clear()
+        elif self._finished:
+            self._last_timer = None
+            self._finished.pop(next(iter(self._finished)))()
+        elif self._done_jobs:
+            record, release = self._done_jobs.popleft()
+            self._record_race(steps, record)
+            release()
+        else:
+            return self._decide_by_time(steps)
+        return True
+
+    def _decide_by_time(self, steps: Steps) -> bool:
+        """Deliver the wait or timer that ended first, however late the worker learns of it."""
+        now = steps.host.now()
+        while self._due and self._due[0].handle.cancelled():
+            self._due.popleft()
+        deadlines = [*(wait.deadline() for wait in self._waits), *([self._due[0].at] if self._due else ())]
+        passed = min(deadlines, default=math.inf)
+        fresh, self._stale_before = max(self._stale_before, passed if passed <= now or self._due else 0.0), 0.0
+        for wait in self._waits:
+            wait.refresh(fresh)
+        first = min(self._waits, key=lambda wait: wait.ends_at(), default=None)
+        if first and first.is_over() and not (self._due and self._due[0].at < first.ends_at()):
+            self._last_timer = None
+            self._waits.pop(first)()
+            for wait in self._waits:
+                wait.forget_if_taken_by(first)
+        elif self._due:
+            timer = self._due.popleft()
+            self._record_race(steps, timer.record)
+            timer.fire()
+        elif first and self._is_idle(True) and first.suspend(list(self._waits)):
+            return self._unwind()
+        elif first:
+            self._pause = steps.host.next_poll(self._pause)
+            pause = min(self._pause, max(0.0, first.ends_at() - now))
+            if pause < math.inf:
+                self._alarm = self.loop.call_later(pause, self.poll, context=self._own_context)
+            return False
+        else:
+            return False
+        return True
+
+    def _record_race(self, steps: Steps, record: Record) -> None:
+        """Record a timer or job, unless nothing else could have come first."""
+        self._last_timer = None
+        if self._running_jobs or self._done_jobs or self._parked or steps.running or self._due or self._has_timers():
+            record.round, record.began = steps.round, steps.host.now()
+            record.finished = record.began
+            with steps.lock:
+                steps.journal.end(steps.journal.begin(record), SUCCEEDED)
+            steps.note(record)
+            self._last_timer = record if record.function == "timer" else None
+
+    def _has_timers(self) -> bool:
+        timers = getattr(self.loop, "_scheduled", None)
+        return timers is None or any(not timer.cancelled() for timer in timers)
+
+    def _is_idle(self, timers_count: bool) -> bool:
+        """Say whether nothing can happen in the loop until a decision is delivered. In doubt something can."""
+        if self._running_jobs or branches.has_threads(self.attempt):
+            return False
+        timers = getattr(self.loop, "_scheduled", None)
+        if timers is None or (timers_count and any(_is_pending(timer) for timer in timers)):
+            return False
+        return all(task in self._parked or self._joins(task) for task in asyncio.all_tasks(self.loop))
+
+    def _joins(self, task: Any) -> bool:
+        awaited = getattr(task, "_fut_waiter", None)
+        if awaited is None or awaited.done():
+            return False
+        if isinstance(awaited, asyncio.Task):
+            return True
+        if (members := getattr(awaited, "_children", None)) is not None:  # gather
+            return not all(member.done() for member in members) and all(isinstance(m, asyncio.Task) for m in members)
+        inner = task.get_coro()
+        while hasattr(getattr(inner, "cr_await", None), "cr_code"):
+            inner = inner.cr_await
+        frame = getattr(inner, "cr_frame", None)
+        if not (frame and frame.f_globals["__name__"].startswith("asyncio.")):
+            return False
+        return frame.f_code.co_name in (*_JOINS, *_TIMED)
+
+
+def _is_pending(timer: Any) -> bool:
+    return not timer.cancelled() and not getattr(timer._callback, "recorded", False)
+
+
+def _resolve(future: asyncio.Future[None]) -> None:
+    if not future.done():
+        future.set_result(None)
+
+
+def _copy(source: asyncio.Future[Any], target: asyncio.Future[Any]) -> None:
+    with contextlib.suppress(asyncio.InvalidStateError):  # the task has cancelled it
+        if source.cancelled():
+            target.cancel()
+        elif (error := source.exception()) is not None:
+            target.set_exception(error)
+        else:
+            target.set_result(source.result())

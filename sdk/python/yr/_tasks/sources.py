@@ -1,0 +1,72 @@
+"""Finds the clock and random numbers in a task's own code, where a replay gets other values than the first run.
+
+``datetime.now`` cannot be patched, so a profile function watches. It runs only while a woken task replays, and only for
+a bounded number of calls between two steps.
+"""
+
+from __future__ import annotations
+
+import datetime
+import os
+import random
+import sys
+import time
+from types import FrameType
+from typing import Any
+
+from . import faults, modules
+from .attempt import Attempt
+
+_MAX_EVENTS = 2000  # between two steps: under a millisecond
+_CLOCK, _CHANCE, _ID = "yr.tasks.now()", "yr.tasks.random()", "yr.tasks.uuid()"
+_BUILTINS = {  # by the name of a function in C: the objects that have it, and its replacement
+    **dict.fromkeys(("time", "time_ns", "monotonic", "monotonic_ns"), ((time,), _CLOCK)),
+    **dict.fromkeys(("now", "utcnow", "today"), ((datetime.datetime, datetime.date), _CLOCK)),
+    **dict.fromkeys(("random", "getrandbits"), ((random.random.__self__,), _CHANCE)),  # type: ignore[attr-defined]
+    "urandom": ((os.urandom.__self__,), _CHANCE),  # type: ignore[attr-defined]
+}
+_FUNCTIONS = {("uuid", "uuid1"): _ID, ("uuid", "uuid4"): _ID, ("django.utils.timezone", "now"): _CLOCK}
+
+
+class _Watcher:
+    def __init__(self, attempt: Attempt) -> None:
+        self._attempt, self._left = attempt, _MAX_EVENTS
+
+    def __call__(self, frame: FrameType, event: str, called: Any) -> None:
+        self._left -= 1
+        if self._left < 0 or not self._attempt._waking:
+            sys.setprofile(None)
+        elif event == "c_call" and (known := _BUILTINS.get(getattr(called, "__name__", ""))):
+            if any(getattr(called, "__self__", None) is owner for owner in known[0]):
+                self._found(frame, called.__name__, known[1])
+        elif event == "call" and frame.f_back and (replacement := _replacement(frame)):
+            self._found(frame.f_back, frame.f_code.co_name, replacement)
+
+    def _found(self, caller: FrameType, name: str, replacement: str) -> None:
+        code = caller.f_code
+        if modules.is_own(code.co_filename):
+            faults.report(
+                self._attempt,
+                f"UnrecordedValue: {code.co_name} calls {name}() outside of a step, at"
+                f" {os.path.basename(code.co_filename)}:{caller.f_lineno}, and gets another value each time that the"
+                f" task wakes. Use {replacement}, or move the call into a step.",
+            )
+
+
+def _replacement(frame: FrameType) -> str | None:
+    module = frame.f_globals.get("__name__", "")
+    if module == "secrets" or (module == "random" and frame.f_locals.get("self") in _BUILTINS["random"][0]):
+        return _CHANCE
+    return _FUNCTIONS.get((module, frame.f_code.co_name))
+
+
+def watch(attempt: Attempt) -> None:
+    """Watch this thread until its next step, if the attempt is replaying after a sleep and no profiler runs."""
+    if attempt._waking and sys.getprofile() is None:
+        sys.setprofile(_Watcher(attempt))
+
+
+def stop_watching(attempt: Attempt) -> None:
+    """Undo ``watch``."""
+    if attempt._resumed and isinstance(sys.getprofile(), _Watcher):
+        sys.setprofile(None)

@@ -1,0 +1,83 @@
+"""Environment variables: those that a task names, and those that its program had and its worker lacks."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterable
+from typing import Any
+
+from yr.exception import YRValueError
+
+from . import attempt as attempts, errors, faults, modules
+from .attempt import Attempt
+
+# These describe a shell, a terminal or a machine, and say nothing about the program's settings.
+_OF_THE_SESSION = frozenset(
+    "_ COLORTERM COLUMNS DISPLAY EDITOR FORCE_COLOR HOME HOSTNAME LANG LANGUAGE LINES LOGNAME LS_COLORS MAIL NO_COLOR"
+    " OLDPWD PAGER PATH PS1 PWD SHELL SHLVL TERM TMPDIR TMUX USER VIRTUAL_ENV".split()
+)
+_PREFIXES_OF_THE_SESSION = ("YR_", "PYTHON", "PYTEST_", "LC_", "SSH_", "XDG_", "TERM_", "CONDA_", "DBUS_")
+
+_absent: set[str] = set()  # in a worker: the program had them
+_read: dict[str, None] = {}  # those of them that code has read. A module that did keeps its default for later attempts
+
+
+def is_strict() -> bool:
+    """Say whether this program starts strict tasks."""
+    running = attempts.current()
+    return bool(running and running._work.get("strict")) or os.environ.get("YR_STRICT", "0") not in ("", "0")
+
+
+def of_program() -> list[str]:
+    """The names, without the values."""
+    names = (name for name in os.environ if name not in _OF_THE_SESSION and name.isascii())
+    return sorted(name for name in names if not name.startswith(_PREFIXES_OF_THE_SESSION))
+
+
+def named(task: str, names: Iterable[str]) -> dict[str, str]:
+    """The values of the variables that a task needs."""
+    if missing := [name for name in names if name not in os.environ]:
+        where = "name it in the env of the parent task too" if attempts.current() else "set it in this program"
+        raise YRValueError(errors.INVALID, message=f"task {task} needs the variable {missing[0]}; {where}")
+    return {name: os.environ[name] for name in names}
+
+
+def watch(names: Iterable[str]) -> None:
+    """Notice when this worker's code reads one of these variables in vain."""
+    _absent.update(name for name in names if name not in os.environ)
+    if _absent:
+        os.environ.__class__ = _Watched
+
+
+class _Watched(os._Environ):  # type: ignore[type-arg]
+    def __getitem__(self, name: str) -> Any:
+        try:
+            return super().__getitem__(name)
+        except KeyError:
+            if name in _absent and _is_read_by_user():
+                _read[name] = None
+                if running := attempts.current():
+                    report_missing(running)
+                    faults.check(running)
+            raise
+
+
+def _is_read_by_user() -> bool:
+    """Reads by Python itself and by this SDK do not count, and neither does ``setdefault``."""
+    frame: Any = sys._getframe(2)
+    while frame.f_back and frame.f_globals.get("__name__") in ("os", "collections.abc", "_collections_abc"):
+        if frame.f_code.co_name in ("setdefault", "pop"):
+            return False
+        frame = frame.f_back
+    return not modules.is_builtin(frame.f_code.co_filename)
+
+
+def report_missing(attempt: Attempt) -> None:
+    """hot: report the variables that this worker's code has read in vain."""
+    for name in list(_read):
+        faults.report(
+            attempt,
+            f"MissingVariable: the task's code reads {name}, which the program that declared the task had and its"
+            f' worker lacks. Name it in @yr.task(env=["{name}"]).',
+        )
