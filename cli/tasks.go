@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 	"yr/gateway/tasks/shapes"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
 )
 
 func taskTime(t tasks.Time) string { return t.Time().Format(time.RFC3339) }
@@ -43,11 +47,22 @@ func ShowTask(t tasks.View, out *Output) error {
 		line(&b, 2, "project", t.Project)
 		line(&b, 2, "name", t.Function)
 		line(&b, 2, "version", t.Version)
+		line(&b, 2, "arguments", v.Call)
+		line(&b, 2, "result", v.Result)
 		line(&b, 2, "started", taskTime(v.Created))
 		line(&b, 2, "home", string(t.Home))
 		line(&b, 2, "key", v.Key)
 		line(&b, 2, "group", v.Group)
 		line(&b, 2, "parent", string(v.Parent))
+		if v.Round > 0 {
+			line(&b, 2, "restarts", strconv.Itoa(v.Round))
+		}
+		for _, text := range v.Warnings {
+			line(&b, 2, "warning", text)
+		}
+		for _, e := range t.Pending {
+			line(&b, 2, "pending", fmt.Sprintf("event %q, sent %s: %s", e.Name, taskTime(e.At), e.Shown))
+		}
 		for i, a := range v.Attempts {
 			line(&b, 2, fmt.Sprint("attempt ", i+1), a.Explain())
 			line(&b, 4, "error", strings.ReplaceAll(strings.TrimSpace(a.Error), "\n", "\n    "))
@@ -59,12 +74,71 @@ func ShowTask(t tasks.View, out *Output) error {
 			if s.Again {
 				outcome += ", not kept"
 			}
-			rows = append(rows, []any{brief(s.Name, 60), s.Attempt, outcome, brief(s.Call, 60), brief(s.Result, 60)})
+			began, took := "", ""
+			if s.Began != 0 {
+				began = "+" + span(v.Created, s.Began)
+			}
+			if s.Began != 0 && s.Finished != 0 {
+				took = span(s.Began, s.Finished)
+			}
+			rows = append(rows, []any{brief(s.Name, 60), s.Attempt, outcome, began, took, brief(s.Call, 60), brief(s.Result, 60)})
 		}
 		if rows != nil {
-			out.Table([]any{"STEP", "ATTEMPT", "OUTCOME", "CALL", "RESULT"}, rows)
+			out.Table([]any{"STEP", "ATTEMPT", "OUTCOME", "BEGAN", "TOOK", "CALL", "RESULT"}, rows)
 		}
 	})
+}
+
+func span(from, to tasks.Time) string {
+	d := time.Duration(to.Since(from) * float64(time.Second))
+	if d >= time.Minute {
+		return d.Round(time.Second).String()
+	}
+	return d.Round(time.Millisecond).String()
+}
+
+// MoveTasks moves the tasks of m.IDs, or all of a version that wait or have failed, and fails if any stays.
+func MoveTasks(ctx context.Context, c *client.Client, version string, m home.Move, out *Output) error {
+	ids := m.IDs
+	for _, state := range []tasks.State{tasks.Waiting, tasks.Running, tasks.Failed, tasks.TimedOut} {
+		if version == "" {
+			break
+		}
+		page, err := c.Tasks(ctx, client.TaskFilter{Version: version, State: string(state), Limit: math.MaxInt})
+		if err != nil {
+			return err
+		}
+		for _, t := range page.Items {
+			ids = append(ids, t.Invocation.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return fmt.Errorf("version %.80q has no task that waits or has failed; `yr tasks show ID` names the version of a task", version)
+	}
+	var all []home.Moved
+	for m.IDs = range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), tasks.MaxMoves) {
+		moved, err := c.MoveTasks(ctx, m)
+		if err != nil {
+			return fmt.Errorf("after %d of %d tasks: %w", len(all), len(ids), err)
+		}
+		all = append(all, moved...)
+	}
+	err := out.Value(all, func() {
+		for _, one := range all {
+			switch {
+			case one.Error != "":
+				out.Printf("%s stays: %s\n", one.ID, Plain(one.Error))
+			case m.DryRun:
+				out.Printf("%s can move to %s\n", one.ID, one.Version)
+			default:
+				out.Printf("%s has moved to %s\n", one.ID, one.Version)
+			}
+		}
+	})
+	if stay := slices.DeleteFunc(slices.Clone(all), func(one home.Moved) bool { return one.Error == "" }); err == nil && len(stay) > 0 {
+		return fmt.Errorf("%d of %d tasks cannot be moved", len(stay), len(all))
+	}
+	return err
 }
 
 // explain answers `yr why`. Tasks are known to their home, all else to the agents.
@@ -109,6 +183,8 @@ func ShowProjects(out *Output, projects ...tasks.Project) error {
 			state, schedules := "ready", []string{}
 			if p.Deleted != 0 {
 				state = "being deleted"
+			} else if len(p.Paused) > 0 {
+				state = "paused: " + brief(strings.Join(p.Paused, ", "), 60)
 			}
 			for _, name := range sortedKeys(p.Schedules) {
 				s := p.Schedules[name]

@@ -9,7 +9,9 @@ import (
 
 	"yr/cli"
 	"yr/gateway/client"
+	"yr/pkg/yr"
 	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
 )
 
 func (a *app) tasks() *cobra.Command {
@@ -20,6 +22,7 @@ func (a *app) tasks() *cobra.Command {
   yr tasks logs -f ID
   yr tasks retry ID --from charge
   yr tasks send ID approval true
+  yr tasks move ID --dry-run
   yr tasks retain shop --for 720h`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -31,8 +34,10 @@ func (a *app) tasks() *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 	}
 	c.AddCommand(
-		a.tasksList(), a.tasksLogs(), a.tasksProjects(), a.tasksRetain(), a.tasksRetry(), a.tasksSend(),
-		a.aboutTask("show ID", "Show a task with its attempts, their errors and its steps", (*client.Client).Task),
+		a.tasksList(), a.tasksLogs(), a.tasksProjects(), a.tasksRetain(), a.tasksRetry(), a.tasksSend(), a.tasksMove(),
+		a.tasksPause("pause", "Keep a task, or all of a function, from workers", true),
+		a.tasksPause("resume", "Let a paused task or function continue", false),
+		a.aboutTask("show ID", "Show a task with its arguments, result, warnings, pending events and steps", (*client.Client).Task),
 		a.aboutTask("cancel ID", "End a task, and those that it has started", (*client.Client).CancelTask),
 		a.aboutProject("undeploy PROJECT", "Cancel the tasks of a project, and delete it with its results", (*client.Client).DeleteProject),
 	)
@@ -72,13 +77,66 @@ func (a *app) tasksSend() *cobra.Command {
 		}
 		return taskArg(c, args[:1])
 	}
-	return a.formatFlag(a.tasksCommand("send ID EVENT [JSON]", "Send a task an event that it waits for, now or later", check, func(ctx context.Context, at *client.Client, args []string) error {
-		v, err := at.SendEvent(ctx, args[0], args[1], []byte(strings.Join(args[2:], "")))
+	var key string
+	c := a.formatFlag(a.tasksCommand("send ID EVENT [JSON]", "Send a task an event that it waits for, now or later", check, func(ctx context.Context, at *client.Client, args []string) error {
+		v, err := at.SendEvent(ctx, args[0], args[1], key, []byte(strings.Join(args[2:], "")))
 		if err != nil {
 			return err
 		}
 		return cli.ShowTask(v, a.out)
 	}))
+	c.Flags().StringVar(&key, "key", "", "drop the event if one of its name was sent with this `key`")
+	return c
+}
+
+func (a *app) tasksPause(verb, short string, paused bool) *cobra.Command {
+	var project, name string
+	check := func(c *cobra.Command, args []string) error {
+		if name == "" {
+			return taskArg(c, args)
+		}
+		return noArgs(c, args)
+	}
+	c := a.tasksCommand(verb+" ID | --name FUNCTION", short, check, func(ctx context.Context, at *client.Client, args []string) error {
+		if name != "" {
+			p, err := at.PauseFunction(ctx, project, name, paused)
+			if err != nil {
+				return err
+			}
+			return cli.ShowProjects(a.out, p)
+		}
+		v, err := at.PauseTask(ctx, args[0], paused)
+		if err != nil {
+			return err
+		}
+		return cli.ShowTask(v, a.out)
+	})
+	c.Flags().StringVar(&name, "name", "", "all tasks of this `function`, in all its versions")
+	c.Flags().StringVar(&project, "project", string(yr.DefaultTenant), "the `project` of that function")
+	return a.formatFlag(c)
+}
+
+func (a *app) tasksMove() *cobra.Command {
+	var version string
+	var m home.Move
+	check := func(c *cobra.Command, args []string) error {
+		if version == "" {
+			return taskArg(c, args)
+		}
+		return noArgs(c, args)
+	}
+	c := a.tasksCommand("move ID | --version VERSION", "Have waiting or failed tasks continue with corrected code", check, func(ctx context.Context, at *client.Client, args []string) error {
+		for _, id := range args {
+			m.IDs = append(m.IDs, tasks.ID(id))
+		}
+		return cli.MoveTasks(ctx, at, version, m, a.out)
+	})
+	flags := c.Flags()
+	flags.StringVar(&version, "version", "", "all tasks of this `version` that wait or have failed")
+	flags.StringVar(&m.To, "to", "", "the `version` to move to; by default the latest of the function")
+	flags.BoolVar(&m.DryRun, "dry-run", false, "only replay the journals against that code")
+	flags.BoolVar(&m.Force, "force", false, "move without replaying the journals first")
+	return a.formatFlag(c)
 }
 
 func taskArg(c *cobra.Command, args []string) error {
@@ -106,6 +164,7 @@ func (a *app) tasksList() *cobra.Command {
 	flags := c.Flags()
 	flags.StringVar(&f.Project, "project", "", "only those of this `project`")
 	flags.StringVar(&f.Name, "name", "", "only those of this `function`")
+	flags.StringVar(&f.Version, "version", "", "only those that run this `version`")
 	flags.StringVar(&f.State, "state", "", "only in this `state`: waiting, running, succeeded, failed, cancelled, timed_out")
 	flags.StringVar(&f.Parent, "parent", "", "only those that the task with this `ID` has started")
 	flags.StringVar(&f.Search, "search", "", "only those with this `text` in their key or last error")

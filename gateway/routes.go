@@ -230,7 +230,7 @@ func jobRows() []rule {
 func taskRows() []rule {
 	const all, one = shapes.Path, shapes.Path + "/{id}"
 	return []rule{
-		row("GET "+all, view, filtered, "Durable tasks, the newest first.").query("project name state parent search limit from").gives(shapes.Page{}),
+		row("GET "+all, view, filtered, "Durable tasks, the newest first.").query("project name version state parent search limit from").gives(shapes.Page{}),
 		row("POST "+all, call, filtered, "Start tasks of a declared function.").quiet().takes(home.Start{}).gives([]tasks.ID{}),
 		row("POST "+all+"/wait", call, filtered, "Wait for tasks, and fetch their results.").quiet().takes(shapes.Waiting{}).gives([]shapes.Result{}),
 		row("GET "+one, anyRole, filtered, "Show a task with its attempts.").query("steps").gives(tasks.View{}),
@@ -238,6 +238,12 @@ func taskRows() []rule {
 		row("POST "+one+"/retry", develop, filtered, "Retry a task that did not succeed, from the step that ?from= names.").query("from").gives(tasks.View{}),
 		row("POST "+one+"/events", call, filtered, "Send an event to a task.").quiet().takes(home.Message{}).gives(tasks.View{}),
 		row("GET "+one+"/events", view, filtered, "The value of an event in a list, which is empty if it was not sent.").query("name number").gives([][]byte{}),
+		row("GET "+one+"/next-event", view, filtered, "The first event of a name that no wait has taken.").query("name number").gives(home.NextEvent{}),
+		row("POST "+one+"/pause", develop, filtered, "Keep a task from workers.").gives(tasks.View{}),
+		row("POST "+one+"/resume", develop, filtered, "Let a paused task continue.").gives(tasks.View{}),
+		row("POST "+all+"/functions/pause", develop, filtered, "Keep all tasks of a function from workers.").takes(shapes.Queue{}).gives(tasks.Project{}),
+		row("POST "+all+"/functions/resume", develop, filtered, "Let the tasks of a paused function continue.").takes(shapes.Queue{}).gives(tasks.Project{}),
+		row("POST "+all+"/move", develop, filtered, "Move tasks to another version, after a dry run of their journals.").takes(home.Move{}).gives([]home.Moved{}),
 		row("GET "+one+"/steps", view, filtered, "The steps of a task.").gives([]tasks.Step{}),
 		row("GET "+one+"/step", view, filtered, "The stored result of one step.").query("name").gives(openapi.Any),
 		row("GET "+one+"/log", view, filtered, "A part of what the attempts printed.").query("attempt from").gives(shapes.Log{}),
@@ -263,7 +269,7 @@ func actorRows() []rule {
 		row("DELETE /actors/{system}", develop, filtered, "Unregister a system. Its states stay.").gives(openapi.Any),
 		row("GET "+one, view, filtered, "Show an actor.").gives(yr.ActorView{}),
 		row("DELETE "+one, develop, filtered, "Delete an actor and its history.").gives(openapi.Any),
-		row("POST "+one+"/{action}", call, filtered, "Call an actor.").quiet().query("async stored noted parent " + message).takes(openapi.Any).gives(openapi.Any),
+		row("POST "+one+"/{action}", call, filtered, "Call an actor.").quiet().query("async stored noted parent callers " + message).takes(openapi.Any).gives(openapi.Any),
 		row("GET "+one+"/history", view, filtered, "The revisions of its state, the newest first.").query("limit before").gives(yr.ActorPage[yr.ActorRevision]{}),
 		row("PUT "+one+"/state", develop, filtered, "Restore an earlier state.").query("revision at").gives(yr.ActorRestored{}),
 		row("GET "+dead, view, filtered, "Messages that have used up their attempts.").query("system name id limit after").gives(yr.ActorPage[yr.DeadLetter]{}),

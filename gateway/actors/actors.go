@@ -174,6 +174,9 @@ func (d door) call(r *http.Request, id yr.Actor) (any, error) {
 	case oneWay || !m.Due.IsZero():
 		return nil, d.actors.Send(r.Context(), m)
 	}
+	if q.Has("callers") && json.Unmarshal([]byte(q.Get("callers")), &m.Callers) != nil {
+		return nil, invalid("?callers=%.80q is no JSON list of actors", q.Get("callers"))
+	}
 	result, err := d.actors.Call(r.Context(), m)
 	value := d.schema.json(r.Context(), result.Value)
 	if withNotes {

@@ -8,6 +8,7 @@ import (
 
 	"yr/gateway/tasks/shapes"
 	"yr/workloads/tasks"
+	"yr/workloads/tasks/home"
 )
 
 // Durable tasks.
@@ -21,9 +22,9 @@ func askTasks[T any](ctx context.Context, c *Client, method, path string, q url.
 
 // TaskFilter chooses tasks. Empty fields choose all.
 type TaskFilter struct {
-	Project, Name, State, Parent string
-	Search                       string // in the key, and in the last error
-	Limit                        int
+	Project, Name, Version, State, Parent string
+	Search                                string // in the key, and in the last error
+	Limit                                 int
 }
 
 // Tasks lists up to f.Limit of them, the newest first. Next is set if there may be more.
@@ -31,7 +32,7 @@ func (c *Client) Tasks(ctx context.Context, f TaskFilter) (shapes.Page, error) {
 	all := shapes.Page{Items: []tasks.View{}}
 	for {
 		page, err := askTasks[shapes.Page](ctx, c, http.MethodGet, "", url.Values{
-			"project": {f.Project}, "name": {f.Name}, "state": {f.State}, "parent": {f.Parent}, "search": {f.Search},
+			"project": {f.Project}, "name": {f.Name}, "version": {f.Version}, "state": {f.State}, "parent": {f.Parent}, "search": {f.Search},
 			"from": {string(all.Next)}, "limit": {strconv.Itoa(min(f.Limit-len(all.Items), shapes.MaxPage))},
 		}, nil)
 		all.Items, all.Next = append(all.Items, page.Items...), page.Next
@@ -56,9 +57,35 @@ func (c *Client) RetryTask(ctx context.Context, id, from string) (tasks.View, er
 	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/retry", url.Values{"from": {from}}, nil)
 }
 
-// SendEvent gives one an event. Its value is JSON, or empty.
-func (c *Client) SendEvent(ctx context.Context, id, name string, value []byte) (tasks.View, error) {
-	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/events", nil, map[string]any{"name": name, "value": value})
+func pauseOrResume(paused bool) string {
+	if paused {
+		return "/pause"
+	}
+	return "/resume"
+}
+
+// PauseTask keeps one from workers, or lets it continue.
+func (c *Client) PauseTask(ctx context.Context, id string, paused bool) (tasks.View, error) {
+	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+pauseOrResume(paused), nil, nil)
+}
+
+// PauseFunction does the same for all tasks of a function.
+func (c *Client) PauseFunction(ctx context.Context, project, name string, paused bool) (tasks.Project, error) {
+	queue, err := askTasks[shapes.Queue](ctx, c, http.MethodGet, "/functions", url.Values{"project": {project}, "name": {name}}, nil)
+	if err != nil {
+		return tasks.Project{}, err
+	}
+	return askTasks[tasks.Project](ctx, c, http.MethodPost, "/functions"+pauseOrResume(paused), nil, queue)
+}
+
+// MoveTasks has up to tasks.MaxMoves tasks of one function continue with another version.
+func (c *Client) MoveTasks(ctx context.Context, m home.Move) ([]home.Moved, error) {
+	return askTasks[[]home.Moved](ctx, c, http.MethodPost, "/move", nil, m)
+}
+
+// SendEvent gives one an event. Its value is JSON, or empty. A further event with the same name and key is dropped.
+func (c *Client) SendEvent(ctx context.Context, id, name, key string, value []byte) (tasks.View, error) {
+	return askTasks[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/events", nil, map[string]any{"name": name, "value": value, "key": key})
 }
 
 // TaskLog returns the part of a log behind another one.

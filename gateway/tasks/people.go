@@ -37,7 +37,8 @@ func list(r way.Request) (any, error) {
 		From: tasks.ID(q.Get("from")), Limit: limit, State: state,
 		Of: func(f *tasks.Function) bool { return owns(tenant, f) && is("project", f.Project) && is("name", f.Name) },
 		Match: func(v *tasks.Invocation) bool {
-			return is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.Last().Error, text))
+			return is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.LastRun().Error, text)) &&
+				(q.Get("version") == "" || q.Get("version") == r.Home.View(v).Version)
 		},
 	})
 	page := shapes.Page{Items: append([]tasks.View{}, found...)}
@@ -62,8 +63,11 @@ func show(r way.Request) (any, error) {
 		return nil, err
 	}
 	view := r.Home.View(v)
-	if v.Extras && r.URL.Query().Has("steps") {
-		view.Steps, err = r.Home.Steps(r.Context(), v.ID)
+	if v.Extras {
+		view.Pending, err = r.Home.Pending(r.Context(), v.ID)
+	}
+	if err == nil && v.Extras && r.URL.Query().Has("steps") {
+		view.Steps, err = r.Home.Journal(r.Context(), v)
 	}
 	for i := range view.Steps {
 		view.Steps[i].Value, view.Steps[i].Mark = nil, nil
@@ -75,6 +79,26 @@ func cancel(r way.Request) (any, error) { return viewed(r)(r.Home.Cancel(r.Conte
 
 func retry(r way.Request) (any, error) {
 	return viewed(r)(r.Home.Retry(r.Context(), idOf(r), r.URL.Query().Get("from")))
+}
+
+func pause(paused bool) func(way.Request) (any, error) {
+	return func(r way.Request) (any, error) { return viewed(r)(r.Home.Pause(r.Context(), idOf(r), paused)) }
+}
+
+func pauseFunction(paused bool) func(way.Request) (any, error) {
+	return with(func(r way.Request, q shapes.Queue) (any, error) {
+		if err := checkQueue(r, q.Queue); err != nil {
+			return nil, err
+		}
+		return r.Home.PauseFunction(r.Context(), q.Queue, paused)
+	})
+}
+
+func move(r way.Request, m home.Move) (any, error) {
+	if err := checkTasks(r, m.IDs...); err != nil {
+		return nil, err
+	}
+	return r.Home.Move(r.Context(), m)
 }
 
 func send(r way.Request, m home.Message) (any, error) {

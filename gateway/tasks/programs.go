@@ -67,7 +67,7 @@ func wait(r way.Request, w shapes.Waiting) (any, error) {
 	})
 	results := make([]shapes.Result, len(found))
 	for i, v := range found {
-		results[i] = shapes.Result{ID: string(v.ID), State: v.State, Output: v.Last().Output, Outputs: v.Outputs, Error: v.Last().Error}
+		results[i] = shapes.Result{ID: string(v.ID), State: v.State, Output: v.LastRun().Output, Outputs: v.Outputs, Error: v.LastRun().Error, Ended: v.Ended}
 	}
 	return results, err
 }
@@ -100,7 +100,23 @@ func step(r way.Request) (any, error) {
 	return r.Home.Step(r.Context(), idOf(r), r.URL.Query().Get("name"))
 }
 
-func steps(r way.Request) (any, error) { return r.Home.Steps(r.Context(), idOf(r)) }
+func steps(r way.Request) (any, error) {
+	all, err := r.Home.Steps(r.Context(), idOf(r))
+	for i := range all {
+		s := &all[i]
+		s.Began, s.Finished, s.Round, s.Event = 0, 0, 0, nil // see tasks.Step
+	}
+	return all, err
+}
+
+func nextEvent(r way.Request) (any, error) {
+	q := r.URL.Query()
+	number, err := answer.Number(q, "number", 0, 0, math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
+	return r.Home.NextEvent(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
+}
 
 // event answers with a list that has the value, or is empty.
 func event(r way.Request) (any, error) {

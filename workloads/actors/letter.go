@@ -2,6 +2,7 @@ package actors
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"time"
@@ -29,7 +30,7 @@ func (l *letter) filedUnder() yr.Actor {
 // nextTick is the letter that follows a timer's. Ticks that were missed are one.
 func (l *letter) nextTick() letter {
 	next := letter{Message: l.Message, Every: l.Every}
-	if time.Until(l.Due) > clockTolerance { // a clock that was ahead has stored it
+	if next.Identity = ""; time.Until(l.Due) > clockTolerance { // a clock that was ahead has stored it
 		next.Due = time.Now().Add(l.Every)
 		return next
 	}
@@ -152,6 +153,9 @@ func (a *Actors) deliver(key string, at durable.Revision) (again time.Time, _ er
 			_, err = a.store.swap(at, removal(key))
 		}
 	default:
+		if l.Identity == "" { // a failure stores it, so it outlives the record's key
+			l.Identity = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, key, r.Created, l.Due.UnixNano())))[:32]
+		}
 		err = a.handIn(r, l)
 	}
 	if err == nil || waits(err) {

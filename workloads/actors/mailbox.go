@@ -82,9 +82,17 @@ func (act *activation) enqueue(r *request, refusal error) (first bool, err error
 }
 
 func (act *activation) await(ctx context.Context, r *request) (reply, error) {
+	var circles <-chan error
+	if len(r.Callers) > 0 {
+		var stop func()
+		circles, stop = act.a.watchForCircle(r)
+		defer stop()
+	}
+	var circle error
 	select {
 	case answer := <-r.done:
 		return answer, answer.err
+	case circle = <-circles:
 	case <-ctx.Done():
 	case <-time.After(time.Until(r.deadline)):
 	}
@@ -94,6 +102,9 @@ func (act *activation) await(ctx context.Context, r *request) (reply, error) {
 		act.queue, act.bytes = slices.Delete(act.queue, at, at+1), act.bytes-r.Payload.size()
 	}
 	act.a.mu.Unlock()
+	if at >= 0 && circle != nil {
+		return reply{}, circle
+	}
 	if at >= 0 {
 		return reply{}, Errorf(r.To, yr.GetTimeout, "it was busy for as long as the call could wait; the action did not run. Do actors wait for each other in a circle?")
 	}

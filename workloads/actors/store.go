@@ -27,6 +27,7 @@ const (
 	headsPrefix    = "actors/heads/"
 	statesPrefix   = "actors/states/"
 	topicsPrefix   = "actors/topics/"
+	waitsPrefix    = "actors/waits/" // see circle.go
 	receiptsPrefix = "actors/receipts/"
 
 	// One watch follows these three. Members of version 0 see the first alone.

@@ -132,6 +132,11 @@ type Message struct {
 	Due      time.Time         `json:"due,omitzero"`
 	Patience time.Duration     `json:"patience,omitempty"` // how long it may wait for its turn and a host; 0: a minute
 	Trace    tracectx.Span     `json:"trace,omitzero"`     // the sender's span; in a Turn, the action's
+
+	// Identity names a stored message in all its attempts. Hosts derive the keys of the action's own calls from it.
+	Identity string `json:"identity,omitempty"`
+	// Callers are the actors, as "system/name", whose actions wait for this call; the outermost first.
+	Callers []string `json:"callers,omitempty"`
 }
 
 func (m *Message) published() bool { return m.Topic != "" && m.To == yr.Actor{} }
@@ -142,6 +147,8 @@ func (m *Message) check() error {
 		return invalid("a payload has %d bytes, and at most %d are possible; send the key of a large value", m.Payload.size(), MaxValue)
 	case len(m.Key) > MaxKey || !utf8.ValidString(m.Key):
 		return invalid("the key %.40q cannot be used: a key is up to %d bytes of text", m.Key, MaxKey)
+	case len(m.Callers) > MaxHops:
+		return Errorf(m.To, yr.InvokeUsage, "%d actors wait for each other's calls, and at most %d may; use actors.tell", len(m.Callers), MaxHops)
 	case m.Due.Year() > 9999 || m.Due.Year() < 1:
 		return invalid("a message is due in the year %d; check the unit of its time", m.Due.Year())
 	case m.published():

@@ -21,6 +21,8 @@ var (
 	ErrDeleting      = refusal(yr.KeyExists, "the project is being deleted; try again when its tasks have ended")
 	ErrEnded         = refusal(yr.KeyExists, "it has ended")
 	ErrNoRetry       = refusal(yr.KeyExists, "only a task that has failed, timed out or been cancelled can be retried")
+	ErrNoMove        = refusal(yr.KeyExists, "only a task that waits or has ended badly can be moved; pause a running one, and try again when it sleeps")
+	ErrChanged       = refusal(yr.KeyExists, "it has run since the dry run; pause it, or try again")
 	ErrStarted       = refusal(yr.KeyExists, "the attempt has started before")
 	ErrNotStarted    = refusal(yr.KeyExists, "the attempt has not started")
 	ErrFinished      = refusal(yr.KeyExists, "the attempt has finished before")

@@ -12,14 +12,19 @@ const (
 	MaxPriority    = 100 // either way
 	MaxSeconds     = 10 * 365 * 86400
 
-	MaxBatch      = 250       // invocations that are started at once
-	MaxBatchBytes = 256 << 10 // of their inputs, if they are several
-	MaxInput      = 1 << 20   // larger ones are stored values
-	MaxValue      = 60 << 20  // of a stored value, and of code
-	MaxOutput     = 8 << 20   // of a result, of progress, and of a step's result
-	MaxError      = 64 << 10
-	MaxStep       = 64 << 10 // of its description
-	MaxRate       = 1_000_000
+	MaxBatch        = 250       // invocations that are started at once
+	MaxBatchBytes   = 256 << 10 // of their inputs, if they are several
+	MaxInput        = 1 << 20   // larger ones are stored values
+	MaxValue        = 60 << 20  // of a stored value, and of code
+	MaxOutput       = 8 << 20   // of a result, of progress, and of a step's result
+	MaxError        = 64 << 10
+	MaxStep         = 64 << 10 // of its description
+	MaxRate         = 1_000_000
+	MaxShown        = 1200 // of arguments, a result, an event or a warning as text for people
+	MaxWarnings     = 20
+	MaxPending      = 100 // events that a View shows
+	MaxUndoFailures = 10  // after which a task ends with steps that were not undone
+	MaxMoves        = 100 // invocations of one request
 
 	DefaultRetention Seconds = 7 * 86400
 )

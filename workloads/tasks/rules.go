@@ -27,7 +27,9 @@ func (v *Invocation) Last() *Attempt {
 }
 
 // Ready reports whether it lacks nothing but a worker.
-func (v *Invocation) Ready() bool { return v.State == Waiting && v.NotBefore == 0 && v.Turn != Held }
+func (v *Invocation) Ready() bool {
+	return v.State == Waiting && v.NotBefore == 0 && v.Turn != Held && !v.Paused
+}
 
 // Due is when something is to be done about it although nothing happens; 0: never. For attempts see MustStop and MustDie.
 func (v *Invocation) Due() Time {
@@ -64,12 +66,12 @@ func (v *Invocation) Retry(p *Policy, now Time) error {
 }
 
 // Cancel asks for its end, and for that of its children.
-func (v *Invocation) Cancel(now Time) { v.Cancelled = cmp.Or(v.Cancelled, now) }
+func (v *Invocation) Cancel(now Time) { v.Cancelled, v.Paused = cmp.Or(v.Cancelled, now), false }
 
 // Hand adds an attempt, or has a sleeping one go on.
 func (v *Invocation) Hand(p *Policy, worker string, now Time) {
 	const keptOutput = 4 << 10 // of earlier attempts, which all lie in one record
-	a := Attempt{Worker: worker, Created: now}
+	a := Attempt{Worker: worker, Created: now, Undo: v.Undoing != ""}
 	if last := v.Last(); v.Asleep() {
 		a.Output, a.Wakes, a.Logged = last.Output, last.Wakes+1, last.Logged
 		v.Attempts = v.Attempts[:len(v.Attempts)-1]
@@ -128,18 +130,35 @@ func (v *Invocation) Report(a *Attempt, outcome State, output []byte, failure st
 
 // End notes that nothing of the running attempt is left. outcome and why count if it has not said its own.
 func (v *Invocation) End(p *Policy, outcome State, why string, now Time) {
+	v.Finish(p, Ending{Outcome: outcome, Why: why}, now)
+}
+
+// Ending is what a worker knows of the end of an attempt.
+type Ending struct {
+	Outcome State
+	Why     string
+	Final   bool // no retry follows
+	Halted  bool // yr has stopped the code, which may be repaired, so nothing is undone
+}
+
+// Finish is End with all that a worker can say.
+func (v *Invocation) Finish(p *Policy, e Ending, now Time) {
 	a := v.Last()
 	if a.Ended = now; a.Outcome == "" {
-		a.Outcome, a.Error = outcome, storable(why)
+		a.Outcome, a.Error = e.Outcome, storable(e.Why)
 	}
 	failed, lost := v.spent(p)
-	switch {
+	switch spent := e.Final || failed > p.Retries || lost > p.Crashes; {
+	case a.Undo:
+		v.endUndoAttempt(p, now)
 	case a.Outcome == Succeeded:
 		v.end(Succeeded, now)
 	case a.Outcome == Stopped && a.ToldWhy != TimedOut, a.ToldWhy == Cancelled:
-		v.end(Cancelled, now)
-	case failed > p.Retries || lost > p.Crashes:
-		v.end(cmp.Or(a.ToldWhy, Failed), now)
+		v.undoOrEnd(Cancelled, now)
+	case spent && e.Halted:
+		v.end(Failed, now)
+	case spent:
+		v.undoOrEnd(cmp.Or(a.ToldWhy, Failed), now)
 	case a.crashed(p):
 		v.State = Waiting
 	default:
@@ -169,7 +188,7 @@ func (p *Policy) pause(id ID, failures int) Seconds {
 }
 
 func (v *Invocation) end(s State, now Time) {
-	v.State, v.Ended, v.NotBefore, v.Missing, v.Events = s, now, 0, 0, nil
+	v.State, v.Ended, v.NotBefore, v.Missing, v.Events, v.Undoing, v.Paused = s, now, 0, 0, nil, "", false
 }
 
 // Advance does what cancellation and the time ask for.
@@ -178,7 +197,7 @@ func (v *Invocation) Advance(p *Policy, now Time) {
 	case why != "" && v.State == Running:
 		v.Last().Told, v.Last().ToldWhy = now, why
 	case why != "":
-		v.end(why, now)
+		v.undoOrEnd(why, now)
 	case v.NotBefore <= now, v.Cancelled != 0 && v.Asleep():
 		v.NotBefore = 0
 		v.Wake()
@@ -190,9 +209,11 @@ func (v *Invocation) MustStop(p *Policy, now Time) State {
 	switch running := v.State == Running; {
 	case v.Ended != 0, running && v.Last().Told != 0:
 		return ""
-	case v.Cancelled != 0 && !v.Asleep():
+	case v.Undoing != "" && !v.CanUndo: // its project is being deleted
+		return v.Undoing
+	case v.Cancelled != 0 && !v.Asleep() && v.Undoing == "":
 		return Cancelled
-	case v.Deadline != 0 && now >= v.Deadline, running && p.Timeout > 0 && now >= v.Last().Created.Add(p.Timeout):
+	case v.Deadline != 0 && now >= v.Deadline && v.Undoing == "", running && p.Timeout > 0 && now >= v.Last().Created.Add(p.Timeout):
 		return TimedOut
 	}
 	return ""

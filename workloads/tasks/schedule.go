@@ -1,8 +1,12 @@
 package tasks
 
 import (
+	"cmp"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
+	_ "time/tzdata" // minimal images have no zone files
 
 	"github.com/robfig/cron/v3"
 )
@@ -12,6 +16,7 @@ type Schedule struct {
 	Cron  string `json:"cron"`
 	Queue Queue  `json:"queue"`
 	Next  Time   `json:"next"`
+	Last  ID     `json:"last,omitempty"` // the run that it started last
 }
 
 // After returns the schedule with its first time after now. So times that were missed are made up for once.
@@ -20,7 +25,7 @@ func (s Schedule) After(now Time) (Schedule, error) {
 	if strings.Contains(s.Cron, "TZ=") && !strings.Contains(s.Cron, " ") { // the parser panics
 		return s, Invalid("cron %.80q has only a time zone; %s", s.Cron, advice)
 	}
-	times, err := cron.ParseStandard(s.Cron)
+	times, err := cron.ParseStandard(sundayAsZero(s.Cron))
 	if err != nil {
 		return s, Invalid("cron %.80q: %v; %s", s.Cron, err, advice)
 	}
@@ -30,6 +35,34 @@ func (s Schedule) After(now Time) (Schedule, error) {
 	}
 	s.Next = TimeOf(next)
 	return s, nil
+}
+
+var untilSeven = regexp.MustCompile(`(?i)^(?:([0-7]|sun|mon|tue|wed|thu|fri|sat)-)?7(?:/([1-9]))?$`)
+
+// sundayAsZero rewrites weekday 7, which crontab(5) allows and the parser does not.
+func sundayAsZero(expression string) string {
+	fields := strings.Fields(expression)
+	if len(fields) < 5 {
+		return expression
+	}
+	var days []string
+	for item := range strings.SplitSeq(fields[len(fields)-1], ",") {
+		match := untilSeven.FindStringSubmatch(item)
+		if match == nil {
+			days = append(days, item)
+			continue
+		}
+		first, err := strconv.Atoi(cmp.Or(match[1], "7"))
+		if err != nil {
+			first = strings.Index("sun mon tue wed thu fri sat", strings.ToLower(match[1])) / len("sun ")
+		}
+		step, _ := strconv.Atoi(cmp.Or(match[2], "1"))
+		for day := first; day <= 7; day += step {
+			days = append(days, strconv.Itoa(day%7))
+		}
+	}
+	fields[len(fields)-1] = strings.Join(days, ",")
+	return strings.Join(fields, " ")
 }
 
 // clockTolerance is how far clocks may differ before a stored time counts as the work of a wrong clock.

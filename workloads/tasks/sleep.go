@@ -19,6 +19,27 @@ type Event struct {
 	Number int    `json:"number"`
 }
 
+// PendingEvent is an event that no wait has taken.
+type PendingEvent struct {
+	Event
+	At    Time   `json:"at"`    // when it was sent
+	Shown string `json:"shown"` // its value, for people
+}
+
+// Restart ends a round: the attempt runs again from the top, with this input and an empty journal.
+type Restart struct {
+	Input  []byte `json:"input"`
+	Call   string `json:"call"`   // the input, for people
+	Logged int64  `json:"logged"` // as of a Sleep
+}
+
+// Restart takes the running attempt from its worker, and makes it ready for its next round.
+func (v *Invocation) Restart(r *Restart, now Time) {
+	v.Sleep(&Sleep{Logged: r.Logged}, 0, now)
+	v.Wake()
+	v.Input, v.Call, v.Round, v.CanUndo = r.Input, Shown(r.Call), v.Round+1, false
+}
+
 // Asleep reports whether its attempt is to go on in some worker.
 func (v *Invocation) Asleep() bool { return v.State == Waiting && v.Last().Outcome == Asleep }
 

@@ -12,11 +12,17 @@ type Step struct {
 	Order   int    `json:"order"` // among all of the invocation, by their beginnings
 	Attempt int    `json:"attempt"`
 	Call    string `json:"call"`            // for people
-	Outcome State  `json:"outcome"`         // Succeeded, Failed or Waiting
+	Outcome State  `json:"outcome"`         // Succeeded, Failed, Cancelled or Waiting
 	Result  string `json:"result"`          // or the error, for people
 	Again   bool   `json:"again,omitempty"` // the next attempt does not get this outcome
 	Value   []byte `json:"value,omitempty"` // a small result, or the exception
 	Mark    []byte `json:"mark,omitempty"`  // by which the worker knows the call
+
+	// Workers have these in Mark too, and are not sent them: one of 7e3a5e4 refuses fields that it does not know.
+	Began    Time   `json:"began,omitempty"`
+	Finished Time   `json:"finished,omitempty"`
+	Round    int    `json:"round,omitempty"`
+	Event    *Event `json:"event,omitempty"` // that this wait has taken
 }
 
 // Size is about that of its record.

@@ -35,6 +35,7 @@ type Project struct {
 	Deleted   Time                `json:"deleted,omitempty"`   // when that was asked for
 	Retention Seconds             `json:"retention"`           // of an invocation after its end
 	Schedules map[string]Schedule `json:"schedules,omitempty"` // by the function's name
+	Paused    []string            `json:"paused,omitempty"`    // the names of functions whose tasks get no worker
 	Home      yr.Node             `json:"home,omitempty"`      // the master that runs its tasks now; only in lists
 }
 
@@ -81,6 +82,8 @@ type Policy struct {
 	GroupRate        float64 `json:"group_rate,omitempty"`
 	// SaysStart: a worker has the start of an attempt recorded before it runs any code. Otherwise it starts when it is handed over.
 	SaysStart bool `json:"says_start,omitempty"`
+	Strict    bool `json:"strict,omitempty"`     // a task fails where it would warn that it may not replay correctly
+	NoOverlap bool `json:"no_overlap,omitempty"` // the schedule skips a time while its last run has not ended
 }
 
 // Environment is what the workers of a function are made of.
@@ -98,6 +101,8 @@ type Environment struct {
 	WorkingDir  string             `json:"working_dir,omitempty"`
 	Pip         []string           `json:"pip,omitempty"`
 	Variables   map[string]string  `json:"variables,omitempty"`
+	// ProgramVariables are the names of the variables that the declaring program had. Workers report reads of those that they lack.
+	ProgramVariables []string `json:"program_variables,omitempty"`
 }
 
 // State is how far an invocation is, and how an attempt came out.
@@ -143,6 +148,16 @@ type Invocation struct {
 	Missing   int       `json:"missing,omitempty"` // ends of other tasks that would wake it
 	Awaited   bool      `json:"awaited,omitempty"` // some that sleep are yet to be told of its end
 
+	Call     string   `json:"call,omitempty"`     // its arguments, for people
+	Result   string   `json:"result,omitempty"`   // for people
+	Strict   bool     `json:"strict,omitempty"`   // the starting program asked for Policy.Strict
+	Warnings []string `json:"warnings,omitempty"` // signs that it may not replay correctly
+	Paused   bool     `json:"paused,omitempty"`   // it gets no worker
+	Moved    Queue    `json:"moved,omitempty"`    // whose code it runs; 0: that of its ID
+	Round    int      `json:"round,omitempty"`    // how often it has restarted with an empty journal
+	CanUndo  bool     `json:"can_undo,omitempty"` // its journal has undo calls that have not run
+	Undoing  State    `json:"undoing,omitempty"`  // the state in which it ends after its undo calls
+
 	Caller tracectx.Span `json:"-"` // the parent of its span; zero: it is not traced
 }
 
@@ -161,16 +176,18 @@ type Attempt struct {
 	Error    string `json:"error,omitempty"`
 	Wakes    int    `json:"wakes,omitempty"`
 	Logged   int64  `json:"logged,omitempty"` // bytes that it printed before it last slept
+	Undo     bool   `json:"undo,omitempty"`   // it runs the undo calls, not the function
 }
 
 // View is an invocation for people: with its names, without its values.
 type View struct {
-	Project    string      `json:"project"`
-	Version    string      `json:"version"`
-	Function   string      `json:"function"`
-	Home       yr.Node     `json:"home"` // the master that runs its project's tasks now
-	Reason     string      `json:"reason"`
-	Invocation *Invocation `json:"invocation"`
-	Steps      []Step      `json:"steps,omitempty"` // not in lists
-	Trace      string      `json:"trace,omitempty"` // its id, if it is traced
+	Project    string         `json:"project"`
+	Version    string         `json:"version"`
+	Function   string         `json:"function"`
+	Home       yr.Node        `json:"home"` // the master that runs its project's tasks now
+	Reason     string         `json:"reason"`
+	Invocation *Invocation    `json:"invocation"`
+	Steps      []Step         `json:"steps,omitempty"`   // not in lists
+	Pending    []PendingEvent `json:"pending,omitempty"` // the first MaxPending; not in lists
+	Trace      string         `json:"trace,omitempty"`   // its id, if it is traced
 }

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -9,6 +10,12 @@ import (
 // ViewOf shows an invocation; obstacle is what those of its queue wait for.
 func ViewOf(f *Function, v *Invocation, obstacle string) View {
 	v = v.Clone()
+	if v.Call == "" && json.Valid(v.Input) {
+		v.Call = Shown(string(v.Input))
+	}
+	if output := v.Last().Output; v.Result == "" && v.State == Succeeded && json.Valid(output) {
+		v.Result = Shown(string(output))
+	}
 	v.Input = nil
 	for i := range v.Attempts {
 		v.Attempts[i].Output = nil
@@ -27,6 +34,8 @@ func (v *Invocation) reason(p *Policy, obstacle string) string {
 	switch {
 	case v.Ready():
 		return obstacle
+	case v.Paused && v.State == Waiting:
+		return "it is paused until `yr tasks resume`"
 	case v.Turn == Held:
 		return fmt.Sprintf("it waits for its turn in group %q", v.Group)
 	case v.Asleep():
@@ -35,13 +44,18 @@ func (v *Invocation) reason(p *Policy, obstacle string) string {
 		return fmt.Sprintf("the rate of group %q lets it begin at %s", v.Group, at(v.NotBefore))
 	case v.State == Waiting && n == 0:
 		return "it is delayed until " + at(v.NotBefore)
+	case v.State == Waiting && v.Undoing != "":
+		return fmt.Sprintf("its undo steps are tried again at %s, after: %s", at(v.NotBefore), failure)
 	case v.State == Waiting:
 		return fmt.Sprintf("attempt %d follows at %s, after: %s", n+1, at(v.NotBefore), failure)
 	case v.State == Running && a.Told != 0:
 		return fmt.Sprintf("attempt %d was told to stop (%s), and is killed at %s", n, a.ToldWhy, at(a.Told.Add(p.Grace)))
+	case v.State == Running && a.Undo:
+		return fmt.Sprintf("attempt %d undoes its steps in instance %s", n, a.Worker)
 	case v.State == Running:
 		return fmt.Sprintf("attempt %d runs in instance %s", n, a.Worker)
 	case v.State == Failed:
+		failure, _, _ = strings.Cut(v.LastRun().Error, "\n")
 		return failure
 	}
 	return "it ended at " + at(v.Ended)
@@ -66,6 +80,9 @@ func (a *Attempt) Explain() string {
 	text := "began " + a.Created.Time().Format(time.RFC3339)
 	if a.Wakes > 0 {
 		text = "woke " + a.Created.Time().Format(time.RFC3339)
+	}
+	if a.Undo {
+		text += " to undo steps"
 	}
 	if a.Worker != "" {
 		text += " in instance " + a.Worker

@@ -44,6 +44,7 @@ type Result struct {
 	Output  []byte      `json:"output"`
 	Outputs int         `json:"outputs"`
 	Error   string      `json:"error,omitempty"`
+	Ended   tasks.Time  `json:"ended,omitempty"`
 }
 
 // Value is a large input, which is stored once for a queue.

@@ -137,6 +137,7 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "tasks": ("yr.tasks", None),
     "task": ("yr.tasks", "task"),
     "step": ("yr.tasks", "step"),
+    "testing": ("yr.testing", None),
     # Sandbox and debugger
     "sandbox": ("yr.sandbox", None),
     "DebugServer": ("yr.debugger", "DebugServer"),
@@ -162,6 +163,7 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
 _NOT_IN_STAR = {
     "tasks",
     "task",
+    "testing",
     "step",
     "actors",
     "cpp_function",
@@ -212,6 +214,7 @@ if TYPE_CHECKING:
         runtime_holder as runtime_holder,
         sandbox as sandbox,
         tasks as tasks,
+        testing as testing,
         trace as trace,
     )
     from yr.affinity import (

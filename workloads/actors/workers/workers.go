@@ -3,9 +3,11 @@
 package workers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -115,10 +117,12 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit) // the start of a process is not the action's time
 	defer cancel()
-	ref := p.worker.Call(t.Trace.Into(context.WithoutCancel(ctx)), "run", t.Type.Name, t.To.Name, t.Action,
-		t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != "")
-	defer ref.Release()
-	o, err := yr.Get[outcome](ctx, ref)
+	o, release, err := p.call(ctx, t, t.Identity != "" || t.Key != "" || len(t.Callers) > 0)
+	if raised, ok := errors.AsType[*yr.Exception](err); ok && strings.HasSuffix(raised.Class, "TypeError") { // a host of 7e3a5e4; nothing has run
+		release()
+		o, release, err = p.call(ctx, t, false)
+	}
+	defer release()
 	switch broken = err != nil; {
 	case broken && ctx.Err() != nil:
 		return out, actors.Errorf(t.To, core.DeadlineExceeded, "%s took longer than values.actors.timeout_seconds; the state is as before", t.Action)
@@ -142,6 +146,17 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	return out, nil
 }
 
+// call runs a turn. The outcome may be read until release. withOrigin adds which message it is, and which actors wait for it.
+func (p *process) call(ctx context.Context, t *actors.Turn, withOrigin bool) (_ outcome, release func(), _ error) {
+	args := []any{t.Type.Name, t.To.Name, t.Action, t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != ""}
+	if withOrigin {
+		args = append(args, cmp.Or(t.Identity, t.Key), append([]string{}, t.Callers...))
+	}
+	ref := p.worker.Call(t.Trace.Into(context.WithoutCancel(ctx)), "run", args...)
+	o, err := yr.Get[outcome](ctx, ref)
+	return o, ref.Release, err
+}
+
 // await returns when the process can be called, which Unuse of its worker ends.
 func (p *process) await(ctx context.Context, t *actors.Turn) error {
 	select {
@@ -154,6 +169,8 @@ func (p *process) await(ctx context.Context, t *actors.Turn) error {
 	switch {
 	case errors.Is(p.err, yr.ResourceNotEnough), p.err == nil && (p.worker.Err() != nil || !p.worker.Use()):
 		return actors.ErrBusy
+	case errors.Is(p.err, pool.ErrWrongPython):
+		return actors.Errorf(t.To, core.UserCodeLoad, "no process for its class can be made: %v, or register the class again", p.err)
 	case p.err != nil:
 		return actors.Errorf(t.To, core.UserCodeLoad, "no process for its class can be made: %v. Register it with the runtime_env that it needs", p.err)
 	}
@@ -217,7 +234,7 @@ func (h *Hosts) tend(id string, p *pool.Pool[*process]) {
 func (p *process) Start(ctx context.Context) (pool.Process, error) {
 	defer close(p.ready)
 	c := p.code
-	p.worker, p.err = p.workers.Start(ctx, pool.Spec{
+	p.worker, p.err = p.workers.StartPickled(ctx, pool.Spec{
 		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Language: yr.Python, Module: hostModule, Class: hostClass, Args: []any{c.Pickle},
 		Options: yr.InvokeOptions{CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second},
 	})

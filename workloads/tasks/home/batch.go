@@ -89,6 +89,15 @@ func (h *Home) get(key string, into any) bool {
 	return h.check(err) && found
 }
 
+// exists is get for a record whose value is the user's.
+func (h *Home) exists(key string) bool {
+	if i, ok := h.batch.at[key]; ok {
+		return !h.batch.writes[i].Delete
+	}
+	_, found, err := h.opt.Records.Get(h.life, key)
+	return h.check(err) && found
+}
+
 // page commits, and reads records under a prefix.
 func (h *Home) page(prefix, from string, limit int) durable.Page {
 	h.commit()

@@ -34,11 +34,20 @@ var unborn = &tasks.Invocation{Ended: 1}
 
 // hot: three times for each invocation. v is not changed afterwards.
 func (h *Home) save(old, v *tasks.Invocation) {
-	q := h.queues[v.ID.Queue()]
+	q := h.queues[v.Queue()]
+	from := q
+	if old != unborn && old.Moved != v.Moved {
+		from = h.queues[old.Queue()]
+		h.replace(movedKey(old), movedKey(v))
+		from.tally.Open -= open(old)
+		q.tally.Open += open(old)
+		h.batch.tallies[from], h.batch.tallies[q] = true, true
+	}
 	deleting := h.projects[q.f.Project].Deleted != 0
 	if deleting && v.Ended == 0 {
 		v.Cancel(h.now)
 		v.Abandon()
+		v.CanUndo = false
 	}
 	if v.Advance(&q.f.Policy, h.now); v.Group != "" {
 		h.regroup(q, old, v)
@@ -47,7 +56,7 @@ func (h *Home) save(old, v *tasks.Invocation) {
 	h.check(err)
 	h.put(taskKey(v.ID), encoded)
 	if old.Ready() {
-		h.dequeue(q, old)
+		h.dequeue(from, old)
 	}
 	if v.Ready() {
 		h.enqueue(q, v, encoded)
@@ -138,12 +147,12 @@ func (h *Home) Retry(ctx context.Context, id tasks.ID, from string) (*tasks.Invo
 		if old == nil {
 			return nil, tasks.About(id, tasks.ErrNoInvocation)
 		}
-		q, v := h.queues[id.Queue()], old.Clone()
+		q, v := h.queues[old.Queue()], old.Clone()
 		if err := v.Retry(&q.f.Policy, h.now); err != nil {
 			return nil, tasks.About(id, err)
 		}
 		if from != "" {
-			if err := h.undo(id, from); err != nil {
+			if err := h.forgetSteps(v, from); err != nil {
 				return nil, err
 			}
 		}

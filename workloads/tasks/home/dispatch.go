@@ -13,7 +13,9 @@ const shareTime = 10 * time.Millisecond
 // dispatch hands what is ready to idle workers, and says how many more are wanted.
 func (h *Home) dispatch(q *queue) {
 	want := pool.Want{Idle: keepIdle, LastIdle: keepLastIdle}
-	if h.projects[q.f.Project].Deleted == 0 {
+	if h.isPaused(q) {
+		q.obstacle.Store("its function is paused until `yr tasks resume`")
+	} else if h.projects[q.f.Project].Deleted == 0 {
 		for _, w := range q.pool.Ready {
 			if w.Running() == 0 && h.free(q) > 0 && h.fill(q) {
 				h.hand(w)
@@ -74,7 +76,7 @@ func (h *Home) hand(w *worker) {
 	work := make([]Work, len(next))
 	for i, v := range next {
 		v = h.change(v, func(v *tasks.Invocation) { v.Hand(&q.f.Policy, w.id, h.now) })
-		work[i] = Work{ID: v.ID, Attempt: len(v.Attempts), Wakes: v.Last().Wakes, Stop: v.Last().ToldWhy, Input: v.Input, Deadline: v.Deadline, Term: h.term, Span: attemptSpan(v).Append(nil)}
+		work[i] = h.workOf(v, &q.f.Policy)
 	}
 	h.then(func() { w.call(len(work), func() ([]News, error) { return w.host.Run(w.Life, work) }) })
 }

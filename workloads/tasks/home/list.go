@@ -12,7 +12,7 @@ import (
 
 // stateKey is empty for one that has none.
 func stateKey(v *tasks.Invocation) string {
-	if v.ID == "" || v.State == tasks.Running || v.Ready() {
+	if v.ID == "" || v.State == tasks.Running || v.Ready() && v.Moved == 0 {
 		return ""
 	}
 	return statesOf(v.State) + string(v.ID)
@@ -139,7 +139,7 @@ func (h *Home) cursors(s Search) (all []*cursor) {
 		case s.State == "" || !q.tally.Indexed:
 			add(whole, durable.PrefixEnd(whole))
 		case s.State == tasks.Waiting && h.fill(q): // queues are in another order, but few have ended since their oldest
-			add(whole, taskKey(h.oldest(q))+"\x00")
+			add(whole, whole+h.oldest(q).Rank()+"\x00")
 			fallthrough
 		default:
 			add(ofState, durable.PrefixEnd(ofState))

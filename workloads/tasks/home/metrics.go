@@ -2,6 +2,8 @@ package home
 
 import (
 	"context"
+	"regexp"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,9 +19,11 @@ var (
 	oldestMetric  = prometheus.NewDesc("yr_tasks_oldest_waiting_seconds", "Age of the oldest task that waits for a worker.", labels, nil)
 )
 
+var warningKind = regexp.MustCompile(`^[A-Za-z]{0,32}`)
+
 type metrics struct {
-	queued, started *prometheus.HistogramVec
-	ended, failed   *prometheus.CounterVec
+	queued, started       *prometheus.HistogramVec
+	ended, failed, warned *prometheus.CounterVec
 }
 
 // meters are those of one function that every invocation needs.
@@ -40,11 +44,12 @@ func newMetrics() metrics {
 		started: times("yr_tasks_start_seconds", "From the start of a task until its first attempt began."),
 		ended:   counts("yr_tasks_ended_total", "Tasks that have ended.", "state"),
 		failed:  counts("yr_tasks_failed_attempts_total", "Attempts that did not succeed.", "outcome"),
+		warned:  counts("yr_tasks_warnings_total", "Warnings that a task may not replay correctly.", "kind"),
 	}
 }
 
 func (m metrics) all() []*prometheus.MetricVec {
-	return []*prometheus.MetricVec{m.queued.MetricVec, m.started.MetricVec, m.ended.MetricVec, m.failed.MetricVec}
+	return []*prometheus.MetricVec{m.queued.MetricVec, m.started.MetricVec, m.ended.MetricVec, m.failed.MetricVec, m.warned.MetricVec}
 }
 
 func (m metrics) forget(project string) {
@@ -58,6 +63,11 @@ func (h *Home) measure(q *queue, old, v *tasks.Invocation) {
 	if q.meters == nil {
 		q.meters = &meters{
 			m.queued.WithLabelValues(project, name), m.started.WithLabelValues(project, name), m.ended.WithLabelValues(project, name, string(tasks.Succeeded)),
+		}
+	}
+	for _, text := range v.Warnings {
+		if !slices.Contains(old.Warnings, text) {
+			m.warned.WithLabelValues(project, name, warningKind.FindString(text)).Inc()
 		}
 	}
 	a, added := v.Last(), len(v.Attempts)-len(old.Attempts)
@@ -96,7 +106,7 @@ func (h *Home) loads() (map[[2]string]*load, error) {
 	}
 	for _, q := range h.queues {
 		l := of(q)
-		if l.open += q.tally.Open; h.fill(q) {
+		if l.open += q.tally.Open; !h.isPaused(q) && h.fill(q) {
 			l.oldest = max(l.oldest, h.now.Since(h.oldest(q).Place()))
 		}
 	}

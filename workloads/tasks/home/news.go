@@ -50,6 +50,9 @@ func (n *News) check() error {
 	if n.Sleep != nil && encode(n.Sleep) == nil {
 		return tasks.Invalid("the names of events must be UTF-8")
 	}
+	if n.Restart != nil && len(n.Restart.Input) > tasks.MaxInput {
+		return tasks.CheckRange("the size of the input", len(n.Restart.Input), 0, tasks.MaxInput)
+	}
 	return cmp.Or(checkStep(n.Described), tasks.CheckRange("the size of a result", max(len(n.Output), len(n.Returned), len(n.Log)), 0, tasks.MaxOutput))
 }
 
@@ -66,6 +69,13 @@ func (h *Home) hear(w *worker, news []News) {
 			v = h.withExtras(v)
 			h.put(logOf(v.ID, len(v.Attempts))+sortable(v.Last().Logged+n.LogEnd), n.Log)
 		}
+		if n.Warning != "" || n.Undo && !v.CanUndo {
+			v = h.change(v, func(v *tasks.Invocation) {
+				if v.CanUndo = v.CanUndo || n.Undo; n.Warning != "" {
+					v.Warn(n.Warning)
+				}
+			})
+		}
 		if n.Step != "" || n.Described != nil {
 			v = h.withExtras(v)
 			h.keepStep(v.ID, n.Step, n.Returned, n.Described)
@@ -79,13 +89,21 @@ func (h *Home) hear(w *worker, news []News) {
 				if n.Outcome != tasks.Lost {
 					_ = v.Report(v.Last(), n.Outcome, n.Output, n.Error, h.now) // the first word counts
 				}
-				if n.Outcome != "" && !n.Remains {
-					v.End(&w.q.f.Policy, n.Outcome, cmp.Or(n.Error, "its process has ended"), h.now)
+				if n.Outcome == tasks.Succeeded && !v.Last().Undo {
+					v.Result = tasks.Shown(n.Result)
+				}
+				ending := tasks.Ending{Outcome: n.Outcome, Why: cmp.Or(n.Error, "its process has ended"), Final: n.Final, Halted: n.Halted}
+				if n.Remains {
+					w.ending = ending
+				} else if n.Outcome != "" {
+					v.Finish(&w.q.f.Policy, ending, h.now)
 				}
 			})
 		}
 		if n.Sleep != nil && !n.Back && n.Outcome == "" {
 			h.sleep(v, n.Sleep)
+		} else if n.Restart != nil && !n.Back && n.Outcome == "" {
+			h.restart(v, n.Restart)
 		}
 	}
 }

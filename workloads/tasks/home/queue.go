@@ -64,7 +64,7 @@ func (q *queue) find(key string) (int, bool) {
 
 func (h *Home) enqueue(q *queue, v *tasks.Invocation, encoded []byte) {
 	e := entry{q.readyKey(v), v}
-	if len(encoded) > smallTask {
+	if len(encoded) > smallTask+len(v.Call) {
 		e.v, encoded = nil, nil
 	}
 	h.put(e.key, encoded)
@@ -112,7 +112,9 @@ func (h *Home) fill(q *queue) bool {
 // oldest finds the ready invocation that was started first, by the first of each priority. There must be one.
 func (h *Home) oldest(q *queue) (id tasks.ID) {
 	for key := q.head[0].key; ; {
-		id = max(id, idIn(key))
+		if id == "" || idIn(key).Rank() > id.Rank() { // one that was moved here has the ID of another queue
+			id = idIn(key)
+		}
 		page := h.page(q.prefix, durable.PrefixEnd(key[:len(q.prefix)+2]), 1)
 		if len(page.Records) == 0 {
 			return id

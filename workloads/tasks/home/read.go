@@ -32,7 +32,7 @@ func (h *Home) Term() durable.Revision { return h.term }
 // View shows an invocation to people.
 func (h *Home) View(v *tasks.Invocation) tasks.View {
 	f, obstacle := new(tasks.Function), "its project is gone"
-	if q := h.queue(v.ID.Queue()); q != nil {
+	if q := h.queue(v.Queue()); q != nil {
 		f, obstacle = q.f, q.obstacle.Load().(string)
 	}
 	view := tasks.ViewOf(f, v, obstacle)

@@ -39,10 +39,12 @@ const (
 	readyPrefix   = "tasks/r/"        // QUEUE PRIORITY PLACE ID: a copy of the invocation, if that is small
 	duePrefix     = "tasks/d/"        // TIME ID
 	extraPrefix   = "tasks/x/"        // ID/child/ID, ID/waiter/ID, ID/step/DIGEST, ID/described/DIGEST, ID/sent/DIGEST, ID/event/DIGEST/N, ID/log/ATTEMPT/END
-	statePrefix   = "tasks/s/"        // STATE/ID
-	groupPrefix   = "tasks/groups/"   // DIGEST
-	linePrefix    = "tasks/lines/"    // DIGEST PLACE: an ID that is held in that group
-	roomyPrefix   = "tasks/roomy/"    // DIGEST: that group has room for the next in its line; its project
+	// and ID/pending/DIGEST/N, ID/first/DIGEST (the lowest number of an event that may be pending), ID/key/DIGEST (of a send)
+	movedPrefix = "tasks/moved/"  // QUEUE ID: the invocation runs that queue's code
+	statePrefix = "tasks/s/"      // STATE/ID
+	groupPrefix = "tasks/groups/" // DIGEST
+	linePrefix  = "tasks/lines/"  // DIGEST PLACE: an ID that is held in that group
+	roomyPrefix = "tasks/roomy/"  // DIGEST: that group has room for the next in its line; its project
 
 	idLen = 36
 )
@@ -51,15 +53,29 @@ func taskKey(id tasks.ID) string                   { return taskPrefix + string(
 func extrasOf(id tasks.ID) string                  { return extraPrefix + string(id) + "/" }
 func childrenOf(id tasks.ID) string                { return extrasOf(id) + "child/" }
 func waitersOf(id tasks.ID) string                 { return extrasOf(id) + "waiter/" }
+func resultsOf(id tasks.ID) string                 { return extrasOf(id) + "step/" }
 func describedOf(id tasks.ID) string               { return extrasOf(id) + "described/" }
 func logOf(id tasks.ID, n int) string              { return fmt.Sprintf("%slog/%d/", extrasOf(id), n) }
 func dueAt(t tasks.Time) string                    { return duePrefix + sortable(t) }
 func dueKey(v *tasks.Invocation) string            { return dueAt(v.Due()) + string(v.ID) }
-func stepKey(id tasks.ID, name string) string      { return extrasOf(id) + "step/" + digest(name) }
+func stepKey(id tasks.ID, name string) string      { return resultsOf(id) + digest(name) }
 func describedKey(id tasks.ID, name string) string { return describedOf(id) + digest(name) }
 func sentKey(id tasks.ID, name string) string      { return extrasOf(id) + "sent/" + digest(name) }
 func eventKey(id tasks.ID, e tasks.Event) string {
 	return fmt.Sprintf("%sevent/%s/%d", extrasOf(id), digest(e.Name), e.Number)
+}
+func pendingOf(id tasks.ID) string { return extrasOf(id) + "pending/" }
+func pendingKey(id tasks.ID, e tasks.Event) string {
+	return pendingOf(id) + digest(e.Name) + "/" + sortable(int64(e.Number))
+}
+func firstKey(id tasks.ID, name string) string { return extrasOf(id) + "first/" + digest(name) }
+
+// movedKey is empty for an invocation that was never moved.
+func movedKey(v *tasks.Invocation) string {
+	if v.Moved == 0 {
+		return ""
+	}
+	return movedPrefix + v.Moved.Prefix() + string(v.ID)
 }
 func lineKey(group string, place int) string { return linePrefix + group + sortable(int64(place)) }
 func keyKey(f *tasks.Function, key string) string {

@@ -93,7 +93,7 @@ func (h *Home) bury(instance string, ids []tasks.ID) {
 						if v.Last().Started == 0 {
 							v.TakeBack()
 						} else {
-							v.End(&q.f.Policy, tasks.Lost, "its worker was stopped or lost with its node", h.now)
+							v.End(&h.queues[v.Queue()].f.Policy, tasks.Lost, "its worker was stopped or lost with its node", h.now)
 						}
 					})
 				}

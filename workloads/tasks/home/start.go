@@ -31,6 +31,8 @@ type Start struct {
 	Parent   tasks.ID      `json:"parent"`
 	Request  string        `json:"request"` // a random name, by which it is known when it is sent Again
 	Again    bool          `json:"again"`
+	Shown    []string      `json:"shown"` // the inputs, for people
+	Strict   bool          `json:"strict"`
 
 	Traceparent string `json:"traceparent"` // of the caller; without it, that of the request counts
 }
@@ -110,14 +112,17 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 			return nil, tasks.ErrNoVersion
 		}
 	}
-	like := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay), Caller: caller}
+	like := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay), Caller: caller, Strict: s.Strict}
 	if err := cmp.Or(h.use(q, s.Values), h.adopt(&like)); err != nil {
 		return nil, err
 	}
 	if h.reserveFor(len(s.Inputs)); s.Parent != "" {
 		h.send(s.Parent, hasChildren) // not before them: its home would find none to cancel
 	}
-	for _, like.Input = range s.Inputs {
+	for i, input := range s.Inputs {
+		if like.Input, like.Call = input, ""; i < len(s.Shown) {
+			like.Call = tasks.Shown(s.Shown[i])
+		}
 		if ids = append(ids, h.begin(q, like).ID); s.Delay > 0 && s.Group != "" {
 			like.NotBefore++ // they join their group's line when they are due, and of equal times the newest comes first
 		}
@@ -134,7 +139,7 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 func (h *Home) keepStart(s *Start, ids []tasks.ID) {
 	if s.Step != nil && s.Parent != "" {
 		returned, _ := json.Marshal(ids)
-		s.Step.Result = string(ids[0])
+		s.Step.Result, s.Step.Finished = string(ids[0]), h.now
 		if len(ids) > 1 {
 			s.Step.Result += " and more"
 		}

@@ -22,6 +22,9 @@ func (h *Home) keepStep(id tasks.ID, name string, returned []byte, s *tasks.Step
 			s.Value = returned
 		}
 		h.put(describedKey(id, s.Name), encode(s))
+		if s.Event != nil {
+			h.takeEvent(id, *s.Event)
+		}
 	}
 }
 
@@ -55,10 +58,24 @@ func (h *Home) Steps(ctx context.Context, id tasks.ID) ([]tasks.Step, error) {
 	return steps, nil
 }
 
-// undo has a step and all later ones run again. It goes from the last, since it may be cut off.
-func (h *Home) undo(id tasks.ID, from string) error {
+// Journal is Steps without those that an interrupted restart has left behind.
+func (h *Home) Journal(ctx context.Context, v *tasks.Invocation) ([]tasks.Step, error) {
+	steps, err := h.Steps(ctx, v.ID)
+	return slices.DeleteFunc(steps, func(s tasks.Step) bool { return s.Round != v.Round }), err
+}
+
+// restart begins the next round, and then removes the journal. Workers ignore records of other rounds.
+func (h *Home) restart(v *tasks.Invocation, r *tasks.Restart) {
+	h.change(v, func(v *tasks.Invocation) { v.Restart(r, h.now) })
+	h.removeAll(describedOf(v.ID))
+	h.removeAll(resultsOf(v.ID))
+}
+
+// forgetSteps has a step and all later ones run again. It goes from the last, since it may be cut off.
+func (h *Home) forgetSteps(v *tasks.Invocation, from string) error {
 	h.commit()
-	steps, err := h.Steps(h.life, id)
+	id := v.ID
+	steps, err := h.Journal(h.life, v)
 	if err == nil {
 		steps, err = tasks.StepsFrom(steps, from)
 	}

@@ -78,7 +78,7 @@ func (h *Home) sweepPage(q *queue, from string) string {
 			h.tidySoon()
 		case v.Ended != 0 && (over || v.Ended < old && !h.isAskedAgain(v)):
 			h.forget(q, v)
-		case v.Ended == 0 && (v.Cancelled == 0 || v.Asleep()) && p.Deleted != 0:
+		case v.Ended == 0 && (v.Cancelled == 0 || v.Asleep() || v.CanUndo) && p.Deleted != 0:
 			h.change(v, h.cancel)
 		}
 	}
@@ -114,6 +114,7 @@ func (h *Home) forget(q *queue, v *tasks.Invocation) {
 	}
 	h.reserve()
 	h.remove(stateKey(v))
+	h.replace(movedKey(v), "")
 	if h.remove(taskKey(v.ID)); v.Key != "" {
 		h.remove(keyKey(q.f, v.Key))
 	}
@@ -152,7 +153,7 @@ func (h *Home) dropVersion(v *tasks.Version) {
 		return
 	}
 	for _, f := range v.Functions {
-		if h.has(taskPrefix+f.Queue.Prefix(), "") || h.has(usePrefix+f.Queue.Prefix(), "") {
+		if h.has(taskPrefix+f.Queue.Prefix(), "") || h.has(usePrefix+f.Queue.Prefix(), "") || h.has(movedPrefix+f.Queue.Prefix(), "") {
 			return
 		}
 	}

@@ -64,7 +64,9 @@ func (h *Home) fireSchedules() {
 				h.opt.Log.Warn().Err(err).Str("function", q.f.Name).Msg("the next time of a schedule is not known; it is tried in a day")
 				next.Next = h.now.Add(86400)
 			}
-			h.begin(q, tasks.Invocation{})
+			if last := h.load(s.Last); !q.f.Policy.NoOverlap || last == nil || last.Ended != 0 {
+				next.Last = h.begin(q, tasks.Invocation{}).ID
+			}
 			h.schedule(q.f, next)
 		}
 	}

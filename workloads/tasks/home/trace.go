@@ -78,7 +78,7 @@ func (h *Home) recordSpans(f *tasks.Function, old, v *tasks.Invocation) {
 			}
 		}
 		if v.State != tasks.Succeeded {
-			s.Error = cmp.Or(a.Error, string(v.State))
+			s.Error = cmp.Or(v.LastRun().Error, string(v.State))
 		}
 		record(s)
 	}

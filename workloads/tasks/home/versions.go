@@ -131,7 +131,8 @@ func (h *Home) Declare(ctx context.Context, d Declaration) (*tasks.Function, err
 		}
 		f := v.Functions[0]
 		if s.Queue = f.Queue; d.Deploy {
-			if old := h.projects[f.Project].Schedules[f.Name]; old.Cron == s.Cron {
+			old := h.projects[f.Project].Schedules[f.Name]
+			if s.Last = old.Last; old.Cron == s.Cron {
 				s.Next = old.Next
 			}
 			h.schedule(f, s)

@@ -30,10 +30,11 @@ type worker struct {
 	found  *Found  // it is that of an earlier home
 	beside yr.Node // where it starts if there is no room
 
-	host   Host       // nil while it starts
-	id     string     // empty while it starts, unless it was found
-	handed []tasks.ID // nil: it is idle
-	sent   bool       // or at least it may have them
+	host   Host         // nil while it starts
+	id     string       // empty while it starts, unless it was found
+	handed []tasks.ID   // nil: it is idle
+	sent   bool         // or at least it may have them
+	ending tasks.Ending // of an attempt that ends when the worker has
 }
 
 func (h *Home) newWorker(q *queue, key string) *worker {
@@ -195,7 +196,11 @@ func (h *Home) settle(w *worker, why string) {
 		if v := h.attempt(w, id); v != nil && (!w.sent || v.Last().Started == 0) {
 			h.change(v, (*tasks.Invocation).TakeBack)
 		} else if v != nil {
-			h.change(v, func(v *tasks.Invocation) { v.End(&w.q.f.Policy, tasks.Lost, why, h.now) })
+			ending := tasks.Ending{Outcome: tasks.Lost, Why: why}
+			if v.Last().Finished != 0 {
+				ending.Final, ending.Halted = w.ending.Final, w.ending.Halted
+			}
+			h.change(v, func(v *tasks.Invocation) { v.Finish(&w.q.f.Policy, ending, h.now) })
 		}
 	}
 	h.release(w.q)

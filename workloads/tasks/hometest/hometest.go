@@ -155,6 +155,10 @@ func (host) Rejoin(context.Context, []home.Work, durable.Revision) ([]home.News,
 	return nil, errors.ErrUnsupported
 }
 
+func (h host) DryRun(ctx context.Context, work []home.Work) ([]home.News, error) {
+	return h.Run(ctx, work)
+}
+
 func (h host) Run(ctx context.Context, work []home.Work) ([]home.News, error) {
 	turn := Turn{work, h.key, make(chan []home.News, 1)}
 	for turns := h.s.turns; ; turns = nil {

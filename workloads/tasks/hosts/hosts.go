@@ -110,7 +110,7 @@ func (in Instances) create(ctx context.Context, l home.Launch) (*pool.Worker, er
 	if len(e.Pip) > 0 {
 		o.RuntimeEnv["pip"] = e.Pip
 	}
-	w, err := in.Workers.Start(ctx, pool.Spec{
+	w, err := in.Workers.StartPickled(ctx, pool.Spec{
 		Tenant: e.Tenant, Python: e.Interpreter, CodePaths: e.CodePaths, Env: e.Variables,
 		Language: yr.Python, Module: "yr._tasks.host", Class: "Host", Args: []any{l.Function, l.Code, l.Key}, Options: o,
 		Term: l.Term, Overcommit: l.Beside,
@@ -127,6 +127,11 @@ func (h host) Node() core.Node { return h.Record.Node }
 // Run implements home.Host.
 func (h host) Run(ctx context.Context, work []home.Work) ([]home.News, error) {
 	return h.call(ctx, "run", work)
+}
+
+// DryRun implements home.Host.
+func (h host) DryRun(ctx context.Context, work []home.Work) ([]home.News, error) {
+	return h.call(ctx, "dry_run", work)
 }
 
 // Rejoin implements home.Host.

@@ -47,6 +47,15 @@ type Invocation struct {
 	Missing       int64                  `protobuf:"varint,19,opt,name=missing,proto3" json:"missing,omitempty"`
 	Awaited       bool                   `protobuf:"varint,20,opt,name=awaited,proto3" json:"awaited,omitempty"`
 	Caller        []byte                 `protobuf:"bytes,21,opt,name=caller,proto3" json:"caller,omitempty"`
+	Call          string                 `protobuf:"bytes,22,opt,name=call,proto3" json:"call,omitempty"`
+	Result        string                 `protobuf:"bytes,23,opt,name=result,proto3" json:"result,omitempty"`
+	Strict        bool                   `protobuf:"varint,24,opt,name=strict,proto3" json:"strict,omitempty"`
+	Warnings      []string               `protobuf:"bytes,25,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Paused        bool                   `protobuf:"varint,26,opt,name=paused,proto3" json:"paused,omitempty"`
+	Moved         uint32                 `protobuf:"varint,27,opt,name=moved,proto3" json:"moved,omitempty"`
+	Round         int64                  `protobuf:"varint,28,opt,name=round,proto3" json:"round,omitempty"`
+	CanUndo       bool                   `protobuf:"varint,29,opt,name=can_undo,json=canUndo,proto3" json:"can_undo,omitempty"`
+	Undoing       string                 `protobuf:"bytes,30,opt,name=undoing,proto3" json:"undoing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,6 +237,69 @@ func (x *Invocation) GetCaller() []byte {
 	return nil
 }
 
+func (x *Invocation) GetCall() string {
+	if x != nil {
+		return x.Call
+	}
+	return ""
+}
+
+func (x *Invocation) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
+func (x *Invocation) GetStrict() bool {
+	if x != nil {
+		return x.Strict
+	}
+	return false
+}
+
+func (x *Invocation) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *Invocation) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *Invocation) GetMoved() uint32 {
+	if x != nil {
+		return x.Moved
+	}
+	return 0
+}
+
+func (x *Invocation) GetRound() int64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+func (x *Invocation) GetCanUndo() bool {
+	if x != nil {
+		return x.CanUndo
+	}
+	return false
+}
+
+func (x *Invocation) GetUndoing() string {
+	if x != nil {
+		return x.Undoing
+	}
+	return ""
+}
+
 type Attempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
@@ -243,6 +315,7 @@ type Attempt struct {
 	Error         string                 `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
 	Wakes         int64                  `protobuf:"varint,12,opt,name=wakes,proto3" json:"wakes,omitempty"`
 	Logged        int64                  `protobuf:"varint,13,opt,name=logged,proto3" json:"logged,omitempty"`
+	Undo          bool                   `protobuf:"varint,14,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -368,11 +441,18 @@ func (x *Attempt) GetLogged() int64 {
 	return 0
 }
 
+func (x *Attempt) GetUndo() bool {
+	if x != nil {
+		return x.Undo
+	}
+	return false
+}
+
 var File_workloads_tasks_invocation_proto protoreflect.FileDescriptor
 
 const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\n" +
-	" workloads/tasks/invocation.proto\x12\byr.tasks\"\xae\x04\n" +
+	" workloads/tasks/invocation.proto\x12\byr.tasks\"\x87\x06\n" +
 	"\n" +
 	"Invocation\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
@@ -397,7 +477,16 @@ const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\x06events\x18\x12 \x03(\tR\x06events\x12\x18\n" +
 	"\amissing\x18\x13 \x01(\x03R\amissing\x12\x18\n" +
 	"\aawaited\x18\x14 \x01(\bR\aawaited\x12\x16\n" +
-	"\x06caller\x18\x15 \x01(\fR\x06caller\"\xc6\x02\n" +
+	"\x06caller\x18\x15 \x01(\fR\x06caller\x12\x12\n" +
+	"\x04call\x18\x16 \x01(\tR\x04call\x12\x16\n" +
+	"\x06result\x18\x17 \x01(\tR\x06result\x12\x16\n" +
+	"\x06strict\x18\x18 \x01(\bR\x06strict\x12\x1a\n" +
+	"\bwarnings\x18\x19 \x03(\tR\bwarnings\x12\x16\n" +
+	"\x06paused\x18\x1a \x01(\bR\x06paused\x12\x14\n" +
+	"\x05moved\x18\x1b \x01(\rR\x05moved\x12\x14\n" +
+	"\x05round\x18\x1c \x01(\x03R\x05round\x12\x19\n" +
+	"\bcan_undo\x18\x1d \x01(\bR\acanUndo\x12\x18\n" +
+	"\aundoing\x18\x1e \x01(\tR\aundoing\"\xda\x02\n" +
 	"\aAttempt\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x12R\acreated\x12\x18\n" +
@@ -412,7 +501,8 @@ const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	" \x01(\fR\x06output\x12\x14\n" +
 	"\x05error\x18\v \x01(\tR\x05error\x12\x14\n" +
 	"\x05wakes\x18\f \x01(\x03R\x05wakes\x12\x16\n" +
-	"\x06logged\x18\r \x01(\x03R\x06loggedB\x1cZ\x1ayr/workloads/tasks/taskspbb\x06proto3"
+	"\x06logged\x18\r \x01(\x03R\x06logged\x12\x12\n" +
+	"\x04undo\x18\x0e \x01(\bR\x04undoB\x1cZ\x1ayr/workloads/tasks/taskspbb\x06proto3"
 
 var (
 	file_workloads_tasks_invocation_proto_rawDescOnce sync.Once

@@ -55,7 +55,7 @@ def node() -> tuple[Any, Any]:
 
 def tenant() -> str:
     """That of this process."""
-    return require().tenant
+    return "default" if local else require().tenant
 
 
 def blocking() -> Any:

@@ -42,6 +42,7 @@ class Worker:
     attempt: Attempt | None
     runner: Any
     lock: threading.Lock
+    replays_every_wait = False  # an attempt sleeps even if what it waits for is there
 
     def remember(self, news: list[dict[str, Any]]) -> None:
         """Return when news are on disk, with all notes and what was printed until now."""
@@ -153,7 +154,7 @@ class Host(Worker):
             self.attempt = Attempt({**one, "dry_run": True, "wakes": 1, "strict": False}, self)
             news = self.runner.run(self.attempt)
             outcomes.append({"id": one["id"], "outcome": news.get("outcome", ""), "error": news.get("error", "")})
-        self.attempt = None
+        self.attempt, self._news = None, []
         return outcomes
 
     def remember(self, news: list[dict[str, Any]]) -> None:

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgpack
 
-from .likeness import Likeness
+from .likeness import Likeness, of as likeness_of
 
 SUCCEEDED, FAILED, WAITING, CANCELLED = "succeeded", "failed", "waiting", "cancelled"
 
@@ -133,7 +133,7 @@ class Journal:
         self.wanted: set[Record] = set()  # by calls in other branches
         self.position = 0  # of the last outcome that was delivered
         self.forked: dict[str, int] = {}  # the position at which each branch began
-        self.events: dict[bytes, set[int]] = collections.defaultdict(set)  # numbers that wait_for has taken, by likeness
+        self._events: dict[bytes, set[int]] = collections.defaultdict(set)  # taken numbers, by the likeness of the name
         self._clock = 0
         self._names: dict[str, _Numbers] = collections.defaultdict(lambda: _Numbers(1))
         self._numbers: dict[Hashable, _Numbers] = collections.defaultdict(_Numbers)
@@ -150,10 +150,16 @@ class Journal:
             self._names[record.function].taken.add(int(record.name.rpartition(" ")[2]))
         if record.outcome == SUCCEEDED and record.kind == STEP:
             self._numbers[record.function, record.likeness.loose].taken.add(record.number)
-        if record.outcome == SUCCEEDED and record.function == "wait_for":
-            self.events[record.likeness.exact].add(record.number)
+        if record.outcome == SUCCEEDED and record.kind == WAIT and record.function == "wait_for":
+            self._events[record.likeness.exact].add(record.number)
+        elif record.event:
+            self.taken_events(record.event).add(record.number)
         for key in () if record.again else _keys(record):
             self._unclaimed[key][record] = None
+
+    def taken_events(self, name: str) -> set[int]:
+        """The numbers of the events of a name that waits have taken."""
+        return self._events[likeness_of(name, 0).exact]
 
     def candidates(self, call: Record) -> Iterable[Record]:
         """The unclaimed records of the call's function, likeness and branch."""

@@ -40,6 +40,8 @@ def show(value: Any) -> str:
     if value is None or (type(value) is int and -(10**18) < value < 10**18):
         return repr(value)
     try:
+        if hasattr(type(value), "_yr_shown"):  # an envelope of the SDK
+            value = value._yr_shown()
         return _short.repr(value)[:400].encode(errors="backslashreplace").decode()
     except Exception:
         return f"<{type(value).__name__}>"

@@ -52,7 +52,7 @@ class Status:
 
 def _status(view: dict[str, Any]) -> Status:
     task = view["invocation"]
-    attempts = task.get("attempts", [])
+    attempts = [one for one in task.get("attempts", []) if not one.get("undo")]
     return Status(
         id=task["id"],
         project=view["project"],
@@ -98,6 +98,8 @@ class Run(Generic[R]):
             from .waits import result_of
 
             return await result_of(branch, self)
+        if door.local:
+            return self.result()
         pause = 0.0  # short requests, so that many can wait on the few threads of a loop
         with door.blocking():
             while not (ended := await asyncio.to_thread(door.post, "/wait", {"ids": [self.id], "seconds": 0.01})):

@@ -294,6 +294,10 @@ class Sequencer:
         self._stale_before = math.inf
         self.wake()
 
+    def has_jobs(self) -> bool:
+        """Say whether the loop waits for a job in an executor."""
+        return self._running_jobs > 0
+
     def _tick(self) -> None:
         self._woken = False
         if not (steps := self.attempt._steps) or self.attempt._over:
@@ -412,6 +416,9 @@ class Sequencer:
         now = steps.host.now()
         while self._due and self._due[0].handle.cancelled():
             self._due.popleft()
+        new = next((wait for wait in self._waits if wait.call.is_new), None) if steps.host.replays_every_wait else None
+        if new and not self._due and self._is_idle(True) and new.suspend(list(self._waits)):
+            return self._unwind()
         deadlines = [*(wait.deadline() for wait in self._waits), *([self._due[0].at] if self._due else ())]
         passed = min(deadlines, default=math.inf)
         fresh, self._stale_before = max(self._stale_before, passed if passed <= now or self._due else 0.0), 0.0

@@ -105,11 +105,16 @@ class Wait:
         self.call.decide()
         pause = PAUSE
         while not self.call.replayed:
+            is_root = self.call.branch.path == ""
+            if self.host.replays_every_wait and self.call.is_new and is_root and self.suspend([self]):
+                raise stops.Halt("the task has gone to sleep")
             self.refresh(math.inf)
             if self.is_over():
-                break
+                if self._reserve():
+                    break
+                continue
             self._note_waiting()
-            if self.call.branch.path == "" and self.suspend([self]):
+            if is_root and self.suspend([self]):
                 raise stops.Halt("the task has gone to sleep")
             with door.blocking():
                 self.host.pause(max(0.0, min(pause, self.deadline() - self.host.now())), until_news=True)
@@ -137,6 +142,17 @@ class Wait:
                 break
         return self._result()
 
+    def _reserve(self) -> bool:
+        """Say whether the event that this wait has seen is still to be had, and keep other threads from it."""
+        if not (arrival := self._arrival) or not arrival.event:
+            return True
+        with self.steps.lock:
+            taken = self.steps.journal.taken_events(arrival.event)
+            if arrival.number in taken:
+                self._arrival = None
+            taken.add(arrival.number)
+        return self._arrival is not None
+
     def _note_waiting(self) -> None:
         record = self.call.record
         if not record.outcome or record.aside:
@@ -155,8 +171,9 @@ class Wait:
         busy = steps.running or attempt._stop or branches.has_threads(attempt)
         if busy or not self.host.is_worth_sleeping(left) or not all(wait.suspends for wait in waits):
             return False
-        sleep = {"seconds": left if left < math.inf else 0, "events": [], "tasks": []}
+        sleep = {"seconds": max(left, 1e-6) if left < math.inf else 0, "events": [], "tasks": []}
         for wait in waits:
+            wait._note_waiting()
             wait.describe(sleep)
         steps.leave({"sleep": sleep})
         return True
@@ -165,7 +182,7 @@ class Wait:
         """Return the value of an event, which the record of this wait will take from the task's pending ones."""
         value = values.loads(arrival.value)
         self.call.record.event, self.call.record.number = arrival.event, arrival.number
-        self.steps.journal.events[likeness.of(arrival.event, 0).exact].add(arrival.number)
+        self.steps.journal.taken_events(arrival.event).add(arrival.number)
         return value
 
     def _time_out(self, what: str) -> NoReturn:
@@ -217,12 +234,16 @@ class _EventSource:
 
     def __init__(self, wait: Wait, name: str) -> None:
         self._id, self._name, self._number = wait.steps.attempt.id, name, 0
-        self._taken = wait.steps.journal.events[likeness.of(name, 0).exact]
+        self._taken = wait.steps.journal.taken_events(name)
+
+    def next_number(self) -> int:
+        while self._number in self._taken:
+            self._number += 1
+        return self._number
 
     def look(self, index: int) -> _Arrival | None:
         while True:
-            while self._number in self._taken:
-                self._number += 1
+            self.next_number()
             found = self._ask()
             self._number = found["number"]
             if self._number not in self._taken:
@@ -238,7 +259,7 @@ class _EventSource:
         return {"number": self._number, "sent": bool(found), "at": 0, "value": found[0] if found else b""}
 
     def describe(self, sleep: dict[str, Any]) -> None:
-        sleep["events"].append({"name": self._name, "number": self._number})
+        sleep["events"].append({"name": self._name, "number": self.next_number()})
 
 
 class _TaskSource:
@@ -283,7 +304,16 @@ class _SourceWait(Wait):
 class _Event(_SourceWait):
     def __init__(self, branch: Branch, name: str, seconds: float) -> None:
         super().__init__(branch, "wait_for", name, likeness.show_call("wait_for", (name,), {}), seconds)
-        self._name, self.sources = name, [_EventSource(self, name)]
+        self._name, self._source = name, _EventSource(self, name)
+        self.sources = [self._source]
+
+    def _note_waiting(self) -> None:
+        self.call.record.number = self._source.next_number()  # a worker of 7e3a5e4 waits for this one
+        super()._note_waiting()
+
+    def finish(self, value: Any) -> Any:
+        self.call.record.event = self._name  # which a record of 7e3a5e4 lacks
+        return value
 
     def conclude(self, arrival: _Arrival | None) -> Any:
         if not arrival:
@@ -417,4 +447,7 @@ def restart(*args: Any, **kwargs: Any) -> NoReturn:
     call.admit()
     steps.check_path("restarts", None)
     call.go_live()
+    for record in steps.journal.stored:  # a home or a worker of 7e3a5e4 has left these events pending
+        if record.event:
+            steps.note(record)
     raise steps.leave({"restart": {"input": data, "call": likeness.show_arguments(args, kwargs)}})

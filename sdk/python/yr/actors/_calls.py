@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import functools
 import inspect
+import json
 import os
 import sys
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
+from yr import _idempotency
 from yr._core import deferred
 
 from . import _hints, _node, _shapes
@@ -27,6 +29,7 @@ class Turn:
     """The action that runs, and what it has sent."""
 
     address: tuple[str, str]
+    chain: list[str]  # the actors that wait for each other, with this one last
     effects: list[dict[str, Any]] = field(default_factory=list)
 
 
@@ -124,6 +127,9 @@ class Reply(NamedTuple):
     note: Note
     changed: bool
 
+    def _yr_shown(self) -> Any:
+        return self.plain
+
 
 @dataclass
 class Call:
@@ -142,12 +148,19 @@ class Call:
             raise _node.ActorError(
                 _node.USAGE, message=f"actor {'/'.join(self.address)} would wait for itself; {advice}"
             )
+        if running is not None and (own := "/".join(self.address)) in running.chain:
+            circle = " -> ".join([*running.chain[running.chain.index(own) :], own])
+            text = f"actors wait for each other in a circle: {circle}; {self.action} did not run. Use actors.tell for it"
+            raise _node.ActorError(_node.USAGE, message=text)
+        if running is not None and not key:
+            key = _idempotency.next_key(self.address, self.action, self.payload and json.loads(self.payload.data))
         name, shown = f"{self.address[0]}.{self.action}", (self.address[1], self.payload)
         return Reply(*_as_step(name, shown, key, lambda key: (reply := self._ask(key), reply.changed)))
 
     def _ask(self, key: str | None) -> Reply:
         body = None if self.payload is None else self.payload.body()
-        answer = _node.ask("POST", (*self.address, self.action), body, parent=self.parent, key=key or "", noted=1)
+        query = {"parent": self.parent, "key": key, "callers": (running := turn.get()) and json.dumps(running.chain)}
+        answer = _node.ask("POST", (*self.address, self.action), body, noted=1, **{k: v for k, v in query.items() if v})
         if isinstance(answer, dict) and answer.get("@type") == "yr.Noted":
             return Reply(answer["value"], answer.get("notes", {}), answer["changed"])
         return Reply(answer, {}, True)  # a node of d82a33a tells no more

@@ -133,6 +133,9 @@ def register(
         raise ValueError("processes is 1 to 256, cpu 300 to 16000, and memory at least 128")
     records: list[type] = []
     described = [_describe(cls, records) for cls in classes]
+    if _node.local:
+        _node.local.register(classes, described)
+        return
     code = {
         "pickle": base64.b64encode(_pickle(classes, records)).decode(),
         "python": _job.interpreter(),

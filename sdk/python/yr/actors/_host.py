@@ -6,8 +6,10 @@ import inspect
 import json
 import pickle
 import traceback
+from collections.abc import Sequence
 from typing import Any
 
+from yr import _idempotency, _python_version
 from yr._core import deferred
 
 from . import _calls, _hints, _shapes
@@ -81,6 +83,7 @@ class Host:
     """The classes of one registration."""
 
     def __init__(self, code: bytes) -> None:
+        _python_version.check()
         self._code = pickle.loads(code)  # it keeps the subclasses that came with them
         self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
 
@@ -94,14 +97,20 @@ class Host:
         payload: bytes,
         payload_notes: bytes,
         whole: bool,
+        message: str = "",
+        callers: Sequence[str] = (),
     ) -> dict[str, Any]:
-        """One turn; with ``whole`` the payload is the only argument."""
-        of, turn = self._classes[system], _calls.Turn((system, name))
+        """One turn; with ``whole`` the payload is the only argument.
+
+        ``message`` is the same in all attempts of a stored message or a call with a key. ``callers`` wait for the turn.
+        """
+        of, turn = self._classes[system], _calls.Turn((system, name), [*callers, f"{system}/{name}"])
         token = _calls.turn.set(turn)
         try:
             actor = of.cls()
             actor._address, actor.state = turn.address, of.load(Encoded(state, state_notes))
-            result = of.call(actor, action, Encoded(payload, payload_notes), whole)
+            with _idempotency.scope(message and f"{system}/{name} {message}"):
+                result = of.call(actor, action, Encoded(payload, payload_notes), whole)
             return {**of.encode(action, result, actor.state), "checkpoint": actor._checkpoint, "effects": turn.effects}
         except _Failure as e:
             code, text = e.args

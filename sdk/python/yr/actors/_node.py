@@ -25,6 +25,7 @@ PARAM_INVALID, USER_EXCEPTION, COMMUNICATION, DESERIALIZATION, USAGE = 1001, 200
 _TIMEOUT = 3600.0  # seconds; the node bounds every wait itself, unless it hangs
 _THREADS = 256  # awaited calls that a process has under way; more wait
 _kept = threading.local()
+local: Any = None  # under yr.testing: what stands in for the node
 
 
 class ActorError(YRRuntimeError):
@@ -79,11 +80,15 @@ def ask(method: str, names: tuple[str, ...], body: bytes | None = None, **query:
             raise ActorError(
                 PARAM_INVALID, message=f"{name!r:.60} cannot be used as a name; write 1 to 200 bytes of text"
             )
+    if local:
+        return local.ask(method, names, body, query)
     return request(method, "/".join(["/actors", *(quote(name, safe="") for name in names)]), body, **query)
 
 
 def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
     """The same for any path."""
+    if local:
+        return local.request(method, target, query)
     own = runtime()
     connection = vars(_kept).pop("connection", None)  # an interrupted request does not give it back
     where = own.session.node_path()

@@ -34,6 +34,7 @@ def request(task: Task[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any])
         door.post("/values", {"queue": queue, "value": value})
     key = f"actor-{os.urandom(16).hex()}"
     body = {"key": key, **task._options, "queue": queue, "inputs": batch, "values": list(inputs.values)}
+    body["shown"] = inputs.shown
     if traceparent := tracing.traceparent():
         body["traceparent"] = traceparent
     return origin.name, msgpack.packb(body, unicode_errors="backslashreplace")

@@ -1,0 +1,120 @@
+"""What a test does with a simulation."""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import math
+import time
+from typing import Any, Callable
+
+from yr._tasks import attempt as attempts, door, errors, execution
+from yr._tasks.journal import Record
+from yr._tasks.run import Run
+from yr.actors import _node
+from yr.exception import YRTypeError, YRValueError
+
+from ._actors import Actors
+from ._home import Home
+from ._scheduler import Scheduler
+from ._worker import Execution, SimulatedWorker, is_step
+
+
+@dataclasses.dataclass(frozen=True)
+class Step:
+    """A line of ``yr tasks show``: a step, a wait or a recorded value."""
+
+    call: str  # as in charge('ada', 5)
+    outcome: str  # succeeded, failed, cancelled or waiting
+    result: str  # or the exception, as text
+
+
+@dataclasses.dataclass
+class _Crash:
+    function: Callable[..., Any] | None
+    left: float
+    stored: bool
+
+
+class Simulator:
+    """Within ``with``, ``yr.tasks`` and ``yr.actors`` use this process in place of a cluster.
+
+    Tasks run while the test waits for a result, asks for a status, calls an actor or skips time.
+
+    Args:
+        strict: tasks fail where they would otherwise warn.
+        replay: a task gives its worker up at every wait, and is replayed. Otherwise it never does.
+        start: the time at the beginning; by default now.
+    """
+
+    def __init__(self, *, strict: bool = True, replay: bool = True, start: datetime.datetime | None = None) -> None:
+        self._scheduler = Scheduler(start.timestamp() if start else float(int(time.time())), self._explain)
+        self._worker = SimulatedWorker(self._scheduler, replay)
+        self._home = self._worker.home = Home(self._scheduler, self._worker.execute, strict)
+        self._crashes: list[_Crash] = []
+
+    def __enter__(self) -> Simulator:
+        if attempts.host:
+            raise YRValueError(errors.INVALID, message="a Simulator cannot begin inside of another one, or of a task")
+        execution.follow()
+        attempts.host, door.local, _node.local = self._worker, self._request, Actors(self._scheduler, self._worker)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        try:
+            self._worker.crash_all()
+            self._scheduler.close()
+        finally:
+            attempts.host = door.local = _node.local = None
+
+    @property
+    def now(self) -> datetime.datetime:
+        """The simulated time, which ``yr.tasks.now()`` returns too."""
+        return datetime.datetime.fromtimestamp(self._scheduler.now, datetime.timezone.utc)
+
+    def skip(self, duration: float | datetime.timedelta = 0) -> None:
+        """Let time pass, and run all that becomes due in it. Without a duration, run what can run now."""
+        seconds = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
+        if not 0 <= seconds < math.inf:
+            raise YRValueError(errors.INVALID, message=f"cannot skip {duration!r}; give seconds or a timedelta from 0 on")
+        self._worker.wait(lambda: False, seconds)
+
+    def replace(self, step: Callable[..., Any], replacement: Callable[..., Any]) -> None:
+        """Have another function run as a step or as an undo function. Its outcomes are recorded like the step's."""
+        if not callable(step) or not callable(replacement):
+            raise YRTypeError(errors.INVALID, message="replace takes a step, and the function that runs in its place")
+        self._worker.replacements[getattr(step, "__wrapped__", step)] = replacement
+
+    def crash_after(self, step: Callable[..., Any] | None = None, *, times: float = 1, recorded: bool = True) -> None:
+        """Have the worker crash after the next calls of a step, or of any step.
+
+        Args:
+            step: a function with ``@yr.step``.
+            times: how many calls; ``math.inf`` is all. Each crash counts against the task's ``crashes``.
+            recorded: ``False`` crashes before the outcome is stored, so that the step runs again.
+        """
+        self._crashes.append(_Crash(step, times, recorded))
+        self._worker.crashes = self._is_crash
+
+    def steps(self, run: Run[Any]) -> list[Step]:
+        """The journal of a task, in the order in which its calls began."""
+        return [Step(one["call"], one["outcome"], one["result"]) for one in door.get(f"/{run.id}/steps")]
+
+    def _is_crash(self, _: Execution, record: Record, stored: bool) -> bool:
+        for crash in self._crashes:
+            if crash.left > 0 and crash.stored == stored and is_step(record, crash.function):
+                crash.left -= 1
+                return True
+        return False
+
+    def _request(self, method: str, path: str, body: dict[str, Any]) -> Any:
+        if path == "/wait":
+            wanted = len(set(body["ids"]))
+            self._worker.wait(lambda: len(self._home.request(method, path, body)) >= wanted, body["seconds"])
+        elif not self._worker.current() and path not in ("/functions", "/values") and (path or method == "GET"):
+            self._scheduler.settle()  # the test sees and changes tasks that have got as far as they can
+        return self._home.request(method, path, body)
+
+    def _explain(self) -> str:
+        waiting = [f"{task.origin.name}: {task.reason()}" for task in self._home.tasks.values() if not task.ended]
+        return "; ".join(waiting[:10]) or "no task is left"

@@ -1,0 +1,267 @@
+"""Runs attempts with the code of real workers, but on the simulated clock."""
+
+from __future__ import annotations
+
+import contextvars
+import functools
+import inspect
+import math
+import threading
+from typing import TYPE_CHECKING, Any, Callable, NoReturn
+
+from yr._tasks import attempt as attempts, branches, errors, execution, stops, values
+from yr._tasks.attempt import Attempt
+from yr._tasks.branches import Branch
+from yr._tasks.host import Worker
+from yr._tasks.journal import STEP, Record
+from yr._tasks.sequencer import Sequencer
+
+from ._home import Home, Invocation
+from ._scheduler import Activity, Scheduler
+
+if TYPE_CHECKING:
+    import selectors
+
+_CRASHED = {"outcome": "lost", "error": "its worker has crashed"}
+_TICK = 1e-6  # seconds: the least by which the clock moves
+_LOOK, _LISTEN = 0.0005, 0.05  # real seconds for which a loop waits for its threads, and for a step's connections
+
+# Set in the context of an actor's method that an attempt has called.
+on_behalf_of: contextvars.ContextVar[Execution | None] = contextvars.ContextVar("yr_testing", default=None)
+
+
+class Execution(Activity):
+    """An attempt, from its beginning or waking until it sleeps or ends."""
+
+    def __init__(self, task: Invocation, attempt: Attempt) -> None:
+        super().__init__()
+        self.task, self.attempt = task, attempt
+        self.notes: list[dict[str, Any]] = []
+        self.crashed = False
+        self._told = attempt._stop
+
+    def stop(self, why: str) -> None:
+        """Tell the attempt to stop, when one of its threads next blocks."""
+        self.attempt._stop = self.attempt._stop or why
+
+    def crash(self) -> None:
+        """Let nothing more of the attempt be stored, and no further step of it run."""
+        self.crashed, self.attempt._leaving = True, _CRASHED
+
+    def is_disturbed(self) -> bool:
+        """Say whether a blocked thread has to look at a crash or at an order to stop."""
+        return self.crashed or self._told != self.attempt._stop
+
+    def take_order(self) -> errors.TaskError | None:
+        """Return the exception that a signal would raise in a worker's main thread now."""
+        if self._told == self.attempt._stop or threading.current_thread() is not self.thread:
+            self._told = self.attempt._stop
+            return None
+        self._told = self.attempt._stop
+        return execution.interrupt(self.attempt)
+
+
+class _Stored:
+    """Stands for an undo function, so that its closure is the test's and no copy."""
+
+    def __init__(self, index: int) -> None:
+        self._index = index
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
+        worker = attempts.host
+        assert isinstance(worker, SimulatedWorker)
+        return worker.substitute(worker.undo_functions[self._index])(*args, **kwargs)
+
+
+class SimulatedWorker(Worker):
+    """The one worker of a simulator. It runs any number of attempts."""
+
+    home: Home
+
+    def __init__(self, scheduler: Scheduler, replay: bool) -> None:
+        self.function, self.runner, self.lock = {"project": "default"}, None, threading.Lock()
+        self.replays_every_wait = replay
+        self.replacements: dict[Any, Callable[..., Any]] = {}
+        self.undo_functions: list[Callable[..., Any]] = []
+        # Gets each record that ends a step or a wait, and whether that is stored yet. Says whether the worker crashes.
+        self.crashes: Callable[[Execution, Record, bool], bool] | None = None
+        self._scheduler = scheduler
+        self._executions: dict[Attempt, Execution] = {}
+
+    @property
+    def attempt(self) -> Attempt | None:  # type: ignore[override]
+        """That of the calling code."""
+        return branches.attempt_of_context()
+
+    def current(self) -> Execution | None:
+        """The execution that the calling thread belongs to; ``None`` in the test's thread."""
+        return self._executions.get(self.attempt) if self.attempt else on_behalf_of.get()
+
+    def execute(self, task: Invocation, work: dict[str, Any]) -> None:
+        """Begin an attempt."""
+        task.execution = running = Execution(task, Attempt(work, self))
+        self._executions[running.attempt] = running
+        if timeout := task.origin.policy["timeout"]:
+            self._scheduler.at(self.now() + timeout, functools.partial(running.stop, "timed_out"))
+        self._scheduler.spawn(running, functools.partial(self._run, running))
+
+    def _run(self, running: Execution) -> None:
+        attempt, origin, value, error = running.attempt, running.task.origin, None, None
+        assert origin.function
+        attempt._thread, attempt._root, values.Stored.task = threading.get_ident(), Branch(attempt), attempt.id
+        with branches.within(attempt._root):
+            try:
+                value = execution.call(attempt, origin.function)
+            except BaseException as e:
+                error = e
+            news = execution.conclude(attempt, value, error, origin.no_retry)
+        with self._scheduler.lock:
+            self._store(running, [])
+            self.home.finish(running.task, _CRASHED if running.crashed else news, attempt._stop)
+            running.crashed = True  # for threads that it has left behind
+            del self._executions[attempt]
+
+    def _store(self, running: Execution, news: list[dict[str, Any]]) -> None:
+        with self._scheduler.lock:
+            news, running.notes = [*running.notes, *news, {"output": running.attempt._progress}], []
+            running.attempt._progress = b""
+            for one in () if running.crashed else news:
+                self.home.hear(running.task, one)
+
+    def crash_all(self) -> None:
+        """End every attempt that runs."""
+        for running in list(self._executions.values()):
+            running.crash()
+
+    def wait(self, done: Callable[[], bool], seconds: float) -> None:
+        """Return when a condition holds or the time is over. In the test's thread, run the simulation until then."""
+        deadline = self.now() + (max(seconds, _TICK) if seconds else 0.0)
+        if not (running := self.current()):
+            if self.attempt:
+                raise stops.Halt("the attempt of this thread has ended")
+            self._scheduler.drive(done, deadline)
+            return
+        while seconds and not done() and self.now() < deadline:
+            self._store(running, [])
+            self._scheduler.block(running, lambda: done() or running.is_disturbed(), deadline)
+            if running.crashed:
+                raise stops.Halt("the worker has crashed")
+            if order := running.take_order():
+                raise order
+
+    # The methods of Worker.
+
+    def remember(self, news: list[dict[str, Any]]) -> None:
+        """Store news, unless the test wants a crash here."""
+        if not (running := self.current()):
+            raise stops.Halt("the attempt of this thread has ended")
+        ended = [Record.unpack(one["described"]) for one in news[-1:] if self.crashes and "described" in one]
+        for stored in (False, True):
+            if stored:
+                self._store(running, news)
+            if not running.crashed and self.crashes and ended and self.crashes(running, ended[0], stored):
+                running.crash()
+        if running.crashed:
+            raise stops.Halt("the worker has crashed")
+
+    def note(self, news: dict[str, Any]) -> None:
+        """Have something stored with the next news."""
+        if running := self.current():
+            with self._scheduler.lock:
+                running.notes.append(news)
+
+    def abort(self, why: str) -> NoReturn:
+        """Fail the attempt. A thread cannot be killed, so this one blocks for good."""
+        running = self.current()
+        assert running
+        with self._scheduler.lock:
+            self.home.finish(running.task, {"outcome": "failed", "error": why, "final": True, "halted": True}, "")
+        while True:
+            self._scheduler.block(running, lambda: False, math.inf)
+
+    def now(self) -> float:
+        """The simulated time."""
+        return self._scheduler.now
+
+    def pause(self, seconds: float, until_news: bool = False) -> None:
+        """Let simulated time pass."""
+        changes, running = self.home.changes, self.current()
+        stop = running and running.attempt._stop
+        self.wait(
+            lambda: until_news and (self.home.changes != changes or stop != (running and running.attempt._stop)), seconds
+        )
+
+    def next_poll(self, last: float) -> float:
+        """Waits are woken, so they need not look."""
+        return math.inf
+
+    def is_worth_sleeping(self, seconds: float) -> bool:
+        """Always or never."""
+        return self.replays_every_wait
+
+    def substitute(self, function: Callable[..., Any]) -> Callable[..., Any]:
+        """The test's replacement, if it has one."""
+        replacement = self.replacements.get(function) if self.replacements else None
+        if not replacement or not inspect.iscoroutinefunction(function):
+            return replacement or function
+
+        async def awaited(*args: Any, **kwargs: Any) -> Any:
+            value = replacement(*args, **kwargs)
+            return await value if inspect.isawaitable(value) else value
+
+        return awaited
+
+    def storable(self, function: Callable[..., Any]) -> Callable[..., Any]:
+        """A reference to the function."""
+        if function not in self.undo_functions:
+            self.undo_functions.append(function)
+        return _Stored(self.undo_functions.index(function))
+
+    def adopt(self, sequencer: Sequencer) -> None:
+        """Put an event loop on the simulated clock."""
+        loop: Any = sequencer.loop
+        first, begun = loop.time(), self.now()
+        loop.time, loop._clock_resolution = lambda: first + (self.now() - begun), _TICK
+        running = self._executions[sequencer.attempt]
+        loop._selector.select = functools.partial(self._select, running, sequencer, loop._selector, loop._selector.select)
+
+    def _select(
+        self,
+        running: Execution,
+        sequencer: Sequencer,
+        selector: selectors.BaseSelector,
+        select: Callable[[float], list[Any]],
+        timeout: float | None,
+    ) -> list[Any]:
+        attempt = running.attempt
+        if (ready := select(0)) or timeout == 0:
+            return ready
+        threads, blocked = len(attempt._threads), self._scheduler.blocked_threads(running)
+        if threads > blocked or (sequencer.has_jobs() and not blocked) or attempt._leaving or _is_closing(attempt):
+            return select(_LOOK)
+        seconds, changes = math.inf if timeout is None else max(timeout, _TICK), self.home.changes
+        if len(selector.get_map()) > 1 and attempt._steps and attempt._steps.running:  # the loop has one of its own
+            seconds = min(seconds, _LISTEN)
+            if ready := select(seconds):
+                return ready
+
+        def is_woken() -> bool:
+            changed = self.home.changes != changes or running.is_disturbed()
+            return changed or self._scheduler.blocked_threads(running) <= blocked
+
+        self._store(running, [])
+        self._scheduler.block(running, is_woken, self.now() + seconds)
+        running.take_order()
+        sequencer.poll()
+        return []
+
+
+def _is_closing(attempt: Attempt) -> bool:
+    """Say whether asyncio waits for the threads of its executor to end."""
+    main = attempt._main
+    return bool(main and main.done() and getattr(main.get_loop(), "_executor_shutdown_called", False))
+
+
+def is_step(record: Record, function: Callable[..., Any] | None) -> bool:
+    """Say whether a record is of a call of a step function, or without one of any step."""
+    return record.kind == STEP and (function is None or record.function == function.__qualname__)

@@ -1,0 +1,38 @@
+package pool
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	core "yr/pkg/yr"
+)
+
+// ErrWrongPython says that a node lacks the version of Python that stored code needs. Its code lets tasks wait.
+var ErrWrongPython = &core.Error{Code: core.ResourceConfigError, Op: "no interpreter fits"}
+
+// StartPickled is Start for code that runs only in the minor version of Python that s.Options.Runtime names.
+// The worker checks its version before it loads the code (yr/_python_version.py), because a path may lead to another
+// Python than it did. The candidates are s.Python, that version on the node's PATH, and the node's own.
+func (ws *Workers) StartPickled(ctx context.Context, s Spec) (*Worker, error) {
+	runtime, env := s.Options.Runtime, map[string]string{}
+	maps.Copy(env, s.Env)
+	env["YR_CODE_RUNTIME"], s.Env = runtime, env
+	first := s.Python
+	var wrong error
+	for _, s.Python = range slices.Compact([]string{first, runtime, ""}) {
+		w, err := ws.Start(ctx, s)
+		switch {
+		case err == nil:
+			return w, nil
+		case strings.Contains(err.Error(), "WrongPython"): // an exception reaches other nodes as text
+			wrong = err
+		case wrong == nil, core.CodeOf(err) == core.ResourceNotEnough, ctx.Err() != nil:
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("%w: the code was stored by %s, and neither %q nor the node has that version with cloudpickle; install it as %s on the node's PATH",
+		ErrWrongPython, runtime, first, runtime)
+}

@@ -1,0 +1,38 @@
+package tasks
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// Queue is the one whose workers run the invocation.
+func (v *Invocation) Queue() Queue { return cmp.Or(v.Moved, v.ID.Queue()) }
+
+// Move has the invocation continue with the code of another queue of its function.
+func (v *Invocation) Move(to Queue) error {
+	if v.State == Running || v.State == Succeeded {
+		return ErrNoMove
+	}
+	v.Moved = to
+	return nil
+}
+
+// Pause keeps the invocation from workers, or lets it have them again. A running attempt continues until it sleeps or ends.
+func (v *Invocation) Pause(paused bool) error {
+	if v.Ended != 0 {
+		return ErrEnded
+	}
+	v.Paused = paused
+	return nil
+}
+
+// Warn adds a warning, unless it is known or there are MaxWarnings.
+func (v *Invocation) Warn(text string) {
+	if text = Shown(text); len(v.Warnings) < MaxWarnings && !slices.Contains(v.Warnings, text) {
+		v.Warnings = append(slices.Clip(v.Warnings), text)
+	}
+}
+
+// Shown cuts a text for people to MaxShown bytes of UTF-8.
+func Shown(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxShown)], "?") }

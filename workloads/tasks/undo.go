@@ -1,0 +1,46 @@
+package tasks
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Compensation. An invocation with undo calls does not end badly at once: further attempts make those calls first.
+
+func (v *Invocation) undoOrEnd(s State, now Time) {
+	if !v.CanUndo {
+		v.end(s, now)
+		return
+	}
+	v.State, v.Undoing, v.NotBefore, v.Missing, v.Events = Waiting, s, 0, 0, nil
+}
+
+func (v *Invocation) endUndoAttempt(p *Policy, now Time) {
+	a, tries := v.Last(), 0
+	for i := len(v.Attempts) - 1; i >= v.Forgiven && v.Attempts[i].Undo; i-- {
+		tries++
+	}
+	switch {
+	case a.Outcome == Succeeded, !v.CanUndo:
+		v.CanUndo = false
+		v.end(v.Undoing, now)
+	case tries >= MaxUndoFailures:
+		failure, _, _ := strings.Cut(a.Error, "\n")
+		v.Warnings = v.Warnings[:min(len(v.Warnings), MaxWarnings-1)]
+		v.Warn(fmt.Sprintf("UndoFailed: some steps were not undone in %d attempts: %s", tries, failure))
+		v.end(v.Undoing, now)
+	default:
+		v.State, v.NotBefore = Waiting, now.Add(p.pause(v.ID, tries))
+	}
+}
+
+// LastRun is the latest attempt that ran the function, and so has its result or error; or an empty one.
+func (v *Invocation) LastRun() *Attempt {
+	for i := range slices.Backward(v.Attempts) {
+		if !v.Attempts[i].Undo {
+			return &v.Attempts[i]
+		}
+	}
+	return new(Attempt)
+}
