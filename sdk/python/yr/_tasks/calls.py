@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Callable
 from . import attempt as attempts, branches, door, errors, exceptions, faults, likeness, sources, stops, values
 from .attempt import Attempt
 from .branches import Branch
-from .journal import CANCELLED, FAILED, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
+from .journal import CANCELLED, FAILED, RACE, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
 from .transactions import OPEN, ROLLED_BACK, Transactions
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ PAUSE = 0.002  # seconds until a call that may be another branch's is looked at 
 QUIET = 2.0  # seconds without any step, after which no other branch is expected to claim an outcome
 LONG_JOURNAL = 1000  # records
 _INLINE = 32 << 10  # bytes of an exception or an observed value; a larger one is stored beside its record
-_MAX_HALTS = 20_000
+_MAX_HALTS, _MAX_EARLY_RACES = 20_000, 10_000
 DRY_RUN_PASSED = {"outcome": "succeeded"}
 _making = threading.Lock()
 
@@ -50,12 +50,29 @@ class Steps:
         self.awaitable: dict[Wait, Any] = {}  # the coroutines of waits that have not begun
         self.halts = 0
         self._unsaved = False  # the task has observed a decision that is not on disk
+        # Timers and jobs are stored only once the task takes a step or waits; then this is None.
+        self._early_races: dict[Record, None] | None = None if self.journal.stored else {}
         self._cleanup = [one for one in self.journal.stored if one.cleanup and not one.again]
 
     def note(self, record: Record) -> None:
         """Have a record stored with the next news, at the latest before another step runs."""
+        if record.kind == RACE and self._early_races is not None:
+            self._early_races[record] = None
+            return
         self._unsaved = True
         self.host.note({"id": self.attempt.id, "described": record.pack()})
+
+    def takes_races(self) -> bool:
+        """Say whether a further timer or job is recorded. A task without steps must not collect them for ever."""
+        return self._early_races is None or len(self._early_races) < _MAX_EARLY_RACES
+
+    def note_early_races(self) -> None:
+        """hot: the task makes a call that a replay has to reach."""
+        if self._early_races is not None:
+            with self.lock:
+                races, self._early_races = self._early_races, None
+            for record in races or ():
+                self.note(record)
 
     def save(self, *news: dict[str, Any]) -> None:
         """Return when these news, and all notes before them, are on disk."""
@@ -161,6 +178,7 @@ class Call:
         self.attempt = attempt = branch.attempt
         sources.stop_watching(attempt)
         self.steps = steps = steps_of(attempt)
+        steps.note_early_races()
         self.branch, branch.counts = branch, True
         like = likeness.of(given, attempt._begun)
         self.record = Record(function, like, branch.path, keyed, kind=kind, round=steps.round, call=shown)

@@ -122,7 +122,9 @@ def _check_end(attempt: Attempt) -> None:
     steps = steps_of(attempt)
     for wait, coroutine in steps.awaitable.items():
         if inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED and not attempt._fault:
-            attempt._fault = f"in a coroutine, a wait of yr.tasks must be awaited; this was not: {wait.call.record.call}"
+            attempt._fault = (
+                f"in a coroutine, a wait of yr.tasks must be awaited; this was not: {wait.call.record.call}"
+            )
     steps.check_path("returns", None)
     steps.check_cleanup()
 

@@ -92,7 +92,7 @@ class Record:
 
     def position(self) -> int:
         """Its place in the history."""
-        return self.order if self.outcome == WAITING else self.ended
+        return self.order if self.outcome == WAITING else self.ended or self.order  # a start is stored before it ends
 
 
 def _older(mark: dict[str, Any]) -> dict[str, Any]:

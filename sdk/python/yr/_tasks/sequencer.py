@@ -23,6 +23,7 @@ from .branches import Branch
 from .calls import DRY_RUN_PASSED, PAUSE, QUIET, Call, Steps, steps_of
 from .journal import CANCELLED, RACE, SUCCEEDED, Record
 from .likeness import Likeness
+from .stops import Halt
 
 if TYPE_CHECKING:
     from .waits import Wait
@@ -33,6 +34,7 @@ _MAX_SPINS = 200  # iterations of a loop that never rests, after which a decisio
 # Seconds for which a replay waits for code outside of steps to reach the next recorded call: while a new call is held
 # back, and otherwise.
 _STALL_HOLDING, _STALL = 5.0, 30.0
+_LONG_TIMER = 0.5  # seconds that a replay does not spend again
 _JOINS = ("_wait", "_wait_for_one", "__aexit__", "_aexit")  # where asyncio waits for its own tasks
 _TIMED = ("sleep", "wait_for")  # and for a timer
 
@@ -62,7 +64,9 @@ def _sequencer_for(branch: Branch, loop: Any) -> Sequencer | None:
     return of(attempt)
 
 
-def _call_at(branch: Branch, call_at: Any, loop: Any, when: float, callback: Any, *args: Any, context: Any = None) -> Any:
+def _call_at(
+    branch: Branch, call_at: Any, loop: Any, when: float, callback: Any, *args: Any, context: Any = None
+) -> Any:
     if isinstance(getattr(callback, "__self__", None), Sequencer) or not (order := _sequencer_for(branch, loop)):
         return call_at(loop, when, callback, *args, context=context)
     timer = _Timer(order, branch, when - loop.time(), functools.partial(callback, *args), context)
@@ -91,7 +95,7 @@ class _Timer:
         self._order, self._callback, self._context = order, callback, context or contextvars.copy_context()
         self.record = _race(branch, "timer", branch.label(callback.func, "timer "), f"timer({max(delay, 0):.3g})")
         self.at = branch.attempt._host.now() + delay
-        self.recorded = False
+        self.recorded, self.is_long = False, delay >= _LONG_TIMER
 
     def __call__(self) -> None:
         if not self.recorded:
@@ -122,6 +126,8 @@ class Sequencer:
         self._alarm: asyncio.TimerHandle | None = None
         self._stale_before = 0.0  # waits that were last looked at before this time are looked at again
         self._own_context = contextvars.Context()
+        if not loop.get_exception_handler():
+            loop.set_exception_handler(_log_unless_halted)
 
     # What calls, timers and jobs do.
 
@@ -212,8 +218,8 @@ class Sequencer:
             self.wake()
 
     def timer_is_due(self, timer: _Timer) -> None:
-        """Queue a timer. A task without a journal has nothing to order."""
-        if self.attempt._steps and not self._is_ending():
+        """Queue a timer."""
+        if self._is_recording():
             self._due.append(timer)
             self.wake()
         else:
@@ -231,7 +237,7 @@ class Sequencer:
         def ended(_: Any) -> None:
             self._running_jobs -= 1
             self._recorded_jobs -= bool(record)
-            if not self.attempt._steps or self._is_ending() or running.cancelled():
+            if running.cancelled() or not self._is_recording():
                 release()
             elif record:
                 self._replays[record] = release
@@ -273,6 +279,9 @@ class Sequencer:
             except asyncio.CancelledError as e:
                 cancelled = e
         return cancelled
+
+    def _is_recording(self) -> bool:
+        return not self._is_ending() and steps_of(self.attempt).takes_races()
 
     def _is_ending(self) -> bool:
         """Say whether cancellations come from the end of the attempt, and are no decisions of the task."""
@@ -432,7 +441,7 @@ class Sequencer:
                 wait.forget_if_taken_by(first)
         elif self._due:
             timer = self._due.popleft()
-            self._record_race(steps, timer.record)
+            self._record_race(steps, timer.record, timer.is_long)
             timer.fire()
         elif first and self._is_idle(True) and first.suspend(list(self._waits)):
             return self._unwind()
@@ -446,10 +455,11 @@ class Sequencer:
             return False
         return True
 
-    def _record_race(self, steps: Steps, record: Record) -> None:
-        """Record a timer or job, unless nothing else could have come first."""
+    def _record_race(self, steps: Steps, record: Record, is_long: bool = False) -> None:
+        """Record a timer or job, unless nothing else could have come first and a replay may as well wait for it."""
         self._last_timer = None
-        if self._running_jobs or self._done_jobs or self._parked or steps.running or self._due or self._has_timers():
+        others = self._running_jobs or self._done_jobs or self._parked or steps.running or self._due
+        if is_long or others or self._has_timers():
             record.round, record.began = steps.round, steps.host.now()
             record.finished = record.began
             with steps.lock:
@@ -485,6 +495,11 @@ class Sequencer:
         if not (frame and frame.f_globals["__name__"].startswith("asyncio.")):
             return False
         return frame.f_code.co_name in (*_JOINS, *_TIMED)
+
+
+def _log_unless_halted(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    if not isinstance(context.get("exception"), Halt):
+        loop.default_exception_handler(context)
 
 
 def _is_pending(timer: Any) -> bool:

@@ -209,7 +209,9 @@ class _Sleep(Wait):
             if other_code and self._is_as_long(call, record):
                 return record
         if same_site and not self._is_as_long(call, same_site):
-            text = f"it called {same_site.call} before, and now {call.call} in the same place, which keeps the first end"
+            text = (
+                f"it called {same_site.call} before, and now {call.call} in the same place, which keeps the first end"
+            )
             self.steps.report_path(text)
         return same_site
 
@@ -323,7 +325,9 @@ class _Event(_SourceWait):
 
 class _Join(_SourceWait):
     def __init__(self, branch: Branch, runs: list[Run[Any]], function: str = "join") -> None:
-        super().__init__(branch, function, [run.id for run in runs], likeness.show_call(function, (runs,), {}), math.inf)
+        super().__init__(
+            branch, function, [run.id for run in runs], likeness.show_call(function, (runs,), {}), math.inf
+        )
         self._runs, self.sources = runs, [_TaskSource(runs)]
 
     def conclude(self, arrival: _Arrival | None) -> Any:

@@ -150,7 +150,9 @@ class Call:
             )
         if running is not None and (own := "/".join(self.address)) in running.chain:
             circle = " -> ".join([*running.chain[running.chain.index(own) :], own])
-            text = f"actors wait for each other in a circle: {circle}; {self.action} did not run. Use actors.tell for it"
+            text = (
+                f"actors wait for each other in a circle: {circle}; {self.action} did not run. Use actors.tell for it"
+            )
             raise _node.ActorError(_node.USAGE, message=text)
         if running is not None and not key:
             key = _idempotency.next_key(self.address, self.action, self.payload and json.loads(self.payload.data))

@@ -95,7 +95,9 @@ class Actors:
     def _check(self, message: _Message) -> None:
         system = message.to[0]
         if system not in self._types:
-            raise _node.ActorError(_NOT_FOUND, message=f"no class {system} is registered; call actors.register({system})")
+            raise _node.ActorError(
+                _NOT_FOUND, message=f"no class {system} is registered; call actors.register({system})"
+            )
         if message.action not in (*self._types[system]["actions"], "get_state"):
             raise _node.ActorError(_node.PARAM_INVALID, message=f"{system} has no method {message.action!r}")
 
@@ -145,7 +147,9 @@ class Actors:
             self._publish(effect["topic"], Encoded(**effect["payload"]))
         else:
             to = effect["system"], effect["name"]
-            self._store(_Message(to, effect["action"], Encoded(**effect["payload"]), effect["key"]), effect.get("delay", 0))
+            self._store(
+                _Message(to, effect["action"], Encoded(**effect["payload"]), effect["key"]), effect.get("delay", 0)
+            )
 
     def _publish(self, topic: str, value: Encoded) -> None:
         for to in list(self._lives):

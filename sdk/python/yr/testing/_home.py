@@ -90,7 +90,9 @@ class Home:
             task = [self.find(parts.pop(0))] if parts and parts[0].startswith("inv-") else []
             name = "_".join([method.lower(), *(["task"] if task else []), *parts]).replace("-", "_")
             if not (route := getattr(self, f"_{name}", None)):
-                raise YRValueError(errors.INVALID, message=f"yr.testing does not simulate {method} {path}; use a cluster")
+                raise YRValueError(
+                    errors.INVALID, message=f"yr.testing does not simulate {method} {path}; use a cluster"
+                )
             return route(*task, {**body, **dict(parse_qsl(query))})
 
     def find(self, id: str) -> Invocation:
@@ -141,7 +143,9 @@ class Home:
         if key:
             self._keys[origin.name, key] = ids
         if step := body.get("step"):
-            self.hear(self.tasks[parent], {"described": step, "step": step["name"], "returned": json.dumps(ids).encode()})
+            self.hear(
+                self.tasks[parent], {"described": step, "step": step["name"], "returned": json.dumps(ids).encode()}
+            )
         return ids
 
     def _post_wait(self, body: dict[str, Any]) -> list[dict[str, Any]]:
@@ -210,7 +214,9 @@ class Home:
             raise errors.TaskError(errors.CONFLICT, message="only a task that has ended badly can be retried")
         if name := query.get("from"):
             steps = sorted(task.steps.values(), key=lambda step: step["order"])
-            named = [one["name"] == name or (not one["again"] and one["name"].rpartition(" ")[0] == name) for one in steps]
+            named = [
+                one["name"] == name or (not one["again"] and one["name"].rpartition(" ")[0] == name) for one in steps
+            ]
             if not any(named):
                 raise errors.NotFound(errors.NOT_FOUND, message=f"{name!r}: no such step")
             for step in steps[named.index(True) :]:
@@ -269,7 +275,13 @@ class Home:
         self.hear(task, news)
         task.execution, last, policy = None, task.attempts[-1], task.origin.policy
         if restart := news.get("restart"):
-            task.input, task.round, task.can_undo, task.steps, task.results = restart["input"], task.round + 1, False, {}, {}
+            task.input, task.round, task.can_undo, task.steps, task.results = (
+                restart["input"],
+                task.round + 1,
+                False,
+                {},
+                {},
+            )
         if restart or "sleep" in news:
             task.sleep = news.get("sleep") or {"seconds": 0, "events": [], "tasks": []}
             self._plan(task, 0 if restart or task.cancelled else task.sleep["seconds"] or math.inf)

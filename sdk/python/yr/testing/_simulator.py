@@ -76,7 +76,9 @@ class Simulator:
         """Let time pass, and run all that becomes due in it. Without a duration, run what can run now."""
         seconds = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
         if not 0 <= seconds < math.inf:
-            raise YRValueError(errors.INVALID, message=f"cannot skip {duration!r}; give seconds or a timedelta from 0 on")
+            raise YRValueError(
+                errors.INVALID, message=f"cannot skip {duration!r}; give seconds or a timedelta from 0 on"
+            )
         self._worker.wait(lambda: False, seconds)
 
     def replace(self, step: Callable[..., Any], replacement: Callable[..., Any]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextvars
 import functools
 import inspect
@@ -188,7 +189,8 @@ class SimulatedWorker(Worker):
         changes, running = self.home.changes, self.current()
         stop = running and running.attempt._stop
         self.wait(
-            lambda: until_news and (self.home.changes != changes or stop != (running and running.attempt._stop)), seconds
+            lambda: until_news and (self.home.changes != changes or stop != (running and running.attempt._stop)),
+            seconds,
         )
 
     def next_poll(self, last: float) -> float:
@@ -223,7 +225,9 @@ class SimulatedWorker(Worker):
         first, begun = loop.time(), self.now()
         loop.time, loop._clock_resolution = lambda: first + (self.now() - begun), _TICK
         running = self._executions[sequencer.attempt]
-        loop._selector.select = functools.partial(self._select, running, sequencer, loop._selector, loop._selector.select)
+        loop._selector.select = functools.partial(
+            self._select, running, sequencer, loop._selector, loop._selector.select
+        )
 
     def _select(
         self,
@@ -237,8 +241,12 @@ class SimulatedWorker(Worker):
         if (ready := select(0)) or timeout == 0:
             return ready
         threads, blocked = len(attempt._threads), self._scheduler.blocked_threads(running)
-        if threads > blocked or (sequencer.has_jobs() and not blocked) or attempt._leaving or _is_closing(attempt):
+        if threads > blocked or (sequencer.has_jobs() and not blocked) or _is_closing(attempt):
             return select(_LOOK)
+        if running.crashed:
+            for task in asyncio.all_tasks(sequencer.loop):
+                task.cancel()
+            return []
         seconds, changes = math.inf if timeout is None else max(timeout, _TICK), self.home.changes
         if len(selector.get_map()) > 1 and attempt._steps and attempt._steps.running:  # the loop has one of its own
             seconds = min(seconds, _LISTEN)
