@@ -38,7 +38,8 @@ class Steps:
         if attempt._resumed:
             with contextlib.suppress(errors.NotFound):  # a home of d82a33a has no descriptions
                 stored = door.get(f"/{attempt.id}/steps")
-        self.journal = Journal((one for one in map(Record.unpack, stored) if one.round == self.round), attempt.number)
+        records = (one for one in map(Record.unpack, stored) if one.round == self.round)
+        self.journal = Journal(records, attempt.number, attempt._work.get("wakes", 0))
         self.transactions = Transactions(self)
         self.lock = threading.Lock()
         self.running = 0

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgpack
 
-from .likeness import Likeness, of as likeness_of
+from .likeness import Likeness, of_name
 
 SUCCEEDED, FAILED, WAITING, CANCELLED = "succeeded", "failed", "waiting", "cancelled"
 
@@ -42,6 +42,7 @@ class Record:
 
     kind: str = STEP
     round: int = 0  # how often the task had restarted
+    wakes: int = 0  # how often its attempt had been woken when it began, or ended
     began: float = 0.0  # seconds since 1970; 0: the record is of 7e3a5e4
     finished: float = 0.0
     started: bool = False  # the code of the step has run
@@ -125,8 +126,8 @@ class _Numbers:
 class Journal:
     """That of one attempt. One thread at a time may use it."""
 
-    def __init__(self, stored: Iterable[Record], attempt: int) -> None:
-        self.attempt = attempt
+    def __init__(self, stored: Iterable[Record], attempt: int, wakes: int = 0) -> None:
+        self.attempt, self.wakes = attempt, wakes
         self.stored = list(stored)
         self.records: list[Record] = []  # those that this attempt has called
         self.shuffled = False  # calls have changed their branches
@@ -159,7 +160,7 @@ class Journal:
 
     def taken_events(self, name: str) -> set[int]:
         """The numbers of the events of a name that waits have taken."""
-        return self._events[likeness_of(name, 0).exact]
+        return self._events[of_name(name)]
 
     def candidates(self, call: Record) -> Iterable[Record]:
         """The unclaimed records of the call's function, likeness and branch."""
@@ -214,7 +215,7 @@ class Journal:
         """Name a call that is new."""
         self._clock += 1
         call.name = f"{call.function} {self._names[call.function].take()}"
-        call.order, call.attempt = self._clock, self.attempt
+        call.order, call.attempt, call.wakes = self._clock, self.attempt, self.wakes
         self.records.append(call)
         self.assign_number(call)
         return call
@@ -235,7 +236,12 @@ class Journal:
         """Put a record at the end of the history that later replays get."""
         self._clock += 1
         record.ended = self.position = self._clock
-        record.aside = False
+        record.aside, record.wakes = False, self.wakes
+
+    def was_replayed_before(self) -> bool:
+        """Say whether an earlier waking of this attempt has replayed the code that leads to the next record."""
+        head = next(iter(self.history), None)
+        return bool(head and head.began and head.attempt == self.attempt and head.wakes < self.wakes - 1)
 
     def reopen(self, causes: Iterable[Record], cleanup: Iterable[Record]) -> list[Record]:
         """Prepare the retry of an attempt that has raised, and return the records that this changes.

@@ -88,11 +88,18 @@ def of(value: Any, begun: float) -> Likeness:
     return examine(value, begun)[0]
 
 
+@functools.lru_cache(maxsize=256)
+def of_name(name: str) -> bytes:
+    """hot: the exact digest of a text."""
+    return of(name, 0).exact
+
+
 def examine(value: Any, begun: float) -> tuple[Likeness, list[Any]]:
     """The same, and the objects among the arguments that can be closed."""
     walk = _Walk((begun, time.time()))
     like = Likeness(*walk.digests(value), walk.times, walk.span)
-    closable = list(walk.closable.values())
+    if not (closable := list(walk.closable.values())):
+        return like, closable
     if data := [_attributes(one) for one in closable if _is_data(one)]:
         inner = _Walk(walk.span, data_by_value=True)
         like.data = inner.digests(data)[1]
@@ -168,14 +175,15 @@ class _Walk:
         word, parts = self._split(value)
         data = b"%d %d %b" % (len(word), len(parts), word)
         exact.update(data)
-        moment = None if parts or len(self.times) == _MOST_TIMES else self._moment(value)
+        moment = None if parts or len(self.times) == _MOST_TIMES or _is_no_time(value) else self._moment(value)
         loose.update(b"time" if moment else data)
         if moment:
             self.times.append(moment)
-        self._within.append(id(value))
-        for part in parts:
-            self._add(part, exact, loose)
-        self._within.pop()
+        if parts:
+            self._within.append(id(value))
+            for part in parts:
+                self._add(part, exact, loose)
+            self._within.pop()
 
     def _split(self, value: Any) -> tuple[bytes, Any]:
         kind = type(value)
@@ -185,6 +193,10 @@ class _Walk:
             return b"%x" % value, ()
         if kind in _EXACT or kind in (float, complex):
             return ascii(value).encode(), ()
+        if kind is dict and not value:
+            return b"dict", ()
+        if kind is tuple and len(value) <= _LONG and id(value) not in self._within and len(self._within) <= _DEEPEST:
+            return b"tuple", value
         if isinstance(value, (datetime.date, datetime.time)):
             return value.isoformat().encode(), ()
         name = getattr(value if isinstance(value, _NAMED) else kind, "__name__", "").encode()
@@ -256,6 +268,14 @@ class _Walk:
             if type(value) is float and round(value, 4) != value:  # time.monotonic() ?
                 return value + time.time() - time.monotonic(), 1e-2
         return 0.0, 0.0
+
+
+def _is_no_time(value: Any) -> bool:
+    """hot: a quick test for common values."""
+    kind = type(value)
+    if kind is str:
+        return bool(value[4:5] != "-")
+    return kind in (dict, tuple, type(None)) or (kind is int and value < _EPOCH[0])
 
 
 def _is_closable(value: Any) -> bool:

@@ -1,7 +1,7 @@
 """Finds the clock and random numbers in a task's own code, where a replay gets other values than the first run.
 
-``datetime.now`` cannot be patched, so a profile function watches. It runs only while a woken task replays, and only for
-a bounded number of calls between two steps.
+``datetime.now`` cannot be patched, so a profile function watches. It runs only while a woken task replays code for the
+first time, and only for a bounded number of calls between two steps.
 """
 
 from __future__ import annotations
@@ -62,7 +62,9 @@ def _replacement(frame: FrameType) -> str | None:
 
 def watch(attempt: Attempt) -> None:
     """Watch this thread until its next step, if the attempt is replaying after a sleep and no profiler runs."""
-    if attempt._waking and sys.getprofile() is None:
+    if not attempt._waking or sys.getprofile() is not None:
+        return
+    if attempt._work.get("moved") or not (attempt._steps and attempt._steps.journal.was_replayed_before()):
         sys.setprofile(_Watcher(attempt))
 
 

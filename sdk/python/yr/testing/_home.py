@@ -264,7 +264,7 @@ class Home:
         if name := news.get("step"):
             task.results[name] = news["returned"]
         if step := news.get("described"):
-            task.steps[step["name"]] = dict(step)
+            task.steps[step["name"]] = {**step, "value": news["returned"]} if name == step["name"] else dict(step)
             if event := step.get("event"):
                 task.events.pop((event["name"], event["number"]), None)
         if news.get("output") and not task.undoing:
