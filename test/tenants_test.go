@@ -162,6 +162,7 @@ func TestTenants(t *testing.T) {
 			{"GET " + harness.FunctionsPath + "/async-results/{request}"},
 			{"POST /yr/v1/jobs", `{"tenant": "{name}", "command": "true"}`},
 			{"GET /yr/v1/tasks/{task}?steps"}, {"GET /yr/v1/tasks/{task}/log"}, {"GET /yr/v1/tasks/{task}/steps"}, {"POST /yr/v1/tasks/wait", `{"ids": ["{task}"]}`},
+			{"GET /yr/v1/tasks/{task}/next-event?name=e"}, {"POST /yr/v1/tasks/functions/resume", `{"queue": {queue}}`}, {"POST /yr/v1/tasks/move", `{"ids": ["{task}"]}`},
 			{"POST /yr/v1/tasks", `{"queue": {queue}, "inputs": [""], "delay": 600}`}, {"POST /yr/v1/tasks/values", `{"queue": {queue}, "value": "eA=="}`},
 			{"GET /yr/v1/tasks/functions?project=project-{name}&name=task-{name}"}, {"PATCH /yr/v1/tasks/projects", `{"name": "project-{name}", "retention": 999}`},
 			{"GET /actors/Counter-{name}"}, {"GET /actors/Counter-{name}/one"}, {"POST /actors/Counter-{name}/one/add", "1"}, {"GET /actors/Counter-{name}/one/history"},

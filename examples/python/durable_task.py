@@ -21,7 +21,7 @@ def pack(box):
     print(f"packed {box} of 3")
 
 
-@yr.task(retries=3)
+@yr.task(retries=3, strict=True)
 def ship(order):
     receipt = pay()
     yr.tasks.progress(receipt)

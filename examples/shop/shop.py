@@ -50,7 +50,7 @@ class Courier(actors.Actor[Parcels]):
         return self.state.pieces
 
 
-@yr.task(retries=5)
+@yr.task(retries=5, strict=True)
 def order(customer: str, item: str, pieces: int) -> str:
     """Each call of an actor is a step: whatever dies in between, it changes the actor once."""
     stock, account, cents = Stock.named(item), Account.named(customer), pieces * PRICE

@@ -112,6 +112,21 @@ def test_a_task_is_cancelled_only_after_a_confirmation(page: Page, shop: Shop) -
     until(lambda: run.status().state == "cancelled")
 
 
+def test_a_task_shows_its_arguments_and_events_and_is_sent_one(page: Page, shop: Shop) -> None:
+    run = yr.tasks.Run(shop.order("to-approve"))
+    run.send("unexpected", "größe")
+    visit(page, f"tasks/{run.id}")
+    expect(page.locator(".facts")).to_contain_text("'ada'")
+    expect(page.get_by_role("row").filter(has_text="unexpected")).to_contain_text("größe")
+    expect(page.locator(".track .bar")).to_have_count(3)
+    page.get_by_role("button", name="Send event").click()
+    page.get_by_label("Name").fill("approval")
+    page.get_by_label("Value").fill("false")
+    confirm(page, "Send event")
+    assert run.result(60) == "refunded"
+    expect(page.locator(".facts")).to_contain_text("'refunded'")
+
+
 def test_an_actor_is_restored_and_its_name_stays_text(page: Page) -> None:
     name = f"{HOSTILE} #?%"
     account = actors.ref("Account", name)

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -111,8 +112,8 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 
 func TestEveryFieldIsStored(t *testing.T) {
 	v := &Invocation{NewID(1, 3, 1), Failed, []byte("in"), "key", -1, "parent", 1, 2, 3, 4, 5, []Attempt{
-		{"worker", 6, 7, 8, 9, TimedOut, 10, 11, Stopped, []byte("out"), "error", 14, 15}, {},
-	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true, tracectx.Span{TraceID: tracectx.NewTraceID(), Sampled: true}.Child()}
+		{"worker", 6, 7, 8, 9, TimedOut, 10, 11, Stopped, []byte("out"), "error", 14, 15, true}, {},
+	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true, "call", "result", true, []string{"warning"}, true, 7, 8, true, Failed, tracectx.Span{TraceID: tracectx.NewTraceID(), Sampled: true}.Child()}
 	packed, err := v.Pack(nil)
 	require.NoError(t, err)
 	back, err := Unpack(v.ID, packed)
@@ -136,6 +137,41 @@ func TestSchedules(t *testing.T) {
 	for _, bad := range []string{"TZ=UTC", "* * *", "0 0 30 2 *", "CRON_TZ=Nowhere * * * * *"} {
 		_, err := Schedule{Cron: bad}.After(TimeOf(friday))
 		require.ErrorContains(t, err, bad)
+	}
+}
+
+func TestWeekdaySevenIsSunday(t *testing.T) {
+	for given, want := range map[string]string{"7": "0", "5-7": "5,6,0", "Fri-7,2": "5,6,0,2", "1-7/2": "1,3,5,0", "*/7": "*/7", "17": "17"} {
+		require.Equal(t, "CRON_TZ=UTC 7 7 7 7 "+want, sundayAsZero("CRON_TZ=UTC 7 7 7 7 "+given))
+	}
+}
+
+func TestUndoCallsComeBeforeABadEnd(t *testing.T) {
+	failed := Ending{Outcome: Failed, Why: "no courier"}
+	for name, c := range map[string]struct {
+		first    Ending
+		undos    []State
+		warnings int
+	}{
+		"after a failure":                  {failed, []State{Lost, Failed, Succeeded}, 0},
+		"until they have failed too often": {failed, slices.Repeat([]State{Failed}, MaxUndoFailures), 1},
+		"not when yr has stopped the code": {Ending{Outcome: Failed, Why: "no courier", Halted: true}, nil, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p, v := &Policy{}, &Invocation{State: Waiting, CanUndo: true}
+			v.Hand(p, "w", 1)
+			v.Finish(p, c.first, 2)
+			for _, outcome := range c.undos {
+				v.Cancel(3) // does not interrupt them
+				v.Advance(p, 3)
+				require.True(t, v.Ready())
+				v.Hand(p, "w", 3)
+				v.End(p, outcome, "no bank", 3)
+			}
+			require.Equal(t, Failed, v.State)
+			require.Equal(t, "no courier", v.LastRun().Error)
+			require.Len(t, v.Warnings, c.warnings)
+		})
 	}
 }
 

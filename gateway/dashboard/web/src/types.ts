@@ -59,8 +59,9 @@ export type Load = { rate: number; errors: number; p50: number; p99: number };
 export type Traffic = { urn: string; minute: Load; points?: (Load & { at: string })[] };
 export type ServiceLog = { worker: string; urn: string; printed: string; alive: boolean };
 
-export type Attempt = { worker?: string; created: number; ended?: number; outcome?: string; error?: string };
-export type Step = { name: string; attempt: number; call: string; outcome: string; result: string };
+export type Attempt = { worker?: string; created: number; ended?: number; outcome?: string; error?: string; undo?: boolean };
+export type Step = { name: string; attempt: number; call: string; outcome: string; result: string; began?: number; finished?: number };
+export type PendingEvent = { name: string; number: number; at: number; shown: string };
 export type TaskLog = { text: string | null; attempt: number; from: number; ended: boolean };
 
 export type Task = {
@@ -69,6 +70,7 @@ export type Task = {
   function: string;
   reason: string;
   steps?: Step[];
+  pending?: PendingEvent[];
   invocation: {
     id: string;
     state: string;
@@ -78,6 +80,11 @@ export type Task = {
     created: number;
     ended?: number;
     attempts?: Attempt[];
+    call?: string;
+    result?: string;
+    warnings?: string[];
+    paused?: boolean;
+    round?: number;
   };
 };
 

@@ -301,13 +301,13 @@ export function Dialog(props: { title: string; onClose: () => void; children: Ch
 }
 
 /** A button that changes something after a confirmation; children say what will happen. Viewers do not get it. */
-export function Action(props: { label: string; method?: string; url: string; children: Children }) {
+export function Action(props: { label: string; method?: string; url: string; body?: () => unknown; children: Children }) {
   const [state, setState] = useState<{ busy?: boolean; error?: Failure }>();
   if (useContext(Cluster).me.role === "viewer") return null;
   const act = async () => {
     setState({ busy: true });
     try {
-      await request(props.method ?? "POST", props.url);
+      await request(props.method ?? "POST", props.url, props.body?.());
       setState(undefined);
     } catch (error) {
       setState({ error: error as Failure });

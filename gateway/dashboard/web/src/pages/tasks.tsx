@@ -1,8 +1,9 @@
+import { useState } from "preact/hooks";
 import { now, useQuery } from "../api";
 import { duration } from "../format";
 import { Log } from "../log";
 import { path, withQuery } from "../route";
-import type { Cursor, Task } from "../types";
+import type { Cursor, Step, Task } from "../types";
 import {
   Action,
   Ago,
@@ -17,6 +18,7 @@ import {
   Loaded,
   listURL,
   More,
+  Notice,
   Page,
   State,
   Table,
@@ -27,7 +29,7 @@ import {
 const FILTERS = ["state", "name", "search", "project", "parent"];
 const STATES = ["waiting", "running", "succeeded", "failed", "cancelled", "timed_out"];
 
-const EXAMPLE = `@yr.task(retries=3)
+const EXAMPLE = `@yr.task(retries=3, strict=True)
 def greet(name): ...
 
 greet.start("Ada")`;
@@ -79,6 +81,35 @@ export function Tasks() {
   );
 }
 
+/** Where a step lies between the start of its task and the end, or now. */
+function Bar({ step, task }: { step: Step; task: Task["invocation"] }) {
+  if (!step.began) return null;
+  const end = task.ended ?? now() * 1000;
+  const percent = (micros: number) => `${Math.min(100, Math.max(0, (100 * micros) / Math.max(1, end - task.created)))}%`;
+  const style = { marginLeft: percent(step.began - task.created), width: percent((step.finished ?? end) - step.began) };
+  return (
+    <div class="track" title={`began ${duration((step.began - task.created) / 1e6)} after the start`}>
+      <div class="bar" style={style} />
+    </div>
+  );
+}
+
+function SendEvent({ id }: { id: string }) {
+  const [name, setName] = useState("");
+  const [value, setValue] = useState("");
+  const body = () => ({ name, value: btoa(Array.from(new TextEncoder().encode(value), (byte) => String.fromCharCode(byte)).join("")) });
+  return (
+    <Action label="Send event" url={path`/yr/v1/tasks/${id}/events`} body={body}>
+      <label class="field">
+        Name <input value={name} onInput={(e) => setName(e.currentTarget.value)} />
+      </label>
+      <label class="field">
+        Value, as JSON <input value={value} placeholder="null" onInput={(e) => setValue(e.currentTarget.value)} />
+      </label>
+    </Action>
+  );
+}
+
 function Details({ task }: { task: Task }) {
   const v = task.invocation;
   const attempts = (v.attempts ?? []).map((a, i) => ({ ...a, number: i + 1 }));
@@ -87,6 +118,11 @@ function Details({ task }: { task: Task }) {
   return (
     <>
       {v.state !== "succeeded" && <Why state={v.state} reason={task.reason} />}
+      {v.warnings?.map((text) => (
+        <Notice key={text} tone="busy">
+          {text}
+        </Notice>
+      ))}
       <Card>
         <Facts
           facts={{
@@ -95,6 +131,9 @@ function Details({ task }: { task: Task }) {
             Version: <code>{task.version}</code>,
             Started: <Ago time={v.created} />,
             Took: took(v),
+            Arguments: v.call && <Folded text={v.call} />,
+            Result: v.result && <Folded text={v.result} />,
+            Restarts: v.round,
             Key: v.key,
             Group: v.group,
             Parent: v.parent && <TaskLink id={v.parent} />,
@@ -102,13 +141,26 @@ function Details({ task }: { task: Task }) {
           }}
         />
       </Card>
+      {task.pending && task.pending.length > 0 && (
+        <Card title="Pending events">
+          <Table
+            rows={task.pending}
+            id={(e) => `${e.number} ${e.name}`}
+            columns={[
+              ["Event", (e) => e.name],
+              ["Value", (e) => <Folded text={e.shown} />, "text"],
+              ["Sent", (e) => <Ago time={e.at} />, "number"],
+            ]}
+          />
+        </Card>
+      )}
       {attempts.length > 0 && (
         <Card title="Attempts">
           <Table
             rows={attempts}
             id={(a) => String(a.number)}
             columns={[
-              ["#", (a) => a.number],
+              ["#", (a) => (a.undo ? `${a.number} (undo)` : a.number)],
               ["Outcome", (a) => <State state={a.outcome ?? "running"} />],
               ["Instance", (a) => <WhyLink id={a.worker} />],
               ["Error", (a) => a.error && <Folded text={a.error} />, "text"],
@@ -128,6 +180,8 @@ function Details({ task }: { task: Task }) {
               ["Outcome", (s) => <State state={s.outcome} />],
               ["Call", (s) => <code>{s.call}</code>, "text"],
               ["Result", (s) => <Folded text={s.result} />, "text"],
+              ["Timeline", (s) => <Bar step={s} task={v} />],
+              ["Took", (s) => s.began && took({ created: s.began, ended: s.finished ?? v.ended }), "number"],
               ["Attempt", (s) => s.attempt, "number"],
               [
                 "",
@@ -160,9 +214,21 @@ export function TaskPage({ id }: { id: string }) {
         The task gets a new set of attempts. Steps that have succeeded keep their results.
       </Action>
     ) : (
-      <Action key="cancel" label="Cancel task" url={path`/yr/v1/tasks/${v.id}/cancel`}>
-        The task and its children are cancelled. A running attempt is told to stop.
-      </Action>
+      <>
+        <SendEvent id={v.id} />
+        {v.paused ? (
+          <Action key="resume" label="Resume" url={path`/yr/v1/tasks/${v.id}/resume`}>
+            The task gets a worker again when it is due.
+          </Action>
+        ) : (
+          <Action key="pause" label="Pause" url={path`/yr/v1/tasks/${v.id}/pause`}>
+            The task gets no worker until it is resumed. A running attempt continues until it sleeps or ends.
+          </Action>
+        )}
+        <Action key="cancel" label="Cancel task" url={path`/yr/v1/tasks/${v.id}/cancel`}>
+          The task and its children are cancelled. A running attempt is told to stop.
+        </Action>
+      </>
     ));
   return (
     <Page title={query.data?.function ?? id} parent={["Tasks", "#/tasks"]} state={v?.state} tools={tools}>
