@@ -13,6 +13,7 @@ import threading
 import time
 from datetime import timedelta
 
+import msgpack
 import pytest
 import yr
 from yr import actors, tasks
@@ -502,3 +503,24 @@ def test_a_circle_of_calls_is_named():
     actors.register(Wallet)
     with pytest.raises(actors.ActorError, match="circle: Wallet/b -> Wallet/c -> Wallet/b"):
         Wallet.named("a").ask(["b", "c", "b"])
+
+
+# Journals of 7e3a5e4.
+
+
+def test_a_journal_without_times_and_without_awaited_runs_continues(sim):
+    async def body():
+        await yr.task(name="child")(do).start("child")
+        do("before")
+        return await tasks.wait_for("go")
+
+    run = start(body)
+    sim.skip()
+    steps = sim._home.tasks[run.id].steps
+    del steps["await 1"]
+    for step in steps.values():
+        mark = msgpack.unpackb(step["mark"])
+        del mark["likeness"]["span"][2:]
+        step["mark"] = msgpack.packb(mark)
+    run.send("go", 1)
+    assert (run.result(), done) == (1, ["child", "before"])

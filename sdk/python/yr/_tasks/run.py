@@ -98,6 +98,9 @@ class Run(Generic[R]):
             from .waits import result_of
 
             return await result_of(branch, self)
+        return await self._poll()
+
+    async def _poll(self) -> Any:
         if door.local:
             return self.result()
         pause = 0.0  # short requests, so that many can wait on the few threads of a loop

@@ -361,6 +361,11 @@ async def result_of(branch: Branch, run: Run[Any]) -> Any:
     """``await run`` in a task. Like ``result``, it keeps the worker."""
     wait = _Join(branch, [run], "await")
     wait.suspends, wait.call.record.read = False, True
+    journal = wait.steps.journal
+    with wait.steps.lock:  # 7e3a5e4 has not recorded this wait
+        unrecorded = not journal.own(wait.call.record) and not all(record.began for record in journal.history)
+    if unrecorded:
+        return await run._poll()
     with door.blocking():
         return (await wait.outcome())[0]
 
