@@ -122,7 +122,7 @@ def test_tasks_move_to_corrected_code_only_if_their_journals_replay(node, tmp_pa
     until(lambda: failed.status().state == "failed")
     old = waiting.status().version
     release("charge twice", 0)
-    with pytest.raises(tasks.TaskError, match="StepMismatch.*charge twice"):
+    with pytest.raises(tasks.TaskError, match=r"StepMismatch.*charge twice"):
         waiting.move()
     release("charge", 0)
     assert node.yr("tasks", "move", "--version", old, "--dry-run").count("can move") == 2
@@ -177,6 +177,9 @@ class Till(actors.Actor):
             raise ConnectionError
         self.add(1)
 
+    def forward(self, cents: int) -> None:
+        Till.named("forwarded").add(cents)
+
     def relay(self, names: list) -> None:
         Till.named(names[0]).relay(names[1:])
 
@@ -195,6 +198,15 @@ def test_the_calls_and_starts_of_a_retried_message_take_effect_once(tmp_path):
         actors.tell_stored(Till.named("plan").renew, str(tmp_path / "outage"))
     until(lambda: Till.named("plan").add(0) == 2)
     assert (Till.named("fees").add(0), len(list(tasks.search(name="invoice")))) == (10, 2)
+
+
+def test_a_retried_task_does_not_repeat_a_call_that_changed_only_another_actor():
+    actors.register(Till)
+    till = actors.ref("Till", "front")
+    yr.task(name="forward", retries=1, backoff=0)(
+        lambda: till.forward(5) or 1 / (tasks.current().number - 1)
+    ).start().result(PATIENCE)
+    assert Till.named("forwarded").add(0) == 5
 
 
 def test_a_circle_of_calls_fails_and_is_named(tmp_path):

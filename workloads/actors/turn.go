@@ -87,7 +87,7 @@ func (act *activation) conclude(t *Type, r *request, out *Outcome) (reply, error
 		}
 		out.Effects, out.Next = append(out.Effects, *out.Next), nil
 	}
-	answer := reply{Result: out.Result, Next: out.Next, ReadOnly: len(out.Effects) == 0 && act.state.equal(out.State)}
+	answer := reply{Result: out.Result, Next: out.Next, ReadOnly: !out.Changed && len(out.Effects) == 0 && act.state.equal(out.State)}
 	writes := r.Ack.writes()
 	if r.Key != "" && !answer.ReadOnly {
 		writes = append(writes, act.a.store.sealReceipt(r, answer))

@@ -170,6 +170,7 @@ type Outcome struct {
 	State      State
 	Result     Value
 	Checkpoint bool      // the state is saved before the caller is answered
+	Changed    bool      // the action has changed another actor or a task by a call of its own
 	Effects    []Message // stored together with the state
 	Next       *Message  // whose result is the caller's
 }

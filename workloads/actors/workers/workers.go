@@ -54,6 +54,7 @@ type outcome struct {
 	State      value `json:"state"`
 	Result     value `json:"result"`
 	Checkpoint bool  `json:"checkpoint"`
+	Changed    bool  `json:"changed"`
 	Effects    []struct {
 		System  string  `json:"system"`
 		Name    string  `json:"name"`
@@ -131,7 +132,7 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	case o.Code != 0:
 		return out, actors.Errorf(t.To, core.Code(o.Code), "%s", o.Error)
 	}
-	out = actors.Outcome{State: actors.State{Value: o.State.inJSON()}, Result: o.Result.inJSON(), Checkpoint: o.Checkpoint}
+	out = actors.Outcome{State: actors.State{Value: o.State.inJSON()}, Result: o.Result.inJSON(), Checkpoint: o.Checkpoint, Changed: o.Changed}
 	now := time.Now()
 	for _, e := range o.Effects {
 		m := actors.Message{To: core.Actor{System: e.System, Name: e.Name}, Topic: e.Topic, Action: e.Action, Key: e.Key, Payload: e.Payload.inJSON(), Caller: t.To}

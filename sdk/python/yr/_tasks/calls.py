@@ -229,13 +229,14 @@ class Call:
 
     def decide(self) -> None:
         """Find the call's record, or make the call a new one. The outcome is delivered at once."""
-        can_wait = not branches.running_loop()  # a loop's other branches cannot go on meanwhile
         self.admit()
-        with self.steps.host.undisturbed():
-            claimed = self.claim()
-        while not claimed and can_wait and self._may_be_claimed_elsewhere():
-            time.sleep(PAUSE)
-            self.admit()
+        claimed = False
+        if self.steps.journal.stored:
+            with self.steps.host.undisturbed():
+                claimed = self.claim()
+            while not claimed and not branches.running_loop() and self._may_be_claimed_elsewhere():
+                time.sleep(PAUSE)  # the other branches of a loop could not go on meanwhile
+                self.admit()
         if not claimed:
             self.settle()
         if not self.is_new:
@@ -249,7 +250,7 @@ class Call:
     def _may_be_claimed_elsewhere(self) -> bool:
         """Say whether the fate of a call without a record depends on what other threads claim."""
         steps, journal = self.steps, self.steps.journal
-        if not journal.stored or not self.moves:
+        if not self.moves:
             return False
         with steps.lock:
             alone = not self.branch.path and not self.attempt._threads
@@ -272,7 +273,7 @@ class Call:
             return
         if rival := steps.journal.rival(record):
             faults.halt(attempt, _mismatch(record, rival))
-        if record.kind != VALUE:
+        if record.kind != VALUE and steps.journal.history:
             alone = not (self.branch.path or attempt._threads or branches.running_loop())
             steps.check_path(f"calls {record.call}", None if attempt._waking or alone else record.branch)
         self.go_live()

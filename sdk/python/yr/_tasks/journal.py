@@ -246,7 +246,7 @@ class Journal:
     def reopen(self, causes: Iterable[Record], cleanup: Iterable[Record]) -> list[Record]:
         """Prepare the retry of an attempt that has raised, and return the records that this changes.
 
-        Failures, cancellations and reads are made again if they are ``causes`` of its end, or if nothing builds on them.
+        Failures, cancellations and reads are repeated if they are ``causes`` of its end, or if nothing builds on them.
         """
         known = list(dict.fromkeys([*self.records, *self.history]))
         changed: dict[Record, None] = {}

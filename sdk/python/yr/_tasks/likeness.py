@@ -110,7 +110,7 @@ def examine(value: Any, begun: float) -> tuple[Likeness, list[Any]]:
 
 
 def _is_data(value: Any) -> bool:
-    kind = type(value)
+    kind: Any = type(value)
     declared = dataclasses.is_dataclass(kind) or hasattr(kind, "__attrs_attrs__") or hasattr(kind, "model_fields")
     return declared or (kind.__eq__ is not object.__eq__ and modules.is_own_class(kind))
 
@@ -123,7 +123,11 @@ def _attributes(value: Any) -> dict[str, Any]:
 
 
 def _scalars(value: Any) -> dict[str, Any]:
-    return {name: part for name, part in _attributes(value).items() if isinstance(part, (*_SCALARS, os.PathLike))}
+    return {
+        name: part
+        for name, part in _attributes(value).items()
+        if isinstance(part, (str, bytes, int, float, type(None), os.PathLike))
+    }
 
 
 def is_immutable(args: tuple[Any, ...], kwargs: dict[str, Any]) -> bool:

@@ -180,6 +180,7 @@ class Run(Generic[R]):
         """
         if key is not None and not (isinstance(key, str) and key):
             raise YRValueError(errors.INVALID, message=f"the key of an event is text, and not empty: {key!r:.60}")
+        _idempotency.note_change()
         key = key or _idempotency.next_key("send", self.id, event, value)
         data, shown = values.dumps(value, f"event {event}", _MAX_EVENT), likeness.show(value)
         of_key = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # a home of 7e3a5e4 knows no keys

@@ -162,7 +162,7 @@ class Sequencer:
             with steps.lock:
                 steps.journal.stamp(record)
             steps.note(record)
-            return
+            return None
         while True:
             try:
                 return await self._park(self._replays, record)

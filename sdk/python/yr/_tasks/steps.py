@@ -113,6 +113,13 @@ class _Step:
             return None
         return float(min(self.backoff * 2**tries, max(self.backoff, _MAX_BACKOFF)))
 
+    def _replay(self, call: Call) -> Any:
+        try:
+            return call.replay()
+        except self.no_retry as e:
+            call.steps.fatal.append(e)
+            raise
+
     def run(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         if not (branch := branches.outside_steps()):
             return (attempts.host.substitute(self.function) if attempts.host else self.function)(*args, **kwargs)
@@ -120,7 +127,7 @@ class _Step:
             call.decide()
             call.inherit()
             if call.replayed:
-                return call.replay()
+                return self._replay(call)
             execution = _Execution(self, call, args, kwargs)
             try:
                 value = self._try(call, execution.function)
@@ -149,7 +156,7 @@ class _Step:
             await order.enter(call)
             call.inherit()
             if call.replayed:
-                return call.replay()
+                return self._replay(call)
             execution = _Execution(self, call, args, kwargs)
             try:
                 value = await self._try_async(call, execution.function)
@@ -201,8 +208,8 @@ class _Execution:
         after, closable = likeness.examine(self._given, self._call.attempt._begun)
         if (before.exact, before.data) != (after.exact, after.data):
             record.hazard = (
-                f"ChangedArgument: step {record.name} has changed its argument, and a replay does not: {record.call[:300]}."
-                " Return the new value from the step."
+                f"ChangedArgument: step {record.name} has changed its argument, and a replay does not:"
+                f" {record.call[:300]}. Return the new value from the step."
             )
         return closable
 

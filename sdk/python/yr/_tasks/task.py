@@ -78,6 +78,7 @@ class Task(Generic[P, R]):
 
     def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Start it, and return when that is on disk."""
+        _idempotency.note_change()
         if "key" not in self._options and (key := _idempotency.next_key("start", self._origin.name, args, kwargs)):
             return self.options(key=key).start(*args, **kwargs)
         inputs = self._inputs()
@@ -170,7 +171,7 @@ class Task(Generic[P, R]):
 
 def _revive(start: Call) -> None:
     """Retry the children whose end has ended the last attempt."""
-    for child in start.record.revive:
+    for child in () if start.steps.dry_run else start.record.revive:
         with contextlib.suppress(errors.TaskError):  # it has succeeded, or somebody else has retried it
             Run(child).retry()
     if start.record.revive:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import sys
 from typing import TYPE_CHECKING, Any
 
@@ -31,7 +32,7 @@ class Transactions:
                 record.transaction = OPEN
                 self._open.setdefault(id(connection), (connection, []))[1].append(record)
                 if _is_sqlite(connection):
-                    connection.set_trace_callback(lambda sql, key=id(connection): self._trace(key, sql))
+                    connection.set_trace_callback(functools.partial(self._trace, id(connection)))
 
     def _trace(self, key: int, sql: str) -> None:
         if sql.lstrip()[:6].upper().startswith(("COMMIT", "END")):

@@ -13,10 +13,11 @@ from . import attempt as attempts, errors, faults, modules
 from .attempt import Attempt
 
 # These describe a shell, a terminal or a machine, and say nothing about the program's settings.
-_OF_THE_SESSION = frozenset(
-    "_ COLORTERM COLUMNS DISPLAY EDITOR FORCE_COLOR HOME HOSTNAME LANG LANGUAGE LINES LOGNAME LS_COLORS MAIL NO_COLOR"
-    " OLDPWD PAGER PATH PS1 PWD SHELL SHLVL TERM TMPDIR TMUX USER VIRTUAL_ENV".split()
-)
+_OF_THE_SESSION = {
+    *("_", "COLORTERM", "COLUMNS", "DISPLAY", "EDITOR", "FORCE_COLOR", "HOME", "HOSTNAME", "LANG", "LANGUAGE", "LINES"),
+    *("LOGNAME", "LS_COLORS", "MAIL", "NO_COLOR", "OLDPWD", "PAGER", "PATH", "PS1", "PWD", "SHELL", "SHLVL", "TERM"),
+    *("TMPDIR", "TMUX", "USER", "VIRTUAL_ENV"),
+}
 _PREFIXES_OF_THE_SESSION = ("YR_", "PYTHON", "PYTEST_", "LC_", "SSH_", "XDG_", "TERM_", "CONDA_", "DBUS_")
 
 _absent: set[str] = set()  # in a worker: the program had them

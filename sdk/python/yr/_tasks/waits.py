@@ -171,7 +171,7 @@ class Wait:
         busy = steps.running or attempt._stop or branches.has_threads(attempt)
         if busy or not self.host.is_worth_sleeping(left) or not all(wait.suspends for wait in waits):
             return False
-        sleep = {"seconds": max(left, 1e-6) if left < math.inf else 0, "events": [], "tasks": []}
+        sleep: dict[str, Any] = {"seconds": max(left, 1e-6) if left < math.inf else 0, "events": [], "tasks": []}
         for wait in waits:
             wait._note_waiting()
             wait.describe(sleep)

@@ -154,10 +154,13 @@ class Call:
                 f"actors wait for each other in a circle: {circle}; {self.action} did not run. Use actors.tell for it"
             )
             raise _node.ActorError(_node.USAGE, message=text)
-        if running is not None and not key:
+        if not key and _idempotency.is_active():
             key = _idempotency.next_key(self.address, self.action, self.payload and json.loads(self.payload.data))
         name, shown = f"{self.address[0]}.{self.action}", (self.address[1], self.payload)
-        return Reply(*_as_step(name, shown, key, lambda key: (reply := self._ask(key), reply.changed)))
+        answer = Reply(*_as_step(name, shown, key, lambda key: (reply := self._ask(key), reply.changed)))
+        if answer.changed:
+            _idempotency.note_change()
+        return answer
 
     def _ask(self, key: str | None) -> Reply:
         body = None if self.payload is None else self.payload.body()

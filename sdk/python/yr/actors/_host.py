@@ -109,9 +109,10 @@ class Host:
         try:
             actor = of.cls()
             actor._address, actor.state = turn.address, of.load(Encoded(state, state_notes))
-            with _idempotency.scope(message and f"{system}/{name} {message}"):
+            with _idempotency.Scope(message and f"{system}/{name} {message}") as scope:
                 result = of.call(actor, action, Encoded(payload, payload_notes), whole)
-            return {**of.encode(action, result, actor.state), "checkpoint": actor._checkpoint, "effects": turn.effects}
+            outcome = {"checkpoint": actor._checkpoint, "effects": turn.effects, "changed": scope.changed}
+            return {**of.encode(action, result, actor.state), **outcome}
         except _Failure as e:
             code, text = e.args
         except (Exception, SystemExit) as e:

@@ -135,7 +135,8 @@ class Actors:
         self._states[to] = Encoded(**outcome["state"])
         for effect in outcome["effects"]:
             self._apply(effect)
-        answer = _noted(Encoded(**outcome["result"]), bool(outcome["effects"]) or self._states[to] != state)
+        changed = outcome["changed"] or bool(outcome["effects"]) or self._states[to] != state
+        answer = _noted(Encoded(**outcome["result"]), changed)
         if message.key and answer["changed"]:
             self._receipts[to, message.key] = answer
         return answer
@@ -172,9 +173,12 @@ class Actors:
 
     def _store(self, message: _Message, delay: float) -> None:
         message.id, queue = next(self._ids), self._queues[message.to]
-        self._scheduler.at(
-            self._scheduler.now + delay, lambda: self._queues.get(message.to) is queue and self._enqueue(message)
-        )
+
+        def arrive() -> None:
+            if self._queues.get(message.to) is queue:  # or the actor was deleted
+                self._enqueue(message)
+
+        self._scheduler.at(self._scheduler.now + delay, arrive)
 
     def _enqueue(self, message: _Message) -> None:
         queue = self._queues[message.to]

@@ -10,7 +10,6 @@ import pathlib
 import pickle
 import signal
 import threading
-from collections.abc import Iterator
 from typing import Any
 
 from yr import _python_version
@@ -19,6 +18,7 @@ from yr._tasks.attempt import Attempt
 from yr.sandbox import _guard
 
 _STOP = signal.SIGRTMIN + 5  # one that programs leave alone
+_NOT_EXPOSED = contextlib.nullcontext()
 
 
 class Runner:
@@ -34,6 +34,7 @@ class Runner:
         if isinstance(self.function, execution.WithOptions):
             self.function, self._no_retry = self.function.function, self.function.no_retry
         self._exposed: Attempt | None = None  # in which the signal may raise now
+        self._thread = threading.main_thread().ident or 0
         signal.signal(_STOP, self._raise)
 
     def run(self, attempt: Attempt) -> dict[str, Any]:
@@ -59,25 +60,29 @@ class Runner:
 
     def stop(self) -> None:
         """Look whether the attempt must stop; from any thread."""
-        signal.pthread_kill(threading.main_thread().ident or 0, _STOP)
+        signal.pthread_kill(self._thread, _STOP)
 
-    @contextlib.contextmanager
-    def undisturbed(self) -> Iterator[None]:
-        """Have an order to stop wait until the end of the block."""
-        if threading.current_thread() is not threading.main_thread():
-            yield
-            return
-        attempt, self._exposed = self._exposed, None
-        try:
-            yield
-        finally:
-            self._exposed = attempt
-        self._raise()
+    def undisturbed(self) -> contextlib.AbstractContextManager[None]:
+        """hot: have an order to stop wait until the end of a block."""
+        return _Undisturbed(self) if self._exposed and threading.get_ident() == self._thread else _NOT_EXPOSED
 
     def _raise(self, *_: object) -> None:
         attempt = self._exposed
         if attempt and attempt._stop and not attempt._waking and (error := execution.interrupt(attempt)):
             raise error
+
+
+class _Undisturbed:
+    def __init__(self, runner: Runner) -> None:
+        self._runner, self._attempt = runner, runner._exposed
+
+    def __enter__(self) -> None:
+        self._runner._exposed = None
+
+    def __exit__(self, raised: object, *_: object) -> None:
+        self._runner._exposed = self._attempt
+        if raised is None:
+            self._runner._raise()
 
 
 def _end_leftovers(attempt: Attempt) -> bool:
