@@ -189,6 +189,16 @@ def test_which_job_of_a_pool_finished_first_is_recorded():
     assert (start(body).result(), done) == (1, [1])
 
 
+def test_a_task_without_steps_stores_no_timers_or_jobs(sim):
+    async def body():
+        await asyncio.gather(asyncio.sleep(5), asyncio.to_thread(int))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            return sum(job.result() for job in concurrent.futures.as_completed(pool.submit(int, n) for n in range(100)))
+
+    run = start(body)
+    assert (run.result(), sim.steps(run)) == (4950, [])
+
+
 class Declined(Exception):
     def __init__(self, card, *, code):
         super().__init__(f"{card} is declined")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Callable
 from . import attempt as attempts, branches, door, errors, exceptions, faults, likeness, sources, stops, values
 from .attempt import Attempt
 from .branches import Branch
-from .journal import CANCELLED, FAILED, RACE, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
+from .journal import CANCELLED, FAILED, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
 from .transactions import OPEN, ROLLED_BACK, Transactions
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class Steps:
 
     def note(self, record: Record) -> None:
         """Have a record stored with the next news, at the latest before another step runs."""
-        if record.kind == RACE and self._early_races is not None:
+        if record.is_race() and self._early_races is not None:
             self._early_races[record] = None
             return
         self._unsaved = True
@@ -179,10 +179,11 @@ class Call:
         self.attempt = attempt = branch.attempt
         sources.stop_watching(attempt)
         self.steps = steps = steps_of(attempt)
-        steps.note_early_races()
         self.branch, branch.counts = branch, True
         like = likeness.of(given, attempt._begun)
         self.record = Record(function, like, branch.path, keyed, kind=kind, round=steps.round, call=shown)
+        if not self.record.is_race():
+            steps.note_early_races()
         self.replayed = self.runs = self.is_new = False
         self.moves = kind != VALUE  # it may take the record of another branch
         self.find_own: Callable[[Record], Record | None] = steps.journal.own

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import concurrent.futures as futures
+import contextlib
 import functools
+import queue
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future, _base
-from typing import Any
+from typing import Any, Callable
 
 from . import branches
 from .branches import Branch
-from .calls import Call
-from .journal import VALUE
+from .calls import Call, steps_of
+from .journal import FUTURES, VALUE
 
 _wait = futures.wait
 
@@ -33,28 +35,30 @@ def _paths(branch: Branch, jobs: Iterable[Future[Any]]) -> dict[str, Future[Any]
     return None if branch.in_step() or None in paths or len(paths) != len(jobs) else paths  # type: ignore[return-value]
 
 
-def _finished(branch: Branch, jobs: dict[str, Future[Any]], timeout: float | None, when: str) -> list[str]:
-    """Wait as ``futures.wait`` does, and return the paths of the finished jobs. A replay gets the same."""
-    attempt, call = branch.attempt, None
+def _finished(branch: Branch, jobs: dict[str, Future[Any]], wait: Callable[[], list[str]]) -> list[str]:
+    """Return the paths of the jobs that ``wait`` has seen finished. A replay gets the same."""
     label = branch.label(None, "futures ")
-    if attempt._resumed:
-        call = Call(branch, "futures", label, "futures.wait()", keyed=True, kind=VALUE)
-        call.decide()
-        if call.replayed:
-            paths: list[str] = call.replay()
-            if all(path in jobs for path in paths):  # or a retry has submitted other jobs
-                _wait([jobs[path] for path in paths])
-                return paths
-            call = None
-    done = _wait(jobs.values(), timeout, when).done
-    paths = [path for path, job in jobs.items() if job in done]
-    if attempt._steps and not attempt._resumed:  # a task without steps has nothing to replay
-        call = Call(branch, "futures", label, "futures.wait()", keyed=True, kind=VALUE)
-        call.decide()
-    if call:
-        call.record.read = True
-        call.observe(paths)
+    if not steps_of(branch.attempt).takes_races():
+        return wait()
+    call = Call(branch, FUTURES, label, "futures.wait()", keyed=True, kind=VALUE)
+    call.decide()
+    if call.replayed:
+        paths: list[str] = call.replay()
+        if not all(path in jobs for path in paths):  # a retry has submitted other jobs
+            return wait()
+        _wait([jobs[path] for path in paths])
+        return paths
+    call.record.read = True
+    paths = wait()
+    call.observe(paths)
     return paths
+
+
+def _waited(branch: Branch, jobs: dict[str, Future[Any]], timeout: float | None, when: str) -> list[str]:
+    def wait() -> list[str]:
+        return [vars(job)["_yr_branch"] for job in _wait(jobs.values(), timeout, when).done]
+
+    return _finished(branch, jobs, wait)
 
 
 def _recorded_wait(
@@ -64,7 +68,7 @@ def _recorded_wait(
     jobs = _paths(branch, fs)
     if not jobs or (timeout is None and return_when == futures.ALL_COMPLETED):
         return wait(fs, timeout, return_when)
-    done = {jobs[path] for path in _finished(branch, jobs, timeout, return_when)}
+    done = {jobs[path] for path in _waited(branch, jobs, timeout, return_when)}
     return _base.DoneAndNotDoneFutures(done, set(fs) - done)
 
 
@@ -76,9 +80,21 @@ def _recorded_as_completed(branch: Branch, as_completed: Any, fs: Any, timeout: 
 
 def _in_recorded_order(branch: Branch, jobs: dict[str, Future[Any]], timeout: float | None) -> Iterator[Future[Any]]:
     deadline = None if timeout is None else time.monotonic() + timeout
+    ended: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
+    for job in jobs.values():
+        job.add_done_callback(ended.put)
+
+    def wait() -> list[str]:
+        paths: list[str] = []
+        with contextlib.suppress(queue.Empty):
+            while not (paths and ended.empty()):
+                left = None if deadline is None else max(0.0, deadline - time.monotonic())
+                if (path := vars(ended.get(timeout=left))["_yr_branch"]) in jobs:  # or a replay has yielded it
+                    paths.append(path)
+        return paths
+
     while jobs:
-        left = None if deadline is None else max(0.0, deadline - time.monotonic())
-        if not (paths := _finished(branch, jobs, left, futures.FIRST_COMPLETED)):
+        if not (paths := _finished(branch, jobs, wait)):
             raise futures.TimeoutError(f"{len(jobs)} futures are unfinished")
         yield from map(jobs.pop, paths)
 
@@ -86,6 +102,6 @@ def _in_recorded_order(branch: Branch, jobs: dict[str, Future[Any]], timeout: fl
 def _recorded_result(branch: Branch, result: Any, job: Future[Any], timeout: float | None = None) -> Any:
     if timeout is None or not (jobs := _paths(branch, [job])):
         return result(job, timeout)
-    if not _finished(branch, jobs, timeout, futures.ALL_COMPLETED):
+    if not _waited(branch, jobs, timeout, futures.ALL_COMPLETED):
         raise futures.TimeoutError
     return result(job)

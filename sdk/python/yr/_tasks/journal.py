@@ -19,6 +19,7 @@ STEP = "step"  # may have an effect
 WAIT = "wait"
 VALUE = "value"  # something that the task has looked at, such as the clock
 RACE = "race"  # the moment at which a timer or a thread came between other decisions
+FUTURES = "futures"  # the function of a value that says which jobs of a thread pool had finished
 
 _SHOWN = ("name", "order", "attempt", "call", "outcome", "result", "again", "value")
 # A worker of 7e3a5e4 refuses a mark with other fields than these. It keeps the end of `span`, so the rest goes there.
@@ -90,6 +91,10 @@ class Record:
     def has_effect(self) -> bool:
         """Say whether it is a step that has succeeded and may have changed something."""
         return self.kind == STEP and self.outcome == SUCCEEDED and not self.read
+
+    def is_race(self) -> bool:
+        """Say whether it only orders timers or jobs, which matters once the task has other records."""
+        return self.kind == RACE or (self.kind == VALUE and self.function == FUTURES)
 
     def position(self) -> int:
         """Its place in the history."""
