@@ -58,7 +58,10 @@ func (a *Actors) watchForCircle(r *request) (_ <-chan error, stop func()) {
 
 // waitingCalls returns the paths of the calls that wait. What cannot be read now is read at the next renewal.
 func (a *Actors) waitingCalls() (paths [][]string) {
-	for page := range a.store.pages(waitsPrefix, "") {
+	for page, err := range a.store.pages(waitsPrefix, "") {
+		if err != nil {
+			break
+		}
 		for _, r := range page.Records {
 			var path []string
 			if json.Unmarshal(r.Value, &path) == nil {
