@@ -2,14 +2,11 @@ package daemon
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
+	"sync"
 	"time"
 
 	"yr/agent"
@@ -17,10 +14,10 @@ import (
 	"yr/master/client"
 	"yr/pkg/certs"
 	"yr/pkg/config"
+	"yr/pkg/datadir"
 	"yr/pkg/durable"
 	"yr/pkg/peer"
 	"yr/pkg/secrets"
-	"yr/pkg/session"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
@@ -44,7 +41,13 @@ func (d *Daemon) openPeers(ctx context.Context, logs *telemetry.Logs) error {
 		}
 		o.TLS = live
 	}
+	if !d.plan.Master && d.elected == nil {
+		o.AdoptCluster = d.adoptCluster
+	}
 	d.peers = peer.New(o)
+	if d.elected == nil {
+		d.peers.SetCluster(d.membership().Cluster)
+	}
 	return d.open(ctx, "peers", d.peers)
 }
 
@@ -64,15 +67,19 @@ func (s source) Open(request []byte) (*os.File, int64, int64, func(), error) {
 // join makes this node a member of the cluster: its own, if it is the only master.
 func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	p, s := d.plan, &d.plan.Settings
-	identity, err := identityOf(s.DataDir)
-	if err != nil {
-		return err
+	timeout := s.StartTimeout
+	if s.Data != nil && !p.Master {
+		timeout = 0 // `dscli start` has a short timeout of its own
+	}
+	addresses := d.masterAddresses()
+	if p.Master { // the first master's command line names no other
+		addresses = append(addresses[:1], d.otherMasters()...)
 	}
 	d.client = client.New(client.Options{
-		Masters: d.masterAddresses(),
-		Dial:    func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "rpc") },
+		Masters: addresses, JoinTimeout: timeout,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "rpc") },
 		Machine: master.Machine{
-			ID: s.NodeID, Identity: identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,
+			ID: s.NodeID, Identity: d.identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,
 			Capacity: s.Resources, Labels: s.Labels, Started: d.born,
 		},
 		Load: d.load,
@@ -128,7 +135,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		return err
 	}
 	encrypting := secrets.New(secrets.Options{
-		Records: records, Node: s.NodeID, Nodes: d.client.Nodes, Token: s.Token, KeyFile: filepath.Join(s.DataDir, "secrets.key"),
+		Records: records, Node: s.NodeID, Nodes: d.client.Nodes, Token: s.Token, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
 		Master: p.Master, Discard: os.Getenv(secrets.DiscardVariable) == "1", Log: logs.For("function_master"),
 	})
 	d.records = encrypting
@@ -177,7 +184,29 @@ const (
 // member opens and closes the place in the cluster: a node that goes says so.
 type member struct{ d *Daemon }
 
-func (m member) Open(ctx context.Context) error { return m.d.client.Open(ctx) }
+func (m member) Open(ctx context.Context) error {
+	d := m.d
+	d.waitingFor.Store(new(func() string {
+		states, anyAnswers := d.client.MasterStates()
+		if anyAnswers {
+			return "a majority of the masters (" + states + "); " + yr.RecoveryAdvice
+		}
+		return "a master (" + states + ")"
+	}))
+	defer d.waitingFor.Store(nil)
+	if !d.plan.Master {
+		joining, cancel := context.WithCancel(ctx)
+		var probing sync.WaitGroup
+		defer probing.Wait()
+		defer cancel()
+		probing.Go(func() {
+			for ; joining.Err() == nil; pause(joining, probeTimeout) {
+				d.leaveReplacedCluster(joining)
+			}
+		})
+	}
+	return d.unlessFailed(ctx, d.client.Open)
+}
 
 func (m member) Close(ctx context.Context) error {
 	if m.d.client.Joined() {
@@ -233,26 +262,6 @@ func (d *Daemon) masterAddresses() []string {
 
 // leaveTimeout bounds saying goodbye to the leader.
 const leaveTimeout = 2 * time.Second
-
-// identityMark begins the identity of a data directory that was made since clusters have areas of their own on the second level.
-const identityMark = "v2-"
-
-// identityOf tells this data directory from any other, so that a restarted daemon
-// gets its place back and a second one with the same node id does not.
-func identityOf(dataDir string) (string, error) {
-	path := filepath.Join(dataDir, "identity")
-	text, err := os.ReadFile(path)
-	if err == nil && len(strings.TrimSpace(string(text))) > 0 {
-		return strings.TrimSpace(string(text)), nil
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", yr.Wrap("read the node's identity", yr.DiskFailed, err)
-	}
-	var raw [16]byte
-	_, _ = rand.Read(raw[:]) // crypto/rand.Read never fails on Linux
-	identity := identityMark + hex.EncodeToString(raw[:])
-	return identity, session.WriteAtomic(path, []byte(identity+"\n"), 0o600)
-}
 
 // certificatesOf are the files with which masters' etcds prove themselves to each
 // other: configured ones, or made from the cluster's token.

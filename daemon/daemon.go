@@ -22,8 +22,10 @@ import (
 	deviceobjects "yr/agent/devices"
 	"yr/gateway"
 	"yr/gateway/api"
+	"yr/master/backup"
 	"yr/master/client"
 	"yr/pkg/config"
+	"yr/pkg/datadir"
 	"yr/pkg/devices"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
@@ -44,6 +46,8 @@ import (
 type Options struct {
 	Plan *session.Plan
 	Host Host
+	// Notify is told, during Open, what the start waits for. It may be nil.
+	Notify func(notice string)
 }
 
 // Daemon is one node. Its parts are set by Open and closed in reverse order.
@@ -52,6 +56,13 @@ type Daemon struct {
 	host  Host
 	child Parent // of host
 	born  time.Time
+
+	identity string                             // of the data directory
+	stored   atomic.Pointer[datadir.Membership] // as it is in the data directory
+	storing  sync.Mutex                         // held while it is changed
+
+	notify     func(notice string)
+	waitingFor atomic.Pointer[func() string]
 
 	warnings []string
 	timing   []session.Step
@@ -67,7 +78,8 @@ type Daemon struct {
 	second    *secondlevel.Configured
 	owner     *ownership.Member // nil: this node has no workloads
 	workers   *pool.Workers
-	jobs      *jobs.Jobs // nil: this node takes none
+	jobs      *jobs.Jobs       // nil: this node takes none
+	backups   *backup.Schedule // nil: this node takes none
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
 	file      *session.File
@@ -93,11 +105,15 @@ func New(o Options) *Daemon {
 	if o.Host.WallClock == nil {
 		o.Host.WallClock = time.Now
 	}
-	return &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
+	if o.Notify == nil {
+		o.Notify = func(string) {}
+	}
+	return &Daemon{plan: o.Plan, host: o.Host, notify: o.Notify, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
 }
 
 // Open opens every part. On error, and on ctx's end, what was opened stays for shut.
-func (d *Daemon) Open(ctx context.Context) error {
+func (d *Daemon) Open(ctx context.Context) (err error) {
+	defer func() { err = d.planRepair(err) }()
 	p, s := d.plan, &d.plan.Settings
 	d.step("daemon process")
 
@@ -121,6 +137,11 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err := d.openTraces(ctx, logs); err != nil {
 		return err
 	}
+
+	if err := d.loadMembership(ctx); err != nil {
+		return err
+	}
+	defer d.sendNotices()()
 
 	// Sockets first: whoever connects while the rest opens waits in the backlog.
 	d.holdDirectories()
@@ -161,6 +182,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 	if err := d.join(ctx, logs); err != nil {
 		return err
 	}
+	d.rememberSelf()
 	if err := d.endEarlierHandover(ctx); err != nil {
 		return err
 	}
@@ -214,7 +236,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 	d.agent = agent.New(agent.Options{
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
-		StreamDir: filepath.Join(s.DataDir, "streams"),
+		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir),
 		Store:     objects, Disk: disk, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
@@ -246,6 +268,10 @@ func (d *Daemon) Open(ctx context.Context) error {
 	}
 	d.step("agent")
 
+	if err := d.scheduleBackups(); err != nil {
+		return err
+	}
+
 	// The front doors.
 	served := d.newServices(logs, registered)
 	virtual, err := d.newActors(logs, seat)
@@ -275,7 +301,7 @@ func (d *Daemon) Open(ctx context.Context) error {
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
 		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer,
-		Metrics: prometheus.Gatherers{d.healthMetrics(), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
+		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backupMetrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
 		Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
@@ -292,7 +318,9 @@ func (d *Daemon) Open(ctx context.Context) error {
 		}
 	}
 	if d.masters != nil {
-		d.awaitVote(ctx)
+		if err := d.unlessFailed(ctx, d.awaitVote); err != nil {
+			return err
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err

@@ -1,6 +1,8 @@
 package keys
 
 import (
+	"bytes"
+
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -37,17 +39,43 @@ func (n *Node) release(object yr.ID, key []byte) {
 	}
 }
 
+// releaseReplaced is release for an object that a write has just replaced. It waits until the replica has the write:
+// if this home died before that, the key would still be bound to the object.
+//
+// hot: every write.
+func (n *Node) releaseReplaced(at yr.Slot, object yr.ID, key []byte) {
+	s := &n.slots[at]
+	if !inMemory(object) || s.copying != copyWaiting {
+		n.release(object, key)
+		return
+	}
+	request, name := n.promise, bytes.Clone(key)
+	n.promise = promises{}
+	n.promise.owe(s)
+	n.whenKnown(func(replicated bool) {
+		if replicated { // otherwise the object's node finds out by itself
+			n.release(object, name)
+		}
+	})
+	n.promise = request
+}
+
 // letGo takes a DROP frame.
 func (n *Node) letGo(items []byte) {
 	for len(items) > 0 {
 		var i wire.KeyItem
 		items = next(items, &i)
-		at := yr.SlotOf("", i.Key)
-		if r, ok := n.table.Get(at, i.Key); ok && r.Object == i.Object && n.slots[at].role == roleNone {
-			n.table.Delete(at, i.Key)
-		}
-		n.drop(i.Object)
+		n.Unbound(i.Key, i.Object)
 	}
+}
+
+// Unbound drops an object of this node that its key, an internal name, is no longer bound to.
+func (n *Node) Unbound(key []byte, object yr.ID) {
+	at := yr.SlotOf("", key)
+	if r, ok := n.table.Get(at, key); ok && r.Object == object && n.slots[at].role == roleNone {
+		n.table.Delete(at, key)
+	}
+	n.drop(object)
 }
 
 // clear forgets the records of a slot but those of objects that this node keeps.

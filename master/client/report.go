@@ -4,6 +4,7 @@ package client
 // after Open; the time of an acknowledgement is when the report was *asked*.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -20,11 +21,7 @@ var errFenced = yr.E("report", yr.Communication, "the leader has declared this n
 
 // join registers the node, for Open.
 func (c *Client) join(ctx context.Context) error {
-	timeout := openPatience
-	if c.options.Machine.Master {
-		timeout = masterJoinTimeout
-	}
-	try, cancel := context.WithTimeout(ctx, timeout)
+	try, cancel := context.WithTimeout(ctx, cmp.Or(c.options.JoinTimeout, openPatience))
 	defer cancel()
 	refused := make(chan error, 1)
 	go func() { // a wrong token shows only in how connections fail
@@ -38,6 +35,10 @@ func (c *Client) join(ctx context.Context) error {
 		}
 	}()
 	_, err := c.register(try)
+	// A master with a new disk may be back before its former self is declared dead.
+	for until := time.Now().Add(master.Silence + 2*time.Second); c.options.Machine.Master && yr.CodeOf(err) == yr.AlreadyRunning && time.Now().Before(until) && pause(try, searchLast); {
+		_, err = c.register(try)
+	}
 	cancel()
 	if hopeless := <-refused; err != nil && hopeless != nil {
 		return yr.Wrap("join", yr.CodeOf(hopeless), hopeless)
@@ -49,7 +50,7 @@ func (c *Client) join(ctx context.Context) error {
 		return yr.Wrap("join", yr.Interrupted, err)
 	case yr.CodeOf(err) == yr.Interrupted || yr.CodeOf(err) == yr.Communication:
 		return yr.E("join", yr.InitConnection,
-			"no master could be joined: %s; check that a master runs there, that its port is open, and that both are of the same cluster", c.leaders.state())
+			"no master could be joined: %s; check that a master runs there, that its port is open, and that both are of the same cluster%s", c.leaders.state(), c.leaders.advice())
 	}
 	return err
 }

@@ -184,6 +184,11 @@ func (m *Member) Close(ctx context.Context) error {
 	}
 	m.engine.Store(nil)
 	m.end()
+	if m.Err() == nil && (m.options.Fsync || e.plan.several) {
+		if err := writeChecksums(m.options.Dir); err != nil {
+			m.options.Log.Warn().Err(err).Msg("the next start cannot verify the registry's files")
+		}
+	}
 	return nil
 }
 
@@ -201,8 +206,8 @@ func (m *Member) Err() error {
 	}
 }
 
-// several reports whether this member is, or starts as, one of several.
-func (m *Member) several() bool {
+// Several reports whether this member is, or starts as, one of several.
+func (m *Member) Several() bool {
 	e := m.engine.Load()
 	return e != nil && e.plan.several
 }

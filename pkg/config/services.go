@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -55,7 +55,7 @@ const (
 
 // ReadServices reads a services file. ignored names what it says and has no meaning here.
 func ReadServices(path string) (functions []yr.Function, ignored []string, err error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, nil, yr.E("read services", yr.ParamInvalid, "%v", err)
 	}
@@ -71,6 +71,10 @@ func ReadServices(path string) (functions []yr.Function, ignored []string, err e
 		for name, f := range s.Functions {
 			if err := f.check(name); err != nil {
 				return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: function %s of service %s: %v", path, name, s.Service, err)
+			}
+			if earlier := slices.IndexFunc(functions, func(f yr.Function) bool { return f.URN == urn(name) }); earlier >= 0 {
+				functions = slices.Delete(functions, earlier, earlier+1)
+				ignored = append(ignored, s.Service+"."+name+" twice; the later definition replaces the earlier one")
 			}
 			var service yr.Service
 			if kind == yr.KindService {

@@ -218,7 +218,7 @@ func (g *Group) checkLogFollowsSnapshot() error {
 	switch {
 	case first > covered+1:
 		return disk.Damaged(g.snapshots.dir, "no snapshot has the entries %d to %d, which precede the log", covered+1, first-1)
-	case term == 0 && g.fsm.m.meta.index > 0:
+	case term == 0 && g.fsm.m.meta.index > 0 && !isUnpacked(g.options.Dir):
 		return disk.Damaged(g.log.dir, "it is empty, although the tables have applied entries")
 	}
 	return nil
@@ -255,7 +255,7 @@ func (g *Group) startRaft() error {
 	config.NoSnapshotRestoreOnStart = true // the tables are durable themselves
 	config.NoLegacyTelemetry = true
 
-	g.streams = newStreams(o, g.blobs, func() uint64 { return g.fsm.m.index.Load() })
+	g.streams = newStreams(o, g.blobs, g.progress)
 	g.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: g.streams, MaxPool: 3, Timeout: max(2*time.Second, 4*o.Heartbeat), Logger: config.Logger,
 		// No pipelining: when Raft 1.8 gives a pipeline up while it is full, its sender

@@ -155,6 +155,9 @@ func (d Dir) Logs() string {
 // DaemonLog is the log of the parent and of whatever the daemon prints.
 func (d Dir) DaemonLog() string { return filepath.Join(d.Logs(), "yr_daemon.log") }
 
+// NoHandover is a file that tells the daemon to stop without giving its keys to other nodes.
+func (d Dir) NoHandover() string { return filepath.Join(d.Logs(), "no_handover") }
+
 // StopWarning is a file that the daemon writes if its stop has lost something, for `yr stop` to print.
 func (d Dir) StopWarning() string { return filepath.Join(d.Logs(), "stop_warning.txt") }
 
@@ -167,8 +170,7 @@ func (d Dir) Plan() string { return filepath.Join(d.Run(), "plan.json") }
 // TemporaryData is the data directory of a temporary cluster.
 func (d Dir) TemporaryData() string { return filepath.Join(d.Path, "data") }
 
-// RestoreFile is where `yr restore` leaves a backup in a data directory that has
-// nothing else yet. The first start of a master there begins from it, and removes it.
+// RestoreFile is where `yr restore` of the released versions left a backup for the next start.
 func RestoreFile(dataDir string) string { return filepath.Join(dataDir, "restore.backup") }
 
 // Workers is the directory of the files that describe live workers.

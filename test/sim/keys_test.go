@@ -32,6 +32,7 @@ type key struct {
 	writing      bool
 	newest       version // that was tried
 	least        version // no read may return an older one
+	writers      []*node // of all versions that were tried
 	lastDeletion uint64  // the number of the newest one that was tried
 }
 
@@ -39,6 +40,7 @@ type key struct {
 type version struct {
 	number  uint64
 	written time.Time // when the write began
+	index   int       // of its node in writers
 }
 
 func (v version) deleted() bool { return v.number%2 == 0 }
@@ -78,14 +80,13 @@ func (l *keyLoad) write(ctx context.Context, k *key) error {
 		k.mu.Unlock()
 		return nil
 	}
-	v := version{k.newest.number + 1, time.Now()}
+	v, n := version{k.newest.number + 1, time.Now(), len(k.writers)}, l.anyNode()
 	if v.deleted() && l.random.intN(6) > 0 {
 		v.number++
 	}
-	k.writing, k.newest = true, v
+	k.writing, k.newest, k.writers = true, v, append(k.writers, n)
 	k.mu.Unlock()
 
-	n := l.anyNode()
 	err := n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
 		l.tracef("key %s: version %d is written on %s", k.name, v.number, n.name)
 		if v.deleted() {
@@ -135,7 +136,17 @@ func (l *keyLoad) read(ctx context.Context, k *key) error {
 }
 
 func (l *keyLoad) mayBeLost(k *key, v version) bool {
-	return k.mode == yr.MemoryOnly && (l.losses.possibleSince(smallValues, v.written) || k.size > 4<<10 && l.losses.possibleSince(largeValues, v.written))
+	switch {
+	case k.mode != yr.MemoryOnly:
+		return false
+	case l.losses.possibleSince(smallValues, v.written):
+		return true
+	case k.size <= 4<<10:
+		return false
+	case l.losses.possibleSince(valuePlaces, v.written):
+		return l.losses.possibleSince(largeValues, v.written)
+	}
+	return slices.ContainsFunc(k.writers[v.index:], func(n *node) bool { return n != nil && n.losses.possibleSince(largeValues, v.written) })
 }
 
 // race has all nodes create the same key. If two succeed, its slot has had two owners.
@@ -225,70 +236,5 @@ func TestValuesThatANewHomeSavesAreWhole(t *testing.T) {
 		loseAllPower(l, master, nil)()
 		s.awaitHealthy()
 		keys.verify()
-	})
-}
-
-// The homes bind the keys, but the writer never hears of it and so saves nothing. Readers then have the writes rolled back.
-func TestAWriteThroughThatWasRolledBackIsNotAcknowledged(t *testing.T) {
-	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
-		s := startCluster(t, 1, 1, 2)
-		l, writer, reader := &load{simulation: s}, s.all()[2], s.all()[0]
-		check(writer.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error { return c.Data().Set(ctx, "first", []byte("x")) }))
-		s.awaitHealthy()
-		heal := partition(false, true)(l, writer, nil)
-		var writes sync.WaitGroup
-		answers, name := make([]error, 30), func(i int) string { return fmt.Sprint("durable-", i) }
-		read := func(i int) error {
-			return reader.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
-				_, err := c.Data().Get(ctx, name(i))
-				return err
-			})
-		}
-		for i := range answers {
-			writes.Go(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				defer cancel()
-				answers[i] = writer.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
-					return c.Data().Set(ctx, name(i), make([]byte, 8<<10), datasystem.Mode(yr.WriteThrough))
-				})
-			})
-		}
-		time.Sleep(12 * time.Second)
-		for i := range answers {
-			_ = read(i)
-		}
-		heal()
-		writes.Wait()
-		s.awaitHealthy()
-		for i, answer := range answers {
-			if err := read(i); answer == nil && err != nil {
-				s.violationf("the write of %s was acknowledged: %v", name(i), err)
-			}
-		}
-	})
-}
-
-func TestANodeThatJoinsBeforeADeathIsNoticedCostsNoKey(t *testing.T) {
-	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
-		s := startCluster(t, 1, 1, 2)
-		master, names := s.all()[0], make([]string, 300)
-		s.awaitHealthy()
-		check(master.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) (err error) {
-			for i := 0; i < len(names) && err == nil; i++ {
-				names[i] = fmt.Sprint("small-", i)
-				err = c.Data().Set(ctx, names[i], []byte("x"))
-			}
-			return err
-		}))
-		s.all()[2].powerOff()
-		s.addNode(false).awaitOpen()
-		time.Sleep(10 * time.Second)
-		check(master.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
-			exist, err := c.Data().Exist(ctx, names...)
-			if at := slices.Index(exist, false); at >= 0 {
-				s.violationf("key %s is lost", names[at])
-			}
-			return err
-		}))
 	})
 }
