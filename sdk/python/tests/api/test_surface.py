@@ -26,6 +26,7 @@ NAMES = """
 - tasks                         module
 - task                          function
 - step                          function  function=None
+- testing                       module
 # Objects
   put                           function  obj, create_param=CreateParam()
   get                           function  obj_refs, timeout=300, allow_partial=False

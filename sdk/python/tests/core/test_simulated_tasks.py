@@ -156,6 +156,66 @@ def test_a_sleep_does_not_get_the_record_of_another(sim):
     assert sim.now - begun > timedelta(days=30)
 
 
+@yr.step
+async def pay(bank):
+    if bank not in done:  # it is slow the first time
+        done.append(bank)
+        await asyncio.sleep(DAY)
+    return do(f"paid at {bank}")
+
+
+def test_a_step_that_a_timeout_has_cancelled_does_not_run_in_a_replay_or_retry():
+    async def body():
+        try:
+            await asyncio.wait_for(pay("slow"), 10)
+        except asyncio.TimeoutError:
+            do("fallback")
+        await tasks.sleep(1)
+        assert tasks.current().number == 2
+
+    start(body, retries=1).result()
+    assert done == ["slow", "fallback"]
+
+
+def test_a_timeout_that_has_ended_the_attempt_is_tried_again():
+    async def body():
+        do("before")
+        return await asyncio.wait_for(pay("slow"), 10)
+
+    assert (start(body, retries=1).result(), done) == ("paid at slow", ["before", "slow", "paid at slow"])
+
+
+def test_an_event_wins_only_the_race_in_which_it_came(sim):
+    async def body():
+        for period in range(9):  # noqa: B007 - it is the result
+            end, due = asyncio.ensure_future(tasks.wait_for("end")), asyncio.ensure_future(tasks.sleep(DAY))
+            await asyncio.wait([end, due], return_when=asyncio.FIRST_COMPLETED)
+            if not end.cancel():
+                break
+        return period
+
+    run = start(body)
+    sim.skip(3.5 * DAY)
+    run.send("end")
+    assert run.result() == 3
+
+
+def test_a_cancelled_coroutine_tidies_up_and_is_undone(sim):
+    async def body():
+        reserve("seat")
+        try:
+            await asyncio.gather(tasks.wait_for("never"), tasks.sleep(DAY))
+        finally:
+            do("tidy")
+
+    run = start(body)
+    sim.skip(1)
+    run.cancel()
+    with pytest.raises(tasks.Cancelled):
+        run.result()
+    assert done == ["seat", "tidy", "undo SEAT"]
+
+
 def test_a_timed_out_result_stays_timed_out():
     def body():
         slow = yr.task(name="slow")(lambda: tasks.sleep(10)).start()
@@ -187,6 +247,60 @@ def test_which_job_of_a_pool_finished_first_is_recorded():
         return winner
 
     assert (start(body).result(), done) == (1, [1])
+
+
+@pytest.mark.parametrize("how", ["cancel", "shutdown"])
+def test_a_replay_cancels_the_same_jobs_of_a_pool(how):
+    began, may_end = threading.Event(), threading.Event()
+
+    @yr.step
+    def block():
+        began.set()
+        may_end.wait()
+
+    def body():
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            jobs = [pool.submit(do, "first"), pool.submit(block), pool.submit(do, "cancelled")]
+            began.wait()
+            if how == "shutdown":
+                pool.shutdown(wait=False, cancel_futures=True)
+            cancelled = [job.cancel() for job in jobs]
+            may_end.set()
+        for _ in range(5):
+            tasks.sleep(1)
+        return cancelled
+
+    assert (start(body).result(), done) == ([False, False, True], ["first"])
+
+
+def test_a_retry_runs_the_jobs_that_a_failure_has_cancelled():
+    @yr.step
+    def work(number):
+        assert (number, tasks.current().number) != (0, 1)
+        return do(number)
+
+    def body():
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            return list(pool.map(work, range(50)))
+
+    assert start(body, retries=1).result() == sorted(done) == list(range(50))
+
+
+def test_a_cancelled_job_runs_if_the_retry_does_not_cancel_it():
+    def body():
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            may_end = threading.Event()
+            pool.submit(may_end.wait)
+            job = pool.submit(do, "job")
+            if tasks.current().number == 1:
+                job.cancel()
+            may_end.set()
+            do("decided")
+            job.result()
+        tasks.sleep(1)
+
+    start(body, retries=1).result()
+    assert done == ["decided", "job"]
 
 
 def test_a_task_without_steps_stores_no_timers_or_jobs(sim):
@@ -303,6 +417,23 @@ def test_steps_in_a_transaction_that_a_sleep_rolls_back_are_reported(tmp_path):
 
     assert start(body, True).result() == 1
     assert "RolledBack: step" in failure(start(body, False))
+
+
+def test_steps_in_a_transaction_that_a_failure_rolls_back_run_again_if_the_task_is_not_strict(sim, tmp_path):
+    @yr.step
+    def insert(db, number):
+        assert (number, tasks.current().number) != (2, 1)
+        db.execute("insert into t values (?)", (number,))
+
+    def body():
+        with contextlib.closing(sqlite3.connect(tmp_path / "db")) as db, db:
+            db.execute("create table if not exists t (n)")
+            insert(db, 1)
+            insert(db, 2)
+            return db.execute("select * from t").fetchall()
+
+    sim._home._strict = False
+    assert start(body, retries=1).result() == [(1,), (2,)]
 
 
 def test_data_with_a_close_method_is_compared_by_value():

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from .branches import Branch
     from .calls import Steps
     from .host import Worker
+    from .jobs import Withheld
     from .sequencer import Sequencer
 
 host: Worker | None = None  # in a worker of tasks, and under yr.testing
@@ -51,6 +52,7 @@ class Attempt:
         self._resumed = self._waking or self.number > 1  # it may have a journal
         self._orders: list[BaseException] = []  # to stop, that were raised in it
         self._threads: set[Branch] = set()  # that run
+        self._withheld: list[Withheld] = []
         self._sequencers: dict[Any, Sequencer] = {}  # by event loop
 
     def _dumps(self, value: Any, what: str) -> bytes:

@@ -8,7 +8,6 @@ import contextvars
 import functools
 import threading
 from collections.abc import Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, Callable
 
 from . import attempt as attempts
@@ -58,7 +57,7 @@ class Branch:
 _branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("yr_branch", default=None)
 # Not a field of the branch: asyncio.to_thread lends the caller's branch to a thread, and both may then run.
 running_step: contextvars.ContextVar[Call | None] = contextvars.ContextVar("yr_step", default=None)
-_in_submit = threading.local()
+_unfollowed = threading.local()
 
 
 def current() -> Branch | None:
@@ -97,7 +96,6 @@ def within(branch: Branch) -> Iterator[None]:
 def follow() -> None:
     """Have branches made, in this process. Neither threads nor asyncio tasks have stable names of their own."""
     wrap(threading.Thread, "start", _start)
-    wrap(ThreadPoolExecutor, "submit", _submit)
     wrap(asyncio.BaseEventLoop, "create_task", _create_task)
     for module in (asyncio, asyncio.tasks):
         wrap(module, "as_completed", _as_completed)
@@ -109,7 +107,7 @@ def wrap(cls: Any, name: str, wrapper: Callable[..., Any]) -> None:
 
     @functools.wraps(original)
     def method(*args: Any, **kwargs: Any) -> Any:
-        parent = None if getattr(_in_submit, "now", False) else current()
+        parent = None if getattr(_unfollowed, "now", False) else current()
         return wrapper(parent, original, *args, **kwargs) if parent else original(*args, **kwargs)
 
     setattr(cls, name, method)
@@ -134,26 +132,13 @@ def _start(parent: Branch, start: Any, thread: Any) -> None:
         branch.attempt._threads.discard(branch)
 
 
-def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
-    branch = parent.fork(function)
-    branch.counts = True
-
-    def run_in_branch() -> Any:
-        try:
-            with within(branch):
-                return function(*args, **kwargs)
-        finally:
-            branch.attempt._threads.discard(branch)
-
-    _in_submit.now = True  # the executor's own threads are no branches
+def unfollowed(function: Callable[..., Any], *args: Any) -> Any:
+    """Call a function whose threads are no branches, such as those of an executor."""
+    _unfollowed.now = True
     try:
-        future: Future[Any] = submit(pool, run_in_branch)
+        return function(*args)
     finally:
-        _in_submit.now = False
-    branch.attempt._threads.add(branch)
-    vars(future)["_yr_branch"] = branch.path
-    future.add_done_callback(lambda _: branch.attempt._threads.discard(branch))
-    return future
+        _unfollowed.now = False
 
 
 def _create_task(parent: Branch, create: Any, loop: Any, /, *args: Any, **kwargs: Any) -> Any:

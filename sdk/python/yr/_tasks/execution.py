@@ -11,7 +11,7 @@ from typing import Any, Callable
 
 from yr.exception import describe_user_exception
 
-from . import branches, errors, faults, futures, likeness, sequencer, sources, stops, undo, values
+from . import branches, errors, faults, futures, jobs, likeness, sequencer, sources, stops, undo, values
 from .attempt import Attempt, progress
 from .calls import DRY_RUN_PASSED, LONG_JOURNAL, steps_of
 
@@ -30,6 +30,7 @@ def follow() -> None:
     branches.follow()
     sequencer.follow()
     futures.follow()
+    jobs.follow()
 
 
 def call(attempt: Attempt, function: Callable[..., Any]) -> Any:

@@ -1,0 +1,152 @@
+"""The jobs of thread pools. Each is a branch, and a replay cancels those that were cancelled before they began.
+
+A replay finishes recorded steps at once, so a pool would reach other jobs than it had when the task cancelled them.
+"""
+
+from __future__ import annotations
+
+import contextvars
+import functools
+import sys
+import threading
+import time
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any, Callable
+
+from . import branches, likeness
+from .attempt import Attempt
+from .branches import Branch
+from .calls import PAUSE, Steps, steps_of
+from .journal import FUTURES, SUCCEEDED, VALUE, Record
+
+_STALL = 30.0  # seconds without any step, after which a replay is not expected to cancel a job
+
+
+@functools.cache
+def follow() -> None:
+    """Have the jobs of tasks followed, in this process."""
+    branches.wrap(ThreadPoolExecutor, "submit", _submit)
+    branches.wrap(ThreadPoolExecutor, "shutdown", _shutdown)
+
+
+class Withheld(Future):  # type: ignore[type-arg]
+    """A job that was cancelled before. Its pool gets it only if the replay does not cancel it again."""
+
+    def __init__(
+        self, pool: ThreadPoolExecutor, submit: Any, run: Callable[[], Any], steps: Steps, record: Record
+    ) -> None:
+        super().__init__()
+        self._steps, self._record = steps, record
+        self.pool, self._submit, self._run = pool, submit, run
+        self._decided = threading.Lock()  # taken for good by the first of release and cancel
+        self.add_done_callback(Withheld._notify_waiters)
+
+    def release(self) -> None:
+        """Give it to its pool, in later replays too."""
+        if self._decided.acquire(blocking=False):
+            self._record.again = True
+            self._steps.note(self._record)
+            branches.unfollowed(self._submit, self.pool, self._work)
+
+    def _notify_waiters(self: Any) -> None:
+        if self._decided.acquire(blocking=False):
+            self.set_running_or_notify_cancel()
+
+    def _work(self) -> None:
+        if self.set_running_or_notify_cancel():
+            try:
+                self.set_result(self._run())
+            except BaseException as e:
+                self.set_exception(e)
+
+
+def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
+    branch, attempt, in_step = parent.fork(function), parent.attempt, parent.in_step()
+    branch.counts = True
+
+    def run() -> Any:
+        try:
+            with branches.within(branch):
+                return function(*args, **kwargs)
+        finally:
+            attempt._threads.discard(branch)
+
+    job: Future[Any]
+    if attempt._resumed and not in_step and (record := _claim_cancellation(branch)):
+        job = Withheld(pool, submit, run, steps_of(attempt), record)
+        _withhold(attempt, job)
+    else:
+        job = branches.unfollowed(submit, pool, run)
+        if not in_step:
+            job.add_done_callback(functools.partial(_record_cancellation, branch))
+        if not in_step and _is_replaying(attempt):
+            vars(job)["cancel"] = lambda: not _is_replaying(attempt) and Future.cancel(job)
+    attempt._threads.add(branch)
+    vars(job)["_yr_branch"] = branch.path
+    job.add_done_callback(lambda _: attempt._threads.discard(branch))
+    return job
+
+
+def _shutdown(branch: Branch, shutdown: Any, pool: Any, wait: bool = True, *, cancel_futures: bool = False) -> None:
+    for job in list(branch.attempt._withheld):
+        if job.pool is pool and not (cancel_futures and job.cancel()):
+            job.release()
+    replays = not branch.in_step() and _is_replaying(branch.attempt)
+    shutdown(pool, wait, cancel_futures=cancel_futures and not replays)
+
+
+def _is_ending(attempt: Attempt) -> bool:
+    return bool(attempt._leaving or attempt._fault or attempt._over or (attempt._stop and not attempt._waking))
+
+
+def _is_replaying(attempt: Attempt) -> bool:
+    """Say whether recorded decisions are left. Those of 7e3a5e4 say nothing about cancelled jobs."""
+    if not attempt._resumed or _is_ending(attempt):
+        return False
+    steps = steps_of(attempt)
+    with steps.lock:
+        head = next(iter(steps.journal.history), None)
+    return bool(head and head.began)
+
+
+def _cancellation(branch: Branch) -> Record:
+    like = likeness.of("cancelled", 0)
+    return Record(FUTURES, like, branch.path, True, kind=VALUE, read=True, call="future.cancel()", result="True")
+
+
+def _claim_cancellation(branch: Branch) -> Record | None:
+    steps = steps_of(branch.attempt)
+    with steps.lock:
+        if found := steps.journal.own(_cancellation(branch)):
+            steps.journal.history.pop(steps.journal.claim(found), None)
+    return found
+
+
+def _record_cancellation(branch: Branch, job: Future[Any]) -> None:
+    if not job.cancelled() or _is_ending(branch.attempt) or not (steps := steps_of(branch.attempt)).takes_races():
+        return
+    record = _cancellation(branch)
+    record.round, record.began, record.finished = steps.round, steps.host.now(), steps.host.now()
+    with steps.lock:
+        steps.journal.end(steps.journal.begin(record), SUCCEEDED)
+    if error := sys.exc_info()[1]:  # if that ends the attempt, the retry runs the job
+        steps.raised.append((error, record))
+    steps.note(record)
+
+
+def _withhold(attempt: Attempt, job: Withheld) -> None:
+    attempt._withheld.append(job)
+    if len(attempt._withheld) == 1:
+        release = functools.partial(contextvars.copy_context().run, _release_after_replay, attempt)
+        branches.unfollowed(threading.Thread(target=release, daemon=True).start)
+
+
+def _release_after_replay(attempt: Attempt) -> None:
+    steps = steps_of(attempt)
+    while not _is_ending(attempt):
+        time.sleep(10 * PAUSE)
+        if not steps.journal.history or time.monotonic() - steps.moved > _STALL:
+            for job in () if _is_ending(attempt) else list(attempt._withheld):
+                job.release()
+    for job in attempt._withheld:
+        job.cancel()
