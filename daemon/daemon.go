@@ -40,6 +40,7 @@ import (
 	"yr/workloads/jobs"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
+	"yr/workloads/services"
 )
 
 // Options say what to be and who watches.
@@ -84,7 +85,8 @@ type Daemon struct {
 	agentOpen chan struct{} // closed when agent is there
 	file      *session.File
 
-	stopping atomic.Bool // SIGTERM or `yr stop` has come
+	services *services.Services // nil: the node has none
+	stopping atomic.Bool        // SIGTERM or `yr stop` has come
 
 	failOnce sync.Once
 	failed   chan struct{} // closed when a part gave up for good
@@ -316,6 +318,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		if err := d.open(ctx, "services", served); err != nil {
 			return err
 		}
+		d.services = served
 	}
 	if d.masters != nil {
 		if err := d.unlessFailed(ctx, d.awaitVote); err != nil {

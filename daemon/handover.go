@@ -21,6 +21,8 @@ import (
 const (
 	handoverPoll = 20 * time.Millisecond // how often a stopping node checks what it still holds
 	handoverAsk  = time.Second           // bounds one request to the leader
+
+	servicesHandover = 4 * time.Second // bounds handOverServices
 )
 
 var (
@@ -31,6 +33,19 @@ var (
 // handoverMarker is a file that exists from before a stopping node asks for its drain until its next start.
 // The drain is in the registry, and stays there if the node is killed or cannot tell the leader that it leaves.
 func (d *Daemon) handoverMarker() string { return filepath.Join(d.plan.Settings.DataDir, "handover") }
+
+// handOverServices runs first in a stop, while the node still answers and passes on requests.
+func (d *Daemon) handOverServices() {
+	s := &d.plan.Settings
+	if _, err := os.Stat(d.plan.Dir.NoHandover()); err == nil || d.services == nil || s.Handover == 0 {
+		return
+	}
+	if d.client.Joined() && slots.HasSuccessor(d.client.Slots(), s.NodeID) {
+		ctx, cancel := context.WithTimeout(context.Background(), min(s.Handover, servicesHandover))
+		defer cancel()
+		d.services.Owners().HandOverAll(ctx)
+	}
+}
 
 // handOverKeys runs while the agent closes, after its sessions have ended: nothing can write a new value into this node's memory.
 func (d *Daemon) handOverKeys(ctx context.Context) {

@@ -78,6 +78,7 @@ func Main(planPath string) int {
 		logf("stopping: %v", context.Cause(ended))
 		if errors.Is(context.Cause(ended), errAsked) {
 			d.stopping.Store(true)
+			d.handOverServices()
 			d.handOver()
 		}
 	case <-d.Failed():

@@ -220,6 +220,24 @@ func (t *Table[K]) giveUp(ctx context.Context) {
 	}
 }
 
+// HandOverAll gives this node's keys to other nodes before it stops. If one has moved, it returns when the other nodes
+// have read the new owner: a request that they passed on while this node closes its connections would fail.
+func (t *Table[K]) HandOverAll(ctx context.Context) {
+	moved := false
+	for k, e := range t.own() {
+		if ctx.Err() != nil || t.opt.Stays(k) {
+			continue
+		}
+		if owner, ok := t.handOver(ctx, k, e.Term); ok {
+			t.note(k, owner)
+			moved = true
+		}
+	}
+	if moved {
+		Pause(ctx, t.m.LeaseTime/5*3/2) // more than a round of Run
+	}
+}
+
 func (t *Table[K]) forget(k K, term durable.Revision) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
