@@ -14,7 +14,6 @@ import (
 	"yr/gateway/tasks/shapes"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
 )
 
 func taskTime(t tasks.Time) string { return t.Time().Format(time.RFC3339) }
@@ -98,7 +97,7 @@ func span(from, to tasks.Time) string {
 }
 
 // MoveTasks moves the tasks of m.IDs, or all of a version that wait or have failed, and fails if any stays.
-func MoveTasks(ctx context.Context, c *client.Client, version string, m home.Move, out *Output) error {
+func MoveTasks(ctx context.Context, c *client.Client, version string, m tasks.Move, out *Output) error {
 	ids := m.IDs
 	for _, state := range []tasks.State{tasks.Waiting, tasks.Running, tasks.Failed, tasks.TimedOut} {
 		if version == "" {
@@ -115,7 +114,7 @@ func MoveTasks(ctx context.Context, c *client.Client, version string, m home.Mov
 	if len(ids) == 0 {
 		return fmt.Errorf("version %.80q has no task that waits or has failed; `yr tasks show ID` names the version of a task", version)
 	}
-	var all []home.Moved
+	var all []tasks.Moved
 	for m.IDs = range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), tasks.MaxMoves) {
 		moved, err := c.MoveTasks(ctx, m)
 		if err != nil {
@@ -135,7 +134,7 @@ func MoveTasks(ctx context.Context, c *client.Client, version string, m home.Mov
 			}
 		}
 	})
-	if stay := slices.DeleteFunc(slices.Clone(all), func(one home.Moved) bool { return one.Error == "" }); err == nil && len(stay) > 0 {
+	if stay := slices.DeleteFunc(slices.Clone(all), func(one tasks.Moved) bool { return one.Error == "" }); err == nil && len(stay) > 0 {
 		return fmt.Errorf("%d of %d tasks cannot be moved", len(stay), len(all))
 	}
 	return err

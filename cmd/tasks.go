@@ -11,7 +11,6 @@ import (
 	"yr/gateway/client"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
-	taskhome "yr/workloads/tasks/home"
 )
 
 func (a *app) tasks() *cobra.Command {
@@ -118,7 +117,7 @@ func (a *app) tasksPause(verb, short string, paused bool) *cobra.Command {
 
 func (a *app) tasksMove() *cobra.Command {
 	var version string
-	var m taskhome.Move
+	var m tasks.Move
 	check := func(c *cobra.Command, args []string) error {
 		if version == "" {
 			return taskArg(c, args)

@@ -244,7 +244,7 @@ func taskRows() []rule {
 		row("POST "+one+"/resume", develop, filtered, "Let a paused task continue.").gives(tasks.View{}),
 		row("POST "+all+"/functions/pause", develop, filtered, "Keep all tasks of a function from workers.").takes(shapes.Queue{}).gives(tasks.Project{}),
 		row("POST "+all+"/functions/resume", develop, filtered, "Let the tasks of a paused function continue.").takes(shapes.Queue{}).gives(tasks.Project{}),
-		row("POST "+all+"/move", develop, filtered, "Move tasks to another version, after a dry run of their journals.").takes(home.Move{}).gives([]home.Moved{}),
+		row("POST "+all+"/move", develop, filtered, "Move tasks to another version, after a dry run of their journals.").takes(tasks.Move{}).gives([]tasks.Moved{}),
 		row("GET "+one+"/steps", view, filtered, "The steps of a task.").gives([]tasks.Step{}),
 		row("GET "+one+"/step", view, filtered, "The stored result of one step.").query("name").gives(openapi.Any),
 		row("GET "+one+"/log", view, filtered, "A part of what the attempts printed.").query("attempt from").gives(shapes.Log{}),

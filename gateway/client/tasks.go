@@ -8,7 +8,6 @@ import (
 
 	"yr/gateway/tasks/shapes"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
 )
 
 // Durable tasks.
@@ -79,8 +78,8 @@ func (c *Client) PauseFunction(ctx context.Context, project, name string, paused
 }
 
 // MoveTasks has up to tasks.MaxMoves tasks of one function continue with another version.
-func (c *Client) MoveTasks(ctx context.Context, m home.Move) ([]home.Moved, error) {
-	return askTasks[[]home.Moved](ctx, c, http.MethodPost, "/move", nil, m)
+func (c *Client) MoveTasks(ctx context.Context, m tasks.Move) ([]tasks.Moved, error) {
+	return askTasks[[]tasks.Moved](ctx, c, http.MethodPost, "/move", nil, m)
 }
 
 // SendEvent gives one an event. Its value is JSON, or empty. A further event with the same name and key is dropped.

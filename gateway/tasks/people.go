@@ -94,7 +94,7 @@ func pauseFunction(paused bool) func(way.Request) (any, error) {
 	})
 }
 
-func move(r way.Request, m home.Move) (any, error) {
+func move(r way.Request, m tasks.Move) (any, error) {
 	if err := checkTasks(r, m.IDs...); err != nil {
 		return nil, err
 	}

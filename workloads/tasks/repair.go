@@ -6,6 +6,21 @@ import (
 	"strings"
 )
 
+// Move asks that invocations of one function continue with another version of it.
+type Move struct {
+	IDs    []ID   `json:"ids"`
+	To     string `json:"to"`      // a version; empty: the latest
+	DryRun bool   `json:"dry_run"` // their journals are replayed, and nothing else is done
+	Force  bool   `json:"force"`   // their journals are not replayed first
+}
+
+// Moved is the answer for one invocation.
+type Moved struct {
+	ID      ID     `json:"id"`
+	Version string `json:"version"`
+	Error   string `json:"error,omitempty"` // why it stays where it is
+}
+
 // Queue is the one whose workers run the invocation.
 func (v *Invocation) Queue() Queue { return cmp.Or(v.Moved, v.ID.Queue()) }
 

@@ -36,23 +36,8 @@ func (h *Home) isPaused(q *queue) bool {
 	return slices.Contains(h.projects[q.f.Project].Paused, q.f.Name)
 }
 
-// Move asks that invocations of one function continue with another version of it.
-type Move struct {
-	IDs    []tasks.ID `json:"ids"`
-	To     string     `json:"to"`      // a version; empty: the latest
-	DryRun bool       `json:"dry_run"` // their journals are replayed, and nothing else is done
-	Force  bool       `json:"force"`   // their journals are not replayed first
-}
-
-// Moved is the answer for one invocation.
-type Moved struct {
-	ID      tasks.ID `json:"id"`
-	Version string   `json:"version"`
-	Error   string   `json:"error,omitempty"` // why it stays where it is
-}
-
 // Move replays each journal against the other code, and moves the invocations whose replay takes the same path.
-func (h *Home) Move(ctx context.Context, m Move) ([]Moved, error) {
+func (h *Home) Move(ctx context.Context, m tasks.Move) ([]tasks.Moved, error) {
 	if m.DryRun && m.Force {
 		return nil, tasks.Invalid("force skips the dry run; give only one of the two")
 	}
@@ -80,9 +65,9 @@ func (h *Home) Move(ctx context.Context, m Move) ([]Moved, error) {
 			problems[n.ID] = errors.New(cmp.Or(n.Error, "the replay did not reach the end of the journal"))
 		}
 	}
-	return ask(ctx, h, func() (answers []Moved, _ error) {
+	return ask(ctx, h, func() (answers []tasks.Moved, _ error) {
 		for _, tried := range all {
-			answer, err := Moved{ID: tried.ID, Version: to.Version}, problems[tried.ID]
+			answer, err := tasks.Moved{ID: tried.ID, Version: to.Version}, problems[tried.ID]
 			if err == nil && !m.DryRun {
 				err = h.move(tried, to.Queue)
 			}
@@ -96,7 +81,7 @@ func (h *Home) Move(ctx context.Context, m Move) ([]Moved, error) {
 }
 
 // readMove finds the target and the invocations.
-func (h *Home) readMove(ctx context.Context, m Move) (to *tasks.Function, all []*tasks.Invocation, _ error) {
+func (h *Home) readMove(ctx context.Context, m tasks.Move) (to *tasks.Function, all []*tasks.Invocation, _ error) {
 	for _, id := range m.IDs {
 		v, err := h.Get(ctx, id)
 		if err != nil {

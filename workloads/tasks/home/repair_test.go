@@ -26,9 +26,9 @@ func TestAMoveAndAPauseOutliveTheirHome(t *testing.T) {
 	ids := s.start(2, home.Start{})
 	s.declare("corrected", "")
 	corrected := s.f
-	moved, err := s.seat.Home(home.Whole).Move(t.Context(), home.Move{IDs: ids[:1]})
+	moved, err := s.seat.Home(home.Whole).Move(t.Context(), tasks.Move{IDs: ids[:1]})
 	require.NoError(t, err)
-	require.Equal(t, []home.Moved{{ID: ids[0], Version: corrected.Version}}, moved)
+	require.Equal(t, []tasks.Moved{{ID: ids[0], Version: corrected.Version}}, moved)
 	_, err = s.seat.Home(home.Whole).Cancel(t.Context(), ids[1])
 	require.NoError(t, err)
 
