@@ -285,6 +285,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
 		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent,
 		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,
+		HasPython: func(ctx context.Context, version string) bool {
+			return launcher.Match(ctx, "python", "", version) != "python"+version
+		},
 		Actors: virtual, SpawnPorts: d.listenSpawn(), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
@@ -302,7 +305,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		MasterAddress: masterAddress(p),
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
-		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer,
+		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer, TrustedProxies: s.TrustedProxies, CodeStore: s.CodeStore,
 		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backupMetrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
 		Log: logs.For("frontend"),
 	})

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"time"
 
 	"yr/pkg/functions"
 	"yr/pkg/packages"
@@ -23,12 +24,16 @@ type description struct {
 
 	Name, Kind, Runtime, RevisionID string
 	StorageType, CodePath           string
+	S3CodePath                      s3Object
 
-	Description, Handler *string
-	CPU, Memory          *number
-	CustomResources      *map[string]float64
-	Environment          *map[string]string
-	Layers, Pip, Hosts   *[]string
+	Description, Handler         *string
+	Command, ReadyPath, Affinity *string
+	QueueTimeout, QueueLength    *number
+	NoPort                       *bool
+	CPU, Memory                  *number
+	CustomResources              *map[string]float64
+	Environment                  *map[string]string
+	Layers, Pip, Hosts           *[]string
 
 	ExtendedHandler *struct {
 		Initializer string
@@ -89,7 +94,7 @@ func (b *description) over(f *yr.Function) error {
 	}
 
 	s := &f.Service
-	s.Interface, s.Runtime = "", ""
+	s.Interface, s.Runtime, s.Sticky = "", "", false
 	if h := b.ExtendedHandler; h != nil {
 		s.Initializer, s.PreStop = h.Initializer, h.PreStop
 	}
@@ -106,6 +111,17 @@ func (b *description) over(f *yr.Function) error {
 	set(&s.Contexts, b.EnableSessionCtx)
 	set(&s.Public, b.Public)
 	set(&s.Idempotent, b.Idempotent)
+	setNumber(&s.QueueTimeout, b.QueueTimeout)
+	setNumber(&s.QueueLength, b.QueueLength)
+	set(&s.Affinity, b.Affinity)
+	if b.Handler != nil && b.Command == nil { // a client of an earlier version replaces a command with a handler
+		s.Command, s.ReadyPath, s.NoPort = "", "", false
+	}
+	set(&s.Command, b.Command)
+	set(&s.ReadyPath, b.ReadyPath)
+	if set(&s.NoPort, b.NoPort); s.Command != "" {
+		f.Runtime, f.Handler = cmp.Or(f.Runtime, "python3"), cmp.Or(f.Handler, "command")
+	}
 	return b.policies(s)
 }
 
@@ -130,11 +146,17 @@ func (b *description) policies(s *yr.Service) error {
 	return fmt.Errorf("schedulePolicy is %.40q; concurrency, round-robin and microservice are possible", m.SchedulePolicy)
 }
 
-// locate notes where the code is. The folder of a copy becomes a package.
+// locate notes where the code is. The folder of a copy, and an object in S3, become a package.
 func (d Door) locate(r *http.Request, b *description, f *yr.Function) (err error) {
 	switch storage := cmp.Or(b.StorageType, r.Header.Get("X-Storage-Type"), "local"); {
+	case storage == "s3":
+		uri, err := d.copyFromS3(r.Context(), b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
+		if err == nil {
+			f.CodePath, f.Package = "", uri
+		}
+		return err
 	case storage != "local" && storage != "copy" && storage != "working_dir":
-		return functions.Invalid.Errorf("storageType is %.40q; local, copy and working_dir are possible, and `yr deploy` uploads code from any machine", storage)
+		return functions.Invalid.Errorf("storageType is %.40q; local, copy, working_dir and s3 are possible, and `yr deploy` uploads code from any machine", storage)
 	case b.CodePath == "":
 	case packages.IsStored(b.CodePath):
 		f.CodePath, f.Package = "", b.CodePath
@@ -177,6 +199,7 @@ func show(f *yr.Function) fields {
 
 		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "pip": append([]string{}, f.Pip...),
 		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
+		"queueTimeout": s.QueueTimeout, "queueLength": s.QueueLength, "affinity": s.Affinity, "command": s.Command, "readyPath": s.ReadyPath, "noPort": s.NoPort,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},
 		"extendedTimeout": fields{"initializer": s.InitTimeout, "pre_stop": s.PreStopTimeout},
 

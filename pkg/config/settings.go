@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -49,12 +50,14 @@ type Settings struct {
 	TLS     TLS // between nodes, and for HTTP over TCP
 	EtcdTLS TLS // between the masters' etcd members; not enabled: made from the token
 
+	TrustedProxies       []netip.Prefix
 	FrontendTLS, MetaTLS HTTPS // the public port speaks as the frontend does
 
 	Grace    time.Duration // for shutdown hooks
 	Handover time.Duration // for giving keys to other nodes at a stop; 0: they are not given
 
 	Backups      Backups
+	CodeStore    Bucket        // for functions whose storageType is s3
 	StartTimeout time.Duration // for each step of a start that needs the masters
 
 	MaxPriority int  // of functions and instances; 0: priorities mean nothing
@@ -170,7 +173,7 @@ func (c *Config) Settings() (Settings, error) {
 	}
 	s.Handover = time.Duration(min(r.atLeast(0, "values", "stop_handover_seconds"), maxHandoverSeconds) * float64(time.Second))
 	s.StartTimeout = time.Duration(min(r.atLeast(1, "values", "start_timeout_seconds"), maxStartSeconds) * float64(time.Second))
-	s.Backups = r.backups()
+	s.Backups, s.CodeStore = r.backups(), r.bucket("values", "code")
 	s.WorkerLogs = r.workerLogs()
 	s.WatchMemory = r.truth("values", "watch_memory")
 	s.WorkerEnv = r.workerEnv()
@@ -185,6 +188,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.EtcdTLS = r.tls(strings.EqualFold(r.text("values", "etcd", "auth_type"), "TLS"), "values", "etcd", "auth")
 	s.Labels = r.labels()
 	s.Label()
+	s.TrustedProxies = r.trustedProxies()
 	s.FrontendTLS, s.MetaTLS = r.https("frontend", s.TLS), r.https("meta_service", s.TLS)
 	s.Dashboard, s.Tracing, s.Tenants = r.dashboard(s.TLS), r.tracing(), r.tenants()
 	r.warnOfKeys("", c.chosen)
