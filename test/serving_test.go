@@ -80,7 +80,7 @@ func TestServing(t *testing.T) {
 	leave := func(t *testing.T, f *harness.Frontend, request, mark string) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var asking sync.WaitGroup
-		asking.Go(func() { _, _ = f.Open(ctx, request, nil) }) //nolint:bodyclose // there is no answer
+		asking.Go(func() { _, _ = f.Open(ctx, request, nil) })
 		exists(t, filepath.Join(marks, mark+".begun"))
 		cancel()
 		asking.Wait()

@@ -27,7 +27,7 @@ func numbered(instances *atomic.Int32) servicetest.Code {
 			if strings.HasSuffix(r.URL.Path, "/mcp") {
 				w.Header().Set("Mcp-Session-Id", "own")
 			}
-			fmt.Fprintln(w, number, r.Header.Get("Mcp-Session-Id"))
+			fmt.Fprintln(w, number, r.Header.Get("Mcp-Session-Id")) //nolint:gosec // no browser reads it
 			if strings.HasSuffix(r.URL.Path, "/stream") {
 				_ = http.NewResponseController(w).Flush()
 				<-r.Context().Done()

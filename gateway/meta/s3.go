@@ -11,8 +11,8 @@ import (
 
 	"yr/pkg/functions"
 	"yr/pkg/packages"
+	"yr/pkg/s3client"
 	"yr/pkg/yr"
-	"yr/store/secondlevel"
 )
 
 // s3Object is the field s3CodePath. Its bucketUrl is ignored: the node sends its keys only to its own endpoint.
@@ -37,7 +37,7 @@ func (d Door) copyFromS3(ctx context.Context, o s3Object, timeout time.Duration)
 		return "", err
 	}
 	defer transport.CloseIdleConnections()
-	client, err := secondlevel.NewS3Client(store, transport)
+	client, err := s3client.New(store, transport)
 	if err != nil {
 		return "", invalid("%v; values.code.obs_endpoint is HOST or HOST:PORT", err)
 	}

@@ -15,7 +15,7 @@ import (
 
 	"yr/pkg/config"
 	"yr/pkg/disk"
-	"yr/store/secondlevel"
+	"yr/pkg/s3client"
 )
 
 // WriteFile makes a private file that appears when it is complete and on disk.
@@ -93,7 +93,7 @@ func NewBucket(o config.Bucket) (*Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := secondlevel.NewS3Client(o, transport)
+	client, err := s3client.New(o, transport)
 	return &Bucket{core: minio.Core{Client: client}, transport: transport, name: o.Name}, err
 }
 

@@ -38,7 +38,7 @@ func TestOnlyNodesOfOneClusterConnect(t *testing.T) {
 				conn, err := from.Dial(t.Context(), to.address, "raft")
 				require.ErrorIs(t, err, row.err)
 				if err == nil {
-					conn.Close()
+					_ = conn.Close()
 				}
 			}
 		})
@@ -58,7 +58,7 @@ func TestANodeAdoptsTheClusterThatItDials(t *testing.T) {
 	refusal = nil
 	conn, err := agent.Dial(t.Context(), master.address, "rpc")
 	require.NoError(t, err)
-	conn.Close()
+	_ = conn.Close()
 	require.EqualValues(t, "one", agent.Cluster())
 }
 

@@ -167,7 +167,7 @@ func fitting(spans []sdktrace.ReadOnlySpan) int {
 	size := 0
 	addAll := func(attributes []attribute.KeyValue) {
 		for _, a := range attributes {
-			size += overhead + len(a.Key) + len(a.Value.Emit())
+			size += overhead + len(a.Key) + len(a.Value.String())
 		}
 	}
 	for i, s := range spans {

@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"yr/pkg/config"
+	"yr/pkg/s3client"
 	"yr/pkg/yr"
 )
 
@@ -37,7 +38,7 @@ func newBucket(o config.Bucket) (*bucket, error) {
 	if err != nil {
 		return nil, yr.Wrap(op, yr.ParamInvalid, err)
 	}
-	client, err := NewS3Client(o, transport)
+	client, err := s3client.New(o, transport)
 	if err != nil {
 		return nil, yr.E(op, yr.ParamInvalid, "%v; ds_worker.args.obs_endpoint is HOST or HOST:PORT", err)
 	}

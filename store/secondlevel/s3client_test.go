@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/config"
+	"yr/pkg/s3client"
 )
 
 // withoutAWS hides the credentials and roles of the machine that runs the test.
@@ -44,7 +45,7 @@ func putThrough(t *testing.T, o config.Bucket) (last *http.Request, requests int
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}}
 	defer transport.CloseIdleConnections()
-	client, err := NewS3Client(o, transport)
+	client, err := s3client.New(o, transport)
 	require.NoError(t, err)
 	_, _ = client.PutObject(t.Context(), "bucket", "k", strings.NewReader("v"), 1, minio.PutObjectOptions{})
 	server.mu.Lock()

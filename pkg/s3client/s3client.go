@@ -1,6 +1,5 @@
-package secondlevel
-
-// How the settings of a bucket become a client: its credentials, region and addressing.
+// Package s3client makes a client from the settings of a bucket: its credentials, region and addressing.
+package s3client
 
 import (
 	"cmp"
@@ -22,8 +21,8 @@ const (
 	roleTimeout = 4 * time.Second
 )
 
-// NewS3Client makes a client that uses the transport. It makes no request.
-func NewS3Client(o config.Bucket, transport http.RoundTripper) (*minio.Client, error) {
+// New makes a client that uses the transport. It makes no request.
+func New(o config.Bucket, transport http.RoundTripper) (*minio.Client, error) {
 	host, _, _ := strings.Cut(strings.ToLower(o.Endpoint), ":")
 	options := &minio.Options{Creds: credentialsOf(o, transport), Secure: o.HTTPS, Transport: transport, MaxRetries: bucketTries, Region: o.Region}
 	switch {
