@@ -70,6 +70,7 @@ type counter struct {
 
 func (c *counter) call(string, arguments) any {
 	c.count++
+	c.node.cluster.tracef("call %d of the counter runs in %s on %s", c.count, c.spec.Worker, c.node.name)
 	c.work()
 	return c.count
 }

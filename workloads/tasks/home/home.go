@@ -53,6 +53,9 @@ type Home struct {
 	roomy   map[string]string // groups, and their projects
 	nextDue string            // no invocation of this home has an earlier dueKey
 
+	// repeated has the requests whose first copy to arrive was sent Again, and when. The original may still be on its way.
+	repeated map[string]tasks.Time
+
 	corrected tasks.Time // when correctSchedules last ran
 }
 
@@ -62,7 +65,7 @@ func (s *Seat) newHome(ctx context.Context, share Share, term durable.Revision) 
 		inbox: make(chan func(), 1024), untidy: make(chan struct{}, 1), metrics: newMetrics(),
 		projects: map[string]*tasks.Project{}, versions: map[string]*tasks.Version{}, queues: map[tasks.Queue]*queue{},
 		workers: map[string]*worker{}, active: map[*queue]bool{}, running: map[tasks.ID]*tasks.Invocation{}, busy: map[limit]int{},
-		roomy: map[string]string{}, batch: batch{at: map[string]int{}, tallies: map[*queue]bool{}}, waiters: waiters{of: map[tasks.ID][]*waiter{}},
+		roomy: map[string]string{}, repeated: map[string]tasks.Time{}, batch: batch{at: map[string]int{}, tallies: map[*queue]bool{}}, waiters: waiters{of: map[tasks.ID][]*waiter{}},
 	}
 	h.life, h.end = context.WithCancelCause(ctx)
 	h.kind = pool.Kind{Life: h.life, Working: &h.working, Do: h.post, Room: s.Room, Turns: true, Outlives: true}

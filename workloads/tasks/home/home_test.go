@@ -132,6 +132,12 @@ func TestARequestThatIsSentAgainStartsNothing(t *testing.T) {
 	require.Equal(t, ids, s.start(3, home.Start{Request: "r", Again: true}))
 }
 
+func TestARequestThatItsRepetitionHasOvertakenStartsNothing(t *testing.T) {
+	s := open(t)
+	ids := s.start(3, home.Start{Request: "r", Again: true})
+	require.Equal(t, ids, s.start(3, home.Start{Request: "r"}))
+}
+
 func TestACancellationReachesAllDescendantsOverARestart(t *testing.T) {
 	s := open(t)
 	all := s.start(1, home.Start{Delay: 99})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"math/rand/v2"
 	"time"
 
@@ -98,7 +99,7 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 	} else if s.Request != "" {
 		memo.Key, memo.TTL = keyPrefix+digest(s.Request), requestKept
 	}
-	if (s.Key != "" || s.Again) && memo.Key != "" && h.get(memo.Key, &ids) {
+	if (s.Key != "" || s.Again || h.repeated[s.Request] != 0) && memo.Key != "" && h.get(memo.Key, &ids) {
 		if parent := h.peek(s.Parent); parent != nil && s.Step != nil {
 			if h.reserve(); !h.send(parent.ID, hasChildren) {
 				h.withExtras(parent)
@@ -131,8 +132,19 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 		memo.Value = encode(ids)
 		h.write(memo)
 	}
+	if s.Again && s.Request != "" {
+		h.noteRepeated(s.Request)
+	}
 	h.keepStart(&s, ids)
 	return ids, nil
+}
+
+// noteRepeated has a request looked up if its original comes late. Other originals cost no read.
+func (h *Home) noteRepeated(request string) {
+	if len(h.repeated)%1024 == 1023 {
+		maps.DeleteFunc(h.repeated, func(_ string, at tasks.Time) bool { return at.Add(tasks.Seconds(requestKept.Seconds())) < h.now })
+	}
+	h.repeated[request] = h.now
 }
 
 // keepStart writes the parent's step with its children.

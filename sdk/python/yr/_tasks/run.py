@@ -10,8 +10,8 @@ import math
 import os
 import re
 import time
-from collections.abc import Generator, Iterable, Iterator
-from typing import Any, Generic, TypeVar
+from collections.abc import Awaitable, Generator, Iterable, Iterator
+from typing import Any, Callable, ClassVar, Generic, TypeVar
 from urllib.parse import urlencode
 
 from yr import _idempotency
@@ -90,14 +90,15 @@ class Run(Generic[R]):
         """
         return results([self], timeout)[0]
 
+    # How a task awaits a run. waits.py, which needs this module, sets it.
+    _recorded_result: ClassVar[Callable[[branches.Branch, Run[Any]], Awaitable[Any]]]
+
     def __await__(self) -> Generator[Any, None, R]:
         return self._result().__await__()
 
     async def _result(self) -> Any:
         if branch := branches.outside_steps():
-            from .waits import result_of
-
-            return await result_of(branch, self)
+            return await Run._recorded_result(branch, self)
         return await self._poll()
 
     async def _poll(self) -> Any:
