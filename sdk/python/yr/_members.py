@@ -95,7 +95,7 @@ def _members(group: str, group_size: int, options: FunctionGroupOptions, base: I
     for rank in range(group_size):
         own = copy.copy(base)
         own.cpu, own.memory = options.cpu or _CPU, options.memory or _MEMORY
-        own.custom_resources = dict(options.resources or {})
+        own.custom_resources, own.gpu = dict(options.resources or {}), 0
         own.custom_extensions = {**(base.custom_extensions or {}), PLACE: f"{rank} {group_size}"}
         bundle = rank // (options.scheduling_affinity_each_bundle_size or 1)
         own.resource_group_options = ResourceGroupOptions(group, bundle)

@@ -28,7 +28,8 @@ _MAX_POD_LABELS = 5
 _POD_LABEL = re.compile(r"[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 _RECOVER_TIMEOUT_MS = 600_000
 _MAX_NAMED_ID = 64  # bytes
-_AMOUNTS = ("cpu", "memory", "cpu_limit", "mem_limit", "schedule_timeout_ms", "max_instances")
+_ANY_GPU = "GPU/.+/count"
+_AMOUNTS = ("cpu", "memory", "gpu", "cpu_limit", "mem_limit", "schedule_timeout_ms", "max_instances")
 
 Wire = dict[str, Any]  # field of the protobuf message Options -> value
 
@@ -246,6 +247,12 @@ def _resources(options: InvokeOptions, prefix: str) -> dict[str, float]:
                 prefix, f"invalid custom_resources: {name!r} is {amount}, please set a name and an amount >= 0."
             )
         amounts[name] = float(amount)
+    if not 0 <= options.gpu < math.inf:
+        raise refusal(prefix, f"invalid gpu: {options.gpu}, please set it to 0 or more.")
+    if options.gpu:
+        if any(name.startswith("GPU/") for name in amounts):
+            raise refusal(prefix, "invalid gpu: custom_resources asks for GPUs too, please set only one of them.")
+        amounts[_ANY_GPU] = float(options.gpu)
     return amounts
 
 

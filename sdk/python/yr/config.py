@@ -394,6 +394,7 @@ class InvokeOptions:
         skip_serialize: the class or function is importable in the worker: send its name only.
         port_forwardings: ports of the instance that others may reach, under the address of its node.
         get_if_exists: with ``name``: return the existing instance if there is one.
+        gpu: GPUs of any model; a fraction shares one. Short for ``custom_resources={"GPU/.+/count": gpu}``.
     """
 
     cpu: int = 500
@@ -434,6 +435,7 @@ class InvokeOptions:
     skip_serialize: bool = False
     port_forwardings: list[PortForwarding] = field(default_factory=list)
     get_if_exists: bool = False
+    gpu: float = 0
 
     # Not constructor arguments, because they have no annotation: assign them afterwards.
     preferred_priority = True
@@ -443,7 +445,7 @@ class InvokeOptions:
     _edition = 0  # counts assignments
 
     def __setattr__(self, name: str, value: Any) -> None:
-        # A call must see every change without comparing 38 fields: see yr._options.reading.
+        # A call must see every change without comparing 39 fields: see yr._options.reading.
         fields = self.__dict__
         fields[name] = value
         fields["_edition"] = fields.get("_edition", 0) + 1

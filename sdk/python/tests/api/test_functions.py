@@ -151,6 +151,38 @@ def test_an_options_wrapper_is_not_sticky(runtime):
     assert [o["cpu"] for _, o in runtime.defined] == [2000.0, 500.0]
 
 
+def test_keyword_options_give_a_copy(runtime):
+    proxy = yr.invoke(lambda: None).options(yr.InvokeOptions(memory=900, env_vars={"A": "1"}))
+    proxy.set_urn("sn:cn:yrk:default:function:0-a-b:$latest")
+    other = proxy.options(cpu=2000, gpu=0.5)
+    other.invoke()
+    proxy.invoke()
+    proxy.options(yr.InvokeOptions(cpu=700), gpu=1).invoke()
+    assert [(o["cpu"], o["memory"], o["custom_resources"], o["function"]) for _, o in runtime.defined] == [
+        (2000, 900, {"GPU/.+/count": 0.5}, proxy.urn),
+        (500, 900, {}, proxy.urn),
+        (700, 500, {"GPU/.+/count": 1}, proxy.urn),
+    ]
+    other.invoke_options.env_vars["A"] = "2"
+    assert proxy.options().invoke_options.env_vars == {"A": "1"}
+
+
+@pytest.mark.parametrize(
+    "keywords, error, says",
+    [
+        ({"num_gpus": 1}, TypeError, "did you mean 'gpu'"),
+        ({"zzz": 1}, TypeError, "InvokeOptions"),
+        ({"retry_times": -1}, ValueError, "retry_times"),
+        ({"gpu": "1"}, TypeError, "gpu"),
+        ({"gpu": -1}, yr.YRError, "invalid gpu"),
+        ({"gpu": 1, "custom_resources": {"GPU/A100/count": 1}}, yr.YRError, "only one"),
+    ],
+)
+def test_keyword_options_are_checked(runtime, keywords, error, says):
+    with pytest.raises(error, match=says):
+        add.options(**keywords).invoke(1)
+
+
 def test_options_are_checked():
     with pytest.raises(TypeError):
         add.options({"cpu": 1})

@@ -257,6 +257,13 @@ def test_options_of_an_instance_are_not_sticky(runtime):
     assert [created[3]["cpu"] for created in runtime.created] == [1000.0, 500.0]
 
 
+def test_gpus_are_for_one_creation(runtime):
+    creator = yr.instance(Plain)
+    creator.options(gpu=2).invoke(1)
+    creator.invoke(1)
+    assert [created[3]["custom_resources"] for created in runtime.created] == [{"GPU/.+/count": 2}, {}]
+
+
 def test_the_keyword_form_changes_the_class(runtime):
     creator = yr.instance(Plain)
     creator.options(

@@ -16,7 +16,7 @@ import copy
 import functools
 import inspect
 import types
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Any, Callable, NamedTuple, overload
 
 from yr import _code, _members, _options, _signature
@@ -30,6 +30,8 @@ from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
 
 MAX_RETURNS = 100
+_NOT_GIVEN: Any = object()  # None is taken: it stands for the default options
+_OPTION_NAMES = frozenset(field.name for field in fields(InvokeOptions))
 
 
 @dataclass(frozen=True)
@@ -116,12 +118,24 @@ class FunctionProxy:
         binding = self._bind()
         return binding.runtime.invoke_direct(binding.target, args, kwargs, self.return_nums)
 
-    def options(self, invoke_options: InvokeOptions) -> FunctionProxy:
-        """Set the options of this and every later call of the function, whoever makes it.
+    def options(self, invoke_options: InvokeOptions = _NOT_GIVEN, **changes: Any) -> FunctionProxy:
+        """The function with other options.
+
+        With keywords, which are the fields of ``InvokeOptions``, the result is a copy, and this function
+        keeps its options: ``train.options(gpu=1, memory=4096).invoke(data)``. The copy begins with
+        ``invoke_options`` if those are given, and otherwise with this function's options.
+
+        An ``InvokeOptions`` alone sets the options of this and every later call of the function, for all callers.
 
         Raises:
+            TypeError: a keyword is not an option.
             TypeError, ValueError: see ``InvokeOptions.check_options_valid`` and ``check_options_range``.
         """
+        if changes or invoke_options is _NOT_GIVEN:
+            base = self.invoke_options if invoke_options is _NOT_GIVEN else _checked_options(invoke_options)
+            other = self.create_opts_wrapper(_changed_options(base, changes))
+            other.urn = self.urn
+            return other
         checked = _checked_options(invoke_options)
         checked.check_options_range()
         if checked is self.invoke_options and _options.placement(checked) != self._placement:
@@ -372,6 +386,22 @@ def _checked_options(options: Any) -> InvokeOptions:
     if not isinstance(options, InvokeOptions):
         raise TypeError(f"invalid type for 'invoke_options', actual: {type(options)}, expect: {InvokeOptions}")
     options.check_options_valid()
+    return options
+
+
+def _changed_options(base: InvokeOptions, changes: dict[str, Any]) -> InvokeOptions:
+    """A checked copy of options with some fields replaced."""
+    options = copy.deepcopy(base)
+    for name, value in changes.items():
+        if name not in _OPTION_NAMES:
+            import difflib  # only a mistake pays for the import
+
+            similar = difflib.get_close_matches(name.removeprefix("num_"), _OPTION_NAMES, n=1)
+            advice = f"did you mean {similar[0]!r}?" if similar else "help(yr.InvokeOptions) lists them"
+            raise TypeError(f"{name!r} is not an option; {advice}")
+        setattr(options, name, value)
+    options.check_options_valid()
+    options.check_options_range()
     return options
 
 

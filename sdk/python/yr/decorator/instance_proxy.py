@@ -32,7 +32,7 @@ from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator._class_name import ClassName, accept_in_super, own_names
 from yr.decorator._descriptor import RETURN_NUMS, ClassDescriptor, Method
 from yr.decorator._snapshots import Snapshots
-from yr.decorator.function_proxy import _checked_options, check_return_nums
+from yr.decorator.function_proxy import _changed_options, _checked_options, check_return_nums
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRTimeoutError
 from yr.runtime_holder import global_runtime
@@ -381,6 +381,7 @@ class InstanceCreator(ClassName):
         get_if_exists: bool | None = None,
         runtime_env: dict[str, Any] | None = None,
         resources: dict[str, float] | None = None,
+        gpu: float | None = None,
         **ignored: Any,
     ) -> _WithOptions:
         """Options for what is made through the result.
@@ -395,12 +396,17 @@ class InstanceCreator(ClassName):
             get_if_exists: return the existing instance of that name.
             runtime_env: its ``env_vars`` are used.
             resources: custom resources.
+            gpu: GPUs for what is made through the result; the class keeps its own number.
 
         Raises:
             TypeError, ValueError: an option has the wrong type or value.
         """
+
+        def result(options: InvokeOptions) -> _WithOptions:
+            return _WithOptions(self, options if gpu is None else _changed_options(options, {"gpu": gpu}))
+
         if invoke_options is not None:
-            return _WithOptions(self, _checked_options(invoke_options))
+            return result(_checked_options(invoke_options))
         own = self._yr.options
         for key, value in (("name", name), ("namespace", namespace), ("lifetime", lifetime)):
             if value is None:
@@ -421,7 +427,7 @@ class InstanceCreator(ClassName):
             own.get_if_exists = get_if_exists
         if runtime_env is not None and runtime_env.get("env_vars"):
             own.runtime_env = {"env_vars": runtime_env["env_vars"]}
-        return _WithOptions(self, own)
+        return result(own)
 
     def get_instance(self, name: str, *args: Any, timeout: float = 30) -> InstanceProxy:
         """A handle of the instance of this class with this name, in the class's namespace.
