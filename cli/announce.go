@@ -49,11 +49,8 @@ func Announce(s *Started, out *Output) error {
 			Logs:          f.Dir.Logs(), Data: f.DataDir, Temporary: f.Temporary, Timing: s.Timing,
 		})
 	}
-	rows := make([][]any, 0, len(f.Components))
-	for _, name := range f.Names() {
-		rows = append(rows, []any{name, f.Components[name].PID, f.Components[name].Status})
-	}
-	out.Table([]any{"Component", "PID", "Status"}, rows)
+	out.Printf("Node %s is ready.\n", f.Node)
+	out.Printf("Run a program:  python your_program.py     End it:  %s\n", stopCommand(f.Dir.Prefix))
 	switch {
 	case f.Mode == "agent":
 		out.Printf("\nNode %s has joined the cluster of %s. `yr nodes` lists its nodes.\n", f.Node, masterOf(join))
@@ -62,10 +59,16 @@ func Announce(s *Started, out *Output) error {
 	}
 	out.Printf("\nData is in %s\n", f.DataDir)
 	if risk := datadir.Risk(f.DataDir); risk != "" && !f.Temporary {
-		out.Printf("  It may not last: %s. values.data_dir names another place.\n", risk)
+		out.Printf("  It may not last: %s. --data-dir names another place.\n", risk)
 	}
 	out.Printf("Logs are in %s\n", f.Dir.Logs())
-	out.Printf("Run a program:  python your_program.py     End it:  %s\n", stopCommand(f.Dir.Prefix))
+	out.Printf("\n")
+	// Scripts written for openYuanrong read this table.
+	rows := make([][]any, 0, len(f.Components))
+	for _, name := range f.Names() {
+		rows = append(rows, []any{name, f.Components[name].PID, f.Components[name].Status})
+	}
+	out.Table([]any{"Component", "PID", "Status"}, rows)
 	return nil
 }
 
@@ -75,7 +78,7 @@ func reach(join map[string]string) string {
 	text := fmt.Sprintf("\nThe node listens at %s, ports %s, %s and %s.", ip,
 		join["function_master.port"], join["function_proxy.grpc_port"], join["ds_worker.port"])
 	if net.ParseIP(ip).IsLoopback() {
-		text += " Only this machine gets there; to let others in, start it\nwith an address that they can reach: -s 'values.host_ip=\"ADDRESS\"'."
+		text += " Only this machine gets there; to let others in, start it\nwith an address that they can reach: --host ADDRESS."
 	}
 	return text + "\n"
 }

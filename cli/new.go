@@ -19,23 +19,27 @@ var projectFiles embed.FS
 
 // project is a folder of projectFiles.
 type project struct {
-	sdk       func() (string, error)
-	buildFile string              // has @SDK@ and @VERSION@ for the SDK's path and version
-	escape    func(string) string // that path for that file
-	commands  []string            // build and run it
+	sdk       func() (string, error) // nil for Python, which has no build file
+	buildFile string                 // has @SDK@ and @VERSION@ for the SDK's path and version
+	escape    func(string) string    // that path for that file
+	commands  []string               // build and run it
 }
 
 var projects = map[string]project{
 	"cpp":  {cpp.InstalledSDK, "CMakeLists.txt", filepath.ToSlash, []string{"cmake -B build", "cmake --build build", "build/app"}},
 	"java": {java.InstalledSDK, "pom.xml", html.EscapeString, []string{"mvn -q install:install-file", "mvn -q package", "java -cp 'target/*' app.Main"}},
+
+	"service": {commands: []string{"yr deploy app.py:handler --name demo/hello", `yr invoke demo/hello '{"name": "Ada"}'`}},
+	"task":    {commands: []string{"python orders.py", "yr list tasks", "python -m pytest  # needs pytest, but no cluster"}},
+	"actor":   {commands: []string{"python counter.py", `yr actors call Counter/visits add '{"amount": 10}'`, "yr list actors"}},
 }
 
-// NewProject writes a small program and its build file into a folder that is new or empty.
-func NewProject(language, dir, version string, out *Output) error {
+// NewProject writes a small program, and its build file if it needs one, into a folder that is new or empty.
+func NewProject(kind, dir, version string, out *Output) error {
 	const op = "new project"
-	p, ok := projects[language]
+	p, ok := projects[kind]
 	if !ok {
-		return yr.E(op, yr.ParamInvalid, "there is none for %q; cpp and java are possible", language)
+		return yr.E(op, yr.ParamInvalid, "there is none for %q; service, task, actor, cpp and java are possible", kind)
 	}
 	switch entries, err := os.ReadDir(dir); {
 	case len(entries) > 0:
@@ -43,22 +47,30 @@ func NewProject(language, dir, version string, out *Output) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return yr.Wrap(op, yr.ParamInvalid, err)
 	}
+	files, err := fs.Sub(projectFiles, "projects/"+kind)
+	if err != nil {
+		return err
+	}
+	commands := strings.Join(p.commands, "\n  ")
+	if p.sdk == nil {
+		if err := os.CopyFS(dir, files); err != nil {
+			return yr.Wrap(op, yr.ParamInvalid, err)
+		}
+		out.Printf("With a cluster from `yr start --master --host 127.0.0.1`, run this in %s:\n  %s\n", dir, commands)
+		return nil
+	}
 	sdk, err := p.sdk()
 	if err != nil {
 		return err
 	}
-	if err := p.write(language, dir, sdk, version); err != nil {
+	if err := p.write(files, dir, sdk, version); err != nil {
 		return yr.Wrap(op, yr.ParamInvalid, err)
 	}
-	out.Printf("Build and run it in %s:\n  %s\n", dir, strings.Join(p.commands, "\n  "))
+	out.Printf("Build and run it in %s:\n  %s\n", dir, commands)
 	return nil
 }
 
-func (p project) write(language, dir, sdk, version string) error {
-	files, err := fs.Sub(projectFiles, "projects/"+language)
-	if err != nil {
-		return err
-	}
+func (p project) write(files fs.FS, dir, sdk, version string) error {
 	text, err := fs.ReadFile(files, p.buildFile)
 	if err != nil {
 		return err

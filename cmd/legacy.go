@@ -20,6 +20,7 @@ var legacy = []struct {
 	boolean     bool   // may stand without a value
 }{
 	{name: "ip-address", short: "a", key: "values.host_ip"},
+	{name: "host-ip", key: "values.host_ip"},
 	{name: "node-id", short: "n", key: "values.node_id"},
 	{name: "deploy-path", short: "d", key: "values.deploy_path"},
 	{name: "log-level", short: "l", key: "values.log_level"},
@@ -130,7 +131,8 @@ func scalar(s string) any {
 // normalize rewrites what openYuanrong's commands accept and pflag does not:
 // for `yr start`, a bare number after -s or -c, options that may stand with or
 // without a truth value, and unknown long options, which are warned about and
-// skipped.
+// skipped. An unknown option that resembles one of yr's is left for pflag to refuse,
+// unless it has an underscore, as the many options of openYuanrong do.
 func (a *app) normalize(root *cobra.Command, args []string) []string {
 	at := commandAt(args, "start")
 	if at < 0 {
@@ -172,7 +174,7 @@ func (a *app) normalize(root *cobra.Command, args []string) []string {
 		name, _, hasValue := strings.Cut(arg[2:], "=")
 		f := flags.Lookup(name)
 		switch {
-		case f == nil && name != "help":
+		case f == nil && name != "help" && (strings.Contains(name, "_") || similarFlag(flags, name) == nil):
 			unknown = append(unknown, "--"+name)
 			if !hasValue && next != "" && !strings.HasPrefix(next, "-") {
 				i++ // its value
@@ -188,7 +190,7 @@ func (a *app) normalize(root *cobra.Command, args []string) []string {
 	}
 	sort.Strings(unknown)
 	for _, name := range unknown {
-		a.out.Warnf("option %s is not known and is ignored", name)
+		a.out.Warnf("option %s is not known and is ignored%s", name, didYouMean(similarFlag(flags, name[2:])))
 	}
 	return out
 }

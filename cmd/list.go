@@ -13,7 +13,7 @@ import (
 func (a *app) list() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "List nodes, instances, calls, objects, streams, device objects, resource groups, workers, registered functions, services or jobs",
+		Short: "List nodes, instances, calls, objects, services, jobs, tasks, actors and more",
 		Example: `  yr list nodes
   yr list instances -o json
   yr list calls --node n2`,
@@ -21,7 +21,7 @@ func (a *app) list() *cobra.Command {
 			if len(args) == 0 {
 				return nil
 			}
-			return usagef("yr cannot list %q%s; there are %s", args[0], didYouMean(c.SuggestionsFor(args[0])), strings.Join(cli.Listings(), ", "))
+			return usagef("yr cannot list %q%s; there are %s", args[0], didYouMean(c.SuggestionsFor(args[0])), strings.Join(cli.Listings(), ", ")+", tasks, actors")
 		},
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
@@ -29,6 +29,10 @@ func (a *app) list() *cobra.Command {
 	for _, name := range cli.Listings() {
 		c.AddCommand(a.listOne(name))
 	}
+	tasks, actors := a.tasksList(), a.actorsList()
+	actors.Use = "actors [SYSTEM]"
+	tasks.Use, tasks.Aliases, actors.Aliases = "tasks", []string{"task"}, []string{"actor"}
+	c.AddCommand(tasks, actors)
 	return c
 }
 

@@ -8,16 +8,21 @@ import (
 
 func (a *app) newProject() *cobra.Command {
 	return &cobra.Command{
-		Use:   "new cpp|java DIR",
-		Short: "Write a C++ or Java project that runs",
-		Long: `Writes a program with a function and an instance, and a build file that names
-the SDK of this machine. DIR must be new or empty.`,
-		Example: `  yr new cpp solver
-  yr new java pricing`,
-		ValidArgs: []string{"cpp", "java"},
+		Use:   "new service|task|actor|cpp|java DIR",
+		Short: "Write a small project that runs: in Python, C++ or Java",
+		Long: `Writes a project into DIR, which must be new or empty, and prints how to run it.
+
+  service  a Python function behind a URL
+  task     a durable task in Python, with its test
+  actor    an actor in Python, with stored state
+  cpp      a C++ program with a function and an instance, and its CMake file
+  java     the same in Java, with its Maven file`,
+		Example: `  yr new task orders
+  yr new cpp solver`,
+		ValidArgs: []string{"service", "task", "actor", "cpp", "java"},
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return usagef("name a language and a folder, such as: yr new cpp solver")
+				return usagef("name a kind of project and a folder, such as: yr new task orders")
 			}
 			return cli.NewProject(args[0], args[1], a.version, a.out)
 		},

@@ -90,16 +90,17 @@ func ownSignals(args []string) bool {
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "yr",
-		Short: "One computer for Python programs, from a laptop to a thousand machines",
-		Long: `yr runs Python functions, stateful instances and shared objects as processes of
-one machine or many, with the interface of openYuanrong (import yr).`,
-		Example: `  yr start --master          start a cluster on this machine
-  yr start --join HOST:PORT  join it from another one
-  python program.py          run a program on it (import yr; yr.init())
-  yr deploy app.py:handler   put a function behind a URL
-  yr list instances          see what runs
-  yr why ID                  ask what something waits for, or why it ended
-  yr stop                    end the cluster`,
+		Short: "Run functions, services, durable tasks and actors on one machine or many",
+		Long: `yr runs your code on one machine or many: parallel functions, HTTP services,
+batch jobs, durable tasks and actors, with a cache and streams in shared memory.
+It needs no database or broker. Programs are in Python, C++, Java or Go.`,
+		Example: `  yr start --master --host 127.0.0.1  start a cluster for this machine alone
+  yr new task orders                  write a project to begin with
+  python program.py                   run a program (import yr; yr.init())
+  yr deploy app.py:handler            put a function behind a URL
+  yr dashboard                        see what runs
+  yr why ID                           ask why something waits, or why it ended
+  yr stop                             end the cluster`,
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		Version:           a.version,
@@ -112,18 +113,28 @@ one machine or many, with the interface of openYuanrong (import yr).`,
 	root.PersistentFlags().StringVarP(&a.config, "config", "c", "", "configuration `file` (default /etc/yuanrong/config.toml, if there is one)")
 	root.PersistentFlags().BoolVarP(&a.out.Verbose, "verbose", "v", false, "say more")
 	root.CompletionOptions.HiddenDefaultCmd = false
-	root.AddCommand(
-		a.start(), a.stop(), a.status(), a.health(), a.doctor(), a.versionCommand(), a.configCommand(),
-		a.list(), a.stream(), a.why(), a.logs(), a.bench(), a.supervise(), a.daemon(),
-		a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.backup(), a.restore(), a.recover(), a.resetNode(), a.cert(), a.dataSystem(), a.top(),
-		a.tasks(), a.multinode(),
-		a.job(), a.deploy(), a.rollback(), a.invoke(), a.result(), a.publish(), a.alias(), a.undeploy(),
-		a.actors(), a.newProject(), a.dashboard(), a.token(), a.audit(),
-	)
+	addGroup(root, "Get started", a.start(), a.stop(), a.newProject(), a.dashboard(), a.doctor())
+	addGroup(root, "Services", a.deploy(), a.invoke(), a.result(), a.rollback(), a.publish(), a.alias(), a.undeploy())
+	addGroup(root, "Jobs, tasks and actors", a.job(), a.tasks(), a.actors(), a.multinode())
+	addGroup(root, "Keys and streams", a.dataSystem(), a.stream())
+	addGroup(root, "Inspect", a.list(), a.why(), a.logs(), a.top(), a.status(), a.health(), a.bench())
+	addGroup(root, "Manage nodes", a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.configCommand())
+	addGroup(root, "Backup and recovery", a.backup(), a.restore(), a.recover(), a.resetNode())
+	addGroup(root, "Security", a.token(), a.cert(), a.audit())
+	root.AddCommand(a.versionCommand(), a.supervise(), a.daemon())
 	for _, c := range root.Commands() {
 		c.DisableFlagsInUseLine = true
 	}
 	return root
+}
+
+// addGroup adds commands that the help lists under one heading.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, c := range commands {
+		c.GroupID = title
+	}
+	root.AddCommand(commands...)
 }
 
 // onlyCommands makes c a command that only has others: it shows its help, or says which one was meant.
@@ -139,7 +150,11 @@ func onlyCommands(c *cobra.Command) {
 }
 
 func flagError(c *cobra.Command, err error) error {
-	return usagef("%v; `%s --help` lists the options", err, c.CommandPath())
+	var similar []string
+	if name, unknown := strings.CutPrefix(err.Error(), "unknown flag: --"); unknown {
+		similar = similarFlag(c.Flags(), name)
+	}
+	return usagef("%v%s; `%s --help` lists the options", err, didYouMean(similar), c.CommandPath())
 }
 
 // underscores lets --port_policy be --port-policy: openYuanrong has both.

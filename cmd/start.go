@@ -22,6 +22,7 @@ type startFlags struct {
 	masterAddress, masterInfo, join string
 	masters, stateDir               string
 	token                           tokenFlags
+	machine                         machineFlags
 	prefix, policy, block, output   string
 	owner                           int
 	logToStdout                     bool
@@ -30,28 +31,36 @@ type startFlags struct {
 func (a *app) start() *cobra.Command {
 	f := &startFlags{}
 	c := &cobra.Command{
-		Use:   "start --master | --join HOST:PORT [-s KEY=VALUE]... [options]",
+		Use:   "start --master | --join HOST:PORT [options] [-s KEY=VALUE]...",
 		Short: "Start a cluster on this machine, or join another's",
 		Long: `Start a cluster on this machine, or join the one of another machine, and return
 when the node is ready. ` + "`yr start --master`" + ` shows the command that joins it.
 
--s sets one configuration key, as TOML; texts need their quotes, and the shell
-must leave them alone. All -s together are one TOML document. They win over the
-environment, that over the file, and that over the built-in values, which
+Common settings have options of their own. -s sets any configuration key, as
+TOML; texts need their quotes, and the shell must leave them alone. All -s
+together are one TOML document. Options win over -s, that over the environment,
+that over the file, and that over the built-in values, which
 ` + "`yr config template`" + ` shows.`,
 		Example: `  yr start --master
-  yr start --master -s 'values.cpu_num=4000' -s 'values.memory_num=8192'
-  yr start --master -s 'function_agent.args.custom_resources="{\"ssd\":1}"'
+  yr start --master --host 127.0.0.1          for this machine alone
+  yr start --master --cpus 4 --memory 8G --gpus --resource ssd=1
+  yr start --master -s 'values.log_level="DEBUG"'
   yr start --master --block true              stay until the cluster ends
   yr start --join 10.0.0.1:22770 --token-file token
   yr start --master --masters 10.0.0.1,10.0.0.2,10.0.0.3 --token-file token    on each of the three`,
-		Args: noArgs,
+		Args: func(c *cobra.Command, args []string) error {
+			if f.machine.gpus && len(args) == 1 && (args[0] == "all" || isNumber(args[0])) {
+				return usagef("--gpus takes no value and offers all GPUs; to offer some, set CUDA_VISIBLE_DEVICES=0,1")
+			}
+			return noArgs(c, args)
+		},
 	}
 	flags := c.Flags()
 	flags.BoolVar(&f.master, "master", false, "be a master: the first node of a cluster, or one of --masters")
 	flags.StringVar(&f.masters, "masters", "", "the `ADDRESSES` of all masters, HOST[:PORT] with commas, the same on each of them")
 	flags.StringVar(&f.join, "join", "", "join the cluster of the master at `HOST:PORT`, as one of its masters with --master; several with commas")
 	f.token.add(flags)
+	f.machine.add(flags)
 	flags.StringVar(&f.masterAddress, "master-address", "", "join the cluster of this `URL`, http(s)://HOST:PORT")
 	flags.StringVar(&f.masterInfo, "master-info", "", "join the cluster of this master info `line`")
 	flags.StringArrayVarP(&f.set, "set", "s", nil, "set a configuration `KEY=VALUE` (TOML); may be repeated")
@@ -68,7 +77,11 @@ environment, that over the file, and that over the built-in values, which
 	_ = c.RegisterFlagCompletionFunc("port-policy", cobra.FixedCompletions([]string{"RANDOM", "FIX"}, cobra.ShellCompDirectiveNoFileComp))
 	legacyFlags(flags)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		opt, err := a.startOptions(f, legacyTree(flags, f.master || f.temporary))
+		given := legacyTree(flags, f.master || f.temporary)
+		if err := f.machine.put(flags, given); err != nil {
+			return err
+		}
+		opt, err := a.startOptions(f, given)
 		if err != nil {
 			return err
 		}

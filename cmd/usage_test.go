@@ -5,8 +5,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"yr/cli"
@@ -22,6 +24,15 @@ func TestWhatCannotBeMeantSaysWhatCouldBe(t *testing.T) {
 		{"a mistyped command", []string{"sttart"}, 2, []string{`unknown command "sttart"`, "did you mean start?"}},
 		{"a mistyped list", []string{"list", "nodez"}, 2, []string{"did you mean nodes?", "instances, calls"}},
 		{"an unknown option", []string{"status", "--nope"}, 2, []string{"--nope", "`yr status --help`"}},
+		{"a mistyped option", []string{"status", "--adress", "h"}, 2, []string{"did you mean --address?"}},
+		{"a mistyped option of start", []string{"start", "--hots", "127.0.0.1"}, 2, []string{"--hots, did you mean --host?"}},
+		{"another tool's option", []string{"start", "--num-gpus=1"}, 2, []string{"did you mean --gpus?"}},
+		{"an empty address", []string{"start", "--host", ""}, 2, []string{"--host is empty"}},
+		{"a size that is none", []string{"start", "--memory", "8X"}, 2, []string{"512M, 8G"}},
+		{"negative cores", []string{"start", "--cpus", "-1"}, 2, []string{"number of cores"}},
+		{"a number of GPUs", []string{"start", "--gpus", "2"}, 2, []string{"CUDA_VISIBLE_DEVICES"}},
+		{"a resource without an amount", []string{"start", "--resource", "ssd"}, 2, []string{"NAME=AMOUNT"}},
+		{"a resource twice", []string{"start", "--resource", "ssd=1", "--resource", "ssd=2"}, 2, []string{"twice"}},
 		{"a missing argument", []string{"why"}, 2, []string{"the ID of a call, instance, worker, object or node"}},
 		{"an argument too many", []string{"status", "x"}, 2, []string{`got "x"`}},
 		{"a format that is none", []string{"version", "-o", "xml"}, 2, []string{"table and json"}},
@@ -130,6 +141,7 @@ func TestLegacyOptions(t *testing.T) {
 			tree("function_agent", tree("env", tree("INIT_LABELS", `{"a":"b"}`), "args", tree("custom_resources", `{"ssd":1}`))), ""},
 		{"unknown ones, with and without values", []string{"--from_the_future", "7", "--other=x", "-n", "me"},
 			tree("values", tree("node_id", "me")), "option --from_the_future is not known and is ignored\nwarning: option --other"},
+		{"an unknown one that resembles a real one", []string{"--master_ip", "10.0.0.1"}, tree(), "is ignored, did you mean --master"},
 		{"-g at the end, -f and -w", []string{"-f", "x", "-w", "y", "-e", "z", "-g"}, tree(), ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -144,6 +156,31 @@ func TestLegacyOptions(t *testing.T) {
 			require.Equal(t, row.want, legacyTree(start.Flags(), true))
 			require.Contains(t, errs.String(), row.warn)
 		})
+	}
+}
+
+func TestMachineFlagsSetTheirKeys(t *testing.T) {
+	var m machineFlags
+	flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
+	m.add(flags)
+	given := tree()
+	require.NoError(t, m.put(flags, given))
+	require.Empty(t, given, "defaults leave the configuration alone")
+
+	require.NoError(t, flags.Parse(strings.Fields(
+		"--host 127.0.0.1 --cpus 2.5 --memory 1.5GiB --shared-memory 512 --data-dir d --gpus --resource SSD=1 --resource a=0.5")))
+	require.NoError(t, m.put(flags, given))
+	require.Equal(t, tree(
+		"values", tree("host_ip", "127.0.0.1", "cpu_num", int64(2500), "memory_num", int64(1536), "shared_memory_num", int64(512), "data_dir", "d"),
+		"function_agent", tree("args", tree("gpu_collection_enable", true, "custom_resources", `{"SSD":1,"a":0.5}`)),
+	), given)
+}
+
+func TestEveryCommandIsInAGroupOfTheHelp(t *testing.T) {
+	for _, c := range Commands("1.2.3").Commands() {
+		if !c.Hidden && c.Name() != "version" {
+			require.NotEmpty(t, c.GroupID, c.Name())
+		}
 	}
 }
 

@@ -235,7 +235,7 @@ func impossible(s *State, n *need) string {
 		switch {
 		case largest == 0 && strings.HasPrefix(name, "GPU"):
 			parts = append(parts, text+" (no node has "+name+"; a node offers its cards as GPU/<model>/count, "+
-				"if it was started with -s function_agent.args.gpu_collection_enable=true)")
+				"if it was started with --gpus or -s function_agent.args.gpu_collection_enable=true)")
 		case largest == 0:
 			parts = append(parts, text+" (no node has "+name+")")
 		default:
