@@ -38,6 +38,9 @@ func (m *machineFlags) add(flags *pflag.FlagSet) {
 // put sets the configuration keys of the options that were given.
 func (m *machineFlags) put(flags *pflag.FlagSet, given map[string]any) error {
 	set := func(key string, value any) { config.Put(given, strings.Split(key, "."), value) }
+	if m.host == "localhost" { // values.host_ip takes no name without a domain
+		m.host = "127.0.0.1"
+	}
 	for _, text := range []struct{ flag, key, value string }{
 		{"host", "values.host_ip", m.host}, {"data-dir", "values.data_dir", m.dataDir},
 	} {

@@ -168,7 +168,7 @@ func TestMachineFlagsSetTheirKeys(t *testing.T) {
 	require.Empty(t, given, "defaults leave the configuration alone")
 
 	require.NoError(t, flags.Parse(strings.Fields(
-		"--host 127.0.0.1 --cpus 2.5 --memory 1.5GiB --shared-memory 512 --data-dir d --gpus --resource SSD=1 --resource a=0.5")))
+		"--host localhost --cpus 2.5 --memory 1.5GiB --shared-memory 512 --data-dir d --gpus --resource SSD=1 --resource a=0.5")))
 	require.NoError(t, m.put(flags, given))
 	require.Equal(t, tree(
 		"values", tree("host_ip", "127.0.0.1", "cpu_num", int64(2500), "memory_num", int64(1536), "shared_memory_num", int64(512), "data_dir", "d"),
