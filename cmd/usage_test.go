@@ -24,7 +24,7 @@ func TestWhatCannotBeMeantSaysWhatCouldBe(t *testing.T) {
 		{"a mistyped command", []string{"sttart"}, 2, []string{`unknown command "sttart"`, "did you mean start?"}},
 		{"a mistyped list", []string{"list", "nodez"}, 2, []string{"did you mean nodes?", "instances, calls"}},
 		{"an unknown option", []string{"status", "--nope"}, 2, []string{"--nope", "`yr status --help`"}},
-		{"a mistyped option", []string{"status", "--adress", "h"}, 2, []string{"did you mean --address?"}},
+		{"a mistyped option", []string{"status", "--addrexs", "h"}, 2, []string{"did you mean --address?"}},
 		{"a mistyped option of start", []string{"start", "--hots", "127.0.0.1"}, 2, []string{"--hots, did you mean --host?"}},
 		{"another tool's option", []string{"start", "--num-gpus=1"}, 2, []string{"did you mean --gpus?"}},
 		{"an empty address", []string{"start", "--host", ""}, 2, []string{"--host is empty"}},
