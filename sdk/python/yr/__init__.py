@@ -133,10 +133,13 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "AlarmInfo": ("yr.metrics", "AlarmInfo"),
     "AlarmSeverity": ("yr.metrics", "AlarmSeverity"),
     "trace": ("yr.trace", None),
+    # Request batching
+    "batch": ("yr.batching", "batch"),
     # Durable tasks
     "tasks": ("yr.tasks", None),
     "task": ("yr.tasks", "task"),
     "step": ("yr.tasks", "step"),
+    "testing": ("yr.testing", None),
     # Sandbox and debugger
     "sandbox": ("yr.sandbox", None),
     "DebugServer": ("yr.debugger", "DebugServer"),
@@ -160,8 +163,10 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
 
 # `from yr import *` leaves out what openYuanrong's leaves out.
 _NOT_IN_STAR = {
+    "batch",
     "tasks",
     "task",
+    "testing",
     "step",
     "actors",
     "cpp_function",
@@ -212,6 +217,7 @@ if TYPE_CHECKING:
         runtime_holder as runtime_holder,
         sandbox as sandbox,
         tasks as tasks,
+        testing as testing,
         trace as trace,
     )
     from yr.affinity import (
@@ -248,6 +254,7 @@ if TYPE_CHECKING:
         resources as resources,
         wait as wait,
     )
+    from yr.batching import batch as batch
     from yr.checkpoint import (
         SnapstartInfo as SnapstartInfo,
         SnapstartResponse as SnapstartResponse,

@@ -87,7 +87,8 @@ class Config:
         rt_server_address: for workers; ``POSIX_LISTEN_ADDR``.
         log_dir: where the SDK logs to a file too, ``<job>-driver.log``; ``YR_LOG_PATH``, else ``./``, which is no file.
         env_file: a file of ``KEY=VALUE`` lines that is read into the environment first. Quotes around a value,
-            ``export`` and comments, also behind a value, are dropped.
+            ``export`` and comments, also behind a value, are dropped. A quoted value may span lines, and in double
+            quotes a backslash escapes ``n``, ``r``, ``t``, a quote and itself.
         log_file_size_max: MB, at which it is rolled; 0 is 40.
         log_file_num_max: rolled files that are kept; 0 is 20.
         log_flush_interval: seconds.
@@ -393,6 +394,7 @@ class InvokeOptions:
         skip_serialize: the class or function is importable in the worker: send its name only.
         port_forwardings: ports of the instance that others may reach, under the address of its node.
         get_if_exists: with ``name``: return the existing instance if there is one.
+        gpu: GPUs of any model; a fraction shares one. Short for ``custom_resources={"GPU/.+/count": gpu}``.
     """
 
     cpu: int = 500
@@ -433,6 +435,7 @@ class InvokeOptions:
     skip_serialize: bool = False
     port_forwardings: list[PortForwarding] = field(default_factory=list)
     get_if_exists: bool = False
+    gpu: float = 0
 
     # Not constructor arguments, because they have no annotation: assign them afterwards.
     preferred_priority = True
@@ -442,7 +445,7 @@ class InvokeOptions:
     _edition = 0  # counts assignments
 
     def __setattr__(self, name: str, value: Any) -> None:
-        # A call must see every change without comparing 38 fields: see yr._options.reading.
+        # A call must see every change without comparing 39 fields: see yr._options.reading.
         fields = self.__dict__
         fields[name] = value
         fields["_edition"] = fields.get("_edition", 0) + 1

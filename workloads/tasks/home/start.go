@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"math/rand/v2"
 	"time"
 
@@ -31,6 +32,8 @@ type Start struct {
 	Parent   tasks.ID      `json:"parent"`
 	Request  string        `json:"request"` // a random name, by which it is known when it is sent Again
 	Again    bool          `json:"again"`
+	Shown    []string      `json:"shown"` // the inputs, for people
+	Strict   bool          `json:"strict"`
 
 	Traceparent string `json:"traceparent"` // of the caller; without it, that of the request counts
 }
@@ -96,7 +99,7 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 	} else if s.Request != "" {
 		memo.Key, memo.TTL = keyPrefix+digest(s.Request), requestKept
 	}
-	if (s.Key != "" || s.Again) && memo.Key != "" && h.get(memo.Key, &ids) {
+	if (s.Key != "" || s.Again || h.repeated[s.Request] != 0) && memo.Key != "" && h.get(memo.Key, &ids) {
 		if parent := h.peek(s.Parent); parent != nil && s.Step != nil {
 			if h.reserve(); !h.send(parent.ID, hasChildren) {
 				h.withExtras(parent)
@@ -110,14 +113,17 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 			return nil, tasks.ErrNoVersion
 		}
 	}
-	like := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay), Caller: caller}
+	like := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: h.now.Add(s.Delay), Caller: caller, Strict: s.Strict}
 	if err := cmp.Or(h.use(q, s.Values), h.adopt(&like)); err != nil {
 		return nil, err
 	}
 	if h.reserveFor(len(s.Inputs)); s.Parent != "" {
 		h.send(s.Parent, hasChildren) // not before them: its home would find none to cancel
 	}
-	for _, like.Input = range s.Inputs {
+	for i, input := range s.Inputs {
+		if like.Input, like.Call = input, ""; i < len(s.Shown) {
+			like.Call = tasks.Shown(s.Shown[i])
+		}
 		if ids = append(ids, h.begin(q, like).ID); s.Delay > 0 && s.Group != "" {
 			like.NotBefore++ // they join their group's line when they are due, and of equal times the newest comes first
 		}
@@ -126,15 +132,26 @@ func (h *Home) start(s Start, caller tracectx.Span) (ids []tasks.ID, err error) 
 		memo.Value = encode(ids)
 		h.write(memo)
 	}
+	if s.Again && s.Request != "" {
+		h.noteRepeated(s.Request)
+	}
 	h.keepStart(&s, ids)
 	return ids, nil
+}
+
+// noteRepeated has a request looked up if its original comes late. Other originals cost no read.
+func (h *Home) noteRepeated(request string) {
+	if len(h.repeated)%1024 == 1023 {
+		maps.DeleteFunc(h.repeated, func(_ string, at tasks.Time) bool { return at.Add(tasks.Seconds(requestKept.Seconds())) < h.now })
+	}
+	h.repeated[request] = h.now
 }
 
 // keepStart writes the parent's step with its children.
 func (h *Home) keepStart(s *Start, ids []tasks.ID) {
 	if s.Step != nil && s.Parent != "" {
 		returned, _ := json.Marshal(ids)
-		s.Step.Result = string(ids[0])
+		s.Step.Result, s.Step.Finished = string(ids[0]), h.now
 		if len(ids) > 1 {
 			s.Step.Result += " and more"
 		}

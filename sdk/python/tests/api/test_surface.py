@@ -25,7 +25,9 @@ NAMES = """
 # Durable tasks, which are yr's own
 - tasks                         module
 - task                          function
+- batch                         function  function=None, max_size=32, max_wait=0.005, split=False
 - step                          function  function=None
+- testing                       module
 # Objects
   put                           function  obj, create_param=CreateParam()
   get                           function  obj_refs, timeout=300, allow_partial=False
