@@ -11,9 +11,10 @@ from typing import Any, Callable
 
 from yr.exception import describe_user_exception
 
-from . import branches, errors, faults, futures, jobs, likeness, sequencer, sources, stops, undo, values
+from . import branches, errors, faults, futures, jobs, likeness, sequencer, sources, stops, undo, values, waits
 from .attempt import Attempt, progress
 from .calls import DRY_RUN_PASSED, LONG_JOURNAL, steps_of
+from .run import Run
 
 _MAX_ERROR = 16_000  # characters
 
@@ -31,6 +32,7 @@ def follow() -> None:
     sequencer.follow()
     futures.follow()
     jobs.follow()
+    Run._recorded_result = waits.result_of
 
 
 def call(attempt: Attempt, function: Callable[..., Any]) -> Any:

@@ -90,7 +90,7 @@ class Run(Generic[R]):
         """
         return results([self], timeout)[0]
 
-    # How a task awaits a run. waits.py, which needs this module, sets it.
+    # How a task awaits a run. execution.follow sets it, because waits.py needs this module.
     _recorded_result: ClassVar[Callable[[branches.Branch, Run[Any]], Awaitable[Any]]]
 
     def __await__(self) -> Generator[Any, None, R]:

@@ -370,9 +370,6 @@ async def result_of(branch: Branch, run: Run[Any]) -> Any:
         return (await wait.outcome())[0]
 
 
-Run._recorded_result = result_of
-
-
 def _seconds(given: float | datetime.timedelta | None) -> float:
     if given is None:
         return math.inf
