@@ -224,7 +224,7 @@ func TestSlotsFollowTheNodes(t *testing.T) {
 		t.Logf("three nodes have their slots after %v", took)
 
 		w.election.set("m1")
-		pass(time.Second)
+		pass(2 * time.Second) // a heartbeat, then a search for the leader
 		hs.until(t, hs.settled("a", "b", "c"), 0)
 		require.Equal(t, uint64(2), hs["a"].Slots().Version>>12, "the new leader's maps are newer")
 
@@ -236,8 +236,7 @@ func TestSlotsFollowTheNodes(t *testing.T) {
 		drained := make(chan error, 1)
 		hs["a"].setLoad(master.Load{Available: cpus(4), Empty: true})
 		go func() { drained <- hs["c"].Drain(t.Context(), "a", time.Minute) }()
-		hs.until(t, hs.settled("c"), 5*time.Second)
-		pass(2 * time.Second)
+		hs.until(t, func() bool { return hs.settled("c")() && len(drained) > 0 }, 7*time.Second)
 		require.NoError(t, <-drained)
 		require.Equal(t, born, hs["c"].Slots().Born, "nothing was lost")
 	})
