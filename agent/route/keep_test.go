@@ -68,3 +68,25 @@ func TestAnInstanceOfALostNodeIsRecoveredAfterARestart(t *testing.T) {
 		require.Eventually(t, running(2), 10*time.Second, time.Millisecond)
 	})
 }
+
+func TestAnInstanceThatWasMadeAnewOnAnotherNodeKeepsItsName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, nodes := newLab(t, cores(1), cores(1), cores(1))
+		id := nodes[0].tag.NewID()
+		l.kill(nodes[0])
+		nodes[1].keeper = &records{}
+		nodes[1].crash()
+		record, err := proto.Marshal(&wirepb.KeptInstance{Node: string(nodes[0].name), Job: &wirepb.JobInfo{Job: "job-1", Language: "test"}, Create: &wirepb.Create{
+			InstanceId: id[:], CodeId: []byte("class"), Name: "m.C", Code: []byte("C"), Args: []byte("echo"),
+			Options: &wirepb.Options{Name: "counter", Cpu: 500, Detached: true, RecoverRetryTimes: 5},
+		}})
+		require.NoError(t, err)
+		require.NoError(t, nodes[1].current().Revive(record))
+		require.Eventually(t, func() bool { return nodes[1].started() == 1 }, 10*time.Second, time.Millisecond)
+
+		d := nodes[2].driver(&wirepb.Hello{})
+		_, second := d.create("counter", &wirepb.Options{Cpu: 500, GetIfExists: true}, "")
+		d.until("the bound instance", func() bool { return len(d.events[second.String()].GetBoundTo()) > 0 })
+		require.Equal(t, id[:], d.events[second.String()].GetBoundTo())
+	})
+}

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 
@@ -305,6 +306,7 @@ func (r *Router) nodeGone(ctx context.Context, record nameRecord) bool {
 	if r.opt.Cluster == nil || record.Node == r.opt.Node {
 		return false
 	}
-	_, err := r.opt.Cluster.Locate(ctx, record.Instance.Tag())
+	// The ID of an instance that was made anew has the tag of the node that it has outlived.
+	_, err := r.opt.Cluster.Locate(ctx, cmp.Or(record.Claim, record.Instance).Tag())
 	return err != nil && (yr.CodeOf(err) == yr.ObjectNotFound || yr.CodeOf(err) == yr.InstanceExited)
 }
