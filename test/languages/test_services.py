@@ -60,10 +60,7 @@ def test_a_failed_call_of_another_service_keeps_its_code(node, language):
 def test_deploy_uploads_it_and_its_hooks_run(node, language, tmp_path):
     name, stopped = f"own-{language}", tmp_path / "stopped"
     deploy = ["deploy", *ENTRIES[language], f"--name=greeters/{name}", f"--env=STOPPED={stopped}"]
-    node.yr(*deploy)
-    failure = node.call(name, {})
-    assert failure["code"] == 4201
-    assert "no greeting" in failure["message"]
+    assert "no greeting" in node.yr(*deploy, fails=True)
 
     node.yr(*deploy, "--env=GREETING=hi")
     stopped.unlink(missing_ok=True)  # of the instance with which the release was tried
