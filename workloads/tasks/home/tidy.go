@@ -38,6 +38,8 @@ func (h *Home) keepTidy() {
 						_, _ = h.opt.Packages.Find(h.life, uri) // which keeps it for days
 					}
 				}
+			}
+			for _, v := range h.Versions(p.Name) { // after all sweeps: a task of one version may have moved to another
 				_ = h.do(h.life, func() error { h.dropVersion(v); return nil }) // or the next time
 			}
 			_ = h.do(h.life, func() error { h.dropProject(p.Name); return nil })
