@@ -40,6 +40,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"yr/pkg/wire"
@@ -65,8 +68,8 @@ type Options struct {
 	// Namespace of named instances. Empty: the default one.
 	Namespace string
 
-	// CodePaths are the directories where workers look for modules, first first. They exist
-	// on every node.
+	// CodePaths are the directories where workers look for modules, in this order. They exist
+	// on every node. A relative path starts at this program's working directory.
 	CodePaths []string
 	// Package, ds://NAME, is code that the cluster keeps and unpacks for the workers.
 	Package string
@@ -97,10 +100,23 @@ type Client struct {
 	groups    groups
 }
 
+// absolutePaths resolves the relative paths that exist here, because workers have another working directory.
+func absolutePaths(paths []string) []string {
+	paths = slices.Clone(paths)
+	for i, path := range paths {
+		if absolute, err := filepath.Abs(path); err == nil {
+			if _, err := os.Stat(absolute); err == nil {
+				paths[i] = absolute
+			}
+		}
+	}
+	return paths
+}
+
 // Open opens a session. ctx bounds the opening only.
 func Open(ctx context.Context, o Options) (*Client, error) {
 	hello := session.Hello(core.RoleDriver, o.Tenant, o.Token)
-	hello.Namespace, hello.CodePaths, hello.EnvVars = o.Namespace, o.CodePaths, o.Env
+	hello.Namespace, hello.CodePaths, hello.EnvVars = o.Namespace, absolutePaths(o.CodePaths), o.Env
 	hello.RecycleMs, hello.MaxWorkers = o.IdleTime.Milliseconds(), int64(o.MaxWorkers)
 	if o.Python != "" {
 		hello.Language, hello.Interpreter = string(Python), o.Python

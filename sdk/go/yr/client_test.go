@@ -119,7 +119,11 @@ func open(t testing.TB, c *harness.Cluster) *yr.Client {
 	t.Helper()
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "shop.py"), []byte(shop), 0o600))
-	client, err := yr.Open(t.Context(), yr.Options{Socket: c.Session.Socket, CodePaths: []string{dir}})
+	here, err := os.Getwd()
+	require.NoError(t, err)
+	relative, err := filepath.Rel(here, dir)
+	require.NoError(t, err)
+	client, err := yr.Open(t.Context(), yr.Options{Socket: c.Session.Socket, CodePaths: []string{relative}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, client.Close()) })
 	return client
