@@ -98,6 +98,8 @@ def long_steps(packages: Sequence[str]) -> list[Step]:
     # Under the detector, their clusters of several etcds miss their own timeouts. The tests of daemon run one etcd.
     concurrent = [package for package in concurrent if package not in ("yr/pkg/cluster", "yr/cmd")]
     virtual = [package for package in concurrent if mentions(package, r"\bsynctest\.", in_tests=True)]
+    # Its Raft clusters run in real time, and do not keep up on one thread.
+    virtual = [package for package in virtual if package != "yr/pkg/durable"]
     return [
         go_test("race", "-race", "-short", *[package for package in concurrent if package not in virtual]),
         # With several threads, the detector itself can crash under synctest ("ThreadSanitizer: CHECK failed").

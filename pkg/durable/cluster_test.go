@@ -189,7 +189,9 @@ func openCluster(t testing.TB, n int, change func(*testCluster)) *testCluster {
 	for i := range n {
 		v := c.add(fmt.Sprint("n", i+1), i == 0)
 		if i > 0 {
-			require.NoError(t, c.leader().AddVoter(context.Background(), yr.Node(v.name), v.address))
+			c.eventually("a new voter", func() bool { // on a busy machine the leader may change meanwhile
+				return c.leader().AddVoter(context.Background(), yr.Node(v.name), v.address) == nil
+			})
 		}
 	}
 	return c

@@ -36,10 +36,11 @@ type logState struct {
 
 // logStateStore implements types.MetaStore.
 type logStateStore struct {
-	path  string
-	fault Fault
-	lock  chan struct{} // protects state, and is held while the file is written
-	state logState
+	path   string
+	fault  Fault
+	lock   chan struct{} // protects state and closed, and is held while the file is written
+	state  logState
+	closed bool
 }
 
 // openLogState reads the metadata of the log in dir. It writes nothing.
@@ -105,6 +106,9 @@ func (s *logStateStore) readBolt(dir string) (err error) {
 func (s *logStateStore) update(change func(*logState)) error {
 	s.lock <- struct{}{}
 	defer func() { <-s.lock }()
+	if s.closed {
+		return ErrClosed
+	}
 	next := s.state
 	next.Stable = maps.Clone(next.Stable)
 	change(&next)
@@ -147,4 +151,10 @@ func (s *logStateStore) SetStable(key, value []byte) error {
 	return s.update(func(next *logState) { next.Stable[string(key)] = value })
 }
 
-func (s *logStateStore) Close() error { return nil }
+// Close waits for a write and refuses later ones, because the next owner of the directory may open it at once.
+func (s *logStateStore) Close() error {
+	s.lock <- struct{}{}
+	defer func() { <-s.lock }()
+	s.closed = true
+	return nil
+}
