@@ -227,12 +227,11 @@ func TestPorts(t *testing.T) {
 			require.NoFileExists(t, filepath.Join(prefix, session.MasterInfo))
 		})
 	}
-	// The default ports: whoever has them now, two clusters cannot both.
-	first, err := net.Listen("tcp", "127.0.0.1:22773")
-	if err == nil {
-		defer func() { _ = first.Close() }()
-	}
-	loopback := []string{"start", "--master", "-s", `values.host_ip="127.0.0.1"`, "--log-dir-prefix"}
+	// On 127.0.0.1, the clusters of other tests take and release the default ports.
+	first, err := net.Listen("tcp", "127.0.0.77:22773")
+	require.NoError(t, err)
+	defer func() { _ = first.Close() }()
+	loopback := []string{"start", "--master", "-s", `values.host_ip="127.0.0.77"`, "--log-dir-prefix"}
 	t.Run("a busy default port, RANDOM", func(t *testing.T) {
 		prefix := home(t)
 		r := run(t, append(loopback, prefix)...)
@@ -242,7 +241,7 @@ func TestPorts(t *testing.T) {
 	t.Run("a busy default port, FIX", func(t *testing.T) {
 		r := run(t, append(loopback, home(t), "--port-policy", "fix")...)
 		require.Equal(t, 1, r.status)
-		require.Contains(t, r.err, "port 22773 of 127.0.0.1")
+		require.Contains(t, r.err, "port 22773 of 127.0.0.77")
 	})
 }
 

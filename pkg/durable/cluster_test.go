@@ -185,6 +185,7 @@ func openCluster(t testing.TB, n int, change func(*testCluster)) *testCluster {
 	if change != nil {
 		change(c)
 	}
+	t.TempDir() // the first call registers the removal of all, which must follow c.close
 	t.Cleanup(c.close)
 	for i := range n {
 		v := c.add(fmt.Sprint("n", i+1), i == 0)
