@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yr/pkg/logfile"
+	"yr/pkg/retry"
 	"yr/pkg/session"
 )
 
@@ -37,10 +38,8 @@ func (c *LogCopy) begin(dir session.Dir) {
 		defer log.Close()
 		var at int64
 		for last := false; !last; {
-			select {
-			case <-ctx.Done():
+			if !retry.Sleep(ctx, copyEvery) {
 				last = true
-			case <-time.After(copyEvery):
 			}
 			first, end, _ := log.Bounds()
 			if at = max(at, first); at < end {

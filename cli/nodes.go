@@ -10,6 +10,7 @@ import (
 	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/client"
+	"yr/pkg/retry"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -47,10 +48,8 @@ func drain(ctx context.Context, c *client.Client, node yr.Node, timeout time.Dur
 		if left == timeout {
 			out.Printf("waiting for the masters: %v\n", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, drainRetry/2) {
 			return err
-		case <-time.After(drainRetry / 2):
 		}
 		left = max(time.Until(until).Round(time.Millisecond), time.Millisecond)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"yr/gateway/client"
 	"yr/gateway/logs"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -87,10 +88,8 @@ func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.Log
 			return nil
 		}
 		opt.Tail = -1 // all that later instances print is new
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, newInstancesEvery) {
 			return nil
-		case <-time.After(newInstancesEvery):
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/descriptors"
 	"yr/pkg/discovery"
+	"yr/pkg/retry"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -352,10 +353,7 @@ func (s *Started) await(ctx context.Context, starter *os.File, out *Output) (*se
 	})
 	if errors.Is(err, errNeverReady) {
 		// A Ctrl-C also ends a parent that has not left this process group yet, and that may be heard of first.
-		select {
-		case <-ctx.Done():
-		case <-time.After(signalDelay):
-		}
+		retry.Sleep(ctx, signalDelay)
 	}
 	if err != nil && ctx.Err() != nil {
 		return nil, yr.E("start", yr.Internal, "the daemon was not ready within %v", readyTimeout)

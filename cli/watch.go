@@ -11,6 +11,7 @@ import (
 
 	"yr/gateway/client"
 	"yr/pkg/packages"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -37,7 +38,7 @@ func Watch(ctx context.Context, w Where, opt DeployOptions, out *Output) error {
 	following.Go(func() { followLogs(ctx, c, u, out) })
 
 	deployed, previous := "", ""
-	for pause := time.Duration(0); sleep(ctx, pause); {
+	for pause := time.Duration(0); retry.Sleep(ctx, pause); {
 		began := time.Now()
 		state, err := packages.Fingerprint(e.folder, opt.Code.Exclude...)
 		if err != nil {
@@ -65,18 +66,9 @@ func redeploy(ctx context.Context, w Where, opt DeployOptions, out *Output) (ok 
 
 // followLogs prints what instances print from now on, also over a restart of the node.
 func followLogs(ctx context.Context, c *client.Client, u yr.URN, out *Output) {
-	for ok := true; ok; ok = sleep(ctx, newInstancesEvery) {
+	for ok := true; ok; ok = retry.Sleep(ctx, newInstancesEvery) {
 		if err := serviceLogs(ctx, c, u, client.LogOptions{Follow: true}, out); err != nil {
 			out.Debugf("the logs cannot be read: %v", err)
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

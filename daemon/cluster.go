@@ -17,6 +17,7 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/durable"
 	"yr/pkg/peer"
+	"yr/pkg/retry"
 	"yr/pkg/secrets"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
@@ -171,7 +172,7 @@ func (d *Daemon) lives(node yr.Node, incarnation uint64) bool {
 		case err == nil, errors.Is(err, client.ErrGone), ctx.Err() != nil:
 			return false
 		}
-		pause(ctx, locateAgain) // the leader was lost just now; the next one knows
+		retry.Sleep(ctx, locateAgain) // the leader was lost just now; the next one knows
 	}
 }
 
@@ -200,7 +201,7 @@ func (m member) Open(ctx context.Context) error {
 		defer probing.Wait()
 		defer cancel()
 		probing.Go(func() {
-			for ; joining.Err() == nil; pause(joining, probeTimeout) {
+			for ; joining.Err() == nil; retry.Sleep(joining, probeTimeout) {
 				d.leaveReplacedCluster(joining)
 			}
 		})

@@ -11,6 +11,7 @@ import (
 	"yr/gateway/api"
 	"yr/master/slots"
 	"yr/pkg/cluster"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -155,7 +156,7 @@ func (d *Daemon) recover(ctx context.Context, dead cluster.NodeRecord) {
 				return
 			}
 			logf("the instances of node %s could not be made anew, trying again: %v", dead.ID, err)
-			pause(ctx, time.Second)
+			retry.Sleep(ctx, time.Second)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"yr/master"
 	"yr/master/slots"
+	"yr/pkg/retry"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -79,7 +80,7 @@ func (d *Daemon) handOverKeys(ctx context.Context) {
 func (d *Daemon) drainKeys(ctx context.Context) error {
 	s := &d.plan.Settings
 	answered := time.Now()
-	for begun := false; ctx.Err() == nil; pause(ctx, handoverPoll) {
+	for begun := false; ctx.Err() == nil; retry.Sleep(ctx, handoverPoll) {
 		m := d.client.Slots()
 		if _, values := d.agent.KeysHeld(); values == 0 && !slots.Has(m, s.NodeID) {
 			return nil

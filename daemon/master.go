@@ -282,13 +282,6 @@ func (d *Daemon) serveRecords() {
 	go func() { _ = m.store.Serve(d.peers.Listen("records")) }() // ends with Stop
 }
 
-func pause(ctx context.Context, how time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(how):
-	}
-}
-
 // watchMaster notices when the registry or the records can go on no longer.
 func (d *Daemon) watchMaster(life context.Context) {
 	m := d.masters

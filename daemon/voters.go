@@ -13,6 +13,7 @@ import (
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -54,7 +55,7 @@ func findMember(members []durable.Member, node yr.Node) (durable.Member, bool) {
 // tendMasters keeps this master's list of masters current, and on the leader also the voters.
 func (d *Daemon) tendMasters(ctx context.Context) {
 	m := d.masters
-	for ; ctx.Err() == nil; pause(ctx, tendEvery) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, tendEvery) {
 		known, err := m.cluster.Facts().Masters(ctx)
 		if err != nil {
 			continue
@@ -295,7 +296,7 @@ func (d *Daemon) awaitVote(ctx context.Context) error {
 	d.waitFor("this master's vote, which it gets when it has copied the records")
 	limited, cancel := context.WithTimeout(ctx, d.plan.Settings.StartTimeout)
 	defer cancel()
-	for began := time.Now(); limited.Err() == nil; pause(limited, 20*time.Millisecond) {
+	for began := time.Now(); limited.Err() == nil; retry.Sleep(limited, 20*time.Millisecond) {
 		if m.isReady() && d.hasItsPlace(limited, time.Since(began) > othersTimeout) {
 			return nil
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yr/pkg/peer"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -30,7 +31,7 @@ func (d *Daemon) sendNotices() (stop func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for pause(ctx, firstNotice); ctx.Err() == nil; pause(ctx, noticeEvery) {
+		for retry.Sleep(ctx, firstNotice); ctx.Err() == nil; retry.Sleep(ctx, noticeEvery) {
 			if describe := d.waitingFor.Load(); describe != nil {
 				what := (*describe)()
 				logf("waiting for %s", what)
@@ -65,7 +66,7 @@ func (d *Daemon) retry(ctx context.Context, what string, step func(context.Conte
 			return yr.Wrap(fmt.Sprintf("gave up after %v of waiting for %s", d.plan.Settings.StartTimeout, what), yr.InitConnection, err)
 		}
 		d.waitFor("%s: %v", what, err)
-		pause(ctx, wait)
+		retry.Sleep(ctx, wait)
 	}
 }
 

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -65,7 +66,7 @@ func stillNeeded(now time.Time, d *yr.Demand) int {
 
 // backoff is how long nothing is started after so many failures: 1 s, 4 s, 16 s, up to 5 minutes.
 func backoff(failures int) time.Duration {
-	return min(firstBackoff<<(2*min(failures-1, 5)), lastBackoff)
+	return retry.Delay(firstBackoff, lastBackoff, 2*failures-1)
 }
 
 func instancesFor(slots, each int) int { return (slots + each - 1) / each }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -29,18 +30,17 @@ func (l *Launcher) sweep() {
 	defer signal.Stop(ended)
 	again := time.NewTimer(0)
 	defer again.Stop()
-	delay := firstSweepAgain
+	backoff := retry.Backoff{Min: firstSweepAgain, Max: lastSweepAgain}
 	for {
 		select {
 		case <-l.ctx.Done():
 			return
 		case <-ended:
-			delay = firstSweepAgain
+			backoff.Reset()
 		case <-again.C:
-			delay = min(2*delay, lastSweepAgain)
 		}
 		if more := l.reapOrphans(); more {
-			again.Reset(delay)
+			again.Reset(backoff.Next())
 		}
 	}
 }

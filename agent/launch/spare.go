@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yr/agent/launch/language"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -100,9 +101,7 @@ func (l *Launcher) takeSpare(fits func(*spare) bool) *spare {
 
 // keepSpare starts one unless there are enough, and ends it if nobody takes it.
 func (l *Launcher) keepSpare(kind *spareKind) {
-	select {
-	case <-time.After(refillDelay):
-	case <-l.ctx.Done():
+	if !retry.Sleep(l.ctx, refillDelay) {
 		return
 	}
 	s := l.addSpare(kind)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/agent/launch/language"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -25,7 +26,7 @@ type template struct {
 	// Owned by run.
 	process  *process // nil when there is none
 	preload  bool     // false after an interpreter that did not live long
-	backoff  time.Duration
+	backoff  retry.Backoff
 	failed   error     // of the last start; it stands until retryAt
 	retryAt  time.Time // no sooner is a failed start tried again
 	upSince  time.Time
@@ -33,7 +34,7 @@ type template struct {
 }
 
 func newTemplate(l *Launcher, speaks language.Forked, key string, from language.Template) *template {
-	return &template{l: l, language: speaks, key: key, from: from, wake: make(chan struct{}, 1), preload: true, backoff: firstBackoff}
+	return &template{l: l, language: speaks, key: key, from: from, wake: make(chan struct{}, 1), preload: true, backoff: retry.Backoff{Min: firstBackoff, Max: lastBackoff}}
 }
 
 // poke makes run look at the queue.
@@ -117,8 +118,7 @@ func (t *template) up() error {
 	if t.l.ctx.Err() != nil {
 		return yr.Wrap("start worker", yr.Finalized, errClosed)
 	}
-	t.failed, t.retryAt = err, time.Now().Add(t.backoff)
-	t.backoff = min(2*t.backoff, lastBackoff)
+	t.failed, t.retryAt = err, time.Now().Add(t.backoff.Next())
 	return err
 }
 
@@ -200,7 +200,7 @@ func (t *template) drop() {
 	t.process = nil
 	lived := time.Since(t.upSince)
 	if lived > lastBackoff {
-		t.backoff = firstBackoff
+		t.backoff.Reset()
 	}
 	t.preload = lived > preloadTime
 }
@@ -212,11 +212,8 @@ func (t *template) replace() {
 	t.drop()
 	t.l.opt.Log.Warn().Str("interpreter", p.program).Int("pid", p.pid).Str("how", p.how).
 		Str("stderr", p.words.String()).Msg("template ended; another is started")
-	timer := time.NewTimer(t.backoff)
-	defer timer.Stop()
-	t.backoff = min(2*t.backoff, lastBackoff)
 	select {
-	case <-timer.C:
+	case <-time.After(t.backoff.Next()):
 	case <-t.wake:
 	case <-t.l.ctx.Done():
 		return

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/httpclient"
 	"yr/pkg/yr"
 )
 
@@ -243,7 +244,9 @@ func (o *Order) ready() bool {
 		_, err := os.Stat(path)
 		return err == nil
 	}
-	answer, err := (&http.Client{Timeout: time.Second}).Get("http://" + o.Get(o.Service.Address) + "/yr/v1/endpoint")
+	client := httpclient.New(httpclient.Options{})
+	client.Timeout = time.Second
+	answer, err := client.Get("http://" + o.Get(o.Service.Address) + "/yr/v1/endpoint")
 	if err == nil {
 		_ = answer.Body.Close()
 	}

@@ -9,6 +9,7 @@ import (
 
 	"yr/master"
 	"yr/master/masterpb"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -64,7 +65,7 @@ func (c *Client) empty(ctx context.Context, node yr.Node, timeout time.Duration,
 		if err != nil || drained {
 			return err
 		}
-		if !pause(ctx, min(drainEvery, left)) {
+		if !retry.Sleep(ctx, min(drainEvery, left)) {
 			return yr.Wrap("drain", yr.Interrupted, ctx.Err())
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -25,6 +24,7 @@ import (
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
 	"yr/pkg/peer"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -134,7 +134,7 @@ func (l *leaders) ask(ctx context.Context, question func(context.Context, master
 		}
 		select {
 		case <-changed:
-		case <-time.After(jitter(retryAfter)):
+		case <-time.After(retry.Jitter(retryAfter)):
 		case <-ctx.Done():
 			return l.unanswered(ctx, last)
 		}
@@ -319,8 +319,9 @@ func (l *leaders) search() {
 
 // find asks all masters again and again until one says that it leads.
 func (l *leaders) find() {
-	for between := searchFirst; ; between = min(2*between, searchLast) {
-		next := time.Now().Add(jitter(between)) // waiting for a silent master counts as the pause
+	backoff := retry.Backoff{Min: searchFirst, Max: searchLast}
+	for {
+		next := time.Now().Add(backoff.Next()) // waiting for a silent master counts as the pause
 		found := l.round()
 		l.mu.Lock()
 		if found && l.current != "" || l.life.Err() != nil {
@@ -329,7 +330,7 @@ func (l *leaders) find() {
 			return
 		}
 		l.mu.Unlock()
-		pause(l.life, time.Until(next))
+		retry.Sleep(l.life, time.Until(next))
 	}
 }
 
@@ -480,21 +481,4 @@ func (l *leaders) state() string {
 		return "no address of a master is configured"
 	}
 	return strings.Join(parts, ", ")
-}
-
-// jitter is d, give or take a quarter.
-func jitter(d time.Duration) time.Duration {
-	return d*3/4 + time.Duration(rand.Int64N(int64(d)/2)) //nolint:gosec // it is to be uneven, not secret
-}
-
-// pause waits; false means that ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

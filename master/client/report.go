@@ -14,6 +14,7 @@ import (
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
 	"yr/pkg/peer"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -30,7 +31,7 @@ func (c *Client) join(ctx context.Context) error {
 	refused := make(chan error, 1)
 	go func() { // a wrong token shows only in how connections fail
 		defer close(refused)
-		for since := time.Now(); pause(try, searchFirst); {
+		for since := time.Now(); retry.Sleep(try, searchFirst); {
 			err := c.leaders.hopeless()
 			if err == nil {
 				since = time.Now()
@@ -43,7 +44,7 @@ func (c *Client) join(ctx context.Context) error {
 	}()
 	_, err := c.register(try)
 	// A master with a new disk may be back before its former self is declared dead.
-	for until := time.Now().Add(master.Silence + 2*time.Second); c.options.Machine.Master && yr.CodeOf(err) == yr.AlreadyRunning && time.Now().Before(until) && pause(try, searchLast); {
+	for until := time.Now().Add(master.Silence + 2*time.Second); c.options.Machine.Master && yr.CodeOf(err) == yr.AlreadyRunning && time.Now().Before(until) && retry.Sleep(try, searchLast); {
 		_, err = c.register(try)
 	}
 	cancel()
@@ -239,7 +240,7 @@ func (c *Client) due(ctx context.Context, asked time.Time) bool {
 	case <-t.C:
 		return true
 	case <-c.kick:
-		return pause(ctx, time.Until(asked.Add(reportSpacing)))
+		return retry.Sleep(ctx, time.Until(asked.Add(reportSpacing)))
 	case <-ctx.Done():
 		return false
 	}
@@ -266,7 +267,7 @@ func (c *Client) regain(ctx context.Context, fenced bool) (acked time.Time) {
 			continue
 		}
 		c.options.Log.Debug().Err(err).Msg("this node is not back yet")
-		if !pause(ctx, master.ReportEvery) {
+		if !retry.Sleep(ctx, master.ReportEvery) {
 			return acked
 		}
 	}

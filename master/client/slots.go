@@ -11,6 +11,7 @@ import (
 	"yr/master"
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -131,7 +132,7 @@ func (c *Client) followSlots(ctx context.Context) {
 			return err
 		})
 		if err != nil {
-			pause(ctx, jitter(retryAfter)) // the reports look for another leader
+			retry.Sleep(ctx, retry.Jitter(retryAfter)) // the reports look for another leader
 			continue
 		}
 		if answer.GetVersion() <= request.GetHave() {
@@ -141,7 +142,7 @@ func (c *Client) followSlots(ctx context.Context) {
 		m, err := codec.SlotMap(have, answer)
 		if whole = err != nil && !whole; err != nil {
 			c.options.Log.Warn().Err(err).Msg("the slot map is read again, all of it")
-			pause(ctx, jitter(retryAfter))
+			retry.Sleep(ctx, retry.Jitter(retryAfter))
 			continue
 		}
 		c.options.OnSlots(m)

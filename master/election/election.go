@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/cluster"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -139,7 +140,7 @@ func (e *Election) run(life context.Context) {
 		held, ok, err := e.read(life)
 		switch {
 		case err != nil: // the last leader known may go on
-			pause(life, renewEvery)
+			retry.Sleep(life, renewEvery)
 			continue
 		case ok:
 			vacant = time.Time{}
@@ -150,7 +151,7 @@ func (e *Election) run(life context.Context) {
 		}
 		member, err := e.options.Member(life)
 		if err != nil || !member && time.Since(vacant) < strangerAfter {
-			pause(life, renewEvery)
+			retry.Sleep(life, renewEvery)
 			continue
 		}
 		e.stand(life)
@@ -178,7 +179,7 @@ func (e *Election) follow(life context.Context, held cluster.Entry) {
 		}
 	}
 	cancel()
-	pause(life, time.Duration(rand.Int64N(int64(renewEvery/10)))) //nolint:gosec // so that not all stand at once
+	retry.Sleep(life, time.Duration(rand.Int64N(int64(renewEvery/10)))) //nolint:gosec // so that not all stand at once
 }
 
 // stand tries to become the leader, and leads if it does.
@@ -188,7 +189,7 @@ func (e *Election) stand(life context.Context) {
 	lease, err := e.options.KV.Grant(try, term)
 	cancel()
 	if err != nil {
-		pause(life, renewEvery)
+		retry.Sleep(life, renewEvery)
 		return
 	}
 	value, _ := json.Marshal(ballot{1, e.options.Address}) // text and a number
@@ -210,7 +211,7 @@ func (e *Election) stand(life context.Context) {
 // lease was requested, because slow writes may have used up most of it.
 func (e *Election) lead(life context.Context, lease cluster.LeaseID, number uint64, requested time.Time) {
 	defer func() { e.set("", 0, time.Time{}) }()
-	for wait := renewEvery - time.Since(requested); pause(life, wait); wait = renewEvery {
+	for wait := renewEvery - time.Since(requested); retry.Sleep(life, wait); wait = renewEvery {
 		asked := time.Now()
 		try, cancel := context.WithTimeout(life, renewEvery)
 		err := e.options.KV.Renew(try, lease)
@@ -231,18 +232,6 @@ func (e *Election) lead(life context.Context, lease cluster.LeaseID, number uint
 			until = now.Add(graceEvery)
 		}
 		e.set(e.options.Address, number, until)
-	}
-}
-
-// pause waits; false means that ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
@@ -180,9 +181,7 @@ func (l *Log) store(life context.Context, batch []pending) {
 			}
 			return
 		}
-		select {
-		case <-time.After(patience):
-		case <-life.Done():
+		if !retry.Sleep(life, patience) {
 			for _, w := range txn.Do {
 				l.giveUp(w)
 			}

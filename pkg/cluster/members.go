@@ -8,11 +8,11 @@ import (
 	"sort"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -231,9 +231,7 @@ func (m *Member) insist(ctx context.Context, change func(context.Context) error)
 		if !again {
 			return err
 		}
-		select {
-		case <-time.After(settlePause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, settlePause) {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"yr/pkg/disk"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -142,9 +143,7 @@ func (m *Member) admission(ctx context.Context, peers *Peers) (cluster string, e
 		if err == nil {
 			return cluster, nil
 		}
-		select {
-		case <-time.After(settlePause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, settlePause) {
 			return "", err
 		}
 	}

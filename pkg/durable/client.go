@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "yr/pkg/durable/durablepb"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -175,7 +176,7 @@ func (c *Client) ask(ctx context.Context, size int, try attempt) error {
 		return refused(ctx)
 	}
 	sent := false // to somebody who did not say what became of it
-	pause := firstPause
+	backoff := retry.Backoff{Min: firstPause, Max: lastPause}
 	for {
 		err := c.askOnce(ctx, size, try, &sent)
 		switch {
@@ -192,13 +193,12 @@ func (c *Client) ask(ctx context.Context, size int, try attempt) error {
 			return err
 		}
 		var elsewhere *NotLeaderError
-		if errors.As(err, &elsewhere) && elsewhere.Leader != "" && pause == firstPause {
-			pause += firstPause // the first hint is followed at once
+		if errors.As(err, &elsewhere) && elsewhere.Leader != "" && backoff.Failures() == 0 {
+			backoff.Next() // the first hint is followed at once
 			continue
 		}
 		select {
-		case <-time.After(pause):
-			pause = min(2*pause, lastPause)
+		case <-time.After(backoff.Next()):
 		case <-ctx.Done():
 			return ended(ctx, sent, err)
 		case <-c.life.Done():

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"yr/pkg/retry"
 )
 
 // leadership is one term in which this voter leads.
@@ -201,10 +203,7 @@ func (g *Group) snapshot() {
 		}
 		if err := g.takeSnapshot(); err != nil && g.life.Err() == nil {
 			g.options.Log.Warn().Err(err).Uint32("group", g.options.Group).Msg("records: no snapshot this time")
-			select {
-			case <-time.After(time.Second):
-			case <-g.life.Done():
-			}
+			retry.Sleep(g.life, time.Second)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -34,10 +35,7 @@ func (r *Registry) follow(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			r.opt.Log.Debug().Err(err).Msg("the registered functions are read again")
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(again):
-		}
+		retry.Sleep(ctx, again)
 	}
 }
 

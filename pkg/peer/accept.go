@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/retry"
 )
 
 // One port serves nodes and HTTP. The first byte of a connection tells: TLS, a
@@ -81,7 +83,7 @@ const (
 )
 
 func (p *Peers) accept(s *split) {
-	pause := acceptPause
+	backoff := retry.Backoff{Min: acceptPause, Max: acceptPauseMost}
 	for {
 		conn, err := s.Listener.Accept()
 		switch {
@@ -89,15 +91,12 @@ func (p *Peers) accept(s *split) {
 			return
 		case err != nil:
 			p.opt.Log.Error().Err(err).Msg("cannot accept a connection")
-			select {
-			case <-time.After(pause):
-			case <-p.ctx.Done():
+			if !backoff.Sleep(p.ctx) {
 				return
 			}
-			pause = min(2*pause, acceptPauseMost)
 			continue
 		}
-		pause = acceptPause
+		backoff.Reset()
 		tcp, ok := conn.(transport)
 		if !ok {
 			p.wg.Go(func() { s.give(conn) })

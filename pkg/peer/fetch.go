@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -99,11 +99,8 @@ func refused(err error) bool {
 
 // rest is the pause before another attempt.
 func (p *Peers) rest(ctx context.Context, failures int) {
-	pause := p.pace.backoff << failures
-	timer := time.NewTimer(pause/2 + rand.N(pause)) //nolint:gosec // jitter, not a secret
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(retry.Jitter(retry.Delay(p.pace.backoff, p.pace.backoffMost, failures+1))):
 	case <-ctx.Done():
 	case <-p.ctx.Done():
 	}

@@ -3,11 +3,11 @@ package peer
 import (
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"sync/atomic"
 	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -30,7 +30,7 @@ var pingFrame = make([]byte, wire.HeaderLen)
 
 // run keeps the link connected until it is closed.
 func (l *Link) run() {
-	pause := l.p.pace.backoff
+	backoff := retry.Backoff{Min: l.p.pace.backoff, Max: l.p.pace.backoffMost}
 	for l.ctx.Err() == nil {
 		if l.idle() {
 			select {
@@ -49,16 +49,13 @@ func (l *Link) run() {
 		}
 		l.note(err)
 		if progress || time.Since(begun) > l.p.pace.backoffMost {
-			pause = l.p.pace.backoff
+			backoff.Reset()
 		}
-		timer := time.NewTimer(pause/2 + rand.N(pause)) //nolint:gosec // jitter, not a secret
 		select {
-		case <-timer.C:
+		case <-time.After(backoff.Next()):
 		case <-l.kick:
 		case <-l.ctx.Done():
 		}
-		timer.Stop()
-		pause = min(pause*2, l.p.pace.backoffMost)
 	}
 }
 

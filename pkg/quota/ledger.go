@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -155,10 +156,8 @@ func (l *Ledger) follow(life context.Context) {
 		ctx, cancel := context.WithCancel(life)
 		_ = l.watch(ctx) // it begins again
 		cancel()
-		select {
-		case <-life.Done():
+		if !retry.Sleep(life, tick) {
 			return
-		case <-time.After(tick):
 		}
 	}
 }

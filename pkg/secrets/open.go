@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 )
 
 // What a start does: it checks that the records can be decrypted, and has plain ones encrypted.
@@ -30,10 +31,8 @@ func (s *Store) Open(ctx context.Context) error {
 	s.stop = stop
 	s.running.Go(func() {
 		for !s.upgrade(life) {
-			select {
-			case <-life.Done():
+			if !retry.Sleep(life, again) {
 				return
-			case <-time.After(again):
 			}
 		}
 	})

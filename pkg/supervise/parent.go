@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/retry"
 )
 
 // Parent starts a child, restarts it when it crashes, and keeps its descriptors.
@@ -34,7 +36,7 @@ type Parent struct {
 	packets  chan packet // closed when the child's end is
 	born     time.Time
 	restarts int
-	pause    time.Duration
+	crashes  int // since the last healthy life
 }
 
 // Run supervises until the child ends on purpose, gives up, or ctx ends (or
@@ -240,11 +242,13 @@ func (p *Parent) reap() (daemon unix.WaitStatus, ended bool) {
 // life, then doubling.
 func (p *Parent) nextPause() time.Duration {
 	if time.Since(p.born) >= healthyLife {
-		p.pause = 0
+		p.crashes = 0
 	}
-	wait := p.pause
-	p.pause = min(max(2*p.pause, backoffFirst), backoffMost)
-	return wait
+	p.crashes++
+	if p.crashes == 1 {
+		return 0
+	}
+	return retry.Delay(backoffFirst, backoffMost, p.crashes-1)
 }
 
 func (p *Parent) grace() time.Duration {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -20,7 +21,7 @@ func (s *Store) follow(life context.Context) {
 	})
 	defer distrust.Stop()
 	confirm := func() { distrust.Reset(s.opt.Trust) }
-	for ok := true; ok; ok = pause(life, 200*time.Millisecond) {
+	for ok := true; ok; ok = retry.Sleep(life, 200*time.Millisecond) {
 		if all, at, err := s.read(life); err == nil {
 			confirm()
 			s.replace(all, at)

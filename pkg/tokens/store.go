@@ -16,6 +16,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -116,7 +117,7 @@ func (s *Store) Revoke(ctx context.Context, id string) (t Token, _ error) {
 		return t, unreachable(op, err)
 	}
 	for waiting := true; waiting && !s.reached(done.Revision); { // or a late watch could bring the token back
-		waiting = pause(ctx, time.Millisecond)
+		waiting = retry.Sleep(ctx, time.Millisecond)
 	}
 	s.mu.Lock()
 	s.forget(id, revoked(id))
@@ -174,7 +175,7 @@ func (s *Store) Verify(ctx context.Context, text string) (*Grant, error) {
 		if g := s.find(digest); g != nil {
 			return g, nil
 		}
-		if !pause(ctx, 20*time.Millisecond) {
+		if !retry.Sleep(ctx, 20*time.Millisecond) {
 			return nil, unreachable("check the token", ctx.Err())
 		}
 	}
@@ -199,13 +200,4 @@ func (s *Store) reached(at durable.Revision) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.at >= at
-}
-
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -123,7 +124,7 @@ func (t *tenancy) take(ctx context.Context, area string, o owner) (err error) {
 		return err
 	}
 	for range challengeLooks {
-		if !pause(ctx, t.period) {
+		if !retry.Sleep(ctx, t.period) {
 			return ctx.Err()
 		}
 		if o, err = t.owner(ctx, area); err != nil || o.ID == t.self.ID { // another node of this cluster was faster
@@ -203,14 +204,4 @@ func copyVersion(ctx context.Context, from, to shelf, slot yr.Slot, name string,
 		return err
 	}
 	return to.write(ctx, slot, name, version, io.NewSectionReader(f, 0, int64(h.length()+h.Size))) //nolint:gosec // a file's size
-}
-
-// pause reports whether the time has passed before ctx ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

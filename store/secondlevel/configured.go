@@ -11,6 +11,7 @@ import (
 
 	"yr/pkg/config"
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -78,7 +79,7 @@ func (c *Configured) Open(ctx context.Context) error {
 	c.stop = stop
 	if c.records != nil && c.opt.Tidies {
 		c.running.Go(func() {
-			for again := true; again; again = pause(life, tidyEvery) {
+			for again := true; again; again = retry.Sleep(life, tidyEvery) {
 				_ = c.records.tidy(life) // or the next time
 			}
 		})
@@ -98,7 +99,7 @@ func (c *Configured) Open(ctx context.Context) error {
 		c.running.Go(func() { c.sweepUploads(life) })
 	}
 	c.running.Go(func() {
-		for pause(life, c.tenancy.period) {
+		for retry.Sleep(life, c.tenancy.period) {
 			_ = c.look(life) // View tells
 		}
 	})

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"yr/pkg/retry"
 )
 
 // sweepUploadsEvery is also how long an upload may go without a new part. So an interrupted one is gone within twice that.
@@ -44,7 +46,7 @@ func (b *bucket) countParts(ctx context.Context, upload minio.ObjectMultipartInf
 // sweepUploads runs until life ends.
 func (c *Configured) sweepUploads(life context.Context) {
 	var parts map[string]int
-	for again := true; again; again = pause(life, sweepUploadsEvery) {
+	for again := true; again; again = retry.Sleep(life, sweepUploadsEvery) {
 		s, _ := c.gate.pass()
 		if b, claimed := s.(*bucket); claimed {
 			ctx, cancel := context.WithTimeout(life, sweepUploadsEvery)

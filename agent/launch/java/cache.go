@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yr/agent/launch/language"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -117,9 +118,7 @@ func (c *cache) sharing() []string {
 // archive has the JVM write the classes that workers load. One before Java 13 writes none, and
 // then as after any failure workers merely start more slowly.
 func (c *cache) archive(ctx context.Context, host language.Host) {
-	select {
-	case <-time.After(archiveDelay):
-	case <-ctx.Done():
+	if !retry.Sleep(ctx, archiveDelay) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)

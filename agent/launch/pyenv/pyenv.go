@@ -24,6 +24,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -306,11 +307,9 @@ func (s *Store) lock(ctx context.Context, key string, tell func(string)) (*os.Fi
 		if !told {
 			tell("another process of this machine makes the same environment")
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, lockAgain) {
 			_ = f.Close()
 			return nil, yr.Wrap("make an environment", yr.ScheduleCancelled, context.Cause(ctx))
-		case <-time.After(lockAgain):
 		}
 	}
 }

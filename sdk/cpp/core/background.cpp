@@ -101,7 +101,7 @@ void Session::Reconnect(Lock &lock) {
     while (!ended() && Read(lock, {}, nullptr)) continue;  // the node's last words may say why
     const Time began = Clock::now();
     bool mendable = true;
-    for (auto pause = 10ms; !ended(); pause = std::min(2 * pause, 250ms)) {
+    for (Backoff backoff(10ms, 250ms); !ended();) {
         try {
             if (mendable) {
                 Unlocked unlocked(lock);
@@ -115,7 +115,7 @@ void Session::Reconnect(Lock &lock) {
             if (Clock::now() - began > (e.absent && !node_->remote() ? kAbsentFor : kResumeFor)) throw;
         }
         Unlocked unlocked(lock);
-        AwaitEvent(0, wake_background_, Clock::now() + pause);
+        AwaitEvent(0, wake_background_, backoff.Next());
     }
 }
 

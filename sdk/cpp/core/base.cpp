@@ -2,6 +2,7 @@
 
 #include <sys/syscall.h>
 
+#include <random>
 #include <system_error>
 
 #include "core/blob.h"
@@ -21,6 +22,13 @@ pthread_key_t ErrorKey() {
 }
 
 }  // namespace
+
+Time Backoff::Next() {
+    const Time now = Clock::now();
+    const Clock::duration delay = std::exchange(delay_, std::min(2 * delay_, limit_));
+    std::minstd_rand random(now.time_since_epoch().count());
+    return now + delay - delay * static_cast<int>(random() % 256) / 1024;
+}
 
 Error SystemError(yr_code code, const std::string &what) {
     return {code, what + ": " + std::generic_category().message(errno)};

@@ -29,6 +29,18 @@ inline Time After(int64_t ms) {
     return ms < 0 || ms > kLongest ? kNever : Clock::now() + std::chrono::milliseconds(ms);
 }
 
+// The delays between attempts. They double from `first` up to `limit`, and jitter shortens each by up to a quarter.
+class Backoff {
+public:
+    Backoff(Clock::duration first, Clock::duration limit) : delay_(first), limit_(limit) {}
+
+    // Counts a failure and returns the time of the next attempt.
+    Time Next();
+
+private:
+    Clock::duration delay_, limit_;
+};
+
 inline Bytes Of(yr_bytes bytes) { return {static_cast<const char *>(bytes.data), bytes.size}; }
 inline Bytes Of(const char *text) { return text ? text : ""; }
 

@@ -27,7 +27,7 @@ std::string Find(Session &session, Lock &lock, Bytes name, Bytes name_space, Tim
     lookup.Text(pb::Lookup::kName, Utf8(name, "the name"))
         .Text(pb::Lookup::kNamespace, Utf8(name_space, "the namespace"));
     Blocked blocked(session);
-    for (auto pause = 2ms;; pause = std::min(2 * pause, 500ms)) {
+    for (Backoff backoff(2ms, 500ms);;) {
         std::string answer = session.Ask(lock, kLookup, lookup.bytes(), After(kAnswerMs));
         ProtoReader found(answer);
         const std::string id(found.Text(pb::Found::kInstanceId));
@@ -37,7 +37,7 @@ std::string Find(Session &session, Lock &lock, Bytes name, Bytes name_space, Tim
             std::string hint = id.empty() ? "`yr list instances` shows what there is" : "see `yr why " + id + "`";
             throw Error(YR_NO_INSTANCE, "no instance named \"" + std::string(name) + "\" runs; " + hint);
         }
-        session.Wait(lock, std::min(deadline, Clock::now() + pause), [] { return false; });
+        session.Wait(lock, std::min(deadline, backoff.Next()), [] { return false; });
     }
 }
 

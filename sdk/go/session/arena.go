@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -124,9 +125,7 @@ func (a *arena) alloc(ctx context.Context, n uint64) (Room, error) {
 			return Room{}, err
 		}
 		a.trim(true)
-		select {
-		case <-time.After(fullStep):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, fullStep) {
 			return Room{}, err
 		}
 	}

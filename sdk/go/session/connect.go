@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"yr/pkg/retry"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -40,7 +40,8 @@ func (patient) TryWrite([]byte) (int, error) { return 0, nil }
 // reconnect makes a new connection; nil once the session is closed.
 func (s *Session) reconnect() stream {
 	resume := s.Welcome()
-	for delay := firstDelay; s.ctx.Err() == nil; delay = min(2*delay, longestDelay) {
+	backoff := retry.Backoff{Min: firstDelay, Max: longestDelay}
+	for s.ctx.Err() == nil {
 		conn, err := s.connect(s.ctx, resume)
 		if err == nil {
 			return conn
@@ -53,10 +54,7 @@ func (s *Session) reconnect() stream {
 		s.mu.Lock()
 		s.lost = err
 		s.mu.Unlock()
-		select {
-		case <-time.After(delay):
-		case <-s.ctx.Done():
-		}
+		backoff.Sleep(s.ctx)
 	}
 	return nil
 }

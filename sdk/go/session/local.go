@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/discovery"
+	"yr/pkg/httpclient"
 	"yr/pkg/socket"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
@@ -164,13 +165,12 @@ func askEndpoint(ctx context.Context, address string) (string, error) {
 	if err != nil {
 		return "", yr.E(op, yr.ParamInvalid, "address %.80q is not HOST:PORT", address)
 	}
-	transport := &http.Transport{DisableKeepAlives: true} // no proxy: the daemon is a neighbour
-	resp, err := transport.RoundTrip(req)
+	resp, err := httpclient.New(httpclient.Options{}).Transport.RoundTrip(req)
 	if err == nil && resp.StatusCode == http.StatusBadRequest { // the port speaks TLS
 		_ = resp.Body.Close()
 		req.URL.Scheme = "https"
-		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // nothing secret is sent, and the answer only names a socket of this machine
-		resp, err = transport.RoundTrip(req)
+		unverified := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // nothing secret is sent, and the answer only names a socket of this machine
+		resp, err = httpclient.New(httpclient.Options{TLS: unverified}).Transport.RoundTrip(req)
 	}
 	if err != nil {
 		return "", yr.E(op, yr.InitConnection, "no daemon answers at %s (%v); `yr status` shows where one does", address, err)

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
@@ -127,10 +128,8 @@ func (c *Client) InstanceOf(ctx context.Context, namespace, name string) (*Insta
 		if len(id) == 0 || core.InstanceState(found.GetState()).Ended() { //nolint:gosec // a small number
 			return nil, core.E(what, core.InstanceNotFound, "nobody has this name; `yr list instances` shows who is there")
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, lookAgain) {
 			return nil, core.Wrap(what, core.Interrupted, session.Ended(ctx))
-		case <-time.After(lookAgain):
 		}
 	}
 }
