@@ -251,12 +251,13 @@ fuzz: setup ## every Go fuzz target for FUZZTIME (20s) each
 	@scripts/fuzz.sh $(FUZZTIME)
 
 .PHONY: generate
-generate: ## the Go code of every .proto file
+generate: ## the Go code of every .proto file, the SDKs' tables of field numbers, and settings.md
 	@scripts/setup.sh generate
 	protoc --go_out=. --go_opt=module=yr pkg/wire/control.proto pkg/wire/devices.proto workloads/tasks/invocation.proto
 	protoc --go_out=. --go_opt=module=yr gateway/spawn/spawn.proto
 	protoc --go_out=. --go_opt=module=yr --go-grpc_out=. --go-grpc_opt=module=yr master/master.proto
 	protoc --go_out=. --go_opt=module=yr --go-grpc_out=. --go-grpc_opt=module=yr pkg/durable/durable.proto
+	go run ./scripts/generate
 
 .PHONY: clean
 clean: ## remove everything that was built, .venv too

@@ -16,7 +16,7 @@ import (
 func TestEveryOlderOptionHasAnEntry(t *testing.T) {
 	for _, l := range legacy {
 		_, ok := config.Explain(cmp.Or(l.key, "--"+l.name))
-		require.True(t, ok, "pkg/config/settings.md has no row for --%s (%s)", l.name, l.key)
+		require.True(t, ok, "pkg/config/settings.toml has no row for --%s (%s)", l.name, l.key)
 	}
 }
 

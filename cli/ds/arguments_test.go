@@ -192,7 +192,7 @@ func TestPatienceWithAWorkerThatEnds(t *testing.T) {
 func TestEveryFlagHasAnEntry(t *testing.T) {
 	for _, k := range slices.Concat(Worker.Keys(), Coordinator.Keys(), moreFlags) {
 		_, ok := config.Explain("ds_worker.args." + k.Name)
-		require.True(t, ok, "pkg/config/settings.md has no row for --%s", k.Name)
+		require.True(t, ok, "pkg/config/settings.toml has no row for --%s", k.Name)
 	}
 	require.Contains(t, string(described([]byte(`{"v": {"value": "0"}}`))), `"description": "1 or more: log details too."`)
 }

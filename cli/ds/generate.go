@@ -117,8 +117,7 @@ func described(template []byte) []byte {
 	return templateLine.ReplaceAllFunc(template, func(line []byte) []byte {
 		part := templateLine.FindSubmatch(line)
 		entry, _ := config.Explain("ds_worker.args." + string(part[1]))
-		text, _, _ := strings.Cut(entry.Text, " No effect with yr start")
-		quoted, _ := json.Marshal(text)
+		quoted, _ := json.Marshal(entry.Description(true))
 		return fmt.Appendf(nil, "%q: {\n    \"value\": %s,\n    \"description\": %s\n  }", part[1], part[2], quoted)
 	})
 }

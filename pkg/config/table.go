@@ -5,35 +5,38 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/pelletier/go-toml/v2"
 )
 
-//go:embed settings.md
+//go:embed settings.toml
 var settingsTable string
 
-// Entry is a row of settings.md, the table of all settings that are accepted.
+// Entry describes a setting that is accepted.
 type Entry struct {
-	Key    string // dotted; * stands for one name, at the end for all that is below
-	Effect string // yes, dscli, none, warns, or "warns unless VALUE"
-	Text   string
+	Key    string // dotted; * matches one name, or at the end all remaining names
+	Effect string // "yes", "dscli", "warns" or "none", as settings.md defines them
+	Unless string // for "warns": the value that causes no warning; by default, any value that means off
+	Text   string // what the setting does, or does in openYuanrong
+	Advice string // why the setting has no effect, or what to use instead
 }
 
-var entries = sync.OnceValue(func() (all []Entry) {
-	for line := range strings.Lines(settingsTable) {
-		if cells := strings.Split(line, "|"); strings.HasPrefix(line, "| `") {
-			key, effect, text := strings.Trim(cells[1], " `"), strings.TrimSpace(cells[2]), strings.TrimSpace(cells[3])
-			all = append(all, Entry{key, effect, text})
-		}
+// Entries returns the table of all settings. Callers must not change it.
+var Entries = sync.OnceValue(func() []Entry {
+	var table struct{ Settings []Entry }
+	if err := toml.NewDecoder(strings.NewReader(settingsTable)).DisallowUnknownFields().Decode(&table); err != nil {
+		panic("settings.toml: " + err.Error())
 	}
-	return all
+	return table.Settings
 })
 
 // Explain finds the first entry for a dotted key, written in whatever case.
 func Explain(key string) (Entry, bool) {
-	at := slices.IndexFunc(entries(), func(e Entry) bool { return covers(e.Key, key) })
+	at := slices.IndexFunc(Entries(), func(e Entry) bool { return covers(e.Key, key) })
 	if at < 0 {
 		return Entry{}, false
 	}
-	return entries()[at], true
+	return Entries()[at], true
 }
 
 func covers(pattern, key string) bool {
@@ -48,16 +51,23 @@ func covers(pattern, key string) bool {
 	return pattern == "*" || key == ""
 }
 
-// instead is what to use instead of a setting with this value; "" if there is nothing to warn of.
-func (e Entry) instead(value string, dscli bool) (advice string) {
-	usual, unless := strings.CutPrefix(e.Effect, "warns unless ")
+// Description documents the setting for users of dscli, or for all users.
+func (e Entry) Description(dscli bool) string {
 	switch {
-	case e.Effect == "dscli" && !dscli && !isOff(value):
-		_, advice, _ = strings.Cut(e.Text, "No effect with yr start: ")
-	case e.Effect == "warns" && !isOff(value), unless && value != "" && !strings.EqualFold(value, usual):
-		_, advice, _ = strings.Cut(e.Text, "No effect: ")
+	case e.Advice == "", e.Effect == "dscli" && dscli:
+		return e.Text
+	case e.Effect == "dscli":
+		return e.Text + " No effect with yr start: " + e.Advice + "."
 	}
-	return strings.TrimSuffix(advice, ".")
+	return e.Text + " No effect: " + e.Advice + "."
+}
+
+// warns reports whether this value of the setting causes a warning.
+func (e Entry) warns(value string, dscli bool) bool {
+	if e.Unless != "" {
+		return value != "" && !strings.EqualFold(value, e.Unless)
+	}
+	return !isOff(value) && (e.Effect == "warns" || e.Effect == "dscli" && !dscli && e.Advice != "")
 }
 
 // isOff reports whether a value asks for nothing.

@@ -66,8 +66,8 @@ func (r *reader) warnOfKeys(at string, chosen map[string]any) {
 		}
 		value := fmt.Sprint(chosen[name])
 		if e, ok := Explain(key); ok {
-			if instead := e.instead(value, r.c.dscli); instead != "" {
-				r.noEffect(key, instead)
+			if e.warns(value, r.c.dscli) {
+				r.noEffect(key, e.Advice)
 			}
 		} else if instead := promised(key); instead != "" && !isOff(value) {
 			r.noEffect(key, "yr has no such setting; "+instead)

@@ -38,16 +38,17 @@ func TestTheTableHasEverySetting(t *testing.T) {
 	keys := read()
 	for _, key := range append(leaves("", c.defaults), keys...) {
 		_, ok := Explain(key)
-		require.True(t, ok, "pkg/config/settings.md has no row for %s", key)
+		require.True(t, ok, "pkg/config/settings.toml has no row for %s", key)
 	}
-	for _, e := range entries() {
+	for _, e := range Entries() {
 		first, _ := Explain(e.Key)
 		require.Equal(t, e, first, "an earlier row hides it")
 		require.NotEmpty(t, e.Text, e.Key)
-		switch effect, _, _ := strings.Cut(e.Effect, " unless "); effect {
+		switch effect := e.Effect; effect {
 		case "yes":
 			require.True(t, slices.ContainsFunc(keys, func(key string) bool { return covers(e.Key, key) }), "nothing reads %s", e.Key)
 		case "warns":
+			require.NotEmpty(t, e.Advice, e.Key)
 			key := strings.ReplaceAll(e.Key, "*", "any")
 			said := settings(t, Sources{Set: []string{key + `="hunter2"`}}).Warnings
 			require.Len(t, said, 1, key)

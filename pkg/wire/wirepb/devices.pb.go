@@ -116,18 +116,23 @@ func (DeviceMessage_Kind) EnumDescriptor() ([]byte, []int) {
 }
 
 type DeviceMessage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          DeviceMessage_Kind     `protobuf:"varint,1,opt,name=kind,proto3,enum=yr.wire.DeviceMessage_Kind" json:"kind,omitempty"`
-	Request       uint64                 `protobuf:"varint,2,opt,name=request,proto3" json:"request,omitempty"` // is repeated in the answer; 0: none is wanted
-	Items         []*DeviceItem          `protobuf:"bytes,3,rep,name=items,proto3" json:"items,omitempty"`
-	Again         bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
-	Member        string                 `protobuf:"bytes,5,opt,name=member,proto3" json:"member,omitempty"`
-	Node          string                 `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
-	Code          uint32                 `protobuf:"varint,7,opt,name=code,proto3" json:"code,omitempty"`
-	Text          string                 `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`
-	Tenant        string                 `protobuf:"bytes,9,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Pid           int64                  `protobuf:"varint,10,opt,name=pid,proto3" json:"pid,omitempty"`
-	Command       string                 `protobuf:"bytes,11,opt,name=command,proto3" json:"command,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Kind    DeviceMessage_Kind     `protobuf:"varint,1,opt,name=kind,proto3,enum=yr.wire.DeviceMessage_Kind" json:"kind,omitempty"`
+	Request uint64                 `protobuf:"varint,2,opt,name=request,proto3" json:"request,omitempty"` // is repeated in the answer; 0: none is wanted
+	Items   []*DeviceItem          `protobuf:"bytes,3,rep,name=items,proto3" json:"items,omitempty"`
+	Again   bool                   `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
+	Member  string                 `protobuf:"bytes,5,opt,name=member,proto3" json:"member,omitempty"`
+	Node    string                 `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
+	Code    uint32                 `protobuf:"varint,7,opt,name=code,proto3" json:"code,omitempty"`
+	Text    string                 `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`
+	Tenant  string                 `protobuf:"bytes,9,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Pid     int64                  `protobuf:"varint,10,opt,name=pid,proto3" json:"pid,omitempty"`
+	Command string                 `protobuf:"bytes,11,opt,name=command,proto3" json:"command,omitempty"`
+	// Only between processes.
+	Size          uint64   `protobuf:"varint,12,opt,name=size,proto3" json:"size,omitempty"`
+	Places        []uint64 `protobuf:"fixed64,13,rep,packed,name=places,proto3" json:"places,omitempty"`
+	Handles       [][]byte `protobuf:"bytes,14,rep,name=handles,proto3" json:"handles,omitempty"`
+	Flag          bool     `protobuf:"varint,15,opt,name=flag,proto3" json:"flag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -239,6 +244,34 @@ func (x *DeviceMessage) GetCommand() string {
 	return ""
 }
 
+func (x *DeviceMessage) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *DeviceMessage) GetPlaces() []uint64 {
+	if x != nil {
+		return x.Places
+	}
+	return nil
+}
+
+func (x *DeviceMessage) GetHandles() [][]byte {
+	if x != nil {
+		return x.Handles
+	}
+	return nil
+}
+
+func (x *DeviceMessage) GetFlag() bool {
+	if x != nil {
+		return x.Flag
+	}
+	return false
+}
+
 type DeviceItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -254,7 +287,8 @@ type DeviceItem struct {
 	Text          string                 `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`
 	Node          string                 `protobuf:"bytes,12,opt,name=node,proto3" json:"node,omitempty"` // GRANT, DESCRIBE: where to read
 	Member        string                 `protobuf:"bytes,13,opt,name=member,proto3" json:"member,omitempty"`
-	Source        uint64                 `protobuf:"varint,14,opt,name=source,proto3" json:"source,omitempty"` // the ticket there
+	Source        uint64                 `protobuf:"varint,14,opt,name=source,proto3" json:"source,omitempty"`   // the ticket there
+	Address       uint64                 `protobuf:"varint,15,opt,name=address,proto3" json:"address,omitempty"` // only between processes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -387,11 +421,18 @@ func (x *DeviceItem) GetSource() uint64 {
 	return 0
 }
 
+func (x *DeviceItem) GetAddress() uint64 {
+	if x != nil {
+		return x.Address
+	}
+	return 0
+}
+
 var File_pkg_wire_devices_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/devices.proto\x12\ayr.wire\"\xff\x03\n" +
+	"\x16pkg/wire/devices.proto\x12\ayr.wire\"\xd3\x04\n" +
 	"\rDeviceMessage\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.yr.wire.DeviceMessage.KindR\x04kind\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\x04R\arequest\x12)\n" +
@@ -404,7 +445,11 @@ const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\x06tenant\x18\t \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03pid\x18\n" +
 	" \x01(\x03R\x03pid\x12\x18\n" +
-	"\acommand\x18\v \x01(\tR\acommand\"\xc3\x01\n" +
+	"\acommand\x18\v \x01(\tR\acommand\x12\x12\n" +
+	"\x04size\x18\f \x01(\x04R\x04size\x12\x16\n" +
+	"\x06places\x18\r \x03(\x06R\x06places\x12\x18\n" +
+	"\ahandles\x18\x0e \x03(\fR\ahandles\x12\x12\n" +
+	"\x04flag\x18\x0f \x01(\bR\x04flag\"\xc3\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04JOIN\x10\x01\x12\t\n" +
@@ -425,7 +470,7 @@ const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\x04DIAL\x10\r\x12\n" +
 	"\n" +
 	"\x06DIALED\x10\x0e\x12\f\n" +
-	"\bACCEPTED\x10\x0fJ\x04\b\f\x10\x10\"\xc4\x02\n" +
+	"\bACCEPTED\x10\x0f\"\xd8\x02\n" +
 	"\n" +
 	"DeviceItem\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
@@ -442,7 +487,8 @@ const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\x04text\x18\v \x01(\tR\x04text\x12\x12\n" +
 	"\x04node\x18\f \x01(\tR\x04node\x12\x16\n" +
 	"\x06member\x18\r \x01(\tR\x06member\x12\x16\n" +
-	"\x06source\x18\x0e \x01(\x04R\x06sourceJ\x04\b\x0f\x10\x10B\x14Z\x12yr/pkg/wire/wirepbb\x06proto3"
+	"\x06source\x18\x0e \x01(\x04R\x06source\x12\x18\n" +
+	"\aaddress\x18\x0f \x01(\x04R\aaddressB\x14Z\x12yr/pkg/wire/wirepbb\x06proto3"
 
 var (
 	file_pkg_wire_devices_proto_rawDescOnce sync.Once

@@ -4,6 +4,7 @@
 #include <unordered_set>
 
 #include "core/draft.h"
+#include "core/fields.h"
 #include "core/objects.h"
 #include "core/patience.h"
 #include "core/warn.h"
@@ -255,19 +256,19 @@ std::string AskAbout(yr_session *handle, uint32_t field, Bytes question, int64_t
     Session &session = From(handle);
     Lock lock = session.Enter();
     Request request(session);
-    request.Begin(kKeyAsk).Append(ProtoWriter().Int(1, WireMs(timeout_ms)).Item(field, question).bytes());
+    request.Begin(kKeyAsk).Append(
+        ProtoWriter().Int(pb::KeyAsk::kTimeoutMs, WireMs(timeout_ms)).Item(field, question).bytes());
     Exchange(session, lock, request, timeout_ms, waits);
-    CheckStatus(ProtoReader(request.answer).Text(1));
+    CheckStatus(ProtoReader(request.answer).Text(pb::KeyAnswer::kStatus));
     return request.answer;
 }
-
-enum KeyAskField : uint32_t { kAskLatch = 2, kAskStat = 4, kAskInvalidate = 5 };
 
 yr_code Latch(yr_session *session, yr_bytes key, uint64_t owner, bool write, bool release, int64_t timeout_ms) {
     return Guard([&] {
         ProtoWriter latch;
-        latch.Text(1, Of(key)).Int(2, write).Int(3, release).Int(4, owner);
-        AskAbout(session, kAskLatch, latch.bytes(), timeout_ms, !release);
+        namespace F = pb::KeyLatch;
+        latch.Text(F::kKey, Of(key)).Int(F::kWrite, write).Int(F::kRelease, release).Int(F::kOwner, owner);
+        AskAbout(session, pb::KeyAsk::kLatch, latch.bytes(), timeout_ms, !release);
     });
 }
 
@@ -432,10 +433,11 @@ yr_code yr_keys_references(yr_session *session, const yr_bytes *keys, size_t cou
 }
 
 yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_key_facts *facts) {
-    enum { kSize = 2, kVersion, kMode, kConsistency, kSealed, kHome = 9, kKeeper };
+    using namespace pb::KeyStat;
     return Guard([&] {
-        std::string answer = AskAbout(session, kAskStat, ProtoWriter().Item(1, Of(key)).bytes(), timeout_ms);
-        ProtoReader stat(ProtoReader(answer).Text(2));
+        std::string answer =
+            AskAbout(session, pb::KeyAsk::kStat, ProtoWriter().Item(pb::KeyStats::kKeys, Of(key)).bytes(), timeout_ms);
+        ProtoReader stat(ProtoReader(answer).Text(pb::KeyAnswer::kKeys));
         if (stat.Int(kVersion) == 0) throw Error(YR_NO_KEY, Explain(YR_NO_KEY, key));
         *facts = {};
         facts->size = stat.Int(kSize);
@@ -447,7 +449,7 @@ yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_ke
 }
 
 yr_code yr_key_invalidate(yr_session *session, yr_bytes key, int64_t timeout_ms) {
-    return Guard([&] { AskAbout(session, kAskInvalidate, Of(key), timeout_ms); });
+    return Guard([&] { AskAbout(session, pb::KeyAsk::kInvalidate, Of(key), timeout_ms); });
 }
 
 yr_code yr_key_latch(yr_session *session, yr_bytes key, uint64_t owner, int write, int64_t timeout_ms) {

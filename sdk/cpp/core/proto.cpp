@@ -1,5 +1,6 @@
 #include "core/proto.h"
 
+#include "core/fields.h"
 #include "core/wire.h"
 
 namespace yr::core {
@@ -101,7 +102,8 @@ std::vector<Bytes> ProtoReader::Items(uint32_t field) const {
 
 void CheckStatus(Bytes status) {
     ProtoReader message(status);
-    if (auto code = static_cast<yr_code>(message.Int(1))) throw Error(code, std::string(message.Text(2)));
+    if (auto code = static_cast<yr_code>(message.Int(pb::Status::kCode)))
+        throw Error(code, std::string(message.Text(pb::Status::kMessage)));
 }
 
 }  // namespace yr::core

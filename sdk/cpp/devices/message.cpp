@@ -9,10 +9,14 @@
 #include <set>
 
 #include "core/connection.h"
+#include "core/fields.h"
 #include "core/proto.h"
 
 namespace yr::devices {
 namespace {
+
+namespace Field = core::pb::DeviceMessage;
+namespace ItemField = core::pb::DeviceItem;
 
 constexpr uint32_t kMaxMessage = 64 << 20;
 
@@ -26,50 +30,53 @@ std::vector<uint64_t> Unpacked(Bytes bytes) {
     return numbers;
 }
 
-// hot: the numbers are those of the .proto, in the order of the structures.
+// hot: once per message.
 std::string Encode(const Message &m) {
     ProtoWriter out;
-    out.Int(1, m.kind).Int(2, m.request);
+    out.Int(Field::kKind, m.kind).Int(Field::kRequest, m.request);
     for (const Item &i : m.items) {
         ProtoWriter item;
-        item.Text(1, i.key).Int(2, i.ticket).Text(3, Packed(i.sizes)).Int(4, i.offset).Int(5, i.device);
-        item.Text(6, i.object).Int(7, i.once).Int(8, i.copy);
-        for (const std::string &member : i.avoid) item.Item(9, member);
-        out.Item(3, item.Int(10, i.code).Text(11, i.text).Int(15, i.address).bytes());
+        item.Text(ItemField::kKey, i.key).Int(ItemField::kTicket, i.ticket).Text(ItemField::kSizes, Packed(i.sizes));
+        item.Int(ItemField::kOffset, i.offset).Int(ItemField::kDevice, i.device);
+        item.Text(ItemField::kObject, i.object).Int(ItemField::kOnce, i.once).Int(ItemField::kCopy, i.copy);
+        for (const std::string &member : i.avoid) item.Item(ItemField::kAvoid, member);
+        item.Int(ItemField::kCode, i.code).Text(ItemField::kText, i.text).Int(ItemField::kAddress, i.address);
+        out.Item(Field::kItems, item.bytes());
     }
-    out.Int(4, m.again).Text(5, m.member).Text(6, m.node).Int(7, m.code).Text(8, m.text).Int(10, m.pid);
-    out.Int(12, m.size).Text(13, Packed(m.places));
-    for (const std::string &handle : m.handles) out.Item(14, handle);
-    return out.Int(15, m.flag).bytes();
+    out.Int(Field::kAgain, m.again).Text(Field::kMember, m.member).Text(Field::kNode, m.node);
+    out.Int(Field::kCode, m.code).Text(Field::kText, m.text).Int(Field::kPid, m.pid);
+    out.Int(Field::kSize, m.size).Text(Field::kPlaces, Packed(m.places));
+    for (const std::string &handle : m.handles) out.Item(Field::kHandles, handle);
+    return out.Int(Field::kFlag, m.flag).bytes();
 }
 
 Message Decode(Bytes bytes) {
     const ProtoReader in(bytes);
-    Message m(static_cast<Message::Kind>(in.Int(1) & 31), in.Int(2));
-    for (Bytes one : in.Items(3)) {
+    Message m(static_cast<Message::Kind>(in.Int(Field::kKind) & 31), in.Int(Field::kRequest));
+    for (Bytes one : in.Items(Field::kItems)) {
         const ProtoReader item(one);
         Item &i = m.items.emplace_back();
-        i.ticket = item.Int(2);
-        i.sizes = Unpacked(item.Text(3));
-        i.offset = item.Int(4);
-        i.object = item.Text(6);
-        i.copy = item.Int(8);
-        i.code = item.Int(10);
-        i.text = item.Text(11);
-        i.node = item.Text(12);
-        i.member = item.Text(13);
-        i.source = item.Int(14);
-        i.address = item.Int(15);
+        i.ticket = item.Int(ItemField::kTicket);
+        i.sizes = Unpacked(item.Text(ItemField::kSizes));
+        i.offset = item.Int(ItemField::kOffset);
+        i.object = item.Text(ItemField::kObject);
+        i.copy = item.Int(ItemField::kCopy);
+        i.code = item.Int(ItemField::kCode);
+        i.text = item.Text(ItemField::kText);
+        i.node = item.Text(ItemField::kNode);
+        i.member = item.Text(ItemField::kMember);
+        i.source = item.Int(ItemField::kSource);
+        i.address = item.Int(ItemField::kAddress);
     }
-    m.member = in.Text(5);
-    m.node = in.Text(6);
-    m.code = in.Int(7);
-    m.text = in.Text(8);
-    m.pid = in.Int(10);
-    m.size = in.Int(12);
-    m.places = Unpacked(in.Text(13));
-    for (Bytes handle : in.Items(14)) m.handles.emplace_back(handle);
-    m.flag = in.Int(15);
+    m.member = in.Text(Field::kMember);
+    m.node = in.Text(Field::kNode);
+    m.code = in.Int(Field::kCode);
+    m.text = in.Text(Field::kText);
+    m.pid = in.Int(Field::kPid);
+    m.size = in.Int(Field::kSize);
+    m.places = Unpacked(in.Text(Field::kPlaces));
+    for (Bytes handle : in.Items(Field::kHandles)) m.handles.emplace_back(handle);
+    m.flag = in.Int(Field::kFlag);
     return m;
 }
 

@@ -135,25 +135,6 @@ TEST(Wire, ControlMessages) {
     });
 }
 
-TEST(Wire, FieldNumbersAreThoseOfTheProtoFile) {
-    std::string proto = ReadFile("pkg/wire/control.proto"), message;
-    proto.erase(std::remove(proto.begin(), proto.end(), '_'), proto.end());
-    const std::string header = ReadFile("sdk/cpp/core/fields.h");
-    std::istringstream words(header.substr(header.find("namespace Hello")));
-    int checked = 0;
-    for (std::string last, word; words >> word && word != "//"; last = word) {
-        if (last == "namespace") {
-            message = proto.substr(proto.find("message " + word + " {"));
-            message.erase(message.find("\n}"));
-        } else if (int number; word == "=" && words >> number) {
-            for (char &c : last) c = std::tolower(c);
-            EXPECT_HAS(message, " " + last.substr(1) + " = " + std::to_string(number) + ";");
-            checked++;
-        }
-    }
-    EXPECT_GT(checked, 100);
-}
-
 TEST(Wire, DamagedFramesAreRefusedOrHarmless) {
     const yr_bytes parts[] = {{"abc", 3}, {"defg", 4}};
     const yr_value value{YR_KIND_MSGPACK, parts, 2, parts, 2, nullptr, 0};

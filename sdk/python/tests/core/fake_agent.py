@@ -162,7 +162,7 @@ class FakeAgent:
             "resumed": bool(hello["resume_token"]),
         }
         if hello["role"] == 2:
-            welcome["assignment"] = control.encode(control.ASSIGNMENT, self.assignment)
+            welcome["assignment"] = control.encode(control.WORKER_ASSIGNMENT, self.assignment)
         peer.send(wire.frame(wire.WELCOME, control.encode(control.WELCOME, welcome)))
         with self._changed:
             self.peers.append(peer)

@@ -151,7 +151,7 @@ class Runtime(Values):
         if role in (ROLE_DRIVER, ROLE_WORKER):
             tracing.configure(welcome["traces"], welcome["sample_ratio"])
         if welcome["assignment"]:
-            runtime.assignment = control.decode(control.ASSIGNMENT, welcome["assignment"])
+            runtime.assignment = control.decode(control.WORKER_ASSIGNMENT, welcome["assignment"])
         if role != ROLE_WORKER:
             session.start_background()
         return runtime

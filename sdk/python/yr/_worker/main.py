@@ -73,7 +73,7 @@ class Worker:
         self._code = 0  # that the process ends with
         self.patience = THREAD_SECONDS  # with threads of user code, at the end
         self._late = False  # the running task has had its time
-        assignment = self.runtime.assignment or control.decode(control.ASSIGNMENT, b"")
+        assignment = self.runtime.assignment or control.decode(control.WORKER_ASSIGNMENT, b"")
         for path in reversed(assignment["code_paths"]):
             if path and path not in sys.path:
                 sys.path.insert(0, path)

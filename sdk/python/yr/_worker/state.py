@@ -84,7 +84,9 @@ class State:
         code = _code.encode(type(instance))
         create = control.decode(control.CREATE, self._assignment["create"])
         id = f"{self._id}-{code.code_id.hex()[:16]}-{uuid.uuid4()}"
-        options = control.encode(control.OPTIONS, self._assignment["options"])
+        # These options describe where and how this worker was started, and do not apply to a restored instance.
+        of_worker = dict(code_paths=[], language="", handler="", placement="", overcommit=False, further=False)
+        options = control.encode(control.OPTIONS, {**self._assignment["options"], **of_worker})
         data = pickle.dumps((tuple(code), _dumps(instance)), protocol=5)
         namespace = self._assignment["options"]["namespace"] or self._assignment["namespace"]
         note = pickle.dumps((time.time(), code.name, namespace, options, create["descriptor"]))

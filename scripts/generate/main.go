@@ -1,0 +1,23 @@
+// Command generate writes the files that are derived from the .proto files and from the table of settings.
+// `make generate` runs it at the root of the repository, after protoc.
+package main
+
+import (
+	"log"
+	"os"
+)
+
+// files maps the path of each generated file to the function that returns its content.
+var files = map[string]func() string{
+	"pkg/config/settings.md":        settingsPage,
+	"sdk/cpp/core/fields.h":         cppFields,
+	"sdk/python/yr/_core/fields.py": pythonFields,
+}
+
+func main() {
+	for path, content := range files {
+		if err := os.WriteFile(path, []byte(content()), 0o644); err != nil { //nolint:gosec // source files are public
+			log.Fatal(err)
+		}
+	}
+}
