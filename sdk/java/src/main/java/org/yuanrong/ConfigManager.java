@@ -3,13 +3,15 @@ package org.yuanrong;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Supplier;
 import lombok.Data;
 import lombok.ToString;
-import org.yuanrong.runtime.Session;
 
 /** The copy that a session has of its {@link Config}. */
 @Data
 public class ConfigManager {
+  private static volatile Supplier<ConfigManager> lookup; // null before the first session
+
   private boolean initialized;
   private String functionURN;
   private String serverAddress;
@@ -56,8 +58,12 @@ public class ConfigManager {
 
   /** Returns that of this thread's session; an empty one if there is none. */
   public static ConfigManager getInstance() {
-    Session session = Session.find();
-    return session == null ? new ConfigManager() : session.config();
+    return lookup == null ? new ConfigManager() : lookup.get();
+  }
+
+  /** For the SDK: sets how {@link #getInstance} finds the configuration. */
+  public static void setLookup(Supplier<ConfigManager> current) {
+    lookup = current;
   }
 
   /** Takes the values of a configuration. */

@@ -1,8 +1,6 @@
 package org.yuanrong.jni;
 
 import org.yuanrong.exception.YRException;
-import org.yuanrong.serialization.Decoder;
-import org.yuanrong.serialization.Encoder;
 
 /**
  * Sessions, objects and calls of the C interface, whose headers (yr/core) document them. Not for
@@ -37,13 +35,13 @@ public final class Core {
 
   public static native String nodes(long session, long timeout) throws YRException;
 
-  public static native void put(long session, Encoder value, byte[] id) throws YRException;
+  public static native void put(long session, OutgoingValue value, byte[] id) throws YRException;
 
   public static native void retain(long session, byte[] id);
 
   public static native void release(long session, byte[] id);
 
-  public static native void get(long session, byte[] id, long timeout, Decoder into)
+  public static native void get(long session, byte[] id, long timeout, IncomingValue into)
       throws YRException;
 
   public static native void releaseView(long hold);
@@ -54,12 +52,12 @@ public final class Core {
   public static native int define(long session, String[] options) throws YRException;
 
   public static native void call(
-      long session, int target, byte[] method, Encoder arguments, String trace, byte[] id)
+      long session, int target, byte[] method, OutgoingValue arguments, String trace, byte[] id)
       throws YRException;
 
   public static native void cancel(long session, byte[] id) throws YRException;
 
-  public static native String create(long session, String[] options, Encoder arguments)
+  public static native String create(long session, String[] options, OutgoingValue arguments)
       throws YRException;
 
   public static native int bind(long session, String instance) throws YRException;

@@ -2,8 +2,6 @@ package org.yuanrong.jni;
 
 import java.util.Map;
 import org.yuanrong.exception.YRException;
-import org.yuanrong.serialization.Decoder;
-import org.yuanrong.serialization.Encoder;
 
 /** The worker's side of the C interface (yr/core/worker.h, state.h). Not for programs. */
 public final class Tasks {
@@ -36,18 +34,18 @@ public final class Tasks {
    * Reads a task's arguments, and its name: a byte for what it is, then {@code class::symbol} or
    * the method. Returns the name's length.
    */
-  public static native int read(long task, byte[] name, Decoder arguments) throws YRException;
+  public static native int read(long task, byte[] name, IncomingValue arguments) throws YRException;
 
   /** Reads the value of one of the arguments that are references. */
-  public static native void value(long session, long task, int index, byte[] id, Decoder into)
+  public static native void value(long session, long task, int index, byte[] id, IncomingValue into)
       throws YRException;
 
   public static native boolean wantsItems(long task);
 
   /** Sends an item, and returns whether the caller wants more. */
-  public static native boolean give(long session, long task, Encoder item) throws YRException;
+  public static native boolean give(long session, long task, OutgoingValue item) throws YRException;
 
-  public static native void succeed(long session, long task, Encoder result) throws YRException;
+  public static native void succeed(long session, long task, OutgoingValue result) throws YRException;
 
   public static native void fail(long session, long task, int code, String text);
 
@@ -61,10 +59,10 @@ public final class Tasks {
    */
   public static native long awaitStop(long session, boolean[] save);
 
-  public static native void saveState(long session, String instance, Encoder state, long timeout)
+  public static native void saveState(long session, String instance, OutgoingValue state, long timeout)
       throws YRException;
 
-  public static native void loadState(long session, String instance, Decoder into, long timeout)
+  public static native void loadState(long session, String instance, IncomingValue into, long timeout)
       throws YRException;
 
   public static native void measure(

@@ -3,6 +3,7 @@ package org.yuanrong.runtime;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 import lombok.Getter;
 import lombok.experimental.Accessors;
 import org.yuanrong.Config;
@@ -28,6 +29,17 @@ public final class Session {
   @Getter private final ConfigManager config = new ConfigManager();
   @Getter private final ObjectStore objects = new ObjectStore(this);
   @Getter private final Instances instances = new Instances(this);
+
+  static {
+    ConfigManager.setLookup(
+        new Supplier<ConfigManager>() { // a lambda would slow down the start of a worker
+          @Override
+          public ConfigManager get() {
+            Session session = find();
+            return session == null ? new ConfigManager() : session.config;
+          }
+        });
+  }
 
   private Session(long handle, Config given, boolean isWorker) {
     this.handle = handle;

@@ -12,6 +12,7 @@ import org.msgpack.core.MessagePack;
 import org.msgpack.core.MessagePack.Code;
 import org.msgpack.core.MessageUnpacker;
 import org.yuanrong.jni.Core;
+import org.yuanrong.jni.IncomingValue;
 import org.yuanrong.runtime.Cleaner;
 import org.yuanrong.runtime.Errors;
 
@@ -19,24 +20,12 @@ import org.yuanrong.runtime.Errors;
  * A value, or the arguments of a task, as the core has given it. The counterpart of {@link
  * Encoder}; not for programs.
  */
-public final class Decoder implements AutoCloseable {
+public final class Decoder extends IncomingValue implements AutoCloseable {
   private static final ThreadLocal<Decoder> OWN = new ThreadLocal<>();
   private static final Object COMPOUND = new Object();
 
-  private final byte[] small = new byte[4096];
   private boolean inUse;
   private int position;
-
-  // Read by jni/values.cpp.
-  private boolean wantsBytes;
-  private boolean wantsView;
-
-  // Written there.
-  private byte[] data = small;
-  private int size;
-  private boolean raw;
-  private ByteBuffer view;
-  private long hold;
 
   /** Returns this thread's decoder, or a new one if that is in use, for a value of this type. */
   public static Decoder open(Type type, boolean inPlace) {

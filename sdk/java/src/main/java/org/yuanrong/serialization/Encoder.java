@@ -13,6 +13,7 @@ import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.errorcode.ModuleCode;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Core;
+import org.yuanrong.jni.OutgoingValue;
 import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.client.ObjectRef;
@@ -23,13 +24,11 @@ import org.yuanrong.runtime.client.ObjectRef;
  * <p>Scalars are written here, to the same bytes as by Jackson, which takes longer to load than a
  * JVM to start and allocates for each value. All else is Jackson's.
  */
-public final class Encoder implements AutoCloseable {
+public final class Encoder extends OutgoingValue implements AutoCloseable {
   /** Arrays of bytes from this size on are objects of their own: that saves three copies. */
   private static final int LEAST_APART = 64 << 10;
 
   private static final ThreadLocal<Encoder> OWN = new ThreadLocal<>();
-
-  private final byte[] small = new byte[4096];
 
   /** Those passed by value, then those contained. The list keeps them from the collector. */
   private final List<ObjectRef> refs = new ArrayList<>();
@@ -38,15 +37,6 @@ public final class Encoder implements AutoCloseable {
   private final List<ObjectRef> made = new ArrayList<>();
 
   private Session session; // null while it is not in use
-
-  // Read by jni/values.cpp.
-  private byte[] data = small; // null: direct has the bytes
-  private ByteBuffer direct;
-  private int offset;
-  private int size;
-  private boolean raw;
-  private byte[] ids;
-  private int byValue;
 
   private Encoder() {}
 
