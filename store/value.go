@@ -33,10 +33,11 @@ type Source struct {
 // Value is what an object turned out to be.
 type Value struct {
 	Kind       Kind
-	Serialized bool     // Error: Bytes are an exception serialised by an SDK, else UTF-8 text
-	Code       yr.Code  // Error
-	Bytes      []byte   // Inline: the value; Error: the payload. Owned by the table, never changed
-	Place      yr.Place // Shared
+	Serialized bool      // Error: Bytes are an exception serialised by an SDK, else UTF-8 text
+	Detail     yr.Detail // Error
+	Code       yr.Code   // Error
+	Bytes      []byte    // Inline: the value; Error: the payload. Owned by the table, never changed
+	Place      yr.Place  // Shared
 
 	// Source is where the bytes of an Away value are. A Shared value may have one
 	// too: then its place can be given up without writing anything.

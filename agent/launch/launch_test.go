@@ -38,6 +38,10 @@ func TestExitStatusIsExact(t *testing.T) {
 		t.Run(work, func(t *testing.T) {
 			id := f.start(work)
 			want.Worker, want.PID = id, f.pid(id)
+			want.Detail = yr.ProcessExited
+			if want.Signal != 0 {
+				want.Detail = yr.ProcessKilled
+			}
 			require.Equal(t, want, f.exit(id))
 		})
 	}

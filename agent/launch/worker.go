@@ -23,6 +23,7 @@ type Exit struct {
 	Signal  syscall.Signal // 0 if it exited by itself
 	Unknown bool           // an adopted worker: its status went to another process
 	Text    string         // "exit code 3", "killed by SIGKILL"
+	Detail  yr.Detail      // none if the status is unknown, or if the launcher ended the worker for exceeding a limit
 }
 
 // A worker is a process that hosts user code, or will. Launcher.mu guards it;
@@ -164,7 +165,7 @@ func (l *Launcher) watch(w *worker) {
 		exit.Text += lastOutput(&w.order)
 	}
 	if w.why != "" {
-		exit.Text = w.why
+		exit.Text, exit.Detail = w.why, yr.NoDetail
 	}
 	l.removeRunFile(w.spec.Worker)
 	l.opt.OnExit(exit)
@@ -184,9 +185,9 @@ func reap(pid int) Exit {
 		}
 		break
 	}
-	exit := Exit{PID: pid, Code: status.ExitStatus(), Text: exitText(syscall.WaitStatus(status))}
+	exit := Exit{PID: pid, Code: status.ExitStatus(), Text: exitText(syscall.WaitStatus(status)), Detail: yr.ProcessExited}
 	if status.Signaled() {
-		exit.Code, exit.Signal = -1, status.Signal()
+		exit.Code, exit.Signal, exit.Detail = -1, status.Signal(), yr.ProcessKilled
 	}
 	return exit
 }

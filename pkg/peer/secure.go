@@ -7,7 +7,7 @@ import (
 	"net"
 )
 
-// useHTTPS answers plain HTTP at a port with TLS. SDKs look for "TLS" in it, and ask again.
+// useHTTPS answers plain HTTP at a port with TLS. SDKs up to 7e3a5e4 match this text; later ones read the Upgrade header.
 const useHTTPS = "This port speaks TLS: use https."
 
 // Secured is a connection inside TLS, of somebody who is no node.
@@ -32,7 +32,11 @@ func (s *Secured) Read(p []byte) (int, error) {
 // badRequest says why a connection is closed. It reads what is still coming, until the connection's
 // deadline: closing over unread bytes would take the answer back.
 func badRequest(tcp transport, why string) {
-	_, _ = io.WriteString(tcp, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n"+why+"\n")
+	head := "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n"
+	if why == useHTTPS {
+		head += "Upgrade: TLS/1.2\r\n"
+	}
+	_, _ = io.WriteString(tcp, head+"\r\n"+why+"\n")
 	_ = tcp.CloseWrite()
 	_, _ = io.Copy(io.Discard, io.LimitReader(tcp, 64<<10))
 	_ = tcp.Close()

@@ -141,6 +141,7 @@ func TestOnePortServesNodesAndHTTP(t *testing.T) {
 				require.NoError(t, err)
 				require.NoError(t, answer.Body.Close())
 				require.Contains(t, string(body), "use https")
+				require.Equal(t, "TLS/1.2", answer.Header.Get("Upgrade"))
 			} else {
 				require.ErrorContains(t, err, "server gave HTTP response to HTTPS client")
 			}

@@ -18,6 +18,7 @@ const (
 type Value struct {
 	Kind       Kind
 	Serialized bool // Failed: Data is an SDK-serialised exception, else UTF-8 text
+	Detail     yr.Detail
 	Code       yr.Code
 	Data       []byte // Inline: the bytes; Failed: the payload
 	Place      yr.Place
@@ -53,9 +54,9 @@ const placeLen = 24
 //
 // hot: once per result.
 func AppendValue(dst []byte, v *Value, bare bool) []byte {
-	var flags byte
+	flags := byte(v.Detail) << 1
 	if v.Serialized {
-		flags = 1
+		flags |= 1
 	}
 	contains := v.Contains
 	if bare {
@@ -98,7 +99,7 @@ func decodeValue(b []byte, v *Value) ([]byte, error) {
 	if len(b) < valueHead {
 		return nil, malformed("a value is cut short: %d bytes, want at least %d", len(b), valueHead)
 	}
-	v.Kind, v.Serialized = Kind(b[0]), b[1]&1 != 0
+	v.Kind, v.Serialized, v.Detail = Kind(b[0]), b[1]&1 != 0, yr.Detail(b[1]>>1)
 	contains, n := int(le.Uint16(b[2:])), int(le.Uint32(b[4:]))
 	b = b[valueHead:]
 	switch v.Kind {

@@ -103,6 +103,8 @@ type Error struct {
 	Code Code
 	Msg  string
 	Err  error
+
+	Detail Detail `json:",omitempty"`
 }
 
 // E makes an *Error. It is the one way to give an error a public code, and it

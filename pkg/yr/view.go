@@ -204,6 +204,7 @@ type Explanation struct {
 	State  string   `json:"state"`
 	Reason string   `json:"reason"`
 	Trail  []string `json:"trail,omitempty"`  // what it waits for, and what that waits for
+	Queued string   `json:"queued,omitempty"` // the line of Trail about the first queued call
 	Worker string   `json:"worker,omitempty"` // where it runs or ran; names the log files, also after its end
 }
 

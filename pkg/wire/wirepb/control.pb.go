@@ -2498,6 +2498,7 @@ type Status struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          int32                  `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Detail        uint32                 `protobuf:"varint,3,opt,name=detail,proto3" json:"detail,omitempty"` // yr.Detail, in an InstanceEvent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2544,6 +2545,13 @@ func (x *Status) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *Status) GetDetail() uint32 {
+	if x != nil {
+		return x.Detail
+	}
+	return 0
 }
 
 type InstanceEvent struct {
@@ -4810,6 +4818,7 @@ type Gone struct {
 	Joined        bool                   `protobuf:"varint,5,opt,name=joined,proto3" json:"joined,omitempty"`   // it had connected
 	Code          int32                  `protobuf:"varint,6,opt,name=code,proto3" json:"code,omitempty"`       // what calls of its instance end with; 0: that it has exited
 	Moves         bool                   `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`     // of an instance: its node is being left, which is no failure of it
+	Detail        uint32                 `protobuf:"varint,8,opt,name=detail,proto3" json:"detail,omitempty"`   // yr.Detail
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4891,6 +4900,13 @@ func (x *Gone) GetMoves() bool {
 		return x.Moves
 	}
 	return false
+}
+
+func (x *Gone) GetDetail() uint32 {
+	if x != nil {
+		return x.Detail
+	}
+	return 0
 }
 
 // Reserve asks another node to set room apart for a bundle of a resource group.
@@ -5710,10 +5726,11 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06Cancel\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\fR\x03ids\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1c\n" +
-	"\trecursive\x18\x03 \x01(\bR\trecursive\"6\n" +
+	"\trecursive\x18\x03 \x01(\bR\trecursive\"N\n" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\x80\x02\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
+	"\x06detail\x18\x03 \x01(\rR\x06detail\"\x80\x02\n" +
 	"\rInstanceEvent\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\fR\n" +
 	"instanceId\x12\x14\n" +
@@ -5931,7 +5948,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\aDismiss\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +
-	"\bgraceful\x18\x03 \x01(\bR\bgraceful\"\xa4\x01\n" +
+	"\bgraceful\x18\x03 \x01(\bR\bgraceful\"\xbc\x01\n" +
 	"\x04Gone\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -5939,7 +5956,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x05known\x18\x04 \x01(\bR\x05known\x12\x16\n" +
 	"\x06joined\x18\x05 \x01(\bR\x06joined\x12\x12\n" +
 	"\x04code\x18\x06 \x01(\x05R\x04code\x12\x14\n" +
-	"\x05moves\x18\a \x01(\bR\x05moves\"\xf2\x01\n" +
+	"\x05moves\x18\a \x01(\bR\x05moves\x12\x16\n" +
+	"\x06detail\x18\b \x01(\rR\x06detail\"\xf2\x01\n" +
 	"\aReserve\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\fR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

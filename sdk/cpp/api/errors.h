@@ -19,6 +19,7 @@ constexpr int kDependencyFailed = 4306;
 constexpr char kUserFunctionFailed[] = "exception happens when executing user's function: ";
 constexpr char kCreationFailed[] = "dependency instance create failed, ";
 
+/// Makes the exception for the last failure of the C interface in this thread.
 Exception Translate(yr_code code, const std::string &text);
 
 /// Throws unless the last call of the C interface in this thread went well.

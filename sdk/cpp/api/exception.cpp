@@ -49,29 +49,41 @@ std::string WithOurOptions(std::string text) {
     return text;
 }
 
+// Programs look for these words at the start of the message of a canceled call.
+constexpr char kCanceled[] = "invalid get obj, the obj has been cancelled.";
+
+// Nodes up to 7e3a5e4 send no detail, and drop it from the errors that they pass on.
+yr_detail DetailFromText(yr_code code, const std::string &text) {
+    if (code == YR_INTERNAL && Contains(text, kCanceled)) return YR_DETAIL_CANCELED;
+    if (Contains(text, "of its group has ended")) return YR_DETAIL_GROUP_ENDED;
+    if (Contains(text, "(killed by SIG")) return YR_DETAIL_KILLED;
+    if (Contains(text, "(exit code ")) return YR_DETAIL_EXITED;
+    return StartsWith(text, "create ") ? YR_DETAIL_CREATE_FAILED : YR_DETAIL_NONE;
+}
+
 }  // namespace
 
 // The node has one code for a process that ended; this interface tells the causes apart.
 Exception Translate(yr_code code, const std::string &text) {
+    const yr_detail detail = yr_error_detail() ? yr_error_detail() : DetailFromText(code, text);
     switch (code) {
         case ERR_REQUEST_BETWEEN_RUNTIME_BUS:
         case ERR_INSTANCE_EXITED:
-            if (Contains(text, "of its group has ended"))
-                return {kGroupExit, CORE_, "instance occurs fatal error: " + text};
-            if (Contains(text, "(killed by SIG")) return {ERR_USER_FUNCTION_EXCEPTION, CORE_, WithOurOptions(text)};
-            return {Contains(text, "(exit code ") ? ERR_INSTANCE_EXITED : code, CORE_, WithOurOptions(text)};
-        case YR_INTERNAL:  // programs look for a cancellation at the start of the message
-            if (const size_t at = text.find("invalid get obj"); at != text.npos) return {code, text.substr(at)};
-            break;
+            if (detail == YR_DETAIL_GROUP_ENDED) return {kGroupExit, CORE_, "instance occurs fatal error: " + text};
+            if (detail == YR_DETAIL_KILLED) return {ERR_USER_FUNCTION_EXCEPTION, CORE_, WithOurOptions(text)};
+            return {detail == YR_DETAIL_EXITED ? ERR_INSTANCE_EXITED : code, CORE_, WithOurOptions(text)};
+        case YR_INTERNAL:
+            if (detail != YR_DETAIL_CANCELED) break;
+            return {code, Contains(text, kCanceled) ? text.substr(text.find(kCanceled)) : kCanceled + (" " + text)};
         case YR_CLOSED:
-            return {code, Contains(text, "group ins had been terminated") ? text : "already finalized: " + text};
+            return {code, detail == YR_DETAIL_GROUP_ENDED ? text : "already finalized: " + text};
         default:
             break;
     }
     if (code >= ERR_ROCKSDB_FAILED && code <= ERR_DATASYSTEM_FAILED) return {code, DATASYSTEM_, text};
     if (code > ERR_PARAM_INVALID && code < YR_CODE_LOAD) {  // of scheduling
         const std::string why = code == ERR_RESOURCE_NOT_ENOUGH ? "resources not enough: " + text : text;
-        return {code, CORE_, StartsWith(text, "create ") ? kCreationFailed + why : why};
+        return {code, CORE_, detail == YR_DETAIL_CREATE_FAILED ? kCreationFailed + why : why};
     }
     return {code, text};
 }

@@ -21,6 +21,8 @@ pthread_key_t ErrorKey() {
     return key;
 }
 
+thread_local yr_detail last_detail;  // has no destructor, so it stays usable
+
 }  // namespace
 
 Time Backoff::Next() {
@@ -34,7 +36,8 @@ Error SystemError(yr_code code, const std::string &what) {
     return {code, what + ": " + std::generic_category().message(errno)};
 }
 
-yr_code Fail(yr_code code, Bytes text) noexcept {
+yr_code Fail(yr_code code, Bytes text, yr_detail detail) noexcept {
+    last_detail = detail;
     auto *copy = static_cast<char *>(std::malloc(text.size() + 1));
     if (copy) copy[text.copy(copy, text.size())] = '\0';
     std::free(pthread_getspecific(ErrorKey()));
@@ -43,7 +46,7 @@ yr_code Fail(yr_code code, Bytes text) noexcept {
 }
 
 yr_code Fail(const std::exception &e) noexcept {
-    if (auto *error = dynamic_cast<const Error *>(&e)) return Fail(error->code, e.what());
+    if (auto *error = dynamic_cast<const Error *>(&e)) return Fail(error->code, e.what(), error->detail);
     if (dynamic_cast<const std::bad_alloc *>(&e)) return Fail(YR_NO_MEMORY, "the process is out of memory");
     return Fail(YR_INTERNAL, e.what());
 }
@@ -76,6 +79,8 @@ std::string Hex(Bytes bytes) {
 }
 
 }  // namespace yr::core
+
+yr_detail yr_error_detail(void) { return yr::core::last_detail; }
 
 const char *yr_error(void) {
     const void *text = pthread_getspecific(yr::core::ErrorKey());

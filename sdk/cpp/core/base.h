@@ -45,8 +45,10 @@ inline Bytes Of(yr_bytes bytes) { return {static_cast<const char *>(bytes.data),
 inline Bytes Of(const char *text) { return text ? text : ""; }
 
 struct Error : std::runtime_error {
-    Error(yr_code code, const std::string &text) : std::runtime_error(text), code(code) {}
+    Error(yr_code code, const std::string &text, yr_detail detail = YR_DETAIL_NONE)
+        : std::runtime_error(text), code(code), detail(detail) {}
     yr_code code;
+    yr_detail detail;
 };
 
 // "what: the text of errno".
@@ -59,8 +61,8 @@ T &Required(T *pointer, const char *name) {
     return *pointer;
 }
 
-// Sets yr_error() and returns the code.
-yr_code Fail(yr_code code, Bytes text) noexcept;
+// Sets yr_error() and yr_error_detail(), and returns the code.
+yr_code Fail(yr_code code, Bytes text, yr_detail detail = YR_DETAIL_NONE) noexcept;
 yr_code Fail(const std::exception &e) noexcept;
 
 // Runs the body of a C function, which returns nothing or a code.

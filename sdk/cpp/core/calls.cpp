@@ -151,7 +151,8 @@ bool Calls::MustWait(const Objects::Entry &call, const Instance *instance) {
 
 void Calls::Start(const Id &id, Objects::Entry &call, const Instance *instance) {
     if (instance && instance->refuses)
-        return Finish(id, call, Value::Failure(instance->failure->code, instance->failure->what()));
+        return Finish(id, call,
+                      Value::Failure(instance->failure->code, instance->failure->what(), instance->failure->detail));
     session_.out().Append(call.bytes->bytes());
     call.state = Objects::kCalled;
     unfinished_++;
@@ -215,6 +216,7 @@ void Calls::Attempted(const Id &id) {
     Retry &retry = retries_.at(id);
     yr_code code = Guard([&] { return objects_.Get(lock, retry.attempt, YR_FOREVER, view); });
     std::string error = yr_error();
+    const yr_detail detail = code == YR_OK ? yr_detail{} : yr_error_detail();
     if (code != YR_OK && retry.policy.retries) {
         lock.unlock();
         bool again = retry.policy.retry(retry.policy.retry_context, code, error.c_str());
@@ -230,7 +232,7 @@ void Calls::Attempted(const Id &id) {
         code = Guard([&] { objects_.PutCopy(lock, id, Of(view.whole), contains); });
         error = yr_error();
     }
-    if (code != YR_OK) objects_.Publish(id, Value::Failure(code, error));
+    if (code != YR_OK) objects_.Publish(id, Value::Failure(code, error, detail));
     Unpin(retry.deps);
     retries_.erase(id);
     objects_.Release(id);
@@ -255,7 +257,7 @@ void Calls::Cancel(const Id *ids, size_t count, uint32_t flags) {
             // The node does not know a deferred call, and lets one that runs end unless it is forced.
             Objects::Entry *call = objects_.Find(id);
             if (call && (call->state == Objects::kPromised || (call->state == Objects::kCalled && !force))) {
-                Finish(id, *call, Value::Failure(YR_INTERNAL, kCancelled));
+                Finish(id, *call, Value::Failure(YR_INTERNAL, kCancelled, YR_DETAIL_CANCELED));
             }
         }
         session_.out().Begin(kCancel).Append(message.bytes()).End();

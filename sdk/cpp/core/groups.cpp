@@ -148,7 +148,8 @@ std::vector<Id> Groups::Wait(Lock &lock, const std::string &name, Time deadline)
 }
 
 void Groups::Terminate(Lock &lock, const std::string &name) {
-    const Error why(YR_CLOSED, "group ins had been terminated: group \"" + name + "\" has ended");
+    const Error why(YR_CLOSED, "group ins had been terminated: group \"" + name + "\" has ended",
+                    YR_DETAIL_GROUP_ENDED);
     if (auto formed = forming_.extract(name)) Dissolve(formed.mapped(), why);
     auto started = started_.extract(name);
     if (!started) return;

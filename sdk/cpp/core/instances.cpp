@@ -22,9 +22,10 @@ void WriteBind(Writer &out, const Instance &instance) {
 Error WhyEnded(const ProtoReader &event) {
     ProtoReader status(event.Text(pb::InstanceEvent::kStatus));
     const yr_code code = status.Int(pb::Status::kCode);
+    const yr_detail detail = status.Int(pb::Status::kDetail);
     Bytes exception = event.Text(pb::InstanceEvent::kError), text = status.Text(pb::Status::kMessage);
-    if (!exception.empty()) return {code ? code : YR_USER_ERROR, PythonException(exception)};
-    return {code ? code : YR_EXITED, std::string(text.empty() ? "the instance has ended" : text)};
+    if (!exception.empty()) return {code ? code : YR_USER_ERROR, PythonException(exception), detail};
+    return {code ? code : YR_EXITED, std::string(text.empty() ? "the instance has ended" : text), detail};
 }
 
 void CheckName(const Options &options, Bytes job_namespace) {

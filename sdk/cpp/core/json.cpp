@@ -66,7 +66,8 @@ std::string NodeAddress(Bytes page, const std::string &id) {
 std::string Hindrance(Bytes json) {
     Json answer = ParseObject(json);
     if (TextOf(answer["state"]) == "queued") return TextOf(answer["reason"]);
-    for (const Json &step : answer["trail"]) {
+    if (answer.contains("queued")) return TextOf(answer["queued"]);
+    for (const Json &step : answer["trail"]) {  // nodes up to 7e3a5e4 lack that field
         std::string line = TextOf(step);
         if (line.find(" is queued: ") != line.npos) return std::string(Trim(line));
     }

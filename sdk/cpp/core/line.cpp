@@ -157,7 +157,7 @@ std::unique_ptr<Connection> DialRemote(const Address &address, const Config &con
         request.headers += "Authorization: Yr-Proof " + Proof(token, "yr driver", nonces, *connection) + "\r\n";
         response = Exchange(*connection, host, request, deadline);
     }
-    if (response.status == 400 && response.body.find("speaks TLS") != std::string::npos) {
+    if (response.RequiresTls()) {
         throw Error(YR_UNREACHABLE, "the node at " + host + " speaks TLS only; begin its address with https://");
     }
     if (response.status != 101) {

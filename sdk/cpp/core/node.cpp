@@ -97,7 +97,7 @@ void Node::Locate(Bytes where) {
     const Time deadline = After(config.connect_timeout_ms);
     const HttpRequest request{"GET", "/yr/v1/endpoint"};
     HttpResponse response = Exchange(*DialTcp(address, deadline), address.Text(), request, deadline);
-    if (response.status == 400 && response.body.find("TLS") != std::string::npos) {
+    if (response.RequiresTls()) {
         auto secure = Secure(DialTcp(address, deadline), address, {}, false, deadline);
         response = Exchange(*secure, address.Text(), request, deadline);
     }

@@ -107,6 +107,7 @@ void Objects::Settle(const Id &id, Entry &entry, const Value &value) {
             entry.state = kFailed;
             entry.More().code = value.code ? value.code : YR_INTERNAL;
             entry.extra->serialized = value.serialized;
+            entry.extra->detail = value.detail;
     }
     if (!entry.extra || entry.extra->watchers.empty()) return;
     if (entry.state == kAway) return Want(id, entry, true);
@@ -220,7 +221,7 @@ yr_code Objects::Get(Lock &lock, const Id &id, int64_t timeout_ms, yr_view &view
         Bytes error = entry.bytes->bytes();
         // There may have been no room to bring it here; the next one to ask may be luckier.
         if (entry.extra->code == YR_NO_MEMORY) entry.state = kAway;
-        return Fail(entry.extra->code, entry.extra->serialized ? PythonException(error) : error);
+        return Fail(entry.extra->code, entry.extra->serialized ? PythonException(error) : error, entry.extra->detail);
     }
     if (entry.state == kPlaced) {
         view = View(lock, id, entry.extra->place);
@@ -366,7 +367,7 @@ void Objects::Resume(Writer &out) {
         }
         Value value = Value::At(extra.place);
         if (entry.state == kInline) value = Value::Inline(entry.bytes->bytes());
-        if (entry.state == kFailed) value = Value::Failure(extra.code, entry.bytes->bytes());
+        if (entry.state == kFailed) value = Value::Failure(extra.code, entry.bytes->bytes(), extra.detail);
         value.serialized = entry.state == kFailed && extra.serialized;
         value.contains = extra.contains;
         WritePut(out, id, value, kFlagAnnounce);

@@ -37,6 +37,7 @@ public:
         uint32_t views = 0;
         yr_code code = YR_OK;
         bool serialized = false;
+        yr_detail detail = YR_DETAIL_NONE;
         std::string contains;
         std::vector<Id> pins;  // what its call depends on: a restarted daemon learns of them from us
         std::vector<Watcher *> watchers;

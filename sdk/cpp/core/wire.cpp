@@ -57,7 +57,9 @@ void CheckIds(const Id *ids, size_t count) {
 Value Reader::ReadValue() {
     Value value;
     value.kind = static_cast<Value::Kind>(U8());
-    value.serialized = U8() & 1;
+    const uint8_t flags = U8();
+    value.serialized = flags & 1;
+    value.detail = flags >> 1;
     size_t ncontains = U16(), size = U32();
     if (value.kind > Value::kAway) Malformed("a value is of an unknown kind");
     if (value.kind == Value::kError) value.code = Read<yr_code>();
@@ -71,7 +73,8 @@ Value Reader::ReadValue() {
 }
 
 Writer &Writer::WriteValue(const Value &value) {
-    U8(value.kind).U8(value.serialized).U16(value.contains.size() / sizeof(Id)).U32(value.data.size());
+    U8(value.kind).U8(value.serialized | value.detail << 1);
+    U16(value.contains.size() / sizeof(Id)).U32(value.data.size());
     if (value.kind == Value::kError) Write(value.code);
     if (value.kind == Value::kPlace) Write(value.place);
     return Append(value.data).Append(value.contains);

@@ -125,10 +125,13 @@ struct Value {
     Bytes data;
     Place place;
     Bytes contains;  // ids
+    yr_detail detail = YR_DETAIL_NONE;
 
     static Value Inline(Bytes data) { return {kInline, false, 0, data, {}, {}}; }
     static Value At(const Place &place) { return {kPlace, false, 0, {}, place, {}}; }
-    static Value Failure(yr_code code, Bytes text) { return {kError, false, code, text, {}, {}}; }
+    static Value Failure(yr_code code, Bytes text, yr_detail detail = YR_DETAIL_NONE) {
+        return {kError, false, code, text, {}, {}, detail};
+    }
 };
 
 struct Frame {

@@ -22,7 +22,7 @@ extern "C" JNIEXPORT jint JNICALL JNI_OnLoad(JavaVM *vm, void *) {
     try {
         errors = Keep(env, "org/yuanrong/runtime/Errors");
         newError =
-            Made(env->GetStaticMethodID(errors, "of", "(ILjava/lang/String;)Lorg/yuanrong/exception/YRException;"));
+            Made(env->GetStaticMethodID(errors, "of", "(IILjava/lang/String;)Lorg/yuanrong/exception/YRException;"));
         strings = Keep(env, "java/lang/String");
         newString = Made(env->GetMethodID(strings, "<init>", "([BLjava/lang/String;)V"));
         getBytes = Made(env->GetMethodID(strings, "getBytes", "(Ljava/lang/String;)[B"));
@@ -33,9 +33,9 @@ extern "C" JNIEXPORT jint JNICALL JNI_OnLoad(JavaVM *vm, void *) {
     return JNI_VERSION_1_8;
 }
 
-void Raise(JNIEnv *env, yr_code code, std::string_view text) noexcept {
+void Raise(JNIEnv *env, yr_code code, std::string_view text, yr_detail detail) noexcept {
     try {
-        jobject error = env->CallStaticObjectMethod(errors, newError, code, NewText(env, text));
+        jobject error = env->CallStaticObjectMethod(errors, newError, code, jint{detail}, NewText(env, text));
         if (!env->ExceptionCheck()) {
             env->Throw(static_cast<jthrowable>(error));
         }

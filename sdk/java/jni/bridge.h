@@ -23,7 +23,7 @@ namespace yr::jni {
 struct Pending {};
 
 // Sets a YRException.
-void Raise(JNIEnv *env, yr_code code, std::string_view text) noexcept;
+void Raise(JNIEnv *env, yr_code code, std::string_view text, yr_detail detail = YR_DETAIL_NONE) noexcept;
 
 [[noreturn]] inline void Fail(JNIEnv *env, yr_code code, std::string_view text) {
     Raise(env, code, text);
@@ -33,7 +33,8 @@ void Raise(JNIEnv *env, yr_code code, std::string_view text) noexcept;
 // Fails with the core's last error, unless the code is YR_OK.
 inline void Check(JNIEnv *env, yr_code code) {
     if (code != YR_OK) {
-        Fail(env, code, yr_error());
+        Raise(env, code, yr_error(), yr_error_detail());
+        throw Pending{};
     }
 }
 

@@ -84,7 +84,7 @@ def test_messages_survive_the_trip(name):
 
 def test_unknown_message_fields_are_skipped_and_unknown_names_are_refused():
     data = control.encode(control.STATUS, {"code": 1}) + b"\xfa\x01\x03abc" + b"\xf9\x01" + bytes(8)
-    assert control.decode(control.STATUS, data) == {"code": 1, "message": ""}
+    assert control.decode(control.STATUS, data) == {"code": 1, "message": "", "detail": 0}
     with pytest.raises(KeyError):
         control.encode(control.STATUS, {"cod": 1})
 

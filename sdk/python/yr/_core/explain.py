@@ -26,7 +26,10 @@ def why(where: Any, id: str) -> str:
         answer = json.loads(response.read())
         if response.status != 200:
             return ""
-        held = [line for line in answer.get("trail") or () if " is queued: " in line]  # calls whose results it needs
+        if "queued" in answer:  # a call whose result it needs
+            held = [answer["queued"]]
+        else:  # nodes up to 7e3a5e4 lack that field
+            held = [line for line in answer.get("trail") or () if " is queued: " in line]
         if answer["state"] in _HELD:
             held.insert(0, f"{answer['kind']} {id} is {answer['state']}: {answer['reason']}")
         return held[0].strip() if held else ""

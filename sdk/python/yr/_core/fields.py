@@ -4,7 +4,7 @@
 # fmt: off
 WORKER_STATE: dict = {1: ("assignment", "y"), 2: ("running", ["y"]), 3: ("last_delivery", "u"),
     4: ("instance_state", "u")}
-STATUS: dict = {1: ("code", "i"), 2: ("message", "s")}
+STATUS: dict = {1: ("code", "i"), 2: ("message", "s"), 3: ("detail", "u")}
 LEASE: dict = {1: ("status", STATUS), 2: ("segment", "u"), 3: ("generation", "u"), 4: ("size", "u")}
 HELLO: dict = {1: ("role", "u"), 2: ("prefix", "s"), 3: ("language", "s"), 4: ("language_version", "s"),
     5: ("sdk_version", "s"), 6: ("pid", "i"), 7: ("tenant", "s"), 8: ("job", "s"), 9: ("token", "s"),

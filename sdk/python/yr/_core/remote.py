@@ -131,7 +131,7 @@ class Remote:
             proof = self._proof(b"yr driver\0", ours, theirs, carrier.certificate)
             status, headers, body = _exchange(carrier, f"{request}Authorization: {_SCHEME} {proof.hex()}\r\n\r\n")
         if status != 101:
-            raise self._refusal(status, body)
+            raise self._refusal(status, headers, body)
         if self.token:
             proof = self._proof(b"yr node\0", ours, theirs, carrier.certificate)
             if not hmac.compare_digest(headers.get(_SCHEME.lower(), ""), proof.hex()):
@@ -146,8 +146,9 @@ class Remote:
         key = hmac.digest(secret, b"yr driver proof 1\x01", "sha256")
         return hmac.digest(key, side + ours + theirs + hashlib.sha256(certificate).digest(), "sha256")
 
-    def _refusal(self, status: int, body: bytes) -> Refused:
-        if status == 400 and b"speaks TLS" in body:
+    def _refusal(self, status: int, headers: dict, body: bytes) -> Refused:
+        # Nodes up to 7e3a5e4 send no Upgrade header.
+        if status == 400 and (headers.get("upgrade", "").startswith("TLS/") or b"speaks TLS" in body):
             return Refused(
                 INIT_CONNECTION,
                 f"the node at {self} speaks TLS only; set Config(enable_tls=True) or YR_ENABLE_TLS=true",

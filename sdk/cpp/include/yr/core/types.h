@@ -103,6 +103,20 @@ typedef struct yr_view {
 /* The text of the last failure in this thread; valid until the next one. */
 YR_C_API const char *yr_error(void);
 
+/* Distinguishes failures that share a code. Older nodes send no detail, and newer nodes may send other numbers. */
+typedef uint8_t yr_detail;
+enum {
+    YR_DETAIL_NONE = 0,
+    YR_DETAIL_KILLED = 1,       /* a signal that the node did not send ended the worker */
+    YR_DETAIL_EXITED = 2,       /* the worker exited by itself */
+    YR_DETAIL_GROUP_ENDED = 3,  /* the instance ended with its group */
+    YR_DETAIL_CANCELED = 4,     /* the call was canceled */
+    YR_DETAIL_CREATE_FAILED = 5 /* the instance could not be scheduled, started or constructed */
+};
+
+/* The detail of the last failure in this thread. */
+YR_C_API yr_detail yr_error_detail(void);
+
 /* The version of this library, such as "0.1.0". */
 YR_C_API const char *yr_version(void);
 

@@ -10,6 +10,7 @@ public final class Errors {
   public static final String CREATION = "failed to create instance due to the cause: ";
 
   private static final int FUNCTION_NOT_FOUND = 1015;
+  private static final int CREATE_FAILED = 5; // YR_DETAIL_CREATE_FAILED
   private static final int MAX_DETAIL = 1000;
 
   private Errors() {}
@@ -25,12 +26,12 @@ public final class Errors {
   }
 
   /** Returns an error of the native core, which calls this. */
-  public static YRException of(int code, String message) {
+  public static YRException of(int code, int detail, String message) {
     if (code == FUNCTION_NOT_FOUND && !message.contains("invalid function")) {
-      return of(code, "invalid function: " + message);
+      return of(code, detail, "invalid function: " + message);
     }
     return new YRException(
-        ErrorCode.of(code), moduleOf(code, message), message, RemoteThrowable.parse(message));
+        ErrorCode.of(code), moduleOf(code, detail, message), message, RemoteThrowable.parse(message));
   }
 
   /** Returns the error with the name of the operation that failed. */
@@ -49,9 +50,11 @@ public final class Errors {
         : detail.substring(0, MAX_DETAIL) + "...";
   }
 
-  private static ModuleCode moduleOf(int code, String message) {
+  private static ModuleCode moduleOf(int code, int detail, String message) {
     if (code == ErrorCode.ERR_USER_FUNCTION_EXCEPTION.getValue()) {
-      return message.startsWith(CREATION) ? ModuleCode.RUNTIME_CREATE : ModuleCode.RUNTIME_INVOKE;
+      // Nodes up to 7e3a5e4 send no detail.
+      boolean creation = detail == 0 ? message.startsWith(CREATION) : detail == CREATE_FAILED;
+      return creation ? ModuleCode.RUNTIME_CREATE : ModuleCode.RUNTIME_INVOKE;
     }
     if (code / 100 == 42) {
       return ModuleCode.DATASYSTEM;
