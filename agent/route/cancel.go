@@ -46,7 +46,7 @@ func (r *Router) cancelCall(c *call, force, recursive bool) {
 	if c.state == callEnded {
 		return
 	}
-	cause := yr.E("get "+c.id.String(), yr.Internal, "invalid get obj, the obj has been cancelled. %s was cancelled while it was %s", c.name(), c.state)
+	cause := yr.E("get "+c.id.String(), yr.Internal, "invalid get obj, the obj has been cancelled. %s was cancelled while it was %s", c.name(), c.state).With(yr.CallCanceled)
 	if c.state != callRunning {
 		if c.in == nil || !force {
 			r.fail(c, cause)

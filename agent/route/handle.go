@@ -27,14 +27,14 @@ func (in *instance) tell(s *Session) {
 		e.Class = in.class
 	}
 	if len(in.failure.Data) > 0 {
-		e.Status = &wirepb.Status{Code: int32(in.failure.Code)}
+		e.Status = &wirepb.Status{Code: int32(in.failure.Code), Detail: uint32(in.failure.Detail)}
 		if in.failure.Serialized {
 			e.Error = in.failure.Data
 		} else {
 			e.Status.Message = strings.ToValidUTF8(string(in.failure.Data), "?")
 		}
 	} else if in.state.Ended() {
-		e.Status = &wirepb.Status{Code: int32(yr.InstanceExited), Message: in.reason}
+		e.Status = &wirepb.Status{Code: int32(yr.InstanceExited), Message: in.reason, Detail: uint32(in.failure.Detail)}
 	}
 	s.queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.Instance, 0, e) })
 }

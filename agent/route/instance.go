@@ -420,7 +420,7 @@ func (in *instance) real() *instance {
 
 // gone is the error of calls to an instance that has ended.
 func (in *instance) gone() error {
-	return yr.E("call "+in.class, yr.InstanceExited, "instance %s has ended: %s", in.label(), in.reason)
+	return yr.E("call "+in.class, yr.InstanceExited, "instance %s has ended: %s", in.label(), in.reason).With(in.failure.Detail)
 }
 
 // label is what people call the instance.
@@ -436,6 +436,7 @@ func (r *Router) failInstance(in *instance, state yr.InstanceState, v wire.Value
 	if in.state.Ended() {
 		return
 	}
+	v.Detail = cmp.Or(v.Detail, yr.CreateFailed)
 	in.failure = v
 	reason := string(v.Data)
 	if v.Serialized {
@@ -480,6 +481,7 @@ func (r *Router) endInstance(in *instance, _ yr.InstanceState, cause error) {
 		return
 	}
 	in.set(yr.StateExiting, cause.Error())
+	in.failure.Detail = yr.DetailOf(cause)
 	r.forgetName(in)
 	r.failCalls(in)
 	w := in.worker
@@ -557,7 +559,7 @@ func (r *Router) instanceWorkerGone(w *worker, list []dispatch.Task[*call], text
 	if service := yr.ServiceOf(in.options.GetLabels()); service != "" { // its pool replaces it
 		name, advice = name+" of the service "+service, ""
 	}
-	in.failure = errorValue(yr.E("instance "+name, code, "its process ended (%s); see `yr logs %s`%s", text, in.id, advice))
+	in.failure = errorValue(yr.E("instance "+name, code, "its process ended (%s); see `yr logs %s`%s", text, in.id, advice).With(w.exitDetail()))
 	in.set(yr.StateFatal, string(in.failure.Data))
 	r.failDeliveries(in, w, list)
 	r.failCalls(in)
@@ -611,7 +613,7 @@ func (r *Router) endCompanions(in *instance) {
 	}
 	for other := range in.job.instances {
 		if other.options.GetGroup() == in.options.GetGroup() {
-			r.endInstance(other, yr.StateExited, yr.E("instance "+other.label(), yr.InstanceExited, "instance %s of its group has ended: %s", in.label(), in.reason))
+			r.endInstance(other, yr.StateExited, yr.E("instance "+other.label(), yr.InstanceExited, "instance %s of its group has ended: %s", in.label(), in.reason).With(yr.GroupEnded))
 		}
 	}
 }

@@ -73,7 +73,7 @@ func ownValue(v *wire.Value) store.Value {
 	case wire.Placed:
 		return store.Value{Kind: store.Shared, Place: v.Place}
 	case wire.Failed:
-		return store.Value{Kind: store.Error, Code: v.Code, Serialized: v.Serialized, Bytes: bytes.Clone(v.Data)}
+		return store.Value{Kind: store.Error, Code: v.Code, Detail: v.Detail, Serialized: v.Serialized, Bytes: bytes.Clone(v.Data)}
 	}
 	return store.Value{Kind: store.Inline, Bytes: bytes.Clone(v.Data)}
 }
@@ -88,7 +88,7 @@ func (r *Router) wireValue(n *store.Name[waiter]) wire.Value {
 	case store.Away:
 		return wire.AwayValue(wire.Source{ID: n.ID, Size: v.Source.Size})
 	case store.Error:
-		return wire.Value{Kind: wire.Failed, Code: v.Code, Serialized: v.Serialized, Data: v.Bytes}
+		return wire.Value{Kind: wire.Failed, Code: v.Code, Detail: v.Detail, Serialized: v.Serialized, Data: v.Bytes}
 	}
 	return wire.Value{Kind: wire.Inline, Data: v.Bytes}
 }
@@ -237,5 +237,5 @@ func (r *Router) tellFreed(lessee yr.ID, p yr.Place) {
 
 // errorValue is a system error as a value.
 func errorValue(err error) wire.Value {
-	return wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Data: []byte(err.Error())}
+	return wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Detail: yr.DetailOf(err), Data: []byte(err.Error())}
 }

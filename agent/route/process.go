@@ -511,7 +511,15 @@ func (r *Router) lost(w *worker, c *call, ran bool, text string) {
 		return
 	}
 	r.fail(c, yr.E("call "+c.name(), yr.WorkerLost,
-		"its worker ended while it ran (%s); see `yr logs %s`, or set retry_times if it may run twice", text, w.id))
+		"its worker ended while it ran (%s); see `yr logs %s`, or set retry_times if it may run twice", text, w.id).With(w.exitDetail()))
+}
+
+// exitDetail returns how the worker's process ended, unless the router ended it.
+func (w *worker) exitDetail() yr.Detail {
+	if w.ending != "" || w.exit == nil {
+		return yr.NoDetail
+	}
+	return w.exit.Detail
 }
 
 // fate says in words why a worker ended.

@@ -420,7 +420,7 @@ func (r *Router) relayGone(w *worker, text string, started uint64, known bool) {
 		if !w.everJoined {
 			n.refuse(g.number, yr.E("start worker", cmp.Or(w.endCode, yr.WorkerLost), "worker %s ended before it could connect: %s; see %s/runtime-%s.err on node %s", w.id, text, r.opt.LogDir, w.id, r.opt.Node))
 		} else {
-			m := &wirepb.Gone{Number: g.number, Text: text + " (node " + string(r.opt.Node) + ")", Started: started, Known: known, Code: int32(w.endCode), Moves: w.moves}
+			m := &wirepb.Gone{Number: g.number, Text: text + " (node " + string(r.opt.Node) + ")", Started: started, Known: known, Code: int32(w.endCode), Moves: w.moves, Detail: uint32(w.exitDetail())}
 			r.references.WhenAnswered(func() {
 				n.queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.Gone, 0, m) })
 			})

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -189,6 +190,7 @@ func (n *neighbour) gone(m *wirepb.Gone) error {
 		n.r.refused(w, yr.E("start worker", yr.ResourceNotEnough, "%s", m.GetText()), nil)
 	default:
 		w.endCode, w.moves = yr.Code(m.GetCode()), m.GetMoves()
+		w.exit = &launch.Exit{Worker: w.id, Text: m.GetText(), Detail: yr.Detail(m.GetDetail() & 0x7f)}
 		n.r.remoteWorkerGone(w, m.GetText(), m.GetStarted(), m.GetKnown())
 	}
 	return nil
@@ -197,7 +199,7 @@ func (n *neighbour) gone(m *wirepb.Gone) error {
 // remoteWorkerGone buries a remote worker.
 func (r *Router) remoteWorkerGone(w *worker, text string, started uint64, known bool) {
 	w.host.workers.Remove(w.number)
-	w.exit = &launch.Exit{Worker: w.id, Text: text}
+	w.exit = cmp.Or(w.exit, &launch.Exit{Worker: w.id, Text: text})
 	w.lastStarted, w.startKnown = started, known
 	w.joined = false
 	r.workerGone(w, nil)

@@ -192,6 +192,7 @@ func (n *neighbour) event(m *wirepb.InstanceEvent) error {
 	in.kept, in.remote.class = m.GetKept(), m.GetClass()
 	if status := m.GetStatus(); status != nil {
 		in.failure = wire.Value{Kind: wire.Failed, Code: yr.Code(status.GetCode()), Data: []byte(status.GetMessage())}
+		in.failure.Detail = yr.Detail(status.GetDetail() & 0x7f)
 		if len(m.GetError()) > 0 {
 			in.failure.Serialized, in.failure.Data = true, m.GetError()
 		}

@@ -266,6 +266,9 @@ func (r *Router) whyCall(c *call) yr.Explanation {
 	for next := r.blocker(c); next != nil && !seen[next] && len(e.Trail) < 16; next = r.blocker(next) {
 		seen[next] = true
 		e.Trail = append(e.Trail, next.id.String()+" ("+next.name()+") is "+next.state.String()+": "+r.reason(next))
+		if next.state == callQueued && e.Queued == "" {
+			e.Queued = e.Trail[len(e.Trail)-1]
+		}
 	}
 	return e
 }

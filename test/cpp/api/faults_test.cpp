@@ -10,7 +10,7 @@ int Misbehave(std::string how) {
     if (how == "segfault") return *nowhere;
     if (how == "overflow") return Descend(0);
     if (how == "abort") std::abort();
-    if (how == "exit") std::exit(3);
+    if (how.rfind("exit", 0) == 0) std::exit(3);
     if (how == "throw in a thread") std::thread(Refuse).join();
     if (how == "nest") return Remote(Misbehave, std::string("abort"));
     raise(std::stoi(how));
@@ -38,6 +38,7 @@ TEST_F(Cluster, ACrashNamesItsCauseAndTheLastOutput) {
 #endif
     EXPECT_YR_ERROR(crash("abort"), 2002, "SIGABRT", "about to abort", "set retryTimes");
     EXPECT_YR_ERROR(crash("exit"), 1007, "exit code 3", "about to exit");
+    EXPECT_YR_ERROR(crash("exit after a child (killed by SIGINT)"), 1007, "exit code 3");
     EXPECT_YR_ERROR(crash("throw in a thread"), 2002, "SIGABRT", "not today");
     EXPECT_YR_ERROR(crash("nest"), 2002, "user's function: ErrCode: 2002", "SIGABRT");
     for (auto [number, name] :

@@ -42,10 +42,15 @@ TEST(Calls, FailuresReachTheCallerAndWhatDependsOnThem) {
     Driver driver;
     const Id failed = driver.Call(driver.Define("nothing"), "");
     EXPECT_EQ(driver.Get(failed), "2002: it did not work");
+    EXPECT_EQ(yr_error_detail(), YR_DETAIL_NONE);
     EXPECT_HAS(driver.Take(driver.Call(driver.Define("echo"), "", "", {failed})), "it did not work");
     EXPECT_HAS(driver.Take(driver.Call(driver.Create().target, "die")), "SIGKILL");
+    EXPECT_EQ(yr_error_detail(), YR_DETAIL_KILLED);
+    EXPECT_HAS(driver.Take(driver.Call(driver.Define("die"), "")), "SIGKILL");
+    EXPECT_EQ(yr_error_detail(), YR_DETAIL_KILLED);
     const Id unmade = driver.Create({{"symbol", "nothing"}}).id;
     EXPECT_EQ(yr_instance_wait(driver, &unmade, kPatienceMs, nullptr), YR_USER_ERROR);
+    EXPECT_EQ(yr_error_detail(), YR_DETAIL_CREATE_FAILED);
 }
 
 TEST(Calls, NestDeeperThanTheNodeHasCores) {
@@ -62,6 +67,7 @@ TEST(Calls, CancelAndDeadline) {
         EXPECT_HAS(driver.Get(id, 20), "4005");
         EXPECT_OK(yr_cancel(driver, &id, 1, flags));
         EXPECT_HAS(driver.Take(id), "has been cancelled");
+        EXPECT_EQ(yr_error_detail(), YR_DETAIL_CANCELED);
     }
     yr_invocation brief{};
     brief.timeout_ms = 20;
@@ -201,8 +207,10 @@ TEST(Groups, CallsWaitUntilAllAreMade) {
     EXPECT_OK(yr_group_wait(driver, "team", kPatienceMs, nullptr, nullptr));
     driver.Take(driver.Call(a.target, "die"));
     EXPECT_HAS(driver.Take(driver.Call(b.target, "await", "/never")), "of its group has ended");
+    EXPECT_EQ(yr_error_detail(), YR_DETAIL_GROUP_ENDED);
     EXPECT_OK(yr_group_end(driver, "team"));
     EXPECT_HAS(driver.Take(driver.Call(b.target, "count")), "9000: group ins had been terminated");
+    EXPECT_EQ(yr_error_detail(), YR_DETAIL_GROUP_ENDED);
 }
 
 TEST(Groups, NoneIsMadeIfOneDoesNotFit) {
