@@ -45,7 +45,8 @@ public final class Tasks {
   /** Sends an item, and returns whether the caller wants more. */
   public static native boolean give(long session, long task, OutgoingValue item) throws YRException;
 
-  public static native void succeed(long session, long task, OutgoingValue result) throws YRException;
+  public static native void succeed(long session, long task, OutgoingValue result)
+      throws YRException;
 
   public static native void fail(long session, long task, int code, String text);
 
@@ -59,11 +60,11 @@ public final class Tasks {
    */
   public static native long awaitStop(long session, boolean[] save);
 
-  public static native void saveState(long session, String instance, OutgoingValue state, long timeout)
-      throws YRException;
+  public static native void saveState(
+      long session, String instance, OutgoingValue state, long timeout) throws YRException;
 
-  public static native void loadState(long session, String instance, IncomingValue into, long timeout)
-      throws YRException;
+  public static native void loadState(
+      long session, String instance, IncomingValue into, long timeout) throws YRException;
 
   public static native void measure(
       long session, boolean counter, String name, String help, String unit, double value)

@@ -31,7 +31,10 @@ public final class Errors {
       return of(code, detail, "invalid function: " + message);
     }
     return new YRException(
-        ErrorCode.of(code), moduleOf(code, detail, message), message, RemoteThrowable.parse(message));
+        ErrorCode.of(code),
+        moduleOf(code, detail, message),
+        message,
+        RemoteThrowable.parse(message));
   }
 
   /** Returns the error with the name of the operation that failed. */
