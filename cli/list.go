@@ -26,11 +26,7 @@ type listing struct {
 }
 
 var listings = []listing{
-	{"nodes", func(ctx context.Context, c *client.Client, _ client.Filter, out *Output) error {
-		nodes, err := c.Nodes(ctx)
-		page := answer.Page[yr.NodeView]{Items: nodes, Total: len(nodes)}
-		return show(out, page, err, nodeRow, "ID", "ADDRESS", "ROLE", "STATE", "CPU", "MEMORY", "OTHER", "WORKERS", "STORE", "VERSION", "REASON")
-	}},
+	{"nodes", listNodes},
 	{"instances", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 		page, err := c.Instances(ctx, f)
 		return show(out, page, err, instanceRow, "ID", "NAME", "CLASS", "JOB", "NODE", "STATE", "PID", "RESOURCES", "USED", "PENDING", "RESTARTS", "AGE", "REASON")

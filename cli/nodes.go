@@ -15,6 +15,50 @@ import (
 	"yr/pkg/yr"
 )
 
+// listedNode is an entry of `yr nodes`.
+type listedNode struct {
+	yr.NodeView
+	Blockers     []yr.Remainder `json:"blockers,omitempty"`
+	MoreBlockers int            `json:"more_blockers,omitempty"`
+}
+
+// listNodes shows the nodes, and then the drain blockers of each draining node.
+func listNodes(ctx context.Context, c *client.Client, _ client.Filter, out *Output) error {
+	views, err := c.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	nodes, rows := make([]listedNode, len(views)), make([][]any, len(views))
+	for i, n := range views {
+		nodes[i].NodeView, rows[i] = n, nodeRow(n)
+		if n.State != "draining" {
+			continue
+		}
+		page, err := c.DrainBlockers(ctx, n.ID)
+		if err != nil && yr.CodeOf(err) != yr.Unauthorized { // only administrators may see the work of all tenants
+			out.Warnf("the drain blockers of node %s are missing: %v", n.ID, err)
+		}
+		for _, u := range page.Unreachable {
+			out.Warnf("%s", missing(u))
+		}
+		nodes[i].Blockers, nodes[i].MoreBlockers = page.Items, page.Total-len(page.Items)
+	}
+	return out.Value(nodes, func() {
+		out.Table([]any{"ID", "ADDRESS", "ROLE", "STATE", "CPU", "MEMORY", "OTHER", "WORKERS", "STORE", "VERSION", "REASON"}, rows)
+		for _, n := range nodes {
+			if len(n.Blockers) > 0 {
+				out.Printf("\nnode %s is not drained yet:\n", n.ID)
+			}
+			for _, blocker := range n.Blockers {
+				out.Printf("  %s\n", Plain(blocker.String()))
+			}
+			if n.MoreBlockers > 0 {
+				out.Printf("  and %d more\n", n.MoreBlockers)
+			}
+		}
+	})
+}
+
 // Cordon stops placing new work on a node, or resumes it.
 func Cordon(ctx context.Context, c *client.Client, node yr.Node, cordoned bool, out *Output) error {
 	if err := c.SetCordoned(ctx, node, cordoned); err != nil {

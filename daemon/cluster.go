@@ -104,17 +104,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 			}
 			d.whenReady(func(a *agent.Agent) { a.NodeDead(node, incarnation) })
 		},
-		OnSlots: func(m *yr.SlotMap) { d.whenReady(func(a *agent.Agent) { a.Slots(m) }) },
-		OnDrain: func(drain master.Drain) {
-			d.whenReady(func(a *agent.Agent) {
-				if a.Drain(drain); d.owner != nil {
-					d.owner.SetLeaving(drain.Draining)
-				}
-			})
-			if d.elected != nil {
-				d.elected.show(drain)
-			}
-		},
+		OnSlots: d.applySlots, OnDrain: d.applyDrain,
 		Log: logs.For("function_master"),
 	})
 	if d.elected != nil {
@@ -238,7 +228,7 @@ func (d *Daemon) load() master.Load {
 	select {
 	case <-d.agentOpen:
 		l := d.agent.Load()
-		l.Empty = l.Empty && (d.owner == nil || d.owner.HasLeft())
+		l.Empty = d.drained(l.Empty)
 		return l
 	default:
 		return master.Load{Available: yr.Resources{}} // nothing can be started yet

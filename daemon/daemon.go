@@ -87,6 +87,7 @@ type Daemon struct {
 
 	services *services.Services // nil: the node has none
 	stopping atomic.Bool        // SIGTERM or `yr stop` has come
+	draining atomic.Bool        // the agent and the workloads have been told to drain
 
 	failOnce sync.Once
 	failed   chan struct{} // closed when a part gave up for good
@@ -281,7 +282,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		return err
 	}
 	front := gateway.New(gateway.Options{
-		Source: shown{d.agent, d.owner}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
+		Source: gatewaySource{d.agent, d}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
 		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent,
 		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,

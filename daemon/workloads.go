@@ -3,9 +3,7 @@ package daemon
 import (
 	"context"
 	"net"
-	"slices"
 
-	"yr/agent"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
@@ -48,20 +46,4 @@ func (d *Daemon) network(protocol string) ownership.Network {
 			return d.peers.Dial(ctx, address, protocol)
 		},
 	}
-}
-
-// shown is the node as the gateway shows it.
-type shown struct {
-	*agent.Agent
-	owner *ownership.Member
-}
-
-// Remainders adds those of the workloads to the agent's.
-func (s shown) Remainders() []yr.Remainder {
-	left := s.Agent.Remainders()
-	if s.owner != nil && s.owner.Leaving() {
-		left = append(left, s.owner.Remainders()...)
-		slices.SortFunc(left, yr.Remainder.Compare)
-	}
-	return left
 }

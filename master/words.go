@@ -81,7 +81,7 @@ type Load struct {
 	// two seconds; with it no longer than needed. At most 4096.
 	Taken []yr.ID
 
-	// Empty: nothing of a user runs or lives here. A draining node is done when it says so.
+	// Empty says that the node has no drain blockers. The leader reads it only during a drain.
 	Empty bool
 }
 

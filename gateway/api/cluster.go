@@ -65,6 +65,7 @@ func (a *API) registerCluster(mux *http.ServeMux) {
 	mux.HandleFunc("POST /yr/v1/nodes/{node}/drain", a.several(a.drain))
 	mux.HandleFunc("POST /yr/v1/nodes/{node}/evict", a.several(a.evict))
 	mux.HandleFunc("GET /yr/v1/remainders", a.remainders)
+	mux.HandleFunc("GET /yr/v1/nodes/{node}/blockers", a.several(a.drainBlockers))
 	mux.HandleFunc("POST /yr/v1/leave", a.several(a.leave))
 	mux.HandleFunc("GET /yr/v1/masters", a.atLeader(a.masters))
 	mux.HandleFunc("DELETE /yr/v1/masters/{node}", a.atLeader(a.removeMaster))

@@ -157,6 +157,16 @@ func (a *API) remainders(w http.ResponseWriter, r *http.Request) {
 	page(w, r, a.options.Source.Remainders())
 }
 
+// drainBlockers lists the first drain blockers of any node.
+func (a *API) drainBlockers(w http.ResponseWriter, r *http.Request) {
+	node, err := a.nodeView(r.Context(), yr.Node(r.PathValue("node")))
+	if err != nil {
+		answer.Fail(w, err)
+		return
+	}
+	answer.JSON(w, a.left(r.Context(), node))
+}
+
 // left asks a node for the first of those. One of an earlier version names none.
 func (a *API) left(ctx context.Context, n yr.NodeView) answer.Page[yr.Remainder] {
 	l := list[yr.Remainder]{path: "/yr/v1/remainders", compare: yr.Remainder.Compare}

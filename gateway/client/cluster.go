@@ -33,6 +33,11 @@ func (c *Client) Drain(ctx context.Context, node yr.Node, timeout time.Duration,
 	return c.empty(ctx, ofNode("nodes", node)+"/drain", url.Values{"timeout": {timeout.String()}}, progress)
 }
 
+// DrainBlockers returns the first drain blockers of a node, and their total number.
+func (c *Client) DrainBlockers(ctx context.Context, node yr.Node) (page answer.Page[yr.Remainder], err error) {
+	return page, c.at.Get(ctx, ofNode("nodes", node)+"/blockers", nil, &page)
+}
+
 // Evict cordons a node, waits for the grace, and ends what still runs there.
 func (c *Client) Evict(ctx context.Context, node yr.Node, grace time.Duration, progress func(api.Progress)) error {
 	return c.empty(ctx, ofNode("nodes", node)+"/evict", url.Values{"grace": {grace.String()}}, progress)

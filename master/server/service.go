@@ -14,7 +14,6 @@ import (
 	"yr/master"
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
-	"yr/master/slots"
 	"yr/master/table"
 	"yr/pkg/cluster"
 	"yr/pkg/yr"
@@ -270,9 +269,9 @@ func (s *Server) Locate(ctx context.Context, q *masterpb.LocateRequest) (*master
 
 // Nodes implements masterpb.MasterServer.
 func (s *Server) Nodes(ctx context.Context, q *masterpb.NodesRequest) (*masterpb.NodesResponse, error) {
-	return decide(ctx, s, 0, func(*reign) (*masterpb.NodesResponse, error) {
+	return decide(ctx, s, 0, func(r *reign) (*masterpb.NodesResponse, error) {
 		s.mu.Lock()
-		page, more := s.table.List(time.Now(), yr.Node(q.GetAfter()), int(q.GetLimit()))
+		page, more := s.table.List(time.Now(), r.board.Load().slots, yr.Node(q.GetAfter()), int(q.GetLimit()))
 		s.mu.Unlock()
 		answer := &masterpb.NodesResponse{More: more}
 		for _, e := range page {
@@ -323,8 +322,8 @@ func (s *Server) Drain(ctx context.Context, q *masterpb.DrainRequest) (*masterpb
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		empty := s.table.Empty(node, time.Now().Add(left))
-		return &masterpb.DrainResponse{Drained: empty && slots.Released(r.board.Load().slots, node)}, nil
+		s.table.SetDrainDeadline(node, time.Now().Add(left))
+		return &masterpb.DrainResponse{Drained: s.table.Drained(node, r.board.Load().slots)}, nil
 	})
 }
 

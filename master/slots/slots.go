@@ -269,11 +269,15 @@ func Released(m *yr.SlotMap, node yr.Node) bool {
 }
 
 // Has reports whether a node is home or replica of any slot.
-func Has(m *yr.SlotMap, node yr.Node) bool {
+func Has(m *yr.SlotMap, node yr.Node) bool { return Count(m, node) > 0 }
+
+// Count returns the number of slots of which a node is home or replica.
+func Count(m *yr.SlotMap, node yr.Node) (count int) {
 	at := slices.IndexFunc(m.Nodes, func(n yr.SlotNode) bool { return n.ID == node })
-	if at < 0 {
-		return false
+	for slot := range m.Home {
+		if int(m.Home[slot]) == at || int(m.Replica[slot]) == at {
+			count++
+		}
 	}
-	place := uint16(at) //nolint:gosec // below yr.NoNode
-	return slices.Contains(m.Home[:], place) || slices.Contains(m.Replica[:], place)
+	return count
 }

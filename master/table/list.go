@@ -28,7 +28,7 @@ type Entry struct {
 
 // List shows up to limit nodes in the order of their ids, after the given one.
 // Who has left is not shown.
-func (t *Table) List(now time.Time, after yr.Node, limit int) (page []Entry, more bool) {
+func (t *Table) List(now time.Time, m *yr.SlotMap, after yr.Node, limit int) (page []Entry, more bool) {
 	ids := make([]yr.Node, 0, len(t.nodes))
 	for id, n := range t.nodes {
 		if id > after && n.State != cluster.NodeLeft {
@@ -43,19 +43,21 @@ func (t *Table) List(now time.Time, after yr.Node, limit int) (page []Entry, mor
 		ids = ids[:limit]
 	}
 	for _, id := range ids {
-		page = append(page, t.entry(now, t.nodes[id]))
+		page = append(page, t.entry(now, m, t.nodes[id]))
 	}
 	return page, more
 }
 
-func (t *Table) entry(now time.Time, n *node) Entry {
+func (t *Table) entry(now time.Time, m *yr.SlotMap, n *node) Entry {
 	e := Entry{NodeRecord: n.NodeRecord, Load: n.load}
 	switch left := n.drain.until.Sub(now).Round(time.Second); {
 	case !n.alive:
 		e.Load = master.Load{}
 		e.Status, e.Reason = "lost", t.fate(now, n)
-	case n.Restraint.Drain > 0 && n.drain.empty:
+	case t.Drained(n.ID, m):
 		e.Status, e.Reason = "drained", "nothing runs here; uncordon it, or take it away"
+	case n.drain.empty:
+		e.Status, e.Reason = "draining", "its key slots are moving to other nodes"
 	case n.Restraint.Evicted:
 		e.Status, e.Reason = "draining", "what still runs here is being ended"
 	case n.Restraint.Drain > 0 && left > 0:
@@ -126,15 +128,18 @@ func (t *Table) Record(id yr.Node) (cluster.NodeRecord, bool) {
 	return n.NodeRecord, true
 }
 
-// Empty notes how long somebody will wait for a draining node. drained: nothing
-// runs there any more.
-func (t *Table) Empty(id yr.Node, until time.Time) (drained bool) {
+// Drained reports whether a node is dead, or has reported since its drain began that it has no drain blockers.
+// It checks the key slots again, because a node's map may be stale and nodes up to 7e3a5e4 do not count slots.
+func (t *Table) Drained(id yr.Node, m *yr.SlotMap) bool {
 	n := t.nodes[id]
-	if n == nil || !n.alive {
-		return true // whatever ran there
+	return (n == nil || !n.alive || n.drain.empty) && slots.Released(m, id)
+}
+
+// SetDrainDeadline records until when a caller waits for the drain of a node.
+func (t *Table) SetDrainDeadline(id yr.Node, until time.Time) {
+	if n := t.nodes[id]; n != nil {
+		n.drain.until = until
 	}
-	n.drain.until = until
-	return n.drain.empty
 }
 
 // WithIdentity returns the living nodes whose data directory has that identity.

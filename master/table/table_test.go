@@ -10,6 +10,7 @@ import (
 
 	"yr/master"
 	"yr/master/internal/codec"
+	"yr/master/slots"
 	"yr/master/table"
 	"yr/pkg/cluster"
 	"yr/pkg/yr"
@@ -370,8 +371,10 @@ func TestLocalFirst(t *testing.T) {
 func TestCordonAndDrain(t *testing.T) {
 	w := newWorld(t)
 	r := w.join("a")
+	keys := &yr.SlotMap{Nodes: []yr.SlotNode{{ID: "b", State: slots.Ready}, {ID: "a", State: slots.Draining}}}
+	keys.Replica[7] = 1
 	status := func() string {
-		page, _ := w.List(w.now, "", 0)
+		page, _ := w.List(w.now, keys, "", 0)
 		return page[0].Status
 	}
 	require.Equal(t, "ready", status())
@@ -391,8 +394,11 @@ func TestCordonAndDrain(t *testing.T) {
 	answer := w.Answer(w.now, "a", 0)
 	require.Equal(t, master.Drain{Cordoned: true, Draining: true, Until: w.now.Add(30 * time.Second)}, answer.Drain)
 	w.Report(w.now, "a", r.Incarnation, idle)
+	require.Equal(t, "draining", status(), "an older node reports that it is empty while it has a key slot")
+	require.False(t, w.Drained("a", keys))
+	keys.Replica[7] = yr.NoNode
 	require.Equal(t, "drained", status())
-	require.True(t, w.Empty("a", w.now))
+	require.True(t, w.Drained("a", keys))
 
 	r.Restraint = cluster.Restraint{}
 	w.write(r)
@@ -512,7 +518,7 @@ func TestListInPages(t *testing.T) {
 	after, more := yr.Node(""), true
 	for more {
 		var page []table.Entry
-		page, more = w.List(w.now, after, 2)
+		page, more = w.List(w.now, nil, after, 2)
 		for _, e := range page {
 			got = append(got, string(e.ID)+" "+e.Status)
 			after = e.ID

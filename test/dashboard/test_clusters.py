@@ -62,6 +62,23 @@ def test_empty_pages_say_how_to_begin_and_insecure_needs_no_login(tab: Page, mak
     shows(tab, "Uncordon")
 
 
+def test_yr_nodes_and_the_dashboard_show_drain_blockers(tab: Page, make: Make) -> None:
+    node, reason = make("a"), "a driver does not move"
+    node.lead("a", "--insecure")
+    tab.goto(node.url)
+    with ThreadPoolExecutor(1) as pool, node.program():
+        drain = pool.submit(node.yr, "drain", "a")
+        until(lambda: reason in node.yr("nodes"))
+        (listed,) = json.loads(node.yr("nodes", "-o", "json"))
+        assert listed["state"] == "draining" and reason in listed["blockers"][0]["reason"]
+        for view in ("nodes", "nodes/a"):
+            visit(tab, view)
+            expect(tab.get_by_role("region", name="Drain blockers of a")).to_contain_text(reason)
+    assert "node a is empty" in drain.result()
+    (listed,) = json.loads(node.yr("nodes", "-o", "json"))
+    assert listed["state"] == "drained" and "blockers" not in listed
+
+
 def test_https_and_no_dashboard(make: Make, tmp_path: Path) -> None:
     node, certs = make("a"), tmp_path / "certs"
     node.run(YR, "cert", "init", "--dir", certs)

@@ -130,6 +130,7 @@ assert len(yr.get(result, timeout=60)) == 3_000_000
 	} {
 		drain.Says(reason)
 	}
+	require.Contains(t, a.MustYr("nodes"), `stream "clicks" stays: a program on this node`)
 	p.Tell("end what cannot move")
 	p.Says("ended")
 

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -207,5 +209,33 @@ func TestStartsAndDrainsWaitForAMajority(t *testing.T) {
 		if err := <-drain; err != nil {
 			l.violationf("the drain has not waited for a leader: %v", err)
 		}
+	})
+}
+
+func TestKeySlotsAreDrainBlockers(t *testing.T) {
+	scenario(t, 1, 3, func(t *testing.T, l *load) {
+		draining, b, c := l.all()[1], l.all()[2], l.all()[3]
+		membership := l.founder.current().run.Membership()
+		expect := func(state string, blockers int) {
+			var page struct{ Items []yr.Remainder }
+			check(l.outside.request(t.Context(), l.founder, http.MethodGet, "/yr/v1/nodes/"+string(draining.name)+"/blockers", nil, &page))
+			nodes, err := membership.Nodes(t.Context())
+			check(err)
+			got := nodes[slices.IndexFunc(nodes, func(n yr.NodeView) bool { return n.ID == draining.name })].State
+			if got != state || len(page.Items) != blockers || blockers > 0 && !strings.Contains(page.Items[0].What, "key slots") {
+				l.violationf("the node is %s with the blockers %v; want %s with %d for key slots", got, page.Items, state, blockers)
+			}
+		}
+		time.Sleep(10 * time.Second) // the slots spread over the nodes
+		draining.setDraining(true)
+		draining.endProgram()
+		heal := l.net.drop([][2]*machine{{b.machine, c.machine}, {draining.machine, b.machine}}) // slots cannot be copied
+		drain := make(chan error, 1)
+		go func() { drain <- membership.Drain(t.Context(), draining.name, time.Minute) }()
+		time.Sleep(4 * time.Second)
+		expect("draining", 1)
+		heal()
+		check(<-drain)
+		expect("drained", 0)
 	})
 }

@@ -36,6 +36,8 @@ export type Node = {
   started: string;
 };
 
+export type DrainBlocker = { what: string; reason?: string };
+
 export type Sample = { at: string; cpu: number; memory: number; store: number };
 export type Machine = { node: string; cores: number; memory: number; samples: Sample[] };
 

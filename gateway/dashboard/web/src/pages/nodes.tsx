@@ -4,7 +4,7 @@ import { byTime, Chart } from "../chart";
 import { Cluster } from "../context";
 import { amount, bytes, count, figure, sum } from "../format";
 import { path, withQuery } from "../route";
-import type { List, Machine, Node } from "../types";
+import type { DrainBlocker, List, Machine, Node } from "../types";
 import { Action, Ago, Card, Empty, Facts, Loaded, Meter, Missed, NodeLink, Page, State, Table, useWhy, Why } from "../ui";
 
 const role = (n: Node) => (n.leader ? "leader" : n.master ? "master" : "agent");
@@ -51,6 +51,33 @@ export function UsageCharts({ machines, minutes }: { machines: Machine[]; minute
   );
 }
 
+/** What a draining node waits for. Only administrators may see the list, which names the work of all tenants. */
+function DrainBlockers({ node }: { node: Node }) {
+  const shown = !useContext(Cluster).me.tenant && node.state === "draining";
+  const blockers = useQuery<List<DrainBlocker>>(shown ? path`/yr/v1/nodes/${node.id}/blockers` : undefined);
+  if (!shown) return null;
+  return (
+    <Card title={`Drain blockers of ${node.id}`}>
+      <Loaded query={blockers}>
+        {({ items, total, unreachable }) => (
+          <>
+            <Missed nodes={unreachable} />
+            <Table
+              rows={total > items.length ? [...items, { what: `and ${count(total - items.length)} more`, reason: "" }] : items}
+              id={(b) => b.what}
+              columns={[
+                ["What", (b) => b.what, "text"],
+                ["Why", (b) => b.reason ?? "it is on its way", "text"],
+              ]}
+              empty={<Empty title="The node has listed none" />}
+            />
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
 export function Nodes() {
   const { nodes, me } = useContext(Cluster);
   const usage = useQuery<List<Machine>>("/yr/v1/usage?limit=10000");
@@ -85,6 +112,9 @@ export function Nodes() {
           )}
         </Loaded>
       </Card>
+      {nodes.data?.items.map((n) => (
+        <DrainBlockers key={n.id} node={n} />
+      ))}
       {!me.tenant && nodes.data?.total === 1 && (
         <Empty title="Add a node" code="yr start --join HOST:22770 --token TOKEN">
           Run this on another machine. The first node printed the whole command when it started.
@@ -124,6 +154,7 @@ export function NodePage({ id }: { id: string }) {
           ) : (
             <>
               {node.state !== "ready" && <Why state={node.state} reason={why?.reason ?? node.reason} trail={why?.trail} />}
+              <DrainBlockers node={node} />
               {node.state !== "lost" && <Loaded query={usage}>{({ items }) => <UsageCharts machines={items} minutes={60} />}</Loaded>}
               <Card>
                 <Facts
