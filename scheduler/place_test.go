@@ -3,7 +3,6 @@ package scheduler
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -305,11 +304,6 @@ func TestVisibleDevices(t *testing.T) {
 	delete(want, "CUDA_VISIBLE_DEVICES")
 	require.Equal(t, want, VisibleDevices(devices, map[string]string{"YR_NOSET_CUDA_VISIBLE_DEVICES": "1"}))
 	require.Empty(t, VisibleDevices(nil, nil))
-}
-
-func TestExpired(t *testing.T) {
-	require.Equal(t, "the instance cannot be scheduled within 30000 ms. which has been scheduled for 4 times. The latest failure: CPU: Not Enough",
-		Expired("CPU: Not Enough", 30*time.Second, 4))
 }
 
 func FuzzValidate(f *testing.F) {

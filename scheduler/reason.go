@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"yr/pkg/yr"
 )
@@ -253,12 +252,6 @@ func impossible(s *State, n *need) string {
 		return strings.Join(parts, ", ")
 	}
 	return strings.Join(all, " ") + " (each is there, but not together on one node with the labels asked for)"
-}
-
-// Expired words the failure of a request whose schedule timeout has passed.
-func Expired(reason string, timeout time.Duration, tries int) string {
-	return fmt.Sprintf("the instance cannot be scheduled within %d ms. which has been scheduled for %d times. The latest failure: %s",
-		timeout.Milliseconds(), tries, reason)
 }
 
 // message is the text of an error made here, without the operation.

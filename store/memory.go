@@ -22,9 +22,6 @@ var host = system{root: "/"}
 // cgroup and the machine can give now, because workers need memory too.
 func DefaultCapacity(memoryMiB uint64) uint64 { return host.defaultCapacity(memoryMiB) }
 
-// CgroupLimit is the memory limit of this process's cgroup or a parent of it.
-func CgroupLimit() (bytes uint64, ok bool) { return host.cgroupLimit() }
-
 // Headroom is how many more bytes this process tree may use before the memory
 // cgroup or the machine is full, less a reserve for everyone else.
 func Headroom() (bytes uint64, ok bool) { return host.headroom() }

@@ -187,7 +187,7 @@ func TestStoreFillsWithASmallDevShm(t *testing.T) {
 // that is larger, and lives to see StoreFull.
 func TestStoreStopsBelowTheCgroupLimit(t *testing.T) {
 	if os.Getenv(childEnv) != "" {
-		limit, ok := CgroupLimit()
+		limit, ok := host.cgroupLimit()
 		require.True(t, ok)
 		require.Equal(t, uint64(512*mib), limit)
 		require.LessOrEqual(t, DefaultCapacity(1<<20), limit/2)

@@ -18,13 +18,6 @@ func Append(dst []byte, v any, note func(Reference)) ([]byte, error) {
 	return e.dst, err
 }
 
-// AppendArray appends the head of an array of n values, which follow.
-func AppendArray(dst []byte, n int) []byte {
-	e := encoder{dst: dst}
-	e.head(n, fixArray, 15, 0, array16, array32)
-	return e.dst
-}
-
 type encoder struct {
 	dst  []byte
 	note func(Reference)

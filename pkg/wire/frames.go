@@ -323,12 +323,6 @@ func DecodeYield(b []byte) (after uint64, reason uint8, err error) {
 	return le.Uint64(b), b[8], nil
 }
 
-// AppendCredit appends a CREDIT frame.
-func AppendCredit(dst []byte, window uint32) []byte {
-	dst, at := begin(dst, Credit, 0, 0)
-	return finish(le.AppendUint32(dst, window), at)
-}
-
 // DecodeCredit reads the body of a CREDIT frame.
 func DecodeCredit(b []byte) (window uint32, err error) {
 	if len(b) < 4 {

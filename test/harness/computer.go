@@ -328,14 +328,6 @@ func (c *Computer) Others(but ...*Node) (others []*Node) {
 	return others
 }
 
-// Hosts are the hosts of nodes, for the lab's Partition.
-func Hosts(nodes ...*Node) (hosts []*lab.Host) {
-	for _, n := range nodes {
-		hosts = append(hosts, n.Host)
-	}
-	return hosts
-}
-
 // Repair undoes what was done to hosts and cables; it starts nothing.
 func (c *Computer) Repair() {
 	if err := c.Lab.Heal(); err != nil {
