@@ -2,14 +2,13 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"io"
-	"net"
 	"time"
 
 	"yr/agent"
 	"yr/gateway/api"
 	"yr/master/slots"
+	"yr/master/voters"
 	"yr/pkg/cluster"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
@@ -52,7 +51,15 @@ func (c commands) master(op string) (*masters, error) {
 	return c.d.masters, nil
 }
 
-func (c commands) Masters(ctx context.Context) ([]api.MasterView, error) {
+func (c commands) Masters(ctx context.Context) (list []api.MasterView, err error) {
+	views, err := c.masterViews(ctx)
+	for _, v := range views {
+		list = append(list, api.MasterView(v))
+	}
+	return list, err
+}
+
+func (c commands) masterViews(ctx context.Context) ([]voters.View, error) {
 	m, err := c.master("list masters")
 	if err != nil {
 		return nil, err
@@ -62,81 +69,15 @@ func (c commands) Masters(ctx context.Context) ([]api.MasterView, error) {
 		return nil, err
 	}
 	members, err := m.records.Members()
-	return masterViews(nodes, members), err
+	return voters.Views(nodes, members), err
 }
 
-// RemoveMaster takes a master's votes away: in the records first, where the leader
-// is, then in the registry.
 func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
-	views, err := c.Masters(ctx)
+	views, err := c.masterViews(ctx)
 	if err != nil {
 		return err
 	}
-	m := c.d.masters
-	etcd, member := m.cluster.Member(), "" // there is no etcd with Host.Registry
-	if etcd != nil {
-		if member, err = m.etcdOf(ctx, node); err != nil {
-			return err
-		}
-	}
-	unlock, err := m.lockVoters(ctx)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	members, err := m.records.Members()
-	if err != nil {
-		return err
-	}
-	if err := checkRemoval(views, members, node); err != nil {
-		return err
-	}
-	self := node == c.d.plan.Settings.NodeID
-	if self { // it can write nothing afterwards
-		if err := m.cluster.Facts().DropMaster(ctx, node); err != nil {
-			return err
-		}
-	}
-	if err := m.removeVoter(ctx, node); err != nil {
-		return err
-	}
-	if etcd != nil {
-		err = etcd.RemoveMember(ctx, member)
-	}
-	switch {
-	case self && errors.Is(err, cluster.ErrRemoved):
-		return nil
-	case self || err != nil:
-		return err
-	}
-	return m.cluster.Facts().DropMaster(ctx, node)
-}
-
-// etcdOf finds the etcd of a master: it is called like the node if it joined, and
-// else, if it was configured, it is the one on the node's host.
-func (m *masters) etcdOf(ctx context.Context, node yr.Node) (name string, err error) {
-	members, err := m.cluster.Member().Members(ctx)
-	if err != nil {
-		return "", err
-	}
-	known, err := m.cluster.Facts().Masters(ctx)
-	if err != nil {
-		return "", err
-	}
-	for _, v := range members {
-		if v.Name == string(node) {
-			return v.Name, nil
-		}
-	}
-	for _, k := range known {
-		host, _, _ := net.SplitHostPort(k.Address)
-		for _, v := range members {
-			if at, _, _ := net.SplitHostPort(v.Address); k.Node == node && at == host {
-				return v.Address, nil
-			}
-		}
-	}
-	return "", yr.E("remove master", yr.ParamInvalid, "node %s is no master of this cluster; `yr masters list` shows them", node)
+	return c.d.masters.voters.Remove(ctx, node, views)
 }
 
 func (c commands) Backup(ctx context.Context, w io.Writer, local bool) error {

@@ -14,6 +14,7 @@ import (
 
 	"yr/master"
 	"yr/master/server"
+	"yr/master/voters"
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
 	"yr/pkg/durable"
@@ -28,6 +29,7 @@ import (
 type masters struct {
 	cluster *cluster.Cluster
 	records *durable.Group
+	voters  *voters.Reconciler // set together with records
 	service *server.Server
 	rpc     *grpc.Server             // of the leader's service
 	store   *grpc.Server             // of the records
@@ -37,16 +39,15 @@ type masters struct {
 	stop    context.CancelFunc
 	done    chan struct{} // nobody opens records any more
 
-	changing chan struct{} // holds a value while the voters are being changed
-	wasEmpty bool          // the data directory had no records at the start
-	isNew    bool          // it lacked the records or the registry
+	wasEmpty bool // the data directory had no records at the start
+	isNew    bool // it lacked the records or the registry
 }
 
 // openMaster starts them. The only master is ready when it returns; one of several
 // waits for the others in the background.
 func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	s, log := &d.plan.Settings, logs.For("function_master")
-	m := &masters{ready: make(chan struct{}), done: make(chan struct{}), changing: make(chan struct{}, 1), revived: make(map[yr.Node]uint64)}
+	m := &masters{ready: make(chan struct{}), done: make(chan struct{}), revived: make(map[yr.Node]uint64)}
 	d.masters = m
 	m.list.Store(&[]string{d.address()})
 	life, stop := context.WithCancel(context.Background())
@@ -103,7 +104,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	if err := d.open(ctx, "leader", m.service); err != nil {
 		return err
 	}
-	d.running.Go(func() { d.tendMasters(life) })
+	d.running.Go(func() { d.reconcileMasters(life) })
 	d.running.Go(func() { d.watchMaster(life) })
 	serveMasters(life, d, admitProtocol, m.admit)
 	serveMasters(life, d, forgetProtocol, d.forgetVoter)
@@ -219,6 +220,7 @@ func (d *Daemon) openRecords(ctx context.Context, voter durable.Options) error {
 	}
 	voter.Listener = d.peers.Listen("raft")
 	m.records = durable.New(voter)
+	m.voters = voters.New(voter.Node, m.cluster, m.records)
 	if err := m.records.Open(ctx); err != nil {
 		return yr.Wrap("open the records", yr.CodeOf(err), err)
 	}
@@ -268,8 +270,8 @@ func (d *Daemon) checkName() error {
 	name, _ := datadir.Name(s.DataDir)
 	former := yr.Node(name)
 	members, err := d.masters.records.Members()
-	_, wasMember := findMember(members, former)
-	if _, isMember := findMember(members, s.NodeID); wasMember && !isMember {
+	_, wasMember := voters.Find(members, former)
+	if _, isMember := voters.Find(members, s.NodeID); wasMember && !isMember {
 		return yr.E("start", yr.ParamInvalid, "this master is called %q and cannot become %q; start it without values.node_id", former, s.NodeID)
 	}
 	return err

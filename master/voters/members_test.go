@@ -1,0 +1,24 @@
+package voters
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+)
+
+func TestRemovalMustLeaveARunningMajority(t *testing.T) {
+	members := []durable.Member{{Node: "a", Voter: true}, {Node: "b", Voter: true}, {Node: "lost", Voter: true}, {Node: "learner"}}
+	var nodes []yr.NodeView
+	for _, id := range []yr.Node{"a", "b", "learner"} {
+		nodes = append(nodes, yr.NodeView{ID: id, Master: true, State: "ready"})
+	}
+	views := Views(nodes, members)
+	require.True(t, IsSpare(nodes, members, "learner"))
+	require.NoError(t, checkRemoval(views, members, "learner"))
+	require.NoError(t, checkRemoval(views, members, "lost"))
+	require.ErrorContains(t, checkRemoval(views, members, "b"), "no majority")
+	require.ErrorContains(t, checkRemoval(views[:1], members[:1], "a"), "the only master")
+}
