@@ -18,24 +18,18 @@ type terms struct {
 	first                    uint64 // version with which the request began
 }
 
-// nextVersion is that of the next write: above all that this node knows of, and above
-// what a former home could have given out with an older map.
-//
-// hot: every write.
-func (n *Node) nextVersion() uint64 { return max(n.version+1, n.seats.version()<<32) }
-
 // bind binds one key. A key that exists and is not to be overwritten is KeyExists.
 //
 // hot: every key that is written.
 func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byte) yr.Code {
-	old, exists := n.table.Get(slot, key)
+	old, exists := n.records.table.Get(slot, key)
 	exists = exists && !n.lapsed(slot, key, &old)
-	r := &n.home.record
+	r := &n.records.scratch
 	r.Version, r.Expires, r.Mode, r.Consistency, r.Flags = 0, 0, t.mode, t.consistency, t.flags
 	r.Value, r.Object, r.Size, r.Extra = b.Value, b.Object, b.Size, r.Extra[:0]
 	if exists {
 		if code := refuses(&old, r, t); code != yr.OK {
-			n.look(slot, key) // who wrote before may not be answered yet
+			n.leases.look(slot, key) // who wrote before may not be answered yet
 			return code
 		}
 	}
@@ -51,22 +45,22 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 	if t.ttl > 0 {
 		r.Expires = n.now + t.ttl
 	}
-	r.Version = n.nextVersion()
+	r.Version = n.records.nextVersion()
 	unbound := old.Object // old is of the table, which now changes
-	if err := n.put(slot, key, r); err != nil {
+	if err := n.records.put(slot, key, r); err != nil {
 		return yr.CodeOf(err)
 	}
-	n.version = r.Version
+	n.records.version = r.Version
 	if r.Expires != 0 {
 		n.home.timers.arm(slot, key, r.Expires)
 	}
-	n.tell(slot, copyPut, key, r)
-	n.recall(slot, key, r.Consistency)
+	n.replicas.tell(slot, copyPut, key, r)
+	n.leases.recall(slot, key, r.Consistency)
 	if len(r.Extra) > 0 && !exists {
 		n.embrace(askHold, key, r.Extra)
 	}
 	if unbound != b.Object {
-		n.releaseReplaced(slot, unbound, key)
+		n.replicas.releaseReplaced(slot, unbound, key)
 	}
 	if n.slots[slot].waiting != nil {
 		n.wakeReaders(slot, key)
@@ -117,25 +111,13 @@ func sameKeys(a, b []byte) bool {
 	return slices.EqualFunc(names[0], names[1], bytes.Equal)
 }
 
-// put writes a record, cleaning the table if it is full.
-//
-// hot: every key that is written.
-func (n *Node) put(slot yr.Slot, key []byte, r *Record) error {
-	n.home.written += len(key) + len(r.Value) + len(r.Extra) + 64
-	err := n.table.Put(slot, key, r)
-	for tries := 0; err != nil && tries < 4 && n.table.Step(1<<20); tries++ {
-		err = n.table.Put(slot, key, r)
-	}
-	return err
-}
-
 // rebind gives a key another record, of which the replica and those with a lease are told.
 func (n *Node) rebind(slot yr.Slot, key []byte, r *Record) error {
-	if err := n.put(slot, key, r); err != nil {
+	if err := n.records.put(slot, key, r); err != nil {
 		return err
 	}
-	n.tell(slot, copyPut, key, r)
-	n.recall(slot, key, r.Consistency)
+	n.replicas.tell(slot, copyPut, key, r)
+	n.leases.recall(slot, key, r.Consistency)
 	return nil
 }
 
@@ -143,7 +125,7 @@ func (n *Node) rebind(slot yr.Slot, key []byte, r *Record) error {
 //
 // hot: every key of every request.
 func (n *Node) lookup(slot yr.Slot, key []byte) (Record, bool) {
-	r, ok := n.table.Get(slot, key)
+	r, ok := n.records.table.Get(slot, key)
 	ok = ok && !n.lapsed(slot, key, &r)
 	return r, ok
 }
@@ -163,9 +145,9 @@ func (n *Node) lapsed(slot yr.Slot, key []byte, r *Record) bool {
 //
 // hot: every key that is read.
 func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
-	r, ok := n.table.Get(slot, key)
+	r, ok := n.records.table.Get(slot, key)
 	ok = ok && !n.lapsed(slot, key, &r)
-	n.look(slot, key)
+	n.leases.look(slot, key)
 	switch {
 	case !ok:
 		f.Code = yr.ObjectNotFound
@@ -181,7 +163,7 @@ func (n *Node) rearm(slot yr.Slot, key []byte, old *Record, ttl int64) yr.Code {
 	if ttl <= 0 {
 		return yr.OK
 	}
-	r := &n.home.record
+	r := &n.records.scratch
 	extra := append(r.Extra[:0], old.Extra...)
 	*r = *old
 	r.Value, r.Extra, r.Expires = bytes.Clone(old.Value), extra, n.now+ttl
@@ -204,7 +186,7 @@ func (n *Node) expire() {
 			break
 		}
 		key := []byte(e.key)
-		r, ok := n.table.Get(e.slot, key)
+		r, ok := n.records.table.Get(e.slot, key)
 		switch s := &n.slots[e.slot]; {
 		case !ok || r.Expires == 0 || s.role != roleHome:
 		case !s.open || !n.authority():
@@ -215,12 +197,12 @@ func (n *Node) expire() {
 			t.arm(e.slot, key, r.Expires)
 		}
 	}
-	n.promise.forget()
+	n.replicas.promise.forget()
 }
 
 // drop lets go of an object of this node.
-func (n *Node) drop(object yr.ID) {
+func (e *env) drop(object yr.ID) {
 	if !object.IsZero() {
-		n.host.Drop(object)
+		e.host.Drop(object)
 	}
 }

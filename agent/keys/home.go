@@ -11,18 +11,11 @@ import (
 
 // homeState is what a home knows beside the table.
 type homeState struct {
-	timers  timers
-	queue   []*asked  // until this node decides about their keys
-	again   *deadline // looks whether it has authority
-	wake    bool      // look whether they can be answered
-	written int       // bytes since the table was cleaned
-	record  Record    // scratch, so that none is allocated for each key
-	items   []byte
-	by      wire.KeyItem // whom the present write comes from, for others to know
-
-	recalls  map[string]*recall // keys whose leases are being ended
-	byNumber map[uint64]*recall // by STALE frame
-	recalled uint64
+	timers timers
+	queue  []*asked  // until this node decides about their keys
+	again  *deadline // looks whether it has authority
+	wake   bool      // look whether they can be answered
+	items  []byte
 
 	rollbacks map[string]*rollback
 	deletions map[string]*deletion
@@ -30,7 +23,6 @@ type homeState struct {
 }
 
 func (h *homeState) init() {
-	h.recalls, h.byNumber = make(map[string]*recall), make(map[uint64]*recall)
 	h.rollbacks, h.deletions, h.emptied = make(map[string]*rollback), make(map[string]*deletion), make(map[string]uint64)
 	h.timers.init()
 }
@@ -122,7 +114,7 @@ func (n *Node) admitQueued() {
 func (n *Node) reply(a *asked, count int, items []byte) {
 	if a.from == n.self {
 		items = slices.Clone(items)
-		n.then(func() { n.answered(n.self, a.number, count, items) })
+		n.then(func() { n.asking.answered(n.self, a.number, count, items) })
 		return
 	}
 	if a.epoch != a.from.epoch {
@@ -160,14 +152,14 @@ func (n *Node) run(a *asked) {
 		n.runLatch(a)
 		return
 	}
-	n.promise.forget()
+	n.replicas.promise.forget()
 	remembered := n.cluster != nil
 	if remembered {
-		n.seats.once.of(a.from.tag).settled = a.Settled
+		n.replicas.once.of(a.from.tag).settled = a.Settled
 	}
 	t := terms{
 		mode: a.Mode, consistency: a.Consistency, flags: a.Flags & (sealed | onDisk), absent: a.Existence == uint8(yr.NewKey),
-		ttl: a.TTL, first: n.nextVersion(),
+		ttl: a.TTL, first: n.records.nextVersion(),
 	}
 	items, count := n.home.items[:0], 0
 	for rest := a.items; len(rest) > 0; {
@@ -179,23 +171,23 @@ func (n *Node) run(a *asked) {
 		switch again := a.Flags&askedBefore != 0; {
 		case again && changes(a.What) && n.slots[slot].born > a.Map: // who knew whether it was done is gone
 			said.Code = int32(yr.Communication)
-		case again && n.seats.once.did(a, i.Index):
+		case again && n.replicas.once.did(a, i.Index):
 			if a.What == uint8(Delete) {
 				n.lookup(slot, i.Key) // the answer waits if it finds a tombstone
 			}
 			if a.What == askSet && n.durable(a.Mode) { // its writer has yet to save it
-				said.Number = n.versionBound(slot, &i)
+				said.Number = n.records.versionBound(slot, &i)
 				if said.Number == 0 && n.through(a.Mode) { // it was never saved, and may have been rolled back
 					said.Code = int32(yr.Communication)
 				}
 			}
 		default:
 			if remembered {
-				n.home.by = wire.KeyItem{Asked: true, Tag: a.from.tag, Order: a.Order, Index: i.Index}
+				n.replicas.by = wire.KeyItem{Asked: true, Tag: a.from.tag, Order: a.Order, Index: i.Index}
 			}
 			said.Code = int32(n.do(a, &t, slot, &i, &said))
-			if n.home.by = (wire.KeyItem{}); remembered && said.Code == 0 {
-				n.seats.once.note(a.from.tag, effect{a.Order, i.Index, slot})
+			if n.replicas.by = (wire.KeyItem{}); remembered && said.Code == 0 {
+				n.replicas.once.note(a.from.tag, effect{a.Order, i.Index, slot})
 			}
 		}
 		if said.Code != 0 || said.Number != 0 || said.Value != nil {
@@ -212,12 +204,12 @@ func (n *Node) run(a *asked) {
 
 // replyWhenKnown is reply for what others have to know first.
 func (n *Node) replyWhenKnown(a *asked, count int, items []byte) {
-	if n.promise.none() {
+	if n.replicas.promise.none() {
 		n.reply(a, count, items)
 		return
 	}
 	items = slices.Clone(items)
-	n.whenKnown(func(ok bool) {
+	n.replicas.whenKnown(func(ok bool) {
 		if ok {
 			n.reply(a, count, items)
 			return
@@ -232,14 +224,14 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	case askSet:
 		code := n.bind(slot, i.Key, t, &Binding{Value: i.Value, Object: i.Object, Size: i.Size}, i.Nested)
 		if code == yr.OK && (!i.Object.IsZero() || n.durable(t.mode)) {
-			said.Number = n.version
-			if r, _ := n.table.Get(slot, i.Key); len(i.Nested) == 0 {
+			said.Number = n.records.version
+			if r, _ := n.records.table.Get(slot, i.Key); len(i.Nested) == 0 {
 				said.Nested = r.Extra // those of an earlier write stay, and are saved with this one
 			}
 		}
 		return code
 	case uint8(Refer):
-		n.hold(slot, i.Key, sessionHolder(a.Session))
+		n.replicas.hold(slot, i.Key, sessionHolder(a.Session))
 		return yr.OK
 	case uint8(Unrefer):
 		n.unhold(slot, i.Key, sessionHolder(a.Session))
@@ -248,7 +240,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 		said.Number = n.references(slot, i.Key)
 		return yr.OK
 	case askHold:
-		n.hold(slot, i.Key, string(i.Value))
+		n.replicas.hold(slot, i.Key, string(i.Value))
 		return yr.OK
 	case askUnhold:
 		n.unhold(slot, i.Key, string(i.Value))
@@ -270,7 +262,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 		return n.stat(slot, i.Key, said)
 	}
 	r, ok := n.lookup(slot, i.Key)
-	n.look(slot, i.Key) // also "it is not there" is news
+	n.leases.look(slot, i.Key) // also "it is not there" is news
 	switch what := What(a.What); {
 	case !ok && what == Expire:
 		return yr.ObjectNotFound
@@ -327,14 +319,14 @@ func (n *Node) serve(r *reader, last bool) {
 			s.waiting[string(key)] = append(s.waiting[string(key)], r)
 			r.missing++
 		}
-		n.promise.forget()
+		n.replicas.promise.forget()
 		if r.missing > 0 {
 			return
 		}
 	}
 	n.late.remove(r.limit)
 	n.stopWaiting(r)
-	n.promise.forget()
+	n.replicas.promise.forget()
 	items, count := n.home.items[:0], 0
 	for rest := r.items; len(rest) > 0; {
 		var i wire.KeyItem
@@ -350,7 +342,7 @@ func (n *Node) serve(r *reader, last bool) {
 			}
 		}
 		if i.Number != 0 && f.Code == yr.OK && !f.Stored {
-			n.lease(r.from, i.Key, f.expires, &said)
+			n.leases.lease(r.from, i.Key, f.expires, &said)
 		}
 		items = wire.AppendKeyItem(items, &said)
 		if count++; len(items) > maxPart {

@@ -19,9 +19,10 @@ const leaseTime = 500
 
 // hot is what was leased to this node.
 type hot struct {
-	seen   [1024]uint32 // hashes of keys that were asked for lately
-	leased map[string]leasedBinding
-	most   int // of leased, when what has run out is taken out
+	*env
+	seen     [1024]uint32 // hashes of keys that were asked for lately
+	bindings map[string]leasedBinding
+	most     int // of bindings, when what has run out is taken out
 }
 
 type leasedBinding struct {
@@ -30,14 +31,11 @@ type leasedBinding struct {
 	until int64
 }
 
-func (h *hot) init() { h.leased = make(map[string]leasedBinding) }
-
 // wanted is 1 for a key that was asked for not long ago: it is worth a lease.
-func (n *Node) wanted(key []byte) uint64 {
-	h := &n.asking.hot
+func (hc *hot) wanted(key []byte) uint64 {
 	hash := crc32.ChecksumIEEE(key) | 1
-	if at := hash >> 1 % uint32(len(h.seen)); h.seen[at] != hash {
-		h.seen[at] = hash
+	if at := hash >> 1 % uint32(len(hc.seen)); hc.seen[at] != hash {
+		hc.seen[at] = hash
 		return 0
 	}
 	return 1
@@ -46,13 +44,13 @@ func (n *Node) wanted(key []byte) uint64 {
 // leased is the binding of a key that was leased to this node.
 //
 // hot: every read of a key that is at home elsewhere.
-func (n *Node) leased(at yr.Slot, key []byte) (f Found, ok bool) {
-	l, ok := n.asking.hot.leased[string(key)]
+func (hc *hot) leased(at yr.Slot, key []byte) (f Found, ok bool) {
+	l, ok := hc.bindings[string(key)]
 	if !ok {
 		return f, false
 	}
-	if l.until <= n.now || l.from != n.slots[at].home || n.slots[at].parked > 0 {
-		delete(n.asking.hot.leased, string(key))
+	if l.until <= hc.now || l.from != hc.slots[at].home || hc.slots[at].parked > 0 {
+		delete(hc.bindings, string(key))
 		return f, false
 	}
 	return l.Found, true
@@ -60,33 +58,42 @@ func (n *Node) leased(at yr.Slot, key []byte) (f Found, ok bool) {
 
 // borrow keeps a binding that was leased with an answer, unless this node has asked for a
 // change of that slot since: its sessions would miss their own writes.
-func (n *Node) borrow(p *part, key []byte, f *Found, said *wire.KeyItem) {
-	if s := &n.slots[yr.SlotOf("", key)]; said.Asked && p.Order > s.wrote {
-		h := &n.asking.hot
-		if len(h.leased) >= h.most {
-			maps.DeleteFunc(h.leased, func(_ string, l leasedBinding) bool { return l.until <= n.now })
-			h.most = 2*len(h.leased) + 1024
+func (hc *hot) borrow(p *part, key []byte, f *Found, said *wire.KeyItem) {
+	if s := &hc.slots[yr.SlotOf("", key)]; said.Asked && p.Order > s.wrote {
+		if len(hc.bindings) >= hc.most {
+			maps.DeleteFunc(hc.bindings, func(_ string, l leasedBinding) bool { return l.until <= hc.now })
+			hc.most = 2*len(hc.bindings) + 1024
 		}
-		h.leased[string(key)] = leasedBinding{*f, p.to, p.sent + leaseTime}
+		hc.bindings[string(key)] = leasedBinding{*f, p.to, p.sent + leaseTime}
 	}
 }
 
 // forgetOwn is for a key that this node asks to change.
-func (n *Node) forgetOwn(s *slot, key []byte, order uint64) {
+func (hc *hot) forgetOwn(s *slot, key []byte, order uint64) {
 	s.wrote = order
-	delete(n.asking.hot.leased, string(key))
+	delete(hc.bindings, string(key))
 }
 
 // forgetLent takes a STALE frame.
-func (n *Node) forgetLent(from *peer, number uint64, items []byte) {
+func (hc *hot) forgetLent(from *peer, number uint64, items []byte) {
 	for len(items) > 0 {
 		var i wire.KeyItem
 		items = next(items, &i)
-		delete(n.asking.hot.leased, string(i.Key))
+		delete(hc.bindings, string(i.Key))
 	}
-	n.cluster.Send(from.node, func(dst []byte) []byte {
-		return wire.AppendHomeNote(dst, wire.KeyForgotten, 0, number, n.seats.version(), nil)
+	hc.cluster.Send(from.node, func(dst []byte) []byte {
+		return wire.AppendHomeNote(dst, wire.KeyForgotten, 0, number, hc.seats.version(), nil)
 	})
+}
+
+// lessor grants and recalls the read leases of keys whose home is this node.
+type lessor struct {
+	*env
+	replicas *replicator
+
+	recalls  map[string]*recall // keys whose leases are being ended
+	byNumber map[uint64]*recall // by STALE frame
+	recalled uint64
 }
 
 // recall is a key whose leases are being ended.
@@ -101,17 +108,17 @@ type recall struct {
 }
 
 // lease gives the reader of a binding a lease with the answer.
-func (n *Node) lease(to *peer, key []byte, expires int64, said *wire.KeyItem) {
-	if to == n.self || !n.promise.none() || expires != 0 {
+func (ls *lessor) lease(to *peer, key []byte, expires int64, said *wire.KeyItem) {
+	if to == ls.self || !ls.replicas.promise.none() || expires != 0 {
 		return
 	}
-	s := &n.slots[yr.SlotOf("", key)]
-	if s.leases == nil || s.leasedUntil <= n.now {
+	s := &ls.slots[yr.SlotOf("", key)]
+	if s.leases == nil || s.leasedUntil <= ls.now {
 		s.leases = make(map[string]map[*peer]int64)
 	}
 	if len(s.leases) >= s.leasesMost {
 		maps.DeleteFunc(s.leases, func(_ string, leases map[*peer]int64) bool {
-			maps.DeleteFunc(leases, func(_ *peer, until int64) bool { return until <= n.now })
+			maps.DeleteFunc(leases, func(_ *peer, until int64) bool { return until <= ls.now })
 			return len(leases) == 0
 		})
 		s.leasesMost = 2*len(s.leases) + 16
@@ -121,51 +128,51 @@ func (n *Node) lease(to *peer, key []byte, expires int64, said *wire.KeyItem) {
 		leases = make(map[*peer]int64, 1)
 		s.leases[string(key)] = leases
 	}
-	leases[to] = n.now + leaseTime
-	s.leasedUntil = n.now + leaseTime
+	leases[to] = ls.now + leaseTime
+	s.leasedUntil = ls.now + leaseTime
 	said.Asked = true
 }
 
 // recall ends the leases of a key that has changed.
 //
 // hot: every key that is written.
-func (n *Node) recall(at yr.Slot, key []byte, consistency uint8) {
-	s := &n.slots[at]
-	if s.leasedUntil <= n.now {
+func (ls *lessor) recall(at yr.Slot, key []byte, consistency uint8) {
+	s := &ls.slots[at]
+	if s.leasedUntil <= ls.now {
 		s.leases = nil
 		return
 	}
-	r := n.home.recalls[string(key)] // of an earlier write
+	r := ls.recalls[string(key)] // of an earlier write
 	leases := s.leases[string(key)]
 	delete(s.leases, string(key))
 	causal := consistency == uint8(yr.Causal)
-	if causal && r == nil && (len(leases) > 0 || s.leasedBefore > n.now) {
+	if causal && r == nil && (len(leases) > 0 || s.leasedBefore > ls.now) {
 		r = &recall{key: string(key), left: make(map[uint64]struct{}), floor: s.leasedBefore}
-		n.home.recalls[r.key] = r
+		ls.recalls[r.key] = r
 	}
 	until := s.leasedBefore
-	for _, to := range n.seats.known {
+	for _, to := range ls.seats.known {
 		end := leases[to]
-		if end <= n.now {
+		if end <= ls.now {
 			continue
 		}
-		n.home.recalled++
-		number := n.home.recalled
-		n.cluster.Send(to.node, func(dst []byte) []byte {
-			return wire.AppendHomeNote(dst, wire.KeyStale, 0, number, n.seats.version(), wire.AppendKeyItem(nil, &wire.KeyItem{Key: key}))
+		ls.recalled++
+		number := ls.recalled
+		ls.cluster.Send(to.node, func(dst []byte) []byte {
+			return wire.AppendHomeNote(dst, wire.KeyStale, 0, number, ls.seats.version(), wire.AppendKeyItem(nil, &wire.KeyItem{Key: key}))
 		})
 		if until = max(until, end); causal {
 			r.left[number] = struct{}{}
-			n.home.byNumber[number] = r
+			ls.byNumber[number] = r
 		}
 	}
 	if !causal || r == nil {
 		return
 	}
-	n.promise.recalls = append(n.promise.recalls, r)
-	n.late.remove(r.limit)
+	ls.replicas.promise.recalls = append(ls.replicas.promise.recalls, r)
+	ls.late.remove(r.limit)
 	r.until = max(r.until, until)
-	r.limit = n.late.add(r.until, func() { n.settled(r) })
+	r.limit = ls.late.add(r.until, func() { ls.settled(r) })
 }
 
 // leaseBefore is for a slot whose former home may have leased keys: until then.
@@ -174,30 +181,44 @@ func (s *slot) leaseBefore(until int64) {
 }
 
 // recalledBy takes a FORGOTTEN frame.
-func (n *Node) recalledBy(number uint64) {
-	r := n.home.byNumber[number]
-	delete(n.home.byNumber, number)
+func (ls *lessor) recalledBy(number uint64) {
+	r := ls.byNumber[number]
+	delete(ls.byNumber, number)
 	if r == nil {
 		return
 	}
-	if delete(r.left, number); len(r.left) == 0 && r.floor <= n.now {
-		n.settled(r)
+	if delete(r.left, number); len(r.left) == 0 && r.floor <= ls.now {
+		ls.settled(r)
 	}
 }
 
 // settled answers who waited for the leases of a key.
-func (n *Node) settled(r *recall) {
-	if n.home.recalls[r.key] == r {
-		delete(n.home.recalls, r.key)
+func (ls *lessor) settled(r *recall) {
+	if ls.recalls[r.key] == r {
+		delete(ls.recalls, r.key)
 	}
 	for number := range r.left {
-		delete(n.home.byNumber, number)
+		delete(ls.byNumber, number)
 	}
 	r.over = true
-	n.late.remove(r.limit)
+	ls.late.remove(r.limit)
 	waits := r.waits
 	r.waits = nil
 	for _, v := range waits {
 		v.known(true)
+	}
+}
+
+// look makes the present answer wait if a read of the key shows what others do not know.
+//
+// hot: every key that is read.
+func (ls *lessor) look(slot yr.Slot, key []byte) {
+	if s := &ls.slots[slot]; s.copying == copyWaiting && s.changed > s.replica.acked {
+		ls.replicas.promise.owe(s)
+	}
+	if len(ls.recalls) > 0 {
+		if r := ls.recalls[string(key)]; r != nil {
+			ls.replicas.promise.recalls = append(ls.replicas.promise.recalls, r)
+		}
 	}
 }

@@ -13,28 +13,28 @@ import (
 // keepers what there still is.
 
 // keep remembers that an object of this node is bound to a key that is at home elsewhere.
-func (n *Node) keep(i *wire.KeyItem, version uint64, ask *wire.HomeAsk) {
+func (rs *records) keep(i *wire.KeyItem, version uint64, ask *wire.HomeAsk) {
 	at := yr.SlotOf("", i.Key)
-	if n.slots[at].role != roleNone {
+	if rs.slots[at].role != roleNone {
 		return // the record says it
 	}
 	r := Record{
 		Version: version, Object: i.Object, Size: i.Size, Extra: i.Nested,
 		Mode: ask.Mode, Consistency: ask.Consistency, Flags: ask.Flags & (sealed | onDisk),
 	}
-	_ = n.put(at, i.Key, &r) // without it the object is lost only if both nodes of its slot are
+	_ = rs.put(at, i.Key, &r) // without it the object is lost only if both nodes of its slot are
 }
 
 // release lets go of an object that a key was bound to, wherever it is.
-func (n *Node) release(object yr.ID, key []byte) {
+func (rs *records) release(object yr.ID, key []byte) {
 	switch tag := object.Tag(); {
 	case !inMemory(object):
-	case n.cluster == nil || tag == n.self.tag:
-		n.host.Drop(object)
-	case n.seats.tags[tag] != nil:
-		to := n.seats.tags[tag]
-		n.cluster.Send(to.node, func(dst []byte) []byte {
-			return wire.AppendHomeNote(dst, wire.KeyDrop, 0, 0, n.seats.version(), wire.AppendKeyItem(nil, &wire.KeyItem{Key: key, Object: object}))
+	case rs.cluster == nil || tag == rs.self.tag:
+		rs.host.Drop(object)
+	case rs.seats.tags[tag] != nil:
+		to := rs.seats.tags[tag]
+		rs.cluster.Send(to.node, func(dst []byte) []byte {
+			return wire.AppendHomeNote(dst, wire.KeyDrop, 0, 0, rs.seats.version(), wire.AppendKeyItem(nil, &wire.KeyItem{Key: key, Object: object}))
 		})
 	}
 }
@@ -43,21 +43,21 @@ func (n *Node) release(object yr.ID, key []byte) {
 // if this home died before that, the key would still be bound to the object.
 //
 // hot: every write.
-func (n *Node) releaseReplaced(at yr.Slot, object yr.ID, key []byte) {
-	s := &n.slots[at]
+func (rp *replicator) releaseReplaced(at yr.Slot, object yr.ID, key []byte) {
+	s := &rp.slots[at]
 	if !inMemory(object) || s.copying != copyWaiting {
-		n.release(object, key)
+		rp.records.release(object, key)
 		return
 	}
-	request, name := n.promise, bytes.Clone(key)
-	n.promise = promises{}
-	n.promise.owe(s)
-	n.whenKnown(func(replicated bool) {
+	request, name := rp.promise, bytes.Clone(key)
+	rp.promise = promises{}
+	rp.promise.owe(s)
+	rp.whenKnown(func(replicated bool) {
 		if replicated { // otherwise the object's node finds out by itself
-			n.release(object, name)
+			rp.records.release(object, name)
 		}
 	})
-	n.promise = request
+	rp.promise = request
 }
 
 // letGo takes a DROP frame.
@@ -72,23 +72,23 @@ func (n *Node) letGo(items []byte) {
 // Unbound drops an object of this node that its key, an internal name, is no longer bound to.
 func (n *Node) Unbound(key []byte, object yr.ID) {
 	at := yr.SlotOf("", key)
-	if r, ok := n.table.Get(at, key); ok && r.Object == object && n.slots[at].role == roleNone {
-		n.table.Delete(at, key)
+	if r, ok := n.records.table.Get(at, key); ok && r.Object == object && n.slots[at].role == roleNone {
+		n.records.table.Delete(at, key)
 	}
 	n.drop(object)
 }
 
 // clear forgets the records of a slot but those of objects that this node keeps.
-func (n *Node) clear(at yr.Slot) {
-	s := &n.slots[at]
+func (rs *records) clear(at yr.Slot) {
+	s := &rs.slots[at]
 	s.born, s.holders, s.latches, s.unconfirmed = 0, nil, nil, nil
-	kept := n.announce(at, nil)
-	n.table.Clear(at)
+	kept := rs.announce(at, nil)
+	rs.table.Clear(at)
 	for len(kept) > 0 {
 		var i wire.KeyItem
 		kept = next(kept, &i)
 		r := recordOf(&i)
-		_ = n.put(at, i.Key, &r) // there was room for it a moment ago
+		_ = rs.put(at, i.Key, &r) // there was room for it a moment ago
 		if s.role == roleReplica {
 			if s.unconfirmed == nil {
 				s.unconfirmed = map[string]bool{}
@@ -100,22 +100,22 @@ func (n *Node) clear(at yr.Slot) {
 
 // dropUnconfirmed runs at the end of a copy. A key that clear has kept and the home has not sent was deleted while
 // this node could not be told. As a part of the copy it would exist again when this node becomes the home.
-func (n *Node) dropUnconfirmed(at yr.Slot) {
-	s := &n.slots[at]
+func (rs *records) dropUnconfirmed(at yr.Slot) {
+	s := &rs.slots[at]
 	for key := range s.unconfirmed {
-		if r, ok := n.table.Get(at, []byte(key)); ok {
+		if r, ok := rs.table.Get(at, []byte(key)); ok {
 			object := r.Object
-			n.table.Delete(at, []byte(key))
-			n.drop(object)
+			rs.table.Delete(at, []byte(key))
+			rs.drop(object)
 		}
 	}
 	s.unconfirmed = nil
 }
 
 // announce tells the home of a slot that begins from nothing what is kept here for its keys.
-func (n *Node) announce(at yr.Slot, dst []byte) []byte {
-	n.each(at, func(key []byte, r *Record) {
-		if !r.Object.IsZero() && r.Object.Tag() == n.self.tag {
+func (rs *records) announce(at yr.Slot, dst []byte) []byte {
+	rs.each(at, func(key []byte, r *Record) {
+		if !r.Object.IsZero() && r.Object.Tag() == rs.self.tag {
 			i := wire.KeyItem{Key: key}
 			fill(&i, r)
 			dst = wire.AppendKeyItem(dst, &i)
@@ -126,24 +126,24 @@ func (n *Node) announce(at yr.Slot, dst []byte) []byte {
 
 // tellKept tells the homes of slots that began anew what is kept here for them, even if
 // that is nothing: they wait for it.
-func (n *Node) tellKept() {
-	m := n.seats.slots
+func (rs *records) tellKept() {
+	m := rs.seats.slots
 	told := map[*peer][]byte{}
 	tell := func(to *peer, flags uint8) {
-		n.cluster.Send(to.node, func(dst []byte) []byte { return wire.AppendHomeNote(dst, wire.KeyKept, flags, 0, m.Version, told[to]) })
+		rs.cluster.Send(to.node, func(dst []byte) []byte { return wire.AppendHomeNote(dst, wire.KeyKept, flags, 0, m.Version, told[to]) })
 		told[to] = nil
 	}
-	for i := range n.slots {
-		s, home := &n.slots[i], seated(n.seats.members, m.Home[i])
-		if home == nil || home == n.self || s.heard == m.Born[i] {
+	for i := range rs.slots {
+		s, home := &rs.slots[i], seated(rs.seats.members, m.Home[i])
+		if home == nil || home == rs.self || s.heard == m.Born[i] {
 			continue
 		}
 		s.heard = m.Born[i]
-		if told[home] = n.announce(yr.Slot(i), told[home]); len(told[home]) > maxPart {
+		if told[home] = rs.announce(yr.Slot(i), told[home]); len(told[home]) > maxPart {
 			tell(home, keptMore)
 		}
 	}
-	for _, to := range n.seats.known {
+	for _, to := range rs.seats.known {
 		if _, ok := told[to]; ok {
 			tell(to, 0)
 		}
@@ -183,7 +183,7 @@ func (n *Node) openBorn(at yr.Slot, heard uint64) {
 	if s.gather == 0 || s.role != roleHome || s.open || s.loading || s.gather > heard && s.gatherUntil > n.now && n.cluster != nil {
 		return
 	}
-	_ = n.mark(at, s.gather) // without it the slot begins anew after a crash
+	_ = n.records.mark(at, s.gather) // without it the slot begins anew after a crash
 	n.open(at)
 	if n.cluster != nil {
 		n.accompany(s, at, seated(n.seats.members, n.seats.slots.Replica[at]))
@@ -200,9 +200,9 @@ func (n *Node) keptBy(from *peer, flags uint8, version uint64, items []byte) {
 		if s.role != roleHome || s.gather == 0 {
 			continue
 		}
-		if old, ok := n.table.Get(at, i.Key); !ok || old.Version < i.Number {
+		if old, ok := n.records.table.Get(at, i.Key); !ok || old.Version < i.Number {
 			r := recordOf(&i)
-			_ = n.put(at, i.Key, &r) // what there is no room for is lost, as all else in this slot
+			_ = n.records.put(at, i.Key, &r) // what there is no room for is lost, as all else in this slot
 		}
 	}
 	if flags&keptMore == 0 {

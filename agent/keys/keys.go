@@ -121,26 +121,34 @@ type Options struct {
 
 // Node is what one node knows and decides about keys: those that are at home here,
 // those that it has a copy of, and the questions that it has asked others.
+//
+// Node itself acts as the home of keys and follows the slot map. Each of its parts uses only the parts listed before it.
 type Node struct {
+	env
+	records  records
+	replicas replicator
+	leases   lessor
+	hot      hot
+	asking   asking
+
+	home     homeState
+	settling bool
+}
+
+// env is what all parts of a Node share: its surroundings, the time, the slots, and deferred work.
+type env struct {
 	host        Host
-	table       Table
 	secondLevel SecondLevel
 	cluster     Cluster
 
-	clock    time.Time // of the current call
-	now      int64     // the same, unix ms
-	version  uint64    // of the last write that is known here
-	slots    []slot
-	self     *peer
-	late     deadlines
-	settling bool
-	ready    []func() // to be called when the state is whole again
-	full     []byte   // scratch: an internal name
-
-	asking  asking
-	home    homeState
-	promise promises
-	seats   seats
+	clock time.Time // of the current call
+	now   int64     // the same, unix ms
+	slots []slot
+	seats seats
+	self  *peer
+	late  deadlines
+	ready []func() // to be called when the state is whole again
+	full  []byte   // scratch: an internal name
 }
 
 // New returns a Node. One with a Cluster decides about nothing until it has a slot
@@ -149,9 +157,16 @@ func New(opt Options) *Node {
 	if opt.Table == nil {
 		opt.Table = NewMemory()
 	}
-	n := &Node{host: opt.Host, table: opt.Table, secondLevel: opt.SecondLevel, cluster: opt.Cluster, slots: make([]slot, yr.Slots)}
+	n := &Node{env: env{host: opt.Host, secondLevel: opt.SecondLevel, cluster: opt.Cluster, slots: make([]slot, yr.Slots)}}
 	n.self = &peer{node: opt.Node, tag: opt.Tag}
-	n.asking.init()
+	n.records = records{env: &n.env, table: opt.Table}
+	n.replicas = replicator{env: &n.env, records: &n.records, once: once{}}
+	n.leases = lessor{env: &n.env, replicas: &n.replicas, recalls: map[string]*recall{}, byNumber: map[uint64]*recall{}}
+	n.hot = hot{env: &n.env, bindings: map[string]leasedBinding{}}
+	n.asking = asking{
+		env: &n.env, records: &n.records, hot: &n.hot, admit: n.admit, settle: n.settle,
+		open: map[uint64]bool{}, parts: map[uint64]*part{}, sessions: map[yr.ID]*session{},
+	}
 	n.home.init()
 	n.seats.init(n.self)
 	n.turn()
@@ -159,7 +174,7 @@ func New(opt Options) *Node {
 	n.asking.settled = n.asking.order
 	for i := range n.slots {
 		at, s := yr.Slot(i), &n.slots[i]
-		if r, ok := n.table.Get(at, markKey); ok {
+		if r, ok := opt.Table.Get(at, markKey); ok {
 			s.born = r.Version
 		}
 		if n.cluster != nil {
@@ -180,11 +195,11 @@ func New(opt Options) *Node {
 const cleaning = 64 << 10
 
 // turn notes the time at the beginning of a call.
-func (n *Node) turn() {
-	n.clock = n.host.Now()
-	n.now = n.clock.UnixMilli()
-	if n.cluster != nil {
-		n.seats.until = n.cluster.Authority()
+func (e *env) turn() {
+	e.clock = e.host.Now()
+	e.now = e.clock.UnixMilli()
+	if e.cluster != nil {
+		e.seats.until = e.cluster.Authority()
 	}
 }
 
@@ -205,13 +220,13 @@ func (n *Node) settle() {
 			n.admitQueued()
 		case n.asking.wake:
 			n.asking.wake = false
-			n.routeParked()
+			n.asking.routeParked()
 		default:
 			n.ready = nil
-			n.flushCopies()
-			if n.home.written > cleaning {
-				n.table.Step(2 * n.home.written)
-				n.home.written = 0
+			n.replicas.flushCopies()
+			if n.records.written > cleaning {
+				n.records.table.Step(2 * n.records.written)
+				n.records.written = 0
 			}
 			n.settling = false
 			return
@@ -220,16 +235,16 @@ func (n *Node) settle() {
 }
 
 // then calls f when the state is whole again.
-func (n *Node) then(f func()) { n.ready = append(n.ready, f) }
+func (e *env) then(f func()) { e.ready = append(e.ready, f) }
 
 // key is the internal name of a tenant's key, good until the next call of it, and
 // where it belongs.
 //
 // hot: every key of every request.
-func (n *Node) key(tenant yr.Tenant, key []byte) ([]byte, yr.Slot) {
+func (e *env) key(tenant yr.Tenant, key []byte) ([]byte, yr.Slot) {
 	if tenant != "" && tenant != yr.DefaultTenant {
-		n.full = append(append(append(n.full[:0], tenant...), '$'), key...)
-		key = n.full
+		e.full = append(append(append(e.full[:0], tenant...), '$'), key...)
+		key = e.full
 	}
 	return key, yr.SlotOf("", key)
 }

@@ -43,13 +43,13 @@ type latching struct {
 }
 
 // Latch takes a latch; done is called with nil when the session has it.
-func (n *Node) Latch(l *Latch, done func(error)) { n.askLatch(askLatch, l, done) }
+func (n *Node) Latch(l *Latch, done func(error)) { n.asking.askLatch(askLatch, l, done) }
 
 // Unlatch gives a latch back. Nothing happens if the owner does not have it.
-func (n *Node) Unlatch(l *Latch) { n.askLatch(askUnlatch, l, func(error) {}) }
+func (n *Node) Unlatch(l *Latch) { n.asking.askLatch(askUnlatch, l, func(error) {}) }
 
-func (n *Node) askLatch(what uint8, l *Latch, done func(error)) {
-	n.turn()
+func (as *asking) askLatch(what uint8, l *Latch, done func(error)) {
+	as.turn()
 	if yr.CheckKey(l.Key) != nil {
 		done(Explain("latch", l.Key, yr.ParamInvalid))
 		return
@@ -58,9 +58,9 @@ func (n *Node) askLatch(what uint8, l *Latch, done func(error)) {
 	if what == askUnlatch {
 		change = -1
 	}
-	q := n.ask(what, l.Session, 1, l.Deadline, func(q *question) {
+	q := as.ask(what, l.Session, 1, l.Deadline, func(q *question) {
 		if len(q.outcomes) > 0 && what == askLatch {
-			n.noteHeld(q.Session, q.name, func(h *held) { h.latches-- })
+			as.noteHeld(q.Session, q.name, func(h *held) { h.latches-- })
 		}
 		switch {
 		case len(q.outcomes) == 0:
@@ -75,11 +75,11 @@ func (n *Node) askLatch(what uint8, l *Latch, done func(error)) {
 	if l.Exclusive {
 		q.Flags |= exclusive
 	}
-	key, _ := n.key(l.Tenant, l.Key)
-	n.noteHeld(l.Session, key, func(h *held) { h.latches = max(h.latches+change, 0) })
+	key, _ := as.key(l.Tenant, l.Key)
+	as.noteHeld(l.Session, key, func(h *held) { h.latches = max(h.latches+change, 0) })
 	q.add(&wire.KeyItem{Key: key, Number: l.ID})
-	n.pose(q)
-	n.settle()
+	as.pose(q)
+	as.settle()
 }
 
 // admits reports whether g may go together with those that have the latch.
@@ -100,7 +100,7 @@ func (s *slot) latch(key []byte) *latch {
 }
 
 func (n *Node) runLatch(a *asked) {
-	n.promise.forget()
+	n.replicas.promise.forget()
 	var i wire.KeyItem
 	next(a.items, &i)
 	slot := yr.SlotOf("", i.Key)
@@ -138,7 +138,7 @@ func (n *Node) grant(slot yr.Slot, key []byte, l *latch) {
 		}
 		l.granted = append(l.granted, w.grant)
 		n.late.remove(w.limit)
-		n.tellGrant(slot, copyLatch, key, &w.grant)
+		n.replicas.tellGrant(slot, copyLatch, key, &w.grant)
 		n.replyWhenKnown(w.asked, 1, nil)
 	}
 	if len(l.granted) == 0 && len(l.queue) == 0 && n.slots[slot].latches[string(key)] == l {
@@ -157,7 +157,7 @@ func (n *Node) unlatch(slot yr.Slot, key []byte, s yr.ID, id uint64, exclusive b
 		return
 	}
 	l.granted = slices.Delete(l.granted, i, i+1)
-	n.tellGrant(slot, copyUnlatch, key, &g)
+	n.replicas.tellGrant(slot, copyUnlatch, key, &g)
 	n.grant(slot, key, l)
 }
 
@@ -169,7 +169,7 @@ func (n *Node) unlatchAll(slot yr.Slot, key []byte, s yr.ID) {
 	}
 	for _, g := range l.granted {
 		if g.session == s {
-			n.tellGrant(slot, copyUnlatch, key, &g)
+			n.replicas.tellGrant(slot, copyUnlatch, key, &g)
 		}
 	}
 	l.granted = slices.DeleteFunc(l.granted, func(g grant) bool { return g.session == s })

@@ -26,7 +26,7 @@ func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray) {
 	if !n.here(slot) {
 		return nil
 	}
-	n.each(slot, func(key []byte, r *Record) {
+	n.records.each(slot, func(key []byte, r *Record) {
 		if !inMemory(r.Object) || !on(r.Object.Tag()) || r.Expires != 0 && r.Expires <= n.now {
 			return
 		}
@@ -39,9 +39,9 @@ func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray) {
 // key has changed meanwhile, the copy is dropped. done is called once.
 func (n *Node) Move(s *Stray, copied yr.ID, done func()) {
 	n.turn()
-	q := n.ask(askMove, yr.ID{}, 1, time.Time{}, func(*question) { done() })
+	q := n.asking.ask(askMove, yr.ID{}, 1, time.Time{}, func(*question) { done() })
 	q.add(&wire.KeyItem{Key: s.Key, Number: s.Version, Object: copied, Size: s.Size})
-	n.pose(q)
+	n.asking.pose(q)
 	n.settle()
 }
 
@@ -52,13 +52,13 @@ func (n *Node) move(at yr.Slot, i *wire.KeyItem) yr.Code {
 	}
 	// Whoever finds the old bytes gone says so of the old version, and ends nothing.
 	r := ownRecord(&old)
-	r.Object, r.Version = i.Object, n.nextVersion()
+	r.Object, r.Version = i.Object, n.records.nextVersion()
 	r.Flags &^= saved
 	if err := n.rebind(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}
-	n.version = r.Version
-	n.releaseReplaced(at, old.Object, i.Key)
+	n.records.version = r.Version
+	n.replicas.releaseReplaced(at, old.Object, i.Key)
 	if i.Object.Tag() == n.self.tag {
 		n.SaveAgain(i.Key)
 	}

@@ -21,11 +21,11 @@ const (
 
 func sessionHolder(id yr.ID) string { return string(bySession) + string(id[:]) }
 
-func (n *Node) hold(slot yr.Slot, key []byte, holder string) {
+func (rp *replicator) hold(slot yr.Slot, key []byte, holder string) {
 	if len(holder) < 1+yr.TagLen && (holder == "" || holder[0] == bySession) {
 		return // no node of this version says that
 	}
-	s := &n.slots[slot]
+	s := &rp.slots[slot]
 	if s.holders == nil {
 		s.holders = make(map[string]holders)
 	}
@@ -38,7 +38,7 @@ func (n *Node) hold(slot yr.Slot, key []byte, holder string) {
 		return
 	}
 	all[holder] = struct{}{}
-	n.tellHolder(slot, copyHold, key, holder)
+	rp.tellHolder(slot, copyHold, key, holder)
 }
 
 // unhold takes a holder from a key, which is deleted if that was the last.
@@ -47,12 +47,12 @@ func (n *Node) unhold(slot yr.Slot, key []byte, holder string) {
 	if _, ok := all[holder]; !ok {
 		return
 	}
-	n.tellHolder(slot, copyUnhold, key, holder)
+	n.replicas.tellHolder(slot, copyUnhold, key, holder)
 	if delete(all, holder); len(all) > 0 {
 		return
 	}
 	delete(n.slots[slot].holders, string(key))
-	if r, ok := n.table.Get(slot, key); ok {
+	if r, ok := n.records.table.Get(slot, key); ok {
 		n.remove(slot, key, &r)
 	}
 }
@@ -70,15 +70,15 @@ func (n *Node) references(slot yr.Slot, key []byte) (count uint64) {
 // embrace tells nested keys that their parent holds them, or does not any more. What
 // is answered because of the parent waits until they know.
 func (n *Node) embrace(what uint8, parent, nested []byte) {
-	q := n.ask(what, yr.ID{}, 0, n.clock.Add(forever), nil)
+	q := n.asking.ask(what, yr.ID{}, 0, n.clock.Add(forever), nil)
 	holder := append([]byte{byKey}, parent...)
 	wire.KeyNames(nested).Each(func(key []byte) {
 		q.add(&wire.KeyItem{Index: uint32(q.left), Key: key, Value: holder}) //nolint:gosec // below yr.MaxKeys
 		q.left++
 	})
-	n.promise.questions = append(n.promise.questions, q)
+	n.replicas.promise.questions = append(n.replicas.promise.questions, q)
 	q.done = func(*question) {} // unless somebody waits for it
-	n.then(func() { n.pose(q) })
+	n.then(func() { n.asking.pose(q) })
 }
 
 // session is what a session has somewhere, to be given back when it ends.
@@ -90,11 +90,11 @@ type held struct {
 }
 
 // noteHeld remembers what a session has on a key.
-func (n *Node) noteHeld(id yr.ID, key []byte, change func(*held)) {
-	s := n.asking.sessions[id]
+func (as *asking) noteHeld(id yr.ID, key []byte, change func(*held)) {
+	s := as.sessions[id]
 	if s == nil {
 		s = &session{keys: make(map[string]held)}
-		n.asking.sessions[id] = s
+		as.sessions[id] = s
 	}
 	h := s.keys[string(key)]
 	if change(&h); h.refers || h.latches > 0 {
@@ -102,7 +102,7 @@ func (n *Node) noteHeld(id yr.ID, key []byte, change func(*held)) {
 		return
 	}
 	if delete(s.keys, string(key)); len(s.keys) == 0 {
-		delete(n.asking.sessions, id)
+		delete(as.sessions, id)
 	}
 }
 
@@ -114,13 +114,13 @@ func (n *Node) SessionEnded(id yr.ID) {
 		return
 	}
 	delete(n.asking.sessions, id)
-	q := n.ask(askEnd, id, len(s.keys), n.clock.Add(forever), func(*question) {})
+	q := n.asking.ask(askEnd, id, len(s.keys), n.clock.Add(forever), func(*question) {})
 	index := uint32(0)
 	for _, key := range inOrder(s.keys) {
 		q.add(&wire.KeyItem{Index: index, Key: []byte(key)})
 		index++
 	}
-	n.pose(q)
+	n.asking.pose(q)
 	n.settle()
 }
 
@@ -131,7 +131,7 @@ func (n *Node) releaseAll(tag yr.Tag) {
 			n.releaseOf(yr.Slot(i), func(t yr.Tag) bool { return t == tag })
 		}
 	}
-	n.promise.forget()
+	n.replicas.promise.forget()
 }
 
 // releaseOf takes everything on the keys of a slot from the sessions of some nodes.

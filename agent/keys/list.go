@@ -42,7 +42,7 @@ func (n *Node) List(l *List, done func(keys []Listed, next uint64, err error)) {
 		prefix = append(append([]byte(l.Tenant), '$'), prefix...)
 	}
 	homes := n.homes()
-	q := n.ask(askList, yr.ID{}, len(homes), time.Time{}, func(q *question) {
+	q := n.asking.ask(askList, yr.ID{}, len(homes), time.Time{}, func(q *question) {
 		if q.lost {
 			done(nil, 0, yr.E("list", yr.Communication, "a node that has some of the keys was lost or did not answer; try again"))
 			return
@@ -59,15 +59,15 @@ func (n *Node) List(l *List, done func(keys []Listed, next uint64, err error)) {
 	})
 	if len(homes) == 0 {
 		q.lost = true
-		n.then(func() { n.finish(q) })
+		n.then(func() { n.asking.finish(q) })
 	}
 	q.next = yr.Slots << 48
-	q.limit = n.late.add(q.until, func() { q.lost = true; n.finish(q) })
+	q.limit = n.late.add(q.until, func() { q.lost = true; n.asking.finish(q) })
 	limit := uint32(max(l.Limit/max(len(homes), 1), 1)) //nolint:gosec // positive
 	for _, to := range homes {
 		p := &part{question: q, to: to, count: 1}
 		p.items = wire.AppendKeyItem(nil, &wire.KeyItem{Key: prefix, Number: l.Cursor, Index: limit})
-		n.send(p)
+		n.asking.send(p)
 	}
 	n.settle()
 }
@@ -93,7 +93,7 @@ func (n *Node) runList(a *asked) {
 		at := yr.Slot(slot)
 		more := false
 		if n.slots[at].open {
-			cursor, more = n.table.Range(at, cursor, min(left, limit), func(key []byte, r Record) {
+			cursor, more = n.records.table.Range(at, cursor, min(left, limit), func(key []byte, r Record) {
 				left--
 				if len(key) == 0 || key[0] == 0 || r.Expires != 0 && r.Expires <= n.now || !bytes.HasPrefix(key, q.Key) ||
 					bytes.IndexByte(key, '$') != bytes.IndexByte(q.Key, '$') {
@@ -144,7 +144,7 @@ func (n *Node) stat(at yr.Slot, key []byte, said *wire.KeyItem) yr.Code {
 	if !ok {
 		return yr.ObjectNotFound
 	}
-	n.look(at, key)
+	n.leases.look(at, key)
 	fill(said, &r)
 	said.Asked, said.Order = true, n.references(at, key)
 	return yr.OK
@@ -157,7 +157,7 @@ func (n *Node) Stat(tenant yr.Tenant, name []byte, done func(*Stat, error)) {
 		done(nil, Explain("stat", name, yr.ParamInvalid))
 		return
 	}
-	q := n.ask(askStat, yr.ID{}, 1, time.Time{}, func(q *question) {
+	q := n.asking.ask(askStat, yr.ID{}, 1, time.Time{}, func(q *question) {
 		if len(q.outcomes) > 0 {
 			done(nil, Explain("stat", q.name, q.outcomes[0].Code))
 			return
@@ -180,7 +180,7 @@ func (n *Node) Stat(tenant yr.Tenant, name []byte, done func(*Stat, error)) {
 	})
 	key, _ := n.key(tenant, name)
 	q.add(&wire.KeyItem{Key: key})
-	n.pose(q)
+	n.asking.pose(q)
 	n.settle()
 }
 

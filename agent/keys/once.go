@@ -61,15 +61,15 @@ func (o once) did(a *asked, index uint32) bool {
 }
 
 // tellEffects tells the replica of a slot what was done to its keys.
-func (n *Node) tellEffects(s *slot, at yr.Slot) {
-	for _, p := range n.seats.known {
-		e := n.seats.once[p.tag]
+func (rp *replicator) tellEffects(s *slot, at yr.Slot) {
+	for _, p := range rp.seats.known {
+		e := rp.once[p.tag]
 		if e == nil {
 			continue
 		}
 		for _, d := range e.done {
 			if d.slot == at && d.order >= e.settled {
-				n.copy(s, &wire.KeyItem{Code: copyDone, Index: uint32(at), Number: uint64(d.index), Asked: true, Tag: p.tag, Order: d.order})
+				rp.copy(s, &wire.KeyItem{Code: copyDone, Index: uint32(at), Number: uint64(d.index), Asked: true, Tag: p.tag, Order: d.order})
 			}
 		}
 	}

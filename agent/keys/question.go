@@ -76,7 +76,14 @@ type part struct {
 	said   map[uint32]wire.KeyItem
 }
 
+// asking sends this node's requests to the homes of their keys, and saves the values that were written here.
 type asking struct {
+	*env
+	records *records
+	hot     *hot
+	admit   func(*asked) // delivers a request whose home is this node
+	settle  func()       // runs the deferred work at the end of a call
+
 	order    uint64          // of the last question; above those of all lives before
 	number   uint64          // of the last part
 	open     map[uint64]bool // orders of the questions that are not over and change something
@@ -86,31 +93,24 @@ type asking struct {
 	saving   int  // values that wait to be saved
 	wake     bool // look whether parked parts can go
 	sessions map[yr.ID]*session
-	hot      hot
 
 	outcomes []Outcome // scratch
 	found    []Found
 }
 
-func (a *asking) init() {
-	a.open, a.parts, a.sessions = make(map[uint64]bool), make(map[uint64]*part), make(map[yr.ID]*session)
-	a.hot.init()
-}
-
 // ask begins a question about count keys. done is called once, after pose.
-func (n *Node) ask(what uint8, s yr.ID, count int, limit time.Time, done func(*question)) *question {
-	a := &n.asking
-	a.order++
-	q := &question{HomeAsk: wire.HomeAsk{Order: a.order, What: what, Session: s}, left: count, done: done}
+func (as *asking) ask(what uint8, s yr.ID, count int, limit time.Time, done func(*question)) *question {
+	as.order++
+	q := &question{HomeAsk: wire.HomeAsk{Order: as.order, What: what, Session: s}, left: count, done: done}
 	if what == askGet {
 		q.found = make([]Found, count)
 		for i := range q.found {
 			q.found[i].Code = yr.DeadlineExceeded
 		}
 	}
-	q.until = n.now + Patience.Milliseconds()
-	if limit.After(n.clock) || what == askLatch { // a latch may be asked for without waiting
-		q.until = max(limit.UnixMilli(), n.now)
+	q.until = as.now + Patience.Milliseconds()
+	if limit.After(as.clock) || what == askLatch { // a latch may be asked for without waiting
+		q.until = max(limit.UnixMilli(), as.now)
 	}
 	return q
 }
@@ -144,23 +144,22 @@ func changes(what uint8) bool {
 }
 
 // pose sends a question out.
-func (n *Node) pose(q *question) {
-	a := &n.asking
+func (as *asking) pose(q *question) {
 	if q.left == 0 {
-		n.then(func() { n.finish(q) })
+		as.then(func() { as.finish(q) })
 		return
 	}
 	if q.changes() {
-		a.open[q.Order] = true
+		as.open[q.Order] = true
 	}
 	patience := q.until
 	if q.waits { // the home answers in time; only if it cannot, the question ends here
 		patience += Patience.Milliseconds()
 	}
-	q.limit = n.late.add(patience, func() { n.giveUp(q) })
+	q.limit = as.late.add(patience, func() { as.giveUp(q) })
 	items := q.items
-	q.items, q.posed = nil, n.seats.version()
-	n.route(&part{question: q, items: items})
+	q.items, q.posed = nil, as.seats.version()
+	as.route(&part{question: q, items: items})
 }
 
 // maxPart bounds a part's frame, and an answer's.
@@ -168,16 +167,16 @@ const maxPart = 4 << 20
 
 // route sends the items of a part to the homes of their keys, and parks those that
 // cannot go yet.
-func (n *Node) route(p *part) {
+func (as *asking) route(p *part) {
 	var parts []*part
 	for rest := p.items; len(rest) > 0; {
 		var i wire.KeyItem
 		from := rest
 		rest = next(rest, &i)
 		slot := yr.SlotOf("", i.Key)
-		s := &n.slots[slot]
-		if p.again && p.changes() && n.seats.slots.Born[slot] > p.posed { // who knew whether it was done is gone
-			n.abandon(p, &i)
+		s := &as.slots[slot]
+		if p.again && p.changes() && as.seats.slots.Born[slot] > p.posed { // who knew whether it was done is gone
+			as.abandon(p, &i)
 			p.outcomes = append(p.outcomes, Outcome{Index: int(i.Index), Code: yr.Communication})
 			continue
 		}
@@ -190,7 +189,7 @@ func (n *Node) route(p *part) {
 		} else {
 			s.flying++
 			if s.toward = to; p.changes() {
-				n.forgetOwn(s, i.Key, p.Order)
+				as.hot.forgetOwn(s, i.Key, p.Order)
 			}
 		}
 		at := slices.IndexFunc(parts, func(o *part) bool { return o.to == to && len(o.items) < maxPart })
@@ -204,13 +203,13 @@ func (n *Node) route(p *part) {
 	}
 	for _, o := range parts {
 		if o.to == nil {
-			n.asking.parked = append(n.asking.parked, o)
+			as.parked = append(as.parked, o)
 		} else {
-			n.send(o)
+			as.send(o)
 		}
 	}
 	if p.question.left == 0 {
-		n.then(func() { n.finish(p.question) })
+		as.then(func() { as.finish(p.question) })
 	}
 }
 
@@ -223,41 +222,40 @@ func next(items []byte, i *wire.KeyItem) (rest []byte) {
 	return rest
 }
 
-func (n *Node) send(p *part) {
-	a := &n.asking
-	a.number++
-	p.number, p.left, p.sent = a.number, p.count, n.now
-	a.parts[p.number] = p
-	for !a.open[a.settled] && a.settled <= a.order {
-		a.settled++
+func (as *asking) send(p *part) {
+	as.number++
+	p.number, p.left, p.sent = as.number, p.count, as.now
+	as.parts[p.number] = p
+	for !as.open[as.settled] && as.settled <= as.order {
+		as.settled++
 	}
 	h := p.HomeAsk
-	h.Map, h.Settled = n.seats.version(), a.settled
-	h.Wait = uint32(min(max(p.until-n.now, 0), 1<<32-1))
+	h.Map, h.Settled = as.seats.version(), as.settled
+	h.Wait = uint32(min(max(p.until-as.now, 0), 1<<32-1))
 	if !p.waits {
 		h.Wait = 0
 	}
 	if p.again {
 		h.Flags |= askedBefore
 	}
-	if p.to == n.self {
-		n.then(func() { n.admit(&asked{HomeAsk: h, from: n.self, number: p.number, items: p.items, at: n.now}) })
+	if p.to == as.self {
+		as.then(func() { as.admit(&asked{HomeAsk: h, from: as.self, number: p.number, items: p.items, at: as.now}) })
 		return
 	}
-	n.cluster.Send(p.to.node, func(dst []byte) []byte { return wire.AppendHomeAsk(dst, p.number, &h, p.items) })
+	as.cluster.Send(p.to.node, func(dst []byte) []byte { return wire.AppendHomeAsk(dst, p.number, &h, p.items) })
 }
 
 // answered takes what a home says to count keys of a part.
-func (n *Node) answered(from *peer, number uint64, count int, items []byte) {
-	p := n.asking.parts[number]
+func (as *asking) answered(from *peer, number uint64, count int, items []byte) {
+	p := as.parts[number]
 	if p == nil || p.to != from {
 		return // the home was taken for lost, and somebody else was asked
 	}
 	items = bytes.Clone(items)
 	if p.What == askList {
-		delete(n.asking.parts, number)
+		delete(as.parts, number)
 		if p.heardList(items); p.question.left == 0 {
-			n.finish(p.question)
+			as.finish(p.question)
 		}
 		return
 	}
@@ -272,34 +270,34 @@ func (n *Node) answered(from *peer, number uint64, count int, items []byte) {
 	if p.left -= count; p.left > 0 {
 		return
 	}
-	delete(n.asking.parts, number)
-	n.land(p, func(i *wire.KeyItem) bool {
+	delete(as.parts, number)
+	as.land(p, func(i *wire.KeyItem) bool {
 		said, ok := p.said[i.Index]
 		if ok && said.Code == codeMoved {
 			p.again = p.again || said.Number != 0
 			return true
 		}
-		n.hear(p, i, &said, ok)
+		as.hear(p, i, &said, ok)
 		return false
 	})
 }
 
 // land takes a part's keys off the ways, and parks those that are to be asked again.
-func (n *Node) land(p *part, again func(i *wire.KeyItem) bool) {
+func (as *asking) land(p *part, again func(i *wire.KeyItem) bool) {
 	o := &part{question: p.question}
 	for rest := p.items; len(rest) > 0; {
 		var i wire.KeyItem
 		from := rest
 		rest = next(rest, &i)
-		s := &n.slots[yr.SlotOf("", i.Key)]
+		s := &as.slots[yr.SlotOf("", i.Key)]
 		if s.flying--; s.flying == 0 && s.parked > 0 {
-			n.asking.wake = true
+			as.wake = true
 		}
 		if !again(&i) {
 			continue
 		}
 		if p.done == nil { // nobody waits for it any more
-			n.abandon(p, &i)
+			as.abandon(p, &i)
 			continue
 		}
 		s.parked++
@@ -307,17 +305,17 @@ func (n *Node) land(p *part, again func(i *wire.KeyItem) bool) {
 		o.count++
 	}
 	if o.again = p.again; o.count > 0 {
-		n.asking.parked = append(n.asking.parked, o)
-		n.asking.wake = true
+		as.parked = append(as.parked, o)
+		as.wake = true
 	}
 	if p.left = 0; p.question.left == 0 {
-		n.finish(p.question)
+		as.finish(p.question)
 	}
 }
 
 // hear notes the answer to one key of a question; told is false if there was
 // nothing to say about it.
-func (n *Node) hear(p *part, i, said *wire.KeyItem, told bool) {
+func (as *asking) hear(p *part, i, said *wire.KeyItem, told bool) {
 	q := p.question
 	q.left--
 	code := yr.Code(said.Code)
@@ -327,19 +325,19 @@ func (n *Node) hear(p *part, i, said *wire.KeyItem, told bool) {
 	switch {
 	case i.Object.IsZero():
 	case code != yr.OK:
-		n.drop(i.Object)
+		as.drop(i.Object)
 	case p.What == askSet:
-		n.keep(i, said.Number, &q.HomeAsk)
+		as.records.keep(i, said.Number, &q.HomeAsk)
 	}
-	if p.What == askSet && code == yr.OK && said.Number != 0 && n.durable(p.Mode) {
-		n.save(q, *i, said.Number)
+	if p.What == askSet && code == yr.OK && said.Number != 0 && as.durable(p.Mode) {
+		as.save(q, *i, said.Number)
 	}
 	switch {
 	case q.done == nil:
 	case p.What == askGet:
 		r := recordOf(said)
 		f := Found{Code: code, Binding: bindingOf(&r)}
-		n.borrow(p, i.Key, &f, said)
+		as.hot.borrow(p, i.Key, &f, said)
 		q.found[i.Index] = f
 	case p.What == askStat && code == yr.OK:
 		q.items = append(q.items, wire.AppendKeyItem(nil, said)...)
@@ -350,9 +348,9 @@ func (n *Node) hear(p *part, i, said *wire.KeyItem, told bool) {
 }
 
 // finish calls back who asked.
-func (n *Node) finish(q *question) {
-	n.late.remove(q.limit)
-	delete(n.asking.open, q.Order)
+func (as *asking) finish(q *question) {
+	as.late.remove(q.limit)
+	delete(as.open, q.Order)
 	if q.done == nil {
 		return
 	}
@@ -364,7 +362,7 @@ func (n *Node) finish(q *question) {
 
 // giveUp answers a question that took too long. Its parts stay on their ways until
 // their homes answer: what they do is not known before.
-func (n *Node) giveUp(q *question) {
+func (as *asking) giveUp(q *question) {
 	late := func(p *part) {
 		if p.question != q || q.found != nil {
 			return
@@ -375,10 +373,10 @@ func (n *Node) giveUp(q *question) {
 			q.outcomes = append(q.outcomes, Outcome{Index: int(i.Index), Code: yr.DeadlineExceeded})
 		}
 	}
-	for _, p := range n.asking.parts {
+	for _, p := range as.parts {
 		late(p)
 	}
-	for _, p := range n.asking.parked {
+	for _, p := range as.parked {
 		late(p)
 	}
 	for i := range q.unsaved {
@@ -386,7 +384,7 @@ func (n *Node) giveUp(q *question) {
 	}
 	done := q.done
 	q.done = nil
-	n.asking.wake = true // what is parked is not asked any more
+	as.wake = true // what is parked is not asked any more
 	if done != nil {
 		slices.SortFunc(q.outcomes, func(a, b Outcome) int { return a.Index - b.Index })
 		done(q)
@@ -394,60 +392,60 @@ func (n *Node) giveUp(q *question) {
 }
 
 // routeParked sends what waited for a home, in the order in which it was asked.
-func (n *Node) routeParked() {
-	parked := n.asking.parked
-	n.asking.parked = nil
+func (as *asking) routeParked() {
+	parked := as.parked
+	as.parked = nil
 	slices.SortStableFunc(parked, func(a, b *part) int { return int(a.Order) - int(b.Order) }) //nolint:gosec // far below 2^63
 	for _, p := range parked {
 		for rest := p.items; len(rest) > 0; {
 			var i wire.KeyItem
 			rest = next(rest, &i)
-			n.slots[yr.SlotOf("", i.Key)].parked = 0
+			as.slots[yr.SlotOf("", i.Key)].parked = 0
 		}
 	}
 	for _, p := range parked {
 		if p.done != nil {
-			n.route(p)
+			as.route(p)
 			continue
 		}
 		for rest := p.items; len(rest) > 0; {
 			var i wire.KeyItem
 			rest = next(rest, &i)
-			n.abandon(p, &i)
+			as.abandon(p, &i)
 		}
 		if p.question.left == 0 {
-			n.finish(p.question)
+			as.finish(p.question)
 		}
 	}
 }
 
 // abandon ends a key of a question that was given up.
-func (n *Node) abandon(p *part, i *wire.KeyItem) {
+func (as *asking) abandon(p *part, i *wire.KeyItem) {
 	p.question.left--
 	if p.again && p.What == askSet && !i.Object.IsZero() { // it may be bound: the home will tell
-		n.keep(i, 0, &p.HomeAsk)
+		as.records.keep(i, 0, &p.HomeAsk)
 		return
 	}
-	n.drop(i.Object)
+	as.drop(i.Object)
 }
 
 // askAgain takes back what a lost node was asked: it may have done it, or not.
-func (n *Node) askAgain(lost *peer) {
+func (as *asking) askAgain(lost *peer) {
 	var parts []*part
-	for _, p := range n.asking.parts {
+	for _, p := range as.parts {
 		if p.to == lost {
 			parts = append(parts, p)
 		}
 	}
 	slices.SortFunc(parts, func(a, b *part) int { return int(a.number) - int(b.number) }) //nolint:gosec // far below 2^63
 	for _, p := range parts {
-		delete(n.asking.parts, p.number)
+		delete(as.parts, p.number)
 		if p.What == askList {
 			p.lost = true
-			n.finish(p.question)
+			as.finish(p.question)
 			continue
 		}
-		p.again, p.said = p.again || lost == n.self || n.cluster.Met(lost.node), nil
-		n.land(p, func(*wire.KeyItem) bool { return true })
+		p.again, p.said = p.again || lost == as.self || as.cluster.Met(lost.node), nil
+		as.land(p, func(*wire.KeyItem) bool { return true })
 	}
 }

@@ -24,7 +24,7 @@ type deletion struct {
 func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 	if r.Expires == longAgo {
 		if d := n.home.deletions[string(key)]; d != nil && d.upTo >= r.Version {
-			n.promise.recalls = append(n.promise.recalls, &d.recall)
+			n.replicas.promise.recalls = append(n.replicas.promise.recalls, &d.recall)
 		} else {
 			n.deleteStored(slot, key, r.Version)
 		}
@@ -32,16 +32,16 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 	}
 	object, nested, durable := r.Object, bytes.Clone(r.Extra), n.durable(r.Mode)
 	tombstone := Record{
-		Version: max(r.Version, n.nextVersion()-1), // above what was rolled back, and saved all the same
+		Version: max(r.Version, n.records.nextVersion()-1), // above what was rolled back, and saved all the same
 		Expires: longAgo, Mode: r.Mode, Consistency: r.Consistency, Flags: saved, Object: storedOnly,
 	}
 	expiredThereToo := r.Flags&saved != 0 && r.Expires != 0 && r.Expires <= n.now
 	if !durable || expiredThereToo || n.rebind(slot, key, &tombstone) != nil {
-		n.table.Delete(slot, key)
-		n.tell(slot, copyDelete, key, nil)
-		n.recall(slot, key, tombstone.Consistency)
+		n.records.table.Delete(slot, key)
+		n.replicas.tell(slot, copyDelete, key, nil)
+		n.leases.recall(slot, key, tombstone.Consistency)
 	}
-	n.release(object, key)
+	n.records.release(object, key)
 	if durable {
 		n.deleteStored(slot, key, tombstone.Version)
 	}
@@ -58,7 +58,7 @@ func (n *Node) deleteStored(slot yr.Slot, key []byte, upTo uint64) {
 		n.home.deletions[string(key)] = d
 	}
 	d.upTo, d.running = max(d.upTo, upTo), d.running+1
-	n.promise.recalls = append(n.promise.recalls, &d.recall)
+	n.replicas.promise.recalls = append(n.replicas.promise.recalls, &d.recall)
 	n.secondLevel.Delete(key, d.upTo, func() { n.deleted(slot, key, d) })
 }
 
@@ -68,16 +68,16 @@ func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
 	}
 	n.turn()
 	delete(n.home.deletions, string(key))
-	switch r, ok := n.table.Get(slot, key); {
+	switch r, ok := n.records.table.Get(slot, key); {
 	case !ok || r.Expires != longAgo:
 	case r.Version <= d.upTo && n.slots[slot].open && n.authority():
-		n.table.Delete(slot, key)
-		n.tell(slot, copyDelete, key, nil)
-		n.promise.forget() // a replica that misses this has the tombstone
+		n.records.table.Delete(slot, key)
+		n.replicas.tell(slot, copyDelete, key, nil)
+		n.replicas.promise.forget() // a replica that misses this has the tombstone
 	default:
 		n.home.timers.arm(slot, key, n.now)
 	}
 	n.readAgain(key)
-	n.settled(&d.recall)
+	n.leases.settled(&d.recall)
 	n.settle()
 }

@@ -36,6 +36,18 @@ const (
 	copyWaiting                // it has everything, and answers wait for it
 )
 
+// replicator sends changes to the replicas of slots, holds back responses until they have arrived, and applies the changes of other homes.
+type replicator struct {
+	*env
+	records *records
+
+	promise promises
+	by      wire.KeyItem // the origin of the present write
+	telling []*peer      // have copies to be flushed
+	synced  []yr.Slot    // their replicas have everything, and the leader is to know
+	once    once
+}
+
 // promises is what the answer to the present request has to wait for.
 type promises struct {
 	owed      []owed
@@ -96,19 +108,19 @@ func (p *promises) owe(s *slot) {
 
 // whenKnown calls then when everybody knows who has to, before the present request is
 // answered; with false if this node was replaced before.
-func (n *Node) whenKnown(then func(ok bool)) {
-	p := &n.promise
+func (rp *replicator) whenKnown(then func(ok bool)) {
+	p := &rp.promise
 	v := &verdict{left: 1, then: then}
 	for _, o := range p.owed {
 		v.left++
 		if len(o.to.waits)+len(o.to.stuck) == 0 {
-			n.watch(o.to)
+			rp.watch(o.to)
 		}
 		if o.number == never {
 			o.to.stuck = append(o.to.stuck, v)
 			continue
 		}
-		o.to.waits = append(o.to.waits, wait{o.number, n.now, v})
+		o.to.waits = append(o.to.waits, wait{o.number, rp.now, v})
 	}
 	for _, q := range p.questions {
 		v.left++
@@ -122,37 +134,23 @@ func (n *Node) whenKnown(then func(ok bool)) {
 		v.left++
 		r.waits = append(r.waits, v)
 	}
-	n.then(func() { v.known(true) })
-}
-
-// look makes the present answer wait if a read of the key shows what others do not know.
-//
-// hot: every key that is read.
-func (n *Node) look(slot yr.Slot, key []byte) {
-	if s := &n.slots[slot]; s.copying == copyWaiting && s.changed > s.replica.acked {
-		n.promise.owe(s)
-	}
-	if len(n.home.recalls) > 0 {
-		if r := n.home.recalls[string(key)]; r != nil {
-			n.promise.recalls = append(n.promise.recalls, r)
-		}
-	}
+	rp.then(func() { v.known(true) })
 }
 
 // tell has the replica of a slot know of a change.
 //
 // hot: every key that is written.
-func (n *Node) tell(slot yr.Slot, code int32, key []byte, r *Record) {
-	s := &n.slots[slot]
+func (rp *replicator) tell(slot yr.Slot, code int32, key []byte, r *Record) {
+	s := &rp.slots[slot]
 	if s.copying == copyNone {
 		return
 	}
-	i := n.home.by
+	i := rp.by
 	i.Code, i.Key = code, key
 	if r != nil {
 		fill(&i, r)
 	}
-	n.copy(s, &i)
+	rp.copy(s, &i)
 }
 
 func fill(i *wire.KeyItem, r *Record) {
@@ -165,37 +163,37 @@ func fill(i *wire.KeyItem, r *Record) {
 	}
 }
 
-func (n *Node) tellHolder(slot yr.Slot, code int32, key []byte, holder string) {
-	if s := &n.slots[slot]; s.copying != copyNone {
-		n.copy(s, &wire.KeyItem{Code: code, Key: key, Value: []byte(holder)})
+func (rp *replicator) tellHolder(slot yr.Slot, code int32, key []byte, holder string) {
+	if s := &rp.slots[slot]; s.copying != copyNone {
+		rp.copy(s, &wire.KeyItem{Code: code, Key: key, Value: []byte(holder)})
 	}
 }
 
-func (n *Node) tellGrant(slot yr.Slot, code int32, key []byte, g *grant) {
-	if s := &n.slots[slot]; s.copying != copyNone {
-		n.copy(s, &wire.KeyItem{Code: code, Key: key, Value: g.append(nil)})
+func (rp *replicator) tellGrant(slot yr.Slot, code int32, key []byte, g *grant) {
+	if s := &rp.slots[slot]; s.copying != copyNone {
+		rp.copy(s, &wire.KeyItem{Code: code, Key: key, Value: g.append(nil)})
 	}
 }
 
-func (n *Node) copy(s *slot, i *wire.KeyItem) {
+func (rp *replicator) copy(s *slot, i *wire.KeyItem) {
 	p := s.replica
 	if len(p.copies) == 0 {
-		n.seats.telling = append(n.seats.telling, p)
+		rp.telling = append(rp.telling, p)
 	}
 	p.copies = wire.AppendKeyItem(p.copies, i)
 	if s.copying != copyWaiting || s.changed != never {
 		s.changed = p.sent + 1
 	}
 	if s.copying == copyWaiting {
-		n.promise.owe(s)
+		rp.promise.owe(s)
 	}
 	if len(p.copies) > maxPart {
-		n.flush(p)
+		rp.flush(p)
 	}
 }
 
 // flush sends what a node is to be told.
-func (n *Node) flush(p *peer) {
+func (rp *replicator) flush(p *peer) {
 	if len(p.copies) == 0 {
 		return
 	}
@@ -204,23 +202,23 @@ func (n *Node) flush(p *peer) {
 		flags, p.anew = 1, false
 	}
 	p.sent++
-	n.cluster.Send(p.node, func(dst []byte) []byte {
-		return wire.AppendHomeNote(dst, wire.KeyCopy, flags, p.sent, n.seats.version(), p.copies)
+	rp.cluster.Send(p.node, func(dst []byte) []byte {
+		return wire.AppendHomeNote(dst, wire.KeyCopy, flags, p.sent, rp.seats.version(), p.copies)
 	})
 	if p.copies = p.copies[:0]; cap(p.copies) > maxPart {
 		p.copies = nil
 	}
 }
 
-func (n *Node) flushCopies() {
-	telling := n.seats.telling
-	n.seats.telling = n.seats.telling[:0]
+func (rp *replicator) flushCopies() {
+	telling := rp.telling
+	rp.telling = rp.telling[:0]
 	for _, p := range telling {
-		n.flush(p)
+		rp.flush(p)
 	}
-	if len(n.seats.synced) > 0 {
-		n.cluster.SlotsInSync(n.seats.version(), n.seats.synced)
-		n.seats.synced = nil
+	if len(rp.synced) > 0 {
+		rp.cluster.SlotsInSync(rp.seats.version(), rp.synced)
+		rp.synced = nil
 	}
 }
 
@@ -239,80 +237,80 @@ const stalled = 1500
 const pressing = 10_000
 
 // watch looks after a while whether a replica still answers.
-func (n *Node) watch(p *peer) {
-	n.late.remove(p.watched)
-	p.watched = n.late.add(n.now+stalled, func() {
+func (rp *replicator) watch(p *peer) {
+	rp.late.remove(p.watched)
+	p.watched = rp.late.add(rp.now+stalled, func() {
 		switch {
 		case len(p.waits)+len(p.stuck) == 0:
-		case len(p.stuck) == 0 && p.waits[0].since+stalled > n.now:
-			n.watch(p)
+		case len(p.stuck) == 0 && p.waits[0].since+stalled > rp.now:
+			rp.watch(p)
 		default:
-			n.goAlone(p)
-			n.watch(p)
+			rp.goAlone(p)
+			rp.watch(p)
 		}
 	})
 }
 
 // goAlone asks the leader to let this node decide without a replica.
-func (n *Node) goAlone(p *peer) {
+func (rp *replicator) goAlone(p *peer) {
 	p.stalled = true
 	var alone []yr.Slot
-	for i := range n.slots {
-		if s := &n.slots[i]; s.copying == copyWaiting && s.replica == p {
+	for i := range rp.slots {
+		if s := &rp.slots[i]; s.copying == copyWaiting && s.replica == p {
 			alone = append(alone, yr.Slot(i))
 		}
 	}
 	if len(alone) > 0 {
-		n.cluster.SlotsAlone(n.seats.version(), alone)
+		rp.cluster.SlotsAlone(rp.seats.version(), alone)
 	}
 }
 
 // copied takes an acknowledgement. A node that refuses decides about some of the slots
 // itself, or knows who does; what it was told about the others it has.
-func (n *Node) copied(p *peer, number uint64, refused bool) {
+func (rp *replicator) copied(p *peer, number uint64, refused bool) {
 	if refused {
-		n.disappoint(p)
+		rp.disappoint(p)
 	}
 	p.acked = max(p.acked, number)
 	for len(p.waits) > 0 && p.waits[0].number <= number {
 		w := p.waits[0]
 		p.waits = p.waits[1:]
-		n.then(func() { w.known(true) })
+		rp.then(func() { w.known(true) })
 	}
 	p.handed = p.handed && len(p.waits) > 0
 	for len(p.whole) > 0 && p.whole[0].number <= p.acked {
 		w := p.whole[0]
 		p.whole = p.whole[1:]
-		switch s := &n.slots[w.slot]; {
+		switch s := &rp.slots[w.slot]; {
 		case s.replica != p || s.since != w.since:
 		case s.copying == copyTold:
 			// From now on answers wait for it. What was answered before, it may not have yet.
 			s.copying = copyWaiting
-			n.flush(p)
+			rp.flush(p)
 			p.whole = append(p.whole, whole{w.slot, p.sent, s.since})
 		case s.copying == copyWaiting:
-			n.seats.synced = append(n.seats.synced, w.slot)
+			rp.synced = append(rp.synced, w.slot)
 		}
 	}
-	n.introduce(p)
+	rp.introduce(p)
 }
 
 // disappoint ends the waits for a node that will not keep what it was told.
-func (n *Node) disappoint(p *peer) { n.tellWaiting(p, false) }
+func (rp *replicator) disappoint(p *peer) { rp.tellWaiting(p, false) }
 
 // relieve ends the waits for a node that no slot depends on any more.
-func (n *Node) relieve(p *peer) {
-	n.tellWaiting(p, true)
+func (rp *replicator) relieve(p *peer) {
+	rp.tellWaiting(p, true)
 	p.stalled, p.handed = false, false
-	n.introduceAgain(p)
+	rp.introduceAgain(p)
 }
 
-func (n *Node) tellWaiting(p *peer, ok bool) {
+func (rp *replicator) tellWaiting(p *peer, ok bool) {
 	for _, v := range p.stuck {
-		n.then(func() { v.known(ok) })
+		rp.then(func() { v.known(ok) })
 	}
 	for _, w := range p.waits {
-		n.then(func() { w.known(ok) })
+		rp.then(func() { w.known(ok) })
 	}
 	p.stuck, p.waits = nil, nil
 }
@@ -331,55 +329,55 @@ const (
 )
 
 // introduce tells a replica everything about its slots, a little at a time.
-func (n *Node) introduce(p *peer) {
+func (rp *replicator) introduce(p *peer) {
 	if len(p.strange) > 0 {
-		n.press(p)
+		rp.press(p)
 	}
 	for len(p.strange) > 0 && p.sent-min(p.acked, p.sent) < introduceFrames {
 		at := p.strange[0]
-		s := &n.slots[at]
+		s := &rp.slots[at]
 		if s.replica != p || !s.open || s.copying >= copyTold {
 			p.strange = p.strange[1:]
 			continue
 		}
 		if s.copying == copyNone {
 			s.copying, s.cursor = copySending, 0
-			n.copy(s, &wire.KeyItem{Code: copyBegin, Index: uint32(at)})
-			n.introduceLinks(s, at)
+			rp.copy(s, &wire.KeyItem{Code: copyBegin, Index: uint32(at)})
+			rp.introduceLinks(s, at)
 		}
-		cursor, more := n.table.Range(at, s.cursor, introduceRecords, func(key []byte, r Record) {
+		cursor, more := rp.records.table.Range(at, s.cursor, introduceRecords, func(key []byte, r Record) {
 			if key[0] != 0 { // else it is the slot's mark
 				i := wire.KeyItem{Code: copyPut, Key: key}
 				fill(&i, &r)
-				n.copy(s, &i)
+				rp.copy(s, &i)
 			}
 		})
 		if s.cursor = cursor; !more {
-			n.copy(s, &wire.KeyItem{Code: copyEnd, Index: uint32(at), Number: s.born})
+			rp.copy(s, &wire.KeyItem{Code: copyEnd, Index: uint32(at), Number: s.born})
 			s.copying = copyTold
 			p.whole = append(p.whole, whole{at, p.sent + 1, s.since})
 			p.strange = p.strange[1:]
 		}
 		if more || len(p.copies) > 64<<10 {
-			n.flush(p)
+			rp.flush(p)
 		}
 	}
-	n.promise.forget()
+	rp.promise.forget()
 }
 
 // introduceAgain begins afresh to tell a node what it is to know: what it was told last,
 // it may not have. Where the leader may believe that it has everything, answers wait
 // until a map says otherwise.
-func (n *Node) introduceAgain(p *peer) {
+func (rp *replicator) introduceAgain(p *peer) {
 	for _, w := range p.whole {
-		if s := &n.slots[w.slot]; s.replica == p && s.since == w.since {
+		if s := &rp.slots[w.slot]; s.replica == p && s.since == w.since {
 			s.copying = copyTold
 		}
 	}
 	p.acked, p.whole, p.strange, p.anew = p.sent, nil, nil, true
 	believed := false
-	for i := range n.slots {
-		switch s := &n.slots[i]; {
+	for i := range rp.slots {
+		switch s := &rp.slots[i]; {
 		case !s.open || s.replica != p:
 		case s.copying == copyWaiting:
 			s.changed, believed = never, true
@@ -390,60 +388,60 @@ func (n *Node) introduceAgain(p *peer) {
 	}
 	switch {
 	case p.handed: // it decides about some of them, perhaps without the last that it was told
-		n.disappoint(p)
+		rp.disappoint(p)
 	case believed:
 		for _, w := range p.waits {
 			p.stuck = append(p.stuck, w.verdict)
 		}
 		p.waits = nil
 	default:
-		n.tellWaiting(p, true)
+		rp.tellWaiting(p, true)
 	}
 	if believed {
-		n.goAlone(p)
-		n.watch(p)
+		rp.goAlone(p)
+		rp.watch(p)
 	}
-	n.then(func() { n.introduce(p) })
+	rp.then(func() { rp.introduce(p) })
 }
 
 // press begins anew if a replica has not acknowledged anything for a while, although it is
 // being told about its slots: it had no room, perhaps.
-func (n *Node) press(p *peer) {
+func (rp *replicator) press(p *peer) {
 	if p.pressed {
 		return
 	}
 	p.pressed = true
 	acked := p.acked
-	n.late.add(n.now+pressing, func() {
+	rp.late.add(rp.now+pressing, func() {
 		if p.pressed = false; len(p.strange)+len(p.whole) == 0 || p.gone {
 			return
 		}
-		if n.press(p); p.acked == acked {
-			n.introduceAgain(p)
+		if rp.press(p); p.acked == acked {
+			rp.introduceAgain(p)
 		}
 	})
 }
 
 // introduceLinks tells a replica who holds and latches the keys of a slot.
-func (n *Node) introduceLinks(s *slot, at yr.Slot) {
+func (rp *replicator) introduceLinks(s *slot, at yr.Slot) {
 	for _, key := range inOrder(s.holders) {
 		for _, holder := range inOrder(s.holders[key]) {
-			n.tellHolder(at, copyHold, []byte(key), holder)
+			rp.tellHolder(at, copyHold, []byte(key), holder)
 		}
 	}
 	for _, key := range inOrder(s.latches) {
 		for _, g := range s.latches[key].granted {
-			n.tellGrant(at, copyLatch, []byte(key), &g)
+			rp.tellGrant(at, copyLatch, []byte(key), &g)
 		}
 	}
-	n.tellEffects(s, at)
+	rp.tellEffects(s, at)
 }
 
 // learn takes a COPY frame: this node is to know what the sender knows.
 //
 // What it acknowledges it has without a gap: after a frame that is missing, or could not
 // be kept, nothing counts until the sender begins afresh.
-func (n *Node) learn(from *peer, number uint64, items []byte) {
+func (rp *replicator) learn(from *peer, number uint64, items []byte) {
 	if from.deaf = from.deaf || number != from.heard+1; from.deaf {
 		return // its homes go on alone when they have heard nothing for a while
 	}
@@ -456,13 +454,13 @@ func (n *Node) learn(from *peer, number uint64, items []byte) {
 		if i.Code >= copyBegin {
 			at = yr.Slot(i.Index) % yr.Slots //nolint:gosec // below yr.Slots
 		}
-		s := &n.slots[at]
+		s := &rp.slots[at]
 		switch decides := from == s.home || s.role == roleHome && !s.open && from == s.replica; {
 		case !decides:
 			refused = true
 		case s.role == roleNone:
 		default:
-			failed = n.learnItem(s, at, &i) != nil || failed
+			failed = rp.learnItem(s, at, &i) != nil || failed
 		}
 	}
 	if from.deaf = failed; failed {
@@ -472,29 +470,29 @@ func (n *Node) learn(from *peer, number uint64, items []byte) {
 	if refused {
 		flags = 1
 	}
-	n.cluster.Send(from.node, func(dst []byte) []byte {
-		return wire.AppendHomeNote(dst, wire.KeyCopied, flags, number, n.seats.version(), nil)
+	rp.cluster.Send(from.node, func(dst []byte) []byte {
+		return wire.AppendHomeNote(dst, wire.KeyCopied, flags, number, rp.seats.version(), nil)
 	})
 }
 
-func (n *Node) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
+func (rp *replicator) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
 	if i.Asked && i.Code != copyDone {
-		n.seats.once.note(i.Tag, effect{i.Order, i.Index, at})
+		rp.once.note(i.Tag, effect{i.Order, i.Index, at})
 	}
 	switch i.Code {
 	case copyPut:
 		delete(s.unconfirmed, string(i.Key))
-		r := &n.home.record
+		r := &rp.records.scratch
 		own := r.Extra
 		*r = recordOf(i)
-		err := n.put(at, i.Key, r)
+		err := rp.records.put(at, i.Key, r)
 		*r = Record{Extra: own} // nothing of the frame may be written to later
-		n.version = max(n.version, i.Number)
+		rp.records.version = max(rp.records.version, i.Number)
 		return err
 	case copyDelete:
-		n.table.Delete(at, i.Key)
+		rp.records.table.Delete(at, i.Key)
 	case copyHold:
-		n.hold(at, i.Key, string(i.Value))
+		rp.hold(at, i.Key, string(i.Value))
 	case copyUnhold:
 		all := s.holders[string(i.Key)]
 		if delete(all, string(i.Value)); len(all) == 0 {
@@ -513,12 +511,12 @@ func (n *Node) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
 			delete(s.latches, string(i.Key))
 		}
 	case copyBegin:
-		n.clear(at)
+		rp.records.clear(at)
 	case copyEnd:
-		n.dropUnconfirmed(at)
-		return n.mark(at, i.Number)
+		rp.records.dropUnconfirmed(at)
+		return rp.records.mark(at, i.Number)
 	case copyDone:
-		n.seats.once.note(i.Tag, effect{i.Order, uint32(i.Number), at}) //nolint:gosec // it was one
+		rp.once.note(i.Tag, effect{i.Order, uint32(i.Number), at}) //nolint:gosec // it was one
 	}
 	return nil
 }

@@ -37,18 +37,18 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 	}
 	if !n.canSet(s) {
 		asked := len(s.Writes)
-		q := n.ask(askSet, s.Session, asked, s.Deadline, func(q *question) {
+		q := n.asking.ask(askSet, s.Session, asked, s.Deadline, func(q *question) {
 			done(q.outcomes, nothing("set", asked, q.outcomes, q.name))
 		})
 		q.Mode, q.Consistency, q.Existence = t.mode, t.consistency, uint8(s.Existence)
 		q.Flags, q.TTL = t.flags, t.ttl
-		n.askWrites(q, s)
+		n.asking.askWrites(q, s)
 		n.settle()
 		return
 	}
 	failed := n.asking.outcomes[:0]
 	n.asking.outcomes = nil // a callback may come back here
-	t.first = n.nextVersion()
+	t.first = n.records.nextVersion()
 	for i := range s.Writes {
 		w := &s.Writes[i]
 		code := yr.ParamInvalid
@@ -64,12 +64,12 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 		}
 	}
 	err := nothing("set", len(s.Writes), failed, s.Writes[0].Key)
-	if n.promise.none() {
+	if n.replicas.promise.none() {
 		done(failed, err)
 		n.asking.outcomes = failed
 	} else {
 		asked := len(s.Writes)
-		n.whenKnown(func(ok bool) {
+		n.replicas.whenKnown(func(ok bool) {
 			if !ok {
 				failed, err = unknown(asked, failed), yr.E("set", yr.Communication, "this node was replaced as the home of the keys; they may be set or not")
 			}
@@ -99,14 +99,14 @@ func (n *Node) canSet(s *Set) bool {
 }
 
 // askWrites puts the writes into a question.
-func (n *Node) askWrites(q *question, s *Set) {
+func (as *asking) askWrites(q *question, s *Set) {
 	for i := range s.Writes {
 		w := &s.Writes[i]
 		item := wire.KeyItem{Index: uint32(i), Value: w.Value, Object: w.Object, Size: w.Size}
 		valid := yr.CheckKey(w.Key) == nil
 		for _, k := range w.Nested {
 			if valid = valid && yr.CheckKey(k) == nil; valid {
-				key, _ := n.key(s.Tenant, k)
+				key, _ := as.key(s.Tenant, k)
 				item.Nested = wire.AppendKey(item.Nested, key)
 			}
 		}
@@ -114,21 +114,21 @@ func (n *Node) askWrites(q *question, s *Set) {
 		switch {
 		case !valid:
 			code = yr.ParamInvalid
-		case s.Mode != yr.WriteThrough && n.asking.saving >= maxSaving && n.durable(uint8(s.Mode)):
+		case s.Mode != yr.WriteThrough && as.saving >= maxSaving && as.durable(uint8(s.Mode)):
 			code = yr.WriteBackFull
 		}
 		if code != yr.OK {
-			n.drop(w.Object)
+			as.drop(w.Object)
 			q.fail(i, code)
 			continue
 		}
 		if item.Object.IsZero() && item.Value == nil {
 			item.Value = []byte{}
 		}
-		item.Key, _ = n.key(s.Tenant, w.Key)
+		item.Key, _ = as.key(s.Tenant, w.Key)
 		q.add(&item)
 	}
-	n.pose(q)
+	as.pose(q)
 }
 
 // Get reads keys. done is called once, in this call or in a later one, with an
@@ -150,13 +150,13 @@ func (n *Node) Get(g *Get, done func([]Found)) {
 		key, slot := n.key(g.Tenant, k)
 		if !n.readHere(slot, key, f) || waits && f.Code == yr.ObjectNotFound {
 			n.asking.found = found
-			n.promise.forget()
-			n.askReads(g, waits, done)
+			n.replicas.promise.forget()
+			n.asking.askReads(g, waits, done)
 			n.settle()
 			return
 		}
 	}
-	if n.promise.none() {
+	if n.replicas.promise.none() {
 		done(found)
 		n.asking.found = found
 		n.settle()
@@ -165,7 +165,7 @@ func (n *Node) Get(g *Get, done func([]Found)) {
 	for i := range found {
 		found[i].Value = slices.Clone(found[i].Value)
 	}
-	n.whenKnown(func(ok bool) {
+	n.replicas.whenKnown(func(ok bool) {
 		for i := range found {
 			if !ok {
 				found[i] = Found{Code: yr.Communication}
@@ -185,26 +185,26 @@ func (n *Node) readHere(slot yr.Slot, key []byte, f *Found) (ok bool) {
 		n.read(slot, key, f)
 		return true
 	}
-	*f, ok = n.leased(slot, key)
+	*f, ok = n.hot.leased(slot, key)
 	return ok
 }
 
-func (n *Node) askReads(g *Get, waits bool, done func([]Found)) {
+func (as *asking) askReads(g *Get, waits bool, done func([]Found)) {
 	limit := g.Deadline
 	if !waits {
 		limit = time.Time{}
 	}
-	q := n.ask(askGet, g.Session, len(g.Keys), limit, func(q *question) { done(q.found) })
+	q := as.ask(askGet, g.Session, len(g.Keys), limit, func(q *question) { done(q.found) })
 	q.waits = waits
 	for i, k := range g.Keys {
 		if yr.CheckKey(k) != nil {
 			q.fail(i, yr.ParamInvalid)
 			continue
 		}
-		key, _ := n.key(g.Tenant, k)
-		q.add(&wire.KeyItem{Index: uint32(i), Key: key, Number: n.wanted(key)})
+		key, _ := as.key(g.Tenant, k)
+		q.add(&wire.KeyItem{Index: uint32(i), Key: key, Number: as.hot.wanted(key)})
 	}
-	n.pose(q)
+	as.pose(q)
 }
 
 // Names answers a question about keys. done is called once, in this call or in a
@@ -224,7 +224,7 @@ func (n *Node) Names(r *Names, done func(outcomes []Outcome, err error)) {
 		return
 	}
 	asked := len(r.Keys)
-	q := n.ask(uint8(r.What), r.Session, asked, r.Deadline, func(q *question) {
+	q := n.asking.ask(uint8(r.What), r.Session, asked, r.Deadline, func(q *question) {
 		done(q.outcomes, nothing(r.What.String(), asked, q.outcomes, q.name))
 	})
 	q.TTL = r.TTL.Milliseconds()
@@ -239,11 +239,11 @@ func (n *Node) Names(r *Names, done func(outcomes []Outcome, err error)) {
 			item.Number = r.Versions[i]
 		}
 		if r.What == Refer || r.What == Unrefer {
-			n.noteHeld(r.Session, item.Key, func(h *held) { h.refers = r.What == Refer })
+			n.asking.noteHeld(r.Session, item.Key, func(h *held) { h.refers = r.What == Refer })
 		}
 		q.add(&item)
 	}
-	n.pose(q)
+	n.asking.pose(q)
 	n.settle()
 }
 

@@ -35,8 +35,8 @@ func (n *Node) bytesLost(at yr.Slot, key []byte, r *Record) yr.Code {
 	return yr.OK
 }
 
-func (n *Node) through(mode uint8) bool {
-	return yr.WriteMode(mode) == yr.WriteThrough && n.secondLevel != nil
+func (e *env) through(mode uint8) bool {
+	return yr.WriteMode(mode) == yr.WriteThrough && e.secondLevel != nil
 }
 
 // withdraw takes a value away from readers. The present answer waits until the key has another, or none.
@@ -47,7 +47,7 @@ func (n *Node) withdraw(at yr.Slot, key []byte, old *Record) yr.Code {
 		if err := n.rebind(at, key, &r); err != nil {
 			return yr.CodeOf(err)
 		}
-		n.release(object, key)
+		n.records.release(object, key)
 		n.readAgain(key) // a reading that is under way is of an earlier failure
 	}
 	back := n.home.rollbacks[string(key)]
@@ -56,7 +56,7 @@ func (n *Node) withdraw(at yr.Slot, key []byte, old *Record) yr.Code {
 		n.home.rollbacks[string(key)] = back
 		n.readBack(at, bytes.Clone(key), back)
 	}
-	n.promise.recalls = append(n.promise.recalls, &back.recall)
+	n.replicas.promise.recalls = append(n.replicas.promise.recalls, &back.recall)
 	return yr.OK
 }
 
@@ -77,7 +77,7 @@ func (n *Node) readBack(at yr.Slot, key []byte, back *rollback) {
 	}, func(err error) {
 		n.turn()
 		defer n.settle()
-		r, ok := n.table.Get(at, key)
+		r, ok := n.records.table.Get(at, key)
 		switch {
 		case !ok || r.Object != Withdrawn || !n.slots[at].open:
 		case err != nil || !n.authority() || n.home.deletions[string(key)] != nil:
@@ -90,8 +90,8 @@ func (n *Node) readBack(at yr.Slot, key []byte, back *rollback) {
 			n.reinstate(at, key, &r, stored)
 		}
 		delete(n.home.rollbacks, string(key))
-		n.promise.forget() // a replica that misses this has the withdrawn record
-		n.settled(&back.recall)
+		n.replicas.promise.forget() // a replica that misses this has the withdrawn record
+		n.leases.settled(&back.recall)
 	})
 }
 

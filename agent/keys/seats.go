@@ -129,14 +129,10 @@ type seats struct {
 	peers   map[yr.Node]*peer
 	known   []*peer // the same in a fixed order
 	tags    map[yr.Tag]*peer
-	telling []*peer   // have copies to be flushed
-	synced  []yr.Slot // their replicas have everything, and the leader is to know
-	once    once
 }
 
 func (t *seats) init(self *peer) {
 	t.peers, t.known, t.tags = map[yr.Node]*peer{self.node: self}, []*peer{self}, map[yr.Tag]*peer{}
-	t.once = once{}
 }
 
 func (t *seats) version() uint64 {
@@ -149,7 +145,7 @@ func (t *seats) version() uint64 {
 // authority reports whether this node may decide at all.
 //
 // hot: every key of every request.
-func (n *Node) authority() bool { return n.cluster == nil || n.clock.Before(n.seats.until) }
+func (e *env) authority() bool { return e.cluster == nil || e.clock.Before(e.seats.until) }
 
 // awaitAuthority looks again soon: nobody tells when there is authority.
 func (n *Node) awaitAuthority() {
@@ -210,10 +206,10 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 	for _, p := range t.known {
 		if p.gone && p.life != 0 && !p.dead && !slices.Contains(members, p) {
 			p.dead = true // the news of its death may take longer
-			n.askAgain(p)
+			n.asking.askAgain(p)
 		}
 	}
-	n.tellKept()
+	n.records.tellKept()
 	if !member {
 		n.leaveAll(members)
 	} else {
@@ -262,14 +258,14 @@ func (n *Node) takeSeats(members []*peer) {
 		default:
 			n.stop(at)
 			if s.role = roleNone; s.born != 0 {
-				n.clear(at)
+				n.records.clear(at)
 			}
 		}
 		s.since = m.Since[i]
 	}
 	n.then(n.openGathered)
 	n.late.add(n.now+gatherTime, n.openGathered)
-	n.flushCopies() // they come before the news that this node has stopped
+	n.replicas.flushCopies() // they come before the news that this node has stopped
 	for _, p := range n.seats.known {
 		if items := stopped[p]; items != nil {
 			n.cluster.Send(p.node, func(dst []byte) []byte {
@@ -297,7 +293,7 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica *peer) {
 	}
 	if s.born != m.Born[at] {
 		n.stop(at)
-		n.clear(at)
+		n.records.clear(at)
 		s.gather, s.gatherUntil = m.Born[at], n.now+gatherTime
 		if n.secondLevel != nil {
 			n.load(at)
@@ -349,7 +345,7 @@ func (n *Node) stoppedBy(from *peer, version uint64, items []byte) {
 // join makes the former home of a slot its replica: it has everything.
 func (n *Node) join(s *slot, at yr.Slot, former *peer) {
 	s.replica, s.copying, s.changed = former, copyWaiting, 0
-	n.seats.synced = append(n.seats.synced, at)
+	n.replicas.synced = append(n.replicas.synced, at)
 }
 
 // accompany gives a slot that is at home here another replica, which has nothing yet.
@@ -360,7 +356,7 @@ func (n *Node) accompany(s *slot, at yr.Slot, replica *peer) {
 	s.replica, s.copying, s.changed = replica, copyNone, 0
 	if replica != nil {
 		replica.strange = append(replica.strange, at)
-		n.then(func() { n.introduce(replica) })
+		n.then(func() { n.replicas.introduce(replica) })
 	}
 }
 
@@ -368,8 +364,8 @@ func (n *Node) accompany(s *slot, at yr.Slot, replica *peer) {
 func (n *Node) open(at yr.Slot) {
 	s := &n.slots[at]
 	s.open, s.gather = true, 0
-	n.each(at, func(key []byte, r *Record) {
-		n.version = max(n.version, r.Version)
+	n.records.each(at, func(key []byte, r *Record) {
+		n.records.version = max(n.records.version, r.Version)
 		if r.Expires != 0 {
 			n.home.timers.arm(at, key, r.Expires)
 		}
@@ -380,15 +376,15 @@ func (n *Node) open(at yr.Slot) {
 			own, name := ownRecord(r), bytes.Clone(key)
 			n.then(func() {
 				n.asking.saving++
-				n.saveBack(name, &own, saveTries)
+				n.asking.saveBack(name, &own, saveTries)
 			})
 		}
 	})
-	s.first = n.nextVersion()
+	s.first = n.records.nextVersion()
 	if n.cluster != nil {
 		n.releaseOf(at, func(tag yr.Tag) bool { return tag != n.self.tag && n.seats.tags[tag] == nil })
 	}
-	n.promise.forget()
+	n.replicas.promise.forget()
 	n.home.wake = true
 }
 
@@ -431,14 +427,6 @@ func inOrder[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)
 // that anybody can use.
 var markKey = []byte{0}
 
-// mark says that the records of a slot are whole, so that this is known after a crash.
-func (n *Node) mark(at yr.Slot, born uint64) error {
-	if n.slots[at].born = born; n.cluster == nil && n.secondLevel == nil {
-		return nil
-	}
-	return n.put(at, markKey, &Record{Version: born})
-}
-
 // reborn is for a node that was given up and has another life: others may decide by now
 // about what was at home here.
 func (n *Node) reborn() {
@@ -448,7 +436,7 @@ func (n *Node) reborn() {
 	}
 	for _, p := range n.seats.known {
 		if p != n.self {
-			n.disappoint(p)
+			n.replicas.disappoint(p)
 		}
 	}
 }
@@ -471,9 +459,9 @@ func (n *Node) relieveSeconds() {
 			continue
 		}
 		if p.handed {
-			n.disappoint(p)
+			n.replicas.disappoint(p)
 		}
-		n.relieve(p)
+		n.replicas.relieve(p)
 	}
 }
 
@@ -493,14 +481,14 @@ func (n *Node) NodeLost(node yr.Node, dead bool) {
 func (n *Node) lose(p *peer) {
 	p.epoch++
 	p.early, p.deaf = nil, true
-	for key, l := range n.asking.hot.leased {
+	for key, l := range n.hot.bindings {
 		if l.from == p {
-			delete(n.asking.hot.leased, key)
+			delete(n.hot.bindings, key)
 		}
 	}
-	n.askAgain(p)
+	n.asking.askAgain(p)
 	p.copies = nil
-	n.introduceAgain(p)
+	n.replicas.introduceAgain(p)
 }
 
 // Frame takes a frame of another node.
@@ -561,20 +549,20 @@ func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte
 		n.admit(&asked{HomeAsk: ask, from: p, number: h.Corr, items: append([]byte(nil), items...), at: n.now, epoch: p.epoch})
 	case wire.KeyHomeAnswer:
 		count, items, _ := wire.DecodeHomeAnswer(body)
-		n.answered(p, h.Corr, count, items)
+		n.asking.answered(p, h.Corr, count, items)
 	case wire.KeyCopy:
 		if h.Flags&1 != 0 {
 			p.deaf, p.heard = false, h.Corr-1
 		}
-		n.learn(p, h.Corr, items)
+		n.replicas.learn(p, h.Corr, items)
 	case wire.KeyCopied:
-		n.copied(p, h.Corr, h.Flags&1 != 0)
+		n.replicas.copied(p, h.Corr, h.Flags&1 != 0)
 	case wire.KeyStopped:
 		n.stoppedBy(p, version, items)
 	case wire.KeyStale:
-		n.forgetLent(p, h.Corr, items)
+		n.hot.forgetLent(p, h.Corr, items)
 	case wire.KeyForgotten:
-		n.recalledBy(h.Corr)
+		n.leases.recalledBy(h.Corr)
 	case wire.KeyDrop:
 		n.letGo(items)
 	case wire.KeyKept:

@@ -51,10 +51,10 @@ var storedOnly = yr.ID([]byte("~~second~level~~~~~~"))
 const saved = 1 << 2
 
 // durable reports whether values of that mode are written to the second level.
-func (n *Node) durable(mode uint8) bool {
+func (e *env) durable(mode uint8) bool {
 	switch yr.WriteMode(mode) {
 	case yr.WriteThrough, yr.WriteBack, yr.WriteBackEvict:
-		return n.secondLevel != nil
+		return e.secondLevel != nil
 	case yr.MemoryOnly, yr.MemoryEvict:
 	}
 	return false
@@ -62,35 +62,35 @@ func (n *Node) durable(mode uint8) bool {
 
 // save has a value of this node saved that its home has bound just now. i is in memory
 // that nobody changes.
-func (n *Node) save(q *question, i wire.KeyItem, version uint64) {
+func (as *asking) save(q *question, i wire.KeyItem, version uint64) {
 	r := &Record{
 		Version: version, Mode: q.Mode, Consistency: q.Consistency, Flags: q.Flags & (sealed | onDisk),
 		Value: i.Value, Object: i.Object, Size: i.Size, Extra: i.Nested,
 	}
 	if q.TTL > 0 {
-		r.Expires = n.now + q.TTL
+		r.Expires = as.now + q.TTL
 	}
 	if r.Object.IsZero() {
 		r.Size = uint64(len(r.Value))
 	}
 	if yr.WriteMode(q.Mode) == yr.WriteThrough {
-		n.saveThrough(q, i, r)
+		as.saveThrough(q, i, r)
 		return
 	}
 	if r.Size > slowToSave { // if all memory is lost meanwhile, the value that it replaces must not come back
-		end := n.postpone(q, i.Index)
-		n.secondLevel.Delete(i.Key, version-1, func() {
-			n.turn()
+		end := as.postpone(q, i.Index)
+		as.secondLevel.Delete(i.Key, version-1, func() {
+			as.turn()
 			end(yr.OK)
-			n.settle()
+			as.settle()
 		})
 	}
-	n.asking.saving++
-	n.saveBack(i.Key, r, saveTries)
+	as.saving++
+	as.saveBack(i.Key, r, saveTries)
 }
 
 // postpone keeps the answer about a key back until end is called.
-func (n *Node) postpone(q *question, index uint32) (end func(yr.Code)) {
+func (as *asking) postpone(q *question, index uint32) (end func(yr.Code)) {
 	q.left++
 	if q.unsaved == nil {
 		q.unsaved = make(map[uint32]bool)
@@ -102,7 +102,7 @@ func (n *Node) postpone(q *question, index uint32) (end func(yr.Code)) {
 			q.outcomes = append(q.outcomes, Outcome{Index: int(index), Code: code})
 		}
 		if q.left--; q.left == 0 {
-			n.finish(q)
+			as.finish(q)
 		}
 	}
 }
@@ -113,71 +113,71 @@ func (n *Node) Unsaved() int { return n.asking.saving }
 // SaveAgain has the large value of a key saved, unless that is known to be done: whoever was to
 // do it is gone. key is an internal name, and the bytes lie on this node.
 func (n *Node) SaveAgain(key []byte) {
-	r, ok := n.table.Get(yr.SlotOf("", key), key)
+	r, ok := n.records.table.Get(yr.SlotOf("", key), key)
 	if ok && r.Version != 0 && r.Flags&saved == 0 && n.durable(r.Mode) {
 		own := ownRecord(&r)
 		n.asking.saving++
-		n.saveBack(bytes.Clone(key), &own, saveTries)
+		n.asking.saveBack(bytes.Clone(key), &own, saveTries)
 	}
 }
 
-func (n *Node) saveThrough(q *question, i wire.KeyItem, r *Record) {
-	end := n.postpone(q, i.Index)
-	n.secondLevel.Save(i.Key, r, func(err error) {
-		n.turn()
+func (as *asking) saveThrough(q *question, i wire.KeyItem, r *Record) {
+	end := as.postpone(q, i.Index)
+	as.secondLevel.Save(i.Key, r, func(err error) {
+		as.turn()
 		if err == nil {
-			n.tellSaved(i.Key, r, end)
-			n.settle()
+			as.tellSaved(i.Key, r, end)
+			as.settle()
 			return
 		}
-		undo := n.ask(uint8(Lost), q.Session, 1, n.clock.Add(forever), func(*question) { end(yr.CodeOf(err)) })
+		undo := as.ask(uint8(Lost), q.Session, 1, as.clock.Add(forever), func(*question) { end(yr.CodeOf(err)) })
 		undo.add(&wire.KeyItem{Key: i.Key, Number: r.Version})
-		n.pose(undo)
-		n.settle()
+		as.pose(undo)
+		as.settle()
 	})
 }
 
-func (n *Node) saveBack(key []byte, r *Record, tries int) {
+func (as *asking) saveBack(key []byte, r *Record, tries int) {
 	r.Size = bindingOf(r).Size // the table keeps no size for a small value
-	n.secondLevel.Save(key, r, func(err error) {
-		n.turn()
-		if err != nil && tries == saveTries && !n.through(r.Mode) { // this may last, and the value that it replaces must not come back
-			n.secondLevel.Delete(key, r.Version-1, func() {})
+	as.secondLevel.Save(key, r, func(err error) {
+		as.turn()
+		if err != nil && tries == saveTries && !as.through(r.Mode) { // this may last, and the value that it replaces must not come back
+			as.secondLevel.Delete(key, r.Version-1, func() {})
 		}
 		if err != nil && tries > 1 {
-			n.late.add(n.now+saveAgain, func() { n.saveBack(key, r, tries-1) })
+			as.late.add(as.now+saveAgain, func() { as.saveBack(key, r, tries-1) })
 			return
 		}
-		if n.asking.saving--; err == nil {
-			n.tellSaved(key, r, func(yr.Code) {})
+		if as.saving--; err == nil {
+			as.tellSaved(key, r, func(yr.Code) {})
 		} else {
-			n.secondLevel.GaveUp(key, err)
+			as.secondLevel.GaveUp(key, err)
 		}
-		n.settle()
+		as.settle()
 	})
 }
 
 // tellSaved tells the home of a key that the second level has a version. If that is not
 // the key's any more, it goes. then is told what the writer is to hear.
-func (n *Node) tellSaved(key []byte, r *Record, then func(yr.Code)) {
+func (as *asking) tellSaved(key []byte, r *Record, then func(yr.Code)) {
 	at, version := yr.SlotOf("", key), r.Version
-	if note, ok := n.table.Get(at, key); ok && note.Version == version && n.slots[at].role == roleNone {
+	if note, ok := as.records.table.Get(at, key); ok && note.Version == version && as.slots[at].role == roleNone {
 		note = ownRecord(&note)
 		note.Flags |= saved
-		_ = n.put(at, key, &note) // or the next daemon saves it again
+		_ = as.records.put(at, key, &note) // or the next daemon saves it again
 	}
-	q := n.ask(askSaved, yr.ID{}, 1, n.clock.Add(forever), func(q *question) {
+	q := as.ask(askSaved, yr.ID{}, 1, as.clock.Add(forever), func(q *question) {
 		switch {
 		case len(q.outcomes) == 0:
 			then(yr.OK)
 		case q.outcomes[0].Code == yr.ObjectNotFound:
-			n.secondLevel.Delete(key, version, func() { then(yr.OK) })
+			as.secondLevel.Delete(key, version, func() { then(yr.OK) })
 		default:
 			then(q.outcomes[0].Code)
 		}
 	})
 	q.add(&wire.KeyItem{Key: key, Number: version, Record: true, Expires: r.Expires})
-	n.pose(q)
+	as.pose(q)
 }
 
 // markSaved notes at home that the second level has a version of a key.
@@ -207,10 +207,10 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	}
 	r := ownRecord(&old)
 	r.Flags |= saved
-	if err := n.put(at, key, &r); err != nil {
+	if err := n.records.put(at, key, &r); err != nil {
 		return yr.OK // it is saved all the same: it stays in memory longer than it would have to
 	}
-	n.tell(at, copyPut, key, &r)
+	n.replicas.tell(at, copyPut, key, &r)
 	return yr.OK
 }
 
@@ -231,11 +231,11 @@ func (n *Node) evict(at yr.Slot, key []byte, r *Record) yr.Code {
 	case r.Flags&saved != 0:
 		own := ownRecord(r)
 		own.Object, own.Size, own.Value = storedOnly, bindingOf(r).Size, nil
-		if err := n.put(at, key, &own); err != nil {
+		if err := n.records.put(at, key, &own); err != nil {
 			return yr.CodeOf(err)
 		}
-		n.tell(at, copyPut, key, &own)
-		n.release(r.Object, key)
+		n.replicas.tell(at, copyPut, key, &own)
+		n.records.release(r.Object, key)
 		return yr.OK
 	case mode == yr.MemoryEvict, mode == yr.WriteBackEvict:
 		n.remove(at, key, r)
@@ -249,11 +249,11 @@ func (n *Node) evict(at yr.Slot, key []byte, r *Record) yr.Code {
 // the key has changed or somebody else was faster, is dropped. done is called once.
 func (n *Node) Restore(tenant yr.Tenant, key []byte, version uint64, b *Binding, done func()) {
 	n.turn()
-	q := n.ask(askRestore, yr.ID{}, 1, time.Time{}, func(*question) { done() })
+	q := n.asking.ask(askRestore, yr.ID{}, 1, time.Time{}, func(*question) { done() })
 	i := wire.KeyItem{Number: version, Value: b.Value, Object: b.Object, Size: b.Size}
 	i.Key, _ = n.key(tenant, key)
 	q.add(&i)
-	n.pose(q)
+	n.asking.pose(q)
 	n.settle()
 }
 
@@ -264,11 +264,11 @@ func (n *Node) restore(at yr.Slot, i *wire.KeyItem) yr.Code {
 	}
 	r := ownRecord(&old) // a later version is of a write that was cut off after it had replaced this one there
 	r.Version, r.Value, r.Object, r.Size = i.Number, i.Value, i.Object, i.Size
-	n.version = max(n.version, r.Version)
-	if err := n.put(at, i.Key, &r); err != nil {
+	n.records.version = max(n.records.version, r.Version)
+	if err := n.records.put(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}
-	n.tell(at, copyPut, i.Key, &r)
+	n.replicas.tell(at, copyPut, i.Key, &r)
 	return yr.OK
 }
 
@@ -278,14 +278,6 @@ func (n *Node) hurry(at yr.Slot) {
 		s.hurried = s.gather
 		n.load(at)
 	}
-}
-
-// versionBound is the version that a write was given which is asked for again; 0 if it has been replaced since.
-func (n *Node) versionBound(at yr.Slot, i *wire.KeyItem) uint64 {
-	if r, ok := n.table.Get(at, i.Key); ok && r.Object == i.Object && bytes.Equal(r.Value, i.Value) {
-		return r.Version
-	}
-	return 0
 }
 
 // load learns what the second level has of a slot that begins from nothing.
@@ -298,11 +290,11 @@ func (n *Node) load(at yr.Slot) {
 		if !current() {
 			return
 		}
-		if old, ok := n.table.Get(at, key); ok && old.Version >= r.Version {
+		if old, ok := n.records.table.Get(at, key); ok && old.Version >= r.Version {
 			return
 		}
 		r.Object, r.Flags = storedOnly, r.Flags|saved
-		_ = n.put(at, key, r) // what there is no room for is found again when there is
+		_ = n.records.put(at, key, r) // what there is no room for is found again when there is
 	}, func(err error) {
 		n.turn()
 		switch {

@@ -127,14 +127,3 @@ func (t *Memory) Step(int) bool { return false }
 // cursorShift leaves only the upper 24 bits of a cursor in use, as binding.Table does:
 // together with a slot they fit into a cursor over all slots.
 const cursorShift = 40
-
-// each visits all records of a slot. f must not change the table.
-func (n *Node) each(slot yr.Slot, f func(key []byte, r *Record)) {
-	for cursor, more := uint64(0), true; more; {
-		cursor, more = n.table.Range(slot, cursor, 1024, func(key []byte, r Record) {
-			if key[0] != 0 {
-				f(key, &r)
-			}
-		})
-	}
-}
