@@ -33,7 +33,7 @@ func (a *app) actors() *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 	}
 	c.AddCommand(
-		a.actorsRun(), a.actorsList(), a.actorsCall(), a.actorsHistory(), a.actorsRestore(), a.actorsSchema(), a.actorsDeadLetters(),
+		actorsRun(), a.actorsList(), a.actorsCall(), a.actorsHistory(), a.actorsRestore(), a.actorsSchema(), a.actorsDeadLetters(),
 		a.takeDead("retry", "Have dead letters delivered again", "stored again", (*client.Client).RetryDeadLetters),
 		a.takeDead("discard", "Remove dead letters", "discarded", (*client.Client).DiscardDeadLetters),
 		a.aboutActors("types", "List registered types and their hosts", 0, 0, func(ctx context.Context, at *client.Client, _ []string) error {
@@ -80,7 +80,7 @@ func (a *app) aboutActor(use, short string, least, most int, do func(context.Con
 	})
 }
 
-func (a *app) actorsRun() *cobra.Command {
+func actorsRun() *cobra.Command {
 	var host cli.ActorHost
 	var where cli.Where
 	c := &cobra.Command{
@@ -96,7 +96,7 @@ func (a *app) actorsRun() *cobra.Command {
 	c.Flags().SetInterspersed(false)
 	c.Flags().IntVar(&host.Port, "port", 0, "the `port` on which the program listens (default: a free one)")
 	c.Flags().IntVar(&host.ProxyPort, "proxy-port", 0, "the `port` at which it looks for its proxy (default: a free one)")
-	return a.whereFlags(c, &where)
+	return whereFlags(c, &where)
 }
 
 func (a *app) actorsList() *cobra.Command {

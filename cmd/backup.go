@@ -10,7 +10,7 @@ import (
 func (a *app) backup() *cobra.Command {
 	var t target
 	var local bool
-	c := a.targetFlags(&cobra.Command{
+	c := targetFlags(&cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write the durable state of the cluster to a file",
 		Long: `Write the durable state of the cluster to a file: names, records, configuration;

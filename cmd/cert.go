@@ -36,31 +36,31 @@ a restart.`,
 	c.AddCommand(
 		&cobra.Command{Use: "init", Short: "Make the authority", Args: noArgs,
 			RunE: func(*cobra.Command, []string) error { return dir.Init(a.out) }},
-		a.certIssue(&dir), a.certRenew(&dir),
+		certIssue(a.out, &dir), certRenew(a.out, &dir),
 		a.formatFlag(&cobra.Command{Use: "show [FILE]...", Short: "Show certificates: of whom, by whom, until when",
 			RunE: func(_ *cobra.Command, args []string) error { return dir.Show(args, a.out) }}),
-		a.certRotate(&dir),
+		certRotate(a.out, &dir),
 	)
 	return c
 }
 
-func (a *app) certIssue(dir *cli.Certificates) *cobra.Command {
+func certIssue(out *cli.Output, dir *cli.Certificates) *cobra.Command {
 	var hosts []string
 	var life time.Duration
 	c := &cobra.Command{
 		Use: "issue --host ADDRESS NODE", Short: "Make a node a certificate", Args: oneArg("a name for the node"),
-		RunE: func(_ *cobra.Command, args []string) error { return dir.Issue(args[0], hosts, life, a.out) },
+		RunE: func(_ *cobra.Command, args []string) error { return dir.Issue(args[0], hosts, life, out) },
 	}
 	c.Flags().StringSliceVar(&hosts, "host", nil, "an `address` or name at which the node is reached; may be repeated")
 	lifeFlag(c, &life)
 	return c
 }
 
-func (a *app) certRenew(dir *cli.Certificates) *cobra.Command {
+func certRenew(out *cli.Output, dir *cli.Certificates) *cobra.Command {
 	var life time.Duration
 	c := &cobra.Command{
 		Use: "renew [NODE]...", Short: "Make nodes new certificates like those they have (default: all nodes)",
-		RunE: func(_ *cobra.Command, args []string) error { return dir.Renew(args, life, a.out) },
+		RunE: func(_ *cobra.Command, args []string) error { return dir.Renew(args, life, out) },
 	}
 	lifeFlag(c, &life)
 	return c
@@ -70,7 +70,7 @@ func lifeFlag(c *cobra.Command, life *time.Duration) {
 	durationVar(c.Flags(), life, "life", certs.DefaultLife, "how long it is good")
 }
 
-func (a *app) certRotate(dir *cli.Certificates) *cobra.Command {
+func certRotate(out *cli.Output, dir *cli.Certificates) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rotate", Short: "Replace the authority, in three steps",
 		Long: `Replace the authority without a moment in which two nodes do not believe each
@@ -92,7 +92,7 @@ other. After each step copy the nodes' directories to the nodes.`,
 		{"finish", "Let the nodes believe the new authority only", func(o *cli.Output) error { return dir.RotateFinish(o) }},
 	} {
 		c.AddCommand(&cobra.Command{Use: step.name, Short: step.short, Args: noArgs,
-			RunE: func(*cobra.Command, []string) error { return step.run(a.out) }})
+			RunE: func(*cobra.Command, []string) error { return step.run(out) }})
 	}
 	return c
 }

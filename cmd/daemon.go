@@ -6,8 +6,8 @@ import (
 	"yr/daemon"
 )
 
-// daemon is the child of supervise: the node itself.
-func (a *app) daemon() *cobra.Command {
+// daemonCommand is the child of supervise: the node itself.
+func daemonCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "daemon PLAN",
 		Hidden: true,

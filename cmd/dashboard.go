@@ -24,5 +24,5 @@ The browser gets the rights of the token that this command uses, which on a node
 		},
 	}
 	c.Flags().BoolVar(&open, "open", false, "open the link with xdg-open; other users of the machine may see it in the process list")
-	return a.formatFlag(a.targetFlags(c, &t))
+	return a.formatFlag(targetFlags(c, &t))
 }

@@ -83,5 +83,5 @@ left out has its default again. Published versions do not change.`,
 	flags.BoolVar(&opt.Idempotent, "idempotent", false, "a request may run again when its instance died")
 	flags.BoolVar(&opt.Sessions, "sessions", false, "sessions have histories, and their requests take turns")
 	flags.BoolVar(&opt.Contexts, "session-contexts", false, "no instance serves two session contexts")
-	return a.formatFlag(a.targetFlags(c, &t))
+	return a.formatFlag(targetFlags(c, &t))
 }

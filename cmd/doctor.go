@@ -27,5 +27,5 @@ The exit status is 1 if there is a problem; warnings leave it at 0.`,
 			return err
 		},
 	}
-	return a.formatFlag(a.whereFlags(c, &o.Where))
+	return a.formatFlag(whereFlags(c, &o.Where))
 }

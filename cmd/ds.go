@@ -66,8 +66,8 @@ func (a *app) dscli(name string) *cobra.Command {
 		return usagef("%v; `%s --help` lists the options", err, c.CommandPath())
 	})
 	root.CompletionOptions.HiddenDefaultCmd = true
-	root.AddCommand(a.dsStart(log), a.dsStop(log), a.dsUp(log), a.dsDown(log), a.dsRunScript(log), a.dsCollectLog(log), a.dsQuery())
-	root.AddCommand(a.dsGenerate(log)...)
+	root.AddCommand(dsStart(log), dsStop(log), dsUp(log), dsDown(log), dsRunScript(log), dsCollectLog(log), dsQuery())
+	root.AddCommand(dsGenerate(log)...)
 	root.AddCommand(a.dsbenchKV("bench"))
 	root.AddCommand(a.keyCommands()...)
 	for _, c := range root.Commands() {
@@ -108,7 +108,7 @@ func serviceOf(name string) *ds.Service {
 	return nil
 }
 
-func (a *app) dsStop(log ds.Log) *cobra.Command {
+func dsStop(log ds.Log) *cobra.Command {
 	var file, worker, coordinator string
 	c := &cobra.Command{
 		Use:   "stop (-w HOST:PORT | --coordinator_address HOST:PORT | -f FILE)",

@@ -29,7 +29,7 @@ func clusterFile(c *cobra.Command, run func(ctx context.Context, m *ds.Machines,
 	return c
 }
 
-func (a *app) dsUp(log ds.Log) *cobra.Command {
+func dsUp(log ds.Log) *cobra.Command {
 	var l launchFlags
 	var head string
 	c := clusterFile(&cobra.Command{
@@ -65,7 +65,7 @@ func (l *launchFlags) again() []string {
 	return options
 }
 
-func (a *app) dsDown(log ds.Log) *cobra.Command {
+func dsDown(log ds.Log) *cobra.Command {
 	return clusterFile(&cobra.Command{
 		Use:   "down -f FILE",
 		Short: "Stop the workers of several machines, over ssh",
@@ -73,7 +73,7 @@ func (a *app) dsDown(log ds.Log) *cobra.Command {
 	}, func(ctx context.Context, m *ds.Machines, _ []string) error { return m.Down(ctx, log) })
 }
 
-func (a *app) dsRunScript(log ds.Log) *cobra.Command {
+func dsRunScript(log ds.Log) *cobra.Command {
 	return clusterFile(&cobra.Command{
 		Use:   "runscript -f FILE SCRIPT",
 		Short: "Copy a script to several machines and run it there",
@@ -81,7 +81,7 @@ func (a *app) dsRunScript(log ds.Log) *cobra.Command {
 	}, func(ctx context.Context, m *ds.Machines, args []string) error { return m.RunScript(ctx, args[0], log) })
 }
 
-func (a *app) dsCollectLog(log ds.Log) *cobra.Command {
+func dsCollectLog(log ds.Log) *cobra.Command {
 	var from, to string
 	c := clusterFile(&cobra.Command{
 		Use:   "collect_log -f FILE -d DIR [-o DIR]",
@@ -99,7 +99,7 @@ func (a *app) dsCollectLog(log ds.Log) *cobra.Command {
 }
 
 // dsGenerate are the commands that write files to start from.
-func (a *app) dsGenerate(log ds.Log) []*cobra.Command {
+func dsGenerate(log ds.Log) []*cobra.Command {
 	into := func(use, short string, write func(dir string) error) *cobra.Command {
 		var dir string
 		c := &cobra.Command{Use: use, Short: short, Args: noArgs}

@@ -8,7 +8,7 @@ import (
 	"yr/cli/ds"
 )
 
-func (a *app) dsQuery() *cobra.Command {
+func dsQuery() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "query",
 		Short: "Show the workers of a cluster, or which of them has a key, as JSON",
@@ -23,15 +23,15 @@ func (a *app) dsQuery() *cobra.Command {
 	c.SuggestionsMinimumDistance = 2
 	where := "(--etcd_address HOST:PORT | --coordinator_address HOST:PORT) [--cluster_name NAME]"
 	c.AddCommand(
-		a.query(&cobra.Command{Use: "cluster " + where, Short: "All workers, how they are, and the hash ranges that each has"}, false),
-		a.query(&cobra.Command{Use: "route " + where + " --keys KEY...", Short: "The worker that has each key"}, true),
+		dsQueryCommand(&cobra.Command{Use: "cluster " + where, Short: "All workers, how they are, and the hash ranges that each has"}, false),
+		dsQueryCommand(&cobra.Command{Use: "route " + where + " --keys KEY...", Short: "The worker that has each key"}, true),
 	)
 	return c
 }
 
-// query completes one of the queries. A mistake in its arguments is an answer too:
+// dsQueryCommand completes one of the queries. A mistake in its arguments is an answer too:
 // whoever reads standard output gets one JSON object in any case.
-func (a *app) query(c *cobra.Command, routes bool) *cobra.Command {
+func dsQueryCommand(c *cobra.Command, routes bool) *cobra.Command {
 	q := ds.Query{Routes: routes}
 	f := c.Flags()
 	f.StringVar(&q.Etcd, "etcd_address", "", "the etcd that keeps the membership, `HOST:PORT`; several with commas")

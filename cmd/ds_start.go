@@ -95,7 +95,7 @@ func (l *launchFlags) launch() (ds.Launch, error) {
 	return ds.Launch{Home: l.home, Timeout: time.Duration(l.timeout) * time.Second, Prefix: prefix}, err
 }
 
-func (a *app) dsStart(log ds.Log) *cobra.Command {
+func dsStart(log ds.Log) *cobra.Command {
 	var l launchFlags
 	c := &cobra.Command{
 		Use:   "start [options] (-f FILE | -C FILE | -w ARGS... | -c ARGS... | -a ARGS...)",

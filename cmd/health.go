@@ -24,5 +24,5 @@ func (a *app) health() *cobra.Command {
 			return err
 		},
 	}
-	return a.formatFlag(a.whereFlags(c, &where))
+	return a.formatFlag(whereFlags(c, &where))
 }

@@ -24,7 +24,7 @@ type keyTarget struct {
 }
 
 func (a *app) keyFlags(c *cobra.Command, t *keyTarget) *cobra.Command {
-	a.whereFlags(c, &t.Where)
+	whereFlags(c, &t.Where)
 	c.Flags().StringVar(&t.Address, "address", "", "ask the daemon of this machine that answers at `HOST:PORT`")
 	c.Flags().StringVar(&t.tenant, "tenant", "", "whose keys are meant")
 	accessFlags(c.Flags(), "", "")

@@ -61,5 +61,5 @@ func (a *app) listOne(name string) *cobra.Command {
 		c.Flags().IntVar(&opt.Filter.Limit, "limit", 0, "at most `N` of them (default 1000)")
 		c.Flags().IntVar(&opt.Filter.Offset, "offset", 0, "skip the first `N`")
 	}
-	return a.formatFlag(a.targetFlags(c, &t))
+	return a.formatFlag(targetFlags(c, &t))
 }

@@ -52,7 +52,7 @@ func (a *app) changeMasters(use, short string, args cobra.PositionalArgs,
 	run func(c *cobra.Command, at *client.Client, token string, args []string) error,
 ) *cobra.Command {
 	var t target
-	return a.targetFlags(&cobra.Command{
+	return targetFlags(&cobra.Command{
 		Use: use, Short: short, Args: args, DisableFlagsInUseLine: true,
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.ask(&t, func(at *client.Client) error { return run(c, at, t.ClusterToken(), args) })

@@ -29,7 +29,7 @@ func (a *app) uncordon() *cobra.Command {
 
 func (a *app) cordonOr(name string, cordoned bool, short string) *cobra.Command {
 	var t target
-	return a.targetFlags(&cobra.Command{
+	return targetFlags(&cobra.Command{
 		Use:   name + " NODE",
 		Short: short,
 		Args:  oneArg("the name of a node"),
@@ -61,7 +61,7 @@ Ctrl-C, or the end of the time, ends the waiting; the node stays cordoned.`,
 		},
 	}
 	durationVar(c.Flags(), &timeout, "timeout", api.DefaultDrain, "how long it may take")
-	return a.targetFlags(c, &t)
+	return targetFlags(c, &t)
 }
 
 func (a *app) evict() *cobra.Command {
@@ -80,7 +80,7 @@ that can be recovered come back on other nodes; the others are gone.`,
 		},
 	}
 	durationVar(c.Flags(), &grace, "grace", api.DefaultGrace, "the time before anything is ended")
-	return a.targetFlags(c, &t)
+	return targetFlags(c, &t)
 }
 
 func (a *app) leave() *cobra.Command {
@@ -101,5 +101,5 @@ same without waiting for what runs here.`,
 		},
 	}
 	durationVar(c.Flags(), &timeout, "timeout", api.DefaultDrain, "how long to wait for what runs here; 0s does not wait")
-	return a.whereFlags(c, &where)
+	return whereFlags(c, &where)
 }

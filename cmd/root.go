@@ -69,11 +69,11 @@ func Main(name string, args []string, version string) int {
 	case "dsbench", dsbench.NativeName:
 		root := a.dsbenchProgram(name)
 		root.SetArgs(args)
-		return a.report(root.ExecuteContext(ctx))
+		return report(root.ExecuteContext(ctx))
 	}
 	root := a.root()
 	root.SetArgs(a.normalize(root, args))
-	return a.report(root.ExecuteContext(ctx))
+	return report(root.ExecuteContext(ctx))
 }
 
 // Commands returns the tree of yr's commands, from which the manual pages are made.
@@ -121,7 +121,7 @@ It needs no database or broker. Programs are in Python, C++, Java or Go.`,
 	addGroup(root, "Manage nodes", a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.configCommand())
 	addGroup(root, "Backup and recovery", a.backup(), a.restore(), a.recover(), a.resetNode())
 	addGroup(root, "Security", a.token(), a.cert(), a.audit())
-	root.AddCommand(a.versionCommand(), a.supervise(), a.daemon())
+	root.AddCommand(a.versionCommand(), superviseCommand(), daemonCommand())
 	for _, c := range root.Commands() {
 		c.DisableFlagsInUseLine = true
 	}
@@ -199,7 +199,7 @@ func exitStatus(status int, err error) error {
 	return exitError(status)
 }
 
-func (a *app) report(err error) int {
+func report(err error) int {
 	var status exitError
 	var usage usageError
 	switch {

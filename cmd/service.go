@@ -79,7 +79,7 @@ func (a *app) result() *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&noWait, "no-wait", false, "show how far the call is, as JSON")
-	return a.targetFlags(c, &t)
+	return targetFlags(c, &t)
 }
 
 func (a *app) publish() *cobra.Command {

@@ -17,5 +17,5 @@ func (a *app) status() *cobra.Command {
 			return a.ask(&t, func(at *client.Client) error { return cli.Status(c.Context(), at, a.out) })
 		},
 	}
-	return a.formatFlag(a.targetFlags(c, &t))
+	return a.formatFlag(targetFlags(c, &t))
 }

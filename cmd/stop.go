@@ -31,5 +31,5 @@ Without --force it waits up to 40 s plus values.stop_handover_seconds (30).`,
 	}
 	c.Flags().BoolVar(&force, "force", false, "kill instead of asking")
 	c.Flags().BoolVar(&noHandover, "no-handover", false, "do not give the keys to other nodes; for stopping a whole cluster")
-	return a.whereFlags(c, &where)
+	return whereFlags(c, &where)
 }

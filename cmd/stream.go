@@ -40,5 +40,5 @@ func (a *app) oneStream(use, short string, do func(context.Context, *client.Clie
 		},
 	}
 	c.Flags().StringVar(&tenant, "tenant", "", "whose stream is meant, if several have one of that name")
-	return a.targetFlags(c, &t)
+	return targetFlags(c, &t)
 }

@@ -13,8 +13,8 @@ import (
 	"yr/pkg/supervise"
 )
 
-// supervise is the parent of the daemon.
-func (a *app) supervise() *cobra.Command {
+// superviseCommand is the parent of the daemon.
+func superviseCommand() *cobra.Command {
 	var keep []string
 	var handover time.Duration
 	c := &cobra.Command{

@@ -83,7 +83,7 @@ func (a *app) asking(c *cobra.Command, do func(ctx context.Context, at *client.C
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return a.ask(&t, func(at *client.Client) error { return do(c.Context(), at, args) })
 	}
-	return a.formatFlag(a.targetFlags(c, &t))
+	return a.formatFlag(targetFlags(c, &t))
 }
 
 // lifetime is that of a token in seconds. It may be 0, and be written in days.

@@ -29,5 +29,5 @@ On a terminal the table is drawn again in place; Ctrl-C ends it.`,
 	}
 	durationVar(c.Flags(), &opt.Every, "every", time.Second, "look again after that `time`")
 	c.Flags().BoolVar(&opt.Once, "once", false, "show one table, and end")
-	return a.formatFlag(a.targetFlags(c, &t))
+	return a.formatFlag(targetFlags(c, &t))
 }

@@ -32,7 +32,7 @@ func (t *tokenFlags) read() (string, error) {
 }
 
 // whereFlags adds the options that say which session of this machine a command is about.
-func (a *app) whereFlags(c *cobra.Command, w *cli.Where) *cobra.Command {
+func whereFlags(c *cobra.Command, w *cli.Where) *cobra.Command {
 	c.Flags().StringVar(&w.Prefix, "log-dir-prefix", defaultPrefix, "`directory` of the session, as given to yr start")
 	c.Flags().StringVarP(&w.File, "file", "f", "", "a session.json `file`, instead of the newest session")
 	return c
@@ -45,8 +45,8 @@ type target struct {
 }
 
 // targetFlags adds the options that choose it.
-func (a *app) targetFlags(c *cobra.Command, t *target) *cobra.Command {
-	return t.remoteFlags(a.whereFlags(c, &t.Where))
+func targetFlags(c *cobra.Command, t *target) *cobra.Command {
+	return t.remoteFlags(whereFlags(c, &t.Where))
 }
 
 // longFlags is targetFlags for commands where -f is taken.

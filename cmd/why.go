@@ -17,5 +17,5 @@ func (a *app) why() *cobra.Command {
 			return a.ask(&t, func(at *client.Client) error { return cli.Why(c.Context(), at, args[0], a.out) })
 		},
 	}
-	return a.formatFlag(a.targetFlags(c, &t))
+	return a.formatFlag(targetFlags(c, &t))
 }

@@ -43,7 +43,7 @@ func (a *app) runYrcli(ctx context.Context, args []string) int {
 		})
 	}
 	root.SetArgs(append([]string{}, args...)) // nil would be os.Args
-	return a.report(root.ExecuteContext(ctx))
+	return report(root.ExecuteContext(ctx))
 }
 
 func (y *yrcliApp) command() *cobra.Command {

@@ -41,18 +41,18 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *home.Seat) (*actors.Acto
 }
 
 // listenSpawn opens the ports of Spawn's SDKs. One that is busy is left out: `yr actors run` needs none of them.
-func (d *Daemon) listenSpawn() (ports []spawn.Port) {
-	if d.records == nil || !d.plan.ServesFunctions() {
+func (b *binder) listenSpawn(hasRecords bool) (ports []spawn.Port) {
+	if !hasRecords || !b.plan.ServesFunctions() {
 		return nil
 	}
-	for i, p := range d.plan.Settings.Actors.Ports {
+	for i, p := range b.plan.Settings.Actors.Ports {
 		name := fmt.Sprint("spawn-", i)
-		ln, err := d.child.Listen(name, "tcp", fmt.Sprint("127.0.0.1:", p.Number))
+		ln, err := b.child.Listen(name, "tcp", fmt.Sprint("127.0.0.1:", p.Number))
 		if err != nil {
 			logf("port %d (values.actors.ports) is left out: %v", p.Number, err)
 			continue
 		}
-		d.closeLater(name, ln)
+		b.closeLater(name, ln)
 		ports = append(ports, spawn.Port{Listener: ln, Host: p.Host})
 	}
 	return ports

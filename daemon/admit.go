@@ -16,6 +16,7 @@ import (
 
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
+	"yr/pkg/peer"
 	"yr/pkg/yr"
 )
 
@@ -56,12 +57,15 @@ type emptyVoter struct {
 	Address string  `json:"address"`
 }
 
+// masterCaller sends requests to individual masters, which needs no leader.
+type masterCaller struct{ peers *peer.Peers }
+
 // askMaster sends one request to the master at an address.
-func (d *Daemon) askMaster(ctx context.Context, at, protocol string, timeout time.Duration, request, answer any) error {
+func (c masterCaller) askMaster(ctx context.Context, at, protocol string, timeout time.Duration, request, answer any) error {
 	op := "ask master " + at
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, err := d.peers.Dial(ctx, at, protocol)
+	conn, err := c.peers.Dial(ctx, at, protocol)
 	if err != nil {
 		return err
 	}
@@ -82,16 +86,16 @@ func (d *Daemon) askMaster(ctx context.Context, at, protocol string, timeout tim
 }
 
 // askAnyMaster returns at the first success. Otherwise it prefers an error that waiting cannot cure.
-func (d *Daemon) askAnyMaster(ctx context.Context, addresses []string, protocol string, request, answer any) error {
+func (c masterCaller) askAnyMaster(ctx context.Context, addresses []string, protocol string, request, answer any) error {
 	var errs []error
 	for _, at := range addresses {
-		err := d.askMaster(ctx, at, protocol, admitTimeout, request, answer)
+		err := c.askMaster(ctx, at, protocol, admitTimeout, request, answer)
 		if err == nil {
 			return nil
 		}
 		errs = append(errs, err)
 	}
-	if at := slices.IndexFunc(errs, func(err error) bool { return !mayPass(err) }); at >= 0 {
+	if at := slices.IndexFunc(errs, func(err error) bool { return !isTransient(err) }); at >= 0 {
 		return errs[at]
 	}
 	texts := make([]string, len(errs))
@@ -134,7 +138,7 @@ func serveMasters[Request, Answer any](ctx context.Context, d *Daemon, protocol 
 // otherMasters are the addresses that the command line names, and those that the data directory remembers.
 func (d *Daemon) otherMasters() []string {
 	list := d.masterAddresses()[1:]
-	for _, at := range d.membership().Masters {
+	for _, at := range d.membership.get().Masters {
 		if !slices.Contains(list, at) {
 			list = append(list, at)
 		}
@@ -145,7 +149,7 @@ func (d *Daemon) otherMasters() []string {
 // askAdmission implements cluster.Peers.Join.
 func (d *Daemon) askAdmission(ctx context.Context, name, address string) (string, error) {
 	var answer admitted
-	err := d.askAnyMaster(ctx, d.otherMasters(), admitProtocol, admission{name, address}, &answer)
+	err := d.caller.askAnyMaster(ctx, d.otherMasters(), admitProtocol, admission{name, address}, &answer)
 	return answer.Cluster, err
 }
 
@@ -154,8 +158,8 @@ func (m *masters) admit(ctx context.Context, a admission) (answer admitted, err 
 	return answer, err
 }
 
-func (d *Daemon) askStatus(ctx context.Context, at string) (status masterStatus, err error) {
-	err = d.askMaster(ctx, at, statusProtocol, probeTimeout, struct{}{}, &status)
+func (c masterCaller) askStatus(ctx context.Context, at string) (status masterStatus, err error) {
+	err = c.askMaster(ctx, at, statusProtocol, probeTimeout, struct{}{}, &status)
 	return status, err
 }
 
@@ -163,7 +167,7 @@ func (d *Daemon) status(context.Context, struct{}) (masterStatus, error) {
 	s := &d.plan.Settings
 	founded := cluster.Exists(filepath.Join(s.DataDir, datadir.RegistryDir))
 	_, leads := leadership{d.masters}.Leading()
-	return masterStatus{Node: s.NodeID, Identity: d.identity, Founded: founded, Leads: leads, Backup: d.membership().Backup}, nil
+	return masterStatus{Node: s.NodeID, Identity: d.identity, Founded: founded, Leads: leads, Backup: d.membership.get().Backup}, nil
 }
 
 // survey implements cluster.Peers.Survey. The token derives from the identities of all founders, so that masters with
@@ -175,7 +179,7 @@ func (d *Daemon) survey(ctx context.Context) (token string, founded bool, err er
 		if i == s.MasterIndex {
 			continue
 		}
-		status, err := d.askStatus(ctx, other.Address())
+		status, err := d.caller.askStatus(ctx, other.Address())
 		if err != nil {
 			return "", false, err
 		}

@@ -43,7 +43,7 @@ func (d *Daemon) scheduleBackups() error {
 		}
 		storage, d.closers = bucket, append(d.closers, closer{"bucket of backups", bucket.Close})
 	}
-	d.backups = &backup.Schedule{
+	d.backups.schedule = &backup.Schedule{
 		Storage: storage, Interval: s.Interval, Keep: s.Keep, Now: d.host.WallClock,
 		Leads: func() bool {
 			_, leads := leadership{d.masters}.Leading()
@@ -58,7 +58,7 @@ func (d *Daemon) scheduleBackups() error {
 		defer close(ended)
 		select {
 		case <-d.masters.ready: // the cluster's ID is known
-			d.backups.Run(ctx, d.peers.Cluster())
+			d.backups.schedule.Run(ctx, d.peers.Cluster())
 		case <-ctx.Done():
 		}
 	}()
@@ -74,24 +74,27 @@ func (d *Daemon) scheduleBackups() error {
 	return nil
 }
 
-func (d *Daemon) backupStatus() (status backup.Status, ok bool) {
-	if d.backups == nil {
+// scheduledBackups reports on the schedule of backups, which is nil if this node takes none.
+type scheduledBackups struct{ schedule *backup.Schedule }
+
+func (b *scheduledBackups) status() (status backup.Status, ok bool) {
+	if b.schedule == nil {
 		return status, false
 	}
-	return d.backups.Status()
+	return b.schedule.Status()
 }
 
-func (d *Daemon) backupFindings() []yr.Finding {
-	status, ok := d.backupStatus()
+func (b *scheduledBackups) findings() []yr.Finding {
+	status, ok := b.status()
 	if !ok || status.Failure == nil {
 		return nil
 	}
 	return []yr.Finding{{Check: "backups", Found: "the scheduled backup failed: " + status.Failure.Error(), Advice: "check the settings in [values.backup]; the master tries again every minute"}}
 }
 
-// backupMetrics exist only on the leader, so that a former leader reports no stale age.
-func (d *Daemon) backupMetrics() ([]*dto.MetricFamily, error) {
-	status, ok := d.backupStatus()
+// metrics exist only on the leader, so that a former leader reports no stale age.
+func (b *scheduledBackups) metrics() ([]*dto.MetricFamily, error) {
+	status, ok := b.status()
 	if !ok {
 		return nil, nil
 	}
@@ -100,6 +103,6 @@ func (d *Daemon) backupMetrics() ([]*dto.MetricFamily, error) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value }))
 	}
 	gauge("yr_backup_age_seconds", "Age of the newest scheduled backup; +Inf if there is none.", status.AgeSeconds)
-	gauge("yr_backup_interval_seconds", "Configured time between two scheduled backups.", d.backups.Interval.Seconds())
+	gauge("yr_backup_interval_seconds", "Configured time between two scheduled backups.", b.schedule.Interval.Seconds())
 	return r.Gather()
 }

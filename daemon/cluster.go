@@ -46,8 +46,9 @@ func (d *Daemon) openPeers(ctx context.Context, logs *telemetry.Logs) error {
 		o.AdoptCluster = d.adoptCluster
 	}
 	d.peers = peer.New(o)
+	d.caller = masterCaller{d.peers}
 	if d.elected == nil {
-		d.peers.SetCluster(d.membership().Cluster)
+		d.peers.SetCluster(d.membership.get().Cluster)
 	}
 	return d.open(ctx, "peers", d.peers)
 }
@@ -177,14 +178,14 @@ type member struct{ d *Daemon }
 
 func (m member) Open(ctx context.Context) error {
 	d := m.d
-	d.waitingFor.Store(new(func() string {
+	d.waiting.waitingFor.Store(new(func() string {
 		states, anyAnswers := d.client.MasterStates()
 		if anyAnswers {
 			return "a majority of the masters (" + states + "); " + yr.RecoveryAdvice
 		}
 		return "a master (" + states + ")"
 	}))
-	defer d.waitingFor.Store(nil)
+	defer d.waiting.waitingFor.Store(nil)
 	if !d.plan.Master {
 		joining, cancel := context.WithCancel(ctx)
 		var probing sync.WaitGroup

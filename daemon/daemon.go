@@ -22,9 +22,7 @@ import (
 	deviceobjects "yr/agent/devices"
 	"yr/gateway"
 	"yr/gateway/api"
-	"yr/master/backup"
 	"yr/master/client"
-	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/devices"
 	"yr/pkg/durable"
@@ -58,12 +56,10 @@ type Daemon struct {
 	child Parent // of host
 	born  time.Time
 
-	identity string                             // of the data directory
-	stored   atomic.Pointer[datadir.Membership] // as it is in the data directory
-	storing  sync.Mutex                         // held while it is changed
-
-	notify     func(notice string)
-	waitingFor atomic.Pointer[func() string]
+	identity   string // of the data directory
+	membership membershipFile
+	waiting    startWait
+	binder     binder
 
 	warnings []string
 	timing   []session.Step
@@ -71,6 +67,7 @@ type Daemon struct {
 
 	tracer    *telemetry.Tracer // nil: nothing is traced
 	peers     *peer.Peers
+	caller    masterCaller
 	masters   *masters // nil: this node is none
 	elected   *elected // nil: masters lead
 	client    *client.Client
@@ -79,8 +76,8 @@ type Daemon struct {
 	second    *secondlevel.Configured
 	owner     *ownership.Member // nil: this node has no workloads
 	workers   *pool.Workers
-	jobs      *jobs.Jobs       // nil: this node takes none
-	backups   *backup.Schedule // nil: this node takes none
+	jobs      *jobs.Jobs // nil: this node takes none
+	backups   scheduledBackups
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
 	file      *session.File
@@ -111,7 +108,11 @@ func New(o Options) *Daemon {
 	if o.Notify == nil {
 		o.Notify = func(string) {}
 	}
-	return &Daemon{plan: o.Plan, host: o.Host, notify: o.Notify, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
+	d := &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
+	d.membership = membershipFile{plan: o.Plan}
+	d.waiting = startWait{plan: o.Plan, notify: o.Notify}
+	d.binder = binder{plan: o.Plan, child: d.child, warn: d.warn, onClose: func(c closer) { d.closers = append(d.closers, c) }}
+	return d
 }
 
 // Open opens every part. On error, and on ctx's end, what was opened stays for shut.
@@ -144,11 +145,11 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err := d.loadMembership(ctx); err != nil {
 		return err
 	}
-	defer d.sendNotices()()
+	defer d.waiting.sendNotices()()
 
 	// Sockets first: whoever connects while the rest opens waits in the backlog.
 	d.holdDirectories()
-	sockets, err := d.openSockets()
+	sockets, err := d.binder.openSockets()
 	if err != nil {
 		return err
 	}
@@ -289,7 +290,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		HasPython: func(ctx context.Context, version string) bool {
 			return launcher.Match(ctx, "python", "", version) != "python"+version
 		},
-		Actors: virtual, SpawnPorts: d.listenSpawn(), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
+		Actors: virtual, SpawnPorts: d.binder.listenSpawn(d.records != nil), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),
@@ -307,7 +308,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
 		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer, TrustedProxies: s.TrustedProxies, CodeStore: s.CodeStore,
-		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backupMetrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
+		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backups.metrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
 		Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
@@ -404,40 +405,6 @@ func (l *listeners) split(peers *peer.Peers) {
 func (l listeners) tcp() []net.Listener {
 	all := slices.Concat([]net.Listener{l.bus, l.master, l.data, l.local}, l.frontend.listeners, l.meta.listeners)
 	return slices.DeleteFunc(all, func(one net.Listener) bool { return one == nil })
-}
-
-func (d *Daemon) listen() (l listeners, err error) {
-	p, ports := d.plan, &d.plan.Settings.Ports
-	sessions, err := d.listenUnix("sessions", p.Dir.Socket())
-	if err != nil {
-		return l, err
-	}
-	l.sessions = sessions.(agent.Listener)
-	if l.api, err = d.listenUnix("api", p.Dir.APISocket()); err != nil {
-		return l, err
-	}
-	if l.bus, err = d.listenTCP(port{"bus", "values.function_proxy.grpc_listen_port", &ports.Bus}); err != nil {
-		return l, err
-	}
-	shares := func(p config.Port) bool { return p.Chosen && p.Number == ports.Bus.Number } // a service has one address
-	if p.Master && !shares(ports.Master) {
-		if l.master, err = d.listenTCP(port{"master", "values.function_master.global_scheduler_port", &ports.Master}); err != nil {
-			return l, err
-		}
-	}
-	if !shares(ports.DSWorker) {
-		if l.data, err = d.listenTCP(port{"data", "values.ds_worker.port", &ports.DSWorker}); err != nil {
-			return l, err
-		}
-		l.local = d.listenLocal("data-local", ports.DSWorker.Number)
-	}
-	if l.dashboard, err = d.listenDashboard(); err != nil {
-		return l, err
-	}
-	if err = d.listenServices(&l); err == nil {
-		l.multinode, err = d.listenMultinode()
-	}
-	return l, err
 }
 
 // announce tells the world where this node is: session.json, the master info

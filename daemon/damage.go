@@ -32,7 +32,7 @@ func (d *Daemon) planRepair(cause error) error {
 	inside, _ := filepath.Rel(dir, damage.Path)
 	part, _, _ := strings.Cut(inside, "/")
 	aside, _ := filepath.Glob(filepath.Join(dir, datadir.AsidePrefix+"*"))
-	alone := len(d.otherMasters()) == 0 || d.membership().NewCluster
+	alone := len(d.otherMasters()) == 0 || d.membership.get().NewCluster
 	switch {
 	case part != datadir.RecordsDir && (part != datadir.RegistryDir || alone): // the error says what to do
 		return cause
@@ -41,7 +41,7 @@ func (d *Daemon) planRepair(cause error) error {
 	case len(aside) >= maxSetAside:
 		return yr.E("start", yr.DiskFailed, "%v. Data was set aside %d times before: replace the disk, or delete %s/%s*", damage, len(aside), dir, datadir.AsidePrefix)
 	}
-	if err := d.remember(func(m *datadir.Membership) { m.DamagedPart, m.Damage = part, damage.Error() }); err != nil {
+	if err := d.membership.update(func(m *datadir.Membership) { m.DamagedPart, m.Damage = part, damage.Error() }); err != nil {
 		return errors.Join(cause, err)
 	}
 	return fmt.Errorf("%w; %w", cause, errRestart)
@@ -49,12 +49,12 @@ func (d *Daemon) planRepair(cause error) error {
 
 // setDamageAside waits for a leader first: without one, the damaged copy may be the best that is left.
 func (d *Daemon) setDamageAside(ctx context.Context) error {
-	found := d.membership()
+	found := d.membership.get()
 	if found.DamagedPart == "" {
 		return nil
 	}
 	if d.child.Restarts() > 0 { // an operator may have repaired the file before a new start, which looks again
-		if err := d.retry(ctx, "the other masters, because "+found.Damage, d.anotherMasterLeads); err != nil {
+		if err := d.waiting.retry(ctx, "the other masters, because "+found.Damage, d.anotherMasterLeads); err != nil {
 			return err
 		}
 		aside, err := datadir.SetAside(d.plan.Settings.DataDir, found.DamagedPart)
@@ -63,12 +63,12 @@ func (d *Daemon) setDamageAside(ctx context.Context) error {
 		}
 		d.warn("%s. This master copies the data from the others; the damaged copy is in %s", found.Damage, aside)
 	}
-	return d.remember(func(m *datadir.Membership) { m.DamagedPart, m.Damage = "", "" })
+	return d.membership.update(func(m *datadir.Membership) { m.DamagedPart, m.Damage = "", "" })
 }
 
 func (d *Daemon) anotherMasterLeads(ctx context.Context) error {
 	for _, at := range d.otherMasters() {
-		status, err := d.askStatus(ctx, at)
+		status, err := d.caller.askStatus(ctx, at)
 		if err == nil && status.Leads {
 			return nil
 		}
@@ -78,7 +78,7 @@ func (d *Daemon) anotherMasterLeads(ctx context.Context) error {
 
 // checkRecordsNotLost keeps an only master from beginning empty records in a cluster that has run.
 func (d *Daemon) checkRecordsNotLost(ctx context.Context) error {
-	if !d.masters.wasEmpty || d.membership().NewCluster {
+	if !d.masters.wasEmpty || d.membership.get().NewCluster {
 		return nil
 	}
 	nodes, err := d.masters.cluster.Nodes().List(ctx)

@@ -14,12 +14,12 @@ import (
 )
 
 // listenDashboard opens the dashboard's port on a master. A busy port or a missing certificate does not stop the node.
-func (d *Daemon) listenDashboard() (door, error) {
-	s := &d.plan.Settings.Dashboard
-	if !s.Enabled || !d.plan.Master || !d.plan.ServesFunctions() {
+func (b *binder) listenDashboard() (door, error) {
+	s := &b.plan.Settings.Dashboard
+	if !s.Enabled || !b.plan.Master || !b.plan.ServesFunctions() {
 		return door{}, nil
 	}
-	return d.listenDoor(port{"dashboard", "values.dashboard.port", &s.Port}, s.HTTPS, false)
+	return b.listenDoor(port{"dashboard", "values.dashboard.port", &s.Port}, s.HTTPS, false)
 }
 
 func (d *Daemon) dashboardOptions(at door) gateway.Dashboard {

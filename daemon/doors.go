@@ -18,26 +18,26 @@ type door struct {
 // listenServices opens the ports of function services. Every other port has their routes too, so
 // one that is busy, or has no certificate, never keeps the node from starting. The public port
 // is different: something is pointed at exactly that one.
-func (d *Daemon) listenServices(l *listeners) (err error) {
-	if !d.plan.ServesFunctions() {
+func (b *binder) listenServices(l *listeners) (err error) {
+	if !b.plan.ServesFunctions() {
 		return nil
 	}
-	s := &d.plan.Settings
+	s := &b.plan.Settings
 	if s.Ports.Public.Chosen {
-		if l.public, err = d.listenDoor(port{"public", "values.frontend.public_port", &s.Ports.Public}, s.FrontendTLS, true); err != nil {
+		if l.public, err = b.listenDoor(port{"public", "values.frontend.public_port", &s.Ports.Public}, s.FrontendTLS, true); err != nil {
 			return err
 		}
 	}
-	if l.frontend, err = d.listenDoor(port{"frontend", "values.frontend.port", &s.Ports.Frontend}, s.FrontendTLS, false); err != nil {
+	if l.frontend, err = b.listenDoor(port{"frontend", "values.frontend.port", &s.Ports.Frontend}, s.FrontendTLS, false); err != nil {
 		return err
 	}
-	if d.plan.Master {
-		l.meta, err = d.listenDoor(port{"meta", "values.meta_service.port", &s.Ports.Meta}, s.MetaTLS, false)
+	if b.plan.Master {
+		l.meta, err = b.listenDoor(port{"meta", "values.meta_service.port", &s.Ports.Meta}, s.MetaTLS, false)
 	}
 	return err
 }
 
-func (d *Daemon) listenDoor(p port, https config.HTTPS, needed bool) (door, error) {
+func (b *binder) listenDoor(p port, https config.HTTPS, needed bool) (door, error) {
 	secure := func(ln net.Listener) net.Listener { return ln }
 	if https.Enabled {
 		tls, err := certs.HTTPS(certs.Files{CA: https.CAFile, Cert: https.CertFile, Key: https.KeyFile}, https.Clients)
@@ -47,37 +47,37 @@ func (d *Daemon) listenDoor(p port, https config.HTTPS, needed bool) (door, erro
 			if needed {
 				return door{}, yr.E("listen", yr.ParamInvalid, text, p.key, err)
 			}
-			d.warn(text, p.key, err)
+			b.warn(text, p.key, err)
 			return door{}, nil
 		}
 		secure = func(ln net.Listener) net.Listener { return peer.Secure(ln, tls) }
 	}
-	ln, err := d.listenOrMove(p, needed)
+	ln, err := b.listenOrMove(p, needed)
 	if err != nil {
 		return door{}, err
 	}
-	at := address(d.plan.Settings.HostIP, *p.want)
+	at := address(b.plan.Settings.HostIP, *p.want)
 	opened := door{[]net.Listener{secure(ln)}, at, https.URL(at)}
-	if local := d.listenLocal(p.name+"-local", p.want.Number); local != nil {
+	if local := b.listenLocal(p.name+"-local", p.want.Number); local != nil {
 		opened.listeners = append(opened.listeners, secure(local))
-	} else if host := d.plan.Settings.HostIP; needed && host != "127.0.0.1" && !net.ParseIP(host).IsUnspecified() {
-		d.warn("port %d of 127.0.0.1 belongs to another program; publish %s (%s), not that one", p.want.Number, at, p.key)
+	} else if host := b.plan.Settings.HostIP; needed && host != "127.0.0.1" && !net.ParseIP(host).IsUnspecified() {
+		b.warn("port %d of 127.0.0.1 belongs to another program; publish %s (%s), not that one", p.want.Number, at, p.key)
 	}
 	return opened, nil
 }
 
 // listenMultinode gives multinode's workers a plain port of 127.0.0.1 in a cluster with TLS: their
 // client checks host names, which a node's certificate need not have. nil: they use the bus port.
-func (d *Daemon) listenMultinode() (net.Listener, error) {
-	s := &d.plan.Settings
+func (b *binder) listenMultinode() (net.Listener, error) {
+	s := &b.plan.Settings
 	if !s.TLS.Enabled || s.Data != nil {
 		return nil, nil
 	}
-	ln, err := d.child.Listen("multinode", "tcp", "127.0.0.1:0")
+	ln, err := b.child.Listen("multinode", "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, yr.Wrap("listen", yr.ParamInvalid, err)
 	}
-	d.closeLater("multinode", ln)
+	b.closeLater("multinode", ln)
 	s.WorkerEnv["YR_MULTINODE_ADDR"] = ln.Addr().String()
 	return ln, nil
 }

@@ -10,17 +10,17 @@ import (
 )
 
 // openSockets listens, and lets the users in whom the node admits.
-func (d *Daemon) openSockets() (l listeners, err error) {
-	s, dir := &d.plan.Settings, d.plan.Dir
-	if _, err := os.Stat(dir.File()); err == nil && d.child.Restarts() > 0 { // all is in place, and in use
-		return d.listen()
+func (b *binder) openSockets() (l listeners, err error) {
+	s, dir := &b.plan.Settings, b.plan.Dir
+	if _, err := os.Stat(dir.File()); err == nil && b.child.Restarts() > 0 { // all is in place, and in use
+		return b.listen()
 	}
 	guests, err := session.FindGuests(s.AllowedUsers, s.AllowedGroups)
 	if err == nil {
 		err = dir.MakeSocketDir(guests)
 	}
 	if err == nil {
-		l, err = d.listen()
+		l, err = b.listen()
 	}
 	if err == nil {
 		err = guests.Admit(dir.Socket())
@@ -29,7 +29,7 @@ func (d *Daemon) openSockets() (l listeners, err error) {
 		err = guests.Admit(dir.APISocket())
 	}
 	if closed := dir.ClosedParent(guests); closed != "" {
-		d.warn("allowed users may be unable to pass through %s to the node's socket; run `chmod o+x` on it, or mount %s into their containers", closed, dir.SocketDir())
+		b.warn("allowed users may be unable to pass through %s to the node's socket; run `chmod o+x` on it, or mount %s into their containers", closed, dir.SocketDir())
 	}
 	return l, err
 }

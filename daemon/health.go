@@ -59,7 +59,7 @@ func (d *Daemon) health() yr.Health {
 	if f := d.clusterFinding(); f != nil {
 		h.Findings = append(h.Findings, *f)
 	}
-	h.Findings = append(h.Findings, d.backupFindings()...)
+	h.Findings = append(h.Findings, d.backups.findings()...)
 	h.Findings = append(h.Findings, certs.Check(d.plan.Settings.Certificates(), time.Now())...)
 	return h
 }

@@ -61,7 +61,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	if err := d.setDamageAside(ctx); err != nil {
 		return err
 	}
-	if d.membership().NewCluster {
+	if d.membership.get().NewCluster {
 		if err := d.deferToEarlierRestore(ctx); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	m.wasEmpty = !durable.Exists(voter.Dir)
 	m.isNew = m.isNew || m.wasEmpty
 	etcd := m.cluster.Member()
-	if d.membership().NewCluster || len(d.otherMasters()) == 0 && (etcd == nil || !etcd.Several()) {
+	if d.membership.get().NewCluster || len(d.otherMasters()) == 0 && (etcd == nil || !etcd.Several()) {
 		voter.Bootstrap = true
 		if err := d.openRecords(ctx, voter); err != nil {
 			return err
@@ -125,7 +125,7 @@ func (d *Daemon) openRegistry(ctx context.Context, log zerolog.Logger) error {
 		TablePrefix: s.TablePrefix, Peers: peers, KV: d.host.Registry, Standby: true, Log: log,
 	})
 	d.closers = append(d.closers, closer{"etcd", m.cluster.Close})
-	return d.retry(ctx, "the other masters, because this one has no data yet", m.cluster.Open)
+	return d.waiting.retry(ctx, "the other masters, because this one has no data yet", m.cluster.Open)
 }
 
 func (m *masters) isReady() bool {
@@ -179,7 +179,7 @@ func (d *Daemon) etcdPeers() (*cluster.Peers, error) {
 	for _, m := range s.Masters {
 		addresses = append(addresses, net.JoinHostPort(m.IP, strconv.Itoa(m.PeerPort)))
 	}
-	if len(d.otherMasters()) > 0 && !d.membership().NewCluster {
+	if len(d.otherMasters()) > 0 && !d.membership.get().NewCluster {
 		p.Join = d.askAdmission
 	}
 	if len(addresses) < 2 {
@@ -201,7 +201,7 @@ const founderKey = "/yr/!/founder"
 
 // openRecords waits for the registry, learns the cluster's ID from it, and opens this master's voter.
 func (d *Daemon) openRecords(ctx context.Context, voter durable.Options) error {
-	m, restored := d.masters, d.membership().NewCluster
+	m, restored := d.masters, d.membership.get().NewCluster
 	defer close(m.done)
 	if err := m.cluster.WaitReady(ctx); err != nil {
 		return err
@@ -211,7 +211,7 @@ func (d *Daemon) openRecords(ctx context.Context, voter durable.Options) error {
 			return err
 		}
 	}
-	err := d.retry(ctx, "a majority of the masters", func(ctx context.Context) (err error) {
+	err := d.waiting.retry(ctx, "a majority of the masters", func(ctx context.Context) (err error) {
 		voter.Bootstrap, err = d.prepareVoter(ctx, voter.Bootstrap)
 		return err
 	})

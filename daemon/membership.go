@@ -9,11 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"yr/master"
 	"yr/pkg/datadir"
 	"yr/pkg/peer"
+	"yr/pkg/session"
 	"yr/pkg/yr"
 )
 
@@ -39,7 +42,7 @@ func (d *Daemon) loadMembership(ctx context.Context) (err error) {
 	case m.NewCluster:
 		m.Cluster = "" // of an interrupted start
 	}
-	d.stored.Store(&m)
+	d.membership.stored.Store(&m)
 	d.identity, err = datadir.Identity(dir)
 	return yr.Wrap("read the node's identity", yr.DiskFailed, err)
 }
@@ -48,35 +51,42 @@ func (d *Daemon) loadMembership(ctx context.Context) (err error) {
 func (d *Daemon) rememberSelf() {
 	s := &d.plan.Settings
 	token := fmt.Sprintf("%x", sha256.Sum256([]byte(d.identity+s.Token)))
-	if former := d.membership(); d.plan.Master && former.Identity == d.identity && former.Token != token {
+	if former := d.membership.get(); d.plan.Master && former.Identity == d.identity && former.Token != token {
 		d.warn("the token is not that of the last start. It replaces the cluster's token, so other nodes and later backups need it too")
 	}
-	if err := d.remember(func(m *datadir.Membership) { m.Node, m.Identity, m.Token = s.NodeID, d.identity, token }); err != nil {
+	if err := d.membership.update(func(m *datadir.Membership) { m.Node, m.Identity, m.Token = s.NodeID, d.identity, token }); err != nil {
 		d.warn("%v", err)
 	}
 }
 
-func (d *Daemon) membership() datadir.Membership { return *d.stored.Load() }
+// membershipFile is the node's membership as the data directory stores it.
+type membershipFile struct {
+	plan    *session.Plan
+	stored  atomic.Pointer[datadir.Membership]
+	storing sync.Mutex // held during an update
+}
 
-// remember changes the stored membership.
-func (d *Daemon) remember(change func(*datadir.Membership)) error {
-	d.storing.Lock()
-	defer d.storing.Unlock()
-	next := d.membership()
+func (f *membershipFile) get() datadir.Membership { return *f.stored.Load() }
+
+// update changes the stored membership.
+func (f *membershipFile) update(change func(*datadir.Membership)) error {
+	f.storing.Lock()
+	defer f.storing.Unlock()
+	next := f.get()
 	change(&next)
-	if !d.plan.Temporary && !reflect.DeepEqual(next, d.membership()) {
-		if err := next.Write(d.plan.Settings.DataDir); err != nil {
+	if !f.plan.Temporary && !reflect.DeepEqual(next, f.get()) {
+		if err := next.Write(f.plan.Settings.DataDir); err != nil {
 			return err
 		}
 	}
-	d.stored.Store(&next)
+	f.stored.Store(&next)
 	return nil
 }
 
 // identifyCluster reads the cluster's ID from a master's registry. A new cluster gets its ID here, and so does one of a
 // released version when its first master is upgraded.
 func (d *Daemon) identifyCluster(ctx context.Context) error {
-	proposed := d.membership().Cluster
+	proposed := d.membership.get().Cluster
 	if proposed == "" {
 		proposed = yr.NewClusterID()
 	}
@@ -85,12 +95,12 @@ func (d *Daemon) identifyCluster(ctx context.Context) error {
 		return err
 	}
 	d.peers.SetCluster(id)
-	return d.remember(func(m *datadir.Membership) { m.Cluster, m.Address = id, d.address() })
+	return d.membership.update(func(m *datadir.Membership) { m.Cluster, m.Address = id, d.address() })
 }
 
 // adoptCluster makes an agent a member of the cluster that it has reached.
 func (d *Daemon) adoptCluster(id yr.ClusterID) error {
-	if former := d.membership().Cluster; former != id && (former != "" || id.Restored()) {
+	if former := d.membership.get().Cluster; former != id && (former != "" || id.Restored()) {
 		if d.hasRun() {
 			return errors.New("the master belongs to a restored cluster; restart this node to join it")
 		}
@@ -99,7 +109,7 @@ func (d *Daemon) adoptCluster(id yr.ClusterID) error {
 			return err
 		}
 	}
-	err := d.remember(func(m *datadir.Membership) { m.Cluster, m.Address, m.Masters = id, "", nil })
+	err := d.membership.update(func(m *datadir.Membership) { m.Cluster, m.Address, m.Masters = id, "", nil })
 	if err != nil && !d.hasRun() {
 		d.fail(err) // or the start would wait for a master
 	}
@@ -149,11 +159,11 @@ func (d *Daemon) leaveReplacedCluster(joining context.Context) {
 // refuseClonedMaster fails if this data directory's master still runs at its former address. The leader would refuse
 // the clone too, but only after its etcd and its voter had taken the original's place.
 func (d *Daemon) refuseClonedMaster(ctx context.Context) error {
-	former := d.membership().Address
+	former := d.membership.get().Address
 	if former == "" || former == d.address() {
 		return nil
 	}
-	status, err := d.askStatus(ctx, former)
+	status, err := d.caller.askStatus(ctx, former)
 	switch {
 	case errors.Is(err, peer.ErrSameNode):
 		return master.CloneError(d.plan.Settings.NodeID, former)

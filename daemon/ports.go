@@ -9,7 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/agent"
 	"yr/pkg/config"
+	"yr/pkg/session"
 	"yr/pkg/yr"
 )
 
@@ -20,18 +22,60 @@ type port struct {
 	want      *config.Port // Number becomes the port that was taken
 }
 
+// binder opens the node's listening sockets through the parent process, which keeps them over a crash.
+type binder struct {
+	plan    *session.Plan
+	child   Parent
+	warn    func(format string, args ...any)
+	onClose func(closer)
+}
+
+func (b *binder) listen() (l listeners, err error) {
+	p, ports := b.plan, &b.plan.Settings.Ports
+	sessions, err := b.listenUnix("sessions", p.Dir.Socket())
+	if err != nil {
+		return l, err
+	}
+	l.sessions = sessions.(agent.Listener)
+	if l.api, err = b.listenUnix("api", p.Dir.APISocket()); err != nil {
+		return l, err
+	}
+	if l.bus, err = b.listenTCP(port{"bus", "values.function_proxy.grpc_listen_port", &ports.Bus}); err != nil {
+		return l, err
+	}
+	shares := func(p config.Port) bool { return p.Chosen && p.Number == ports.Bus.Number } // a service has one address
+	if p.Master && !shares(ports.Master) {
+		if l.master, err = b.listenTCP(port{"master", "values.function_master.global_scheduler_port", &ports.Master}); err != nil {
+			return l, err
+		}
+	}
+	if !shares(ports.DSWorker) {
+		if l.data, err = b.listenTCP(port{"data", "values.ds_worker.port", &ports.DSWorker}); err != nil {
+			return l, err
+		}
+		l.local = b.listenLocal("data-local", ports.DSWorker.Number)
+	}
+	if l.dashboard, err = b.listenDashboard(); err != nil {
+		return l, err
+	}
+	if err = b.listenServices(&l); err == nil {
+		l.multinode, err = b.listenMultinode()
+	}
+	return l, err
+}
+
 // listenTCP opens a port on the node's address. A default port that is busy is
 // replaced by a free one, with a warning, unless --port-policy FIX forbids it.
 // A port that somebody chose is never replaced.
-func (d *Daemon) listenTCP(p port) (net.Listener, error) {
-	return d.listenOrMove(p, d.plan.FixPorts || p.want.Chosen)
+func (b *binder) listenTCP(p port) (net.Listener, error) {
+	return b.listenOrMove(p, b.plan.FixPorts || p.want.Chosen)
 }
 
 // listenOrMove opens a port; if it is busy and not fixed, a free one.
-func (d *Daemon) listenOrMove(p port, fixed bool) (net.Listener, error) {
-	host := d.plan.Settings.HostIP
+func (b *binder) listenOrMove(p port, fixed bool) (net.Listener, error) {
+	host := b.plan.Settings.HostIP
 	wanted := p.want.Number
-	ln, err := d.child.Listen(p.name, "tcp", net.JoinHostPort(host, strconv.Itoa(wanted)))
+	ln, err := b.child.Listen(p.name, "tcp", net.JoinHostPort(host, strconv.Itoa(wanted)))
 	if err != nil {
 		if !errors.Is(err, unix.EADDRINUSE) {
 			return nil, yr.E("listen", yr.ParamInvalid, "%v; is values.host_ip=%q an address of this machine? set it with -s 'values.host_ip=\"ADDRESS\"'", err, host)
@@ -39,11 +83,11 @@ func (d *Daemon) listenOrMove(p port, fixed bool) (net.Listener, error) {
 		if fixed {
 			return nil, portInUse(p, host)
 		}
-		if ln, err = d.child.Listen(p.name, "tcp", net.JoinHostPort(host, "0")); err != nil {
+		if ln, err = b.child.Listen(p.name, "tcp", net.JoinHostPort(host, "0")); err != nil {
 			return nil, yr.Wrap("listen", yr.ParamInvalid, err)
 		}
 	}
-	d.closeLater(p.name, ln)
+	b.closeLater(p.name, ln)
 	address, ok := ln.Addr().(*net.TCPAddr)
 	if !ok {
 		return nil, fmt.Errorf("listener %s is not TCP but %v", p.name, ln.Addr())
@@ -52,8 +96,8 @@ func (d *Daemon) listenOrMove(p port, fixed bool) (net.Listener, error) {
 		return nil, yr.E("listen", yr.ParamInvalid, "values.host_ip=%q stands for %s here, which other machines cannot reach; correct /etc/hosts, or give an IP address", host, address.IP)
 	}
 	p.want.Number = address.Port
-	if wanted != 0 && wanted != address.Port && d.child.Restarts() == 0 { // a restarted daemon has the port it had
-		d.warn("port %d (%s) is in use; %d is used instead", wanted, p.key, address.Port)
+	if wanted != 0 && wanted != address.Port && b.child.Restarts() == 0 { // a restarted daemon has the port it had
+		b.warn("port %d (%s) is in use; %d is used instead", wanted, p.key, address.Port)
 	}
 	return ln, nil
 }
@@ -61,15 +105,15 @@ func (d *Daemon) listenOrMove(p port, fixed bool) (net.Listener, error) {
 // listenLocal opens a port of 127.0.0.1 too, where programs look for the data system
 // of their own machine. nil: the node's address is that one, or another node of this
 // machine has the port; then nothing is missing.
-func (d *Daemon) listenLocal(name string, number int) net.Listener {
-	if host := d.plan.Settings.HostIP; host == "127.0.0.1" || net.ParseIP(host).IsUnspecified() {
+func (b *binder) listenLocal(name string, number int) net.Listener {
+	if host := b.plan.Settings.HostIP; host == "127.0.0.1" || net.ParseIP(host).IsUnspecified() {
 		return nil
 	}
-	ln, err := d.child.Listen(name, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(number)))
+	ln, err := b.child.Listen(name, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(number)))
 	if err != nil {
 		return nil
 	}
-	d.closeLater(name, ln)
+	b.closeLater(name, ln)
 	return ln
 }
 
@@ -83,8 +127,8 @@ func portInUse(p port, host string) error {
 
 // listenUnix opens a Unix socket. A stale file, left by a daemon that had no
 // time to remove it, is replaced: the session directory is ours alone.
-func (d *Daemon) listenUnix(name, path string) (net.Listener, error) {
-	ln, inherited, err := d.child.Listener(name)
+func (b *binder) listenUnix(name, path string) (net.Listener, error) {
+	ln, inherited, err := b.child.Listener(name)
 	if err != nil {
 		return nil, err
 	}
@@ -92,18 +136,18 @@ func (d *Daemon) listenUnix(name, path string) (net.Listener, error) {
 		if err := unix.Unlink(path); err != nil && err != unix.ENOENT {
 			return nil, fmt.Errorf("remove stale socket %s: %w", path, err)
 		}
-		if ln, err = d.child.Listen(name, "unix", path); err != nil {
+		if ln, err = b.child.Listen(name, "unix", path); err != nil {
 			return nil, err
 		}
 	}
-	d.closeLater(name, ln)
+	b.closeLater(name, ln)
 	return ln, nil
 }
 
 // closeLater closes a listener after everything that uses it. Most have been
 // closed by their users then.
-func (d *Daemon) closeLater(name string, ln net.Listener) {
-	d.closers = append(d.closers, closer{name, func(context.Context) error {
+func (b *binder) closeLater(name string, ln net.Listener) {
+	b.onClose(closer{name, func(context.Context) error {
 		if err := ln.Close(); !errors.Is(err, net.ErrClosed) {
 			return err
 		}

@@ -37,14 +37,14 @@ func unpackLeftBackup(ctx context.Context, dir string) error {
 // deferToEarlierRestore handles a backup that was restored on several of the configured masters. The first of them in
 // the list begins the cluster. The others set their copies aside and join it.
 func (d *Daemon) deferToEarlierRestore(ctx context.Context) error {
-	s, own := &d.plan.Settings, d.membership().Backup
+	s, own := &d.plan.Settings, d.membership.get().Backup
 	if own == "" || len(s.Masters) < 2 {
 		return nil
 	}
 	for _, earlier := range s.Masters[:s.MasterIndex] {
 		var status masterStatus
-		err := d.retry(ctx, "the masters that are listed before this one", func(ctx context.Context) (err error) {
-			status, err = d.askStatus(ctx, earlier.Address())
+		err := d.waiting.retry(ctx, "the masters that are listed before this one", func(ctx context.Context) (err error) {
+			status, err = d.caller.askStatus(ctx, earlier.Address())
 			return err
 		})
 		if err != nil {
@@ -56,7 +56,7 @@ func (d *Daemon) deferToEarlierRestore(ctx context.Context) error {
 		if _, err := datadir.SetAside(s.DataDir, datadir.RegistryDir, datadir.RecordsDir); err != nil {
 			return yr.Wrap("restore", yr.DiskFailed, err)
 		}
-		return d.remember(func(m *datadir.Membership) { m.NewCluster = false })
+		return d.membership.update(func(m *datadir.Membership) { m.NewCluster = false })
 	}
 	return nil
 }
@@ -79,5 +79,5 @@ func (d *Daemon) finishNewCluster(ctx context.Context) error {
 	if err := ownership.RevokeAll(ctx, d.masters.records); err != nil {
 		return err
 	}
-	return d.remember(func(m *datadir.Membership) { m.NewCluster = false })
+	return d.membership.update(func(m *datadir.Membership) { m.NewCluster = false })
 }

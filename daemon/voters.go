@@ -41,7 +41,7 @@ func (d *Daemon) reconcileMasters(ctx context.Context) {
 			m.list.Store(&all)
 		}
 		if len(all) > 0 {
-			err = errors.Join(err, d.remember(func(m *datadir.Membership) { m.Masters = others }))
+			err = errors.Join(err, d.membership.update(func(m *datadir.Membership) { m.Masters = others }))
 		}
 		if err != nil && ctx.Err() == nil {
 			logf("the list of masters could not be brought up to date: %v", err)
@@ -86,7 +86,7 @@ func (d *Daemon) giveUpFormerVote(ctx context.Context, known []cluster.Master) e
 	if len(others) == 0 {
 		return yr.E("open the records", yr.DiskFailed, "they are missing in %s, and no other master has them; restore a backup", d.plan.Settings.DataDir)
 	}
-	return d.askAnyMaster(ctx, others, forgetProtocol, self, &struct{}{})
+	return d.caller.askAnyMaster(ctx, others, forgetProtocol, self, &struct{}{})
 }
 
 // forgetVoter is the leader's side of giveUpFormerVote.
@@ -115,7 +115,7 @@ func (d *Daemon) awaitVote(ctx context.Context) error {
 	if !m.isNew && m.votes(node) {
 		return nil
 	}
-	d.waitFor("this master's vote, which it gets when it has copied the records")
+	d.waiting.waitFor("this master's vote, which it gets when it has copied the records")
 	limited, cancel := context.WithTimeout(ctx, d.plan.Settings.StartTimeout)
 	defer cancel()
 	for began := time.Now(); limited.Err() == nil; retry.Sleep(limited, 20*time.Millisecond) {

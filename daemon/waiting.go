@@ -6,36 +6,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"yr/pkg/peer"
 	"yr/pkg/retry"
+	"yr/pkg/session"
 	"yr/pkg/yr"
 )
 
 const (
-	retryPause = 100 * time.Millisecond // at first; it grows to a second
-
 	firstNotice = 5 * time.Second
 	noticeEvery = time.Minute // less than the start command waits for a line
 )
 
+// startWait records what a starting node waits for.
+type startWait struct {
+	plan       *session.Plan
+	notify     func(notice string)
+	waitingFor atomic.Pointer[func() string]
+}
+
 // waitFor sets what the next notice says.
-func (d *Daemon) waitFor(format string, args ...any) {
-	d.waitingFor.Store(new(func() string { return fmt.Sprintf(format, args...) }))
+func (w *startWait) waitFor(format string, args ...any) {
+	w.waitingFor.Store(new(func() string { return fmt.Sprintf(format, args...) }))
 }
 
 // sendNotices reports what the start waits for, until stop is called.
-func (d *Daemon) sendNotices() (stop func()) {
+func (w *startWait) sendNotices() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		for retry.Sleep(ctx, firstNotice); ctx.Err() == nil; retry.Sleep(ctx, noticeEvery) {
-			if describe := d.waitingFor.Load(); describe != nil {
+			if describe := w.waitingFor.Load(); describe != nil {
 				what := (*describe)()
 				logf("waiting for %s", what)
-				d.notify(fmt.Sprintf("Waiting up to %v for %s", d.plan.Settings.StartTimeout, what))
+				w.notify(fmt.Sprintf("Waiting up to %v for %s", w.plan.Settings.StartTimeout, what))
 			}
 		}
 	}()
@@ -45,28 +52,29 @@ func (d *Daemon) sendNotices() (stop func()) {
 	}
 }
 
-// mayPass reports whether an error may come from a master that has not started yet, or from a missing majority.
-func mayPass(err error) bool {
+// isTransient reports whether an error may come from a master that has not started yet, or from a missing majority.
+func isTransient(err error) bool {
 	return yr.CodeOf(err) == yr.Communication || yr.CodeOf(err) == yr.RateLimited || errors.Is(err, peer.ErrProtocol)
 }
 
 // retry repeats a step of the start that needs other masters, until the start timeout.
-func (d *Daemon) retry(ctx context.Context, what string, step func(context.Context) error) error {
-	until := time.Now().Add(d.plan.Settings.StartTimeout)
-	for wait := retryPause; ; wait = min(wait*5/4, time.Second) {
+func (w *startWait) retry(ctx context.Context, what string, step func(context.Context) error) error {
+	until := time.Now().Add(w.plan.Settings.StartTimeout)
+	backoff := retry.Backoff{Min: 100 * time.Millisecond, Max: 500 * time.Millisecond}
+	for {
 		err := step(ctx)
 		switch {
 		case err == nil:
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case !mayPass(err):
+		case !isTransient(err):
 			return err
 		case time.Now().After(until):
-			return yr.Wrap(fmt.Sprintf("gave up after %v of waiting for %s", d.plan.Settings.StartTimeout, what), yr.InitConnection, err)
+			return yr.Wrap(fmt.Sprintf("gave up after %v of waiting for %s", w.plan.Settings.StartTimeout, what), yr.InitConnection, err)
 		}
-		d.waitFor("%s: %v", what, err)
-		retry.Sleep(ctx, wait)
+		w.waitFor("%s: %v", what, err)
+		backoff.Sleep(ctx)
 	}
 }
 
