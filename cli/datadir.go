@@ -25,14 +25,14 @@ func placeData(prefix, stateDir string, out *Output) (string, error) {
 		return "", err
 	}
 	settle := func(dir string) (string, error) {
-		return datadir.Settle(old, dir, func() { out.Printf("Moving the data from %s to %s\n", old, dir) })
+		return datadir.Migrate(old, dir, func() { out.Printf("Moving the data from %s to %s\n", old, dir) })
 	}
 	if stateDir != "" {
 		dir, err := filepath.Abs(stateDir)
 		if err != nil {
 			return "", err
 		}
-		if err := datadir.LeadsNowhereElse(old, dir); err != nil {
+		if err := datadir.CheckLinkTarget(old, dir); err != nil {
 			return "", err
 		}
 		return settle(dir)

@@ -79,7 +79,7 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 	defer func() { _ = lock.Close() }()
 	dir, settings := plan.Dir, &plan.Settings
 	if !opt.DataService { // its arguments were checked as such
-		for _, key := range opt.Config.Misspelt() {
+		for _, key := range opt.Config.Misspelled() {
 			out.Warnf("%s", key)
 		}
 	}

@@ -15,7 +15,7 @@ func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registe
 	d.packages = packages.New(packages.Options{
 		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, datadir.CodeDir), Boot: bootID(),
 		Needed:      registered.Packages,
-		KeepsNeeded: d.plan.Master, InUse: launcher.Unpacked, Log: logs.For("function_agent"),
+		RenewNeeded: d.plan.Master, InUse: launcher.Unpacked, Log: logs.For("function_agent"),
 	})
 	return d.open(ctx, "packages", d.packages)
 }

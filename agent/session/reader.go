@@ -125,7 +125,7 @@ func (r *reader) fill(read func([]byte) (int, error)) (n int) {
 func (r *reader) relieve() {
 	if !r.relieved {
 		r.relieved = true
-		socket.Relieve()
+		socket.HandOffPoller()
 	}
 }
 

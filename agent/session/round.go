@@ -48,7 +48,7 @@ type place struct {
 //
 // hot: once per read.
 func (r *reader) spin() bool {
-	if r.interrupted() || !r.spinner.Worth() {
+	if r.interrupted() || !r.spinner.ShouldSpin() {
 		return false
 	}
 	r.silent = true
@@ -154,7 +154,7 @@ func (r *reader) sit() {
 func (r *reader) look() bool {
 	n := r.fill(r.sock.TryRead)
 	waited := time.Since(r.heard)
-	if waited > socket.Moment {
+	if waited > socket.SpinDuration {
 		r.spinner.Miss()
 		r.silent = n == 0 && r.err == nil
 		return false

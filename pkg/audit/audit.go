@@ -30,19 +30,19 @@ const (
 )
 
 const (
-	prefix   = "audit/" // the time, counted down so that the newest comes first: an Entry as JSON
-	maxBatch = 50
-	patience = time.Second // of Add, and between attempts
+	prefix    = "audit/" // followed by an inverted timestamp, so that the newest sorts first; the value is an Entry as JSON
+	maxBatch  = 50
+	writeWait = time.Second // the longest wait of Add, and the delay between attempts
 )
 
 // Entry is one change, or one refused attempt.
 type Entry struct {
 	Time    time.Time   `json:"time"`
-	Node    yr.Node     `json:"node"`           // that took the request
+	Node    yr.Node     `json:"node"`           // the node that received the request
 	Who     string      `json:"who"`            // a token's ID, "cluster token", "uid N", "local user" or "anonymous"
 	Name    string      `json:"name,omitempty"` // of the token
 	Role    tokens.Role `json:"role"`
-	Tenant  yr.Tenant   `json:"tenant,omitempty"` // of the token; for an administrator, the one that the request names
+	Tenant  yr.Tenant   `json:"tenant,omitempty"` // the token's tenant; for an administrator, the tenant that the request names
 	From    string      `json:"from,omitempty"`   // the client's address
 	Method  string      `json:"method"`
 	Path    string      `json:"path"`              // with the query
@@ -67,12 +67,12 @@ type Options struct {
 
 // Log is the cluster's audit log as one node writes and reads it. It is safe for concurrent use.
 type Log struct {
-	opt     Options
-	waiting chan pending
-	long    chan struct{} // the log may be longer than Keep
-	lost    atomic.Int64
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	opt       Options
+	waiting   chan pending
+	needsTrim chan struct{} // signals that the log may be longer than Keep
+	lost      atomic.Int64
+	stop      context.CancelFunc
+	running   sync.WaitGroup
 }
 
 type pending struct {
@@ -83,20 +83,20 @@ type pending struct {
 // New makes a closed Log.
 func New(o Options) *Log {
 	o.Keep = cmp.Or(o.Keep, DefaultKeep)
-	return &Log{opt: o, waiting: make(chan pending, MaxWaiting), long: make(chan struct{}, 1)}
+	return &Log{opt: o, waiting: make(chan pending, MaxWaiting), needsTrim: make(chan struct{}, 1)}
 }
 
 // Open starts the writer.
 func (l *Log) Open(context.Context) error {
-	life, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	l.running.Go(func() { l.write(life) })
+	l.running.Go(func() { l.write(ctx) })
 	l.running.Go(func() {
-		for life.Err() == nil {
+		for ctx.Err() == nil {
 			select {
-			case <-life.Done():
-			case <-l.long:
-				_ = l.trim(life) // the next time makes up for it
+			case <-ctx.Done():
+			case <-l.needsTrim:
+				_ = l.trim(ctx) // the next trim catches up
 			}
 		}
 	})
@@ -110,12 +110,12 @@ func (l *Log) Close(context.Context) error {
 	}
 	l.running.Wait()
 	for len(l.waiting) > 0 {
-		l.giveUp((<-l.waiting).write)
+		l.logDropped((<-l.waiting).write)
 	}
 	return nil
 }
 
-// Add stores an entry. It returns when the entry is durable, or after a second; then it is stored later.
+// Add stores an entry. It waits up to a second for the entry to be durable; after that, the write continues in the background.
 func (l *Log) Add(e Entry) {
 	e.Time, e.Node, e.Lost = time.Now().UTC(), l.opt.Node, l.lost.Swap(0)
 	for _, text := range []*string{&e.Path, &e.Subject, &e.Method, (*string)(&e.Tenant)} {
@@ -130,24 +130,24 @@ func (l *Log) Add(e Entry) {
 	case l.waiting <- p:
 	default:
 		l.lost.Add(e.Lost + 1)
-		l.giveUp(p.write)
+		l.logDropped(p.write)
 		return
 	}
 	select {
 	case <-p.stored:
-	case <-time.After(patience):
+	case <-time.After(writeWait):
 	}
 }
 
-func (l *Log) giveUp(w durable.Write) {
+func (l *Log) logDropped(w durable.Write) {
 	l.opt.Log.Error().RawJSON("entry", w.Value).Msg("an entry of the audit log could not be stored")
 }
 
-func (l *Log) write(life context.Context) {
+func (l *Log) write(ctx context.Context) {
 	for untilTrim := 0; ; {
 		var batch []pending
 		select {
-		case <-life.Done():
+		case <-ctx.Done():
 			return
 		case p := <-l.waiting:
 			batch = append(batch, p)
@@ -155,35 +155,37 @@ func (l *Log) write(life context.Context) {
 		for len(batch) < maxBatch && len(l.waiting) > 0 {
 			batch = append(batch, <-l.waiting)
 		}
-		l.store(life, batch)
-		if untilTrim -= len(batch); untilTrim < 0 {
+		l.store(ctx, batch)
+		untilTrim -= len(batch)
+		if untilTrim < 0 {
 			untilTrim = l.opt.Keep / 100
 			select {
-			case l.long <- struct{}{}:
+			case l.needsTrim <- struct{}{}:
 			default:
 			}
 		}
 	}
 }
 
-// store tries until the node stops. Writing a key twice does no harm.
-func (l *Log) store(life context.Context, batch []pending) {
+// store retries until the write succeeds or the node stops. The writes are idempotent.
+func (l *Log) store(ctx context.Context, batch []pending) {
 	var txn durable.Txn
 	for _, p := range batch {
 		txn.Do = append(txn.Do, p.write)
 	}
 	for {
-		ctx, cancel := context.WithTimeout(life, 10*patience)
-		_, err := l.opt.Records.Apply(ctx, txn)
-		if cancel(); err == nil {
+		attempt, cancel := context.WithTimeout(ctx, 10*writeWait)
+		_, err := l.opt.Records.Apply(attempt, txn)
+		cancel()
+		if err == nil {
 			for _, p := range batch {
 				close(p.stored)
 			}
 			return
 		}
-		if !retry.Sleep(life, patience) {
+		if !retry.Sleep(ctx, writeWait) {
 			for _, w := range txn.Do {
-				l.giveUp(w)
+				l.logDropped(w)
 			}
 			return
 		}
@@ -191,8 +193,8 @@ func (l *Log) store(life context.Context, batch []pending) {
 }
 
 // trim removes the entries beyond Keep.
-func (l *Log) trim(life context.Context) error {
-	ctx, cancel := context.WithTimeout(life, time.Minute)
+func (l *Log) trim(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	var old []durable.Write
 	n := 0
@@ -200,7 +202,8 @@ func (l *Log) trim(life context.Context) error {
 		if err != nil {
 			return err
 		}
-		if n++; n > l.opt.Keep {
+		n++
+		if n > l.opt.Keep {
 			old = append(old, durable.Write{Key: r.Key, Delete: true})
 		}
 	}
@@ -214,7 +217,7 @@ func (l *Log) trim(life context.Context) error {
 	return nil
 }
 
-// Read returns up to limit entries of a tenant (empty: of all), the newest first.
+// Read returns up to limit entries of a tenant, the newest first. The empty tenant selects all entries.
 func (l *Log) Read(ctx context.Context, tenant yr.Tenant, from string, limit int) (Page, error) {
 	found := Page{Items: []Entry{}}
 	for from = prefix + from[:min(len(from), MaxText)]; ; {
@@ -227,7 +230,8 @@ func (l *Log) Read(ctx context.Context, tenant yr.Tenant, from string, limit int
 			if err := json.Unmarshal(r.Value, &e); err != nil {
 				return found, yr.E("read the audit log", yr.Internal, "record %q is damaged: %v", r.Key, err)
 			}
-			if from = r.Key + "\x00"; tenant != "" && e.Tenant != tenant {
+			from = r.Key + "\x00"
+			if tenant != "" && e.Tenant != tenant {
 				continue
 			}
 			if len(found.Items) == limit {

@@ -8,16 +8,16 @@ import (
 	"yr/pkg/yr"
 )
 
-// warnBefore is how long before its end a certificate is reported. A short-lived one is reported in the last quarter of its life.
+// warnBefore is how long before its expiry a certificate is reported. A short-lived certificate is reported in the last quarter of its validity.
 const warnBefore = 30 * 24 * time.Hour
 
 // Use is a PEM file that a node is configured with.
 type Use struct {
 	File        string
-	Authorities bool // it has trusted authorities, not a chain
+	Authorities bool // the file holds trusted authorities instead of a chain
 }
 
-// Expiry returns the certificate whose end makes the file useless: the first of a chain to end, or the last of the authorities.
+// Expiry returns the certificate whose expiry makes the file useless: the first to expire in a chain, or the last among authorities.
 // During a rotation the old authority stays in the file beside the new one.
 func (u Use) Expiry() (Details, error) {
 	all, err := Inspect(u.File)

@@ -1,7 +1,7 @@
 package cluster
 
-// etcd has no checksums in its database, and takes a shortened log for a torn write. So a member that stops in order
-// notes the checksums of its files, and its next start verifies and removes that note. A crash leaves none.
+// etcd has no checksums in its database, and mistakes a truncated log for a torn write. So a member that stops cleanly
+// writes the checksums of its files, and its next start verifies and removes them. After a crash there are no checksums.
 
 import (
 	"encoding/json"
@@ -16,7 +16,7 @@ import (
 
 const checksumsFile = "checksums"
 
-// writeChecksums describes the directory of a stopped member.
+// writeChecksums records the checksums of a stopped member's files.
 func writeChecksums(dir string) error {
 	sums := map[string]uint32{}
 	for _, pattern := range []string{"member/snap/db", "member/snap/*.snap", "member/wal/*.wal"} {

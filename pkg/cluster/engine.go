@@ -227,7 +227,7 @@ func (e *engine) settle() {
 	} else if !e.awaitElection() {
 		return
 	}
-	e.lift()
+	e.clearQuotaAlarm()
 	close(e.ready)
 	m.readyOnce.Do(func() { close(m.ready) })
 	if e.plan.several && !e.try("become a voter", e.promoteSelf) {
@@ -241,8 +241,8 @@ func (e *engine) settle() {
 			return
 		case <-e.life.Done():
 			return
-		case <-time.After(quotaEvery):
-			e.lift()
+		case <-time.After(quotaCheckInterval):
+			e.clearQuotaAlarm()
 		}
 	}
 }

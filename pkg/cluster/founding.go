@@ -14,19 +14,19 @@ import (
 	"yr/pkg/disk"
 )
 
-// foundingFile marks the directory of a lone voter from before etcd's first file until it is ready. etcd makes
-// its log before it writes who votes, so a first start that is cut off can leave a cluster without members,
-// which never elects. Nothing has been acknowledged by then, and the next start begins anew.
+// foundingFile marks the directory of a single voter from before etcd's first file until etcd is ready. etcd creates
+// its log before it writes the voters, so an interrupted first start can leave a cluster without members,
+// which never elects a leader. No write has been acknowledged by then, so the next start begins from scratch.
 const foundingFile = "founding"
 
-// memberPatience is how long a lone voter waits for its election before it looks whether its log has any entry.
-const memberPatience = time.Second
+// soleElectionTimeout is how long a single voter waits for its election before it checks whether its log is empty.
+const soleElectionTimeout = time.Second
 
 var errNoMember = errors.New("its log names no member, as after a power failure with etcd.args.unsafe-no-fsync=true")
 
 func (m *Member) foundingMark() string { return filepath.Join(m.options.Dir, foundingFile) }
 
-// forgetFounding removes what an unfinished first start has left.
+// forgetFounding removes the files of an interrupted first start.
 func (m *Member) forgetFounding() error {
 	if _, err := os.Stat(m.foundingMark()); err != nil || m.options.Dir == "" {
 		return nil //nolint:nilerr // preflight finds a directory that cannot be read
@@ -60,9 +60,9 @@ func (m *Member) endFounding() error {
 	return nil
 }
 
-// awaitElection waits until a lone voter leads; false means that it never will.
+// awaitElection waits until a single voter leads. It returns false if the voter can never be elected.
 func (e *engine) awaitElection() bool {
-	for patience := time.After(memberPatience); ; {
+	for patience := time.After(soleElectionTimeout); ; {
 		select {
 		case <-e.etcd.Server.ReadyNotify():
 			return true
@@ -82,11 +82,11 @@ func (e *engine) awaitElection() bool {
 	}
 }
 
-// campaign has a lone voter elect itself as soon as it has read its log, by the message that hands leadership
-// over. Raft would first wait a random time for a leader, up to 50 ms of every start.
+// campaign makes a single voter elect itself as soon as it has read its log, by sending it a leadership transfer
+// message. Otherwise Raft waits a random time for a leader, which adds up to 50 ms to every start.
 func (e *engine) campaign() {
 	server := e.etcd.Server
 	if self := uint64(server.MemberID()); server.Leader() == 0 && server.AppliedIndex() > 0 {
-		_ = server.Process(e.life, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &self, To: &self}) // or it waits
+		_ = server.Process(e.life, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &self, To: &self}) // on failure, the normal election follows
 	}
 }

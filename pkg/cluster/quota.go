@@ -11,12 +11,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// quotaEvery is how often a member looks whether it has reached its quota.
-const quotaEvery = 2 * time.Second
+// quotaCheckInterval is how often a member checks whether it has reached its quota.
+const quotaCheckInterval = 2 * time.Second
 
-// lift ends the refusal of writes that etcd begins at its quota and keeps until told. It gives up old revisions,
-// and succeeds if what is left fits.
-func (e *engine) lift() {
+// clearQuotaAlarm clears the alarm with which etcd refuses writes after reaching its quota. It compacts old revisions,
+// and succeeds if the remaining data fits.
+func (e *engine) clearQuotaAlarm() {
 	server, room := e.etcd.Server, e.member.options.QuotaBytes/10*9
 	alarm := &clientv3.AlarmMember{MemberID: uint64(server.MemberID()), Alarm: etcdserverpb.AlarmType_NOSPACE}
 	if !slices.ContainsFunc(server.Alarms(), func(a *etcdserverpb.AlarmMember) bool {
@@ -29,7 +29,7 @@ func (e *engine) lift() {
 	var err error
 	if server.Backend().Size() > room {
 		_, err = e.client.Compact(ctx, server.KV().Rev(), clientv3.WithCompactPhysical())
-		compacted := errors.Is(err, rpctypes.ErrCompacted) // by another master, or the last time
+		compacted := errors.Is(err, rpctypes.ErrCompacted) // by another master or an earlier attempt
 		if compacted && e.shrunkAt == server.KV().Rev() {
 			return
 		}

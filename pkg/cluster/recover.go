@@ -1,6 +1,6 @@
 package cluster
 
-// Making the registry of a new cluster from that of a lost one.
+// This file builds the registry of a new cluster from the registry of a lost cluster.
 
 import (
 	"context"
@@ -30,8 +30,8 @@ import (
 // Exists reports whether dir holds a registry.
 func Exists(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
 
-// Recover is Restore from the directory of a stopped member, which it only reads. The result has all that the member's
-// log has, committed or not.
+// Recover is like Restore, but reads the directory of a stopped member. The result includes every entry of the member's
+// log, committed or not.
 func Recover(from, to string) error {
 	if err := verifyChecksums(from); err != nil {
 		return err
@@ -109,8 +109,8 @@ func readLog(dir string, applied uint64) ([]*raftpb.Entry, error) {
 // directory or bucket may have versions that the source wrote after its backup. Those versions have room for 2^20 epochs.
 const skippedEpochs = 256
 
-// BeginAnew makes a restored or recovered registry that of a new cluster. It declares all nodes dead and forgets the
-// masters, so that none of them is contacted. A node called like this one passes its cordon on to identity. BeginAnew
+// BeginAnew turns a restored or recovered registry into a new cluster's registry. It declares all nodes dead and forgets the
+// masters, so that none of them is contacted. If a former node had this node's name, identity inherits its cordon. BeginAnew
 // runs before any master leads, and may be repeated.
 func (c *Cluster) BeginAnew(ctx context.Context, id yr.ClusterID, identity string) error {
 	epoch, err := c.leader.TakeOver(ctx)

@@ -2,8 +2,8 @@ package config
 
 import "yr/pkg/yr"
 
-// accessKeys reads the pairs of which a data client must show one. system_secret_key without
-// system_access_key is no pair: it is only the secret that a cluster's workers share.
+// accessKeys reads the key pairs with which data clients authenticate. system_secret_key without
+// system_access_key is not a pair: it is only the secret that a cluster's workers share.
 func (r *reader) accessKeys() (keys []yr.AccessKey) {
 	for _, whose := range []string{"system", "tenant"} {
 		key := yr.AccessKey{Name: r.text("ds_worker", "args", whose+"_access_key"), Secret: r.text("ds_worker", "args", whose+"_secret_key")}

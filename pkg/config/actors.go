@@ -18,7 +18,7 @@ type Actors struct {
 	Timeout      time.Duration // of an action
 }
 
-// SpawnPort is where Spawn's SDKs connect, and where they are called back; Host 0: at their default.
+// SpawnPort holds the port to which Spawn's SDKs connect, and their callback port Host, where 0 means the SDK's default.
 type SpawnPort struct{ Number, Host int }
 
 func (r *reader) actors() Actors {

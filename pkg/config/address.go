@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// outboundIP is the address of this machine that others see; without a route to
-// them, the first address that is not loopback, and without that 127.0.0.1.
+// outboundIP returns the address at which other machines see this machine. Without a route to
+// them, it returns the first non-loopback address, or else 127.0.0.1.
 func outboundIP() string {
 	if ip := defaultSource(); ip != nil {
 		return ip.String()
@@ -24,8 +24,8 @@ func outboundIP() string {
 	return "127.0.0.1"
 }
 
-// defaultSource is the address that packets have which take the default route. The
-// kernel's table says it, so nobody outside is named for it. nil: there is no such route.
+// defaultSource returns the source address of the default route, or nil if there is no such route.
+// It reads the kernel's routing table, so it needs no outside address.
 func defaultSource() net.IP {
 	table, err := syscall.NetlinkRIB(unix.RTM_GETROUTE, unix.AF_INET)
 	if err != nil {
@@ -54,8 +54,8 @@ func defaultSource() net.IP {
 	return source
 }
 
-// routeSource reads a route: the address that it prefers, else the first one of its
-// interface, and its metric. The least metric wins.
+// routeSource returns a route's preferred source address, or else the first address of its
+// interface, and the route's metric. The lowest metric wins.
 func routeSource(attributes []syscall.NetlinkRouteAttr) (source net.IP, metric uint32) {
 	var index uint32
 	for _, a := range attributes {

@@ -48,7 +48,7 @@ type Config struct {
 	defaults  map[string]any // built-in values and what was found out
 	chosen    map[string]any // what somebody set: file, environment, -s, flags
 	addresses []string       // of this machine
-	asked     asked          // grows while settings are read
+	asked     lookedUpKeys   // grows while settings are read
 	dscli     bool           // it is read as that of a service of the data system
 }
 
@@ -83,7 +83,7 @@ func Load(s Sources) (*Config, error) {
 func assemble(defaults, chosen map[string]any, addresses []string) *Config {
 	c := &Config{
 		settings: viper.NewWithOptions(viper.KeyDelimiter(delimiter)), tree: copied(defaults),
-		defaults: defaults, chosen: chosen, addresses: addresses, asked: asked{},
+		defaults: defaults, chosen: chosen, addresses: addresses, asked: lookedUpKeys{},
 	}
 	merge(c.tree, chosen, nil)
 	// viper writes into what it is given: all keys become lower case.

@@ -268,7 +268,7 @@ func TestKeysThatMeanNothing(t *testing.T) {
 			c := load(t, Sources{Set: row.set})
 			_, err := c.Settings()
 			require.NoError(t, err)
-			require.Equal(t, row.want, c.Misspelt())
+			require.Equal(t, row.want, c.Misspelled())
 		})
 	}
 }

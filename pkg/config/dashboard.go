@@ -21,7 +21,7 @@ func (r *reader) dashboard(cluster TLS) Dashboard {
 	base := r.text("values", "fs", "tls", "base_path")
 	file := func(dir, otherwise string, key ...string) string {
 		if path := r.text(append([]string{"values", "dashboard"}, key...)...); path != "" {
-			return r.below(dir, path)
+			return r.resolvePath(dir, path)
 		}
 		return otherwise
 	}

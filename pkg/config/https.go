@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// HTTPS is how the frontend or the meta service speaks TLS.
+// HTTPS holds the TLS settings of the frontend or the meta service.
 type HTTPS struct {
 	TLS
 	Clients tls.ClientAuthType
 }
 
-// URL is that of an address which speaks so; "" for no address.
+// URL returns the URL of an address with the configured scheme, or "" for an empty address.
 func (h HTTPS) URL(address string) string {
 	switch {
 	case address == "":
@@ -28,8 +28,8 @@ var clientAuthTypes = map[string]tls.ClientAuthType{
 	"noclientcert": tls.NoClientCert, "verifyclientcertifgiven": tls.VerifyClientCertIfGiven, "requireandverifyclientcert": tls.RequireAndVerifyClientCert,
 }
 
-// https reads values.frontend or values.meta_service. Released versions started whatever these
-// keys said, so a value that is wrong is a warning, and counts as the safer choice.
+// https reads values.frontend or values.meta_service. Released versions ignored these
+// keys, so an invalid value causes only a warning, and the safer choice applies.
 func (r *reader) https(table string, cluster TLS) HTTPS {
 	at := "values." + table + "."
 	said := r.text("values", table, "ssl_enable")
@@ -44,7 +44,7 @@ func (r *reader) https(table string, cluster TLS) HTTPS {
 		file *string
 	}{{"cert_file", &h.CertFile}, {"key_file", &h.KeyFile}} {
 		if path := r.text("values", table, own.name); path != "" {
-			*own.file = r.below(r.text("values", "fs", "tls", "base_path"), path)
+			*own.file = r.resolvePath(r.text("values", "fs", "tls", "base_path"), path)
 		}
 	}
 	kind := r.text("values", table, "client_auth_type")
@@ -67,8 +67,8 @@ func (r *reader) https(table string, cluster TLS) HTTPS {
 	return h
 }
 
-// below makes a path absolute; a relative one is in base.
-func (r *reader) below(base, path string) string {
+// resolvePath resolves a relative path against base.
+func (r *reader) resolvePath(base, path string) string {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(base, path)
 	}
@@ -79,7 +79,7 @@ func (r *reader) below(base, path string) string {
 	return path
 }
 
-// publicPort is Chosen if there is one.
+// publicPort returns the public port, with Chosen set if the port is configured.
 func (r *reader) publicPort() Port {
 	key := []string{"values", "frontend", "public_port"}
 	return Port{Number: r.port(key...).Number, Chosen: r.text(key...) != ""}

@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// WorkerLogs bounds what workers print.
+// WorkerLogs limits the log files of workers.
 type WorkerLogs struct {
-	FileBytes int64 // then the file is rotated; 0: never
+	FileBytes int64 // the size at which a file is rotated; 0 disables rotation
 	Files     int   // of each stream of a worker
 
-	// These are about the logs of workers that have ended.
+	// These fields apply to the logs of workers that have ended.
 	CleanEvery time.Duration // 0: they are never removed
 	MaxAge     time.Duration
 	MaxFiles   int   // 0: any number
 	MaxBytes   int64 // 0: any size
 }
 
-// workerLogs reads openYuanrong's settings. Released versions started whatever these keys said,
-// so a value that makes no sense is a warning, and the default counts.
+// workerLogs reads openYuanrong's settings. Released versions ignored these keys,
+// so an invalid value causes only a warning, and the default applies.
 func (r *reader) workerLogs() WorkerLogs {
 	number := func(component, name string, otherwise int64) int64 {
 		n, err := r.c.number(component, "args", name)

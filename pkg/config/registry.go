@@ -13,8 +13,8 @@ type Registry struct {
 	CompactRetention string // revisions; for periodic, hours or a duration
 }
 
-// registry reads etcd.args. Released versions started whatever these said, so a value that is
-// wrong is a warning, and the built-in one is used.
+// registry reads etcd.args. Released versions ignored these keys, so an invalid value
+// causes only a warning, and the default applies.
 func (r *reader) registry() Registry {
 	usual := r.c.defaults["etcd"].(map[string]any)["args"].(map[string]any)
 	read := func(name, want string, good func(string) bool) string {

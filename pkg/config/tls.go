@@ -51,7 +51,7 @@ func (r *reader) tls(enabled bool, table ...string) TLS {
 		name string
 		file *string
 	}{{"ca_file", &t.CAFile}, {"cert_file", &t.CertFile}, {"key_file", &t.KeyFile}} {
-		path := r.below(r.text(key("base_path")...), r.text(key(f.name)...))
+		path := r.resolvePath(r.text(key("base_path")...), r.text(key(f.name)...))
 		*f.file = path
 		if !enabled {
 			continue

@@ -23,7 +23,7 @@ type Tracing struct {
 // Collector is a receiver of OTLP.
 type Collector struct {
 	Enable   bool
-	Endpoint string // host:port or a URL; empty: what the OTEL_EXPORTER_OTLP_* variables say
+	Endpoint string // host:port or a URL; if empty, the OTEL_EXPORTER_OTLP_* variables apply
 }
 
 // tracing reads OpenTelemetry's standard variables first; trace_config overrides them.
@@ -64,7 +64,8 @@ func (r *reader) traceConfig(key []string, t *Tracing) (exporters bool) {
 		}
 		exporters = exporters || known[name] != nil && name != "sampleRatio"
 	}
-	if t.Log = log.Enable; t.Ratio < 0 || t.Ratio > 1 {
+	t.Log = log.Enable
+	if t.Ratio < 0 || t.Ratio > 1 {
 		r.fail(wrong(key, text, "JSON with a sampleRatio from 0 to 1"))
 	}
 	if !t.GRPC.valid() || !t.HTTP.valid() {
@@ -86,7 +87,7 @@ func (c Collector) valid() bool {
 	return err == nil
 }
 
-// samplerOfEnvironment returns a ratio. Whatever the sampler is called, a caller's decision is followed.
+// samplerOfEnvironment returns the sampling ratio. A caller's sampling decision is followed with every sampler.
 func (r *reader) samplerOfEnvironment() float64 {
 	switch sampler := os.Getenv("OTEL_TRACES_SAMPLER"); strings.TrimPrefix(strings.ToLower(sampler), "parentbased_") {
 	case "", "always_on":

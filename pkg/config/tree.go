@@ -16,7 +16,7 @@ import (
 
 // A tree is a TOML document: tables are map[string]any, with their keys as they were written.
 
-// secret is the name of a key whose value is for the node alone, also among users' own words.
+// secret matches the keys, including user-defined keys, whose values must not be shown.
 var secret = regexp.MustCompile(`(?i)secret|pass(word|phrase|wd)|token\b|data_key\b`)
 
 // IsSecret reports whether the value of a setting with this name must never be shown.
@@ -72,7 +72,7 @@ func parse(text string) (map[string]any, error) {
 	return t, nil
 }
 
-// merge lays over on t. Tables are merged, everything else is replaced, and nothing of over is
+// merge copies over into t. Tables are merged, other values are replaced, and no part of over is
 // shared with t. Where known has a key that differs only in case, its spelling is used.
 func merge(t, over, known map[string]any) {
 	for _, key := range slices.Sorted(maps.Keys(over)) {
@@ -127,7 +127,7 @@ func spelling(key string, known map[string]any) string {
 	return key
 }
 
-// Put sets a key of a tree, making the tables on the way.
+// Put sets a key of a tree, and creates missing parent tables.
 func Put(t map[string]any, path []string, value any) {
 	for _, name := range path[:len(path)-1] {
 		next, ok := t[name].(map[string]any)

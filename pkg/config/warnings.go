@@ -25,7 +25,7 @@ func (r *reader) noEffect(key, instead string) {
 	r.warn("%s has no effect: %s", key, instead)
 }
 
-// unused warns of those keys of a table that ask for something.
+// unused warns about the given keys of a table if they are enabled.
 func (r *reader) unused(instead, table string, names ...string) {
 	for _, name := range names {
 		if !isOff(r.text(strings.Split(table+name, ".")...)) {
@@ -34,7 +34,7 @@ func (r *reader) unused(instead, table string, names ...string) {
 	}
 }
 
-// promises are the words by which a key that the table lacks seems to promise something, and what keeps that promise.
+// promises lists the words that make an unknown key look like protection or durability, with the setting to use instead.
 var promises = []struct {
 	words   *regexp.Regexp
 	instead string
@@ -56,7 +56,7 @@ func promised(key string) (instead string) {
 	return ""
 }
 
-// warnOfKeys goes through what somebody has set, for keys that never have an effect.
+// warnOfKeys warns about the keys that the user has set and that never have an effect.
 func (r *reader) warnOfKeys(at string, chosen map[string]any) {
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
 		key := at + name
@@ -75,7 +75,7 @@ func (r *reader) warnOfKeys(at string, chosen map[string]any) {
 	}
 }
 
-// warnOfTLS and the next two are for keys that have no effect because of what other keys say.
+// warnOfTLS, warnOfAccess and warnOfStorage warn about keys that other settings make ineffective.
 func (r *reader) warnOfTLS(s *Settings) {
 	https := s.FrontendTLS.Enabled || s.MetaTLS.Enabled
 	switch {

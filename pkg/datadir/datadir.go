@@ -24,15 +24,15 @@ const (
 	lockFile = "LOCK"
 )
 
-// In is the data directory inside a directory of sessions, or the link to it.
+// In returns the path of the data directory, or of the link to it, inside a directory of sessions.
 func In(prefix string) string { return filepath.Join(prefix, "data") }
 
-// Default is where the data of a node belongs whose user has named neither it nor the prefix:
-// in that user's place for state, unless the prefix was made to last.
+// Default returns the data directory for a user who has named neither a data directory nor a prefix.
+// It is in the user's state directory, unless the prefix is persistent.
 func Default(prefix string) (string, error) {
 	state, err := stateDir()
 	dir := filepath.Join(state, "yr", "data")
-	if disk.KindOf(state) == disk.Network { // one home for many machines; a volume mounted below it is this node's own
+	if disk.KindOf(state) == disk.Network { // many machines share this home directory; a volume mounted below it is private to this node
 		host, _ := os.Hostname()
 		dir += "-" + host
 	}
@@ -46,7 +46,7 @@ func Default(prefix string) (string, error) {
 }
 
 func stateDir() (string, error) {
-	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) && !errors.Is(session.OwnedByUs(dir, ""), yr.Unauthorized) { // sudo may pass on another's
+	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) && !errors.Is(session.OwnedByUs(dir, ""), yr.Unauthorized) { // sudo may pass on another user's value
 		return dir, nil
 	}
 	if os.Getuid() == 0 {
@@ -64,7 +64,7 @@ func stateDir() (string, error) {
 	return filepath.Join(home, ".local", "state"), nil
 }
 
-// Risk says why files in dir may vanish; "" if nothing is known against it.
+// Risk returns why files in dir may be lost, or "" if no risk is known.
 func Risk(dir string) string {
 	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = resolved

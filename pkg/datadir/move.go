@@ -18,21 +18,21 @@ import (
 	"yr/pkg/yr"
 )
 
-// A move may be cut off at any point, and the old place may be emptied or used by an older version before
-// the next start. A file in the new directory says how far it got. It holds a digest of the original.
+// A move may be interrupted at any point, and the old directory may be emptied or used by an older version before
+// the next start. A marker file in the new directory records the progress, and holds a digest of the original.
 const (
-	copyingFile = "COPYING" // the original counts, and the copy is made again
-	copiedFile  = "COPIED"  // the copy is whole and on disk; an original with that digest can go
+	copyingFile = "COPYING" // the original is authoritative, and the copy must be repeated
+	copiedFile  = "COPIED"  // the copy is complete and synced; an original with that digest can be deleted
 
 	retired = ".moved" // ends the name of an original that is being deleted
 )
 
-// ErrUnusable is in the error of Settle when the new place cannot take the data, which is whole at the old one.
+// ErrUnusable is wrapped by Migrate when the new directory cannot hold the data. The old directory is then intact.
 var ErrUnusable = errors.New("it cannot take the data")
 
-// Settle makes old a link to dir, after moving there what old holds, and returns the directory to use.
-// If old already is a link to another directory, that is the one.
-func Settle(old, dir string, moving func()) (string, error) {
+// Migrate moves the contents of old to dir, replaces old by a link to dir, and returns the directory to use.
+// If old is already a link to another directory, it returns that directory.
+func Migrate(old, dir string, moving func()) (string, error) {
 	if target, err := os.Readlink(old); err == nil && target != dir {
 		if dir, err = filepath.EvalSymlinks(old); err != nil {
 			return "", yr.E(op, yr.DiskFailed, "%s leads to %s, which is not there; mount it, or remove the link to begin without its data", old, target)
@@ -65,9 +65,9 @@ func Settle(old, dir string, moving func()) (string, error) {
 	return dir, yr.Wrap(op, yr.DiskFailed, err)
 }
 
-// LeadsNowhereElse fails if old is a link to another directory than dir, which a user has asked for. To follow it
-// would work until a reboot takes the link, and then the node would begin in dir with nothing.
-func LeadsNowhereElse(old, dir string) error {
+// CheckLinkTarget fails if old links to a directory other than dir, which the user has chosen. Following the link
+// would work until a reboot removes it, and then the node would start with an empty dir.
+func CheckLinkTarget(old, dir string) error {
 	target, err := os.Readlink(old)
 	if err != nil || target == dir || same(old, dir) {
 		return nil //nolint:nilerr // it is no link
@@ -81,15 +81,15 @@ func same(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(sa, sb)
 }
 
-// move is of a directory that is locked to another one that is.
+// move transfers the contents of one locked directory to another.
 type move struct {
 	from, to string
-	names    []string // of what there is to move; steps finds them
+	names    []string // the entries to move, set by steps
 }
 
 func (m move) file(name string) string { return filepath.Join(m.to, name) }
 
-// steps returns what is left to do.
+// steps returns the remaining steps.
 func (m move) steps(moving func()) (_ []func() error, err error) {
 	if m.names, err = contents(m.from); err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (m move) steps(moving func()) (_ []func() error, err error) {
 	return append([]func() error{begin, m.copy, m.commit}, finish...), nil
 }
 
-// contents lists a directory without its lock; nothing for a link.
+// contents lists a directory without its lock file. A link has no contents.
 func contents(dir string) (names []string, _ error) {
 	entries, err := os.ReadDir(dir)
 	if isLink(dir) || errors.Is(err, fs.ErrNotExist) {
@@ -139,7 +139,7 @@ func contents(dir string) (names []string, _ error) {
 	return names, err
 }
 
-// digestOf changes when a file below dir does.
+// digestOf returns a digest that changes when any file below dir changes.
 func digestOf(dir string) (string, error) {
 	sum := sha256.New()
 	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
@@ -168,7 +168,7 @@ func (m move) copy() error {
 	return unix.Syncfs(int(dir.Fd()))
 }
 
-// abandon removes a copy that could not be finished, on a full disk for one.
+// abandon removes an incomplete copy, for example after the disk has filled up.
 func (m move) abandon(cause error) error {
 	for _, name := range append(slices.Clone(m.names), copyingFile) {
 		if err := os.RemoveAll(m.file(name)); err != nil {
@@ -202,16 +202,16 @@ func (m move) forget() error {
 
 func (m move) copyTree(from, to string) error {
 	return filepath.Walk(from, func(path string, info fs.FileInfo, err error) error {
-		twin := to + path[len(from):]
+		destination := to + path[len(from):]
 		switch {
 		case err != nil:
 			return err
 		case info.IsDir():
-			return os.Mkdir(twin, info.Mode().Perm()|0o700) //nolint:gosec // both directories are this user's, and locked
+			return os.Mkdir(destination, info.Mode().Perm()|0o700) //nolint:gosec // both directories are this user's, and locked
 		case info.Mode().IsRegular():
-			return copyFile(path, twin, info)
+			return copyFile(path, destination, info)
 		case info.Mode()&fs.ModeSymlink != 0:
-			return m.copyLink(path, twin)
+			return m.copyLink(path, destination)
 		}
 		return nil // a socket
 	})
@@ -223,7 +223,7 @@ func (m move) copyLink(from, to string) error {
 		return err
 	}
 	if whole := filepath.Join(filepath.Dir(from), target); !filepath.IsAbs(target) && !strings.HasPrefix(whole, m.from+"/") {
-		target = whole // it leads out of what is moved
+		target = whole // the link points outside the moved directory
 	}
 	return os.Symlink(target, to)
 }

@@ -30,7 +30,7 @@ func newMove(t *testing.T) move {
 }
 
 func (m move) settle() error {
-	_, err := Settle(m.from, m.to, func() {})
+	_, err := Migrate(m.from, m.to, func() {})
 	return err
 }
 
@@ -125,12 +125,12 @@ func TestAPrefixThatWasMadeToLastKeepsItsData(t *testing.T) {
 	m := newMove(t)
 	link := filepath.Join(t.TempDir(), "link")
 	require.NoError(t, os.Symlink(m.from, link))
-	dir, err := Settle(link, m.to, func() {})
+	dir, err := Migrate(link, m.to, func() {})
 	require.NoError(t, err)
 	require.Equal(t, m.from, dir)
 
 	require.NoError(t, os.RemoveAll(m.from))
-	_, err = Settle(link, m.to, func() {})
+	_, err = Migrate(link, m.to, func() {})
 	require.ErrorContains(t, err, "which is not there")
 
 	volume := t.TempDir()

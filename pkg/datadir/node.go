@@ -33,7 +33,7 @@ const (
 // IdentityPrefix begins the identities that were made since clusters have areas of their own on the second level.
 const IdentityPrefix = "v2-"
 
-// Identity returns the random text that tells this data directory from all others, and makes it at the first call.
+// Identity returns the random ID of a data directory, and creates it on the first call.
 func Identity(dir string) (string, error) {
 	identity, err := readChecked(dir, IdentityFile, func(m Membership) string { return m.Identity })
 	if identity != "" || err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -79,7 +79,7 @@ type Membership struct {
 	Identity string  `json:"identity,omitempty"`
 	Token    string  `json:"token_sha256,omitempty"`
 
-	// Address is where this master last ran, and Masters are where the other masters did.
+	// Address is this master's last address, and Masters holds the last addresses of the other masters.
 	Address string   `json:"address,omitempty"`
 	Masters []string `json:"masters,omitempty"`
 
@@ -150,7 +150,7 @@ func DropCaches(dir string) error {
 	return errors.Join(os.RemoveAll(filepath.Join(dir, CodeDir)), os.RemoveAll(filepath.Join(dir, SecretsKeyFile)))
 }
 
-// ResetNode makes a locked data directory that of a new node in no cluster. The token and the files of services stay.
+// ResetNode resets a locked data directory for a new node in no cluster. It keeps the token and the files of services.
 // It returns where the former node's state is now.
 func ResetNode(dir string) (aside string, err error) {
 	aside, err = SetAside(dir, RegistryDir, RecordsDir, StreamsDir, filepath.Base(session.RestoreFile(dir)), SecretsKeyFile, MembershipFile, NameFile, IdentityFile)

@@ -1,4 +1,4 @@
-// Package descriptors keeps the last open files of the daemon for what it cannot refuse: its disk, and saying why.
+// Package descriptors reserves the daemon's last file descriptors for disk access and for reporting errors.
 package descriptors
 
 import (
@@ -7,14 +7,14 @@ import (
 	"yr/pkg/yr"
 )
 
-// How many descriptors must be free to begin something. Workers are refused first, so that those that were
-// started, and the programs that hear of it, can still connect.
+// The number of descriptors that must be free for new work. Workers are refused first, so that running workers,
+// and the programs that must receive the error, can still connect.
 const (
 	ForWorker  = 32
 	ForSession = 16
 )
 
-// forStart is what a daemon opens before it is ready. With fewer it fails in any of its parts, or never gets ready.
+// forStart is the number of descriptors that a daemon needs to become ready. With fewer, its start fails or hangs.
 const forStart = 48
 
 // CheckStart fails if a daemon that this process starts would have too few descriptors to get ready.
@@ -26,8 +26,8 @@ func CheckStart() error {
 	return nil
 }
 
-// Check fails when this process has begun to use its last descriptors, as many as reserve.
-// The kernel hands out the lowest free number, so all below a new one are taken.
+// Check fails if no more than reserve descriptors are free.
+// The kernel assigns the lowest free number, so all numbers below a new descriptor are in use.
 func Check(op string, reserve uint64) error {
 	var limit unix.Rlimit
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) // fails for bad arguments only

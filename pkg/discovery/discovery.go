@@ -22,13 +22,13 @@ const (
 	LatestLink = "latest"
 )
 
-// NotAdmitted is said of a node whose sockets this user may not use.
+// NotAdmitted is the message for a node whose sockets this user may not use.
 const NotAdmitted = "belongs to another user, who can admit you with values.allowed_users or values.allowed_groups; `yr start --master` starts your own"
 
 // NumberedPrefix is this user's directory of sessions where SharedPrefix is taken.
 func NumberedPrefix() string { return fmt.Sprintf("%s_%d", SharedPrefix, os.Getuid()) }
 
-// owner is -1 for what is not there.
+// owner returns the user ID of a file's owner, or -1 if the file does not exist.
 func owner(path string) int {
 	var st unix.Stat_t
 	if unix.Lstat(path, &st) != nil {
@@ -41,7 +41,7 @@ func owner(path string) int {
 func OwnPrefix() string {
 	me := os.Getuid()
 	free := func(path string) bool { return owner(path) == me || owner(path) < 0 }
-	offered := owner(SharedPrefix) == 0 && unix.Access(SharedPrefix, unix.W_OK) == nil // a volume, for one
+	offered := owner(SharedPrefix) == 0 && unix.Access(SharedPrefix, unix.W_OK) == nil // for example, a mounted volume
 	if owner(NumberedPrefix()) != me && (free(SharedPrefix) || offered) && free(filepath.Join(SharedPrefix, LatestLink)) {
 		return SharedPrefix
 	}
@@ -50,7 +50,7 @@ func OwnPrefix() string {
 
 // ClaimPrefix makes OwnPrefix, so that of two users who start at once only one gets SharedPrefix.
 func ClaimPrefix() string {
-	_ = unix.Mkdir(OwnPrefix(), 0o755) // its first use says what stands in the way
+	_ = unix.Mkdir(OwnPrefix(), 0o755) // the first use of the directory reports any error
 	return OwnPrefix()
 }
 
@@ -58,8 +58,8 @@ func ClaimPrefix() string {
 // The SDKs for Python and C++ follow the same rule.
 func MasterInfoPath() string { return cmp.Or(os.Getenv("YR_MASTER_INFO_PATH"), runningInfo()) }
 
-// runningInfo finds this user's node, else root's, else the service's. Only root takes anybody's: a program hands its node
-// its code, and unpickles what comes back.
+// runningInfo finds this user's node, else root's, else the service's. Only root accepts any user's node, because a program sends its node
+// its code, and unpickles the responses.
 func runningInfo() string {
 	me := os.Getuid()
 	if own := filepath.Join(NumberedPrefix(), MasterInfo); owner(own) == me {

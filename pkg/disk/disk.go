@@ -48,21 +48,21 @@ func existing(path string) string {
 	}
 }
 
-// Kind is what becomes of the files of a file system.
+// Kind classifies file systems by how long their files last and which machines see them.
 type Kind int
 
 // The kinds of file systems.
 const (
 	Local     Kind = iota // or unknown
-	Memory                // they end with the machine's power
-	Container             // they end with the container
-	Network               // other machines see them too
+	Memory                // files are lost at power-off
+	Container             // files are lost with the container
+	Network               // files are shared with other machines
 )
 
 // File systems of computing clusters, for which x/sys has no names.
 const lustre, gpfs, beegfs, panfs, weka = 0x0bd00bd0, 0x47504653, 0x19830326, 0xaad7aaea, 0x18031977
 
-// KindOf tells the file system that path is on, or would be made on.
+// KindOf returns the kind of the file system that holds path, or would hold it.
 func KindOf(path string) Kind {
 	var st unix.Statfs_t
 	_ = unix.Statfs(existing(path), &st)

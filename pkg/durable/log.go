@@ -21,7 +21,7 @@ import (
 // noteSyncedAfter is how far logState.Synced may be behind. Writing it with every batch would cost two more syncs.
 const noteSyncedAfter = time.Second
 
-// openLog opens the Raft log and what Raft must not forget: term and vote.
+// openLog opens the Raft log and the stable store for the term and the vote.
 func openLog(dir string, files types.VFS, segmentSize int, log hclog.Logger) (*guardedLog, error) {
 	if err := disk.MakeDir(dir); err != nil {
 		return nil, err
@@ -109,8 +109,8 @@ func (l *guardedLog) err() error {
 	return nil
 }
 
-// leave ends the goroutine of a call that Raft would answer with a panic.
-func (l *guardedLog) leave(err error) error {
+// exitGoroutine ends the calling goroutine, because returning an error would make Raft panic.
+func (l *guardedLog) exitGoroutine(err error) error {
 	if err != nil && l.running.Load() {
 		runtime.Goexit()
 	}
@@ -197,10 +197,10 @@ func (l *guardedLog) GetLog(index uint64, entry *raft.Log) error {
 		first, e1 := l.FirstIndex()
 		last, e2 := l.LastIndex()
 		if e1 == nil && e2 == nil && (index < first || index > last) {
-			return err // Raft asks in order to learn this
+			return err // Raft expects this error
 		}
 	}
-	return l.leave(l.fail("read the log", fmt.Errorf("entry %d: %w", index, err)))
+	return l.exitGoroutine(l.fail("read the log", fmt.Errorf("entry %d: %w", index, err)))
 }
 
 func (l *guardedLog) Set(key, value []byte) error {
@@ -221,5 +221,5 @@ func (l *guardedLog) remember(set func() error) error {
 			err = l.fail("write term or vote", err)
 		}
 	}
-	return l.leave(err)
+	return l.exitGoroutine(err)
 }

@@ -11,9 +11,9 @@ import (
 	"yr/pkg/yr"
 )
 
-const whole = 100 // percent
+const totalWeight = 100 // percent
 
-// SetAlias makes u.Version an alias, and gives a its revision. One that exists is refused unless replace is set.
+// SetAlias stores an alias named u.Version, and sets a.Revision. It fails if the alias exists, unless replace is set.
 func (r *Registry) SetAlias(ctx context.Context, u yr.URN, a *yr.Alias, replace bool) error {
 	if a.Version == "" && len(a.Weights) > 0 {
 		a.Version = a.Weights[0].Version
@@ -31,7 +31,7 @@ func (r *Registry) SetAlias(ctx context.Context, u yr.URN, a *yr.Alias, replace 
 			return nil, TooManyAliases.Errorf("function %s has %d aliases, which is the limit; delete one", u.Name, MaxAliases)
 		}
 		for _, version := range Targets(*a) {
-			if _, _, err := r.stored(ctx, yr.URN{Tenant: u.Tenant, Name: u.Name, Version: version}); err != nil {
+			if _, _, err := r.readVersion(ctx, yr.URN{Tenant: u.Tenant, Name: u.Name, Version: version}); err != nil {
 				return nil, err
 			}
 		}
@@ -70,17 +70,18 @@ func checkAlias(name string, a *yr.Alias) error {
 	}
 	sum := 0
 	for _, w := range a.Weights {
-		if sum += w.Percent; w.Percent < 0 || w.Percent > whole {
+		sum += w.Percent
+		if w.Percent < 0 || w.Percent > totalWeight {
 			return BadWeights.Errorf("alias %s has a weight of %d; 0 to 100 are possible", name, w.Percent)
 		}
 	}
-	if len(a.Weights) > 0 && sum != whole {
+	if len(a.Weights) > 0 && sum != totalWeight {
 		return BadWeights.Errorf("the weights of alias %s add up to %d; make that 100", name, sum)
 	}
 	return nil
 }
 
-// Targets are the versions that an alias names.
+// Targets returns the versions that an alias refers to.
 func Targets(a yr.Alias) []string {
 	versions := []string{a.Version, cmp.Or(a.Gray, a.Version)}
 	for _, w := range a.Weights {
@@ -90,7 +91,7 @@ func Targets(a yr.Alias) []string {
 	return slices.Compact(versions)
 }
 
-// Route returns the version that has the next request for u, which names a version or an alias, and its URN.
+// Route chooses the version that serves the next request for u, which names a version or an alias.
 //
 // hot: once per request.
 func (r *Registry) Route(u yr.URN, parameters map[string]string) (*yr.Function, yr.URN, error) {
@@ -101,13 +102,13 @@ func (r *Registry) Route(u yr.URN, parameters map[string]string) (*yr.Function, 
 	}
 	draft := r.known[u.Draft()]
 	if draft == nil {
-		return nil, u, missing(u.Draft())
+		return nil, u, notFound(u.Draft())
 	}
 	switch a, ok := draft.Aliases[u.Version]; {
 	case !ok:
 	case len(a.Weights) > 0:
-		u.Version = next(a.Weights, r.creditsOf(u, len(a.Weights)))
-	case applies(&a, parameters):
+		u.Version = nextWeighted(a.Weights, r.creditsOf(u, len(a.Weights)))
+	case matchesRules(&a, parameters):
 		u.Version = a.Gray
 	default:
 		u.Version = a.Version
@@ -115,7 +116,7 @@ func (r *Registry) Route(u yr.URN, parameters map[string]string) (*yr.Function, 
 	if f := r.known[u]; f != nil {
 		return f, u, nil
 	}
-	return nil, u, missing(u)
+	return nil, u, notFound(u)
 }
 
 func (r *Registry) creditsOf(alias yr.URN, versions int) []int {
@@ -130,20 +131,21 @@ func (r *Registry) creditsOf(alias yr.URN, versions int) []int {
 	return all[alias.Version]
 }
 
-// next is a smooth weighted round robin: the version that is furthest behind its share has the turn.
-func next(weights []yr.Weight, credits []int) string {
+// nextWeighted is a smooth weighted round robin: it chooses the version that is furthest behind its weight.
+func nextWeighted(weights []yr.Weight, credits []int) string {
 	best := 0
 	for i, w := range weights {
-		if credits[i] += w.Percent; credits[i] > credits[best] {
+		credits[i] += w.Percent
+		if credits[i] > credits[best] {
 			best = i
 		}
 	}
-	credits[best] -= whole
+	credits[best] -= totalWeight
 	return weights[best].Version
 }
 
-// applies reports whether the rules of an alias hold.
-func applies(a *yr.Alias, parameters map[string]string) bool {
+// matchesRules reports whether the parameters match the rules of an alias.
+func matchesRules(a *yr.Alias, parameters map[string]string) bool {
 	held := 0
 	for _, rule := range a.Rules {
 		parts := strings.SplitN(rule, ":", 3)
@@ -166,7 +168,7 @@ var operators = map[string]func(given, value string) bool{
 	},
 }
 
-// ordered holds of two integers whose comparison has one of the results.
+// ordered returns an operator that compares two integers, and accepts the given results of cmp.Compare.
 func ordered(results ...int) func(given, value string) bool {
 	return func(given, value string) bool {
 		a, errA := strconv.Atoi(given)

@@ -14,13 +14,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// Every change of a function, of whichever version, is one transaction that holds if the draft's
-// record is as it was read, and that writes it. So the changes of one function have one order.
+// Every change to any version of a function is one transaction that rewrites the draft's record, on the condition
+// that the record has not changed since it was read. This serializes the changes of a function.
 
 const changeTimeout = 30 * time.Second
 
-// stored reads a version from the records.
-func (r *Registry) stored(ctx context.Context, u yr.URN) (*yr.Function, durable.Revision, error) {
+// readVersion reads a version from the records.
+func (r *Registry) readVersion(ctx context.Context, u yr.URN) (*yr.Function, durable.Revision, error) {
 	if r.opt.Records == nil {
 		return nil, 0, yr.E("functions", yr.Communication, "this node has no records to keep functions in; ask a node that `yr start` has started")
 	}
@@ -29,20 +29,20 @@ func (r *Registry) stored(ctx context.Context, u yr.URN) (*yr.Function, durable.
 	case err != nil:
 		return nil, 0, err
 	case !ok:
-		return nil, 0, missing(u)
+		return nil, 0, notFound(u)
 	}
 	f := new(yr.Function)
 	return f, record.Revision, json.Unmarshal(record.Value, f)
 }
 
-func missing(u yr.URN) error {
+func notFound(u yr.URN) error {
 	if u == u.Draft() {
 		return NoFunction.Errorf("tenant %.128q has no function %.160q; `yr list functions` shows what is registered", u.Tenant, u.Name)
 	}
 	return NoVersion.Errorf("function %s has no version or alias %.64q; `yr list functions` shows its versions", u.Name, u.Version)
 }
 
-func writing(f *yr.Function) (durable.Write, error) {
+func writeOf(f *yr.Function) (durable.Write, error) {
 	value, err := json.Marshal(f)
 	if len(value) > durable.MaxInline {
 		err = Invalid.Errorf("all that is said of %s has %d bytes, at most %d are possible", f.URN, len(value), durable.MaxInline)
@@ -50,7 +50,7 @@ func writing(f *yr.Function) (durable.Write, error) {
 	return durable.Write{Key: key(f.URN), Value: value}, err
 }
 
-// apply writes if the draft's record has that revision, and waits until this node has the result at hand.
+// apply commits the writes if the draft's record has the given revision, and waits until this node's cache has them.
 func (r *Registry) apply(ctx context.Context, u yr.URN, at durable.Revision, writes ...durable.Write) (ok bool, err error) {
 	result, err := r.opt.Records.Apply(ctx, durable.Txn{If: []durable.Condition{{Key: key(u.Draft().String()), Revision: at}}, Do: writes})
 	if result.OK {
@@ -59,12 +59,12 @@ func (r *Registry) apply(ctx context.Context, u yr.URN, at durable.Revision, wri
 	return result.OK, err
 }
 
-// change lets edit change the draft and name other writes; again, if somebody else was faster.
+// change calls edit to modify the draft and to return further writes. It retries after a concurrent change.
 func (r *Registry) change(ctx context.Context, u yr.URN, edit func(ctx context.Context, draft *yr.Function) ([]durable.Write, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	for {
-		draft, at, err := r.stored(ctx, u.Draft())
+		draft, at, err := r.readVersion(ctx, u.Draft())
 		if err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (r *Registry) change(ctx context.Context, u yr.URN, edit func(ctx context.C
 		if err != nil {
 			return err
 		}
-		own, err := writing(draft)
+		own, err := writeOf(draft)
 		if err != nil {
 			return err
 		}
@@ -85,8 +85,8 @@ func (r *Registry) change(ctx context.Context, u yr.URN, edit func(ctx context.C
 	}
 }
 
-// touch gives a function the next revision, whatever the clock says.
-func (r *Registry) touch(f *yr.Function) {
+// bumpRevision gives a function a higher revision, even if the clock has gone back.
+func (r *Registry) bumpRevision(f *yr.Function) {
 	now := r.opt.Now().UTC().Truncate(time.Millisecond)
 	if !now.After(f.Updated) {
 		now = f.Updated.Add(time.Millisecond)
@@ -98,27 +98,27 @@ func revision(t time.Time) string {
 	return strings.Replace(t.UTC().Format("20060102150405.000"), ".", "", 1)
 }
 
-func current(draft *yr.Function, revision string) error {
+func checkRevision(draft *yr.Function, revision string) error {
 	if revision != draft.Revision {
 		return Stale.Errorf("%s is at revision %s, not %.40q; read it again, and send its revisionId", draft.URN, draft.Revision, revision)
 	}
 	return nil
 }
 
-// Register adds a function as its draft, and gives f its history.
+// Register stores a new function as a draft, and sets f.History.
 func (r *Registry) Register(ctx context.Context, f *yr.Function) error {
-	if err := r.admissible(f); err != nil {
+	if err := r.validate(f); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	u, _ := yr.ParseURN(f.URN)
 	taken := Exists.Errorf("function %s exists; update it, or delete it first", u.Name)
-	if _, _, err := r.stored(ctx, u); !errors.Is(err, NoFunction) {
+	if _, _, err := r.readVersion(ctx, u); !errors.Is(err, NoFunction) {
 		return cmp.Or(err, taken)
 	}
-	r.touch(f)
-	write, err := writing(f)
+	r.bumpRevision(f)
+	write, err := writeOf(f)
 	if err != nil {
 		return err
 	}
@@ -128,28 +128,28 @@ func (r *Registry) Register(ctx context.Context, f *yr.Function) error {
 	return taken
 }
 
-// Update replaces the draft, if that is at the revision, and gives f its history.
+// Update replaces the draft if it has the given revision, and sets f.History.
 func (r *Registry) Update(ctx context.Context, f *yr.Function, revision string) error {
-	if err := r.admissible(f); err != nil {
+	if err := r.validate(f); err != nil {
 		return err
 	}
 	u, _ := yr.ParseURN(f.URN)
 	return r.change(ctx, u, func(_ context.Context, draft *yr.Function) ([]durable.Write, error) {
-		if err := current(draft, revision); err != nil {
+		if err := checkRevision(draft, revision); err != nil {
 			return nil, err
 		}
 		f.History, f.From = draft.History, draft.From
 		f.Previous = previous(draft, f)
-		if _, err := writing(f); err != nil { // both do not fit into a record
+		if _, err := writeOf(f); err != nil { // the record is too large with the previous release
 			f.Previous = nil
 		}
-		r.touch(f)
+		r.bumpRevision(f)
 		*draft = *f
 		return nil, nil
 	})
 }
 
-// Publish makes the version u of the draft, if that is at the revision. Without a name the version is called after the second.
+// Publish copies the draft to version u if the draft has the given revision. The default name of the version is a timestamp.
 func (r *Registry) Publish(ctx context.Context, u yr.URN, revision, note string) (*yr.Function, error) {
 	now := r.opt.Now().UTC().Truncate(time.Millisecond)
 	u.Version = cmp.Or(u.Version, now.Format("v20060102-150405"))
@@ -158,7 +158,7 @@ func (r *Registry) Publish(ctx context.Context, u yr.URN, revision, note string)
 	}
 	var f yr.Function
 	return &f, r.change(ctx, u, func(_ context.Context, draft *yr.Function) ([]durable.Write, error) {
-		if err := current(draft, revision); err != nil {
+		if err := checkRevision(draft, revision); err != nil {
 			return nil, err
 		}
 		_, isAlias := draft.Aliases[u.Version]
@@ -173,24 +173,24 @@ func (r *Registry) Publish(ctx context.Context, u yr.URN, revision, note string)
 		f = *draft
 		f.URN, f.From, f.History = u.String(), "", yr.History{Revision: draft.Revision, Created: now, Updated: now, Note: note}
 		draft.Published, draft.Versions = draft.Revision, append(draft.Versions, u.Version)
-		write, err := writing(&f)
+		write, err := writeOf(&f)
 		return []durable.Write{write}, err
 	})
 }
 
-// Delete removes a version, or the whole function if u names none. The draft goes only as the last one.
+// Delete removes a version, or the whole function if u has no version. The draft can be deleted only after all other versions.
 func (r *Registry) Delete(ctx context.Context, u yr.URN) error {
 	return r.change(ctx, u, func(ctx context.Context, draft *yr.Function) ([]durable.Write, error) {
 		switch u.Version {
 		case "":
-			return removal(u, draft), nil
+			return deletionWrites(u, draft), nil
 		case u.Draft().Version:
 			versions := strings.TrimSuffix(key(u.String()), u.Version)
 			page, err := r.opt.Records.Range(ctx, versions, durable.PrefixEnd(versions), 2)
 			if len(page.Records) > 1 {
 				err = InUse.Errorf("function %s has published versions, so its draft stays; name no version to delete them all", u.Name)
 			}
-			return removal(u, draft), err
+			return deletionWrites(u, draft), err
 		}
 		for _, name := range slices.Sorted(maps.Keys(draft.Aliases)) {
 			if slices.Contains(Targets(draft.Aliases[name]), u.Version) {
@@ -200,13 +200,13 @@ func (r *Registry) Delete(ctx context.Context, u yr.URN) error {
 		if n := len(draft.Versions); n > 0 && draft.Versions[n-1] == u.Version {
 			draft.Published = "" // so the draft may be published again
 		}
-		_, _, err := r.stored(ctx, u)
+		_, _, err := r.readVersion(ctx, u)
 		return []durable.Write{{Key: key(u.String()), Delete: true}}, err
 	})
 }
 
-// removal deletes a draft and all its versions.
-func removal(u yr.URN, draft *yr.Function) []durable.Write {
+// deletionWrites returns the writes that delete a draft and all its versions.
+func deletionWrites(u yr.URN, draft *yr.Function) []durable.Write {
 	writes := []durable.Write{{Key: key(draft.URN), Delete: true}}
 	for _, u.Version = range draft.Versions {
 		writes = append(writes, durable.Write{Key: key(u.String()), Delete: true})
@@ -214,7 +214,7 @@ func removal(u yr.URN, draft *yr.Function) []durable.Write {
 	return writes
 }
 
-// Reserve sets how many instances of a version there are for requests with a label. The empty label is that of all others.
+// Reserve sets the number of instances of a version for requests with a label. The empty label covers all other requests.
 func (r *Registry) Reserve(ctx context.Context, u yr.URN, label string, b yr.Bounds) error {
 	switch {
 	case label != "" && (len(label) > 63 || !labelName.MatchString(label)):
@@ -223,14 +223,15 @@ func (r *Registry) Reserve(ctx context.Context, u yr.URN, label string, b yr.Bou
 		return Invalid.Errorf("%d to %d instances: 0 <= minInstance <= maxInstance <= %d must hold", b.Min, b.Max, yr.MaxInstances)
 	}
 	return r.changeReserved(ctx, u, func(reserved map[string]yr.Bounds) error {
-		if reserved[label] = b; len(reserved) > MaxLabels {
+		reserved[label] = b
+		if len(reserved) > MaxLabels {
 			return Invalid.Errorf("%s has %d labels, which is the limit; delete one", u, MaxLabels)
 		}
 		return nil
 	})
 }
 
-// Unreserve takes a label away; the empty one, all.
+// Unreserve removes the reservation of a label, or all reservations if the label is empty.
 func (r *Registry) Unreserve(ctx context.Context, u yr.URN, label string) error {
 	return r.changeReserved(ctx, u, func(reserved map[string]yr.Bounds) error {
 		if _, ok := reserved[label]; !ok && label != "" {
@@ -243,7 +244,7 @@ func (r *Registry) Unreserve(ctx context.Context, u yr.URN, label string) error 
 
 func (r *Registry) changeReserved(ctx context.Context, u yr.URN, edit func(map[string]yr.Bounds) error) error {
 	return r.change(ctx, u, func(ctx context.Context, _ *yr.Function) ([]durable.Write, error) {
-		f, _, err := r.stored(ctx, u)
+		f, _, err := r.readVersion(ctx, u)
 		if err != nil {
 			return nil, err
 		}
@@ -253,7 +254,7 @@ func (r *Registry) changeReserved(ctx context.Context, u yr.URN, edit func(map[s
 		if err := edit(f.Reserved); err != nil {
 			return nil, err
 		}
-		write, err := writing(f)
+		write, err := writeOf(f)
 		return []durable.Write{write}, err
 	})
 }

@@ -96,7 +96,7 @@ func TestWeightsAreMetInEveryHundredRequests(t *testing.T) {
 		weights := []yr.Weight{{Version: "a", Percent: a}, {Version: "b", Percent: b}, {Version: "c", Percent: 100 - a - b}}
 		credits, got := make([]int, 3), map[string]int{}
 		for n := 1; n <= 100; n++ {
-			got[next(weights, credits)]++
+			got[nextWeighted(weights, credits)]++
 			require.InDelta(t, float64(n*a)/100, got["a"], 1)
 		}
 		require.Equal(t, []int{a, b}, []int{got["a"], got["b"]})
@@ -109,8 +109,8 @@ func TestRules(t *testing.T) {
 		"zone:=:eu:west": true, "zone:!=:us": true, "city:!=:x": false, "zone:in:us, eu:west": true, "zone:in:eu": false,
 		"age:<:10": true, "age:>:9": false, "age:>=:9": true, "age:<=:8": false, "zone:<:1": false,
 	} {
-		require.Equal(t, want, applies(&yr.Alias{Rules: []string{rule, "age:=:9"}}, parameters), rule)
-		require.Equal(t, want, applies(&yr.Alias{Rules: []string{rule, "age:=:0"}, AnyRule: true}, parameters), rule)
+		require.Equal(t, want, matchesRules(&yr.Alias{Rules: []string{rule, "age:=:9"}}, parameters), rule)
+		require.Equal(t, want, matchesRules(&yr.Alias{Rules: []string{rule, "age:=:0"}, AnyRule: true}, parameters), rule)
 	}
 	require.ErrorIs(t, checkAlias("a", &yr.Alias{Version: "1", Gray: "2", Rules: []string{"age:~:9"}}), Invalid)
 }

@@ -15,7 +15,7 @@ import (
 
 // Limits of one function.
 const (
-	MaxVersions = 1000 // that were ever published
+	MaxVersions = 1000 // including deleted versions
 	MaxAliases  = 100
 	MaxLabels   = 100 // of each version
 
@@ -26,7 +26,7 @@ const (
 )
 
 var (
-	// Lengths are checked beside these: counted repeats take every process milliseconds to compile.
+	// Lengths are checked separately, because compiling counted repeats would add milliseconds to the start of every process.
 	tenantName  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.@-]*$`)
 	versionName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 	aliasName   = regexp.MustCompile(`^[A-Za-z]([A-Za-z0-9_-]*[A-Za-z0-9])?$`)
@@ -38,7 +38,7 @@ var (
 	}
 )
 
-// Check says what is wrong with the description of a draft, as an error of the kind Invalid.
+// Check validates a draft. Its errors have the kind Invalid.
 func Check(f *yr.Function) error {
 	u, err := yr.ParseURN(f.URN)
 	if err == nil {

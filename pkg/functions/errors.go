@@ -2,7 +2,7 @@ package functions
 
 import "fmt"
 
-// Kind is why the registry refuses something. errors.Is and errors.As find it.
+// Kind classifies the errors of the registry. It works with errors.Is and errors.As.
 type Kind string
 
 // The kinds.

@@ -12,14 +12,14 @@ import (
 	"yr/pkg/yr"
 )
 
-// follow keeps known what the records are until ctx ends.
+// follow keeps the cache in sync with the records until ctx ends.
 func (r *Registry) follow(ctx context.Context) {
 	defer close(r.done)
 	first := true
 	for ctx.Err() == nil {
 		var err error
 		var at durable.Revision
-		if first { // later it would undo what was changed since
+		if first { // repeating this write would undo later changes
 			err = r.writeOwn(ctx)
 		}
 		if err == nil {
@@ -62,11 +62,12 @@ func (r *Registry) writeOwn(ctx context.Context) error {
 		old := there[f.URN]
 		delete(there, f.URN)
 		if old != nil {
-			if f.History = old.History; old.Revision != "" && same(&f, old) {
+			f.History = old.History
+			if old.Revision != "" && same(&f, old) {
 				continue
 			}
 		}
-		r.touch(&f)
+		r.bumpRevision(&f)
 		value, err := json.Marshal(f)
 		if err != nil {
 			return err
@@ -76,7 +77,7 @@ func (r *Registry) writeOwn(ctx context.Context) error {
 	for urn, f := range there {
 		if f.From == r.opt.Node {
 			u, _ := yr.ParseURN(urn)
-			writes = append(writes, removal(u, f)...)
+			writes = append(writes, deletionWrites(u, f)...)
 		}
 	}
 	for part := range slices.Chunk(writes, durable.MaxTxn/2) {
@@ -102,7 +103,7 @@ func (r *Registry) read(ctx context.Context) (all map[string]*yr.Function, at du
 			return nil, 0, err
 		}
 		if at == 0 {
-			at = page.Revision // what changed while further pages were read is told again
+			at = page.Revision // the watch repeats the changes made while later pages were read
 		}
 		for _, record := range page.Records {
 			from = record.Key + "\x00"
@@ -135,7 +136,7 @@ func (r *Registry) load(ctx context.Context) (durable.Revision, error) {
 	clear(r.warm)
 	clear(r.sites)
 	for _, f := range all {
-		r.keep(f)
+		r.cache(f)
 	}
 	r.advance(at)
 	r.mu.Unlock()
@@ -155,7 +156,7 @@ func (r *Registry) watch(ctx context.Context, after durable.Revision) error {
 		}
 		r.mu.Lock()
 		for i := range step.Events {
-			r.take(&step.Events[i])
+			r.applyEvent(&step.Events[i])
 		}
 		r.advance(step.Revision)
 		r.mu.Unlock()
@@ -163,12 +164,12 @@ func (r *Registry) watch(ctx context.Context, after durable.Revision) error {
 	return context.Cause(ctx)
 }
 
-// take applies one change. r.mu is held.
-func (r *Registry) take(e *durable.Event) {
+// applyEvent applies one change. r.mu is held.
+func (r *Registry) applyEvent(e *durable.Event) {
 	r.last = e.Revision
 	if !e.Deleted {
 		if f, ok := r.decode(&e.Record); ok {
-			r.keep(f)
+			r.cache(f)
 		}
 		return
 	}
@@ -181,8 +182,8 @@ func (r *Registry) take(e *durable.Event) {
 	}
 }
 
-// keep has a function at hand. r.mu is held.
-func (r *Registry) keep(f *yr.Function) {
+// cache adds a function to the cache. r.mu is held.
+func (r *Registry) cache(f *yr.Function) {
 	u, _ := yr.ParseURN(f.URN)
 	r.known[u] = f
 	delete(r.credits, u)
@@ -200,14 +201,14 @@ func (r *Registry) keep(f *yr.Function) {
 	}
 }
 
-// advance tells those who wait that the records are known up to a revision. r.mu is held.
+// advance records that the cache has reached a revision, and wakes the waiters. r.mu is held.
 func (r *Registry) advance(at durable.Revision) {
 	r.at = max(r.at, at)
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
 
-// Changed is closed when this node has heard more.
+// Changed returns a channel that is closed at the next update of the cache.
 func (r *Registry) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -221,7 +222,7 @@ func (r *Registry) LastChange() durable.Revision {
 	return r.last
 }
 
-// CatchUp returns when this node knows of the change with that revision, or has waited a while for it.
+// CatchUp waits until the cache has reached a revision. It gives up if the cache makes no progress for firstWait.
 func (r *Registry) CatchUp(ctx context.Context, change durable.Revision) {
 	for {
 		r.mu.Lock()
@@ -240,23 +241,23 @@ func (r *Registry) CatchUp(ctx context.Context, change durable.Revision) {
 	}
 }
 
-// Current returns a version as it is now, on whichever node it was last changed.
+// Current returns the latest state of a version, including changes made through other nodes.
 func (r *Registry) Current(ctx context.Context, u yr.URN) (*yr.Function, error) {
 	r.Refresh(ctx, u)
 	if r.Get(u.Draft()) == nil {
-		return nil, missing(u.Draft())
+		return nil, notFound(u.Draft())
 	}
 	if f := r.Get(u); f != nil {
 		return f, nil
 	}
-	return nil, missing(u)
+	return nil, notFound(u)
 }
 
-// Refresh makes sure that this node knows the versions and aliases which other nodes have just given a function.
+// Refresh waits until the cache has the latest versions and aliases of a function.
 func (r *Registry) Refresh(ctx context.Context, u yr.URN) {
 	ctx, cancel := context.WithTimeout(ctx, firstWait)
 	defer cancel()
-	if _, at, err := r.stored(ctx, u.Draft()); err == nil {
+	if _, at, err := r.readVersion(ctx, u.Draft()); err == nil {
 		r.CatchUp(ctx, at)
 	}
 }

@@ -69,7 +69,7 @@ func New(opt Options) *Registry {
 		credits: map[yr.URN]map[string][]int{},
 	}
 	for _, f := range opt.Own {
-		r.keep(&f)
+		r.cache(&f)
 	}
 	return r
 }

@@ -6,13 +6,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// A release is what was said of a draft between two changes. The draft keeps the one before the present one.
+// A release is the definition of a draft between two changes. The draft keeps the previous release for a rollback.
 
-// previous is what the draft keeps when next replaces it. Saying the same again is no release.
+// previous returns the release to keep when next replaces the draft. An identical definition is not a new release.
 func previous(draft, next *yr.Function) *yr.Function {
 	was, is := *draft, *next
 	was.History, is.History = yr.History{}, yr.History{}
-	was.Service, is.Service = said(was.Service), said(is.Service)
+	was.Service, is.Service = declaredSettings(was.Service), declaredSettings(is.Service)
 	if same(&was, &is) {
 		return draft.Previous
 	}
@@ -20,13 +20,13 @@ func previous(draft, next *yr.Function) *yr.Function {
 	return &was
 }
 
-// said leaves out what was found when the code was loaded.
-func said(s yr.Service) yr.Service {
+// declaredSettings returns the settings without the fields that were detected by loading the code.
+func declaredSettings(s yr.Service) yr.Service {
 	s.Interface, s.Runtime = "", ""
 	return s.WithDefaults()
 }
 
-// Previous returns a copy of the release before the present one, for Update, and the draft.
+// Previous returns a copy of the previous release, which can be passed to Update, and the current draft.
 func (r *Registry) Previous(ctx context.Context, u yr.URN) (release, draft *yr.Function, err error) {
 	if draft, err = r.Current(ctx, u.Draft()); err != nil {
 		return nil, nil, err
@@ -37,10 +37,11 @@ func (r *Registry) Previous(ctx context.Context, u yr.URN) (release, draft *yr.F
 	return new(*draft.Previous), draft, nil
 }
 
-// Packages are those that functions run, or would after a rollback.
+// Packages returns the URIs of the packages that functions use now, or would use after a rollback.
 func (r *Registry) Packages() (uris []string) {
 	for _, f := range r.All() {
-		if uris = append(uris, f.Package); f.Previous != nil {
+		uris = append(uris, f.Package)
+		if f.Previous != nil {
 			uris = append(uris, f.Previous.Package)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// A site is a web application that has host names, under which it is at / of the public port.
+// A site is a web application with host names. The public port serves it at / for requests to those hosts.
 
 const maxHosts = 100 // of one function
 
@@ -26,7 +26,7 @@ func checkHosts(f *yr.Function) error {
 	return nil
 }
 
-// Site returns the draft that has a host name, nil if none has. Of two that took it in the same moment it is always the same one.
+// Site returns the draft that has a host name, or nil. If two drafts claimed the name concurrently, the lower URN wins.
 func (r *Registry) Site(host string) (site *yr.Function) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -38,8 +38,8 @@ func (r *Registry) Site(host string) (site *yr.Function) {
 	return site
 }
 
-// admissible is Check, and that no other function has one of the hosts.
-func (r *Registry) admissible(f *yr.Function) error {
+// validate runs Check, and fails if another function has one of the host names.
+func (r *Registry) validate(f *yr.Function) error {
 	for _, host := range f.Hosts {
 		if other := r.Site(host); other != nil && other.URN != f.URN {
 			return InUse.Errorf("host %s leads to %s; deploy that without it first, or undeploy it", host, other.URN)

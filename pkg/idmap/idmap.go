@@ -2,7 +2,7 @@
 //
 // A session numbers its IDs, and uses them in about that order. Go's map scatters them, so
 // with a hundred thousand calls under way each lookup misses the processor's cache. Here
-// sixteen neighbours share a page. An entry without neighbours costs the whole page, 144 bytes.
+// sixteen consecutive IDs share a page. An isolated entry costs a whole page, 144 bytes.
 package idmap
 
 import (
@@ -17,7 +17,7 @@ const pageLen = 16
 type Map[V any] struct {
 	pages   map[yr.ID]*page[V]
 	len     int
-	emptied yr.ID // the page that was emptied last stays: its next entry may come at once
+	emptied yr.ID // the most recently emptied page, which is kept because the next ID probably needs it
 }
 
 type page[V any] struct {
@@ -25,7 +25,7 @@ type page[V any] struct {
 	len    int
 }
 
-// locate splits an ID, which need not be well-formed, into the key of its page and its place there.
+// locate splits an ID, which need not be well-formed, into the key of its page and its index in the page.
 func locate(id yr.ID) (key yr.ID, at byte) {
 	const gap = 'a' - ('9' + 1)
 	last := id[yr.IDLen-1]
@@ -78,7 +78,8 @@ func (m *Map[V]) Delete(id yr.ID) {
 	}
 	p.values[at] = nil
 	m.len--
-	if p.len--; p.len > 0 || key == m.emptied {
+	p.len--
+	if p.len > 0 || key == m.emptied {
 		return
 	}
 	if before := m.pages[m.emptied]; before != nil && before.len == 0 {
@@ -87,7 +88,7 @@ func (m *Map[V]) Delete(id yr.ID) {
 	m.emptied = key
 }
 
-// Values yields all of them, in no order. The map may be changed meanwhile, as Go's may.
+// Values yields all values in no particular order. As with Go's map, entries may be changed during the iteration.
 func (m *Map[V]) Values() iter.Seq[*V] {
 	return func(yield func(*V) bool) {
 		for _, p := range m.pages {

@@ -89,7 +89,8 @@ func (l *Log) ReadAt(p []byte, at int64) (n int, err error) {
 	base := baseOf(l.path)
 	for n < len(p) && at+int64(n) < base {
 		read, err := l.readArchive(p[n:], base-at-int64(n))
-		if n += read; err != nil {
+		n += read
+		if err != nil {
 			return n, err
 		}
 	}

@@ -14,20 +14,20 @@ import (
 	"yr/pkg/yr"
 )
 
-// A node's copy of a package is a folder of Options.Dir, which gets its name when it is whole.
-// Its time of modification is that of its last use.
+// A node's copy of a package is a folder in Options.Dir, which gets its final name once it is complete.
+// The folder's modification time records its last use.
 const (
-	codeFolder = "code" // in a copy: the files
-	uriFile    = "uri"  // in a copy: what it is one of
-	ofJob      = "job-" // begins the name of a copy that one job has
-	unfinished = ".tmp" // begins the name of what is being made or removed
+	codeFolder = "code" // the unpacked files inside a copy
+	uriFile    = "uri"  // the package's URI inside a copy
+	jobPrefix  = "job-" // marks a copy that is private to one job
+	tempPrefix = ".tmp" // marks a copy that is being created or removed
 )
 
-// Dir returns the folder of this node that has the files of a package, and unpacks it if there is none.
-// A job that is named gets a copy that nobody else has.
+// Dir returns the local folder with the files of a package, and unpacks the package if necessary.
+// If job is not empty, the copy is private to that job.
 //
-// hot: every worker with a package waits for it. The copy of one that is named by its content costs one system
-// call; any other name may have got another zip, which takes one read of the records to know.
+// hot: every worker with a package waits for Dir. Finding the copy of a content-addressed package costs one system
+// call. Any other URI may point to a new zip, so it also costs one read of the records.
 func (s *Store) Dir(ctx context.Context, uri, job string) (string, error) {
 	if err := CheckURI(uri); err != nil {
 		return "", err
@@ -46,63 +46,63 @@ func (s *Store) Dir(ctx context.Context, uri, job string) (string, error) {
 	} else if !digestURI.MatchString(uri) && !rayURI.MatchString(uri) {
 		var err error
 		if p, err = s.head(ctx, uri); err != nil {
-			return "", unloadable(err)
+			return "", asLoadError(err)
 		}
 		version = p.SHA256
 	}
 	prefix := ""
 	if job != "" {
-		prefix, version = ofJob, version+"\x00"+job
+		prefix, version = jobPrefix, version+"\x00"+job
 	}
 	key := sha256.Sum256([]byte(s.opt.Boot + "\x00" + uri + "\x00" + version))
 	folder := filepath.Join(s.opt.Dir, prefix+hex.EncodeToString(key[:12]))
-	if err := s.once(ctx, folder, func() error { return s.unpack(ctx, uri, p, folder) }); err != nil {
-		return "", unloadable(err)
+	if err := s.ensureCopy(ctx, folder, func() error { return s.unpack(ctx, uri, p, folder) }); err != nil {
+		return "", asLoadError(err)
 	}
 	return filepath.Join(folder, codeFolder), nil
 }
 
-// unloadable gives a package that is missing the code of a module that is.
-func unloadable(err error) error {
+// asLoadError gives a missing package the error code of a missing module.
+func asLoadError(err error) error {
 	if errors.Is(err, yr.ObjectNotFound) {
 		return &yr.Error{Op: "working_dir", Code: yr.UserCodeLoad, Err: err}
 	}
 	return err
 }
 
-// once notes the use of a copy. If there is none, one caller at a time tries to make it.
-func (s *Store) once(ctx context.Context, folder string, unpack func() error) error {
+// ensureCopy records the use of a copy. If the copy does not exist, one caller at a time tries to create it.
+func (s *Store) ensureCopy(ctx context.Context, folder string, unpack func() error) error {
 	for {
 		s.mu.Lock()
 		if touch(folder) == nil {
 			s.mu.Unlock()
 			return nil
 		}
-		over := s.unpacking[folder]
-		if over == nil {
+		done := s.unpacking[folder]
+		if done == nil {
 			break
 		}
 		s.mu.Unlock()
 		select {
-		case <-over:
+		case <-done:
 		case <-ctx.Done():
 			return yr.Wrap("unpack a package", yr.ScheduleCancelled, ctx.Err())
 		}
 	}
-	over := make(chan struct{})
-	s.unpacking[folder] = over
+	done := make(chan struct{})
+	s.unpacking[folder] = done
 	s.mu.Unlock()
 	err := unpack()
 	s.mu.Lock()
 	delete(s.unpacking, folder)
 	s.mu.Unlock()
-	close(over)
+	close(done)
 	return err
 }
 
 func touch(folder string) error { return os.Chtimes(folder, time.Time{}, time.Now()) }
 
-// unpack makes a copy. p is zero if the records have not been asked.
+// unpack creates a copy. p is zero if the caller has not read the records.
 func (s *Store) unpack(ctx context.Context, uri string, p Package, folder string) (err error) {
 	if IsStored(uri) && p.URI == "" {
 		if p, err = s.Find(ctx, uri); err != nil {
@@ -112,17 +112,17 @@ func (s *Store) unpack(ctx context.Context, uri string, p Package, folder string
 	op := fmt.Sprintf("package %q", uri)
 	zip, err := s.fetch(ctx, uri, p)
 	if err != nil {
-		return failed(op, yr.UserCodeLoad, err)
+		return wrapError(op, yr.UserCodeLoad, err)
 	}
 	defer zip.Close()
-	return failed(op, yr.UserCodeLoad, s.fill(ctx, folder, uri, zip))
+	return wrapError(op, yr.UserCodeLoad, s.fill(ctx, folder, uri, zip))
 }
 
 func (s *Store) fetch(ctx context.Context, uri string, p Package) (*os.File, error) {
 	if path, ok := strings.CutPrefix(uri, fileScheme); ok {
 		return os.Open(path)
 	}
-	zip, err := s.spool()
+	zip, err := s.tempFile()
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (s *Store) fill(ctx context.Context, folder, uri string, zip *os.File) erro
 	if err := os.MkdirAll(s.opt.Dir, 0o750); err != nil {
 		return err
 	}
-	fresh, err := os.MkdirTemp(s.opt.Dir, unfinished)
+	fresh, err := os.MkdirTemp(s.opt.Dir, tempPrefix)
 	if err != nil {
 		return err
 	}

@@ -9,31 +9,31 @@ import (
 	"path/filepath"
 )
 
-// How large a zip will be is known only when it is packed. Samples tell beforehand when it cannot fit.
+// The size of a zip is known only after packing. Sampling detects in advance that a folder cannot fit.
 const (
 	samples     = 256
-	sampleBytes = 32 << 10 // as far as deflate looks back
+	sampleBytes = 32 << 10 // the size of deflate's window
 )
 
-// leastPacked is a size that the zip will almost certainly exceed: the estimate less four standard errors and 2 %.
-func (p *packer) leastPacked() int64 {
+// minPackedSize returns a size that the zip will almost certainly exceed: the estimate minus four standard errors and 2 %.
+func (p *packer) minPackedSize() int64 {
 	var sum, squares float64
 	stride := p.bytes/samples + 1
 	at := stride / 2
 	for _, e := range p.entries {
 		for ; at < e.size; at += stride {
-			ratio := packingRatio(filepath.Join(p.folder, e.name), at)
+			ratio := compressionRatio(filepath.Join(p.folder, e.name), at)
 			sum, squares = sum+ratio, squares+ratio*ratio
 		}
 		at -= e.size
 	}
 	mean := sum / samples
-	doubt := 4 * math.Sqrt(max(0, squares/samples-mean*mean)/samples)
-	return int64(float64(p.bytes) * (mean - doubt) * 0.98)
+	margin := 4 * math.Sqrt(max(0, squares/samples-mean*mean)/samples)
+	return int64(float64(p.bytes) * (mean - margin) * 0.98)
 }
 
-// packingRatio is the share that deflate leaves of a file around an offset; 0 if it cannot be read.
-func packingRatio(path string, at int64) float64 {
+// compressionRatio returns the compression ratio of a file around an offset, or 0 if the file cannot be read.
+func compressionRatio(path string, at int64) float64 {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0
@@ -48,7 +48,7 @@ func packingRatio(path string, at int64) float64 {
 		_ = w.Flush()
 		return n
 	}
-	deflate(max(0, at-sampleBytes), min(at, sampleBytes)) // what the sample may refer to
+	deflate(max(0, at-sampleBytes), min(at, sampleBytes)) // fills the window
 	n := deflate(at, sampleBytes)
 	return min(1, float64(out.Len())/float64(max(n, 1)))
 }

@@ -19,14 +19,14 @@ import (
 	"yr/pkg/yr"
 )
 
-// What is left out of a package, by the rules of gitignore.
+// Files are excluded from a package by the rules of gitignore.
 
 const (
 	ignoreFile    = ".yrignore"
 	maxIgnoreFile = 1 << 20
 )
 
-// patterns are those of all files of one name, as far as they were read.
+// patterns holds the patterns read so far from all ignore files with the same name.
 type patterns struct {
 	*gitignore.Matcher
 	file string
@@ -35,7 +35,7 @@ type patterns struct {
 
 func newPatterns(file string) *patterns { return &patterns{Matcher: gitignore.New(""), file: file} }
 
-// excludePatterns are those of the command line.
+// excludePatterns parses the patterns of the command line.
 func excludePatterns(exclude []string) (*patterns, error) {
 	p := newPatterns("")
 	for _, pattern := range exclude {
@@ -43,17 +43,18 @@ func excludePatterns(exclude []string) (*patterns, error) {
 		if strings.HasSuffix(pattern, "/") {
 			clean += "/"
 		}
-		if strings.HasPrefix(clean, "#") { // nobody passes a comment
+		if strings.HasPrefix(clean, "#") { // an argument is never a comment
 			clean = `\` + clean
 		}
-		if p.AddPatterns([]byte(clean), ""); len(p.Errors()) > 0 {
+		p.AddPatterns([]byte(clean), "")
+		if len(p.Errors()) > 0 {
 			return nil, fmt.Errorf("%q is no pattern of gitignore, such as *.csv, /.env or **/raw/", pattern)
 		}
 	}
 	return p, nil
 }
 
-// read adds the file of a folder, if it has one. dir is that folder's path from the packed one.
+// read adds the ignore file of a folder, if there is one. dir is that folder's path relative to the packed folder.
 func (p *patterns) read(folder fs.FS, dir string) error {
 	name := path.Join(dir, p.file)
 	info, err := fs.Stat(folder, p.file)
@@ -80,7 +81,7 @@ func (p *patterns) read(folder fs.FS, dir string) error {
 	return nil
 }
 
-// readAbove adds the files between the top of a git repository and a folder in it.
+// readAbove adds the ignore files between the root of a git repository and a folder inside it.
 func (p *patterns) readAbove(folder string) error {
 	top, err := filepath.Abs(folder)
 	if err != nil {
@@ -107,18 +108,19 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// match takes a path from the packed folder.
+// match takes a path relative to the packed folder.
 func (p *patterns) match(name string, isDir bool) gitignore.MatchResult {
-	if name = path.Join(p.base, name); isDir {
+	name = path.Join(p.base, name)
+	if isDir {
 		name += "/"
 	}
 	return p.MatchDetail(name)
 }
 
-// rules decide about the files of one package.
+// rules select the files of one package.
 type rules struct {
 	exclude, ignore, git *patterns
-	gitIgnored           []string // packed, although git leaves them out
+	gitIgnored           []string // files that are packed although git ignores them
 }
 
 func newRules(exclude []string) (*rules, error) {
@@ -126,28 +128,28 @@ func newRules(exclude []string) (*rules, error) {
 	return &rules{exclude: p, ignore: newPatterns(ignoreFile), git: newPatterns(".gitignore")}, err
 }
 
-// inherit reads the rules that hold for a folder of this machine because of where it lies.
+// inherit reads the rules of the parent folders.
 func (r *rules) inherit(folder string) error {
-	_ = r.git.readAbove(folder) // it only serves a warning
+	_ = r.git.readAbove(folder) // needed only for a warning
 	err := r.ignore.readAbove(folder)
-	// The folder was asked for by name, so a pattern that names it or one above it does not count. All others do.
+	// The user named this folder, so patterns that match the folder itself or its parents do not apply.
 	for dir := r.ignore.base; dir != "" && dir != "."; dir = path.Dir(dir) {
 		r.ignore.AddPatterns([]byte("!/"+literal.Replace(dir)+"/"), "")
 	}
 	return err
 }
 
-// literal makes a pattern that matches a path.
+// literal escapes a path for use as a pattern.
 var literal = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "\n", "?")
 
-// enter reads the rules of a folder, after those of the folders above it.
+// enter reads the rules of a folder. The rules of its parents must have been read.
 func (r *rules) enter(folder fs.FS, dir string) error {
-	_ = r.git.read(folder, dir) // it only serves a warning
+	_ = r.git.read(folder, dir) // needed only for a warning
 	return r.ignore.read(folder, dir)
 }
 
-// admit reports whether something is packed. The command line goes before files, as in git.
-func (r *rules) admit(name string, isDir bool) bool {
+// includes reports whether a path is packed. The command line overrides ignore files, as in git.
+func (r *rules) includes(name string, isDir bool) bool {
 	verdict := r.exclude.match(name, isDir)
 	if !verdict.Matched {
 		verdict = r.ignore.match(name, isDir)
@@ -158,7 +160,7 @@ func (r *rules) admit(name string, isDir bool) bool {
 	return !verdict.Ignored
 }
 
-// Filter is Pack for a zip that somebody else has packed. One that loses nothing stays the same to the byte.
+// Filter applies the rules of Pack to an existing zip. If no file is excluded, the zip is returned unchanged.
 func Filter(packed []byte, exclude ...string) (Packed, error) {
 	r, err := newRules(exclude)
 	if err == nil {
@@ -188,14 +190,14 @@ func (r *rules) filter(packed []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	files := slices.DeleteFunc(slices.Clone(in.File), func(f *zip.File) bool { return !r.admit(path.Clean(f.Name), f.FileInfo().IsDir()) })
+	files := slices.DeleteFunc(slices.Clone(in.File), func(f *zip.File) bool { return !r.includes(path.Clean(f.Name), f.FileInfo().IsDir()) })
 	if len(files) == len(in.File) {
 		return packed, nil
 	}
 	var filtered bytes.Buffer
 	out := zip.NewWriter(&filtered)
 	for _, f := range files {
-		if f.FileInfo().IsDir() { // some tools deflate these, which Copy refuses
+		if f.FileInfo().IsDir() { // some tools deflate folder entries, which Copy rejects
 			_, err = out.CreateHeader(&f.FileHeader)
 		} else {
 			err = out.Copy(f)

@@ -92,8 +92,8 @@ func TestTheSurveyTellsWhetherAZipCanFit(t *testing.T) {
 		require.NoError(t, os.Symlink("weights", filepath.Join(folder, fmt.Sprint(i))))
 	}
 	writeIn(t, folder, "weights", string(content))
-	require.NoError(t, (&packer{folder: folder}).survey(nil), "zeros")
+	require.NoError(t, (&packer{folder: folder}).scan(nil), "zeros")
 	_, _ = rand.Read(content)
 	writeIn(t, folder, "weights", string(content))
-	require.ErrorIs(t, (&packer{folder: folder}).survey(nil), errTooLarge, "noise")
+	require.ErrorIs(t, (&packer{folder: folder}).scan(nil), errTooLarge, "noise")
 }

@@ -1,8 +1,8 @@
-// Package packages brings code to the nodes that run it. A package is a zip: it is kept in the
-// records, and unpacked once on every node where a worker has it as its working directory.
+// Package packages distributes code to the nodes that run it. A package is a zip that is stored in the
+// records, and unpacked once on every node where a worker uses it as its working directory.
 //
-// The records of a package are under one lease, which is renewed while something needs it. So a
-// package that nobody uses goes by itself, and so does an upload that broke off.
+// The records of a package share one lease, which is renewed while the package is in use. Unused
+// packages and interrupted uploads therefore expire.
 package packages
 
 import (
@@ -16,9 +16,9 @@ import (
 
 // Limits of one package.
 const (
-	MaxBytes    = 256 << 20 // of the zip
-	MaxUnpacked = 1 << 30   // of its files together
-	MaxFiles    = 100_000   // and folders
+	MaxBytes    = 256 << 20 // size of the zip
+	MaxUnpacked = 1 << 30   // total size of the unpacked files
+	MaxFiles    = 100_000   // number of files and folders
 )
 
 const fileScheme = "file://"
@@ -26,12 +26,12 @@ const fileScheme = "file://"
 var (
 	storedURI = regexp.MustCompile(`^(ds|gcs)://[A-Za-z0-9_][A-Za-z0-9._+-]*$`)
 
-	// These are made of the content, by URIOf and by Ray's client: what they mean never changes.
+	// URIOf and Ray's client derive these URIs from the content, so each always names the same zip.
 	digestURI = regexp.MustCompile(`^ds://code-[0-9a-f]{32}\.zip$`)
 	rayURI    = regexp.MustCompile(`^gcs://_ray_pkg_[0-9a-f]+\.zip$`)
 )
 
-// IsURI tells a working directory that names a package from one that is a path.
+// IsURI reports whether a working directory names a package instead of a path.
 func IsURI(workingDir string) bool {
 	scheme, _, ok := strings.Cut(workingDir, "://")
 	return ok && !strings.Contains(scheme, "/")
@@ -43,7 +43,7 @@ func IsStored(uri string) bool {
 	return len(name) <= 200 && storedURI.MatchString(uri)
 }
 
-// URIOf names a zip by its content.
+// URIOf returns the content-addressed URI of a zip.
 func URIOf(zip []byte) string {
 	sum := sha256.Sum256(zip)
 	return uriOfDigest(hex.EncodeToString(sum[:]))
@@ -51,7 +51,7 @@ func URIOf(zip []byte) string {
 
 func uriOfDigest(digest string) string { return "ds://code-" + digest[:32] + ".zip" }
 
-// CheckURI says why uri names no package, neither in the records nor on a node's disk.
+// CheckURI fails unless uri can name a package in the records or on a node's disk.
 func CheckURI(uri string) error {
 	if strings.HasPrefix(uri, fileScheme+"/") {
 		return nil

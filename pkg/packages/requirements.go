@@ -16,22 +16,22 @@ import (
 	"yr/pkg/yr"
 )
 
-// Files of requirements stay on their user's machine. What they say travels as the pip of a runtime_env: a list of lines.
+// Requirements files stay on the user's machine. Their lines are sent as the pip field of a runtime_env.
 
-// Constraint begins a line that comes from a file of constraints. pip has no such option: a node makes a file of these lines.
+// Constraint prefixes a line from a constraints file. pip has no such option, so the node writes these lines to a file.
 const Constraint = "--constraint-line="
 
 var (
 	lineEnd = regexp.MustCompile(`\r\n|[\n\r\v\f\x{85}\x{2028}\x{2029}]`)
 	comment = regexp.MustCompile(`(^|[\s\p{Zs}])#.*`)
-	// pathOption is a line that names a file or a folder from the file that it stands in.
+	// pathOption matches a line with a path, which is relative to the file that contains the line.
 	pathOption = regexp.MustCompile(`^(?:(-[rcf])\s*|(--requirement|--constraint|--find-links)(?:=|\s+))(?:"(.+)"|'(.+)'|(\S+))$`)
 )
 
 // Requirements returns the lines of one file as pip sees them: decoded, joined where they are continued, without
 // comments. Files that it includes are left to the node, which looks for them in the working directory.
 func Requirements(text string) (pip []string) {
-	if decoded, err := textfile.Decode("", []byte(text)); err == nil { // else pip names the line
+	if decoded, err := textfile.Decode("", []byte(text)); err == nil { // otherwise pip reports the invalid line
 		text = string(decoded)
 	}
 	begun := ""
@@ -51,8 +51,8 @@ func Requirements(text string) (pip []string) {
 	return pip
 }
 
-// ReadRequirements returns the lines of files, and of those that they include with -r and -c. Of a pyproject.toml
-// it takes the dependencies. top is the folder in which pip will run; empty: none of this machine.
+// ReadRequirements returns the lines of files, including the files that they name with -r and -c. From a pyproject.toml
+// it reads the dependencies. top is the folder in which pip will run, or empty if that folder is not on this machine.
 func ReadRequirements(top string, files ...string) ([]string, error) {
 	r := requirements{top: top}
 	for _, file := range files {
@@ -68,7 +68,7 @@ type requirements struct {
 	pip []string
 }
 
-// read adds what a file says. within are the files that led to it.
+// read adds the lines of a file. within is the chain of files that include it.
 func (r *requirements) read(file string, constraints bool, within []os.FileInfo) error {
 	info, err := os.Stat(file)
 	if err != nil {
@@ -90,7 +90,7 @@ func (r *requirements) read(file string, constraints bool, within []os.FileInfo)
 			}
 			continue
 		case "-f", "--find-links":
-			if name, ok := r.uploaded(path); ok {
+			if name, ok := r.relativePath(path); ok {
 				line = option + " " + name
 			}
 		}
@@ -102,20 +102,21 @@ func (r *requirements) read(file string, constraints bool, within []os.FileInfo)
 	return nil
 }
 
-// pathOf takes apart a line that names something on this machine, from a folder.
+// pathOf parses a line with a local path, and resolves the path relative to folder.
 func pathOf(line, folder string) (option, path string) {
 	m := pathOption.FindStringSubmatch(line)
 	if m == nil || strings.Contains(line, "://") {
 		return "", ""
 	}
-	if path = m[3] + m[4] + m[5]; !filepath.IsAbs(path) {
+	path = m[3] + m[4] + m[5]
+	if !filepath.IsAbs(path) {
 		path = filepath.Join(folder, path)
 	}
 	return m[1] + m[2], path
 }
 
-// uploaded is how a line names a path from r.top, if there is something and it lies in there.
-func (r *requirements) uploaded(path string) (string, bool) {
+// relativePath returns a path relative to r.top, quoted for pip, if the path exists inside r.top.
+func (r *requirements) relativePath(path string) (string, bool) {
 	top, _ := filepath.Abs(r.top)
 	path, _ = filepath.Abs(path)
 	name, err := filepath.Rel(top, path)
@@ -149,7 +150,7 @@ func linesOf(file string) ([]string, error) {
 	return lines, nil
 }
 
-// dependencies are those of a pyproject.toml, as lines.
+// dependencies returns the dependencies of a pyproject.toml as requirement lines.
 func dependencies(text string) ([]string, error) {
 	var file struct {
 		Project *struct{ Dependencies, Dynamic []string }

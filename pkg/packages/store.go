@@ -21,14 +21,14 @@ import (
 	"yr/pkg/yr"
 )
 
-// Packages in the records: a head for each name, written last, and the zip in chunks.
+// The records hold each zip in chunks, and a head record for each URI, which is written last.
 const (
 	headsPrefix  = "packages/heads/"  // URI: a Package as JSON
 	chunksPrefix = "packages/chunks/" // LEASE/OFFSET: bytes of the zip
 	chunkBytes   = 4 << 20
 
-	// patience is how long one question to the records may take.
-	patience = 10 * time.Second
+	// recordsTimeout limits one request to the records.
+	recordsTimeout = 10 * time.Second
 )
 
 // Package describes a zip in the records.
@@ -40,22 +40,22 @@ type Package struct {
 	lease durable.Lease
 }
 
-// Options of a Store.
+// Options configure a Store.
 type Options struct {
-	Records durable.Store // nil: only packages on this node's disk can be used
-	Dir     string        // where this node unpacks them; nothing else lies there
-	// Boot changes when the machine starts. What was unpacked before is not trusted, so nothing needs to be synced.
+	Records durable.Store // if nil, only packages on this node's disk can be used
+	Dir     string        // holds this node's unpacked copies and nothing else
+	// Boot changes when the machine starts. Copies from earlier boots are ignored, so unpacking needs no fsync.
 	Boot string
 
 	Needed func() []string // URIs that registered functions name; may be nil
-	InUse  func() []string // what Dir has returned for workers that live; may be nil
-	// KeepsNeeded says that this node renews what is Needed. Some node of the cluster must.
-	KeepsNeeded bool
+	InUse  func() []string // the results of Dir for running workers; may be nil
+	// RenewNeeded makes this node renew the Needed packages. At least one node of the cluster must set it.
+	RenewNeeded bool
 
 	Log zerolog.Logger
 }
 
-// Store has the cluster's packages, and this node's copies. It is safe for concurrent use.
+// Store manages the cluster's packages and this node's copies. It is safe for concurrent use.
 type Store struct {
 	opt     Options
 	stop    context.CancelFunc
@@ -77,16 +77,16 @@ func New(o Options) *Store {
 	return &Store{opt: o, unpacking: map[string]chan struct{}{}}
 }
 
-// Put keeps a zip under a name, in place of what had it; an empty uri is URIOf the zip. What no node
-// could unpack is refused.
+// Put stores a zip under a URI, which defaults to URIOf the zip, and replaces any earlier package with that URI.
+// It rejects a zip that nodes could not unpack.
 func (s *Store) Put(ctx context.Context, uri string, zip io.Reader) (Package, error) {
 	const op = "upload a package"
 	if err := checkStored(uri); uri != "" && err != nil {
 		return Package{}, err
 	}
-	file, err := s.spool()
+	file, err := s.tempFile()
 	if err != nil {
-		return Package{}, failed(op, yr.DiskFailed, err)
+		return Package{}, wrapError(op, yr.DiskFailed, err)
 	}
 	defer file.Close()
 	sum := sha256.New()
@@ -95,7 +95,7 @@ func (s *Store) Put(ctx context.Context, uri string, zip io.Reader) (Package, er
 		err = verify(ctx, file)
 	}
 	if err != nil {
-		return Package{}, failed(op, yr.ParamInvalid, err)
+		return Package{}, wrapError(op, yr.ParamInvalid, err)
 	}
 	p := Package{URI: uri, Size: size, SHA256: hex.EncodeToString(sum.Sum(nil))}
 	switch own := uriOfDigest(p.SHA256); {
@@ -104,26 +104,26 @@ func (s *Store) Put(ctx context.Context, uri string, zip io.Reader) (Package, er
 	case uri != own && digestURI.MatchString(uri):
 		return Package{}, yr.E(op, yr.ParamInvalid, "a name like %s has the SHA-256 of its zip; call this one %s, or something else", uri, own)
 	}
-	there, err := s.Find(ctx, p.URI)
+	existing, err := s.Find(ctx, p.URI)
 	switch {
-	case err == nil && there.SHA256 == p.SHA256:
-		return there, nil
+	case err == nil && existing.SHA256 == p.SHA256:
+		return existing, nil
 	case err != nil && !errors.Is(err, yr.ObjectNotFound):
 		return Package{}, err
 	}
 	p, err = s.write(ctx, p, file)
-	if err == nil && there.lease != 0 {
-		_ = s.revoke(ctx, there) // else it runs out
+	if err == nil && existing.lease != 0 {
+		_ = s.revoke(ctx, existing) // on failure, the lease expires
 	}
 	return p, yr.Wrap(op, yr.Communication, err)
 }
 
-// spool makes a file without a name.
-func (s *Store) spool() (*os.File, error) {
+// tempFile creates an unlinked temporary file.
+func (s *Store) tempFile() (*os.File, error) {
 	if err := os.MkdirAll(s.opt.Dir, 0o750); err != nil {
 		return nil, err
 	}
-	f, err := os.CreateTemp(s.opt.Dir, unfinished)
+	f, err := os.CreateTemp(s.opt.Dir, tempPrefix)
 	if err == nil {
 		_ = os.Remove(f.Name())
 	}
@@ -131,9 +131,9 @@ func (s *Store) spool() (*os.File, error) {
 }
 
 func (s *Store) write(ctx context.Context, p Package, zip io.ReaderAt) (_ Package, err error) {
-	granting, cancel := context.WithTimeout(ctx, patience)
+	granting, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	if p.lease, err = s.opt.Records.Grant(granting, keepStored); err != nil {
+	if p.lease, err = s.opt.Records.Grant(granting, storedTTL); err != nil {
 		return p, err
 	}
 	for at := int64(0); at < p.Size; at += chunkBytes {
@@ -142,7 +142,7 @@ func (s *Store) write(ctx context.Context, p Package, zip io.ReaderAt) (_ Packag
 			err = s.set(ctx, p.chunkKey(at), chunk, p.lease)
 		}
 		if err != nil {
-			_ = s.revoke(context.WithoutCancel(ctx), p) // else it runs out
+			_ = s.revoke(context.WithoutCancel(ctx), p) // on failure, the lease expires
 			return p, err
 		}
 	}
@@ -155,13 +155,13 @@ func (s *Store) write(ctx context.Context, p Package, zip io.ReaderAt) (_ Packag
 
 func (p Package) chunkKey(at int64) string { return fmt.Sprintf("%s%d/%d", chunksPrefix, p.lease, at) }
 
-// Find describes a package, and counts as a use of it. The code is ObjectNotFound if there is none.
+// Find describes a package and renews its lease. The error code is ObjectNotFound if the package does not exist.
 func (s *Store) Find(ctx context.Context, uri string) (Package, error) {
 	p, err := s.head(ctx, uri)
 	if err != nil {
 		return p, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	return p, yr.Wrap("package "+uri, yr.Communication, s.opt.Records.Renew(ctx, p.lease))
 }
@@ -179,7 +179,7 @@ func (s *Store) head(ctx context.Context, uri string) (p Package, err error) {
 	return p, yr.Wrap("package "+uri, yr.VersionMismatch, err)
 }
 
-// Copy writes the zip of a package that was found.
+// Copy writes the zip of a package that Find has returned.
 func (s *Store) Copy(ctx context.Context, to io.Writer, p Package) error {
 	for at := int64(0); at < p.Size; at += chunkBytes {
 		r, err := s.get(ctx, p.URI, p.chunkKey(at))
@@ -193,8 +193,8 @@ func (s *Store) Copy(ctx context.Context, to io.Writer, p Package) error {
 	return nil
 }
 
-// Delete removes a package from the records; workers that have it go on. The code is KeyExists
-// if a registered function needs it.
+// Delete removes a package from the records. Running workers keep their copies. The error code is KeyExists
+// if a registered function needs the package.
 func (s *Store) Delete(ctx context.Context, uri string) error {
 	p, err := s.head(ctx, uri)
 	if err != nil {
@@ -211,30 +211,30 @@ func (s *Store) get(ctx context.Context, uri, key string) (durable.Record, error
 	if s.opt.Records == nil {
 		return durable.Record{}, yr.E(op, yr.ParamInvalid, "this cluster has no masters, who keep packages; use one that `yr start --master` began")
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	r, ok, err := s.opt.Records.Get(ctx, key)
 	if err == nil && !ok {
-		return r, yr.E(op, yr.ObjectNotFound, "it was never uploaded, was deleted, or was not used for %d days; upload it", keepStored/day)
+		return r, yr.E(op, yr.ObjectNotFound, "it was never uploaded, was deleted, or was not used for %d days; upload it", storedTTL/day)
 	}
 	return r, yr.Wrap(op, yr.Communication, err)
 }
 
 func (s *Store) set(ctx context.Context, key string, value []byte, lease durable.Lease) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	_, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: key, Value: value, Lease: lease}}})
 	return err
 }
 
 func (s *Store) revoke(ctx context.Context, p Package) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	return s.opt.Records.Revoke(ctx, p.lease)
 }
 
-// failed gives err the code of the disk if that is to blame, and otherwise the one that is given.
-func failed(op string, code yr.Code, err error) error {
+// wrapError wraps err with a disk error code if the disk caused it, and with code otherwise.
+func wrapError(op string, code yr.Code, err error) error {
 	var disk *fs.PathError
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):

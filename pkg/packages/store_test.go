@@ -27,7 +27,7 @@ func newStoreWith(t testing.TB, clock durable.Clock) *Store {
 	records := &durable.Memory{Clock: clock}
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { _ = records.Close(context.Background()) })
-	return New(Options{Records: records, Dir: t.TempDir(), KeepsNeeded: true})
+	return New(Options{Records: records, Dir: t.TempDir(), RenewNeeded: true})
 }
 
 func put(t testing.TB, s *Store, uri, folder string) string {
@@ -166,10 +166,10 @@ func TestWhatNobodyNeedsGoes(t *testing.T) {
 	require.ErrorIs(t, s.Delete(t.Context(), function), yr.KeyExists)
 
 	for _, folder := range []string{used, unused} {
-		require.NoError(t, os.Chtimes(filepath.Dir(folder), time.Time{}, time.Now().Add(-2*keepCopy)))
+		require.NoError(t, os.Chtimes(filepath.Dir(folder), time.Time{}, time.Now().Add(-2*copyTTL)))
 	}
-	clock.passed.Add(int64(keepStored - day))
-	s.tidy(t.Context())
+	clock.passed.Add(int64(storedTTL - day))
+	s.collect(t.Context())
 	require.DirExists(t, used)
 	require.NoDirExists(t, unused)
 
@@ -201,7 +201,7 @@ func TestTheCopyOfAJobGoesSoonAfterItsLastWorker(t *testing.T) {
 		require.NoError(t, os.Chtimes(filepath.Dir(code), time.Time{}, time.Now().Add(-time.Hour)))
 	}
 	s.opt.InUse = func() []string { return []string{running} }
-	s.tidyCopies()
+	s.collectCopies()
 	require.DirExists(t, filepath.Dir(shared))
 	require.DirExists(t, filepath.Dir(running))
 	require.NoDirExists(t, filepath.Dir(ended))

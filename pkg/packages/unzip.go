@@ -9,13 +9,13 @@ import (
 	"path/filepath"
 )
 
-// A zip of anybody's making becomes a folder, and touches nothing else.
+// Unpacking treats a zip as untrusted, and writes nothing outside the target folder.
 
-// maxIndex bounds the list of files at the end of a zip, which is read into memory before they can be counted.
+// maxIndex limits the zip's central directory, which is read into memory before its files can be counted.
 const maxIndex = 32 << 20
 
-// openZip refuses a zip that is too large, or has anything but files and folders inside its own.
-// The sizes that it states can be trusted: archive/zip fails a file that has more.
+// openZip rejects a zip that is too large, or contains anything except files and folders with local paths.
+// The declared sizes can be trusted, because archive/zip fails to read a file that is longer.
 func openZip(f *os.File) (*zip.Reader, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -24,7 +24,7 @@ func openZip(f *os.File) (*zip.Reader, error) {
 	if info.Size() > MaxBytes {
 		return nil, errTooLarge
 	}
-	source := &rationed{ReaderAt: f, left: maxIndex}
+	source := &limitedReaderAt{ReaderAt: f, left: maxIndex}
 	z, err := zip.NewReader(source, info.Size())
 	switch {
 	case source.left < 0:
@@ -66,23 +66,24 @@ func checkEntries(files []*zip.File) error {
 	return nil
 }
 
-// maxPath is the length of a name in a zip, with its folders.
+// maxPath limits the length of a path in a zip.
 const maxPath = 1024
 
-// rationed reads so many bytes and no more.
-type rationed struct {
+// limitedReaderAt fails once a given number of bytes has been read.
+type limitedReaderAt struct {
 	io.ReaderAt
 	left int64
 }
 
-func (r *rationed) ReadAt(p []byte, at int64) (int, error) {
-	if r.left -= int64(len(p)); r.left < 0 {
+func (r *limitedReaderAt) ReadAt(p []byte, at int64) (int, error) {
+	r.left -= int64(len(p))
+	if r.left < 0 {
 		return 0, errTooLarge
 	}
 	return r.ReaderAt.ReadAt(p, at)
 }
 
-// verify says why a zip could not be unpacked.
+// verify checks that a zip can be unpacked.
 func verify(ctx context.Context, file *os.File) error {
 	z, err := openZip(file)
 	if err != nil {
@@ -96,7 +97,7 @@ func verify(ctx context.Context, file *os.File) error {
 	return nil
 }
 
-// unzip fills a folder, which it makes.
+// unzip creates a folder and unpacks the zip into it.
 func unzip(ctx context.Context, file *os.File, folder string) error {
 	z, err := openZip(file)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Files that code writes beside itself are lost with the copy of its package. These find them, for a warning.
+// Files that code writes into its own folder are lost with the copy of its package. This file detects them for a warning.
 
 // Written returns the paths of the first files that were made or changed in this node's copies of a package.
 func (s *Store) Written(uri string) (paths []string) {
@@ -19,8 +19,8 @@ func (s *Store) Written(uri string) (paths []string) {
 	for _, c := range copies {
 		folder := filepath.Join(s.opt.Dir, c.Name())
 		of, _ := os.ReadFile(filepath.Join(folder, uriFile))
-		unpacked, err := os.Stat(filepath.Join(folder, uriFile)) // the last file that was written then
-		if err != nil || string(of) != uri || strings.HasPrefix(c.Name(), ofJob) {
+		unpacked, err := os.Stat(filepath.Join(folder, uriFile)) // unpacking writes this file last
+		if err != nil || string(of) != uri || strings.HasPrefix(c.Name(), jobPrefix) {
 			continue
 		}
 		_ = filepath.WalkDir(filepath.Join(folder, codeFolder), func(path string, e fs.DirEntry, err error) error {
@@ -28,7 +28,7 @@ func (s *Store) Written(uri string) (paths []string) {
 			case len(paths) == MostNamed:
 				return fs.SkipAll
 			case err != nil:
-			case e.IsDir() && byTools(e.Name()):
+			case e.IsDir() && isToolFolder(e.Name()):
 				return fs.SkipDir
 			case e.Type().IsRegular():
 				if info, err := e.Info(); err == nil && info.ModTime().After(unpacked.ModTime()) {
@@ -41,12 +41,12 @@ func (s *Store) Written(uri string) (paths []string) {
 	return paths
 }
 
-// byTools reports whether Python or pip make such a folder.
-func byTools(name string) bool {
+// isToolFolder reports whether Python or pip create folders with this name.
+func isToolFolder(name string) bool {
 	return slices.Contains(neverPacked, name) || name == "build" || strings.HasSuffix(name, ".egg-info")
 }
 
-// Mentions reports whether a Python file of a zip has a word.
+// Mentions reports whether any Python file in a zip contains a word.
 func Mentions(packed []byte, word string) bool {
 	z, err := zip.NewReader(bytes.NewReader(packed), int64(len(packed)))
 	return err == nil && slices.ContainsFunc(z.File, func(f *zip.File) bool {
@@ -58,7 +58,7 @@ func Mentions(packed []byte, word string) bool {
 	})
 }
 
-// Databases names the first files of SQLite in a zip.
+// Databases returns the names of the first SQLite files in a zip.
 func Databases(packed []byte) (names []string) {
 	const magic = "SQLite format 3\x00"
 	z, err := zip.NewReader(bytes.NewReader(packed), int64(len(packed)))
@@ -66,9 +66,9 @@ func Databases(packed []byte) (names []string) {
 		return nil
 	}
 	for _, f := range z.File {
-		const leastPage = 512
+		const minPageSize = 512
 		is := f.UncompressedSize64 == 0 && slices.Contains([]string{".sqlite3", ".sqlite", ".db"}, filepath.Ext(f.Name))
-		if f.UncompressedSize64 > 0 && f.UncompressedSize64%leastPage == 0 {
+		if f.UncompressedSize64 > 0 && f.UncompressedSize64%minPageSize == 0 {
 			if file, err := f.Open(); err == nil {
 				head, _ := io.ReadAll(io.LimitReader(file, int64(len(magic))))
 				is = file.Close() == nil && string(head) == magic

@@ -19,9 +19,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// A folder becomes a package.
+// Packing turns a folder into a reproducible zip.
 
-// neverPacked is what tools leave beside code.
+// neverPacked lists the folders of version control and caches.
 var neverPacked = []string{".git", ".hg", ".svn", "__pycache__", ".mypy_cache", ".pytest_cache", ".ruff_cache"}
 
 // packedAt is the time of every file in a zip, the earliest that the format has.
@@ -33,32 +33,32 @@ var errTooLarge = fmt.Errorf("a package may have %d MiB, and %d MiB in %d files 
 // Packed is the zip of a folder.
 type Packed struct {
 	Zip []byte
-	// GitIgnored are the files in it that a .gitignore lists.
+	// GitIgnored lists the packed files that a .gitignore matches.
 	GitIgnored []string
 }
 
-// MostNamed files make a warning that people still read.
+// MostNamed limits the number of files that a warning lists.
 const MostNamed = 20
 
-// Warning names at most so many of GitIgnored, those nearest the top first. It is empty if there are none.
-func (p Packed) Warning(most int) string {
+// Warning lists up to limit files of GitIgnored, the least nested first. It is empty if GitIgnored is empty.
+func (p Packed) Warning(limit int) string {
 	if len(p.GitIgnored) == 0 {
 		return ""
 	}
 	names := slices.SortedStableFunc(slices.Values(p.GitIgnored), func(a, b string) int { return strings.Count(a, "/") - strings.Count(b, "/") })
-	if len(names) > most {
-		names = append(names[:most], fmt.Sprintf("and %d more", len(names)-most))
+	if len(names) > limit {
+		names = append(names[:limit], fmt.Sprintf("and %d more", len(names)-limit))
 	}
 	return "uploaded although .gitignore lists them: " + strings.Join(names, ", ") + "; a .yrignore leaves files out"
 }
 
-// Pack packs a folder. Equal names, contents and permissions to execute make equal bytes. Links are followed.
+// Pack packs a folder and follows links. The zip depends only on names, contents and execute permissions.
 //
-// Left out are version control, caches, Python environments, and what exclude or a .yrignore names by the
+// Pack omits version control, caches, Python environments, and the paths that exclude or a .yrignore match by the
 // rules of gitignore. A folder that is too large is refused before it is packed.
 func Pack(folder string, exclude ...string) (Packed, error) {
 	p := &packer{folder: folder}
-	err := p.survey(exclude)
+	err := p.scan(exclude)
 	if err == nil {
 		err = p.write()
 	}
@@ -68,7 +68,7 @@ func Pack(folder string, exclude ...string) (Packed, error) {
 	return Packed{Zip: p.out.bytes.Bytes(), GitIgnored: p.rules.gitIgnored}, nil
 }
 
-// Zip is Pack for those who have nobody to warn.
+// Zip is like Pack, but returns only the bytes.
 func Zip(folder string, exclude ...string) ([]byte, error) {
 	p, err := Pack(folder, exclude...)
 	return p.Zip, err
@@ -77,7 +77,7 @@ func Zip(folder string, exclude ...string) ([]byte, error) {
 // Fingerprint changes when a file changes that Pack would pack. It reads only names, sizes and times.
 func Fingerprint(folder string, exclude ...string) (string, error) {
 	p := &packer{folder: folder}
-	if err := p.survey(exclude); err != nil {
+	if err := p.scan(exclude); err != nil {
 		return "", err
 	}
 	sum := sha256.New()
@@ -105,8 +105,8 @@ type entry struct {
 	size int64
 }
 
-// survey finds the entries, and checks them against the limits.
-func (p *packer) survey(exclude []string) error {
+// scan finds the entries, and checks them against the limits.
+func (p *packer) scan(exclude []string) error {
 	top, err := os.Stat(p.folder)
 	if err != nil {
 		return err
@@ -120,14 +120,14 @@ func (p *packer) survey(exclude []string) error {
 	if err := p.addFolder("", []fs.FileInfo{top}); err != nil {
 		return err
 	}
-	if p.bytes > MaxUnpacked || p.bytes > MaxBytes && p.leastPacked() > MaxBytes {
+	if p.bytes > MaxUnpacked || p.bytes > MaxBytes && p.minPackedSize() > MaxBytes {
 		largest := slices.MaxFunc(p.entries, func(a, b entry) int { return cmp.Compare(a.size, b.size) })
 		return fmt.Errorf("it has %d MiB, and its largest file is %q with %d MiB: %w", p.bytes>>20, largest.name, largest.size>>20, errTooLarge)
 	}
 	return nil
 }
 
-// addFolder adds what is in a folder, the last of above. A link to one of those would never end.
+// addFolder adds the contents of a folder. above holds the folder and its parents; links to them are cycles and are skipped.
 func (p *packer) addFolder(folder string, above []fs.FileInfo) error {
 	entries, err := os.ReadDir(filepath.Join(p.folder, folder))
 	if err == nil {
@@ -141,9 +141,9 @@ func (p *packer) addFolder(folder string, above []fs.FileInfo) error {
 		full := filepath.Join(p.folder, name)
 		info, err := os.Stat(full)
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // a link to nothing, as editors make for locks
+		case errors.Is(err, fs.ErrNotExist): // a dangling link, such as an editor's lock
 			continue
-		case slices.Contains(neverPacked, e.Name()), !p.rules.admit(name, err == nil && info.IsDir()):
+		case slices.Contains(neverPacked, e.Name()), !p.rules.includes(name, err == nil && info.IsDir()):
 			continue
 		case err != nil:
 		case info.Mode().IsRegular():
@@ -168,7 +168,7 @@ func (p *packer) add(e entry) error {
 	return nil
 }
 
-// isEnvironment knows one of venv or conda by what it has, whatever it is called.
+// isEnvironment recognizes a venv or conda environment by its contents.
 func isEnvironment(folder string) bool {
 	return exists(filepath.Join(folder, "pyvenv.cfg")) || exists(filepath.Join(folder, "conda-meta"))
 }
@@ -199,7 +199,7 @@ func (p *packer) writeEntry(out *zip.Writer, e entry) error {
 	return err
 }
 
-// plainMode keeps of a file's mode whether it may be executed.
+// plainMode normalizes a file mode, and keeps only the execute permission.
 func plainMode(mode fs.FileMode) fs.FileMode {
 	if mode&0o100 != 0 {
 		return 0o755
@@ -207,7 +207,7 @@ func plainMode(mode fs.FileMode) fs.FileMode {
 	return 0o644
 }
 
-// boundedBuffer takes MaxBytes.
+// boundedBuffer accepts at most MaxBytes.
 type boundedBuffer struct{ bytes bytes.Buffer }
 
 func (b *boundedBuffer) Write(p []byte) (int, error) {

@@ -199,7 +199,7 @@ func runFaults(t *testing.T, seed uint64) {
 				out, end := l.out, l.backlog.end
 				l.mu.Unlock()
 				if out != nil {
-					l.rest(out, end)
+					l.suspend(out, end)
 				}
 			}
 		case k < 26:

@@ -44,7 +44,7 @@ func (l *Link) run() {
 		if l.ctx.Err() != nil {
 			return
 		}
-		if errors.Is(err, errResting) {
+		if errors.Is(err, errSuspended) {
 			continue
 		}
 		l.note(err)

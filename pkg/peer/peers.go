@@ -337,7 +337,7 @@ func (p *Peers) keep() {
 			p.mu.Unlock()
 			for _, l := range links {
 				l.tick(awake)
-				l.tire(p.opt.Watched != nil && len(links) > restless)
+				l.checkIdle(p.opt.Watched != nil && len(links) > restless)
 			}
 			p.agePools(now)
 		}

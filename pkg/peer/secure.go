@@ -10,13 +10,13 @@ import (
 // useHTTPS answers plain HTTP at a port with TLS. SDKs up to 7e3a5e4 match this text; later ones read the Upgrade header.
 const useHTTPS = "This port speaks TLS: use https."
 
-// Secured is a connection inside TLS, of somebody who is no node.
+// Secured is a TLS connection from a client that is not a node.
 type Secured struct {
 	*tls.Conn
-	Certificate []byte // that this end has shown, DER
+	Certificate []byte // the certificate that this end presented, in DER
 }
 
-// Read implements net.Conn. A client that does not speak TLS is told so.
+// Read implements net.Conn. A client that does not use TLS gets an HTTP error.
 func (s *Secured) Read(p []byte) (int, error) {
 	n, err := s.Conn.Read(p)
 	if err != nil {
@@ -29,8 +29,8 @@ func (s *Secured) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// badRequest says why a connection is closed. It reads what is still coming, until the connection's
-// deadline: closing over unread bytes would take the answer back.
+// badRequest sends an HTTP error and closes the connection. It first discards input until the connection's
+// deadline, because closing with unread input resets the connection and can lose the response.
 func badRequest(tcp transport, why string) {
 	head := "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n"
 	if why == useHTTPS {
@@ -42,17 +42,17 @@ func badRequest(tcp transport, why string) {
 	_ = tcp.Close()
 }
 
-// Secure speaks TLS at a port to which no node comes. Unlike Split it sorts nothing out, so any
-// number of clients may connect at once. config is asked for each of them.
-func Secure(ln net.Listener, config func() *tls.Config) net.Listener { return securing{ln, config} }
+// Secure serves TLS on a port that nodes do not use. Unlike Split, it does not detect protocols, so any
+// number of clients may connect at once. config is called for each connection.
+func Secure(ln net.Listener, config func() *tls.Config) net.Listener { return tlsListener{ln, config} }
 
-type securing struct {
+type tlsListener struct {
 	net.Listener
 	config func() *tls.Config
 }
 
 // Accept implements net.Listener. The handshake is part of the first read.
-func (s securing) Accept() (net.Conn, error) {
+func (s tlsListener) Accept() (net.Conn, error) {
 	conn, err := s.Listener.Accept()
 	if err != nil {
 		return nil, err

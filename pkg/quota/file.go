@@ -17,12 +17,12 @@ import (
 func Parse(text []byte) (map[yr.Tenant]Limits, error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	all := map[yr.Tenant]Limits{}
-	err := members(d, func(name string) error {
+	err := readObject(d, func(name string) error {
 		if name != "quotas" {
 			return fmt.Errorf(`%.60q is unknown; the file has only "quotas"`, name)
 		}
-		return members(d, func(tenant string) (err error) {
-			all[yr.Tenant(tenant)], err = limits(d)
+		return readObject(d, func(tenant string) (err error) {
+			all[yr.Tenant(tenant)], err = readLimits(d)
 			return err
 		})
 	})
@@ -35,15 +35,15 @@ func Parse(text []byte) (map[yr.Tenant]Limits, error) {
 		return all, nil
 	}
 	at := int(d.InputOffset())
-	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax { // it is about the next token
+	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax { // the error is in the next token
 		at = len(text) - len(bytes.TrimLeft(text[at:], " \t\r\n"))
 	}
 	return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(text[:at], []byte("\n")), err)
 }
 
-func limits(d *json.Decoder) (Limits, error) {
+func readLimits(d *json.Decoder) (Limits, error) {
 	l := Limits{-1, -1, -1}
-	err := members(d, func(name string) error {
+	err := readObject(d, func(name string) error {
 		i := slices.Index(names[:], name)
 		if i < 0 {
 			return fmt.Errorf("%.60q is not a quota; use max_instances, max_cpu or max_memory_mb", name)
@@ -59,8 +59,8 @@ func limits(d *json.Decoder) (Limits, error) {
 	return l, err
 }
 
-// members reads an object, and has value read the value of each name.
-func members(d *json.Decoder, value func(name string) error) error {
+// readObject reads a JSON object, and calls value to read the value of each member.
+func readObject(d *json.Decoder, value func(name string) error) error {
 	if open, err := d.Token(); err != nil {
 		return err
 	} else if open != json.Delim('{') {

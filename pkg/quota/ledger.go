@@ -15,46 +15,46 @@ import (
 	"yr/pkg/yr"
 )
 
-// Each node keeps one record with the limits of its file and its workers of tenants that have limits, and
-// follows the records of the others. A node admits workers by that picture, which may be a moment old. When two nodes
-// admit at once, the newest workers are evicted. A cluster without a file writes nothing.
+// Each node publishes one record with its configured limits and its workers of limited tenants, and
+// watches the records of the other nodes. A node admits workers by that snapshot, which may be slightly stale. When two nodes
+// exceed a quota together, the newest workers are evicted. A cluster without a quota file writes nothing.
 
 const (
 	prefix = "quota/" // NODE: a report as JSON
 
-	tick     = 200 * time.Millisecond
-	renewal  = 3 * time.Second
-	lifetime = 10 * time.Second // of the report of a node that is gone
+	tick          = 200 * time.Millisecond
+	renewInterval = 3 * time.Second
+	reportTTL     = 10 * time.Second // after which the report of a dead node expires
 )
 
 // Node is the node whose workers a Ledger counts.
 type Node interface {
 	// Running lists the workers that run here and are not ending.
 	Running() []Worker
-	// EvictWorker ends one of them.
+	// EvictWorker ends a running worker.
 	EvictWorker(id yr.ID, why string)
 }
 
 // Options configure a Ledger.
 type Options struct {
 	Self    yr.Node
-	Limits  map[yr.Tenant]Limits // of this node's file
+	Limits  map[yr.Tenant]Limits // from this node's quota file
 	Records durable.Store
 	Node    Node
 }
 
 // Ledger enforces the quotas on one node. It is safe for concurrent use.
 type Ledger struct {
-	opt     Options
-	picture atomic.Pointer[picture]
-	changed chan struct{}
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	opt      Options
+	snapshot atomic.Pointer[snapshot]
+	changed  chan struct{}
+	stop     context.CancelFunc
+	running  sync.WaitGroup
 
 	mu      sync.Mutex
-	others  map[string]report       // by their keys
-	cooling map[yr.Tenant]time.Time // until when, after evictions on this node
-	written []byte                  // nil: this node has no record; of the goroutine that publishes
+	others  map[string]report       // reports of other nodes, by record key
+	cooling map[yr.Tenant]time.Time // the end of each cool-down after evictions on this node
+	written []byte                  // the last published report, or nil; owned by the enforce goroutine
 }
 
 type report struct {
@@ -63,13 +63,13 @@ type report struct {
 	Cooling map[yr.Tenant]time.Time `json:"cooling,omitempty"`
 }
 
-// picture has the tenants with limits. It is replaced, never changed.
-type picture map[yr.Tenant]*account
+// snapshot holds the usage of the tenants that have limits. It is immutable.
+type snapshot map[yr.Tenant]*account
 
 type account struct {
-	limits    Limits
-	elsewhere []Worker
-	cooling   time.Time
+	limits        Limits
+	remoteWorkers []Worker
+	cooling       time.Time
 }
 
 // New makes a Ledger that knows this node's limits.
@@ -79,12 +79,12 @@ func New(o Options) *Ledger {
 	return l
 }
 
-// Open starts sharing the use, and evicting.
+// Open starts publishing usage and evicting workers.
 func (l *Ledger) Open(context.Context) error {
-	life, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	l.running.Go(func() { l.follow(life) })
-	l.running.Go(func() { l.enforce(life) })
+	l.running.Go(func() { l.follow(ctx) })
+	l.running.Go(func() { l.enforce(ctx) })
 	return nil
 }
 
@@ -93,22 +93,23 @@ func (l *Ledger) Close(ctx context.Context) error {
 	if l.stop != nil {
 		l.stop()
 	}
-	if l.running.Wait(); l.written != nil {
+	l.running.Wait()
+	if l.written != nil {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		_ = durable.Delete(ctx, l.opt.Records, l.key()) // or it runs out
+		_ = durable.Delete(ctx, l.opt.Records, l.key()) // on failure, the record expires
 	}
 	return nil
 }
 
-// Admit returns nil if a tenant may start a worker. here is asked only for a tenant with limits. It does not block.
-func (l *Ledger) Admit(tenant yr.Tenant, need Use, here func() Use) *Refusal {
-	a := (*l.picture.Load())[tenant]
+// Admit returns nil if a tenant may start a worker. It calls localUse only for a tenant with limits, and does not block.
+func (l *Ledger) Admit(tenant yr.Tenant, need Use, localUse func() Use) *Refusal {
+	a := (*l.snapshot.Load())[tenant]
 	if a == nil {
 		return nil
 	}
-	used := here()
-	for _, w := range a.elsewhere {
+	used := localUse()
+	for _, w := range a.remoteWorkers {
 		used = used.Plus(w.Use)
 	}
 	return a.limits.Admit(tenant, used, need, time.Until(a.cooling))
@@ -116,12 +117,12 @@ func (l *Ledger) Admit(tenant yr.Tenant, need Use, here func() Use) *Refusal {
 
 func (l *Ledger) key() string { return prefix + string(l.opt.Self) }
 
-// update makes a change under the lock, and draws the picture again.
+// update applies a change under the lock, and rebuilds the snapshot.
 func (l *Ledger) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
-	p := picture{}
+	p := snapshot{}
 	reports := append(slices.Collect(maps.Values(l.others)), report{Limits: l.opt.Limits, Cooling: l.cooling})
 	for _, r := range reports {
 		for tenant, limits := range r.Limits {
@@ -134,7 +135,7 @@ func (l *Ledger) update(change func()) {
 	for _, r := range reports {
 		for _, w := range r.Workers {
 			if a := p[w.Tenant]; a != nil {
-				a.elsewhere = append(a.elsewhere, w)
+				a.remoteWorkers = append(a.remoteWorkers, w)
 			}
 		}
 		for tenant, until := range r.Cooling {
@@ -143,20 +144,20 @@ func (l *Ledger) update(change func()) {
 			}
 		}
 	}
-	l.picture.Store(&p)
+	l.snapshot.Store(&p)
 	select {
 	case l.changed <- struct{}{}:
 	default:
 	}
 }
 
-// follow keeps the reports of the other nodes. While the records are out of reach, the last ones count.
-func (l *Ledger) follow(life context.Context) {
+// follow tracks the reports of the other nodes. While the records are unreachable, the last known reports apply.
+func (l *Ledger) follow(ctx context.Context) {
 	for {
-		ctx, cancel := context.WithCancel(life)
-		_ = l.watch(ctx) // it begins again
+		attempt, cancel := context.WithCancel(ctx)
+		_ = l.watch(attempt) // the loop retries
 		cancel()
-		if !retry.Sleep(life, tick) {
+		if !retry.Sleep(ctx, tick) {
 			return
 		}
 	}
@@ -169,14 +170,15 @@ func (l *Ledger) watch(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if more = page.More; first.Revision == 0 {
+		more = page.More
+		if first.Revision == 0 {
 			first.Revision = page.Revision
 		}
 		for _, r := range page.Records {
 			from, first.Events = r.Key+"\x00", append(first.Events, durable.Event{Record: r})
 		}
 	}
-	l.take(ctx, first.Events, true)
+	l.applyEvents(ctx, first.Events, true)
 	changes, err := l.opt.Records.Watch(ctx, prefix, first.Revision)
 	if err != nil {
 		return err
@@ -186,20 +188,20 @@ func (l *Ledger) watch(ctx context.Context) error {
 			return step.Err
 		}
 		if len(step.Events) > 0 {
-			l.take(ctx, step.Events, false)
+			l.applyEvents(ctx, step.Events, false)
 		}
 	}
 	return nil
 }
 
-func (l *Ledger) take(ctx context.Context, events []durable.Event, whole bool) {
+func (l *Ledger) applyEvents(ctx context.Context, events []durable.Event, replaceAll bool) {
 	for i, e := range events {
 		if e.Size > durable.MaxInline && e.Value == nil {
-			events[i].Record, _, _ = l.opt.Records.Get(ctx, e.Key) // or the next renewal brings it
+			events[i].Record, _, _ = l.opt.Records.Get(ctx, e.Key) // on failure, the next renewal delivers the report
 		}
 	}
 	l.update(func() {
-		if whole {
+		if replaceAll {
 			clear(l.others)
 		}
 		for _, e := range events {
@@ -214,16 +216,16 @@ func (l *Ledger) take(ctx context.Context, events []durable.Event, whole bool) {
 }
 
 // enforce evicts and publishes. It sleeps while no tenant has limits.
-func (l *Ledger) enforce(life context.Context) {
+func (l *Ledger) enforce(ctx context.Context) {
 	var published time.Time
 	for {
 		var next <-chan time.Time
 		wake := l.changed
-		if p := *l.picture.Load(); len(p) > 0 {
+		if p := *l.snapshot.Load(); len(p) > 0 {
 			value, _ := json.Marshal(l.evict(p))
-			if !bytes.Equal(value, l.written) || time.Since(published) > renewal {
-				ctx, cancel := context.WithTimeout(life, renewal)
-				if _, err := l.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: l.key(), Value: value, TTL: lifetime}}}); err == nil {
+			if !bytes.Equal(value, l.written) || time.Since(published) > renewInterval {
+				attempt, cancel := context.WithTimeout(ctx, renewInterval)
+				if _, err := l.opt.Records.Apply(attempt, durable.Txn{Do: []durable.Write{{Key: l.key(), Value: value, TTL: reportTTL}}}); err == nil {
 					l.written, published = value, time.Now()
 				}
 				cancel()
@@ -231,7 +233,7 @@ func (l *Ledger) enforce(life context.Context) {
 			next, wake = time.After(tick), nil
 		}
 		select {
-		case <-life.Done():
+		case <-ctx.Done():
 			return
 		case <-next:
 		case <-wake:
@@ -239,20 +241,20 @@ func (l *Ledger) enforce(life context.Context) {
 	}
 }
 
-// evict ends this node's share of the workers that are over a quota, and reports the rest.
-func (l *Ledger) evict(p picture) report {
-	here := map[yr.Tenant][]Worker{}
+// evict ends the local workers that exceed a quota, and returns a report of the remaining workers.
+func (l *Ledger) evict(p snapshot) report {
+	local := map[yr.Tenant][]Worker{}
 	for _, w := range l.opt.Node.Running() {
 		if p[w.Tenant] != nil {
-			here[w.Tenant] = append(here[w.Tenant], w)
+			local[w.Tenant] = append(local[w.Tenant], w)
 		}
 	}
 	own := report{Limits: l.opt.Limits}
-	for tenant, workers := range here {
-		victims := p[tenant].limits.Evict(slices.Concat(workers, p[tenant].elsewhere))
+	for tenant, workers := range local {
+		victims := p[tenant].limits.Evict(slices.Concat(workers, p[tenant].remoteWorkers))
 		for _, w := range workers {
 			if why, over := victims[w.ID]; over {
-				l.update(func() { l.cooling[tenant] = time.Now().Add(CoolDown) }) // first, or its room is taken again at once
+				l.update(func() { l.cooling[tenant] = time.Now().Add(CoolDown) }) // before the eviction, or a new worker would start at once
 				l.opt.Node.EvictWorker(w.ID, why)
 			} else {
 				own.Workers = append(own.Workers, w)

@@ -1,5 +1,5 @@
 // Package quota bounds the worker processes that a tenant runs in the whole cluster.
-// This file has the decisions, without I/O; ledger.go shares the use between nodes.
+// This file has the decisions, without I/O. ledger.go shares the usage between nodes.
 package quota
 
 import (
@@ -11,7 +11,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// CoolDown is how long a tenant gets no new workers after one was evicted.
+// CoolDown is how long a tenant gets no new workers after an eviction.
 const CoolDown = 10 * time.Second
 
 // The amounts that a quota bounds. They index Use and Limits.
@@ -21,10 +21,10 @@ const (
 	Memory           // MB
 )
 
-// names are those of the file.
+// names are the keys of the quota file.
 var names = [...]string{"max_instances", "max_cpu", "max_memory_mb"}
 
-// Use is what workers have asked for.
+// Use is the sum of the resources that workers have requested.
 type Use [len(names)]float64
 
 // Limits is the quota of one tenant. A negative amount is no limit.
@@ -69,10 +69,10 @@ func (l Limits) stricter(other Limits) Limits {
 // Refusal says why a worker may not start.
 type Refusal struct {
 	Reason string
-	Never  bool // it would not fit even if nothing else ran
+	Never  bool // the worker alone exceeds the quota
 }
 
-// Admit returns nil if a tenant that has so much in use may start a worker. cooling is what is left of its cool-down.
+// Admit returns nil if a tenant with the given usage may start a worker. cooling is the tenant's remaining cool-down.
 func (l Limits) Admit(tenant yr.Tenant, used, need Use, cooling time.Duration) *Refusal {
 	if i := l.exceeded(need); i >= 0 {
 		return &Refusal{fmt.Sprintf("tenant %s has the quota %s=%.0f, and this worker alone needs %.0f; ask for less, or for a higher quota", tenant, names[i], l[i], need[i]), true}

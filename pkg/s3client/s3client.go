@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// bucketTries is how often a request is made. The library's ten take longer than clients wait.
+	// bucketTries limits the attempts of a request. The library's default of ten takes longer than clients wait.
 	bucketTries = 4
 	// roleTimeout bounds one request for temporary keys.
 	roleTimeout = 4 * time.Second

@@ -20,12 +20,12 @@ import (
 // The cluster has one random key. The records hold it encrypted with the token, which is in no backup.
 const (
 	keyRecord     = "secrets/key"      // a wrappedKey as JSON
-	nodesPrefix   = "secrets/nodes/"   // NODE: empty; that node can decrypt
-	awaitedPrefix = "secrets/awaited/" // NODE: empty; that node ran lately, and had not said so
+	nodesPrefix   = "secrets/nodes/"   // followed by the name of a node that can decrypt; the value is empty
+	awaitedPrefix = "secrets/awaited/" // the same for a node that ran recently and has not announced that it can decrypt
 	keyBytes      = 32
 
-	awaitedFor = time.Hour // a reboot, or a repair
-	renewEvery = time.Minute
+	awaitedTTL    = time.Hour // long enough for a reboot or a repair
+	renewInterval = time.Minute
 )
 
 // DiscardVariable is the environment variable that sets Options.Discard.
@@ -56,7 +56,7 @@ func (s *Store) tokenCipher(salt []byte) (cipher.AEAD, error) {
 	return newCipher(key)
 }
 
-// publish writes the key's record for this node's token, unless somebody has changed it since a revision.
+// publish stores the key, encrypted with this node's token, unless its record has changed since the given revision.
 func (s *Store) publish(ctx context.Context, key []byte, at durable.Revision) error {
 	sum := sha256.Sum256(key)
 	wrapper, err := s.tokenCipher(sum[:])
@@ -71,7 +71,7 @@ func (s *Store) publish(ctx context.Context, key []byte, at durable.Revision) er
 	return err
 }
 
-// load returns the cluster's key; nil if it has none.
+// load returns the cluster's key, or nil if the cluster has no key yet.
 func (s *Store) load(ctx context.Context) (cipher.AEAD, error) {
 	if known := s.key.Load(); known != nil {
 		return *known, nil
@@ -91,7 +91,7 @@ func (s *Store) load(ctx context.Context) (cipher.AEAD, error) {
 	return key, err
 }
 
-// unwrap gets the key with the token, or from this node's file if the token was changed, and brings the other up to date.
+// unwrap decrypts the key with the token and updates the key file. If the token has changed, it reads the file and updates the record.
 func (s *Store) unwrap(ctx context.Context, r durable.Record) ([]byte, error) {
 	var w wrappedKey
 	if err := json.Unmarshal(r.Value, &w); err != nil {
@@ -114,12 +114,12 @@ func (s *Store) unwrap(ctx context.Context, r durable.Record) ([]byte, error) {
 	return remembered, s.publish(ctx, remembered, r.Revision)
 }
 
-// establish is load, but makes a key if every node that runs can decrypt.
-func (s *Store) establish(ctx context.Context) (cipher.AEAD, error) {
+// loadOrCreate is like load, but creates a missing key if every running node can decrypt.
+func (s *Store) loadOrCreate(ctx context.Context) (cipher.AEAD, error) {
 	if key, err := s.load(ctx); key != nil || err != nil {
 		return key, err
 	}
-	if able, err := s.allAble(ctx); !able {
+	if able, err := s.allCanDecrypt(ctx); !able {
 		return nil, err
 	}
 	if err := s.publish(ctx, newKey(), 0); err != nil {
@@ -134,28 +134,28 @@ func newKey() []byte {
 	return key
 }
 
-// allAble reports whether the other nodes have said that they can decrypt. If not, this one says so.
-// One that has not counts for awaitedFor after it was last seen: it may only be restarting, and could read nothing then.
-func (s *Store) allAble(ctx context.Context) (bool, error) {
+// allCanDecrypt reports whether all other nodes have announced that they can decrypt. If not, this node makes its own announcement.
+// An older node blocks encryption for awaitedTTL after it was last seen, because it may only be restarting.
+func (s *Store) allCanDecrypt(ctx context.Context) (bool, error) {
 	nodes, err := s.opt.Nodes(ctx)
 	if err != nil {
 		return false, err
 	}
-	able, err := s.named(ctx, nodesPrefix)
+	able, err := s.nodesUnder(ctx, nodesPrefix)
 	if err != nil {
 		return false, err
 	}
-	awaited, err := s.named(ctx, awaitedPrefix)
+	awaited, err := s.nodesUnder(ctx, awaitedPrefix)
 	if err != nil {
 		return false, err
 	}
 	last := s.renewed.Load()
-	renew := last == nil || time.Since(*last) > renewEvery
+	renew := last == nil || time.Since(*last) > renewInterval
 	for _, n := range nodes {
 		if n.ID == s.opt.Node || n.State == "lost" || able[n.ID] || awaited[n.ID] && !renew {
 			continue
 		}
-		if _, err := s.Store.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: awaitedPrefix + string(n.ID), TTL: awaitedFor}}}); err != nil {
+		if _, err := s.Store.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: awaitedPrefix + string(n.ID), TTL: awaitedTTL}}}); err != nil {
 			return false, err
 		}
 		awaited[n.ID] = true
@@ -174,8 +174,8 @@ func (s *Store) allAble(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// named are the nodes that have a record under a prefix.
-func (s *Store) named(ctx context.Context, prefix string) (map[yr.Node]bool, error) {
+// nodesUnder returns the nodes that have a record under a prefix.
+func (s *Store) nodesUnder(ctx context.Context, prefix string) (map[yr.Node]bool, error) {
 	nodes := map[yr.Node]bool{}
 	for r, err := range durable.All(ctx, s.Store, prefix) {
 		if err != nil {

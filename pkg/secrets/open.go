@@ -9,29 +9,29 @@ import (
 	"yr/pkg/retry"
 )
 
-// What a start does: it checks that the records can be decrypted, and has plain ones encrypted.
+// At its start, a node checks that it can decrypt the records, and a master encrypts the records that are still plaintext.
 const (
-	// doneRecord is there once no record of an earlier version is plain any more.
+	// doneRecord exists once all records written by earlier versions are encrypted.
 	doneRecord = "secrets/done"
 
-	openPatience = 10 * time.Second // for the records to answer at the start
-	again        = 2 * time.Second
+	openTimeout   = 10 * time.Second // limits the first read of the records
+	retryInterval = 2 * time.Second
 )
 
 // Open fails if the records hold something that this node cannot decrypt.
 func (s *Store) Open(ctx context.Context) error {
-	first, cancel := context.WithTimeout(ctx, openPatience)
+	first, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	if _, err := s.load(first); errors.Is(err, errToken) { // any other error comes again when the key is needed
+	if _, err := s.load(first); errors.Is(err, errToken) { // any other error recurs when the key is needed
 		if err := s.replaceKey(ctx); err != nil {
 			return err
 		}
 	}
-	life, stop := context.WithCancel(context.Background())
+	background, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.running.Go(func() {
-		for !s.upgrade(life) {
-			if !retry.Sleep(life, again) {
+		for !s.upgrade(background) {
+			if !retry.Sleep(background, retryInterval) {
 				return
 			}
 		}
@@ -39,20 +39,20 @@ func (s *Store) Open(ctx context.Context) error {
 	return nil
 }
 
-// Close ends the work in the background. The records are the caller's.
+// Close stops the background work. It does not close the underlying records.
 func (s *Store) Close(context.Context) error {
 	s.stop()
 	s.running.Wait()
 	return nil
 }
 
-// replaceKey gives up a key that cannot be had, if nothing is encrypted with it or that is to be discarded.
+// replaceKey replaces a key that cannot be decrypted, if no record uses the key or Options.Discard is set.
 func (s *Store) replaceKey(ctx context.Context) error {
 	old, _, err := s.Store.Get(ctx, keyRecord)
 	if err != nil {
 		return err
 	}
-	if _, err := s.unwrap(ctx, old); !errors.Is(err, errToken) { // another node was faster
+	if _, err := s.unwrap(ctx, old); !errors.Is(err, errToken) { // another node has replaced the key
 		return err
 	}
 	err = s.each(ctx, func(_ kind, r durable.Record) error {
@@ -71,9 +71,9 @@ func (s *Store) replaceKey(ctx context.Context) error {
 	return s.publish(ctx, newKey(), old.Revision)
 }
 
-// upgrade reports whether this node has nothing more to do for the records to be encrypted.
+// upgrade does this node's part of encrypting the records, and reports whether that part is complete.
 func (s *Store) upgrade(ctx context.Context) bool {
-	key, err := s.establish(ctx)
+	key, err := s.loadOrCreate(ctx)
 	if key != nil && s.opt.Master {
 		err = s.encryptPlain(ctx)
 	}
@@ -83,9 +83,9 @@ func (s *Store) upgrade(ctx context.Context) bool {
 	return err == nil && (key != nil || !s.opt.Master)
 }
 
-// Settle encrypts what is still plain, if the cluster's nodes allow it. A backup waits for it.
+// Settle encrypts the remaining plaintext records, if all nodes can decrypt. A backup calls it first.
 func (s *Store) Settle(ctx context.Context) error {
-	if key, err := s.establish(ctx); key == nil {
+	if key, err := s.loadOrCreate(ctx); key == nil {
 		if err == nil {
 			s.opt.Log.Warn().Msg("a backup is made with plain environments, because a node of an older version runs or has run within the last hour")
 		}
@@ -102,7 +102,7 @@ func (s *Store) encryptPlain(ctx context.Context) error {
 		if isEncrypted(&r) {
 			return nil
 		}
-		_, err := s.Apply(ctx, durable.Txn{ // whoever has changed it meanwhile has encrypted it
+		_, err := s.Apply(ctx, durable.Txn{ // a concurrent writer has already encrypted the record
 			If: []durable.Condition{{Key: r.Key, Revision: r.Revision}},
 			Do: []durable.Write{{Key: r.Key, Value: r.Value, Lease: r.Lease, TTL: k.ttl}},
 		})

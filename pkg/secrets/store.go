@@ -1,8 +1,8 @@
-// Package secrets encrypts the records that may hold environments, so that a backup does not give them away.
+// Package secrets encrypts the records that may hold environment variables, so that a backup does not reveal them.
 //
-// Store stands between a node and the cluster's records, and those who use it see plain values. A record is
+// Store wraps the cluster's records, and its callers see plaintext. A record is
 // encrypted as a whole: a node of a version without this package cannot read it at all, and so never
-// runs anything with a part of it missing.
+// runs a function with an incomplete definition.
 package secrets
 
 import (
@@ -23,12 +23,12 @@ import (
 
 // kind is a set of records that are encrypted.
 type kind struct {
-	prefix string
-	having string        // only keys with this in them
-	ttl    time.Duration // that such records are written with; reading does not tell it
+	prefix    string
+	substring string        // a substring that the keys must contain
+	ttl       time.Duration // the TTL that these records are written with, which a read does not return
 }
 
-// checkpoints is in the keys of checkpoints, whose heads have the options of their instances.
+// checkpoints occurs in the keys of checkpoints, whose head records contain the options of their instances.
 const checkpoints = "~00~24checkpoint~2f"
 
 var kinds = []kind{
@@ -40,12 +40,12 @@ var kinds = []kind{
 	{prefix: "agent/instances/"},
 	{prefix: "actors/catalog/types/"},
 	{prefix: "packages/chunks/"}, // a zip may have a .env
-	{prefix: "keys/heads/", having: checkpoints},
-	{prefix: "keys/values/", having: checkpoints},
+	{prefix: "keys/heads/", substring: checkpoints},
+	{prefix: "keys/values/", substring: checkpoints},
 }
 
 func (k kind) has(key string) bool {
-	return strings.HasPrefix(key, k.prefix) && strings.Contains(key, k.having)
+	return strings.HasPrefix(key, k.prefix) && strings.Contains(key, k.substring)
 }
 
 func isSecret(key string) bool {
@@ -67,18 +67,18 @@ type Options struct {
 	Nodes   func(context.Context) ([]yr.NodeView, error) // of the cluster
 	Token   string
 	KeyFile string // where this node remembers the cluster's key, so that the token can be changed
-	Master  bool   // this node encrypts what earlier versions have written; some node must
+	Master  bool   // this node encrypts the records of earlier versions; at least one node must
 	Discard bool   // Open deletes what cannot be decrypted, instead of failing
 	Log     zerolog.Logger
 }
 
-// Store is a durable.Store that encrypts. New, Open, Close.
+// Store is a durable.Store that encrypts.
 type Store struct {
 	durable.Store
 	opt Options
-	key atomic.Pointer[cipher.AEAD] // nil until the cluster is known to have one
+	key atomic.Pointer[cipher.AEAD] // nil until the cluster's key is loaded
 
-	renewed atomic.Pointer[time.Time] // when this node last wrote that another is awaited
+	renewed atomic.Pointer[time.Time] // when this node last wrote a record under awaitedPrefix
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -87,11 +87,11 @@ type Store struct {
 // New makes a closed Store.
 func New(o Options) *Store { return &Store{Store: o.Records, opt: o, stop: func() {}} }
 
-// Apply implements durable.Store. Values stay plain while the cluster has nodes that could not read them otherwise.
+// Apply implements durable.Store. Values stay plaintext while any node of the cluster cannot decrypt.
 func (s *Store) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
 	secret := func(w durable.Write) bool { return !w.Delete && isSecret(w.Key) }
 	for slices.ContainsFunc(t.Do, secret) {
-		key, err := s.establish(ctx)
+		key, err := s.loadOrCreate(ctx)
 		if err != nil {
 			return durable.Result{}, err
 		}
@@ -107,7 +107,7 @@ func (s *Store) Apply(ctx context.Context, t durable.Txn) (durable.Result, error
 		if len(t.If)+len(t.Do) == durable.MaxTxn {
 			break // there is no room for the condition below
 		}
-		// Once there is a key, nothing plain may arrive behind the back of whoever encrypts the old records.
+		// The write must fail if a key exists by now, because encryptPlain could miss the new plaintext record.
 		result, err := s.Store.Apply(ctx, durable.Txn{If: append(slices.Clip(t.If), durable.Condition{Key: keyRecord}), Do: t.Do})
 		if err != nil || result.OK {
 			return result, err
@@ -154,7 +154,7 @@ func (s *Store) Watch(ctx context.Context, prefix string, after durable.Revision
 		return nil, err
 	}
 	plain := make(chan durable.Changes)
-	go func() { // the watcher's, which sees it end by the channel
+	go func() { // owned by the watcher, which sees the channel close
 		defer close(plain)
 		defer stop()
 		for step := range encrypted {
@@ -178,7 +178,7 @@ func (s *Store) decryptChanges(ctx context.Context, step durable.Changes) durabl
 	for i := range step.Events {
 		r := &step.Events[i].Record
 		if r.Size > durable.MaxInline && r.Size <= durable.MaxInline+overhead && isSecret(r.Key) {
-			// Only encryption has made it too large for a watch. The watcher reads everything anew.
+			// Encryption has made the value too large for a watch event. This error makes the watcher reload all records.
 			return durable.Changes{Err: durable.ErrCompacted}
 		}
 		if err := s.decrypt(ctx, r); err != nil {

@@ -263,7 +263,7 @@ func (d Dir) open(guests Guests) error {
 // ClosedParent returns a directory above SocketDir whose mode does not let all guests through, or "".
 func (d Dir) ClosedParent(guests Guests) string {
 	for dir := filepath.Dir(d.SocketDir()); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if !guests.pass(dir) {
+		if !guests.canTraverse(dir) {
 			return dir
 		}
 	}

@@ -68,8 +68,8 @@ const (
 
 func (g Guests) none() bool { return len(g.users)+len(g.groups) == 0 }
 
-// pass reports whether the mode of a directory is sure to let every guest through.
-func (g Guests) pass(dir string) bool {
+// canTraverse reports whether the mode of a directory guarantees that every guest can traverse it.
+func (g Guests) canTraverse(dir string) bool {
 	var st unix.Stat_t
 	if g.none() || unix.Stat(dir, &st) != nil || st.Mode&unix.S_IXOTH != 0 {
 		return true

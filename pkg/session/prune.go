@@ -24,13 +24,14 @@ func Prune(prefix string, keep int) {
 		}
 		_, err := os.Lstat(filepath.Join(d.Path, "log")) // made by Link
 		wasReady := err == nil
-		if seen[wasReady]++; seen[wasReady] > keep {
+		seen[wasReady]++
+		if seen[wasReady] > keep {
 			d.Remove()
 		}
 	}
 }
 
-// holdsOnlyLogs reports whether d is a session's directory as Clean leaves it. One that runs has its plan and sockets too.
+// holdsOnlyLogs reports whether d is a session's directory as Clean leaves it. A running session also has a plan and sockets.
 func (d Dir) holdsOnlyLogs() bool {
 	entries, _ := os.ReadDir(d.Path)
 	marked := false

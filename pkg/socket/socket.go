@@ -1,8 +1,8 @@
-// Package socket is a Unix socket whose reader may spin: look for an answer for a moment, since waking a core takes longer than most answers.
+// Package socket is a Unix socket whose reader may spin briefly, because waking a core takes longer than most responses.
 //
-// Go's poller watches a socket for reading and writing at all times. So it wakes a thread whenever the peer has read
-// what was written, and whenever bytes come that a reader is just looking for. A Socket leaves that poller. In its
-// place the poller gets a gate: an epoll that tells of bytes to read only, and of nothing while somebody spins.
+// Go's poller always watches a socket for both reading and writing. It therefore wakes a thread whenever the peer has read
+// data, and whenever data arrives for a reader that is already spinning. A Socket is not registered with that poller. Instead,
+// the poller watches an epoll descriptor that reports only readable data, and reports nothing while a reader spins.
 package socket
 
 import (
@@ -17,31 +17,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Socket is a connection that takes two open files. One goroutine at a time reads it, and one writes it.
+// Socket is a connection that uses two file descriptors. It supports one reader and one writer at a time.
 type Socket struct {
-	file, gate   *os.File
-	raw, rawGate syscall.RawConn
-	closed       sync.Once
+	file, epoll   *os.File
+	raw, rawEpoll syscall.RawConn
+	closed        sync.Once
 }
 
-// New makes a second descriptor of a connection. The caller closes the first.
+// New duplicates the descriptor of a connection. The caller closes the original.
 func New(conn syscall.RawConn) (*Socket, error) {
 	fd, err := duplicate(conn)
 	if err != nil {
 		return nil, err
 	}
-	gate, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		_ = unix.Close(fd)
 		return nil, err
 	}
-	// os gives the poller the files that do not block at this moment.
-	err = errors.Join(unix.EpollCtl(gate, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN}), unix.SetNonblock(gate, true), unix.SetNonblock(fd, false))
-	s := &Socket{file: os.NewFile(uintptr(fd), "session"), gate: os.NewFile(uintptr(gate), "gate")}
+	// os.NewFile registers a descriptor with the poller only if it is non-blocking at that moment.
+	err = errors.Join(unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN}), unix.SetNonblock(epoll, true), unix.SetNonblock(fd, false))
+	s := &Socket{file: os.NewFile(uintptr(fd), "session"), epoll: os.NewFile(uintptr(epoll), "gate")}
 	s.raw, _ = s.file.SyscallConn() // fails for nil only
-	s.rawGate, _ = s.gate.SyscallConn()
-	if err = errors.Join(err, unix.SetNonblock(fd, true), s.gate.SetDeadline(time.Time{})); err != nil { // which fails without the poller
-		return nil, errors.Join(err, s.file.Close(), s.gate.Close())
+	s.rawEpoll, _ = s.epoll.SyscallConn()
+	if err = errors.Join(err, unix.SetNonblock(fd, true), s.epoll.SetDeadline(time.Time{})); err != nil { // SetDeadline fails if the registration failed
+		return nil, errors.Join(err, s.file.Close(), s.epoll.Close())
 	}
 	return s, nil
 }
@@ -51,9 +51,9 @@ func duplicate(conn syscall.RawConn) (fd int, err error) {
 	return fd, errors.Join(closed, err)
 }
 
-// Read sleeps until there are bytes.
+// Read blocks until data arrives.
 func (s *Socket) Read(b []byte) (n int, err error) {
-	closed := s.rawGate.Read(func(uintptr) bool {
+	closed := s.rawEpoll.Read(func(uintptr) bool {
 		n, err = s.TryRead(b)
 		return n > 0 || err != nil
 	})
@@ -63,14 +63,14 @@ func (s *Socket) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// TryRead is Read that returns 0 and no error when nothing has come.
+// TryRead is like Read, but returns 0 and no error if no data is available.
 //
-// hot: once per look.
+// hot: once per poll.
 func (s *Socket) TryRead(b []byte) (int, error) { return s.receive(b, 0) }
 
-// Wait sleeps until TryRead has something to say. It may be called while another goroutine reads.
+// Wait blocks until TryRead would return data or an error. It may be called while another goroutine reads.
 func (s *Socket) Wait() {
-	_ = s.rawGate.Read(func(uintptr) bool { return s.readable() }) // TryRead tells what is wrong
+	_ = s.rawEpoll.Read(func(uintptr) bool { return s.readable() }) // TryRead reports any error
 }
 
 func (s *Socket) readable() bool {
@@ -91,27 +91,27 @@ func (s *Socket) receive(b []byte, flags uintptr) (n int, err error) {
 	return 0, io.EOF
 }
 
-// Mute keeps bytes that come from waking anybody, until Unmute.
+// Mute keeps incoming data from waking Read and Wait, until Unmute.
 func (s *Socket) Mute() { s.watch(unix.EPOLL_CTL_MOD, 0) }
 
-// Unmute has bytes that come from now on wake who sleeps in Read or Wait.
+// Unmute lets data that arrives from now on wake Read and Wait.
 func (s *Socket) Unmute() { s.watch(unix.EPOLL_CTL_MOD, unix.EPOLLIN) }
 
-// Rouse wakes who sleeps for bytes that came before Unmute. The gate tells of those only if the socket is new to it.
-func (s *Socket) Rouse() {
+// WakeIfReadable wakes Read and Wait if data arrived before Unmute. epoll reports such data only when the socket is added again.
+func (s *Socket) WakeIfReadable() {
 	if s.readable() {
 		s.watch(unix.EPOLL_CTL_DEL, 0)
 		s.watch(unix.EPOLL_CTL_ADD, unix.EPOLLIN)
 	}
 }
 
-// watch changes what the gate tells of. If that fails the socket is closed, so that nobody sleeps for ever.
+// watch changes the events that epoll reports. On failure it closes the socket, so that no reader blocks forever.
 func (s *Socket) watch(op uintptr, events uint32) {
 	var errno syscall.Errno
-	_ = s.rawGate.Control(func(gate uintptr) {
+	_ = s.rawEpoll.Control(func(epoll uintptr) {
 		_ = s.raw.Control(func(fd uintptr) {
 			event := unix.EpollEvent{Events: events}
-			_, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_CTL, gate, op, fd, uintptr(unsafe.Pointer(&event)), 0, 0)
+			_, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_CTL, epoll, op, fd, uintptr(unsafe.Pointer(&event)), 0, 0)
 		})
 	})
 	if errno != 0 {
@@ -119,7 +119,7 @@ func (s *Socket) watch(op uintptr, events uint32) {
 	}
 }
 
-// transfer receives or sends without waiting. The runtime is not told of that: it would wake its monitor for each.
+// transfer receives or sends without blocking. It uses a raw system call, because an ordinary call wakes the runtime's monitor thread.
 func transfer(call, fd uintptr, b []byte, flags uintptr) (int, syscall.Errno) {
 	n, _, errno := unix.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), flags|unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {
@@ -128,14 +128,15 @@ func transfer(call, fd uintptr, b []byte, flags uintptr) (int, syscall.Errno) {
 	return int(n), 0
 }
 
-// Write waits for room, with a descriptor that the poller has meanwhile.
+// Write blocks until all data is written. It waits on a temporary duplicate descriptor that the poller watches.
 func (s *Socket) Write(b []byte) (n int, err error) {
 	fd, err := duplicate(s.raw)
 	for errors.Is(err, unix.EMFILE) {
 		time.Sleep(10 * time.Millisecond)
 		var k int
 		k, err = s.TryWrite(b[n:])
-		if n += k; err != nil || n == len(b) {
+		n += k
+		if err != nil || n == len(b) {
 			return n, err
 		}
 		fd, err = duplicate(s.raw)
@@ -149,10 +150,10 @@ func (s *Socket) Write(b []byte) (n int, err error) {
 	return n + k, err
 }
 
-// TryWrite writes without waiting and says how much the socket took.
+// TryWrite writes without blocking, and returns the number of bytes written.
 func (s *Socket) TryWrite(b []byte) (int, error) { return TryWrite(s.raw, b) }
 
-// TryWrite writes to any socket without waiting and says how much the socket took.
+// TryWrite writes to any socket without blocking, and returns the number of bytes written.
 //
 // hot: once per write.
 func TryWrite(conn syscall.RawConn, b []byte) (n int, err error) {
@@ -170,17 +171,17 @@ func TryWrite(conn syscall.RawConn, b []byte) (n int, err error) {
 	return n, err
 }
 
-// SetWriteDeadline closes the socket at t, unless somebody did before. It is for last words.
+// SetWriteDeadline closes the socket at t. It is meant for the last write before Close.
 func (s *Socket) SetWriteDeadline(t time.Time) error {
 	time.AfterFunc(time.Until(t), func() { _ = s.Close() })
 	return nil
 }
 
-// Close has the reader and the writer return.
+// Close closes the socket, and unblocks the reader and the writer.
 func (s *Socket) Close() (err error) {
 	s.closed.Do(func() {
-		_ = s.raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_RDWR) }) // for the writer's descriptor
-		err = errors.Join(s.file.Close(), s.gate.Close())
+		_ = s.raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_RDWR) }) // also reaches the writer's duplicate
+		err = errors.Join(s.file.Close(), s.epoll.Close())
 	})
 	return err
 }

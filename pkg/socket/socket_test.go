@@ -39,7 +39,7 @@ func TestWhoWaitsIsRousedForBytesThatCameWhileMuted(t *testing.T) {
 		require.NoError(t, err)
 		if muted {
 			s.Unmute()
-			s.Rouse()
+			s.WakeIfReadable()
 		}
 		select {
 		case <-woke:

@@ -8,19 +8,19 @@ import (
 )
 
 const (
-	// Moment is how long a reader looks for bytes before it sleeps.
-	Moment = 400 * time.Microsecond
-	// maxPenalty is the most waits that go without spinning after a miss.
+	// SpinDuration is how long a reader polls for data before it blocks.
+	SpinDuration = 400 * time.Microsecond
+	// maxPenalty limits the number of waits that skip spinning after a miss.
 	maxPenalty = 4096
 )
 
-// Spinner knows whether spinning pays for one reader: each miss, from a slow peer or a busy machine, makes it sit out more of its next waits.
+// Spinner tracks whether spinning helps a reader. Each miss, caused by a slow peer or a busy machine, makes more of the next waits skip it.
 type Spinner struct {
 	skip, penalty int
 }
 
-// Worth reports whether to spin in this wait.
-func (s *Spinner) Worth() bool {
+// ShouldSpin reports whether to spin in this wait.
+func (s *Spinner) ShouldSpin() bool {
 	if s.skip == 0 {
 		return true
 	}
@@ -28,23 +28,23 @@ func (s *Spinner) Worth() bool {
 	return false
 }
 
-// Hit notes that bytes came in time.
+// Hit records that data arrived during the spin.
 func (s *Spinner) Hit() { s.penalty -= (s.penalty + 15) / 16 }
 
-// Miss notes that none did.
+// Miss records that the spin ended without data.
 func (s *Spinner) Miss() {
 	s.penalty = min(4*s.penalty+1, maxPenalty)
 	s.Skip(s.penalty)
 }
 
-// Skip has it sit out so many waits at least.
+// Skip disables spinning for at least the given number of waits.
 func (s *Spinner) Skip(waits int) { s.skip = max(s.skip, waits) }
 
-// Yield is called between two looks: whoever is to answer may need this core.
+// Yield is called between two polls, because the peer may need this core to respond.
 func Yield() { _, _ = unix.RawSyscallNoError(unix.SYS_SCHED_YIELD, 0, 0, 0) }
 
-// Relieve has another thread watch Go's poller. The one that did may run this goroutine now, and will not be back at once.
-func Relieve() {
-	_, _, _ = unix.Syscall(unix.SYS_GETPID, 0, 0, 0) // wakes the monitor, which ends long runs of goroutines
+// HandOffPoller makes another thread watch Go's poller, because the thread that watched it may now be busy with this goroutine.
+func HandOffPoller() {
+	_, _, _ = unix.Syscall(unix.SYS_GETPID, 0, 0, 0) // wakes the runtime's monitor thread, which preempts long-running goroutines
 	runtime.Gosched()
 }

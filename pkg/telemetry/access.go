@@ -13,12 +13,12 @@ const (
 	batchTime  = 200 * time.Millisecond
 )
 
-// Access returns the logger of {node}-access.log, which has a line for each request: none is thinned.
+// Access returns the logger of {node}-access.log, which has a line for each request and is not sampled.
 func (l *Logs) Access() zerolog.Logger {
 	return zerolog.New(&l.access).Hook(zerolog.HookFunc(stamp))
 }
 
-// batch writes many lines at once, and each within batchTime.
+// batch buffers lines, and writes each line within batchTime.
 type batch struct {
 	to io.Writer
 

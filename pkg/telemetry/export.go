@@ -22,14 +22,14 @@ const (
 	exportDelay = 1000 // milliseconds
 )
 
-// Exporter is a place that spans are sent to.
+// Exporter is a destination for spans.
 type Exporter struct {
 	name string
 	open func(context.Context) (sdktrace.SpanExporter, error)
 }
 
-// OverGRPC exports by OTLP/gRPC to a URL, or to host:port without TLS. Without either, and for everything
-// else, the OTEL_EXPORTER_OTLP_* variables count.
+// OverGRPC exports by OTLP/gRPC to a URL, or to host:port without TLS. The OTEL_EXPORTER_OTLP_* variables
+// supply the default endpoint and all other settings.
 func OverGRPC(endpoint string) Exporter {
 	return Exporter{"otlp_grpc", func(ctx context.Context) (sdktrace.SpanExporter, error) {
 		if endpoint == "" {
@@ -95,16 +95,16 @@ func (e logExporter) ExportSpans(_ context.Context, spans []sdktrace.ReadOnlySpa
 // Shutdown implements sdktrace.SpanExporter.
 func (logExporter) Shutdown(context.Context) error { return nil }
 
-// export is an exporter behind the SDK's batch processor. That drops spans without telling, so its queue is
+// export is an exporter behind the SDK's batch processor. The processor drops spans silently, so its queue is
 // never allowed to fill: spans are dropped and counted here.
 type export struct {
 	sdktrace.SpanExporter
-	name    string
-	log     zerolog.Logger
-	batcher sdktrace.SpanProcessor
-	room    int64
-	life    context.Context
-	abort   context.CancelFunc
+	name     string
+	log      zerolog.Logger
+	batcher  sdktrace.SpanProcessor
+	capacity int64
+	ctx      context.Context
+	abort    context.CancelFunc
 
 	queued                       atomic.Int64
 	exported, overflowed, failed atomic.Uint64
@@ -115,11 +115,11 @@ func openExport(ctx context.Context, to Exporter, log zerolog.Logger) (*export, 
 	if err != nil {
 		return nil, err
 	}
-	room := positiveVariable("OTEL_BSP_MAX_QUEUE_SIZE", exportQueue)
+	capacity := positiveVariable("OTEL_BSP_MAX_QUEUE_SIZE", exportQueue)
 	delay := time.Duration(positiveVariable("OTEL_BSP_SCHEDULE_DELAY", exportDelay)) * time.Millisecond
-	e := &export{SpanExporter: exporter, name: to.name, log: log, room: int64(room)}
-	e.life, e.abort = context.WithCancel(context.Background())
-	e.batcher = sdktrace.NewBatchSpanProcessor(e, sdktrace.WithMaxQueueSize(room), sdktrace.WithBatchTimeout(delay))
+	e := &export{SpanExporter: exporter, name: to.name, log: log, capacity: int64(capacity)}
+	e.ctx, e.abort = context.WithCancel(context.Background())
+	e.batcher = sdktrace.NewBatchSpanProcessor(e, sdktrace.WithMaxQueueSize(capacity), sdktrace.WithBatchTimeout(delay))
 	return e, nil
 }
 
@@ -131,7 +131,7 @@ func positiveVariable(name string, otherwise int) int {
 }
 
 func (e *export) add(s sdktrace.ReadOnlySpan) {
-	if e.queued.Add(1) > e.room {
+	if e.queued.Add(1) > e.capacity {
 		e.queued.Add(-1)
 		e.overflowed.Add(1)
 		return
@@ -144,9 +144,9 @@ func (e *export) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 	e.queued.Add(-int64(len(spans)))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(e.life, cancel)()
+	defer context.AfterFunc(e.ctx, cancel)()
 	for len(spans) > 0 {
-		count := fitting(spans)
+		count := spansPerRequest(spans)
 		if err := e.SpanExporter.ExportSpans(ctx, spans[:count]); err != nil {
 			e.failed.Add(uint64(count)) //nolint:gosec // positive
 			e.log.Warn().Err(err).Str("exporter", e.name).Int("spans", count).Msg("spans could not be exported and are dropped; check the collector")
@@ -161,8 +161,8 @@ func (e *export) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 // requestBytes bounds the estimated size of one request. gRPC servers take 4 MiB by default.
 const requestBytes = 2 << 20
 
-// fitting returns how many of the first spans go into one request; at least one.
-func fitting(spans []sdktrace.ReadOnlySpan) int {
+// spansPerRequest returns how many of the first spans go into one request; at least one.
+func spansPerRequest(spans []sdktrace.ReadOnlySpan) int {
 	const overhead = 16 // of encoding one field
 	size := 0
 	addAll := func(attributes []attribute.KeyValue) {
@@ -188,7 +188,7 @@ func fitting(spans []sdktrace.ReadOnlySpan) int {
 	return len(spans)
 }
 
-// close exports what is queued until ctx ends, and then gives up the rest.
+// close exports the queued spans until ctx ends, and then drops the rest.
 func (e *export) close(ctx context.Context) {
 	defer e.abort()
 	if err := e.batcher.Shutdown(ctx); err != nil {

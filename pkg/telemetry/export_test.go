@@ -16,7 +16,7 @@ func TestLargeSpansAreExportedInRequestsThatACollectorTakes(t *testing.T) {
 		for i := range spans {
 			spans[i].Attributes = []attribute.KeyValue{text}
 		}
-		count := fitting(spans.Snapshots())
+		count := spansPerRequest(spans.Snapshots())
 		require.LessOrEqual(t, count, most)
 		require.Greater(t, count, most/4)
 	}

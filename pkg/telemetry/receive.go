@@ -20,7 +20,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Bounds on what users' programs send. The second one keeps a queue of spans, and a batch, small.
+// Limits on the spans that users' programs send. maxSpanBytes keeps queues and batches small.
 const (
 	MaxReceived  = 4 << 20 // bytes of one request, uncompressed
 	maxSpanBytes = 64 << 10
@@ -39,7 +39,7 @@ func (t *Tracer) Receive(tenant yr.Tenant, otlp []byte) (rejected int, err error
 	}
 	for _, ofResource := range data.GetResourceSpans() {
 		origin := attributesOf(ofResource.GetResource().GetAttributes())
-		if slices.ContainsFunc(origin, func(a attribute.KeyValue) bool { return a.Key == nodeKey }) { // or they would go round for ever
+		if slices.ContainsFunc(origin, func(a attribute.KeyValue) bool { return a.Key == nodeKey }) { // prevents an export loop
 			return rejected, yr.E(op, yr.ParamInvalid, "these spans were exported by a node (their resource has %s); point its exporter at a collector", nodeKey)
 		}
 		from := resource.NewWithAttributes(ofResource.GetSchemaUrl(), append(origin, nodeKey.String(string(t.opt.Node)))...)
@@ -54,15 +54,15 @@ func (t *Tracer) Receive(tenant yr.Tenant, otlp []byte) (rejected int, err error
 					continue
 				}
 				f.Resource, f.InstrumentationScope = from, scope
-				t.keep(tenant, f)
+				t.store(tenant, f)
 			}
 		}
 	}
 	return rejected, nil
 }
 
-func spanOf(s *tracepb.Span) *finished {
-	f := &finished{
+func spanOf(s *tracepb.Span) *otelSpan {
+	f := &otelSpan{
 		Name: s.GetName(), SpanContext: contextOf(s.GetTraceId(), s.GetSpanId()), Parent: contextOf(s.GetTraceId(), s.GetParentSpanId()),
 		SpanKind: trace.SpanKind(s.GetKind()), StartTime: timeOf(s.GetStartTimeUnixNano()), EndTime: timeOf(s.GetEndTimeUnixNano()),
 		Attributes:        slices.DeleteFunc(attributesOf(s.GetAttributes()), func(a attribute.KeyValue) bool { return a.Key == tenantKey }),

@@ -14,7 +14,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Bounds on the spans that a node keeps in memory; the oldest go first.
+// Limits on the spans that a node keeps in memory. The oldest spans are dropped first.
 const (
 	maxRecentSpans = 20_000
 	maxRecentBytes = 8 << 20 // of their texts
@@ -26,10 +26,10 @@ const (
 // SpanView shows a span.
 type SpanView struct {
 	ID         string            `json:"id"`
-	Parent     string            `json:"parent"` // empty: it begins the trace
+	Parent     string            `json:"parent"` // empty for the root span
 	Name       string            `json:"name"`
 	Service    string            `json:"service"`
-	Node       yr.Node           `json:"node"` // that has recorded it
+	Node       yr.Node           `json:"node"` // the node that recorded the span
 	Tenant     yr.Tenant         `json:"tenant"`
 	Start      time.Time         `json:"start"`
 	Duration   int64             `json:"duration_ns"`
@@ -51,7 +51,7 @@ type TraceView struct {
 // TracePart sums up some spans of a trace, such as those of one node.
 type TracePart struct {
 	TraceView
-	Root bool `json:"root"` // its name is that of a span without a parent, which counts as first whatever the clocks say
+	Root bool `json:"root"` // Name comes from the root span, which counts as first regardless of clock skew
 }
 
 // Merge adds more spans of the same trace.
@@ -87,12 +87,12 @@ type TraceFilter struct {
 // recent holds the last spans of a node. They are never changed, so readers work on a copy of the list.
 type recent struct {
 	mu    sync.Mutex
-	spans []*keptSpan // oldest first
+	spans []*recentSpan // oldest first
 	bytes int
 }
 
-type keptSpan struct {
-	SpanView // but for its attributes: a map takes several times the memory
+type recentSpan struct {
+	SpanView // without Attributes, because a map takes several times the memory of fields
 	trace    string
 	fields   [][2]string
 	size     int
@@ -105,12 +105,12 @@ func failureOf(s sdktrace.Status) string {
 	return cmp.Or(s.Description, "it failed")
 }
 
-func (r *recent) add(node yr.Node, tenant yr.Tenant, f *finished) {
+func (r *recent) add(node yr.Node, tenant yr.Tenant, f *otelSpan) {
 	service, _ := f.Resource.Set().Value(serviceKey)
-	s := &keptSpan{trace: f.SpanContext.TraceID().String(), SpanView: SpanView{
-		ID: f.SpanContext.SpanID().String(), Name: clip(f.Name, maxShownName), Service: clip(service.AsString(), maxShownName),
+	s := &recentSpan{trace: f.SpanContext.TraceID().String(), SpanView: SpanView{
+		ID: f.SpanContext.SpanID().String(), Name: truncateUTF8(f.Name, maxShownName), Service: truncateUTF8(service.AsString(), maxShownName),
 		Node: node, Tenant: tenant, Start: f.StartTime.UTC(), Duration: int64(max(0, f.EndTime.Sub(f.StartTime))),
-		Error: clip(failureOf(f.Status), maxSpanText),
+		Error: truncateUTF8(failureOf(f.Status), maxSpanText),
 	}}
 	if f.Parent.HasSpanID() {
 		s.Parent = f.Parent.SpanID().String()
@@ -118,7 +118,7 @@ func (r *recent) add(node yr.Node, tenant yr.Tenant, f *finished) {
 	s.size = len(s.Name) + len(s.Service) + len(s.Tenant) + len(s.Error)
 	s.fields = make([][2]string, min(len(f.Attributes), maxShownFields))
 	for i, a := range f.Attributes[:len(s.fields)] {
-		s.fields[i] = [2]string{clip(string(a.Key), maxShownName), clip(a.Value.String(), maxShownValue)}
+		s.fields[i] = [2]string{truncateUTF8(string(a.Key), maxShownName), truncateUTF8(a.Value.String(), maxShownValue)}
 		s.size += len(s.fields[i][0]) + len(s.fields[i][1])
 	}
 
@@ -132,14 +132,14 @@ func (r *recent) add(node yr.Node, tenant yr.Tenant, f *finished) {
 }
 
 // recentOf returns the kept spans of a tenant, or of all.
-func (t *Tracer) recentOf(tenant yr.Tenant) []*keptSpan {
+func (t *Tracer) recentOf(tenant yr.Tenant) []*recentSpan {
 	if t == nil {
 		return nil
 	}
 	t.recent.mu.Lock()
 	spans := slices.Clone(t.recent.spans)
 	t.recent.mu.Unlock()
-	return slices.DeleteFunc(spans, func(s *keptSpan) bool { return tenant != "" && s.Tenant != tenant })
+	return slices.DeleteFunc(spans, func(s *recentSpan) bool { return tenant != "" && s.Tenant != tenant })
 }
 
 // Traces sums up this node's recent spans by trace, the newest first.
@@ -161,7 +161,7 @@ func (t *Tracer) Traces(f TraceFilter) []TracePart {
 	return parts
 }
 
-// Spans returns what this node has of a trace; with a tenant, only that tenant's spans.
+// Spans returns this node's spans of a trace. If tenant is not empty, it returns only that tenant's spans.
 func (t *Tracer) Spans(id trace.TraceID, tenant yr.Tenant) []SpanView {
 	views, wanted := []SpanView{}, id.String()
 	for _, s := range t.recentOf(tenant) {

@@ -25,7 +25,7 @@ import (
 
 const (
 	maxIntake      = 8192     // spans that wait for the tracer's goroutine
-	maxIntakeBytes = 16 << 20 // of those among them that programs have sent
+	maxIntakeBytes = 16 << 20 // total size of the waiting spans that programs have sent
 	maxSpanText    = 4 << 10  // bytes of a name, an error or an attribute in the daemon's own spans
 
 	// flushTimeout is how long Close waits for collectors.
@@ -39,16 +39,16 @@ const (
 	ServiceMaster   = "function_master"
 )
 
-// Attributes that every span has: the node in its resource, the tenant among its own.
+// Attributes of every span. The node and the service are resource attributes.
 const (
 	nodeKey    = attribute.Key("yr.node")
 	tenantKey  = attribute.Key("yr.tenant")
 	serviceKey = attribute.Key("service.name")
 )
 
-// finished is a span in OpenTelemetry's terms. The SDK has no other public way to hand its processors a span
+// otelSpan is a span in OpenTelemetry's terms. The SDK has no other public way to hand its processors a span
 // whose ids and times were chosen elsewhere.
-type finished = tracetest.SpanStub
+type otelSpan = tracetest.SpanStub
 
 // Span is a piece of work that has ended.
 type Span struct {
@@ -57,7 +57,7 @@ type Span struct {
 	Kind          trace.SpanKind
 	Tenant        yr.Tenant
 	Start, End    time.Time
-	Error         string // empty: it succeeded
+	Error         string // empty on success
 	Attributes    []attribute.KeyValue
 }
 
@@ -70,8 +70,8 @@ type TracerOptions struct {
 	Log       zerolog.Logger
 }
 
-// Tracer records the spans of a node: it keeps the recent ones and exports all. Nothing that it offers waits for
-// a collector or a disk; what does not fit into a queue is dropped and counted. A nil Tracer records nothing.
+// Tracer records the spans of a node: it keeps recent spans in memory and exports all spans. Recording never waits for
+// a collector or a disk; spans that do not fit into a queue are dropped and counted. A nil Tracer records nothing.
 type Tracer struct {
 	opt       TracerOptions
 	resources map[string]*resource.Resource // by service; like exports, set by Open
@@ -195,19 +195,19 @@ func (t *Tracer) run() {
 	for {
 		select {
 		case s := <-t.intake:
-			t.take(s)
+			t.recordSubmitted(s)
 		case <-t.closing:
 			for range len(t.intake) {
-				t.take(<-t.intake)
+				t.recordSubmitted(<-t.intake)
 			}
 			return
 		}
 	}
 }
 
-func (t *Tracer) take(s submitted) {
+func (t *Tracer) recordSubmitted(s submitted) {
 	if s.span != nil {
-		t.keep(s.span.Tenant, t.convert(s.span))
+		t.store(s.span.Tenant, t.convert(s.span))
 		return
 	}
 	t.intakeBytes.Add(-int64(len(s.otlp)))
@@ -216,35 +216,36 @@ func (t *Tracer) take(s submitted) {
 	}
 }
 
-// convert cleans every text: one that is not UTF-8 would fail the export of its whole batch.
-func (t *Tracer) convert(s *Span) *finished {
-	f := &finished{
-		Name: clip(s.Name, maxSpanText), SpanContext: s.ID.OTel(), Parent: s.Parent.OTel(), SpanKind: s.Kind, StartTime: s.Start, EndTime: s.End,
+// convert sanitizes every string, because invalid UTF-8 would fail the export of the whole batch.
+func (t *Tracer) convert(s *Span) *otelSpan {
+	f := &otelSpan{
+		Name: truncateUTF8(s.Name, maxSpanText), SpanContext: s.ID.OTel(), Parent: s.Parent.OTel(), SpanKind: s.Kind, StartTime: s.Start, EndTime: s.End,
 		Resource: t.resources[s.Service], InstrumentationScope: instrumentation.Scope{Name: "yr", Version: t.opt.Version},
 	}
 	for _, a := range s.Attributes {
 		if a.Value.Type() == attribute.STRING {
-			if a = a.Key.String(clip(a.Value.AsString(), maxSpanText)); a.Value.AsString() == "" {
+			a = a.Key.String(truncateUTF8(a.Value.AsString(), maxSpanText))
+			if a.Value.AsString() == "" {
 				continue
 			}
 		}
 		f.Attributes = append(f.Attributes, a)
 	}
 	if s.Error != "" {
-		f.Status = sdktrace.Status{Code: codes.Error, Description: clip(s.Error, maxSpanText)}
+		f.Status = sdktrace.Status{Code: codes.Error, Description: truncateUTF8(s.Error, maxSpanText)}
 	}
 	return f
 }
 
-// clip returns valid UTF-8 from the first bytes of a text, and keeps no reference to the rest.
-func clip(text string, most int) string {
-	if len(text) > most {
-		text = text[:most] + "..."
+// truncateUTF8 returns valid UTF-8 from the first bytes of a text, and keeps no reference to the rest.
+func truncateUTF8(text string, limit int) string {
+	if len(text) > limit {
+		text = text[:limit] + "..."
 	}
 	return strings.ToValidUTF8(text, "?")
 }
 
-func (t *Tracer) keep(tenant yr.Tenant, f *finished) {
+func (t *Tracer) store(tenant yr.Tenant, f *otelSpan) {
 	if tenant == "" {
 		tenant = yr.DefaultTenant
 	}
@@ -253,7 +254,7 @@ func (t *Tracer) keep(tenant yr.Tenant, f *finished) {
 	if len(t.exports) == 0 {
 		return
 	}
-	f.Attributes = append(f.Attributes, tenantKey.String(clip(string(tenant), maxSpanText)))
+	f.Attributes = append(f.Attributes, tenantKey.String(truncateUTF8(string(tenant), maxSpanText)))
 	snapshot := f.Snapshot()
 	for _, e := range t.exports {
 		e.add(snapshot)

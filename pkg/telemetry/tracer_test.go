@@ -39,9 +39,9 @@ func TestTheRatioCountsAlsoForUUIDs(t *testing.T) {
 
 func TestRecentSpansAreBounded(t *testing.T) {
 	tracer, first := openTracer(t, 1), rootSpan("first")
-	tracer.take(submitted{span: first})
+	tracer.recordSubmitted(submitted{span: first})
 	for range maxRecentSpans {
-		tracer.take(submitted{span: rootSpan("small")})
+		tracer.recordSubmitted(submitted{span: rootSpan("small")})
 	}
 	require.Len(t, tracer.Traces(TraceFilter{}), maxRecentSpans)
 	require.Empty(t, tracer.Spans(first.ID.TraceID, ""))
@@ -49,7 +49,7 @@ func TestRecentSpansAreBounded(t *testing.T) {
 	large := rootSpan("large \xff")
 	large.Error, large.Attributes = strings.Repeat("é", 1<<20), []attribute.KeyValue{attribute.String("a", strings.Repeat("a", 1<<20))}
 	for range 2000 {
-		tracer.take(submitted{span: large})
+		tracer.recordSubmitted(submitted{span: large})
 	}
 	spans := tracer.Spans(large.ID.TraceID, "default")
 	require.InDelta(t, maxRecentBytes/(maxSpanText+maxShownValue), len(spans), 30)

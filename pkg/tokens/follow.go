@@ -12,27 +12,27 @@ import (
 	"yr/pkg/yr"
 )
 
-// A node follows the records with a watch. A watch that is cut off may just stay silent, so the node also
-// confirms its copy several times within Trust. Without that it drops the copy: it may have missed a revocation.
+// A node caches the tokens and watches the records. A broken watch may stay silent, so the node also confirms its
+// cache several times within Trust. If that fails, the node drops the cache, because it may have missed a revocation.
 
-func (s *Store) follow(life context.Context) {
-	distrust := time.AfterFunc(s.opt.Trust, func() {
-		s.forgetAll(yr.E("authorize", yr.Communication, "this node has not reached the masters for %v, so it cannot tell whether the token was revoked", s.opt.Trust))
+func (s *Store) follow(ctx context.Context) {
+	expiry := time.AfterFunc(s.opt.Trust, func() {
+		s.invalidateAll(yr.E("authorize", yr.Communication, "this node has not reached the masters for %v, so it cannot tell whether the token was revoked", s.opt.Trust))
 	})
-	defer distrust.Stop()
-	confirm := func() { distrust.Reset(s.opt.Trust) }
-	for ok := true; ok; ok = retry.Sleep(life, 200*time.Millisecond) {
-		if all, at, err := s.read(life); err == nil {
+	defer expiry.Stop()
+	confirm := func() { expiry.Reset(s.opt.Trust) }
+	for ok := true; ok; ok = retry.Sleep(ctx, 200*time.Millisecond) {
+		if all, at, err := s.read(ctx); err == nil {
 			confirm()
 			s.replace(all, at)
-			s.watch(life, at, confirm)
+			s.watch(ctx, at, confirm)
 		}
 	}
 }
 
-// read returns all tokens as of a revision. What changed while further pages were read is told again by the watch.
+// read returns all tokens as of a revision. The watch repeats the changes made while later pages were read.
 func (s *Store) read(ctx context.Context) (all map[string]Token, at durable.Revision, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	all = map[string]Token{}
 	for from := recordsPrefix; ; {
@@ -45,7 +45,8 @@ func (s *Store) read(ctx context.Context) (all map[string]Token, at durable.Revi
 		}
 		for _, r := range page.Records {
 			var t Token
-			if from = r.Key + "\x00"; json.Unmarshal(r.Value, &t) == nil {
+			from = r.Key + "\x00"
+			if json.Unmarshal(r.Value, &t) == nil {
 				all[t.ID] = t
 			}
 		}
@@ -55,7 +56,7 @@ func (s *Store) read(ctx context.Context) (all map[string]Token, at durable.Revi
 	}
 }
 
-// watch applies changes, and returns when the copy has to be read again.
+// watch applies changes, and returns when the cache must be reloaded.
 func (s *Store) watch(ctx context.Context, at durable.Revision, confirm func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -85,10 +86,10 @@ func (s *Store) isCurrent(ctx context.Context, at durable.Revision) bool {
 	s.mu.RLock()
 	current, empty := s.current, len(s.byID) == 0
 	s.mu.RUnlock()
-	if !current || empty { // an empty copy has nothing that could be revoked
+	if !current || empty { // an empty cache has no token that could be revoked
 		return current
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	changed, _, err := s.opt.Records.Get(ctx, changedKey)
 	return err == nil && changed.Revision <= at
@@ -99,11 +100,11 @@ func (s *Store) replace(all map[string]Token, at durable.Revision) {
 	defer s.mu.Unlock()
 	for id := range s.byID {
 		if _, ok := all[id]; !ok {
-			s.forget(id, revoked(id))
+			s.invalidate(id, revoked(id))
 		}
 	}
 	for _, t := range all {
-		s.keep(t)
+		s.cache(t)
 	}
 	s.at, s.current = at, true
 }
@@ -115,32 +116,32 @@ func (s *Store) apply(step durable.Changes) (current bool) {
 	for _, e := range step.Events {
 		var t Token
 		if id := strings.TrimPrefix(e.Key, recordsPrefix); e.Deleted {
-			s.forget(id, revoked(id))
+			s.invalidate(id, revoked(id))
 		} else if s.current && json.Unmarshal(e.Value, &t) == nil {
-			s.keep(t)
+			s.cache(t)
 		}
 	}
 	return s.current
 }
 
-// keep adds a token to the copy. s.mu is held.
-func (s *Store) keep(t Token) {
+// cache adds a token to the cache. s.mu is held.
+func (s *Store) cache(t Token) {
 	if s.byID[t.ID] != nil {
 		return
 	}
 	text := t.sign(s.key)
-	life, end := context.WithCancelCause(context.Background())
-	g := &Grant{Issued: Issued{t, text}, ProofKey: ProofKey(text), Life: life, end: end}
+	ctx, end := context.WithCancelCause(context.Background())
+	g := &Grant{Issued: Issued{t, text}, ProofKey: ProofKey(text), Life: ctx, end: end}
 	if !t.Expires.IsZero() {
 		var cancel context.CancelFunc
-		g.Life, cancel = context.WithDeadlineCause(life, t.Expires, expired(t.ID, t.Expires))
+		g.Life, cancel = context.WithDeadlineCause(ctx, t.Expires, expired(t.ID, t.Expires))
 		g.end = func(cause error) { end(cause); cancel() }
 	}
 	s.byID[t.ID], s.byText[sha256.Sum256([]byte(text))] = g, g
 }
 
-// forget ends a token's grant, and with it the requests and sessions that use it. s.mu is held.
-func (s *Store) forget(id string, why error) {
+// invalidate ends a token's grant, and with it the requests and sessions that use it. s.mu is held.
+func (s *Store) invalidate(id string, why error) {
 	if g := s.byID[id]; g != nil {
 		g.end(why)
 		delete(s.byID, id)
@@ -148,11 +149,11 @@ func (s *Store) forget(id string, why error) {
 	}
 }
 
-func (s *Store) forgetAll(why error) {
+func (s *Store) invalidateAll(why error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id := range s.byID {
-		s.forget(id, why)
+		s.invalidate(id, why)
 	}
 	s.current = false
 }

@@ -22,12 +22,12 @@ import (
 
 const (
 	recordsPrefix = "tokens/valid/"  // ID: a Token as JSON
-	changedKey    = "tokens/changed" // written with every change, so that one read shows whether a copy is current
+	changedKey    = "tokens/changed" // written with every change, so that one read shows whether a cache is current
 
-	// DefaultTrust is how long a node relies on its copy when it cannot reach the records.
+	// DefaultTrust is how long a node relies on its cache when it cannot reach the records.
 	DefaultTrust = time.Minute
 
-	patience = 5 * time.Second // for one question to the records
+	recordsTimeout = 5 * time.Second // limits one request to the records
 )
 
 // Options configure a Store.
@@ -37,7 +37,7 @@ type Options struct {
 	Trust   time.Duration // 0: DefaultTrust
 }
 
-// Store keeps a node's copy of the valid tokens. It is safe for concurrent use.
+// Store keeps a node's cache of the valid tokens. It is safe for concurrent use.
 type Store struct {
 	opt     Options
 	key     []byte
@@ -47,8 +47,8 @@ type Store struct {
 	mu      sync.RWMutex
 	byID    map[string]*Grant
 	byText  map[[sha256.Size]byte]*Grant // by digest, so that the time of a lookup reveals nothing
-	at      durable.Revision             // that the copy has reached
-	current bool                         // the copy was loaded, and confirmed within Trust
+	at      durable.Revision             // the revision that the cache has reached
+	current bool                         // the cache was loaded, and confirmed within Trust
 }
 
 // New makes a closed Store.
@@ -59,9 +59,9 @@ func New(o Options) *Store {
 
 // Open starts following the records. It does not wait for them.
 func (s *Store) Open(context.Context) error {
-	life, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
-	s.running.Go(func() { s.follow(life) })
+	s.running.Go(func() { s.follow(ctx) })
 	return nil
 }
 
@@ -71,7 +71,7 @@ func (s *Store) Close(context.Context) error {
 		s.stop()
 	}
 	s.running.Wait()
-	s.forgetAll(yr.E("authorize", yr.Finalized, "the node is shutting down"))
+	s.invalidateAll(yr.E("authorize", yr.Finalized, "the node is shutting down"))
 	return nil
 }
 
@@ -92,7 +92,7 @@ func (s *Store) Create(ctx context.Context, r Request) (Issued, error) {
 	if !t.Expires.IsZero() {
 		write.TTL = time.Until(t.Expires) + time.Minute // clocks differ, and an expired token must not look revoked
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	if _, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{write, {Key: changedKey}}}); err != nil {
 		return Issued{}, unreachable(op, err)
@@ -100,10 +100,10 @@ func (s *Store) Create(ctx context.Context, r Request) (Issued, error) {
 	return Issued{t, t.sign(s.key)}, nil
 }
 
-// Revoke ends a token: on this node before it returns, on the others as soon as they hear of it.
+// Revoke invalidates a token on this node before it returns. Other nodes follow when their watch delivers the change.
 func (s *Store) Revoke(ctx context.Context, id string) (t Token, _ error) {
 	const op = "revoke a token"
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience) // the request may be made with this very token
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordsTimeout) // the request may be made with this very token
 	defer cancel()
 	record, found, err := s.opt.Records.Get(ctx, recordsPrefix+id[:min(len(id), MaxName)])
 	switch {
@@ -116,11 +116,11 @@ func (s *Store) Revoke(ctx context.Context, id string) (t Token, _ error) {
 	if err != nil {
 		return t, unreachable(op, err)
 	}
-	for waiting := true; waiting && !s.reached(done.Revision); { // or a late watch could bring the token back
+	for waiting := true; waiting && !s.reached(done.Revision); { // otherwise a delayed watch event could restore the token
 		waiting = retry.Sleep(ctx, time.Millisecond)
 	}
 	s.mu.Lock()
-	s.forget(id, revoked(id))
+	s.invalidate(id, revoked(id))
 	s.mu.Unlock()
 	return t, json.Unmarshal(record.Value, &t)
 }
@@ -143,9 +143,9 @@ func (s *Store) Grants() []*Grant {
 	return slices.DeleteFunc(slices.Collect(maps.Values(s.byID)), func(g *Grant) bool { return !g.valid() })
 }
 
-// Verify returns the grant of a token, or says why there is none. A nil Store has no tokens.
+// Verify returns the grant of a valid token. A nil Store rejects all tokens.
 //
-// hot: once per request with a tenant's token. It asks the records only about a well-signed token that the copy lacks.
+// hot: once per request with a tenant's token. It reads the records only for a correctly signed token that is not cached.
 func (s *Store) Verify(ctx context.Context, text string) (*Grant, error) {
 	if s == nil || s.opt.Secret == "" {
 		return nil, errForeign
@@ -162,9 +162,9 @@ func (s *Store) Verify(ctx context.Context, text string) (*Grant, error) {
 	case err != nil:
 		return nil, errForeign
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	for { // it was revoked, or the copy will have it in a moment
+	for { // the token was revoked, or will be cached soon
 		_, found, err := s.opt.Records.Get(ctx, recordsPrefix+c.ID)
 		switch {
 		case err != nil:

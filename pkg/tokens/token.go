@@ -22,7 +22,7 @@ import (
 // Role says what a token may do within its tenant.
 type Role string
 
-// The roles. Admin is that of the cluster's token and of the local user; no token of a tenant has it.
+// The roles. Only the cluster's token and the local user have Admin.
 const (
 	Viewer    Role = "viewer"    // reads
 	User      Role = "user"      // calls
@@ -72,7 +72,7 @@ type Grant struct {
 	end context.CancelCauseFunc
 }
 
-// valid also looks at the clock: the timer behind Life may be late.
+// valid also checks the clock, because the context's timer may fire late.
 func (g *Grant) valid() bool {
 	return g.Life.Err() == nil && (g.Expires.IsZero() || time.Now().Before(g.Expires))
 }
@@ -100,7 +100,7 @@ func (r Request) token(id string, now time.Time) (Token, error) {
 	return t, nil
 }
 
-// claims are those that openYuanrong's clients read.
+// claims are the JWT claims that openYuanrong's clients read.
 type claims struct {
 	jwt.RegisteredClaims
 	Tenant yr.Tenant `json:"tenant_id"`
@@ -109,7 +109,7 @@ type claims struct {
 
 const keyID = "yr"
 
-// prefix is the JWT header of every token of ours.
+// prefix is the JWT header of every token that yr issues.
 var prefix = base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"HS256","kid":"`+keyID+`","typ":"JWT"}`)) + "."
 
 // Is reports whether text has the form of a tenant's token. The JWTs that applications give their own users do not.

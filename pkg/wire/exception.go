@@ -1,6 +1,6 @@
 package wire
 
-// ExceptionSummary returns "Class: message" of an exception that Python's SDK has serialised, or "" if it has another
+// ExceptionSummary returns "Class: message" of an exception that Python's SDK has serialized, or "" if it has another
 // form. The payload is a pickled tuple, in which the summary is the first text.
 func ExceptionSummary(pickle []byte) string {
 	for len(pickle) > 0 {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Actor names a virtual actor: a state and a mailbox that are there whenever somebody calls.
+// Actor names a virtual actor, which has a state and a mailbox and is activated on demand.
 type Actor struct {
 	System string `json:"system"`
 	Name   string `json:"name"`
@@ -13,12 +13,12 @@ type Actor struct {
 
 func (a Actor) String() string { return a.System + "/" + a.Name }
 
-// ActorView is what the records say of an actor.
+// ActorView describes an actor as the records store it.
 type ActorView struct {
 	Actor
 	Type     string `json:"type"`
 	Node     Node   `json:"node,omitempty"` // where it is active
-	Revision uint64 `json:"revision"`       // of its last snapshot; 0: there is none
+	Revision uint64 `json:"revision"`       // the revision of the last snapshot, or 0
 }
 
 // ActorRevision is one snapshot of an actor.
@@ -44,11 +44,11 @@ type ActorTypeView struct {
 type ActorPage[T any] struct {
 	Items []T    `json:"items"`
 	More  bool   `json:"more"`
-	Next  string `json:"next,omitempty"` // of dead letters: the ?after= of the next page
+	Next  string `json:"next,omitempty"` // for dead letters, the ?after= parameter of the next page
 }
 
-// DeadLetter is a stored message that has used up its attempts. Its Actor is the recipient; of a
-// task's start, the sender; of a topic's message that could not be copied, the topic without a system.
+// DeadLetter is a stored message that has used up its attempts. Actor is normally the recipient. For a message that
+// starts a task, Actor is the sender. For a topic's message that could not be copied, it is the topic, without a system.
 type DeadLetter struct {
 	Actor
 	ID       string          `json:"id"`
@@ -58,17 +58,17 @@ type DeadLetter struct {
 	Sender   Actor           `json:"sender,omitzero"`
 	Payload  json.RawMessage `json:"payload,omitempty"`
 	Attempts int             `json:"attempts"`
-	Time     time.Time       `json:"time"` // of the last one, like the next two
+	Time     time.Time       `json:"time"` // Time, Code and Error describe the last attempt
 	Code     Code            `json:"code"`
 	Error    string          `json:"error"`
 }
 
-// DeadLetterCount answers a retry or a discard.
+// DeadLetterCount is the response to a retry or a discard.
 type DeadLetterCount struct {
 	Count int `json:"count"`
 }
 
-// ActorRestored answers a restore.
+// ActorRestored is the response to a restore.
 type ActorRestored struct {
 	Revision uint64 `json:"revision"`
 	From     uint64 `json:"restored_from"`

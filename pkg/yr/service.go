@@ -8,9 +8,9 @@ import (
 
 // Service says how a function of KindService takes requests. Times are in seconds.
 type Service struct {
-	Interface   string `json:"interface,omitempty"` // as it was found when the code was checked
-	Runtime     string `json:"runtime,omitempty"`   // likewise; empty if its host does not say
-	Sticky      bool   `json:"sticky,omitempty"`    // likewise: the application keeps the state of its visitors
+	Interface   string `json:"interface,omitempty"` // detected when the code is checked
+	Runtime     string `json:"runtime,omitempty"`   // also detected; empty if the host does not report it
+	Sticky      bool   `json:"sticky,omitempty"`    // also detected: the application keeps state for each client
 	Initializer string `json:"initializer,omitempty"`
 	PreStop     string `json:"pre_stop,omitempty"`
 
@@ -21,7 +21,7 @@ type Service struct {
 
 	Instances   Bounds `json:"instances,omitzero"`
 	Concurrency int    `json:"concurrency,omitempty"` // requests at once in one instance
-	RoundRobin  bool   `json:"round_robin,omitempty"` // instances take turns; else the least loaded one is next
+	RoundRobin  bool   `json:"round_robin,omitempty"` // if false, the least loaded instance gets the next request
 	OneShot     bool   `json:"one_shot,omitempty"`    // each request has a fresh instance
 
 	QueueTimeout int `json:"queue_timeout,omitempty"` // 0: a request waits while the queue can move, up to Timeout
@@ -31,23 +31,23 @@ type Service struct {
 	Affinity string `json:"affinity,omitempty"`
 
 	Command   string `json:"command,omitempty"`    // a shell command that runs in place of the handler
-	ReadyPath string `json:"ready_path,omitempty"` // answers once the command is ready; empty: its port is enough
+	ReadyPath string `json:"ready_path,omitempty"` // responds once the command is ready; if empty, an open port means ready
 	NoPort    bool   `json:"no_port,omitempty"`    // the command takes no requests, and is only kept running
 
-	Sessions   bool `json:"sessions,omitempty"`   // sessions have histories, and their requests take turns
+	Sessions   bool `json:"sessions,omitempty"`   // sessions have histories, and the requests of a session run one at a time
 	Contexts   bool `json:"contexts,omitempty"`   // no instance serves two session contexts
 	Idempotent bool `json:"idempotent,omitempty"` // a request may run again when its instance died
-	Public     bool `json:"public,omitempty"`     // callers need no token; the draft says it for all versions
+	Public     bool `json:"public,omitempty"`     // callers need no token; the draft's value applies to all versions
 }
 
-// What a service's code can be: a handler of events, or a web application.
+// The values of Service.Interface.
 const (
 	InterfaceEvent = "event"
 	InterfaceASGI  = "asgi"
 	InterfaceWSGI  = "wsgi"
 
 	InterfaceHTTP       = "http"       // a command that listens on a port
-	InterfaceBackground = "background" // a command that does not
+	InterfaceBackground = "background" // a command without a port
 )
 
 // The values of Service.Affinity.
@@ -72,7 +72,7 @@ const (
 	DefaultQueueLength = 1000
 )
 
-// WithDefaults fills in what was not said.
+// WithDefaults fills in the unset fields.
 func (s Service) WithDefaults() Service {
 	s.Timeout = cmp.Or(s.Timeout, 900)
 	s.InitTimeout = cmp.Or(s.InitTimeout, 300)
@@ -87,21 +87,21 @@ func (s Service) WithDefaults() Service {
 	return s
 }
 
-// Bounds are how many instances there are at least and at most.
+// Bounds are the minimum and maximum number of instances.
 type Bounds struct {
 	Min int `json:"min"`
 	Max int `json:"max"`
 }
 
-// An Alias is a name that stands for versions of a function: for Version, unless weights or rules say otherwise.
+// An Alias routes requests to versions of a function: to Version, unless weights or rules choose another version.
 type Alias struct {
 	Version     string   `json:"version"`
 	Description string   `json:"description,omitempty"`
 	Revision    string   `json:"revision"`
 	Weights     []Weight `json:"weights,omitempty"`
 	Rules       []string `json:"rules,omitempty"`    // "key:op:value", about the parameters of a request
-	AnyRule     bool     `json:"any_rule,omitempty"` // one of them is enough; else all must hold
-	Gray        string   `json:"gray,omitempty"`     // the version for requests of which they hold
+	AnyRule     bool     `json:"any_rule,omitempty"` // one matching rule is enough; otherwise all rules must match
+	Gray        string   `json:"gray,omitempty"`     // the version for requests that match the rules
 }
 
 // Weight is a version's share of requests.
@@ -110,7 +110,7 @@ type Weight struct {
 	Percent int    `json:"percent"`
 }
 
-// Demand is what the scheduler is told of a pool of a service's instances. A slot is room for one request.
+// Demand describes a pool of a service's instances to the scheduler. A slot is the capacity for one request.
 type Demand struct {
 	Bounds
 	Concurrency int // slots of an instance
@@ -123,12 +123,12 @@ type Demand struct {
 	Duration    time.Duration // of recent requests; 0: none has ended yet
 	Needed      []time.Time   // Needed[i] is when i+1 instances were last needed
 
-	Failures int       // starts in a row that failed by the function's own fault
-	Failed   time.Time // the last of them
-	Crowded  time.Time // when the last start found no room; zero if it did
+	Failures int       // consecutive starts that failed because of the function's code
+	Failed   time.Time // the time of the last such failure
+	Crowded  time.Time // when the last start failed for lack of capacity, or zero
 }
 
-// Need notes that so many instances are needed now.
+// Need records the number of instances that are needed now.
 func (d *Demand) Need(now time.Time, instances int) {
 	for len(d.Needed) < instances {
 		d.Needed = append(d.Needed, now)
@@ -138,7 +138,7 @@ func (d *Demand) Need(now time.Time, instances int) {
 	}
 }
 
-// Took notes that a request has ended after that time, before its slot is given back.
+// Took records the duration of a finished request. Call it before the request's slot is released.
 func (d *Demand) Took(now time.Time, took time.Duration) {
 	const memory = 8 // requests
 	d.Need(now, (d.Used+d.Concurrency-1)/d.Concurrency)
@@ -148,15 +148,15 @@ func (d *Demand) Took(now time.Time, took time.Duration) {
 
 // Placement is where a worker is to start.
 type Placement struct {
-	ID    ID     // under which its room is held
-	Node  Node   // empty: nowhere now
-	Waits string // for what, if no node has room now; it may wait in the line of Node
+	ID    ID     // identifies the reservation
+	Node  Node   // empty if no node is available now
+	Waits string // the reason if no node has capacity now; the worker may then queue on Node
 }
 
-// Scaling is the scheduler's answer.
+// Scaling is the scheduler's decision.
 type Scaling struct {
 	Start, Stop int  // instances
-	Refuse      bool // nobody will serve the queue
+	Refuse      bool // no instance will serve the queue
 }
 
 // ServiceView shows a version of a function that takes requests.
@@ -166,7 +166,7 @@ type ServiceView struct {
 	Name      string `json:"name"` // SERVICE/FUNCTION
 	Version   string `json:"version"`
 	Interface string `json:"interface,omitempty"`
-	Node      Node   `json:"node,omitempty"` // that has its queue; empty while it rests
+	Node      Node   `json:"node,omitempty"` // the owner of the queue; empty while the service is idle
 	Bounds
 	Instances int    `json:"instances"`
 	Starting  int    `json:"starting"`
@@ -175,7 +175,7 @@ type ServiceView struct {
 	Reason    string `json:"reason,omitempty"` // why the last instance did not start
 
 	URL      string           `json:"url,omitempty"`      // at the node that was asked
-	Failures []ServiceFailure `json:"failures,omitempty"` // the last ones that the node with the queue has seen, the newest first
+	Failures []ServiceFailure `json:"failures,omitempty"` // the recent failures that the owner of the queue has seen, the newest first
 }
 
 // ServiceFailure is a request that has failed.

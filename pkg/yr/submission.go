@@ -2,10 +2,10 @@ package yr
 
 import "time"
 
-// SubmissionState is how far a submitted job is.
+// SubmissionState is the state of a submitted job.
 type SubmissionState string
 
-// A submitted job waits for room and for its environment, runs, and ends in one of three ways.
+// A submitted job waits for capacity and for its environment, runs, and ends in one of three states.
 const (
 	SubmissionPending   SubmissionState = "PENDING"
 	SubmissionRunning   SubmissionState = "RUNNING"
@@ -14,17 +14,17 @@ const (
 	SubmissionStopped   SubmissionState = "STOPPED"
 )
 
-// Ended reports whether the state is the last one.
+// Ended reports whether the state is final.
 func (s SubmissionState) Ended() bool { return s != SubmissionPending && s != SubmissionRunning }
 
-// Submission is a command that somebody gives the cluster to run: what `yr job` calls a job. Each
+// Submission is a command that a user submits to the cluster, which `yr job` calls a job. Each
 // program that it starts and that opens a session is the driver of a Job.
 type Submission struct {
-	ID      string `json:"id"` // unique in its tenant; empty: one is made
+	ID      string `json:"id"` // unique within the tenant; generated if empty
 	Tenant  Tenant `json:"tenant"`
 	Command string `json:"command"` // for /bin/sh
 
-	// These three are also those of the functions and instances of its programs.
+	// The functions and instances of the command's programs inherit these three fields.
 	WorkingDir string            `json:"working_dir,omitempty"` // the URI of a package, or a directory of every node
 	Pip        []string          `json:"pip,omitempty"`
 	Env        map[string]string `json:"env,omitempty"`
@@ -32,13 +32,13 @@ type Submission struct {
 	CPU             float64            `json:"cpu,omitempty"`    // millicores
 	Memory          float64            `json:"memory,omitempty"` // MB
 	Resources       map[string]float64 `json:"resources,omitempty"`
-	Labels          []string           `json:"labels,omitempty"`           // keys, of which its node has one
-	LabelsPreferred bool               `json:"labels_preferred,omitempty"` // another node will do too
-	Function        string             `json:"function,omitempty"`         // URN of the function whose environment it has
+	Labels          []string           `json:"labels,omitempty"`           // the node must have one of these label keys
+	LabelsPreferred bool               `json:"labels_preferred,omitempty"` // a node without the labels is acceptable
+	Function        string             `json:"function,omitempty"`         // URN of the function whose environment the command gets
 	Extensions      map[string]string  `json:"extensions,omitempty"`       // custom extensions of its instance
 
-	Metadata map[string]string `json:"metadata,omitempty"` // the user's own
-	Via      string            `json:"via,omitempty"`      // the front door's note of how it came
+	Metadata map[string]string `json:"metadata,omitempty"` // defined by the user
+	Via      string            `json:"via,omitempty"`      // the API through which the job was submitted
 }
 
 // SubmissionView shows a submitted job.
@@ -46,12 +46,12 @@ type SubmissionView struct {
 	Submission
 	State    SubmissionState `json:"state"`
 	Reason   string          `json:"reason,omitempty"`
-	Code     Code            `json:"code,omitempty"`      // of a failure; UserException is the command's own
+	Code     Code            `json:"code,omitempty"`      // set on failure; UserException means that the command itself failed
 	ExitCode *int            `json:"exit_code,omitempty"` // 128 + N for signal N; nil: not known
-	Stopping bool            `json:"stopping,omitempty"`  // somebody has asked for its end
+	Stopping bool            `json:"stopping,omitempty"`  // a stop has been requested
 
-	Home     Node   `json:"home"`               // took it, and sees it through
-	Instance string `json:"instance,omitempty"` // runs the command; the next three are of its process
+	Home     Node   `json:"home"`               // the node that supervises the job
+	Instance string `json:"instance,omitempty"` // runs the command; the next three fields describe its process
 	Node     Node   `json:"node,omitempty"`
 	NodeIP   string `json:"node_ip,omitempty"`
 	PID      int    `json:"pid,omitempty"`

@@ -27,7 +27,7 @@ type Issue struct {
 	Since  time.Time `json:"since,omitzero"`
 }
 
-// Admits reports whether something that has waited since then would be among Waiting.
+// Admits reports whether an issue that has waited since the given time would be kept in Waiting.
 func (s *Summary) Admits(since time.Time) bool {
 	return len(s.Waiting) < MaxIssues || since.Before(s.Waiting[MaxIssues-1].Since)
 }

@@ -14,7 +14,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Span identifies a span and its trace. The zero Span is no trace. One with only a TraceID is the parent of
+// Span identifies a span and its trace. The zero Span means no trace. A Span with only a TraceID is the parent of
 // a trace's first span.
 type Span struct {
 	TraceID trace.TraceID
@@ -90,7 +90,7 @@ func ParseID(text string) (id trace.TraceID, ok bool) {
 	return id, id.IsValid()
 }
 
-// OfCaller reads what a caller says of its trace: a traceparent, or else a UUID that becomes the trace's id.
+// OfCaller parses a caller's trace context: a traceparent, or else a UUID that becomes the trace's id.
 // It returns zero if both are missing or malformed.
 func OfCaller(traceparent, id string) Span {
 	if s, ok := parse(traceparent); ok && !s.IsZero() && s.SpanID.IsValid() {
@@ -130,7 +130,7 @@ func (s Span) Append(dst []byte) []byte {
 	return append(append(append(dst, s.TraceID[:]...), s.SpanID[:]...), byte(s.OTel().TraceFlags()))
 }
 
-// Decode reads the binary form. Anything shorter is no trace.
+// Decode reads the binary form. It returns the zero Span if b is too short.
 func Decode(b []byte) Span {
 	if len(b) < Size || !trace.TraceID(b[:16]).IsValid() {
 		return Span{}

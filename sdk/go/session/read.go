@@ -66,13 +66,13 @@ func (s *Session) Spin(done func() bool) {
 		return
 	}
 	defer r.mu.Unlock()
-	if done() || !r.spinner.Worth() {
+	if done() || !r.spinner.ShouldSpin() {
 		return
 	}
 	r.sock.Mute()
-	defer r.sock.Rouse()
+	defer r.sock.WakeIfReadable()
 	defer r.sock.Unmute()
-	for began := time.Now(); r.err == nil && time.Since(began) < socket.Moment; {
+	for began := time.Now(); r.err == nil && time.Since(began) < socket.SpinDuration; {
 		socket.Yield()
 		woke := r.read(r.sock.TryRead)
 		if done() {

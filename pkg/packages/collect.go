@@ -12,40 +12,40 @@ import (
 	"yr/pkg/yr"
 )
 
-// What is needed stays, and the rest goes.
+// Garbage collection renews the packages that are in use, and removes unused copies.
 const (
 	day        = 24 * time.Hour
-	keepStored = 7 * day          // in the records after the last renewal, counted while the cluster runs
-	keepCopy   = day              // on a node after its last worker
-	keepOfJob  = 10 * time.Minute // likewise, the copy that one job has
+	storedTTL  = 7 * day          // in the records after the last renewal, counted while the cluster runs
+	copyTTL    = day              // on a node after the last worker has used the copy
+	jobCopyTTL = 10 * time.Minute // the same for a copy that is private to a job
 
-	firstTidy  = time.Minute // after Open
-	tidyEvery  = time.Hour
-	sweepEvery = keepOfJob / 4 // copies only
+	firstCollectDelay = time.Minute // after Open
+	collectInterval   = time.Hour
+	sweepInterval     = jobCopyTTL / 4 // copies only
 )
 
-// Open begins to look after packages. Its context is not kept.
+// Open starts garbage collection.
 func (s *Store) Open(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.running.Go(func() {
-		tidy, sweep := time.After(firstTidy), time.Tick(sweepEvery)
+		collect, sweep := time.After(firstCollectDelay), time.Tick(sweepInterval)
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-sweep:
-				s.tidyCopies()
-			case <-tidy:
-				s.tidy(ctx)
-				tidy = time.After(tidyEvery)
+				s.collectCopies()
+			case <-collect:
+				s.collect(ctx)
+				collect = time.After(collectInterval)
 			}
 		}
 	})
 	return nil
 }
 
-// Close ends that.
+// Close stops garbage collection.
 func (s *Store) Close(context.Context) error {
 	if s.stop != nil {
 		s.stop()
@@ -54,10 +54,10 @@ func (s *Store) Close(context.Context) error {
 	return nil
 }
 
-// tidy removes the copies that were not used for long, and renews the packages of the others and of functions.
-func (s *Store) tidy(ctx context.Context) {
-	uris := s.tidyCopies()
-	if s.opt.KeepsNeeded {
+// collect removes expired copies, and renews the packages of the remaining copies and of registered functions.
+func (s *Store) collect(ctx context.Context) {
+	uris := s.collectCopies()
+	if s.opt.RenewNeeded {
 		uris = append(uris, s.opt.Needed()...)
 	}
 	uris = slices.DeleteFunc(uris, func(uri string) bool { return !IsStored(uri) })
@@ -73,8 +73,8 @@ func (s *Store) tidy(ctx context.Context) {
 	}
 }
 
-// tidyCopies returns the URIs of the copies that stay.
-func (s *Store) tidyCopies() (uris []string) {
+// collectCopies removes expired copies, and returns the URIs of the remaining copies.
+func (s *Store) collectCopies() (uris []string) {
 	inUse := s.opt.InUse()
 	entries, _ := os.ReadDir(s.opt.Dir)
 	for _, e := range entries {
@@ -91,16 +91,16 @@ func (s *Store) tidyCopies() (uris []string) {
 }
 
 func (s *Store) removeIfUnused(folder string) {
-	doomed := filepath.Join(s.opt.Dir, unfinished+filepath.Base(folder))
-	keep := keepCopy
-	if strings.HasPrefix(filepath.Base(folder), ofJob) {
-		keep = keepOfJob
+	trash := filepath.Join(s.opt.Dir, tempPrefix+filepath.Base(folder))
+	keep := copyTTL
+	if strings.HasPrefix(filepath.Base(folder), jobPrefix) {
+		keep = jobCopyTTL
 	}
 	s.mu.Lock()
 	info, err := os.Stat(folder)
-	gone := err == nil && time.Since(info.ModTime()) > keep && os.Rename(folder, doomed) == nil
+	gone := err == nil && time.Since(info.ModTime()) > keep && os.Rename(folder, trash) == nil
 	s.mu.Unlock()
 	if gone {
-		_ = os.RemoveAll(doomed)
+		_ = os.RemoveAll(trash)
 	}
 }

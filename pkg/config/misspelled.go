@@ -9,15 +9,15 @@ import (
 	"yr/pkg/suggest"
 )
 
-// asked has every key that a setting was looked for under, in lower case. A key that somebody
-// set and nobody asks for is kept, since other tools may read it; or it is a mistake.
-type asked map[string]bool
+// lookedUpKeys holds every key that was looked up, in lower case. A key that is set but never
+// looked up may be a typo. It is kept, because other tools may read it.
+type lookedUpKeys map[string]bool
 
-// Misspelt says of keys that somebody set, and that mean nothing, which ones were probably meant.
-// It is for after the settings were read.
-func (c *Config) Misspelt() []string { return c.misspelt(nil, c.chosen, c.defaults) }
+// Misspelled returns suggestions for the unknown keys that the user has set.
+// Call it after the settings have been read.
+func (c *Config) Misspelled() []string { return c.misspelled(nil, c.chosen, c.defaults) }
 
-func (c *Config) misspelt(at []string, chosen, known map[string]any) (found []string) {
+func (c *Config) misspelled(at []string, chosen, known map[string]any) (found []string) {
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
 		path := append(slices.Clone(at), name)
 		names := c.asked.below(at)
@@ -26,7 +26,7 @@ func (c *Config) misspelt(at []string, chosen, known map[string]any) (found []st
 		case c.asked[strings.ToLower(strings.Join(path, delimiter))]:
 		case table && (ok || names[strings.ToLower(name)]):
 			t, _ := known[name].(map[string]any)
-			found = append(found, c.misspelt(path, below, t)...)
+			found = append(found, c.misspelled(path, below, t)...)
 		case !ok && !explained(strings.Join(path, "."), chosen[name]):
 			if near, ok := suggest.Nearest(strings.ToLower(name), maps.Keys(names)); ok {
 				found = append(found, fmt.Sprintf("%s means nothing; did you mean %s?", strings.Join(path, "."), strings.Join(append(at[:len(at):len(at)], near), ".")))
@@ -36,8 +36,8 @@ func (c *Config) misspelt(at []string, chosen, known map[string]any) (found []st
 	return found
 }
 
-// below are the names in a table that somebody asked for, or for something under them.
-func (a asked) below(table []string) map[string]bool {
+// below returns the names in a table that were looked up, directly or through a nested key.
+func (a lookedUpKeys) below(table []string) map[string]bool {
 	prefix := ""
 	if len(table) > 0 {
 		prefix = strings.ToLower(strings.Join(table, delimiter)) + delimiter
