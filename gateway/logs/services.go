@@ -10,7 +10,7 @@ import (
 )
 
 // servicesRoll has the instances of services that have run on this node, each with its function's URN as its class.
-// They enter it themselves: sdk/python/yr/_service/places.py.
+// They enter it themselves: sdk/python/yr/_service/files.py.
 const servicesRoll = "yr_services"
 
 // maxInstances of a node are listed: the last ones that were started.

@@ -17,7 +17,7 @@ from typing import Any
 
 import yr
 from yr import actors
-from yr._tasks import door
+from yr._tasks import client
 
 folder, name, frontend, function, mood = sys.argv[1:]
 PATIENCE = 120
@@ -49,7 +49,7 @@ def of_each_home() -> dict[str, yr.tasks.Task[..., Any]]:
     deployed = {one: yr.task(project=one, cpu=300, memory=128, concurrency=2)(double) for one in projects}
     for task in deployed.values():
         task.deploy()
-    return {one.get("home"): deployed[one["name"]] for one in door.get("/projects") if one["name"] in deployed}
+    return {one.get("home"): deployed[one["name"]] for one in client.get("/projects") if one["name"] in deployed}
 
 
 @yr.invoke

@@ -80,7 +80,7 @@ func TestLongEachNodeInTurnIsDrainedStoppedAndStarted(t *testing.T) {
 
 // threeHomes deploys number, until homes has a project for each master.
 const threeHomes = `
-from yr._tasks import door
+from yr._tasks import client
 
 def number(n):
     return n, yr.tasks.current().number
@@ -91,7 +91,7 @@ def task(function, project, **needs):
 yr.init()
 for n in range(19):  # in so many shares that every master has one
     task(number, f"p{n}").deploy()
-while len(homes := {one["home"]: one["name"] for one in door.get("/projects")}) < 3:
+while len(homes := {one["home"]: one["name"] for one in client.get("/projects")}) < 3:
     time.sleep(0.05)
 `
 

@@ -1,4 +1,4 @@
-"""Checkpoints, for those whom the module of handles needs: ``yr.checkpoint`` is the way in and says what they are."""
+"""Implements checkpoints. ``yr.checkpoint`` is the public API; instance handles import this module instead."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class SnapstartInfo:
 
 @dataclass
 class SnapstartResponse:
-    """What a restore answers.
+    """The result of a restore.
 
     Attributes:
         instance_id: the new instance.
@@ -59,12 +59,12 @@ class SnapstartResponse:
 
 
 class Note(NamedTuple):
-    """What is known of a checkpoint without reading it."""
+    """The metadata of a checkpoint, which can be read without loading its state."""
 
     made: float  # seconds since the epoch
     function_type: str  # "module.Class"
     namespace: str
-    options: bytes  # of the instance, as they travel
+    options: bytes  # the instance's options, encoded
     descriptor: bytes  # of its class
 
 
@@ -92,7 +92,7 @@ def take(handle: Any, ttl: int, leave_running: bool) -> str:
 
 
 def restore(checkpoint_id: str, handles: Callable[..., Handle]) -> Handle:
-    """Make a new instance from a checkpoint; return its handle, one of ``handles``."""
+    """Create an instance from a checkpoint. Return its handle, which ``handles`` constructs."""
     runtime = global_runtime.get_runtime()
     note = note_of(runtime, checkpoint_id)
     options = {**control.decode(control.OPTIONS, note.options), "name": ""}
@@ -140,7 +140,7 @@ def names(function_type: str, namespace: str) -> list[str]:
 
 
 def note_of(runtime: Runtime, checkpoint_id: str) -> Note:
-    """What is known of a checkpoint. Raises if there is none."""
+    """Return a checkpoint's metadata. Raises if there is no such checkpoint."""
     _check_id(checkpoint_id)
     prefix = "failed to restore instance"
     try:

@@ -19,10 +19,10 @@ import types
 from typing import Any
 
 from yr._core.code import Code
-from yr._core.culprit import point_out
 from yr._core.definitions import OF_A_PROCESS, TABLE
 from yr._core.runtime import ROLE_WORKER, current
 from yr._core.serialization import noted, reducer_override
+from yr._core.unpicklable import add_location
 from yr._reads import Reads, reloads, repeat
 
 _ID_BYTES = 20
@@ -53,7 +53,7 @@ def encode(target: Any, by_name: bool = False) -> Code:
         try:
             blob, captured = _dumps(target)
         except Exception as e:
-            point_out(e, [(target.__qualname__, target)], _dumps)
+            add_location(e, [(target.__qualname__, target)], _dumps)
             raise
     if reloads:
         blob = pickle.dumps(_AfterReloads(blob), protocol=5)

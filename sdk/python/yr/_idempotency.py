@@ -1,4 +1,4 @@
-"""Keys for what an actor's method calls, starts and sends, so that a retry of its message repeats no effect."""
+"""Idempotency keys for the requests of an actor's method, so that a retry of its message repeats no effect."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Scope:
 
 
 def is_active() -> bool:
-    """Say whether ``next_key`` returns keys."""
+    """Return whether ``next_key`` returns keys."""
     return _scope.get() is not None
 
 
@@ -41,8 +41,8 @@ def next_key(*request: Any) -> str | None:
     """hot: the key of a request, from its message, its arguments, and the number of equal requests before it."""
     if (scope := _scope.get()) is None:
         return None
-    from yr._tasks import likeness
+    from yr._tasks import fingerprint
 
-    digest = likeness.of(request, scope.begun).loose  # without readings of the clock
+    digest = fingerprint.of(request, scope.begun).loose  # without readings of the clock
     scope.counts[digest] = count = scope.counts.get(digest, 0) + 1
     return "actor-" + hashlib.sha256(ascii((scope.message, digest, count)).encode()).hexdigest()[:32]

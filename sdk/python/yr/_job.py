@@ -11,14 +11,14 @@ _VARIABLE = "YR_SUBMISSION"
 
 
 def variables(submission_id: str, runtime_env: dict[str, Any]) -> dict[str, str]:
-    """What the driver of a job, which runs in that environment, tells the programs that it starts."""
-    told = {"runtime_env": runtime_env, "prefix": sys.prefix, "dir": os.getcwd()}
-    return {_VARIABLE: json.dumps(told), "YR_SUBMISSION_ID": submission_id}
+    """Return the environment variables that a job's driver passes to the programs that it starts."""
+    submission = {"runtime_env": runtime_env, "prefix": sys.prefix, "dir": os.getcwd()}
+    return {_VARIABLE: json.dumps(submission), "YR_SUBMISSION_ID": submission_id}
 
 
 def runtime_env(own: str) -> str:
-    """The program's ``runtime_env`` on the wire, with the job's where it says nothing."""
-    job = _told().get("runtime_env")
+    """Return the program's encoded ``runtime_env``, with the job's as defaults."""
+    job = _submission().get("runtime_env")
     if not job:
         return own
     given = json.loads(own or "{}")
@@ -29,16 +29,16 @@ def runtime_env(own: str) -> str:
 
 
 def interpreter() -> str:
-    """What runs the program's workers. "" leaves it to each node: the job's environment lies elsewhere there."""
-    return "" if _told().get("prefix") == sys.prefix else sys.executable or ""
+    """Return the workers' interpreter. In a job's environment it is "", because its path differs between nodes."""
+    return "" if _submission().get("prefix") == sys.prefix else sys.executable or ""
 
 
 def code_paths(paths: list[str]) -> list[str]:
-    """The paths, and those in the job's working directory once more from there, as other nodes find them."""
-    top = _told().get("dir")
+    """Return the paths. Those in the job's working directory are repeated as relative paths, for other nodes."""
+    top = _submission().get("dir")
     return paths + [os.path.relpath(path, top) for path in paths if top and path.startswith(top + os.sep)]
 
 
-def _told() -> dict[str, Any]:
-    told: dict[str, Any] = json.loads(os.environ.get(_VARIABLE) or "{}")
-    return told
+def _submission() -> dict[str, Any]:
+    submission: dict[str, Any] = json.loads(os.environ.get(_VARIABLE) or "{}")
+    return submission

@@ -22,11 +22,11 @@ from typing import IO, Any
 from yr import _job
 from yr.sandbox import _guard
 
-_KEPT = 4 << 20  # bytes of output that wait to be fetched; the worker's own log has all
-_AT_ONCE = 512 << 10  # bytes of one answer, which are one transaction of the records
-_GATHER = 0.25  # seconds that an answer waits, so that a job which prints without end costs the masters little
+_MAX_BUFFERED = 4 << 20  # bytes of output that wait to be fetched; the worker's own log has all
+_MAX_RESPONSE = 512 << 10  # bytes per response, which are stored in one transaction
+_GATHER = 0.25  # seconds that a response waits for more output, to limit writes on the masters
 _GRACE = 3.0  # seconds from SIGTERM to SIGKILL
-_SIGNALLED = 128  # and the signal's number: the exit code, as in a shell
+_SIGNALLED = 128  # plus the signal's number is the exit code, as in a shell
 _NOT_STARTED = 126
 
 
@@ -44,14 +44,14 @@ class Driver:
         self._exit_code = _SIGNALLED + signal.SIGKILL
         self._output = bytearray()
         self._dropped = 0  # bytes before _output
-        self._lock = threading.Lock()  # of the last two
+        self._lock = threading.Lock()  # protects _output and _dropped
 
     def place(self) -> dict[str, Any]:
-        """Say where this is."""
+        """Return this instance's node, address and process ID."""
         return {"node": os.environ["NODE_ID"], "ip": os.environ["HOST_IP"], "pid": os.getpid()}
 
     def follow(self, at: int, stop: bool) -> dict[str, Any]:
-        """Have the command run, or stop. Return its output from byte ``at`` on, and with the last the exit code."""
+        """Start or stop the command. Return its output from byte ``at``, and with the last output its exit code."""
         if stop:
             self._stopping.set()
         if not self._started:
@@ -60,8 +60,8 @@ class Driver:
         ended = self._ended.wait(_GATHER)
         with self._lock:
             self._drop(at - self._dropped)
-            exit_code = self._exit_code if ended and len(self._output) <= _AT_ONCE else None
-            return {"at": self._dropped, "text": bytes(self._output[:_AT_ONCE]), "exit_code": exit_code}
+            exit_code = self._exit_code if ended and len(self._output) <= _MAX_RESPONSE else None
+            return {"at": self._dropped, "text": bytes(self._output[:_MAX_RESPONSE]), "exit_code": exit_code}
 
     def _start(self) -> None:
         scratch = tempfile.mkdtemp(prefix="yr_job_")  # the guard removes it
@@ -87,43 +87,43 @@ class Driver:
                 start_new_session=True,
             )
         _guard.say(orders, order)
-        threading.Thread(target=self._see_through, args=(guard, orders, scratch), daemon=True).start()
+        threading.Thread(target=self._supervise, args=(guard, orders, scratch), daemon=True).start()
 
-    def _see_through(self, guard: subprocess.Popen[bytes], orders: socket.socket, scratch: str) -> None:
+    def _supervise(self, guard: subprocess.Popen[bytes], orders: socket.socket, scratch: str) -> None:
         reader = threading.Thread(target=self._read, args=(guard.stdout,), daemon=True)
         stopper = threading.Thread(target=self._stop, args=(guard.pid,), daemon=True)
         try:
             reader.start()
             stopper.start()
-            with orders, orders.makefile("rb") as answers:
-                answer = json.loads(answers.readline() or "{}")
+            with orders, orders.makefile("rb") as responses:
+                response = json.loads(responses.readline() or "{}")
                 if self._stopping.is_set():
-                    stopper.join()  # the shell ends at once; what it started has its time too
+                    stopper.join()  # the shell exits at once, but its children get the grace period too
             guard.wait()
             _guard.end_all()  # what a guard that was killed has left
             shutil.rmtree(scratch, ignore_errors=True)
             reader.join(_GRACE)
-            if "error" in answer:
+            if "error" in response:
                 self._exit_code = _NOT_STARTED
-                self._keep(f"yr: the command could not be started: {answer['error']}\n".encode())
-            elif "status" in answer:
-                status = answer["status"]
+                self._append_output(f"yr: the command could not be started: {response['error']}\n".encode())
+            elif "status" in response:
+                status = response["status"]
                 self._exit_code = status if status >= 0 else _SIGNALLED - status
         finally:
             self._ended.set()
 
     def _stop(self, guard: int) -> None:
-        """When it is asked for, tell every process of the command to end, and kill those that do not."""
+        """Wait for a request to stop. Then send SIGTERM to the command's processes, and later SIGKILL."""
         self._stopping.wait()
-        told: list[int] = []
+        signaled: list[int] = []
         deadline = time.monotonic() + _GRACE
         while not self._ended.is_set():
             left = [pid for pid in _guard.below(os.getpid()) if pid != guard]
             late = time.monotonic() > deadline
-            if not left and (told or late):
+            if not left and (signaled or late):
                 return
-            if late or not told:
-                told = left
+            if late or not signaled:
+                signaled = left
                 for pid in left:
                     with contextlib.suppress(OSError):
                         os.kill(pid, signal.SIGKILL if late else signal.SIGTERM)
@@ -131,14 +131,14 @@ class Driver:
 
     def _read(self, pipe: IO[bytes]) -> None:
         while text := pipe.read(1 << 16):
-            self._keep(text)
+            self._append_output(text)
 
-    def _keep(self, text: bytes) -> None:
+    def _append_output(self, text: bytes) -> None:
         with contextlib.suppress(OSError):  # a full disk does not end the job
             os.write(1, text)
         with self._lock:
             self._output += text
-            self._drop(len(self._output) - _KEPT)
+            self._drop(len(self._output) - _MAX_BUFFERED)
 
     def _drop(self, count: int) -> None:
         if count > 0:
@@ -147,7 +147,7 @@ class Driver:
 
 
 def _python_first(scratch: str) -> list[str]:
-    """Directories for PATH by which ``python`` is this interpreter, and programs of its packages are found."""
+    """Return PATH entries that make ``python`` this interpreter, and that hold its packages' scripts."""
     for name in ("python", "python3"):
         path = os.path.join(scratch, name)
         with open(path, "w", encoding="utf-8") as script:

@@ -1,4 +1,4 @@
-"""The members of a function group: calls or instances that start together or not at all. ``yr.fcc`` is the way in."""
+"""Implements ``yr.fcc``: groups of calls or instances that start together or not at all."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class FunctionGroupHandler:
         """
 
     def terminate(self) -> None:
-        """End all members and give their room back. Again: nothing."""
+        """Terminate all members and release their resources. A second call does nothing."""
         if not self._members[0].is_activate():
             return
         for member in self._members:
@@ -80,11 +80,11 @@ def check(group_size: int, options: FunctionGroupOptions) -> None:
 
 
 def _reserve(runtime: Runtime, group_size: int, options: FunctionGroupOptions) -> str:
-    """Ask for the group's room; return the name of its resource group."""
+    """Reserve the group's resources, and return the name of its resource group."""
     size = options.scheduling_affinity_each_bundle_size or 1
     member = {"CPU": options.cpu or _CPU, "Memory": options.memory or _MEMORY, **(options.resources or {})}
     bundle = {name: float(amount * size) for name, amount in member.items()}
-    # A timeout of 0 asks for room that is there now.
+    # A timeout of 0 accepts only resources that are free now.
     timeout_ms = 0 if options.timeout == -1 else max(1, int((options.timeout or 0) * 1000))
     return runtime.groups.create_nameless("", [bundle] * (group_size // size), timeout_ms)
 
@@ -124,8 +124,8 @@ def call(proxy: FunctionProxy, args: tuple[Any, ...], group_size: int, options: 
 
 
 def _end_after(runtime: Runtime, group: str, refs: list[ObjectRef]) -> None:
-    """Give the room back once the last member has ended."""
-    held = list(refs)  # else nobody hears of a result that the program forgot
+    """Release the group's resources once the last member has ended."""
+    held = list(refs)  # results without a reference would never be reported
     left = len(refs)
     lock = threading.Lock()
 

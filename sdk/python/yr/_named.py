@@ -8,6 +8,7 @@ from typing import Any, Callable, TypeVar
 
 from yr import _options
 from yr._core import runtime as core
+from yr._core.backoff import Backoff
 from yr._core.runtime import Runtime
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
 from yr.exception import YRError, YRRuntimeError, YRTimeoutError
@@ -53,7 +54,7 @@ def find(name: str, namespace: str, timeout: float, handle_of: Callable[[dict[st
         raise YRRuntimeError.from_error_info(ErrorInfo(ErrorCode.ERR_PARAM_INVALID, ModuleCode.RUNTIME, text), prefix)
     began = time.monotonic()
     deadline = began + timeout
-    pause, silent = _FIRST_PAUSE, True
+    backoff, silent = Backoff(_FIRST_PAUSE, _LONGEST_PAUSE), True
     while True:
         try:
             found = runtime.lookup(name, namespace)
@@ -70,8 +71,7 @@ def find(name: str, namespace: str, timeout: float, handle_of: Callable[[dict[st
             silent = False
             text = _missing(found, name, namespace, True)
             get_logger().warning("yr.get_instance(%r) waits for another %.3g s: %s", name, left, text)
-        time.sleep(min(pause, left))
-        pause = min(pause * 2, _LONGEST_PAUSE)
+        time.sleep(min(backoff.next(), left))
 
 
 def key(name: str, namespace: str) -> tuple[str, str]:

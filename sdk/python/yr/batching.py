@@ -80,7 +80,7 @@ class _Spec:
         columns = zip(*(c.args[self.owners :] for c in calls))
         return self.function(*calls[0].args[: self.owners], *map(list, columns))
 
-    def answer(self, calls: Sequence[_Call], returned: Any) -> None:
+    def set_results(self, calls: Sequence[_Call], returned: Any) -> None:
         """Give each call its result."""
         results: list[Any]
         if isinstance(returned, (str, bytes, dict, set, frozenset)) or not hasattr(returned, "__len__"):
@@ -190,7 +190,7 @@ def _run(queue: _Queue) -> None:
         while parts:
             calls = parts.pop()
             try:
-                spec.answer(calls, spec.call(calls))
+                spec.set_results(calls, spec.call(calls))
             except BaseException as e:
                 parts += spec.failed(calls, e)
 
@@ -216,7 +216,7 @@ async def _run_async(queue: _Queue) -> None:
         while parts:
             calls = parts.pop()
             try:
-                spec.answer(calls, await spec.call(calls))
+                spec.set_results(calls, await spec.call(calls))
             except Exception as e:
                 parts += spec.failed(calls, e)
             except BaseException:

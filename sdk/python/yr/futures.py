@@ -31,7 +31,7 @@ from yr.runtime_holder import global_runtime
 __all__ = ["Executor"]
 
 _AHEAD = 2  # calls that are sent for each that the cluster can run, so that no worker waits for its next
-_LOOK_SECONDS = 0.5  # between two looks at whether the session has ended
+_POLL_SECONDS = 0.5  # between checks of whether the session has ended
 
 
 class _Call(NamedTuple):
@@ -151,11 +151,11 @@ class Executor(concurrent.futures.Executor):
         """Wait for something to happen, and return the calls whose outcome is known then."""
         try:
             with self._runtime.blocked():  # in a worker these calls may need its CPU
-                ref = self._events.get(timeout=_LOOK_SECONDS)
+                ref = self._events.get(timeout=_POLL_SECONDS)
         except queue.Empty:
             return list(sent) if isinstance(self._runtime, Runtime) and self._runtime.session.dead else []
         if ref is None and self._terminated:
-            with contextlib.suppress(YRError):  # the session has ended, and they with it
+            with contextlib.suppress(YRError):  # the calls have ended with the session
                 self._runtime.cancel(list(sent), True, True)
         return [ref] if ref in sent else []
 

@@ -16,7 +16,7 @@ from typing import Any, Callable, NamedTuple, Optional, Union
 from zoneinfo import ZoneInfo
 
 import pytest
-from yr.actors import _hints, _shapes
+from yr.actors import _encoding, _hints
 from yr.actors._load import load
 
 Maker = Callable[[], Any]
@@ -112,7 +112,7 @@ def shape(rng: random.Random, depth: int, base: Any = None) -> tuple[Any, Maker]
 
 
 def round_trip(hint: Any, value: Any) -> Any:
-    stored = _shapes.pack(*_shapes.dump(hint, value, "state", exact=True))
+    stored = _encoding.pack(*_encoding.dump(hint, value, "state", exact=True))
     _hints._named.clear()  # the reader is another process
     return load(hint, json.loads(stored.data), stored.note(), "state")
 
@@ -206,5 +206,5 @@ def test_json_without_notes_is_read_and_written_as_released_versions_do() -> Non
         (float, "1", 1),
     ]:
         assert repr(load(hint, json.loads(text), {}, "state")) == repr(value)
-        assert _shapes.pack(*_shapes.dump(hint, value, "state")) == (text.encode(), b"")
+        assert _encoding.pack(*_encoding.dump(hint, value, "state")) == (text.encode(), b"")
     assert load(Union[Deposit, Withdrawal], {"cents": 1}, {}, "state") == Deposit(1)

@@ -21,4 +21,4 @@ def test_a_worker_reads_the_answer_of_an_agent_that_has_hung_up():
     ours, agent = socket.socketpair()
     with agent, Overtaken(fileno=ours.detach()) as sock:
         sock.agent = agent
-        assert connection.greet(sock, {"role": 2}, progress_fd=0)["node"] == "quick"
+        assert connection.handshake(sock, {"role": 2}, progress_fd=0)["node"] == "quick"

@@ -11,7 +11,7 @@ import random
 import uuid
 
 import pytest
-from yr._tasks import likeness
+from yr._tasks import fingerprint
 from yr._tasks.journal import FAILED, SUCCEEDED, Journal, Record
 
 
@@ -52,9 +52,9 @@ def test_equal_data_is_alike_and_other_data_is_not(seed):
         for wrap in chance.choices(WRAPS, k=chance.randrange(4)):
             one, other = wrap(one), wrap(other)
         begun = datetime.datetime.now().timestamp() - 5
-        stored = likeness.of(one, begun)
-        assert likeness.of(pickle.loads(pickle.dumps(one)), begun).matches(stored), one
-        assert not likeness.of(other, begun).matches(stored), one
+        stored = fingerprint.of(one, begun)
+        assert fingerprint.of(pickle.loads(pickle.dumps(one)), begun).matches(stored), one
+        assert not fingerprint.of(other, begun).matches(stored), one
 
 
 def attempt(disk, number, branches, chance, ran):
@@ -64,14 +64,14 @@ def attempt(disk, number, branches, chance, ran):
     while left and (number == 5 or chance.random() > 0.1):
         name = chance.choice(list(left))
         at, argument = left[name][0]
-        call = Record("f", likeness.of(argument, 0), name)
-        record = journal.own(call)
+        call = Record("f", fingerprint.of(argument, 0), name)
+        record = journal.find_in_branch(call)
         if record:
             journal.claim(record)
-        elif journal.stray(call):
+        elif journal.find_in_any_branch(call):
             continue
         else:
-            assert not journal.rival(call)
+            assert not journal.find_conflict(call)
             record = journal.begin(call)
             ran.append((name, at))
             record.result = f"{name} {at}"

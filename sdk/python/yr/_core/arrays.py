@@ -1,8 +1,7 @@
-"""Tensors, frames and arrays whose own pickle copies them, or takes along more than they show.
+"""Pickles tensors, frames and arrays whose own pickling copies them, or includes bytes outside of a slice.
 
-Here their bytes become buffers of the pickle, as those of numpy's arrays are: written once, and read where they lie.
-No library is imported before one of its values is met. Stored values name the functions that load them, so those keep
-their names and arguments.
+Their bytes become out-of-band buffers, as numpy's do: written once, and read in place. A library is imported only when
+one of its values occurs. Stored values refer to the ``_load`` functions, so their names and arguments must not change.
 """
 
 from __future__ import annotations
@@ -15,11 +14,11 @@ from typing import Any, Callable
 
 from .copying import address_of
 
-SMALL = 64 << 10  # bytes that are not worth more than a library's own pickle
+SMALL = 64 << 10  # bytes; smaller values use the library's own pickling
 
 
 def writable(buffer: Any) -> memoryview:
-    """Return the bytes of a loaded buffer, to be written: in place if they are this value's own, else a copy."""
+    """Return a writable view of a loaded buffer: in place if the value owns the memory, or else of a copy."""
     view = memoryview(buffer)
     if not view.nbytes or not isinstance(view.obj, (bytearray, ctypes.Array)):
         return memoryview(bytearray(view))
@@ -32,7 +31,7 @@ def writable(buffer: Any) -> memoryview:
 
 
 class _Bytes:
-    """The bytes under a tensor. Tensors with the same ones name the same of these, which a pickle has once."""
+    """A tensor's storage. Tensors with the same bytes share one instance, so the pickle has the bytes once."""
 
     def __init__(self, tensor: Any, size: int) -> None:
         array: Any = (ctypes.c_ubyte * size).from_address(tensor.data_ptr())
@@ -44,7 +43,7 @@ class _Bytes:
 
 
 def _reduce_tensor(pickler: Any, tensor: Any) -> Any:
-    """Parameters and sparse tensors come here with their parts; what else is special keeps torch's pickle."""
+    """Reduce a dense CPU tensor, also as part of a parameter or a sparse tensor. Others use torch's pickling."""
     torch = sys.modules["torch"]
     if type(tensor) is not torch.Tensor or not tensor.is_cpu or tensor.layout != torch.strided:
         return NotImplemented
@@ -148,7 +147,7 @@ def _load_polars(buffer: Any, columns: list[str], dtypes: list[Any], is_series: 
     frame = _through_arrow(buffer)
     if frame is None or frame.dtypes != dtypes:
         frame = polars.read_ipc_stream(bytes(buffer))
-    frame.columns = columns  # from Arrow an empty name comes as another
+    frame.columns = columns  # Arrow replaces an empty name
     return frame.to_series() if is_series else frame
 
 

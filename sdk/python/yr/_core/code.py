@@ -1,4 +1,4 @@
-"""What is called, as it travels: Python code by value, code of other languages by name."""
+"""Code as it is sent to workers: Python code by value, code of other languages by name."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ INLINE_CODE_MAX = 1 << 20  # larger code travels as an object
 
 
 class Code(NamedTuple):
-    """A function or class as it travels."""
+    """A pickled function or class."""
 
     code_id: bytes  # the first 20 bytes of SHA-256 over blob
     name: str  # "module.qualname"
@@ -24,16 +24,16 @@ class Symbol(NamedTuple):
 
     language: str
     module: str  # Java and C++: the class
-    name: str  # in there
+    name: str  # within the module or class
 
     @property
     def code_id(self) -> bytes:
-        """What tells it from other code in this process."""
+        """A key that is unique within this process."""
         return "\0".join(self).encode()
 
 
 class Codes:
-    """What a session has to keep of the code that it sent, as long as workers may load it."""
+    """Keeps alive the objects that a session's code refers to, as long as workers may load that code."""
 
     def __init__(self, put: Callable[[Any], ObjectRef], adopt: Callable[[bytes], Any]) -> None:
         self._put, self._adopt = put, adopt

@@ -1,4 +1,4 @@
-"""The socket of a session: connecting, the first frames, and what can go wrong."""
+"""Connects a session's socket, performs the handshake, and defines the connection errors."""
 
 from __future__ import annotations
 
@@ -67,8 +67,8 @@ def _read_exactly(sock: socket.socket, n: int) -> bytes:
     return b"".join(parts)
 
 
-def greet(sock: Any, hello: dict[str, Any], progress_fd: int) -> dict[str, Any]:
-    """Say HELLO over a new connection; return the Welcome. Raises ``ConnectError`` if the agent refuses."""
+def handshake(sock: Any, hello: dict[str, Any], progress_fd: int) -> dict[str, Any]:
+    """Send HELLO over a new connection, and return the Welcome. Raises ``ConnectError`` if the agent refuses."""
     try:
         data = wire.hello(control.encode(control.HELLO, hello))
         if progress_fd >= 0:

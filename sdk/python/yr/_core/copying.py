@@ -1,8 +1,7 @@
-"""Large copies on several cores: one alone uses a part of the bandwidth, and takes every page fault itself.
+"""Copies large buffers on several cores. One core uses only part of the bandwidth, and takes every page fault itself.
 
-The helping threads run no line of Python, only iterators over C functions, and so does the caller until the last
-byte is there. So no destructor can hold up a helper, and no signal handler can take the caller away, and have the
-space used again, while a helper still writes to it.
+The helper threads run only iterators over C functions, and so does the caller until the copy is complete. So no
+destructor can delay a helper, and no signal handler can make the caller reuse memory that a helper still writes to.
 """
 
 from __future__ import annotations
@@ -14,11 +13,11 @@ from itertools import chain, starmap
 
 from .origin import ours
 
-SHARE = 8 << 20  # bytes that are worth a thread
-THREADS = 4  # more find no bandwidth left
+SHARE = 8 << 20  # minimum bytes per thread
+THREADS = 4  # more threads gain no bandwidth
 
 _libc = ctypes.CDLL(None)
-_Gate = ctypes.c_uint64 * 16  # room for a pthread_rwlock_t; zeros are one that nobody holds
+_RWLock = ctypes.c_uint64 * 16  # space for a pthread_rwlock_t; all zeros is unlocked
 _locate = ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)(
     ("PyObject_AsReadBuffer", ctypes.pythonapi)
 )
@@ -36,14 +35,14 @@ def copy(to: memoryview, source: memoryview) -> None:
     if count < 2 or not source.c_contiguous or not size == source.nbytes == len(to):
         to[:] = source
         return
-    there, here, step = address_of(to), address_of(source), -(-size // count)
-    shares = starmap(ctypes.memmove, [(there + at, here + at, min(step, size - at)) for at in range(0, size, step)])
-    # Helpers hold the gate for reading while they copy. One that comes late finds no share left.
-    gate, leave = [(_Gate(),)], _libc.pthread_rwlock_unlock
-    mine = chain(shares, starmap(_libc.pthread_rwlock_wrlock, gate), starmap(leave, gate))
+    target, start, step = address_of(to), address_of(source), -(-size // count)
+    chunks = starmap(ctypes.memmove, [(target + at, start + at, min(step, size - at)) for at in range(0, size, step)])
+    # Helpers hold the read lock while they copy. A helper that starts late finds no chunk left.
+    lock, unlock = [(_RWLock(),)], _libc.pthread_rwlock_unlock
+    mine = chain(chunks, starmap(_libc.pthread_rwlock_wrlock, lock), starmap(unlock, lock))
     try:
         for _ in range(count - 1):
-            theirs = chain(starmap(_libc.pthread_rwlock_rdlock, gate), shares, starmap(leave, gate))
+            theirs = chain(starmap(_libc.pthread_rwlock_rdlock, lock), chunks, starmap(unlock, lock))
             _thread.start_new_thread(sum, (theirs,))
     except RuntimeError as e:
         if not ours(e):

@@ -18,7 +18,7 @@ def current() -> Runtime | None:
 
 
 def require() -> Runtime:
-    """Return the runtime of this process, or raise what to do."""
+    """Return the runtime of this process. Raises if yr is not initialized."""
     if _current is None:
         text = b"yr is not initialised in this process; call yr.init() first"
         raise remote_error(4001, text, False, "failed to use yr")
@@ -26,6 +26,6 @@ def require() -> Runtime:
 
 
 def set_current(runtime: Runtime | None) -> None:
-    """Make ``runtime`` the one of this process."""
+    """Set the runtime of this process."""
     global _current
     _current = runtime

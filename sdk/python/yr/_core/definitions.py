@@ -1,11 +1,11 @@
-"""The program's own functions and classes, which travel by value.
+"""Pickles the program's own functions and classes by value. Stored pickles refer to the names in this module.
 
-cloudpickle writes them. Here is what makes them behave in another process as in the first one:
+cloudpickle writes them. This module makes them behave in another process as they do in the first:
 
-* A class is made once in each process, and its definition is not run again: what a metaclass, a decorator or an
-  ``__init_subclass__`` did is in the class already. Where it was defined it stays as it is, whatever comes back.
-* Functions that shared a variable of a closure go on sharing it.
-* Locks and the like, which every process has for itself, are made anew where they are globals or belong to a class.
+* A class is created once in each process, without running its definition again: it already has the effects of its
+  metaclass, decorators and ``__init_subclass__``. The defining process's class is never overwritten.
+* Functions that share a closure variable still share it.
+* Locks and other per-process objects are created anew if they are globals or class attributes.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from typing import Any, Callable
 from cloudpickle import Pickler, cloudpickle  # type: ignore[import-untyped]
 
 from . import deferred
-from .edition import UNSURE, edition_of
+from .class_hash import UNSURE, hash_attributes
 from .switching import RLock
 
 _reduced = Pickler.reducer_override
@@ -39,7 +39,7 @@ _ids = cloudpickle._DYNAMIC_CLASS_TRACKER_BY_CLASS  # class that travelled by va
 _classes = cloudpickle._DYNAMIC_CLASS_TRACKER_BY_ID
 
 _making = RLock()
-# Classes that were defined in another process -> the edition that they arrived in.
+# The classes that another process defined, each with the hash of the attributes that it last arrived with.
 _arrived: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
 
 _HOOK = "__init_subclass__"
@@ -48,7 +48,7 @@ _PLAIN = (type, abc.ABCMeta)  # metaclasses that take a class as it is
 
 
 def reducer_override(self: Any, obj: Any) -> Any:
-    """How a pickler, which is one of cloudpickle's, writes ``obj``."""
+    """Reduce ``obj`` for a cloudpickle pickler."""
     look_at(obj)
     if deferred.ACTIVE and isinstance(obj, types.FunctionType):
         if cloudpickle._should_pickle_by_reference(obj):
@@ -56,8 +56,8 @@ def reducer_override(self: Any, obj: Any) -> Any:
         obj = deferred.evaluated(obj)
     reduced = _reduced(self, obj)
     if type(reduced) is not tuple or len(reduced) != 6:
-        return reduced  # no definition, or one that has a name
-    return (_function if isinstance(obj, types.FunctionType) else _class)(obj, reduced, _Stands.of(self))
+        return reduced  # not a definition, or pickled by reference
+    return (_function if isinstance(obj, types.FunctionType) else _class)(obj, reduced, _Placeholders.of(self))
 
 
 # --- modules that only this process has -------------------------------------------------------
@@ -66,9 +66,9 @@ _looked_at = {"__main__"}
 
 
 def look_at(definition: Any) -> None:
-    """Have what is in the module of a definition travel by value too if workers could not import that by its name.
+    """Pickle a definition's whole module by value, if workers could not import that module by name.
 
-    pytest loads modules so with ``--import-mode=importlib``, and programs that know only the path of a file.
+    pytest's ``--import-mode=importlib`` creates such modules, and so does importing a file by its path.
     """
     name = getattr(definition, "__module__", None) or getattr(definition, "__name__", None)
     if type(name) is not str or name in _looked_at:
@@ -119,68 +119,68 @@ OF_A_PROCESS: dict[type, Callable[[Any], tuple[Any, ...]]] = {
 
 
 _BOUND = frozenset((types.BuiltinMethodType, types.MethodType))
-_STOOD_FOR = _BOUND.union(OF_A_PROCESS)
+_REPLACED = _BOUND.union(OF_A_PROCESS)
 
 
-class _Stand:
+class _Placeholder:
     """Pickles as the result of a call."""
 
     __slots__ = ("_call", "_kept")
 
     def __init__(self, call: tuple[Any, ...], kept: Any) -> None:
         self._call = call
-        self._kept = kept  # as long as this one lives nothing else has its id
+        self._kept = kept  # keeps the original alive, so that its id is not reused
 
     def __reduce__(self) -> tuple[Any, ...]:
         return self._call
 
 
-class _Stands(dict[int, _Stand]):
-    """What stands for things in one pickle: always the same for the same thing, so what is shared stays shared."""
+class _Placeholders(dict[int, _Placeholder]):
+    """The placeholders of one pickle. Each object has one placeholder, so shared objects stay shared."""
 
     @classmethod
-    def of(cls, pickler: Any) -> _Stands:
+    def of(cls, pickler: Any) -> _Placeholders:
         try:
-            return pickler._stands  # type: ignore[no-any-return]
+            return pickler._placeholders  # type: ignore[no-any-return]
         except AttributeError:
-            pickler._stands = cls()
-            return pickler._stands  # type: ignore[no-any-return]
+            pickler._placeholders = cls()
+            return pickler._placeholders  # type: ignore[no-any-return]
 
-    def cell(self, cell: types.CellType) -> _Stand:
+    def cell(self, cell: types.CellType) -> _Placeholder:
         """An empty cell."""
-        return self._the(cell, (types.CellType, ()))
+        return self._intern(cell, (types.CellType, ()))
 
     def each(self, values: dict[str, Any]) -> dict[str, Any]:
-        """The values, with something else for those that every process has for itself."""
-        if _STOOD_FOR.isdisjoint(map(type, values.values())):
+        """Return the values, with placeholders for per-process objects."""
+        if _REPLACED.isdisjoint(map(type, values.values())):
             return values
         return {name: self.value(value) for name, value in values.items()}
 
     def value(self, value: Any) -> Any:
-        """``value``, or what stands for it."""
+        """Return ``value`` or its placeholder."""
         if type(value) in _BOUND:
             owner = self.value(value.__self__)
-            return value if owner is value.__self__ else self._the(value, (getattr, (owner, value.__name__)))
+            return value if owner is value.__self__ else self._intern(value, (getattr, (owner, value.__name__)))
         reduce = OF_A_PROCESS.get(type(value))
-        return value if reduce is None else self._the(value, reduce(value))
+        return value if reduce is None else self._intern(value, reduce(value))
 
-    def _the(self, thing: Any, call: tuple[Any, ...]) -> _Stand:
-        return self.setdefault(id(thing), _Stand(call, thing))
+    def _intern(self, thing: Any, call: tuple[Any, ...]) -> _Placeholder:
+        return self.setdefault(id(thing), _Placeholder(call, thing))
 
 
 # --- functions ---------------------------------------------------------------------------------
 
 
-def _function(function: types.FunctionType, reduced: tuple[Any, ...], stands: _Stands) -> tuple[Any, ...]:
+def _function(function: types.FunctionType, reduced: tuple[Any, ...], placeholders: _Placeholders) -> tuple[Any, ...]:
     make, made_of, (attributes, slots), _, _, fill = reduced
     cells = function.__closure__ or ()
     variables = None
-    slots["__globals__"] = stands.each(slots["__globals__"])
+    slots["__globals__"] = placeholders.each(slots["__globals__"])
     if cells:
         slots["__closure__"] = None
-        made_of = (*made_of[:4], tuple(map(stands.cell, cells)))
-        variables = {k: stands.value(cell.cell_contents) for k, cell in enumerate(cells) if cell != _EMPTY}
-    return make, made_of, (fill, (stands.each(attributes), slots), variables), None, None, _fill_function
+        made_of = (*made_of[:4], tuple(map(placeholders.cell, cells)))
+        variables = {k: placeholders.value(cell.cell_contents) for k, cell in enumerate(cells) if cell != _EMPTY}
+    return make, made_of, (fill, (placeholders.each(attributes), slots), variables), None, None, _fill_function
 
 
 def _fill_function(function: types.FunctionType, state: Any) -> None:
@@ -193,7 +193,7 @@ def _fill_function(function: types.FunctionType, state: Any) -> None:
 # --- classes -----------------------------------------------------------------------------------
 
 
-def _class(cls: type, reduced: tuple[Any, ...], stands: _Stands) -> tuple[Any, ...]:
+def _class(cls: type, reduced: tuple[Any, ...], placeholders: _Placeholders) -> tuple[Any, ...]:
     _, _, (attributes, slots), _, _, fill = reduced
     kind, own = type(cls), vars(cls)
     body = {"__module__": cls.__module__, "__qualname__": cls.__qualname__}
@@ -211,12 +211,12 @@ def _class(cls: type, reduced: tuple[Any, ...], stands: _Stands) -> tuple[Any, .
                 attributes[name] = value
     attributes = deferred.with_annotations(cls, attributes)
     id = cloudpickle._get_or_create_tracker_id(cls)
-    described = id, _home(cls), kind, cls.__name__, bases, body, members
-    return _known, described, (fill, stands.each(attributes), slots), None, None, _fill_class
+    described = id, _import_path(cls), kind, cls.__name__, bases, body, members
+    return _known, described, (fill, placeholders.each(attributes), slots), None, None, _fill_class
 
 
-def _home(cls: type) -> tuple[str, str] | None:
-    """Module and name of a decorated class that can be imported: what has the name now stands for the class."""
+def _import_path(cls: type) -> tuple[str, str] | None:
+    """Return the module and name of an importable decorated class. That name is bound to the class's wrapper."""
     module = sys.modules.get(cls.__module__)
     if module is None or cls.__module__ == "__main__" or cloudpickle._is_registered_pickle_by_value(module):
         return None
@@ -231,12 +231,12 @@ def _at(module: types.ModuleType, name: str) -> Any:
         return None
 
 
-def _known(id: str, home: tuple[str, str] | None, *described: Any) -> type:
-    """The class of this identity. If that is new to this process: what its module defines, else a bare class."""
+def _known(id: str, import_path: tuple[str, str] | None, *described: Any) -> type:
+    """Return the class with this ID. A class that is new to this process is imported, or else created empty."""
     cls = _classes.get(id)
     if cls is not None:
         return cls  # type: ignore[no-any-return]
-    cls = _imported(*home) if home else None
+    cls = _imported(*import_path) if import_path else None
     with _making:
         own = cls in _ids
         cls = cloudpickle._lookup_class_or_track(id, cls or _make(*described))
@@ -256,7 +256,7 @@ def _make(metaclass: Any, name: str, bases: tuple[Any, ...], body: dict[str, Any
     real = types.resolve_bases(bases)
     if real is not bases:
         body["__orig_bases__"] = bases
-    for every in (False, True):  # hooks of classes that are imported here shall know their subclasses, if they can
+    for every in (False, True):  # first try with the hooks of imported bases, which may register subclasses
         try:
             with _without_hooks(real, every):
                 if members or issubclass(metaclass, enum.EnumMeta):
@@ -282,7 +282,7 @@ def _make_enum(
 
 @contextmanager
 def _without_hooks(bases: tuple[type, ...], every: bool) -> Iterator[None]:
-    """Make a class without telling its bases of it: those that travelled by value, or every one that can be changed."""
+    """Disable ``__init_subclass__`` in the bases that were pickled by value, or in ``every`` mutable base."""
     above = {base: None for one in bases for base in one.__mro__ if every or base in _ids}
     hooks = {base: vars(base)[_HOOK] for base in above if _HOOK in vars(base)}
     taken = []
@@ -304,15 +304,15 @@ def _fill_class(cls: type, state: Any) -> None:
     had = _arrived.get(cls)
     if had is None:  # it was defined here
         return
-    edition = edition_of(attributes)
-    if edition == had != UNSURE:  # what has changed since was changed by this process
+    digest = hash_attributes(attributes)
+    if digest == had != UNSURE:  # the same attributes again: keep this process's own changes
         return
     if isinstance(cls, enum.EnumMeta):
         for name, values in slots.items():
             cls.__members__[name].__dict__.update(values)
         slots = {}
     fill(cls, (attributes, slots))
-    _arrived[cls] = edition
+    _arrived[cls] = digest
 
 
 # --- other definitions -------------------------------------------------------------------------
@@ -354,7 +354,7 @@ copyreg.pickle(_Cached, _reduce_cached)
 
 
 def _named(make: Callable[..., Any], *fields: str) -> Callable[[Any], Any]:
-    """How something of ``typing`` travels that only has a name: by that if it can be imported, else by its fields."""
+    """Return a reducer for a named ``typing`` object: by reference if it is importable, or else by its fields."""
 
     def reduce(obj: Any) -> Any:
         where = cloudpickle._lookup_module_and_qualname(obj, name=obj.__name__)
@@ -370,7 +370,7 @@ def _make_named(make: Callable[..., Any], module: str, *fields: Any) -> Any:
     try:
         made.__module__ = module
     except AttributeError:
-        pass  # it says where it was made
+        pass  # read-only
     return made
 
 

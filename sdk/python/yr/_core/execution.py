@@ -1,4 +1,4 @@
-"""What whoever runs user code must do alike, a worker and local mode: find the method, take the values apart."""
+"""Method lookup and unpacking of results, shared by workers and local mode."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def bound_method(instance: Any, name: str) -> Callable[..., Any]:
 
 
 class Mismatch(Exception):
-    """The task returned another number of values than it declared; ``error`` is what to tell."""
+    """The task returned a different number of values than it declared. ``error`` is raised for the caller."""
 
     def __init__(self, error: Exception) -> None:
         self.error = error

@@ -1,4 +1,4 @@
-"""What somebody who waits is told: a wait that may never end must not be silent."""
+"""Asks the daemon why a call is waiting, so that a wait that may never end is not silent."""
 
 from __future__ import annotations
 
@@ -23,12 +23,14 @@ def why(where: Any, id: str) -> str:
     try:
         connection.request("GET", f"/yr/v1/why/{id}")
         response = connection.getresponse()
-        answer = json.loads(response.read())
+        explanation = json.loads(response.read())
         if response.status != 200:
             return ""
-        held = [line for line in answer.get("trail") or () if " is queued: " in line]  # calls whose results it needs
-        if answer["state"] in _HELD:
-            held.insert(0, f"{answer['kind']} {id} is {answer['state']}: {answer['reason']}")
+        held = [
+            line for line in explanation.get("trail") or () if " is queued: " in line
+        ]  # calls whose results it needs
+        if explanation["state"] in _HELD:
+            held.insert(0, f"{explanation['kind']} {id} is {explanation['state']}: {explanation['reason']}")
         return held[0].strip() if held else ""
     except (OSError, HTTPException, ValueError, KeyError, TypeError) as e:
         return f"the yr daemon does not answer ({str(e) or type(e).__name__}); see `yr status`"

@@ -1,6 +1,6 @@
-"""What comes over the socket of a session: bytes that become frames, which are filed for everybody who waits.
+"""Parses the bytes from a session's socket into frames, and stores their contents for the waiting threads.
 
-User code may come in between any two steps of this (see ``DESIGN.md``): the next call goes on with what was left.
+User code may interrupt between any two steps (see ``DESIGN.md``). The next call continues where the last one stopped.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ RECV_SIZE = 64 << 10
 LARGE_READ = 1 << 20  # within a frame that is longer
 _MOST = (RECV_SIZE,)
 _NOTHING = (None, None)
-_DEADLINE = wire.TAIL_FIELD.pack(wire.TAG_DEADLINE, 8)  # a tail of this alone is not read: the node keeps the time
+_DEADLINE = wire.TAIL_FIELD.pack(wire.TAG_DEADLINE, 8)  # a tail with only this is skipped: the node enforces deadlines
 
 
 class Incoming:
@@ -29,22 +29,22 @@ class Incoming:
         self.objects = Objects(separate=separate)
         self.dropped = self.objects.dropped
         self.calls: dict[Any, Any] = {}  # id -> CALL frame of every call without a result
-        # id -> what such a call depends on. The agent holds it too; but a restarted one learns from us
-        # what there is, so we hold it as well until the result is here.
+        # id -> the dependencies of such a call. The agent holds them too, but a restarted agent rebuilds its state from
+        # its sessions, so this process holds them until the result arrives.
         self.pins: dict[Any, Any] = {}
         self.tasks: deque[Any] = deque()  # workers: TASKs not started
         self._corr_lock = RLock()
         self.yields_asked = 0  # workers: frames sent that YIELDED answers; changed under _corr_lock
         self.yields_done = 0  # YIELDED frames read; while fewer, TASKs are dropped
         self.last_task = 0  # highest delivery number that was accepted
-        # type -> function(buf, pos, end, flags, corr). One that was left by an exception is called again. It may return
-        # (list, entry), to be appended when the frame is filed: that happens once.
+        # type -> function(buf, pos, end, flags, corr). A handler that an exception interrupted is called again. It may
+        # return (list, entry), and the entry is then appended exactly once.
         self.handlers: dict[Any, Any] = {}
-        self._sock: Any = None  # a socket, or what stands for one
+        self._sock: Any = None  # a socket, or an object like one
         self._conditions: dict[Any, Any] = {}  # sleeping Waiter -> what it waits for, looked at after each read
         self._came: list[bytes] = []  # bytes that were read and are not part of _data
-        self._data, self._pos = b"", 0  # what came, filed up to _pos
-        self._need = 16  # bytes from there that are worth a look
+        self._data, self._pos = b"", 0  # received bytes, processed up to _pos
+        self._need = 16  # bytes needed from _pos before parsing is worthwhile
         self._most = _MOST  # bytes that the next system call reads
         self._reads = 0
 
@@ -57,7 +57,7 @@ class Incoming:
         raise NotImplementedError
 
     def receive(self, flags: tuple[int]) -> None:
-        """Read once and file what came. The caller has the turn."""
+        """Read once and process the frames. The caller has the turn to read."""
         self._reads += 1
         came = self._came
         try:
@@ -71,12 +71,12 @@ class Incoming:
         self.file()
 
     def file(self) -> None:
-        """File every whole frame that has come. The caller has the turn."""
+        """Process every complete frame. The caller has the turn to read."""
         try:
             self._file()
         except Exception as e:
             try:
-                self._file()  # what a signal handler raised in between does not come again
+                self._file()  # a signal handler's exception does not recur, but a broken frame's does
             except Exception as again:
                 if type(again) is not type(e):
                     raise
@@ -85,7 +85,7 @@ class Incoming:
             raise
 
     def _file(self) -> None:
-        """hot: file what has come. Can be left anywhere, and called again."""
+        """hot: process frames. It may be interrupted anywhere, and called again."""
         values, watch, calls, pins = self.objects.values, self.objects.watch, self.calls, self.pins
         news, dropped = self.objects.news, self.dropped
         unpack_result, unpack_object = wire.RESULT_HEAD.unpack_from, wire.OBJECT_FIELDS.unpack_from
@@ -178,7 +178,7 @@ class Incoming:
                     waiter.wake()
 
     def _join(self) -> bool:
-        """Put what came behind what is not filed yet; false if it is still too little."""
+        """Append the received bytes to the unprocessed ones. Return false if there are still too few."""
         came, data, pos = self._came, self._data, self._pos
         parts = came[:]
         left = len(data) - pos

@@ -1,4 +1,4 @@
-"""Whose exception it is: user code runs in the midst of ours (signal handlers), and may raise what we expect too."""
+"""Tells the SDK's own exceptions from those of signal handlers, which may raise the same types in the SDK's code."""
 
 from __future__ import annotations
 
@@ -9,11 +9,10 @@ _SYSTEM = ("socket", "ssl")
 
 
 def ours(e: BaseException) -> bool:
-    """Say whether ``e``, just caught, is an answer to what the SDK did itself.
+    """Return whether ``e``, just caught, comes from an operation of the SDK itself.
 
-    Nobody's frame is further in than the SDK's then, or that of a module through which it asks the system. What the
-    system reports has a number besides, or the words of an expired timeout; an exception that another thread set in
-    this one has neither.
+    Its innermost frame must be in the SDK, ``socket`` or ``ssl``. An ``OSError`` must also have an errno or be a
+    timeout, unlike an exception that another thread has injected.
     """
     at: Any = e.__traceback__
     while at.tb_next is not None:

@@ -16,6 +16,7 @@ from typing import Any, Callable
 from yr.exception import remote_error
 
 from . import control, wire
+from .backoff import Backoff
 from .connection import ConnectError, SessionLost
 from .line import Line
 from .memory import Arena, Copy, Descriptor, Mapping, Room, Slab, held_view
@@ -99,7 +100,7 @@ class RemoteSession(Session):
         except OSError:
             pass
         end = time.monotonic() + LINE_SECONDS
-        delay = 0.02
+        backoff = Backoff(0.02, 0.5)
         while not self.closed and time.monotonic() < end:
             try:
                 carrier = self.path.connect()
@@ -119,8 +120,7 @@ class RemoteSession(Session):
                 self.give_up(f"the node at {self.path} does not let this program in again: {e}")
                 return True
             except (OSError, FrameError):
-                time.sleep(delay)
-                delay = min(2 * delay, 0.5)
+                time.sleep(backoff.next())
         return False
 
     def close(self, reason: str) -> None:

@@ -22,9 +22,9 @@ from yr._recipe import reducer_override as reducer_override
 from yr.object_ref import ObjectRef, _restore
 
 from . import arrays, definitions, portable
-from .culprit import point_out
 from .definitions import _cached_property as _cached_property  # values that were stored name it here
 from .references import nested
+from .unpicklable import add_location
 
 PORTABLE, PICKLE, BYTES, MEMORYVIEW, BYTEARRAY = 1, 2, 3, 4, 5
 ALIGN = 64
@@ -170,7 +170,7 @@ def encode(obj: Any) -> bytes | Serialized:
     try:
         parts, buffers, contains = _pickle(obj)
     except Exception as e:
-        point_out(e, [("the value", obj)], _pickle)
+        add_location(e, [("the value", obj)], _pickle)
         raise
     if (kind is list or kind is dict) and any(map(_A_BYTEARRAY, parts)):
         parts, buffers, contains = _pickle(_with_bytes(obj, {}))
@@ -322,7 +322,7 @@ def encode_args(args: tuple, kwargs: dict, is_ref: Callable[[Any], bool]) -> tup
         parts, buffers, contains = _pickle((args, kwargs, where, ids) if ids else (args, kwargs))
     except Exception as e:
         named = [(f"argument {k}", arg) for k, arg in enumerate(args, 1)]
-        point_out(e, [*named, *((f"argument {name}", arg) for name, arg in kwargs.items())], _pickle)
+        add_location(e, [*named, *((f"argument {name}", arg) for name, arg in kwargs.items())], _pickle)
         raise
     contains = list(dict.fromkeys(contains))
     return _assemble(parts, buffers, ()), ids, contains

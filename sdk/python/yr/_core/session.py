@@ -26,13 +26,14 @@ from threading import get_ident
 from typing import Any, Callable
 
 from . import background, wire
+from .backoff import Backoff
 from .connection import (
     RECV_TICK,
     ConnectError as ConnectError,
     Dismissed as Dismissed,
     SessionLost as SessionLost,
     connect_socket,
-    greet,
+    handshake,
 )
 from .incoming import Incoming
 from .origin import ours
@@ -135,7 +136,7 @@ class Session(Incoming):
 
     def _handshake(self, hello: dict) -> tuple:
         sock = self._connect()
-        return sock, greet(sock, hello, self.progress_fd)
+        return sock, handshake(sock, hello, self.progress_fd)
 
     def close(self, reason: str) -> None:
         """End the session here and now. Everybody who waits is woken and finds ``dead`` set."""
@@ -553,7 +554,7 @@ class Session(Incoming):
         """Reconnect with the resume token and say again what we hold; the background thread calls it."""
         hello = dict(self.hello, resume_token=self.welcome["resume_token"], job=self.welcome["job"])
         end = time.monotonic() + RESUME_SECONDS
-        delay = 0.02
+        backoff = Backoff(0.02, 0.5)
         while not self.closed:
             try:
                 hello.update(self.resume_state())
@@ -568,8 +569,7 @@ class Session(Incoming):
                         f"lost the yr daemon at {self.path} and it did not come back ({e}); "
                         "see `yr status` and its logs, then yr.finalize() and yr.init() again"
                     )
-            time.sleep(delay)
-            delay = min(2 * delay, 0.5)
+            time.sleep(backoff.next())
         else:
             return None
         self._take_turns()

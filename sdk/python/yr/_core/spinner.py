@@ -1,4 +1,4 @@
-"""Looks for a frame for a moment before a thread sleeps for it: waking a core takes longer than most answers."""
+"""Polls the socket briefly before a thread blocks on it, because waking a core takes longer than most responses."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ MAX_PENALTY = 4096  # waits without spinning, after a miss
 
 
 class Spinner:
-    """Spins only while that pays. Each miss, from slow answers or a busy machine, makes it sit out more waits."""
+    """Spins only while that helps. After each miss (a slow response or a busy machine) it skips more waits."""
 
     def __init__(self) -> None:
         self._skip = self._penalty = 0
 
     def spin(self, sock: Any) -> None:
-        """hot: return when there is something to read, or after a moment. It can be left anywhere."""
+        """hot: return when the socket is readable or the time is up. It may be interrupted anywhere."""
         if self._skip > 0:
             self._skip -= 1
             return
-        if _thread._count() > 1:  # beside the background thread; they would wait for the interpreter meanwhile
+        if _thread._count() > 1:  # threads other than the background thread would wait for the GIL
             return
         poller = select.poll()
         poller.register(sock, select.POLLIN)
         limit = perf_counter() + MOMENT
         while True:
-            sched_yield()  # whoever is to answer may need this core
+            sched_yield()  # the responding process may need this core
             if perf_counter() > limit:
                 self._skip = self._penalty = min(4 * self._penalty + 1, MAX_PENALTY)
                 return

@@ -1,4 +1,4 @@
-"""The trace context of the code that runs, and the way of its spans to the node.
+"""Tracks the current trace context, and sends spans to the node.
 
 A context is 25 bytes, as in a frame: trace id, span id, flags. The daemon makes the spans of calls; this module only
 carries their contexts. If the program has imported OpenTelemetry, both see the same current span. It is never
@@ -29,15 +29,15 @@ _TAIL = struct.pack("<BH", wire.TAG_SPAN, 25)
 _random = random.SystemRandom().random  # the program's own sequence is left alone
 
 on = False  # this process's node records traces
-used = False  # and there may be a context, which is all that a call has to look at
+used = False  # tracing is on and a context may exist; the only flag that a call checks
 _ratio = 0.0
 _api: Any = None  # opentelemetry.trace, once the program has imported it
 _context: contextvars.ContextVar[bytes] = contextvars.ContextVar("yr_trace_context", default=b"")
-_only = b""  # that of the task, where one runs at a time: threads that it starts have none of their own
+_only = b""  # the task's context, if tasks run one at a time; used by the threads that the task starts
 
 
 def configure(enabled: bool, ratio: float) -> None:
-    """Take what the node has said in its WELCOME."""
+    """Apply the settings from the node's WELCOME."""
     global on, used, _ratio, _api
     on, _ratio = enabled, ratio
     _api = sys.modules.get(_API) if on else None
@@ -55,13 +55,13 @@ def current() -> bytes:
 
 
 def tail() -> bytes:
-    """Return it as the tail of a CALL."""
+    """Return the current context as the tail of a CALL."""
     context = current()
     return context and _TAIL + context
 
 
 def traceparent() -> str:
-    """Return it as a W3C header."""
+    """Return the current context as a W3C header."""
     context = used and current()
     return f"00-{context[:16].hex()}-{context[16:24].hex()}-{context[24:].hex()}" if context else ""
 
@@ -79,7 +79,7 @@ def child(parent: bytes) -> bytes:
 
 
 def sampled(context: bytes) -> bool:
-    """Say whether the spans of this context's trace are recorded."""
+    """Return whether the spans of this context's trace are recorded."""
     return context[24:] == b"\1"
 
 
@@ -165,7 +165,7 @@ class _Loader:
             return
 
         class Following(module.NonRecordingSpan):
-            """Is whichever span yr has at the moment, so no scope that is already open needs to detach it."""
+            """Always reports yr's current span, so that scopes that are already open need not detach it."""
 
             def get_span_context(self) -> Any:
                 return _span_context(_context.get())
@@ -201,10 +201,10 @@ def send(
         _time(7, start) + _time(8, end) + _attributes(9, attributes.items()),
         _field(15, _text(2, error) + b"\x18\x02") if error else b"",  # the status ERROR
     ]
-    room = MAX_SPAN - sum(map(len, span))
-    for sent, (at, what, told) in enumerate(events):
-        event = _field(11, _time(1, at) + _text(2, what) + _attributes(3, told.items()))
-        if (room := room - len(event)) < 0:
+    remaining = MAX_SPAN - sum(map(len, span))
+    for sent, (at, what, details) in enumerate(events):
+        event = _field(11, _time(1, at) + _text(2, what) + _attributes(3, details.items()))
+        if (remaining := remaining - len(event)) < 0:
             span.append(b"\x60" + _varint(len(events) - sent))  # the number of dropped events
             break
         span.append(event)

@@ -1,11 +1,10 @@
-"""What a program is given of shared memory: bytes of its own, which cost a copy only where it writes.
+"""Gives a program copy-on-write views of shared memory.
 
 Torch, ctypes and native code write to a buffer whatever its flags say. So no two views share writable memory: a small
-blob is copied, a large one is mapped privately. A new mapping takes a page fault for every 64 KiB that is read, which
-doubles the time of reading. Therefore the mapping of a view that has ended serves the next one: with its pages if
-nobody wrote to them, else without.
+blob is copied, and a large one is mapped privately. A new mapping takes a page fault for every 64 KiB, which doubles
+the time of reading. So the mapping of a released view is reused, and keeps its pages if they are unwritten.
 
-Nothing here takes a lock: whoever takes an entry out of a table has it.
+There are no locks: the thread that removes an entry from a table owns that entry.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from .memory import KEPT_DESCRIPTORS, SPARE_SECONDS, Descriptor, Mapping, forget
 from .origin import ours
 from .wire import Place
 
-MAPPED_FROM = 128 << 10  # fewer bytes are copied in less time
+MAPPED_FROM = 128 << 10  # bytes; copying a smaller blob is faster
 KEPT_MAPPINGS = 1024  # of views that may have ended
 MOST_MAPPINGS = 30_000  # half of what the kernel allows a process by default; further views are copies
 READ_RATE = 20e9  # bytes a second that no reader exceeds by much; looking for written pages is faster
@@ -52,7 +51,7 @@ class Private(Mapping):
         self._counted = _counted
 
     def unwritten(self, pagemap: Descriptor) -> bool:
-        """Say whether every page is still the segment's."""
+        """Return whether every page is still the segment's."""
         at, end = self.start // mmap.PAGESIZE * 8, -(-(self.start + self.length) // mmap.PAGESIZE) * 8
         while at < end:
             entries = os.pread(pagemap.fd, min(end - at, _PAGEMAP_STEP), at)
@@ -63,12 +62,12 @@ class Private(Mapping):
 
 
 class _Lent(NamedTuple):
-    """A mapping, and how things stood when a view got it."""
+    """A mapping, with the process's counters at the time when a view received it."""
 
     mapping: Private
     array: weakref.ref[Any]  # under the view
     faults: int  # page faults of this process
-    cpu: float  # its seconds
+    cpu: float  # CPU seconds of this process
     time: float  # monotonic
 
 
@@ -84,12 +83,12 @@ class Views:
         """hot: return a ctypes array over a blob, which keeps what is ``held``; ``None`` if a copy is better."""
         if place.length < MAPPED_FROM:
             return None
-        space = size_class(place.length)  # what lies there next may be a little longer
+        space = size_class(place.length)  # the next blob at this offset may be a little longer
         key = (place.segment, place.generation, place.offset, space)
         last = self._lent.pop(key, None)
         if last is not None and last.array() is not None:
             last = None
-        usage = resource.getrusage(resource.RUSAGE_SELF)  # only now: until its end a view may be written to
+        usage = resource.getrusage(resource.RUSAGE_SELF)  # after the check, since a live view may still be written to
         faults, cpu = usage.ru_minflt + usage.ru_majflt, usage.ru_utime + usage.ru_stime
         # The first write to a page is a fault; some sandboxes count none.
         if last is not None and (0 < faults == last.faults or self._renew(last, faults, cpu)):
@@ -109,10 +108,10 @@ class Views:
         return self._kept((place.segment, place.generation), self._open)
 
     def _renew(self, last: _Lent, faults: int, cpu: float) -> bool:
-        """Have a mapping that may have been written to show the segment again; false if it cannot."""
+        """Discard any private writes to a mapping. Return false if that fails."""
         mapping = last.mapping
         try:
-            # Who had no time to read much of it is better off without its pages.
+            # If the last view had no time to read much, dropping the pages is cheaper than checking them.
             worth = faults and (cpu - last.cpu) * READ_RATE > mapping.length
             if worth and mapping.unwritten(self._kept((-1, os.getpid()), _open_pagemap)):
                 return True
@@ -144,7 +143,7 @@ class Views:
 
 
 def _open_pagemap(*key: int) -> Descriptor:
-    """It shows the process that opened it, so it is kept under the pid."""
+    """Open this process's pagemap. It is cached by pid, because a forked child needs its own."""
     return Descriptor(os.open("/proc/self/pagemap", os.O_RDONLY))
 
 

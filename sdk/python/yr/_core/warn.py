@@ -15,7 +15,7 @@ def warn(text: str) -> None:
 
 
 def no_effect(option: str, instead: str) -> None:
-    """Say that an option which promises protection or durability gives none, and what does."""
+    """Warn that an option for security or durability has no effect, and name the alternative."""
     warn(f"{option} has no effect: {instead}")
 
 

@@ -1,4 +1,4 @@
-"""Events from JSON, and results to it. hot: ``json.loads`` and ``json.dumps`` take longer than a short handler."""
+"""Decodes events and encodes results. hot: ``json.loads`` and ``json.dumps`` take longer than a short handler."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from typing import Any
 
 from yr.functionsdk.function import MAX_BODY
 
-from .failure import Failure, said
+from .failure import Failure, message_of
 
 _decoder = json.JSONDecoder()
 _encode = json.JSONEncoder(allow_nan=False).encode
 
 
-def event_of(body: bytes) -> Any:
-    """What a handler gets for a body."""
+def decode_event(body: bytes) -> Any:
+    """Decode a request body into the handler's event."""
     try:
         text = str(body, "utf-8").strip("\ufeff \t\r\n") if body else ""
         event, end = _decoder.raw_decode(text) if text else (None, 0)
@@ -27,12 +27,12 @@ def event_of(body: bytes) -> Any:
     return {} if event is None else event
 
 
-def body_of(result: Any) -> bytes:
-    """What a caller gets for a result."""
+def encode_result(result: Any) -> bytes:
+    """Encode the handler's result as a response body."""
     try:
         text = _encode("" if result is None else result)
     except Exception as e:
-        raise Failure("result", f"the handler returned what cannot be written as JSON: {said(e)}") from None
+        raise Failure("result", f"the handler returned what cannot be written as JSON: {message_of(e)}") from None
     if len(text) > MAX_BODY:
         raise Failure("size", f"the result has {len(text)} bytes, at most {MAX_BODY} are possible; use a stream")
     return text.encode()

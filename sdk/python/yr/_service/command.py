@@ -1,4 +1,4 @@
-"""The host of a service that is a shell command. workloads/services/DESIGN.md says what its methods give."""
+"""Hosts a service that is a shell command. workloads/services/DESIGN.md describes the methods."""
 
 from __future__ import annotations
 
@@ -14,25 +14,25 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
-from . import places
+from . import files
 from .failure import Failure
 
 LOOPBACK = "127.0.0.1"
 PROBE_EVERY = 0.02
 PROBE_SECONDS = 5.0
-SETTLE_SECONDS = 1.0  # that a command without a port must last to count as started
+SETTLE_SECONDS = 1.0  # a command without a port counts as started once it has run this long
 LOG_TAIL = 1000  # bytes of the command's error output in a failure
 
 
 class Host:
-    """Starts the command, says when it is ready, and ends with it."""
+    """Starts the command, reports when it is ready, and exits when the command does."""
 
     def __init__(self, command: str, ready_path: str, listens: bool) -> None:
         self._command, self._ready_path, self._listens = command, ready_path, listens
         self._process: subprocess.Popen[bytes] | None = None
         self._stopping = False
-        places.enter_roll()
-        places.make_data_folder()
+        files.register_log()
+        files.make_data_folder()
 
     def inspect(self) -> dict[str, Any]:
         """Say what kind of service this is."""
@@ -76,7 +76,7 @@ class Host:
         raise Failure("load", f"the command {_ending(status)} before it was ready; {advice}{_tail()}")
 
     def _probe(self, port: int, seconds: float) -> str:
-        """Return what keeps the command from being ready, or an empty text."""
+        """Return the reason why the command is not ready, or an empty string."""
         with closing(http.client.HTTPConnection(LOOPBACK, port, timeout=seconds)) as connection:
             try:
                 connection.connect()

@@ -1,4 +1,4 @@
-"""The static files of a Django project, which leaves them to a web server in front of it. Here there is no other."""
+"""Serves the static files of a Django project. Django leaves that to a web server in front, and here there is none."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from typing import Any, Callable
 
 App = Callable[..., Any]
 
-PIECE = 256 << 10
+CHUNK = 256 << 10
 _SERVERS = ("whitenoise", "servestatic")  # packages with which a project serves them itself
 
 
-def around(app: App) -> App:
-    """Answer for the files below ``STATIC_URL``, if the process has a project with ``django.contrib.staticfiles``."""
+def wrap(app: App) -> App:
+    """Serve the files below ``STATIC_URL``, if the process has a project with ``django.contrib.staticfiles``."""
     apps = getattr(sys.modules.get("django.apps"), "apps", None)
     if apps is None or not apps.ready or not apps.is_installed("django.contrib.staticfiles"):
         return app
@@ -46,7 +46,7 @@ def _is_local(url: str) -> bool:
 
 
 def _link_below_prefix() -> None:
-    """Django settles ``STATIC_URL`` once, but an application is at several paths: links follow each request's."""
+    """Make static links use each request's prefix. Django fixes ``STATIC_URL`` once, but an app has several paths."""
     storage = import_module("django.contrib.staticfiles.storage").staticfiles_storage
     prefix, plain = import_module("django.urls").get_script_prefix, storage.url
 
@@ -58,7 +58,7 @@ def _link_below_prefix() -> None:
 
 
 def _find(name: str, collected: str | None) -> str | None:
-    """Among what ``collectstatic`` has collected, or would collect."""
+    """Find a file among those that ``collectstatic`` has collected, or would collect."""
     if "\0" in name or any(not part or part.startswith(".") for part in name.split("/")):
         return None
     if collected and os.path.isfile(file := os.path.join(collected, name)):
@@ -78,6 +78,6 @@ async def _send(path: str, scope: dict[str, Any], send: Any) -> None:
             kind = kind if kind and not packed else "application/octet-stream"
             headers += [(b"content-type", kind.encode()), (b"content-length", b"%d" % stat.st_size)]
         await send({"type": "http.response.start", "status": 304 if known else 200, "headers": headers})
-        while not known and scope["method"] == "GET" and (piece := await asyncio.to_thread(file.read, PIECE)):
-            await send({"type": "http.response.body", "body": piece, "more_body": True})
+        while not known and scope["method"] == "GET" and (chunk := await asyncio.to_thread(file.read, CHUNK)):
+            await send({"type": "http.response.body", "body": chunk, "more_body": True})
     await send({"type": "http.response.body"})

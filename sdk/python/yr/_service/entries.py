@@ -1,4 +1,4 @@
-"""Finding what a function's description names, and telling what it is."""
+"""Loads a service's entry point, and detects whether it is an event handler, an ASGI or a WSGI application."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any, Callable
 
 from yr._core import deferred
 
-from .failure import Failure, located
+from .failure import Failure, describe_with_location
 
 EVENT, ASGI, WSGI = "event", "asgi", "wsgi"
 _FORMS = "a handler takes (event, context), a web application (scope, receive, send) or (environ, start_response)"
@@ -29,7 +29,9 @@ def load(entry: str) -> tuple[Callable[..., Any], str]:
     try:
         made = _served(code(*args, **kwargs))
     except BaseException as e:
-        raise Failure("load", f"{name} was called as the factory of an application, and failed: {located(e)}") from e
+        raise Failure(
+            "load", f"{name} was called as the factory of an application, and failed: {describe_with_location(e)}"
+        ) from e
     if not callable(made) or not (interface := _interface(made)):
         raise Failure("load", f"{name} was called as a factory, and returned a {type(made).__name__}; {_FORMS}")
     return made, interface
@@ -43,11 +45,11 @@ def _served(code: Any) -> Any:
     try:
         return gradio.mount_gradio_app(importlib.import_module("fastapi").FastAPI(openapi_url=None), code, path="")
     except Exception as e:
-        raise Failure("load", f"the Gradio interface cannot be served: {located(e)}") from e
+        raise Failure("load", f"the Gradio interface cannot be served: {describe_with_location(e)}") from e
 
 
 def has_gradio(app: Any) -> bool:
-    """Say whether a Gradio interface is mounted in an application. Its queue is in the memory of one instance."""
+    """Return whether a Gradio interface is mounted in an application. Its queue is in the memory of one instance."""
     routes = getattr(app, "routes", None) if "gradio" in sys.modules else None
     mounted = [getattr(route, "app", None) for route in routes] if isinstance(routes, list) else []
     return any(type(inner).__module__.startswith("gradio.") for inner in (app, *mounted))
@@ -65,7 +67,7 @@ def find(name: str) -> Callable[..., Any]:
         if isinstance(e, ModuleNotFoundError):
             where = os.environ.get("RUNTIME_CODE_ROOT") or "the function's code"
             advice = f"; on node {os.environ.get('NODE_ID')} it is neither in {where} nor among its pip packages"
-        raise Failure("load", f"{name} cannot be loaded: {located(e)}{advice}") from e
+        raise Failure("load", f"{name} cannot be loaded: {describe_with_location(e)}{advice}") from e
     if not callable(found):
         raise Failure("load", f"{name} is a {type(found).__name__}; name a function or a web application")
     return found
@@ -92,7 +94,7 @@ def _literals(entry: str, arguments: str) -> tuple[list[Any], dict[str, Any]]:
 
 
 def _interface(code: Callable[..., Any]) -> str | None:
-    """Tell by its parameters how code wants to be called."""
+    """Detect the interface from the names and the number of the parameters."""
     try:
         names = list(deferred.signature(code, follow_wrapped=False).parameters)
     except ValueError:

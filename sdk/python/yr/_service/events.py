@@ -1,4 +1,4 @@
-"""Events that a handler writes, on their way from its thread to the one that sends them."""
+"""Passes the events of a streaming handler from its thread to the thread that sends them."""
 
 from __future__ import annotations
 
@@ -8,29 +8,29 @@ import threading
 from collections.abc import Iterator
 from typing import Callable
 
-AN_EVENT = b"\x01"
-AHEAD = 4  # events that a handler may have written and that are not sent
+EVENT_PREFIX = b"\x01"
+MAX_BUFFERED = 4  # events that are written but not yet sent
 
 
 class Events:
-    """Those of one request."""
+    """The event queue of one request."""
 
     def __init__(self) -> None:
-        self._queue: queue.Queue[bytes] = queue.Queue(AHEAD)
+        self._queue: queue.Queue[bytes] = queue.Queue(MAX_BUFFERED)
         self.abandoned = False
 
     def write(self, text: str) -> None:
-        """Waits while the client is behind."""
+        """Queue an event. Blocks while the queue is full."""
         if self.abandoned:
             raise BrokenPipeError("nobody reads this stream any more")
-        self._queue.put(AN_EVENT + text.encode())
+        self._queue.put(EVENT_PREFIX + text.encode())
 
     def of(self, handle: Callable[[], bytes]) -> Iterator[bytes]:
-        """Run ``handle``; yield its events, and what it returns as the last."""
+        """Run ``handle``. Yield its events, and then its return value."""
         run = contextvars.copy_context().run  # with the request's trace
         threading.Thread(target=lambda: self._queue.put(run(handle)), name="yr-handler", daemon=True).start()
         try:
-            while (item := self._queue.get()).startswith(AN_EVENT):
+            while (item := self._queue.get()).startswith(EVENT_PREFIX):
                 yield item
         finally:
             self.abandoned = True

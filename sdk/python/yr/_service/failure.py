@@ -1,4 +1,4 @@
-"""Why a request has no result, as the daemon is told."""
+"""The errors that a service instance reports to the daemon."""
 
 from __future__ import annotations
 
@@ -6,34 +6,34 @@ import os
 import sys
 import traceback
 
-LONGEST = 8 << 10  # characters of a message, and of a traceback
+MAX_TEXT = 8 << 10  # characters of a message, and of a traceback
 
 
 class Failure(Exception):
-    """Of a kind that workloads/services/errors.go lists."""
+    """A failed start or request. workloads/services/errors.go lists the kinds."""
 
     def __init__(self, kind: str, message: str) -> None:
         super().__init__(message)
         self.kind = kind
 
     def report(self) -> dict[str, str]:
-        """What the daemon reads. The traceback of the cause goes to the instance's log too."""
+        """Return the report for the daemon, and write the cause's traceback to the instance's log."""
         cause, lines = self.__cause__, ""
         if cause is not None:
             frames = cause.__traceback__
             while frames and os.path.dirname(frames.tb_frame.f_code.co_filename) == os.path.dirname(__file__):
                 frames = frames.tb_next
-            lines = _plain("".join(traceback.format_exception(type(cause), cause, frames))[-LONGEST:])
+            lines = _plain("".join(traceback.format_exception(type(cause), cause, frames))[-MAX_TEXT:])
             sys.stderr.write(lines)
-        return {"kind": self.kind, "message": _plain(str(self)[:LONGEST]), "traceback": lines}
+        return {"kind": self.kind, "message": _plain(str(self)[:MAX_TEXT]), "traceback": lines}
 
 
 def _plain(text: str) -> str:
     return text.encode(errors="backslashreplace").decode()
 
 
-def said(e: BaseException) -> str:
-    """What an exception says, whatever its class does."""
+def message_of(e: BaseException) -> str:
+    """Return the message of an exception, even if its ``__str__`` raises."""
     if isinstance(e, SystemExit):
         return "user code sys.exit()"
     try:
@@ -42,15 +42,15 @@ def said(e: BaseException) -> str:
         return type(e).__name__
 
 
-def located(e: BaseException) -> str:
-    """An exception with the file and line of the user's code where it came from."""
+def describe_with_location(e: BaseException) -> str:
+    """Describe an exception, with the file and line of the user's code that raised it."""
     if isinstance(e, SyntaxError) and e.filename:
         return f"{type(e).__name__}: {e.msg} ({_short(e.filename)}, line {e.lineno})"
     others = ("<", os.path.dirname(os.__file__), os.path.dirname(os.path.dirname(__file__)))
     frames = traceback.extract_tb(e.__traceback__)
     own = [f for f in frames if not f.filename.startswith(others) and "site-packages" not in f.filename]
     where = f" ({_short(own[-1].filename)}, line {own[-1].lineno})" if own else ""
-    return f"{type(e).__name__}: {said(e)}{where}"
+    return f"{type(e).__name__}: {message_of(e)}{where}"
 
 
 def _short(file: str) -> str:

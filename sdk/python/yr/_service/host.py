@@ -1,4 +1,4 @@
-"""The class that the daemon makes instances of. workloads/services/DESIGN.md says what its methods take and give."""
+"""Hosts a Python handler or web application. workloads/services/DESIGN.md describes the methods."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from yr.functionsdk.context import Context
 from yr.functionsdk.function import MAX_BODY, Function, InvokeOptions
 from yr.functionsdk.stream import Stream
 
-from . import entries, places, relay, web
-from .codec import body_of, event_of
+from . import entries, files, relay, web
+from .codec import decode_event, encode_result
 from .events import Events
-from .failure import Failure, located, said
+from .failure import Failure, describe_with_location, message_of
 from .mainthread import MainThread
 from .sessions import Session
 from .tail import tail
@@ -33,7 +33,7 @@ WITH_REPORT = b"\0"
 
 
 class Host:
-    """One instance of a function, which the environment describes."""
+    """One instance of a service, configured by environment variables."""
 
     def __init__(self, runtime: str, runtime_env: dict[str, Any], concurrency: int) -> None:
         self._concurrency = concurrency
@@ -41,23 +41,24 @@ class Host:
         self._events: dict[str, Events] = {}
         self._server: web.Server | None = None
         self._started = False
-        self._requests: dict[str, threading.Event] = {}  # that run and may wait for a batch; set when the caller leaves
+        # Running requests that may wait for a batch. The event is set when the caller disconnects.
+        self._requests: dict[str, threading.Event] = {}
         self._caller_left: ContextVar[Callable[[], bool] | None] | None = None  # if the code forms batches
         self._found: dict[str, Any] | None = None
         self._main = MainThread()
         _options.inherited.update(runtime=runtime, runtime_env=runtime_env)
         _service.invoke = relay.invoke
         _prepare_process()
-        places.enter_roll()
-        places.make_data_folder()
+        files.register_log()
+        files.make_data_folder()
 
-    # ---- its life
+    # ---- lifecycle
 
     def __yr_main__(self) -> None:
         self._main.run()
 
     def inspect(self) -> dict[str, Any]:
-        """Load the code, and say what it is."""
+        """Load the code, and describe its interface."""
         self._found = self._found or self._main.call(self._load)
         return dict(self._found)
 
@@ -98,7 +99,7 @@ class Host:
             if initializer := self._initializer:
                 self._finish(self._main.call(lambda: initializer(Context())))
         except BaseException as e:
-            raise Failure("initializer", f"the initializer failed: {located(e)}") from e
+            raise Failure("initializer", f"the initializer failed: {describe_with_location(e)}") from e
 
     def __yr_shutdown__(self, seconds: int) -> None:
         try:
@@ -115,33 +116,33 @@ class Host:
 
     # ---- requests
 
-    def handle(self, trace: str, properties: bytes, body: bytes, wishes: dict[str, Any] | None = None) -> bytes:
-        """hot: run the handler. Returns its result as JSON, behind a report if there is more to say."""
+    def handle(self, trace: str, properties: bytes, body: bytes, options: dict[str, Any] | None = None) -> bytes:
+        """hot: run the handler. Return its result as JSON, preceded by a report after a failure or with options."""
         log.trace.set(trace)
         context = Context()
         context._lines = properties
-        if wishes is not None:
-            return self._handle_wishes(context, body, wishes)
+        if options is not None:
+            return self._handle_with_options(context, body, options)
         try:
             return self._run(context, body)
         except Failure as failure:
             return _reported({"failure": failure.report()}, b"")
 
-    def _handle_wishes(self, context: Context, body: bytes, wishes: dict[str, Any]) -> bytes:
+    def _handle_with_options(self, context: Context, body: bytes, options: dict[str, Any]) -> bytes:
         report: dict[str, Any] = {}
         result = b""
-        with ExitStack() as around:
-            if events := self._events.get(wishes["id"]):
+        with ExitStack() as stack:
+            if events := self._events.get(options["id"]):
                 context._stream = Stream(events.write)
-            if session := self._sessions.get(wishes["session"]):
+            if session := self._sessions.get(options["session"]):
                 context._session = session
-                around.enter_context(session.request(report))
+                stack.enter_context(session.request(report))
             if self._caller_left is not None:
-                left = self._requests[wishes["id"]] = threading.Event()
-                around.callback(self._requests.pop, wishes["id"], None)
-                around.callback(self._caller_left.reset, self._caller_left.set(left.is_set))
-            if wishes["tail"]:
-                around.enter_context(tail(report))
+                left = self._requests[options["id"]] = threading.Event()
+                stack.callback(self._requests.pop, options["id"], None)
+                stack.callback(self._caller_left.reset, self._caller_left.set(left.is_set))
+            if options["tail"]:
+                stack.enter_context(tail(report))
             try:
                 result = self._run(context, body)
             except Failure as failure:
@@ -149,32 +150,32 @@ class Host:
         return _reported(report, result)
 
     def _run(self, context: Context, body: bytes) -> bytes:
-        event = event_of(body)
+        event = decode_event(body)
         try:
             result = self._handler(event, context)
             if type(result) is CoroutineType:
                 result = self._finish(result)
         except BaseException as e:
-            raise Failure("exception", f"Fail to run user call handler. err: {said(e)}.") from e
-        return body_of(result)
+            raise Failure("exception", f"Fail to run user call handler. err: {message_of(e)}.") from e
+        return encode_result(result)
 
-    def stream(self, trace: str, properties: bytes, body: bytes, wishes: dict[str, Any]) -> Iterator[bytes]:
+    def stream(self, trace: str, properties: bytes, body: bytes, options: dict[str, Any]) -> Iterator[bytes]:
         """Yield what the handler writes to its stream, and then what ``handle`` returns."""
-        events = self._events[wishes["id"]] = Events()
+        events = self._events[options["id"]] = Events()
         try:
-            yield from events.of(lambda: self.handle(trace, properties, body, wishes))
+            yield from events.of(lambda: self.handle(trace, properties, body, options))
         finally:
-            del self._events[wishes["id"]]
+            del self._events[options["id"]]
 
     def abandon(self, request: str) -> None:
-        """The client of a stream, or of a request that may wait for a batch, has gone."""
+        """Note that the client of a stream, or of a request that may wait for a batch, has disconnected."""
         if events := self._events.get(request):
             events.abandoned = True
         if left := self._requests.get(request):
             left.set()
 
     def finish(self, request: str, seconds: float) -> None:
-        """Return when the web application has finished a request, or after so many seconds."""
+        """Wait up to ``seconds`` for the web application to finish a request."""
         assert self._server is not None
         waiting = self._main.start(self._server.finished(request.encode()))
         wait([waiting], seconds)
@@ -187,16 +188,16 @@ class Host:
     # ---- sessions
 
     def open_session(self, number: int, session_id: str, histories: str) -> None:
-        """A session is pinned here."""
+        """Pin a session to this instance."""
         self._sessions[number] = Session(session_id, histories)
 
     def interrupt(self, number: int) -> None:
-        """Its requests are to stop."""
+        """Interrupt the running requests of a session."""
         if session := self._sessions.get(number):
             session.interrupt()
 
     def close_session(self, number: int) -> None:
-        """It is pinned here no more."""
+        """Interrupt a session and unpin it."""
         self.interrupt(number)
         self._sessions.pop(number, None)
 
@@ -211,7 +212,7 @@ def _reported(report: dict[str, Any], result: bytes) -> bytes:
 
 
 def _prepare_process() -> None:
-    """What handlers expect to find: a logger that writes, and the module ``functionsdk``."""
+    """Set up the logger and the module ``functionsdk``, which handlers expect."""
     if os.environ["RUNTIME_CODE_ROOT"]:  # files that change in place: bytecode hides a change within the same second
         sys.dont_write_bytecode = True
     bytes(MAX_BODY)  # glibc keeps free blocks up to the largest that it has seen, so large events fault no pages

@@ -15,26 +15,26 @@ from typing import Any, Callable, TypeVar
 
 from yr._worker.executor import new_event_loop
 
-from .failure import said
+from .failure import message_of
 
 T = TypeVar("T")
 
 
 class MainThread:
-    """``run`` is called by that thread, the rest by others. It takes calls until the first coroutine is started."""
+    """The main thread calls ``run``; other threads call the rest. ``call`` works only before the first ``start``."""
 
     def __init__(self) -> None:
-        self.shares_loop = False  # the code is asynchronous; other code may run the loop that it has found itself
+        self.shares_loop = False  # the code is asynchronous; synchronous code may run the default loop itself
         self._work: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
-        self._found = asyncio.new_event_loop()  # by code that asks for a loop while none runs
-        self._kept = False  # such code holds it
-        self._loop: asyncio.AbstractEventLoop | None = None  # that runs
-        self._lock = threading.Lock()  # for choosing it
-        self._over = False
+        self._default_loop = asyncio.new_event_loop()  # for code that asks for a loop while none runs
+        self._default_loop_held = False  # user code has a reference to the default loop
+        self._loop: asyncio.AbstractEventLoop | None = None  # the running loop
+        self._lock = threading.Lock()  # protects the choice of _loop
+        self._ended = False
 
     def run(self) -> None:
-        """Until ``end``."""
-        while not self._over:
+        """Run calls, and later the event loop, until ``end``."""
+        while not self._ended:
             if self._loop is None:
                 self._work.get()()
             else:
@@ -48,37 +48,39 @@ class MainThread:
         return future.result()
 
     def _call(self, function: Callable[[], T], future: Future[T]) -> None:
-        asyncio.set_event_loop(self._found)
-        own, holders = vars(threading.current_thread()), sys.getrefcount(self._found)
+        asyncio.set_event_loop(self._default_loop)
+        own, holders = vars(threading.current_thread()), sys.getrefcount(self._default_loop)
         try:
             try:
-                own["_daemonic"] = True  # threads inherit it: one that polls from the start must not hold up the end
+                own["_daemonic"] = True  # new threads inherit this, so a polling thread cannot delay the exit
                 result = function()
             finally:
                 own["_daemonic"] = False
-                asyncio.set_event_loop(self._found)
-                self._kept = self._kept or sys.getrefcount(self._found) > holders
+                asyncio.set_event_loop(self._default_loop)
+                self._default_loop_held = self._default_loop_held or sys.getrefcount(self._default_loop) > holders
         except BaseException as e:
             future.set_exception(e)
         else:
             future.set_result(result)
 
     def start(self, coroutine: Coroutine[Any, Any, T]) -> Future[T]:
-        """Have the loop run a coroutine: the loop that the code has kept, or else the fastest one."""
+        """Run a coroutine on the default loop if user code holds that loop, or else on the fastest available loop."""
         with self._lock:
             if self._loop is None:
-                usable = not self._found.is_closed() and not self._found.is_running()
-                self._loop = self._found if self.shares_loop and self._kept and usable else new_event_loop()
+                usable = not self._default_loop.is_closed() and not self._default_loop.is_running()
+                self._loop = (
+                    self._default_loop if self.shares_loop and self._default_loop_held and usable else new_event_loop()
+                )
                 self._work.put(lambda: None)
         return asyncio.run_coroutine_threadsafe(_without_exit(coroutine), self._loop)
 
-    def leave(self) -> None:
-        """Have the worker shut down. The loop goes on meanwhile: ``pre_stop`` may need it."""
+    def shut_down(self) -> None:
+        """Shut the worker down. The loop keeps running meanwhile, because ``pre_stop`` may need it."""
         self._soon(sys.exit)
 
     def end(self) -> None:
-        """Let ``run`` return, and with it the process end."""
-        self._over = True
+        """Make ``run`` return, which ends the process."""
+        self._ended = True
         self._soon(lambda: self._loop.stop() if self._loop else None)
 
     def _soon(self, work: Callable[[], None]) -> None:
@@ -91,5 +93,5 @@ class MainThread:
 async def _without_exit(coroutine: Coroutine[Any, Any, T]) -> T:
     try:
         return await coroutine
-    except (SystemExit, KeyboardInterrupt) as e:  # they would end the loop of all
-        raise RuntimeError(said(e)) from e
+    except (SystemExit, KeyboardInterrupt) as e:  # these would stop the shared loop
+        raise RuntimeError(message_of(e)) from e

@@ -35,7 +35,7 @@ def request(name: str, version: str, headers: dict[str, str], body: str) -> Any:
         raw = {header: value.encode() for header, value in headers.items()}
         connection.request("POST", f"/serverless/v1/functions/{urn}/invocations", body.encode(), raw)
         response = connection.getresponse()
-        answer = json.loads(response.read())
+        result = json.loads(response.read())
     if response.status != 200:
-        raise YRRuntimeError(code=answer["code"], message=f"calling {urn}: {answer['message']}")
-    return answer
+        raise YRRuntimeError(code=result["code"], message=f"calling {urn}: {result['message']}")
+    return result

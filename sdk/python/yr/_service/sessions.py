@@ -1,4 +1,4 @@
-"""A session in the instance that it is pinned to: its requests take turns."""
+"""A session in the instance that it is pinned to. Its requests run one at a time."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ class Session(ManagedSessionObj):
 
     def __init__(self, session_id: str, histories: str) -> None:
         super().__init__(session_id, json.loads(histories or "[]"))
-        self._turn = threading.Lock()
+        self._request_lock = threading.Lock()
         self._requests = 0
         self._changes = 0
         self._text = histories
 
     @contextmanager
     def request(self, report: dict[str, Any]) -> Iterator[None]:
-        """Around a handler. Histories that it has set are added to the report."""
+        """Hold the session's lock while a handler runs, and add changed histories to the report."""
         with self._changed:
             self._requests += 1
         token = current_session.set(self)
-        with self._turn:
+        with self._request_lock:
             before = self._changes
             try:
                 yield
@@ -52,15 +52,15 @@ class Session(ManagedSessionObj):
         self._changes += 1
 
     def wait_for_notify(self, timeout_ms: int = -1) -> dict[str, Any] | None:
-        """Gives the turn to others meanwhile."""
-        self._turn.release()
+        """Wait for a notification, and let the session's other requests run meanwhile."""
+        self._request_lock.release()
         try:
             return super().wait_for_notify(timeout_ms)
         finally:
-            self._turn.acquire()
+            self._request_lock.acquire()
 
     def interrupt(self) -> None:
-        """Holds until no request of the session runs any more."""
+        """Mark the session as interrupted until its last running request ends."""
         with self._changed:
             if self._requests:
                 super().interrupt()

@@ -1,4 +1,4 @@
-"""What the process prints while a request runs, for a caller who asks for it."""
+"""Captures the end of a request's output, for a caller that asks for it."""
 
 from __future__ import annotations
 

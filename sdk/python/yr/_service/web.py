@@ -16,9 +16,9 @@ from typing import Any, Callable
 
 from yr._core import tracing
 
-from . import departures, djangostatic
+from . import disconnects, djangostatic
 from .entries import WSGI
-from .failure import Failure, located
+from .failure import Failure, describe_with_location
 from .mainthread import MainThread
 
 HEADER = b"x-yr-app"  # "SECRET PREFIX CLIENT"
@@ -27,37 +27,37 @@ ARRIVAL = 0.01  # seconds in which the event loop begins a request that has alre
 KEEP_ALIVE = 300  # seconds; longer than the daemon keeps a connection, so that none is closed under a request
 BACKLOG = 2048
 STARTED_EVERY = 0.002
-LAST_SECONDS = (
-    2  # of an instance's grace, which are not for background tasks: the lifespan and pre_stop come after them
-)
+RESERVED_SECONDS = 2  # of the grace period are reserved for the lifespan shutdown and pre_stop
 
 
 def missing(interface: str) -> list[str]:
-    """The packages that such an application needs around it, and that are not installed."""
+    """Return the server packages that an interface needs and that are not installed."""
     needed = ["uvicorn", "a2wsgi" if interface == WSGI else "websockets"]
     lacking = [name for name in needed if importlib.util.find_spec(name) is None]
     return [*lacking, "httptools", "uvloop"] if "uvicorn" in lacking else lacking
 
 
 class Server:
-    """Runs on the main thread's loop from the start. If it ends by itself, as on SIGTERM, so does the process."""
+    """Runs uvicorn on the main thread's loop. If uvicorn stops by itself, as on SIGTERM, the process exits."""
 
     def __init__(self, app: Callable[..., Any], interface: str, concurrency: int, main: MainThread) -> None:
         self.caller_left: ContextVar[Callable[[], bool] | None] | None = None  # see yr.batching
-        self._running: dict[bytes, asyncio.Event | None] = {}  # requests, and what waits for their end
+        self._running: dict[bytes, asyncio.Event | None] = {}  # by request ID; the event exists once there is a waiter
         try:
             uvicorn = importlib.import_module("uvicorn")
             if interface == WSGI:
                 adapt = partial(importlib.import_module("a2wsgi").WSGIMiddleware, workers=concurrency)
-                app = departures.of_wsgi(app, adapt)
+                app = disconnects.wrap_wsgi(app, adapt)
             else:
-                app = departures.of_asgi(app)
+                app = disconnects.wrap_asgi(app)
         except ModuleNotFoundError as e:
             raise Failure("load", f"a web application needs {e.name}; add it to pip, as `yr deploy` does") from None
         try:
-            self._app = djangostatic.around(app)
+            self._app = djangostatic.wrap(app)
         except Exception as e:
-            raise Failure("load", f"Django's settings for static files cannot be used: {located(e)}") from e
+            raise Failure(
+                "load", f"Django's settings for static files cannot be used: {describe_with_location(e)}"
+            ) from e
         self.name, self.secret = os.urandom(16).hex(), os.urandom(16).hex()
         listener = socket.socket(socket.AF_UNIX)
         listener.bind(f"\0yr-app-{self.name}")
@@ -80,17 +80,17 @@ class Server:
             if wait([self._serving], STARTED_EVERY).done:
                 logs = f"yr logs {os.environ.get('INSTANCE_ID')}"
                 raise Failure("initializer", f"the startup of the application failed{self._why}; `{logs}` shows why")
-        self._serving.add_done_callback(lambda _: None if self._stopped else main.leave())
+        self._serving.add_done_callback(lambda _: None if self._stopped else main.shut_down())
 
     def stop(self, seconds: int) -> None:
         """Wait for the application's background tasks, and run its shutdown."""
         self._stopped = True
-        self._server.config.timeout_graceful_shutdown = max(1, seconds - LAST_SECONDS)
+        self._server.config.timeout_graceful_shutdown = max(1, seconds - RESERVED_SECONDS)
         self._server.should_exit = True
         wait([self._serving], seconds)
 
     async def finished(self, request: bytes) -> None:
-        """Return when the application does not run a request."""
+        """Wait until the application has finished a request."""
         await asyncio.sleep(ARRIVAL)
         if request in self._running:
             ended = self._running[request] = self._running[request] or asyncio.Event()
@@ -98,7 +98,7 @@ class Server:
 
     async def _serve(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
         if scope["type"] == "lifespan":
-            await self._live(scope, receive, send)
+            await self._lifespan(scope, receive, send)
             return
         headers = dict(scope["headers"])
         secret, _, rest = headers.get(HEADER, b"").partition(b" ")
@@ -114,15 +114,15 @@ class Server:
             scope["headers"].remove((REQUEST_HEADER, request))
             self._running[request] = None
         if self.caller_left is not None:
-            self.caller_left.set(partial(departures.has_left, send))
+            self.caller_left.set(partial(disconnects.is_disconnected, send))
         try:
-            with suppress(departures.VisitorLeft), tracing.Scope(span):
+            with suppress(disconnects.ClientDisconnected), tracing.Scope(span):
                 await self._app(scope, receive, send)
         finally:
             if ended := self._running.pop(request, None):
                 ended.set()
 
-    async def _live(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
+    async def _lifespan(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
         """Keep the reason of a startup that fails, which uvicorn only logs."""
 
         async def note(message: dict[str, Any]) -> None:

@@ -1,1 +1,5 @@
-"""Behind ``yr.tasks``, and the workers of tasks. Stored pickles name what is in task, run, attempt and values."""
+"""Implements ``yr.tasks`` and the workers of tasks. The owner of a task is the master that stores its project.
+
+Stored pickles refer to names in attempt, door, errors, exceptions, execution, origin, run, steps, task, values and
+waits. Do not rename those modules, their classes, or the attributes of pickled instances.
+"""

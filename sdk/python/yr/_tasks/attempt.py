@@ -1,4 +1,4 @@
-"""The attempt that runs, as its code sees it."""
+"""The running attempt, as the task's code sees it."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ class Attempt:
         number: of this attempt, from 1.
     """
 
-    # The host's and the runner's.
+    # Private state of the host and the runner.
     _root: Branch | None = None
     _steps: Steps | None = None
-    _main: asyncio.Task[Any] | None = None  # of a coroutine function
-    _remains = False  # it has ended, and something of it still runs
-    _over = False  # its function has returned or raised
+    _main: asyncio.Task[Any] | None = None  # the main asyncio task of a coroutine function
+    _has_leftovers = False  # the attempt has ended, but its threads or processes have not
+    _finished = False  # its function has returned or raised
     _children = False
-    _progress = b""  # that the home has not been told
+    _progress = b""  # not yet sent to the owner
     _fault = ""  # why the attempt cannot go on
     _final = False  # no retry follows the fault
-    _leaving: dict[str, Any] | None = None  # the last news of an attempt that sleeps, restarts or ends its dry run
-    _unprinted: tuple[str, ...] = ()  # warnings that wait for the end of the replay, whose output is discarded
+    _final_update: dict[str, Any] | None = None  # set when the attempt sleeps, restarts or ends a dry run
+    _unprinted: tuple[str, ...] = ()  # warnings held until the replay ends, since its output is discarded
 
     def __init__(self, work: dict[str, Any], worker: Worker) -> None:
         self.id: str = work["id"]
@@ -47,11 +47,11 @@ class Attempt:
         self._work, self._host = work, worker
         self._begun = time.time()
         self._thread = threading.get_ident()
-        self._stop: str = work.get("stop", "")  # why it must
-        self._waking = "wakes" in work  # it repeats what it did before it slept
+        self._stop: str = work.get("stop", "")  # why the attempt must stop
+        self._waking = "wakes" in work  # the attempt is replaying after a sleep
         self._resumed = self._waking or self.number > 1  # it may have a journal
-        self._orders: list[BaseException] = []  # to stop, that were raised in it
-        self._threads: set[Branch] = set()  # that run
+        self._stop_errors: list[BaseException] = []  # raised in the attempt to stop it
+        self._threads: set[Branch] = set()  # the branches of running threads
         self._withheld: list[Withheld] = []
         self._sequencers: dict[Any, Sequencer] = {}  # by event loop
 

@@ -18,18 +18,18 @@ if TYPE_CHECKING:
 
 
 class Branch:
-    """Its path has, for each branch from the attempt's own down, its function and how many of that came before."""
+    """A thread, job or asyncio task. Its path has the function name and ordinal of each branch from the root down."""
 
     def __init__(self, attempt: Attempt, path: str = "") -> None:
         self.attempt, self.path = attempt, path
-        self.call: Call | None = None  # the step in which it was made
-        self.told = False  # to stop
-        self.counts = False  # as a thread that may yet take steps
+        self.call: Call | None = None  # the step that created the branch
+        self.stop_raised = False  # the stop exception was raised in this branch
+        self.blocks_sleep = False  # its thread keeps the attempt from sleeping
         self._made: dict[str, int] = {}
 
     def fork(self, function: Any) -> Branch:
-        """Make the next one for a function."""
-        if self.in_step():  # it will not be made when the step is replayed, so it takes no number
+        """Create a child branch that runs a function."""
+        if self.in_step():  # a replayed step does not create the branch again, so it takes no ordinal
             child = Branch(self.attempt, self.path)
             child.call = self.step()
             return child
@@ -50,20 +50,20 @@ class Branch:
         return call if call is not None and call.runs else None
 
     def in_step(self) -> bool:
-        """Say whether the calling code is that of a step."""
+        """Return whether the calling code is that of a step."""
         return self.step() is not None
 
 
 _branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("yr_branch", default=None)
 # Not a field of the branch: asyncio.to_thread lends the caller's branch to a thread, and both may then run.
 running_step: contextvars.ContextVar[Call | None] = contextvars.ContextVar("yr_step", default=None)
-_unfollowed = threading.local()
+_hooks_disabled = threading.local()
 
 
 def current() -> Branch | None:
-    """That of the calling code; ``None`` outside of a task."""
+    """Return the branch of the calling code; ``None`` outside of a task."""
     attempt, branch = attempts.current(), _branch.get()
-    if branch and (branch.attempt is attempt or branch.attempt._remains):
+    if branch and (branch.attempt is attempt or branch.attempt._has_leftovers):
         return branch
     if attempt and not attempt._root:
         attempt._root = Branch(attempt)
@@ -71,7 +71,7 @@ def current() -> Branch | None:
 
 
 def outside_steps() -> Branch | None:
-    """That of the calling code, unless it is outside of a task or inside of a step."""
+    """Return the branch of the calling code; ``None`` outside of a task or inside of a step."""
     branch = current()
     return None if branch is None or branch.in_step() else branch
 
@@ -93,8 +93,8 @@ def within(branch: Branch) -> Iterator[None]:
 
 
 @functools.cache
-def follow() -> None:
-    """Have branches made, in this process. Neither threads nor asyncio tasks have stable names of their own."""
+def install_hooks() -> None:
+    """Patch threading and asyncio to create branches. Neither threads nor asyncio tasks have stable names."""
     wrap(threading.Thread, "start", _start)
     wrap(asyncio.BaseEventLoop, "create_task", _create_task)
     for module in (asyncio, asyncio.tasks):
@@ -102,12 +102,12 @@ def follow() -> None:
 
 
 def wrap(cls: Any, name: str, wrapper: Callable[..., Any]) -> None:
-    """Have ``wrapper`` get a task's calls of a function or method, behind the branch and the original."""
+    """Patch a function or method, so that a task's calls go to ``wrapper(branch, original, *args, **kwargs)``."""
     original = getattr(cls, name)
 
     @functools.wraps(original)
     def method(*args: Any, **kwargs: Any) -> Any:
-        parent = None if getattr(_unfollowed, "now", False) else current()
+        parent = None if getattr(_hooks_disabled, "now", False) else current()
         return wrapper(parent, original, *args, **kwargs) if parent else original(*args, **kwargs)
 
     setattr(cls, name, method)
@@ -115,7 +115,7 @@ def wrap(cls: Any, name: str, wrapper: Callable[..., Any]) -> None:
 
 def _start(parent: Branch, start: Any, thread: Any) -> None:
     branch, run = parent.fork(getattr(thread, "_target", None) or thread), thread.run
-    branch.counts = not thread.daemon
+    branch.blocks_sleep = not thread.daemon
 
     def run_in_branch() -> None:
         try:
@@ -132,13 +132,13 @@ def _start(parent: Branch, start: Any, thread: Any) -> None:
         branch.attempt._threads.discard(branch)
 
 
-def unfollowed(function: Callable[..., Any], *args: Any) -> Any:
-    """Call a function whose threads are no branches, such as those of an executor."""
-    _unfollowed.now = True
+def without_hooks(function: Callable[..., Any], *args: Any) -> Any:
+    """Call a function without creating branches for the threads that it starts, such as an executor's."""
+    _hooks_disabled.now = True
     try:
         return function(*args)
     finally:
-        _unfollowed.now = False
+        _hooks_disabled.now = False
 
 
 def _create_task(parent: Branch, create: Any, loop: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -154,12 +154,12 @@ def _as_completed(_: Branch, as_completed: Any, awaitables: Any, **options: Any)
 
 
 def has_threads(attempt: Attempt) -> bool:
-    """Say whether threads of an attempt run that may take steps."""
-    return any(branch.counts for branch in list(attempt._threads))
+    """Return whether the attempt has running threads that may call steps."""
+    return any(branch.blocks_sleep for branch in list(attempt._threads))
 
 
 def running_loop() -> asyncio.AbstractEventLoop | None:
-    """That of this thread."""
+    """Return this thread's running event loop, if any."""
     try:
         return asyncio.get_running_loop()
     except RuntimeError:

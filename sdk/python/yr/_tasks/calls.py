@@ -9,7 +9,18 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any, Callable
 
-from . import attempt as attempts, branches, door, errors, exceptions, faults, likeness, sources, stops, values
+from . import (
+    attempt as attempts,
+    branches,
+    client,
+    errors,
+    exceptions,
+    faults,
+    fingerprint,
+    nondeterminism,
+    stops,
+    values,
+)
 from .attempt import Attempt
 from .branches import Branch
 from .journal import CANCELLED, FAILED, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
@@ -18,17 +29,17 @@ from .transactions import OPEN, ROLLED_BACK, Transactions
 if TYPE_CHECKING:
     from .waits import Wait
 
-PAUSE = 0.002  # seconds until a call that may be another branch's is looked at again
-QUIET = 2.0  # seconds without any step, after which no other branch is expected to claim an outcome
+POLL_INTERVAL = 0.002  # seconds between checks of a call that may belong to another branch
+QUIET_PERIOD = 2.0  # seconds without any step, after which no other branch is expected to claim an outcome
 LONG_JOURNAL = 1000  # records
 _INLINE = 32 << 10  # bytes of an exception or an observed value; a larger one is stored beside its record
 _MAX_HALTS, _MAX_EARLY_RACES = 20_000, 10_000
 DRY_RUN_PASSED = {"outcome": "succeeded"}
-_making = threading.Lock()
+_load_lock = threading.Lock()
 
 
 class Steps:
-    """The journal of one attempt, and what runs. The lock is that of the journal and the counts."""
+    """The journal and the running steps of one attempt. ``lock`` protects the journal and the counters."""
 
     def __init__(self, attempt: Attempt) -> None:
         self.host, self.attempt = attempt._host, attempt
@@ -36,18 +47,18 @@ class Steps:
         self.dry_run: bool = attempt._work.get("dry_run", False)
         stored = []
         if attempt._resumed:
-            with contextlib.suppress(errors.NotFound):  # a home of d82a33a has no descriptions
-                stored = door.get(f"/{attempt.id}/steps")
+            with contextlib.suppress(errors.NotFound):  # a master of d82a33a stores results, but no records
+                stored = client.get(f"/{attempt.id}/steps")
         records = (one for one in map(Record.unpack, stored) if one.round == self.round)
         self.journal = Journal(records, attempt.number, attempt._work.get("wakes", 0))
         self.transactions = Transactions(self)
         self.lock = threading.Lock()
         self.running = 0
-        self.moved = time.monotonic()  # when a step last began or ended
+        self.last_activity = time.monotonic()  # when a step last began or ended
         self.raised: list[tuple[BaseException, Record]] = []
         self.handling: list[tuple[BaseException, Record]] = []  # steps that were called in `except` or `finally`
-        self.fatal: list[BaseException] = []  # that a step's no_retry names
-        self.starts: dict[str, Record] = {}  # by the IDs of their children
+        self.fatal: list[BaseException] = []  # exceptions that match a step's no_retry
+        self.starts: dict[str, Record] = {}  # the records that started child tasks, by child ID
         self.awaitable: dict[Wait, Any] = {}  # the coroutines of waits that have not begun
         self.halts = 0
         self._unsaved = False  # the task has observed a decision that is not on disk
@@ -55,43 +66,43 @@ class Steps:
         self._early_races: dict[Record, None] | None = None if self.journal.stored else {}
         self._cleanup = [one for one in self.journal.stored if one.cleanup and not one.again]
 
-    def note(self, record: Record) -> None:
-        """Have a record stored with the next news, at the latest before another step runs."""
+    def enqueue(self, record: Record) -> None:
+        """Queue a record. It is stored with the next update, at the latest before another step runs."""
         if record.is_race() and self._early_races is not None:
             self._early_races[record] = None
             return
         self._unsaved = True
-        self.host.note({"id": self.attempt.id, "described": record.pack()})
+        self.host.enqueue({"id": self.attempt.id, "described": record.pack()})
 
-    def takes_races(self) -> bool:
-        """Say whether a further timer or job is recorded. A task without steps must not collect them for ever."""
+    def records_races(self) -> bool:
+        """Return whether to record another timer or job. The limit bounds the memory of a task without steps."""
         return self._early_races is None or len(self._early_races) < _MAX_EARLY_RACES
 
-    def note_early_races(self) -> None:
-        """hot: the task makes a call that a replay has to reach."""
+    def enqueue_early_races(self) -> None:
+        """hot: queue the held records of timers and jobs, because the task makes a call that a replay must reach."""
         if self._early_races is not None:
             with self.lock:
                 races, self._early_races = self._early_races, None
             for record in races or ():
-                self.note(record)
+                self.enqueue(record)
 
-    def save(self, *news: dict[str, Any]) -> None:
-        """Return when these news, and all notes before them, are on disk."""
+    def save(self, *updates: dict[str, Any]) -> None:
+        """Store these updates and all queued ones, and wait until they are on disk."""
         self._unsaved = False
-        self.host.remember([{"id": self.attempt.id, **one} for one in news])
+        self.host.save_updates([{"id": self.attempt.id, **one} for one in updates])
 
     def before_effect(self) -> None:
         """Make sure that a replay reaches the step that is about to run."""
         if self._unsaved:
             self.save()
 
-    def leave(self, news: dict[str, Any]) -> stops.Halt:
-        """Have the attempt end with these news, whatever its code does with the returned exception."""
-        self.attempt._leaving = self.attempt._leaving or dict(news)
+    def end_attempt(self, update: dict[str, Any]) -> stops.Halt:
+        """Set the attempt's final update. It applies even if the task's code catches the returned exception."""
+        self.attempt._final_update = self.attempt._final_update or dict(update)
         return stops.Halt("the task has given its worker up")
 
     def check_path(self, instead: str, branch: str | None) -> None:
-        """Report the recorded calls of a branch, or of all, that the task has passed by."""
+        """Report the recorded calls that the replay has skipped, in one branch or (``None``) in all."""
         if self.journal.history:
             with self.lock:
                 missed = self.journal.missed(branch)
@@ -99,14 +110,14 @@ class Steps:
 
     def skip(self, missed: list[Record], instead: str) -> None:
         """Go on without records that the replay has not asked for, unless the task is strict."""
-        if telling := [one for one in missed if self._is_telling(one)]:
-            names = ", ".join(one.call[:200] for one in telling[:3]) + (" and more" if len(telling) > 3 else "")
+        if significant := [one for one in missed if self._is_significant(one)]:
+            names = ", ".join(one.call[:200] for one in significant[:3]) + (" and more" if len(significant) > 3 else "")
             self.report_path(f"it called {names} before, and now it {instead[:250]}")
         if not self.attempt._fault:
             for record in missed:
                 with self.lock:
                     self.journal.skip(record)
-                self.note(record)
+                self.enqueue(record)
 
     def report_path(self, difference: str) -> None:
         """Report that the replay differs from what is recorded. A dry run fails."""
@@ -118,7 +129,7 @@ class Steps:
             self.attempt._fault = self.attempt._fault or text
         faults.report(self.attempt, text)
 
-    def _is_telling(self, record: Record) -> bool:
+    def _is_significant(self, record: Record) -> bool:
         if record.kind == WAIT:
             return True
         left_by_retry = record.keyed and record.attempt < self.attempt.number  # as in a loop over what is still to do
@@ -138,10 +149,10 @@ class Steps:
             )
         for record in () if self.attempt._fault else cleanup:
             record.cleanup = False
-            self.note(record)
+            self.enqueue(record)
 
     def reopen(self, error: BaseException | None) -> None:
-        """Say what the next attempt does again, after this one has ended badly."""
+        """Mark the records that the next attempt must repeat after this attempt has failed."""
         chain = list(stops.chain(error))
         causes = set(map(id, chain))
         with self.lock:
@@ -155,7 +166,7 @@ class Steps:
                 start.revive.append(child)
                 changed.append(start)
         for record in dict.fromkeys(changed):
-            self.note(record)
+            self.enqueue(record)
 
 
 def _names(records: list[Record]) -> str:
@@ -163,37 +174,37 @@ def _names(records: list[Record]) -> str:
 
 
 def steps_of(attempt: Attempt) -> Steps:
-    """Those of an attempt, with its journal loaded."""
+    """Return an attempt's ``Steps``, loading its journal on first use."""
     if not attempt._steps:
-        with _making:
+        with _load_lock:
             attempt._steps = attempt._steps or Steps(attempt)
     return attempt._steps
 
 
 class Call:
-    """One call. After ``decide``, or ``Sequencer.enter``, it is ``replayed`` or made. It ends with ``close``."""
+    """A call of a step or wait. ``decide`` or ``Sequencer.enter`` sets ``replayed``; ``close`` ends the call."""
 
     def __init__(
         self, branch: Branch, function: str, given: Any, shown: str, keyed: bool = False, kind: str = STEP
     ) -> None:
         self.attempt = attempt = branch.attempt
-        sources.stop_watching(attempt)
+        nondeterminism.stop_watching(attempt)
         self.steps = steps = steps_of(attempt)
-        self.branch, branch.counts = branch, True
-        like = likeness.of(given, attempt._begun)
-        self.record = Record(function, like, branch.path, keyed, kind=kind, round=steps.round, call=shown)
+        self.branch, branch.blocks_sleep = branch, True
+        digests = fingerprint.of(given, attempt._begun)
+        self.record = Record(function, digests, branch.path, keyed, kind=kind, round=steps.round, call=shown)
         if not self.record.is_race():
-            steps.note_early_races()
+            steps.enqueue_early_races()
         self.replayed = self.runs = self.is_new = False
-        self.moves = kind != VALUE  # it may take the record of another branch
-        self.find_own: Callable[[Record], Record | None] = steps.journal.own
+        self.may_change_branch = kind != VALUE  # the call may claim another branch's record
+        self.find_own: Callable[[Record], Record | None] = steps.journal.find_in_branch
         self._handled = sys.exc_info()[1]
         self._entered: Any = None
 
     def admit(self) -> None:
         """Raise if the attempt may make no further call."""
         steps, attempt = self.steps, self.attempt
-        if attempt._fault or attempt._leaving or attempt is not attempts.current():
+        if attempt._fault or attempt._final_update or attempt is not attempts.current():
             steps.halts += 1
             if steps.halts > _MAX_HALTS:
                 attempt._host.abort("the task catches BaseException in a loop, so it can neither sleep nor end")
@@ -203,12 +214,17 @@ class Call:
         if not self._handled:
             steps.transactions.settle()
 
-    def claim(self, strays: bool = False) -> bool:
-        """Take the record of the same call in this branch, or with ``strays`` in any, if there is one."""
+    def claim(self, any_branch: bool = False) -> bool:
+        """Claim the record of the same call in this branch, or in any branch. Return whether there was one."""
         journal = self.steps.journal
         with self.steps.lock:
             found = self.find_own(self.record)
-            if not found and strays and self.moves and (found := journal.stray(self.record)):
+            if (
+                not found
+                and any_branch
+                and self.may_change_branch
+                and (found := journal.find_in_any_branch(self.record))
+            ):
                 journal.shuffled = True
             if found:
                 self._take(found)
@@ -216,11 +232,11 @@ class Call:
 
     def _take(self, found: Record) -> None:
         called, journal = self.record, self.steps.journal
-        self.record, self.steps.moved = journal.claim(found), time.monotonic()
+        self.record, self.steps.last_activity = journal.claim(found), time.monotonic()
         self.replayed = found.outcome in (SUCCEEDED, FAILED)
         if found.outcome == WAITING:
             journal.deliver(found)
-        if found.likeness.state and called.likeness.state not in (b"", found.likeness.state):
+        if found.fingerprint.state and called.fingerprint.state not in (b"", found.fingerprint.state):
             faults.report(
                 self.attempt,
                 f"ChangedArgument: step {found.name} gets its recorded result, although an argument with a close method"
@@ -233,10 +249,10 @@ class Call:
         self.admit()
         claimed = False
         if self.steps.journal.stored:
-            with self.steps.host.undisturbed():
+            with self.steps.host.defer_stop():
                 claimed = self.claim()
             while not claimed and not branches.running_loop() and self._may_be_claimed_elsewhere():
-                time.sleep(PAUSE)  # the other branches of a loop could not go on meanwhile
+                time.sleep(POLL_INTERVAL)  # never in an event loop, where it would block the other branches
                 self.admit()
         if not claimed:
             self.settle()
@@ -249,31 +265,31 @@ class Call:
                 self.go_live()
 
     def _may_be_claimed_elsewhere(self) -> bool:
-        """Say whether the fate of a call without a record depends on what other threads claim."""
+        """Return whether a call without a record must wait to see which records other threads claim."""
         steps, journal = self.steps, self.steps.journal
-        if not self.moves:
+        if not self.may_change_branch:
             return False
         with steps.lock:
             alone = not self.branch.path and not self.attempt._threads
-            settled = alone or (not steps.running and time.monotonic() - steps.moved > QUIET)
-            if stray := journal.stray(self.record):
+            settled = alone or (not steps.running and time.monotonic() - steps.last_activity > QUIET_PERIOD)
+            if foreign := journal.find_in_any_branch(self.record):
                 if not (settled or journal.shuffled):
-                    journal.wanted.add(stray)
+                    journal.wanted.add(foreign)
                 return not (settled or journal.shuffled)
-            rival = journal.rival(self.record)
-            if rival in journal.wanted:
-                journal.shuffled, steps.moved = True, time.monotonic()
-                journal.wanted.remove(rival)
+            conflict = journal.find_conflict(self.record)
+            if conflict in journal.wanted:
+                journal.shuffled, steps.last_activity = True, time.monotonic()
+                journal.wanted.remove(conflict)
                 return True
-            return rival is not None and not settled
+            return conflict is not None and not settled
 
     def settle(self) -> None:
         """Take the record of another branch, or else make the call a new one, if the path so far allows that."""
         steps, attempt, record = self.steps, self.attempt, self.record
-        if steps.journal.stored and self.claim(strays=True):
+        if steps.journal.stored and self.claim(any_branch=True):
             return
-        if rival := steps.journal.rival(record):
-            faults.halt(attempt, _mismatch(record, rival))
+        if conflict := steps.journal.find_conflict(record):
+            faults.halt(attempt, _mismatch(record, conflict))
         if record.kind != VALUE and steps.journal.history:
             alone = not (self.branch.path or attempt._threads or branches.running_loop())
             steps.check_path(f"calls {record.call}", None if attempt._waking or alone else record.branch)
@@ -282,16 +298,16 @@ class Call:
 
     def name(self) -> None:
         """Enter the call into the journal as a new one."""
-        with self.steps.host.undisturbed(), self.steps.lock:
+        with self.steps.host.defer_stop(), self.steps.lock:
             self.steps.journal.begin(self.record)
-            self.is_new, self.steps.moved, self.record.began = True, time.monotonic(), self.steps.host.now()
+            self.is_new, self.steps.last_activity, self.record.began = True, time.monotonic(), self.steps.host.now()
 
     def go_live(self) -> None:
         """Raise unless the call may be made, or a recorded wait be continued."""
         steps, attempt, record = self.steps, self.attempt, self.record
         if steps.dry_run:
             steps.check_path(f"reaches {record.call}", None)
-            raise steps.leave(DRY_RUN_PASSED)
+            raise steps.end_attempt(DRY_RUN_PASSED)
         if record.kind == STEP:
             steps.check_cleanup()
         faults.check(attempt)
@@ -326,7 +342,7 @@ class Call:
             )
         faults.check(self.attempt)
         if steps.dry_run and not steps.journal.history:
-            raise steps.leave(DRY_RUN_PASSED)
+            raise steps.end_attempt(DRY_RUN_PASSED)
         if self._handled:
             steps.handling.append((self._handled, record))
         try:
@@ -334,7 +350,7 @@ class Call:
                 return values.loads(record.value or self._stored(record.name))
             error = self._recorded_error()
         finally:
-            sources.watch(self.attempt)
+            nondeterminism.watch(self.attempt)
         steps.raised.append((error, record))
         raise error
 
@@ -347,17 +363,17 @@ class Call:
             faults.halt(self.attempt, f"{text}. `yr tasks retry ID --from '{record.name}'` runs the step anew.")
 
     def _stored(self, name: str) -> bytes:
-        return door.get(f"/{self.attempt.id}/step", name=name) or b""
+        return client.get(f"/{self.attempt.id}/step", name=name) or b""
 
-    def inherit(self) -> None:
-        """Take the result that d82a33a has stored under the name of a new call, without a description."""
+    def use_legacy_result(self) -> None:
+        """Use the result that d82a33a stored under a new call's name. That version wrote no records."""
         if self.is_new and self.attempt.number > 1 and not self.steps.round and self._stored(self.record.name):
             self.replayed, self.record.result = True, "stored by an earlier version"
             self.end(SUCCEEDED)
-            self.steps.note(self.record)
+            self.steps.enqueue(self.record)
 
     def begin(self) -> None:
-        """Say that the step's own code runs."""
+        """Mark the step as running."""
         self.steps.before_effect()
         if self._handled:
             self.steps.handling.append((self._handled, self.record))
@@ -367,68 +383,68 @@ class Call:
         self._entered = branches.running_step.set(self)
 
     def key(self) -> str:
-        """A name that is the same in all tries of the call."""
-        record, like = self.record, self.record.likeness
-        parts = (self.attempt.id, record.function, like.loose, record.number)
-        more = (record.round, like.data) if record.round or like.data else ()
+        """Return the idempotency key, which is the same in all tries of the call."""
+        record, digests = self.record, self.record.fingerprint
+        parts = (self.attempt.id, record.function, digests.loose, record.number)
+        more = (record.round, digests.data) if record.round or digests.data else ()
         return hashlib.sha256(ascii((*parts, *more)).encode()).hexdigest()[:32]
 
     def succeed(self, value: Any, stored: bytes = b"", *before: dict[str, Any]) -> Any:
-        """Return a value when it is on disk, with the news ``before`` it."""
+        """Store a result, after the updates in ``before``, and return the result once it is on disk."""
         record = self.record
         stored = stored or values.dumps(value, f"the result of step {record.name}", values.MAX_OUTPUT)
-        record.result, record.value = likeness.show(value), b""
-        with self.steps.host.undisturbed():
+        record.result, record.value = fingerprint.show(value), b""
+        with self.steps.host.defer_stop():
             self.end(SUCCEEDED)
             self.steps.save(*before, {"described": record.pack(), "step": record.name, "returned": stored})
         return value
 
     def observe(self, value: Any) -> Any:
-        """Record a value, if it is small without waiting for the disk, and return it."""
+        """Record a value and return it. Only a large value waits for the disk."""
         record = self.record
         stored = values.dumps(value, record.name, values.MAX_OUTPUT)
         if len(stored) > _INLINE:
             return self.succeed(value, stored)
-        record.value, record.result = stored, likeness.show(value)
+        record.value, record.result = stored, fingerprint.show(value)
         self.end(SUCCEEDED)
-        self.steps.note(record)
+        self.steps.enqueue(record)
         return value
 
     def fail(self, error: BaseException) -> None:
-        """Return when a failure is on disk. What has cut the step off from outside is none."""
+        """Store a failure on disk. An interruption from outside the step is not recorded."""
         attempt, record = self.attempt, self.record
-        if not isinstance(error, Exception) or attempt._stop or attempt._fault or attempt._leaving:
+        if not isinstance(error, Exception) or attempt._stop or attempt._fault or attempt._final_update:
             return
-        (data, lost), record.result = exceptions.dumps(error), likeness.show(error)
+        (data, lost), record.result = exceptions.dumps(error), fingerprint.show(error)
         if lost:
             record.hazard = (
                 f"PartialException: step {record.name} raised {type(error).__name__}, which a replay gets without"
                 f" {lost}. Catch it in the step, and raise an exception that can be pickled."
             )
-        beside = [{"step": f"error of {record.name}", "returned": data}] if len(data) > _INLINE else []
-        record.value = b"" if beside else data
+        separate = [{"step": f"error of {record.name}", "returned": data}] if len(data) > _INLINE else []
+        record.value = b"" if separate else data
         self.steps.raised.append((error, record))
-        with self.steps.host.undisturbed():
+        with self.steps.host.defer_stop():
             self.end(FAILED)
-            self.steps.save(*beside, {"described": record.pack()})
+            self.steps.save(*separate, {"described": record.pack()})
 
     def end(self, outcome: str) -> None:
-        """Note how it came out, in this process."""
+        """Set the outcome in the in-memory journal."""
         with self.steps.lock:
             self.steps.journal.end(self.record, outcome)
         self.record.finished = self.steps.host.now()
 
     def leave_step(self) -> None:
-        """Say that the step's own code has ended."""
+        """Mark the step as no longer running."""
         if self.runs:
             with contextlib.suppress(ValueError):  # the garbage collector closes a coroutine in any context
                 branches.running_step.reset(self._entered)
             with self.steps.lock:
-                self.runs, self.steps.moved = False, time.monotonic()
+                self.runs, self.steps.last_activity = False, time.monotonic()
                 self.steps.running -= 1
 
     def close(self) -> None:
-        """Say that the call is over."""
+        """End the call, with or without an outcome."""
         if self.record.started and not self.record.outcome:
             self.end("")
         self.leave_step()
@@ -443,20 +459,20 @@ def _mismatch(call: Record, earlier: Record) -> str:
     )
 
 
-def observed(name: str, given: tuple[Any, ...], look: Callable[[], Any], read: bool = True) -> Any:
-    """Return what ``look`` does. In a task the small value or the exception is recorded, and a replay gets it.
+def observed(name: str, given: tuple[Any, ...], compute: Callable[[], Any], read: bool = True) -> Any:
+    """Call ``compute``. In a task its result or exception is recorded, and a replay gets the same.
 
-    With ``read`` a retry looks again, unless a step has built on the value.
+    With ``read`` a retry computes the value again, unless a later step depends on it.
     """
     if not (branch := branches.outside_steps()):
-        return look()
-    call = Call(branch, name, given, likeness.show_call(name, given, {}), keyed=True, kind=VALUE)
+        return compute()
+    call = Call(branch, name, given, fingerprint.show_call(name, given, {}), keyed=True, kind=VALUE)
     call.decide()
     if call.replayed:
         return call.replay()
     call.record.read = read
     try:
-        return call.observe(look())
+        return call.observe(compute())
     except Exception as e:
         call.fail(e)
         raise

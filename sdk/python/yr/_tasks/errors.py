@@ -1,4 +1,4 @@
-"""How tasks end badly."""
+"""The public exceptions of tasks."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ class TaskError(YRError):
 
 
 class Failed(TaskError):
-    """Its last attempt has raised, or was lost. The text has the traceback."""
+    """The task's last attempt raised an exception or was lost. The message has the traceback."""
 
 
 class Cancelled(TaskError):
-    """It was cancelled. Raised in the task, and where its result is asked for."""
+    """The task was cancelled. Raised in the task, and in callers that wait for its result."""
 
 
 class TimedOut(TaskError):

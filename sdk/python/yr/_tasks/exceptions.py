@@ -6,7 +6,7 @@ import contextlib
 import pickle
 from typing import Any
 
-from . import likeness, values
+from . import fingerprint, values
 
 _MAX_CAUSES = 8
 _MAX_PART = values.MAX_OUTPUT // 4  # bytes of one attribute of an exception that is too large as a whole
@@ -14,16 +14,16 @@ _OF_BUILTINS = ("errno", "strerror", "filename", "filename2", "name", "path", "c
 
 
 def dumps(error: BaseException) -> tuple[bytes, str]:
-    """Return a pickle, and the names of what it lacks."""
+    """Pickle an exception. Also return the names of the parts that could not be pickled."""
     form, lost = _form(error, _MAX_CAUSES)
     try:
         return values.dumps(form, "an exception", values.MAX_OUTPUT), lost
     except Exception as e:
-        return pickle.dumps(_Reduced(_refuse, likeness.show(e))), ""
+        return pickle.dumps(_Reduced(_refuse, fingerprint.show(e))), ""
 
 
 def loads(data: bytes) -> BaseException:
-    """The reverse."""
+    """Unpickle an exception."""
     error: BaseException = pickle.loads(data)
     return error
 
@@ -55,7 +55,7 @@ def _alone(error: BaseException) -> tuple[Any, str]:
     kept = {name: value for name, value in attributes.items() if _survives(value)}
     lost, args = [f"its attribute {name}" for name in attributes if name not in kept], error.args
     if not _survives(args):
-        lost, args = [*lost, "its args"], (likeness.show(args),)
+        lost, args = [*lost, "its args"], (fingerprint.show(args),)
     return _Reduced(_rebuild, type(error), args, kept), " and ".join(lost)[:300]
 
 
@@ -68,7 +68,7 @@ def _attributes(error: BaseException) -> dict[str, Any]:
 
 
 def _describe(error: BaseException) -> Any:
-    return type(error), likeness.of((error.args, _attributes(error)), 0).exact
+    return type(error), fingerprint.of((error.args, _attributes(error)), 0).exact
 
 
 def _survives(value: Any) -> bool:

@@ -1,4 +1,4 @@
-"""Runs the function of a task for one attempt, and says how it came out. Workers and ``yr.testing`` share this."""
+"""Runs a task's function for one attempt, and reports the outcome. Workers and ``yr.testing`` share this code."""
 
 from __future__ import annotations
 
@@ -11,7 +11,20 @@ from typing import Any, Callable
 
 from yr.exception import describe_user_exception
 
-from . import branches, errors, faults, futures, jobs, likeness, sequencer, sources, stops, undo, values, waits
+from . import (
+    branches,
+    errors,
+    faults,
+    fingerprint,
+    futures,
+    jobs,
+    nondeterminism,
+    sequencer,
+    stops,
+    undo,
+    values,
+    waits,
+)
 from .attempt import Attempt, progress
 from .calls import DRY_RUN_PASSED, LONG_JOURNAL, steps_of
 from .run import Run
@@ -26,17 +39,17 @@ class WithOptions:
         self.function, self.no_retry = function, no_retry
 
 
-def follow() -> None:
+def install_hooks() -> None:
     """Prepare this process for tasks."""
-    branches.follow()
-    sequencer.follow()
-    futures.follow()
-    jobs.follow()
+    branches.install_hooks()
+    sequencer.install_hooks()
+    futures.install_hooks()
+    jobs.install_hooks()
     Run._recorded_result = waits.result_of
 
 
 def call(attempt: Attempt, function: Callable[..., Any]) -> Any:
-    """hot: return what the function does, or run the undo steps if that is what the attempt is for."""
+    """hot: call the task's function, or run the undo steps if this is an undo attempt."""
     work = attempt._work
     if work.get("undo"):
         attempt._waking = False
@@ -45,7 +58,7 @@ def call(attempt: Attempt, function: Callable[..., Any]) -> Any:
     if attempt._waking:
         _prepare_replay(attempt)
     args, kwargs = values.loads(work["input"]) if work["input"] else ((), {})
-    sources.watch(attempt)
+    nondeterminism.watch(attempt)
     try:
         value = function(*args, **kwargs)
         if isinstance(value, types.GeneratorType):
@@ -54,14 +67,14 @@ def call(attempt: Attempt, function: Callable[..., Any]) -> Any:
             value = _exhaust_async(value)
         return asyncio.run(_as_main(attempt, value)) if isinstance(value, types.CoroutineType) else value
     finally:
-        sources.stop_watching(attempt)
+        nondeterminism.stop_watching(attempt)
 
 
 def _prepare_replay(attempt: Attempt) -> None:
     steps = steps_of(attempt)
     if steps.dry_run and not steps.journal.history:
-        raise steps.leave(DRY_RUN_PASSED)
-    if not steps.journal.stored:  # it has restarted
+        raise steps.end_attempt(DRY_RUN_PASSED)
+    if not steps.journal.stored:  # the task has restarted
         faults.end_replay(attempt)
     elif len(steps.journal.stored) > LONG_JOURNAL:
         faults.warn(
@@ -78,46 +91,46 @@ async def _as_main(attempt: Attempt, coroutine: Coroutine[Any, Any, Any]) -> Any
 
 
 def conclude(attempt: Attempt, value: Any, error: BaseException | None, no_retry: Any) -> dict[str, Any]:
-    """hot: the last news of an attempt whose function has returned ``value`` or raised ``error``."""
-    attempt._over, steps = True, attempt._steps
-    news: dict[str, Any] = {"outcome": "failed"}
+    """hot: return the final update of an attempt whose function has returned ``value`` or raised ``error``."""
+    attempt._finished, steps = True, attempt._steps
+    update: dict[str, Any] = {"outcome": "failed"}
     if error is None:
         try:
             output = attempt._dumps(value, "the result of a task")
-            news = {"outcome": "succeeded", "output": output, "result": likeness.show(value)}
+            update = {"outcome": "succeeded", "output": output, "result": fingerprint.show(value)}
         except Exception as e:
             error = e
-    if steps or attempt._orders or attempt._fault or error is not None:
-        news = _conclude_journal(attempt, news, error, no_retry)
+    if steps or attempt._stop_errors or attempt._fault or error is not None:
+        update = _conclude_journal(attempt, update, error, no_retry)
     faults.print_warnings(attempt)
-    return news
+    return update
 
 
 def _conclude_journal(
-    attempt: Attempt, news: dict[str, Any], error: BaseException | None, no_retry: Any
+    attempt: Attempt, update: dict[str, Any], error: BaseException | None, no_retry: Any
 ) -> dict[str, Any]:
     steps = attempt._steps
     if steps:
         while steps.running and not attempt._stop:  # in other threads
             time.sleep(0.005)
-        if error is not None or attempt._leaving:
+        if error is not None or attempt._final_update:
             steps.transactions.conclude()
-        if attempt._leaving and not attempt._fault:
-            return attempt._leaving
+        if attempt._final_update and not attempt._fault:
+            return attempt._final_update
         if error is None and not attempt._work.get("undo"):
             _check_end(attempt)
     if error is not None:
-        cancelled = attempt._orders and isinstance(error, asyncio.CancelledError)
-        news["error"] = _describe(attempt._orders[0] if cancelled else error)
+        cancelled = attempt._stop_errors and isinstance(error, asyncio.CancelledError)
+        update["error"] = _describe(attempt._stop_errors[0] if cancelled else error)
         named = steps is not None and any(error is one for one in steps.fatal)
-        news["final"] = named or isinstance(error, (errors.Fatal, no_retry))
+        update["final"] = named or isinstance(error, (errors.Fatal, no_retry))
     if attempt._fault:
-        news = {"outcome": "failed", "error": attempt._fault, "final": attempt._final, "halted": True}
-    if attempt._orders:
-        news["outcome"] = "stopped"
-    if steps and news["outcome"] != "succeeded" and not attempt._work.get("undo"):
+        update = {"outcome": "failed", "error": attempt._fault, "final": attempt._final, "halted": True}
+    if attempt._stop_errors:
+        update["outcome"] = "stopped"
+    if steps and update["outcome"] != "succeeded" and not attempt._work.get("undo"):
         steps.reopen(error)
-    return news
+    return update
 
 
 def _check_end(attempt: Attempt) -> None:
@@ -135,9 +148,9 @@ def _check_end(attempt: Attempt) -> None:
 def interrupt(attempt: Attempt) -> errors.TaskError | None:
     """Tell an attempt to stop. Return the exception to raise in its thread, unless its coroutine is cancelled."""
     branch, main = branches.current(), attempt._main
-    if not branch or branch.told or (attempt._orders and main):
+    if not branch or branch.stop_raised or (attempt._stop_errors and main):
         return None
-    branch.told, error = True, stops.order(attempt)
+    branch.stop_raised, error = True, stops.new_error(attempt)
     if main and not main.done() and not asyncio.current_task(main.get_loop()):
         main.get_loop().call_soon_threadsafe(main.cancel)  # the loop itself would swallow the exception
         return None
@@ -145,7 +158,7 @@ def interrupt(attempt: Attempt) -> errors.TaskError | None:
 
 
 def _exhaust(items: Generator[Any, None, Any]) -> Any:
-    """What a generator returns, or else the last that it has yielded."""
+    """Run a generator, reporting each item as progress. Return its return value, or else its last item."""
     latest = None
     try:
         latest = next(items)
@@ -153,7 +166,7 @@ def _exhaust(items: Generator[Any, None, Any]) -> Any:
             try:
                 progress(latest)
                 latest = next(items)
-            except (errors.Cancelled, errors.TimedOut) as e:  # between two items it has not reached the generator
+            except (errors.Cancelled, errors.TimedOut) as e:  # raised between two items, outside the generator
                 latest = items.throw(e)
     except StopIteration as end:
         return latest if end.value is None else end.value

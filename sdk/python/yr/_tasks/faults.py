@@ -1,4 +1,4 @@
-"""What follows when a task may not replay correctly: a warning, or for a strict task its end."""
+"""Reports that a task may not replay correctly. A strict task fails; other tasks get a warning."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from yr._worker.ending import flush_stdio
 from .attempt import Attempt
 from .stops import Halt
 
-_MAX_WARNINGS, _MAX_TEXT = 20, 1000  # as the home keeps them
+_MAX_WARNINGS, _MAX_TEXT = 20, 1000  # the owner's limits
 
 
 def warn(attempt: Attempt, text: str) -> None:
@@ -18,14 +18,14 @@ def warn(attempt: Attempt, text: str) -> None:
     text, known = text.encode(errors="backslashreplace").decode()[:_MAX_TEXT], attempt._work.setdefault("warnings", [])
     if text not in known and len(known) < _MAX_WARNINGS:
         known.append(text)
-        attempt._host.note({"id": attempt.id, "warning": text})
+        attempt._host.enqueue({"id": attempt.id, "warning": text})
         attempt._unprinted += (text,)
         if not attempt._waking:
             print_warnings(attempt)
 
 
 def print_warnings(attempt: Attempt) -> None:
-    """Write to the log the warnings that it lacks."""
+    """Print the warnings that were held back."""
     texts, attempt._unprinted = attempt._unprinted, ()
     for text in texts:
         print(f"yr: warning: {text}", file=sys.stderr)
@@ -46,13 +46,13 @@ def check(attempt: Attempt) -> None:
 
 
 def halt(attempt: Attempt, text: str) -> NoReturn:
-    """End the attempt with an error that its code cannot take for a step's."""
+    """End the attempt with an error that the task's code cannot mistake for a step's exception."""
     attempt._fault = attempt._fault or text
     raise Halt(attempt._fault)
 
 
 def end_replay(attempt: Attempt) -> None:
-    """Note that a woken attempt is where it went to sleep. The log already has what it printed on the way."""
+    """Note that a woken attempt has reached the point where it slept. The replay's output is already in the log."""
     if attempt._waking:
         flush_stdio()
         attempt._host.awake(attempt)

@@ -20,8 +20,8 @@ _wait = futures.wait
 
 
 @functools.cache
-def follow() -> None:
-    """Have these calls recorded, in this process."""
+def install_hooks() -> None:
+    """Patch ``concurrent.futures`` to record these calls."""
     for module in (futures, _base):
         branches.wrap(module, "wait", _recorded_wait)
         branches.wrap(module, "as_completed", _recorded_as_completed)
@@ -38,7 +38,7 @@ def _paths(branch: Branch, jobs: Iterable[Future[Any]]) -> dict[str, Future[Any]
 def _finished(branch: Branch, jobs: dict[str, Future[Any]], wait: Callable[[], list[str]]) -> list[str]:
     """Return the paths of the jobs that ``wait`` has seen finished. A replay gets the same."""
     label = branch.label(None, "futures ")
-    if not steps_of(branch.attempt).takes_races():
+    if not steps_of(branch.attempt).records_races():
         return wait()
     call = Call(branch, FUTURES, label, "futures.wait()", keyed=True, kind=VALUE)
     call.decide()

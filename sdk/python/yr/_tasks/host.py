@@ -1,7 +1,7 @@
-"""The instance that runs attempts of one function. ``workloads/tasks/hosts`` makes and calls it.
+"""The instance that runs attempts of one function. ``workloads/tasks/hosts`` creates and calls it.
 
-Attempts run in the main thread, where a signal reaches them. When they take longer than a moment, a second thread
-tells the home what there is so far, gives back what has not begun, and learns whether to stop.
+Attempts run in the main thread, where a signal can interrupt them. During a long attempt, a second thread sends updates
+to the owner, returns the attempts that have not started, and receives requests to stop.
 """
 
 from __future__ import annotations
@@ -20,36 +20,37 @@ from yr._core import tracing
 from yr._worker.ending import flush_stdio
 from yr.exception import YRError
 
-from . import attempt as attempts, door
+from . import attempt as attempts, client
 from .attempt import Attempt
+from .door import Away
 from .output import Output
 
 if TYPE_CHECKING:
     from .sequencer import Sequencer
 
-_SHORT_WAIT = 0.1  # seconds that are not worth giving a worker up for
-_LONGEST_POLL = 0.25  # seconds between the looks of a wait that keeps its worker
-_MOMENT = 0.05  # seconds until the first report
-_SELDOM = 0.5  # seconds between the reports of a long attempt
-_FIRST_PULSE = 6.0  # seconds that the daemon has to answer, until it has said how many
-_MUCH = 1 << 20  # bytes of results and logs, after which the rest of the work is given back
+_SHORT_WAIT = 0.1  # seconds; a shorter wait keeps its worker
+_MAX_POLL_INTERVAL = 0.25  # seconds between the polls of a wait that keeps its worker
+_FIRST_REPORT = 0.05  # seconds until the first report
+_REPORT_INTERVAL = 0.5  # seconds between the reports of a long attempt
+_HEARTBEAT_TIMEOUT = 6.0  # seconds, until the daemon has sent its own value
+_MAX_BATCH_BYTES = 1 << 20  # bytes of results and logs, after which the rest of the work is given back
 
 
 class Worker:
-    """What an attempt needs of the process that runs it. ``yr.testing`` replaces the clock and the home."""
+    """The interface between an attempt and its process. ``yr.testing`` replaces the clock and the owner."""
 
     function: dict[str, Any]
     attempt: Attempt | None
     runner: Any
     lock: threading.Lock
-    replays_every_wait = False  # an attempt sleeps even if what it waits for is there
+    replays_every_wait = False  # an attempt sleeps even if its wait is already over
 
-    def remember(self, news: list[dict[str, Any]]) -> None:
-        """Return when news are on disk, with all notes and what was printed until now."""
+    def save_updates(self, updates: list[dict[str, Any]]) -> None:
+        """Store these updates, the queued ones and the output so far, and wait until they are on disk."""
         raise NotImplementedError
 
-    def note(self, news: dict[str, Any]) -> None:
-        """Have something told with the next news."""
+    def enqueue(self, update: dict[str, Any]) -> None:
+        """Queue an update for the next report."""
         raise NotImplementedError
 
     def abort(self, why: str) -> NoReturn:
@@ -60,63 +61,63 @@ class Worker:
         """End the replay of a woken attempt, and discard its output so far."""
         attempt._waking = False
 
-    def undisturbed(self) -> contextlib.AbstractContextManager[Any]:
-        """Have an order to stop wait until the end of a block."""
+    def defer_stop(self) -> contextlib.AbstractContextManager[Any]:
+        """Defer a request to stop until the end of a block."""
         return contextlib.nullcontext()
 
     def now(self) -> float:
         """Seconds since 1970."""
         return time.time()
 
-    def pause(self, seconds: float, until_news: bool = False) -> None:
-        """Block this thread. With ``until_news`` it may return when an event comes or a task ends."""
+    def pause(self, seconds: float, until_update: bool = False) -> None:
+        """Block this thread. With ``until_update`` it may return early, when an event arrives or a task ends."""
         time.sleep(seconds)
 
     def next_poll(self, last: float) -> float:
-        """Seconds until a wait that keeps its worker looks again."""
-        return min(2 * last, _LONGEST_POLL)
+        """Return the next polling interval, in seconds, of a wait that keeps its worker."""
+        return min(2 * last, _MAX_POLL_INTERVAL)
 
     def is_worth_sleeping(self, seconds: float) -> bool:
-        """Say whether an attempt gives its worker up for a wait."""
+        """Return whether an attempt gives its worker up for a wait."""
         return seconds >= _SHORT_WAIT
 
     def adopt(self, sequencer: Sequencer) -> None:
         """Prepare an event loop of an attempt."""
 
     def substitute(self, function: Callable[..., Any]) -> Callable[..., Any]:
-        """What runs as the function of a step."""
+        """Return the function to run for a step. Tests may replace it."""
         return function
 
     def storable(self, function: Callable[..., Any]) -> Callable[..., Any]:
-        """What is pickled for an undo function."""
+        """Return the object to pickle for an undo function."""
         return function
 
 
 class Host(Worker):
-    """Without a key it only tries whether the code can be loaded."""
+    """A real worker. With an empty key, it only checks that the code can be loaded."""
 
     def __init__(self, function: dict[str, Any], code: bytes, key: str) -> None:
         self.function = function
         self.attempt = None
-        self.lock = threading.Lock()  # of attempt, its progress, and the next three
+        self.lock = threading.Lock()  # protects attempt, its progress, and the next three fields
         self._work: collections.deque[dict[str, Any]] = collections.deque()
-        self._news: list[dict[str, Any]] = []
+        self._updates: list[dict[str, Any]] = []
         self._output = Output()
-        self._reporting = threading.Lock()  # news arrive in their order, and before run() returns
+        self._reporting = threading.Lock()  # updates arrive in order, and before run() returns
         self._begun = math.inf
         self._key = key
-        self._term = 0  # of the home that has adopted it
+        self._term = 0  # of the owner that adopted this worker
         self._last: tuple[list[dict[str, Any]], list[dict[str, Any]]] = ([], [])  # work, and what run() returned
         attempts.host = self
         signal.signal(signal.SIGTERM, signal.SIG_DFL)  # the end of the worker is no exception of the task
         module = importlib.import_module(f"yr._tasks.runners.{function['environment']['runner']}")
         self.runner = module.Runner(function, bytes(code), key)
-        threading.Thread(target=self._keep_reporting, name="yr-tasks", daemon=True).start()
-        threading.Thread(target=self._keep_in_touch, name="yr-tasks-pulse", daemon=True).start()
+        threading.Thread(target=self._report_loop, name="yr-tasks", daemon=True).start()
+        threading.Thread(target=self._heartbeat_loop, name="yr-tasks-pulse", daemon=True).start()
 
     def run(self, work: list[dict[str, Any]]) -> list[dict[str, Any]]:
-        """hot: make attempts, and return the news that the home has not had."""
-        if work[0].get("term", 0) < self._term:  # it was on its way when its home was replaced
+        """hot: run attempts, and return the updates that have not been sent to the owner."""
+        if work[0].get("term", 0) < self._term:  # sent by an owner that has since been replaced
             return []
         size = 0
         with self.lock:
@@ -125,59 +126,59 @@ class Host(Worker):
             attempt = self._next()
         while attempt:
             with tracing.Scope(attempt._work.get("span", b""), True):
-                news = self.runner.run(attempt)
+                update = self.runner.run(attempt)
             flush_stdio()
             with self.lock:
-                self._add(attempt, news, True)
-                size += len(news["output"]) + len(news.get("log", b""))
-                if size > _MUCH or attempt._remains:
-                    self._give_back()
+                self._add(attempt, update, True)
+                size += len(update["output"]) + len(update.get("log", b""))
+                if size > _MAX_BATCH_BYTES or attempt._has_leftovers:
+                    self._return_unstarted()
                 attempt = self._next()
         with self._reporting, self.lock:
-            self._begun, all_news, self._news = math.inf, self._news, []
-        self._last = work, all_news
-        return all_news
+            self._begun, updates, self._updates = math.inf, self._updates, []
+        self._last = work, updates
+        return updates
 
     def rejoin(self, work: list[dict[str, Any]], term: int) -> list[dict[str, Any]]:
-        """Tell a new home what has become of attempts. This call has waited for those that ran."""
+        """Return the outcomes of attempts to a new owner. This call is queued behind any running ``run``."""
         self._term = max(self._term, term)
-        made, news = self._last
+        made, updates = self._last
         got = {(one["id"], one["attempt"], one.get("wakes")) for one in made}
         had = {one["id"] for one in work if (one["id"], one["attempt"], one.get("wakes")) in got}
         never = [{"id": one["id"], "back": True} for one in work if one["id"] not in had]
-        return [one for one in news if one["id"] in had] + never
+        return [one for one in updates if one["id"] in had] + never
 
     def dry_run(self, work: list[dict[str, Any]]) -> list[dict[str, Any]]:
-        """Replay the journals of tasks against this code. No step runs, and the home is told nothing."""
+        """Replay the journals of tasks against this code. No step runs, and no update is sent."""
         outcomes = []
         for one in work:
             self.attempt = Attempt({**one, "dry_run": True, "wakes": 1, "strict": False}, self)
-            news = self.runner.run(self.attempt)
-            outcomes.append({"id": one["id"], "outcome": news.get("outcome", ""), "error": news.get("error", "")})
-        self.attempt, self._news = None, []
+            update = self.runner.run(self.attempt)
+            outcomes.append({"id": one["id"], "outcome": update.get("outcome", ""), "error": update.get("error", "")})
+        self.attempt, self._updates = None, []
         return outcomes
 
-    def remember(self, news: list[dict[str, Any]]) -> None:
-        """Return when news are on disk, with all notes and what was printed until now."""
-        with self.runner.undisturbed():
+    def save_updates(self, updates: list[dict[str, Any]]) -> None:
+        """Store these updates, the queued ones and the output so far, and wait until they are on disk."""
+        with self.runner.defer_stop():
             flush_stdio()
-            self._report(news)
+            self._report(updates)
 
     def abort(self, why: str) -> NoReturn:
         """End the worker, with the reason in the attempt's log."""
         print(f"yr: {why}", flush=True)
-        self.remember([])
+        self.save_updates([])
         os._exit(1)
 
-    def undisturbed(self) -> contextlib.AbstractContextManager[Any]:
-        """Have an order to stop wait until the end of a block."""
-        block: contextlib.AbstractContextManager[Any] = self.runner.undisturbed()
+    def defer_stop(self) -> contextlib.AbstractContextManager[Any]:
+        """Defer a request to stop until the end of a block."""
+        block: contextlib.AbstractContextManager[Any] = self.runner.defer_stop()
         return block
 
-    def note(self, news: dict[str, Any]) -> None:
-        """Have something told with the next news."""
+    def enqueue(self, update: dict[str, Any]) -> None:
+        """Queue an update for the next report."""
         with self.lock:
-            self._news.append(news)
+            self._updates.append(update)
 
     def awake(self, attempt: Attempt) -> None:
         """End the replay of a woken attempt, and discard its output so far."""
@@ -190,37 +191,37 @@ class Host(Worker):
         self.attempt = Attempt(self._work.popleft(), self) if self._work else None
         return self.attempt
 
-    def _add(self, attempt: Attempt, news: dict[str, Any], last: bool) -> None:
-        news["id"] = attempt.id
-        news.setdefault("output", attempt._progress)
+    def _add(self, attempt: Attempt, update: dict[str, Any], last: bool) -> None:
+        update["id"] = attempt.id
+        update.setdefault("output", attempt._progress)
         attempt._progress = b""
         if last or not attempt._waking:
-            self._output.take(news, last)
-        self._news.append(news)
+            self._output.take(update, last)
+        self._updates.append(update)
 
-    def _give_back(self) -> None:
-        self._news += [{"id": work["id"], "back": True} for work in self._work]
+    def _return_unstarted(self) -> None:
+        self._updates += [{"id": work["id"], "back": True} for work in self._work]
         self._work.clear()
 
-    def _keep_reporting(self) -> None:
+    def _report_loop(self) -> None:
         last = 0.0
         while True:
-            time.sleep(_MOMENT)
+            time.sleep(_FIRST_REPORT)
             now = time.monotonic()
-            if now - self._begun >= _MOMENT and now - last >= min(_SELDOM, (now - self._begun) / 10):
+            if now - self._begun >= _FIRST_REPORT and now - last >= min(_REPORT_INTERVAL, (now - self._begun) / 10):
                 last = now
                 self._report()
 
-    def _keep_in_touch(self) -> None:
-        """End while an attempt runs and this node's daemon stands still: the attempt will be made elsewhere."""
-        patience = _FIRST_PULSE
+    def _heartbeat_loop(self) -> None:
+        """Exit if the daemon stops responding during an attempt, because the attempt will be retried elsewhere."""
+        timeout = _HEARTBEAT_TIMEOUT
         while True:
-            time.sleep(_SELDOM)
+            time.sleep(_REPORT_INTERVAL)
             if self.attempt:
                 try:
-                    patience = door.pulse(patience or door.PATIENCE)
-                except door.Away:
-                    if patience:
+                    timeout = client.heartbeat(timeout or client.RETRY_TIMEOUT)
+                except Away:
+                    if timeout:
                         os._exit(1)
                 except YRError:  # a daemon of an earlier version
                     return
@@ -231,16 +232,16 @@ class Host(Worker):
                 attempt = self.attempt
                 if not attempt:
                     return
-                if steps is None:  # it takes longer than a moment
-                    self._give_back()
+                if steps is None:  # a periodic report, so this is a long attempt
+                    self._return_unstarted()
                 self._add(attempt, {}, False)
-                news, self._news = [*self._news, *(steps or ())], []
+                updates, self._updates = [*self._updates, *(steps or ())], []
             try:
-                order = door.post("/news", {"key": self._key, "news": news}, math.inf).get(attempt.id)
-            except Exception:  # the home has given this worker up, and the attempt is made elsewhere
+                response = client.post("/news", {"key": self._key, "news": updates}, math.inf).get(attempt.id)
+            except Exception:  # the owner has dropped this worker, and retries the attempt elsewhere
                 os._exit(1)
-            if order:
-                attempt._children = order["children"]
-                if order["stop"] and not attempt._stop:
-                    attempt._stop = order["stop"]
+            if response:
+                attempt._children = response["children"]
+                if response["stop"] and not attempt._stop:
+                    attempt._stop = response["stop"]
                     self.runner.stop()

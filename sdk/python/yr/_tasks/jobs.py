@@ -13,18 +13,18 @@ import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Callable
 
-from . import branches, likeness
+from . import branches, fingerprint
 from .attempt import Attempt
 from .branches import Branch
-from .calls import PAUSE, Steps, steps_of
+from .calls import POLL_INTERVAL, Steps, steps_of
 from .journal import FUTURES, SUCCEEDED, VALUE, Record
 
 _STALL = 30.0  # seconds without any step, after which a replay is not expected to cancel a job
 
 
 @functools.cache
-def follow() -> None:
-    """Have the jobs of tasks followed, in this process."""
+def install_hooks() -> None:
+    """Patch ``ThreadPoolExecutor`` to track the jobs of tasks."""
     branches.wrap(ThreadPoolExecutor, "submit", _submit)
     branches.wrap(ThreadPoolExecutor, "shutdown", _shutdown)
 
@@ -38,15 +38,15 @@ class Withheld(Future):  # type: ignore[type-arg]
         super().__init__()
         self._steps, self._record = steps, record
         self.pool, self._submit, self._run = pool, submit, run
-        self._decided = threading.Lock()  # taken for good by the first of release and cancel
+        self._decided = threading.Lock()  # acquired by release or cancel, whichever is first; never released
         self.add_done_callback(Withheld._notify_waiters)
 
     def release(self) -> None:
-        """Give it to its pool, in later replays too."""
+        """Submit the job to its pool, now and in later replays."""
         if self._decided.acquire(blocking=False):
             self._record.again = True
-            self._steps.note(self._record)
-            branches.unfollowed(self._submit, self.pool, self._work)
+            self._steps.enqueue(self._record)
+            branches.without_hooks(self._submit, self.pool, self._work)
 
     def _notify_waiters(self: Any) -> None:
         if self._decided.acquire(blocking=False):
@@ -62,7 +62,7 @@ class Withheld(Future):  # type: ignore[type-arg]
 
 def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
     branch, attempt, in_step = parent.fork(function), parent.attempt, parent.in_step()
-    branch.counts = True
+    branch.blocks_sleep = True
 
     def run() -> Any:
         try:
@@ -76,7 +76,7 @@ def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any
         job = Withheld(pool, submit, run, steps_of(attempt), record)
         _withhold(attempt, job)
     else:
-        job = branches.unfollowed(submit, pool, run)
+        job = branches.without_hooks(submit, pool, run)
         if not in_step:
             job.add_done_callback(functools.partial(_record_cancellation, branch))
         if not in_step and _is_replaying(attempt):
@@ -96,11 +96,11 @@ def _shutdown(branch: Branch, shutdown: Any, pool: Any, wait: bool = True, *, ca
 
 
 def _is_ending(attempt: Attempt) -> bool:
-    return bool(attempt._leaving or attempt._fault or attempt._over or (attempt._stop and not attempt._waking))
+    return bool(attempt._final_update or attempt._fault or attempt._finished or (attempt._stop and not attempt._waking))
 
 
 def _is_replaying(attempt: Attempt) -> bool:
-    """Say whether recorded decisions are left. Those of 7e3a5e4 say nothing about cancelled jobs."""
+    """Return whether recorded decisions remain. Journals of 7e3a5e4 do not count, as they omit cancelled jobs."""
     if not attempt._resumed or _is_ending(attempt):
         return False
     steps = steps_of(attempt)
@@ -110,20 +110,20 @@ def _is_replaying(attempt: Attempt) -> bool:
 
 
 def _cancellation(branch: Branch) -> Record:
-    like = likeness.of("cancelled", 0)
-    return Record(FUTURES, like, branch.path, True, kind=VALUE, read=True, call="future.cancel()", result="True")
+    digests = fingerprint.of("cancelled", 0)
+    return Record(FUTURES, digests, branch.path, True, kind=VALUE, read=True, call="future.cancel()", result="True")
 
 
 def _claim_cancellation(branch: Branch) -> Record | None:
     steps = steps_of(branch.attempt)
     with steps.lock:
-        if found := steps.journal.own(_cancellation(branch)):
+        if found := steps.journal.find_in_branch(_cancellation(branch)):
             steps.journal.history.pop(steps.journal.claim(found), None)
     return found
 
 
 def _record_cancellation(branch: Branch, job: Future[Any]) -> None:
-    if not job.cancelled() or _is_ending(branch.attempt) or not (steps := steps_of(branch.attempt)).takes_races():
+    if not job.cancelled() or _is_ending(branch.attempt) or not (steps := steps_of(branch.attempt)).records_races():
         return
     record = _cancellation(branch)
     record.round, record.began, record.finished = steps.round, steps.host.now(), steps.host.now()
@@ -131,21 +131,21 @@ def _record_cancellation(branch: Branch, job: Future[Any]) -> None:
         steps.journal.end(steps.journal.begin(record), SUCCEEDED)
     if error := sys.exc_info()[1]:  # if that ends the attempt, the retry runs the job
         steps.raised.append((error, record))
-    steps.note(record)
+    steps.enqueue(record)
 
 
 def _withhold(attempt: Attempt, job: Withheld) -> None:
     attempt._withheld.append(job)
     if len(attempt._withheld) == 1:
         release = functools.partial(contextvars.copy_context().run, _release_after_replay, attempt)
-        branches.unfollowed(threading.Thread(target=release, daemon=True).start)
+        branches.without_hooks(threading.Thread(target=release, daemon=True).start)
 
 
 def _release_after_replay(attempt: Attempt) -> None:
     steps = steps_of(attempt)
     while not _is_ending(attempt):
-        time.sleep(10 * PAUSE)
-        if not steps.journal.history or time.monotonic() - steps.moved > _STALL:
+        time.sleep(10 * POLL_INTERVAL)
+        if not steps.journal.history or time.monotonic() - steps.last_activity > _STALL:
             for job in () if _is_ending(attempt) else list(attempt._withheld):
                 job.release()
     for job in attempt._withheld:

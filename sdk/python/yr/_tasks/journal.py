@@ -1,4 +1,4 @@
-"""The decisions that a task has observed, and which of them a call gets. No I/O; see workloads/tasks/DESIGN.md."""
+"""A task's recorded decisions, and how calls are matched with them. No I/O; see workloads/tasks/DESIGN.md."""
 
 from __future__ import annotations
 
@@ -10,36 +10,37 @@ from typing import Any
 
 import msgpack
 
-from .likeness import Likeness, of_name
+from .fingerprint import Fingerprint, of_name
 
 SUCCEEDED, FAILED, WAITING, CANCELLED = "succeeded", "failed", "waiting", "cancelled"
 
 # Kinds of records.
 STEP = "step"  # may have an effect
 WAIT = "wait"
-VALUE = "value"  # something that the task has looked at, such as the clock
+VALUE = "value"  # a value that the task has read, such as the time
 RACE = "race"  # the moment at which a timer or a thread came between other decisions
 FUTURES = "futures"  # the function of a value that says which jobs of a thread pool had finished
 
 _SHOWN = ("name", "order", "attempt", "call", "outcome", "result", "again", "value")
-# A worker of 7e3a5e4 refuses a mark with other fields than these. It keeps the end of `span`, so the rest goes there.
+# A worker of 7e3a5e4 rejects a mark with other fields than these. It preserves extra items of `span`, so newer fields
+# are stored there.
 _MARKED = ("function", "branch", "keyed", "number", "ended", "read", "aside", "until", "revive")
 
 
 @dataclasses.dataclass(eq=False)
 class Record:
-    """A call. The fields from ``name`` on are those of a step in the home."""
+    """The record of a call. Field names are stored. The owner reads the fields from ``name`` on."""
 
     function: str
-    likeness: Likeness
+    fingerprint: Fingerprint
     branch: str
-    keyed: bool = False  # a call with another likeness is another one
-    number: int = 0  # among those of its function and likeness that have succeeded, or may; of an event, its number
-    ended: int = 0  # in the count of ``order``: a replay delivers outcomes in this order
-    read: bool = False  # it has changed nothing
-    aside: bool = False  # a replay need not call it, as when it followed a failure that is tried again
+    keyed: bool = False  # a different fingerprint means a different call, never a mismatch
+    number: int = 0  # For a step, its ordinal among equal calls that have not failed. For an event, the event's number.
+    ended: int = 0  # on the same counter as ``order``; a replay delivers outcomes in this order
+    read: bool = False  # the call changed nothing
+    aside: bool = False  # optional in a replay, as when the call followed a failure that is retried
     until: float = 0.0  # when a wait ends; 0: never
-    revive: list[str] = dataclasses.field(default_factory=list)  # children whose end has ended an attempt
+    revive: list[str] = dataclasses.field(default_factory=list)  # failed children that a retry also retries
 
     kind: str = STEP
     round: int = 0  # how often the task had restarted
@@ -48,9 +49,9 @@ class Record:
     finished: float = 0.0
     started: bool = False  # the code of the step has run
     site: str = ""  # where a sleep is called
-    seconds: float = 0.0  # of a sleep
-    event: str = ""  # that a wait has taken
-    hazard: str = ""  # what is reported if the outcome is replayed
+    seconds: float = 0.0  # the duration of a sleep
+    event: str = ""  # the name of the event that a wait consumed
+    hazard: str = ""  # the warning to report if the outcome is replayed
     transaction: str = ""  # see transactions.py
     cleanup: bool = False  # it ran because its attempt was failing
     undo: bool = False  # it has an undo step that has not run
@@ -65,13 +66,13 @@ class Record:
     value: bytes = b""
 
     def pack(self) -> dict[str, Any]:
-        """hot: as the home has it."""
+        """hot: encode the record as the owner stores it."""
         rest = dict(vars(self))
-        like = rest.pop("likeness")
+        digests = rest.pop("fingerprint")
         step = {field: rest.pop(field) for field in _SHOWN}
         mark = {field: rest.pop(field) for field in _MARKED}
-        span = [*like.span, {field: value for field, value in rest.items() if value}, like.data, like.state]
-        mark["likeness"] = {"exact": like.exact, "loose": like.loose, "times": like.times, "span": span}
+        span = [*digests.span, {field: value for field, value in rest.items() if value}, digests.data, digests.state]
+        mark["likeness"] = {"exact": digests.exact, "loose": digests.loose, "times": digests.times, "span": span}
         step["mark"] = msgpack.packb(mark, unicode_errors="backslashreplace")
         step["began"], step["finished"], step["round"] = int(self.began * 1e6), int(self.finished * 1e6), self.round
         if self.event:
@@ -80,34 +81,36 @@ class Record:
 
     @classmethod
     def unpack(cls, step: dict[str, Any]) -> Record:
-        """The reverse. Fields of later versions are ignored."""
+        """Decode a stored record. Fields of later versions are ignored."""
         mark = msgpack.unpackb(step["mark"])
-        like = mark["likeness"]
-        span, (rest, data, state) = like["span"][:2], like["span"][2:5] or (_older(mark), b"", b"")
+        digests = mark["likeness"]
+        span, (rest, data, state) = digests["span"][:2], digests["span"][2:5] or (_legacy_fields(mark), b"", b"")
         fields = {name: value for name, value in rest.items() if name in cls.__dataclass_fields__}
         fields.update({name: mark[name] for name in _MARKED}, **{name: step[name] for name in _SHOWN if name in step})
-        return cls(likeness=Likeness(like["exact"], like["loose"], like["times"], span, data, state), **fields)
+        return cls(
+            fingerprint=Fingerprint(digests["exact"], digests["loose"], digests["times"], span, data, state), **fields
+        )
 
     def has_effect(self) -> bool:
-        """Say whether it is a step that has succeeded and may have changed something."""
+        """Return whether it is a step that has succeeded and may have changed something."""
         return self.kind == STEP and self.outcome == SUCCEEDED and not self.read
 
     def is_race(self) -> bool:
-        """Say whether it only orders timers or jobs, which matters once the task has other records."""
+        """Return whether it only orders timers or jobs, which matters once the task has other records."""
         return self.kind == RACE or (self.kind == VALUE and self.function == FUTURES)
 
     def position(self) -> int:
-        """Its place in the history."""
+        """Return the record's position in the history."""
         return self.order if self.outcome == WAITING else self.ended or self.order  # a start is stored before it ends
 
 
-def _older(mark: dict[str, Any]) -> dict[str, Any]:
+def _legacy_fields(mark: dict[str, Any]) -> dict[str, Any]:
     is_wait = mark["keyed"] and mark["function"] in ("sleep", "wait_for", "join")
     return {"kind": WAIT} if is_wait else {"started": True}
 
 
 class _Numbers:
-    """Gives out the lowest number that nobody has."""
+    """Allocates the lowest unused number."""
 
     def __init__(self, first: int = 0) -> None:
         self.taken: set[int] = set()
@@ -129,17 +132,17 @@ class _Numbers:
 
 
 class Journal:
-    """That of one attempt. One thread at a time may use it."""
+    """The journal of one attempt. It is not thread-safe."""
 
     def __init__(self, stored: Iterable[Record], attempt: int, wakes: int = 0) -> None:
         self.attempt, self.wakes = attempt, wakes
         self.stored = list(stored)
-        self.records: list[Record] = []  # those that this attempt has called
+        self.records: list[Record] = []  # the calls of this attempt
         self.shuffled = False  # calls have changed their branches
-        self.wanted: set[Record] = set()  # by calls in other branches
+        self.wanted: set[Record] = set()  # records that calls in other branches are waiting to claim
         self.position = 0  # of the last outcome that was delivered
         self.forked: dict[str, int] = {}  # the position at which each branch began
-        self._events: dict[bytes, set[int]] = collections.defaultdict(set)  # taken numbers, by the likeness of the name
+        self._events: dict[bytes, set[int]] = collections.defaultdict(set)  # consumed numbers, by name digest
         self._clock = 0
         self._names: dict[str, _Numbers] = collections.defaultdict(lambda: _Numbers(1))
         self._numbers: dict[Hashable, _Numbers] = collections.defaultdict(_Numbers)
@@ -147,7 +150,7 @@ class Journal:
         for record in self.stored:
             self._index(record)
         expected = sorted((one for one in self.stored if not (one.again or one.aside)), key=Record.position)
-        # What a replay has yet to deliver, in its order.
+        # The records that the replay has yet to deliver, in order.
         self.history: dict[Record, None] = collections.OrderedDict.fromkeys(expected)
 
     def _index(self, record: Record) -> None:
@@ -155,9 +158,9 @@ class Journal:
         if not record.again or record.outcome == SUCCEEDED or record.undo:
             self._names[record.function].taken.add(int(record.name.rpartition(" ")[2]))
         if record.outcome == SUCCEEDED and record.kind == STEP:
-            self._numbers[record.function, record.likeness.loose].taken.add(record.number)
+            self._numbers[record.function, record.fingerprint.loose].taken.add(record.number)
         if record.outcome == SUCCEEDED and record.kind == WAIT and record.function == "wait_for":
-            self._events[record.likeness.exact].add(record.number)
+            self._events[record.fingerprint.exact].add(record.number)
         elif record.event:
             self.taken_events(record.event).add(record.number)
         for key in () if record.again else _keys(record):
@@ -168,26 +171,26 @@ class Journal:
         return self._events[of_name(name)]
 
     def candidates(self, call: Record) -> Iterable[Record]:
-        """The unclaimed records of the call's function, likeness and branch."""
-        return self._unclaimed.get(("exact", call.function, call.branch, call.likeness.exact), ())
+        """Return the unclaimed records with the call's function, fingerprint and branch."""
+        return self._unclaimed.get(("exact", call.function, call.branch, call.fingerprint.exact), ())
 
-    def own(self, call: Record) -> Record | None:
-        """The first outcome of the same call in its branch that nobody has got."""
+    def find_in_branch(self, call: Record) -> Record | None:
+        """Return the first unclaimed record of the same call in the call's branch."""
         return self._find(call, call.branch)
 
-    def stray(self, call: Record) -> Record | None:
-        """The same in any branch."""
+    def find_in_any_branch(self, call: Record) -> Record | None:
+        """Return the first unclaimed record of the same call in any branch."""
         return self._find(call, None)
 
-    def rival(self, call: Record) -> Record | None:
-        """A success of its function in its branch that nobody has got: it may be this call with other arguments."""
+    def find_conflict(self, call: Record) -> Record | None:
+        """Return an unclaimed success of the same function and branch. It may be this call with changed arguments."""
         return None if call.keyed else next(iter(self._unclaimed.get((call.function, call.branch), ())), None)
 
     def _find(self, call: Record, branch: str | None) -> Record | None:
-        like = call.likeness
-        for key in (("exact", call.function, branch, like.exact), ("loose", call.function, branch, like.loose)):
+        digests = call.fingerprint
+        for key in (("exact", call.function, branch, digests.exact), ("loose", call.function, branch, digests.loose)):
             for record in self._unclaimed.get(key, ()):
-                if like.matches(record.likeness):
+                if digests.matches(record.fingerprint):
                     return record
         return None
 
@@ -199,7 +202,7 @@ class Journal:
         return record
 
     def is_claimed(self, record: Record) -> bool:
-        """Say whether a call has got a stored record."""
+        """Return whether a call has got a stored record."""
         return record not in self.candidates(record)
 
     def deliver(self, record: Record) -> None:
@@ -208,7 +211,7 @@ class Journal:
         self.position = max(self.position, record.position())
 
     def missed(self, branch: str | None) -> list[Record]:
-        """What a branch, or the whole task, called before and has not called now."""
+        """Return the unclaimed history of a branch, or (``None``) of the whole task."""
         return [one for one in self.history if branch in (None, one.branch) and not self.is_claimed(one)]
 
     def skip(self, record: Record) -> None:
@@ -217,7 +220,7 @@ class Journal:
         record.aside = True
 
     def begin(self, call: Record) -> Record:
-        """Name a call that is new."""
+        """Add a new call, and assign its name and order."""
         self._clock += 1
         call.name = f"{call.function} {self._names[call.function].take()}"
         call.order, call.attempt, call.wakes = self._clock, self.attempt, self.wakes
@@ -228,14 +231,16 @@ class Journal:
     def assign_number(self, record: Record) -> None:
         """Give a step that is about to run the number in its idempotency key."""
         if record.kind == STEP:
-            record.number = self._numbers[record.function, record.likeness.loose].take()
+            record.number = self._numbers[record.function, record.fingerprint.loose].take()
 
     def end(self, record: Record, outcome: str) -> None:
-        """Note how it came out; nothing if it was cut off. The next try of what has not succeeded has its number."""
+        """Set a record's outcome, which is empty after an interruption. The retry of a failed step reuses its
+        number.
+        """
         self.stamp(record)
         record.outcome = outcome
         if outcome != SUCCEEDED and record.kind == STEP:
-            self._numbers[record.function, record.likeness.loose].free(record.number)
+            self._numbers[record.function, record.fingerprint.loose].free(record.number)
 
     def stamp(self, record: Record) -> None:
         """Put a record at the end of the history that later replays get."""
@@ -244,7 +249,7 @@ class Journal:
         record.aside, record.wakes = False, self.wakes
 
     def was_replayed_before(self) -> bool:
-        """Say whether an earlier waking of this attempt has replayed the code that leads to the next record."""
+        """Return whether an earlier waking of this attempt has replayed the code that leads to the next record."""
         head = next(iter(self.history), None)
         return bool(head and head.began and head.attempt == self.attempt and head.wakes < self.wakes - 1)
 
@@ -267,7 +272,7 @@ class Journal:
             changed[cause] = None
         latest: dict[str, Record] = {}  # by branch, the last call that may have done something
         for record in sorted(known, key=lambda one: one.order):
-            if record not in changed and _builds(record):
+            if record not in changed and _may_have_effect(record):
                 latest[record.branch] = record
         for record in self.records:
             if record.outcome == WAITING:
@@ -284,7 +289,7 @@ class Journal:
             if other.order > record.ended and (
                 other.branch.startswith(own)
                 or own.startswith(other.branch)
-                or self.forked.get(_first_apart(other.branch, own), 0) >= record.ended
+                or self.forked.get(_first_distinct_ancestor(other.branch, own), 0) >= record.ended
             ):
                 yield other
 
@@ -307,13 +312,13 @@ def _is_tentative(record: Record) -> bool:
     return record.outcome in (FAILED, CANCELLED) or record.read
 
 
-def _builds(record: Record) -> bool:
+def _may_have_effect(record: Record) -> bool:
     if record.outcome == CANCELLED:
-        return record.started  # what was cut off may have been done
+        return record.started  # an interrupted step may have had its effect
     return record.kind in (STEP, WAIT) and record.outcome != FAILED and not record.read
 
 
-def _first_apart(branch: str, other: str) -> str:
+def _first_distinct_ancestor(branch: str, other: str) -> str:
     """The first ancestor of a branch, or the branch itself, that is no ancestor of the other."""
     end = branch.find("/") + 1
     while other.startswith(branch[:end]):
@@ -322,9 +327,9 @@ def _first_apart(branch: str, other: str) -> str:
 
 
 def _keys(record: Record) -> list[Hashable]:
-    name, like = record.function, record.likeness
-    keys: list[Hashable] = [("exact", name, branch, like.exact) for branch in (record.branch, None)]
-    keys += [("loose", name, branch, like.loose) for branch in (record.branch, None) if like.times]
+    name, digests = record.function, record.fingerprint
+    keys: list[Hashable] = [("exact", name, branch, digests.exact) for branch in (record.branch, None)]
+    keys += [("loose", name, branch, digests.loose) for branch in (record.branch, None) if digests.times]
     if record.has_effect() and not record.aside:
         keys.append((name, record.branch))
     return keys

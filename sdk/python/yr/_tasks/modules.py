@@ -1,4 +1,4 @@
-"""The user's own modules, as a part of a task's version. They follow the pickle of its function, which ignores them."""
+"""Bundles the user's modules with a task's version. The bundle follows the function's pickle, which ignores it."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ from typing import Any
 
 import msgpack
 
-_END = b"yr modules"  # after their bytes and their length
+_END = b"yr modules"  # ends the bundle, after its bytes and its length
 _imports = re.compile(
     rb"""(?m)(?:^|[:;])[ \t]*(?:from +(\w+)[\w.]* +import\b|import +([\w., ]+))|import_module\(\s*["'](\w+)"""
 )
 _SDK = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
-kept = b""  # in a worker: those of its version
+installed = b""  # in a worker: the bundle of its version
 
 
 def pack(elsewhere: str) -> bytes:
-    """Those that this program has imported or names in an import, with their whole packages.
+    """Bundle the user's modules that this program has imported or names in an import, with their packages.
 
     Args:
         elsewhere: a folder that the cluster keeps already; empty: none.
@@ -38,7 +38,7 @@ def pack(elsewhere: str) -> bytes:
     paths = sysconfig.get_paths()
     foreign = (paths["stdlib"], paths["platstdlib"], site.getusersitepackages(), _SDK, elsewhere)
     roots = tuple(os.path.join(os.path.abspath(root), "") for root in foreign if root)
-    sources: dict[str, tuple[str, bytes]] = {}
+    nondeterminism: dict[str, tuple[str, bytes]] = {}
     left = collections.deque(name.partition(".")[0] for name in list(sys.modules))
     with contextlib.suppress(AttributeError, TypeError, OSError):
         left += _imported(_read(sys.modules["__main__"].__file__))
@@ -48,32 +48,32 @@ def pack(elsewhere: str) -> bytes:
             seen.add(top)
             for name, path in _files(top, roots):
                 with contextlib.suppress(OSError):
-                    sources[name] = path, _read(path)
-                    left += _imported(sources[name][1])
+                    nondeterminism[name] = path, _read(path)
+                    left += _imported(nondeterminism[name][1])
     django = sys.modules.get("django.apps")
     settings = sys.modules["django.conf"].settings.SETTINGS_MODULE if django and django.apps.ready else None
-    if not sources and not settings:
+    if not nondeterminism and not settings:
         return b""
-    whole = {"sources": dict(sorted(sources.items())), "django": settings}
-    data = zlib.compress(msgpack.packb(whole, unicode_errors="surrogateescape"), 1)
+    bundle = {"sources": dict(sorted(nondeterminism.items())), "django": settings}
+    data = zlib.compress(msgpack.packb(bundle, unicode_errors="surrogateescape"), 1)
     return data + len(data).to_bytes(8, "big") + _END
 
 
 @functools.lru_cache(maxsize=1024)
 def is_own(path: str) -> bool:
-    """Say whether a source file is the user's: not of Python, of an installed package or of this SDK."""
+    """Return whether a source file is the user's: not of Python, of an installed package or of this SDK."""
     return not (is_builtin(path) or {"site-packages", "dist-packages"} & set(path.split(os.sep)))
 
 
 def is_builtin(path: str) -> bool:
-    """Say whether a source file is part of Python or of this SDK."""
-    installed = {"site-packages", "dist-packages"} & set(path.split(os.sep))
-    standard = path.startswith(("<frozen", os.path.dirname(os.__file__) + os.sep)) and not installed
+    """Return whether a source file is part of Python or of this SDK."""
+    is_package = {"site-packages", "dist-packages"} & set(path.split(os.sep))
+    standard = path.startswith(("<frozen", os.path.dirname(os.__file__) + os.sep)) and not is_package
     return standard or path.startswith(_SDK + os.sep)
 
 
 def is_own_class(cls: type) -> bool:
-    """Say whether a class is the user's. One that came by value may have no module here."""
+    """Return whether a class is the user's. One that came by value may have no module here."""
     module = sys.modules.get(cls.__module__)
     return module is None or cls.__module__ == "__main__" or is_own(getattr(module, "__file__", None) or "<frozen")
 
@@ -84,7 +84,7 @@ def _read(path: Any) -> bytes:
 
 
 def _imported(source: bytes) -> Iterator[str]:
-    """More than the names that it imports, also inside of functions."""
+    """Yield a superset of the top-level modules that a source file imports, including imports inside functions."""
     for found in _imports.finditer(source):
         for part in found[found.lastindex or 0].decode().split(","):
             yield from part.replace(".", " ").split()[:1]
@@ -116,27 +116,30 @@ def _is_foreign(folder: str) -> bool:
 
 
 def install(code: bytes) -> bool:
-    """Have the modules behind a function's pickle imported from there. Say whether they are a project of Django."""
-    global kept
+    """Make the bundle after a function's pickle importable. Return whether it is a Django project."""
+    global installed
     if not code.endswith(_END):
         return False
     end = len(code) - len(_END) - 8
     begin = end - int.from_bytes(code[end : end + 8], "big")
-    kept, whole = code[begin:], msgpack.unpackb(zlib.decompress(code[begin:end]), unicode_errors="surrogateescape")
-    sys.meta_path.insert(0, _Finder(whole["sources"]))
-    if whole["django"]:
-        os.environ["DJANGO_SETTINGS_MODULE"] = whole["django"]
+    installed, bundle = (
+        code[begin:],
+        msgpack.unpackb(zlib.decompress(code[begin:end]), unicode_errors="surrogateescape"),
+    )
+    sys.meta_path.insert(0, _Finder(bundle["sources"]))
+    if bundle["django"]:
+        os.environ["DJANGO_SETTINGS_MODULE"] = bundle["django"]
         importlib.import_module("django").setup()
-    return bool(whole["django"])
+    return bool(bundle["django"])
 
 
 class _Finder(importlib.abc.MetaPathFinder):
-    """Modules have the paths that they had, so that files beside them are found while those are there."""
+    """Imports from a bundle. Modules keep their original paths, so they find adjacent files that still exist."""
 
-    def __init__(self, sources: dict[str, Any]) -> None:
-        self._sources = sources
+    def __init__(self, nondeterminism: dict[str, Any]) -> None:
+        self._sources = nondeterminism
         self._folders: dict[str, str] = {}  # of all packages
-        for name, (path, _) in sources.items():
+        for name, (path, _) in nondeterminism.items():
             folder = os.path.dirname(path)
             package = name if os.path.basename(path) == "__init__.py" else name.rpartition(".")[0]
             while package:

@@ -11,7 +11,7 @@ from typing import Any, Callable
 from yr._runtime_env import is_package
 from yr.exception import YRValueError
 
-from . import attempt, door, errors, execution, modules, values, variables
+from . import attempt, client, errors, execution, modules, values, variables
 
 
 @dataclasses.dataclass
@@ -24,34 +24,34 @@ class Origin:
     policy: dict[str, Any] = dataclasses.field(default_factory=dict)
     needs: dict[str, Any] = dataclasses.field(default_factory=dict)
     cron: str = ""
-    module: str = ""  # where it is defined, unless its name was chosen
+    module: str = ""  # the defining module; empty if the task has an explicit name
     env: tuple[str, ...] = ()  # names of variables
     no_retry: Any = ()
-    found: tuple[Any, dict[str, Any]] | None = None  # door.node(), and the cluster's answer
+    found: tuple[Any, dict[str, Any]] | None = None  # client.node(), and the cached response
 
     def __getstate__(self) -> dict[str, Any]:
         return {**self.__dict__, "found": None}
 
     def find(self) -> dict[str, Any]:
         """Return ``queue`` and ``runner``."""
-        node, found, host = door.node(), self.found, attempt.host
+        node, found, host = client.node(), self.found, attempt.host
         if found and found[0] == node:
             return found[1]
         if self.function is None:
-            answer: dict[str, Any] = door.get("/functions", project=self._project(), name=self.name)
-        elif host and self.function is getattr(host.runner, "function", None):  # it starts itself
-            answer = {"queue": host.function["queue"], "runner": "native"}
+            response: dict[str, Any] = client.get("/functions", project=self._project(), name=self.name)
+        elif host and self.function is getattr(host.runner, "function", None):  # the task starts itself
+            response = {"queue": host.function["queue"], "runner": "native"}
         else:
             return self.declare(deploy=False)
-        self.found = node, answer
-        return answer
+        self.found = node, response
+        return response
 
     def declare(self, deploy: bool) -> dict[str, Any]:
         """Store the function as it is now."""
         if self.function is None:
             raise YRValueError(errors.INVALID, message=f"task {self.name} was found by its name; deploy its definition")
-        if door.local:
-            self.found = door.node(), door.post("/functions", {"origin": self, "deploy": deploy})
+        if client.local:
+            self.found = client.node(), client.post("/functions", {"origin": self, "deploy": deploy})
             return self.found[1]
         environment = {**_inherited(), **self.needs}
         environment["variables"] = {**environment.get("variables", {}), **variables.named(self.name, self.env)}
@@ -60,20 +60,20 @@ class Origin:
         names = {"project": self._project(), "name": self.name, "module": self.module}
         function, what = {**names, "policy": policy, "environment": environment}, f"the code of task {self.name}"
         uploaded = os.getcwd() if is_package(environment.get("working_dir", "")) else ""
-        own = modules.kept if attempt.host else modules.pack(uploaded)
+        own = modules.installed if attempt.host else modules.pack(uploaded)
         code = values.bounded(values.dumps(stored, what, values.MAX_VALUE) + own, what, values.MAX_VALUE)
         body = {"function": function, "code": code, "deploy": deploy, "cron": self.cron, "by_task": bool(attempt.host)}
-        answer: dict[str, Any] = door.post("/functions", body)
-        self.found = door.node(), answer
-        return answer
+        response: dict[str, Any] = client.post("/functions", body)
+        self.found = client.node(), response
+        return response
 
     def _project(self) -> str:
         host = attempt.host
-        return self.project or (host.function["project"] if host else door.tenant())
+        return self.project or (host.function["project"] if host else client.tenant())
 
 
 def module_of(function: Any) -> str:
-    """Its name, also if it is the main program; empty if it has none."""
+    """Return the name of a function's module, or of its script; empty if there is none."""
     name = getattr(function, "__module__", None) or ""
     if name not in ("__main__", "__mp_main__"):
         return name
@@ -84,16 +84,16 @@ def module_of(function: Any) -> str:
 
 
 def _inherited() -> dict[str, Any]:
-    """The workers of a task are made like those of the program, or of the task, that declares it."""
+    """Return the worker environment of the program, or of the task, that declares a task."""
     if attempt.host:
         return dict(attempt.host.function["environment"])
-    hello = door.session().hello
+    hello = client.session().hello
     given = json.loads(hello["runtime_env"] or "{}")
     if "conda" in given:
         raise YRValueError(errors.INVALID, message="tasks cannot have the conda of runtime_env; name packages with pip")
     pip = given.get("pip", [])
     return {
-        "tenant": door.tenant(),
+        "tenant": client.tenant(),
         "interpreter": "" if hello["apart"] else hello["interpreter"],
         "runtime": "python{}.{}".format(*sys.version_info),
         "code_paths": hello["code_paths"],

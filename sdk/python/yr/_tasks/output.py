@@ -1,4 +1,4 @@
-"""What a worker's attempts print, by whatever means: standard output and error are one file without a name."""
+"""Captures the output of attempts by redirecting standard output and error to one unnamed file."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _FULL = b"\nyr: the log of this attempt has reached 4 MiB; the rest is left out\
 
 
 class Output:
-    """A file never makes a writer wait, as a pipe would. One thread at a time may use this."""
+    """The captured output. Unlike a pipe, a file never blocks the writer. It is not thread-safe."""
 
     def __init__(self) -> None:
         with tempfile.TemporaryFile("a+b") as file:
@@ -24,21 +24,21 @@ class Output:
         self._taken = 0
 
     def discard(self) -> None:
-        """Forget what has not been taken; nothing has."""
+        """Discard the output. Call this only before the attempt's first ``take``."""
         os.ftruncate(self._fd, 0)
 
-    def take(self, news: dict[str, Any], last: bool) -> None:
-        """hot: add what is new to ``news``. After the ``last`` time the next attempt's log begins."""
+    def take(self, update: dict[str, Any], last: bool) -> None:
+        """hot: add new output to ``update``. With ``last``, start the next attempt's log."""
         size = os.lseek(self._fd, 0, os.SEEK_END)
         if self._taken < size and self._taken <= MAX_LOG:
             text = os.pread(self._fd, min(size, MAX_LOG) - self._taken, self._taken)
             if size > MAX_LOG:
                 text += _FULL
             self._taken += len(text)
-            news["log"], news["log_end"] = text, self._taken
+            update["log"], update["log_end"] = text, self._taken
         if size and (last or self._taken > MAX_LOG):
             os.ftruncate(self._fd, 0)
         if last:
-            if leaving := news.get("sleep") or news.get("restart"):
+            if leaving := update.get("sleep") or update.get("restart"):
                 leaving["logged"] = self._taken
             self._taken = 0

@@ -1,4 +1,4 @@
-"""A task that was started: waiting for it, looking at it, changing it."""
+"""The handle of a started task, with which a program waits for the task, inspects it and controls it."""
 
 from __future__ import annotations
 
@@ -15,25 +15,27 @@ from typing import Any, Callable, ClassVar, Generic, TypeVar
 from urllib.parse import urlencode
 
 from yr import _idempotency
+from yr._core.backoff import Backoff
 from yr.exception import GetTimeoutError, YRValueError
 
-from . import attempt, branches, door, errors, likeness, values
+from . import attempt, branches, client, errors, fingerprint, values
 from .calls import observed
+from .door import Away
 from .steps import once
 
 R = TypeVar("R")
 
-AT_ONCE = 1000  # tasks of one request
+MAX_PER_REQUEST = 1000  # tasks per request
 _MAX_EVENT = 1 << 20  # bytes
-_LONGEST = 10.0  # seconds that one request waits
-_SLACK = 2.0  # seconds beyond a caller's timeout that an answer may take
+_LONG_POLL = 10.0  # seconds that one request waits
+_SLACK = 2.0  # seconds by which a response may exceed the caller's timeout
 _OPEN = ("waiting", "running")
 _is_id = re.compile("inv-[0-9a-f]{32}").fullmatch
 
 
 @dataclasses.dataclass(frozen=True)
 class Status:
-    """How far a task is."""
+    """The status of a task."""
 
     id: str
     project: str
@@ -47,7 +49,7 @@ class Status:
     version: str = ""
     paused: bool = False
     warnings: tuple[str, ...] = ()  # signs that the task may not replay correctly
-    pending_events: tuple[str, ...] = ()  # the names of those that no wait has taken; empty in a search
+    pending_events: tuple[str, ...] = ()  # names of events that no wait has consumed; empty in a search
 
 
 def _status(view: dict[str, Any]) -> Status:
@@ -90,7 +92,7 @@ class Run(Generic[R]):
         """
         return results([self], timeout)[0]
 
-    # How a task awaits a run. execution.follow sets it, because waits.py needs this module.
+    # How a task awaits a run. execution.install_hooks sets it, because waits.py imports this module.
     _recorded_result: ClassVar[Callable[[branches.Branch, Run[Any]], Awaitable[Any]]]
 
     def __await__(self) -> Generator[Any, None, R]:
@@ -102,22 +104,21 @@ class Run(Generic[R]):
         return await self._poll()
 
     async def _poll(self) -> Any:
-        if door.local:
+        if client.local:
             return self.result()
-        pause = 0.0  # short requests, so that many can wait on the few threads of a loop
-        with door.blocking():
-            while not (ended := await asyncio.to_thread(door.post, "/wait", {"ids": [self.id], "seconds": 0.01})):
-                await asyncio.sleep(pause)
-                pause = min(0.5, 1.2 * pause + 0.005)
+        backoff = Backoff(0.005, 0.5, factor=1.2)  # short requests, so that many runs share a loop's few threads
+        with client.blocking():
+            while not (ended := await asyncio.to_thread(client.post, "/wait", {"ids": [self.id], "seconds": 0.01})):
+                await asyncio.sleep(backoff.next())
         return _values(ended)[0]
 
     def progress(self) -> Iterator[Any]:
-        """Go through what the task yields or gives to ``progress``, until it ends. Of quick values the latest comes."""
+        """Yield the task's progress values until it ends. Of values in quick succession, only the latest is seen."""
         seen = 0
         while True:
-            with door.blocking():
-                answer = door.post("/wait", {"ids": [self.id], "seconds": _LONGEST, "outputs": seen})
-            for now in answer:
+            with client.blocking():
+                response = client.post("/wait", {"ids": [self.id], "seconds": _LONG_POLL, "outputs": seen})
+            for now in response:
                 if now["state"] not in _OPEN:
                     return
                 seen = now["outputs"]
@@ -125,25 +126,25 @@ class Run(Generic[R]):
                     yield values.loads(now["output"])
 
     def status(self) -> Status:
-        """Say how far it is."""
-        status: Status = observed("status", (self.id,), lambda: _status(door.get(f"/{self.id}")))
+        """Return the task's current status."""
+        status: Status = observed("status", (self.id,), lambda: _status(client.get(f"/{self.id}")))
         return status
 
     def logs(self) -> str:
         """Return what its attempts have printed until now."""
-        parts, part = [], door.get(f"/{self.id}/log")
+        parts, part = [], client.get(f"/{self.id}/log")
         while part["text"]:
             parts.append(part["text"])
-            part = door.get(f"/{self.id}/log", **{"attempt": part["attempt"], "from": part["from"]})
+            part = client.get(f"/{self.id}/log", **{"attempt": part["attempt"], "from": part["from"]})
         return b"".join(parts).decode(errors="replace")
 
     def cancel(self) -> bool:
-        """Ask for its end, and for that of the tasks that it has started. ``False``: it has ended before."""
+        """Request cancellation of the task and its children. Return ``False`` if the task had already ended."""
         return bool(observed("cancel", (self.id,), self._cancel, read=False))
 
     def _cancel(self) -> bool:
         try:
-            door.post(f"/{self.id}/cancel", {})
+            client.post(f"/{self.id}/cancel", {})
         except errors.TaskError as e:
             if e.code != errors.CONFLICT:
                 raise
@@ -151,16 +152,16 @@ class Run(Generic[R]):
         return True
 
     def retry(self, from_step: str = "") -> Run[R]:
-        """Begin again after a bad end, with all retries. Steps that were taken stay so, up to ``from_step``."""
-        return Run(door.post(f"/{self.id}/retry?{urlencode({'from': from_step})}", {})["invocation"]["id"])
+        """Retry an unsuccessful task, with a new budget of retries. Completed steps before ``from_step`` are kept."""
+        return Run(client.post(f"/{self.id}/retry?{urlencode({'from': from_step})}", {})["invocation"]["id"])
 
     def pause(self) -> None:
-        """Keep it from getting a worker until ``resume``. An attempt that runs goes on until it sleeps or ends."""
-        door.post(f"/{self.id}/pause", {})
+        """Keep the task from getting a worker until ``resume``. A running attempt continues until it sleeps or ends."""
+        client.post(f"/{self.id}/pause", {})
 
     def resume(self) -> None:
         """Undo ``pause``."""
-        door.post(f"/{self.id}/resume", {})
+        client.post(f"/{self.id}/resume", {})
 
     def move(self, version: str = "", *, dry_run: bool = False, force: bool = False) -> None:
         """Have a waiting or failed task go on with another version of its function, by default the latest.
@@ -170,7 +171,7 @@ class Run(Generic[R]):
         Raises:
             TaskError: the replay differs, or the task runs or has succeeded.
         """
-        (moved,) = door.post("/move", {"ids": [self.id], "to": version, "dry_run": dry_run, "force": force})
+        (moved,) = client.post("/move", {"ids": [self.id], "to": version, "dry_run": dry_run, "force": force})
         if moved.get("error"):
             raise errors.TaskError(errors.CONFLICT, message=f"task {self.id} is not moved: {moved['error']}")
 
@@ -183,12 +184,12 @@ class Run(Generic[R]):
             raise YRValueError(errors.INVALID, message=f"the key of an event is text, and not empty: {key!r:.60}")
         _idempotency.note_change()
         key = key or _idempotency.next_key("send", self.id, event, value)
-        data, shown = values.dumps(value, f"event {event}", _MAX_EVENT), likeness.show(value)
-        of_key = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # a home of 7e3a5e4 knows no keys
+        data, shown = values.dumps(value, f"event {event}", _MAX_EVENT), fingerprint.show(value)
+        key_digest = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # 7e3a5e4 ignores "key"
 
-        def post(of_step: str | None) -> tuple[None, bool]:
+        def post(step_key: str | None) -> tuple[None, bool]:
             body = {"name": event, "value": data, "shown": shown, "key": key or ""}
-            door.post(f"/{self.id}/events", {**body, "request": of_key or of_step or os.urandom(16).hex()})
+            client.post(f"/{self.id}/events", {**body, "request": key_digest or step_key or os.urandom(16).hex()})
             return None, True
 
         once("send", (self.id, event, value), post)
@@ -199,7 +200,7 @@ class Run(Generic[R]):
 
 
 def results(runs: Iterable[Run[R]], timeout: float | None = None) -> list[R]:
-    """``Run.result`` of many, in their order and with few requests."""
+    """Return the results of many runs, in order, with few requests."""
     ids, ended = [run.id for run in runs], dict[str, Any]()
     if timeout is not None:  # in a task, whether they ended in time is a decision
         observed("result", (ids,), lambda: _collect(ids, ended, timeout))
@@ -208,25 +209,27 @@ def results(runs: Iterable[Run[R]], timeout: float | None = None) -> list[R]:
 
 
 def _collect(ids: list[str], ended: dict[str, Any], timeout: float) -> None:
-    clock = attempt.host.now if door.local and attempt.host else time.monotonic
+    clock = attempt.host.now if client.local and attempt.host else time.monotonic
     deadline = clock() + timeout
-    with door.blocking():
-        for at in range(0, len(ids), AT_ONCE):
-            while missing := [id for id in ids[at : at + AT_ONCE] if id not in ended]:
-                news = _wait(missing, max(0.0, deadline - clock()))
-                if not news and clock() >= deadline:
+    with client.blocking():
+        for at in range(0, len(ids), MAX_PER_REQUEST):
+            while missing := [id for id in ids[at : at + MAX_PER_REQUEST] if id not in ended]:
+                finished = _wait(missing, max(0.0, deadline - clock()))
+                if not finished and clock() >= deadline:
                     text = f"task {missing[0]} has not ended within {timeout} s; see `yr why {missing[0]}`"
                     raise GetTimeoutError(4005, message=text)
-                ended.update((now["id"], now) for now in news)
+                ended.update((now["id"], now) for now in finished)
 
 
 def _wait(ids: list[str], left: float) -> Any:
-    if door.local:
-        return door.post("/wait", {"ids": ids, "seconds": left})
+    if client.local:
+        return client.post("/wait", {"ids": ids, "seconds": left})
     try:
-        return door.post("/wait", {"ids": ids, "seconds": min(left, _LONGEST)}, min(left + _SLACK, door.PATIENCE))
-    except door.Away:
-        if left + _SLACK > door.PATIENCE:
+        return client.post(
+            "/wait", {"ids": ids, "seconds": min(left, _LONG_POLL)}, min(left + _SLACK, client.RETRY_TIMEOUT)
+        )
+    except Away:
+        if left + _SLACK > client.RETRY_TIMEOUT:
             raise
         return []
 
@@ -251,7 +254,7 @@ def search(text: str = "", *, project: str = "", name: str = "", state: str = ""
     """Go through tasks, the newest first: all, or those that match and have ``text`` in their key or last error."""
     query = {"search": text, "project": project, "name": name, "state": state, "parent": parent}
     while True:
-        page = door.get("", **query)
+        page = client.get("", **query)
         yield from map(_status, page["items"])
         if "next" not in page:
             return

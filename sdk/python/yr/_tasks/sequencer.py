@@ -17,12 +17,12 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any, Callable
 
-from . import branches, faults, sources
+from . import branches, faults, nondeterminism
 from .attempt import Attempt
 from .branches import Branch
-from .calls import DRY_RUN_PASSED, PAUSE, QUIET, Call, Steps, steps_of
+from .calls import DRY_RUN_PASSED, POLL_INTERVAL, QUIET_PERIOD, Call, Steps, steps_of
+from .fingerprint import Fingerprint
 from .journal import CANCELLED, RACE, SUCCEEDED, Record
-from .likeness import Likeness
 from .stops import Halt
 
 if TYPE_CHECKING:
@@ -30,17 +30,17 @@ if TYPE_CHECKING:
 
 Release = Callable[[], None]
 
-_MAX_SPINS = 200  # iterations of a loop that never rests, after which a decision is delivered all the same
+_MAX_SPINS = 200  # iterations of a loop that is never idle, after which a decision is delivered anyway
 # Seconds for which a replay waits for code outside of steps to reach the next recorded call: while a new call is held
 # back, and otherwise.
 _STALL_HOLDING, _STALL = 5.0, 30.0
 _LONG_TIMER = 0.5  # seconds that a replay does not spend again
 _JOINS = ("_wait", "_wait_for_one", "__aexit__", "_aexit")  # where asyncio waits for its own tasks
-_TIMED = ("sleep", "wait_for")  # and for a timer
+_TIMED = ("sleep", "wait_for")  # where asyncio waits for a timer
 
 
 def of(attempt: Attempt) -> Sequencer:
-    """That of the running loop."""
+    """Return the sequencer of the running loop."""
     loop = asyncio.get_running_loop()
     if loop not in attempt._sequencers:
         attempt._sequencers[loop] = Sequencer(attempt, loop)
@@ -49,8 +49,8 @@ def of(attempt: Attempt) -> Sequencer:
 
 
 @functools.cache
-def follow() -> None:
-    """Have the timers and jobs of tasks pass through their sequencers, in this process."""
+def install_hooks() -> None:
+    """Patch asyncio, so that the timers and jobs of tasks pass through their sequencers."""
     branches.wrap(asyncio.BaseEventLoop, "call_at", _call_at)
     branches.wrap(asyncio.BaseEventLoop, "run_in_executor", _run_in_executor)
 
@@ -67,23 +67,23 @@ def _sequencer_for(branch: Branch, loop: Any) -> Sequencer | None:
 def _call_at(
     branch: Branch, call_at: Any, loop: Any, when: float, callback: Any, *args: Any, context: Any = None
 ) -> Any:
-    if isinstance(getattr(callback, "__self__", None), Sequencer) or not (order := _sequencer_for(branch, loop)):
+    if isinstance(getattr(callback, "__self__", None), Sequencer) or not (sequencer := _sequencer_for(branch, loop)):
         return call_at(loop, when, callback, *args, context=context)
-    timer = _Timer(order, branch, when - loop.time(), functools.partial(callback, *args), context)
+    timer = _Timer(sequencer, branch, when - loop.time(), functools.partial(callback, *args), context)
     timer.handle = call_at(loop, when, timer)
-    order.add_timer(timer)
+    sequencer.add_timer(timer)
     return timer.handle
 
 
 def _run_in_executor(branch: Branch, run: Any, loop: Any, executor: Any, func: Any, *args: Any) -> Any:
     running = run(loop, executor, func, *args)
-    order = _sequencer_for(branch, loop)
-    return order.add_job(branch, running) if order else running
+    sequencer = _sequencer_for(branch, loop)
+    return sequencer.add_job(branch, running) if sequencer else running
 
 
 def _race(branch: Branch, function: str, label: str, shown: str) -> Record:
-    like = Likeness(label.encode(), b"", [], (0, 0))
-    return Record(function, like, branch.path, True, kind=RACE, read=True, call=shown)
+    digests = Fingerprint(label.encode(), b"", [], (0, 0))
+    return Record(function, digests, branch.path, True, kind=RACE, read=True, call=shown)
 
 
 class _Timer:
@@ -91,45 +91,45 @@ class _Timer:
 
     handle: asyncio.TimerHandle
 
-    def __init__(self, order: Sequencer, branch: Branch, delay: float, callback: Any, context: Any) -> None:
-        self._order, self._callback, self._context = order, callback, context or contextvars.copy_context()
+    def __init__(self, sequencer: Sequencer, branch: Branch, delay: float, callback: Any, context: Any) -> None:
+        self._sequencer, self._callback, self._context = sequencer, callback, context or contextvars.copy_context()
         self.record = _race(branch, "timer", branch.label(callback.func, "timer "), f"timer({max(delay, 0):.3g})")
         self.at = branch.attempt._host.now() + delay
         self.recorded, self.is_long = False, delay >= _LONG_TIMER
 
     def __call__(self) -> None:
         if not self.recorded:
-            self._order.timer_is_due(self)
+            self._sequencer.timer_is_due(self)
 
     def fire(self) -> None:
         if not self.handle.cancelled():
             self.handle.cancel()
-            self._order.loop.call_soon(self._callback, context=self._context)
+            self._sequencer.loop.call_soon(self._callback, context=self._context)
 
 
 class Sequencer:
-    """That of one attempt and one loop. Only the loop's thread uses it."""
+    """Orders the decisions of one attempt on one loop. Only the loop's thread uses it."""
 
     def __init__(self, attempt: Attempt, loop: asyncio.AbstractEventLoop) -> None:
         self.attempt, self.loop = attempt, loop
         self._replays: dict[Record, Release] = {}  # outcomes that wait for their place in the history
-        self._uncancelled: dict[Record, Release] = {}  # calls that the task cancelled before, and has not yet now
+        self._uncancelled: dict[Record, Release] = {}  # calls recorded as cancelled, until the replay cancels them
         self._held: dict[Call, Release] = {}  # new calls, until the history is over
         self._finished: dict[Any, Release] = collections.OrderedDict()  # new outcomes of steps
         self._waits: dict[Wait, Release] = {}
         self._due: collections.deque[_Timer] = collections.deque()
         self._done_jobs: collections.deque[tuple[Record, Release]] = collections.deque()
-        self._running_jobs = self._recorded_jobs = 0  # the second are those of the first that have a record
+        self._running_jobs = self._recorded_jobs = 0  # recorded jobs are the running jobs that have a record
         self._parked: set[Any] = set()  # the asyncio tasks that wait here
-        self._last_timer: Record | None = None  # if that was the last decision
-        self._woken, self._unwinding, self._spins, self._pause = False, False, 0, PAUSE
+        self._last_timer: Record | None = None  # set if the last decision was a timer
+        self._woken, self._unwinding, self._spins, self._poll_interval = False, False, 0, POLL_INTERVAL
         self._alarm: asyncio.TimerHandle | None = None
-        self._stale_before = 0.0  # waits that were last looked at before this time are looked at again
+        self._stale_before = 0.0  # waits last polled before this time are polled again
         self._own_context = contextvars.Context()
         if not loop.get_exception_handler():
             loop.set_exception_handler(_log_unless_halted)
 
-    # What calls, timers and jobs do.
+    # Entry points for calls, timers and jobs.
 
     async def enter(self, call: Call) -> None:
         """Return when a call is to be made, or its recorded outcome is next."""
@@ -157,11 +157,11 @@ class Sequencer:
 
     async def _replay(self, call: Call) -> None:
         record, steps = call.record, call.steps
-        if record not in steps.journal.history:  # a retry has come back to it, perhaps in another order
+        if record not in steps.journal.history:  # a retry has reached an optional record, perhaps out of order
             await self._park(self._finished, record)
             with steps.lock:
                 steps.journal.stamp(record)
-            steps.note(record)
+            steps.enqueue(record)
             return None
         while True:
             try:
@@ -185,7 +185,7 @@ class Sequencer:
             if record.started:
                 await self._park_uncancellable(self._replays, record)
             self._deliver(record)
-            self._blame(call, e)
+            self._link_to_timeout(call, e)
             raise
 
     async def finish(self, call: Call) -> asyncio.CancelledError | None:
@@ -197,21 +197,21 @@ class Sequencer:
         """Record that the task has cancelled a call."""
         if not self._is_ending() or call.record.undo:
             call.end(CANCELLED)
-            call.steps.note(call.record)
-            self._blame(call, error)
+            call.steps.enqueue(call.record)
+            self._link_to_timeout(call, error)
 
-    def _blame(self, call: Call, error: BaseException) -> None:
-        """If the timeout that this cancellation becomes ends the attempt, the retry makes call and timer again."""
+    def _link_to_timeout(self, call: Call, error: BaseException) -> None:
+        """Make a retry repeat the call and its timer, if this cancellation becomes a timeout that fails the attempt."""
         if self._last_timer:
             call.steps.raised += [(error, call.record), (error, self._last_timer)]
 
     async def wait(self, wait: Wait) -> None:
-        """Return when a wait is over and next, or when it has to look at an order to stop."""
-        self._pause = PAUSE
+        """Return when the end of a wait is the next decision, or when the attempt must stop."""
+        self._poll_interval = POLL_INTERVAL
         await self._park(self._waits, wait)
 
     def add_timer(self, timer: _Timer) -> None:
-        """Have a timer that fired before fire at its place in the history."""
+        """If a timer has a record, schedule it for its position in the history."""
         if record := self._claim(timer.record):
             timer.recorded = True
             self._replays[record] = timer.fire
@@ -254,7 +254,7 @@ class Sequencer:
             return None
         steps = steps_of(self.attempt)
         with steps.lock:
-            found = steps.journal.own(race)
+            found = steps.journal.find_in_branch(race)
             return steps.journal.claim(found) if found and found in steps.journal.history else None
 
     async def _park(self, table: dict[Any, Release], key: Any) -> None:
@@ -262,7 +262,7 @@ class Sequencer:
         table[key] = functools.partial(_resolve, released)
         self._parked.add(task)
         self.wake()
-        sources.watch(self.attempt)
+        nondeterminism.watch(self.attempt)
         try:
             await released
         finally:
@@ -281,35 +281,35 @@ class Sequencer:
         return cancelled
 
     def _is_recording(self) -> bool:
-        return not self._is_ending() and steps_of(self.attempt).takes_races()
+        return not self._is_ending() and steps_of(self.attempt).records_races()
 
     def _is_ending(self) -> bool:
-        """Say whether cancellations come from the end of the attempt, and are no decisions of the task."""
+        """Return whether cancellations come from the end of the attempt, and are no decisions of the task."""
         attempt = self.attempt
         stopped = attempt._stop and not attempt._waking
         returned = attempt._main is not None and attempt._main.done()
-        return bool(attempt._leaving or attempt._fault or stopped or returned or attempt._over)
+        return bool(attempt._final_update or attempt._fault or stopped or returned or attempt._finished)
 
     # Choosing the next decision.
 
     def wake(self) -> None:
-        """Have the next decision looked for, when the loop has run what is ready."""
+        """Schedule the next decision for when the loop has run its ready callbacks."""
         if not self._woken and not self.loop.is_closed():
             self._woken = True
             self.loop.call_soon(self._tick, context=self._own_context)
 
     def poll(self) -> None:
-        """The same, with a new look at events and other tasks."""
+        """Like ``wake``, and also poll for events and for the ends of other tasks."""
         self._stale_before = math.inf
         self.wake()
 
     def has_jobs(self) -> bool:
-        """Say whether the loop waits for a job in an executor."""
+        """Return whether the loop waits for a job in an executor."""
         return self._running_jobs > 0
 
     def _tick(self) -> None:
         self._woken = False
-        if not (steps := self.attempt._steps) or self.attempt._over:
+        if not (steps := self.attempt._steps) or self.attempt._finished:
             return
         if self._spins < _MAX_SPINS and self._is_busy():
             self._spins += 1
@@ -319,15 +319,15 @@ class Sequencer:
         if self._alarm:
             self._alarm.cancel()
         with branches.within(self.attempt._root or Branch(self.attempt)):
-            sources.stop_watching(self.attempt)
+            nondeterminism.stop_watching(self.attempt)
             if self._unwind():
                 return
             if self._replay_next(steps) if steps.journal.history else self._decide_next(steps):
                 self.wake()
-            sources.watch(self.attempt)
+            nondeterminism.watch(self.attempt)
 
     def _is_busy(self) -> bool:
-        """Say whether code of the task, outside of steps, is ready to run. In doubt it is."""
+        """Return whether task code outside of steps is ready to run; true if that is unknown."""
         ready = getattr(self.loop, "_ready", None)
         if ready is None:
             return self._spins < _MAX_SPINS // 10
@@ -338,8 +338,8 @@ class Sequencer:
         return False
 
     def _unwind(self) -> bool:
-        """Cancel all asyncio tasks if the attempt is to sleep, or has a fault. Say whether that is so."""
-        if not (self.attempt._leaving or self.attempt._fault):
+        """Cancel all asyncio tasks if the attempt is to sleep, or has a fault. Return whether that is so."""
+        if not (self.attempt._final_update or self.attempt._fault):
             return False
         for task in self._parked if self._unwinding else asyncio.all_tasks(self.loop):
             task.cancel()
@@ -354,7 +354,7 @@ class Sequencer:
         steps = steps_of(self.attempt)
         with steps.lock:
             steps.journal.deliver(record)
-            steps.moved = time.monotonic()
+            steps.last_activity = time.monotonic()
 
     def _replay_next(self, steps: Steps) -> bool:
         with steps.lock:
@@ -366,12 +366,12 @@ class Sequencer:
             self._last_timer = head if head.function == "timer" else None
             release()
             return True
-        # Timers and jobs that raced with nothing have no record, and neither has any of 7e3a5e4.
+        # Timers and jobs have no record if they raced with nothing, or ran under 7e3a5e4.
         timers_count = not self._held or not head.began
         if not self._recorded_jobs and (self._done_jobs or (self._due and timers_count)):
             release = self._done_jobs.popleft()[1] if self._done_jobs else self._due.popleft().fire
             release()
-            steps.moved = time.monotonic()
+            steps.last_activity = time.monotonic()
             return True
         if not (self._parked or self._replays or self._due or self._done_jobs):
             return False
@@ -379,15 +379,15 @@ class Sequencer:
 
     def _resolve_stall(self, steps: Steps, head: Record, stuck: bool) -> bool:
         """The next record has no call. Wait for one, let held calls take records of other branches, or skip it."""
-        quiet = 0.0 if self._recorded_jobs else time.monotonic() - steps.moved
-        if stuck or quiet > QUIET or steps.journal.shuffled:
-            moved = [call for call in self._held if call.claim(strays=True)]
+        quiet = 0.0 if self._recorded_jobs else time.monotonic() - steps.last_activity
+        if stuck or quiet > QUIET_PERIOD or steps.journal.shuffled:
+            moved = [call for call in self._held if call.claim(any_branch=True)]
             for call in moved:
                 self._held.pop(call)()
             if moved:
                 return True
         if not stuck and quiet < (_STALL_HOLDING if self._held and not self.attempt._waking else _STALL):
-            self._alarm = self.loop.call_later(10 * PAUSE, self.wake, context=self._own_context)
+            self._alarm = self.loop.call_later(10 * POLL_INTERVAL, self.wake, context=self._own_context)
             return False
         if release := self._uncancelled.pop(head, None):
             self._deliver(head)
@@ -401,12 +401,12 @@ class Sequencer:
         if not (self._parked or self._due or self._done_jobs):
             return False
         if steps.dry_run:
-            steps.leave(DRY_RUN_PASSED)
+            steps.end_attempt(DRY_RUN_PASSED)
             return self._unwind()
         faults.end_replay(self.attempt)
-        told = [wait for wait in self._waits if self.attempt._stop and not wait.told]
-        if self._held or told:
-            for release in [*self._held.values(), *map(self._waits.pop, told)]:
+        stopping = [wait for wait in self._waits if self.attempt._stop and not wait.stop_raised]
+        if self._held or stopping:
+            for release in [*self._held.values(), *map(self._waits.pop, stopping)]:
                 release()
             self._held.clear()
         elif self._finished:
@@ -446,10 +446,10 @@ class Sequencer:
         elif first and self._is_idle(True) and first.suspend(list(self._waits)):
             return self._unwind()
         elif first:
-            self._pause = steps.host.next_poll(self._pause)
-            pause = min(self._pause, max(0.0, first.ends_at() - now))
-            if pause < math.inf:
-                self._alarm = self.loop.call_later(pause, self.poll, context=self._own_context)
+            self._poll_interval = steps.host.next_poll(self._poll_interval)
+            delay = min(self._poll_interval, max(0.0, first.ends_at() - now))
+            if delay < math.inf:
+                self._alarm = self.loop.call_later(delay, self.poll, context=self._own_context)
             return False
         else:
             return False
@@ -464,7 +464,7 @@ class Sequencer:
             record.finished = record.began
             with steps.lock:
                 steps.journal.end(steps.journal.begin(record), SUCCEEDED)
-            steps.note(record)
+            steps.enqueue(record)
             self._last_timer = record if record.function == "timer" else None
 
     def _has_timers(self) -> bool:
@@ -472,7 +472,7 @@ class Sequencer:
         return timers is None or any(not timer.cancelled() for timer in timers)
 
     def _is_idle(self, timers_count: bool) -> bool:
-        """Say whether nothing can happen in the loop until a decision is delivered. In doubt something can."""
+        """Return whether the loop is blocked until the next decision; false if that is unknown."""
         if self._running_jobs or branches.has_threads(self.attempt):
             return False
         timers = getattr(self.loop, "_scheduled", None)

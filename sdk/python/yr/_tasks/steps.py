@@ -1,4 +1,4 @@
-"""Steps: calls whose outcome is on disk before the task goes on, and which a later attempt does not make again."""
+"""Steps: calls whose outcome is stored before the task continues, and which later attempts do not repeat."""
 
 from __future__ import annotations
 
@@ -7,16 +7,17 @@ import contextlib
 import datetime
 import functools
 import inspect
-import random as chance
 import time
 import uuid as uuids
+from random import SystemRandom
 from typing import Any, Callable, TypeVar, Union, overload
 
 from yr import trace
 from yr._core import tracing
+from yr._core.backoff import exponential
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt as attempts, branches, errors, likeness, sequencer, timeouts, undo as undoing
+from . import attempt as attempts, branches, errors, fingerprint, sequencer, timeouts, undo as undoing
 from .branches import Branch
 from .calls import Call, observed
 
@@ -24,11 +25,11 @@ F = TypeVar("F", bound=Callable[..., Any])
 Exceptions = Union[type[BaseException], tuple[type[BaseException], ...]]
 
 _MAX_RETRIES, _MAX_BACKOFF = 100, 600.0
-_system_random = chance.SystemRandom()
+_system_random = SystemRandom()
 
 
 def _bare(cls: type[Exception], text: str) -> Exception:
-    """Exceptions that 7e3a5e4 has recorded name this function."""
+    """Rebuild an exception. Pickles in the journals of 7e3a5e4 refer to this function."""
     error = cls.__new__(cls)
     error.args = (text,)
     return error
@@ -60,10 +61,13 @@ def uuid() -> uuids.UUID:
 
 
 def once(name: str, args: tuple[Any, ...], request: Callable[[str | None], tuple[Any, bool]]) -> Any:
-    """Make a request that is a step if a task makes it. It gets its key, and says whether it has changed something."""
+    """Send a request, as a step if the caller is a task.
+
+    ``request`` takes the step's idempotency key. It returns its result, and whether it changed anything.
+    """
     if not (branch := branches.outside_steps()):
         return request(None)[0]
-    with contextlib.closing(Call(branch, name, args, likeness.show_call(name, args, {}))) as call:
+    with contextlib.closing(Call(branch, name, args, fingerprint.show_call(name, args, {}))) as call:
         call.decide()
         if call.replayed:
             return call.replay()
@@ -78,7 +82,7 @@ def once(name: str, args: tuple[Any, ...], request: Callable[[str | None], tuple
 
 
 def check_exceptions(given: Any) -> None:
-    """Refuse a ``no_retry`` that ``isinstance`` would."""
+    """Raise unless ``no_retry`` is an exception class or a tuple of them."""
     classes = given if isinstance(given, tuple) else (given,)
     if not all(isinstance(one, type) and issubclass(one, BaseException) for one in classes):
         raise YRTypeError(errors.INVALID, message=f"no_retry is {given!r:.80}; give a class of exceptions, or a tuple")
@@ -96,22 +100,22 @@ class _Step:
         self.name = getattr(function, "__qualname__", type(function).__name__)
 
     def _call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
-        given = self.key(*args, **kwargs) if self.key else (args, kwargs, likeness.captured(self.function))
-        whose = getattr(self.function, "__module__", None)
-        return Call(branch, self.name, (whose, given), likeness.show_call(self.name, args, kwargs), bool(self.key))
+        given = self.key(*args, **kwargs) if self.key else (args, kwargs, fingerprint.captured(self.function))
+        module = getattr(self.function, "__module__", None)
+        return Call(branch, self.name, (module, given), fingerprint.show_call(self.name, args, kwargs), bool(self.key))
 
     def _span(self, tries: int) -> contextlib.AbstractContextManager[Any]:
-        """That of one try, if the task is traced."""
+        """Return the span of one try, if the task is traced."""
         if tracing.used and tracing.sampled(tracing.current()):
             return trace.Span(f"step {self.name}", "yr", {"yr.attempt": tries + 1})
         return contextlib.nullcontext()
 
-    def _pause(self, call: Call, tries: int, error: BaseException) -> float | None:
+    def _retry_delay(self, call: Call, tries: int, error: BaseException) -> float | None:
         """Seconds until the next try; ``None`` if there is none."""
         final = isinstance(error, (errors.Fatal, self.no_retry)) or not isinstance(error, Exception)
         if final or tries >= self.retries or call.attempt._stop:
             return None
-        return float(min(self.backoff * 2**tries, max(self.backoff, _MAX_BACKOFF)))
+        return exponential(self.backoff, _MAX_BACKOFF, tries)
 
     def _replay(self, call: Call) -> Any:
         try:
@@ -125,7 +129,7 @@ class _Step:
             return (attempts.host.substitute(self.function) if attempts.host else self.function)(*args, **kwargs)
         with contextlib.closing(self._call(branch, args, kwargs)) as call:
             call.decide()
-            call.inherit()
+            call.use_legacy_result()
             if call.replayed:
                 return self._replay(call)
             execution = _Execution(self, call, args, kwargs)
@@ -143,9 +147,9 @@ class _Step:
                 with self._span(tries):
                     return timeouts.call(function, self.name, self.timeout) if self.timeout else function()
             except BaseException as e:
-                if (pause := self._pause(call, tries, e)) is None:
+                if (delay := self._retry_delay(call, tries, e)) is None:
                     raise
-            call.steps.host.pause(pause)
+            call.steps.host.pause(delay)
             tries += 1
 
     async def run_async(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
@@ -154,7 +158,7 @@ class _Step:
         order = sequencer.of(branch.attempt)
         with contextlib.closing(self._call(branch, args, kwargs)) as call:
             await order.enter(call)
-            call.inherit()
+            call.use_legacy_result()
             if call.replayed:
                 return self._replay(call)
             execution = _Execution(self, call, args, kwargs)
@@ -183,29 +187,29 @@ class _Step:
                 with self._span(tries):
                     return await (timeouts.wait(function(), self.name, self.timeout) if self.timeout else function())
             except BaseException as e:
-                if (pause := self._pause(call, tries, e)) is None:
+                if (delay := self._retry_delay(call, tries, e)) is None:
                     raise
-            await asyncio.sleep(pause)
+            await asyncio.sleep(delay)
             tries += 1
 
 
 class _Execution:
-    """A call of a step that is made, with what a replay of its outcome would miss."""
+    """A call of a step that really runs. It detects side effects that a replay would not repeat."""
 
     def __init__(self, step: _Step, call: Call, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         self._step, self._call = step, call
         self.function = functools.partial(call.steps.host.substitute(step.function), *args, **kwargs)
         self._undo = undoing.prepare(call, step.undo, args, kwargs) if step.undo else None
-        self._given = None if likeness.is_immutable(args, kwargs) else (args, kwargs)
-        self._before = likeness.of(self._given, call.attempt._begun) if self._given else None
+        self._given = None if fingerprint.is_immutable(args, kwargs) else (args, kwargs)
+        self._before = fingerprint.of(self._given, call.attempt._begun) if self._given else None
         call.begin()
 
     def _check_arguments(self) -> list[Any]:
-        """Return those that can be closed."""
+        """Record a hazard if the step changed its arguments. Return the arguments that can be closed."""
         if not self._before:
             return []
         record, before = self._call.record, self._before
-        after, closable = likeness.examine(self._given, self._call.attempt._begun)
+        after, closable = fingerprint.examine(self._given, self._call.attempt._begun)
         if (before.exact, before.data) != (after.exact, after.data):
             record.hazard = (
                 f"ChangedArgument: step {record.name} has changed its argument, and a replay does not:"
@@ -225,9 +229,9 @@ class _Execution:
         return call.succeed(value, b"", *([self._undo(value)] if self._undo else ()))
 
     def keep_undo(self, value: Any) -> None:
-        """The step has finished, but the task has cancelled it before it got the result."""
+        """Store the undo call of a step that finished, but was cancelled before the task got the result."""
         if self._undo:
-            self._call.steps.host.note({"id": self._call.attempt.id, **self._undo(value)})
+            self._call.steps.host.enqueue({"id": self._call.attempt.id, **self._undo(value)})
 
 
 @overload
@@ -252,7 +256,7 @@ def step(
     no_retry: Exceptions = (),
     undo: Callable[..., Any] | None = None,
 ) -> Any:
-    """Remember how each call of a function comes out in a task: a later attempt gets that, and does not call it.
+    """Record the outcome of each call in a task. A later attempt gets that outcome, and does not repeat the call.
 
     Outside of a task, and inside of a step, it is the plain function.
 

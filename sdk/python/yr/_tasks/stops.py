@@ -1,4 +1,4 @@
-"""What an attempt may still do when it has been told to stop: tidy up, and nothing else."""
+"""Stops an attempt. After a request to stop, the attempt may call steps only to clean up."""
 
 from __future__ import annotations
 
@@ -16,26 +16,26 @@ class Halt(BaseException):
     """Ends the code of an attempt that must not go on. ``except Exception`` does not catch it."""
 
 
-def order(attempt: Attempt) -> errors.TaskError:
-    """The exception that tells an attempt to stop."""
+def new_error(attempt: Attempt) -> errors.TaskError:
+    """Create the exception that stops an attempt."""
     error = errors.of_state(attempt._stop, f"attempt {attempt.number} was told to stop")
-    attempt._orders.append(error)
+    attempt._stop_errors.append(error)
     return error
 
 
 def check(branch: Branch) -> None:
     """Raise, unless a step may begin."""
     attempt = branch.attempt
-    if not attempt._stop or _tidies(attempt):
+    if not attempt._stop or _is_cleaning_up(attempt):
         return
-    if branch.told:
+    if branch.stop_raised:
         raise Halt(f"attempt {attempt.number} was told to stop, and went on")
-    branch.told = True
-    raise order(attempt)
+    branch.stop_raised = True
+    raise new_error(attempt)
 
 
 def chain(error: BaseException | None) -> Iterator[BaseException]:
-    """An exception, and all that led to it."""
+    """Yield an exception with its causes, contexts and group members."""
     seen, left = set(), [error]
     while left:
         if (error := left.pop()) is not None and id(error) not in seen:
@@ -45,18 +45,18 @@ def chain(error: BaseException | None) -> Iterator[BaseException]:
             left += [error.__cause__, error.__context__, *members]
 
 
-def _tidies(attempt: Attempt) -> bool:
+def _is_cleaning_up(attempt: Attempt) -> bool:
     return any(
-        (isinstance(error, (Halt, asyncio.CancelledError)) or any(error is one for one in attempt._orders))
+        (isinstance(error, (Halt, asyncio.CancelledError)) or any(error is one for one in attempt._stop_errors))
         and not _is_swallowed(error)
         for error in chain(sys.exc_info()[1])
     )
 
 
 def _is_swallowed(error: BaseException) -> bool:
-    """Say whether the code that handles it is an ``except Exception`` that does not raise: it takes it for any failure.
+    """Return whether an ``except Exception`` without a ``raise`` is handling the error, as if it were any failure.
 
-    ``Cancelled`` has to stay an ``Exception`` for those who wait for a result, so only the clause itself can tell.
+    ``Cancelled`` must remain an ``Exception`` for callers that wait for a result, so this inspects the clause.
     """
     if error.__traceback__ is None:
         return False

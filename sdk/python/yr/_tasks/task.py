@@ -13,7 +13,7 @@ from yr import _idempotency
 from yr._core import tracing
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt, branches, door, errors, likeness, values, variables
+from . import attempt, branches, client, errors, fingerprint, values, variables
 from .calls import Call
 from .journal import SUCCEEDED
 from .origin import Origin, module_of
@@ -77,7 +77,7 @@ class Task(Generic[P, R]):
         return Task(self._origin, {**self._options, **{k: v for k, v in given.items() if v is not None}})
 
     def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
-        """Start it, and return when that is on disk."""
+        """Start the task, and return once the start is on disk."""
         _idempotency.note_change()
         if "key" not in self._options and (key := _idempotency.next_key("start", self._origin.name, args, kwargs)):
             return self.options(key=key).start(*args, **kwargs)
@@ -89,7 +89,7 @@ class Task(Generic[P, R]):
         return await asyncio.to_thread(self.start, *args, **kwargs)
 
     def map(self, *iterables: Iterable[Any]) -> list[Run[R]]:
-        """Start it as the built-in ``map`` would call it, with one write to the disk for up to 250."""
+        """Start a task for each call that the built-in ``map`` would make. Up to 250 share one disk write."""
         if "key" in self._options:
             raise YRValueError(errors.INVALID, message="a key names one task; use start() with it, not map()")
         if _idempotency.is_active():  # each needs a key of its own
@@ -108,27 +108,31 @@ class Task(Generic[P, R]):
         return runs + self._start(batch, inputs, (given,), {}) if batch else runs
 
     def deploy(self) -> None:
-        """Make this the function that ``find`` finds, and its ``cron`` the schedule; without one, end the schedule."""
+        """Make this version the one that ``find`` returns. Its ``cron`` replaces the schedule, or removes it if
+        empty.
+        """
         self._origin.declare(deploy=True)
 
     def pause(self) -> None:
         """Give no task of this function, in any version, a worker until ``resume``. Starts are still stored."""
-        door.post("/functions/pause", {"queue": self._origin.find()["queue"]})
+        client.post("/functions/pause", {"queue": self._origin.find()["queue"]})
 
     def resume(self) -> None:
         """Undo ``pause``."""
-        door.post("/functions/resume", {"queue": self._origin.find()["queue"]})
+        client.post("/functions/resume", {"queue": self._origin.find()["queue"]})
 
     def _inputs(self) -> values.Inputs:
         return values.Inputs(plain=self._origin.find()["runner"] != "native")
 
     def _start(self, batch: list[bytes], inputs: values.Inputs, args: Any, kwargs: Any) -> list[Run[R]]:
-        """In a task it is a step, which the home stores with the children."""
+        """Start a batch. In a task this is a step, which the owner stores together with the children."""
         if not (branch := branches.outside_steps()):
             return self._send(batch, inputs, {})
         origin, key = self._origin, self._options.get("key")
         name, given = f"{origin.name}.start", (origin.project, origin.module, key or (args, kwargs))
-        with contextlib.closing(Call(branch, name, given, likeness.show_call(name, args, kwargs), bool(key))) as call:
+        with contextlib.closing(
+            Call(branch, name, given, fingerprint.show_call(name, args, kwargs), bool(key))
+        ) as call:
             call.decide()
             record = call.record
             if call.replayed:
@@ -136,7 +140,7 @@ class Task(Generic[P, R]):
                 _revive(call)
             else:
                 call.begin()
-                with call.steps.host.undisturbed():
+                with call.steps.host.defer_stop():
                     runs = self._send(batch, inputs, {"step": {**record.pack(), "outcome": SUCCEEDED}})
                     call.end(SUCCEEDED)
             if not key:
@@ -161,22 +165,22 @@ class Task(Generic[P, R]):
     def _post(self, body: dict[str, Any], inputs: values.Inputs) -> list[Run[R]]:
         body["queue"] = queue = self._origin.find()["queue"]
         try:
-            ids = door.post("", body)
+            ids = client.post("", body)
         except errors.NotFound:
             for value in inputs.values.values():
-                door.post("/values", {"queue": queue, "value": value})
-            ids = door.post("", body)
+                client.post("/values", {"queue": queue, "value": value})
+            ids = client.post("", body)
         return list(map(Run, ids))
 
 
 def _revive(start: Call) -> None:
-    """Retry the children whose end has ended the last attempt."""
+    """Retry the children whose failure ended the last attempt."""
     for child in () if start.steps.dry_run else start.record.revive:
         with contextlib.suppress(errors.TaskError):  # it has succeeded, or somebody else has retried it
             Run(child).retry()
     if start.record.revive:
         start.record.revive = []
-        start.steps.note(start.record)
+        start.steps.enqueue(start.record)
 
 
 def find(name: str, project: str = "") -> Task[..., Any]:

@@ -11,7 +11,7 @@ from typing import Any, Callable
 
 from . import errors
 
-_SIGNAL = signal.SIGRTMIN + 6  # one that programs leave alone
+_SIGNAL = signal.SIGRTMIN + 6  # a signal that programs do not use
 
 
 class _Expired(BaseException):
@@ -23,7 +23,7 @@ def _timed_out(name: str, seconds: float) -> errors.StepTimedOut:
 
 
 def call(function: Callable[[], Any], name: str, seconds: float) -> Any:
-    """Call in this thread. Only in the main thread is a blocking system call interrupted; others finish that first."""
+    """Call with a timeout, in this thread. A blocking system call is interrupted only in the main thread."""
     thread, lock, armed = threading.get_ident(), threading.Lock(), True
     in_main = threading.current_thread() is threading.main_thread()
 

@@ -24,7 +24,7 @@ class Transactions:
         self._open: dict[int, tuple[Any, list[Record]]] = {}  # by the id of the connection
 
     def track(self, record: Record, closable: list[Any]) -> None:
-        """Look at the connections that a step has got, and at those of Django, when the step has returned."""
+        """After a step returns, check its connections and Django's for open transactions."""
         django = sys.modules.get("django.db")
         for given in [*closable, *(django.connections.all() if django and _has_settings() else ())]:
             connection = getattr(given, "connection", given) if _is_sqlite(given, "Cursor") else given
@@ -45,7 +45,7 @@ class Transactions:
                 self._mark(key, "")
 
     def conclude(self) -> None:
-        """After a sleep or a failure has unwound the task: a transaction of SQLite that has ended was rolled back."""
+        """Mark as rolled back the SQLite transactions that ended while a sleep or a failure unwound the task."""
         for key, (connection, _) in list(self._open.items()):
             if _is_sqlite(connection) and not _in_transaction(connection):
                 self._mark(key, ROLLED_BACK)
@@ -54,7 +54,7 @@ class Transactions:
     def _mark(self, key: int, state: str) -> None:
         for record in self._open.pop(key, (None, []))[1]:
             record.transaction = state
-            self._steps.note(record)
+            self._steps.enqueue(record)
 
 
 def _has_settings() -> bool:

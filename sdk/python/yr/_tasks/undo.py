@@ -10,7 +10,7 @@ from typing import Any, Callable
 
 from yr.exception import YRTypeError
 
-from . import branches, door, errors, journal, values
+from . import branches, client, errors, journal, values
 from .attempt import Attempt
 from .calls import Call, steps_of
 from .journal import Record
@@ -19,7 +19,7 @@ from .journal import Record
 def prepare(
     call: Call, undo: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
 ) -> Callable[[Any], dict[str, Any]]:
-    """Check before a step runs that it can be undone. Return what makes the news of its undo call from its result."""
+    """Check that a step can be undone. Return a function from its result to the update that stores the undo call."""
     record = call.record
     try:
         with contextlib.suppress(ValueError):  # it has no signature
@@ -29,16 +29,16 @@ def prepare(
         text = f"step {record.call} did not run, since undo(result, *args, **kwargs) cannot be stored or called: {e}"
         raise YRTypeError(errors.INVALID, message=text) from None
 
-    def news(result: Any) -> dict[str, Any]:
+    def update(result: Any) -> dict[str, Any]:
         stored = values.dumps((given, result), f"the undo call of step {record.name}", values.MAX_OUTPUT)
         record.undo = True
         return {"step": f"undo of {record.name}", "returned": stored, "undo": True}
 
-    return news
+    return update
 
 
 def run(attempt: Attempt) -> None:
-    """Undo the steps that can be, the last first. After an exception a later attempt continues with the same step."""
+    """Run the undo calls in reverse order. After an exception, the next attempt continues with the same step."""
     stored = steps_of(attempt).journal.stored
     for record in sorted((one for one in stored if one.undo), key=lambda one: one.ended, reverse=True):
         _undo(attempt, record, [one for one in stored if one.order > record.ended and not (one.again or one.aside)])
@@ -52,7 +52,7 @@ def _undo(attempt: Attempt, record: Record, later: list[Record]) -> None:
         call.record.again = True  # no replay asks for it
         call.begin()
         try:
-            given, result = pickle.loads(door.get(f"/{attempt.id}/step", name=f"undo of {record.name}"))
+            given, result = pickle.loads(client.get(f"/{attempt.id}/step", name=f"undo of {record.name}"))
             function, args, kwargs = pickle.loads(given)
             value = function(result, *args, **kwargs)
             if inspect.iscoroutine(value):
@@ -62,6 +62,6 @@ def _undo(attempt: Attempt, record: Record, later: list[Record]) -> None:
             raise
         for follower in later:  # a retry may call them with the new result of the step
             journal.set_aside(follower)
-            call.steps.note(follower)
+            call.steps.enqueue(follower)
         record.undo, record.again = False, True
         call.succeed(value, pickle.dumps(None), {"described": record.pack()})

@@ -1,4 +1,4 @@
-"""Arguments and results as they are stored: pickles, or JSON where somebody else than ``yr.task`` has started it."""
+"""Encodes arguments and results: as pickles, or as JSON if another client than ``yr.task`` started the task."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from yr._core.serialization import SCALARS
 from yr.exception import YRValueError
 from yr.object_ref import ObjectRef
 
-from . import door, errors, likeness
+from . import client, errors, fingerprint
 
 INLINE = 64 << 10  # bytes of arguments; larger ones are a stored value
 MAX_VALUE = 60 << 20
@@ -21,29 +21,29 @@ MAX_OUTPUT = 8 << 20
 
 
 def is_pickle(data: bytes) -> bool:
-    """Tell it from JSON."""
+    """Return whether stored data is a pickle, and not JSON."""
     return data[:1] == pickle.PROTO
 
 
-def dumps(value: Any, what: str, most: int) -> bytes:
+def dumps(value: Any, what: str, limit: int) -> bytes:
     """Pickle ``value``, with the definitions that it needs."""
     data, references = (pickle.dumps(value, 5), ()) if type(value) in SCALARS else _code._dumps(value)
     if references:
         advice = "objects end with their program; give a task an ObjectRef as an argument of its own, or its value"
         raise YRValueError(errors.INVALID, message=f"{what} holds an ObjectRef: {advice}")
-    return bounded(data, what, most)
+    return bounded(data, what, limit)
 
 
-def as_json(value: Any, what: str, most: int) -> bytes:
-    """Write plain data for those who read no pickles."""
-    return bounded(json.dumps(value).encode(), what, most)
+def as_json(value: Any, what: str, limit: int) -> bytes:
+    """Encode plain data for clients that cannot read pickles."""
+    return bounded(json.dumps(value).encode(), what, limit)
 
 
-def bounded(data: bytes, what: str, most: int) -> bytes:
+def bounded(data: bytes, what: str, limit: int) -> bytes:
     """Return ``data`` if it fits."""
-    if len(data) > most:
+    if len(data) > limit:
         advice = "keep it in a file or under a key, and pass the name"
-        raise YRValueError(errors.INVALID, message=f"{what} has {len(data)} bytes, and at most {most} fit; {advice}")
+        raise YRValueError(errors.INVALID, message=f"{what} has {len(data)} bytes, and at most {limit} fit; {advice}")
     return data
 
 
@@ -58,12 +58,12 @@ class Inputs:
     def __init__(self, plain: bool) -> None:
         self.plain = plain  # JSON, for a function of multinode
         self.values: dict[str, bytes] = {}  # by SHA-256
-        self.shown: list[str] = []  # the inputs for people
+        self.shown: list[str] = []  # the inputs, formatted for display
         self._objects: dict[ObjectRef, Stored] = {}
 
     def of(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
-        """hot: one input."""
-        self.shown.append(likeness.show_arguments(args, kwargs))
+        """hot: encode the arguments of one task."""
+        self.shown.append(fingerprint.show_arguments(args, kwargs))
         if self.plain:
             return as_json([args, kwargs], "the input of a task", MAX_VALUE)
         if not kwargs and SCALARS.issuperset(map(type, args)):
@@ -88,9 +88,9 @@ class Inputs:
 
 
 class Stored:
-    """Stands in an input for a value of the task's queue, and is that value when a worker unpickles it."""
+    """A reference to a large value stored in the task's queue. Unpickling it fetches the value."""
 
-    task = ""  # that this worker runs. Its ID has the queue in which it was started
+    task = ""  # the ID of the running task, which contains its original queue
 
     def __init__(self, digest: str) -> None:
         self._digest = digest
@@ -105,4 +105,4 @@ def _stored(digest: str) -> Any:
 
 @functools.lru_cache(maxsize=2)
 def _fetch(digest: str) -> Any:
-    return door.get("/values", queue=int(Stored.task[4:12], 16), sha256=digest)
+    return client.get("/values", queue=int(Stored.task[4:12], 16), sha256=digest)

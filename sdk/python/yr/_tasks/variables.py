@@ -13,27 +13,28 @@ from . import attempt as attempts, errors, faults, modules
 from .attempt import Attempt
 
 # These describe a shell, a terminal or a machine, and say nothing about the program's settings.
-_OF_THE_SESSION = {
+_SESSION_VARIABLES = {
     *("_", "COLORTERM", "COLUMNS", "DISPLAY", "EDITOR", "FORCE_COLOR", "HOME", "HOSTNAME", "LANG", "LANGUAGE", "LINES"),
     *("LOGNAME", "LS_COLORS", "MAIL", "NO_COLOR", "OLDPWD", "PAGER", "PATH", "PS1", "PWD", "SHELL", "SHLVL", "TERM"),
     *("TMPDIR", "TMUX", "USER", "VIRTUAL_ENV"),
 }
-_PREFIXES_OF_THE_SESSION = ("YR_", "PYTHON", "PYTEST_", "LC_", "SSH_", "XDG_", "TERM_", "CONDA_", "DBUS_")
+_SESSION_PREFIXES = ("YR_", "PYTHON", "PYTEST_", "LC_", "SSH_", "XDG_", "TERM_", "CONDA_", "DBUS_")
 
-_absent: set[str] = set()  # in a worker: the program had them
-_read: dict[str, None] = {}  # those of them that code has read. A module that did keeps its default for later attempts
+_absent: set[str] = set()  # in a worker: variables that the program had and the worker lacks
+# The absent variables that code has read. Never reset, since a module keeps its default for later attempts.
+_read: dict[str, None] = {}
 
 
 def is_strict() -> bool:
-    """Say whether this program starts strict tasks."""
+    """Return whether this program starts strict tasks."""
     running = attempts.current()
     return bool(running and running._work.get("strict")) or os.environ.get("YR_STRICT", "0") not in ("", "0")
 
 
 def of_program() -> list[str]:
-    """The names, without the values."""
-    names = (name for name in os.environ if name not in _OF_THE_SESSION and name.isascii())
-    return sorted(name for name in names if not name.startswith(_PREFIXES_OF_THE_SESSION))
+    """Return the names of this program's variables, except those of the shell session."""
+    names = (name for name in os.environ if name not in _SESSION_VARIABLES and name.isascii())
+    return sorted(name for name in names if not name.startswith(_SESSION_PREFIXES))
 
 
 def named(task: str, names: Iterable[str]) -> dict[str, str]:
@@ -45,7 +46,7 @@ def named(task: str, names: Iterable[str]) -> dict[str, str]:
 
 
 def watch(names: Iterable[str]) -> None:
-    """Notice when this worker's code reads one of these variables in vain."""
+    """Detect reads of those of the variables that this worker lacks."""
     _absent.update(name for name in names if name not in os.environ)
     if _absent:
         os.environ.__class__ = _Watched
@@ -75,7 +76,7 @@ def _is_read_by_user() -> bool:
 
 
 def report_missing(attempt: Attempt) -> None:
-    """hot: report the variables that this worker's code has read in vain."""
+    """hot: report the absent variables that this worker's code has read."""
     for name in list(_read):
         faults.report(
             attempt,

@@ -14,30 +14,30 @@ from typing import Any, NamedTuple, NoReturn
 
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt as attempts, branches, door, errors, likeness, modules, sequencer, stops, values
+from . import attempt as attempts, branches, client, errors, fingerprint, modules, sequencer, stops, values
 from .branches import Branch
-from .calls import PAUSE, Call
+from .calls import POLL_INTERVAL, Call
 from .journal import WAIT, WAITING, Record
-from .run import AT_ONCE, Run, results
+from .run import MAX_PER_REQUEST, Run, results
 
-_LONGEST = 10 * 365 * 86400
+_MAX_SECONDS = 10 * 365 * 86400
 _MAX_NAME = 1024
 _MAX_INPUT = 1 << 20  # bytes of the arguments of restart
 _SAME_DEADLINE = 1.0  # seconds by which two computations of one deadline may differ
 
 
 class _Arrival(NamedTuple):
-    """What can end a wait before its deadline."""
+    """An event, or the end of tasks, that ends a wait before its deadline."""
 
     at: float  # seconds since 1970; 0: unknown
-    source: int  # among the things that the wait is for
+    source: int  # index among the wait's sources
     event: str = ""
     number: int = 0
     value: bytes = b""
 
 
 class Wait:
-    """One for a time. Subclasses add events and other tasks. In a coroutine it is awaited."""
+    """A wait for a deadline. Subclasses also wait for events and other tasks. A coroutine awaits it."""
 
     suspends = True
 
@@ -45,57 +45,57 @@ class Wait:
         self.call = Call(branch, function, given, shown, keyed=True, kind=WAIT)
         self.steps, self.host = self.call.steps, self.call.steps.host
         self.call.record.until = self.host.now() + seconds if seconds < math.inf else 0.0
-        self.told = False  # it has looked at the order to stop
+        self.stop_raised = False  # the wait has handled the request to stop
         self._seconds = seconds
         self._arrival: _Arrival | None = None
-        self._looked, self._waited = -math.inf, False
-        self._error: Exception | None = None  # of the last look
+        self._polled_at, self._waited = -math.inf, False
+        self._error: Exception | None = None  # of the last poll
 
-    def look(self) -> _Arrival | None:
-        """Ask the home for the earliest thing that has come."""
+    def poll(self) -> _Arrival | None:
+        """Fetch the earliest arrival from the owner."""
         return None
 
     def conclude(self, arrival: _Arrival | None) -> Any:
-        """Store how the wait came out."""
+        """Store the outcome of the wait."""
         return self.call.succeed(None)
 
     def finish(self, value: Any) -> Any:
-        """Make the result of what is stored."""
+        """Convert the stored value into the caller's result."""
         return value
 
     def describe(self, sleep: dict[str, Any]) -> None:
-        """Add what would end it, besides its time."""
+        """Add the events and tasks that end this wait to a sleep request."""
 
     def deadline(self) -> float:
-        """When it ends if nothing comes."""
+        """Return the time at which the wait ends without an arrival."""
         return self.call.record.until or math.inf
 
     def refresh(self, since: float) -> None:
-        """Look, unless that was done after a time or something has come. What comes after the deadline is late."""
-        if self._arrival or self._looked >= since:
+        """Poll, unless there is an arrival or a poll since ``since``. Arrivals after the deadline are ignored."""
+        if self._arrival or self._polled_at >= since:
             return
-        at_once, self._looked = self.call.is_new and not self._waited, self.host.now()
+        at_once, self._polled_at = self.call.is_new and not self._waited, self.host.now()
         try:
-            arrival = self.look()
+            arrival = self.poll()
         except Exception as e:
             self._error, arrival = e, _Arrival(0.0, 0)
-        if arrival and at_once:  # whatever the home's clock says
+        if arrival and at_once:  # it was already there, whatever the owner's clock says
             arrival = arrival._replace(at=min(arrival.at, self.deadline()))
         self._arrival = arrival if arrival and arrival.at <= self.deadline() else None
         self._waited = True
 
     def forget_if_taken_by(self, other: Wait) -> None:
-        """Look again if another wait takes the event that this one has seen."""
+        """Drop this wait's arrival if another wait consumes the same event."""
         if self._arrival and other._arrival and self._arrival.event and self._arrival.event == other._arrival.event:
-            self._arrival, self._looked = None, -math.inf
+            self._arrival, self._polled_at = None, -math.inf
 
     def ends_at(self) -> float:
-        """When it has ended, or will unless something comes."""
+        """Return the time of the arrival, or else the deadline."""
         return self._arrival.at if self._arrival else self.deadline()
 
     def is_over(self) -> bool:
-        """Say whether ``conclude`` may follow."""
-        return self._arrival is not None or self.deadline() <= self._looked
+        """Return whether ``conclude`` may follow."""
+        return self._arrival is not None or self.deadline() <= self._polled_at
 
     def outcome(self) -> Any:
         """Wait, or return what a coroutine awaits."""
@@ -103,7 +103,7 @@ class Wait:
             self.steps.awaitable[self] = self._await()
             return self.steps.awaitable[self]
         self.call.decide()
-        pause = PAUSE
+        interval = POLL_INTERVAL
         while not self.call.replayed:
             is_root = self.call.branch.path == ""
             if self.host.replays_every_wait and self.call.is_new and is_root and self.suspend([self]):
@@ -116,9 +116,9 @@ class Wait:
             self._note_waiting()
             if is_root and self.suspend([self]):
                 raise stops.Halt("the task has gone to sleep")
-            with door.blocking():
-                self.host.pause(max(0.0, min(pause, self.deadline() - self.host.now())), until_news=True)
-            pause = self.host.next_poll(pause)
+            with client.blocking():
+                self.host.pause(max(0.0, min(interval, self.deadline() - self.host.now())), until_update=True)
+            interval = self.host.next_poll(interval)
             stops.check(self.call.branch)
         return self._result()
 
@@ -135,15 +135,15 @@ class Wait:
             except asyncio.CancelledError as e:
                 order.cancel(call, e)
                 raise
-            if call.attempt._stop and not self.told:
-                self.told = True
+            if call.attempt._stop and not self.stop_raised:
+                self.stop_raised = True
                 stops.check(call.branch)
             else:
                 break
         return self._result()
 
     def _reserve(self) -> bool:
-        """Say whether the event that this wait has seen is still to be had, and keep other threads from it."""
+        """Reserve the event that has arrived. Return ``False`` if another thread consumed it first."""
         if not (arrival := self._arrival) or not arrival.event:
             return True
         with self.steps.lock:
@@ -157,7 +157,7 @@ class Wait:
         record = self.call.record
         if not record.outcome or record.aside:
             record.outcome, record.aside = WAITING, False
-            self.steps.note(record)
+            self.steps.enqueue(record)
 
     def _result(self) -> Any:
         if self._error:
@@ -165,7 +165,7 @@ class Wait:
         return self.finish(self.call.replay() if self.call.replayed else self.conclude(self._arrival))
 
     def suspend(self, waits: list[Wait]) -> bool:
-        """Put the attempt to sleep if these, which are all its waits, are worth that. Say whether it sleeps."""
+        """Put the attempt to sleep if it is idle and all its ``waits`` are long enough. Return whether it sleeps."""
         steps, attempt = self.steps, self.steps.attempt
         left = min(wait.deadline() for wait in waits) - self.host.now()
         busy = steps.running or attempt._stop or branches.has_threads(attempt)
@@ -175,11 +175,11 @@ class Wait:
         for wait in waits:
             wait._note_waiting()
             wait.describe(sleep)
-        steps.leave({"sleep": sleep})
+        steps.end_attempt({"sleep": sleep})
         return True
 
     def _take(self, arrival: _Arrival) -> Any:
-        """Return the value of an event, which the record of this wait will take from the task's pending ones."""
+        """Return the value of an event. Storing this wait's record removes the event from the pending ones."""
         value = values.loads(arrival.value)
         self.call.record.event, self.call.record.number = arrival.event, arrival.number
         self.steps.journal.taken_events(arrival.event).add(arrival.number)
@@ -197,7 +197,7 @@ class _Sleep(Wait):
     def __init__(self, branch: Branch, seconds: float) -> None:
         super().__init__(branch, "sleep", None, f"sleep({seconds:g})", seconds)
         self.call.record.site, self.call.record.seconds = _call_site(), seconds
-        self.call.find_own, self.call.moves = self._find, False
+        self.call.find_own, self.call.may_change_branch = self._find, False
 
     def _find(self, call: Record) -> Record | None:
         attempt, same_site = self.steps.attempt, None
@@ -243,10 +243,10 @@ class _EventSource:
             self._number += 1
         return self._number
 
-    def look(self, index: int) -> _Arrival | None:
+    def poll(self, index: int) -> _Arrival | None:
         while True:
             self.next_number()
-            found = self._ask()
+            found = self._fetch()
             self._number = found["number"]
             if self._number not in self._taken:
                 break
@@ -254,10 +254,10 @@ class _EventSource:
             return None
         return _Arrival(found["at"] / 1e6, index, self._name, self._number, found["value"] or b"")
 
-    def _ask(self) -> Any:
+    def _fetch(self) -> Any:
         with contextlib.suppress(errors.NotFound):
-            return door.get(f"/{self._id}/next-event", name=self._name, number=self._number)
-        found = door.get(f"/{self._id}/events", name=self._name, number=self._number)  # a home of 7e3a5e4
+            return client.get(f"/{self._id}/next-event", name=self._name, number=self._number)
+        found = client.get(f"/{self._id}/events", name=self._name, number=self._number)  # a master of 7e3a5e4
         return {"number": self._number, "sent": bool(found), "at": 0, "value": found[0] if found else b""}
 
     def describe(self, sleep: dict[str, Any]) -> None:
@@ -265,37 +265,37 @@ class _EventSource:
 
 
 class _TaskSource:
-    """The end of all of some tasks."""
+    """The end of every task in a list."""
 
     def __init__(self, runs: list[Run[Any]]) -> None:
         self._missing, self._ended = [run.id for run in runs], 0.0
 
-    def look(self, index: int) -> _Arrival | None:
+    def poll(self, index: int) -> _Arrival | None:
         while self._missing:  # from the last, which is likely to end last
-            last = self._missing[-AT_ONCE:]
-            ended = {one["id"]: one.get("ended", 0) for one in door.post("/wait", {"ids": last, "seconds": 0})}
+            last = self._missing[-MAX_PER_REQUEST:]
+            ended = {one["id"]: one.get("ended", 0) for one in client.post("/wait", {"ids": last, "seconds": 0})}
             if not ended:
                 return None
-            self._missing[-AT_ONCE:] = [one for one in last if one not in ended]
+            self._missing[-MAX_PER_REQUEST:] = [one for one in last if one not in ended]
             self._ended = max(self._ended, max(ended.values()) / 1e6)
         return _Arrival(self._ended, index)
 
     def describe(self, sleep: dict[str, Any]) -> None:
-        sleep["tasks"].append(self._missing[-AT_ONCE:])
+        sleep["tasks"].append(self._missing[-MAX_PER_REQUEST:])
 
 
 class _SourceWait(Wait):
     sources: list[_EventSource | _TaskSource]
 
-    def look(self) -> _Arrival | None:
-        return min(filter(None, (source.look(index) for index, source in enumerate(self.sources))), default=None)
+    def poll(self) -> _Arrival | None:
+        return min(filter(None, (source.poll(index) for index, source in enumerate(self.sources))), default=None)
 
     def describe(self, sleep: dict[str, Any]) -> None:
         for source in self.sources:
             source.describe(sleep)
 
     def _results(self, runs: list[Run[Any]]) -> list[Any]:
-        """A failure is recorded, since somebody may retry the task that has failed."""
+        """Return the results. A failure is recorded, because the failed task may be retried later."""
         try:
             return results(runs)
         except errors.TaskError as e:
@@ -305,7 +305,7 @@ class _SourceWait(Wait):
 
 class _Event(_SourceWait):
     def __init__(self, branch: Branch, name: str, seconds: float) -> None:
-        super().__init__(branch, "wait_for", name, likeness.show_call("wait_for", (name,), {}), seconds)
+        super().__init__(branch, "wait_for", name, fingerprint.show_call("wait_for", (name,), {}), seconds)
         self._name, self._source = name, _EventSource(self, name)
         self.sources = [self._source]
 
@@ -326,7 +326,7 @@ class _Event(_SourceWait):
 class _Join(_SourceWait):
     def __init__(self, branch: Branch, runs: list[Run[Any]], function: str = "join") -> None:
         super().__init__(
-            branch, function, [run.id for run in runs], likeness.show_call(function, (runs,), {}), math.inf
+            branch, function, [run.id for run in runs], fingerprint.show_call(function, (runs,), {}), math.inf
         )
         self._runs, self.sources = runs, [_TaskSource(runs)]
 
@@ -342,13 +342,13 @@ class _Join(_SourceWait):
 class _First(_SourceWait):
     def __init__(self, branch: Branch, things: tuple[str | Run[Any], ...], seconds: float) -> None:
         given = [one if isinstance(one, str) else (one.id,) for one in things]
-        super().__init__(branch, "first", given, likeness.show_call("first", things, {}), seconds)
+        super().__init__(branch, "first", given, fingerprint.show_call("first", things, {}), seconds)
         self._things = things
         self.sources = [_EventSource(self, one) if isinstance(one, str) else _TaskSource([one]) for one in things]
 
     def conclude(self, arrival: _Arrival | None) -> Any:
         if not arrival:
-            self._time_out(f"any of {likeness.show(self._things)}")
+            self._time_out(f"any of {fingerprint.show(self._things)}")
         winner = self._things[arrival.source]
         value = self._take(arrival) if isinstance(winner, str) else self._results([winner])[0]
         return self.call.succeed((arrival.source, value))
@@ -363,10 +363,12 @@ async def result_of(branch: Branch, run: Run[Any]) -> Any:
     wait.suspends, wait.call.record.read = False, True
     journal = wait.steps.journal
     with wait.steps.lock:  # 7e3a5e4 has not recorded this wait
-        unrecorded = not journal.own(wait.call.record) and not all(record.began for record in journal.history)
+        unrecorded = not journal.find_in_branch(wait.call.record) and not all(
+            record.began for record in journal.history
+        )
     if unrecorded:
         return await run._poll()
-    with door.blocking():
+    with client.blocking():
         return (await wait.outcome())[0]
 
 
@@ -374,7 +376,7 @@ def _seconds(given: float | datetime.timedelta | None) -> float:
     if given is None:
         return math.inf
     seconds = given.total_seconds() if isinstance(given, datetime.timedelta) else given
-    if not seconds <= _LONGEST:
+    if not seconds <= _MAX_SECONDS:
         raise YRValueError(errors.INVALID, message=f"cannot wait for {given!r}; give seconds, up to ten years")
     return max(0.0, seconds)
 
@@ -456,7 +458,7 @@ def restart(*args: Any, **kwargs: Any) -> NoReturn:
     call.admit()
     steps.check_path("restarts", None)
     call.go_live()
-    for record in steps.journal.stored:  # a home or a worker of 7e3a5e4 has left these events pending
+    for record in steps.journal.stored:  # a master or a worker of 7e3a5e4 has left these events pending
         if record.event:
-            steps.note(record)
-    raise steps.leave({"restart": {"input": data, "call": likeness.show_arguments(args, kwargs)}})
+            steps.enqueue(record)
+    raise steps.end_attempt({"restart": {"input": data, "call": fingerprint.show_arguments(args, kwargs)}})

@@ -1,7 +1,7 @@
-"""How a worker's process ends: as any Python program does, within the time that it is given.
+"""Ends a worker's process like any Python program, within its grace period.
 
-Threads are waited for, what ``atexit`` and finalizers have is run, objects of user code are destroyed, files are
-written. What the interpreter does after that, taking itself apart, would cost more than all of it.
+It joins threads, runs ``atexit`` handlers and finalizers, destroys the user's objects and flushes files. It skips the
+teardown of the interpreter, which would take longer than all the rest.
 """
 
 from __future__ import annotations
@@ -15,20 +15,20 @@ import sys
 import threading
 from typing import Callable, NoReturn
 
-THREAD_SECONDS = 5.0  # that threads get which are no daemons
+THREAD_SECONDS = 5.0  # how long to wait for non-daemon threads
 _LIBRARIES = (os.path.dirname(os.__file__), "site-packages", "dist-packages")
 _OWN = os.path.dirname(os.path.dirname(__file__))
 _WRITERS = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
 
 
-def leave(code: int, forget: Callable[[], None], patience: float = THREAD_SECONDS) -> NoReturn:
-    """End the process from its main thread. ``forget()`` drops what the worker has of user code.
+def leave(code: int, forget: Callable[[], None], timeout: float = THREAD_SECONDS) -> NoReturn:
+    """Exit from the main thread. ``forget()`` drops the worker's references to user code.
 
-    Threads that are no daemons get ``patience`` seconds.
+    Non-daemon threads get ``timeout`` seconds.
     """
     ended = threading.Event()
     if any(not t.daemon and t is not threading.main_thread() for t in threading.enumerate()):
-        threading.Thread(target=_lose_patience, args=(ended, code, patience), name="yr-end", daemon=True).start()
+        threading.Thread(target=_exit_after_timeout, args=(ended, code, timeout), name="yr-end", daemon=True).start()
     _try(threading._shutdown)  # type: ignore[attr-defined]
     ended.set()
     _try(atexit._run_exitfuncs)
@@ -40,13 +40,13 @@ def leave(code: int, forget: Callable[[], None], patience: float = THREAD_SECOND
     os._exit(code)
 
 
-def _lose_patience(ended: threading.Event, code: int, seconds: float) -> None:
+def _exit_after_timeout(ended: threading.Event, code: int, seconds: float) -> None:
     if not ended.wait(seconds):
-        leave_beside(code)
+        exit_now(code)
 
 
-def leave_beside(code: int) -> NoReturn:
-    """End the process although its main thread, or another one that is no daemon, still runs."""
+def exit_now(code: int) -> NoReturn:
+    """Exit although the main thread, or another non-daemon thread, still runs."""
     try:
         atexit._run_exitfuncs()
         flush_files()
@@ -55,7 +55,7 @@ def leave_beside(code: int) -> NoReturn:
 
 
 def _try(step: Callable[[], None]) -> None:
-    """An exception in one step of the end does not keep the next ones from being taken."""
+    """Run one step of the exit. An exception is printed, so that the next steps still run."""
     try:
         step()
     except BaseException:
@@ -67,7 +67,7 @@ def _is_users(file: str | None) -> bool:
 
 
 def flush_files() -> None:
-    """Write what open files still have to write, also of those that nothing will close."""
+    """Flush all open files, including those that nothing will close."""
     for writer in [o for o in gc.get_objects() if isinstance(o, _WRITERS)]:
         with contextlib.suppress(Exception):  # it was closed, or detached, or its disk is full
             writer.flush()

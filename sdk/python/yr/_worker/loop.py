@@ -29,12 +29,12 @@ class Loop(Beside):
         self._loop = new_event_loop()
         self._running: dict[Any, Any] = {}  # future -> identifier of its task; also keeps the futures alive
         self._waiting: dict[Any, Any] = {}  # future -> how many references it awaits, if any
-        self._told = False  # the agent knows that every running task waits
+        self._reported_blocked = False  # the agent knows that every running task waits
         runtime.awaiting = self._awaiting
         threading.Thread(target=self._serve, name="yr-loop", daemon=True).start()
 
     def start_pending(self) -> None:
-        """Have the loop look at what was delivered."""
+        """Make the loop start the delivered tasks."""
         if self._session.tasks:
             self._loop.call_soon_threadsafe(self._start)
 
@@ -43,12 +43,12 @@ class Loop(Beside):
         return list(self._running.values())
 
     def say_again(self, out: list[bytes]) -> None:
-        """Resuming: tasks that wait still do."""
-        if self._told:
+        """After a reconnect, send BLOCKED again if the tasks still wait."""
+        if self._reported_blocked:
             out.append(wire.blocked(wire.NO_YIELD))
 
     def _awaiting(self, job: asyncio.Future[Any] | None, change: int) -> asyncio.Future[Any] | None:
-        """A task begins to await a reference, or goes on; both on the loop. Returns the task."""
+        """Count the references that a task awaits, and return the task. Called on the loop."""
         job = job or _job.get()
         if job is not None:
             n = self._waiting.get(job, 0) + change
@@ -56,13 +56,13 @@ class Loop(Beside):
                 self._waiting[job] = n
             else:
                 self._waiting.pop(job, None)
-            self._tell()
+            self._report_blocked()
         return job
 
-    def _tell(self) -> None:
+    def _report_blocked(self) -> None:
         stuck = bool(self._running) and all(job in self._waiting for job in self._running)
-        if stuck != self._told:
-            self._told = stuck
+        if stuck != self._reported_blocked:
+            self._reported_blocked = stuck
             self._session.out.append(wire.blocked(wire.NO_YIELD) if stuck else wire.frame(wire.UNBLOCKED))
             self._session.arm()
 
@@ -80,7 +80,7 @@ class Loop(Beside):
             job = asyncio.ensure_future(self._run(task), loop=self._loop)
             self._running[job] = task[1]
             job.add_done_callback(self._ended)
-        self._tell()
+        self._report_blocked()
 
     async def _run(self, task: tuple[Any, ...]) -> None:
         if task[7] & wire.FLAG_TRACED:

@@ -21,7 +21,7 @@ from yr._core.memfd import memfd
 from yr._core.runtime import Runtime
 from yr._core.session import Dismissed
 
-from .ending import THREAD_SECONDS, flush_files, flush_stdio, leave, leave_beside
+from .ending import THREAD_SECONDS, exit_now, flush_files, flush_stdio, leave
 from .executor import Pool, Serial
 from .tasks import Tasks
 
@@ -154,7 +154,7 @@ class Worker:
             self._shut_down()
             self.patience = end - time.monotonic()
             if not returned.wait(TASK_SECONDS):
-                leave_beside(self._code)
+                exit_now(self._code)
 
         reader = threading.Thread(target=read, name="yr-read", daemon=True)
         reader.start()
@@ -201,7 +201,7 @@ class Worker:
                 return  # it was heard; the daemon knows how long that may take
         # It runs what is not Python, and may never come back.
         self._shut_down()
-        leave_beside(self._code)
+        exit_now(self._code)
 
     def _on_sigterm(self, number: int, frame: Any) -> None:
         """End as if the agent had asked, once the running task has ended or had its time."""

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 from yr import _idempotency
 from yr._core import deferred
 
-from . import _hints, _node, _shapes
+from . import _encoding, _hints, _node
 from ._dump import Note, gather
 from ._load import load
 
@@ -25,15 +25,15 @@ if TYPE_CHECKING:
 
 
 @dataclass
-class Turn:
-    """The action that runs, and what it has sent."""
+class RunningCall:
+    """The running call of an actor's method, and the messages that it has sent."""
 
     address: tuple[str, str]
     chain: list[str]  # the actors that wait for each other, with this one last
     effects: list[dict[str, Any]] = field(default_factory=list)
 
 
-turn: ContextVar[Turn | None] = ContextVar("yr_actor_turn", default=None)
+running_call: ContextVar[RunningCall | None] = ContextVar("yr_actor_turn", default=None)
 
 
 class Reference:
@@ -84,8 +84,8 @@ class Method:
         except NameError:  # the class came to a worker without the names in its annotations
             return {}
 
-    def _payload(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _shapes.Encoded:
-        """A list or a dictionary of arguments, as HTTP has them."""
+    def _payload(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _encoding.Encoded:
+        """Encode the arguments as a list or a dictionary, as the HTTP API takes them."""
         given: Any = args or kwargs
         signature = deferred.signature(self.function) if self.function and given else None
         if args and kwargs:
@@ -95,11 +95,11 @@ class Method:
             given = {**dict(zip(list(signature.parameters)[1:], args)), **kwargs}
         hints = self._annotations()
         parts = {
-            str(at): _shapes.dump(hints.get(name, Any), given[at], name)
+            str(at): _encoding.dump(hints.get(name, Any), given[at], name)
             for at, name in parameters(signature, given).items()
         }
         plain, note = gather(parts)
-        return _shapes.pack(plain if isinstance(given, dict) else list(plain.values()), note)
+        return _encoding.pack(plain if isinstance(given, dict) else list(plain.values()), note)
 
     def _result(self, reply: Reply) -> Any:
         if self.function is None:
@@ -121,7 +121,7 @@ def parameters(signature: inspect.Signature | None, given: Any) -> dict[Any, str
 
 
 class Reply(NamedTuple):
-    """The answer to a call. ``changed``: it, or the first with its key, has changed the state or sent something."""
+    """The reply to a call. ``changed``: the call, or the first with its key, changed the state or sent a message."""
 
     plain: Any
     note: Note
@@ -133,16 +133,16 @@ class Reply(NamedTuple):
 
 @dataclass
 class Call:
-    """A call that is ready to leave. Every one that is waited for does so through ``send``."""
+    """An encoded call. Every call that waits for a reply goes through ``send``."""
 
     address: tuple[str, str]
     action: str
-    payload: _shapes.Encoded | None
+    payload: _encoding.Encoded | None
     parent: str = ""
 
     def send(self, key: str | None) -> Reply:
-        """Wait for the reply. With a key, one that has changed something is stored for whoever comes again."""
-        running = turn.get()
+        """Send the call and wait. With a key, the reply to a call that changed something is stored for retries."""
+        running = running_call.get()
         if running is not None and running.address == self.address:
             advice = f"write self.{self.action}(), or use actors.tell"
             raise _node.ActorError(
@@ -157,34 +157,40 @@ class Call:
         if not key and _idempotency.is_active():
             key = _idempotency.next_key(self.address, self.action, self.payload and json.loads(self.payload.data))
         name, shown = f"{self.address[0]}.{self.action}", (self.address[1], self.payload)
-        answer = Reply(*_as_step(name, shown, key, lambda key: (reply := self._ask(key), reply.changed)))
-        if answer.changed:
+        response = Reply(*_as_step(name, shown, key, lambda key: (reply := self._request(key), reply.changed)))
+        if response.changed:
             _idempotency.note_change()
-        return answer
+        return response
 
-    def _ask(self, key: str | None) -> Reply:
+    def _request(self, key: str | None) -> Reply:
         body = None if self.payload is None else self.payload.body()
-        query = {"parent": self.parent, "key": key, "callers": (running := turn.get()) and json.dumps(running.chain)}
-        answer = _node.ask("POST", (*self.address, self.action), body, noted=1, **{k: v for k, v in query.items() if v})
-        if isinstance(answer, dict) and answer.get("@type") == "yr.Noted":
-            return Reply(answer["value"], answer.get("notes", {}), answer["changed"])
-        return Reply(answer, {}, True)  # a node of d82a33a tells no more
+        query = {
+            "parent": self.parent,
+            "key": key,
+            "callers": (running := running_call.get()) and json.dumps(running.chain),
+        }
+        response = _node.actor_request(
+            "POST", (*self.address, self.action), body, noted=1, **{k: v for k, v in query.items() if v}
+        )
+        if isinstance(response, dict) and response.get("@type") == "yr.Noted":
+            return Reply(response["value"], response.get("notes", {}), response["changed"])
+        return Reply(response, {}, True)  # a node of d82a33a sends only the value
 
     async def send_async(self, key: str | None) -> Reply:
-        """The same, in a thread."""
+        """Run ``send`` in a thread."""
         import asyncio
 
         loop = asyncio.get_running_loop()
         return await loop.run_in_executor(_node.threads(os.getpid()), copy_context().run, self.send, key)
 
 
-def _as_step(name: str, shown: tuple[str, _shapes.Encoded | None], key: str | None, ask: Callable[..., Any]) -> Any:
-    """In a task a request is a step, whose key makes it count once."""
+def _as_step(name: str, shown: tuple[str, _encoding.Encoded | None], key: str | None, send: Callable[..., Any]) -> Any:
+    """Send a request. In a task it is a step, whose idempotency key prevents duplicates."""
     if "yr._tasks.host" not in sys.modules:
-        return ask(key)[0]
+        return send(key)[0]
     from . import _tasks
 
-    return _tasks.as_step(name, shown, key, ask)
+    return _tasks.as_step(name, shown, key, send)
 
 
 def ref(system: str, name: str) -> Any:
@@ -194,7 +200,7 @@ def ref(system: str, name: str) -> Any:
 
 def call(system: str, name: str, action: str, payload: Any = None, *, parent: str = "", key: str | None = None) -> Any:
     """Call any actor, also one of a Spawn SDK, with one value as its JSON. ``parent`` spawns an unknown one."""
-    encoded = None if payload is None else _shapes.pack(*_shapes.dump(Any, payload, "the payload"))
+    encoded = None if payload is None else _encoding.pack(*_encoding.dump(Any, payload, "the payload"))
     return Call((system, name), action, encoded, parent).send(key).plain
 
 
@@ -224,14 +230,16 @@ def _send(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any], how: dict[
     if not isinstance(method, Method):
         _start(method, args, kwargs, how.get("delay"))
         return
-    payload, running = method._payload(args, kwargs), turn.get()
+    payload, running = method._payload(args, kwargs), running_call.get()
     system, name = method.address
     if running is None:
 
-        def ask(key: str | None) -> tuple[Any, bool]:
-            return _node.ask("POST", (system, name, method.action), payload.body(), key=key or "", **how), True
+        def send(key: str | None) -> tuple[Any, bool]:
+            return _node.actor_request(
+                "POST", (system, name, method.action), payload.body(), key=key or "", **how
+            ), True
 
-        _as_step(f"tell {system}.{method.action}", (name, payload), method.key, ask)
+        _as_step(f"tell {system}.{method.action}", (name, payload), method.key, send)
     else:
         addressed = {"system": system, "name": name, "action": method.action, "key": method.key or ""}
         running.effects.append({**addressed, "payload": payload._asdict(), **how})
@@ -243,7 +251,7 @@ def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: floa
     if not isinstance(task, _tasks.Task):
         advice = "write it uncalled, as in tell(account.deposit, 5)"
         raise TypeError(f"{task!r:.60} is no method of an actor, and no task; {advice}")
-    task, running = task.options(delay=delay), turn.get()
+    task, running = task.options(delay=delay), running_call.get()
     if running is None:
         task.start(*args, **kwargs)
     else:
@@ -252,11 +260,11 @@ def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: floa
 
 
 def publish(topic: str, value: Any) -> None:
-    """Send a value to every actor that subscribes to a topic. It is stored until each has had it."""
-    payload, running = _shapes.pack(*_shapes.dump(Any, value, "the value")), turn.get()
+    """Send a value to every actor that subscribes to a topic. It is stored until each subscriber has handled it."""
+    payload, running = _encoding.pack(*_encoding.dump(Any, value, "the value")), running_call.get()
     if running is None:
-        ask = functools.partial(_node.ask, "POST", (), payload.body(), topic=topic)
-        _as_step("publish", (topic, payload), "", lambda _: (ask(), True))
+        send = functools.partial(_node.actor_request, "POST", (), payload.body(), topic=topic)
+        _as_step("publish", (topic, payload), "", lambda _: (send(), True))
     else:
         running.effects.append({"topic": str(topic), "payload": payload._asdict()})
 

@@ -1,4 +1,4 @@
-"""Classes of actors, and how they come to the cluster."""
+"""Declares classes of actors, and registers them with the cluster."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 from yr import _code, _job, _runtime_env, _settings
 from yr.config import Config
 
-from . import _hints, _node, _shapes
+from . import _encoding, _hints, _node
 from ._calls import Reference
 
 State = TypeVar("State")
@@ -43,12 +43,12 @@ class Actor(Generic[State]):
 
     @classmethod
     def named(cls: type[Self], name: str) -> Self:
-        """A reference to the actor of this name. It asks nobody, and can be passed to functions."""
+        """Return a reference to the actor of this name, without any request. It can be passed to functions."""
         return cast(Self, Reference(cls.__name__, name, cls))
 
     @classmethod
     def migrate(cls, stored: Any) -> Any:
-        """Override it to turn a state that an earlier class has stored, and that does not fit, into one that does."""
+        """Override this to convert a state that an earlier class stored, and that no longer fits the annotations."""
         return stored
 
     @property
@@ -94,12 +94,12 @@ def state_of(cls: type) -> Any:
 
 
 def first_state(hint: Any) -> Any:
-    """What an actor begins with."""
+    """Return the state of a new actor."""
     return (typing.get_origin(hint) or hint)()
 
 
 def methods(cls: type) -> dict[str, Any]:
-    """What can be called, by name."""
+    """Return the callable methods, by name."""
     found = {name: inspect.getattr_static(cls, name) for name in dir(cls) if not hasattr(Actor, name)}
     return {
         name: f
@@ -115,7 +115,7 @@ def register(
     cpu: int = 300,
     memory: int = 128,
 ) -> None:
-    """Give classes to the cluster, in place of those that had their names. States stay.
+    """Register classes with the cluster, replacing classes of the same names. Existing states are kept.
 
     Args:
         classes: they share their processes.
@@ -147,11 +147,11 @@ def register(
         "cpu": cpu,
         "memory": memory,
     }
-    _node.ask("PUT", (), _shapes.as_json({"code": code, "classes": described}))
+    _node.actor_request("PUT", (), _encoding.as_json({"code": code, "classes": described}))
 
 
 def _describe(cls: Any, records: list[type]) -> dict[str, Any]:
-    """What the node knows of a class. The dataclasses and models of its annotations are added to ``records``."""
+    """Describe a class for the node. The dataclasses and models in its annotations are added to ``records``."""
     if not (isinstance(cls, type) and issubclass(cls, Actor)):
         raise TypeError(f"{cls!r:.80} is no class that derives from actors.Actor")
     if cls.__init__ is not Actor.__init__:
@@ -159,7 +159,7 @@ def _describe(cls: Any, records: list[type]) -> dict[str, Any]:
     found, topics = methods(cls), dict[str, list[str]]()
     try:
         _hints.reachable(state_of(cls), records)
-        _shapes.dump(state_of(cls), first_state(state_of(cls)), "state")
+        _encoding.dump(state_of(cls), first_state(state_of(cls)), "state")
         for name, function in found.items():
             for hint in _hints.hints(function).values():
                 _hints.reachable(hint, records)
@@ -180,13 +180,13 @@ def _describe(cls: Any, records: list[type]) -> dict[str, Any]:
 
 
 def _pickle(classes: tuple[type, ...], records: list[type]) -> bytes:
-    """The classes with what they use of their own modules, which other machines need not have."""
+    """Pickle the classes and what they use of their modules by value, since other machines may lack the modules."""
     import cloudpickle
 
     def load() -> tuple[type, ...]:
         return classes
 
-    vars(load)["records"] = records  # a subclass that no method names is known to the host all the same
+    vars(load)["records"] = records  # so that the host also gets subclasses that no method names
 
     with contextlib.ExitStack() as undo:
         for name in {cls.__module__ for cls in classes} - cloudpickle.list_registry_pickle_by_value():

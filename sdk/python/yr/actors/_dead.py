@@ -34,16 +34,16 @@ class DeadLetter:
     error: str
 
     def retry(self) -> None:
-        """Store it anew, behind the messages that wait, with all its attempts."""
+        """Queue the message again, behind the waiting messages, with a new budget of attempts."""
         _node.request("POST", f"{_PATH}/retry", None, system=self.system, name=self.name, id=self.id)
 
     def discard(self) -> None:
-        """Remove it."""
+        """Delete the message."""
         _node.request("DELETE", _PATH, None, system=self.system, name=self.name, id=self.id)
 
 
 def dead_letters(of: object = None) -> list[DeadLetter]:
-    """Those of an actor, of a class, or of the cluster: by actor, and then as they were sent."""
+    """List the dead letters of an actor, a class or the cluster, ordered by actor and then by time of sending."""
     system, name = ("", "") if of is None else (of.__name__, "") if isinstance(of, type) else address(of)
     return [
         DeadLetter(

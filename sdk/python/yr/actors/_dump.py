@@ -1,4 +1,4 @@
-"""A value as plain data, with a note wherever that and its annotation do not tell what it was.
+"""Converts a value to plain data, with a note wherever the data and the annotation do not determine its type.
 
 A note is a dictionary: "is" names the class, "in" has the notes of items and fields, "keys" those of keys.
 """
@@ -52,9 +52,9 @@ class Dump:
         if len(others) == 1:
             return self.value(others[0], value)
         name = _hints.name_of(type(value))
-        takers = _hints.takers(choices, name)
-        self.fits = self.fits and bool(takers)
-        plain, note = self.value(takers[0] if len(takers) == 1 else Any, value)
+        accepting_members = _hints.accepting_members(choices, name)
+        self.fits = self.fits and bool(accepting_members)
+        plain, note = self.value(accepting_members[0] if len(accepting_members) == 1 else Any, value)
         return plain, {**note, "is": name}
 
     def _form(self, inner: tuple[Any, ...], value: Any) -> tuple[Any, Note]:

@@ -1,4 +1,4 @@
-"""What annotations say of values, and how a note names a class."""
+"""Interprets type annotations, and the class names in notes."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def is_record(kind: Any) -> bool:
 
 
 def split(hint: Any) -> tuple[Any, tuple[Any, ...]]:
-    """The class that an annotation asks for, or ``Union``, and its arguments. ``object``: it leaves that open."""
+    """Return an annotation's class (or ``Union``) and its arguments. The class is ``object`` if any class fits."""
     known = _splits.get(id(hint))
     if known is None:
         if len(_splits) >= _MAX_SPLITS:
@@ -66,7 +66,7 @@ def _split(hint: Any) -> tuple[Any, tuple[Any, ...]]:
 
 
 def of_items(kind: Any, inner: tuple[Any, ...], count: int) -> tuple[Any, ...]:
-    """The annotation of each item of a collection; of a tuple with a length of its own, so many."""
+    """Return an annotation for each of ``count`` items. A fixed-length tuple keeps its own length."""
     if kind is tuple and inner and inner[-1] is not ...:
         return () if inner == ((),) else inner
     return (inner[0] if inner and kind in COLLECTIONS else Any,) * count
@@ -78,7 +78,10 @@ def of_entries(inner: tuple[Any, ...]) -> tuple[Any, ...]:
 
 
 def hints(owner: Any) -> dict[str, Any]:
-    """The annotations of a function, dataclass or model. They stay on it: a worker lacks the names that they use."""
+    """Return the annotations of a function, dataclass or model.
+
+    They are cached on the object and pickled with it, because a worker could not resolve their names.
+    """
     found: dict[str, Any] | None = vars(owner).get(_HINTS)
     if found is None and isinstance(owner, type) and is_model(owner):
         return {name: field.annotation for name, field in typing.cast(Any, owner).model_fields.items()}
@@ -89,7 +92,7 @@ def hints(owner: Any) -> dict[str, Any]:
 
 
 def of_fields(kind: type) -> dict[str, Any]:
-    """The annotations of a record; none if it came to this process without the names in them. Notes then tell all."""
+    """Return a record's annotations. If they cannot be resolved here, return none, so that notes carry all types."""
     try:
         return hints(kind)
     except (NameError, TypeError):
@@ -132,8 +135,10 @@ def lineage(name: str) -> list[str]:
     return [*name.partition(":")[2].split(" "), "object"]
 
 
-def takers(choices: tuple[Any, ...], name: str) -> list[Any]:
-    """The members of a union that a value of a noted class belongs to: those of the nearest class, and open ones."""
+def accepting_members(choices: tuple[Any, ...], name: str) -> list[Any]:
+    """Return the members of a union that accept a noted class: its nearest ancestor, and those that accept any
+    class.
+    """
     kinds = [(hint, getattr(split(hint)[0], "__name__", "object")) for hint in choices]
     for ancestor in [*lineage(name), *(["float"] if name == "int" else [])]:
         if any(kind == ancestor for _, kind in kinds):

@@ -25,7 +25,9 @@ def history(actor: object, limit: int = 20) -> list[Revision]:
     found: list[Revision] = []
     while True:
         before = found[-1].revision if found else ""
-        page = _node.ask("GET", (*address(actor), "history"), limit=min(limit - len(found), 1000), before=before)
+        page = _node.actor_request(
+            "GET", (*address(actor), "history"), limit=min(limit - len(found), 1000), before=before
+        )
         for r in page["items"]:
             found.append(Revision(r["revision"], _node.time_of(r["time"]), r["state"], r.get("restored_from")))
         if len(found) == limit or not page["more"]:
@@ -37,9 +39,9 @@ def restore(actor: object, *, revision: int | None = None, at: datetime | None =
     if (revision is None) == (at is None):
         raise TypeError("restore needs either revision or at")
     query = {"revision": str(revision)} if at is None else {"at": at.astimezone(timezone.utc).isoformat()}
-    return int(_node.ask("PUT", (*address(actor), "state"), None, **query)["revision"])
+    return int(_node.actor_request("PUT", (*address(actor), "state"), None, **query)["revision"])
 
 
 def delete(actor: object) -> None:
     """Remove an actor with its history, timers and stored messages. The next call begins a new one."""
-    _node.ask("DELETE", address(actor))
+    _node.actor_request("DELETE", address(actor))

@@ -1,4 +1,4 @@
-"""The instance that runs methods of actors for a node (workloads/actors/workers). It keeps nothing between them."""
+"""The instance that runs actors' methods for a node (workloads/actors/workers). It keeps no state between calls."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from typing import Any
 from yr import _idempotency, _python_version
 from yr._core import deferred
 
-from . import _calls, _hints, _shapes
+from . import _calls, _encoding, _hints
 from ._classes import Actor, first_state, methods, state_of
+from ._encoding import Encoded
 from ._load import load
 from ._node import DESERIALIZATION, PARAM_INVALID, USER_EXCEPTION
-from ._shapes import Encoded
 
 _MAX_TEXT = 16_000  # characters of an error
 
@@ -39,17 +39,17 @@ class _Class:
             except ValueError:
                 if inspect.getattr_static(self.cls, "migrate") is vars(Actor)["migrate"]:
                     raise
-                migrated = _shapes.dump(self.state, self.cls.migrate(json.loads(stored.data)), "state")
+                migrated = _encoding.dump(self.state, self.cls.migrate(json.loads(stored.data)), "state")
                 return load(self.state, *migrated, "state")
         except Exception as e:
             advice = "It is kept: give the class a migrate method, register the former one, or restore a revision"
             raise _Failure(DESERIALIZATION, f"its state does not fit its class: {e}. {advice}") from None
 
-    def call(self, actor: Any, action: str, payload: Encoded, whole: bool) -> Any:
+    def call(self, actor: Any, action: str, payload: Encoded, single_argument: bool) -> Any:
         function, signature, hints = self.methods[action]
         try:
-            given, note = json.loads(payload.data) if payload.data else None if whole else [], payload.note()
-            if whole or not isinstance(given, (list, dict)):
+            given, note = json.loads(payload.data) if payload.data else None if single_argument else [], payload.note()
+            if single_argument or not isinstance(given, (list, dict)):
                 given, note = [given], {"in": {"0": note}}
             if isinstance(given, dict):
                 signature.bind(actor, **given)
@@ -71,9 +71,9 @@ class _Class:
 
     def encode(self, action: str, result: Any, state: Any) -> dict[str, Any]:
         try:
-            answer = _shapes.dump(self.methods[action][2].get("return", Any), result, "the result")
-            left = _shapes.dump(self.state, state, "state", exact=True)
-            return {"result": _shapes.pack(*answer)._asdict(), "state": _shapes.pack(*left)._asdict()}
+            response = _encoding.dump(self.methods[action][2].get("return", Any), result, "the result")
+            left = _encoding.dump(self.state, state, "state", exact=True)
+            return {"result": _encoding.pack(*response)._asdict(), "state": _encoding.pack(*left)._asdict()}
         except (TypeError, ValueError) as e:
             text = f"the state or result of {action} cannot be stored as it is, so the state is as before: {e}"
             raise _Failure(USER_EXCEPTION, text) from None
@@ -84,7 +84,7 @@ class Host:
 
     def __init__(self, code: bytes) -> None:
         _python_version.check()
-        self._code = pickle.loads(code)  # it keeps the subclasses that came with them
+        self._code = pickle.loads(code)  # keeps the subclasses that came with the classes alive
         self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
 
     def run(
@@ -96,27 +96,28 @@ class Host:
         state_notes: bytes,
         payload: bytes,
         payload_notes: bytes,
-        whole: bool,
+        single_argument: bool,
         message: str = "",
         callers: Sequence[str] = (),
     ) -> dict[str, Any]:
-        """One turn; with ``whole`` the payload is the only argument.
+        """Run one method call. With ``single_argument`` the payload is the only argument.
 
-        ``message`` is the same in all attempts of a stored message or a call with a key. ``callers`` wait for the turn.
+        ``message`` is the same in all attempts of a stored message or a call with a key. ``callers`` are the actors
+        that wait for this call.
         """
-        of, turn = self._classes[system], _calls.Turn((system, name), [*callers, f"{system}/{name}"])
-        token = _calls.turn.set(turn)
+        of, running_call = self._classes[system], _calls.RunningCall((system, name), [*callers, f"{system}/{name}"])
+        token = _calls.running_call.set(running_call)
         try:
             actor = of.cls()
-            actor._address, actor.state = turn.address, of.load(Encoded(state, state_notes))
+            actor._address, actor.state = running_call.address, of.load(Encoded(state, state_notes))
             with _idempotency.Scope(message and f"{system}/{name} {message}") as scope:
-                result = of.call(actor, action, Encoded(payload, payload_notes), whole)
-            outcome = {"checkpoint": actor._checkpoint, "effects": turn.effects, "changed": scope.changed}
+                result = of.call(actor, action, Encoded(payload, payload_notes), single_argument)
+            outcome = {"checkpoint": actor._checkpoint, "effects": running_call.effects, "changed": scope.changed}
             return {**of.encode(action, result, actor.state), **outcome}
         except _Failure as e:
             code, text = e.args
         except (Exception, SystemExit) as e:
             code, text = USER_EXCEPTION, f"{action} raised {type(e).__name__}: {e}\n\n{traceback.format_exc()}"
         finally:
-            _calls.turn.reset(token)
+            _calls.running_call.reset(token)
         return {"code": code, "error": text[:_MAX_TEXT].encode(errors="replace").decode()}

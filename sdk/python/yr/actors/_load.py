@@ -1,4 +1,4 @@
-"""Plain data as what its annotation asks for. A note (``_dump``) decides what that leaves open."""
+"""Converts plain data to its annotated type. Notes (see ``_dump``) decide where the annotation is ambiguous."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from ._dump import FACTORIES, Dump, Note
 
 
 def load(hint: Any, plain: Any, note: Note, where: str) -> Any:
-    """Return the value; a ``ValueError`` says ``where`` there is none."""
+    """Return the converted value. A ``ValueError`` names the part that does not fit, starting from ``where``."""
     if not note and (hint is Any or (hint is type(plain) and hint in _hints.NATIVE)):
         return plain
     kind, inner = _hints.split(hint)
     if kind is Union:
         return _one_of(inner, plain, note, where)
-    if "is" in note and kind.__name__ in _hints.lineage(note["is"])[1:]:  # else the annotation has the last word
+    if "is" in note and kind.__name__ in _hints.lineage(note["is"])[1:]:  # otherwise the annotation decides
         try:
             kind = _hints.named(note["is"], kind)
         except LookupError as e:
@@ -43,7 +43,7 @@ def load(hint: Any, plain: Any, note: Note, where: str) -> Any:
 
 
 class _Misfit(ValueError):
-    """It says where already."""
+    """A conversion error whose message already names the location."""
 
 
 def _one_of(choices: tuple[Any, ...], plain: Any, note: Note, where: str) -> Any:
@@ -53,8 +53,8 @@ def _one_of(choices: tuple[Any, ...], plain: Any, note: Note, where: str) -> Any
     if len(others) == 1:
         return load(others[0], plain, note, where)
     if "is" in note:
-        if takers := _hints.takers(choices, note["is"]):
-            return load(takers[0] if len(takers) == 1 else Any, plain, note, where)
+        if accepting_members := _hints.accepting_members(choices, note["is"]):
+            return load(accepting_members[0] if len(accepting_members) == 1 else Any, plain, note, where)
         if note["is"] not in _hints.STANDARD:
             raise _Misfit(f"{where} is a {_hints.lineage(note['is'])[0]}, which its annotation does not allow")
     reasons = []

@@ -1,4 +1,4 @@
-"""Asking this process's node about actors, over HTTP."""
+"""The HTTP client for actors. Requests go to this process's node."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ PARAM_INVALID, USER_EXCEPTION, COMMUNICATION, DESERIALIZATION, USAGE = 1001, 200
 
 _TIMEOUT = 3600.0  # seconds; the node bounds every wait itself, unless it hangs
 _THREADS = 256  # awaited calls that a process has under way; more wait
-_kept = threading.local()
-local: Any = None  # under yr.testing: what stands in for the node
+_thread_state = threading.local()
+local: Any = None  # replaces the node under yr.testing
 
 
 class ActorError(YRRuntimeError):
@@ -33,7 +33,7 @@ class ActorError(YRRuntimeError):
 
 
 class _Connection(http.KeptConnection):
-    """One that is kept for the next request of its thread."""
+    """A connection that its thread reuses for the next request."""
 
     def __init__(self, where: Any) -> None:
         super().__init__(where)
@@ -52,7 +52,7 @@ class _Connection(http.KeptConnection):
 
 
 def runtime() -> Runtime:
-    """That of this process, which has a node."""
+    """Return this process's runtime. Raises in local mode."""
     found: Any = global_runtime.get_runtime()
     if not isinstance(found, Runtime):
         raise ActorError(USAGE, message="actors need a cluster; call yr.init() without local_mode")
@@ -61,36 +61,36 @@ def runtime() -> Runtime:
 
 @functools.lru_cache(maxsize=1)
 def threads(pid: int) -> Executor:
-    """Those in which a process waits for its coroutines. A loop's own are few, and others need them."""
+    """Return the thread pool for awaited calls. A loop's default pool is small, and shared with other code."""
     from concurrent.futures import ThreadPoolExecutor
 
     return ThreadPoolExecutor(_THREADS, "yr-actors")
 
 
 def time_of(text: str) -> datetime:
-    """Read a time of an answer."""
+    """Parse a timestamp of a response."""
     whole, _, fraction = text.rstrip("Z").partition(".")
     return datetime.fromisoformat(f"{whole}.{fraction:0<6.6}").replace(tzinfo=timezone.utc)
 
 
-def ask(method: str, names: tuple[str, ...], body: bytes | None = None, **query: Any) -> Any:
-    """Send one request to ``/actors/NAMES``, once, and return its answer."""
+def actor_request(method: str, names: tuple[str, ...], body: bytes | None = None, **query: Any) -> Any:
+    """Send a request to ``/actors/NAMES``, without retries, and return the response."""
     for name in names:
         if not isinstance(name, str) or name in ("", ".", ".."):
             raise ActorError(
                 PARAM_INVALID, message=f"{name!r:.60} cannot be used as a name; write 1 to 200 bytes of text"
             )
     if local:
-        return local.ask(method, names, body, query)
+        return local.actor_request(method, names, body, query)
     return request(method, "/".join(["/actors", *(quote(name, safe="") for name in names)]), body, **query)
 
 
 def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
-    """The same for any path."""
+    """Send a request to any path, without retries, and return the response."""
     if local:
         return local.request(method, target, query)
     own = runtime()
-    connection = vars(_kept).pop("connection", None)  # an interrupted request does not give it back
+    connection = vars(_thread_state).pop("connection", None)  # an interrupted request's connection is not reused
     where = own.session.node_path()
     if connection is None or not connection.serves(where):
         connection = _Connection(where)
@@ -98,11 +98,11 @@ def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
     try:
         with own.blocked():
             status, text = connection.exchange(method, f"{target}?{urlencode(query)}", headers, body or b"", _TIMEOUT)
-        answer = json.loads(text)
+        response = json.loads(text)
     except (OSError, ValueError) as e:
         why = f"the node did not answer {target} ({e!r}), which may have been done or not; see `yr status`"
         raise ActorError(COMMUNICATION, message=why) from e
-    _kept.connection = connection
+    _thread_state.connection = connection
     if status != 200:
-        raise ActorError(answer["code"], message=answer["message"])
-    return answer
+        raise ActorError(response["code"], message=response["message"])
+    return response

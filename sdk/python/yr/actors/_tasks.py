@@ -1,4 +1,4 @@
-"""All that actors know of durable tasks: how the start of one is written down, and how one calls an actor."""
+"""Connects actors with durable tasks: an actor starts a task, and a task calls an actor."""
 
 from __future__ import annotations
 
@@ -10,28 +10,28 @@ from typing import Any, Callable
 import msgpack
 
 from yr._core import tracing
-from yr._tasks import door, steps
+from yr._tasks import client, steps
 from yr._tasks.task import Task
 
+from ._encoding import Encoded
 from ._node import COMMUNICATION, ActorError
-from ._shapes import Encoded
 
 __all__ = ["Task", "as_step", "request"]
 
-_HOST_DIED, _PAUSE = 3001, 0.1
-_TRUSTED = 60.0  # seconds for which a version is taken to exist: one that is not used is removed in the end
-_declared: dict[str, float] = {}  # when, by the task's name
+_HOST_DIED, _RETRY_DELAY = 3001, 0.1
+_VERSION_TTL = 60.0  # seconds for which a version is assumed to exist; unused versions are eventually deleted
+_declared: dict[str, float] = {}  # time of the last declaration, by task name
 
 
 def request(task: Task[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[str, bytes]:
     """Register the task's version. Return its name, and a body that starts it once however often it is posted."""
     origin, now = task._origin, time.monotonic()
-    if now - _declared.setdefault(origin.name, now) > _TRUSTED:
+    if now - _declared.setdefault(origin.name, now) > _VERSION_TTL:
         origin.found, _declared[origin.name] = None, now
     queue, inputs = origin.find()["queue"], task._inputs()
     batch = [inputs.of(args, kwargs)]
     for value in inputs.values.values():
-        door.post("/values", {"queue": queue, "value": value})
+        client.post("/values", {"queue": queue, "value": value})
     key = f"actor-{os.urandom(16).hex()}"
     body = {"key": key, **task._options, "queue": queue, "inputs": batch, "values": list(inputs.values)}
     body["shown"] = inputs.shown
@@ -40,21 +40,26 @@ def request(task: Task[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any])
     return origin.name, msgpack.packb(body, unicode_errors="backslashreplace")
 
 
-def as_step(name: str, shown: tuple[str, Encoded | None], key: str | None, ask: Callable[..., Any]) -> Any:
-    """Make a request with the step's key, unless it has its own; an empty one says that keys do not count.
+def as_step(name: str, shown: tuple[str, Encoded | None], key: str | None, send: Callable[..., Any]) -> Any:
+    """Send a request as a step. Its idempotency key is ``key``, or the step's; ``""`` means that keys have no effect.
 
-    With a key it is safe to ask again after a fault, so a task need not wonder whether its call has run.
+    A request with a key is retried after a fault, so the task always learns whether its call has run.
     """
 
-    def request(of_step: str | None) -> Any:
-        deadline = time.monotonic() + door.PATIENCE
+    def request(step_key: str | None) -> Any:
+        deadline = time.monotonic() + client.RETRY_TIMEOUT
         while True:
             try:
-                return ask(key or of_step)
+                return send(key or step_key)
             except ActorError as e:
-                if e.code not in (COMMUNICATION, _HOST_DIED) or not of_step or key == "" or time.monotonic() > deadline:
+                if (
+                    e.code not in (COMMUNICATION, _HOST_DIED)
+                    or not step_key
+                    or key == ""
+                    or time.monotonic() > deadline
+                ):
                     raise
-            time.sleep(_PAUSE)
+            time.sleep(_RETRY_DELAY)
 
     actor, payload = shown
     return steps.once(name, (actor, json.loads(payload.data)) if payload else (actor,), request)

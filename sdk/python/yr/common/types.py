@@ -10,7 +10,7 @@ __all__ = ["BundleInfo", "CommonStatus", "Option", "Resource", "ResourceGroupUni
 
 @dataclass
 class CommonStatus:
-    """How a group or bundle stands: ``code`` 0 is pending, 1 created, 2 given up; ``message`` says why."""
+    """The status of a group or bundle: ``code`` 0 is pending, 1 created, 2 failed; ``message`` says why."""
 
     code: int = 0
     message: str = ""

@@ -17,7 +17,7 @@ from yr.datasystem.lib.status import Failed
 
 
 class ErrorCode(enum.Enum):
-    """What a call of a :class:`TransferEngine` came to."""
+    """The result code of a call of a :class:`TransferEngine`."""
 
     kOk = status.OK
     kInvalid = status.INVALID
@@ -35,11 +35,11 @@ class Result:
         self._code, self._msg = code, msg
 
     def is_ok(self) -> bool:
-        """Say whether the call did all that it was asked to."""
+        """Return whether the call did all that it was asked to."""
         return self._code is ErrorCode.kOk
 
     def is_error(self) -> bool:
-        """Say whether it failed."""
+        """Return whether it failed."""
         return not self.is_ok()
 
     def get_code(self) -> ErrorCode:
@@ -47,11 +47,11 @@ class Result:
         return self._code
 
     def get_msg(self) -> str:
-        """Return what stood in the way."""
+        """Return the error message."""
         return self._msg
 
     def to_string(self) -> str:
-        """Return both."""
+        """Return the code and the message."""
         return f"code: [{self._code.name}], msg: [{self._msg}]"
 
     __repr__ = to_string

@@ -1,4 +1,4 @@
-"""A command of a sandbox that somebody talks to while it runs, as ``yrcli exec`` does."""
+"""An interactive command in a sandbox, as ``yrcli exec`` runs it."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from concurrent.futures import Future
 from typing import Any
 
 _WAIT = 1.0  # seconds that a read or a write waits at most
-_AT_ONCE = 256 << 10  # bytes of one answer, for each stream
+_MAX_RESPONSE = 256 << 10  # bytes per response, for each stream
 _NOT_STARTED = 126
-_SIGNALLED = 128  # and the signal's number: the exit code, as in a shell
+_SIGNALLED = 128  # plus the signal's number is the exit code, as in a shell
 
 
 class Attached:
     """The pipes or the terminal of one command. One thread may read while another writes."""
 
     def __init__(self, argv: list[str], terminal: bool) -> None:
-        """Make them. ``order`` then has what the guard needs, and ``ended`` waits for its answer."""
+        """Open the pipes or terminal. ``order`` is the request for the guard, and ``ended`` gets its response."""
         self._terminal = terminal
         self._open: list[int] = []
-        weakref.finalize(self, _close, self._open)  # not before the last thread has left
+        weakref.finalize(self, _close, self._open)  # once no thread can be using them
         if terminal:
             self._input, theirs = self._pair(os.openpty())
             self._outputs = {"stdout": self._input}
@@ -43,31 +43,31 @@ class Attached:
         self._open.append(self._woken)
         self.ended: Future[dict[str, Any]] = Future()
         self.ended.add_done_callback(lambda _: os.close(wake))
-        self._last_reads = 16  # after its end: what it has left in the background may print for ever
+        self._last_reads = 16  # after the command ends, since background processes may print forever
 
     def _pair(self, fds: tuple[int, int]) -> tuple[int, int]:
         self._open += fds
         return fds
 
     def read(self) -> dict[str, Any]:
-        """What it has printed since, as ``stdout`` and ``stderr``; after the last of that, ``exit_code``."""
+        """Return new output as ``stdout`` and ``stderr``, and ``exit_code`` after the last output."""
         _wait(select.POLLIN, self._woken, *self._outputs.values())
         ended = self.ended.done()
-        news: dict[str, Any] = {}
+        output: dict[str, Any] = {}
         for name, fd in self._outputs.items():
             if text := _drain(fd):
-                news[name] = text
+                output[name] = text
         self._last_reads -= ended
-        if not ended or (news and self._last_reads > 0):
-            return news
-        answer = self.ended.result()
-        if "error" in answer:
-            return {"stderr": f"{answer['error']}\n".encode(), "exit_code": _NOT_STARTED}
-        status = answer["status"]
-        return {**news, "exit_code": status if status >= 0 else _SIGNALLED - status}
+        if not ended or (output and self._last_reads > 0):
+            return output
+        response = self.ended.result()
+        if "error" in response:
+            return {"stderr": f"{response['error']}\n".encode(), "exit_code": _NOT_STARTED}
+        status = response["status"]
+        return {**output, "exit_code": status if status >= 0 else _SIGNALLED - status}
 
     def write(self, data: bytes) -> int:
-        """Give it input, and return how much of it was taken."""
+        """Write to the command's input, and return the number of bytes accepted."""
         if self._input not in self._open:
             raise ValueError("the command's input is closed")
         _wait(select.POLLOUT, self._input)
@@ -77,7 +77,7 @@ class Attached:
             return 0
 
     def close_input(self) -> None:
-        """Have it see the end of its input."""
+        """Send end-of-file to the command."""
         if self._terminal:
             self.write(b"\x04")
         elif self._input in self._open:
@@ -105,7 +105,7 @@ def _wait(event: int, *fds: int) -> None:
 def _drain(fd: int) -> bytes:
     text = b""
     with contextlib.suppress(BlockingIOError):
-        while len(text) < _AT_ONCE and (more := os.read(fd, _AT_ONCE)):
+        while len(text) < _MAX_RESPONSE and (more := os.read(fd, _MAX_RESPONSE)):
             text += more
     return text
 

@@ -15,9 +15,10 @@ from typing import Any
 
 import msgpack
 
-from yr._tasks import door
+from yr._core.backoff import exponential
+from yr._tasks import client
 from yr.actors import _host, _node
-from yr.actors._shapes import Encoded
+from yr.actors._encoding import Encoded
 from yr.exception import YRError
 
 from ._scheduler import Scheduler
@@ -25,12 +26,12 @@ from ._worker import SimulatedWorker, on_behalf_of
 
 Address = tuple[str, str]
 
-_NOT_FOUND, _ATTEMPTS, _FIRST_PAUSE, _LONGEST_PAUSE = 1003, 10, 0.1, 300.0
+_NOT_FOUND, _ATTEMPTS, _FIRST_DELAY, _MAX_DELAY = 1003, 10, 0.1, 300.0
 _NOTHING = Encoded(b"", b"")
 
 
 class _Host(_host.Host):
-    """It has the test's own classes, and no copies."""
+    """A host that uses the test's own classes instead of unpickled copies."""
 
     def __init__(self) -> None:
         self._classes = {}
@@ -42,8 +43,8 @@ class _Message:
     action: str
     payload: Encoded
     key: str = ""
-    whole: bool = False
-    id: str = ""  # of a stored one
+    single_argument: bool = False
+    id: str = ""  # set for a stored message
     attempts: int = 0
 
 
@@ -54,7 +55,7 @@ class Actors:
         self._scheduler, self._worker, self._host = scheduler, worker, _Host()
         self._types: dict[str, dict[str, Any]] = {}
         self._states: dict[Address, Encoded] = {}  # of the actors that were called
-        self._lives: dict[Address, object] = {}  # timers and messages of a deleted actor have another
+        self._incarnations: dict[Address, object] = {}  # changes when an actor is deleted, which ends its timers
         self._busy: set[Address] = set()
         self._receipts: dict[tuple[Address, str], Any] = {}
         self._queues: dict[Address, collections.deque[_Message]] = collections.defaultdict(collections.deque)
@@ -66,7 +67,7 @@ class Actors:
         self._host._classes.update({cls.__name__: _host._Class(cls) for cls in classes})
         self._types.update({one["name"]: one for one in described})
 
-    def ask(self, method: str, names: tuple[str, ...], body: bytes | None, query: dict[str, Any]) -> Any:
+    def actor_request(self, method: str, names: tuple[str, ...], body: bytes | None, query: dict[str, Any]) -> Any:
         """Answer a request to ``/actors/NAMES``."""
         if not self._worker.current() and not self._busy:
             self._scheduler.settle()
@@ -79,7 +80,7 @@ class Actors:
         message = _Message((names[0], names[1]), names[2], _decode(body), query.get("key", ""))
         self._check(message)
         if "noted" in query:
-            return self._turn(message, json.loads(query.get("callers", "[]")))
+            return self._call(message, json.loads(query.get("callers", "[]")))
         return self._store(message, query.get("delay", 0.0))
 
     def request(self, method: str, target: str, query: dict[str, Any]) -> Any:
@@ -101,7 +102,7 @@ class Actors:
         if message.action not in (*self._types[system]["actions"], "get_state"):
             raise _node.ActorError(_node.PARAM_INVALID, message=f"{system} has no method {message.action!r}")
 
-    def _turn(self, message: _Message, callers: list[str]) -> Any:
+    def _call(self, message: _Message, callers: list[str]) -> Any:
         to = message.to
         while not self._enter(to):
             self._worker.wait(lambda: to not in self._busy, math.inf)
@@ -115,8 +116,8 @@ class Actors:
             if to in self._busy:
                 return False
             self._busy.add(to)
-        if to not in self._lives:
-            self._lives[to], self._states[to] = object(), _NOTHING
+        if to not in self._incarnations:
+            self._incarnations[to], self._states[to] = object(), _NOTHING
             for action in self._types[to[0]]["timers"]:
                 self._plan_tick(to, action)
         return True
@@ -128,7 +129,15 @@ class Actors:
         context.run(on_behalf_of.set, self._worker.current())
         origin = message.id or message.key
         outcome = context.run(
-            _without_loop, self._host.run, *to, message.action, *state, *message.payload, message.whole, origin, callers
+            _without_loop,
+            self._host.run,
+            *to,
+            message.action,
+            *state,
+            *message.payload,
+            message.single_argument,
+            origin,
+            callers,
         )
         if "code" in outcome:
             raise _node.ActorError(outcome["code"], message=f"actor {'/'.join(to)}: {outcome['error']}")
@@ -136,14 +145,14 @@ class Actors:
         for effect in outcome["effects"]:
             self._apply(effect)
         changed = outcome["changed"] or bool(outcome["effects"]) or self._states[to] != state
-        answer = _noted(Encoded(**outcome["result"]), changed)
-        if message.key and answer["changed"]:
-            self._receipts[to, message.key] = answer
-        return answer
+        response = _noted(Encoded(**outcome["result"]), changed)
+        if message.key and response["changed"]:
+            self._receipts[to, message.key] = response
+        return response
 
     def _apply(self, effect: dict[str, Any]) -> None:
         if "task" in effect:
-            door.post("", msgpack.unpackb(effect["payload"]["data"]))
+            client.post("", msgpack.unpackb(effect["payload"]["data"]))
         elif "topic" in effect:
             self._publish(effect["topic"], Encoded(**effect["payload"]))
         else:
@@ -153,19 +162,19 @@ class Actors:
             )
 
     def _publish(self, topic: str, value: Encoded) -> None:
-        for to in list(self._lives):
+        for to in list(self._incarnations):
             for action in self._types[to[0]]["topics"].get(topic, ()):
-                self._store(_Message(to, action, value, whole=True), 0)
+                self._store(_Message(to, action, value, single_argument=True), 0)
 
     def _delete(self, to: Address) -> None:
-        for table in (self._lives, self._states, self._queues):
+        for table in (self._incarnations, self._states, self._queues):
             table.pop(to, None)
 
     def _plan_tick(self, to: Address, action: str) -> None:
-        life = self._lives[to]
+        incarnation = self._incarnations[to]
 
         def tick() -> None:
-            if self._lives.get(to) is life and action in self._types[to[0]]["timers"]:
+            if self._incarnations.get(to) is incarnation and action in self._types[to[0]]["timers"]:
                 self._store(_Message(to, action, _NOTHING), 0)
                 self._plan_tick(to, action)
 
@@ -192,17 +201,17 @@ class Actors:
             message = queue[0]
             try:
                 self._check(message)
-                self._turn(message, [])
+                self._call(message, [])
             except YRError as e:
                 message.attempts += 1
                 if message.attempts < (self._types.get(to[0], {}).get("attempts") or _ATTEMPTS):
-                    pause = min(_FIRST_PAUSE * 2 ** (message.attempts - 1), _LONGEST_PAUSE)
-                    self._scheduler.at(self._scheduler.now + pause, functools.partial(self._deliver, to, queue))
+                    delay = exponential(_FIRST_DELAY, _MAX_DELAY, message.attempts - 1)
+                    self._scheduler.at(self._scheduler.now + delay, functools.partial(self._deliver, to, queue))
                     return
-                self._bury(message, e)
+                self._dead_letter(message, e)
             queue.popleft()
 
-    def _bury(self, message: _Message, error: YRError) -> None:
+    def _dead_letter(self, message: _Message, error: YRError) -> None:
         time = datetime.datetime.fromtimestamp(self._scheduler.now, datetime.timezone.utc)
         shown = {"system": message.to[0], "name": message.to[1], "id": message.id, "action": message.action}
         self._dead[message.id] = (

@@ -16,7 +16,7 @@ from typing import Any, Callable
 from yr.exception import YRRuntimeError
 
 _MAX_JUMPS = 1000  # of the clock in one wait without a timeout
-_SETTLED = 0.05  # real seconds after which an attempt counts as blocked if only one of its other threads is
+_SETTLED = 0.05  # real seconds after which an attempt counts as blocked when only a secondary thread is
 
 
 class Stuck(YRRuntimeError):
@@ -39,7 +39,7 @@ class _Blocked:
 
 
 class Scheduler:
-    """``lock`` protects this, and the records of the simulator."""
+    """Runs attempts and timed actions. ``lock`` protects the scheduler and the simulator's records."""
 
     def __init__(self, now: float, explain: Callable[[], str]) -> None:
         self.now = now

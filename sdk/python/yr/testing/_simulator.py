@@ -1,4 +1,4 @@
-"""What a test does with a simulation."""
+"""The public interface of the simulator."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ import math
 import time
 from typing import Any, Callable
 
-from yr._tasks import attempt as attempts, door, errors, execution
+from yr._tasks import attempt as attempts, client, errors, execution
 from yr._tasks.journal import Record
 from yr._tasks.run import Run
 from yr.actors import _node
 from yr.exception import YRTypeError, YRValueError
 
 from ._actors import Actors
-from ._home import Home
+from ._owner import Owner
 from ._scheduler import Scheduler
 from ._worker import Execution, SimulatedWorker, is_step
 
@@ -50,14 +50,14 @@ class Simulator:
     def __init__(self, *, strict: bool = True, replay: bool = True, start: datetime.datetime | None = None) -> None:
         self._scheduler = Scheduler(start.timestamp() if start else float(int(time.time())), self._explain)
         self._worker = SimulatedWorker(self._scheduler, replay)
-        self._home = self._worker.home = Home(self._scheduler, self._worker.execute, strict)
+        self._owner = self._worker.owner = Owner(self._scheduler, self._worker.execute, strict)
         self._crashes: list[_Crash] = []
 
     def __enter__(self) -> Simulator:
         if attempts.host:
             raise YRValueError(errors.INVALID, message="a Simulator cannot begin inside of another one, or of a task")
-        execution.follow()
-        attempts.host, door.local, _node.local = self._worker, self._request, Actors(self._scheduler, self._worker)
+        execution.install_hooks()
+        attempts.host, client.local, _node.local = self._worker, self._request, Actors(self._scheduler, self._worker)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -65,7 +65,7 @@ class Simulator:
             self._worker.crash_all()
             self._scheduler.close()
         finally:
-            attempts.host = door.local = _node.local = None
+            attempts.host = client.local = _node.local = None
 
     @property
     def now(self) -> datetime.datetime:
@@ -100,7 +100,7 @@ class Simulator:
 
     def steps(self, run: Run[Any]) -> list[Step]:
         """The journal of a task, in the order in which its calls began."""
-        return [Step(one["call"], one["outcome"], one["result"]) for one in door.get(f"/{run.id}/steps")]
+        return [Step(one["call"], one["outcome"], one["result"]) for one in client.get(f"/{run.id}/steps")]
 
     def _is_crash(self, _: Execution, record: Record, stored: bool) -> bool:
         for crash in self._crashes:
@@ -112,11 +112,11 @@ class Simulator:
     def _request(self, method: str, path: str, body: dict[str, Any]) -> Any:
         if path == "/wait":
             wanted = len(set(body["ids"]))
-            self._worker.wait(lambda: len(self._home.request(method, path, body)) >= wanted, body["seconds"])
+            self._worker.wait(lambda: len(self._owner.request(method, path, body)) >= wanted, body["seconds"])
         elif not self._worker.current() and path not in ("/functions", "/values") and (path or method == "GET"):
             self._scheduler.settle()  # the test sees and changes tasks that have got as far as they can
-        return self._home.request(method, path, body)
+        return self._owner.request(method, path, body)
 
     def _explain(self) -> str:
-        waiting = [f"{task.origin.name}: {task.reason()}" for task in self._home.tasks.values() if not task.ended]
+        waiting = [f"{task.origin.name}: {task.reason()}" for task in self._owner.tasks.values() if not task.ended]
         return "; ".join(waiting[:10]) or "no task is left"

@@ -17,7 +17,7 @@ from yr._tasks.host import Worker
 from yr._tasks.journal import STEP, Record
 from yr._tasks.sequencer import Sequencer
 
-from ._home import Home, Invocation
+from ._owner import Invocation, Owner
 from ._scheduler import Activity, Scheduler
 
 if TYPE_CHECKING:
@@ -25,7 +25,10 @@ if TYPE_CHECKING:
 
 _CRASHED = {"outcome": "lost", "error": "its worker has crashed"}
 _TICK = 1e-6  # seconds: the least by which the clock moves
-_LOOK, _LISTEN = 0.0005, 0.05  # real seconds for which a loop waits for its threads, and for a step's connections
+_THREAD_WAIT, _SOCKET_WAIT = (
+    0.0005,
+    0.05,
+)  # real seconds for which a loop waits for its threads, and for a step's connections
 
 # Set in the context of an actor's method that an attempt has called.
 on_behalf_of: contextvars.ContextVar[Execution | None] = contextvars.ContextVar("yr_testing", default=None)
@@ -37,9 +40,9 @@ class Execution(Activity):
     def __init__(self, task: Invocation, attempt: Attempt) -> None:
         super().__init__()
         self.task, self.attempt = task, attempt
-        self.notes: list[dict[str, Any]] = []
+        self.queued: list[dict[str, Any]] = []
         self.crashed = False
-        self._told = attempt._stop
+        self._seen_stop = attempt._stop
 
     def stop(self, why: str) -> None:
         """Tell the attempt to stop, when one of its threads next blocks."""
@@ -47,23 +50,23 @@ class Execution(Activity):
 
     def crash(self) -> None:
         """Let nothing more of the attempt be stored, and no further step of it run."""
-        self.crashed, self.attempt._leaving = True, _CRASHED
+        self.crashed, self.attempt._final_update = True, _CRASHED
 
-    def is_disturbed(self) -> bool:
-        """Say whether a blocked thread has to look at a crash or at an order to stop."""
-        return self.crashed or self._told != self.attempt._stop
+    def is_interrupted(self) -> bool:
+        """Return whether a blocked thread must wake up for a crash or a request to stop."""
+        return self.crashed or self._seen_stop != self.attempt._stop
 
-    def take_order(self) -> errors.TaskError | None:
+    def take_stop_error(self) -> errors.TaskError | None:
         """Return the exception that a signal would raise in a worker's main thread now."""
-        if self._told == self.attempt._stop or threading.current_thread() is not self.thread:
-            self._told = self.attempt._stop
+        if self._seen_stop == self.attempt._stop or threading.current_thread() is not self.thread:
+            self._seen_stop = self.attempt._stop
             return None
-        self._told = self.attempt._stop
+        self._seen_stop = self.attempt._stop
         return execution.interrupt(self.attempt)
 
 
 class _Stored:
-    """Stands for an undo function, so that its closure is the test's and no copy."""
+    """Refers to an undo function by index, so that pickling does not copy the test's closure."""
 
     def __init__(self, index: int) -> None:
         self._index = index
@@ -77,7 +80,7 @@ class _Stored:
 class SimulatedWorker(Worker):
     """The one worker of a simulator. It runs any number of attempts."""
 
-    home: Home
+    owner: Owner
 
     def __init__(self, scheduler: Scheduler, replay: bool) -> None:
         self.function, self.runner, self.lock = {"project": "default"}, None, threading.Lock()
@@ -91,7 +94,7 @@ class SimulatedWorker(Worker):
 
     @property
     def attempt(self) -> Attempt | None:  # type: ignore[override]
-        """That of the calling code."""
+        """The attempt of the calling code."""
         return branches.attempt_of_context()
 
     def current(self) -> Execution | None:
@@ -115,19 +118,19 @@ class SimulatedWorker(Worker):
                 value = execution.call(attempt, origin.function)
             except BaseException as e:
                 error = e
-            news = execution.conclude(attempt, value, error, origin.no_retry)
+            update = execution.conclude(attempt, value, error, origin.no_retry)
         with self._scheduler.lock:
             self._store(running, [])
-            self.home.finish(running.task, _CRASHED if running.crashed else news, attempt._stop)
+            self.owner.finish(running.task, _CRASHED if running.crashed else update, attempt._stop)
             running.crashed = True  # for threads that it has left behind
             del self._executions[attempt]
 
-    def _store(self, running: Execution, news: list[dict[str, Any]]) -> None:
+    def _store(self, running: Execution, updates: list[dict[str, Any]]) -> None:
         with self._scheduler.lock:
-            news, running.notes = [*running.notes, *news, {"output": running.attempt._progress}], []
+            updates, running.queued = [*running.queued, *updates, {"output": running.attempt._progress}], []
             running.attempt._progress = b""
-            for one in () if running.crashed else news:
-                self.home.hear(running.task, one)
+            for one in () if running.crashed else updates:
+                self.owner.apply_update(running.task, one)
 
     def crash_all(self) -> None:
         """End every attempt that runs."""
@@ -144,39 +147,39 @@ class SimulatedWorker(Worker):
             return
         while seconds and not done() and self.now() < deadline:
             self._store(running, [])
-            self._scheduler.block(running, lambda: done() or running.is_disturbed(), deadline)
+            self._scheduler.block(running, lambda: done() or running.is_interrupted(), deadline)
             if running.crashed:
                 raise stops.Halt("the worker has crashed")
-            if order := running.take_order():
-                raise order
+            if error := running.take_stop_error():
+                raise error
 
     # The methods of Worker.
 
-    def remember(self, news: list[dict[str, Any]]) -> None:
-        """Store news, unless the test wants a crash here."""
+    def save_updates(self, updates: list[dict[str, Any]]) -> None:
+        """Store updates, unless the test wants a crash here."""
         if not (running := self.current()):
             raise stops.Halt("the attempt of this thread has ended")
-        ended = [Record.unpack(one["described"]) for one in news[-1:] if self.crashes and "described" in one]
+        ended = [Record.unpack(one["described"]) for one in updates[-1:] if self.crashes and "described" in one]
         for stored in (False, True):
             if stored:
-                self._store(running, news)
+                self._store(running, updates)
             if not running.crashed and self.crashes and ended and self.crashes(running, ended[0], stored):
                 running.crash()
         if running.crashed:
             raise stops.Halt("the worker has crashed")
 
-    def note(self, news: dict[str, Any]) -> None:
-        """Have something stored with the next news."""
+    def enqueue(self, update: dict[str, Any]) -> None:
+        """Queue an update."""
         if running := self.current():
             with self._scheduler.lock:
-                running.notes.append(news)
+                running.queued.append(update)
 
     def abort(self, why: str) -> NoReturn:
         """Fail the attempt. A thread cannot be killed, so this one blocks for good."""
         running = self.current()
         assert running
         with self._scheduler.lock:
-            self.home.finish(running.task, {"outcome": "failed", "error": why, "final": True, "halted": True}, "")
+            self.owner.finish(running.task, {"outcome": "failed", "error": why, "final": True, "halted": True}, "")
         while True:
             self._scheduler.block(running, lambda: False, math.inf)
 
@@ -184,21 +187,21 @@ class SimulatedWorker(Worker):
         """The simulated time."""
         return self._scheduler.now
 
-    def pause(self, seconds: float, until_news: bool = False) -> None:
+    def pause(self, seconds: float, until_update: bool = False) -> None:
         """Let simulated time pass."""
-        changes, running = self.home.changes, self.current()
+        changes, running = self.owner.changes, self.current()
         stop = running and running.attempt._stop
         self.wait(
-            lambda: until_news and (self.home.changes != changes or stop != (running and running.attempt._stop)),
+            lambda: until_update and (self.owner.changes != changes or stop != (running and running.attempt._stop)),
             seconds,
         )
 
     def next_poll(self, last: float) -> float:
-        """Waits are woken, so they need not look."""
+        """Never poll, because the scheduler wakes the waits."""
         return math.inf
 
     def is_worth_sleeping(self, seconds: float) -> bool:
-        """Always or never."""
+        """Sleep at every wait or at none, whatever its length."""
         return self.replays_every_wait
 
     def substitute(self, function: Callable[..., Any]) -> Callable[..., Any]:
@@ -242,34 +245,34 @@ class SimulatedWorker(Worker):
             return ready
         threads, blocked = len(attempt._threads), self._scheduler.blocked_threads(running)
         if threads > blocked or (sequencer.has_jobs() and not blocked) or _is_closing(attempt):
-            return select(_LOOK)
+            return select(_THREAD_WAIT)
         if running.crashed:
             for task in asyncio.all_tasks(sequencer.loop):
                 task.cancel()
             return []
-        seconds, changes = math.inf if timeout is None else max(timeout, _TICK), self.home.changes
-        if len(selector.get_map()) > 1 and attempt._steps and attempt._steps.running:  # the loop has one of its own
-            seconds = min(seconds, _LISTEN)
+        seconds, changes = math.inf if timeout is None else max(timeout, _TICK), self.owner.changes
+        if len(selector.get_map()) > 1 and attempt._steps and attempt._steps.running:  # one is the loop's own socket
+            seconds = min(seconds, _SOCKET_WAIT)
             if ready := select(seconds):
                 return ready
 
         def is_woken() -> bool:
-            changed = self.home.changes != changes or running.is_disturbed()
+            changed = self.owner.changes != changes or running.is_interrupted()
             return changed or self._scheduler.blocked_threads(running) <= blocked
 
         self._store(running, [])
         self._scheduler.block(running, is_woken, self.now() + seconds)
-        running.take_order()
+        running.take_stop_error()
         sequencer.poll()
         return []
 
 
 def _is_closing(attempt: Attempt) -> bool:
-    """Say whether asyncio waits for the threads of its executor to end."""
+    """Return whether asyncio waits for the threads of its executor to end."""
     main = attempt._main
     return bool(main and main.done() and getattr(main.get_loop(), "_executor_shutdown_called", False))
 
 
 def is_step(record: Record, function: Callable[..., Any] | None) -> bool:
-    """Say whether a record is of a call of a step function, or without one of any step."""
+    """Return whether a record is of a call of a step function, or without one of any step."""
     return record.kind == STEP and (function is None or record.function == function.__qualname__)

@@ -13,82 +13,84 @@ import threading
 from typing import Any
 
 from yr import _python_version
-from yr._tasks import branches, counted, execution, modules, values, variables
+from yr._tasks import branches, execution, legacy_steps, modules, values, variables
 from yr._tasks.attempt import Attempt
 from yr.sandbox import _guard
 
-_STOP = signal.SIGRTMIN + 5  # one that programs leave alone
-_NOT_EXPOSED = contextlib.nullcontext()
+_STOP = signal.SIGRTMIN + 5  # a signal that programs do not use
+_NOTHING_TO_DEFER = contextlib.nullcontext()
 
 
 class Runner:
-    """Has the function loaded."""
+    """Loads a task's function and runs its attempts."""
 
     def __init__(self, function: dict[str, Any], code: bytes, key: str) -> None:
         _python_version.check()
         variables.watch(function["environment"].get("program_variables", ()))
-        execution.follow()
+        execution.install_hooks()
         self._django = importlib.import_module("django.db") if modules.install(code) else None
-        counted.install()
+        legacy_steps.install()
         self.function, self._no_retry = pickle.loads(code), ()
         if isinstance(self.function, execution.WithOptions):
             self.function, self._no_retry = self.function.function, self.function.no_retry
-        self._exposed: Attempt | None = None  # in which the signal may raise now
+        self._interruptible: Attempt | None = None  # the attempt in which the stop signal may raise now
         self._thread = threading.main_thread().ident or 0
         signal.signal(_STOP, self._raise)
 
     def run(self, attempt: Attempt) -> dict[str, Any]:
-        """hot: make an attempt, and say how it came out."""
+        """hot: run an attempt, and return its final update."""
         value = error = None
         values.Stored.task = attempt.id
         variables.report_missing(attempt)
         try:
             try:
-                self._exposed = attempt
+                self._interruptible = attempt
                 self._raise()
                 value = execution.call(attempt, self.function)
             finally:
-                self._exposed = None
+                self._interruptible = None
         except BaseException as e:
             error = e
-        news = execution.conclude(attempt, value, error, self._no_retry)
-        if news.get("outcome") in ("failed", "stopped"):
-            news["remains"] = attempt._remains = _end_leftovers(attempt)
+        update = execution.conclude(attempt, value, error, self._no_retry)
+        if update.get("outcome") in ("failed", "stopped"):
+            update["remains"] = attempt._has_leftovers = _end_leftovers(attempt)
         if self._django:  # as at the end of a request
             self._django.close_old_connections()
-        return news
+        return update
 
     def stop(self) -> None:
-        """Look whether the attempt must stop; from any thread."""
+        """Interrupt the attempt if it must stop. Any thread may call this."""
         signal.pthread_kill(self._thread, _STOP)
 
-    def undisturbed(self) -> contextlib.AbstractContextManager[None]:
-        """hot: have an order to stop wait until the end of a block."""
-        return _Undisturbed(self) if self._exposed and threading.get_ident() == self._thread else _NOT_EXPOSED
+    def defer_stop(self) -> contextlib.AbstractContextManager[None]:
+        """hot: defer a request to stop until the end of a block."""
+        return (
+            _DeferredStop(self) if self._interruptible and threading.get_ident() == self._thread else _NOTHING_TO_DEFER
+        )
 
     def _raise(self, *_: object) -> None:
-        attempt = self._exposed
+        attempt = self._interruptible
         if attempt and attempt._stop and not attempt._waking and (error := execution.interrupt(attempt)):
             raise error
 
 
-class _Undisturbed:
+class _DeferredStop:
     def __init__(self, runner: Runner) -> None:
-        self._runner, self._attempt = runner, runner._exposed
+        self._runner, self._attempt = runner, runner._interruptible
 
     def __enter__(self) -> None:
-        self._runner._exposed = None
+        self._runner._interruptible = None
 
     def __exit__(self, raised: object, *_: object) -> None:
-        self._runner._exposed = self._attempt
+        self._runner._interruptible = self._attempt
         if raised is None:
             self._runner._raise()
 
 
 def _end_leftovers(attempt: Attempt) -> bool:
-    """Kill the processes of an attempt that was stopped. Say whether its worker has to end."""
-    left = attempt._orders and (attempt._stop == "timed_out" or _has_children())
-    if left:  # the end of the worker would not reach those with a session of their own
+    """Kill the processes of an attempt that was stopped. Return whether its worker has to end."""
+    left = attempt._stop_errors and (attempt._stop == "timed_out" or _has_children())
+    if left:  # processes in their own session would survive the worker
         for pid in _guard.below(os.getpid()):
             with contextlib.suppress(OSError):
                 os.kill(pid, signal.SIGKILL)

@@ -1,7 +1,7 @@
-"""Attempts of functions that ``multinode`` has deployed: its own worker, in a process for each.
+"""Runs functions deployed by ``multinode``. Each attempt runs multinode's own worker in a new process.
 
-The process is forked from this one, which has the client imported. It tells the home of its start, progress and
-result itself.
+The process is forked from this one, which has imported the client. It reports its start, progress and result directly
+to the owner.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any, NoReturn
 
-from yr._tasks import attempt as attempts, door
+from yr._tasks import attempt as attempts, client
 from yr._tasks.attempt import Attempt
 from yr._worker.ending import leave
 from yr.sandbox import _guard
 
-_LOOK_EVERY = 0.02  # seconds
-_MAX_SKEW = 30.0  # seconds by which this node's clock may be behind the home's
+_POLL_INTERVAL = 0.02  # seconds
+_MAX_SKEW = 30.0  # seconds by which this node's clock may be behind the owner's
 
 
 class Runner:
-    """Lives in the project's folder and environment."""
+    """Runs attempts in the project's folder and environment."""
 
     def __init__(self, function: dict[str, Any], code: bytes, key: str) -> None:
         self._folder = pathlib.Path.cwd()
@@ -47,33 +47,33 @@ class Runner:
             PYTHONUNBUFFERED="1",
         )
         if not key:
-            _try(imports, self._folder)
+            _check_import(imports, self._folder)
         _guard.adopt_orphans()
-        gc.freeze()  # the end of a child need not go through all this
+        gc.freeze()  # so that an exiting child does not scan these objects
 
     def run(self, attempt: Attempt) -> dict[str, Any]:
-        """Return when no process of the attempt is left. What this says counts if the attempt has said nothing."""
+        """Run an attempt until all its processes end. The returned update applies only if it reported no result."""
         with tempfile.TemporaryDirectory(prefix="yr_task_") as scratch:
             pid = os.fork()
             if not pid:
-                self._be_worker(attempt, scratch)
+                self._run_child(attempt, scratch)
             code = _watch(pid, attempt)
             _guard.end_all()
         how = f"was ended by signal {-code}" if code < 0 else f"ended with status {code}"
         return {"outcome": "lost", "error": f"its process {how} and left no result"}
 
     def stop(self) -> None:
-        """Nothing: ``run`` looks for itself."""
+        """Do nothing, because ``run`` polls for a request to stop."""
 
-    def _be_worker(self, attempt: Attempt, scratch: str) -> NoReturn:
+    def _run_child(self, attempt: Attempt, scratch: str) -> NoReturn:
         code = 1
         try:
             attempts.host = None
             os.environ["TMPDIR"] = tempfile.tempdir = scratch
             os.environ["MULTINODE_INVOCATION_ID"] = attempt.id
             os.environ["MULTINODE_EXECUTION_ID"] = f"exe-{attempt.number:08x}{attempt.id[12:]}"
-            client = self._api.get_authenticated_client(self._config.load_config_from_env())
-            self._worker.WorkerRunner(client, self._worker.WorkerContext.from_env(), self._folder).run_worker()
+            api = self._api.get_authenticated_client(self._config.load_config_from_env())
+            self._worker.WorkerRunner(api, self._worker.WorkerContext.from_env(), self._folder).run_worker()
             code = 0
         except BaseException:
             traceback.print_exc()
@@ -84,26 +84,26 @@ class Runner:
                 os._exit(code)
 
 
-def _try(imports: Any, folder: pathlib.Path) -> None:
+def _check_import(imports: Any, folder: pathlib.Path) -> None:
     try:
         imports.import_multinode_object_from_dir(folder)
     except Exception as e:
         if type(e).__name__ != "MissingEnvironmentVariableError" and getattr(e, "status", 0) != 403:
-            raise  # those two say that main.py looks for a deployed function, for which only a real worker has a key
+            raise  # those two errors mean that main.py looks up a deployed function, which needs a worker's key
 
 
 def _watch(pid: int, attempt: Attempt) -> int:
-    """Wait for a process, pass on the order to stop, and return its exit code."""
-    told = lent = False
-    with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as beside:
-        ended = beside.submit(os.waitid, os.P_PID, pid, os.WEXITED | os.WNOWAIT)  # the pid stays its own
-        while not wait([ended], _LOOK_EVERY).done:
-            if attempt._children and not lent:  # or parents would fill the cluster and wait for ever
-                lent = True
-                stack.enter_context(door.blocking())
+    """Wait for a process, forward a request to stop, and return the exit code."""
+    signaled = cpu_released = False
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as executor:
+        ended = executor.submit(os.waitid, os.P_PID, pid, os.WEXITED | os.WNOWAIT)  # WNOWAIT prevents pid reuse
+        while not wait([ended], _POLL_INTERVAL).done:
+            if attempt._children and not cpu_released:  # otherwise waiting parents could fill the cluster
+                cpu_released = True
+                stack.enter_context(client.blocking())
             # The worker tells a time-out from a cancellation by its own clock.
             early = attempt._stop == "timed_out" and 0 < attempt._work["deadline"] / 1e6 - time.time() < _MAX_SKEW
-            if attempt._stop and not told and not early:
-                told = True
+            if attempt._stop and not signaled and not early:
+                signaled = True
                 os.kill(pid, signal.SIGTERM)
     return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])

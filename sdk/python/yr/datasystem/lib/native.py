@@ -182,7 +182,7 @@ class Batch(Names):
 
 
 class Holder:
-    """A ``yr_devices`` on a session of its own. What it holds ends with this object."""
+    """A ``yr_devices`` with its own session. Its device objects end when this object is destroyed."""
 
     def __init__(self, connection: Connection) -> None:
         self.library = library()
@@ -205,7 +205,7 @@ class Holder:
         check(self.library.yr_devices_open(self._session, options.request_ms, byref(self.handle)))
 
     def usable(self) -> bool:
-        """Say whether its session lives, and is this process's."""
+        """Return whether the session is alive and belongs to this process."""
         return not self.library.yr_check(self._session)
 
     def sizes(self, names: Names, stored: bool) -> tuple[list[str], list[list[int]]]:
@@ -226,7 +226,7 @@ class Holder:
 
 
 class Transfers:
-    """A ``yr_transfers``. It keeps its holder, without which they would end."""
+    """A ``yr_transfers``. It keeps its holder alive, since the transfers would end with the holder."""
 
     def __init__(self, holder: Holder, begin: Any, batch: Batch) -> None:
         self._holder = holder

@@ -1,6 +1,6 @@
-"""Where in a value that is which cannot be pickled.
+"""Finds the part of a value that cannot be pickled.
 
-Python says "cannot pickle '_thread.lock' object", and nothing of where that lock is.
+Python reports "cannot pickle '_thread.lock' object", but not where that lock is.
 """
 
 from __future__ import annotations
@@ -14,29 +14,29 @@ from typing import Any, Callable
 
 from cloudpickle import cloudpickle  # type: ignore[import-untyped]
 
-_REFUSALS = (TypeError, AttributeError, pickle.PicklingError)
-_LONGEST = 1.0  # seconds of looking
-_MOST = 300  # characters; a way that is longer helps nobody
+_PICKLING_ERRORS = (TypeError, AttributeError, pickle.PicklingError)
+_MAX_SECONDS = 1.0  # seconds of searching
+_MAX_PATH = 300  # characters; a longer path is not shown
 
 
-def point_out(error: Exception, parts: Iterable[tuple[str, Any]], dump: Callable[[Any], Any]) -> None:
-    """Add to an error of pickling where the reason is.
+def add_location(error: Exception, parts: Iterable[tuple[str, Any]], dump: Callable[[Any], Any]) -> None:
+    """Add the path of the offending object to a pickling error.
 
     Args:
         error: what ``dump`` raised for all parts together.
-        parts: what they are called, and they.
+        parts: pairs of a name and a value.
         dump: pickles a value.
     """
-    if not isinstance(error, _REFUSALS) or len(error.args) != 1:
+    if not isinstance(error, _PICKLING_ERRORS) or len(error.args) != 1:
         return
     where = _find(error.args, parts, dump)
-    if 0 < len(where) <= _MOST:
+    if 0 < len(where) <= _MAX_PATH:
         error.args = (f"{error.args[0]}: {where}. Make it where it is used, or leave it out in __getstate__",)
 
 
 def _find(reason: tuple[Any, ...], parts: Iterable[tuple[str, Any]], dump: Callable[[Any], Any]) -> str:
-    """The nearest thing without parts that cannot be pickled for this reason; else the last that cannot."""
-    until = time.monotonic() + _LONGEST
+    """Return the path of the nearest leaf that fails with ``reason``, or else of the last object that does."""
+    until = time.monotonic() + _MAX_SECONDS
     pending, seen, found = deque(parts), {}, ""
     while pending and time.monotonic() < until:
         name, value = pending.popleft()
@@ -49,7 +49,7 @@ def _find(reason: tuple[Any, ...], parts: Iterable[tuple[str, Any]], dump: Calla
             if e.args != reason:
                 continue
             found = name
-            inside = [(name + way, part) for way, part in _parts(value)]
+            inside = [(name + suffix, part) for suffix, part in _parts(value)]
             if not inside:
                 break
             pending += inside
@@ -57,7 +57,7 @@ def _find(reason: tuple[Any, ...], parts: Iterable[tuple[str, Any]], dump: Calla
 
 
 def _parts(value: Any) -> Iterator[tuple[str, Any]]:
-    """What a value consists of, each with the way to it."""
+    """Yield the parts of a value, each with its path suffix."""
     if isinstance(value, dict):
         yield from ((f"[{str(key)[:40]!r}]", item) for key, item in dict.items(value))
     elif isinstance(value, (list, tuple)):

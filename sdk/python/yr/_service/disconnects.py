@@ -1,4 +1,4 @@
-"""Ending an answer whose visitor has left. uvicorn drops what is sent to nobody, so an endless stream would go on."""
+"""Ends a response when its client disconnects. uvicorn silently drops the data, so an endless stream would go on."""
 
 from __future__ import annotations
 
@@ -10,23 +10,28 @@ App = Callable[..., Any]
 
 # Seconds that an ASGI application has to notice by itself. Frameworks do, and then still run background tasks.
 LINGER = 1.0
-_GONE = "yr.gone"  # in a scope
+_GONE = "yr.gone"  # key in an ASGI scope
 
 
-class VisitorLeft(BrokenPipeError):
+class ClientDisconnected(BrokenPipeError):
     """Raised where an application reads or writes."""
 
     def __init__(self) -> None:
         super().__init__("the visitor has left")
 
 
-def has_left(send: Any) -> bool:
-    """ASGI tells it only through ``receive``, whose messages are the application's; uvicorn's request knows."""
+def is_disconnected(send: Any) -> bool:
+    """Read uvicorn's disconnect flag. ASGI reports a disconnect only through ``receive``, which the application
+    owns.
+    """
     return bool(getattr(getattr(send, "__self__", None), "disconnected", False))
 
 
-def of_asgi(app: App) -> App:
-    """``send`` raises if a stream goes on. A body with a length ends by itself, and may have work behind it."""
+def wrap_asgi(app: App) -> App:
+    """Make ``send`` raise when a stream outlasts its client.
+
+    A response with a content length is left alone: it ends by itself, and background work may follow it.
+    """
 
     async def serve(scope: dict[str, Any], receive: Any, send: Any) -> None:
         sized, since = False, 0.0
@@ -35,10 +40,10 @@ def of_asgi(app: App) -> App:
             nonlocal sized, since
             if isinstance(headers := message.get("headers"), (list, tuple)):
                 sized = any(name.lower() == b"content-length" for name, _ in headers)
-            elif not sized and message.get("more_body") and has_left(send):
+            elif not sized and message.get("more_body") and is_disconnected(send):
                 since = since or time.monotonic()
                 if time.monotonic() - since > LINGER:
-                    raise VisitorLeft
+                    raise ClientDisconnected
             await send(message)
 
         await app(scope, receive, send_or_raise if scope["type"] == "http" else send)
@@ -46,8 +51,8 @@ def of_asgi(app: App) -> App:
     return serve
 
 
-def of_wsgi(app: App, adapt: Callable[[App], App]) -> App:
-    """The body is closed after its next piece, and an upload that broke off raises. ``adapt`` makes ASGI of WSGI."""
+def wrap_wsgi(app: App, adapt: Callable[[App], App]) -> App:
+    """After a disconnect, close the response at its next chunk and fail the upload. ``adapt`` wraps WSGI as ASGI."""
 
     def respond(environ: dict[str, Any], start_response: Any) -> Iterator[bytes]:
         gone = environ["asgi.scope"][_GONE]
@@ -55,20 +60,20 @@ def of_wsgi(app: App, adapt: Callable[[App], App]) -> App:
         def start(*args: Any, **kwargs: Any) -> Callable[[bytes], None]:
             write = start_response(*args, **kwargs)
 
-            def write_or_raise(piece: bytes) -> None:
+            def write_or_raise(chunk: bytes) -> None:
                 if gone():
-                    raise VisitorLeft
-                write(piece)
+                    raise ClientDisconnected
+                write(chunk)
 
             return write_or_raise
 
-        environ["wsgi.input_terminated"] = True  # or frameworks read no body that has no length
+        environ["wsgi.input_terminated"] = True  # otherwise frameworks ignore a body without a length
         body = app(environ, start)
         try:
-            for piece in body:
+            for chunk in body:
                 if gone():
                     return
-                yield piece
+                yield chunk
         finally:
             if hasattr(body, "close"):
                 body.close()
@@ -79,10 +84,10 @@ def of_wsgi(app: App, adapt: Callable[[App], App]) -> App:
         async def receive_or_raise() -> Any:
             message = await receive()
             if message["type"] == "http.disconnect":
-                raise VisitorLeft
+                raise ClientDisconnected
             return message
 
-        scope[_GONE] = lambda: has_left(send)
+        scope[_GONE] = lambda: is_disconnected(send)
         await adapted(scope, receive_or_raise, send)
 
     return serve

@@ -1,4 +1,4 @@
-"""Whether two calls of a step, in two attempts, are the same one: by arguments other than times and connections."""
+"""Fingerprints of a step's arguments, which match calls across attempts. They ignore clock times and connections."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ _CLOSES = ("close", "aclose", "disconnect", "__exit__", "__aexit__")
 _EXACT = frozenset((str, bytes, int, bool, type(None)))
 _SCALARS = _EXACT | {float}
 _NAMED = (type, types.FunctionType, types.BuiltinFunctionType, types.ModuleType)
-_DEEPEST, _MOST_TIMES, _LONG = 40, 32, 64
-_EPOCH = 1.5e9, 4e9  # seconds since 1970 that a number may be
+_MAX_DEPTH, _MAX_TIMES, _LONG = 40, 32, 64
+_EPOCH = 1.5e9, 4e9  # numbers in this range may be Unix times
 _is_iso = re.compile(r"\d{4}-\d\d-\d\d([T ]\d\d:\d\d:\d\d(\.\d{6})?([+-]\d\d:\d\d|Z)?)?").fullmatch
 
 _short = reprlib.Repr()
@@ -36,7 +36,7 @@ _short.maxstring = _short.maxother = 120
 
 
 def show(value: Any) -> str:
-    """hot: a value for people."""
+    """hot: format a value for display."""
     if value is None or (type(value) is int and -(10**18) < value < 10**18):
         return repr(value)
     try:
@@ -48,43 +48,43 @@ def show(value: Any) -> str:
 
 
 def show_call(name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
-    """A call for people."""
+    """Format a call for display."""
     return f"{name}({show_arguments(args, kwargs, 1000)})"[:1000]
 
 
-def show_arguments(args: tuple[Any, ...], kwargs: dict[str, Any], most: int = 300) -> str:
-    """hot: arguments for people, in ``most`` characters."""
+def show_arguments(args: tuple[Any, ...], kwargs: dict[str, Any], limit: int = 300) -> str:
+    """hot: format arguments for display, in at most ``limit`` characters."""
     text = ", ".join([*map(show, args), *(f"{key}={show(value)}" for key, value in kwargs.items())])
-    return text if len(text) <= most else text[: most - 3] + "..."
+    return text if len(text) <= limit else text[: limit - 3] + "..."
 
 
 @dataclasses.dataclass
-class Likeness:
-    """What is stored of a call's arguments."""
+class Fingerprint:
+    """The stored digests of a call's arguments."""
 
-    exact: bytes  # a digest of them
-    loose: bytes  # the same without the times that may come from a clock
-    times: list[Any]  # those, each with its precision in seconds
+    exact: bytes  # the digest of the arguments
+    loose: bytes  # the digest without times that may come from a clock
+    times: list[Any]  # the omitted times, each with its precision in seconds
     span: Any  # from the beginning of the attempt until the call
-    # The first two leave out objects that can be closed. These are digests of such objects, if there are any.
+    # ``exact`` and ``loose`` omit objects that can be closed. The next two are digests of such objects, if any.
     data: bytes = b""  # of dataclasses and the like
     state: bytes = b""  # of the attributes of the user's other classes, which may be data or connections
 
-    def matches(self, earlier: Likeness) -> bool:
-        """Say whether the arguments are equal, but for times that have moved as the clock has."""
+    def matches(self, earlier: Fingerprint) -> bool:
+        """Return whether the arguments are equal, but for times that have moved as the clock has."""
         if self.data != earlier.data and self.data and earlier.data:
             return False
         if self.exact == earlier.exact:
             return True
-        least, most = self.span[0] - earlier.span[1], self.span[1] - earlier.span[0]
+        least, limit = self.span[0] - earlier.span[1], self.span[1] - earlier.span[0]
         return self.loose == earlier.loose and all(
-            now == then or least - max(a, b) <= now - then <= most + max(a, b)
+            now == then or least - max(a, b) <= now - then <= limit + max(a, b)
             for (now, a), (then, b) in zip(self.times, earlier.times)
         )
 
 
-def of(value: Any, begun: float) -> Likeness:
-    """Describe arguments, in an attempt that has run since ``begun``."""
+def of(value: Any, begun: float) -> Fingerprint:
+    """Return the fingerprint of arguments, in an attempt that started at ``begun``."""
     return examine(value, begun)[0]
 
 
@@ -94,19 +94,19 @@ def of_name(name: str) -> bytes:
     return of(name, 0).exact
 
 
-def examine(value: Any, begun: float) -> tuple[Likeness, list[Any]]:
-    """The same, and the objects among the arguments that can be closed."""
-    walk = _Walk((begun, time.time()))
-    like = Likeness(*walk.digests(value), walk.times, walk.span)
-    if not (closable := list(walk.closable.values())):
-        return like, closable
+def examine(value: Any, begun: float) -> tuple[Fingerprint, list[Any]]:
+    """Return the fingerprint, and the objects among the arguments that can be closed."""
+    hasher = _Hasher((begun, time.time()))
+    digests = Fingerprint(*hasher.digests(value), hasher.times, hasher.span)
+    if not (closable := list(hasher.closable.values())):
+        return digests, closable
     if data := [_attributes(one) for one in closable if _is_data(one)]:
-        inner = _Walk(walk.span, data_by_value=True)
-        like.data = inner.digests(data)[1]
+        inner = _Hasher(hasher.span, data_by_value=True)
+        digests.data = inner.digests(data)[1]
         closable += inner.closable.values()
     if state := [_scalars(one) for one in closable if not _is_data(one) and modules.is_own_class(type(one))]:
-        like.state = _Walk(walk.span).digests(state)[1]
-    return like, closable
+        digests.state = _Hasher(hasher.span).digests(state)[1]
+    return digests, closable
 
 
 def _is_data(value: Any) -> bool:
@@ -131,12 +131,12 @@ def _scalars(value: Any) -> dict[str, Any]:
 
 
 def is_immutable(args: tuple[Any, ...], kwargs: dict[str, Any]) -> bool:
-    """hot: say whether arguments are certain not to change."""
+    """hot: return whether arguments are certain not to change."""
     return _SCALARS.issuperset(map(type, args)) and _SCALARS.issuperset(map(type, kwargs.values()))
 
 
 def captured(function: Any) -> Any:
-    """What a function is given besides its arguments. Of a closure that is the constants; of a lambda, all."""
+    """Return a function's implicit arguments: the constants that a closure captures, or all that a lambda does."""
     if isinstance(function, functools.partial):
         return captured(function.func), function.args, function.keywords
     if inspect.ismethod(function):
@@ -145,7 +145,7 @@ def captured(function: Any) -> Any:
         return None
     found, code = {}, function.__code__
     for name, cell in zip(code.co_freevars, function.__closure__ or ()):
-        with contextlib.suppress(ValueError, TypeError):  # it is empty; it can change
+        with contextlib.suppress(ValueError, TypeError):  # the cell is empty, or its value is mutable
             value = cell.cell_contents
             if code.co_name == "<lambda>" or (_is_constant(value) and name not in _assigned(code)):
                 found[name] = value
@@ -161,12 +161,12 @@ def _assigned(code: types.CodeType) -> set[str]:
     return {one.argval for one in dis.get_instructions(code) if one.opname == "STORE_DEREF"}
 
 
-class _Walk:
-    """Writes a value down so that equal ones are equal in every process."""
+class _Hasher:
+    """Hashes a value so that equal values have equal digests in every process."""
 
     def __init__(self, span: tuple[float, float], data_by_value: bool = False) -> None:
         self.span, self._data_by_value = span, data_by_value
-        self.closable: dict[int, Any] = {}  # that were left out, by id
+        self.closable: dict[int, Any] = {}  # the omitted objects, by id
         self.times: list[tuple[float, float]] = []
         self._within: list[int] = []
 
@@ -179,7 +179,7 @@ class _Walk:
         word, parts = self._split(value)
         data = b"%d %d %b" % (len(word), len(parts), word)
         exact.update(data)
-        moment = None if parts or len(self.times) == _MOST_TIMES or _is_no_time(value) else self._moment(value)
+        moment = None if parts or len(self.times) == _MAX_TIMES or _is_no_time(value) else self._clock_time(value)
         loose.update(b"time" if moment else data)
         if moment:
             self.times.append(moment)
@@ -199,12 +199,12 @@ class _Walk:
             return ascii(value).encode(), ()
         if kind is dict and not value:
             return b"dict", ()
-        if kind is tuple and len(value) <= _LONG and id(value) not in self._within and len(self._within) <= _DEEPEST:
+        if kind is tuple and len(value) <= _LONG and id(value) not in self._within and len(self._within) <= _MAX_DEPTH:
             return b"tuple", value
         if isinstance(value, (datetime.date, datetime.time)):
             return value.isoformat().encode(), ()
         name = getattr(value if isinstance(value, _NAMED) else kind, "__name__", "").encode()
-        if isinstance(value, _NAMED) or id(value) in self._within or len(self._within) > _DEEPEST:
+        if isinstance(value, _NAMED) or id(value) in self._within or len(self._within) > _MAX_DEPTH:
             return name, ()
         if (
             kind in (list, tuple)
@@ -245,12 +245,12 @@ class _Walk:
     def _rank(self, value: Any) -> bytes:
         if type(value) is str:
             return ascii(value).encode()
-        walk = _Walk(self.span)
-        walk._within = self._within
-        return walk.digests(value)[0]
+        hasher = _Hasher(self.span)
+        hasher._within = self._within
+        return hasher.digests(value)[0]
 
-    def _moment(self, value: Any) -> tuple[float, float] | None:
-        """A time that may come from a clock: a precise one, or a rough one that is now."""
+    def _clock_time(self, value: Any) -> tuple[float, float] | None:
+        """Return the time and precision of a value that may come from a clock: a precise time, or roughly now."""
         with contextlib.suppress(ValueError, OverflowError, OSError):
             seconds, precision = self._seconds(value)
             if precision and (precision < 1e-3 or self.span[0] - precision <= seconds <= self.span[1] + precision):
@@ -269,7 +269,7 @@ class _Walk:
             for unit in (1.0, 1e3, 1e6, 1e9):
                 if _EPOCH[0] < value / unit < _EPOCH[1]:
                     return value / unit, 1e-6 if value % 1 else max(1 / unit, 1e-3)
-            if type(value) is float and round(value, 4) != value:  # time.monotonic() ?
+            if type(value) is float and round(value, 4) != value:  # possibly time.monotonic()
                 return value + time.time() - time.monotonic(), 1e-2
         return 0.0, 0.0
 

@@ -1,4 +1,4 @@
-"""States, arguments and results are JSON with notes. A value that would not come back is refused by its writer."""
+"""Encodes states, arguments and results as JSON with notes. Values that would not survive a round trip are rejected."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ _ABSENT = object()
 
 
 class Encoded(NamedTuple):
-    """JSON that anybody can read, and the notes that make it exact."""
+    """Plain JSON, and the notes that restore its exact Python types."""
 
     data: bytes
     notes: bytes = b""
 
     def body(self) -> bytes:
-        """As the node takes it over HTTP."""
+        """Return the body of an HTTP request."""
         return b'{"@type":"yr.Noted","value":%b,"notes":%b}' % self if self.notes else self.data
 
     def note(self) -> Note:
@@ -44,9 +44,9 @@ def pack(plain: Any, note: Note) -> Encoded:
 
 
 def dump(hint: Any, value: Any, where: str, *, exact: bool = False) -> tuple[Any, Note]:
-    """Plain data and its note; raises ``TypeError`` or ``ValueError`` unless they give the value again.
+    """Return plain data and its note. Raises ``TypeError`` or ``ValueError`` if loading them gives another value.
 
-    A value that is not of its annotation's class is left to its reader, who converts or refuses it; unless ``exact``.
+    Without ``exact``, a value that does not match its annotation is left for the reader to convert or reject.
     """
     walk = Dump()
     try:
@@ -64,7 +64,7 @@ def _compare(was: Any, back: Any, where: str) -> None:
         return
     if kind is not type(back) and isinstance(was, (int, float)) and was == back:  # as 0 in a field for a Decimal
         return
-    if kind is not type(back) or _essence(was) != _essence(back):
+    if kind is not type(back) or _comparison_key(was) != _comparison_key(back):
         now = "not at all" if back is _ABSENT else f"as {back!r:.60}"
         raise ValueError(f"{where} is {was!r:.60}, and would come back {now}")
     if isinstance(was, enum.Enum):
@@ -85,8 +85,8 @@ def _compare(was: Any, back: Any, where: str) -> None:
                 _compare(item, others.get(name, _ABSENT), f"{where}.{name}")
 
 
-def _essence(value: Any) -> Any:
-    """What must be equal of two values of one class, apart from their parts."""
+def _comparison_key(value: Any) -> Any:
+    """Return the key by which two values of one class are compared, ignoring their items and fields."""
     if type(value) in _hints.NATIVE or isinstance(value, enum.Enum):
         return value
     if dataclasses.is_dataclass(value):

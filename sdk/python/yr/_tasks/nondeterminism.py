@@ -1,4 +1,4 @@
-"""Finds the clock and random numbers in a task's own code, where a replay gets other values than the first run.
+"""Detects uses of the clock and of random numbers outside of steps, where a replay would get different values.
 
 ``datetime.now`` cannot be patched, so a profile function watches. It runs only while a woken task replays code for the
 first time, and only for a bounded number of calls between two steps.
@@ -18,12 +18,12 @@ from . import faults, modules
 from .attempt import Attempt
 
 _MAX_EVENTS = 2000  # between two steps: under a millisecond
-_CLOCK, _CHANCE, _ID = "yr.tasks.now()", "yr.tasks.random()", "yr.tasks.uuid()"
+_CLOCK, _RANDOM, _ID = "yr.tasks.now()", "yr.tasks.random()", "yr.tasks.uuid()"
 _BUILTINS = {  # by the name of a function in C: the objects that have it, and its replacement
     **dict.fromkeys(("time", "time_ns", "monotonic", "monotonic_ns"), ((time,), _CLOCK)),
     **dict.fromkeys(("now", "utcnow", "today"), ((datetime.datetime, datetime.date), _CLOCK)),
-    **dict.fromkeys(("random", "getrandbits"), ((random.random.__self__,), _CHANCE)),  # type: ignore[attr-defined]
-    "urandom": ((os.urandom.__self__,), _CHANCE),  # type: ignore[attr-defined]
+    **dict.fromkeys(("random", "getrandbits"), ((random.random.__self__,), _RANDOM)),  # type: ignore[attr-defined]
+    "urandom": ((os.urandom.__self__,), _RANDOM),  # type: ignore[attr-defined]
 }
 _FUNCTIONS = {("uuid", "uuid1"): _ID, ("uuid", "uuid4"): _ID, ("django.utils.timezone", "now"): _CLOCK}
 
@@ -56,7 +56,7 @@ class _Watcher:
 def _replacement(frame: FrameType) -> str | None:
     module = frame.f_globals.get("__name__", "")
     if module == "secrets" or (module == "random" and frame.f_locals.get("self") in _BUILTINS["random"][0]):
-        return _CHANCE
+        return _RANDOM
     return _FUNCTIONS.get((module, frame.f_code.co_name))
 
 

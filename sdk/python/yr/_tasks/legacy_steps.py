@@ -1,15 +1,15 @@
-"""Steps as the code that d82a33a has stored takes them: known by their name and their count."""
+"""Steps of task code that d82a33a has pickled. That version identifies a step by its name and ordinal."""
 
 from __future__ import annotations
 
 from typing import Any, Callable
 
-from . import attempt, branches, door, values
+from . import attempt, branches, client, values
 from .calls import Call
 
 
 class Step:
-    """One call. Such code reads ``known``, and gives a new result to ``keep``."""
+    """One call. The pickled code reads ``known``, and passes a new result to ``keep``."""
 
     def __init__(self, name: str) -> None:
         self.known, self._call = b"", None
@@ -17,7 +17,7 @@ class Step:
             self._call = call = Call(branch, name, None, f"{name}(...)")
             call.decide()
             if branch.attempt._resumed:
-                self.known = door.get(f"/{branch.attempt.id}/step", name=call.record.name)
+                self.known = client.get(f"/{branch.attempt.id}/step", name=call.record.name)
 
     def __enter__(self) -> Step:
         if self._call:
@@ -29,7 +29,7 @@ class Step:
             self._call.close()
 
     def keep(self, value: Any) -> Any:
-        """Return a result when it is on disk."""
+        """Store a result, and return it once it is on disk."""
         if call := self._call:
             name = call.record.name
             returned = values.dumps(value, f"the result of step {name}", values.MAX_OUTPUT)
@@ -38,11 +38,11 @@ class Step:
 
 
 async def awaited(this: Step, call: Callable[[], Any]) -> Any:
-    """The same for a coroutine function."""
+    """Replay or run a step that is a coroutine function."""
     with this:
         return values.loads(this.known) if this.known else this.keep(await call())
 
 
 def install() -> None:
-    """Put both where that code looks for them."""
+    """Define the names that the pickled code imports from the module ``attempt``."""
     vars(attempt).update(_Step=Step, _await=awaited)

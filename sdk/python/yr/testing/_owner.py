@@ -1,4 +1,4 @@
-"""The tasks of a simulator: the routes and rules of workloads/tasks, over records in memory."""
+"""Simulates the owner of tasks: the routes and rules of workloads/tasks, over records in memory."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import math
 from typing import TYPE_CHECKING, Any, Callable
 from urllib.parse import parse_qsl
 
+from yr._core.backoff import exponential
 from yr._tasks import errors
 from yr._tasks.origin import Origin
 from yr.exception import YRValueError
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     from ._worker import Execution
 
 _MAX_UNDO_FAILURES = 10
-_FOR_THE_HOME = ("began", "finished", "round", "event")  # fields of a step that no worker is sent
+_OWNER_ONLY_FIELDS = ("began", "finished", "round", "event")  # fields of a step that no worker is sent
 
 
 @dataclasses.dataclass(eq=False)
@@ -37,18 +38,18 @@ class Invocation:
     state: str = "waiting"
     ended: float = 0.0
     attempts: list[dict[str, Any]] = dataclasses.field(default_factory=list)
-    forgiven: int = 0
+    attempts_before_retry: int = 0
     output: bytes = b""
     outputs: int = 0
     warnings: list[str] = dataclasses.field(default_factory=list)
     round: int = 0
     steps: dict[str, dict[str, Any]] = dataclasses.field(default_factory=dict)
     results: dict[str, bytes] = dataclasses.field(default_factory=dict)
-    events: dict[tuple[str, int], tuple[float, bytes]] = dataclasses.field(default_factory=dict)  # that are pending
+    events: dict[tuple[str, int], tuple[float, bytes]] = dataclasses.field(default_factory=dict)  # pending
     sent: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
     requests: set[str] = dataclasses.field(default_factory=set)  # of the events that were sent
     sleep: dict[str, Any] | None = None
-    turn: object = None  # the planned start of an attempt; another one is out of date
+    start_token: object = None  # identifies the latest planned start; earlier ones are ignored
     execution: Execution | None = None
     cancelled: bool = False
     paused: bool = False
@@ -56,11 +57,11 @@ class Invocation:
     undoing: str = ""
 
     def error(self) -> str:
-        """That of the last attempt that ran the function."""
+        """Return the error of the last attempt that ran the function."""
         return next((one["error"] for one in reversed(self.attempts) if not one["undo"]), "")
 
     def reason(self) -> str:
-        """Why it is in its state."""
+        """Explain the task's state."""
         if self.sleep:
             ends = [f'event "{event["name"]}" is sent' for event in self.sleep["events"]]
             ends += ["the tasks that it waits for have ended"] if self.sleep["tasks"] else []
@@ -68,8 +69,8 @@ class Invocation:
         return "it is paused" if self.paused else self.error().partition("\n")[0] or f"it is {self.state}"
 
 
-class Home:
-    """All methods but ``request`` need the scheduler's lock."""
+class Owner:
+    """Stores the simulated tasks. All methods but ``request`` need the scheduler's lock."""
 
     def __init__(
         self, scheduler: Scheduler, execute: Callable[[Invocation, dict[str, Any]], None], strict: bool
@@ -143,7 +144,7 @@ class Home:
         if key:
             self._keys[origin.name, key] = ids
         if step := body.get("step"):
-            self.hear(
+            self.apply_update(
                 self.tasks[parent], {"described": step, "step": step["name"], "returned": json.dumps(ids).encode()}
             )
         return ids
@@ -177,7 +178,7 @@ class Home:
 
     def _get_task_steps(self, task: Invocation, _: Any) -> list[dict[str, Any]]:
         steps = sorted(task.steps.values(), key=lambda step: step["order"])
-        return [{name: value for name, value in step.items() if name not in _FOR_THE_HOME} for step in steps]
+        return [{name: value for name, value in step.items() if name not in _OWNER_ONLY_FIELDS} for step in steps]
 
     def _get_task_step(self, task: Invocation, query: dict[str, Any]) -> bytes:
         return task.results.get(query["name"], b"")
@@ -195,7 +196,7 @@ class Home:
             task.events[body["name"], task.sent[body["name"]]] = self._scheduler.now, body["value"]
             task.sent[body["name"]] += 1
             self.changes += 1
-            self._wake_if_come(task)
+            self._wake_if_ready(task)
 
     def _post_task_cancel(self, task: Invocation, _: Any) -> None:
         _check_open(task)
@@ -222,27 +223,27 @@ class Home:
             for step in steps[named.index(True) :]:
                 step["again"], step["value"] = True, b""
                 task.results.pop(step["name"], None)
-        task.ended, task.cancelled, task.forgiven = 0.0, False, len(task.attempts)
+        task.ended, task.cancelled, task.attempts_before_retry = 0.0, False, len(task.attempts)
         self._plan(task, 0)
         return self._get_task(task, {})
 
     # Attempts.
 
     def _plan(self, task: Invocation, seconds: float) -> None:
-        task.state, task.turn = "waiting", (turn := object())
+        task.state, task.start_token = "waiting", (start_token := object())
         if seconds < math.inf:
-            self._scheduler.at(self._scheduler.now + seconds, lambda: self._begin(task, turn))
+            self._scheduler.at(self._scheduler.now + seconds, lambda: self._begin(task, start_token))
 
     def _release(self, task: Invocation) -> None:
         """Plan a task again that was due while it was paused."""
-        if task.state == "waiting" and task.turn is None:
+        if task.state == "waiting" and task.start_token is None:
             self._plan(task, 0)
 
-    def _begin(self, task: Invocation, turn: object) -> None:
+    def _begin(self, task: Invocation, start_token: object) -> None:
         with self._scheduler.lock:
-            if task.turn is not turn:
+            if task.start_token is not start_token:
                 return
-            task.turn = None
+            task.start_token = None
             if task.paused or task.origin.name in self._paused:
                 return
             if task.sleep:
@@ -256,25 +257,25 @@ class Home:
             work.update({"stop": "cancelled"} if task.cancelled and not task.undoing else {})
             self._execute(task, work)
 
-    def hear(self, task: Invocation, news: dict[str, Any]) -> None:
-        """Store what a running attempt says."""
-        if (warning := news.get("warning")) and warning not in task.warnings:
+    def apply_update(self, task: Invocation, update: dict[str, Any]) -> None:
+        """Store an update from a running attempt."""
+        if (warning := update.get("warning")) and warning not in task.warnings:
             task.warnings.append(warning)
-        task.can_undo = task.can_undo or news.get("undo", False)
-        if name := news.get("step"):
-            task.results[name] = news["returned"]
-        if step := news.get("described"):
-            task.steps[step["name"]] = {**step, "value": news["returned"]} if name == step["name"] else dict(step)
+        task.can_undo = task.can_undo or update.get("undo", False)
+        if name := update.get("step"):
+            task.results[name] = update["returned"]
+        if step := update.get("described"):
+            task.steps[step["name"]] = {**step, "value": update["returned"]} if name == step["name"] else dict(step)
             if event := step.get("event"):
                 task.events.pop((event["name"], event["number"]), None)
-        if news.get("output") and not task.undoing:
-            task.output, task.outputs = news["output"], task.outputs + 1
+        if update.get("output") and not task.undoing:
+            task.output, task.outputs = update["output"], task.outputs + 1
 
-    def finish(self, task: Invocation, news: dict[str, Any], told: str) -> None:
-        """Take the last news of an attempt. ``told`` is why it had to stop."""
-        self.hear(task, news)
+    def finish(self, task: Invocation, update: dict[str, Any], stop_reason: str) -> None:
+        """Apply an attempt's final update. ``stop_reason`` is set if the attempt was asked to stop."""
+        self.apply_update(task, update)
         task.execution, last, policy = None, task.attempts[-1], task.origin.policy
-        if restart := news.get("restart"):
+        if restart := update.get("restart"):
             task.input, task.round, task.can_undo, task.steps, task.results = (
                 restart["input"],
                 task.round + 1,
@@ -282,30 +283,30 @@ class Home:
                 {},
                 {},
             )
-        if restart or "sleep" in news:
-            task.sleep = news.get("sleep") or {"seconds": 0, "events": [], "tasks": []}
+        if restart or "sleep" in update:
+            task.sleep = update.get("sleep") or {"seconds": 0, "events": [], "tasks": []}
             self._plan(task, 0 if restart or task.cancelled else task.sleep["seconds"] or math.inf)
-            self._wake_if_come(task)
+            self._wake_if_ready(task)
             return
-        last["outcome"], last["error"] = news["outcome"], news.get("error", "")
-        own = [one["outcome"] for one in task.attempts[task.forgiven :] if one["undo"] == last["undo"]]
+        last["outcome"], last["error"] = update["outcome"], update.get("error", "")
+        own = [one["outcome"] for one in task.attempts[task.attempts_before_retry :] if one["undo"] == last["undo"]]
         lost, failed = own.count("lost"), len(own) - own.count("lost")
-        spent = news.get("final") or failed > policy["retries"] or lost > policy["crashes"]
+        spent = update.get("final") or failed > policy["retries"] or lost > policy["crashes"]
         if last["outcome"] == "succeeded":
             task.can_undo = task.can_undo and not last["undo"]
             self._end(task, task.undoing or "succeeded")
         elif last["undo"] and len(own) >= _MAX_UNDO_FAILURES:
             task.warnings.append(f"UndoFailed: some steps were not undone in {len(own)} attempts: {last['error']}")
             self._end(task, task.undoing)
-        elif not last["undo"] and spent and news.get("halted") and told != "cancelled":
+        elif not last["undo"] and spent and update.get("halted") and stop_reason != "cancelled":
             self._end(task, "failed")
-        elif not last["undo"] and (spent or told == "cancelled"):
-            self._undo_or_end(task, told or "failed")
+        elif not last["undo"] and (spent or stop_reason == "cancelled"):
+            self._undo_or_end(task, stop_reason or "failed")
         else:
-            pause = min(policy["backoff"] * 2 ** (failed - 1), max(policy["max_backoff"], policy["backoff"]))
-            self._plan(task, 0 if last["outcome"] == "lost" else pause)
+            delay = exponential(policy["backoff"], policy["max_backoff"], failed - 1)
+            self._plan(task, 0 if last["outcome"] == "lost" else delay)
 
-    def _wake_if_come(self, task: Invocation) -> None:
+    def _wake_if_ready(self, task: Invocation) -> None:
         if task.sleep and (
             any(task.sent[event["name"]] > event["number"] for event in task.sleep["events"])
             or any(all(self.tasks[id].ended for id in ids) for ids in task.sleep["tasks"])
@@ -334,10 +335,10 @@ class Home:
             self._end(task, state)
 
     def _end(self, task: Invocation, state: str) -> None:
-        task.state, task.ended, task.undoing, task.turn = state, self._scheduler.now, "", None
+        task.state, task.ended, task.undoing, task.start_token = state, self._scheduler.now, "", None
         self.changes += 1
         for waiter in self.tasks.values():
-            self._wake_if_come(waiter)
+            self._wake_if_ready(waiter)
 
 
 def _project(task: Invocation) -> str:

@@ -1,8 +1,8 @@
-"""Whether the attributes of a class that arrives are those that arrived the last time.
+"""Hashes the attributes of a class that arrives by value, to detect whether they changed since its last arrival.
 
-A process that has a class must not set it up again with every object: its own code may have changed the class since.
-But it has to take over what the program has changed. So the content of what arrives is made a number, down to the
-globals that methods read. Whatever is not sure to be known by its content gives ``UNSURE``, which is never the same.
+A process must not reset a class whenever an object arrives, because its own code may have changed the class. But it
+must apply the program's changes. The hash covers the globals that methods read. Content that cannot be hashed reliably
+gives ``UNSURE``, which counts as changed.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from cloudpickle import cloudpickle  # type: ignore[import-untyped]
 _ids = cloudpickle._DYNAMIC_CLASS_TRACKER_BY_CLASS  # classes that travel by value
 
 UNSURE = 0
-_MOST = 1000  # things that are looked at
+_MAX_OBJECTS = 1000  # objects to visit
 
 _ATOMS = frozenset((int, float, complex, str, bytes, bool, type(None), type(Ellipsis)))
 _CONTAINERS = frozenset((list, tuple, set, frozenset, dict))
@@ -48,11 +48,11 @@ _DESCRIBED = (
     "_abc",
     "_collections",
     "types",
-)  # modules whose objects say in their repr what they are
+)  # modules whose objects are fully described by their repr
 
 
-def edition_of(attributes: dict[str, Any]) -> int:
-    """The number of these attributes."""
+def hash_attributes(attributes: dict[str, Any]) -> int:
+    """Return the hash of a class's attributes, or ``UNSURE``."""
     marks: list[Any] = [*attributes]
     seen: dict[int, int] = {}
     pending = list(attributes.values())
@@ -66,10 +66,10 @@ def edition_of(attributes: dict[str, Any]) -> int:
             marks.append(seen[id(value)])
             continue
         seen[id(value)] = len(seen)
-        if len(seen) > _MOST:
+        if len(seen) > _MAX_OBJECTS:
             return UNSURE
         try:
-            mark, parts = _look(kind, value)
+            mark, parts = _describe(kind, value)
         except Exception:  # it may change unseen, or its class answers oddly
             return UNSURE
         marks.append(mark)
@@ -77,8 +77,8 @@ def edition_of(attributes: dict[str, Any]) -> int:
     return hash(tuple(marks)) or 1
 
 
-def _look(kind: type, value: Any) -> tuple[Any, Iterable[Any]]:
-    """What stands for a thing, and what else belongs to it. Raises LookupError for what may change unseen."""
+def _describe(kind: type, value: Any) -> tuple[Any, Iterable[Any]]:
+    """Return an object's hashable key and its parts. Raises LookupError if changes could go undetected."""
     if kind in _CONTAINERS:
         return (kind, len(value)), (*value, *value.values()) if kind is dict else value
     if kind in _PARTS:

@@ -1,0 +1,126 @@
+"""The HTTP client for tasks. Requests go to this process's node, which forwards them to the task's owner."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import time
+from typing import Any, Callable
+from urllib.parse import urlencode
+
+import msgpack
+
+from yr._core.backoff import Backoff
+from yr._core.current import current, require
+from yr._core.http import KeptConnection
+from yr.exception import YRError, YRRuntimeError, YRValueError
+from yr.runtime_holder import global_runtime
+
+from . import errors
+from .door import Away
+
+RETRY_TIMEOUT = 60.0  # seconds for which a request is retried: longer than it takes to replace a master
+_RESPONSE_TIMEOUT = 45.0
+_HEADERS = "Content-Type: application/msgpack\r\n"
+_RETRYABLE_CODES = (3002, 4002, 9000, 9008, 9010)  # the cluster may be back soon
+_KINDS: dict[int, type[YRError]] = {
+    errors.INVALID: YRValueError,
+    errors.CONFLICT: errors.TaskError,
+    errors.NOT_FOUND: errors.NotFound,
+}
+
+_idle: list[tuple[tuple[int, Any], KeptConnection]] = []  # by process ID and node
+local: Callable[[str, str, dict[str, Any]], Any] | None = None  # replaces the cluster under yr.testing
+
+
+def session() -> Any:
+    """Return this process's session with its node."""
+    runtime = global_runtime.get_runtime()
+    try:
+        return runtime.session
+    except RuntimeError:
+        raise YRRuntimeError("tasks need a cluster; in local mode call the function itself") from None
+
+
+def node() -> tuple[Any, Any]:
+    """Return a cache key that changes when this process may have connected to another cluster."""
+    if local:
+        return local, None
+    own = session()
+    return own, own.node_path()
+
+
+def tenant() -> str:
+    """Return this process's tenant."""
+    return "default" if local else require().tenant
+
+
+def blocking() -> Any:
+    """Return a context in which a waiting worker releases its CPU share."""
+    return (getattr(current(), "blocking", None) or contextlib.nullcontext)()
+
+
+def get(path: str, **query: Any) -> Any:
+    """Send a GET request."""
+    return local("GET", path, query) if local else _request("GET", f"{path}?{urlencode(query)}", None, RETRY_TIMEOUT)
+
+
+def heartbeat(timeout: float) -> float:
+    """Ping the daemon. Return the seconds that it may be unresponsive before a worker must exit; 0 is unlimited."""
+    return float(_request("GET", "/pulse", None, timeout))
+
+
+def post(path: str, body: dict[str, Any], timeout: float = RETRY_TIMEOUT) -> Any:
+    """Send a POST request. A retry sets ``body["again"]``."""
+    return local("POST", path, body) if local else _request("POST", path, body, timeout)
+
+
+def _request(method: str, path: str, body: dict[str, Any] | None, timeout: float) -> Any:
+    own, deadline = session(), time.monotonic() + timeout
+    delay, backoff = 0.0, Backoff(0.01, 0.5)  # no delay at first: an idle connection may just have been closed
+    while True:
+        packed = None if body is None else msgpack.packb(body, unicode_errors="backslashreplace")
+        try:
+            status, response = _exchange(own.node_path(), method, path, packed, min(_RESPONSE_TIMEOUT, timeout))
+        except OSError as e:
+            why = f"the node does not answer ({e}); see `yr status`"
+        else:
+            if status == 200:
+                return msgpack.unpackb(response)
+            if response[:1] != b"{":
+                raise errors.NotFound(
+                    errors.NOT_FOUND, message=f"the master of tasks is too old for {path}; upgrade it"
+                )
+            error = json.loads(response)
+            code, why = error["code"], error["message"]
+            if code not in _RETRYABLE_CODES:
+                raise _KINDS.get(code, YRRuntimeError)(code, message=why)
+        if time.monotonic() + delay > deadline:
+            raise Away(3002, message=f"no answer about tasks within {timeout:.0f} s: {why}")
+        if body is not None:
+            body["again"] = True
+        time.sleep(delay)
+        delay = backoff.next()
+
+
+def _exchange(where: Any, method: str, path: str, body: bytes | None, timeout: float) -> tuple[int, bytes]:
+    key = (os.getpid(), where)
+    connection = _take_idle(key) or KeptConnection(where)
+    try:
+        response = connection.exchange(method, "/yr/v1/tasks" + path, _HEADERS, body or b"", timeout)
+    except BaseException:
+        connection.close()
+        raise
+    _idle.append((key, connection))
+    return response
+
+
+def _take_idle(key: tuple[int, Any]) -> KeptConnection | None:
+    with contextlib.suppress(IndexError):
+        while True:
+            idle_key, connection = _idle.pop()
+            if idle_key == key:
+                return connection
+            connection.close()
+    return None
