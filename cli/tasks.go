@@ -60,7 +60,7 @@ func ShowTask(t tasks.View, out *Output) error {
 			line(&b, 2, "warning", text)
 		}
 		for _, e := range t.Pending {
-			line(&b, 2, "pending", fmt.Sprintf("event %q, sent %s: %s", e.Name, taskTime(e.At), e.Shown))
+			line(&b, 2, "pending", fmt.Sprintf("event %q, sent %s: %s", e.Name, taskTime(e.At), e.Preview))
 		}
 		for i, a := range v.Attempts {
 			line(&b, 2, fmt.Sprint("attempt ", i+1), a.Explain())

@@ -12,11 +12,11 @@ import (
 	"yr/pkg/telemetry"
 	"yr/workloads/actors"
 	"yr/workloads/actors/workers"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // newActors makes virtual actors, on a node that runs code and has records; elsewhere nil.
-func (d *Daemon) newActors(logs *telemetry.Logs, tasks *home.Seat) (*actors.Actors, error) {
+func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*actors.Actors, error) {
 	s := &d.plan.Settings
 	if d.owner == nil {
 		return nil, nil
@@ -34,7 +34,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *home.Seat) (*actors.Acto
 		StartTask: gateway.TaskStarter(tasks, func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "http")
 		}),
-		Reach: spawn.Reach, Workers: hosts, Published: workers.Repeater(clients.Of),
+		Connect: spawn.Reach, Workers: hosts, Published: workers.StreamPublisher(clients.Of),
 		Peers: peers.Listener, Dial: peers.Dial,
 		Tracer: d.tracer, Log: logs.For("frontend"),
 	}), nil

@@ -107,7 +107,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		OnDrain: func(drain master.Drain) {
 			d.whenReady(func(a *agent.Agent) {
 				if a.Drain(drain); d.owner != nil {
-					d.owner.SetLeaving(drain.Draining)
+					d.owner.SetDraining(drain.Draining)
 				}
 			})
 			if d.elected != nil {
@@ -237,7 +237,7 @@ func (d *Daemon) load() master.Load {
 	select {
 	case <-d.agentOpen:
 		l := d.agent.Load()
-		l.Empty = l.Empty && (d.owner == nil || d.owner.HasLeft())
+		l.Empty = l.Empty && (d.owner == nil || d.owner.Drained())
 		return l
 	default:
 		return master.Load{Available: yr.Resources{}} // nothing can be started yet

@@ -4,17 +4,17 @@ import (
 	"context"
 
 	"yr/pkg/telemetry"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 	"yr/workloads/tasks/hosts"
 )
 
 // openTasks opens durable tasks, on a node that runs code and has records; elsewhere it returns nil.
-func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*home.Seat, error) {
+func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*controller.Elector, error) {
 	if d.owner == nil {
 		return nil, nil
 	}
-	seat := home.NewSeat(home.Options{
-		Member: d.owner, Packages: d.packages, Hosts: hosts.Instances{Workers: d.workers, Node: d.owner.Node}, Room: &d.workers.Room,
+	seat := controller.NewElector(controller.Options{
+		Member: d.owner, Packages: d.packages, Hosts: hosts.Instances{Workers: d.workers, Node: d.owner.Node}, Arbiter: &d.workers.Arbiter,
 		Masters: func() int {
 			if d.masters == nil {
 				return 0

@@ -59,8 +59,8 @@ type shown struct {
 // Remainders adds those of the workloads to the agent's.
 func (s shown) Remainders() []yr.Remainder {
 	left := s.Agent.Remainders()
-	if s.owner != nil && s.owner.Leaving() {
-		left = append(left, s.owner.Remainders()...)
+	if s.owner != nil && s.owner.Draining() {
+		left = append(left, s.owner.DrainBlockers()...)
 		slices.SortFunc(left, yr.Remainder.Compare)
 	}
 	return left

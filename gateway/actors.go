@@ -16,7 +16,7 @@ import (
 	tasksdoor "yr/gateway/tasks"
 	"yr/gateway/tasks/way"
 	"yr/pkg/yr"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // openActors opens both front doors of actors. mux has /metrics.
@@ -45,7 +45,7 @@ func (g *Gateway) actorMetrics() []prometheus.Collector {
 }
 
 // TaskStarter makes actors.Options.StartTask. A request is the body with which yr.tasks starts a task, and goes through the same door.
-func TaskStarter(seat *home.Seat, dial func(ctx context.Context, address string) (net.Conn, error)) func(context.Context, []byte) error {
+func TaskStarter(seat *controller.Elector, dial func(ctx context.Context, address string) (net.Conn, error)) func(context.Context, []byte) error {
 	door := http.NewServeMux()
 	tasksdoor.Register(door, way.New(seat, dial))
 	return func(ctx context.Context, request []byte) error {

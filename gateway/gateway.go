@@ -49,7 +49,7 @@ import (
 	"yr/workloads/actors"
 	"yr/workloads/jobs"
 	"yr/workloads/services"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // The bounds of a request. A slow or hostile client costs at most one connection.
@@ -121,8 +121,8 @@ type Options struct {
 	FrontendURL, PublicURL string // "" where there is none
 	MetaStore              string // ip:port of etcd; "" while it listens on no port
 
-	Tasks      *home.Seat     // nil: not offered
-	Actors     *actors.Actors // nil: not offered
+	Tasks      *controller.Elector // nil: not offered
+	Actors     *actors.Actors      // nil: not offered
 	SpawnPorts []spawn.Port
 
 	Dashboard Dashboard

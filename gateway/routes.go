@@ -20,7 +20,7 @@ import (
 	"yr/workloads/actors/workers"
 	"yr/workloads/services/results"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // The table of routes: who may use each, how it is confined to a tenant, and what it takes and gives.
@@ -232,14 +232,14 @@ func taskRows() []rule {
 	const all, one = shapes.Path, shapes.Path + "/{id}"
 	return []rule{
 		row("GET "+all, view, filtered, "Durable tasks, the newest first.").query("project name version state parent search limit from").gives(shapes.Page{}),
-		row("POST "+all, call, filtered, "Start tasks of a declared function.").quiet().takes(home.Start{}).gives([]tasks.ID{}),
+		row("POST "+all, call, filtered, "Start tasks of a declared function.").quiet().takes(controller.Start{}).gives([]tasks.ID{}),
 		row("POST "+all+"/wait", call, filtered, "Wait for tasks, and fetch their results.").quiet().takes(shapes.Waiting{}).gives([]shapes.Result{}),
 		row("GET "+one, anyRole, filtered, "Show a task with its attempts.").query("steps").gives(tasks.View{}),
 		row("POST "+one+"/cancel", call, filtered, "Cancel a task.").gives(tasks.View{}),
 		row("POST "+one+"/retry", develop, filtered, "Retry a task that did not succeed, from the step that ?from= names.").query("from").gives(tasks.View{}),
-		row("POST "+one+"/events", call, filtered, "Send an event to a task.").quiet().takes(home.Message{}).gives(tasks.View{}),
+		row("POST "+one+"/events", call, filtered, "Send an event to a task.").quiet().takes(controller.Message{}).gives(tasks.View{}),
 		row("GET "+one+"/events", view, filtered, "The value of an event in a list, which is empty if it was not sent.").query("name number").gives([][]byte{}),
-		row("GET "+one+"/next-event", view, filtered, "The first event of a name that no wait has taken.").query("name number").gives(home.NextEvent{}),
+		row("GET "+one+"/next-event", view, filtered, "The first event of a name that no wait has taken.").query("name number").gives(controller.NextEvent{}),
 		row("POST "+one+"/pause", develop, filtered, "Keep a task from workers.").gives(tasks.View{}),
 		row("POST "+one+"/resume", develop, filtered, "Let a paused task continue.").gives(tasks.View{}),
 		row("POST "+all+"/functions/pause", develop, filtered, "Keep all tasks of a function from workers.").takes(shapes.Queue{}).gives(tasks.Project{}),
@@ -249,7 +249,7 @@ func taskRows() []rule {
 		row("GET "+one+"/step", view, filtered, "The stored result of one step.").query("name").gives(openapi.Any),
 		row("GET "+one+"/log", view, filtered, "A part of what the attempts printed.").query("attempt from").gives(shapes.Log{}),
 		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name").gives(shapes.Queue{}),
-		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(home.Declaration{}).gives(shapes.Queue{}),
+		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(controller.Declaration{}).gives(shapes.Queue{}),
 		row("GET "+all+"/values", develop, filtered, "Read a large input.").query("queue sha256").gives([]byte{}),
 		row("POST "+all+"/values", develop, filtered, "Store a large input.").quiet().takes(shapes.Value{}).gives(openapi.Any),
 		row("GET "+all+"/projects", view, filtered, "Projects, with their schedules.").gives([]tasks.Project{}),

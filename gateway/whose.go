@@ -184,7 +184,7 @@ func (n narrowed) functions(withSecrets bool) (own []yr.Function) {
 const (
 	resultOwners = "access/results/" // ID: the tenant whose token made the asynchronous call
 	// resultKept is longer than any call and its result last.
-	resultKept     = services.PatientTimeout + yr.MaxTimeout*time.Second + results.Retention
+	resultKept     = services.AsyncQueueTimeout + yr.MaxTimeout*time.Second + results.Retention
 	recordsTimeout = 10 * time.Second
 )
 

@@ -149,7 +149,7 @@ func (d door) message(r *http.Request, q url.Values) (m actors.Message, _ error)
 	}
 	delay, badDelay := seconds(q, "delay")
 	wait, badWait := seconds(q, "wait")
-	if m.Patience, m.Key = wait, q.Get("key"); q.Has("delay") {
+	if m.QueueTimeout, m.Key = wait, q.Get("key"); q.Has("delay") {
 		m.Due = time.Now().Add(delay)
 	}
 	m.Payload, err = d.schema.value(r.Context(), body)
@@ -170,7 +170,7 @@ func (d door) call(r *http.Request, id yr.Actor) (any, error) {
 	case err != nil:
 		return nil, err
 	case stored:
-		return nil, d.actors.Store(m.In(r.Context()))
+		return nil, d.actors.Store(m.WithTrace(r.Context()))
 	case oneWay || !m.Due.IsZero():
 		return nil, d.actors.Send(r.Context(), m)
 	}

@@ -24,7 +24,7 @@ const livenessTimeout = 10 * time.Second
 // visit passes a request to a web application.
 func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 	c := begin(r)
-	c.app, c.Endless = true, isWebSocket(r.Header)
+	c.app, c.LongLived = true, isWebSocket(r.Header)
 	var prefix string
 	c.asked, prefix = d.findApp(r)
 	if _, passed := r.Header[forwardedHeader]; !passed {
@@ -48,7 +48,7 @@ func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 	instance := ""
 	defer func() { d.observe(c, instance, err) }() // an answer that breaks off is a panic
 	body, small := readSmall(w, r)
-	err = d.Services.Visit(r.Context(), &c.Request, func(app *services.App) (bool, error) {
+	err = d.Services.WithApp(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
 		return d.passToApp(r, c, app, prefix, func(ctx context.Context, to hop) error {
 			if small && app.Local() && !app.Command {
@@ -118,7 +118,7 @@ func (d *Door) passToApp(r *http.Request, c *call, app *services.App, prefix str
 	}
 	ctx, cancel := context.WithCancelCause(context.WithValue(visitor, appKey{}, app))
 	defer cancel(nil)
-	defer context.AfterFunc(app.Life, func() { cancel(errors.New("its process has ended")) })()
+	defer context.AfterFunc(app.Ctx, func() { cancel(errors.New("its process has ended")) })()
 	limit, began := time.Duration(c.Function.Service.Timeout)*time.Second, time.Now()
 	timeout := time.AfterFunc(limit, func() { cancel(services.Timeout) })
 	defer timeout.Stop()

@@ -14,9 +14,9 @@ import (
 	"yr/gateway/answer"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/retry"
 	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 	"yr/workloads/services"
 	"yr/workloads/services/results"
 )
@@ -45,16 +45,16 @@ func (d *Door) invokeLater(w http.ResponseWriter, r *http.Request, c *call) erro
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
-	c.Patient = true
+	c.Async = true
 	kept := keptCall{Request: c.Request, Asked: c.asked, Span: c.span, Caller: c.caller, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
-	err := d.results.Begin(ctx, kept.result(), services.PatientTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
+	err := d.results.Begin(ctx, kept.result(), services.AsyncQueueTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
 		kept.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
 	if errors.Is(err, durable.ErrUnknown) {
 		return fmt.Errorf("the masters did not confirm the call, which may yet run: %w", err)
 	} else if err != nil {
 		return fmt.Errorf("the call cannot be noted, and did not run: %w", err)
 	}
-	d.later.Take(callsPrefix + c.ID)
+	d.later.Claim(callsPrefix + c.ID)
 	c.identify(w.Header())
 	answer.Write(w, http.StatusAccepted, fields{"requestId": c.ID})
 	return nil
@@ -82,15 +82,17 @@ func (k *keptCall) result() *results.Result {
 }
 
 // mayHaveCalls reports whether this node looks for calls that nobody has: a master does for functions without an owner.
-func (d *Door) mayHaveCalls() bool { return d.Services.Member().Master || d.Services.Owners().HasAny() }
+func (d *Door) mayHaveCalls() bool {
+	return d.Services.Member().Master || d.Services.Owners().OwnsAny()
+}
 
 func (d *Door) ownsCall(_ context.Context, duty durable.Record) bool {
 	var k keptCall
 	owners := d.Services.Owners()
-	if json.Unmarshal(duty.Value, &k) != nil || !d.Services.Member().Master && owners.Known(k.URN.Draft()).Node != d.Node {
+	if json.Unmarshal(duty.Value, &k) != nil || !d.Services.Member().Master && owners.Cached(k.URN.Draft()).Node != d.Node {
 		return false
 	}
-	return owners.Of(k.URN.Draft(), time.Now()).Node == d.Node
+	return owners.Lookup(k.URN.Draft(), time.Now()).Node == d.Node
 }
 
 // seeThrough makes a call, unless that has been done, and tells its webhook. What it leaves undone is the next owner's.
@@ -197,7 +199,7 @@ func (d *Door) keep(result *results.Result) bool {
 			return true
 		}
 		d.Log.Error().Err(err).Str("request", result.ID).Msg("the result of an asynchronous call cannot be stored")
-		if !ownership.Pause(d.life, time.Second) {
+		if !retry.Sleep(d.life, time.Second) {
 			return false
 		}
 	}
@@ -206,12 +208,12 @@ func (d *Door) keep(result *results.Result) bool {
 func (d *Door) notify(webhook string, c *call, result *results.Result) {
 	body, _ := json.Marshal(result)
 	err := d.post(webhook, c, body)
-	for n := 0; err != nil && n < webhookAttempts-1 && ownership.Pause(d.life, webhookPause<<n); n++ {
+	for n := 0; err != nil && n < webhookAttempts-1 && retry.Sleep(d.life, webhookPause<<n); n++ {
 		err = d.post(webhook, c, body)
 	}
 	if err != nil {
 		d.Log.Warn().Err(err).Str("request", c.ID).Msg("a webhook did not take its result")
-		d.Services.Failed(&c.Request, "", fmt.Errorf("the call has %s, and its webhook did not take the result: %w", result.State, err))
+		d.Services.RecordFailure(&c.Request, "", fmt.Errorf("the call has %s, and its webhook did not take the result: %w", result.State, err))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/workloads/ownership"
 	"yr/workloads/services"
 )
@@ -35,11 +36,11 @@ func (d *Door) forward(w http.ResponseWriter, r *http.Request, c *call) (answere
 		hops, _ = strconv.Atoi(count)
 		revision, _ := strconv.ParseUint(change, 10, 64)
 		d.Registry.CatchUp(r.Context(), durable.Revision(revision))
-		table.Doubt(c.asked.Draft())
+		table.Invalidate(c.asked.Draft())
 		delete(r.Header, forwardedHeader)
 	}
 	for now := c.begun; ; now = time.Now() {
-		owner := table.Of(c.asked.Draft(), now)
+		owner := table.Lookup(c.asked.Draft(), now)
 		if owner.Node == d.Node || hops >= maxHops {
 			return false, nil
 		}
@@ -50,10 +51,10 @@ func (d *Door) forward(w http.ResponseWriter, r *http.Request, c *call) (answere
 			return false, services.CallerGone.Errorf("the caller has gone")
 		case !errors.Is(err, errNotReached):
 			return false, unreachable.Errorf("node %s was lost while it had the request, which may have run: %v. Call again if that does no harm", owner.Node, err)
-		case now.Sub(c.begun) > takeoverTimeout || !ownership.Pause(r.Context(), takeoverPause):
+		case now.Sub(c.begun) > takeoverTimeout || !retry.Sleep(r.Context(), takeoverPause):
 			return false, unreachable.Errorf("node %s has the queue of %s and is %v; the request did not run. See `yr nodes`", owner.Node, c.asked, err)
 		}
-		table.Doubt(c.asked.Draft())
+		table.Invalidate(c.asked.Draft())
 	}
 }
 
@@ -62,8 +63,8 @@ func (d *Door) passTo(w http.ResponseWriter, r *http.Request, owner ownership.Ow
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer time.AfterFunc(watchEvery, func() {
-		for ownership.Pause(ctx, watchEvery) {
-			if d.Services.Member().Ended(ctx, owner.Lease) {
+		for retry.Sleep(ctx, watchEvery) {
+			if d.Services.Member().LeaseExpired(ctx, owner.Lease) {
 				cancel(errors.New("it has fallen silent"))
 			}
 		}

@@ -54,8 +54,8 @@ type Door struct {
 	complaints            *log.Logger // of proxies
 
 	life      context.Context
-	later     *ownership.Duties // asynchronous calls; nil without Services
-	accepting atomic.Int32      // further ones
+	later     *ownership.WorkItems // asynchronous calls; nil without Services
+	accepting atomic.Int32         // further ones
 }
 
 // New makes a Door whose work in the background ends with life.
@@ -67,7 +67,7 @@ func New(life context.Context, o Options) *Door {
 	}
 	if o.Services != nil {
 		d.results = results.Store{Records: o.Records, Member: o.Services.Member()}
-		d.later = ownership.NewDuties(o.Services.Member(), callsPrefix, d.seeThrough)
+		d.later = ownership.NewWorkItems(o.Services.Member(), callsPrefix, d.seeThrough)
 		d.later.Open(d.mayHaveCalls, d.ownsCall)
 	}
 	return d

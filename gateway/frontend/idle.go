@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"yr/workloads/ownership"
+	"yr/pkg/retry"
 	"yr/workloads/services"
 )
 
@@ -44,7 +44,7 @@ func (i *idleConns) put(app *services.App, c *appConn) (kept bool) {
 		return false
 	}
 	if !known {
-		go i.expire(app.Life, app.Socket)
+		go i.expire(app.Ctx, app.Socket)
 	}
 	c.idle = time.Now()
 	i.to[app.Socket] = append(list, c)
@@ -54,7 +54,7 @@ func (i *idleConns) put(app *services.App, c *appConn) (kept bool) {
 // expire runs until an application has no idle connections.
 func (i *idleConns) expire(life context.Context, socket string) {
 	for more := true; more; {
-		lives := ownership.Pause(life, idleTimeout)
+		lives := retry.Sleep(life, idleTimeout)
 		i.mu.Lock()
 		i.to[socket] = slices.DeleteFunc(i.to[socket], func(c *appConn) bool {
 			if lives && time.Since(c.idle) < idleTimeout {

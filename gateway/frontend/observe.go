@@ -26,7 +26,7 @@ func (d *Door) observe(c *call, instance string, err error) {
 	if err != nil {
 		outcome = c.failureOf(err)
 		if !errors.Is(err, yr.Unauthorized) {
-			d.Services.Failed(&c.Request, instance, err)
+			d.Services.RecordFailure(&c.Request, instance, err)
 		}
 	}
 	if c.Parent.Sampled {

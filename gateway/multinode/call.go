@@ -27,7 +27,7 @@ type call struct {
 
 // resolve finds all that the path names, and reports the first that does not exist.
 func (c *call) resolve() (err error) {
-	if c.project, err = c.Home.Project(c.PathValue("project")); err != nil || c.PathValue("version") == "" {
+	if c.project, err = c.Home.Catalog.Project(c.PathValue("project")); err != nil || c.PathValue("version") == "" {
 		return err
 	}
 	if c.version = c.findVersion(); c.version == nil {
@@ -47,7 +47,7 @@ func (c *call) resolve() (err error) {
 	if !id.Valid() || id.Queue() != c.f.Queue {
 		return tasks.ErrNoInvocation
 	}
-	if c.v, err = c.Home.Get(c.Context(), id); err != nil || c.PathValue("execution") == "" {
+	if c.v, err = c.Home.Reader.Get(c.Context(), id); err != nil || c.PathValue("execution") == "" {
 		return err
 	}
 	c.attempt, err = attemptOf(c.v, c.PathValue("execution"))
@@ -56,7 +56,7 @@ func (c *call) resolve() (err error) {
 
 // findVersion takes for the latest one that was declared by yr.task only if the project has no other.
 func (c *call) findVersion() *tasks.Version {
-	all, id := c.Home.Versions(c.project.Name), c.PathValue("version")
+	all, id := c.Home.Catalog.Versions(c.project.Name), c.PathValue("version")
 	latest := strings.EqualFold(id, "latest")
 	for _, v := range all {
 		if v.ID == id || latest && !v.Declared {
@@ -70,7 +70,9 @@ func (c *call) findVersion() *tasks.Version {
 }
 
 // executionID has the number of the attempt in the place of the queue. runners/stock.py makes the same.
-func executionID(id tasks.ID, index int) string { return fmt.Sprintf("exe-%08x%s", index+1, id.Rank()) }
+func executionID(id tasks.ID, index int) string {
+	return fmt.Sprintf("exe-%08x%s", index+1, id.SortKey())
+}
 
 func attemptOf(v *tasks.Invocation, execution string) (int, error) {
 	for i := range v.Attempts {

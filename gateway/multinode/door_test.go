@@ -14,15 +14,15 @@ import (
 
 	"yr/gateway/tasks/way"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
-	"yr/workloads/tasks/hometest"
+	"yr/workloads/tasks/controller"
+	"yr/workloads/tasks/controllertest"
 )
 
 const functions = "/projects/p/versions/LATEST/functions/"
 
 // stage has a project p with four functions, whose timeout is 30 s.
 type stage struct {
-	*hometest.Stage
+	*controllertest.Fixture
 	t    *testing.T
 	door *Door
 	auth string
@@ -39,7 +39,7 @@ func version(specs ...string) string {
 
 func open(t *testing.T) *stage {
 	t.Parallel()
-	s := &stage{Stage: hometest.New(t), t: t, auth: "bearer secret"}
+	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
 	seat := s.Master("a")
 	s.door = New(Options{Way: way.New(seat, nil), Token: "secret"})
 	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
@@ -76,13 +76,13 @@ func (s *stage) refuses(request, body string, status int, detail string) {
 
 func TestProjectsOfDifferentHomesAreListedAndMayBeParents(t *testing.T) {
 	t.Parallel()
-	s := &stage{Stage: hometest.New(t), t: t, auth: "bearer secret"}
-	seat := s.Spread()
+	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
+	seat := s.Sharded()
 	s.door = New(Options{Way: way.New(seat, nil), Token: "secret"})
 	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
-	require.NotEqual(t, home.ShareOf("p"), home.ShareOf("q"))
+	require.NotEqual(t, controller.ShardOf("p"), controller.ShardOf("q"))
 	for _, name := range []string{"p", "q"} {
-		s.Pass(time.Second)
+		s.Advance(time.Second)
 		s.must("PUT /projects/"+name, "")
 		s.must("POST /projects/"+name+"/versions", version(spec("plain", 1, 0)))
 	}
@@ -175,7 +175,7 @@ func TestTheEngineBuildsOnlyWithAFreshPermit(t *testing.T) {
 	require.Contains(t, s.must(build+permit+":a", "")["error"], "Dockerfile")
 	status, _ := s.ask("POST /docker/v1.41/images/"+permit+"/push?tag=a", "")
 	require.Equal(t, 404, status)
-	s.Pass(permitTime + time.Second)
+	s.Advance(permitTime + time.Second)
 	for _, image := range []string{"", permit, strings.Replace(permit, "yr-1", "yr-2", 1)} {
 		status, _ := s.ask(build+image+":a", "")
 		require.Equal(t, 403, status, image)

@@ -15,7 +15,7 @@ import (
 
 	"yr/gateway/answer"
 	"yr/pkg/packages"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // The engine. Docker's client shows no key, so the name of the repository is one: a permit, signed with the cluster's
@@ -129,7 +129,7 @@ func (d *Door) push(w http.ResponseWriter, r *http.Request) {
 	if d.refused(w, image) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), home.Patience)
+	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
 	switch _, found, err := d.Way.Prepared(ctx, withoutPermit(image)); {
 	case err != nil:

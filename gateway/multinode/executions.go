@@ -92,7 +92,7 @@ func getLogs(c *call) (any, error) {
 	if err != nil || from < 0 {
 		return nil, errOffset
 	}
-	text, err := c.Home.Log(c.Context(), c.v.ID, c.attempt+1, from)
+	text, err := c.Home.Reader.Log(c.Context(), c.v.ID, c.attempt+1, from)
 	a, lines := &c.v.Attempts[c.attempt], []string{}
 	for line := range bytes.Lines(text) {
 		bare, whole := bytes.CutSuffix(line, []byte("\n"))

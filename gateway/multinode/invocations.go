@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 const pageLength = 50
@@ -43,7 +43,7 @@ func createInvocation(c *call) (any, error) {
 	if err := cmp.Or(err, required(body.Input, maxText, "body", "input"), c.resolve()); err != nil {
 		return nil, err
 	}
-	s := home.Start{Queue: c.f.Queue, Inputs: [][]byte{[]byte(*body.Input)}}
+	s := controller.Start{Queue: c.f.Queue, Inputs: [][]byte{[]byte(*body.Input)}}
 	if body.Parent != nil {
 		if known, err := c.knows(*body.Parent); !known {
 			return nil, cmp.Or(err, tasks.ErrNoParent)
@@ -76,7 +76,7 @@ func (c *call) invocationAnswer(v *tasks.Invocation, err error) (any, error) {
 	shape := joined(fields{"input": textOf(v.Input), "executions": executions, "parent_invocation": nil}, namesShape(c.f), specShape(c.f), stateShape(v))
 	p, err := c.parentOf(v.Parent)
 	if p != nil {
-		switch now, err := c.Home.Get(c.Context(), p.ID); {
+		switch now, err := c.Home.Reader.Get(c.Context(), p.ID); {
 		case err == nil:
 			shape["parent_invocation"] = joined(stateShape(now), fields{"function_name": p.Function})
 		case !errors.Is(err, tasks.ErrNoInvocation):
@@ -104,7 +104,7 @@ func listInvocations(c *call) (any, error) {
 	return shape, err
 }
 
-func (c *call) search() (s home.Search, err error) {
+func (c *call) search() (s controller.Search, err error) {
 	q := c.URL.Query()
 	status, of := q.Get("status"), parent{q.Get("parent_function_name"), tasks.ID(q.Get("parent_invocation_id"))}
 	s.Limit, err = c.count("max_results", pageLength)

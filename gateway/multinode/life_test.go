@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
-	"yr/workloads/tasks/hometest"
+	"yr/workloads/tasks/controller"
+	"yr/workloads/tasks/controllertest"
 )
 
 // The lives of invocations as callers and workers see them. An invocation is its path.
@@ -24,7 +24,7 @@ func (s *stage) invoke(function, parent string) string {
 }
 
 type worker struct {
-	hometest.Turn
+	controllertest.Batch
 	s    *stage
 	path string
 }
@@ -48,7 +48,7 @@ func (w worker) exits(finish string) {
 	if finish != "" {
 		require.Equal(w.s.t, running, w.s.must("PUT "+w.path+"/finish", finish)["worker_status"])
 	}
-	w.End <- nil
+	w.Done <- nil
 	w.s.Until(func() bool { return w.get("worker_status") == terminated })
 }
 
@@ -93,7 +93,7 @@ func TestLogsComeInPages(t *testing.T) {
 	v := s.invoke("plain", "null")
 	w := s.started(v)
 	require.Equal(t, []any{}, s.must("GET "+w.path+"/logs", "")["log_lines"])
-	w.End <- []home.News{{ID: w.Work[0].ID, Log: []byte(strings.Repeat("a\n", 250) + "b"), LogEnd: 501}, {ID: w.Work[0].ID, Log: []byte("c"), LogEnd: 502}}
+	w.Done <- []controller.Update{{ID: w.Work[0].ID, Log: []byte(strings.Repeat("a\n", 250) + "b"), LogEnd: 501}, {ID: w.Work[0].ID, Log: []byte("c"), LogEnd: 502}}
 	s.ends(v, nil)
 	first := s.must("GET "+w.path+"/logs?max_lines=999", "")
 	require.Len(t, first["log_lines"], 250)
@@ -122,9 +122,9 @@ func TestATimeoutIsSignalledInALaterSecond(t *testing.T) {
 	s := open(t)
 	v := s.invoke("again", "null")
 	w := s.started(v)
-	s.Pass(30 * time.Second)
+	s.Advance(30 * time.Second)
 	require.Nil(t, s.must("PUT "+w.path+"/update", `{"latest_output":"1"}`)["termination_signal_time"])
-	s.Pass(time.Second)
+	s.Advance(time.Second)
 	s.Until(w.signalled)
 	w.exits(aborted)
 	require.Greater(t, w.get("termination_signal_time"), s.ends(v, "ABORTED")["creation_time"].(float64)+30)
@@ -134,11 +134,11 @@ func TestAWorkerIsKilledAfterItsGrace(t *testing.T) {
 	s := open(t)
 	v := s.invoke("plain", "null")
 	w := s.started(v)
-	s.Pass(time.Hour)
+	s.Advance(time.Hour)
 	s.Until(w.signalled)
-	s.Pass(119 * time.Second)
+	s.Advance(119 * time.Second)
 	s.must("PUT "+w.path+"/update", `{"latest_output":"1"}`)
-	s.Pass(time.Second)
+	s.Advance(time.Second)
 	s.ends(v, nil)
 	s.refuses("PUT "+w.path+"/finish", aborted, 409, "This execution has already terminated")
 }
@@ -150,7 +150,7 @@ func TestWhatWaitsForASlotEndsWithoutAnExecution(t *testing.T) {
 	s.must("PUT "+cancelled+"/cancel", "")
 	s.ends(cancelled)
 	require.False(t, w.signalled())
-	s.Pass(31 * time.Second)
+	s.Advance(31 * time.Second)
 	info := s.ends(late)
 	require.Greater(t, info["last_update_time"], info["creation_time"].(float64)+30)
 }
@@ -161,7 +161,7 @@ func TestFailuresAndDeathsAreRetriedInALaterSecond(t *testing.T) {
 	for i, finish := range []string{failed, "", succeeded} {
 		s.started(v).exits(finish)
 		require.Len(t, s.must("GET "+v, "")["executions"], i+1)
-		s.Pass(time.Second)
+		s.Advance(time.Second)
 	}
 	s.ends(v, "FAILED", nil, "SUCCEEDED")
 }
@@ -172,7 +172,7 @@ func TestAnUnknownImageFailsItsExecutionAndIsRetriedAsANewInvocation(t *testing.
 	e := s.ends(v, nil)["executions"].([]any)[0].(fields)
 	require.Contains(t, e["error_message"], `image "elsewhere" was not built`)
 	require.Nil(t, e["worker_details"])
-	again, err := s.door.Way.Home(home.Whole).Retry(t.Context(), tasks.ID(path.Base(v)), "")
+	again, err := s.door.Way.Controller(controller.Unsharded).Retry(t.Context(), tasks.ID(path.Base(v)), "")
 	require.NoError(t, err)
 	require.Equal(t, "in", s.ends(path.Dir(v)+"/"+string(again.ID), nil)["input"])
 }
@@ -185,7 +185,7 @@ func TestAProjectGoesWhenItsInvocationsHaveEnded(t *testing.T) {
 	s.Until(w.signalled)
 	s.refuses("POST /projects/p/versions", version(), 400, "The project is being deleted")
 	require.NotNil(t, s.must("GET /projects/p", "")["deletion_request_time"])
-	w.End <- nil
+	w.Done <- nil
 	s.Until(func() bool { return len(s.must("GET /projects", "")["projects"].([]any)) == 0 })
 	s.must("PUT /projects/p", "")
 }

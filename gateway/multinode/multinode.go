@@ -15,7 +15,7 @@ import (
 
 	"yr/gateway/answer"
 	"yr/gateway/tasks/way"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 const (
@@ -143,14 +143,14 @@ func (d *Door) admit(r *http.Request, to route) (worker string, err error) {
 		return "", errScheme
 	case d.Insecure || hmac.Equal(d.sign(key), d.sign(d.Token)): // of one length, so that comparing takes one time
 		return "", nil
-	case !to.workers || !strings.HasPrefix(key, home.KeyPrefix):
+	case !to.workers || !strings.HasPrefix(key, controller.KeyPrefix):
 		return "", errKey
-	case d.Way.Home(home.Whole) != nil || d.Way.IsSpread():
+	case d.Way.Controller(controller.Unsharded) != nil || d.Way.IsSharded():
 		return key, nil
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), home.Patience)
+	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
-	wanted, err := d.Way.Wanted(ctx) // a stranger does not make a master take the seat
+	wanted, err := d.Way.Enabled(ctx) // a stranger does not make a master take the seat
 	if err == nil && !wanted {
 		err = errKey
 	}

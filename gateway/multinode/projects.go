@@ -25,7 +25,7 @@ const (
 
 func listProjects(c *call) (any, error) {
 	all := []fields{}
-	for _, p := range c.Home.Projects() {
+	for _, p := range c.Home.Catalog.Projects() {
 		all = append(all, projectShape(p))
 	}
 	return fields{"projects": all}, nil
@@ -55,7 +55,9 @@ func projectAnswer(p *tasks.Project, err error) (any, error) {
 	return projectShape(p), nil
 }
 
-func getProject(c *call) (any, error) { return projectAnswer(c.Home.Project(c.PathValue("project"))) }
+func getProject(c *call) (any, error) {
+	return projectAnswer(c.Home.Catalog.Project(c.PathValue("project")))
+}
 
 func createProject(c *call) (any, error) {
 	name := c.PathValue("project")
@@ -74,7 +76,7 @@ func listVersions(c *call) (any, error) {
 		return nil, err
 	}
 	all := []fields{}
-	for _, v := range c.Home.Versions(c.project.Name) {
+	for _, v := range c.Home.Catalog.Versions(c.project.Name) {
 		all = append(all, fields{"version_id": v.ID, "creation_time": seconds(v.Created)})
 	}
 	return fields{"project_name": c.project.Name, "versions": all}, nil
@@ -155,7 +157,7 @@ func (d *Door) function(c *call, s functionSpec, image string) (*tasks.Function,
 	}
 	e.CPU, e.Memory = s.Resources.CPUs*1000, s.Resources.Memory*1024
 	return &tasks.Function{Name: *s.Name, Environment: e, Policy: tasks.Policy{
-		Concurrency: s.Resources.Concurrency, Retries: *s.Execution.Retries, CrashesFail: true, SaysStart: true,
+		Concurrency: s.Resources.Concurrency, Retries: *s.Execution.Retries, CrashesFail: true, ReportsStart: true,
 		Backoff: wholeSecond, Lifetime: tasks.Seconds(s.Execution.Timeout + wholeSecond), Grace: grace,
 	}}, err
 }

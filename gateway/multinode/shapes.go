@@ -85,7 +85,7 @@ func attemptShape(v *tasks.Invocation, index int) fields {
 		"execution_id": id, "worker_status": running, "worker_details": nil, "outcome": nil,
 		"output": orNull(textOf(a.Output)), "error_message": orNull(a.Error),
 		"creation_time": seconds(a.Created), "execution_start_time": seconds(a.Started), "execution_finish_time": seconds(a.Finished),
-		"termination_signal_time": seconds(a.Told), "last_update_time": seconds(max(a.Created, a.Started, a.Updated, a.Told, a.Finished, a.Ended)),
+		"termination_signal_time": seconds(a.StopRequested), "last_update_time": seconds(max(a.Created, a.Started, a.Updated, a.StopRequested, a.Finished, a.Ended)),
 	}
 	if a.Ended != 0 {
 		shape["worker_status"] = terminated

@@ -151,7 +151,7 @@ func messageOf(c *pb.Call, otherwise yr.Actor) actors.Message {
 	}
 	if text := m.Metadata["request-timeout"]; text != "" {
 		ms, _ := strconv.ParseInt(text, 10, 64)
-		m.Patience = millis(ms)
+		m.QueueTimeout = millis(ms)
 	}
 	if due := c.GetDueMs(); due >= relativeBelow {
 		m.Due = time.UnixMilli(due)
@@ -203,7 +203,7 @@ func outcomeOf(o *pb.Outcome, t *actors.Turn, sdk string) actors.Outcome {
 	if hop != nil {
 		out.Next = &actors.Message{
 			To: yr.Actor{System: t.To.System, Name: hop.Actor}, Spawn: hop.Parent, Action: hop.Action, Payload: payload,
-			Caller: t.To, Metadata: t.Metadata, Patience: t.Patience,
+			Caller: t.To, Metadata: t.Metadata, QueueTimeout: t.QueueTimeout,
 		}
 	}
 	return out

@@ -85,12 +85,12 @@ func mergePages(r way.Request, parts [][]byte) (any, error) {
 			return nil, err
 		}
 		all.Items = append(all.Items, page.Items...)
-		if page.Next != "" && (all.Next == "" || page.Next.Rank() < all.Next.Rank()) {
+		if page.Next != "" && (all.Next == "" || page.Next.SortKey() < all.Next.SortKey()) {
 			all.Next = page.Next
 		}
 	}
-	all.Items = slices.DeleteFunc(all.Items, func(v tasks.View) bool { return all.Next != "" && v.Invocation.ID.Rank() >= all.Next.Rank() })
-	slices.SortFunc(all.Items, func(a, b tasks.View) int { return cmp.Compare(a.Invocation.ID.Rank(), b.Invocation.ID.Rank()) })
+	all.Items = slices.DeleteFunc(all.Items, func(v tasks.View) bool { return all.Next != "" && v.Invocation.ID.SortKey() >= all.Next.SortKey() })
+	slices.SortFunc(all.Items, func(a, b tasks.View) int { return cmp.Compare(a.Invocation.ID.SortKey(), b.Invocation.ID.SortKey()) })
 	if len(all.Items) > limit {
 		all.Items, all.Next = all.Items[:limit], all.Items[limit].Invocation.ID
 	}

@@ -21,8 +21,8 @@ import (
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
-	"yr/workloads/tasks/hometest"
+	"yr/workloads/tasks/controller"
+	"yr/workloads/tasks/controllertest"
 )
 
 func ask[T any](t *testing.T, door http.Handler, status int, method, path string, body any) (answer T) {
@@ -37,16 +37,16 @@ func ask[T any](t *testing.T, door http.Handler, status int, method, path string
 }
 
 func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
-	s, door := hometest.New(t), http.NewServeMux()
-	Register(door, way.New(s.Spread(), nil))
+	s, door := controllertest.New(t), http.NewServeMux()
+	Register(door, way.New(s.Sharded(), nil))
 	var queues []tasks.Queue
 	for i := range 6 {
 		f := tasks.Function{Project: fmt.Sprint("p", i), Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}, Environment: tasks.Environment{Tenant: yr.Tenant(fmt.Sprint("t", i/2))}}
-		queues = append(queues, ask[shapes.Queue](t, door, 200, "POST", "/functions", home.Declaration{Function: f, Code: []byte("code")}).Queue)
+		queues = append(queues, ask[shapes.Queue](t, door, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue)
 	}
 	start := func(status int, query string, q tasks.Queue, parent tasks.ID) json.RawMessage {
-		s.Pass(time.Second)
-		return ask[json.RawMessage](t, door, status, "POST", query, home.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Parent: parent})
+		s.Advance(time.Second)
+		return ask[json.RawMessage](t, door, status, "POST", query, controller.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Parent: parent})
 	}
 	var ids []tasks.ID
 	for i := range 40 {
@@ -69,14 +69,14 @@ func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
 	ask[any](t, door, 404, "GET", "/"+string(tasks.NewID(999, 0, 0)), nil)
 
 	ofFirst := ids[len(ids)-1]
-	require.NotContains(t, []home.Share{home.ShareOf("p1"), home.ShareOf("p2")}, home.ShareOf("p0"))
+	require.NotContains(t, []controller.Shard{controller.ShardOf("p1"), controller.ShardOf("p2")}, controller.ShardOf("p0"))
 	start(200, "?tenant=t0", queues[1], ofFirst)
 	start(403, "?tenant=t1", queues[2], ofFirst)
 }
 
 func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
-	s, atHome, far := hometest.New(t), http.NewServeMux(), http.NewServeMux()
-	seat := s.Spread()
+	s, atHome, far := controllertest.New(t), http.NewServeMux(), http.NewServeMux()
+	seat := s.Sharded()
 	Register(atHome, way.New(seat, nil))
 	var last []byte // request that the network has carried
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -84,19 +84,19 @@ func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 		atHome.ServeHTTP(w, r)
 	}))
 	defer server.Close()
-	agent := home.NewSeat(home.Options{Member: ownership.New(ownership.Options{Node: "agent", Records: s.Records})})
+	agent := controller.NewElector(controller.Options{Member: ownership.New(ownership.Options{Node: "agent", Records: s.Records})})
 	Register(far, way.New(agent, func(ctx context.Context, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
 	}))
 	f := tasks.Function{Project: "p", Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}}
-	q := ask[shapes.Queue](t, far, 200, "POST", "/functions", home.Declaration{Function: f, Code: []byte("code")}).Queue
-	ask[[]tasks.ID](t, far, 200, "POST", "", home.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Request: "r"})
+	q := ask[shapes.Queue](t, far, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue
+	ask[[]tasks.ID](t, far, 200, "POST", "", controller.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Request: "r"})
 	late, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(last)))
 	require.NoError(t, err)
 
 	require.NoError(t, seat.Close(t.Context()))
-	back, door := s.Seat("a", 2), http.NewServeMux()
-	s.Divided(back)
+	back, door := s.Elector("a", 2), http.NewServeMux()
+	s.WaitBalanced(back)
 	Register(door, way.New(back, nil))
 	door.ServeHTTP(httptest.NewRecorder(), late)
 	require.Len(t, ask[shapes.Page](t, door, 200, "GET", "", nil).Items, 1)

@@ -12,7 +12,7 @@ import (
 	"yr/gateway/tasks/shapes"
 	"yr/gateway/tasks/way"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // The routes of those who look after tasks.
@@ -33,7 +33,7 @@ func list(r way.Request) (any, error) {
 	}
 	is := func(name, value string) bool { return cmp.Or(q.Get(name), value) == value }
 	text, tenant := q.Get("search"), tenantOf(r)
-	found, next, err := r.Home.List(r.Context(), home.Search{
+	found, next, err := r.Home.List(r.Context(), controller.Search{
 		From: tasks.ID(q.Get("from")), Limit: limit, State: state,
 		Of: func(f *tasks.Function) bool { return owns(tenant, f) && is("project", f.Project) && is("name", f.Name) },
 		Match: func(v *tasks.Invocation) bool {
@@ -58,16 +58,16 @@ func viewed(r way.Request) func(*tasks.Invocation, error) (any, error) {
 }
 
 func show(r way.Request) (any, error) {
-	v, err := r.Home.Get(r.Context(), idOf(r))
+	v, err := r.Home.Reader.Get(r.Context(), idOf(r))
 	if err != nil {
 		return nil, err
 	}
 	view := r.Home.View(v)
 	if v.Extras {
-		view.Pending, err = r.Home.Pending(r.Context(), v.ID)
+		view.Pending, err = r.Home.Reader.Pending(r.Context(), v.ID)
 	}
 	if err == nil && v.Extras && r.URL.Query().Has("steps") {
-		view.Steps, err = r.Home.Journal(r.Context(), v)
+		view.Steps, err = r.Home.Reader.Journal(r.Context(), v)
 	}
 	for i := range view.Steps {
 		view.Steps[i].Value, view.Steps[i].Mark = nil, nil
@@ -101,7 +101,7 @@ func move(r way.Request, m tasks.Move) (any, error) {
 	return r.Home.Move(r.Context(), m)
 }
 
-func send(r way.Request, m home.Message) (any, error) {
+func send(r way.Request, m controller.Message) (any, error) {
 	const pickled = 0x80
 	if len(m.Value) > 0 && m.Value[0] != pickled && !json.Valid(m.Value) {
 		return nil, tasks.Invalid("the value %.40q of an event is no JSON; write text in double quotes", m.Value)
@@ -116,12 +116,12 @@ func log(r way.Request) (any, error) {
 	q := r.URL.Query()
 	attempt, badAttempt := answer.Number(q, "attempt", 1, 1, math.MaxInt32)
 	from, badFrom := answer.Number(q, "from", 0, 0, math.MaxInt32)
-	v, err := r.Home.Get(r.Context(), idOf(r)) // first: the log of an attempt that has ended is whole
+	v, err := r.Home.Reader.Get(r.Context(), idOf(r)) // first: the log of an attempt that has ended is whole
 	if err := cmp.Or(badAttempt, badFrom, err); err != nil {
 		return nil, err
 	}
 	for ; ; attempt, from = attempt+1, 0 {
-		text, err := r.Home.Log(r.Context(), v.ID, attempt, int64(from))
+		text, err := r.Home.Reader.Log(r.Context(), v.ID, attempt, int64(from))
 		if err != nil || len(text) > 0 || attempt >= len(v.Attempts) {
 			return shapes.Log{Text: text, Attempt: attempt, From: from + len(text), Ended: v.Ended != 0}, err
 		}
@@ -130,7 +130,7 @@ func log(r way.Request) (any, error) {
 
 func projects(r way.Request) (any, error) {
 	all := []tasks.Project{}
-	for _, p := range r.Home.Projects() {
+	for _, p := range r.Home.Catalog.Projects() {
 		if shown := *p; checkProject(r, p.Name) == nil {
 			shown.Home = r.Home.Node()
 			all = append(all, shown)
@@ -144,7 +144,7 @@ func retain(r way.Request, p tasks.Project) (any, error) {
 	if err := checkProject(r, p.Name); err != nil {
 		return nil, err
 	}
-	return r.Home.Retain(r.Context(), p.Name, p.Retention)
+	return r.Home.SetRetention(r.Context(), p.Name, p.Retention)
 }
 
 func deleteProject(r way.Request) (any, error) {

@@ -10,14 +10,14 @@ import (
 	"yr/gateway/tasks/shapes"
 	"yr/gateway/tasks/way"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // The routes of programs and workers.
 
 const maxWaitSeconds, maxWaitIDs = 10, 1000
 
-func declare(r way.Request, d home.Declaration) (any, error) {
+func declare(r way.Request, d controller.Declaration) (any, error) {
 	f, tenant := &d.Function, tenantOf(r)
 	f.Environment.Runner, f.Environment.Tenant = "native", cmp.Or(f.Environment.Tenant, tenant)
 	caller.Note(r.Context(), f.Project+"/"+f.Name)
@@ -35,7 +35,7 @@ func projectOf(r way.Request) string {
 }
 
 func find(r way.Request) (any, error) {
-	f, err := r.Home.Latest(projectOf(r), r.URL.Query().Get("name"))
+	f, err := r.Home.Catalog.Latest(projectOf(r), r.URL.Query().Get("name"))
 	if err == nil {
 		err = checkQueue(r, f.Queue)
 	}
@@ -49,7 +49,7 @@ func queueOf(f *tasks.Function, err error) (any, error) {
 	return shapes.Queue{Queue: f.Queue, Version: f.Version, Runner: f.Environment.Runner}, nil
 }
 
-func start(r way.Request, s home.Start) (any, error) {
+func start(r way.Request, s controller.Start) (any, error) {
 	f, err := r.Home.Function(r.Context(), s.Queue)
 	ofSDK := len(s.Values) > 0 || s.Parent != "" || s.Step != nil || f != nil && f.Environment.Runner != "native" // multinode's JSON can name code
 	if err := cmp.Or(err, checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, ofSDK, s.Inputs...)); err != nil {
@@ -86,22 +86,22 @@ func getValue(r way.Request) (any, error) {
 	if err = cmp.Or(err, checkQueue(r, queue)); err != nil {
 		return nil, err
 	}
-	return r.Home.Value(r.Context(), queue, q.Get("sha256"))
+	return r.Home.Reader.Value(r.Context(), queue, q.Get("sha256"))
 }
 
 type news struct {
-	Key  string      `json:"key"`
-	News []home.News `json:"news"`
+	Key  string              `json:"key"`
+	News []controller.Update `json:"news"`
 }
 
 func report(r way.Request, n news) (any, error) { return r.Home.Report(r.Context(), n.Key, n.News) }
 
 func step(r way.Request) (any, error) {
-	return r.Home.Step(r.Context(), idOf(r), r.URL.Query().Get("name"))
+	return r.Home.Reader.Step(r.Context(), idOf(r), r.URL.Query().Get("name"))
 }
 
 func steps(r way.Request) (any, error) {
-	all, err := r.Home.Steps(r.Context(), idOf(r))
+	all, err := r.Home.Reader.Steps(r.Context(), idOf(r))
 	for i := range all {
 		s := &all[i]
 		s.Began, s.Finished, s.Round, s.Event = 0, 0, 0, nil // see tasks.Step
@@ -115,7 +115,7 @@ func nextEvent(r way.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.Home.NextEvent(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
+	return r.Home.Reader.NextEvent(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
 }
 
 // event answers with a list that has the value, or is empty.
@@ -125,7 +125,7 @@ func event(r way.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	value, found, err := r.Home.Event(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
+	value, found, err := r.Home.Reader.Event(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
 	if !found {
 		return [][]byte{}, err
 	}

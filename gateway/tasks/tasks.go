@@ -25,7 +25,7 @@ const (
 func Register(mux *http.ServeMux, to *way.Way) {
 	// A worker asks this of its own daemon, and ends after so many seconds without an answer. 0: it need not.
 	mux.HandleFunc("GET "+Path+"/pulse", func(w http.ResponseWriter, r *http.Request) {
-		_ = write(w, way.Request{Request: r}, to.Pulse().Seconds())
+		_ = write(w, way.Request{Request: r}, to.HeartbeatTimeout().Seconds())
 	})
 	for pattern, one := range map[string]route{
 		"GET " + Path:                        {list, byParameter("project"), mergePages},

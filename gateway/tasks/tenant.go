@@ -87,10 +87,10 @@ func checkTasks(r way.Request, ids ...tasks.ID) error {
 // checkProject accepts a project that does not exist. One without functions is the tenant's of that name, or else the default tenant's.
 func checkProject(r way.Request, name string) error {
 	tenant := tenantOf(r)
-	if _, err := r.Home.Project(name); tenant == "" || err != nil {
+	if _, err := r.Home.Catalog.Project(name); tenant == "" || err != nil {
 		return nil //nolint:nilerr // whoever asks for it next learns that it is missing
 	}
-	versions := r.Home.Versions(name)
+	versions := r.Home.Catalog.Versions(name)
 	foreign := slices.ContainsFunc(versions, func(v *tasks.Version) bool {
 		return slices.ContainsFunc(v.Functions, func(f *tasks.Function) bool { return !owns(tenant, f) })
 	})

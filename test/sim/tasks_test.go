@@ -15,7 +15,7 @@ import (
 	"yr/pkg/yr"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 const projects = 4
@@ -31,7 +31,7 @@ type taskLoad struct {
 func newTaskLoad(s *simulation) *taskLoad {
 	l := &taskLoad{simulation: s, started: map[tasks.ID]string{}}
 	for range projects {
-		d := home.Declaration{Code: []byte("echo"), Function: tasks.Function{
+		d := controller.Declaration{Code: []byte("echo"), Function: tasks.Function{
 			Project: fmt.Sprint("project-", s.random.intN(1000)), Name: "echo",
 			Policy: tasks.Policy{Concurrency: 1, Crashes: 100, Backoff: 0.1, MaxBackoff: 1, Grace: 1},
 		}}
@@ -47,11 +47,11 @@ func newTaskLoad(s *simulation) *taskLoad {
 // operate starts a task, and repeats the request after an error as the SDK does.
 func (l *taskLoad) operate(ctx context.Context, number int) (err error) {
 	input := fmt.Sprint(number)
-	start := home.Start{Queue: pick(l.random, l.queues), Inputs: [][]byte{[]byte(input)}, Request: "request-" + input}
+	start := controller.Start{Queue: pick(l.random, l.queues), Inputs: [][]byte{[]byte(input)}, Request: "request-" + input}
 	if number%5 == 0 {
 		start.Delay = 1
 	}
-	for n := l.anyNode(); ; start.Again = true {
+	for n := l.anyNode(); ; start.Resent = true {
 		var ids []tasks.ID
 		if err = l.outside.request(ctx, n, http.MethodPost, shapes.Path, start, &ids); err == nil {
 			l.mu.Lock()
@@ -88,8 +88,8 @@ type taskHost struct {
 	key    string
 
 	term     durable.Revision
-	lastWork []home.Work
-	lastNews []home.News
+	lastWork []controller.Work
+	lastNews []controller.Update
 }
 
 func newTaskHost(w *worker, args arguments) *taskHost {
@@ -97,11 +97,11 @@ func newTaskHost(w *worker, args arguments) *taskHost {
 }
 
 func (h *taskHost) call(method string, args arguments) any {
-	work := argument[[]home.Work](args, 0)
+	work := argument[[]controller.Work](args, 0)
 	if method == "rejoin" {
 		return h.rejoin(work, argument[durable.Revision](args, 1))
 	}
-	news := []home.News{}
+	news := []controller.Update{}
 	if work[0].Term < h.term {
 		return news
 	}
@@ -113,7 +113,7 @@ func (h *taskHost) call(method string, args arguments) any {
 }
 
 // attempt makes one attempt. If that takes long, it reports the news so far and gives the waiting attempts back.
-func (h *taskHost) attempt(work home.Work, news []home.News, waiting []home.Work) ([]home.News, []home.Work) {
+func (h *taskHost) attempt(work controller.Work, news []controller.Update, waiting []controller.Work) ([]controller.Update, []controller.Work) {
 	if h.ended() {
 		return news, nil
 	}
@@ -129,15 +129,15 @@ func (h *taskHost) attempt(work home.Work, news []home.News, waiting []home.Work
 	go h.watchDaemon(running)
 	for wait := 50 * time.Millisecond; sleep(running, wait); wait = 500 * time.Millisecond {
 		for _, back := range waiting {
-			news = append(news, home.News{ID: back.ID, Back: true})
+			news = append(news, controller.Update{ID: back.ID, Unstarted: true})
 		}
-		h.report(append(news, home.News{ID: work.ID}))
+		h.report(append(news, controller.Update{ID: work.ID}))
 		news, waiting = nil, nil
 	}
-	return append(news, home.News{ID: work.ID, Outcome: tasks.Succeeded, Output: work.Input}), waiting
+	return append(news, controller.Update{ID: work.ID, Outcome: tasks.Succeeded, Output: work.Input}), waiting
 }
 
-func (h *taskHost) report(news []home.News) {
+func (h *taskHost) report(news []controller.Update) {
 	passing := []yr.Code{yr.Communication, yr.InitConnection, yr.Finalized, yr.Interrupted, yr.DeadlineExceeded}
 	for ; !h.ended(); sleep(h.ctx, 200*time.Millisecond) {
 		err := h.client.request(h.ctx, h.node, http.MethodPost, shapes.Path+"/news", map[string]any{"key": h.key, "news": news}, nil)
@@ -153,7 +153,7 @@ func (h *taskHost) report(news []home.News) {
 // watchDaemon ends the worker if its daemon does not answer while an attempt runs.
 func (h *taskHost) watchDaemon(running context.Context) {
 	for sleep(running, 500*time.Millisecond) {
-		ctx, cancel := context.WithTimeout(h.ctx, pool.Pulse)
+		ctx, cancel := context.WithTimeout(h.ctx, pool.HeartbeatTimeout)
 		for h.client.request(ctx, h.node, http.MethodGet, shapes.Path+"/pulse", nil, nil) != nil {
 			if !sleep(ctx, 100*time.Millisecond) {
 				h.end()
@@ -164,12 +164,12 @@ func (h *taskHost) watchDaemon(running context.Context) {
 	}
 }
 
-func (h *taskHost) rejoin(work []home.Work, term durable.Revision) []home.News {
+func (h *taskHost) rejoin(work []controller.Work, term durable.Revision) []controller.Update {
 	h.term = max(h.term, term)
-	news := []home.News{}
+	news := []controller.Update{}
 	for _, one := range work {
-		if !slices.ContainsFunc(h.lastWork, func(made home.Work) bool { return made.ID == one.ID && made.Attempt == one.Attempt }) {
-			news = append(news, home.News{ID: one.ID, Back: true})
+		if !slices.ContainsFunc(h.lastWork, func(made controller.Work) bool { return made.ID == one.ID && made.Attempt == one.Attempt }) {
+			news = append(news, controller.Update{ID: one.ID, Unstarted: true})
 			continue
 		}
 		for _, known := range h.lastNews {

@@ -11,27 +11,27 @@ import (
 // activation is an actor in this node's memory: how it stays the only one, is saved, and ends.
 type activation struct {
 	a *Actors
-	seat
+	activationKey
 	typeName string
 	mailbox
 	lease atomic.Uint64 // that the head is known to name; 0 after a write whose outcome is unknown
 
 	// mu protects all below. It is held while the records are asked, and not while a host is, so that
 	// a slow action delays no snapshot. It is taken before Actors.mu.
-	mu       ioMutex
-	head     head
-	enlisted *Type
-	traced   typeTenant
-	state    State
-	loaded   bool
-	begun    bool // the init action has run
-	over     bool
-	moving   bool      // it ends when its mailbox is empty
-	from     uint64    // the revision that state was restored from, until it is saved
-	saveBy   time.Time // zero: the state is saved
-	idleBy   time.Time
-	alarm    *time.Timer
-	alarmAt  time.Time // zero: it is not set
+	mu           ioMutex
+	head         head
+	subscribed   *Type
+	traced       typeTenant
+	state        State
+	loaded       bool
+	initialized  bool // the init action has run
+	closed       bool
+	moving       bool      // it ends when its mailbox is empty
+	restoredFrom uint64    // the revision that state was restored from, until it is saved
+	saveBy       time.Time // zero: the state is saved
+	idleBy       time.Time
+	timer        *time.Timer
+	timerAt      time.Time // zero: it is not set
 }
 
 // ioMutex is a mutex that may be held during I/O. Virtual time stands still while a goroutine waits for a sync.Mutex,
@@ -42,8 +42,8 @@ func (m ioMutex) Lock()   { m <- struct{}{} }
 func (m ioMutex) Unlock() { <-m }
 
 // activate needs a.mu.
-func (a *Actors) activate(s seat, h head) *activation {
-	act := &activation{a: a, seat: s, typeName: h.Type, head: h, mu: make(ioMutex, 1)}
+func (a *Actors) activate(s activationKey, h head) *activation {
+	act := &activation{a: a, activationKey: s, typeName: h.Type, head: h, mu: make(ioMutex, 1)}
 	act.lease.Store(uint64(h.Lease))
 	a.active[s] = act
 	return act
@@ -53,15 +53,15 @@ func (act *activation) pooled() bool { return act.instance > 0 }
 
 func (act *activation) dirty() bool { return !act.saveBy.IsZero() }
 
-// held reports whether no other node can have the actor now.
-func (act *activation) held() bool {
+// isOwner reports whether no other node can have the actor now.
+func (act *activation) isOwner() bool {
 	lease := uint64(act.a.lease())
 	return act.pooled() || lease != 0 && lease == act.lease.Load()
 }
 
-// hold makes held true. An actor that nobody took while the lease was lost goes on with all its state.
-func (act *activation) hold(deadline time.Time) error {
-	for !act.over && !act.held() {
+// ensureOwner makes held true. An actor that nobody took while the lease was lost goes on with all its state.
+func (act *activation) ensureOwner(deadline time.Time) error {
+	for !act.closed && !act.isOwner() {
 		if _, err := act.a.awaitLease(deadline); err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func (act *activation) hold(deadline time.Time) error {
 			return err
 		}
 	}
-	if act.over {
+	if act.closed {
 		return errMoved
 	}
 	return nil
@@ -84,9 +84,9 @@ func (act *activation) save(more ...durable.Write) error {
 	h.Lease = durable.Lease(a.joined.Load())
 	if act.dirty() {
 		h.Revision++
-		more = append(more, a.store.sealSnapshot(act.Actor, Snapshot{Revision: h.Revision, Time: time.Now(), From: act.from, State: act.state}))
+		more = append(more, a.store.sealSnapshot(act.Actor, Snapshot{Revision: h.Revision, Time: time.Now(), From: act.restoredFrom, State: act.state}))
 		// Two at a time, so that one state that grew by mistake does not take the good ones with it.
-		for n := 0; n < 2 && h.Revision-h.Dropped > a.revisionsOf(act.state.size()); n++ {
+		for n := 0; n < 2 && h.Revision-h.Dropped > a.revisionLimit(act.state.size()); n++ {
 			h.Dropped++
 			more = append(more, removal(stateKey(act.Actor, h.Dropped)))
 		}
@@ -94,18 +94,18 @@ func (act *activation) save(more ...durable.Write) error {
 	h, err := a.store.setHead(act.Actor, h, more...)
 	if err != nil {
 		if act.lease.Store(0); errors.Is(err, errMoved) {
-			act.forget()
+			act.close()
 		}
 		return err
 	}
 	a.snapshots.Add(h.Revision - act.head.Revision)
-	act.head, act.saveBy, act.from = h, time.Time{}, 0
+	act.head, act.saveBy, act.restoredFrom = h, time.Time{}, 0
 	act.lease.Store(uint64(h.Lease))
 	return nil
 }
 
-// setAlarm has tend called when a snapshot or the end of idleness is due, but not before a time.
-func (act *activation) setAlarm(notBefore time.Time) {
+// setTimer has tend called when a snapshot or the end of idleness is due, but not before a time.
+func (act *activation) setTimer(notBefore time.Time) {
 	at := act.idleBy
 	if act.dirty() && act.saveBy.Before(at) {
 		at = act.saveBy
@@ -114,33 +114,33 @@ func (act *activation) setAlarm(notBefore time.Time) {
 		at = notBefore
 	}
 	switch {
-	case act.over, !act.alarmAt.IsZero() && !at.Before(act.alarmAt):
+	case act.closed, !act.timerAt.IsZero() && !at.Before(act.timerAt):
 		return
-	case act.alarm == nil:
-		act.alarm = time.AfterFunc(time.Until(at), act.tend)
+	case act.timer == nil:
+		act.timer = time.AfterFunc(time.Until(at), act.onTimer)
 	default:
-		act.alarm.Reset(time.Until(at))
+		act.timer.Reset(time.Until(at))
 	}
-	act.alarmAt = at
+	act.timerAt = at
 }
 
-func (act *activation) tend() {
+func (act *activation) onTimer() {
 	act.mu.Lock()
 	defer act.mu.Unlock()
-	if act.alarmAt = (time.Time{}); act.over || act.a.running.Err() != nil {
+	if act.timerAt = (time.Time{}); act.closed || act.a.running.Err() != nil {
 		return
 	}
 	now := time.Now()
 	idle := !now.Before(act.idleBy)
 	if act.dirty() && (idle || !now.Before(act.saveBy)) && (act.a.lease() == 0 || act.save() != nil) {
-		act.setAlarm(time.Now().Add(time.Second))
+		act.setTimer(time.Now().Add(time.Second))
 		return
 	}
 	if idle {
 		act.deactivate()
-		now = now.Add(retryPause) // if it was busy
+		now = now.Add(retryDelay) // if it was busy
 	}
-	act.setAlarm(now)
+	act.setTimer(now)
 }
 
 // deactivate frees a saved actor for any node, unless it has something to do.
@@ -151,24 +151,24 @@ func (act *activation) deactivate() {
 		a.mu.Unlock()
 		return
 	}
-	act.ended, a.changing[act.Actor] = true, make(chan struct{})
+	act.rejecting, a.changing[act.Actor] = true, make(chan struct{})
 	a.mu.Unlock()
-	defer a.changed(act.Actor)
-	if act.forget(); !act.pooled() {
+	defer a.endChange(act.Actor)
+	if act.close(); !act.pooled() {
 		act.head.Lease = 0
 		_, _ = a.store.setHead(act.Actor, act.head) // or it is activated here the next time
 	}
 }
 
-// forget ends the activation; what is in its mailbox looks for the next one.
-func (act *activation) forget() {
-	if act.over = true; act.alarm != nil {
-		act.alarm.Stop()
+// close ends the activation; what is in its mailbox looks for the next one.
+func (act *activation) close() {
+	if act.closed = true; act.timer != nil {
+		act.timer.Stop()
 	}
 	act.a.mu.Lock()
 	defer act.a.mu.Unlock()
-	if act.ended = true; act.a.active[act.seat] == act {
-		delete(act.a.active, act.seat)
+	if act.rejecting = true; act.a.active[act.activationKey] == act {
+		delete(act.a.active, act.activationKey)
 	}
 }
 
@@ -176,11 +176,11 @@ func (act *activation) forget() {
 func (act *activation) flush() error {
 	act.mu.Lock()
 	defer act.mu.Unlock()
-	if !act.over && act.dirty() {
+	if !act.closed && act.dirty() {
 		if err := act.save(); err != nil {
 			return err
 		}
 	}
-	act.forget()
+	act.close()
 	return nil
 }

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	lookEvery  = 5 * time.Second // for types, while the cluster has none
-	closeGrace = 5 * time.Second // for mailboxes when the node stops
-	retryPause = 20 * time.Millisecond
+	catalogPollInterval = 5 * time.Second // for types, while the cluster has none
+	closeGrace          = 5 * time.Second // for mailboxes when the node stops
+	retryDelay          = 20 * time.Millisecond
 )
 
 // Options configure Actors.
@@ -36,7 +36,7 @@ type Options struct {
 	Attempts     int           // of a stored message, before it is a dead letter
 	Timeout      time.Duration // of an action
 
-	Reach     func(Program) Host
+	Connect   func(Program) Host
 	Workers   Host                        // runs the types that have code
 	Published func(topic string, v Value) // tells those who are no actors
 
@@ -53,64 +53,64 @@ type Options struct {
 
 // Actors is one node's part in the cluster's actors. New, Open, Close.
 type Actors struct {
-	opt   Options
-	store store
-	post  *post
-	peers *peers
+	opt    Options
+	store  store
+	outbox *outbox
+	peers  *peers
 
 	// Close ends taking, then running, then the store's life.
-	taking, running               context.Context
-	endTaking, endRunning, endAll context.CancelFunc
-	working                       sync.WaitGroup
-	needed                        chan struct{}
-	need                          func() // closes needed
+	accepting, running                    context.Context
+	stopAccepting, stopRunning, stopStore context.CancelFunc
+	wg                                    sync.WaitGroup
+	enabled                               chan struct{}
+	enable                                func() // closes needed
 
 	catalog    atomic.Pointer[catalog]
 	refreshing sync.Mutex    // orders changes of catalog
 	joined     atomic.Uint64 // the lease under which the catalog has this node
 
-	turns, failures, snapshots, unanswered atomic.Uint64
+	turns, failures, snapshots, asyncFailures atomic.Uint64
 
-	mu       sync.Mutex // of all below, and of every mailbox
-	closed   bool
-	busy     int // mailboxes
-	active   map[seat]*activation
-	changing map[yr.Actor]chan struct{} // being looked up or deactivated; closed when that is over
-	seen     map[yr.Actor]durable.Lease // where actors of other nodes were last found
+	mu         sync.Mutex // of all below, and of every mailbox
+	closed     bool
+	busy       int // mailboxes
+	active     map[activationKey]*activation
+	changing   map[yr.Actor]chan struct{} // being looked up or deactivated; closed when that is over
+	ownerCache map[yr.Actor]durable.Lease // where actors of other nodes were last found
 }
 
 // New makes Actors that do nothing yet.
 func New(opt Options) *Actors {
 	a := &Actors{
-		opt: opt, store: store{records: opt.Records, cipher: opt.Cipher}, needed: make(chan struct{}),
-		active: map[seat]*activation{}, changing: map[yr.Actor]chan struct{}{}, seen: map[yr.Actor]durable.Lease{},
+		opt: opt, store: store{records: opt.Records, cipher: opt.Cipher}, enabled: make(chan struct{}),
+		active: map[activationKey]*activation{}, changing: map[yr.Actor]chan struct{}{}, ownerCache: map[yr.Actor]durable.Lease{},
 	}
-	a.need = sync.OnceFunc(func() { close(a.needed) })
-	a.store.life, a.endAll = context.WithCancel(context.Background())
-	a.running, a.endRunning = context.WithCancel(a.store.life) //nolint:gosec,nolintlint // Close calls it
-	a.taking, a.endTaking = context.WithCancel(a.running)
+	a.enable = sync.OnceFunc(func() { close(a.enabled) })
+	a.store.ctx, a.stopStore = context.WithCancel(context.Background())
+	a.running, a.stopRunning = context.WithCancel(a.store.ctx) //nolint:gosec,nolintlint // Close calls it
+	a.accepting, a.stopAccepting = context.WithCancel(a.running)
 	a.catalog.Store(&catalog{})
-	opt.DelayLeaving(yr.Remainder{What: "an actor"}, func() bool { return len(a.movable()) > 0 })
-	a.post, a.peers = newPost(a), newPeers(a)
+	opt.AddDrainBlocker(yr.Remainder{What: "an actor"}, func() bool { return len(a.movable()) > 0 })
+	a.outbox, a.peers = newOutbox(a), newPeers(a)
 	return a
 }
 
 // Open has the node take part as soon as the cluster has a type of actors.
 func (a *Actors) Open(context.Context) error {
-	a.start(func() {
+	a.goTracked(func() {
 		for {
 			_, _ = a.refresh()
 			select {
-			case <-a.taking.Done():
+			case <-a.accepting.Done():
 				return
-			case <-time.After(lookEvery):
-			case <-a.needed:
-				a.start(a.peers.serve)
-				a.start(a.followCatalog)
-				a.start(a.post.follow)
-				a.start(a.post.watchClock)
-				a.start(a.sweep)
-				a.stayMember()
+			case <-time.After(catalogPollInterval):
+			case <-a.enabled:
+				a.goTracked(a.peers.serve)
+				a.goTracked(a.watchCatalog)
+				a.goTracked(a.outbox.watch)
+				a.goTracked(a.outbox.watchClock)
+				a.goTracked(a.sweep)
+				a.membershipLoop()
 				return
 			}
 		}
@@ -119,22 +119,22 @@ func (a *Actors) Open(context.Context) error {
 }
 
 // Stopping reports whether Close has begun.
-func (a *Actors) Stopping() bool { return a.taking.Err() != nil }
+func (a *Actors) Stopping() bool { return a.accepting.Err() != nil }
 
 // Close gives mailboxes a moment, saves all states and what is left in mailboxes, and leaves the actors to other nodes.
 func (a *Actors) Close(ctx context.Context) error {
-	defer context.AfterFunc(ctx, a.endAll)()
-	defer time.AfterFunc(closeGrace+storeTimeout, a.endAll).Stop()
-	defer time.AfterFunc(closeGrace, a.endRunning).Stop()
-	a.endTaking()
+	defer context.AfterFunc(ctx, a.stopStore)()
+	defer time.AfterFunc(closeGrace+storeTimeout, a.stopStore).Stop()
+	defer time.AfterFunc(closeGrace, a.stopRunning).Stop()
+	a.stopAccepting()
 	a.mu.Lock()
 	for a.busy > 0 {
 		a.mu.Unlock()
-		time.Sleep(retryPause)
+		time.Sleep(retryDelay)
 		a.mu.Lock()
 	}
 	left := a.active
-	a.active, a.closed = map[seat]*activation{}, true
+	a.active, a.closed = map[activationKey]*activation{}, true
 	a.mu.Unlock()
 
 	var saving errgroup.Group
@@ -145,18 +145,18 @@ func (a *Actors) Close(ctx context.Context) error {
 	if err := saving.Wait(); err != nil {
 		a.opt.Log.Error().Err(err).Msg("actors have lost the changes since their last snapshot")
 	}
-	a.endAll()
+	a.stopStore()
 	a.peers.close()
-	a.working.Wait()
+	a.wg.Wait()
 	a.leave(ctx)
 	return nil
 }
 
-// start runs f in a goroutine that Close waits for, unless it is too late for that.
-func (a *Actors) start(f func()) {
+// goTracked runs f in a goroutine that Close waits for, unless it is too late for that.
+func (a *Actors) goTracked(f func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.closed {
-		a.working.Go(f)
+		a.wg.Go(f)
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 func TestOneMessageAtATimeInEachCallersOrderWhileTheActorComesAndGoes(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	brief := func(t *Type) { t.Idle = 0 }
 	nodes := []*node{l.node("a").hosts(brief), l.node("b").hosts(brief), l.node("c")}
 	var callers sync.WaitGroup
@@ -42,7 +42,7 @@ func TestOneMessageAtATimeInEachCallersOrderWhileTheActorComesAndGoes(t *testing
 }
 
 func TestHostsShareActorsWhichFollowThem(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	a, b := l.node("a").hosts(), l.node("b").hosts()
 	for i := range 40 {
 		b.call(strconv.Itoa(i), "add", "x")
@@ -57,17 +57,17 @@ func TestHostsShareActorsWhichFollowThem(t *testing.T) {
 }
 
 func TestMessagesWaitForAHost(t *testing.T) {
-	a := newLab(t).node("a").hosts()
+	a := newCluster(t).node("a").hosts()
 	a.call("x", "add", "1")
 	a.gone.Store(true)
-	a.fails(yr.ResourceNotEnough, Message{To: id("x"), Action: "add", Patience: time.Millisecond})
+	a.fails(yr.ResourceNotEnough, Message{To: id("x"), Action: "add", QueueTimeout: time.Millisecond})
 	require.Equal(t, "1", a.call("x", "get", ""))
 	a.send(message("x", "add", "2"))
 	require.Equal(t, "123", a.hosts().call("x", "add", "3"))
 }
 
 func TestASlowActionDelaysNoSnapshot(t *testing.T) {
-	a := newLab(t).node("a").hosts(func(t *Type) { t.Snapshot = 100 * time.Millisecond })
+	a := newCluster(t).node("a").hosts(func(t *Type) { t.Snapshot = 100 * time.Millisecond })
 	a.call("x", "add", "1")
 	a.send(message("x", "wait", ""))
 	a.until("the snapshot", func() bool { return a.view("x").Revision == 1 })
@@ -77,7 +77,7 @@ func TestASlowActionDelaysNoSnapshot(t *testing.T) {
 }
 
 func TestANodeThatWasCutOffIsFenced(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	a := l.node("a", shortLease).hosts()
 	a.call("taken", "save", "1")
 	a.call("left", "add", "unsaved")
@@ -91,7 +91,7 @@ func TestANodeThatWasCutOffIsFenced(t *testing.T) {
 	b := l.node("b").hosts()
 	l.until("the end of the lease", func() bool { return b.catalog.Load().nodes["a"] == nil })
 	require.Equal(t, "12", b.call("taken", "save", "2"))
-	a.fails(yr.Communication, Message{To: id("left"), Action: "get", Patience: time.Millisecond})
+	a.fails(yr.Communication, Message{To: id("left"), Action: "get", QueueTimeout: time.Millisecond})
 
 	a.line.cut.Store(false)
 	close(l.gate)
@@ -101,7 +101,7 @@ func TestANodeThatWasCutOffIsFenced(t *testing.T) {
 }
 
 func TestACheckpointThatFails(t *testing.T) {
-	a := newLab(t).node("a").hosts()
+	a := newCluster(t).node("a").hosts()
 	a.call("x", "add", "1")
 	a.line.cut.Store(true)
 	a.fails(yr.Communication, message("x", "save", "refused"))
@@ -114,7 +114,7 @@ func TestACheckpointThatFails(t *testing.T) {
 }
 
 func TestAStopLosesNoStateAndNoMessage(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	news := func(t *Type) { t.Topics = map[string][]string{"news": {"add"}} }
 	a := l.node("a").hosts(news)
 	a.call("x", "add", "0")
@@ -126,18 +126,18 @@ func TestAStopLosesNoStateAndNoMessage(t *testing.T) {
 	b := l.node("b")
 	b.send(Message{Topic: "news", Payload: text("3")})
 	b.send(Message{To: id("y"), Action: "add", Payload: text("later"), Due: time.Now().Add(time.Hour)})
-	l.until("the copy", func() bool { return len(b.stored(key(lettersPrefix, id("x")))) == 3 })
+	l.until("the copy", func() bool { return len(b.stored(key(messagesPrefix, id("x")))) == 3 })
 	b.send(Message{To: id("y"), Action: "add", Payload: text("soon"), Due: time.Now().Add(time.Millisecond)})
 	b.stop()
 
 	c := l.node("c").hosts(news)
-	c.becomes("x", "0123")
-	c.becomes("y", "soon")
-	require.Len(t, c.stored(lettersPrefix), 1)
+	c.waitForState("x", "0123")
+	c.waitForState("y", "soon")
+	require.Len(t, c.stored(messagesPrefix), 1)
 }
 
 func TestEverySubscriberHasEachMessageOnceAndInOrder(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	news := func(t *Type) { t.Attempts, t.Topics = 1, map[string][]string{"news": {"add", "fail"}} }
 	a, b := l.node("a").hosts(news), l.node("b").hosts(news)
 	const subscribers = 250 // more than one transaction takes
@@ -148,14 +148,14 @@ func TestEverySubscriberHasEachMessageOnceAndInOrder(t *testing.T) {
 		b.send(Message{Topic: "news", Payload: text(strconv.Itoa(i))})
 	}
 	l.node("c").hosts(news) // the shares of the post change under way
-	l.until("no letter is left", func() bool { return len(a.stored(lettersPrefix)) == 0 })
+	l.until("no letter is left", func() bool { return len(a.stored(messagesPrefix)) == 0 })
 	for i := range subscribers {
 		require.Equal(t, "012", a.call(strconv.Itoa(i), "get", ""))
 	}
 }
 
 func TestTimers(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	ticking := func(t *Type) { t.Idle, t.Timers = 0, map[string]time.Duration{"tick": MinPeriod} }
 	a := l.node("a").hosts(ticking)
 	a.call("x", "get", "")
@@ -165,23 +165,23 @@ func TestTimers(t *testing.T) {
 	b := l.node("b").hosts(ticking).hosts(ticking)
 	before := b.view("x").Revision
 	l.until("ticks without a call", func() bool { return b.view("x").Revision > before+3 })
-	require.Len(t, b.stored(lettersPrefix), 1)
+	require.Len(t, b.stored(messagesPrefix), 1)
 	b.hosts()
-	l.until("a timer ends with its declaration", func() bool { return len(b.stored(lettersPrefix)) == 0 })
+	l.until("a timer ends with its declaration", func() bool { return len(b.stored(messagesPrefix)) == 0 })
 }
 
 func TestATickBehindADeletionDoesNotBringTheActorBack(t *testing.T) {
-	a := newLab(t).node("a").hosts(func(t *Type) { t.Timers = map[string]time.Duration{"tick": time.Hour} })
+	a := newCluster(t).node("a").hosts(func(t *Type) { t.Timers = map[string]time.Duration{"tick": time.Hour} })
 	a.call("x", "save", "1")
-	timer := a.stored(lettersPrefix)[0]
+	timer := a.stored(messagesPrefix)[0]
 	require.NoError(t, a.Delete(t.Context(), id("x")))
-	_, err := a.route(t.Context(), &request{Message: message("x", "tick", ""), Ack: &ack{Key: timer.Key, At: timer.Revision, Again: timer.Value}})
+	_, err := a.route(t.Context(), &request{Message: message("x", "tick", ""), Ack: &ack{Key: timer.Key, At: timer.Revision, NextTick: timer.Value}})
 	require.NoError(t, err)
-	require.Empty(t, append(a.stored(headsPrefix), a.stored(lettersPrefix)...))
+	require.Empty(t, append(a.stored(headsPrefix), a.stored(messagesPrefix)...))
 }
 
 func TestSwapsThatShareATransactionFailAlone(t *testing.T) {
-	a := newLab(t).node("a")
+	a := newCluster(t).node("a")
 	var all sync.WaitGroup
 	var winners [300]atomic.Int32
 	for n := range 4 * len(winners) {
@@ -200,7 +200,7 @@ func TestSwapsThatShareATransactionFailAlone(t *testing.T) {
 }
 
 func TestRestore(t *testing.T) {
-	a := newLab(t).node("a", func(o *Options) { o.Revisions = 4 }).hosts(func(t *Type) { t.Init = "tick" })
+	a := newCluster(t).node("a", func(o *Options) { o.Revisions = 4 }).hosts(func(t *Type) { t.Init = "tick" })
 	a.call("x", "save", "1")
 	a.call("x", "save", "2")
 	then := time.Now()
@@ -228,7 +228,7 @@ func TestRestore(t *testing.T) {
 }
 
 func TestEncryption(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	keyed := func(letter string) func(*Options) {
 		cipher, err := NewCipher(strings.Repeat(letter, 42) + "A=")
 		require.NoError(t, err)
@@ -252,25 +252,25 @@ func TestEncryption(t *testing.T) {
 }
 
 func TestAPoolRunsUpToItsSizeAtOnce(t *testing.T) {
-	a := newLab(t).node("a").hosts(func(t *Type) { t.Name, t.Kind, t.Pool = "pool", Pooled, 3 })
+	a := newCluster(t).node("a").hosts(func(t *Type) { t.Name, t.Kind, t.Pool = "pool", Pooled, 3 })
 	for range 3 {
 		a.send(message("pool", "wait", ""))
 		<-a.entered
 	}
-	a.fails(yr.GetTimeout, Message{To: id("pool"), Action: "add", Patience: time.Millisecond})
+	a.fails(yr.GetTimeout, Message{To: id("pool"), Action: "add", QueueTimeout: time.Millisecond})
 	close(a.gate)
 	a.call("pool", "save", "1")
 	require.Empty(t, a.stored(statesPrefix))
 }
 
 func TestLimitsAndBadInput(t *testing.T) {
-	a := newLab(t).node("a").hosts()
+	a := newCluster(t).node("a").hosts()
 	for _, name := range []string{"", "..", "a\x1fb", "\x1b[2J", "\xff", strings.Repeat("n", MaxName+1)} {
 		a.fails(yr.ParamInvalid, message(name, "add", ""))
 	}
 	a.call("ä/b ?"+strings.Repeat("n", MaxName-6), "save", "1")
-	a.fails(yr.InstanceNotFound, Message{To: yr.Actor{System: "none", Name: "x"}, Patience: 1})
-	a.fails(yr.InstanceNotFound, Message{To: id("x"), Spawn: "none", Patience: 1})
+	a.fails(yr.InstanceNotFound, Message{To: yr.Actor{System: "none", Name: "x"}, QueueTimeout: 1})
+	a.fails(yr.InstanceNotFound, Message{To: id("x"), Spawn: "none", QueueTimeout: 1})
 	a.fails(yr.FunctionNotFound, message("x", "none", ""))
 
 	a.call("x", "hop", strconv.Itoa(MaxHops))
@@ -285,10 +285,10 @@ func TestLimitsAndBadInput(t *testing.T) {
 
 	a.fails(yr.ParamInvalid, message("sender", "send", strconv.Itoa(MaxEffects+1)))
 	require.Equal(t, "12", a.call("sender", "send", "12"))
-	a.becomes("other", "01234567891011")
-	a.post.mu.Lock()
-	a.post.limit = 5
-	a.post.mu.Unlock()
+	a.waitForState("other", "01234567891011")
+	a.outbox.mu.Lock()
+	a.outbox.limit = 5
+	a.outbox.mu.Unlock()
 	a.fails(yr.StoreFull, message("sender", "send", "6"))
 
 	for count, m := range map[int]Message{MaxMailbox: message("many", "get", ""), MaxMailboxBytes / MaxValue: message("much", "get", largest)} {
@@ -308,7 +308,7 @@ type workersFunc func(*Turn) (Outcome, error)
 func (f workersFunc) Run(_ context.Context, t *Turn) (Outcome, error) { return f(t) }
 
 func TestTheNextNodeStartsItsProcessWhileActorsStillServe(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	workers := func(o *Options) {
 		o.Workers = workersFunc(func(t *Turn) (Outcome, error) {
 			if t.Action == "" {
@@ -322,7 +322,7 @@ func TestTheNextNodeStartsItsProcessWhileActorsStillServe(t *testing.T) {
 	require.Equal(t, "a", a.call("x", "add", ""))
 	b := l.node("b", workers)
 	l.until("both are members", func() bool { return b.lease() != 0 && a.catalog.Load().nodes["b"] != nil })
-	a.opt.SetLeaving(true)
+	a.opt.SetDraining(true)
 	<-l.entered
 	require.Equal(t, "a", b.call("x", "add", ""))
 	close(l.gate)
@@ -330,7 +330,7 @@ func TestTheNextNodeStartsItsProcessWhileActorsStillServe(t *testing.T) {
 }
 
 func TestACallThatAStoppingNodeIsPlacingGoesToAnother(t *testing.T) {
-	l := newLab(t)
+	l := newCluster(t)
 	a, b := l.node("a").hosts(), l.node("b").hosts()
 	a.until("two members", func() bool { return len(a.catalog.Load().members) == 2 })
 	b.line.slow.Store(new(func() { go b.stop() }))

@@ -32,7 +32,7 @@ type headSwap struct {
 }
 
 // hot: once per activation and snapshot.
-func (s *store) swapTogether(at durable.Revision, writes []durable.Write) (durable.Result, error) {
+func (s *store) swapBatched(at durable.Revision, writes []durable.Write) (durable.Result, error) {
 	size := 0
 	for _, w := range writes {
 		size += len(w.Key) + len(w.Value)
@@ -48,10 +48,10 @@ func (s *store) swapTogether(at durable.Revision, writes []durable.Write) (durab
 	return own.result, own.err
 }
 
-func (b *batches) add(one *headSwap) {
+func (b *batches) add(swap *headSwap) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.waiting = append(b.waiting, one)
+	b.waiting = append(b.waiting, swap)
 	b.next()
 }
 
@@ -60,7 +60,7 @@ func (b *batches) sent(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.sending--; err != nil {
-		settle(b.waiting, durable.Result{}, err)
+		completeSwaps(b.waiting, durable.Result{}, err)
 		b.waiting = nil
 	}
 	b.next()
@@ -85,23 +85,23 @@ func (b *batches) next() {
 func (s *store) send(batch []*headSwap) error {
 	for len(batch) > 0 {
 		t := durable.Txn{If: make([]durable.Condition, 0, len(batch)), Do: make([]durable.Write, 0, 3*len(batch))}
-		for _, one := range batch {
-			t.If, t.Do = append(t.If, durable.Condition{Key: one.writes[0].Key, Revision: one.at}), append(t.Do, one.writes...)
+		for _, swap := range batch {
+			t.If, t.Do = append(t.If, durable.Condition{Key: swap.writes[0].Key, Revision: swap.at}), append(t.Do, swap.writes...)
 		}
 		result, err := s.apply(t)
 		if err != nil || result.OK || len(batch) == 1 {
-			settle(batch, result, err)
+			completeSwaps(batch, result, err)
 			return err
 		}
 		var changed, rest []*headSwap
-		for i, one := range batch {
-			if i < len(result.Current) && result.Current[i].Revision != one.at {
-				changed = append(changed, one)
+		for i, swap := range batch {
+			if i < len(result.Current) && result.Current[i].Revision != swap.at {
+				changed = append(changed, swap)
 			} else {
-				rest = append(rest, one)
+				rest = append(rest, swap)
 			}
 		}
-		if settle(changed, durable.Result{}, nil); len(changed) == 0 { // the answer does not say which
+		if completeSwaps(changed, durable.Result{}, nil); len(changed) == 0 { // the answer does not say which
 			_ = s.send(rest[:1])
 			rest = rest[1:]
 		}
@@ -110,9 +110,9 @@ func (s *store) send(batch []*headSwap) error {
 	return nil
 }
 
-func settle(swaps []*headSwap, result durable.Result, err error) {
-	for _, one := range swaps {
-		one.result, one.err = result, err
-		one.wake <- nil
+func completeSwaps(swaps []*headSwap, result durable.Result, err error) {
+	for _, swap := range swaps {
+		swap.result, swap.err = result, err
+		swap.wake <- nil
 	}
 }

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 )
 
 // A message's way to the node where its actor is active.
 
 const (
-	defaultPatience = time.Minute
-	registerGrace   = time.Second // a caller may be ahead of the program that hosts its actor
+	defaultQueueTimeout = time.Minute
+	registerGrace       = time.Second // a caller may be ahead of the program that hosts its actor
 )
 
 // errMoved: nothing was done, and the actor is to be looked for again.
@@ -23,10 +23,10 @@ var errMoved = errors.New("the actor is not here")
 type verb int
 
 const (
-	verbAct     verb = iota
-	verbWake         // activate, and run the init action
-	verbHold         // make sure that the activation is the only one
-	verbRestore      // Revision
+	verbInvoke      verb = iota
+	verbActivate         // activate, and run the init action
+	verbEnsureOwner      // make sure that the activation is the only one
+	verbRestore          // Revision
 	verbDelete
 )
 
@@ -60,14 +60,14 @@ type Result struct {
 
 // Call runs an action at most once and returns its result, or that of the last actor that it was passed on to.
 func (a *Actors) Call(ctx context.Context, m Message) (Result, error) {
-	r, err := a.route(ctx, &request{Message: m.In(ctx)})
+	r, err := a.route(ctx, &request{Message: m.WithTrace(ctx)})
 	if err != nil {
 		return Result{}, err
 	}
-	return a.passOn(ctx, r)
+	return a.followForwards(ctx, r)
 }
 
-func (a *Actors) passOn(ctx context.Context, r reply) (_ Result, err error) {
+func (a *Actors) followForwards(ctx context.Context, r reply) (_ Result, err error) {
 	changed := !r.ReadOnly
 	for hops := 0; r.Next != nil && err == nil; hops++ {
 		if hops == MaxHops {
@@ -85,7 +85,7 @@ func tooManyHops(to yr.Actor) error {
 
 // Send returns when a message is in its actor's mailbox. One for a topic or with a time is stored.
 func (a *Actors) Send(ctx context.Context, m Message) error {
-	if m = m.In(ctx); m.published() || !m.Due.IsZero() {
+	if m = m.WithTrace(ctx); m.published() || !m.Due.IsZero() {
 		return a.Store(m)
 	}
 	_, err := a.route(ctx, &request{Message: m, OneWay: true})
@@ -94,14 +94,14 @@ func (a *Actors) Send(ctx context.Context, m Message) error {
 
 // Store returns when a message is in the records, which it leaves by its action's success or as a dead letter.
 func (a *Actors) Store(m Message) error {
-	writes, err := a.letters(m)
+	writes, err := a.messageWrites(m)
 	if err == nil && !m.published() {
 		_, _, err = a.lookUp(&request{Message: m})
 	}
 	if err != nil {
 		return err
 	}
-	a.need()
+	a.enable()
 	return a.store.write(writes...)
 }
 
@@ -110,59 +110,59 @@ func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
 	if err := r.check(); err != nil {
 		return reply{}, err
 	}
-	patience, begun := min(r.Patience, MaxPatience), time.Now()
-	if patience <= 0 {
-		patience = defaultPatience
+	timeout, begun := min(r.QueueTimeout, MaxQueueTimeout), time.Now()
+	if timeout <= 0 {
+		timeout = defaultQueueTimeout
 	}
-	r.deadline = begun.Add(patience)
-	for wait := time.Duration(0); ; wait = min(2*wait+time.Millisecond, 10*retryPause) {
-		answer, err := a.try(ctx, r)
+	r.deadline = begun.Add(timeout)
+	for wait := time.Duration(0); ; wait = min(2*wait+time.Millisecond, 10*retryDelay) {
+		resp, err := a.routeOnce(ctx, r)
 		switch {
 		case errors.Is(err, errDelivered):
 			return reply{}, nil
 		case err == nil, r.forwarded:
-			return answer, err
-		case errors.Is(err, yr.InstanceNotFound) && r.Ack == nil && time.Since(begun) < min(patience, registerGrace):
+			return resp, err
+		case errors.Is(err, yr.InstanceNotFound) && r.Ack == nil && time.Since(begun) < min(timeout, registerGrace):
 		case !errors.Is(err, errMoved):
-			return answer, err
+			return resp, err
 		case a.Stopping():
-			return answer, Errorf(r.To, yr.Finalized, "node %s is stopping; the action did not run. Call another node", a.opt.Node)
+			return resp, Errorf(r.To, yr.Finalized, "node %s is stopping; the action did not run. Call another node", a.opt.Node)
 		case time.Now().After(r.deadline):
-			return answer, Errorf(r.To, yr.Communication, "its node was not reached for %v; the action did not run. See `yr nodes`", patience)
+			return resp, Errorf(r.To, yr.Communication, "its node was not reached for %v; the action did not run. See `yr nodes`", timeout)
 		}
-		if !ownership.Pause(ctx, wait) {
-			return answer, Errorf(r.To, yr.Interrupted, "the caller has gone")
+		if !retry.Sleep(ctx, wait) {
+			return resp, Errorf(r.To, yr.Interrupted, "the caller has gone")
 		}
 	}
 }
 
-func (a *Actors) try(ctx context.Context, r *request) (reply, error) {
+func (a *Actors) routeOnce(ctx context.Context, r *request) (reply, error) {
 	act, owner, err := a.find(r)
 	if err != nil {
 		return reply{}, err
 	}
 	if act != nil {
-		return act.take(ctx, r)
+		return act.submit(ctx, r)
 	}
-	answer, err := reply{}, errMoved
+	resp, err := reply{}, errMoved
 	if !r.forwarded {
-		answer, err = a.peers.forward(ctx, owner, r)
+		resp, err = a.peers.forward(ctx, owner, r)
 	}
 	if err != nil {
 		a.mu.Lock()
-		delete(a.seen, r.To)
+		delete(a.ownerCache, r.To)
 		a.mu.Unlock()
 	}
-	return answer, err
+	return resp, err
 }
 
-// finish ends a message whose result nobody waits for.
-func (a *Actors) finish(m *Message, r reply) {
+// finishAsync ends a message whose result nobody waits for.
+func (a *Actors) finishAsync(m *Message, r reply) {
 	if r.err == nil {
-		_, r.err = a.passOn(a.running, r)
+		_, r.err = a.followForwards(a.running, r)
 	}
 	if r.err != nil {
-		a.unanswered.Add(1)
+		a.asyncFailures.Add(1)
 		a.opt.Log.Warn().Stringer("actor", m.To).Str("action", m.Action).Err(r.err).Msg("a message that nobody waits for has failed")
 	}
 }

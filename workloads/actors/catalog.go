@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 )
 
 // catalog is the types, hosts and members as of a revision or later. It is replaced, never changed.
@@ -25,8 +25,8 @@ type catalog struct {
 	hosts    map[yr.Actor][]*program // by type
 }
 
-func (a *Actors) followCatalog() {
-	for wait := time.Duration(0); ownership.Pause(a.running, wait); wait = 10 * retryPause {
+func (a *Actors) watchCatalog() {
+	for wait := time.Duration(0); retry.Sleep(a.running, wait); wait = 10 * retryDelay {
 		if c, err := a.refresh(); err == nil {
 			a.watch(catalogPrefix, c.revision, func([]durable.Event) error {
 				_, err := a.refresh()
@@ -74,27 +74,27 @@ func (a *Actors) refresh() (*catalog, error) {
 		return old, nil
 	}
 	for _, r := range records {
-		if err := a.enter(c, old, r); err != nil {
+		if err := a.addToCatalog(c, old, r); err != nil {
 			return nil, yr.E("actors", yr.VersionMismatch, "record %q cannot be read: %v", r.Key, err)
 		}
 	}
 	a.catalog.Store(c)
 	for lease, m := range old.members {
 		if c.members[lease] == nil {
-			m.end()
+			m.cancel()
 		}
 	}
 	if len(c.types) > 0 {
-		a.need()
+		a.enable()
 	}
 	if !maps.Equal(old.written, c.written) {
-		a.post.reconsider()
+		a.outbox.rescheduleAll()
 	}
 	return c, nil
 }
 
-// enter adds a record to c. What has not changed is shared with the old catalog.
-func (a *Actors) enter(c, old *catalog, r durable.Record) (err error) {
+// addToCatalog adds a record to c. What has not changed is shared with the old catalog.
+func (a *Actors) addToCatalog(c, old *catalog, r durable.Record) (err error) {
 	c.written[r.Key], c.newest = r.Revision, max(c.newest, r.Revision)
 	changed := old.written[r.Key] != r.Revision
 	switch {
@@ -110,7 +110,7 @@ func (a *Actors) enter(c, old *catalog, r durable.Record) (err error) {
 		if changed {
 			p = &program{key: r.Key, at: r.Revision}
 			if err = json.Unmarshal(r.Value, &p.Program); p.Node == a.opt.Node {
-				p.host = a.opt.Reach(p.Program)
+				p.host = a.opt.Connect(p.Program)
 			}
 		}
 		c.programs[r.Key] = p
@@ -122,10 +122,10 @@ func (a *Actors) enter(c, old *catalog, r durable.Record) (err error) {
 		m := old.members[r.Lease]
 		if m == nil {
 			m = new(member)
-			m.life, m.end = context.WithCancel(a.running)
+			m.ctx, m.cancel = context.WithCancel(a.running)
 		}
 		if changed {
-			m = &member{life: m.life, end: m.end}
+			m = &member{ctx: m.ctx, cancel: m.cancel}
 			err = json.Unmarshal(r.Value, m)
 		}
 		c.members[r.Lease] = m
@@ -185,7 +185,7 @@ func (a *Actors) typeOf(id yr.Actor, has, spawn string) (*Type, error) {
 // typeFor is the type of an actor that has one, if it offers what r asks for.
 func (a *Actors) typeFor(r *request, has string) (*Type, error) {
 	t, err := a.typeOf(r.To, has, "")
-	if err != nil || r.Verb != verbAct || t.offers(r.Action) {
+	if err != nil || r.Verb != verbInvoke || t.offers(r.Action) {
 		return t, err
 	}
 	if _, err := a.refresh(); err != nil {

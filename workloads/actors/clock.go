@@ -8,51 +8,51 @@ import (
 	"time"
 
 	"yr/pkg/durable"
-	"yr/workloads/ownership"
+	"yr/pkg/retry"
 )
 
 const (
 	// clockTolerance is how far the clocks of two nodes may differ before a stored time counts as the work of a wrong clock.
 	clockTolerance = time.Minute
-	// watchClockEvery is how often the wall clock is compared with the monotonic one, and the smallest jump that counts.
-	watchClockEvery = 2 * time.Second
+	// clockCheckInterval is how often the wall clock is compared with the monotonic one, and the smallest jump that counts.
+	clockCheckInterval = 2 * time.Second
 )
 
 // timerPeriod is the period of a timer's record; 0 for other messages.
 func (s *store) timerPeriod(r durable.Record) time.Duration {
-	if !strings.HasPrefix(r.Key, lettersPrefix) || !strings.Contains(r.Key, "timer/") {
+	if !strings.HasPrefix(r.Key, messagesPrefix) || !strings.Contains(r.Key, "timer/") {
 		return 0
 	}
-	l, _ := s.readLetter(r) // its delivery reports the error
+	l, _ := s.readMessage(r) // its delivery reports the error
 	return l.Every
 }
 
 // limitToPeriod makes a timer due within its period if a clock that was ahead has stored a later time.
-func (s *slip) limitToPeriod() {
+func (s *outboxEntry) limitToPeriod() {
 	if s.period > 0 && time.Until(s.due)-clockTolerance > s.period {
 		s.due = time.Now().Round(0).Add(s.period)
 	}
 }
 
 // watchClock calls clockJumped after each jump of the wall clock, until the node stops.
-func (p *post) watchClock() {
-	for last := time.Now(); ownership.Pause(p.a.running, watchClockEvery); {
+func (o *outbox) watchClock() {
+	for last := time.Now(); retry.Sleep(o.a.running, clockCheckInterval); {
 		now := time.Now()
-		if jump := now.Round(0).Sub(last.Round(0)) - now.Sub(last); jump.Abs() >= watchClockEvery {
-			p.a.opt.Log.Warn().Dur("by", jump).Msg("the clock has jumped; timers and delayed messages are planned again")
-			p.clockJumped()
+		if jump := now.Round(0).Sub(last.Round(0)) - now.Sub(last); jump.Abs() >= clockCheckInterval {
+			o.a.opt.Log.Warn().Dur("by", jump).Msg("the clock has jumped; timers and delayed messages are planned again")
+			o.clockJumped()
 		}
 		last = now
 	}
 }
 
 // clockJumped plans every delivery again, because alarms run on the monotonic clock and were set by the old wall clock.
-func (p *post) clockJumped() {
-	defer p.reconsider()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, l := range p.lanes {
-		for _, s := range l.slips {
+func (o *outbox) clockJumped() {
+	defer o.rescheduleAll()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, l := range o.queues {
+		for _, s := range l.entries {
 			s.retryAt = time.Time{} // the next delivery reads it from the record
 			s.limitToPeriod()
 		}

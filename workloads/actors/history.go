@@ -27,7 +27,7 @@ func (s *store) sealSnapshot(id yr.Actor, snap Snapshot) durable.Write {
 
 func (s *store) readSnapshot(r durable.Record) Snapshot {
 	inverted, _ := strconv.ParseUint(r.Key[len(r.Key)-16:], 16, 64)
-	snap := Snapshot{Revision: ^inverted, Time: stamp(r)}
+	snap := Snapshot{Revision: ^inverted, Time: timestampOf(r)}
 	data, err := s.unseal(r, &snap)
 	snap.Data, snap.Err = data, err
 	return snap
@@ -94,9 +94,9 @@ func (act *activation) restore(revision uint64) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	act.state, act.from, act.saveBy = snap.State, revision, time.Now()
+	act.state, act.restoredFrom, act.saveBy = snap.State, revision, time.Now()
 	err = act.save()
-	act.from, act.saveBy, act.loaded, act.begun = 0, time.Time{}, false, false // the next turn begins with what is stored
+	act.restoredFrom, act.saveBy, act.loaded, act.initialized = 0, time.Time{}, false, false // the next turn begins with what is stored
 	return reply{Revision: act.head.Revision}, err
 }
 
@@ -111,7 +111,7 @@ func (a *Actors) Delete(ctx context.Context, id yr.Actor) error {
 
 // erase leaves an actor without state if it breaks off, and can be repeated.
 func (act *activation) erase() error {
-	defer act.forget()
+	defer act.close()
 	s := &act.a.store
 	var writes []durable.Write
 	if t := act.a.catalog.Load().typeOf(act.Actor, act.typeName, ""); t != nil {
@@ -123,7 +123,7 @@ func (act *activation) erase() error {
 	if err := act.save(writes...); err != nil {
 		return err
 	}
-	for _, prefix := range []string{lettersPrefix, deadPrefix, receiptsPrefix, statesPrefix} {
+	for _, prefix := range []string{messagesPrefix, deadPrefix, receiptsPrefix, statesPrefix} {
 		if err := s.purge(key(prefix, act.Actor), act.save); err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 
 const (
 	listenGrace = 30 * time.Second // a program may register before it listens
-	shunTime    = 5 * time.Minute  // others are preferred to a host that did not answer
+	avoidTime   = 5 * time.Minute  // others are preferred to a host that did not answer
 )
 
 // program is a registered host.
@@ -26,9 +26,9 @@ type program struct {
 	at   durable.Revision
 	host Host // nil: it is on another node
 
-	running  atomic.Int64
-	answered atomic.Bool
-	shunned  atomic.Int64 // until this Unix time
+	running    atomic.Int64
+	responded  atomic.Bool
+	avoidUntil atomic.Int64 // until this Unix time
 }
 
 // cost prefers hosts that answer, then those of this node, then those with little to do.
@@ -37,7 +37,7 @@ func (p *program) cost(now int64) int64 {
 	if p.host == nil {
 		cost += 1 << 20
 	}
-	if now < p.shunned.Load() {
+	if now < p.avoidUntil.Load() {
 		cost += 1 << 21
 	}
 	return cost
@@ -69,7 +69,7 @@ func (a *Actors) run(t *Turn, anywhere bool) (Outcome, error) {
 	for _, p := range hosts {
 		out, err := Outcome{}, ErrBusy
 		if p.host != nil {
-			out, err = a.runHere(p, t)
+			out, err = a.runLocal(p, t)
 		} else if m := c.nodes[p.Node]; anywhere && m != nil {
 			out, err = a.peers.relay(m, t)
 		}
@@ -80,17 +80,17 @@ func (a *Actors) run(t *Turn, anywhere bool) (Outcome, error) {
 	return Outcome{}, ErrBusy
 }
 
-func (a *Actors) runHere(p *program, t *Turn) (Outcome, error) {
+func (a *Actors) runLocal(p *program, t *Turn) (Outcome, error) {
 	p.running.Add(1)
 	defer p.running.Add(-1)
 	out, err := p.host.Run(a.running, t)
 	switch {
 	case err == nil:
-		p.answered.Store(true)
+		p.responded.Store(true)
 	case errors.Is(err, yr.DeadlineExceeded):
-		p.shunned.Store(time.Now().Add(shunTime).Unix())
+		p.avoidUntil.Store(time.Now().Add(avoidTime).Unix())
 	case errors.Is(err, ErrGone):
-		if p.answered.Load() || time.Since(p.Since) > listenGrace {
+		if p.responded.Load() || time.Since(p.Since) > listenGrace {
 			_, _ = a.store.swap(p.at, removal(p.key)) // or the next turn does
 		}
 		err = ErrBusy

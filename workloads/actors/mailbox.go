@@ -11,65 +11,65 @@ import (
 
 // mailbox lets an actor have one turn at a time, in the order of arrival. Actors.mu protects it.
 type mailbox struct {
-	queue    []*request
-	bytes    int
-	promised int  // requests that have chosen this instance of a pool, and are not here yet
-	busy     bool // somebody has the turn
-	ended    bool
+	queue     []*request
+	bytes     int
+	reserved  int  // requests that have chosen this instance of a pool, and are not here yet
+	busy      bool // somebody has the turn
+	rejecting bool
 }
 
 func (m *mailbox) load() int {
 	if m.busy {
-		return m.promised + len(m.queue) + 1
+		return m.reserved + len(m.queue) + 1
 	}
-	return m.promised
+	return m.reserved
 }
 
 // hot: a caller who finds the mailbox empty takes the turn in its own goroutine.
-func (act *activation) take(ctx context.Context, r *request) (reply, error) {
-	first, err := act.enqueue(r, act.vouch(ctx, r))
+func (act *activation) submit(ctx context.Context, r *request) (reply, error) {
+	first, err := act.enqueue(r, act.checkOneWay(ctx, r))
 	switch {
 	case err != nil, r.OneWay:
 		return reply{}, err
 	case !first:
 		return act.await(ctx, r)
 	}
-	answer := act.turn(r)
+	resp := act.turn(r)
 	if next := act.next(); next != nil {
-		act.a.start(func() { act.drain(next) })
+		act.a.goTracked(func() { act.drain(next) })
 	}
-	return answer, answer.err
+	return resp, resp.err
 }
 
-// vouch finds out what the sender of a one-way request cannot be told later.
-func (act *activation) vouch(ctx context.Context, r *request) error {
+// checkOneWay finds out what the sender of a one-way request cannot be told later.
+func (act *activation) checkOneWay(ctx context.Context, r *request) error {
 	if !r.OneWay {
 		return nil
 	}
 	_, err := act.a.typeFor(r, act.typeName)
-	if err == nil && !act.held() {
-		_, err = act.take(ctx, &request{Message: Message{To: r.To}, Verb: verbHold, deadline: r.deadline})
+	if err == nil && !act.isOwner() {
+		_, err = act.submit(ctx, &request{Message: Message{To: r.To}, Verb: verbEnsureOwner, deadline: r.deadline})
 	}
 	return err
 }
 
-func (act *activation) enqueue(r *request, refusal error) (first bool, err error) {
+func (act *activation) enqueue(r *request, checkErr error) (first bool, err error) {
 	a := act.a
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if act.pooled() {
-		act.promised--
+		act.reserved--
 	}
 	switch {
-	case refusal != nil:
-		return false, refusal
-	case act.ended || a.Stopping():
+	case checkErr != nil:
+		return false, checkErr
+	case act.rejecting || a.Stopping():
 		return false, errMoved
 	case !act.busy:
 		act.busy = true
 		a.busy++
 		if r.OneWay {
-			a.working.Go(func() { act.drain(r) })
+			a.wg.Go(func() { act.drain(r) })
 		}
 		return true, nil
 	case len(act.queue) >= MaxMailbox || act.bytes+r.Payload.size() > MaxMailboxBytes:
@@ -82,17 +82,17 @@ func (act *activation) enqueue(r *request, refusal error) (first bool, err error
 }
 
 func (act *activation) await(ctx context.Context, r *request) (reply, error) {
-	var circles <-chan error
+	var cycles <-chan error
 	if len(r.Callers) > 0 {
 		var stop func()
-		circles, stop = act.a.watchForCircle(r)
+		cycles, stop = act.a.detectDeadlock(r)
 		defer stop()
 	}
-	var circle error
+	var cycle error
 	select {
-	case answer := <-r.done:
-		return answer, answer.err
-	case circle = <-circles:
+	case resp := <-r.done:
+		return resp, resp.err
+	case cycle = <-cycles:
 	case <-ctx.Done():
 	case <-time.After(time.Until(r.deadline)):
 	}
@@ -102,14 +102,14 @@ func (act *activation) await(ctx context.Context, r *request) (reply, error) {
 		act.queue, act.bytes = slices.Delete(act.queue, at, at+1), act.bytes-r.Payload.size()
 	}
 	act.a.mu.Unlock()
-	if at >= 0 && circle != nil {
-		return reply{}, circle
+	if at >= 0 && cycle != nil {
+		return reply{}, cycle
 	}
 	if at >= 0 {
 		return reply{}, Errorf(r.To, yr.GetTimeout, "it was busy for as long as the call could wait; the action did not run. Do actors wait for each other in a circle?")
 	}
-	answer := <-r.done
-	return answer, answer.err
+	resp := <-r.done
+	return resp, resp.err
 }
 
 // next passes the turn on, or gives it up.
@@ -140,14 +140,14 @@ func (act *activation) drain(r *request) {
 // oneWay gives a turn to a request that was acknowledged. If it cannot have one here, it becomes a letter.
 func (act *activation) oneWay(r *request) {
 	a := act.a
-	r.deadline = time.Now().Add(defaultPatience)
-	answer := act.turn(r)
-	if r.Verb == verbAct && (errors.Is(answer.err, errMoved) || errors.Is(answer.err, yr.ResourceNotEnough)) {
+	r.deadline = time.Now().Add(defaultQueueTimeout)
+	resp := act.turn(r)
+	if r.Verb == verbInvoke && (errors.Is(resp.err, errMoved) || errors.Is(resp.err, yr.ResourceNotEnough)) {
 		_ = act.flush() // those behind it follow, in order
-		writes, err := a.letters(r.Message)
-		answer.err = errors.Join(err, a.store.write(writes...))
+		writes, err := a.messageWrites(r.Message)
+		resp.err = errors.Join(err, a.store.write(writes...))
 	}
-	if answer.err != nil || answer.Next != nil {
-		a.start(func() { a.finish(&r.Message, answer) }) // the next actor may be this one
+	if resp.err != nil || resp.Next != nil {
+		a.goTracked(func() { a.finishAsync(&r.Message, resp) }) // the next actor may be this one
 	}
 }

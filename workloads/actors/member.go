@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 )
 
 // This node as one that has actors: its record in the catalog, and what it does when it is drained.
@@ -22,51 +22,51 @@ const memberVersion = 1
 
 // member is a node that has a lease. Its record is under that lease, and older than every head that names it.
 type member struct {
-	Node    yr.Node       `json:"node"`
-	Address string        `json:"address"`
-	Lease   durable.Lease `json:"lease"`
-	Leaving bool          `json:"leaving,omitempty"` // it gets only the actors that no other node can have
-	Version int           `json:"version,omitempty"`
+	Node     yr.Node       `json:"node"`
+	Address  string        `json:"address"`
+	Lease    durable.Lease `json:"lease"`
+	Draining bool          `json:"leaving,omitempty"` // it gets only the actors that no other node can have
+	Version  int           `json:"version,omitempty"`
 
-	life context.Context // ends when the record is seen to be gone
-	end  context.CancelFunc
+	ctx    context.Context // ends when the record is seen to be gone
+	cancel context.CancelFunc
 }
 
 // lease is 0 while this node cannot be sure of one.
 func (a *Actors) lease() durable.Lease {
-	if lease := a.opt.Sure(0); uint64(lease) == a.joined.Load() {
+	if lease := a.opt.ValidLease(0); uint64(lease) == a.joined.Load() {
 		return lease
 	}
 	return 0
 }
 
 func (a *Actors) awaitLease(deadline time.Time) (durable.Lease, error) {
-	for wait := time.Millisecond; ; wait = min(2*wait, 5*retryPause) {
+	for wait := time.Millisecond; ; wait = min(2*wait, 5*retryDelay) {
 		if lease := a.lease(); lease != 0 {
 			return lease, nil
 		}
-		if time.Now().After(deadline) || !ownership.Pause(a.taking, wait) {
+		if time.Now().After(deadline) || !retry.Sleep(a.accepting, wait) {
 			return 0, yr.E("actors", yr.Communication, "node %s does not reach a majority of the masters, so it serves no actors; see `yr nodes`", a.opt.Node)
 		}
 	}
 }
 
-// stayMember keeps this node's record true, and hands its actors over while it is drained.
-func (a *Actors) stayMember() {
-	for written := (member{}); a.taking.Err() == nil; {
+// membershipLoop keeps this node's record true, and hands its actors over while it is drained.
+func (a *Actors) membershipLoop() {
+	for written := (member{}); a.accepting.Err() == nil; {
 		changed, again := a.opt.Changed(), (<-chan time.Time)(nil)
-		stayed := !written.Leaving
-		if err := a.join(&written); err != nil || written.Leaving {
-			again = time.After(5 * retryPause)
+		stayed := !written.Draining
+		if err := a.join(&written); err != nil || written.Draining {
+			again = time.After(5 * retryDelay)
 		}
-		if written.Leaving {
+		if written.Draining {
 			if stayed {
 				a.warmUp()
 			}
 			a.handOver()
 		}
 		select {
-		case <-a.taking.Done():
+		case <-a.accepting.Done():
 		case <-changed:
 		case <-again:
 		}
@@ -74,10 +74,10 @@ func (a *Actors) stayMember() {
 }
 
 func (a *Actors) join(written *member) (err error) {
-	ctx, cancel := context.WithTimeout(a.taking, storeTimeout)
+	ctx, cancel := context.WithTimeout(a.accepting, storeTimeout)
 	defer cancel()
-	m := member{Node: a.opt.Node, Address: a.opt.Address, Leaving: a.opt.Leaving(), Version: memberVersion}
-	if m.Lease, err = a.opt.Lease(ctx); err != nil || m.Lease == written.Lease && m.Leaving == written.Leaving {
+	m := member{Node: a.opt.Node, Address: a.opt.Address, Draining: a.opt.Draining(), Version: memberVersion}
+	if m.Lease, err = a.opt.Lease(ctx); err != nil || m.Lease == written.Lease && m.Draining == written.Draining {
 		return err
 	}
 	w := asJSON(memberKey(m.Lease), m)
@@ -115,7 +115,7 @@ func (a *Actors) movable() []*activation {
 			return true
 		}
 		m := c.choose(act.Actor, t)
-		return m == nil || m.Leaving || m.Node == a.opt.Node
+		return m == nil || m.Draining || m.Node == a.opt.Node
 	})
 }
 
@@ -148,12 +148,12 @@ func (a *Actors) handOver() {
 	for _, act := range a.movable() {
 		saving.Go(func() error {
 			a.mu.Lock()
-			act.ended = true
+			act.rejecting = true
 			a.mu.Unlock()
 			act.mu.Lock()
 			act.idleBy, act.moving = time.Now(), true
 			act.mu.Unlock()
-			act.tend()
+			act.onTimer()
 			return nil
 		})
 	}

@@ -23,15 +23,15 @@ type peers struct {
 	transport http.Transport
 }
 
-type peerQuestion struct {
+type peerRequest struct {
 	Request *request `json:"request,omitempty"`
 	Turn    *Turn    `json:"turn,omitempty"`
 	Type    string   `json:"type,omitempty"` // of Turn
 
-	Known durable.Revision `json:"known"` // of the catalog: a call that follows a registration finds it on every node
+	CatalogRevision durable.Revision `json:"known"` // of the catalog: a call that follows a registration finds it on every node
 }
 
-type peerAnswer struct {
+type peerResponse struct {
 	Reply   reply   `json:"reply,omitzero"`
 	Outcome Outcome `json:"outcome,omitzero"`
 	Refused bool    `json:"refused,omitempty"` // nothing was done
@@ -64,48 +64,48 @@ func (p *peers) close() {
 
 func (p *peers) forward(ctx context.Context, to *member, r *request) (reply, error) {
 	sent := *r
-	sent.Patience = max(time.Until(r.deadline), time.Millisecond)
-	answer, err := p.ask(ctx, to, r.To, sent.Patience, peerQuestion{Request: &sent})
-	if answer.Refused {
+	sent.QueueTimeout = max(time.Until(r.deadline), time.Millisecond)
+	resp, err := p.call(ctx, to, r.To, sent.QueueTimeout, peerRequest{Request: &sent})
+	if resp.Refused {
 		err = errMoved
 	}
-	return answer.Reply, err
+	return resp.Reply, err
 }
 
 func (p *peers) relay(to *member, t *Turn) (Outcome, error) {
-	answer, err := p.ask(p.a.running, to, t.To, 0, peerQuestion{Turn: t, Type: t.Type.Name})
-	if answer.Refused {
+	resp, err := p.call(p.a.running, to, t.To, 0, peerRequest{Turn: t, Type: t.Type.Name})
+	if resp.Refused {
 		err = ErrBusy
 	}
-	return answer.Outcome, err
+	return resp.Outcome, err
 }
 
-// lastAnswer is how long the answer of a member that has left may still be on its way.
-const lastAnswer = 250 * time.Millisecond
+// responseGrace is how long the answer of a member that has left may still be on its way.
+const responseGrace = 250 * time.Millisecond
 
-// ask waits for a member as long as it has its lease.
-func (p *peers) ask(ctx context.Context, to *member, about yr.Actor, patience time.Duration, q peerQuestion) (answer peerAnswer, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, patience+p.a.opt.Timeout+storeTimeout)
+// call waits for a member as long as it has its lease.
+func (p *peers) call(ctx context.Context, to *member, actor yr.Actor, timeout time.Duration, req peerRequest) (resp peerResponse, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout+p.a.opt.Timeout+storeTimeout)
 	defer cancel()
-	defer context.AfterFunc(to.life, func() { time.AfterFunc(lastAnswer, cancel) })()
-	q.Known = p.a.catalog.Load().newest
+	defer context.AfterFunc(to.ctx, func() { time.AfterFunc(responseGrace, cancel) })()
+	req.CatalogRevision = p.a.catalog.Load().newest
 	connected := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { connected = false }, // a POST gets a second connection only if nothing was written to the first
 		GotConn: func(httptrace.GotConnInfo) { connected = true },
 	})
-	switch err := p.exchange(ctx, to.Address, q, &answer); {
+	switch err := p.roundTrip(ctx, to.Address, req, &resp); {
 	case err != nil:
-		return peerAnswer{Refused: !connected}, Errorf(about, yr.Communication, "node %s was lost while it had the message, which may have run (%v); call again if that does no harm", to.Node, err)
-	case answer.Code != yr.OK:
-		op, text, _ := strings.Cut(answer.Error, ": ")
-		return answer, yr.E(op, answer.Code, "%s", text)
+		return peerResponse{Refused: !connected}, Errorf(actor, yr.Communication, "node %s was lost while it had the message, which may have run (%v); call again if that does no harm", to.Node, err)
+	case resp.Code != yr.OK:
+		op, text, _ := strings.Cut(resp.Error, ": ")
+		return resp, yr.E(op, resp.Code, "%s", text)
 	}
-	return answer, nil
+	return resp, nil
 }
 
-func (p *peers) exchange(ctx context.Context, address string, q peerQuestion, into *peerAnswer) error {
-	body, err := json.Marshal(q)
+func (p *peers) roundTrip(ctx context.Context, address string, req peerRequest, into *peerResponse) error {
+	body, err := json.Marshal(req)
 	if err != nil {
 		return err
 	}
@@ -126,26 +126,26 @@ func (p *peers) exchange(ctx context.Context, address string, q peerQuestion, in
 
 // ServeHTTP answers another node.
 func (p *peers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var q peerQuestion
-	var answer peerAnswer
-	err := json.NewDecoder(r.Body).Decode(&q)
-	if err == nil && q.Known > p.a.catalog.Load().revision {
+	var req peerRequest
+	var resp peerResponse
+	err := json.NewDecoder(r.Body).Decode(&req)
+	if err == nil && req.CatalogRevision > p.a.catalog.Load().revision {
 		_, err = p.a.refresh()
 	}
 	switch {
 	case err != nil:
-	case q.Request != nil:
-		q.Request.forwarded = true
-		answer.Reply, err = p.a.route(r.Context(), q.Request)
-	case q.Turn == nil || p.a.Stopping():
+	case req.Request != nil:
+		req.Request.forwarded = true
+		resp.Reply, err = p.a.route(r.Context(), req.Request)
+	case req.Turn == nil || p.a.Stopping():
 		err = ErrBusy
 	default:
-		if q.Turn.Type, err = p.a.typeOf(q.Turn.To, q.Type, ""); err == nil {
-			answer.Outcome, err = p.a.run(q.Turn, false)
+		if req.Turn.Type, err = p.a.typeOf(req.Turn.To, req.Type, ""); err == nil {
+			resp.Outcome, err = p.a.run(req.Turn, false)
 		}
 	}
 	if err != nil {
-		answer = peerAnswer{Refused: errors.Is(err, errMoved) || errors.Is(err, ErrBusy), Code: yr.CodeOf(err), Error: err.Error()}
+		resp = peerResponse{Refused: errors.Is(err, errMoved) || errors.Is(err, ErrBusy), Code: yr.CodeOf(err), Error: err.Error()}
 	}
-	_ = json.NewEncoder(w).Encode(answer) // or the other node has gone
+	_ = json.NewEncoder(w).Encode(resp) // or the other node has gone
 }

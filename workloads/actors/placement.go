@@ -9,10 +9,10 @@ import (
 
 // Where an actor is active, and where it becomes so.
 
-const maxSeen = 100_000
+const maxOwnerCache = 100_000
 
-// seat is an actor, and of a pooled one the number of an instance, from 1.
-type seat struct {
+// activationKey is an actor, and of a pooled one the number of an instance, from 1.
+type activationKey struct {
 	yr.Actor
 	instance int
 }
@@ -24,11 +24,11 @@ func (a *Actors) find(r *request) (*activation, *member, error) {
 		return nil, nil, errMoved
 	}
 	if t := c.types[r.To]; t != nil && t.Kind == Pooled {
-		return a.ofPool(r.To, t), nil, nil
+		return a.pickPooled(r.To, t), nil, nil
 	}
 	a.mu.Lock()
-	act, owner, change := a.active[seat{Actor: r.To}], c.members[a.seen[r.To]], a.changing[r.To]
-	if owner != nil && owner.Leaving { // it may have freed the actor and be about to stop, so the head is read again
+	act, owner, change := a.active[activationKey{Actor: r.To}], c.members[a.ownerCache[r.To]], a.changing[r.To]
+	if owner != nil && owner.Draining { // it may have freed the actor and be about to stop, so the head is read again
 		owner = nil
 	}
 	if act != nil || owner != nil {
@@ -42,7 +42,7 @@ func (a *Actors) find(r *request) (*activation, *member, error) {
 	}
 	a.changing[r.To] = make(chan struct{})
 	a.mu.Unlock()
-	defer a.changed(r.To)
+	defer a.endChange(r.To)
 	act, owner, err := a.place(r)
 	if err != nil && a.Stopping() { // which ends its questions to the records
 		err = errMoved
@@ -50,7 +50,7 @@ func (a *Actors) find(r *request) (*activation, *member, error) {
 	return act, owner, err
 }
 
-func (a *Actors) changed(id yr.Actor) {
+func (a *Actors) endChange(id yr.Actor) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	close(a.changing[id])
@@ -74,15 +74,15 @@ func (a *Actors) lookUp(r *request) (h head, t *Type, err error) {
 func (a *Actors) place(r *request) (*activation, *member, error) {
 	h, t, err := a.lookUp(r)
 	if err == nil && h.at == 0 { // a tick that was under way must not bring a deleted actor back
-		err = a.store.stillThere(r.Ack)
+		err = a.store.checkUnchanged(r.Ack)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if t.Kind == Pooled {
-		return a.ofPool(r.To, t), nil, nil
+		return a.pickPooled(r.To, t), nil, nil
 	}
-	a.need()
+	a.enable()
 	lease, err := a.awaitLease(r.deadline)
 	if err != nil {
 		return nil, nil, err
@@ -100,10 +100,10 @@ func (a *Actors) place(r *request) (*activation, *member, error) {
 	if owner != nil && owner.Lease != lease {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if len(a.seen) >= maxSeen {
-			clear(a.seen)
+		if len(a.ownerCache) >= maxOwnerCache {
+			clear(a.ownerCache)
 		}
-		a.seen[r.To] = owner.Lease
+		a.ownerCache[r.To] = owner.Lease
 		return nil, owner, nil
 	}
 	h.Type, h.Lease = t.Name, lease
@@ -112,13 +112,13 @@ func (a *Actors) place(r *request) (*activation, *member, error) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.activate(seat{Actor: r.To}, h), nil, nil
+	return a.activate(activationKey{Actor: r.To}, h), nil, nil
 }
 
 // choose spreads actors over the hosts of their type, alike on every node. nil: there is none.
 func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	if t.Code != nil {
-		return c.anyMember(id.String(), 0)
+		return c.pickMember(id.String(), 0)
 	}
 	var best uint64
 	for _, p := range c.hosts[t.id()] {
@@ -129,8 +129,8 @@ func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	return chosen
 }
 
-// anyMember picks one of those that have at least a version, alike on every node.
-func (c *catalog) anyMember(name string, version int) (chosen *member) {
+// pickMember picks one of those that have at least a version, alike on every node.
+func (c *catalog) pickMember(name string, version int) (chosen *member) {
 	var best uint64
 	for node, m := range c.nodes {
 		if score := rank(name, string(node)); m.Version >= version && m.beats(chosen, score, best) {
@@ -142,8 +142,8 @@ func (c *catalog) anyMember(name string, version int) (chosen *member) {
 
 // beats orders members: those that stay, then by their scores.
 func (m *member) beats(other *member, score, others uint64) bool {
-	if other == nil || m.Leaving != other.Leaving {
-		return other == nil || other.Leaving
+	if other == nil || m.Draining != other.Draining {
+		return other == nil || other.Draining
 	}
 	return score >= others
 }
@@ -153,8 +153,8 @@ func rank(name, candidate string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// ofPool returns an instance that rests, else a new one, else the one for which least waits.
-func (a *Actors) ofPool(id yr.Actor, t *Type) (least *activation) {
+// pickPooled returns an instance that rests, else a new one, else the one for which least waits.
+func (a *Actors) pickPooled(id yr.Actor, t *Type) (least *activation) {
 	size := t.Pool
 	if size <= 0 || size > MaxPool {
 		size = MaxPool
@@ -162,14 +162,14 @@ func (a *Actors) ofPool(id yr.Actor, t *Type) (least *activation) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for n := 1; n <= size && (least == nil || least.load() > 0); n++ {
-		act := a.active[seat{id, n}]
+		act := a.active[activationKey{id, n}]
 		if act == nil {
-			act = a.activate(seat{id, n}, head{Type: t.Name})
+			act = a.activate(activationKey{id, n}, head{Type: t.Name})
 		}
 		if least == nil || act.load() < least.load() {
 			least = act
 		}
 	}
-	least.promised++
+	least.reserved++
 	return least
 }

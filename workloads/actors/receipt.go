@@ -11,8 +11,8 @@ import (
 
 // A message with a key changes its actor at most once: its reply is committed with that change, and answers whoever comes with the key again.
 
-// ReceiptAge is how long a key is remembered. The records count it only while they run.
-const ReceiptAge = 7 * 24 * time.Hour
+// ReceiptTTL is how long a key is remembered. The records count it only while they run.
+const ReceiptTTL = 7 * 24 * time.Hour
 
 type receipt struct {
 	Action string `json:"action"`
@@ -31,11 +31,11 @@ func nextKey(key string) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(key)))
 }
 
-func (s *store) sealReceipt(r *request, answer reply) durable.Write {
-	data := answer.Result.Data
-	answer.Result.Data = nil
-	w := s.seal(receiptKey(r), time.Now(), receipt{r.Action, answer}, data)
-	w.TTL = ReceiptAge
+func (s *store) sealReceipt(r *request, resp reply) durable.Write {
+	data := resp.Result.Data
+	resp.Result.Data = nil
+	w := s.seal(receiptKey(r), time.Now(), receipt{r.Action, resp}, data)
+	w.TTL = ReceiptTTL
 	return w
 }
 

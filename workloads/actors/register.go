@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 )
 
 // How types, hosts and actors come to be known.
@@ -39,10 +39,10 @@ func (a *Actors) Register(types []*Type, p *Program) error {
 	}
 	for _, t := range types {
 		if t.Kind == Named && t.Durable {
-			if err := a.enlist(t.id(), t); err != nil {
+			if err := a.subscribe(t.id(), t); err != nil {
 				return err
 			}
-			a.start(func() { _, _ = a.route(a.taking, &request{Message: Message{To: t.id()}, Verb: verbWake}) }) // or its first call does
+			a.goTracked(func() { _, _ = a.route(a.accepting, &request{Message: Message{To: t.id()}, Verb: verbActivate}) }) // or its first call does
 		}
 	}
 	return nil
@@ -78,7 +78,7 @@ func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
 		return err
 	}
 	t, err := a.typeOf(id, "", parent)
-	for begun := time.Now(); errors.Is(err, yr.InstanceNotFound) && time.Since(begun) < registerGrace && ownership.Pause(ctx, 5*retryPause); {
+	for begun := time.Now(); errors.Is(err, yr.InstanceNotFound) && time.Since(begun) < registerGrace && retry.Sleep(ctx, 5*retryDelay); {
 		t, err = a.typeOf(id, "", parent)
 	}
 	if err != nil {
@@ -90,21 +90,21 @@ func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
 	return err
 }
 
-// enlist gives an actor the timers and subscriptions of its type. A timer that it has keeps its phase.
-func (a *Actors) enlist(id yr.Actor, t *Type) error {
+// subscribe gives an actor the timers and subscriptions of its type. A timer that it has keeps its phase.
+func (a *Actors) subscribe(id yr.Actor, t *Type) error {
 	var writes []durable.Write
 	for action, every := range t.Timers {
-		at := key(lettersPrefix, id) + "timer/" + action
+		at := key(messagesPrefix, id) + "timer/" + action
 		r, err := a.store.get(at)
 		if err != nil {
 			return err
 		}
-		if l, err := a.store.readLetter(r); err != nil || l.Every != every {
+		if msg, err := a.store.readMessage(r); err != nil || msg.Every != every {
 			tick := Message{To: id, Action: action, Payload: Value{Type: Nothing}, Caller: id, Due: time.Now().Add(every)}
-			writes = append(writes, a.store.sealLetter(at, letter{Message: tick, Every: every}))
+			writes = append(writes, a.store.sealMessage(at, storedMessage{Message: tick, Every: every}))
 		}
 	}
-	if err := a.post.admit(len(writes)); err != nil {
+	if err := a.outbox.admit(len(writes)); err != nil {
 		return err
 	}
 	for topic := range t.Topics {

@@ -31,10 +31,10 @@ const (
 	receiptsPrefix = "actors/receipts/"
 
 	// One watch follows these three. Members of version 0 see the first alone.
-	postPrefix    = "actors/letters"
-	lettersPrefix = postPrefix + "/"       // by recipient
-	startsPrefix  = postPrefix + ".tasks/" // by sender
-	deadPrefix    = postPrefix + ".dead/"
+	outboxPrefix     = "actors/letters"
+	messagesPrefix   = outboxPrefix + "/"       // by recipient
+	taskStartsPrefix = outboxPrefix + ".tasks/" // by sender
+	deadPrefix       = outboxPrefix + ".dead/"
 
 	sep = "\x1f" // ends each name in a key; no name has it
 
@@ -70,19 +70,19 @@ type head struct {
 type store struct {
 	records durable.Store
 	cipher  cipher.AEAD
-	life    context.Context
+	ctx     context.Context
 	batches batches
 }
 
 func (s *store) get(key string) (durable.Record, error) {
-	ctx, cancel := context.WithTimeout(s.life, storeTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, storeTimeout)
 	defer cancel()
 	r, _, err := s.records.Get(ctx, key)
 	return r, storeError(err)
 }
 
 func (s *store) page(prefix, from string, limit int) (durable.Page, error) {
-	ctx, cancel := context.WithTimeout(s.life, storeTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, storeTimeout)
 	defer cancel()
 	page, err := s.records.Range(ctx, max(prefix, from), durable.PrefixEnd(prefix), limit)
 	return page, storeError(err)
@@ -102,7 +102,7 @@ func (s *store) pages(prefix, from string) iter.Seq2[durable.Page, error] {
 }
 
 func (s *store) apply(t durable.Txn) (durable.Result, error) {
-	ctx, cancel := context.WithTimeout(s.life, storeTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, storeTimeout)
 	defer cancel()
 	result, err := s.records.Apply(ctx, t)
 	return result, storeError(err)
@@ -160,7 +160,7 @@ func (s *store) head(id yr.Actor) (head, error) {
 
 // setHead writes h and more, if nobody has written the head since h was read; else the error is errMoved.
 func (s *store) setHead(id yr.Actor, h head, more ...durable.Write) (head, error) {
-	result, err := s.swapTogether(h.at, append([]durable.Write{asJSON(key(headsPrefix, id), h)}, more...))
+	result, err := s.swapBatched(h.at, append([]durable.Write{asJSON(key(headsPrefix, id), h)}, more...))
 	if err == nil && !result.OK {
 		err = errMoved
 	}
@@ -194,8 +194,8 @@ func NewCipher(text string) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-func (s *store) seal(key string, at time.Time, about any, data []byte) durable.Write {
-	line := asJSON(key, about).Value
+func (s *store) seal(key string, at time.Time, header any, data []byte) durable.Write {
+	line := asJSON(key, header).Value
 	value := append(make([]byte, 0, stampBytes+len(line)+1+len(data)), formatClear)
 	value = binary.BigEndian.AppendUint64(value, uint64(at.UnixMicro()))
 	value = append(append(append(value, line...), '\n'), data...)
@@ -206,14 +206,14 @@ func (s *store) seal(key string, at time.Time, about any, data []byte) durable.W
 	return durable.Write{Key: key, Value: value}
 }
 
-func stamp(r durable.Record) time.Time {
+func timestampOf(r durable.Record) time.Time {
 	if len(r.Value) < stampBytes {
 		return time.Time{}
 	}
 	return time.UnixMicro(int64(binary.BigEndian.Uint64(r.Value[1:]))).UTC() //nolint:gosec // as seal wrote it
 }
 
-func (s *store) unseal(r durable.Record, about any) (data []byte, err error) {
+func (s *store) unseal(r durable.Record, header any) (data []byte, err error) {
 	if len(r.Value) < stampBytes || r.Value[0] != formatClear && r.Value[0] != formatEncrypted {
 		return nil, yr.E("read", yr.VersionMismatch, "record %q has a format that this version does not know", r.Key)
 	}
@@ -227,5 +227,5 @@ func (s *store) unseal(r durable.Record, about any) (data []byte, err error) {
 		}
 	}
 	line, data, _ := bytes.Cut(body, []byte{'\n'})
-	return data, yr.Wrap("read", yr.Deserialization, json.Unmarshal(line, about))
+	return data, yr.Wrap("read", yr.Deserialization, json.Unmarshal(line, header))
 }

@@ -4,27 +4,27 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 )
 
 // Which revisions are kept. A save goes by the size of its own state and reads nothing. The sweep is exact, and reaches actors that rest.
 
 const (
-	leastRevisions = 10 // are kept whatever their size
-	firstSweep     = 10 * time.Minute
-	sweepEvery     = 6 * time.Hour
+	minRevisions  = 10 // are kept whatever their size
+	firstSweep    = 10 * time.Minute
+	sweepInterval = 6 * time.Hour
 )
 
-// revisionsOf is how many revisions of a size an actor keeps.
-func (a *Actors) revisionsOf(size int) uint64 {
-	return uint64(min(a.opt.Revisions, max(leastRevisions, a.opt.HistoryBytes/(size+1)))) //nolint:gosec // positive
+// revisionLimit is how many revisions of a size an actor keeps.
+func (a *Actors) revisionLimit(size int) uint64 {
+	return uint64(min(a.opt.Revisions, max(minRevisions, a.opt.HistoryBytes/(size+1)))) //nolint:gosec // positive
 }
 
 // sweep has one member prune all histories from time to time.
 func (a *Actors) sweep() {
-	for wait := firstSweep; ownership.Pause(a.taking, min(wait, max(a.opt.HistoryAge/4, time.Second))); wait = sweepEvery {
-		if m := a.catalog.Load().anyMember(statesPrefix, 1); m == nil || m.Node != a.opt.Node {
+	for wait := firstSweep; retry.Sleep(a.accepting, min(wait, max(a.opt.HistoryAge/4, time.Second))); wait = sweepInterval {
+		if m := a.catalog.Load().pickMember(statesPrefix, 1); m == nil || m.Node != a.opt.Node {
 			continue
 		}
 		if err := a.prune(time.Now()); err != nil && !a.Stopping() {
@@ -33,8 +33,8 @@ func (a *Actors) sweep() {
 	}
 }
 
-// tally is what has been seen of one actor's revisions, which come the newest first.
-type tally struct {
+// historyStats is what has been seen of one actor's revisions, which come the newest first.
+type historyStats struct {
 	yr.Actor
 	count, bytes int
 	last         durable.Revision // of the record of the one seen last,
@@ -43,22 +43,22 @@ type tally struct {
 
 // prune removes revisions that are beyond the bytes of their history, or were replaced too long ago. Never the newest.
 func (a *Actors) prune(now time.Time) error {
-	var seen tally
+	var seen historyStats
 	for page, err := range a.store.pages(statesPrefix, "") {
-		if err != nil || !ownership.Pause(a.taking, retryPause) { // calls come first
+		if err != nil || !retry.Sleep(a.accepting, retryDelay) { // calls come first
 			return err
 		}
 		var t durable.Txn
 		for _, r := range page.Records {
 			// One that was written later than the one before it belongs to an actor that was deleted and has begun anew.
 			if id := actorOf(r.Key, statesPrefix); id != seen.Actor || r.Revision > seen.last {
-				seen = tally{Actor: id, saved: now}
+				seen = historyStats{Actor: id, saved: now}
 			}
 			seen.count, seen.bytes = seen.count+1, seen.bytes+len(r.Value)
-			if seen.count > leastRevisions && seen.bytes > a.opt.HistoryBytes || now.Sub(seen.saved) > a.opt.HistoryAge {
+			if seen.count > minRevisions && seen.bytes > a.opt.HistoryBytes || now.Sub(seen.saved) > a.opt.HistoryAge {
 				t.If, t.Do = append(t.If, durable.Condition{Key: r.Key, Revision: r.Revision}), append(t.Do, removal(r.Key))
 			}
-			seen.last, seen.saved = r.Revision, stamp(r)
+			seen.last, seen.saved = r.Revision, timestampOf(r)
 		}
 		if err := a.store.removeUnchanged(t); err != nil {
 			return err

@@ -14,8 +14,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// In returns the message as a part of the trace that ctx has, unless it has one of its own.
-func (m Message) In(ctx context.Context) Message {
+// WithTrace returns the message as a part of the trace that ctx has, unless it has one of its own.
+func (m Message) WithTrace(ctx context.Context) Message {
 	if m.Trace.IsZero() {
 		m.Trace = tracectx.From(ctx)
 	}
@@ -29,7 +29,7 @@ func (m Message) In(ctx context.Context) Message {
 func (act *activation) serveTraced(r *request) (reply, error) {
 	tracer, caller := act.a.opt.Tracer, r.Trace
 	var parent tracectx.Span
-	if r.Verb == verbAct {
+	if r.Verb == verbInvoke {
 		parent = tracer.Parent(caller)
 	}
 	if !parent.Sampled {
@@ -40,10 +40,10 @@ func (act *activation) serveTraced(r *request) (reply, error) {
 		Kind: trace.SpanKindServer, Start: time.Now(), Attributes: []attribute.KeyValue{attribute.String("yr.actor", r.To.String())},
 	}
 	r.Trace = s.ID
-	answer, err := act.serve(r)
+	resp, err := act.serve(r)
 	r.Trace = caller // it may be tried again
-	if errors.Is(err, errMoved) || errors.Is(err, errDelivered) || r.Ack != nil && waits(err) {
-		return answer, err
+	if errors.Is(err, errMoved) || errors.Is(err, errDelivered) || r.Ack != nil && isTransient(err) {
+		return resp, err
 	}
 	s.Name = "actor " + r.To.System + "." + r.Action
 	if t := act.a.catalog.Load().typeOf(act.Actor, act.typeName, r.Spawn); t != nil {
@@ -56,7 +56,7 @@ func (act *activation) serveTraced(r *request) (reply, error) {
 		s.Error = err.Error()
 	}
 	tracer.Record(s)
-	return answer, err
+	return resp, err
 }
 
 // typeTenant remembers the tenant of an activation's type, because the code that names it can be large.

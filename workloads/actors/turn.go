@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 )
 
 // What an actor does with one request.
@@ -15,10 +15,10 @@ import (
 func (act *activation) turn(r *request) reply {
 	act.mu.Lock()
 	defer act.mu.Unlock()
-	answer, err := act.serveTraced(r)
-	answer.err = err
+	resp, err := act.serveTraced(r)
+	resp.err = err
 	now, c := time.Now(), act.a.catalog.Load()
-	act.idleBy = now.Add(retryPause)
+	act.idleBy = now.Add(retryDelay)
 	if t := c.typeOf(act.Actor, act.typeName, ""); t != nil {
 		if act.moving || !act.pooled() && c.hostedElsewhere(t) {
 			act.idleBy = now // it follows its hosts
@@ -26,22 +26,22 @@ func (act *activation) turn(r *request) reply {
 			act.idleBy = now.Add(max(t.Idle, time.Millisecond))
 		}
 	}
-	act.setAlarm(now)
-	return answer
+	act.setTimer(now)
+	return resp
 }
 
 func (act *activation) serve(r *request) (reply, error) {
 	if act.a.running.Err() != nil {
 		return reply{}, errMoved
 	}
-	if err := act.hold(r.deadline); err != nil {
+	if err := act.ensureOwner(r.deadline); err != nil {
 		if r.OneWay {
 			err = errMoved
 		}
 		return reply{}, err
 	}
 	switch r.Verb {
-	case verbHold:
+	case verbEnsureOwner:
 		return reply{}, nil
 	case verbRestore:
 		return act.restore(r.Revision)
@@ -52,31 +52,31 @@ func (act *activation) serve(r *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	if r.Ack != nil && r.Ack.Again != nil && t.Timers[r.Action] == 0 {
+	if r.Ack != nil && r.Ack.NextTick != nil && t.Timers[r.Action] == 0 {
 		return reply{}, Errorf(r.To, yr.FunctionNotFound, "%s is a timer no more", r.Action)
 	}
-	if err := act.prepare(r, t); err != nil || r.Verb == verbWake {
+	if err := act.prepare(r, t); err != nil || r.Verb == verbActivate {
 		return reply{}, err
 	}
-	if err := act.a.store.stillThere(r.Ack); err != nil {
+	if err := act.a.store.checkUnchanged(r.Ack); err != nil {
 		return reply{}, err
 	}
 	if first, found, err := act.a.store.receiptOf(r); err != nil {
 		return reply{}, err
 	} else if found {
-		return act.repeat(t, r, first)
+		return act.replayReceipt(t, r, first)
 	}
 	out := Outcome{State: act.state, Result: act.state.Value}
 	if t.runs(r.Action) {
-		if out, err = act.run(r.Message, t, r.hostBy(t)); err != nil {
+		if out, err = act.run(r.Message, t, r.hostDeadline(t)); err != nil {
 			return reply{}, err
 		}
 	}
-	return act.conclude(t, r, &out)
+	return act.commitRequest(t, r, &out)
 }
 
-// conclude commits the outcome of a request, with the end of its letter and the receipt for its key.
-func (act *activation) conclude(t *Type, r *request, out *Outcome) (reply, error) {
+// commitRequest commits the outcome of a request, with the end of its letter and the receipt for its key.
+func (act *activation) commitRequest(t *Type, r *request, out *Outcome) (reply, error) {
 	out.continueTrace(r.Trace)
 	if next := out.Next; next != nil {
 		next.Key, next.Hops = nextKey(r.Key), r.Hops+1
@@ -87,28 +87,28 @@ func (act *activation) conclude(t *Type, r *request, out *Outcome) (reply, error
 		}
 		out.Effects, out.Next = append(out.Effects, *out.Next), nil
 	}
-	answer := reply{Result: out.Result, Next: out.Next, ReadOnly: !out.Changed && len(out.Effects) == 0 && act.state.equal(out.State)}
+	resp := reply{Result: out.Result, Next: out.Next, ReadOnly: !out.Changed && len(out.Effects) == 0 && act.state.equal(out.State)}
 	writes := r.Ack.writes()
-	if r.Key != "" && !answer.ReadOnly {
-		writes = append(writes, act.a.store.sealReceipt(r, answer))
+	if r.Key != "" && !resp.ReadOnly {
+		writes = append(writes, act.a.store.sealReceipt(r, resp))
 	}
 	if err := act.commit(t, out, writes...); err != nil {
 		return reply{}, err
 	}
-	return answer, nil
+	return resp, nil
 }
 
-// repeat answers a request like the first one with its key.
-func (act *activation) repeat(t *Type, r *request, first reply) (reply, error) {
+// replayReceipt answers a request like the first one with its key.
+func (act *activation) replayReceipt(t *Type, r *request, first reply) (reply, error) {
 	if r.Ack != nil {
 		first.Next = nil
 	}
 	return first, act.commit(t, &Outcome{State: act.state}, r.Ack.writes()...)
 }
 
-// hostBy is how long a request waits for a host. A letter does so in the records, and a getter needs none.
-func (r *request) hostBy(t *Type) time.Time {
-	if r.Ack != nil || r.Verb == verbAct && !t.runs(r.Action) {
+// hostDeadline is how long a request waits for a host. A letter does so in the records, and a getter needs none.
+func (r *request) hostDeadline(t *Type) time.Time {
+	if r.Ack != nil || r.Verb == verbInvoke && !t.runs(r.Action) {
 		return time.Time{}
 	}
 	return r.deadline
@@ -126,42 +126,42 @@ func (act *activation) prepare(r *request, t *Type) error {
 		}
 		act.loaded = true
 	}
-	if act.enlisted != t {
-		if err := act.a.enlist(act.Actor, t); err != nil {
+	if act.subscribed != t {
+		if err := act.a.subscribe(act.Actor, t); err != nil {
 			return err
 		}
-		act.enlisted = t
+		act.subscribed = t
 	}
-	if act.begun || t.Init == "" {
+	if act.initialized || t.Init == "" {
 		return nil
 	}
 	init := Message{To: act.Actor, Action: t.Init, Payload: Value{Type: Nothing}, Caller: act.Actor}
-	out, err := act.run(init, t, r.hostBy(t))
+	out, err := act.run(init, t, r.hostDeadline(t))
 	switch {
 	case errors.Is(err, yr.ResourceNotEnough) && !t.runs(r.Action):
 		return nil
 	case errors.Is(err, yr.ResourceNotEnough), errors.Is(err, errMoved):
 		return err
 	case err != nil:
-		act.a.finish(&init, reply{err: err})
+		act.a.finishAsync(&init, reply{err: err})
 		out.State = act.state
 	}
 	err = act.commit(t, &Outcome{State: out.State})
-	act.begun = err == nil
+	act.initialized = err == nil
 	return err
 }
 
 // run has a host run an action, and waits for one until a time.
-func (act *activation) run(m Message, t *Type, by time.Time) (Outcome, error) {
+func (act *activation) run(m Message, t *Type, deadline time.Time) (Outcome, error) {
 	a, turn := act.a, &Turn{Message: m, Type: t, State: act.state}
-	for wait := time.Millisecond; ; wait = min(2*wait, 10*retryPause) {
+	for wait := time.Millisecond; ; wait = min(2*wait, 10*retryDelay) {
 		act.mu.Unlock()
 		out, err := a.run(turn, true)
-		again := errors.Is(err, ErrBusy) && time.Now().Before(by) && ownership.Pause(a.taking, wait)
+		again := errors.Is(err, ErrBusy) && time.Now().Before(deadline) && retry.Sleep(a.accepting, wait)
 		act.mu.Lock()
 		switch {
 		case again:
-			if err := act.hold(by); err != nil {
+			if err := act.ensureOwner(deadline); err != nil {
 				return out, err
 			}
 			continue
@@ -184,13 +184,13 @@ func (act *activation) commit(t *Type, out *Outcome, more ...durable.Write) erro
 	if size := max(out.State.size(), out.Result.size()); size > MaxValue {
 		return Errorf(act.Actor, yr.ParamInvalid, "the action made a state or result of %d bytes, and at most %d are possible; the state is as before", size, MaxValue)
 	}
-	writes, err := act.a.letters(out.Effects...)
+	writes, err := act.a.messageWrites(out.Effects...)
 	if err != nil {
 		return err
 	}
 	writes = append(writes, more...)
 	now := time.Now()
-	if err = act.hold(now.Add(storeTimeout)); err == nil {
+	if err = act.ensureOwner(now.Add(storeTimeout)); err == nil {
 		state, saveBy := act.state, act.saveBy
 		if t.Durable && !act.pooled() && !act.dirty() && !state.equal(out.State) {
 			act.saveBy = now.Add(t.Snapshot)

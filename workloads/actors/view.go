@@ -98,21 +98,21 @@ func (a *Actors) Metrics() []prometheus.Collector {
 		counter("yr_actor_actions_total", "Actions that hosts were given.", a.turns.Load),
 		counter("yr_actor_actions_failed_total", "Those of them that failed.", a.failures.Load),
 		counter("yr_actor_snapshots_total", "Revisions that were saved.", a.snapshots.Load),
-		counter("yr_actor_messages_failed_total", "Failures of messages that nobody waited for.", a.unanswered.Load),
+		counter("yr_actor_messages_failed_total", "Failures of messages that nobody waited for.", a.asyncFailures.Load),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "yr_actors_active", Help: "Actors in this node's memory."}, func() float64 {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			return float64(len(a.active))
 		}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "yr_actor_messages_stored", Help: "Timers and messages in the cluster's records."}, func() float64 {
-			a.post.mu.Lock()
-			defer a.post.mu.Unlock()
-			return float64(len(a.post.slips))
+			a.outbox.mu.Lock()
+			defer a.outbox.mu.Unlock()
+			return float64(len(a.outbox.entries))
 		}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "yr_actor_dead_letters", Help: "Messages in the cluster's records that have used up their attempts."}, func() float64 {
-			a.post.mu.Lock()
-			defer a.post.mu.Unlock()
-			return float64(len(a.post.dead))
+			a.outbox.mu.Lock()
+			defer a.outbox.mu.Unlock()
+			return float64(len(a.outbox.dead))
 		}),
 	}
 }

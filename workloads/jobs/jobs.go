@@ -18,6 +18,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/packages"
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/ownership"
@@ -28,9 +29,9 @@ const (
 	// MaxActive is how many jobs that have not ended a node is the home of.
 	MaxActive = 1000
 
-	patience  = 10 * time.Second       // with the masters, and with a job that is to stop
-	lookAgain = 100 * time.Millisecond // at a job that somebody waits for
-	tryAgain  = 500 * time.Millisecond // what failed and must be done
+	requestTimeout = 10 * time.Second       // with the masters, and with a job that is to stop
+	pollInterval   = 100 * time.Millisecond // at a job that somebody waits for
+	retryDelay     = 500 * time.Millisecond // what failed and must be done
 )
 
 // Options of Jobs.
@@ -45,25 +46,25 @@ type Options struct {
 // Jobs are those of the cluster, as one node has to do with them. It is safe for concurrent use.
 type Jobs struct {
 	opt     Options
-	duties  *ownership.Duties
+	items   *ownership.WorkItems
 	stop    context.CancelFunc
 	opening sync.WaitGroup
-	homed   atomic.Int32 // jobs that this node sees through
+	owned   atomic.Int32 // jobs that this node sees through
 }
 
 // New makes Jobs that are closed.
 func New(o Options) *Jobs {
 	js := &Jobs{opt: o}
-	js.duties = ownership.NewDuties(o.Member, dutiesPrefix, js.takeUp)
+	js.items = ownership.NewWorkItems(o.Member, workItemsPrefix, js.own)
 	return js
 }
 
 // Open has a master take up the jobs that have no home.
 func (js *Jobs) Open(context.Context) error {
-	js.duties.Open(func() bool { return js.opt.Master }, js.mayTake)
-	life, stop := context.WithCancel(context.Background())
+	js.items.Open(func() bool { return js.opt.Master }, js.mayClaim)
+	ctx, stop := context.WithCancel(context.Background())
 	js.stop = stop
-	js.opening.Go(func() { _ = js.insist(life, js.disown) })
+	js.opening.Go(func() { _ = js.retryStep(ctx, js.upgradeWorkItems) })
 	return nil
 }
 
@@ -71,31 +72,31 @@ func (js *Jobs) Open(context.Context) error {
 func (js *Jobs) Close(ctx context.Context) error {
 	js.stop()
 	js.opening.Wait()
-	js.duties.Close(ctx)
+	js.items.Close(ctx)
 	return nil
 }
 
 // Submit returns when the job is in the records. The code is KeyExists if its id is taken.
 func (js *Jobs) Submit(ctx context.Context, s core.Submission) (core.SubmissionView, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience) // a job that is written must be run
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout) // a job that is written must be run
 	defer cancel()
-	complete(&s)
+	setDefaults(&s)
 	if err := js.admit(ctx, &s); err != nil {
 		return core.SubmissionView{}, err
 	}
-	lease, err := js.opt.Records.Grant(ctx, keep)
+	lease, err := js.opt.Records.Grant(ctx, retention)
 	if err != nil {
-		return core.SubmissionView{}, core.Wrap(submitting, core.Communication, err)
+		return core.SubmissionView{}, core.Wrap(opSubmit, core.Communication, err)
 	}
-	d := duty{Tenant: s.Tenant, ID: s.ID, Lease: lease, Owned: true}
-	d.key = fmt.Sprint(dutiesOf(js.opt.Node), lease)
+	item := workItem{Tenant: s.Tenant, ID: s.ID, Lease: lease, Owned: true}
+	item.key = fmt.Sprint(workItemsOf(js.opt.Node), lease)
 	v := core.SubmissionView{
 		Submission: s, State: core.SubmissionPending, Home: js.opt.Node, Submitted: time.Now().UTC(),
-		Reason: "it waits for room or for its environment; `yr why " + d.driverName() + "` says which",
+		Reason: "it waits for room or for its environment; `yr why " + item.driverName() + "` says which",
 	}
-	err = js.create(ctx, v, d)
+	err = js.create(ctx, v, item)
 	if err == nil || errors.Is(err, durable.ErrUnknown) {
-		js.duties.Take(d.key)
+		js.items.Claim(item.key)
 	} else {
 		_ = js.opt.Records.Revoke(ctx, lease) // else it runs out
 	}
@@ -106,8 +107,8 @@ func (js *Jobs) admit(ctx context.Context, s *core.Submission) error {
 	if err := check(s); err != nil {
 		return err
 	}
-	if active := js.homed.Load(); active >= MaxActive {
-		return core.E(submitting, core.RateLimited, "node %s has taken %d jobs that have not ended; wait, stop some, or submit to another node", js.opt.Node, active)
+	if active := js.owned.Load(); active >= MaxActive {
+		return core.E(opSubmit, core.RateLimited, "node %s has taken %d jobs that have not ended; wait, stop some, or submit to another node", js.opt.Node, active)
 	}
 	if !packages.IsStored(s.WorkingDir) {
 		return nil
@@ -126,14 +127,14 @@ func (js *Jobs) Get(ctx context.Context, tenant core.Tenant, id string) (core.Su
 }
 
 func (js *Jobs) current(ctx context.Context, tenant core.Tenant, id string) (job, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return js.read(ctx, tenant, id)
 }
 
 // List shows the jobs of a tenant, or of all if it is empty, the newest first.
 func (js *Jobs) List(ctx context.Context, tenant core.Tenant) (all []core.SubmissionView, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	prefix := statesPrefix
 	if tenant != "" {
@@ -152,16 +153,16 @@ func (js *Jobs) List(ctx context.Context, tenant core.Tenant) (all []core.Submis
 
 // Stop ends a job, and waits for that for some seconds. It reports false if the job had ended before.
 func (js *Jobs) Stop(ctx context.Context, tenant core.Tenant, id string) (v core.SubmissionView, stopped bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	j, err := js.current(ctx, tenant, id)
 	if err == nil {
-		j, err = js.change(ctx, j.duty(), func(v *core.SubmissionView) { v.Stopping = true })
+		j, err = js.update(ctx, j.workItem(), func(v *core.SubmissionView) { v.Stopping = true })
 	}
 	if err != nil || j.State.Ended() {
 		return j.SubmissionView, false, err
 	}
-	for !j.State.Ended() && ownership.Pause(ctx, lookAgain) {
+	for !j.State.Ended() && retry.Sleep(ctx, pollInterval) {
 		now, err := js.current(ctx, tenant, id)
 		if err != nil || now.lease != j.lease {
 			break
@@ -173,7 +174,7 @@ func (js *Jobs) Stop(ctx context.Context, tenant core.Tenant, id string) (v core
 
 // Delete forgets a job and its log. The code is AlreadyRunning if it has not ended.
 func (js *Jobs) Delete(ctx context.Context, tenant core.Tenant, id string) (core.SubmissionView, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	j, err := js.current(ctx, tenant, id)
 	switch {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/workloads/ownership"
 )
@@ -20,7 +21,7 @@ const (
 	MaxLog    = 4 << 20
 	pageBytes = 16 << 10
 
-	leftOut = "[yr: output is left out here; `yr logs %s` has all of it]\n"
+	truncationNote = "[yr: output is left out here; `yr logs %s` has all of it]\n"
 )
 
 func logPrefix(lease durable.Lease) string { return fmt.Sprintf("%s%d/", logsPrefix, lease) }
@@ -32,33 +33,33 @@ func pageKey(lease durable.Lease, at int64) string {
 
 // appendLog adds text to the log, and notes with it how far the driver's output is read. After an
 // error it may be called again with the same, whether that was written or not.
-func (js *Jobs) appendLog(ctx context.Context, d *duty, text []byte, read int64) error {
-	next := *d
-	next.Read, next.Logged = read, d.Logged+int64(len(text))
-	begun := d.Logged % pageBytes
+func (js *Jobs) appendLog(ctx context.Context, item *workItem, text []byte, read int64) error {
+	next := *item
+	next.Read, next.Logged = read, item.Logged+int64(len(text))
+	begun := item.Logged % pageBytes
 	if begun > 0 {
-		last, _, err := js.opt.Records.Get(ctx, pageKey(d.Lease, d.Logged))
+		last, _, err := js.opt.Records.Get(ctx, pageKey(item.Lease, item.Logged))
 		if err != nil {
 			return err
 		}
 		if last.Size < begun {
-			return notFound(d.ID)
+			return notFound(item.ID)
 		}
 		text = slices.Concat(last.Value[:begun], text)
 	}
-	writes := []durable.Write{{Key: d.key, Value: encode(next)}}
-	at := d.Logged - begun
+	writes := []durable.Write{{Key: item.key, Value: encode(next)}}
+	at := item.Logged - begun
 	for page := range slices.Chunk(text, pageBytes) {
-		writes = append(writes, durable.Write{Key: pageKey(d.Lease, at), Value: page, Lease: d.Lease})
+		writes = append(writes, durable.Write{Key: pageKey(item.Lease, at), Value: page, Lease: item.Lease})
 		if at > MaxLog {
-			writes = append(writes, durable.Write{Key: pageKey(d.Lease, at-MaxLog-1), Delete: true})
+			writes = append(writes, durable.Write{Key: pageKey(item.Lease, at-MaxLog-1), Delete: true})
 		}
 		at += pageBytes
 	}
-	if result, err := js.opt.Records.Apply(ctx, durable.Txn{If: d.owner, Do: writes}); err != nil || !result.OK {
-		return cmp.Or(err, ownership.ErrLost)
+	if result, err := js.opt.Records.Apply(ctx, durable.Txn{If: item.fence, Do: writes}); err != nil || !result.OK {
+		return cmp.Or(err, ownership.ErrLeaseLost)
 	}
-	*d = next
+	*item = next
 	return nil
 }
 
@@ -82,7 +83,7 @@ func (js *Jobs) Log(ctx context.Context, tenant core.Tenant, id string, follow b
 		if err != nil || !follow || j.State.Ended() {
 			return core.Wrap("log of job "+id, core.Communication, err)
 		}
-		if !ownership.Pause(ctx, lookAgain) {
+		if !retry.Sleep(ctx, pollInterval) {
 			return core.Wrap("log of job "+id, core.Interrupted, ctx.Err())
 		}
 	}
@@ -90,7 +91,7 @@ func (js *Jobs) Log(ctx context.Context, tenant core.Tenant, id string, follow b
 
 // readLog returns the log from a byte on, and where it ends.
 func (js *Jobs) readLog(ctx context.Context, j job, at int64) (text []byte, next int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	prefix := logPrefix(j.lease)
 	err = js.scan(ctx, prefix, pageKey(j.lease, at), func(r durable.Record) error {
@@ -100,7 +101,7 @@ func (js *Jobs) readLog(ctx context.Context, j job, at int64) (text []byte, next
 		}
 		begin := page * pageBytes
 		if begin > at {
-			text, at = fmt.Appendf(text, leftOut, j.Instance), begin
+			text, at = fmt.Appendf(text, truncationNote, j.Instance), begin
 		}
 		text = append(text, r.Value[min(at-begin, r.Size):]...)
 		at = begin + r.Size

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/workloads/ownership"
 )
@@ -17,11 +18,11 @@ import (
 // How jobs lie in the records. State and log of a job are under one lease, which its home renews
 // until the job has ended. The lease also tells a job from an earlier one with the same id.
 const (
-	statesPrefix = "jobs/states/" // TENANT/ID: a SubmissionView as JSON
-	dutiesPrefix = "jobs/duties/" // NODE/LEASE, of the node that took it: a duty as JSON
-	logsPrefix   = "jobs/logs/"   // LEASE/PAGE: bytes
+	statesPrefix    = "jobs/states/" // TENANT/ID: a SubmissionView as JSON
+	workItemsPrefix = "jobs/duties/" // NODE/LEASE, of the node that took it: a duty as JSON
+	logsPrefix      = "jobs/logs/"   // LEASE/PAGE: bytes
 
-	keep = 30 * 24 * time.Hour // after its end, counted while the cluster runs
+	retention = 30 * 24 * time.Hour // after its end, counted while the cluster runs
 )
 
 // job is one as it was read.
@@ -32,7 +33,7 @@ type job struct {
 }
 
 // A duty tells the next home of a job that may have a driver. It outlives a job that is deleted.
-type duty struct {
+type workItem struct {
 	Tenant core.Tenant   `json:"tenant"`
 	ID     string        `json:"id"`
 	Lease  durable.Lease `json:"lease"`
@@ -42,16 +43,16 @@ type duty struct {
 	Owned bool `json:"owned,omitempty"`
 
 	key   string
-	owner []durable.Condition // of its home's writes
+	fence []durable.Condition // of its home's writes
 }
 
-func (j job) duty() duty { return duty{Tenant: j.Tenant, ID: j.ID, Lease: j.lease} }
+func (j job) workItem() workItem { return workItem{Tenant: j.Tenant, ID: j.ID, Lease: j.lease} }
 
 func stateKey(tenant core.Tenant, id string) string {
 	return statesPrefix + string(cmp.Or(tenant, core.DefaultTenant)) + "/" + id
 }
 
-func dutiesOf(node core.Node) string { return dutiesPrefix + url.PathEscape(string(node)) + "/" }
+func workItemsOf(node core.Node) string { return workItemsPrefix + url.PathEscape(string(node)) + "/" }
 
 // encode is for values that JSON has a form for.
 func encode(v any) []byte {
@@ -65,14 +66,14 @@ func decode(r durable.Record) (job, error) {
 	return j, core.Wrap("read "+r.Key, core.VersionMismatch, err)
 }
 
-func (js *Jobs) create(ctx context.Context, v core.SubmissionView, d duty) error {
+func (js *Jobs) create(ctx context.Context, v core.SubmissionView, item workItem) error {
 	key := stateKey(v.Tenant, v.ID)
 	result, err := js.opt.Records.Apply(ctx, durable.Txn{
 		If: []durable.Condition{{Key: key}},
-		Do: []durable.Write{{Key: key, Value: encode(v), Lease: d.Lease}, {Key: d.key, Value: encode(d)}},
+		Do: []durable.Write{{Key: key, Value: encode(v), Lease: item.Lease}, {Key: item.key, Value: encode(item)}},
 	})
 	if err == nil && !result.OK {
-		return core.E(submitting, core.KeyExists, "there is a job %s already; choose another id, or delete that job", v.ID)
+		return core.E(opSubmit, core.KeyExists, "there is a job %s already; choose another id, or delete that job", v.ID)
 	}
 	return core.Wrap("submit job "+v.ID, core.Communication, err)
 }
@@ -95,33 +96,33 @@ func notFound(id string) error {
 	return core.E(fmt.Sprintf("job %.140q", id), core.InstanceNotFound, "there is none; `yr list jobs` shows which there are")
 }
 
-// readOf reads the job of a duty, and no later one with its id.
-func (js *Jobs) readOf(ctx context.Context, d duty) (job, error) {
-	j, err := js.read(ctx, d.Tenant, d.ID)
-	if err == nil && j.lease != d.Lease {
-		return job{}, notFound(d.ID)
+// readItem reads the job of a duty, and no later one with its id.
+func (js *Jobs) readItem(ctx context.Context, item workItem) (job, error) {
+	j, err := js.read(ctx, item.Tenant, item.ID)
+	if err == nil && j.lease != item.Lease {
+		return job{}, notFound(item.ID)
 	}
 	return j, err
 }
 
-// change edits a job, unless it has ended, and returns what it is then.
-func (js *Jobs) change(ctx context.Context, d duty, edit func(*core.SubmissionView)) (job, error) {
-	key := stateKey(d.Tenant, d.ID)
+// update edits a job, unless it has ended, and returns what it is then.
+func (js *Jobs) update(ctx context.Context, item workItem, edit func(*core.SubmissionView)) (job, error) {
+	key := stateKey(item.Tenant, item.ID)
 	for {
-		j, err := js.readOf(ctx, d)
+		j, err := js.readItem(ctx, item)
 		if err != nil || j.State.Ended() {
 			return j, err
 		}
 		edit(&j.SubmissionView)
 		result, err := js.opt.Records.Apply(ctx, durable.Txn{
-			If: append([]durable.Condition{{Key: key, Revision: j.revision}}, d.owner...),
+			If: append([]durable.Condition{{Key: key, Revision: j.revision}}, item.fence...),
 			Do: []durable.Write{{Key: key, Value: encode(j.SubmissionView), Lease: j.lease}},
 		})
-		if err == nil && !result.OK && len(d.owner) > 0 && result.Current[1].Revision != d.owner[0].Revision {
-			err = ownership.ErrLost
+		if err == nil && !result.OK && len(item.fence) > 0 && result.Current[1].Revision != item.fence[0].Revision {
+			err = ownership.ErrLeaseLost
 		}
 		if err != nil || result.OK {
-			return j, core.Wrap("job "+d.ID, core.Communication, err)
+			return j, core.Wrap("job "+item.ID, core.Communication, err)
 		}
 	}
 }
@@ -145,16 +146,16 @@ func (js *Jobs) scan(ctx context.Context, prefix, from string, visit func(durabl
 	}
 }
 
-// insist repeats a step until it is done, what it is about is gone, or ctx ends: jobs outlast an absence of the masters.
-func (js *Jobs) insist(ctx context.Context, step func(context.Context) error) error {
-	for told := false; ; told = true {
-		attempt, cancel := context.WithTimeout(ctx, patience)
+// retryStep repeats a step until it is done, what it is about is gone, or ctx ends: jobs outlast an absence of the masters.
+func (js *Jobs) retryStep(ctx context.Context, step func(context.Context) error) error {
+	for logged := false; ; logged = true {
+		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := step(attempt)
 		cancel()
-		if err == nil || errors.Is(err, core.InstanceNotFound) || errors.Is(err, durable.ErrLeaseGone) || !ownership.Pause(ctx, tryAgain) {
+		if err == nil || errors.Is(err, core.InstanceNotFound) || errors.Is(err, durable.ErrLeaseGone) || !retry.Sleep(ctx, retryDelay) {
 			return err
 		}
-		if !told {
+		if !logged {
 			js.opt.Log.Warn().Err(err).Msg("a step of a job has failed, and is tried until it succeeds")
 		}
 	}

@@ -31,12 +31,12 @@ const (
 	MaxBytes  = 64 << 10
 	maxReason = 8 << 10
 
-	submitting = "submit a job"
+	opSubmit = "submit a job"
 )
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,127}$`)
 
-func complete(s *core.Submission) {
+func setDefaults(s *core.Submission) {
 	if s.ID == "" {
 		s.ID = IDPrefix + uuid.NewString()
 	}
@@ -79,11 +79,11 @@ func check(s *core.Submission) error {
 }
 
 func invalid(format string, args ...any) error {
-	return core.E(submitting, core.ParamInvalid, format, args...)
+	return core.E(opSubmit, core.ParamInvalid, format, args...)
 }
 
-// end gives a job its last state, by the exit code of its command, or else by the cause of there being none.
-func end(v *core.SubmissionView, exitCode *int, cause error) {
+// finish gives a job its last state, by the exit code of its command, or else by the cause of there being none.
+func finish(v *core.SubmissionView, exitCode *int, cause error) {
 	v.Ended, v.ExitCode = time.Now().UTC(), exitCode
 	switch {
 	case v.Stopping:

@@ -8,12 +8,13 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/portable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
 // Why a term ends.
 var (
-	ErrLost       = errors.New("this node's lease has ended")
+	ErrLeaseLost  = errors.New("this node's lease has ended")
 	ErrHandedOver = errors.New("this node is being drained")
 )
 
@@ -64,10 +65,10 @@ func (m *Member) Owner(ctx context.Context, k Key) (Owner, error) {
 
 // claim returns the owner of a key. This node begins a new term if there is none, if it has the key itself, as a
 // daemon that crashed may, or if the key is still in the term that is being handed over.
-func (m *Member) claim(ctx context.Context, k Key, handed durable.Revision) (Owner, error) {
+func (m *Member) claim(ctx context.Context, k Key, handoverTerm durable.Revision) (Owner, error) {
 	for {
 		old, err := m.Owner(ctx, k)
-		if err != nil || old.Node != "" && old.Node != m.Node && old.Term != handed {
+		if err != nil || old.Node != "" && old.Node != m.Node && old.Term != handoverTerm {
 			return old, err
 		}
 		own := Owner{Node: m.Node, Address: m.Address}
@@ -106,36 +107,36 @@ func (m *Member) Hold(ctx context.Context, k Key, run func(term context.Context,
 	if err != nil || own.Node != m.Node {
 		return err
 	}
-	term, end := context.WithCancelCause(ctx)
+	term, cancel := context.WithCancelCause(ctx)
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
-		end(m.watch(term, own))
+		cancel(m.watchTerm(term, own))
 	}()
 	m.held.Add(1)
 	defer m.held.Add(-1)
 	run(term, own)
-	end(nil)
+	cancel(nil)
 	<-watched
-	for m.release(ctx, k, own) != nil && m.Current() == own.Lease && Pause(ctx, m.LeaseTime/5) {
+	for m.release(ctx, k, own) != nil && m.CurrentLease() == own.Lease && retry.Sleep(ctx, m.LeaseTTL/5) {
 		continue
 	}
 	return nil
 }
 
-// watch returns why a term must end.
-func (m *Member) watch(term context.Context, own Owner) error {
+// watchTerm returns why a term must end.
+func (m *Member) watchTerm(term context.Context, own Owner) error {
 	for term.Err() == nil {
 		changed := m.Changed()
-		if m.Current() != own.Lease {
-			return ErrLost
+		if m.CurrentLease() != own.Lease {
+			return ErrLeaseLost
 		}
 		if m.mustHandOver(term) {
 			return ErrHandedOver
 		}
 		var again <-chan time.Time
-		if m.Leaving() {
-			again = time.After(m.LeaseTime / 5)
+		if m.Draining() {
+			again = time.After(m.LeaseTTL / 5)
 		}
 		select {
 		case <-term.Done():
@@ -147,17 +148,17 @@ func (m *Member) watch(term context.Context, own Owner) error {
 }
 
 func (m *Member) mustHandOver(ctx context.Context) bool {
-	if !m.Leaving() {
-		m.irreplaceable.Store(false)
+	if !m.Draining() {
+		m.noSuccessor.Store(false)
 		return false
 	}
 	masters, err := m.successors(ctx, true)
-	m.irreplaceable.Store(err == nil && len(masters) == 0)
+	m.noSuccessor.Store(err == nil && len(masters) == 0)
 	return len(masters) > 0
 }
 
-// Await returns when a key exists, or when it does not. An error means that this is not known.
-func (m *Member) Await(ctx context.Context, key string, exists bool) error {
+// WaitForKey returns when a key exists, or when it does not. An error means that this is not known.
+func (m *Member) WaitForKey(ctx context.Context, key string, exists bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	page, err := m.Records.Range(ctx, key, key+"\x00", 1)

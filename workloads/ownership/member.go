@@ -17,18 +17,19 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/workloads/internal/rpc"
 )
 
 const (
-	// LeaseTime is as long as the leader waits for a silent node.
-	LeaseTime = 5 * time.Second
+	// LeaseTTL is as long as the leader waits for a silent node.
+	LeaseTTL = 5 * time.Second
 
 	// presencePrefix and a lease is the record by which others see that it lasts. Released versions look there.
 	presencePrefix = "services/leases/"
 
-	askTimeout = 3 * time.Second
+	requestTimeout = 3 * time.Second
 )
 
 // Network is the connections between the members of a cluster.
@@ -36,31 +37,31 @@ type Network = rpc.Network
 
 // Options of a Member.
 type Options struct {
-	Node      yr.Node
-	Address   string // where other nodes reach this one
-	Master    bool   // it takes over what nobody owns and nobody asks for
-	Records   durable.Store
-	Nodes     func(context.Context) ([]yr.NodeView, error)
-	LeaseTime time.Duration // 0: LeaseTime
+	Node     yr.Node
+	Address  string // where other nodes reach this one
+	Master   bool   // it takes over what nobody owns and nobody asks for
+	Records  durable.Store
+	Nodes    func(context.Context) ([]yr.NodeView, error)
+	LeaseTTL time.Duration // 0: LeaseTime
 }
 
 // Member is a daemon as an owner. New, Open, Close.
 type Member struct {
 	Options
-	life    context.Context
-	end     context.CancelFunc
-	working sync.WaitGroup
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
 	granting singleflight.Group
 	lease    atomic.Pointer[lease]
 
-	leaving       atomic.Bool
-	held          atomic.Int32 // terms of Hold
-	irreplaceable atomic.Bool  // no other master could take them
+	draining    atomic.Bool
+	held        atomic.Int32 // terms of Hold
+	noSuccessor atomic.Bool  // no other master could take them
 
-	mu      sync.Mutex
-	changed chan struct{} // closed and replaced when the lease or leaving changes
-	delays  []delay
+	mu       sync.Mutex
+	changed  chan struct{} // closed and replaced when the lease or leaving changes
+	blockers []drainBlocker
 }
 
 // lease is a daemon's, and until when no other node can find it ended. That assumes clocks whose rates differ by less than a tenth.
@@ -71,19 +72,19 @@ type lease struct {
 
 // New makes a Member without a lease: a cluster that has no workloads pays for none.
 func New(o Options) *Member {
-	o.LeaseTime = cmp.Or(o.LeaseTime, LeaseTime)
+	o.LeaseTTL = cmp.Or(o.LeaseTTL, LeaseTTL)
 	m := &Member{Options: o, changed: make(chan struct{})}
-	m.life, m.end = context.WithCancel(context.Background())
+	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.lease.Store(&lease{})
-	m.DelayLeaving(yr.Remainder{What: "its charge of tasks, jobs or asynchronous requests"}, func() bool { return m.held.Load() > 0 && !m.irreplaceable.Load() })
+	m.AddDrainBlocker(yr.Remainder{What: "its charge of tasks, jobs or asynchronous requests"}, func() bool { return m.held.Load() > 0 && !m.noSuccessor.Load() })
 	return m
 }
 
 // Open has the lease renewed, once there is one.
 func (m *Member) Open(context.Context) error {
-	m.working.Go(func() {
-		for wait := m.LeaseTime / 5; Pause(m.life, wait); {
-			if wait = m.LeaseTime / 5; m.renew() != nil {
+	m.wg.Go(func() {
+		for wait := m.LeaseTTL / 5; retry.Sleep(m.ctx, wait); {
+			if wait = m.LeaseTTL / 5; m.renew() != nil {
 				wait /= 10
 			}
 		}
@@ -93,8 +94,8 @@ func (m *Member) Open(context.Context) error {
 
 // Close gives up all that the daemon owns.
 func (m *Member) Close(ctx context.Context) error {
-	m.end()
-	m.working.Wait()
+	m.cancel()
+	m.wg.Wait()
 	if l := m.lease.Swap(&lease{}); l.id != 0 {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
@@ -103,28 +104,28 @@ func (m *Member) Close(ctx context.Context) error {
 	return nil
 }
 
-func (m *Member) sureUntil() time.Time { return time.Now().Add(m.LeaseTime * 9 / 10) }
+func (m *Member) leaseDeadline() time.Time { return time.Now().Add(m.LeaseTTL * 9 / 10) }
 
 func (m *Member) renew() error {
-	next := lease{m.Current(), m.sureUntil()}
+	next := lease{m.CurrentLease(), m.leaseDeadline()}
 	if next.id == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(m.life, m.LeaseTime)
+	ctx, cancel := context.WithTimeout(m.ctx, m.LeaseTTL)
 	defer cancel()
 	err := m.Records.Renew(ctx, next.id)
 	if err == nil {
 		m.lease.Store(&next)
 	} else if errors.Is(err, durable.ErrLeaseGone) {
 		m.lease.Store(&lease{})
-		m.announce()
+		m.notify()
 	}
 	return err
 }
 
 // Lease returns the daemon's lease, which is granted if it has none.
 func (m *Member) Lease(ctx context.Context) (durable.Lease, error) {
-	if id := m.Current(); id != 0 {
+	if id := m.CurrentLease(); id != 0 {
 		return id, nil
 	}
 	select {
@@ -136,10 +137,10 @@ func (m *Member) Lease(ctx context.Context) (durable.Lease, error) {
 }
 
 func (m *Member) grant() (any, error) {
-	if id := m.Current(); id != 0 {
+	if id := m.CurrentLease(); id != 0 {
 		return id, nil
 	}
-	ctx, cancel := context.WithTimeout(m.life, m.LeaseTime)
+	ctx, cancel := context.WithTimeout(m.ctx, m.LeaseTTL)
 	defer cancel()
 	self := string(m.Node) + " " + m.Address
 	for r, err := range durable.All(ctx, m.Records, presencePrefix) {
@@ -147,8 +148,8 @@ func (m *Member) grant() (any, error) {
 			_ = m.Records.Revoke(ctx, r.Lease)
 		}
 	}
-	until := m.sureUntil()
-	id, err := m.Records.Grant(ctx, m.LeaseTime)
+	until := m.leaseDeadline()
+	id, err := m.Records.Grant(ctx, m.LeaseTTL)
 	if err == nil {
 		_, err = m.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: presenceKey(id), Value: []byte(self), Lease: id}}})
 	}
@@ -156,40 +157,40 @@ func (m *Member) grant() (any, error) {
 		return durable.Lease(0), err
 	}
 	m.lease.Store(&lease{id, until})
-	m.announce()
+	m.notify()
 	return id, nil
 }
 
 func presenceKey(l durable.Lease) string { return presencePrefix + strconv.FormatUint(uint64(l), 10) }
 
-// Current is the lease as far as this daemon knows; 0 if it has none.
-func (m *Member) Current() durable.Lease { return m.lease.Load().id }
+// CurrentLease is the lease as far as this daemon knows; 0 if it has none.
+func (m *Member) CurrentLease() durable.Lease { return m.lease.Load().id }
 
-// Sure is the lease if no other node can have found it ended for longer than slack; else 0.
+// ValidLease is the lease if no other node can have found it ended for longer than slack; else 0.
 //
 // hot: twice for each call of an actor.
-func (m *Member) Sure(slack time.Duration) durable.Lease {
-	if l := m.lease.Load(); time.Since(l.until) < slack {
+func (m *Member) ValidLease(grace time.Duration) durable.Lease {
+	if l := m.lease.Load(); time.Since(l.until) < grace {
 		return l.id
 	}
 	return 0
 }
 
-// Ended reports whether the daemon that had a lease is known to have it no more.
-func (m *Member) Ended(ctx context.Context, l durable.Lease) bool {
+// LeaseExpired reports whether the daemon that had a lease is known to have it no more.
+func (m *Member) LeaseExpired(ctx context.Context, l durable.Lease) bool {
 	_, found, err := m.Records.Get(ctx, presenceKey(l))
 	return err == nil && !found
 }
 
-// SetLeaving says whether the node is being drained: then it hands over what it owns.
-func (m *Member) SetLeaving(leaving bool) {
-	if m.leaving.Swap(leaving) != leaving {
-		m.announce()
+// SetDraining says whether the node is being drained: then it hands over what it owns.
+func (m *Member) SetDraining(draining bool) {
+	if m.draining.Swap(draining) != draining {
+		m.notify()
 	}
 }
 
-// Leaving is what SetLeaving said.
-func (m *Member) Leaving() bool { return m.leaving.Load() }
+// Draining is what SetLeaving said.
+func (m *Member) Draining() bool { return m.draining.Load() }
 
 // Changed is closed at the next change of the lease, or of Leaving.
 func (m *Member) Changed() <-chan struct{} {
@@ -198,44 +199,44 @@ func (m *Member) Changed() <-chan struct{} {
 	return m.changed
 }
 
-func (m *Member) announce() {
+func (m *Member) notify() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
 
-// DelayLeaving has a drain go on for as long as unmoved holds, and name what it waits for.
-func (m *Member) DelayLeaving(what yr.Remainder, unmoved func() bool) {
+// AddDrainBlocker has a drain go on for as long as unmoved holds, and name what it waits for.
+func (m *Member) AddDrainBlocker(description yr.Remainder, blocks func() bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.delays = append(m.delays, delay{what, unmoved})
+	m.blockers = append(m.blockers, drainBlocker{description, blocks})
 }
 
-type delay struct {
-	what    yr.Remainder
-	unmoved func() bool
+type drainBlocker struct {
+	description yr.Remainder
+	blocks      func() bool
 }
 
-// Remainders are what this node has yet to hand over, and can.
-func (m *Member) Remainders() (left []yr.Remainder) {
+// DrainBlockers are what this node has yet to hand over, and can.
+func (m *Member) DrainBlockers() (left []yr.Remainder) {
 	m.mu.Lock()
-	delays := m.delays
+	blockers := m.blockers
 	m.mu.Unlock()
-	for _, d := range delays {
-		if d.unmoved() {
-			left = append(left, d.what)
+	for _, d := range blockers {
+		if d.blocks() {
+			left = append(left, d.description)
 		}
 	}
 	return left
 }
 
-// HasLeft reports whether the node is being drained, and has none.
-func (m *Member) HasLeft() bool { return m.Leaving() && len(m.Remainders()) == 0 }
+// Drained reports whether the node is being drained, and has none.
+func (m *Member) Drained() bool { return m.Draining() && len(m.DrainBlockers()) == 0 }
 
 // successors are the other nodes that take work, in any order.
 func (m *Member) successors(ctx context.Context, mastersOnly bool) ([]yr.NodeView, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	nodes, err := m.Nodes(ctx)
 	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool { return n.ID == m.Node || n.State != "ready" || mastersOnly && !n.Master })

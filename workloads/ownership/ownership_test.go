@@ -14,18 +14,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
-// line is a node's way to the records. It may be cut, or hold everything up as a paused daemon does.
-type line struct {
+// faultyStore is a node's way to the records. It may be cut, or hold everything up as a paused daemon does.
+type faultyStore struct {
 	durable.Store
 	cut, paused atomic.Bool
 }
 
 var errCut = errors.New("cut off")
 
-func (l *line) pass() error {
+func (l *faultyStore) pass() error {
 	for time.Sleep(time.Millisecond); l.paused.Load(); {
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -35,14 +36,14 @@ func (l *line) pass() error {
 	return nil
 }
 
-func (l *line) Get(ctx context.Context, key string) (durable.Record, bool, error) {
+func (l *faultyStore) Get(ctx context.Context, key string) (durable.Record, bool, error) {
 	if err := l.pass(); err != nil {
 		return durable.Record{}, false, err
 	}
 	return l.Store.Get(ctx, key)
 }
 
-func (l *line) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
+func (l *faultyStore) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
 	if err := l.pass(); err != nil {
 		return durable.Result{}, err
 	}
@@ -50,14 +51,14 @@ func (l *line) Apply(ctx context.Context, t durable.Txn) (durable.Result, error)
 	return result, errors.Join(err, l.pass()) // the answer may be lost too
 }
 
-func (l *line) Renew(ctx context.Context, lease durable.Lease) error {
+func (l *faultyStore) Renew(ctx context.Context, lease durable.Lease) error {
 	if err := l.pass(); err != nil {
 		return err
 	}
 	return errors.Join(l.Store.Renew(ctx, lease), l.pass())
 }
 
-func (l *line) Revoke(ctx context.Context, lease durable.Lease) error {
+func (l *faultyStore) Revoke(ctx context.Context, lease durable.Lease) error {
 	if err := l.pass(); err != nil {
 		return err
 	}
@@ -66,8 +67,8 @@ func (l *line) Revoke(ctx context.Context, lease durable.Lease) error {
 
 type master struct {
 	*Member
-	line   *line
-	duties *Duties
+	store *faultyStore
+	items *WorkItems
 }
 
 // history is three masters that see three duties through. Each term writes as fast as it can.
@@ -87,39 +88,39 @@ type write struct {
 }
 
 func (h *history) start(i int) {
-	m := &master{line: &line{Store: h.records}}
-	m.Member = New(Options{Node: yr.Node(fmt.Sprint(i)), Master: true, Records: m.line, Nodes: h.nodes})
-	m.duties = NewDuties(m.Member, "duty/", func(term context.Context, duty durable.Record, fence durable.Condition) {
-		lease := m.Current()
-		for Pause(term, 100*time.Millisecond) {
-			if m.Sure(0) == lease && !m.line.cut.Load() {
+	m := &master{store: &faultyStore{Store: h.records}}
+	m.Member = New(Options{Node: yr.Node(fmt.Sprint(i)), Master: true, Records: m.store, Nodes: h.nodes})
+	m.items = NewWorkItems(m.Member, "duty/", func(term context.Context, item durable.Record, fence durable.Condition) {
+		lease := m.CurrentLease()
+		for retry.Sleep(term, 100*time.Millisecond) {
+			if m.ValidLease(0) == lease && !m.store.cut.Load() {
 				_, lives, _ := h.records.Get(context.Background(), presenceKey(lease))
-				if !lives && m.Sure(0) == lease {
+				if !lives && m.ValidLease(0) == lease {
 					h.t.Errorf("node %s is sure of a lease that has ended", m.Node)
 				}
 			}
-			result, _ := m.line.Apply(term, durable.Txn{If: []durable.Condition{fence}, Do: []durable.Write{{Key: "work/" + duty.Key}}})
+			result, _ := m.store.Apply(term, durable.Txn{If: []durable.Condition{fence}, Do: []durable.Write{{Key: "work/" + item.Key}}})
 			if result.OK {
-				h.wrote(duty.Key, write{m.Node, fence.Revision, result.Revision, time.Now()})
+				h.wrote(item.Key, write{m.Node, fence.Revision, result.Revision, time.Now()})
 			}
 		}
 	})
 	require.NoError(h.t, m.Open(h.t.Context()))
-	m.duties.Open(func() bool { return true }, func(context.Context, durable.Record) bool { return true })
+	m.items.Open(func() bool { return true }, func(context.Context, durable.Record) bool { return true })
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.masters[i] = m
 }
 
-func (h *history) wrote(duty string, w write) {
+func (h *history) wrote(item string, w write) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	last := h.written[duty]
+	last := h.written[item]
 	if w.revision > last.revision && w.term < last.term || w.revision < last.revision && w.term > last.term {
-		h.t.Errorf("%s: %+v and %+v are out of order", duty, last, w)
+		h.t.Errorf("%s: %+v and %+v are out of order", item, last, w)
 	}
 	if w.revision > last.revision {
-		h.written[duty] = w
+		h.written[item] = w
 	}
 }
 
@@ -127,7 +128,7 @@ func (h *history) nodes(context.Context) (views []yr.NodeView, _ error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, m := range h.masters {
-		if m != nil && !m.Leaving() {
+		if m != nil && !m.Draining() {
 			views = append(views, yr.NodeView{ID: m.Node, Master: true, State: "ready"})
 		}
 	}
@@ -135,17 +136,17 @@ func (h *history) nodes(context.Context) (views []yr.NodeView, _ error) {
 }
 
 func (m *master) stop() {
-	m.duties.Close(context.Background())
+	m.items.Close(context.Background())
 	_ = m.Close(context.Background())
 }
 
-// goesOn requires that each duty was worked on in the last second, and not by that node.
-func (h *history) goesOn(without yr.Node) {
+// requireProgress requires that each duty was worked on in the last second, and not by that node.
+func (h *history) requireProgress(without yr.Node) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	require.Len(h.t, h.written, 3)
-	for duty, w := range h.written {
-		require.True(h.t, w.node != without && time.Since(w.at) < time.Second, "%s: %+v", duty, w)
+	for item, w := range h.written {
+		require.True(h.t, w.node != without && time.Since(w.at) < time.Second, "%s: %+v", item, w)
 	}
 }
 
@@ -168,26 +169,26 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 				m := h.masters[i]
 				switch kind := random.IntN(4); kind {
 				case 0, 1:
-					fault := []*atomic.Bool{&m.line.cut, &m.line.paused}[kind]
+					fault := []*atomic.Bool{&m.store.cut, &m.store.paused}[kind]
 					fault.Store(true)
-					if time.Sleep(lasts); lasts > LeaseTime+3*time.Second {
-						h.goesOn(m.Node)
+					if time.Sleep(lasts); lasts > LeaseTTL+3*time.Second {
+						h.requireProgress(m.Node)
 					}
 					fault.Store(false)
 				case 2:
-					m.line.cut.Store(true)
+					m.store.cut.Store(true)
 					m.stop()
 					time.Sleep(lasts)
 					h.start(i)
 				case 3:
-					m.SetLeaving(true)
+					m.SetDraining(true)
 					time.Sleep(2 * time.Second)
-					require.True(t, m.HasLeft())
-					h.goesOn(m.Node)
-					m.SetLeaving(false)
+					require.True(t, m.Drained())
+					h.requireProgress(m.Node)
+					m.SetDraining(false)
 				}
-				time.Sleep(LeaseTime + 3*time.Second)
-				h.goesOn("")
+				time.Sleep(LeaseTTL + 3*time.Second)
+				h.requireProgress("")
 			}
 		})
 	}
@@ -202,10 +203,10 @@ func TestTheOnlyMasterKeepsWhatItHasAndDelaysNoDrain(t *testing.T) {
 			return []yr.NodeView{{ID: "b", State: "ready"}}, nil
 		}})
 		require.NoError(t, m.Hold(t.Context(), Key{Name: "k"}, func(term context.Context, _ Owner) {
-			m.SetLeaving(true)
+			m.SetDraining(true)
 			synctest.Wait()
 			require.NoError(t, term.Err())
-			require.True(t, m.HasLeft())
+			require.True(t, m.Drained())
 		}))
 		owner, err := m.Owner(t.Context(), Key{Name: "k"})
 		require.NoError(t, err)

@@ -36,7 +36,7 @@ func TestAfterAHandoverNoNodeNamesTheOldOwner(t *testing.T) {
 			require.NoError(t, m.Open(ctx))
 			defer m.Close(t.Context())
 			table := ownership.NewTable(m, ownership.TableOptions[string]{
-				Prefix: "owners/", Name: strings.Clone, Stays: func(key string) bool { return key == "pinned" }, Taken: func() {},
+				Prefix: "owners/", Name: strings.Clone, Pinned: func(key string) bool { return key == "pinned" }, OnAcquired: func() {},
 				Network: ownership.Network{Listener: listener, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 					return listeners[strings.Split(address, ":")[0]].Dial(ctx)
 				}},
@@ -45,14 +45,14 @@ func TestAfterAHandoverNoNodeNamesTheOldOwner(t *testing.T) {
 			running.Go(func() { table.Run(ctx) })
 		}
 		for _, name := range []string{"old", "caller"} {
-			require.EqualValues(t, "old", tables[name].Of("queue", time.Now()).Node)
-			require.EqualValues(t, "old", tables[name].Of("pinned", time.Now()).Node)
+			require.EqualValues(t, "old", tables[name].Lookup("queue", time.Now()).Node)
+			require.EqualValues(t, "old", tables[name].Lookup("pinned", time.Now()).Node)
 		}
 
 		tables["old"].HandOverAll(ctx)
 		for name, table := range tables {
-			require.EqualValues(t, "new", table.Of("queue", time.Now()).Node, name)
-			require.EqualValues(t, "old", table.Of("pinned", time.Now()).Node, name)
+			require.EqualValues(t, "new", table.Lookup("queue", time.Now()).Node, name)
+			require.EqualValues(t, "old", table.Lookup("pinned", time.Now()).Node, name)
 		}
 	})
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
-	"yr/workloads/ownership"
 )
 
 // Worker is a process that this daemon holds, on any node. It is let go by Stop or Release.
@@ -19,41 +19,41 @@ type Worker struct {
 	Client *yr.Client
 	Record Record
 
-	ws      *Workers
-	term    durable.Revision
-	link    *link
-	users   atomic.Int32 // of Client
-	noticed chan struct{}
-	held    // guarded by ws.mu
+	ws            *Workers
+	term          durable.Revision
+	link          *link
+	refs          atomic.Int32 // of Client
+	statusChanged chan struct{}
+	heartbeat     // guarded by ws.mu
 }
 
 // link is what this daemon holds on one node. It tells the keeper of them at least once a second.
 type link struct {
 	address string
 	workers map[string]*Worker
-	again   context.CancelFunc // has it say at once what has changed
+	syncNow context.CancelFunc // has it say at once what has changed
 }
 
 func (ws *Workers) hold(r Record, term durable.Revision) (_ *Worker, err error) {
-	w := &Worker{Record: r, ws: ws, term: term, noticed: make(chan struct{}, 1)}
-	if w.Client, err = yr.Open(ws.life, yr.Options{Node: ws.opt.Agent, Tenant: string(r.Tenant)}); err != nil {
+	w := &Worker{Record: r, ws: ws, term: term, statusChanged: make(chan struct{}, 1)}
+	if w.Client, err = yr.Open(ws.ctx, yr.Options{Node: ws.opt.Agent, Tenant: string(r.Tenant)}); err != nil {
 		return nil, err
 	}
-	w.users.Store(1)
+	w.refs.Store(1)
 	if w.Instance, err = w.Client.InstanceWithID(r.Language, r.ID); err != nil {
-		w.Unuse()
+		w.Unref()
 		return nil, err
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if w.link = ws.links[r.Address]; w.link == nil {
-		l := &link{address: r.Address, workers: map[string]*Worker{}, again: func() {}}
-		if w.link, ws.links[r.Address] = l, l; ws.life.Err() == nil {
-			ws.working.Go(func() { ws.keepInTouch(l) })
+		l := &link{address: r.Address, workers: map[string]*Worker{}, syncNow: func() {}}
+		if w.link, ws.links[r.Address] = l, l; ws.ctx.Err() == nil {
+			ws.wg.Go(func() { ws.syncLoop(l) })
 		}
 	}
 	w.link.workers[r.ID] = w
-	w.link.again()
+	w.link.syncNow()
 	return w, nil
 }
 
@@ -64,34 +64,34 @@ func (ws *Workers) holds(r *Record) bool {
 	return l != nil && l.workers[r.ID] != nil
 }
 
-func (ws *Workers) keepInTouch(l *link) {
-	for ws.life.Err() == nil {
+func (ws *Workers) syncLoop(l *link) {
+	for ws.ctx.Err() == nil {
 		ws.mu.Lock()
 		if len(l.workers) == 0 {
 			delete(ws.links, l.address)
 			ws.mu.Unlock()
 			return
 		}
-		ws.synced++
-		s := &syncing{Number: ws.synced, Workers: make(map[string]held, len(l.workers))}
+		ws.lastSync++
+		s := &syncRequest{Number: ws.lastSync, Workers: make(map[string]heartbeat, len(l.workers))}
 		for id, w := range l.workers {
-			s.Workers[id] = w.held
+			s.Workers[id] = w.heartbeat
 		}
-		ctx, cancel := context.WithCancel(ws.life)
-		l.again = cancel
+		ctx, cancel := context.WithCancel(ws.ctx)
+		l.syncNow = cancel
 		ws.mu.Unlock()
 
-		a, err := ws.ask(ctx, l.address, question{Sync: s})
+		resp, err := ws.call(ctx, l.address, request{Sync: s})
 		if err != nil {
-			ownership.Pause(ctx, 2*checkEvery)
+			retry.Sleep(ctx, 2*checkInterval)
 		}
 		cancel()
 		ws.mu.Lock()
-		for id, notice := range a.Notices {
+		for id, status := range resp.Notices {
 			if w := l.workers[id]; w != nil {
-				w.Seen = notice
+				w.Seen = status
 				select {
-				case w.noticed <- struct{}{}:
+				case w.statusChanged <- struct{}{}:
 				default:
 				}
 			}
@@ -100,30 +100,30 @@ func (ws *Workers) keepInTouch(l *link) {
 	}
 }
 
-// Use keeps Client open, and what it has read readable, until Unuse; false if it is closed already.
+// Ref keeps Client open, and what it has read readable, until Unuse; false if it is closed already.
 //
 // hot: once per request.
-func (w *Worker) Use() bool {
-	for n := w.users.Load(); n > 0; n = w.users.Load() {
-		if w.users.CompareAndSwap(n, n+1) {
+func (w *Worker) Ref() bool {
+	for n := w.refs.Load(); n > 0; n = w.refs.Load() {
+		if w.refs.CompareAndSwap(n, n+1) {
 			return true
 		}
 	}
 	return false
 }
 
-// Unuse is documented at Use.
-func (w *Worker) Unuse() {
-	if w.users.Add(-1) == 0 {
+// Unref is documented at Use.
+func (w *Worker) Unref() {
+	if w.refs.Add(-1) == 0 {
 		_ = w.Client.Close()
 	}
 }
 
-// Noticed implements Process.
-func (w *Worker) Noticed() <-chan struct{} { return w.noticed }
+// StatusChanged implements Process.
+func (w *Worker) StatusChanged() <-chan struct{} { return w.statusChanged }
 
-// Notice implements Process.
-func (w *Worker) Notice() Notice {
+// Status implements Process.
+func (w *Worker) Status() Status {
 	w.ws.mu.Lock()
 	defer w.ws.mu.Unlock()
 	return w.Seen
@@ -134,42 +134,42 @@ func (w *Worker) SetIdle(idle bool) {
 	w.ws.mu.Lock()
 	defer w.ws.mu.Unlock()
 	w.Idle = idle
-	w.link.again()
+	w.link.syncNow()
 }
 
 // Publish lets a later owner find the worker in a group, with a note. A fenced one ends when its node has lost touch
 // with the masters, and so before anybody who waits in Stop or Adopt gives its work to another.
-func (w *Worker) Publish(ctx context.Context, group string, note []byte, fenced bool) error {
+func (w *Worker) Publish(ctx context.Context, group string, metadata []byte, fenced bool) error {
 	r := w.Record
-	r.Note, r.Fenced, r.key = note, fenced, recordPrefix+group+"/"+r.ID
-	a, err := w.ws.ask(ctx, r.Address, question{Publish: &publishing{r.key, r}})
-	if r.Lease = a.Lease; err == nil && fenced {
+	r.Metadata, r.Fenced, r.key = metadata, fenced, recordPrefix+group+"/"+r.ID
+	resp, err := w.ws.call(ctx, r.Address, request{Publish: &publishRequest{r.key, r}})
+	if r.Lease = resp.Lease; err == nil && fenced {
 		w.Record = r
 	}
 	return err
 }
 
-func (w *Worker) forget() {
+func (w *Worker) detach() {
 	w.ws.mu.Lock()
 	if w.link.workers[w.Record.ID] == w {
 		delete(w.link.workers, w.Record.ID)
 	}
 	w.ws.mu.Unlock()
-	w.Unuse()
+	w.Unref()
 }
 
 // Stop implements Process.
 func (w *Worker) Stop(ctx context.Context) {
-	defer w.forget()
-	if err := w.ws.insist(ctx, &w.Record, question{Stop: w.Record.ID}); errors.Is(err, core.InstanceNotFound) && w.Err() == nil {
+	defer w.detach()
+	if err := w.ws.callUntilFenced(ctx, &w.Record, request{Stop: w.Record.ID}); errors.Is(err, core.InstanceNotFound) && w.Err() == nil {
 		w.ws.Terminate(ctx, w.Record.Tenant, w.Record.ID)
 	}
 }
 
 // Release implements Process.
 func (w *Worker) Release(idle bool) {
-	defer w.forget()
-	ctx, cancel := context.WithTimeout(w.ws.life, time.Second/2)
+	defer w.detach()
+	ctx, cancel := context.WithTimeout(w.ws.ctx, time.Second/2)
 	defer cancel()
-	_, _ = w.ws.ask(ctx, w.Record.Address, question{Release: &release{w.Record.ID, w.term, idle}}) // or its node notices the silence
+	_, _ = w.ws.call(ctx, w.Record.Address, request{Release: &releaseRequest{w.Record.ID, w.term, idle}}) // or its node notices the silence
 }

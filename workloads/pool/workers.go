@@ -13,6 +13,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/peer"
+	"yr/pkg/retry"
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
 	"yr/sdk/go/session"
@@ -22,18 +23,18 @@ import (
 )
 
 const (
-	// LeastCPU is what any worker has, in millicores.
-	LeastCPU = 300
-	// LeastMemory is the same in MB.
-	LeastMemory = 128
+	// MinCPU is what any worker has, in millicores.
+	MinCPU = 300
+	// MinMemory is the same in MB.
+	MinMemory = 128
 
 	recordPrefix = "workers/" // GROUP/ID: a Record as JSON
 
-	roomTimeout  = 200 * time.Millisecond // unless a Spec says it
-	startTimeout = 30 * time.Minute       // packages are installed meanwhile
-	askTimeout   = 2 * time.Second
-	// hireTimeout is longer than the leader holds room back that nobody has taken.
-	hireTimeout = 3 * time.Second
+	scheduleTimeout = 200 * time.Millisecond // unless a Spec says it
+	startTimeout    = 30 * time.Minute       // packages are installed meanwhile
+	requestTimeout  = 2 * time.Second
+	// legacyScheduleTimeout is longer than the leader holds room back that nobody has taken.
+	legacyScheduleTimeout = 3 * time.Second
 )
 
 // Agent is this node. The methods beside those of any program's node are agent/route's.
@@ -79,63 +80,63 @@ type Record struct {
 	Address  string        `json:"address"`
 	Lease    durable.Lease `json:"lease"`            // of its node
 	Fenced   bool          `json:"fenced,omitempty"` // it does not outlive that lease
-	Note     []byte        `json:"note,omitempty"`   // the owner's
+	Metadata []byte        `json:"note,omitempty"`   // the owner's
 
 	key string
 }
 
 // Workers is a daemon's part in the workers of the cluster. New, Open, Close.
 type Workers struct {
-	Room Room
+	Arbiter Arbiter
 
-	opt    Options
-	name   string // of this daemon as a holder
-	keeper keeper
-	peers  *rpc.Endpoint[question, answer]
+	opt        Options
+	name       string // of this daemon as a holder
+	supervisor supervisor
+	peers      *rpc.Endpoint[request, response]
 
-	life    context.Context
-	end     context.CancelFunc
-	working sync.WaitGroup
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
-	mu     sync.Mutex
-	links  map[string]*link // by the addresses of keepers
-	synced uint64
+	mu       sync.Mutex
+	links    map[string]*link // by the addresses of keepers
+	lastSync uint64
 }
 
 // New makes Workers without any.
 func New(o Options) *Workers {
 	ws := &Workers{opt: o, name: rand.Text(), links: map[string]*link{}}
-	ws.life, ws.end = context.WithCancel(context.Background())
-	ws.keeper = keeper{opt: &ws.opt, life: ws.life, kept: map[string]*kept{}, jobs: map[string]*job{}, changed: make(chan struct{})}
-	ws.peers = rpc.New(o.Network, ws.keeper.answer)
+	ws.ctx, ws.cancel = context.WithCancel(context.Background())
+	ws.supervisor = supervisor{opt: &ws.opt, ctx: ws.ctx, workers: map[string]*localWorker{}, jobs: map[string]*job{}, changed: make(chan struct{})}
+	ws.peers = rpc.New(o.Network, ws.supervisor.handle)
 	return ws
 }
 
 // Open has this node run workers for others.
 func (ws *Workers) Open(context.Context) error {
-	ws.working.Go(ws.peers.Serve)
-	ws.working.Go(ws.keeper.run)
+	ws.wg.Go(ws.peers.Serve)
+	ws.wg.Go(ws.supervisor.run)
 	return nil
 }
 
 // Close ends the workers of this node, and waits for them as long as ctx lasts.
 func (ws *Workers) Close(ctx context.Context) error {
-	ws.keeper.mu.Lock()
+	ws.supervisor.mu.Lock()
 	ws.mu.Lock()
-	ws.end()
+	ws.cancel()
 	ws.mu.Unlock()
-	ws.keeper.mu.Unlock()
-	ownership.Wait(ctx, &ws.keeper.working)
+	ws.supervisor.mu.Unlock()
+	ownership.Wait(ctx, &ws.supervisor.wg)
 	ws.peers.Close()
-	ownership.Wait(ctx, &ws.working)
+	ownership.Wait(ctx, &ws.wg)
 	return nil
 }
 
-func (ws *Workers) ask(ctx context.Context, address string, q question) (answer, error) {
-	if q.Holder = ws.name; address == ws.opt.Member.Address {
-		return ws.keeper.answer(ctx, &q)
+func (ws *Workers) call(ctx context.Context, address string, req request) (response, error) {
+	if req.Holder = ws.name; address == ws.opt.Member.Address {
+		return ws.supervisor.handle(ctx, &req)
 	}
-	return ws.peers.Ask(ctx, address, &q)
+	return ws.peers.Call(ctx, address, &req)
 }
 
 // Launch makes an instance on a node that has room, and says where. The code is ResourceNotEnough if none has now. A
@@ -144,13 +145,13 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	m, o := ws.opt.Member, &s.Options
-	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, roomTimeout)
-	o.Further, _ = ctx.Value(furtherKey{}).(bool)
-	wish, err := o.Message()
+	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, scheduleTimeout)
+	o.Further, _ = ctx.Value(optionalKey{}).(bool)
+	options, err := o.Message()
 	if err != nil {
 		return r, err
 	}
-	place, err := ws.opt.Agent.Where(ctx, cmp.Or(s.Tenant, core.DefaultTenant), wish)
+	place, err := ws.opt.Agent.Where(ctx, cmp.Or(s.Tenant, core.DefaultTenant), options)
 	if err != nil {
 		return r, err
 	}
@@ -164,13 +165,13 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if r.Address, err = ws.locate(ctx, r.Node); err != nil {
 		return r, core.E("no room", core.ResourceNotEnough, "node %s has room, and is not found: %v", r.Node, err)
 	}
-	a, err := ws.ask(ctx, r.Address, question{Start: &s})
+	resp, err := ws.call(ctx, r.Address, request{Start: &s})
 	if errors.Is(err, peer.ErrProtocol) { // a node of an earlier version, which runs it for this one
-		r.Node, r.Address, o.Placement, o.ScheduleTimeout = m.Node, m.Address, "", hireTimeout
-		a, err = ws.ask(ctx, r.Address, question{Start: &s})
+		r.Node, r.Address, o.Placement, o.ScheduleTimeout = m.Node, m.Address, "", legacyScheduleTimeout
+		resp, err = ws.call(ctx, r.Address, request{Start: &s})
 	}
-	switch r.ID = a.ID; {
-	case ctx.Err() == nil && (errors.Is(err, rpc.ErrUnanswered) || errors.Is(err, core.Finalized)):
+	switch r.ID = resp.ID; {
+	case ctx.Err() == nil && (errors.Is(err, rpc.ErrNoResponse) || errors.Is(err, core.Finalized)):
 		err = core.E("no room", core.ResourceNotEnough, "node %s has room, but does not answer", r.Node)
 	case place.Waits != "" && (errors.Is(err, core.ResourceNotEnough) || errors.Is(err, core.ResourceConfigError)):
 		err = core.E("no room", core.ResourceNotEnough, "%s", place.Waits)
@@ -206,7 +207,7 @@ func (ws *Workers) Adopt(ctx context.Context, r Record, term durable.Revision) (
 	if ws.holds(&r) {
 		return nil, errHeld
 	}
-	err := ws.insist(ctx, &r, question{Take: &taking{r.ID, term}})
+	err := ws.callUntilFenced(ctx, &r, request{Take: &adoptRequest{r.ID, term}})
 	if err == nil {
 		return ws.hold(r, term)
 	}
@@ -217,32 +218,32 @@ func (ws *Workers) Adopt(ctx context.Context, r Record, term durable.Revision) (
 	return nil, err
 }
 
-// insist asks a keeper about a worker. About a fenced one it asks until it is answered, or the worker cannot run any more.
-func (ws *Workers) insist(ctx context.Context, r *Record, q question) error {
-	for over, expired := time.Now().Add(orphanTime+ownership.LeaseTime), false; ; {
-		step, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
-		if r.Fenced && !expired && ws.opt.Member.Ended(step, r.Lease) {
-			over, expired = time.Now().Add(fenceSlack), true
+// callUntilFenced asks a keeper about a worker. About a fenced one it asks until it is answered, or the worker cannot run any more.
+func (ws *Workers) callUntilFenced(ctx context.Context, r *Record, req request) error {
+	for deadline, expired := time.Now().Add(orphanTimeout+ownership.LeaseTTL), false; ; {
+		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+		if r.Fenced && !expired && ws.opt.Member.LeaseExpired(attempt, r.Lease) {
+			deadline, expired = time.Now().Add(fenceGrace), true
 		}
-		err := ws.askAbout(step, r, q)
-		if cancel(); !r.Fenced || !errors.Is(err, core.Communication) || !ownership.Pause(ctx, checkEvery) {
+		err := ws.callSupervisor(attempt, r, req)
+		if cancel(); !r.Fenced || !errors.Is(err, core.Communication) || !retry.Sleep(ctx, checkInterval) {
 			return err
 		}
-		if time.Now().After(over) {
+		if time.Now().After(deadline) {
 			_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // or the next owner does
 			return core.E("node "+string(r.Node), core.WorkerLost, "it is lost, or was stopped")
 		}
 	}
 }
 
-// askAbout asks the node of a worker, wherever it is now: a record may be of an earlier start, or from the backup of another cluster.
-func (ws *Workers) askAbout(ctx context.Context, r *Record, q question) (err error) {
-	if q.Take != nil {
+// callSupervisor asks the node of a worker, wherever it is now: a record may be of an earlier start, or from the backup of another cluster.
+func (ws *Workers) callSupervisor(ctx context.Context, r *Record, req request) (err error) {
+	if req.Take != nil {
 		if r.Address, err = ws.locate(ctx, r.Node); err != nil {
 			return core.E("node "+string(r.Node), core.Communication, "%s", core.Reason(err))
 		}
 	}
-	_, err = ws.ask(ctx, r.Address, q)
+	_, err = ws.call(ctx, r.Address, req)
 	return err
 }
 
@@ -255,7 +256,7 @@ func (ws *Workers) locate(ctx context.Context, node core.Node) (string, error) {
 
 // Terminate ends an instance that no keeper knows: of a daemon that has crashed, or of an earlier version.
 func (ws *Workers) Terminate(ctx context.Context, tenant core.Tenant, id string) {
-	ctx, cancel := context.WithTimeout(ctx, ownership.LeaseTime+time.Second) // a node that is not reached has ended its workers by then
+	ctx, cancel := context.WithTimeout(ctx, ownership.LeaseTTL+time.Second) // a node that is not reached has ended its workers by then
 	defer cancel()
 	if client, err := yr.Open(ctx, yr.Options{Node: ws.opt.Agent, Tenant: string(tenant)}); err == nil {
 		_ = client.Terminate(ctx, id) // mostly it has gone with its session

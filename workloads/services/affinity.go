@@ -32,12 +32,12 @@ func tokenOf(h *host) string {
 
 // boundTo returns the instance of a request's affinity while that can serve it. An instance of an earlier
 // release does so until its last request has ended.
-func (p *line) boundTo(r *Request) *instance {
-	in := p.v.s.byToken[r.Affinity.Token]
+func (q *requestQueue) boundTo(r *Request) *instance {
+	in := q.v.s.byToken[r.Affinity.Token]
 	if in == nil {
-		in = p.byKey[keyOf(r)]
+		in = q.byKey[keyOf(r)]
 	}
-	if in == nil || in.p.v != p.v || in.p.key != p.key || in.broken || in.Life.Err() != nil || in.Err() != nil {
+	if in == nil || in.queue.v != q.v || in.queue.key != q.key || in.broken || in.Ctx.Err() != nil || in.Err() != nil {
 		return nil
 	}
 	return in
@@ -55,42 +55,42 @@ func keyOf(r *Request) string {
 // pickFor returns the instance for a request without a session; nil if it must wait.
 //
 // hot: once per request.
-func (p *line) pickFor(r *Request, now time.Time) *instance {
+func (q *requestQueue) pickFor(r *Request, now time.Time) *instance {
 	if r.Affinity == (Affinity{}) {
-		return p.pick(1)
+		return q.pick(1)
 	}
-	in := p.boundTo(r)
+	in := q.boundTo(r)
 	switch {
 	case in == nil:
-		if in = p.pick(1); in == nil || r.Affinity.Key == "" {
+		if in = q.pick(1); in == nil || r.Affinity.Key == "" {
 			return in
 		}
-		if key := keyOf(r); len(p.byKey) < MaxAffinityKeys || p.byKey[key] != nil {
-			p.byKey[key] = in
+		if key := keyOf(r); len(q.byKey) < MaxAffinityKeys || q.byKey[key] != nil {
+			q.byKey[key] = in
 		}
-	case in.used >= in.job.f.Service.Concurrency:
+	case in.used >= in.revision.f.Service.Concurrency:
 		return nil
 	}
-	in.visit(now)
+	in.touchAffinity(now)
 	return in
 }
 
-// visit keeps an instance from being scaled in for the idle time of its function.
-func (in *instance) visit(now time.Time) {
-	if in.visited.IsZero() && !in.Leaving() {
+// touchAffinity keeps an instance from being scaled in for the idle time of its function.
+func (in *instance) touchAffinity(now time.Time) {
+	if in.affinityUsed.IsZero() && !in.Draining() {
 		in.Pins++
-	} else if in.visited.IsZero() {
+	} else if in.affinityUsed.IsZero() {
 		return
 	}
-	in.visited = now
+	in.affinityUsed = now
 }
 
-// expireVisits lets go of instances whose sessions are idle, or whose node is being drained.
-func (p *line) expireVisits(now time.Time) {
-	for _, in := range p.Ready {
-		idle := in.Running() == 0 && now.Sub(in.visited) >= seconds(p.v.f.Service.IdleTime)
-		if !in.visited.IsZero() && (idle || in.Leaving()) {
-			in.visited = time.Time{}
+// expireAffinity lets go of instances whose sessions are idle, or whose node is being drained.
+func (q *requestQueue) expireAffinity(now time.Time) {
+	for _, in := range q.Ready {
+		idle := in.Running() == 0 && now.Sub(in.affinityUsed) >= seconds(q.v.f.Service.IdleTime)
+		if !in.affinityUsed.IsZero() && (idle || in.Draining()) {
+			in.affinityUsed = time.Time{}
 			in.Pins--
 		}
 	}
@@ -98,17 +98,17 @@ func (p *line) expireVisits(now time.Time) {
 
 // forgetAffinity is told that an instance has ended.
 func (in *instance) forgetAffinity() {
-	if s := in.job.s; s.byToken[in.token] == in {
+	if s := in.revision.s; s.byToken[in.token] == in {
 		delete(s.byToken, in.token)
 	}
-	maps.DeleteFunc(in.p.byKey, func(_ string, bound *instance) bool { return bound == in })
+	maps.DeleteFunc(in.queue.byKey, func(_ string, bound *instance) bool { return bound == in })
 }
 
 // BeginSession says that the answer gives the client the instance's token.
 func (a *App) BeginSession() {
 	a.s.mu.Lock()
 	defer a.s.mu.Unlock()
-	a.in.visit(time.Now())
+	a.in.touchAffinity(time.Now())
 }
 
 // VersionOf returns the version, among those that an alias may lead to, that has the instance of an affinity.
@@ -117,8 +117,8 @@ func (s *Services) VersionOf(u core.URN, versions []string, r *Request) (core.UR
 	defer s.mu.Unlock()
 	for _, u.Version = range versions {
 		if v := s.versions[u]; v != nil {
-			for _, p := range v.lines {
-				if p.boundTo(r) != nil {
+			for _, q := range v.queues {
+				if q.boundTo(r) != nil {
 					return u, true
 				}
 			}

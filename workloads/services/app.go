@@ -22,15 +22,15 @@ const (
 	portPrefix = "port"
 )
 
-// deathNotice is how long the news of a process's end may take.
-const deathNotice = 2 * time.Second
+// exitDelay is how long the news of a process's end may take.
+const exitDelay = 2 * time.Second
 
 // App is an instance of a web application.
 type App struct {
 	Instance string
 	Socket   string          // names it among all
 	Secret   string          // that each request must bring
-	Life     context.Context // ends with the instance
+	Ctx      context.Context // ends with the instance
 	Token    string          // see Affinity
 	Command  bool            // it is not behind the SDK's server, so it needs no secret and knows no prefix
 	Tracks   bool            // it can say when it has finished a request; see Finish
@@ -39,20 +39,20 @@ type App struct {
 	in *instance
 }
 
-// Visit holds a slot of a web application while visit runs. If visit says that the application was
+// WithApp holds a slot of a web application while visit runs. If visit says that the application was
 // not reached, it is called again with another instance.
-func (s *Services) Visit(ctx context.Context, r *Request, visit func(*App) (reached bool, err error)) error {
+func (s *Services) WithApp(ctx context.Context, r *Request, use func(*App) (reached bool, err error)) error {
 	for attempt := 0; ; attempt++ {
 		if err := s.acquire(ctx, r); err != nil {
 			return err
 		}
-		if reached, err := s.visit(r, visit); reached || attempt == maxRetries {
+		if reached, err := s.withApp(r, use); reached || attempt == maxRetries {
 			return err
 		}
 	}
 }
 
-func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, error) {
+func (s *Services) withApp(r *Request, use func(*App) (bool, error)) (bool, error) {
 	defer s.release(r)
 	in := r.in
 	if in.Interface == core.InterfaceBackground {
@@ -62,14 +62,14 @@ func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, erro
 		service, name := r.URN.Service()
 		return true, BadRequest.Errorf("%s is no web application; POST its events to /invocations/%s/%s/%s/", r.URN, r.URN.Tenant, service, name)
 	}
-	reached, err := visit(&App{
-		Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Life: in.Life, Token: in.token,
+	reached, err := use(&App{
+		Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Ctx: in.Ctx, Token: in.token,
 		Command: in.Interface == core.InterfaceHTTP, Tracks: in.Tracks, s: s, in: in,
 	})
 	if reached && errors.Is(err, Lost) { // a socket closes before its process is known to be dead: nobody else is to get this slot
 		select {
 		case <-in.Done():
-		case <-time.After(deathNotice):
+		case <-time.After(exitDelay):
 		}
 	}
 	if !reached || errors.Is(err, Timeout) {
@@ -81,7 +81,7 @@ func (s *Services) visit(r *Request, visit func(*App) (bool, error)) (bool, erro
 // Finish waits until the application has finished a request whose caller has gone, and reports whether it has within
 // the limit. Without an ID it only waits for a sign that the application's event loop runs.
 func (a *App) Finish(request string, limit time.Duration) bool {
-	ctx, cancel := context.WithTimeout(a.Life, limit)
+	ctx, cancel := context.WithTimeout(a.Ctx, limit)
 	defer cancel()
 	ref := a.in.Call(context.WithoutCancel(ctx), "finish", request, limit.Seconds()+1)
 	defer ref.Release()
@@ -142,25 +142,25 @@ func (s *Services) acceptTunnels() {
 		if err != nil {
 			return
 		}
-		s.working.Go(func() { s.tunnel(conn) })
+		s.wg.Go(func() { s.tunnel(conn) })
 	}
 }
 
 func (s *Services) tunnel(node net.Conn) {
 	defer node.Close()
-	defer context.AfterFunc(s.life, func() { _ = node.Close() })()
+	defer context.AfterFunc(s.ctx, func() { _ = node.Close() })()
 	name := make([]byte, socketNameLen)
 	_ = node.SetReadDeadline(time.Now().Add(tunnelTimeout))
 	if _, err := io.ReadFull(node, name); err != nil {
 		return
 	}
 	_ = node.SetReadDeadline(time.Time{})
-	app, err := dialApp(s.life, string(name))
+	app, err := dialApp(s.ctx, string(name))
 	if err != nil {
 		return
 	}
 	defer app.Close()
-	s.working.Go(func() {
+	s.wg.Go(func() {
 		defer app.Close()
 		_, _ = io.Copy(app, node)
 	})

@@ -24,7 +24,7 @@ const (
 	largeEvent = 32 << 10
 
 	// What a host says begins with one of these, or is a result: no JSON does.
-	withReport, anEvent = 0, 1
+	reportTag, eventTag = 0, 1
 )
 
 // Reply is what a handler has answered. Release it, also after an error.
@@ -46,13 +46,13 @@ func (r *Reply) Release() {
 	}
 	if r.ref != nil {
 		r.ref.Release()
-		r.in.Unuse()
+		r.in.Unref()
 	}
 	r.Body, r.view, r.ref = nil, nil, nil
 }
 
-// wishes are what few requests ask of a host.
-type wishes struct {
+// callOptions are what few requests ask of a host.
+type callOptions struct {
 	ID      string `json:"id"`
 	Session uint64 `json:"session"`
 	Tail    bool   `json:"tail"`
@@ -89,7 +89,7 @@ func (s *Services) call(ctx context.Context, r *Request, reply *Reply) error {
 			}
 		}
 		if attempt == 0 {
-			deadline = r.since.Add(seconds(r.in.job.f.Service.Timeout))
+			deadline = r.since.Add(seconds(r.in.revision.f.Service.Timeout))
 		}
 		span := r.Parent
 		if span.Sampled {
@@ -123,7 +123,7 @@ func (s *Services) recordAttempt(r *Request, id tracectx.Span, number int, err e
 
 // attempt runs a request in the instance that it was given. again: it failed, and may run in another.
 func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Span, reply *Reply, deadline time.Time) (again bool, err error) {
-	in, service := r.in, &r.in.job.f.Service
+	in, service := r.in, &r.in.revision.f.Service
 	if in.Interface == core.InterfaceBackground {
 		return false, BadRequest.Errorf("%s is a command without a port, and takes no requests", r.URN)
 	}
@@ -138,7 +138,7 @@ func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Spa
 	defer cancel()
 	if in.Batches {
 		id := r.ID
-		defer context.AfterFunc(caller, func() { in.tell("abandon", id) })()
+		defer context.AfterFunc(caller, func() { in.notify("abandon", id) })()
 	}
 	safe := true // to run it again
 	args, event, err := s.arguments(ctx, r)
@@ -149,7 +149,7 @@ func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Spa
 	case err != nil:
 	case in.Err() != nil:
 		err = in.Err()
-	case r.Emit != nil && in.job.class.streams:
+	case r.Emit != nil && in.revision.class.streams:
 		var emitted bool
 		emitted, err = stream(ctx, caller, r, args, reply)
 		safe = service.Idempotent && !emitted
@@ -174,9 +174,9 @@ func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Spa
 // arguments are those of the host's methods handle and stream. event is set if it is an object.
 func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event *yr.Ref, err error) {
 	args = []any{r.Trace, r.Properties, r.Event, nil}
-	w := wishes{ID: r.ID, Tail: r.Tail}
-	if r.pin != nil && r.in.job.f.Service.Sessions {
-		if err := s.open(ctx, r.pin); err != nil {
+	w := callOptions{ID: r.ID, Tail: r.Tail}
+	if r.pin != nil && r.in.revision.f.Service.Sessions {
+		if err := s.openSession(ctx, r.pin); err != nil {
 			return nil, nil, err
 		}
 		w.Session = r.pin.number
@@ -193,7 +193,7 @@ func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event
 
 // read waits for what a host says, and keeps it.
 func (r *Reply) read(ctx context.Context, in *instance, ref *yr.Ref) (err error) {
-	in.Use()
+	in.Ref()
 	r.in, r.ref = in, ref
 	if r.view, err = ref.View(ctx); err == nil {
 		r.Body = r.view.Bytes()
@@ -206,38 +206,38 @@ func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (
 	in, id := r.in, r.ID
 	items := in.Items(context.WithoutCancel(ctx), "stream", args...)
 	defer items.Close()
-	for told := false; ; reply.Release() {
+	for abandoned := false; ; reply.Release() {
 		ref, err := items.Next(ctx)
 		if err == nil {
 			err = reply.read(ctx, in, ref)
 		}
-		if err != nil || reply.Body[0] != anEvent {
+		if err != nil || reply.Body[0] != eventTag {
 			return emitted, err
 		}
-		if emitted = true; !told && (caller.Err() != nil || r.Emit(reply.Body[1:]) != nil) {
-			told = true
-			in.job.s.working.Go(func() { in.tell("abandon", id) })
+		if emitted = true; !abandoned && (caller.Err() != nil || r.Emit(reply.Body[1:]) != nil) {
+			abandoned = true
+			in.revision.s.wg.Go(func() { in.notify("abandon", id) })
 		}
 	}
 }
 
 func (s *Services) readReport(r *Request, reply *Reply) error {
-	if reply.Body[0] != withReport {
+	if reply.Body[0] != reportTag {
 		return nil
 	}
-	var said report
+	var rep report
 	line, body, _ := bytes.Cut(reply.Body[1:], []byte("\n"))
-	if err := json.Unmarshal(line, &said); err != nil {
+	if err := json.Unmarshal(line, &rep); err != nil {
 		return fmt.Errorf("the report of instance %s cannot be read: %w", r.in.ID(), err)
 	}
-	reply.Body, reply.Log = body, said.Log
-	if said.Change > 0 {
-		if err := s.store(r.pin, said.Change, said.Histories); err != nil {
+	reply.Body, reply.Log = body, rep.Log
+	if rep.Change > 0 {
+		if err := s.storeHistories(r.pin, rep.Change, rep.Histories); err != nil {
 			return err
 		}
 	}
-	if said.Failure != nil {
-		return said.Failure
+	if rep.Failure != nil {
+		return rep.Failure
 	}
 	return nil
 }
@@ -260,7 +260,7 @@ func (s *Services) callInContext(ctx context.Context, r *Request, reply *Reply) 
 	if turn.Result = string(reply.Body); err != nil {
 		turn.Error = err.Error()
 	}
-	ctx, cancel := context.WithTimeout(s.life, recordsTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, recordsTimeout)
 	defer cancel()
 	if lost := transcripts.Of(s.opt.Records, r.Function).Append(ctx, r.Pool.Context, &turn); lost != nil {
 		return errors.Join(err, fmt.Errorf("the handler has run, but its turn cannot be stored: %w", lost))

@@ -42,7 +42,7 @@ func TestAHandlerLearnsOfItsFunctionFromItsEnvironment(t *testing.T) {
 		}})
 		function.Environment = map[string]string{"COLOR": "red"}
 		f.Store(function)
-		f.call("", inPool(services.Pool{CPU: 700}))
+		f.call("", inPool(services.PoolKey{CPU: 700}))
 		require.Subset(t, env, map[string]string{
 			"COLOR": "red", "RUNTIME_USERDATA": `{"COLOR":"red"}`, "RUNTIME_PACKAGE": "demo", "RUNTIME_FUNC_NAME": name,
 			"RUNTIME_FUNC_VERSION": "latest", "RUNTIME_TIMEOUT": "7", "RUNTIME_CPU": "700", "RUNTIME_MEMORY": "128",
@@ -164,13 +164,13 @@ func TestRequestsThatCanNeverRunFailAtOnce(t *testing.T) {
 		want     error
 		text     string
 	}{
-		{"an unknown label", nil, inPool(services.Pool{Label: "gpu"}), functions.NoLabel, `"gpu"`},
-		{"resources that no node has", nil, inPool(services.Pool{Resources: `{"ssd":1}`}), services.BadResources, "ssd"},
+		{"an unknown label", nil, inPool(services.PoolKey{Label: "gpu"}), functions.NoLabel, `"gpu"`},
+		{"resources that no node has", nil, inPool(services.PoolKey{Resources: `{"ssd":1}`}), services.BadResources, "ssd"},
 		{"a session with a long id", nil, inSession(services.Session{ID: strings.Repeat("s", services.MaxID+1)}), services.BadSession, "63 bytes"},
 		{"a session with more slots than an instance", nil, inSession(services.Session{ID: "s", Slots: 101}), services.BadSession, "up to 100"},
-		{"code that does not load", func(f *yr.Function) { f.Handler = "missing.handler" }, patient, services.LoadFailed, "missing.handler"},
+		{"code that does not load", func(f *yr.Function) { f.Handler = "missing.handler" }, async, services.LoadFailed, "missing.handler"},
 		{
-			"agent sessions in C++", func(f *yr.Function) { f.Runtime, f.Service.Sessions = yr.RuntimeProgram, true }, patient,
+			"agent sessions in C++", func(f *yr.Function) { f.Runtime, f.Service.Sessions = yr.RuntimeProgram, true }, async,
 			services.LoadFailed, "enableAgentSession",
 		},
 	} {
@@ -196,7 +196,7 @@ func TestWhyExplainsRequestsThatRunWaitOrHaveFailed(t *testing.T) {
 		f.deploy(oneSlot)
 		traced := func(trace string) option { return func(r *services.Request) { r.Trace = trace } }
 		raised := f.send("raise")()
-		f.Failed(&services.Request{ID: "failed"}, raised.instance, raised.err)
+		f.RecordFailure(&services.Request{ID: "failed"}, raised.instance, raised.err)
 		running, queued := f.send("5s", traced("running")), f.send("event", traced("queued"))
 		advance(2 * time.Second)
 		for id, want := range map[string]struct{ state, text string }{

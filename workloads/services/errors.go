@@ -20,18 +20,18 @@ const (
 
 // The others.
 const (
-	BadRequest   Kind = "bad request"
-	BadResources Kind = "bad resources"
-	BadSession   Kind = "bad session"
-	NoSession    Kind = "no such session"
-	QueueFull    Kind = "queue full"
-	AtMost       Kind = "waited at the most instances"
-	Waited       Kind = "waited"
-	InitTimeout  Kind = "initializer timed out"
-	Timeout      Kind = "timed out"
-	Lost         Kind = "instance lost"
-	CallerGone   Kind = "caller gone"
-	Stopping     Kind = "node stopping"
+	BadRequest     Kind = "bad request"
+	BadResources   Kind = "bad resources"
+	BadSession     Kind = "bad session"
+	NoSession      Kind = "no such session"
+	QueueFull      Kind = "queue full"
+	AtMaxInstances Kind = "waited at the most instances"
+	QueueTimeout   Kind = "waited"
+	InitTimeout    Kind = "initializer timed out"
+	Timeout        Kind = "timed out"
+	Lost           Kind = "instance lost"
+	CallerGone     Kind = "caller gone"
+	Stopping       Kind = "node stopping"
 )
 
 func (k Kind) Error() string { return string(k) }

@@ -90,8 +90,8 @@ type outcome struct {
 type option func(*services.Request)
 
 func inSession(s services.Session) option { return func(r *services.Request) { r.Session = s } }
-func inPool(p services.Pool) option       { return func(r *services.Request) { r.Pool = p } }
-func patient(r *services.Request)         { r.Patient = true }
+func inPool(q services.PoolKey) option    { return func(r *services.Request) { r.Pool = q } }
+func async(r *services.Request)           { r.Async = true }
 
 // begin sends a request, and returns when the request waits or has ended. The result waits for its end.
 func (f *fixture) begin(ctx context.Context, event string, options ...option) func() outcome {

@@ -16,8 +16,8 @@ type hostClass struct {
 	streams, sessions bool // whether its handlers have them
 }
 
-// hostOf returns the class for a runtime; the zero one if there is none.
-func hostOf(runtime string) hostClass {
+// hostClassFor returns the class for a runtime; the zero one if there is none.
+func hostClassFor(runtime string) hostClass {
 	switch {
 	case strings.HasPrefix(runtime, "python"):
 		return hostClass{language: yr.Python, module: "yr._service.host", name: "Host", streams: true, sessions: true}
@@ -32,12 +32,12 @@ func hostOf(runtime string) hostClass {
 // host is an instance of that class.
 type host struct {
 	*pool.Worker
-	loaded
+	loadResult
 	address string // of its node, if it is a web application on another one
 }
 
-// loaded is what a host has found.
-type loaded struct {
+// loadResult is what a host has found.
+type loadResult struct {
 	Interface string    `json:"interface"`
 	Runtime   string    `json:"runtime"`
 	Node      core.Node `json:"node"`
@@ -59,54 +59,54 @@ type missingPackages struct {
 func (m *missingPackages) Unwrap() error { return m.Failure }
 
 // load makes a host and calls its method inspect, or start, or both: after start it is ready for requests.
-func (j *job) load(ctx context.Context, spec pool.Spec, methods ...string) (*host, error) {
-	h, err := j.create(ctx, spec)
+func (rev *revision) load(ctx context.Context, spec pool.Spec, methods ...string) (*host, error) {
+	h, err := rev.create(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
-	limit := seconds(j.f.Service.InitTimeout)
+	limit := seconds(rev.f.Service.InitTimeout)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, method := range methods {
 		ref := h.Call(context.WithoutCancel(ctx), method)
-		h.loaded, err = yr.Get[loaded](ctx, ref)
+		h.loadResult, err = yr.Get[loadResult](ctx, ref)
 		switch ref.Release(); {
 		case err != nil && ctx.Err() != nil:
-			err = InitTimeout.Errorf("loading and initializing %s took longer than %v; raise the initializer's timeout, or see `yr logs %s`", j.f.URN, limit, h.ID())
+			err = InitTimeout.Errorf("loading and initializing %s took longer than %v; raise the initializer's timeout, or see `yr logs %s`", rev.f.URN, limit, h.ID())
 		case err != nil:
-			err = Lost.Errorf("an instance of %s ended while it started: %s", j.f.URN, core.Reason(err))
+			err = Lost.Errorf("an instance of %s ended while it started: %s", rev.f.URN, core.Reason(err))
 		case h.Failure != nil:
 			err = h.Failure
 		case method == "inspect" && len(h.Missing) > 0:
 			err = &missingPackages{LoadFailed.failure("a web application needs the packages %v; add them to pip", h.Missing), h.Missing}
 		default:
-			err = j.s.locate(ctx, h)
+			err = rev.s.locate(ctx, h)
 		}
 		if err != nil {
-			j.s.working.Go(func() { h.Stop(j.s.life) })
+			rev.s.wg.Go(func() { h.Stop(rev.s.ctx) })
 			return nil, err
 		}
 	}
 	return h, nil
 }
 
-func (j *job) create(ctx context.Context, spec pool.Spec) (*host, error) {
-	w, err := j.s.opt.Workers.Start(ctx, spec)
+func (rev *revision) create(ctx context.Context, spec pool.Spec) (*host, error) {
+	w, err := rev.s.opt.Workers.Start(ctx, spec)
 	switch yr.CodeOf(err) {
 	case core.OK:
 		return &host{Worker: w}, nil
 	case yr.ResourceNotEnough:
 		return nil, core.E("no room", yr.ResourceNotEnough, "%s", core.Reason(err))
 	case yr.ResourceConfigError:
-		return nil, BadResources.Errorf("no node can run %s: %s", j.f.URN, core.Reason(err))
+		return nil, BadResources.Errorf("no node can run %s: %s", rev.f.URN, core.Reason(err))
 	case yr.InstanceExited, yr.Communication, core.InstanceEvicted:
-		return nil, Lost.Errorf("an instance of %s ended while it started: %s", j.f.URN, core.Reason(err))
+		return nil, Lost.Errorf("an instance of %s ended while it started: %s", rev.f.URN, core.Reason(err))
 	}
-	return nil, LoadFailed.Errorf("an instance of %s cannot be made: %s", j.f.URN, core.Reason(err))
+	return nil, LoadFailed.Errorf("an instance of %s cannot be made: %s", rev.f.URN, core.Reason(err))
 }
 
-// tell calls a method whose result nobody needs.
-func (h *host) tell(method string, args ...any) {
+// notify calls a method whose result nobody needs.
+func (h *host) notify(method string, args ...any) {
 	ref := h.Call(context.Background(), method, args...)
 	<-ref.Done()
 	ref.Release()

@@ -20,51 +20,51 @@ const (
 // instance is a worker of a line, as a pool.Host.
 type instance struct {
 	pool.Member
-	*host // nil while it starts
-	p     *line
-	job   *job
-	term  durable.Revision
-	apart bool // from the others of its function
+	*host    // nil while it starts
+	queue    *requestQueue
+	revision *revision
+	term     durable.Revision
+	spread   bool // from the others of its function
 
 	used     int         // slots, of requests and of sessions
 	deadline *time.Timer // of a retired one
 	broken   bool        // it is dead or stuck
 
-	token   string    // of a web application, see Affinity
-	visited time.Time // by the last request with an affinity; zero: they do not keep it
+	token        string    // of a web application, see Affinity
+	affinityUsed time.Time // by the last request with an affinity; zero: they do not keep it
 }
 
-func (p *line) newInstance() *instance {
-	v := p.v
-	v.held[p.key.Label]++
+func (q *requestQueue) newInstance() *instance {
+	v := q.v
+	v.instanceCount[q.key.Label]++
 	// A lone one is best where its queue is.
-	return &instance{p: p, job: v.job, term: v.s.owners.Known(v.urn.Draft()).Term, apart: len(p.Ready)+len(p.Starting) > 0 || p.demand.Min > 1}
+	return &instance{queue: q, revision: v.revision, term: v.s.owners.Cached(v.urn.Draft()).Term, spread: len(q.Ready)+len(q.Starting) > 0 || q.demand.Min > 1}
 }
 
 // Start implements pool.Host.
 func (in *instance) Start(ctx context.Context) (pool.Process, error) {
-	spec, err := in.job.spec(in.p.key, in.apart)
+	spec, err := in.revision.spec(in.queue.key, in.spread)
 	if err != nil {
 		return nil, err
 	}
 	spec.Term = in.term
-	h := in.job.adopt(ctx, spec)
+	h := in.revision.adopt(ctx, spec)
 	for attempt := 1; h == nil; attempt++ {
-		if h, err = in.job.load(ctx, spec, "start"); err != nil && (!errors.Is(err, Lost) || attempt == startAttempts) {
+		if h, err = in.revision.load(ctx, spec, "start"); err != nil && (!errors.Is(err, Lost) || attempt == startAttempts) {
 			return nil, err
 		}
 	}
-	if in.host = h; !in.job.f.Service.OneShot {
-		in.job.s.working.Go(func() { _ = in.job.publish(ctx, h, spec, in.job.f.Revision) }) // or it is replaced when its owner goes
+	if in.host = h; !in.revision.f.Service.OneShot {
+		in.revision.s.wg.Go(func() { _ = in.revision.publish(ctx, h, spec, in.revision.f.Revision) }) // or it is replaced when its owner goes
 	}
 	return h.Worker, nil
 }
 
 // Started implements pool.Host.
 func (in *instance) Started(err error) {
-	p, d, s, now := in.p, &in.p.demand, in.job.s, time.Now()
-	if d.Crowded = (time.Time{}); in.job == p.v.job {
-		p.v.hasTrial = false
+	q, d, s, now := in.queue, &in.queue.demand, in.revision.s, time.Now()
+	if d.Crowded = (time.Time{}); in.revision == q.v.revision {
+		q.v.hasTrial = false
 	}
 	switch {
 	case err == nil:
@@ -72,51 +72,51 @@ func (in *instance) Started(err error) {
 			in.token = tokenOf(in.host)
 			s.byToken[in.token] = in
 		}
-		d.Need(now, len(p.Ready))
-		s.startsOf(p.v.urn).add(now.Sub(in.Born))
-		p.dispatch(now)
+		d.Need(now, len(q.Ready))
+		s.startsOf(q.v.urn).add(now.Sub(in.Created))
+		q.dispatch(now)
 	case errors.Is(err, yr.ResourceNotEnough):
 		d.Crowded = now
 	default:
-		if !in.Born.Before(d.Failed) { // those that were started together count once
+		if !in.Created.Before(d.Failed) { // those that were started together count once
 			d.Failures, d.Failed = d.Failures+1, now
 		}
-		s.startsOf(p.v.urn).failed++
-		s.opt.Log.Warn().Str("function", in.job.f.URN).Err(err).Msg("an instance of a service did not start")
+		s.startsOf(q.v.urn).failed++
+		s.opt.Log.Warn().Str("function", in.revision.f.URN).Err(err).Msg("an instance of a service did not start")
 	}
-	p.scale(now)
+	q.scale(now)
 }
 
 // Retired implements pool.Host.
 func (in *instance) Retired() {
-	p := in.p
-	p.v.held[p.key.Label]--
-	p.demand.Used -= in.used
-	for _, pin := range p.pins {
+	q := in.queue
+	q.v.instanceCount[q.key.Label]--
+	q.demand.Used -= in.used
+	for _, pin := range q.pins {
 		if pin.in == in && pin.running == 0 {
 			pin.drop()
 		}
 	}
 	if in.Running() > 0 { // connections to a web application have no timeout, and may never end
-		in.deadline = time.AfterFunc(seconds(in.job.f.Service.Timeout+1), in.Abandon)
+		in.deadline = time.AfterFunc(seconds(in.revision.f.Service.Timeout+1), in.Abandon)
 	}
 }
 
 // Gone implements pool.Host.
-func (in *instance) Gone(why error) {
+func (in *instance) Gone(cause error) {
 	if in.deadline != nil {
 		in.deadline.Stop()
 	}
 	in.forgetAffinity()
-	if errors.Is(why, yr.InstanceExited) || errors.Is(why, yr.Communication) {
-		in.job.s.opt.Log.Warn().Str("function", in.job.f.URN).Err(why).Msg("an instance of a service has ended")
+	if errors.Is(cause, yr.InstanceExited) || errors.Is(cause, yr.Communication) {
+		in.revision.s.opt.Log.Warn().Str("function", in.revision.f.URN).Err(cause).Msg("an instance of a service has ended")
 	}
-	in.p.scale(time.Now())
+	in.queue.scale(time.Now())
 }
 
-func (in *instance) take(slots int) {
+func (in *instance) addUsed(slots int) {
 	if in.used += slots; !in.IsRetired() {
-		in.p.demand.Used += slots
+		in.queue.demand.Used += slots
 	}
 }
 
@@ -128,5 +128,5 @@ func (s *Services) discard(in *instance, stuck *pin) {
 	if in.Retire(); stuck != nil {
 		stuck.drop()
 	}
-	in.p.scale(time.Now())
+	in.queue.scale(time.Now())
 }

@@ -89,7 +89,7 @@ func TestALabelHasItsOwnInstancesAndBounds(t *testing.T) {
 		require.NoError(t, f.Registry.Reserve(t.Context(), draft, "gold", yr.Bounds{Min: 2, Max: 2}))
 		advance(tick)
 		require.Equal(t, 2, f.Agent.Workers())
-		gold := inPool(services.Pool{Label: "gold"})
+		gold := inPool(services.PoolKey{Label: "gold"})
 		require.Len(t, byInstance(t, f.send("1s"), f.send("1s", gold), f.send("1s", gold), f.send("1s", gold)), 3)
 	})
 }
@@ -97,7 +97,7 @@ func TestALabelHasItsOwnInstancesAndBounds(t *testing.T) {
 func TestRequestsWithOtherResourcesShareMaxInstance(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		f.deploy(oneSlot)
-		usual, large := f.send("3s"), f.send("large", inPool(services.Pool{Memory: 1024}))
+		usual, large := f.send("3s"), f.send("large", inPool(services.PoolKey{Memory: 1024}))
 		require.Len(t, byInstance(t, usual, large), 2)
 		requireAbout(t, 3*time.Second, large().took)
 		advance(tick)

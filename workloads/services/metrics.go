@@ -8,20 +8,20 @@ import (
 	core "yr/pkg/yr"
 )
 
-// starts counts those of a version's instances.
-type starts struct {
-	good, failed int
-	took         time.Duration
+// startStats counts those of a version's instances.
+type startStats struct {
+	succeeded, failed int
+	took              time.Duration
 }
 
-func (s *starts) add(took time.Duration) {
-	s.good++
+func (s *startStats) add(took time.Duration) {
+	s.succeeded++
 	s.took += took
 }
 
-func (s *Services) startsOf(u core.URN) *starts {
+func (s *Services) startsOf(u core.URN) *startStats {
 	if s.started[u] == nil {
-		s.started[u] = new(starts)
+		s.started[u] = new(startStats)
 	}
 	return s.started[u]
 }
@@ -48,7 +48,7 @@ func (s *Services) Collect(to chan<- prometheus.Metric) {
 	for _, v := range s.Views() {
 		views[v.URN] = v
 	}
-	counted := map[string]starts{}
+	counted := map[string]startStats{}
 	s.mu.Lock()
 	for u := range s.versions {
 		s.startsOf(u)
@@ -65,7 +65,7 @@ func (s *Services) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(queueMetric, prometheus.GaugeValue, float64(views[urn].Queued), urn)
 		to <- prometheus.MustNewConstMetric(runningMetric, prometheus.GaugeValue, float64(views[urn].Running), urn)
 		to <- prometheus.MustNewConstMetric(instancesMetric, prometheus.GaugeValue, float64(views[urn].Instances), urn)
-		to <- prometheus.MustNewConstMetric(startsMetric, prometheus.CounterValue, float64(n.good), urn)
+		to <- prometheus.MustNewConstMetric(startsMetric, prometheus.CounterValue, float64(n.succeeded), urn)
 		to <- prometheus.MustNewConstMetric(startTimeMetric, prometheus.CounterValue, n.took.Seconds(), urn)
 		to <- prometheus.MustNewConstMetric(failuresMetric, prometheus.CounterValue, float64(n.failed), urn)
 	}

@@ -19,7 +19,7 @@ func withOneSlot(change func(*yr.Service)) yr.Service {
 	return s
 }
 
-func endless(r *services.Request) { r.Endless = true }
+func longLived(r *services.Request) { r.LongLived = true }
 
 func retryAfter(t *testing.T, err error) time.Duration {
 	failure, ok := errors.AsType[*services.Failure](err)
@@ -31,9 +31,9 @@ func TestARequestWaitsForASlowOneUpToTheTimeout(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		f.deploy(withOneSlot(func(s *yr.Service) { s.Timeout = 100 }))
 		f.send("80s 1")
-		second, third, asynchronous := f.send("80s 2"), f.send("third"), f.send("patient", patient)
+		second, third, asynchronous := f.send("80s 2"), f.send("third"), f.send("patient", async)
 		require.NoError(t, second().err)
-		require.ErrorIs(t, third().err, services.AtMost)
+		require.ErrorIs(t, third().err, services.AtMaxInstances)
 		requireAbout(t, 100*time.Second, third().took)
 		require.NoError(t, asynchronous().err)
 		require.Equal(t, []string{"80s 1", "80s 2", "patient"}, f.events())
@@ -43,9 +43,9 @@ func TestARequestWaitsForASlowOneUpToTheTimeout(t *testing.T) {
 func TestAQueueThatCannotMoveIsRefusedAfterTenSecondsAtMaxInstance(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		f.deploy(oneSlot)
-		f.send("1m", endless)
+		f.send("1m", longLived)
 		got := f.send("waiting")()
-		require.ErrorIs(t, got.err, services.AtMost)
+		require.ErrorIs(t, got.err, services.AtMaxInstances)
 		require.ErrorContains(t, got.err, "maxInstance is 1")
 		requireAbout(t, 10*time.Second, got.took)
 	})
@@ -56,8 +56,8 @@ func TestAQueueThatCannotMoveWaitsTwentySecondsForRoomInTheCluster(t *testing.T)
 		function := f.cluster.Function(name, yr.Service{Concurrency: 1}, servicetest.Code{Handler: f.handle})
 		function.CPU = inprocess.MilliCPU
 		f.Store(function)
-		running, waiting := f.send("30s", endless), f.send("waiting")
-		require.ErrorIs(t, waiting().err, services.Waited)
+		running, waiting := f.send("30s", longLived), f.send("waiting")
+		require.ErrorIs(t, waiting().err, services.QueueTimeout)
 		requireAbout(t, 20*time.Second, waiting().took)
 		require.NoError(t, running().err)
 	})
@@ -71,7 +71,7 @@ func TestAServiceSetsTheTimeAndTheLengthOfItsQueue(t *testing.T) {
 		require.ErrorIs(t, refused().err, services.QueueFull)
 		require.Zero(t, refused().took)
 		require.Equal(t, time.Second, retryAfter(t, refused().err))
-		require.ErrorIs(t, waiting().err, services.AtMost)
+		require.ErrorIs(t, waiting().err, services.AtMaxInstances)
 		requireAbout(t, 3*time.Second, waiting().took)
 	})
 }
@@ -84,7 +84,7 @@ func TestARequestThatCannotGetItsTurnInTimeIsRefusedAtOnce(t *testing.T) {
 			f.send("10s")
 		}
 		got := f.send("refused")()
-		require.ErrorIs(t, got.err, services.AtMost)
+		require.ErrorIs(t, got.err, services.AtMaxInstances)
 		require.Zero(t, got.took)
 		requireAbout(t, 10*time.Second, retryAfter(t, got.err))
 	})

@@ -21,11 +21,11 @@ type Request struct {
 	URN       core.URN
 	Function  *core.Function `json:"-"` // as Route has found it
 
-	Pool     Pool
-	Session  Session
-	Affinity Affinity `json:"-"`
-	Endless  bool     `json:"-"` // a WebSocket, which may hold its slot for good
-	Patient  bool     // nobody waits for the answer, so it may wait up to PatientTimeout for its turn
+	Pool      PoolKey
+	Session   Session
+	Affinity  Affinity `json:"-"`
+	LongLived bool     `json:"-"`       // a WebSocket, which may hold its slot for good
+	Async     bool     `json:"Patient"` // nobody waits for the answer, so it may wait up to PatientTimeout for its turn
 
 	Properties []byte `json:"-"` // lines of "name:value", for the handler's context
 	Event      []byte `json:"-"` // JSON
@@ -36,10 +36,10 @@ type Request struct {
 	Before func() error `json:"-"`
 
 	// Guarded by Services.mu.
-	since time.Time  // it waits, or runs
-	turn  chan error // tells it that it has its instance, or never will
-	in    *instance
-	pin   *pin
+	since    time.Time  // it waits, or runs
+	admitted chan error // tells it that it has its instance, or never will
+	in       *instance
+	pin      *pin
 }
 
 // acquire waits for a slot of an instance. release gives it back.
@@ -47,27 +47,27 @@ type Request struct {
 // hot: once per request.
 func (s *Services) acquire(ctx context.Context, r *Request) error {
 	s.mu.Lock()
-	p, err := s.admit(r, time.Now())
+	q, err := s.admit(r, time.Now())
 	s.mu.Unlock()
-	if p == nil {
+	if q == nil {
 		return err
 	}
 	select {
-	case err = <-r.turn:
+	case err = <-r.admitted:
 		return err
 	case <-ctx.Done():
 	}
 	s.mu.Lock()
-	p.remove(func(queued *Request) (bool, error) { return queued == r, errCallerGone })
+	q.remove(func(queued *Request) (bool, error) { return queued == r, errCallerGone })
 	s.mu.Unlock()
-	if <-r.turn == nil {
+	if <-r.admitted == nil {
 		s.release(r)
 	}
 	return errCallerGone
 }
 
 // admit gives a request its slot, or returns the pool in whose queue it waits.
-func (s *Services) admit(r *Request, now time.Time) (*line, error) {
+func (s *Services) admit(r *Request, now time.Time) (*requestQueue, error) {
 	v, err := s.version(r.URN, r.Function)
 	if err != nil {
 		return nil, err
@@ -78,138 +78,140 @@ func (s *Services) admit(r *Request, now time.Time) (*line, error) {
 	if err := r.Session.check(&v.f.Service); err != nil {
 		return nil, err
 	}
-	p := v.line(r.Pool)
+	q := v.queueFor(r.Pool)
 	r.since, r.in, r.pin = now, nil, nil
-	if p.place(r, now) { // it overtakes nobody: whoever could have had the slot was given it
+	if q.assign(r, now) { // it overtakes nobody: whoever could have had the slot was given it
 		return nil, nil
 	}
-	if err := p.refuseAtOnce(r); err != nil {
+	if err := q.checkOverload(r); err != nil {
 		return nil, err
 	}
-	if len(p.queue) == 0 {
-		p.demand.QueuedSince = now
+	if len(q.waiting) == 0 {
+		q.demand.QueuedSince = now
 	}
-	r.turn = make(chan error, 1)
-	p.queue = append(p.queue, r)
-	p.count(r, 1)
-	p.scale(now)
-	return p, nil
+	r.admitted = make(chan error, 1)
+	q.waiting = append(q.waiting, r)
+	q.count(r, 1)
+	q.scale(now)
+	return q, nil
 }
 
-func (p *line) count(r *Request, n int) {
-	p.v.queued += n
-	p.v.queuedBytes += n * len(r.Event)
+func (q *requestQueue) count(r *Request, n int) {
+	q.v.queued += n
+	q.v.queuedBytes += n * len(r.Event)
 	if r.Session.ID != "" || r.Affinity != (Affinity{}) {
-		p.queuedSessions += n
+		q.queuedSessions += n
 	}
 }
 
-// place gives a request a slot, if there is one.
-func (p *line) place(r *Request, now time.Time) bool {
+// assign gives a request a slot, if there is one.
+func (q *requestQueue) assign(r *Request, now time.Time) bool {
 	if r.Session.ID != "" {
-		if r.pin = p.join(r.Session); r.pin == nil {
+		if r.pin = q.join(r.Session); r.pin == nil {
 			return false
 		}
 		r.in = r.pin.in
 	} else {
-		if r.in = p.pickFor(r, now); r.in == nil {
+		if r.in = q.pickFor(r, now); r.in == nil {
 			return false
 		}
-		r.in.take(1)
+		r.in.addUsed(1)
 	}
-	if r.since, p.moved = now, now; !r.Endless {
-		r.in.p.ending++
+	if r.since, q.lastProgress = now, now; !r.LongLived {
+		r.in.queue.finiteRequests++
 	}
 	r.in.Begin()
-	r.in.Use() // its pool has it, or another request
-	p.v.running[r] = struct{}{}
-	p.v.s.callers.Add(1)
+	r.in.Ref() // its pool has it, or another request
+	q.v.running[r] = struct{}{}
+	q.v.s.callers.Add(1)
 	return true
 }
 
 // release gives the slot of a request to the next one.
 func (s *Services) release(r *Request) {
 	defer s.callers.Done()
-	defer r.in.Unuse()
+	defer r.in.Unref()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, in, p := time.Now(), r.in, r.in.p
-	delete(p.v.running, r)
-	if r.Endless {
-		p.demand.Need(now, (p.demand.Used+p.demand.Concurrency-1)/p.demand.Concurrency)
+	now, in, q := time.Now(), r.in, r.in.queue
+	delete(q.v.running, r)
+	if r.LongLived {
+		q.demand.Need(now, (q.demand.Used+q.demand.Concurrency-1)/q.demand.Concurrency)
 	} else {
-		p.ending--
-		p.demand.Took(now, now.Sub(r.since))
+		q.finiteRequests--
+		q.demand.Took(now, now.Sub(r.since))
 	}
-	if !in.visited.IsZero() {
-		in.visited = now
+	if !in.affinityUsed.IsZero() {
+		in.affinityUsed = now
 	}
 	in.End(now, now.Sub(r.since))
 	if r.pin != nil {
 		r.pin.leave(now)
 	} else {
-		in.take(-1)
+		in.addUsed(-1)
 	}
-	if in.IsRetired() || in.job.f.Service.OneShot {
+	if in.IsRetired() || in.revision.f.Service.OneShot {
 		in.Retire()
-		p.scale(now)
+		q.scale(now)
 	}
-	p.dispatch(now)
+	q.dispatch(now)
 }
 
 // dispatch gives free slots to those who have waited longest.
-func (p *line) dispatch(now time.Time) {
-	if p.queuedSessions > 0 { // each waits for something else
-		p.remove(func(r *Request) (bool, error) { return p.place(r, now), nil })
+func (q *requestQueue) dispatch(now time.Time) {
+	if q.queuedSessions > 0 { // each waits for something else
+		q.remove(func(r *Request) (bool, error) { return q.assign(r, now), nil })
 		return
 	}
-	for len(p.queue) > 0 && p.place(p.queue[0], now) {
-		r := p.queue[0]
-		p.queue[0], p.queue = nil, p.queue[1:]
-		p.count(r, -1)
-		r.turn <- nil
+	for len(q.waiting) > 0 && q.assign(q.waiting[0], now) {
+		r := q.waiting[0]
+		q.waiting[0], q.waiting = nil, q.waiting[1:]
+		q.count(r, -1)
+		r.admitted <- nil
 	}
 }
 
 // remove takes the requests out of the queue that leaves names, and tells each its error.
-func (p *line) remove(leaves func(*Request) (bool, error)) {
-	p.queue = slices.DeleteFunc(p.queue, func(r *Request) bool {
+func (q *requestQueue) remove(leaves func(*Request) (bool, error)) {
+	q.waiting = slices.DeleteFunc(q.waiting, func(r *Request) bool {
 		gone, err := leaves(r)
 		if gone {
-			p.count(r, -1)
-			r.turn <- err
+			q.count(r, -1)
+			r.admitted <- err
 		}
 		return gone
 	})
 }
 
-func (p *line) refuse(why error) { p.remove(func(*Request) (bool, error) { return true, why }) }
+func (q *requestQueue) rejectAll(cause error) {
+	q.remove(func(*Request) (bool, error) { return true, cause })
+}
 
-// wanted is how many slots the queue waits for. A session needs its slots once.
-func (p *line) wanted() int {
-	slots := len(p.queue) - p.queuedSessions
-	if p.queuedSessions == 0 {
+// slotsNeeded is how many slots the queue waits for. A session needs its slots once.
+func (q *requestQueue) slotsNeeded() int {
+	slots := len(q.waiting) - q.queuedSessions
+	if q.queuedSessions == 0 {
 		return slots
 	}
 	seen := map[string]bool{"": true}
-	for _, r := range p.queue {
-		if id := r.Session.ID; !seen[id] && p.pins[id] == nil {
+	for _, r := range q.waiting {
+		if id := r.Session.ID; !seen[id] && q.pins[id] == nil {
 			seen[id] = true
-			slots += r.Session.slots(&p.v.f.Service)
-		} else if id == "" && r.Affinity != (Affinity{}) && p.boundTo(r) == nil {
+			slots += r.Session.slots(&q.v.f.Service)
+		} else if id == "" && r.Affinity != (Affinity{}) && q.boundTo(r) == nil {
 			slots++
 		}
 	}
 	return slots
 }
 
-// obstacle says why there is a queue.
-func (p *line) obstacle() string {
-	b, _ := p.v.bounds(p.key.Label)
+// waitReason says why there is a queue.
+func (q *requestQueue) waitReason() string {
+	b, _ := q.v.bounds(q.key.Label)
 	text := fmt.Sprintf("%d instances with %d slots each are taken, %d are starting, maxInstance is %d",
-		len(p.Ready), p.demand.Concurrency, len(p.Starting), b.Max)
-	if p.Failure != nil {
-		text += "; the last start failed: " + p.Failure.Error()
+		len(q.Ready), q.demand.Concurrency, len(q.Starting), b.Max)
+	if q.Failure != nil {
+		text += "; the last start failed: " + q.Failure.Error()
 	}
 	return text
 }

@@ -10,29 +10,29 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
-	"yr/workloads/ownership"
 	"yr/workloads/pool"
 )
 
 // Instances that pass from one hand to another: from the check of a release to the owner, and from owner to owner.
 
 const (
-	// onTrial stands for the revision that a release is about to get.
-	onTrial = "trial"
+	// trialRevision stands for the revision that a release is about to get.
+	trialRevision = "trial"
 	// findTimeout bounds the search for an instance to adopt: the records may be away, and a new one is as good.
 	findTimeout = 500 * time.Millisecond
 )
 
-// note is what the next owner must know of an instance.
-type note struct {
-	Revision string `json:"revision"`
-	Spec     string `json:"spec"` // a digest
-	Loaded   loaded `json:"loaded"`
+// metadata is what the next owner must know of an instance.
+type metadata struct {
+	Revision string     `json:"revision"`
+	Spec     string     `json:"spec"` // a digest
+	Loaded   loadResult `json:"loaded"`
 }
 
-func (j *job) group() string { return "services/" + url.PathEscape(j.f.URN) }
+func (rev *revision) group() string { return "services/" + url.PathEscape(rev.f.URN) }
 
 // digest is the same for instances that are alike, wherever and for whomever they were made.
 func digest(s pool.Spec) string {
@@ -41,26 +41,26 @@ func digest(s pool.Spec) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+v", s))) // empty is like nil, as it is in the registry
 }
 
-func (j *job) publish(ctx context.Context, h *host, spec pool.Spec, revision string) error {
+func (rev *revision) publish(ctx context.Context, h *host, spec pool.Spec, revision string) error {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	text, _ := json.Marshal(note{revision, digest(spec), h.loaded})
-	return h.Publish(ctx, j.group(), text, false)
+	text, _ := json.Marshal(metadata{revision, digest(spec), h.loadResult})
+	return h.Publish(ctx, rev.group(), text, false)
 }
 
 // adopt returns an instance that is ready and waits for an owner; nil if there is none.
-func (j *job) adopt(ctx context.Context, spec pool.Spec) *host {
+func (rev *revision) adopt(ctx context.Context, spec pool.Spec) *host {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	found, _ := j.s.opt.Workers.Find(ctx, j.group())
+	found, _ := rev.s.opt.Workers.Find(ctx, rev.group())
 	for _, r := range found {
-		var n note
-		if ctx.Err() != nil || json.Unmarshal(r.Note, &n) != nil || n.Revision != j.f.Revision && n.Revision != onTrial || n.Spec != digest(spec) {
+		var n metadata
+		if ctx.Err() != nil || json.Unmarshal(r.Metadata, &n) != nil || n.Revision != rev.f.Revision && n.Revision != trialRevision || n.Spec != digest(spec) {
 			continue
 		}
-		if w, err := j.s.opt.Workers.Adopt(ctx, r, spec.Term); err == nil {
-			h := &host{Worker: w, loaded: n.Loaded}
-			if j.s.locate(ctx, h) == nil {
+		if w, err := rev.s.opt.Workers.Adopt(ctx, r, spec.Term); err == nil {
+			h := &host{Worker: w, loadResult: n.Loaded}
+			if rev.s.locate(ctx, h) == nil {
 				return h
 			}
 			w.Release(true)
@@ -74,11 +74,11 @@ func (j *job) adopt(ctx context.Context, spec pool.Spec) *host {
 func (s *Services) Check(ctx context.Context, f *core.Function) (warning string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
-	found, warning, err := s.rehearse(ctx, *f)
+	defer context.AfterFunc(s.ctx, cancel)()
+	found, warning, err := s.startTrial(ctx, *f)
 	if missing, ok := errors.AsType[*missingPackages](err); ok {
 		f.Pip = slices.Concat(f.Pip, missing.names)
-		found, warning, err = s.rehearse(ctx, *f)
+		found, warning, err = s.startTrial(ctx, *f)
 	}
 	f.Service.Interface, f.Service.Runtime, f.Service.Sticky = found.Interface, found.Runtime, found.Sticky
 	return warning, err
@@ -88,7 +88,7 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 // function's queue, that one does so.
 func (s *Services) Serve(f *core.Function) {
 	u, _ := core.ParseURN(f.URN)
-	if f = s.opt.Registry.Get(u); f == nil || f.Kind != core.KindService || s.owners.Of(u.Draft(), time.Now()).Node != s.opt.Member.Node {
+	if f = s.opt.Registry.Get(u); f == nil || f.Kind != core.KindService || s.owners.Lookup(u.Draft(), time.Now()).Node != s.opt.Member.Node {
 		return
 	}
 	s.mu.Lock()
@@ -96,32 +96,32 @@ func (s *Services) Serve(f *core.Function) {
 	known := s.versions[u] != nil
 	if v, err := s.version(u, f); err == nil {
 		v.hasTrial = v.hasTrial || !known
-		v.tend(time.Now())
+		v.reconcile(time.Now())
 	}
 }
 
 // inspect loads the code without the function's resources, which the running release may hold.
-func (s *Services) inspect(ctx context.Context, f core.Function) (loaded, error) {
+func (s *Services) inspect(ctx context.Context, f core.Function) (loadResult, error) {
 	f.CPU, f.Memory, f.Resources = 0, 0, nil
-	h, _, err := s.newJob(&f).try(ctx, stalledTimeout, "inspect")
+	h, _, err := s.newRevision(&f).startTrialInstance(ctx, stalledTimeout, "inspect")
 	if err != nil {
-		return loaded{}, err
+		return loadResult{}, err
 	}
 	h.Stop(ctx)
-	return h.loaded, nil
+	return h.loadResult, nil
 }
 
-// rehearse starts a release with its resources, initializer and lifespan while the one before it serves. The instances
+// startTrial starts a release with its resources, initializer and lifespan while the one before it serves. The instances
 // are left for the owner, who then needs no time to change over.
-func (s *Services) rehearse(ctx context.Context, f core.Function) (found loaded, warning string, failure error) {
+func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadResult, warning string, failure error) {
 	f.Service = f.Service.WithDefaults()
 	u, _ := core.ParseURN(f.URN)
-	j, first := s.newJob(&f), s.opt.Registry.Get(u) == nil
+	rev, first := s.newRevision(&f), s.opt.Registry.Get(u) == nil
 	hosts, errs := make([]*host, max(1, f.Service.Instances.Min)), make(chan error)
 	var spec pool.Spec
 	for i := range hosts {
 		go func() {
-			h, made, err := j.try(ctx, time.Second, "inspect", "start")
+			h, made, err := rev.startTrialInstance(ctx, time.Second, "inspect", "start")
 			if hosts[i] = h; i == 0 {
 				spec = made
 			}
@@ -139,7 +139,7 @@ func (s *Services) rehearse(ctx context.Context, f core.Function) (found loaded,
 		}
 	}
 	for _, h := range slices.DeleteFunc(hosts, func(h *host) bool { return h == nil }) {
-		if found = h.loaded; failure == nil && j.publish(ctx, h, spec, onTrial) == nil {
+		if found = h.loadResult; failure == nil && rev.publish(ctx, h, spec, trialRevision) == nil {
 			h.Release(false)
 		} else {
 			h.Stop(ctx)
@@ -151,16 +151,16 @@ func (s *Services) rehearse(ctx context.Context, f core.Function) (found loaded,
 	return found, warning, failure
 }
 
-// try makes an instance that no queue wants. It does not wait for CPU and memory, and for other room only so long.
-func (j *job) try(ctx context.Context, patience time.Duration, methods ...string) (*host, pool.Spec, error) {
-	spec, err := j.spec(Pool{}, j.f.Service.Instances.Min > 1)
+// startTrialInstance makes an instance that no queue wants. It does not wait for CPU and memory, and for other room only so long.
+func (rev *revision) startTrialInstance(ctx context.Context, timeout time.Duration, methods ...string) (*host, pool.Spec, error) {
+	spec, err := rev.spec(PoolKey{}, rev.f.Service.Instances.Min > 1)
 	if err != nil {
 		return nil, spec, err
 	}
-	spec.Overcommit = j.s.opt.Member.Node
+	spec.Overcommit = rev.s.opt.Member.Node
 	for begun := time.Now(); ; {
-		h, err := j.load(ctx, spec, methods...)
-		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > patience || !ownership.Pause(ctx, tendEvery) {
+		h, err := rev.load(ctx, spec, methods...)
+		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > timeout || !retry.Sleep(ctx, reconcileInterval) {
 			return h, spec, err
 		}
 	}

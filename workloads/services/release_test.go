@@ -91,13 +91,13 @@ func TestAFunctionHasOneOwnerAndItsMinimumMovesWhenThatStops(t *testing.T) {
 		advance(tick)
 		other := f.cluster.Node("b")
 		advance(3 * time.Second)
-		require.Equal(t, f.Name, other.Owners().Of(draft, time.Now()).Node)
+		require.Equal(t, f.Name, other.Owners().Lookup(draft, time.Now()).Node)
 		require.Empty(t, other.Views())
 
 		require.NoError(t, f.Close(t.Context()))
 		require.NoError(t, f.Member().Close(t.Context()))
 		advance(3 * time.Second)
-		require.Equal(t, other.Name, other.Owners().Of(draft, time.Now()).Node)
+		require.Equal(t, other.Name, other.Owners().Lookup(draft, time.Now()).Node)
 		require.Len(t, other.Views(), 1)
 		require.Equal(t, 1, other.Views()[0].Instances)
 	})
@@ -122,11 +122,11 @@ func TestTheInstanceOfAFirstCheckGoesOnToServe(t *testing.T) {
 func TestAServiceWithoutInstancesShowsItsLastFailures(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		f.deploy(yr.Service{})
-		f.Owners().Of(draft, time.Now())
+		f.Owners().Lookup(draft, time.Now())
 		for _, id := range []string{"1", "2", "3", "4", "5", "6"} {
-			f.Failed(&services.Request{ID: id, URN: draft}, "", &services.Failure{Kind: services.Raised, Message: "no stock", Traceback: "line 3"})
+			f.RecordFailure(&services.Request{ID: id, URN: draft}, "", &services.Failure{Kind: services.Raised, Message: "no stock", Traceback: "line 3"})
 		}
-		f.Failed(&services.Request{ID: "7", URN: draft}, "", services.CallerGone)
+		f.RecordFailure(&services.Request{ID: "7", URN: draft}, "", services.CallerGone)
 		failures := f.view().Failures
 		require.Len(t, failures, 5)
 		require.Equal(t, yr.ServiceFailure{Request: "6", At: time.Now(), Message: "no stock", Traceback: "line 3"}, failures[0])

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	tendEvery  = 50 * time.Millisecond // pools are looked at, while there are any
-	claimEvery = time.Second
-	closeGrace = 5 * time.Second // for requests that run when the node stops
+	reconcileInterval = 50 * time.Millisecond // pools are looked at, while there are any
+	claimInterval     = time.Second
+	closeGrace        = 5 * time.Second // for requests that run when the node stops
 )
 
 // Options configure Services.
@@ -44,38 +44,38 @@ type Options struct {
 
 // Services are the functions whose queues this node has. New, Open, Close.
 type Services struct {
-	opt     Options
-	owners  *ownership.Table[core.URN] // by drafts
-	kind    pool.Kind
-	life    context.Context
-	end     context.CancelFunc
-	working sync.WaitGroup // all goroutines but those of callers
-	callers sync.WaitGroup // requests that wait or run
-	wake    chan struct{}  // there is a version
-	taken   chan struct{}  // a function was handed to this node
+	opt      Options
+	owners   *ownership.Table[core.URN] // by drafts
+	workload pool.Workload
+	ctx      context.Context
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup // all goroutines but those of callers
+	callers  sync.WaitGroup // requests that wait or run
+	wake     chan struct{}  // there is a version
+	acquired chan struct{}  // a function was handed to this node
 
 	mu       sync.Mutex // of all below, and of all that they lead to
 	closed   bool
 	versions map[core.URN]*version
-	pins     uint64          // the number of the last; those of an earlier owner are less
+	lastPin  uint64          // the number of the last; those of an earlier owner are less
 	failed   []failedRequest // the last requests that did
-	started  map[core.URN]*starts
+	started  map[core.URN]*startStats
 	byToken  map[string]*instance
 }
 
 // New makes Services that take requests, and begin to keep time with Open.
 func New(opt Options) *Services {
 	s := &Services{
-		opt: opt, wake: make(chan struct{}, 1), taken: make(chan struct{}, 1), pins: uint64(time.Now().UnixMicro()),
-		versions: map[core.URN]*version{}, started: map[core.URN]*starts{}, byToken: map[string]*instance{},
+		opt: opt, wake: make(chan struct{}, 1), acquired: make(chan struct{}, 1), lastPin: uint64(time.Now().UnixMicro()),
+		versions: map[core.URN]*version{}, started: map[core.URN]*startStats{}, byToken: map[string]*instance{},
 	}
-	s.life, s.end = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.owners = ownership.NewTable(opt.Member, ownership.TableOptions[core.URN]{
 		Prefix: "services/owners/", Name: func(u core.URN) string { return string(u.Tenant) + "/" + u.Name },
-		Unmoved: core.Remainder{What: "the queue of a service", Reason: "it moves when it has no sessions; `yr list services` shows which are here"},
-		Stays:   s.hasSessions, Taken: func() { signal(s.taken) }, Network: opt.Owners,
+		DrainBlocker: core.Remainder{What: "the queue of a service", Reason: "it moves when it has no sessions; `yr list services` shows which are here"},
+		Pinned:       s.hasSessions, OnAcquired: func() { signal(s.acquired) }, Network: opt.Owners,
 	})
-	s.kind = pool.Kind{Life: s.life, Working: &s.working, Room: &opt.Workers.Room, Replace: true, Do: func(f func()) {
+	s.workload = pool.Workload{Ctx: s.ctx, WG: &s.wg, Arbiter: &opt.Workers.Arbiter, Replace: true, Do: func(f func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		f()
@@ -98,10 +98,10 @@ func (s *Services) Member() *ownership.Member { return s.opt.Member }
 
 // Open starts what goes on without requests.
 func (s *Services) Open(context.Context) error {
-	s.working.Go(func() { s.owners.Run(s.life) })
-	s.working.Go(s.tend)
-	s.working.Go(s.claim)
-	s.working.Go(s.acceptTunnels)
+	s.wg.Go(func() { s.owners.Run(s.ctx) })
+	s.wg.Go(s.reconcileLoop)
+	s.wg.Go(s.claimLoop)
+	s.wg.Go(s.acceptTunnels)
 	return nil
 }
 
@@ -110,48 +110,48 @@ func (s *Services) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
 	for _, v := range s.versions {
-		v.end(errStopping, (*instance).Release)
+		v.close(errStopping, (*instance).Release)
 	}
 	s.mu.Unlock()
 	grace, cancel := context.WithTimeout(ctx, closeGrace)
 	defer cancel()
 	ownership.Wait(grace, &s.callers)
-	s.end()
+	s.cancel()
 	_ = s.opt.Tunnels.Close()
-	ownership.Wait(ctx, &s.working)
+	ownership.Wait(ctx, &s.wg)
 	return nil
 }
 
-// tend lets time pass for the pools.
-func (s *Services) tend() {
-	for s.life.Err() == nil {
+// reconcileLoop lets time pass for the pools.
+func (s *Services) reconcileLoop() {
+	for s.ctx.Err() == nil {
 		var again <-chan time.Time
 		s.mu.Lock()
 		now := time.Now()
 		for _, v := range s.versions {
-			v.tend(now)
+			v.reconcile(now)
 		}
 		if len(s.versions) > 0 {
-			again = time.After(tendEvery)
+			again = time.After(reconcileInterval)
 		}
 		s.mu.Unlock()
 		select {
-		case <-s.life.Done():
+		case <-s.ctx.Done():
 		case <-s.wake:
 		case <-again:
 		}
 	}
 }
 
-// claim keeps this node the owner of what it serves, and has masters serve the functions that want
+// claimLoop keeps this node the owner of what it serves, and has masters serve the functions that want
 // instances although nobody calls them.
-func (s *Services) claim() {
-	for s.life.Err() == nil {
+func (s *Services) claimLoop() {
+	for s.ctx.Err() == nil {
 		changed := s.opt.Registry.Changed()
 		wanted := s.opt.Registry.Warm()
 		s.mu.Lock()
 		for u := range wanted {
-			if !s.opt.Member.Master && s.owners.Known(u.Draft()).Node != s.opt.Member.Node {
+			if !s.opt.Member.Master && s.owners.Cached(u.Draft()).Node != s.opt.Member.Node {
 				delete(wanted, u)
 			}
 		}
@@ -160,15 +160,15 @@ func (s *Services) claim() {
 		}
 		s.mu.Unlock()
 		for u, f := range wanted {
-			if s.life.Err() == nil {
-				s.setOwned(u, f, s.owners.Of(u.Draft(), time.Now()).Node == s.opt.Member.Node)
+			if s.ctx.Err() == nil {
+				s.setOwned(u, f, s.owners.Lookup(u.Draft(), time.Now()).Node == s.opt.Member.Node)
 			}
 		}
 		select {
-		case <-s.life.Done():
+		case <-s.ctx.Done():
 		case <-changed:
-		case <-s.taken:
-		case <-time.After(claimEvery):
+		case <-s.acquired:
+		case <-time.After(claimInterval):
 		}
 	}
 }
@@ -180,6 +180,6 @@ func (s *Services) setOwned(u core.URN, f *core.Function, owned bool) {
 		return
 	}
 	if v, err := s.version(u, f); err == nil {
-		v.foreign = !owned
+		v.ownedElsewhere = !owned
 	}
 }

@@ -53,33 +53,33 @@ type pin struct {
 	ttl     time.Duration
 	until   time.Time
 
-	history sync.Mutex // of the rest, and held while the records are asked
-	opened  bool       // the host has the histories
-	stored  int        // the number of their last change that the records have
-	deleted bool
+	historyMu sync.Mutex // of the rest, and held while the records are asked
+	opened    bool       // the host has the histories
+	stored    int        // the number of their last change that the records have
+	deleted   bool
 }
 
 // join counts a request in its session, which is given an instance if it has none. nil: it must wait.
-func (p *line) join(s Session) *pin {
-	service := &p.v.f.Service
-	found := p.pins[s.ID]
+func (q *requestQueue) join(s Session) *pin {
+	service := &q.v.f.Service
+	found := q.pins[s.ID]
 	if found == nil {
 		slots := s.slots(service)
-		in := p.pick(slots)
+		in := q.pick(slots)
 		if in == nil {
 			return nil
 		}
-		p.v.s.pins++
-		found = &pin{id: s.ID, number: p.v.s.pins, in: in, slots: slots}
-		p.pins[s.ID] = found
+		q.v.s.lastPin++
+		found = &pin{id: s.ID, number: q.v.s.lastPin, in: in, slots: slots}
+		q.pins[s.ID] = found
 		in.Pins++
-		in.take(slots)
+		in.addUsed(slots)
 	}
-	most := found.slots
+	limit := found.slots
 	if service.Sessions { // they take turns in the host, and one that waits there must let in the one that notifies it
-		most++
+		limit++
 	}
-	if found.running >= most {
+	if found.running >= limit {
 		return nil
 	}
 	found.running++
@@ -87,29 +87,29 @@ func (p *line) join(s Session) *pin {
 	return found
 }
 
-func (p *pin) leave(now time.Time) {
-	p.running--
-	if p.until = now.Add(p.ttl); p.running == 0 && (p.ttl == 0 || p.in.IsRetired()) {
-		p.drop()
+func (q *pin) leave(now time.Time) {
+	q.running--
+	if q.until = now.Add(q.ttl); q.running == 0 && (q.ttl == 0 || q.in.IsRetired()) {
+		q.drop()
 	}
 }
 
 // drop frees the slots of a session. It may be called again.
-func (p *pin) drop() {
-	in := p.in
-	if in.p.pins[p.id] != p {
+func (q *pin) drop() {
+	in := q.in
+	if in.queue.pins[q.id] != q {
 		return
 	}
-	delete(in.p.pins, p.id)
+	delete(in.queue.pins, q.id)
 	in.Pins--
-	in.take(-p.slots)
-	if in.job.f.Service.Sessions && !in.IsRetired() {
-		in.p.v.s.working.Go(func() { in.tell("close_session", p.number) })
+	in.addUsed(-q.slots)
+	if in.revision.f.Service.Sessions && !in.IsRetired() {
+		in.queue.v.s.wg.Go(func() { in.notify("close_session", q.number) })
 	}
 }
 
-func (p *line) expirePins(now time.Time) {
-	for _, pin := range p.pins {
+func (q *requestQueue) expirePins(now time.Time) {
+	for _, pin := range q.pins {
 		if pin.running == 0 && now.After(pin.until) {
 			pin.drop()
 		}
@@ -121,8 +121,8 @@ func (s *Services) hasSessions(draft core.URN) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for u, v := range s.versions {
-		for _, p := range v.lines {
-			if u.Draft() == draft && len(p.pins) > 0 {
+		for _, q := range v.queues {
+			if u.Draft() == draft && len(q.pins) > 0 {
 				return true
 			}
 		}
@@ -135,40 +135,40 @@ func historyKey(f *core.Function, session string) string {
 	return fmt.Sprintf("%s%s/%d/%s", historyPrefix, f.URN, f.Created.UnixMilli(), url.PathEscape(session))
 }
 
-// open gives the host what the session remembers, once.
-func (s *Services) open(ctx context.Context, p *pin) error {
-	p.history.Lock()
-	defer p.history.Unlock()
-	if p.opened {
+// openSession gives the host what the session remembers, once.
+func (s *Services) openSession(ctx context.Context, q *pin) error {
+	q.historyMu.Lock()
+	defer q.historyMu.Unlock()
+	if q.opened {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	record, _, err := s.opt.Records.Get(ctx, historyKey(p.in.job.f, p.id))
+	record, _, err := s.opt.Records.Get(ctx, historyKey(q.in.revision.f, q.id))
 	if err != nil {
-		return fmt.Errorf("the histories of session %q cannot be read, so the request did not run: %w", p.id, err)
+		return fmt.Errorf("the histories of session %q cannot be read, so the request did not run: %w", q.id, err)
 	}
-	ref := p.in.Call(context.Background(), "open_session", p.number, p.id, string(record.Value))
+	ref := q.in.Call(context.Background(), "open_session", q.number, q.id, string(record.Value))
 	defer ref.Release()
 	err = ref.Wait(ctx)
-	p.opened = err == nil
+	q.opened = err == nil
 	return err
 }
 
-// store keeps the histories of a session, unless later ones are kept.
-func (s *Services) store(p *pin, change int, histories string) error {
-	p.history.Lock()
-	defer p.history.Unlock()
-	if change <= p.stored || p.deleted {
+// storeHistories keeps the histories of a session, unless later ones are kept.
+func (s *Services) storeHistories(q *pin, change int, histories string) error {
+	q.historyMu.Lock()
+	defer q.historyMu.Unlock()
+	if change <= q.stored || q.deleted {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.life, recordsTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, recordsTimeout)
 	defer cancel()
-	write := durable.Write{Key: historyKey(p.in.job.f, p.id), Value: []byte(histories), TTL: historyRetention}
+	write := durable.Write{Key: historyKey(q.in.revision.f, q.id), Value: []byte(histories), TTL: historyRetention}
 	if _, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{write}}); err != nil {
-		return fmt.Errorf("the handler has run, but the histories of session %q cannot be stored: %w", p.id, err)
+		return fmt.Errorf("the handler has run, but the histories of session %q cannot be stored: %w", q.id, err)
 	}
-	p.stored = change
+	q.stored = change
 	return nil
 }
 
@@ -186,8 +186,8 @@ func (s *Services) pinsOf(u core.URN, session string) (pins []*pin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v := s.versions[u]; v != nil {
-		for _, p := range v.lines {
-			if pin := p.pins[session]; pin != nil {
+		for _, q := range v.queues {
+			if pin := q.pins[session]; pin != nil {
 				pins = append(pins, pin)
 			}
 		}
@@ -207,11 +207,11 @@ func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	for _, p := range pins {
-		if !p.in.job.f.Service.Sessions {
+	for _, q := range pins {
+		if !q.in.revision.f.Service.Sessions {
 			return BadRequest.Errorf("the sessions of %s cannot be interrupted; register it with enableAgentSession", u)
 		}
-		ref := p.in.Call(ctx, "interrupt", p.number)
+		ref := q.in.Call(ctx, "interrupt", q.number)
 		err := ref.Wait(ctx)
 		if ref.Release(); err != nil {
 			return err
@@ -223,12 +223,12 @@ func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) er
 // EndSession frees the slots of a session and deletes its histories.
 func (s *Services) EndSession(ctx context.Context, u core.URN, f *core.Function, session string) error {
 	pins := s.pinsOf(u, session)
-	for _, p := range pins {
-		p.history.Lock()
-		p.deleted = true
-		p.history.Unlock()
+	for _, q := range pins {
+		q.historyMu.Lock()
+		q.deleted = true
+		q.historyMu.Unlock()
 		s.mu.Lock()
-		p.drop()
+		q.drop()
 		s.mu.Unlock()
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
@@ -248,9 +248,9 @@ func (s *Services) EndContext(u core.URN, context string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v := s.versions[u]; v != nil {
-		for key, p := range v.lines {
+		for key, q := range v.queues {
 			if key.Context == context {
-				p.reset((*instance).Retire)
+				q.reset((*instance).Retire)
 			}
 		}
 	}

@@ -105,7 +105,7 @@ func TestAnInterruptReachesTheRunningRequestOfAnAgentSession(t *testing.T) {
 func TestEachSessionContextHasItsOwnInstancesUntilItIsEnded(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		f.deploy(yr.Service{Contexts: true})
-		one, two := inPool(services.Pool{Context: "one"}), inPool(services.Pool{Context: "two"})
+		one, two := inPool(services.PoolKey{Context: "one"}), inPool(services.PoolKey{Context: "two"})
 		first, second := f.call("a", one).instance, f.call("b", two).instance
 		require.NotEqual(t, first, second)
 		require.Equal(t, first, f.call("c", one).instance)

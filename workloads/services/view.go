@@ -10,8 +10,8 @@ import (
 	core "yr/pkg/yr"
 )
 
-// keptFailures is how many failed requests a node can explain.
-const keptFailures = 1000
+// maxFailures is how many failed requests a node can explain.
+const maxFailures = 1000
 
 // Views shows the services that this node runs.
 func (s *Services) Views() (views []core.ServiceView) {
@@ -20,14 +20,14 @@ func (s *Services) Views() (views []core.ServiceView) {
 	for _, v := range s.versions {
 		view := v.f.AtRest()
 		view.Node, view.Running, view.Queued = s.opt.Member.Node, len(v.running), v.queued
-		for _, p := range v.lines {
-			view.Instances += len(p.Ready)
-			view.Starting += len(p.Starting)
-			if len(p.Ready) > 0 {
-				view.Interface = p.Ready[0].Interface
+		for _, q := range v.queues {
+			view.Instances += len(q.Ready)
+			view.Starting += len(q.Starting)
+			if len(q.Ready) > 0 {
+				view.Interface = q.Ready[0].Interface
 			}
-			if p.Failure != nil {
-				view.Reason = p.Failure.Error()
+			if q.Failure != nil {
+				view.Reason = q.Failure.Error()
 			}
 		}
 		view.Failures = s.failuresOf(v.urn)
@@ -36,11 +36,11 @@ func (s *Services) Views() (views []core.ServiceView) {
 	seen := map[core.URN]bool{}
 	for _, failed := range s.failed { // a service that fails has often no instance
 		u := failed.urn
-		if seen[u] || s.versions[u] != nil || time.Since(failed.at) > failureMemory {
+		if seen[u] || s.versions[u] != nil || time.Since(failed.at) > failureTTL {
 			continue
 		}
 		seen[u] = true
-		if f := s.opt.Registry.Get(u); f != nil && s.owners.Known(u.Draft()).Node == s.opt.Member.Node {
+		if f := s.opt.Registry.Get(u); f != nil && s.owners.Cached(u.Draft()).Node == s.opt.Member.Node {
 			view := f.AtRest()
 			view.Failures = s.failuresOf(u)
 			views = append(views, view)
@@ -75,11 +75,11 @@ type failedRequest struct {
 	err                 error
 }
 
-// Failed remembers why a request has failed, in an instance or before it had one.
-func (s *Services) Failed(r *Request, instance string, err error) {
+// RecordFailure remembers why a request has failed, in an instance or before it had one.
+func (s *Services) RecordFailure(r *Request, instance string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.failed = append(s.failed[max(0, len(s.failed)-keptFailures+1):], failedRequest{r.URN, r.ID, r.Trace, instance, time.Now(), err})
+	s.failed = append(s.failed[max(0, len(s.failed)-maxFailures+1):], failedRequest{r.URN, r.ID, r.Trace, instance, time.Now(), err})
 }
 
 // Why explains a request that waits, runs or has failed, by its id or its trace; or a
@@ -113,19 +113,19 @@ func (s *Services) Why(id string) (e core.Explanation, ok bool) {
 }
 
 func (v *version) explainRequest(e *core.Explanation) bool {
-	meant := func(r *Request) bool { return r.ID == e.ID || r.Trace == e.ID }
-	for _, p := range v.lines {
-		if at := slices.IndexFunc(p.queue, meant); at >= 0 {
-			r, obstacle := p.queue[at], p.obstacle()
-			if pin := p.pins[r.Session.ID]; pin != nil {
-				obstacle = fmt.Sprintf("its session runs %d requests, which is all that it may", pin.running)
+	matches := func(r *Request) bool { return r.ID == e.ID || r.Trace == e.ID }
+	for _, q := range v.queues {
+		if at := slices.IndexFunc(q.waiting, matches); at >= 0 {
+			r, waitReason := q.waiting[at], q.waitReason()
+			if pin := q.pins[r.Session.ID]; pin != nil {
+				waitReason = fmt.Sprintf("its session runs %d requests, which is all that it may", pin.running)
 			}
-			e.State, e.Reason = "queued", fmt.Sprintf("it has waited %v for %s, as number %d of %d: %s", age(r.since), v.urn, at+1, len(p.queue), obstacle)
+			e.State, e.Reason = "queued", fmt.Sprintf("it has waited %v for %s, as number %d of %d: %s", age(r.since), v.urn, at+1, len(q.waiting), waitReason)
 			return true
 		}
 	}
 	for r := range v.running {
-		if meant(r) {
+		if matches(r) {
 			e.State, e.Reason = "running", fmt.Sprintf("%s has had it for %v, in instance %s on node %s", v.urn, age(r.since), r.in.ID(), r.in.Node)
 			return true
 		}
@@ -136,11 +136,11 @@ func (v *version) explainRequest(e *core.Explanation) bool {
 func (v *version) explain(e *core.Explanation) {
 	e.Kind, e.State, e.Reason = "service", "active", "this node has its queue"
 	e.Trail = append(e.Trail, fmt.Sprintf("%s: %d requests run, %d wait", v.urn, len(v.running), v.queued))
-	for _, p := range v.lines {
-		if len(p.queue) > 0 || p.Failure != nil {
-			e.Trail = append(e.Trail, p.obstacle())
+	for _, q := range v.queues {
+		if len(q.waiting) > 0 || q.Failure != nil {
+			e.Trail = append(e.Trail, q.waitReason())
 		}
-		for _, in := range p.Ready {
+		for _, in := range q.Ready {
 			e.Trail = append(e.Trail, fmt.Sprintf("instance %s on node %s runs %d", in.ID(), in.Node, in.Running()))
 		}
 	}

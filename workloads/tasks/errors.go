@@ -8,28 +8,28 @@ import (
 
 // What can stand in the way, for errors.Is.
 var (
-	ErrNoProject     = refusal(yr.ObjectNotFound, "no such project; `yr tasks projects` lists them")
-	ErrNoVersion     = refusal(yr.ObjectNotFound, "no such version; deploy it again")
-	ErrNoFunction    = refusal(yr.ObjectNotFound, "no such function; deploy it first")
-	ErrNoInvocation  = refusal(yr.ObjectNotFound, "no such task, or its retention is over; `yr tasks list` shows those that are kept")
-	ErrNoAttempt     = refusal(yr.ObjectNotFound, "no such attempt")
-	ErrNoStep        = refusal(yr.ObjectNotFound, "no such step; `yr tasks show` lists them")
-	ErrNoValue       = refusal(yr.ObjectNotFound, "no such value is stored; send it again")
-	ErrNoWorker      = refusal(yr.InstanceNotFound, "this worker has been given up")
-	ErrNoParent      = refusal(yr.ParamInvalid, "no such parent")
-	ErrProjectExists = refusal(yr.KeyExists, "the project exists")
-	ErrDeleting      = refusal(yr.KeyExists, "the project is being deleted; try again when its tasks have ended")
-	ErrEnded         = refusal(yr.KeyExists, "it has ended")
-	ErrNoRetry       = refusal(yr.KeyExists, "only a task that has failed, timed out or been cancelled can be retried")
-	ErrNoMove        = refusal(yr.KeyExists, "only a task that waits or has ended badly can be moved; pause a running one, and try again when it sleeps")
-	ErrChanged       = refusal(yr.KeyExists, "it has run since the dry run; pause it, or try again")
-	ErrStarted       = refusal(yr.KeyExists, "the attempt has started before")
-	ErrNotStarted    = refusal(yr.KeyExists, "the attempt has not started")
-	ErrFinished      = refusal(yr.KeyExists, "the attempt has finished before")
-	ErrAttemptEnded  = refusal(yr.KeyExists, "the attempt has ended")
+	ErrNoProject     = newError(yr.ObjectNotFound, "no such project; `yr tasks projects` lists them")
+	ErrNoVersion     = newError(yr.ObjectNotFound, "no such version; deploy it again")
+	ErrNoFunction    = newError(yr.ObjectNotFound, "no such function; deploy it first")
+	ErrNoInvocation  = newError(yr.ObjectNotFound, "no such task, or its retention is over; `yr tasks list` shows those that are kept")
+	ErrNoAttempt     = newError(yr.ObjectNotFound, "no such attempt")
+	ErrNoStep        = newError(yr.ObjectNotFound, "no such step; `yr tasks show` lists them")
+	ErrNoValue       = newError(yr.ObjectNotFound, "no such value is stored; send it again")
+	ErrNoWorker      = newError(yr.InstanceNotFound, "this worker has been given up")
+	ErrNoParent      = newError(yr.ParamInvalid, "no such parent")
+	ErrProjectExists = newError(yr.KeyExists, "the project exists")
+	ErrDeleting      = newError(yr.KeyExists, "the project is being deleted; try again when its tasks have ended")
+	ErrEnded         = newError(yr.KeyExists, "it has ended")
+	ErrNoRetry       = newError(yr.KeyExists, "only a task that has failed, timed out or been cancelled can be retried")
+	ErrNoMove        = newError(yr.KeyExists, "only a task that waits or has ended badly can be moved; pause a running one, and try again when it sleeps")
+	ErrChanged       = newError(yr.KeyExists, "it has run since the dry run; pause it, or try again")
+	ErrStarted       = newError(yr.KeyExists, "the attempt has started before")
+	ErrNotStarted    = newError(yr.KeyExists, "the attempt has not started")
+	ErrFinished      = newError(yr.KeyExists, "the attempt has finished before")
+	ErrAttemptEnded  = newError(yr.KeyExists, "the attempt has ended")
 )
 
-func refusal(code yr.Code, text string) error { return &yr.Error{Code: code, Op: text} }
+func newError(code yr.Code, text string) error { return &yr.Error{Code: code, Op: text} }
 
 // About adds to an error the name that was asked for.
 func About[T ~string](name T, err error) error {

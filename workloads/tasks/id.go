@@ -15,10 +15,10 @@ type Queue uint32
 type ID string
 
 // NewID makes one. A place is about the time of the start, and grows also when the clock does not.
-func NewID(q Queue, place Time, random uint32) ID {
+func NewID(q Queue, sequence Time, random uint32) ID {
 	var b [16]byte
 	binary.BigEndian.PutUint32(b[:], uint32(q))
-	binary.BigEndian.PutUint64(b[4:], ^uint64(max(place, 0)))
+	binary.BigEndian.PutUint64(b[4:], ^uint64(max(sequence, 0)))
 	binary.BigEndian.PutUint32(b[12:], random)
 	return ID("inv-" + hex.EncodeToString(b[:]))
 }
@@ -37,11 +37,11 @@ func (id ID) Queue() Queue {
 	return Queue(n)
 }
 
-// Place is the second part.
-func (id ID) Place() Time {
+// Sequence is the second part.
+func (id ID) Sequence() Time {
 	n, _ := strconv.ParseUint(string(id[12:28]), 16, 64)
 	return Time(^n) //nolint:gosec // it was one
 }
 
-// Rank orders invocations of all queues, the newest first.
-func (id ID) Rank() string { return string(id[12:]) }
+// SortKey orders invocations of all queues, the newest first.
+func (id ID) SortKey() string { return string(id[12:]) }

@@ -20,7 +20,7 @@ const (
 	MaxError        = 64 << 10
 	MaxStep         = 64 << 10 // of its description
 	MaxRate         = 1_000_000
-	MaxShown        = 1200 // of arguments, a result, an event or a warning as text for people
+	MaxPreview      = 1200 // of arguments, a result, an event or a warning as text for people
 	MaxWarnings     = 20
 	MaxPending      = 100 // events that a View shows
 	MaxUndoFailures = 10  // after which a task ends with steps that were not undone
@@ -30,19 +30,19 @@ const (
 )
 
 // CheckName refuses a name that is empty, too long or no text.
-func CheckName(of, name string, most int) error {
-	if name == "" || !utf8.ValidString(name) || utf8.RuneCountInString(name) > most {
-		return Invalid("%s %.80q: give 1 to %d characters", of, name, most)
+func CheckName(of, name string, limit int) error {
+	if name == "" || !utf8.ValidString(name) || utf8.RuneCountInString(name) > limit {
+		return Invalid("%s %.80q: give 1 to %d characters", of, name, limit)
 	}
 	return nil
 }
 
 // CheckRange refuses a number outside of [least, most].
-func CheckRange[N int | float64](name string, n N, least, most int) error {
-	if n >= N(least) && n <= N(most) {
+func CheckRange[N int | float64](name string, n N, minimum, limit int) error {
+	if n >= N(minimum) && n <= N(limit) {
 		return nil
 	}
-	return Invalid("%s is %v; give %d to %d", name, n, least, most)
+	return Invalid("%s is %v; give %d to %d", name, n, minimum, limit)
 }
 
 func checkRate(rate float64) error {

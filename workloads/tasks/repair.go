@@ -44,10 +44,10 @@ func (v *Invocation) Pause(paused bool) error {
 
 // Warn adds a warning, unless it is known or there are MaxWarnings.
 func (v *Invocation) Warn(text string) {
-	if text = Shown(text); len(v.Warnings) < MaxWarnings && !slices.Contains(v.Warnings, text) {
+	if text = Preview(text); len(v.Warnings) < MaxWarnings && !slices.Contains(v.Warnings, text) {
 		v.Warnings = append(slices.Clip(v.Warnings), text)
 	}
 }
 
-// Shown cuts a text for people to MaxShown bytes of UTF-8.
-func Shown(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxShown)], "?") }
+// Preview cuts a text for people to MaxShown bytes of UTF-8.
+func Preview(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxPreview)], "?") }

@@ -28,7 +28,7 @@ func (v *Invocation) Last() *Attempt {
 
 // Ready reports whether it lacks nothing but a worker.
 func (v *Invocation) Ready() bool {
-	return v.State == Waiting && v.NotBefore == 0 && v.Turn != Held && !v.Paused
+	return v.State == Waiting && v.NotBefore == 0 && v.Admission != Held && !v.Paused
 }
 
 // Due is when something is to be done about it although nothing happens; 0: never. For attempts see MustStop and MustDie.
@@ -46,7 +46,7 @@ func (v *Invocation) Due() Time {
 
 // Begin makes it wait, with all its retries and its whole lifetime.
 func (v *Invocation) Begin(p *Policy, now Time) {
-	v.State, v.Ended, v.Forgiven = Waiting, 0, len(v.Attempts)
+	v.State, v.Ended, v.RetryBase = Waiting, 0, len(v.Attempts)
 	if p.Lifetime > 0 {
 		v.Deadline = now.Add(p.Lifetime)
 	}
@@ -68,8 +68,8 @@ func (v *Invocation) Retry(p *Policy, now Time) error {
 // Cancel asks for its end, and for that of its children.
 func (v *Invocation) Cancel(now Time) { v.Cancelled, v.Paused = cmp.Or(v.Cancelled, now), false }
 
-// Hand adds an attempt, or has a sleeping one go on.
-func (v *Invocation) Hand(p *Policy, worker string, now Time) {
+// Assign adds an attempt, or has a sleeping one go on.
+func (v *Invocation) Assign(p *Policy, worker string, now Time) {
 	const keptOutput = 4 << 10 // of earlier attempts, which all lie in one record
 	a := Attempt{Worker: worker, Created: now, Undo: v.Undoing != ""}
 	if last := v.Last(); v.Asleep() {
@@ -78,16 +78,16 @@ func (v *Invocation) Hand(p *Policy, worker string, now Time) {
 	} else if len(last.Output) > keptOutput {
 		last.Output = nil
 	}
-	if !p.SaysStart && worker != "" {
+	if !p.ReportsStart && worker != "" {
 		a.Started = now
 	}
 	v.State, v.Attempts = Running, append(v.Attempts, a)
 }
 
-// TakeBack removes the running attempt, of which it is known that no code has run. One that was woken is to be woken again.
-func (v *Invocation) TakeBack() {
+// Unassign removes the running attempt, of which it is known that no code has run. One that was woken is to be woken again.
+func (v *Invocation) Unassign() {
 	if a := v.Last(); a.Wakes > 0 {
-		a.Outcome, a.Ended, a.Told, a.ToldWhy = Asleep, a.Created, 0, ""
+		a.Outcome, a.Ended, a.StopRequested, a.StopReason = Asleep, a.Created, 0, ""
 	} else {
 		v.Attempts = v.Attempts[:len(v.Attempts)-1]
 	}
@@ -123,20 +123,20 @@ func (v *Invocation) Report(a *Attempt, outcome State, output []byte, failure st
 	if outcome == "" {
 		a.Updated = now
 	} else {
-		a.Outcome, a.Error, a.Finished = outcome, storable(failure), now
+		a.Outcome, a.Error, a.Finished = outcome, truncateError(failure), now
 	}
 	return nil
 }
 
 // End notes that nothing of the running attempt is left. outcome and why count if it has not said its own.
-func (v *Invocation) End(p *Policy, outcome State, why string, now Time) {
-	v.Finish(p, Ending{Outcome: outcome, Why: why}, now)
+func (v *Invocation) End(p *Policy, outcome State, reason string, now Time) {
+	v.Finish(p, Ending{Outcome: outcome, Reason: reason}, now)
 }
 
 // Ending is what a worker knows of the end of an attempt.
 type Ending struct {
 	Outcome State
-	Why     string
+	Reason  string
 	Final   bool // no retry follows
 	Halted  bool // yr has stopped the code, which may be repaired, so nothing is undone
 }
@@ -145,33 +145,37 @@ type Ending struct {
 func (v *Invocation) Finish(p *Policy, e Ending, now Time) {
 	a := v.Last()
 	if a.Ended = now; a.Outcome == "" {
-		a.Outcome, a.Error = e.Outcome, storable(e.Why)
+		a.Outcome, a.Error = e.Outcome, truncateError(e.Reason)
 	}
-	failed, lost := v.spent(p)
-	switch spent := e.Final || failed > p.Retries || lost > p.Crashes; {
+	failed, lost := v.countFailures(p)
+	switch exhausted := e.Final || failed > p.Retries || lost > p.Crashes; {
 	case a.Undo:
 		v.endUndoAttempt(p, now)
 	case a.Outcome == Succeeded:
 		v.end(Succeeded, now)
-	case a.Outcome == Stopped && a.ToldWhy != TimedOut, a.ToldWhy == Cancelled:
+	case a.Outcome == Stopped && a.StopReason != TimedOut, a.StopReason == Cancelled:
 		v.undoOrEnd(Cancelled, now)
-	case spent && e.Halted:
+	case exhausted && e.Halted:
 		v.end(Failed, now)
-	case spent:
-		v.undoOrEnd(cmp.Or(a.ToldWhy, Failed), now)
+	case exhausted:
+		v.undoOrEnd(cmp.Or(a.StopReason, Failed), now)
 	case a.crashed(p):
 		v.State = Waiting
 	default:
-		v.State, v.NotBefore = Waiting, now.Add(p.pause(v.ID, failed))
+		v.State, v.NotBefore = Waiting, now.Add(p.retryDelay(v.ID, failed))
 	}
 }
 
-func storable(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxError)], "?") }
+func truncateError(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), MaxError)], "?")
+}
 
-func (a *Attempt) crashed(p *Policy) bool { return a.Outcome == Lost && a.Told == 0 && !p.CrashesFail }
+func (a *Attempt) crashed(p *Policy) bool {
+	return a.Outcome == Lost && a.StopRequested == 0 && !p.CrashesFail
+}
 
-func (v *Invocation) spent(p *Policy) (failed, lost int) {
-	for i := v.Forgiven; i < len(v.Attempts); i++ {
+func (v *Invocation) countFailures(p *Policy) (failed, lost int) {
+	for i := v.RetryBase; i < len(v.Attempts); i++ {
 		if v.Attempts[i].crashed(p) {
 			lost++
 		} else {
@@ -181,10 +185,10 @@ func (v *Invocation) spent(p *Policy) (failed, lost int) {
 	return failed, lost
 }
 
-// pause is the time after so many failures. Its chance comes from the ID.
-func (p *Policy) pause(id ID, failures int) Seconds {
-	chance := float64(crc32.ChecksumIEEE([]byte(strconv.Itoa(failures)+string(id)))) / math.MaxUint32
-	return min(math.Ldexp(p.Backoff, failures-1), max(p.MaxBackoff, p.Backoff)) * (1 - p.Jitter*chance)
+// retryDelay is the time after so many failures. Its chance comes from the ID.
+func (p *Policy) retryDelay(id ID, failures int) Seconds {
+	random := float64(crc32.ChecksumIEEE([]byte(strconv.Itoa(failures)+string(id)))) / math.MaxUint32
+	return min(math.Ldexp(p.Backoff, failures-1), max(p.MaxBackoff, p.Backoff)) * (1 - p.Jitter*random)
 }
 
 func (v *Invocation) end(s State, now Time) {
@@ -193,11 +197,11 @@ func (v *Invocation) end(s State, now Time) {
 
 // Advance does what cancellation and the time ask for.
 func (v *Invocation) Advance(p *Policy, now Time) {
-	switch why := v.MustStop(p, now); {
-	case why != "" && v.State == Running:
-		v.Last().Told, v.Last().ToldWhy = now, why
-	case why != "":
-		v.undoOrEnd(why, now)
+	switch reason := v.MustStop(p, now); {
+	case reason != "" && v.State == Running:
+		v.Last().StopRequested, v.Last().StopReason = now, reason
+	case reason != "":
+		v.undoOrEnd(reason, now)
 	case v.NotBefore <= now, v.Cancelled != 0 && v.Asleep():
 		v.NotBefore = 0
 		v.Wake()
@@ -207,7 +211,7 @@ func (v *Invocation) Advance(p *Policy, now Time) {
 // MustStop says why it may not go on, unless it has ended or been told so. One that sleeps is told of a cancellation when it runs, so that it can tidy up.
 func (v *Invocation) MustStop(p *Policy, now Time) State {
 	switch running := v.State == Running; {
-	case v.Ended != 0, running && v.Last().Told != 0:
+	case v.Ended != 0, running && v.Last().StopRequested != 0:
 		return ""
 	case v.Undoing != "" && !v.CanUndo: // its project is being deleted
 		return v.Undoing
@@ -219,7 +223,7 @@ func (v *Invocation) MustStop(p *Policy, now Time) State {
 	return ""
 }
 
-// MustDie reports whether the running attempt has had its grace.
-func (v *Invocation) MustDie(p *Policy, now Time) bool {
-	return v.State == Running && v.Last().Told != 0 && now >= v.Last().Told.Add(p.Grace)
+// MustKill reports whether the running attempt has had its grace.
+func (v *Invocation) MustKill(p *Policy, now Time) bool {
+	return v.State == Running && v.Last().StopRequested != 0 && now >= v.Last().StopRequested.Add(p.Grace)
 }

@@ -12,21 +12,21 @@ import (
 	"yr/pkg/telemetry/tracectx"
 )
 
-// story is an invocation, and what can happen to it.
-type story struct {
+// scenario is an invocation, and what can happen to it.
+type scenario struct {
 	Invocation
 	p   Policy
 	now Time
 }
 
-func begin(p Policy) *story {
-	s := &story{p: p, now: 1e15}
+func begin(p Policy) *scenario {
+	s := &scenario{p: p, now: 1e15}
 	s.ID = NewID(1, s.now, 7)
 	s.Begin(&p, s.now)
 	return s
 }
 
-func (s *story) happens(event string) {
+func (s *scenario) apply(event string) {
 	passed, err := time.ParseDuration(event)
 	switch {
 	case err == nil:
@@ -37,7 +37,7 @@ func (s *story) happens(event string) {
 		_ = s.Retry(&s.p, s.now)
 	case event == "hand":
 		if s.Ready() {
-			s.Hand(&s.p, "worker", s.now)
+			s.Assign(&s.p, "worker", s.now)
 		}
 	case event == "wake":
 		s.Wake()
@@ -45,7 +45,7 @@ func (s *story) happens(event string) {
 	case event == "sleep":
 		s.Sleep(&Sleep{Seconds: 60}, 0, s.now)
 	case event == "back":
-		s.TakeBack()
+		s.Unassign()
 	default:
 		s.End(&s.p, State(event), "why", s.now)
 	}
@@ -86,7 +86,7 @@ func TestWhatBecomesOfAnInvocation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := begin(row.p)
 			for event := range strings.FieldsSeq(row.events) {
-				s.happens(event)
+				s.apply(event)
 			}
 			require.Equal(t, row.state, s.State)
 			require.Len(t, s.Attempts, row.attempts)
@@ -100,7 +100,7 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 		s := begin(Policy{Retries: few("retries"), Crashes: few("crashes"), Backoff: 1, Timeout: Seconds(few("timeout")), Lifetime: Seconds(9 * few("lifetime"))})
 		for _, event := range rapid.SliceOfN(rapid.SampledFrom(strings.Fields("hand hand hand failed lost stopped succeeded back sleep wake cancel 2s 2s 1h -1h")), 30, 60).Draw(t, "events") {
 			before := s.Clone()
-			if s.happens(event); before.Ended != 0 {
+			if s.apply(event); before.Ended != 0 {
 				before.Cancelled = s.Cancelled
 				require.Equal(t, before, &s.Invocation)
 			}
@@ -124,7 +124,7 @@ func TestEveryFieldIsStored(t *testing.T) {
 func TestJitterSpreadsPauses(t *testing.T) {
 	p, seen := Policy{Backoff: 10, Jitter: 0.5}, map[int]bool{}
 	for n := range uint32(100) {
-		seen[int(p.pause(NewID(1, 1, n), 1))] = true
+		seen[int(p.retryDelay(NewID(1, 1, n), 1))] = true
 	}
 	require.Equal(t, map[int]bool{5: true, 6: true, 7: true, 8: true, 9: true}, seen)
 }
@@ -147,7 +147,7 @@ func TestWeekdaySevenIsSunday(t *testing.T) {
 }
 
 func TestUndoCallsComeBeforeABadEnd(t *testing.T) {
-	failed := Ending{Outcome: Failed, Why: "no courier"}
+	failed := Ending{Outcome: Failed, Reason: "no courier"}
 	for name, c := range map[string]struct {
 		first    Ending
 		undos    []State
@@ -155,17 +155,17 @@ func TestUndoCallsComeBeforeABadEnd(t *testing.T) {
 	}{
 		"after a failure":                  {failed, []State{Lost, Failed, Succeeded}, 0},
 		"until they have failed too often": {failed, slices.Repeat([]State{Failed}, MaxUndoFailures), 1},
-		"not when yr has stopped the code": {Ending{Outcome: Failed, Why: "no courier", Halted: true}, nil, 0},
+		"not when yr has stopped the code": {Ending{Outcome: Failed, Reason: "no courier", Halted: true}, nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, v := &Policy{}, &Invocation{State: Waiting, CanUndo: true}
-			v.Hand(p, "w", 1)
+			v.Assign(p, "w", 1)
 			v.Finish(p, c.first, 2)
 			for _, outcome := range c.undos {
 				v.Cancel(3) // does not interrupt them
 				v.Advance(p, 3)
 				require.True(t, v.Ready())
-				v.Hand(p, "w", 3)
+				v.Assign(p, "w", 3)
 				v.End(p, outcome, "no bank", 3)
 			}
 			require.Equal(t, Failed, v.State)
@@ -177,14 +177,14 @@ func TestUndoCallsComeBeforeABadEnd(t *testing.T) {
 
 func TestADailyScheduleRunsOnceOnEveryDayOfTheYear(t *testing.T) {
 	for _, zone := range []string{"Europe/Paris", "America/New_York", "Australia/Lord_Howe", "America/Santiago", "Asia/Tokyo"} {
-		place, err := time.LoadLocation(zone)
+		sequence, err := time.LoadLocation(zone)
 		require.NoError(t, err)
 		for _, at := range []string{"0 0", "30 1", "0 2", "15 2", "0 3", "30 23"} {
-			s := Schedule{Cron: "CRON_TZ=" + zone + " " + at + " * * *", Next: TimeOf(time.Date(2026, 12, 31, 23, 59, 0, 0, place))}
+			s := Schedule{Cron: "CRON_TZ=" + zone + " " + at + " * * *", Next: TimeOf(time.Date(2026, 12, 31, 23, 59, 0, 0, sequence))}
 			for day := range 365 {
 				s, err = s.After(s.Next)
 				require.NoError(t, err)
-				require.Equal(t, day+1, s.Next.Time().In(place).YearDay(), "%s at %v", s.Cron, s.Next.Time())
+				require.Equal(t, day+1, s.Next.Time().In(sequence).YearDay(), "%s at %v", s.Cron, s.Next.Time())
 			}
 		}
 	}

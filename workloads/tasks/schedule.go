@@ -90,10 +90,10 @@ func nextTime(times cron.Schedule, now time.Time) time.Time {
 		_, seconds := t.In(spec.Location).Zone()
 		return time.Duration(seconds) * time.Second
 	}
-	onTheWall := *spec
-	onTheWall.Location = time.UTC
+	wallSpec := *spec
+	wallSpec.Location = time.UTC
 	for wall := now.Add(-24 * time.Hour); ; {
-		if wall = onTheWall.Next(wall); wall.IsZero() {
+		if wall = wallSpec.Next(wall); wall.IsZero() {
 			return wall
 		}
 		before, after := offset(wall.Add(-24*time.Hour)), offset(wall.Add(24*time.Hour))

@@ -22,8 +22,8 @@ type Event struct {
 // PendingEvent is an event that no wait has taken.
 type PendingEvent struct {
 	Event
-	At    Time   `json:"at"`    // when it was sent
-	Shown string `json:"shown"` // its value, for people
+	At      Time   `json:"at"`    // when it was sent
+	Preview string `json:"shown"` // its value, for people
 }
 
 // Restart ends a round: the attempt runs again from the top, with this input and an empty journal.
@@ -37,7 +37,7 @@ type Restart struct {
 func (v *Invocation) Restart(r *Restart, now Time) {
 	v.Sleep(&Sleep{Logged: r.Logged}, 0, now)
 	v.Wake()
-	v.Input, v.Call, v.Round, v.CanUndo = r.Input, Shown(r.Call), v.Round+1, false
+	v.Input, v.Call, v.Round, v.CanUndo = r.Input, Preview(r.Call), v.Round+1, false
 }
 
 // Asleep reports whether its attempt is to go on in some worker.
@@ -47,7 +47,7 @@ func (v *Invocation) Asleep() bool { return v.State == Waiting && v.Last().Outco
 // An order to stop has come too late for that worker; the next one gets it.
 func (v *Invocation) Sleep(s *Sleep, missing int, now Time) {
 	a := v.Last()
-	a.Outcome, a.Ended, a.Told, a.ToldWhy, a.Logged = Asleep, now, 0, "", a.Logged+s.Logged
+	a.Outcome, a.Ended, a.StopRequested, a.StopReason, a.Logged = Asleep, now, 0, "", a.Logged+s.Logged
 	v.State, v.NotBefore, v.Missing, v.Events = Waiting, never, missing, nil
 	if s.Seconds > 0 {
 		v.NotBefore = now.Add(min(s.Seconds, MaxSeconds))
@@ -64,8 +64,8 @@ func (v *Invocation) Wake() {
 	}
 }
 
-// Miss notes the end of a task that it may wait for.
-func (v *Invocation) Miss() {
+// DependencyEnded notes the end of a task that it may wait for.
+func (v *Invocation) DependencyEnded() {
 	if v.Missing == 1 {
 		v.Wake()
 	}

@@ -80,10 +80,10 @@ type Policy struct {
 	// Of the invocations of one group: how many may have begun and not ended, at least 1; how many begin in a second, 0 for any number.
 	GroupConcurrency int     `json:"group_concurrency,omitempty"`
 	GroupRate        float64 `json:"group_rate,omitempty"`
-	// SaysStart: a worker has the start of an attempt recorded before it runs any code. Otherwise it starts when it is handed over.
-	SaysStart bool `json:"says_start,omitempty"`
-	Strict    bool `json:"strict,omitempty"`     // a task fails where it would warn that it may not replay correctly
-	NoOverlap bool `json:"no_overlap,omitempty"` // the schedule skips a time while its last run has not ended
+	// ReportsStart: a worker has the start of an attempt recorded before it runs any code. Otherwise it starts when it is handed over.
+	ReportsStart bool `json:"says_start,omitempty"`
+	Strict       bool `json:"strict,omitempty"`     // a task fails where it would warn that it may not replay correctly
+	NoOverlap    bool `json:"no_overlap,omitempty"` // the schedule skips a time while its last run has not ended
 }
 
 // Environment is what the workers of a function are made of.
@@ -138,12 +138,12 @@ type Invocation struct {
 	Cancelled Time      `json:"cancelled,omitempty"` // when that was asked for
 	Ended     Time      `json:"ended,omitempty"`
 	Attempts  []Attempt `json:"attempts,omitempty"`
-	Forgiven  int       `json:"forgiven,omitempty"` // attempts before the last retry by hand
+	RetryBase int       `json:"forgiven,omitempty"` // attempts before the last retry by hand
 	Outputs   int       `json:"outputs,omitempty"`  // counts values of progress and results
 	Children  bool      `json:"children,omitempty"` // there are some that no cancellation has reached
 	Extras    bool      `json:"extras,omitempty"`   // logs, steps, events, children or waiters have records of their own
 	Group     string    `json:"group,omitempty"`    // those with the same one share limits
-	Turn      Turn      `json:"turn,omitempty"`
+	Admission Admission `json:"turn,omitempty"`
 	Events    []string  `json:"events,omitempty"`  // that would wake it
 	Missing   int       `json:"missing,omitempty"` // ends of other tasks that would wake it
 	Awaited   bool      `json:"awaited,omitempty"` // some that sleep are yet to be told of its end
@@ -163,20 +163,20 @@ type Invocation struct {
 
 // Attempt is one time that an invocation was handed to a worker. After a sleep, Worker and the times are those since it woke.
 type Attempt struct {
-	Worker   string `json:"worker,omitempty"` // the ID of an instance; empty: none could be made
-	Created  Time   `json:"created"`
-	Started  Time   `json:"started,omitempty"`
-	Updated  Time   `json:"updated,omitempty"` // its last progress
-	Told     Time   `json:"told,omitempty"`    // to stop
-	ToldWhy  State  `json:"told_why,omitempty"`
-	Finished Time   `json:"finished,omitempty"` // the code has said how it came out
-	Ended    Time   `json:"ended,omitempty"`    // nothing of it runs
-	Outcome  State  `json:"outcome,omitempty"`
-	Output   []byte `json:"output,omitempty"` // the result, or the latest progress
-	Error    string `json:"error,omitempty"`
-	Wakes    int    `json:"wakes,omitempty"`
-	Logged   int64  `json:"logged,omitempty"` // bytes that it printed before it last slept
-	Undo     bool   `json:"undo,omitempty"`   // it runs the undo calls, not the function
+	Worker        string `json:"worker,omitempty"` // the ID of an instance; empty: none could be made
+	Created       Time   `json:"created"`
+	Started       Time   `json:"started,omitempty"`
+	Updated       Time   `json:"updated,omitempty"` // its last progress
+	StopRequested Time   `json:"told,omitempty"`    // to stop
+	StopReason    State  `json:"told_why,omitempty"`
+	Finished      Time   `json:"finished,omitempty"` // the code has said how it came out
+	Ended         Time   `json:"ended,omitempty"`    // nothing of it runs
+	Outcome       State  `json:"outcome,omitempty"`
+	Output        []byte `json:"output,omitempty"` // the result, or the latest progress
+	Error         string `json:"error,omitempty"`
+	Wakes         int    `json:"wakes,omitempty"`
+	Logged        int64  `json:"logged,omitempty"` // bytes that it printed before it last slept
+	Undo          bool   `json:"undo,omitempty"`   // it runs the undo calls, not the function
 }
 
 // View is an invocation for people: with its names, without its values.

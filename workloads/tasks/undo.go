@@ -18,7 +18,7 @@ func (v *Invocation) undoOrEnd(s State, now Time) {
 
 func (v *Invocation) endUndoAttempt(p *Policy, now Time) {
 	a, tries := v.Last(), 0
-	for i := len(v.Attempts) - 1; i >= v.Forgiven && v.Attempts[i].Undo; i-- {
+	for i := len(v.Attempts) - 1; i >= v.RetryBase && v.Attempts[i].Undo; i-- {
 		tries++
 	}
 	switch {
@@ -31,7 +31,7 @@ func (v *Invocation) endUndoAttempt(p *Policy, now Time) {
 		v.Warn(fmt.Sprintf("UndoFailed: some steps were not undone in %d attempts: %s", tries, failure))
 		v.end(v.Undoing, now)
 	default:
-		v.State, v.NotBefore = Waiting, now.Add(p.pause(v.ID, tries))
+		v.State, v.NotBefore = Waiting, now.Add(p.retryDelay(v.ID, tries))
 	}
 }
 

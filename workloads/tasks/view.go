@@ -9,39 +9,39 @@ import (
 )
 
 // ViewOf shows an invocation; obstacle is what those of its queue wait for.
-func ViewOf(f *Function, v *Invocation, obstacle string, now Time) View {
+func ViewOf(f *Function, v *Invocation, waitReason string, now Time) View {
 	v = v.Clone()
 	if v.Call == "" && json.Valid(v.Input) {
-		v.Call = Shown(string(v.Input))
+		v.Call = Preview(string(v.Input))
 	}
 	if output := v.Last().Output; v.Result == "" && v.State == Succeeded && json.Valid(output) {
-		v.Result = Shown(string(output))
+		v.Result = Preview(string(output))
 	}
 	v.Input = nil
 	for i := range v.Attempts {
 		v.Attempts[i].Output = nil
 	}
-	view := View{Project: f.Project, Version: f.Version, Function: f.Name, Reason: v.reason(&f.Policy, obstacle) + v.clockWarning(now), Invocation: v}
+	view := View{Project: f.Project, Version: f.Version, Function: f.Name, Reason: v.reason(&f.Policy, waitReason) + v.clockWarning(now), Invocation: v}
 	if !v.Caller.IsZero() {
 		view.Trace = v.Caller.TraceID.String()
 	}
 	return view
 }
 
-func (v *Invocation) reason(p *Policy, obstacle string) string {
+func (v *Invocation) reason(p *Policy, waitReason string) string {
 	a, n := v.Last(), len(v.Attempts)
 	failure, _, _ := strings.Cut(a.Error, "\n")
 	at := func(t Time) string { return t.Time().Format(time.RFC3339) }
 	switch {
 	case v.Ready():
-		return obstacle
+		return waitReason
 	case v.Paused && v.State == Waiting:
 		return "it is paused until `yr tasks resume`"
-	case v.Turn == Held:
+	case v.Admission == Held:
 		return fmt.Sprintf("it waits for its turn in group %q", v.Group)
 	case v.Asleep():
-		return v.awaits()
-	case v.Turn == Admitted:
+		return v.sleepReason()
+	case v.Admission == Admitted:
 		return fmt.Sprintf("the rate of group %q lets it begin at %s", v.Group, at(v.NotBefore))
 	case v.State == Waiting && n == 0:
 		return "it is delayed until " + at(v.NotBefore)
@@ -49,8 +49,8 @@ func (v *Invocation) reason(p *Policy, obstacle string) string {
 		return fmt.Sprintf("its undo steps are tried again at %s, after: %s", at(v.NotBefore), failure)
 	case v.State == Waiting:
 		return fmt.Sprintf("attempt %d follows at %s, after: %s", n+1, at(v.NotBefore), failure)
-	case v.State == Running && a.Told != 0:
-		return fmt.Sprintf("attempt %d was told to stop (%s), and is killed at %s", n, a.ToldWhy, at(a.Told.Add(p.Grace)))
+	case v.State == Running && a.StopRequested != 0:
+		return fmt.Sprintf("attempt %d was told to stop (%s), and is killed at %s", n, a.StopReason, at(a.StopRequested.Add(p.Grace)))
 	case v.State == Running && a.Undo:
 		return fmt.Sprintf("attempt %d undoes its steps in instance %s", n, a.Worker)
 	case v.State == Running:
@@ -73,7 +73,7 @@ func (v *Invocation) clockWarning(now Time) string {
 		began.Time().Format(time.RFC3339))
 }
 
-func (v *Invocation) awaits() string {
+func (v *Invocation) sleepReason() string {
 	var ends []string
 	for _, name := range v.Events {
 		ends = append(ends, fmt.Sprintf("event %q is sent", name))

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"sync"
 
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // part is the answer of one home.
@@ -27,7 +27,7 @@ func (p *part) WriteHeader(status int) { p.status = status }
 // gather asks all homes for a list. If one fails, the list does.
 func (way *Way) gather(w http.ResponseWriter, r Request, route Route) error {
 	var asking sync.WaitGroup
-	parts, errs := make([]part, home.Shares), make([]error, home.Shares)
+	parts, errs := make([]part, controller.NumShards), make([]error, controller.NumShards)
 	for share := range parts {
 		one := r.Clone(r.Context())
 		one.Body = http.NoBody

@@ -16,10 +16,11 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 const (
@@ -32,26 +33,26 @@ const (
 	shareHeader = "X-Yr-Tasks-Share"
 
 	dialTimeout   = 2 * time.Second
-	answerTimeout = 2 * home.Patience
+	answerTimeout = 2 * controller.RequestTimeout
 	watchEvery    = time.Second
 )
 
 var (
 	errNotThere = errors.New("the home is not there")
 	errAllHomes = errors.New("the request is for all homes")
-	errNoHome   = yr.E("tasks", yr.InitConnection, "no master has taken the request within %v, and nothing was done; a majority of them must run, see `yr nodes`", home.Patience)
+	errNoHome   = yr.E("tasks", yr.InitConnection, "no master has taken the request within %v, and nothing was done; a majority of them must run, see `yr nodes`", controller.RequestTimeout)
 )
 
 // Way is that of one node.
 type Way struct {
-	*home.Seat
+	*controller.Elector
 	nodes   *http.Transport
-	holders [home.Whole + 1]atomic.Pointer[ownership.Owner] // the last ones that answered
+	holders [controller.Unsharded + 1]atomic.Pointer[ownership.Owner] // the last ones that answered
 }
 
 // New makes one. dial reaches the gateway of another node.
-func New(seat *home.Seat, dial func(ctx context.Context, address string) (net.Conn, error)) *Way {
-	return &Way{Seat: seat, nodes: &http.Transport{
+func New(seat *controller.Elector, dial func(ctx context.Context, address string) (net.Conn, error)) *Way {
+	return &Way{Elector: seat, nodes: &http.Transport{
 		MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second, DisableCompression: true,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -68,7 +69,7 @@ func New(seat *home.Seat, dial func(ctx context.Context, address string) (net.Co
 // Request is one that has arrived at the home.
 type Request struct {
 	*http.Request
-	Home *home.Home
+	Home *controller.Controller
 	Body []byte
 }
 
@@ -94,7 +95,7 @@ func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, rou
 	if err != nil {
 		return yr.E("tasks", yr.ParamInvalid, "the request's body, of at most %d bytes, cannot be read: %v", maxBody, err)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), home.Patience)
+	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
 	here := Request{Request: r.WithContext(ctx), Body: body}
 	term, lastHop := strings.CutPrefix(r.Header.Get(forwardedHeader), forTerm)
@@ -104,7 +105,7 @@ func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, rou
 		case errors.Is(err, errAllHomes):
 			return way.gather(w, here, route)
 		case err == nil:
-			if here.Home = way.Home(share); here.Home != nil && (!lastHop || term == termText(here.Home.Term())) {
+			if here.Home = way.Controller(share); here.Home != nil && (!lastHop || term == termText(here.Home.Term())) {
 				return route.Here(w, here)
 			}
 			if lastHop {
@@ -122,7 +123,7 @@ func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, rou
 				}
 			}
 		}
-		if !ownership.Pause(ctx, pause) {
+		if !retry.Sleep(ctx, pause) {
 			return errNoHome
 		}
 	}
@@ -131,33 +132,33 @@ func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, rou
 func termText(term durable.Revision) string { return strconv.FormatUint(uint64(term), 10) }
 
 // shareOf fails while the records do, or with errAllHomes.
-func (way *Way) shareOf(r Request, route Route) (home.Share, error) {
+func (way *Way) shareOf(r Request, route Route) (controller.Shard, error) {
 	if route.Merge != nil {
-		if n, err := strconv.Atoi(r.Header.Get(shareHeader)); err == nil && n >= 0 && n < home.Shares {
-			return home.Share(n), nil
+		if n, err := strconv.Atoi(r.Header.Get(shareHeader)); err == nil && n >= 0 && n < controller.NumShards {
+			return controller.Shard(n), nil
 		}
 	}
-	if !way.IsSpread() {
-		return home.Whole, nil
+	if !way.IsSharded() {
+		return controller.Unsharded, nil
 	}
 	switch about := route.About(r); {
 	case about.Project != "":
-		return home.ShareOf(about.Project), nil
+		return controller.ShardOf(about.Project), nil
 	case route.Merge != nil:
 		return 0, errAllHomes
 	default:
-		return way.ShareOfQueue(r.Context(), about.Queue)
+		return way.ShardOfQueue(r.Context(), about.Queue)
 	}
 }
 
 // find returns the other node that is a home, if there is one.
-func (way *Way) find(ctx context.Context, share home.Share) *ownership.Owner {
+func (way *Way) find(ctx context.Context, share controller.Shard) *ownership.Owner {
 	if known := way.holders[share].Load(); known != nil {
 		return known
 	}
-	holder, _ := way.Holder(ctx, share) // failures are tried again until ctx ends
-	if holder.Node == "" && !way.IsSpread() {
-		_ = way.Want(ctx)
+	holder, _ := way.ShardOwner(ctx, share) // failures are tried again until ctx ends
+	if holder.Node == "" && !way.IsSharded() {
+		_ = way.Enable(ctx)
 	}
 	if holder.Node == "" || holder.Node == way.Node {
 		return nil
@@ -166,12 +167,12 @@ func (way *Way) find(ctx context.Context, share home.Share) *ownership.Owner {
 }
 
 // pass waits for a node's answer as long as that is the home, or has its lease.
-func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, share home.Share, to ownership.Owner) error {
+func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, share controller.Shard, to ownership.Owner) error {
 	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
 	defer time.AfterFunc(watchEvery, func() {
-		for ownership.Pause(ctx, watchEvery) {
-			if now, err := way.Holder(ctx, share); err == nil && now.Node != to.Node && way.Ended(ctx, to.Lease) {
+		for retry.Sleep(ctx, watchEvery) {
+			if now, err := way.ShardOwner(ctx, share); err == nil && now.Node != to.Node && way.LeaseExpired(ctx, to.Lease) {
 				cancel()
 			}
 		}

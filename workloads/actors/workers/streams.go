@@ -10,13 +10,13 @@ import (
 	"yr/workloads/actors"
 )
 
-// Repeater is actors.Options.Published: it sends the bytes of a topic's message to the stream
+// StreamPublisher is actors.Options.Published: it sends the bytes of a topic's message to the stream
 // "actors:TOPIC" if that has a consumer and room. Actors have their copies already, so nothing here may fail them.
-func Repeater(of func(context.Context, core.Tenant) (*yr.Client, error)) func(string, actors.Value) {
+func StreamPublisher(clientOf func(context.Context, core.Tenant) (*yr.Client, error)) func(string, actors.Value) {
 	return func(topic string, v actors.Value) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		client, err := of(ctx, core.DefaultTenant)
+		client, err := clientOf(ctx, core.DefaultTenant)
 		if err != nil {
 			return
 		}

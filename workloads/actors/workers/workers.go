@@ -11,28 +11,28 @@ import (
 	"sync"
 	"time"
 
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/actors"
-	"yr/workloads/ownership"
 	"yr/workloads/pool"
 )
 
 const (
 	hostModule, hostClass = "yr.actors._host", "Host"
 
-	maxTurns  = 1000 // at once in one process
-	idleTime  = 10 * time.Second
-	readyTime = 5 * time.Second // that a turn waits for a process, before its caller's patience is looked at
-	tendEvery = 50 * time.Millisecond
+	maxTurns          = 1000 // at once in one process
+	idleTimeout       = 10 * time.Second
+	readyTimeout      = 5 * time.Second // that a turn waits for a process, before its caller's patience is looked at
+	reconcileInterval = 50 * time.Millisecond
 )
 
 // Hosts are the processes that run classes for this node's actors. New, Close.
 type Hosts struct {
-	workers *pool.Workers
-	kind    pool.Kind
-	end     context.CancelFunc
-	working sync.WaitGroup
+	workers  *pool.Workers
+	workload pool.Workload
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
 
 	mu    sync.Mutex
 	pools map[string]*pool.Pool[*process] // by the id of their code
@@ -82,19 +82,19 @@ func (v value) inJSON() actors.Value {
 // New makes Hosts without processes.
 func New(workers *pool.Workers) *Hosts {
 	h := &Hosts{workers: workers, pools: map[string]*pool.Pool[*process]{}}
-	h.kind = pool.Kind{Working: &h.working, Room: &workers.Room, Replace: true, Do: func(f func()) {
+	h.workload = pool.Workload{WG: &h.wg, Arbiter: &workers.Arbiter, Replace: true, Do: func(f func()) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		f()
 	}}
-	h.kind.Life, h.end = context.WithCancel(context.Background())
+	h.workload.Ctx, h.cancel = context.WithCancel(context.Background())
 	return h
 }
 
 // Close ends all processes.
 func (h *Hosts) Close(context.Context) error {
-	h.end()
-	h.working.Wait()
+	h.cancel()
+	h.wg.Wait()
 	return nil
 }
 
@@ -104,15 +104,15 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 		return out, actors.Errorf(t.To, core.ParamInvalid, "it takes JSON, and was sent a %.80q", kind)
 	}
 	limit := time.Until(t.Deadline)
-	p, broken := h.take(t.Type), false
+	p, broken := h.acquire(t.Type), false
 	if p == nil {
 		return out, actors.ErrBusy
 	}
-	defer func() { h.give(p, broken) }()
+	defer func() { h.release(p, broken) }()
 	if err := p.await(ctx, t); err != nil {
 		return out, err
 	}
-	defer p.worker.Unuse()
+	defer p.worker.Unref()
 	if t.Action == "" {
 		return out, nil
 	}
@@ -164,11 +164,11 @@ func (p *process) await(ctx context.Context, t *actors.Turn) error {
 	case <-p.ready:
 	case <-ctx.Done():
 		return actors.ErrBusy
-	case <-time.After(readyTime):
+	case <-time.After(readyTimeout):
 		return actors.ErrBusy
 	}
 	switch {
-	case errors.Is(p.err, yr.ResourceNotEnough), p.err == nil && (p.worker.Err() != nil || !p.worker.Use()):
+	case errors.Is(p.err, yr.ResourceNotEnough), p.err == nil && (p.worker.Err() != nil || !p.worker.Ref()):
 		return actors.ErrBusy
 	case errors.Is(p.err, pool.ErrWrongPython):
 		return actors.Errorf(t.To, core.UserCodeLoad, "no process for its class can be made: %v, or register the class again", p.err)
@@ -178,18 +178,18 @@ func (p *process) await(ctx context.Context, t *actors.Turn) error {
 	return nil
 }
 
-// take returns the process with least to do; nil if none may be started now. If it has something, another one is
+// acquire returns the process with least to do; nil if none may be started now. If it has something, another one is
 // started for later turns.
-func (h *Hosts) take(t *actors.Type) (least *process) {
+func (h *Hosts) acquire(t *actors.Type) (least *process) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.pools[t.CodeID]
 	if p == nil {
 		c := new(code)
 		_ = json.Unmarshal(t.Code, c) // Types wrote it
-		p = pool.NewPool(&h.kind, func() *process { return &process{workers: h.workers, code: c, ready: make(chan struct{})} })
+		p = pool.NewPool(&h.workload, func() *process { return &process{workers: h.workers, code: c, ready: make(chan struct{})} })
 		h.pools[t.CodeID] = p
-		h.working.Go(func() { h.tend(t.CodeID, p) })
+		h.wg.Go(func() { h.reconcileLoop(t.CodeID, p) })
 	}
 	for _, other := range p.Ready {
 		if least == nil || other.Running() < least.Running() {
@@ -197,7 +197,7 @@ func (h *Hosts) take(t *actors.Type) (least *process) {
 		}
 	}
 	if all := len(p.Ready) + len(p.Starting); all == 0 || least != nil && least.Running() > 0 && all < least.code.Processes {
-		p.Reconcile(time.Now(), pool.Want{Start: 1, Waits: all == 0, Idle: idleTime, LastIdle: idleTime})
+		p.Reconcile(time.Now(), pool.Target{Start: 1, Backlog: all == 0, IdleTimeout: idleTimeout, LastIdleTimeout: idleTimeout})
 	}
 	if least == nil && len(p.Starting) > 0 {
 		least = p.Starting[0]
@@ -208,7 +208,7 @@ func (h *Hosts) take(t *actors.Type) (least *process) {
 	return least
 }
 
-func (h *Hosts) give(p *process, broken bool) {
+func (h *Hosts) release(p *process, broken bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p.End(time.Now(), 0); broken {
@@ -216,15 +216,15 @@ func (h *Hosts) give(p *process, broken bool) {
 	}
 }
 
-// tend lets time pass for a pool, until it has been empty for a while.
-func (h *Hosts) tend(id string, p *pool.Pool[*process]) {
-	for used, over := time.Now(), false; !over && ownership.Pause(h.kind.Life, tendEvery); {
+// reconcileLoop lets time pass for a pool, until it has been empty for a while.
+func (h *Hosts) reconcileLoop(id string, p *pool.Pool[*process]) {
+	for used, done := time.Now(), false; !done && retry.Sleep(h.workload.Ctx, reconcileInterval); {
 		h.mu.Lock()
 		now := time.Now()
-		p.Reconcile(now, pool.Want{Waits: len(p.Ready) == 0, Idle: idleTime, LastIdle: idleTime})
+		p.Reconcile(now, pool.Target{Backlog: len(p.Ready) == 0, IdleTimeout: idleTimeout, LastIdleTimeout: idleTimeout})
 		if len(p.Ready)+len(p.Starting) > 0 {
 			used = now
-		} else if over = now.Sub(used) > readyTime; over {
+		} else if done = now.Sub(used) > readyTimeout; done {
 			delete(h.pools, id)
 		}
 		h.mu.Unlock()

@@ -21,8 +21,8 @@ const (
 	pingAfter, pingTimeout = time.Second, 3 * time.Second
 )
 
-// ErrUnanswered is in the error of a question that the other daemon may or may not have had.
-var ErrUnanswered = errors.New("it does not answer")
+// ErrNoResponse is in the error of a question that the other daemon may or may not have had.
+var ErrNoResponse = errors.New("it does not answer")
 
 // Network is one protocol of the authenticated connections between nodes.
 type Network struct {
@@ -31,23 +31,23 @@ type Network struct {
 }
 
 // Endpoint asks, and answers. Questions and answers are plain data. New, Serve, Close.
-type Endpoint[Q, A any] struct {
+type Endpoint[Req, Resp any] struct {
 	network   Network
-	answer    func(context.Context, *Q) (A, error)
+	handle    func(context.Context, *Req) (Resp, error)
 	server    http.Server
 	transport http.Transport
 }
 
-type reply[A any] struct {
-	Answer A
+type reply[Resp any] struct {
+	Answer Resp
 	Code   core.Code
 	Reason string
 	Raised *yr.Exception
 }
 
 // New makes one that answers nobody yet.
-func New[Q, A any](n Network, answer func(context.Context, *Q) (A, error)) *Endpoint[Q, A] {
-	e := &Endpoint[Q, A]{network: n, answer: answer}
+func New[Req, Resp any](n Network, handle func(context.Context, *Req) (Resp, error)) *Endpoint[Req, Resp] {
+	e := &Endpoint[Req, Resp]{network: n, handle: handle}
 	protocols, pings := new(http.Protocols), &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout}
 	protocols.SetUnencryptedHTTP2(true)
 	e.server.Handler, e.server.Protocols, e.server.HTTP2, e.server.ReadHeaderTimeout = e, protocols, pings, time.Minute
@@ -61,37 +61,37 @@ func New[Q, A any](n Network, answer func(context.Context, *Q) (A, error)) *Endp
 }
 
 // Serve answers until Close.
-func (e *Endpoint[Q, A]) Serve() { _ = e.server.Serve(e.network.Listener) }
+func (e *Endpoint[Req, Resp]) Serve() { _ = e.server.Serve(e.network.Listener) }
 
 // Close ends all connections.
-func (e *Endpoint[Q, A]) Close() {
+func (e *Endpoint[Req, Resp]) Close() {
 	e.transport.CloseIdleConnections()
 	_ = e.server.Close()
 	_ = e.network.Listener.Close()
 }
 
-// Ask returns the answer of the daemon at an address, or its error with the code that it had there.
-func (e *Endpoint[Q, A]) Ask(ctx context.Context, address string, q *Q) (none A, _ error) {
-	body, err := portable.Append(nil, q, nil)
+// Call returns the answer of the daemon at an address, or its error with the code that it had there.
+func (e *Endpoint[Req, Resp]) Call(ctx context.Context, address string, req *Req) (zero Resp, _ error) {
+	body, err := portable.Append(nil, req, nil)
 	if err != nil {
-		return none, core.Wrap("ask "+address, core.ParamInvalid, err)
+		return zero, core.Wrap("ask "+address, core.ParamInvalid, err)
 	}
-	var r reply[A]
-	if body, err = e.exchange(ctx, address, body); err == nil {
+	var r reply[Resp]
+	if body, err = e.roundTrip(ctx, address, body); err == nil {
 		err = portable.Decode(body, &r, nil)
 	}
 	switch {
 	case err != nil:
-		return none, &core.Error{Op: address, Code: core.Communication, Err: errors.Join(ErrUnanswered, err)}
+		return zero, &core.Error{Op: address, Code: core.Communication, Err: errors.Join(ErrNoResponse, err)}
 	case r.Raised != nil:
-		return none, &core.Error{Op: address, Code: r.Code, Err: r.Raised}
+		return zero, &core.Error{Op: address, Code: r.Code, Err: r.Raised}
 	case r.Code != core.OK:
-		return none, core.E(address, r.Code, "%s", r.Reason)
+		return zero, core.E(address, r.Code, "%s", r.Reason)
 	}
 	return r.Answer, nil
 }
 
-func (e *Endpoint[Q, A]) exchange(ctx context.Context, address string, body []byte) ([]byte, error) {
+func (e *Endpoint[Req, Resp]) roundTrip(ctx context.Context, address string, body []byte) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v1", bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -105,20 +105,20 @@ func (e *Endpoint[Q, A]) exchange(ctx context.Context, address string, body []by
 }
 
 // ServeHTTP answers another daemon.
-func (e *Endpoint[Q, A]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var q Q
-	var said reply[A]
+func (e *Endpoint[Req, Resp]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var req Req
+	var response reply[Resp]
 	body, err := io.ReadAll(r.Body)
 	if err == nil {
-		err = portable.Decode(body, &q, nil)
+		err = portable.Decode(body, &req, nil)
 	}
 	if err == nil {
-		said.Answer, err = e.answer(r.Context(), &q)
+		response.Answer, err = e.handle(r.Context(), &req)
 	}
 	if err != nil {
-		said = reply[A]{Code: core.CodeOf(err), Reason: core.Reason(err)}
-		said.Raised, _ = errors.AsType[*yr.Exception](err)
+		response = reply[Resp]{Code: core.CodeOf(err), Reason: core.Reason(err)}
+		response.Raised, _ = errors.AsType[*yr.Exception](err)
 	}
-	body, _ = portable.Append(nil, &said, nil) // or the other end finds no answer in it
+	body, _ = portable.Append(nil, &response, nil) // or the other end finds no answer in it
 	_, _ = w.Write(body)
 }

@@ -40,8 +40,8 @@ type Result struct {
 
 type record struct {
 	Result
-	Lease durable.Lease `json:"lease,omitempty"` // of the daemon that took the call
-	Kept  bool          `json:"kept,omitempty"`  // with its request, so it does not end with that daemon
+	Lease     durable.Lease `json:"lease,omitempty"` // of the daemon that took the call
+	Resumable bool          `json:"kept,omitempty"`  // with its request, so it does not end with that daemon
 }
 
 // Store is the results of a cluster.
@@ -82,7 +82,7 @@ func (s Store) Get(ctx context.Context, id string) (*Result, error) {
 	if err := json.Unmarshal(stored.Value, &r); err != nil {
 		return nil, err
 	}
-	if r.State == Running && !r.Kept && s.Member.Ended(ctx, r.Lease) {
+	if r.State == Running && !r.Resumable && s.Member.LeaseExpired(ctx, r.Lease) {
 		r.State, r.Error = Failed, MayHaveRun
 	}
 	return &r.Result, nil

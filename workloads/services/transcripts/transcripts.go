@@ -65,22 +65,24 @@ func Of(records durable.Store, f *yr.Function) Store {
 	return Store{records, fmt.Sprintf("%s/%d/", f.URN, f.Created.UnixMilli())}
 }
 
-func (s Store) head(id string) string { return headPrefix + s.name + url.PathEscape(id) }
+func (s Store) headKey(id string) string { return headPrefix + s.name + url.PathEscape(id) }
 
-// turns is what the keys of a context's turns begin with; no later context of the same id shares it.
-func (s Store) turns(c *Context) string {
+// turnsPrefix is what the keys of a context's turns begin with; no later context of the same id shares it.
+func (s Store) turnsPrefix(c *Context) string {
 	return fmt.Sprintf("%s%s%s/%d/", turnPrefix, s.name, url.PathEscape(c.ID), c.Created.UnixNano())
 }
 
-func (s Store) turn(c *Context, index int) string { return fmt.Sprintf("%s%010d", s.turns(c), index) }
+func (s Store) turnKey(c *Context, index int) string {
+	return fmt.Sprintf("%s%010d", s.turnsPrefix(c), index)
+}
 
-func writing(key string, v any) durable.Write {
+func jsonWrite(key string, v any) durable.Write {
 	value, _ := json.Marshal(v) // texts, numbers and times
 	return durable.Write{Key: key, Value: value, TTL: Retention}
 }
 
 func (s Store) read(ctx context.Context, id string) (*Context, durable.Revision, error) {
-	r, found, err := s.records.Get(ctx, s.head(id))
+	r, found, err := s.records.Get(ctx, s.headKey(id))
 	if err == nil && !found {
 		err = ErrNoContext
 	}
@@ -109,8 +111,8 @@ func (s Store) Append(ctx context.Context, id string, t *Turn) error {
 		t.Index, t.FirstEvent = c.Turns+1, c.Events+1
 		c.Turns, c.Events = t.Index, t.LastEvent()
 		result, err := s.records.Apply(ctx, durable.Txn{
-			If: []durable.Condition{{Key: s.head(id), Revision: at}},
-			Do: []durable.Write{writing(s.head(id), c), writing(s.turn(c, t.Index), t)},
+			If: []durable.Condition{{Key: s.headKey(id), Revision: at}},
+			Do: []durable.Write{jsonWrite(s.headKey(id), c), jsonWrite(s.turnKey(c, t.Index), t)},
 		})
 		if err != nil || result.OK {
 			return err
@@ -120,16 +122,16 @@ func (s Store) Append(ctx context.Context, id string, t *Turn) error {
 
 // Contexts goes through the contexts, from the one with an id on.
 func (s Store) Contexts(ctx context.Context, from string) iter.Seq2[*Context, error] {
-	return each[Context](ctx, s.records, s.head(from))
+	return scan[Context](ctx, s.records, s.headKey(from))
 }
 
 // Turns goes through the turns of a context, from the one with an index on.
 func (s Store) Turns(ctx context.Context, c *Context, from int) iter.Seq2[*Turn, error] {
-	return each[Turn](ctx, s.records, s.turn(c, from))
+	return scan[Turn](ctx, s.records, s.turnKey(c, from))
 }
 
-// each goes through the records from a key on that share it up to its last slash.
-func each[V any](ctx context.Context, records durable.Store, first string) iter.Seq2[*V, error] {
+// scan goes through the records from a key on that share it up to its last slash.
+func scan[V any](ctx context.Context, records durable.Store, first string) iter.Seq2[*V, error] {
 	end := durable.PrefixEnd(first[:strings.LastIndexByte(first, '/')+1])
 	return func(yield func(*V, error) bool) {
 		for from, more := first, true; more; {
@@ -168,7 +170,7 @@ func (s Store) Fork(ctx context.Context, c *Context, turn, id string) (*Context,
 	}
 	fork := &Context{ID: id, Created: time.Now(), Turns: last.Index, Events: last.LastEvent(), ForkedFrom: c.ID, ForkTurn: turn}
 	write := func(w durable.Write) error {
-		result, err := s.records.Apply(ctx, durable.Txn{If: []durable.Condition{{Key: s.head(id)}}, Do: []durable.Write{w}})
+		result, err := s.records.Apply(ctx, durable.Txn{If: []durable.Condition{{Key: s.headKey(id)}}, Do: []durable.Write{w}})
 		if err == nil && !result.OK {
 			return ErrExists
 		}
@@ -176,7 +178,7 @@ func (s Store) Fork(ctx context.Context, c *Context, turn, id string) (*Context,
 	}
 	for t, err := range s.Turns(ctx, c, 0) {
 		if err == nil {
-			err = write(writing(s.turn(fork, t.Index), t))
+			err = write(jsonWrite(s.turnKey(fork, t.Index), t))
 		}
 		if err != nil {
 			return nil, err
@@ -185,14 +187,14 @@ func (s Store) Fork(ctx context.Context, c *Context, turn, id string) (*Context,
 			break
 		}
 	}
-	return fork, write(writing(s.head(id), fork)) // last: nobody sees half of it
+	return fork, write(jsonWrite(s.headKey(id), fork)) // last: nobody sees half of it
 }
 
 // Delete removes a context and its turns.
 func (s Store) Delete(ctx context.Context, c *Context) error {
-	txn := durable.Txn{Do: []durable.Write{{Key: s.head(c.ID), Delete: true}}}
+	txn := durable.Txn{Do: []durable.Write{{Key: s.headKey(c.ID), Delete: true}}}
 	for index := 1; index <= c.Turns; index++ {
-		txn.Do = append(txn.Do, durable.Write{Key: s.turn(c, index), Delete: true})
+		txn.Do = append(txn.Do, durable.Write{Key: s.turnKey(c, index), Delete: true})
 		if len(txn.Do) == durable.MaxTxn || index == c.Turns {
 			if _, err := s.records.Apply(ctx, txn); err != nil {
 				return err

@@ -9,22 +9,22 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
-	"yr/workloads/ownership"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 const (
 	group = "tasks"
 
-	tryRoomTimeout = time.Minute
-	startAttempts  = 3 // when the process dies while it starts, as it does with its node
+	validateTimeout = time.Minute
+	startAttempts   = 3 // when the process dies while it starts, as it does with its node
 )
 
-// Instances implements home.Hosts.
+// Instances implements controller.Hosts.
 type Instances struct {
 	Workers *pool.Workers
 	Node    core.Node
@@ -32,18 +32,18 @@ type Instances struct {
 
 type host struct{ *pool.Worker }
 
-// note is what the next home must know of a worker.
-type note struct {
+// metadata is what the next home must know of a worker.
+type metadata struct {
 	Queue tasks.Queue `json:"queue"`
 	Key   string      `json:"key"`
 }
 
-// Start implements home.Hosts.
-func (in Instances) Start(ctx context.Context, l home.Launch) (home.Host, error) {
+// Start implements controller.Hosts.
+func (in Instances) Start(ctx context.Context, l controller.Launch) (controller.Host, error) {
 	for attempt := 1; ; attempt++ {
 		w, err := in.create(ctx, l)
 		if err == nil {
-			text, _ := json.Marshal(note{l.Function.Queue, l.Key})
+			text, _ := json.Marshal(metadata{l.Function.Queue, l.Key})
 			if err = w.Publish(ctx, group, text, true); err == nil {
 				return host{w}, nil
 			}
@@ -51,38 +51,38 @@ func (in Instances) Start(ctx context.Context, l home.Launch) (home.Host, error)
 			return nil, core.E("note the worker", core.Communication, "%s", core.Reason(err))
 		}
 		lost := errors.Is(err, yr.WorkerLost) || errors.Is(err, yr.InstanceExited)
-		if !lost || attempt == startAttempts || !ownership.Pause(ctx, time.Second) {
+		if !lost || attempt == startAttempts || !retry.Sleep(ctx, time.Second) {
 			return nil, err
 		}
 	}
 }
 
-// Try implements home.Hosts.
-func (in Instances) Try(ctx context.Context, e tasks.Environment) error {
+// Validate implements controller.Hosts.
+func (in Instances) Validate(ctx context.Context, e tasks.Environment) error {
 	for begun := time.Now(); ; {
-		w, err := in.create(ctx, home.Launch{Function: &tasks.Function{Environment: e}, Beside: in.Node})
+		w, err := in.create(ctx, controller.Launch{Function: &tasks.Function{Environment: e}, Overcommit: in.Node})
 		if err == nil {
 			w.Stop(ctx)
 		}
-		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > tryRoomTimeout || !ownership.Pause(ctx, time.Second/5) {
+		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > validateTimeout || !retry.Sleep(ctx, time.Second/5) {
 			return err
 		}
 	}
 }
 
-// Find implements home.Hosts.
-func (in Instances) Find(ctx context.Context) (found []home.Found, _ error) {
+// Find implements controller.Hosts.
+func (in Instances) Find(ctx context.Context) (found []controller.Orphan, _ error) {
 	records, err := in.Workers.Find(ctx, group)
 	for _, r := range records {
-		var n note
-		_ = json.Unmarshal(r.Note, &n) // or it is of no queue, and ends
-		found = append(found, home.Found{Record: r, Queue: n.Queue, Key: n.Key})
+		var n metadata
+		_ = json.Unmarshal(r.Metadata, &n) // or it is of no queue, and ends
+		found = append(found, controller.Orphan{Record: r, Queue: n.Queue, Key: n.Key})
 	}
 	return found, err
 }
 
-// Adopt implements home.Hosts.
-func (in Instances) Adopt(ctx context.Context, f home.Found, term durable.Revision) (home.Host, error) {
+// Adopt implements controller.Hosts.
+func (in Instances) Adopt(ctx context.Context, f controller.Orphan, term durable.Revision) (controller.Host, error) {
 	w, err := in.Workers.Adopt(ctx, f.Record, term)
 	if err != nil {
 		return nil, err
@@ -90,18 +90,18 @@ func (in Instances) Adopt(ctx context.Context, f home.Found, term durable.Revisi
 	return host{w}, nil
 }
 
-// End implements home.Hosts.
-func (in Instances) End(ctx context.Context, f *tasks.Function, id string) {
+// Terminate implements controller.Hosts.
+func (in Instances) Terminate(ctx context.Context, f *tasks.Function, id string) {
 	in.Workers.Terminate(ctx, f.Environment.Tenant, id)
 }
 
-func (in Instances) create(ctx context.Context, l home.Launch) (*pool.Worker, error) {
+func (in Instances) create(ctx context.Context, l controller.Launch) (*pool.Worker, error) {
 	e := &l.Function.Environment
 	if e.Missing != "" {
 		return nil, errors.New(e.Missing)
 	}
 	o := yr.InvokeOptions{
-		CPU: max(e.CPU, pool.LeastCPU), Memory: max(e.Memory, pool.LeastMemory), CustomResources: e.Resources,
+		CPU: max(e.CPU, pool.MinCPU), Memory: max(e.Memory, pool.MinMemory), CustomResources: e.Resources,
 		Runtime: e.Runtime, RuntimeEnv: map[string]any{}, Grace: time.Second,
 	}
 	if e.WorkingDir != "" {
@@ -113,7 +113,7 @@ func (in Instances) create(ctx context.Context, l home.Launch) (*pool.Worker, er
 	w, err := in.Workers.StartPickled(ctx, pool.Spec{
 		Tenant: e.Tenant, Python: e.Interpreter, CodePaths: e.CodePaths, Env: e.Variables,
 		Language: yr.Python, Module: "yr._tasks.host", Class: "Host", Args: []any{l.Function, l.Code, l.Key}, Options: o,
-		Term: l.Term, Overcommit: l.Beside,
+		Term: l.Term, Overcommit: l.Overcommit,
 	})
 	if raised, ok := errors.AsType[*yr.Exception](err); ok {
 		err = core.E("load the code", core.UserCodeLoad, "%s: %s\n\n%s", raised.Class, raised.Message, raised.Traceback)
@@ -121,30 +121,30 @@ func (in Instances) create(ctx context.Context, l home.Launch) (*pool.Worker, er
 	return w, err
 }
 
-// Node implements home.Host.
+// Node implements controller.Host.
 func (h host) Node() core.Node { return h.Record.Node }
 
-// Run implements home.Host.
-func (h host) Run(ctx context.Context, work []home.Work) ([]home.News, error) {
+// Run implements controller.Host.
+func (h host) Run(ctx context.Context, work []controller.Work) ([]controller.Update, error) {
 	return h.call(ctx, "run", work)
 }
 
-// DryRun implements home.Host.
-func (h host) DryRun(ctx context.Context, work []home.Work) ([]home.News, error) {
+// DryRun implements controller.Host.
+func (h host) DryRun(ctx context.Context, work []controller.Work) ([]controller.Update, error) {
 	return h.call(ctx, "dry_run", work)
 }
 
-// Rejoin implements home.Host.
-func (h host) Rejoin(ctx context.Context, work []home.Work, term durable.Revision) ([]home.News, error) {
-	return h.call(ctx, "rejoin", append([]home.Work{}, work...), term)
+// Rejoin implements controller.Host.
+func (h host) Rejoin(ctx context.Context, work []controller.Work, term durable.Revision) ([]controller.Update, error) {
+	return h.call(ctx, "rejoin", append([]controller.Work{}, work...), term)
 }
 
-func (h host) call(ctx context.Context, method string, args ...any) ([]home.News, error) {
-	if !h.Use() {
+func (h host) call(ctx context.Context, method string, args ...any) ([]controller.Update, error) {
+	if !h.Ref() {
 		return nil, errors.New("its worker has ended")
 	}
-	defer h.Unuse()
+	defer h.Unref()
 	ref := h.Call(context.WithoutCancel(ctx), method, args...)
 	defer ref.Release()
-	return yr.Get[[]home.News](ctx, ref)
+	return yr.Get[[]controller.Update](ctx, ref)
 }

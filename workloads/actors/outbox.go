@@ -1,0 +1,281 @@
+package actors
+
+import (
+	"cmp"
+	"container/heap"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/retry"
+	"yr/pkg/yr"
+)
+
+const (
+	maxSenders = 128 // letters that a node delivers at a time
+	maxBackoff = 30 * time.Second
+)
+
+// outbox knows when every letter of the cluster is due, and delivers this node's share.
+type outbox struct {
+	a *Actors
+
+	mu      sync.Mutex
+	limit   int
+	entries map[string]*outboxEntry
+	dead    map[string]bool // by key
+	queues  map[queueKey]*deliveryQueue
+	ready   []*deliveryQueue
+	senders int
+	epoch   int // counts changes of the catalog
+}
+
+// outboxEntry stands for a letter.
+type outboxEntry struct {
+	key         string
+	due         time.Time
+	period      time.Duration // of a timer; else 0
+	retryAt     time.Time     // after a failure; known once the letter has been read
+	at, created durable.Revision
+	queue       *deliveryQueue
+	index       int
+}
+
+// queueKey names a lane: that of the letters to an actor, or of the tasks that it starts.
+type queueKey struct {
+	yr.Actor
+	starts bool
+}
+
+func queueKeyOf(key string) queueKey {
+	if strings.HasPrefix(key, taskStartsPrefix) {
+		return queueKey{actorOf(key, taskStartsPrefix), true}
+	}
+	return queueKey{Actor: actorOf(key, messagesPrefix)}
+}
+
+// sender is the member that delivers a lane's letters; nil: there is none.
+func (c *catalog) sender(to queueKey) *member {
+	if to.starts {
+		return c.pickMember(to.String(), 1)
+	}
+	return c.pickMember(to.String(), 0)
+}
+
+// deliveryQueue has letters that are delivered one after the other. It is a heap.
+type deliveryQueue struct {
+	to      queueKey
+	entries []*outboxEntry
+	active  bool // it is ready, or with a carrier
+	backoff time.Duration
+	retryAt time.Time
+	timer   *time.Timer
+}
+
+func newOutbox(a *Actors) *outbox {
+	return &outbox{a: a, limit: MaxStoredMessages, entries: map[string]*outboxEntry{}, dead: map[string]bool{}, queues: map[queueKey]*deliveryQueue{}}
+}
+
+func (o *outbox) admit(more int) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if more > 0 && len(o.entries)+len(o.dead)+more > o.limit {
+		return yr.E("actors", yr.StoreFull, "%d timers and messages and %d dead letters are stored, and at most %d are possible; "+
+			"start the hosts that they wait for, discard dead letters, or delete actors", len(o.entries), len(o.dead), o.limit)
+	}
+	return nil
+}
+
+func (o *outbox) watch() {
+	defer o.rescheduleAll() // which stops the alarms
+	for wait := time.Duration(0); retry.Sleep(o.a.running, wait); wait = 10 * retryDelay {
+		if revision, err := o.load(); err == nil {
+			o.a.watch(outboxPrefix, revision, o.apply)
+		}
+	}
+}
+
+func (o *outbox) newEntry(r durable.Record) *outboxEntry {
+	entry := &outboxEntry{key: r.Key, due: timestampOf(r), period: o.a.store.timerPeriod(r), at: r.Revision, created: r.Created}
+	entry.limitToPeriod()
+	return entry
+}
+
+// load replaces all slips by those of one revision; what is newer comes from the watch, in order.
+func (o *outbox) load() (revision durable.Revision, _ error) {
+	var all []*outboxEntry
+	for page, err := range o.a.store.pages(outboxPrefix, "") {
+		if err != nil {
+			return 0, err
+		}
+		revision = cmp.Or(revision, page.Revision)
+		for _, r := range page.Records {
+			if r.Created <= revision {
+				all = append(all, o.newEntry(r))
+			}
+		}
+	}
+	defer o.rescheduleAll()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	clear(o.entries)
+	clear(o.dead)
+	for _, q := range o.queues {
+		q.entries = nil
+	}
+	for _, entry := range all {
+		o.add(entry)
+	}
+	return revision, nil
+}
+
+func (o *outbox) apply(events []durable.Event) error {
+	entries := make([]*outboxEntry, len(events))
+	for i, e := range events {
+		if !e.Deleted && e.Value == nil { // too large for a watch
+			var err error
+			if e.Record, err = o.a.store.get(e.Key); err != nil {
+				return err
+			}
+		}
+		if !e.Deleted && e.Revision != 0 {
+			entries[i] = o.newEntry(e.Record)
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for i, e := range events {
+		delete(o.dead, e.Key)
+		if old := o.entries[e.Key]; old != nil {
+			o.remove(old)
+			o.schedule(old.queue)
+		}
+		if entry := entries[i]; entry != nil {
+			if o.add(entry); entry.queue != nil {
+				o.schedule(entry.queue)
+			}
+		}
+	}
+	return nil
+}
+
+// add puts a slip in its lane. That of a dead letter is only counted.
+func (o *outbox) add(entry *outboxEntry) {
+	if strings.HasPrefix(entry.key, deadPrefix) {
+		o.dead[entry.key] = true
+		return
+	}
+	to := queueKeyOf(entry.key)
+	if entry.queue = o.queues[to]; entry.queue == nil {
+		entry.queue = &deliveryQueue{to: to}
+		o.queues[to] = entry.queue
+	}
+	o.entries[entry.key] = entry
+	heap.Push(entry.queue, entry)
+}
+
+func (o *outbox) remove(entry *outboxEntry) {
+	if o.entries[entry.key] == entry {
+		delete(o.entries, entry.key)
+		heap.Remove(entry.queue, entry.index)
+	}
+}
+
+// rescheduleAll looks at every lane again: hosts or members have changed.
+func (o *outbox) rescheduleAll() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.epoch++
+	for _, q := range o.queues {
+		q.backoff, q.retryAt = 0, time.Time{}
+		o.schedule(q)
+	}
+}
+
+// schedule has a lane's first letter delivered when it is due, if that is for this node to do.
+func (o *outbox) schedule(q *deliveryQueue) {
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+	if q.active || o.queues[q.to] != q || o.a.Stopping() {
+		return
+	}
+	if len(q.entries) == 0 {
+		delete(o.queues, q.to)
+		return
+	}
+	if m := o.a.catalog.Load().sender(q.to); m == nil || m.Node != o.a.opt.Node {
+		return
+	}
+	if wait := max(time.Until(q.entries[0].due), time.Until(q.entries[0].retryAt), time.Until(q.retryAt)); wait > 0 {
+		q.timer = time.AfterFunc(wait, func() {
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			o.schedule(q)
+		})
+		return
+	}
+	q.active, o.ready = true, append(o.ready, q)
+	if o.senders < maxSenders {
+		o.senders++
+		o.a.goTracked(o.sendLoop)
+	}
+}
+
+func (o *outbox) sendLoop() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for len(o.ready) > 0 && !o.a.Stopping() {
+		q := o.ready[0]
+		if o.ready = o.ready[1:]; len(q.entries) > 0 && time.Until(q.entries[0].due) <= 0 {
+			o.deliver(q, q.entries[0])
+		}
+		q.active = false
+		o.schedule(q)
+	}
+	o.senders--
+}
+
+func (o *outbox) deliver(q *deliveryQueue, entry *outboxEntry) {
+	epoch := o.epoch
+	o.mu.Unlock()
+	again, err := o.a.deliver(entry.key, entry.at)
+	o.mu.Lock()
+	switch {
+	case err == nil:
+		if entry.retryAt, q.backoff = again, 0; again.IsZero() {
+			o.remove(entry)
+		}
+	case epoch == o.epoch:
+		if q.backoff == 0 && !errors.Is(err, yr.ResourceNotEnough) && !o.a.Stopping() {
+			o.a.opt.Log.Warn().Stringer("actor", q.to).Err(err).Msg("stored messages have to wait")
+		}
+		q.backoff = min(2*q.backoff+retryDelay, maxBackoff)
+		q.retryAt = time.Now().Add(q.backoff)
+	}
+}
+
+func (q *deliveryQueue) Len() int { return len(q.entries) }
+
+func (q *deliveryQueue) Less(i, j int) bool {
+	entry, other := q.entries[i], q.entries[j]
+	return cmp.Or(entry.due.Compare(other.due), cmp.Compare(entry.created, other.created), cmp.Compare(entry.key, other.key)) < 0
+}
+
+func (q *deliveryQueue) Swap(i, j int) {
+	q.entries[i], q.entries[j] = q.entries[j], q.entries[i]
+	q.entries[i].index, q.entries[j].index = i, j
+}
+
+func (q *deliveryQueue) Push(entry any) {
+	entry.(*outboxEntry).index = len(q.entries)
+	q.entries = append(q.entries, entry.(*outboxEntry))
+}
+
+func (q *deliveryQueue) Pop() any {
+	last := len(q.entries) - 1
+	q.entries[last], q.entries = nil, q.entries[:last]
+	return nil
+}

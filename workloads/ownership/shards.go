@@ -1,0 +1,197 @@
+package ownership
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/retry"
+	"yr/pkg/yr"
+)
+
+// retryDelay follows a failure of the records, and the end of a share's term.
+const retryDelay = 200 * time.Millisecond
+
+// Shards are a fixed number of keys that the masters divide evenly. Each master that stands for them sees the same
+// records and computes the same division, so nobody hands them out.
+type Shards struct {
+	*Member
+	Prefix string // of the owners' records, and of those of the masters that stand
+	Count  int
+}
+
+const drainingMark = "leaving" // the value of a standing master that is being drained
+
+// Key names the owner of a share.
+func (s Shards) Key(shard int) Key { return Key{Name: s.Prefix + "owners/" + strconv.Itoa(shard)} }
+
+// CandidatePrefix is the prefix of one record for each master that stands.
+func (s Shards) CandidatePrefix() string { return s.Prefix + "masters/" }
+
+// Campaign has this master counted in the division, until ctx ends.
+func (s Shards) Campaign(ctx context.Context) {
+	key := s.CandidatePrefix() + string(s.Node)
+	for ctx.Err() == nil {
+		changed, w := s.Changed(), durable.Write{Key: key}
+		if s.Draining() {
+			w.Value = []byte(drainingMark)
+		}
+		var err error
+		if w.Lease, err = s.Lease(ctx); err == nil {
+			_, err = s.Records.Apply(ctx, durable.Txn{Do: []durable.Write{w}})
+		}
+		if err != nil {
+			retry.Sleep(ctx, retryDelay)
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		}
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_ = durable.Delete(last, s.Records, key) // or it goes with the lease
+}
+
+// Run holds the shares that fall to this master, until ctx ends. A term ends as those of Hold do, and when its share falls to another.
+func (s Shards) Run(ctx context.Context, run func(term context.Context, shard int, own Owner)) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	seen, ended := make(chan []durable.Record), make(chan int, s.Count)
+	wg.Go(func() {
+		s.WatchPrefix(ctx, s.Prefix, func(records []durable.Record) {
+			select {
+			case seen <- records:
+			case <-ctx.Done():
+			}
+		})
+	})
+	var owners, next []yr.Node
+	for cancels := map[int]context.CancelFunc{}; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case shard := <-ended:
+			delete(cancels, shard)
+		case records := <-seen:
+			owners, next = s.assignment(records)
+		}
+		for shard, owner := range owners {
+			// A record that names this node without a term is left from a claim whose answer was lost.
+			if cancels[shard] == nil && (owner == s.Node || owner == "" && next[shard] == s.Node) {
+				wanted, cancel := context.WithCancel(ctx)
+				cancels[shard] = cancel
+				wg.Go(func() {
+					defer cancel()
+					s.hold(ctx, wanted, shard, run)
+					retry.Sleep(ctx, retryDelay)
+					ended <- shard
+				})
+			}
+			if cancel := cancels[shard]; cancel != nil && next[shard] != s.Node {
+				cancel()
+			}
+		}
+	}
+}
+
+// hold frees the share when it is no longer wanted, and tries that for as long as ctx lasts.
+func (s Shards) hold(ctx, wanted context.Context, shard int, run func(context.Context, int, Owner)) {
+	_ = s.Hold(ctx, s.Key(shard), func(term context.Context, own Owner) { // or Run tries again
+		term, cancel := context.WithCancelCause(term)
+		defer cancel(nil)
+		defer context.AfterFunc(wanted, func() { cancel(nil) })()
+		if wanted.Err() == nil {
+			run(term, shard, own)
+		}
+	})
+}
+
+// assignment returns who has each share, and who is to have it.
+func (s Shards) assignment(records []durable.Record) (owners, next []yr.Node) {
+	var staying, draining []yr.Node
+	named := map[string]yr.Node{}
+	for _, r := range records {
+		switch node, isCandidate := strings.CutPrefix(r.Key, s.CandidatePrefix()); {
+		case !isCandidate:
+			owner, _ := Key{}.decode(r)
+			named[r.Key] = owner.Node
+		case string(r.Value) == drainingMark:
+			draining = append(draining, yr.Node(node))
+		default:
+			staying = append(staying, yr.Node(node))
+		}
+	}
+	for shard := range s.Count {
+		owners = append(owners, named[s.Key(shard).Name])
+	}
+	if len(staying) == 0 {
+		staying = draining
+	}
+	return owners, balance(owners, staying)
+}
+
+// balance gives the masters equal numbers of shares, and moves as few as it can. The result stays the same while they act on it.
+func balance(owners, masters []yr.Node) []yr.Node {
+	if len(masters) == 0 {
+		return owners
+	}
+	each, extra := len(owners)/len(masters), len(owners)%len(masters)
+	counts, next := map[yr.Node]int{}, make([]yr.Node, len(owners))
+	takes := func(n yr.Node) bool {
+		if counts[n] == each && extra > 0 {
+			extra--
+		} else if counts[n] >= each {
+			return false
+		}
+		counts[n]++
+		return true
+	}
+	for shard, owner := range owners {
+		if slices.Contains(masters, owner) && takes(owner) {
+			next[shard] = owner
+		}
+	}
+	for shard := range next {
+		if next[shard] == "" {
+			next[shard] = masters[slices.IndexFunc(masters, takes)]
+		}
+	}
+	return next
+}
+
+// WatchPrefix shows look the first page of the records under a prefix, now and after each change, until ctx ends.
+func (m *Member) WatchPrefix(ctx context.Context, prefix string, onChange func([]durable.Record)) {
+	for again := true; again; again = retry.Sleep(ctx, retryDelay) {
+		m.watchPrefixOnce(ctx, prefix, onChange)
+	}
+}
+
+// watchPrefixOnce returns when the records fail.
+func (m *Member) watchPrefixOnce(ctx context.Context, prefix string, onChange func([]durable.Record)) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var changes <-chan durable.Changes
+	for {
+		page, err := m.Records.Range(ctx, prefix, durable.PrefixEnd(prefix), 0)
+		if err == nil && changes == nil {
+			changes, err = m.Records.Watch(ctx, prefix, page.Revision)
+		}
+		if err != nil {
+			return
+		}
+		onChange(page.Records)
+		for changed := false; !changed; {
+			c, open := <-changes
+			if !open {
+				return
+			}
+			changed = len(c.Events) > 0 && c.Revision > page.Revision
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package controller
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"yr/workloads/tasks"
+)
+
+// Catalog holds the projects, versions and queues of one shard. Its exported methods are safe for concurrent use.
+type Catalog struct {
+	store *store
+
+	// The event loop holds mu to write the maps, and reads them without it. Projects and versions are replaced, never modified.
+	mu       sync.RWMutex
+	projects map[string]*tasks.Project
+	versions map[string]*tasks.Version
+	queues   map[tasks.Queue]*queue
+}
+
+func newCatalog(s *store) *Catalog {
+	return &Catalog{store: s, projects: map[string]*tasks.Project{}, versions: map[string]*tasks.Version{}, queues: map[tasks.Queue]*queue{}}
+}
+
+func (cat *Catalog) locked(f func()) {
+	cat.mu.Lock()
+	defer cat.mu.Unlock()
+	f()
+}
+
+// Projects lists the shard's projects, newest first.
+func (cat *Catalog) Projects() []*tasks.Project {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	return slices.SortedFunc(maps.Values(cat.projects), tasks.NewestFirst)
+}
+
+// Project looks up a project by name.
+func (cat *Catalog) Project(name string) (*tasks.Project, error) {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	if p := cat.projects[name]; p != nil {
+		return p, nil
+	}
+	return nil, tasks.About(name, tasks.ErrNoProject)
+}
+
+// Versions lists a project's versions, latest first.
+func (cat *Catalog) Versions(project string) (all []*tasks.Version) {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	for _, v := range cat.versions {
+		if v.Project == project {
+			all = append(all, v)
+		}
+	}
+	slices.SortFunc(all, func(a, b *tasks.Version) int { return cmp.Compare(b.Order, a.Order) })
+	return all
+}
+
+// Latest returns the latest version of a function. The name may be qualified with the module.
+func (cat *Catalog) Latest(project, name string) (found *tasks.Function, _ error) {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	var order uint32
+	for _, v := range cat.versions {
+		if v.Project != project || found != nil && v.Order < order {
+			continue
+		}
+		for _, f := range v.Functions {
+			if f.Name == name || f.Module != "" && qualified(f) == name {
+				found, order = f, v.Order
+			}
+		}
+	}
+	if found == nil {
+		return nil, tasks.About(project+"/"+name, tasks.ErrNoFunction)
+	}
+	return found, nil
+}
+
+// inVersion finds the function with f's name in the given version, or in the latest if version is empty.
+func (cat *Catalog) inVersion(f *tasks.Function, version string) (*tasks.Function, error) {
+	for _, v := range cat.Versions(f.Project) {
+		for _, other := range v.Functions {
+			if other.Name == f.Name && cmp.Or(version, v.ID) == v.ID {
+				return other, nil
+			}
+		}
+	}
+	return nil, tasks.About(version, tasks.ErrNoVersion)
+}
+
+func (cat *Catalog) queue(number tasks.Queue) *queue {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	return cat.queues[number]
+}
+
+// uniqueName chooses the name of a new function. Idempotency keys, schedules and limits depend on the name, so the first module to use a
+// plain name keeps it, and other modules get qualified names.
+func (cat *Catalog) uniqueName(f *tasks.Function) string {
+	if f.Module == "" {
+		return f.Name
+	}
+	if same, _ := cat.Latest(f.Project, qualified(f)); same != nil {
+		return same.Name
+	}
+	if other, _ := cat.Latest(f.Project, f.Name); other != nil && other.Module != "" {
+		return qualified(f)
+	}
+	return f.Name
+}
+
+func (cat *Catalog) isPaused(q *queue) bool {
+	return slices.Contains(cat.projects[q.f.Project].Paused, q.f.Name)
+}
+
+func (cat *Catalog) checkDeployable(project string) error {
+	p, err := cat.Project(project)
+	if err == nil && p.Deleted != 0 {
+		return tasks.About(project, tasks.ErrDeleting)
+	}
+	return err
+}
+
+// readyToPurge reports whether a project is being deleted and all its invocations have ended.
+func (cat *Catalog) readyToPurge(p *tasks.Project) bool {
+	if p.Deleted == 0 {
+		return false
+	}
+	for _, q := range cat.queues {
+		if q.f.Project == p.Name && q.stats.Open > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// superseded reports whether a declared version is old, and is neither the latest nor used by a schedule.
+func (cat *Catalog) superseded(v *tasks.Version, now tasks.Time) bool {
+	if !v.Declared || now.Since(v.Created) < unusedTTL {
+		return false
+	}
+	f := v.Functions[0]
+	latest, _ := cat.Latest(v.Project, f.Name)
+	return latest != f && cat.projects[v.Project].Schedules[f.Name].Queue != f.Queue
+}
+
+func (cat *Catalog) newProject(name string, now tasks.Time) *tasks.Project {
+	return cat.saveProject(tasks.Project{Name: name, Created: now, Retention: tasks.DefaultRetention})
+}
+
+func (cat *Catalog) saveProject(p tasks.Project) *tasks.Project {
+	cat.store.put(projectPrefix+p.Name, encode(p))
+	cat.store.commit()
+	cat.locked(func() { cat.projects[p.Name] = &p })
+	return &p
+}
+
+// setSchedule replaces a function's schedule. An empty Cron removes the schedule.
+func (cat *Catalog) setSchedule(f *tasks.Function, s tasks.Schedule) {
+	p := *cat.projects[f.Project]
+	all := map[string]tasks.Schedule{}
+	maps.Copy(all, p.Schedules)
+	if all[f.Name] = s; s.Cron == "" {
+		delete(all, f.Name)
+	}
+	p.Schedules = all
+	cat.saveProject(p)
+}

@@ -1,0 +1,100 @@
+package controller
+
+import (
+	"time"
+
+	"yr/workloads/pool"
+	"yr/workloads/tasks"
+)
+
+// batchTime is the target running time of the attempts that a worker receives in one batch.
+const batchTime = 10 * time.Millisecond
+
+// dispatch assigns ready invocations to idle workers, and resizes the queue's pool.
+func (c *Controller) dispatch(q *queue) {
+	want := pool.Target{IdleTimeout: idleTimeout, LastIdleTimeout: lastIdleTimeout}
+	if c.Catalog.isPaused(q) {
+		q.waitReason.Store("its function is paused until `yr tasks resume`")
+	} else if c.Catalog.projects[q.f.Project].Deleted == 0 {
+		for _, w := range q.pool.Ready {
+			if w.Running() == 0 && c.busy.free(q) > 0 && q.fill() {
+				c.assign(w)
+			}
+		}
+		want.Start, want.Backlog = c.workersNeeded(q)
+	}
+	q.pool.Reconcile(time.Now(), want)
+	if len(q.pool.Ready)+len(q.pool.Starting)+c.busy[q.limit] == 0 && !q.fill() {
+		q.head = nil
+		delete(c.active, q)
+	}
+}
+
+// slots counts the busy workers under each concurrency limit.
+type slots map[concurrencyKey]int
+
+func (s slots) free(q *queue) int { return q.f.Policy.Concurrency - s[q.limit] }
+
+func (s slots) release(q *queue) {
+	s[q.limit]--
+	if s[q.limit] == 0 {
+		delete(s, q.limit)
+	}
+}
+
+// workersNeeded returns how many workers to start for a queue, and whether any invocation is waiting for a worker.
+func (c *Controller) workersNeeded(q *queue) (start int, waits bool) {
+	switch {
+	case !q.fill():
+		return 0, false
+	case c.busy.free(q) <= 0:
+		q.waitReason.Store("as many run as the function's concurrency allows")
+		return 0, false
+	case q.pool.Failure != nil:
+		q.waitReason.Store("no further worker can be started: " + q.pool.Failure.Error())
+	default:
+		q.waitReason.Store("a worker is being started")
+	}
+	// The pool at most doubles, so a function that fails to load wastes only one worker.
+	start = min(c.busy.free(q), (len(q.head)+q.batchSize-1)/q.batchSize, max(1, len(q.pool.Ready)))
+	for _, w := range q.pool.Starting {
+		if w.orphan == nil {
+			start--
+		}
+	}
+	return max(0, start), true
+}
+
+// assign records the next batch of attempts, and sends it to the worker after the commit.
+func (c *Controller) assign(w *worker) {
+	q := w.q
+	var next []*tasks.Invocation
+	for _, v := range c.nextBatch(q, q.batchSize) {
+		if v.MustStop(&q.f.Policy, c.now) != "" {
+			c.change(v, noEvent)
+		} else {
+			next, w.assigned = append(next, v), append(w.assigned, v.ID)
+		}
+	}
+	if len(next) == 0 {
+		return
+	}
+	c.busy[q.limit]++
+	w.Begin()
+	c.store.reserve()
+	c.store.put(workerPrefix+w.id, encode(w.assigned)) // written first, because the next controller finds the attempts through this record
+	work := make([]Work, len(next))
+	for i, v := range next {
+		v = c.change(v, func(v *tasks.Invocation) { v.Assign(&q.f.Policy, w.id, c.now) })
+		work[i] = workOf(v, &q.f.Policy, c.term)
+	}
+	c.store.afterCommit(func() { w.call(len(work), func() ([]Update, error) { return w.host.Run(w.Ctx, work) }) })
+}
+
+// adjustBatchSize derives the batch size from the duration of the last batch. The size stays 1 if the policy allows no crashes or times
+// each attempt.
+func (q *queue) adjustBatchSize(count int, took time.Duration) {
+	if p := &q.f.Policy; p.Crashes > 0 && p.Timeout == 0 {
+		q.batchSize = max(1, min(count*int(batchTime)/int(took+1), 2*max(count, q.batchSize/2), tasks.MaxBatch))
+	}
+}

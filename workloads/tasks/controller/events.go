@@ -1,0 +1,121 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"yr/pkg/durable"
+	"yr/workloads/tasks"
+)
+
+// Until a wait consumes an event, the event has two records: its value and a description. Release 7e3a5e4 stored only the value.
+
+// Message is a request to send an event to an invocation.
+type Message struct {
+	Name    string `json:"name"`
+	Value   []byte `json:"value"`   // a pickle or JSON
+	Request string `json:"request"` // a random ID that deduplicates resent requests
+	Key     string `json:"key"`     // later events with the same name and key are dropped
+	Preview string `json:"shown"`   // Value in readable form
+}
+
+// Send stores an event for an open invocation. Each wait for the event's name consumes one event, in order.
+func (c *Controller) Send(ctx context.Context, id tasks.ID, m Message) (*tasks.Invocation, error) {
+	if err := cmp.Or(tasks.CheckName("event", m.Name, tasks.MaxName), tasks.CheckRange("the size of an event", len(m.Value), 0, tasks.MaxInput)); err != nil {
+		return nil, err
+	}
+	if m.Preview == "" && json.Valid(m.Value) {
+		m.Preview = string(m.Value)
+	}
+	dedup := durable.Write{Value: encode(true)}
+	if m.Key != "" {
+		dedup.Key = extrasOf(id) + "key/" + digest(m.Name, m.Key)
+	} else if m.Request != "" {
+		dedup.Key, dedup.TTL = idempotencyPrefix+digest(string(id), m.Request), requestTTL
+	}
+	return call(ctx, c, func() (*tasks.Invocation, error) {
+		v := c.load(id)
+		switch {
+		case v == nil:
+			return nil, tasks.About(id, tasks.ErrNoInvocation)
+		case dedup.Key != "" && c.store.get(dedup.Key, new(bool)):
+			return v, nil
+		case v.Ended != 0:
+			return nil, tasks.About(id, tasks.ErrEnded)
+		}
+		v = c.change(v, func(v *tasks.Invocation) {
+			if v.Extras = true; slices.Contains(v.Events, m.Name) {
+				v.Wake()
+			}
+		})
+		e := tasks.Event{Name: m.Name, Number: c.store.eventCount(id, m.Name)}
+		c.store.put(eventKey(id, e), m.Value)
+		c.store.put(pendingKey(id, e), encode(tasks.PendingEvent{Event: e, At: c.now, Preview: tasks.Preview(m.Preview)}))
+		if c.store.put(sentKey(id, m.Name), encode(e.Number+1)); dedup.Key != "" {
+			c.store.write(dedup)
+		}
+		return v, nil
+	})
+}
+
+func (s *store) eventCount(id tasks.ID, name string) (n int) {
+	s.get(sentKey(id, name), &n)
+	return n
+}
+
+// Event reads the value of an event.
+func (rd Reader) Event(ctx context.Context, id tasks.ID, e tasks.Event) (value []byte, found bool, err error) {
+	r, found, err := rd.records.Get(ctx, eventKey(id, e))
+	return r.Value, found, err
+}
+
+// takeEvent removes an event in the transaction that stores the record of its wait.
+func (s *store) takeEvent(id tasks.ID, e tasks.Event) {
+	s.remove(eventKey(id, e))
+	s.remove(pendingKey(id, e))
+	next, sent := tasks.Event{Name: e.Name}, s.eventCount(id, e.Name)
+	s.get(firstKey(id, e.Name), &next.Number)
+	for next.Number < sent && !s.exists(eventKey(id, next)) {
+		next.Number++
+	}
+	s.put(firstKey(id, e.Name), encode(next.Number))
+}
+
+// NextEvent is the response to a wait for an event.
+type NextEvent struct {
+	Number int        `json:"number"` // the event's number, even if it has not been sent yet
+	Sent   bool       `json:"sent"`
+	At     tasks.Time `json:"at"` // 0 if unknown
+	Value  []byte     `json:"value"`
+}
+
+// NextEvent finds the first unconsumed event named e.Name whose number is at least e.Number.
+func (rd Reader) NextEvent(ctx context.Context, id tasks.ID, e tasks.Event) (NextEvent, error) {
+	var sent, first int
+	_, noCount := read(ctx, rd.records, sentKey(id, e.Name), &sent)
+	_, noFirst := read(ctx, rd.records, firstKey(id, e.Name), &first)
+	if err := cmp.Or(noCount, noFirst); err != nil {
+		return NextEvent{}, err
+	}
+	for e.Number = max(e.Number, first); e.Number < sent; e.Number++ {
+		if value, found, err := rd.Event(ctx, id, e); err != nil || found {
+			var pending tasks.PendingEvent
+			_, readErr := read(ctx, rd.records, pendingKey(id, e), &pending)
+			return NextEvent{Number: e.Number, Sent: true, At: pending.At, Value: value}, cmp.Or(err, readErr)
+		}
+	}
+	return NextEvent{Number: e.Number}, nil
+}
+
+// Pending lists up to tasks.MaxPending unconsumed events, oldest first.
+func (rd Reader) Pending(ctx context.Context, id tasks.ID) ([]tasks.PendingEvent, error) {
+	page, err := rd.records.Range(ctx, pendingOf(id), durable.PrefixEnd(pendingOf(id)), tasks.MaxPending)
+	events := make([]tasks.PendingEvent, len(page.Records))
+	for i, r := range page.Records {
+		err = cmp.Or(err, decode(r, &events[i]))
+	}
+	slices.SortStableFunc(events, func(a, b tasks.PendingEvent) int { return cmp.Compare(a.At, b.At) })
+	return events, err
+}

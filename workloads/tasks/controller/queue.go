@@ -1,0 +1,144 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"yr/pkg/durable"
+	"yr/workloads/pool"
+	"yr/workloads/tasks"
+)
+
+const (
+	headLength = 4096 // entries of a queue that are cached in memory
+	smallTask  = 768  // invocations up to this many bytes are copied into their queue entry
+)
+
+// queue holds the ready invocations of a function in execution order. All entries are in the records, and head caches the first ones. Only
+// f, prefix and waitReason may be used outside the event loop.
+type queue struct {
+	store      *store
+	f          *tasks.Function
+	prefix     string
+	waitReason atomic.Value // a string that explains why ready invocations are waiting
+	limit      concurrencyKey
+	stats      queueStats
+	meters     *meters
+
+	head         []entry
+	unloadedFrom string // where the entries after head start in the records; empty if head has them all
+
+	pool      *pool.Pool[*worker]
+	batchSize int // invocations to assign to a worker at once
+}
+
+type queueStats struct {
+	Open     int        `json:"open"`  // invocations that have not ended
+	Sequence tasks.Time `json:"place"` // of the newest invocation
+	// Indexed is set once the state index covers the queue. Release d82a33a does not maintain the index, and drops this field.
+	Indexed bool `json:"indexed"`
+}
+
+// concurrencyKey identifies the workers that share a concurrency limit. A program declares a new version whenever its code changes, so all
+// declared versions of a function share one key.
+type concurrencyKey struct{ project, version, name string }
+
+type entry struct {
+	key string
+	v   *tasks.Invocation // nil if larger than smallTask
+}
+
+func (c *Controller) newQueue(v *tasks.Version, f *tasks.Function) *queue {
+	q := &queue{store: c.store, f: f, prefix: readyPrefix + f.Queue.Prefix(), limit: concurrencyKey{f.Project, f.Version, f.Name}, batchSize: 1, stats: queueStats{Indexed: true}}
+	q.pool = pool.NewPool(&c.workload, func() *worker { return c.addWorker(q) })
+	if v.Declared {
+		q.limit.version = ""
+	}
+	q.waitReason.Store("it waits for a worker")
+	return q
+}
+
+func (q *queue) find(key string) (int, bool) {
+	return slices.BinarySearchFunc(q.head, key, func(e entry, key string) int { return strings.Compare(e.key, key) })
+}
+
+func (c *Controller) enqueue(q *queue, v *tasks.Invocation, encoded []byte) {
+	e := entry{q.readyKey(v), v}
+	if len(encoded) > smallTask+len(v.Call) {
+		e.v, encoded = nil, nil
+	}
+	c.store.put(e.key, encoded)
+	c.active[q] = true
+	if q.unloadedFrom != "" && e.key >= q.unloadedFrom {
+		return
+	}
+	at, _ := q.find(e.key)
+	if q.head = slices.Insert(q.head, at, e); len(q.head) > headLength {
+		q.unloadedFrom, q.head = q.head[headLength].key, q.head[:headLength]
+	}
+}
+
+func (q *queue) dequeue(v *tasks.Invocation) {
+	if len(q.head) > 0 && idIn(q.head[0].key) == v.ID {
+		q.store.remove(q.head[0].key)
+		q.head[0], q.head = entry{}, q.head[1:]
+		return
+	}
+	key := q.readyKey(v)
+	q.store.remove(key)
+	if at, found := q.find(key); found {
+		q.head = slices.Delete(q.head, at, at+1)
+	}
+}
+
+// fill refills an empty head from the records, and reports whether any invocation is ready.
+func (q *queue) fill() bool {
+	if len(q.head) == 0 && q.unloadedFrom != "" {
+		page := q.store.page(q.prefix, q.unloadedFrom, 0)
+		for _, r := range page.Records {
+			e := entry{key: r.Key}
+			if len(r.Value) > 0 {
+				q.store.check(decode(r, &e.v))
+			}
+			q.head, q.unloadedFrom = append(q.head, e), r.Key+"\x00"
+		}
+		if !page.More {
+			q.unloadedFrom = ""
+		}
+	}
+	return len(q.head) > 0 && q.store.ctx.Err() == nil
+}
+
+// oldest returns the oldest ready invocation by comparing the first entry of each priority. head must not be empty.
+func (q *queue) oldest() (id tasks.ID) {
+	for key := q.head[0].key; ; {
+		if id == "" || idIn(key).SortKey() > id.SortKey() { // a moved invocation keeps the ID prefix of its original queue
+			id = idIn(key)
+		}
+		page := q.store.page(q.prefix, durable.PrefixEnd(key[:len(q.prefix)+2]), 1)
+		if len(page.Records) == 0 {
+			return id
+		}
+		key = page.Records[0].Key
+	}
+}
+
+// nextBatch returns up to limit invocations to run next. A large invocation runs alone. So does one that has failed before, because it may
+// be crashing its workers.
+func (c *Controller) nextBatch(q *queue, limit int) (next []*tasks.Invocation) {
+	for _, e := range q.head[:min(limit, len(q.head))] {
+		if e.v == nil || len(e.v.Attempts) > 0 && !e.v.Asleep() {
+			break
+		}
+		next = append(next, e.v)
+	}
+	if len(next) > 0 {
+		return next
+	}
+	if v := c.load(idIn(q.head[0].key)); v != nil && v.Ready() {
+		return []*tasks.Invocation{v}
+	}
+	c.stop(errDeposed) // only a later controller can have changed the invocation
+	return nil
+}

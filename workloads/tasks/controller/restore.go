@@ -1,0 +1,106 @@
+package controller
+
+import (
+	"strings"
+
+	"yr/workloads/tasks"
+)
+
+// restore loads the shard's projects and versions, and adopts the previous controller's workers. It does not read the backlog.
+func (c *Controller) restore() {
+	for r := range c.store.all(projectPrefix) {
+		if p := new(tasks.Project); c.store.check(decode(r, p)) && c.locator.owns(p.Name) {
+			c.Catalog.projects[p.Name] = p
+		}
+	}
+	for r := range c.store.all(versionPrefix) {
+		if v := new(tasks.Version); c.store.check(decode(r, v)) && c.locator.owns(v.Project) {
+			c.install(v)
+		}
+	}
+	for r := range c.store.all(statsPrefix) {
+		var t queueStats
+		if q := c.Catalog.queues[queueIn(r.Key)]; q != nil && c.store.check(decode(r, &t)) {
+			if q.stats = t; t.Open > 0 {
+				q.unloadedFrom, c.active[q] = q.prefix, true
+			}
+		}
+	}
+	c.restoreGroups()
+	assigned := map[string][]tasks.ID{}
+	for r := range c.store.all(workerPrefix) {
+		var ids []tasks.ID
+		if c.store.check(decode(r, &ids)) && !c.locator.isRemote(ids[0]) {
+			assigned[strings.TrimPrefix(r.Key, workerPrefix)] = ids
+		}
+	}
+	found, err := c.opt.Hosts.Find(c.ctx)
+	c.store.check(err)
+	for _, f := range found {
+		if _, other := c.locator.remoteShard(f.Queue); !other {
+			c.adoptWorker(f, assigned[f.ID])
+		}
+		delete(assigned, f.ID)
+	}
+	for instance, ids := range assigned {
+		c.reapWorker(instance, ids)
+	}
+}
+
+// adoptWorker takes over a worker of the previous controller, along with its unfinished attempts.
+func (c *Controller) adoptWorker(f Orphan, ids []tasks.ID) {
+	q := c.Catalog.queues[f.Queue]
+	if q == nil {
+		c.store.reserve()
+		c.store.remove(workerPrefix + f.ID)
+		c.wg.Go(func() {
+			if host, err := c.opt.Hosts.Adopt(c.ctx, f, c.term); err == nil {
+				host.Stop(c.ctx)
+			}
+		})
+		return
+	}
+	w := c.newWorker(q, f.Key)
+	w.orphan, w.id = &f, f.ID
+	for _, id := range ids {
+		if v := c.load(id); v != nil && v.State == tasks.Running && v.Last().Worker == w.id {
+			c.running[id], w.assigned = v, append(w.assigned, id)
+		}
+	}
+	if w.sent = w.assigned != nil; w.sent {
+		c.busy[q.limit]++
+		w.Begin()
+	}
+	c.active[q] = true
+	q.pool.Add(w)
+}
+
+// reapWorker terminates a worker that cannot be adopted, and then ends its attempts. Until then, the worker counts against its function's
+// concurrency.
+func (c *Controller) reapWorker(instance string, ids []tasks.ID) {
+	q := c.Catalog.queues[ids[0].Queue()]
+	if q == nil {
+		c.store.reserve()
+		c.store.remove(workerPrefix + instance)
+		return
+	}
+	c.busy[q.limit]++
+	c.wg.Go(func() {
+		c.opt.Hosts.Terminate(c.ctx, q.f, instance)
+		c.submit(func() {
+			for _, id := range ids {
+				if v := c.load(id); v != nil && v.State == tasks.Running && v.Last().Worker == instance {
+					c.change(v, func(v *tasks.Invocation) {
+						if v.Last().Started == 0 {
+							v.Unassign()
+						} else {
+							v.End(&c.Catalog.queues[v.Queue()].f.Policy, tasks.Lost, "its worker was stopped or lost with its node", c.now)
+						}
+					})
+				}
+			}
+			c.store.remove(workerPrefix + instance)
+			c.busy.release(q)
+		})
+	})
+}

@@ -1,0 +1,54 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+
+	"yr/workloads/tasks"
+)
+
+// Waking a sleeping attempt when an event arrives or other tasks end.
+
+// sleep takes an attempt off its worker. It rechecks the wake conditions, which may have been met since the worker checked.
+func (c *Controller) sleep(v *tasks.Invocation, s *tasks.Sleep) {
+	arrived := slices.ContainsFunc(s.Events, func(e tasks.Event) bool { return c.store.eventCount(v.ID, e.Name) > e.Number })
+	missing := 0
+	for _, ids := range s.Tasks {
+		n := c.addWaiter(v.ID, ids)
+		arrived, missing = arrived || n == 0, min(cmp.Or(missing, n), n)
+	}
+	c.change(c.load(v.ID), func(v *tasks.Invocation) {
+		if v.Sleep(s, missing, c.now); arrived {
+			v.Wake()
+		}
+	})
+}
+
+// addWaiter subscribes waiter to the end of each invocation, and returns how many are still open.
+func (c *Controller) addWaiter(waiter tasks.ID, ids []tasks.ID) (missing int) {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		if v := c.loadAny(id); v != nil && v.Ended == 0 {
+			missing++
+			c.store.reserve()
+			c.signal(id, hasWaiters)
+			c.store.put(waitersOf(id)+string(waiter), nil)
+		}
+	}
+	return missing
+}
+
+// wakeWaiters signals one page of an ended invocation's waiters. The invocation stays due until all are signaled.
+func (c *Controller) wakeWaiters(ended *tasks.Invocation) {
+	more := c.wakeWaiterPage(ended.ID)
+	c.change(ended, func(v *tasks.Invocation) { v.Awaited = more })
+}
+
+func (c *Controller) wakeWaiterPage(id tasks.ID) (more bool) {
+	page := c.store.page(waitersOf(id), "", pageSize)
+	for _, r := range page.Records {
+		c.signal(idIn(r.Key), dependencyEnded)
+		c.store.reserve()
+		c.store.remove(r.Key)
+	}
+	return page.More
+}

@@ -1,0 +1,166 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+
+	"yr/pkg/durable"
+)
+
+var errDeposed = errors.New("another master is the home")
+
+// store batches the event loop's writes into transactions that are fenced by the ownership term.
+// Its methods return no errors. They block while the records are unavailable, and any failure stops the controller,
+// after which nothing is written and no request is confirmed.
+type store struct {
+	ctx     context.Context
+	stop    context.CancelCauseFunc
+	records durable.Store
+	fence   durable.Condition
+	batch   batch
+}
+
+// batch collects the writes of the next transaction.
+type batch struct {
+	writes     []durable.Write
+	at         map[string]int // index into writes, by key
+	bytes      int
+	dirtyStats map[*queue]bool // queues whose statistics have changed
+	after      []func()        // callbacks to run after the commit
+}
+
+func (s *store) write(w durable.Write) {
+	b := &s.batch
+	b.bytes += len(w.Key) + len(w.Value)
+	if i, ok := b.at[w.Key]; ok {
+		b.writes[i] = w
+		return
+	}
+	b.at[w.Key], b.writes = len(b.writes), append(b.writes, w)
+}
+
+func (s *store) put(key string, value []byte) { s.write(durable.Write{Key: key, Value: value}) }
+func (s *store) remove(key string)            { s.write(durable.Write{Key: key, Delete: true}) }
+func (s *store) afterCommit(f func())         { s.batch.after = append(s.batch.after, f) }
+
+// reserve commits the batch unless one more change of an invocation is sure to fit. Call it only at points where the pending writes leave
+// the records consistent.
+func (s *store) reserve() { s.reserveFor(1) }
+
+func (s *store) reserveFor(invocations int) {
+	const writesEach, spare = 4, 16
+	b := &s.batch
+	if len(b.writes)+len(b.dirtyStats)+writesEach*invocations+spare > durable.MaxTxn || b.bytes > durable.MaxTxnBytes/4 {
+		s.commit()
+	}
+}
+
+func (s *store) commit() {
+	b := &s.batch
+	for q := range b.dirtyStats {
+		s.put(statsPrefix+q.f.Queue.Prefix(), encode(q.stats))
+	}
+	if len(b.writes) > 0 && s.ctx.Err() == nil {
+		// The storage engine seeks each key, which is faster in sorted order.
+		slices.SortFunc(b.writes, func(x, y durable.Write) int { return strings.Compare(x.Key, y.Key) })
+		result, err := s.records.Apply(s.ctx, durable.Txn{If: []durable.Condition{s.fence}, Do: b.writes})
+		if s.check(err) && !result.OK {
+			s.stop(errDeposed)
+		}
+	}
+	after := b.after
+	b.writes, b.bytes, b.after = nil, 0, nil
+	clear(b.at)
+	clear(b.dirtyStats)
+	if s.ctx.Err() == nil {
+		for _, f := range after {
+			f()
+		}
+	}
+}
+
+// check stops the controller on an error, and reports whether err is nil.
+func (s *store) check(err error) bool {
+	if err != nil {
+		s.stop(err)
+	}
+	return err == nil
+}
+
+// get reads a record, taking the uncommitted batch into account.
+func (s *store) get(key string, into any) bool {
+	if i, ok := s.batch.at[key]; ok {
+		w := s.batch.writes[i]
+		return !w.Delete && s.check(decode(durable.Record{Key: key, Value: w.Value}, into))
+	}
+	found, err := read(s.ctx, s.records, key, into)
+	return s.check(err) && found
+}
+
+// exists is like get, but does not decode the value.
+func (s *store) exists(key string) bool {
+	if i, ok := s.batch.at[key]; ok {
+		return !s.batch.writes[i].Delete
+	}
+	_, found, err := s.records.Get(s.ctx, key)
+	return s.check(err) && found
+}
+
+// page commits the batch, and then reads one page of the records under a prefix.
+func (s *store) page(prefix, from string, limit int) durable.Page {
+	s.commit()
+	page, err := s.records.Range(s.ctx, max(prefix, from), durable.PrefixEnd(prefix), limit)
+	s.check(err)
+	return page
+}
+
+func (s *store) all(prefix string) iter.Seq[durable.Record] {
+	return func(yield func(durable.Record) bool) {
+		for from, more := "", true; more; {
+			page := s.page(prefix, from, 0)
+			for _, r := range page.Records {
+				if from = r.Key + "\x00"; !yield(r) {
+					return
+				}
+			}
+			more = page.More
+		}
+	}
+}
+
+func (s *store) removeAll(prefix string) {
+	for r := range s.all(prefix) {
+		s.reserve()
+		s.remove(r.Key)
+	}
+}
+
+// replace swaps one index key for another. An empty key means no entry.
+func (s *store) replace(old, key string) {
+	if old != key && old != "" {
+		s.remove(old)
+	}
+	if old != key && key != "" {
+		s.put(key, nil)
+	}
+}
+
+func (s *store) has(prefix, from string) bool { return len(s.page(prefix, from, 1).Records) > 0 }
+
+// allocateNumbers takes count numbers from the counter that all shards share, and returns the first.
+func (s *store) allocateNumbers(count int) uint32 {
+	for {
+		var last uint32
+		r, found, err := s.records.Get(s.ctx, counterKey)
+		if !s.check(err) || found && !s.check(decode(r, &last)) {
+			return 0
+		}
+		_, taken, err := durable.CompareAndSet(s.ctx, s.records, counterKey, r.Revision, encode(last+uint32(count))) //nolint:gosec // a version is small
+		if !s.check(err) || taken {
+			return last + 1
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/workloads/tasks"
+)
+
+func qualified(f *tasks.Function) string { return f.Module + "." + f.Name }
+
+// Function returns a queue's function, or nil if it was deleted. For a queue of another shard, only the names and the tenant are set.
+func (c *Controller) Function(ctx context.Context, number tasks.Queue) (*tasks.Function, error) {
+	if q := c.Catalog.queue(number); q != nil {
+		return q.f, nil
+	}
+	return c.locator.remoteFunction(ctx, number)
+}
+
+// Deploy adds a version to a project.
+func (c *Controller) Deploy(ctx context.Context, project string, functions []*tasks.Function) (*tasks.Version, error) {
+	v := &tasks.Version{Project: project, ID: "ver-" + digest(rand.Text()), Functions: functions}
+	if err := checkVersion(v); err != nil {
+		return nil, err
+	}
+	return call(ctx, c, func() (*tasks.Version, error) {
+		err := c.Catalog.checkDeployable(project)
+		if err == nil {
+			c.addVersion(v, nil, true)
+		}
+		return v, err
+	})
+}
+
+// Declaration is a function with its code. Equal declarations map to the same version.
+type Declaration struct {
+	Function tasks.Function `json:"function"`
+	Code     []byte         `json:"code"`
+	Deploy   bool           `json:"deploy"` // make the version the latest even if it exists, and set its schedule to Cron
+	Cron     string         `json:"cron"`
+	ByTask   bool           `json:"by_task"` // declared by a task, whose code may be outdated, so only Deploy makes it the latest
+}
+
+// Declare creates the version and the project of a declaration, unless they exist.
+func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Function, error) {
+	described, _ := json.Marshal(d.Function) // JSON sorts map keys; checkVersion reports any error
+	v := &tasks.Version{
+		Project: d.Function.Project, ID: "ver-" + digest(string(described), string(d.Code)), Declared: true, Functions: []*tasks.Function{&d.Function},
+	}
+	s := tasks.Schedule{Cron: d.Cron}
+	err := cmp.Or(checkVersion(v), tasks.CheckRange("the size of the code", len(d.Code), 1, tasks.MaxValue))
+	if err == nil && s.Cron != "" {
+		s, err = s.After(tasks.TimeOf(c.opt.Now()))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return call(ctx, c, func() (*tasks.Function, error) {
+		if c.Catalog.projects[v.Project] == nil {
+			c.Catalog.newProject(v.Project, c.now)
+		}
+		if err := c.Catalog.checkDeployable(v.Project); err != nil {
+			return nil, err
+		}
+		if known := c.Catalog.versions[v.ID]; known == nil {
+			d.Function.Name = c.Catalog.uniqueName(&d.Function)
+			latest, _ := c.Catalog.Latest(v.Project, d.Function.Name)
+			c.addVersion(v, d.Code, d.Deploy || !d.ByTask || latest == nil)
+		} else if *v = *known; d.Deploy {
+			v.Order = c.store.allocateNumbers(1)
+			c.saveVersion(v)
+		}
+		f := v.Functions[0]
+		if s.Queue = f.Queue; d.Deploy {
+			old := c.Catalog.projects[f.Project].Schedules[f.Name]
+			if s.Last = old.Last; old.Cron == s.Cron {
+				s.Next = old.Next
+			}
+			c.Catalog.setSchedule(f, s)
+		}
+		return f, nil
+	})
+}
+
+func checkVersion(v *tasks.Version) error {
+	const limit = 2 << 20
+	for _, f := range v.Functions {
+		f.Project, f.Version = v.Project, v.ID
+		if err := f.Check(); err != nil {
+			return err
+		}
+	}
+	if _, err := json.Marshal(v); err != nil {
+		return tasks.Invalid("the options of a version: %v", err)
+	}
+	if size := len(encode(v)); size == 0 || size > limit {
+		return tasks.Invalid("names, options and variables of a version must be UTF-8, and at most %d bytes together", limit)
+	}
+	return nil
+}
+
+func (c *Controller) addVersion(v *tasks.Version, code []byte, latest bool) {
+	v.Created = c.now
+	number := c.store.allocateNumbers(len(v.Functions) + 1)
+	for _, f := range v.Functions {
+		f.Queue = tasks.Queue(number)
+		if number++; c.shard != Unsharded {
+			c.store.reserve()
+			c.store.put(queueKey(f.Queue), directoryEntry(f))
+		}
+	}
+	if latest {
+		v.Order = number
+	}
+	if code != nil {
+		c.store.put(codePrefix+v.ID, code)
+	}
+	c.saveVersion(v)
+}
+
+func (c *Controller) saveVersion(v *tasks.Version) {
+	c.store.put(versionPrefix+v.ID, encode(v))
+	c.store.commit()
+	c.install(v)
+}
+
+func (c *Controller) install(v *tasks.Version) {
+	c.Catalog.mu.Lock()
+	defer c.Catalog.mu.Unlock()
+	c.Catalog.versions[v.ID] = v
+	for _, f := range v.Functions {
+		if c.Catalog.queues[f.Queue] == nil {
+			c.Catalog.queues[f.Queue] = c.newQueue(v, f)
+		}
+	}
+}
+
+// Prepare validates an environment in a worker, and stores it for a day under its Source.
+func (el *Elector) Prepare(ctx context.Context, e tasks.Environment) error {
+	value := encode(e)
+	if value == nil {
+		return tasks.Invalid("variables and requirements must be UTF-8")
+	}
+	if err := el.Hosts.Validate(ctx, e); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	_, err := el.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: sourcePrefix + digest(e.Source), Value: value, TTL: 24 * time.Hour}}})
+	return err
+}
+
+// Prepared looks up an environment that Prepare stored.
+func (el *Elector) Prepared(ctx context.Context, source string) (e tasks.Environment, found bool, err error) {
+	found, err = read(ctx, el.Records, sourcePrefix+digest(source), &e)
+	return e, found, err
+}

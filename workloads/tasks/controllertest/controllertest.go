@@ -1,0 +1,173 @@
+// Package hometest is a home of tasks over records in memory, whose clock and workers a test has in its hand.
+package controllertest
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
+	"yr/workloads/tasks"
+	"yr/workloads/tasks/controller"
+)
+
+const timeout = time.Minute
+
+// Fixture has the records, the clock, and the work that workers are handed. It implements controller.Hosts.
+type Fixture struct {
+	Records *durable.Memory
+	t       *testing.T
+	now     atomic.Int64
+	batches chan Batch
+}
+
+// Batch is work that a worker has. It ends with what is sent to End.
+type Batch struct {
+	Work []controller.Work
+	Key  string
+	Done chan []controller.Update
+}
+
+// New makes one whose clock stands, late in a second.
+func New(t *testing.T) *Fixture {
+	s := &Fixture{Records: durable.NewMemory(), t: t, batches: make(chan Batch)}
+	s.Advance(1_800_000_000*time.Second + 900*time.Millisecond)
+	require.NoError(t, s.Records.Open(t.Context()))
+	t.Cleanup(func() { require.NoError(t, s.Records.Close(context.Background())) })
+	return s
+}
+
+// Advance moves the clock.
+func (s *Fixture) Advance(d time.Duration) { s.now.Add(int64(d)) }
+
+// Elector opens that of one of so many masters.
+func (s *Fixture) Elector(node yr.Node, masters int) *controller.Elector {
+	elector := controller.NewElector(controller.Options{
+		Member:  ownership.New(ownership.Options{Node: node, Address: string(node), Master: true, Records: s.Records, LeaseTTL: time.Hour}),
+		Masters: func() int { return masters }, Arbiter: new(pool.Arbiter), Hosts: s, Now: func() time.Time { return time.Unix(0, s.now.Load()) },
+	})
+	require.NoError(s.t, elector.Open(s.t.Context()))
+	s.t.Cleanup(func() { require.NoError(s.t, elector.Close(context.Background())) })
+	require.NoError(s.t, elector.Enable(s.t.Context()))
+	return elector
+}
+
+// Master opens a seat, and waits until it is the home of all projects. Its cluster has masters that never stand for shares.
+func (s *Fixture) Master(node yr.Node) *controller.Elector {
+	elector := s.Elector(node, 3)
+	s.Until(func() bool { return elector.Controller(controller.Unsharded) != nil })
+	return elector
+}
+
+// WaitBalanced waits until some seats have all shares, each as many as the others.
+func (s *Fixture) WaitBalanced(electors ...*controller.Elector) {
+	s.t.Helper()
+	s.Until(func() bool {
+		total := 0
+		for _, elector := range electors {
+			own := 0
+			for shard := range controller.Shard(controller.NumShards) {
+				if elector.Controller(shard) != nil {
+					own++
+				}
+			}
+			if total += own; own < controller.NumShards/len(electors) || own > (controller.NumShards+len(electors)-1)/len(electors) {
+				return false
+			}
+		}
+		return total == controller.NumShards
+	})
+}
+
+// Sharded returns a seat that has all shares, as the last of several masters has.
+func (s *Fixture) Sharded() *controller.Elector {
+	a, b := s.Elector("a", 2), s.Elector("b", 2)
+	s.WaitBalanced(a, b)
+	require.NoError(s.t, b.Close(s.t.Context()))
+	s.WaitBalanced(a)
+	return a
+}
+
+// Until waits for a condition.
+func (s *Fixture) Until(done func() bool) {
+	s.t.Helper()
+	for begun := time.Now(); !done(); time.Sleep(2 * time.Millisecond) {
+		require.Less(s.t, time.Since(begun), timeout, "it did not happen")
+	}
+}
+
+// Next waits until a worker is handed something.
+func (s *Fixture) Next() (batch Batch) {
+	s.t.Helper()
+	select {
+	case batch = <-s.batches:
+	case <-time.After(timeout):
+		s.t.Fatal("no worker is handed anything")
+	}
+	return batch
+}
+
+// Start implements controller.Hosts.
+func (s *Fixture) Start(_ context.Context, l controller.Launch) (controller.Host, error) {
+	if missing := l.Function.Environment.Missing; missing != "" {
+		return nil, errors.New(missing)
+	}
+	return host{s, l.Key}, nil
+}
+
+// Find implements controller.Hosts: workers end with their home.
+func (*Fixture) Find(context.Context) ([]controller.Orphan, error) { return nil, nil }
+
+// Adopt implements controller.Hosts.
+func (*Fixture) Adopt(context.Context, controller.Orphan, durable.Revision) (controller.Host, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// Validate implements controller.Hosts.
+func (*Fixture) Validate(context.Context, tasks.Environment) error { return nil }
+
+// Terminate implements controller.Hosts.
+func (*Fixture) Terminate(context.Context, *tasks.Function, string) {}
+
+type host struct {
+	s   *Fixture
+	key string
+}
+
+func (h host) ID() string                   { return h.key }
+func (host) Done() <-chan struct{}          { return nil }
+func (host) Node() yr.Node                  { return "" }
+func (host) Err() error                     { return nil }
+func (host) StatusChanged() <-chan struct{} { return nil }
+func (host) Status() pool.Status            { return pool.Healthy }
+func (host) SetIdle(bool)                   {}
+func (host) Stop(context.Context)           {}
+func (host) Release(bool)                   {}
+
+func (host) Rejoin(context.Context, []controller.Work, durable.Revision) ([]controller.Update, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (h host) DryRun(ctx context.Context, work []controller.Work) ([]controller.Update, error) {
+	return h.Run(ctx, work)
+}
+
+func (h host) Run(ctx context.Context, work []controller.Work) ([]controller.Update, error) {
+	batch := Batch{work, h.key, make(chan []controller.Update, 1)}
+	for batches := h.s.batches; ; batches = nil {
+		select {
+		case batches <- batch:
+		case updates := <-batch.Done:
+			return updates, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
