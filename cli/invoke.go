@@ -110,7 +110,7 @@ func copyEvents(to io.Writer, from io.Reader) error {
 
 // refusalIn is the error that a body has, or else one with a text.
 func refusalIn(body []byte, otherwise string) error {
-	r := &client.Refusal{Code: int(yr.Communication), Message: otherwise}
+	r := &client.ServiceError{Code: int(yr.Communication), Message: otherwise}
 	_ = json.Unmarshal(body, r)
 	return r
 }

@@ -31,9 +31,9 @@ func deployed(ctx context.Context, c *client.Client, name string, tenant yr.Tena
 		page, err := c.Services(ctx, client.Filter{Tenant: function.Tenant, Offset: offset})
 		for _, v := range page.Items {
 			switch u, _ := yr.ParseURN(v.URN); {
-			case logs.Of(function)(u):
+			case logs.MatchURN(function)(u):
 				return function
-			case logs.Of(service)(u):
+			case logs.MatchURN(service)(u):
 				none = service
 			}
 		}

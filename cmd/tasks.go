@@ -196,7 +196,7 @@ func (a *app) tasksRetain() *cobra.Command {
 		if kept == 0 {
 			return tasks.Project{}, usagef("yr tasks retain wants a time, as in --for 720h")
 		}
-		return at.Retain(ctx, name, kept.Seconds())
+		return at.SetRetention(ctx, name, kept.Seconds())
 	})
 	durationVar(c.Flags(), &kept, "for", 0, "the `time` after a task's end")
 	return c

@@ -27,7 +27,7 @@ func (y *yrcliApp) sandbox() *cobra.Command {
 }
 
 func (y *yrcliApp) createSandbox() *cobra.Command {
-	var w sandbox.Wanted
+	var w sandbox.Spec
 	c := &cobra.Command{Use: "create", Short: "Make a sandbox that stays until it is deleted"}
 	flags := c.Flags()
 	flags.StringVar(&w.Name, "name", "", "its `name` (default: a new one)")

@@ -25,7 +25,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*ac
 	if err != nil {
 		return nil, err
 	}
-	hosts, clients, peers := workers.New(d.workers), within.New(d.agent), d.network("actors")
+	hosts, clients, peers := workers.New(d.workers), within.NewClients(d.agent), d.network("actors")
 	d.closers = append(d.closers, closer{"hosts of actors", hosts.Close}, closer{"sessions of actors", clients.Close})
 	return actors.New(actors.Options{
 		Member: d.owner, Cipher: cipher,
@@ -34,7 +34,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*ac
 		StartTask: gateway.TaskStarter(tasks, func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "http")
 		}),
-		Connect: spawn.Reach, Workers: hosts, Published: workers.StreamPublisher(clients.Of),
+		Connect: spawn.Connect, Workers: hosts, Published: workers.StreamPublisher(clients.ForTenant),
 		Peers: peers.Listener, Dial: peers.Dial,
 		Tracer: d.tracer, Log: logs.For("frontend"),
 	}), nil

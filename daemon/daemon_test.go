@@ -173,13 +173,13 @@ func TestDataClientsFindTheNodeAtLocalhost(t *testing.T) {
 func TestFrontDoorsCallFunctions(t *testing.T) {
 	t.Setenv("YR_PYTHON", harness.Python(t))
 	d := open(t, plan(t))
-	clients := within.New(d.agent)
-	client, err := clients.Of(t.Context(), "")
+	clients := within.NewClients(d.agent)
+	client, err := clients.ForTenant(t.Context(), "")
 	require.NoError(t, err)
-	again, err := clients.Of(t.Context(), yr.DefaultTenant)
+	again, err := clients.ForTenant(t.Context(), yr.DefaultTenant)
 	require.NoError(t, err)
 	require.Same(t, client, again)
-	other, err := clients.Of(t.Context(), "shop")
+	other, err := clients.ForTenant(t.Context(), "shop")
 	require.NoError(t, err)
 	require.NoError(t, other.Data().Set(t.Context(), "whose", []byte("shop's")))
 	_, err = client.Data().Get(t.Context(), "whose")
@@ -211,7 +211,7 @@ func TestFrontDoorsCallFunctions(t *testing.T) {
 	_, err = other.Records().Get(t.Context(), "task")
 	require.ErrorIs(t, err, records.ErrNotFound)
 	require.NoError(t, clients.Close(t.Context()))
-	_, err = clients.Of(t.Context(), "")
+	_, err = clients.ForTenant(t.Context(), "")
 	require.ErrorIs(t, err, yr.Finalized)
 }
 

@@ -13,11 +13,11 @@ func (d *Daemon) openJobs(ctx context.Context, logs *telemetry.Logs) error {
 	if d.owner == nil {
 		return nil
 	}
-	clients := within.New(d.agent)
+	clients := within.NewClients(d.agent)
 	d.closers = append(d.closers, closer{"sessions of jobs", clients.Close})
 	d.jobs = jobs.New(jobs.Options{
 		Member: d.owner, Workers: d.workers, Packages: d.packages,
-		Client: clients.Of, Log: logs.For("frontend"),
+		Client: clients.ForTenant, Log: logs.For("frontend"),
 	})
 	return d.open(ctx, "jobs", d.jobs)
 }

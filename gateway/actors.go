@@ -19,21 +19,21 @@ import (
 	"yr/workloads/tasks/controller"
 )
 
-// openActors opens both front doors of actors. mux has /metrics.
-func (g *Gateway) openActors(life context.Context, mux *http.ServeMux) {
+// openActors registers the JSON routes of actors and serves the Spawn ports, which take /metrics from mux.
+func (g *Gateway) openActors(ctx context.Context, mux *http.ServeMux) {
 	o := g.options
 	if o.Actors == nil {
 		return
 	}
-	door := spawn.New(life, spawn.Options{
+	handler := spawn.New(ctx, spawn.Options{
 		Actors: o.Actors, Version: o.Endpoint.Version, Metrics: mux,
 		Bound: func(l net.Listener) net.Listener { return bound(l, maxConnections) },
 		Admit: func(c net.Conn) bool { return o.Insecure || c.(*countedConn).ofOwnUser() },
 	})
 	actorsdoor.Register(mux, o.Actors, o.Records)
-	mux.HandleFunc("POST /yr/v1/actors/port", door.Lend)
+	mux.HandleFunc("POST /yr/v1/actors/port", handler.OpenPort)
 	for _, p := range o.SpawnPorts {
-		g.serving.Go(func() { door.Serve(life, p) })
+		g.serving.Go(func() { handler.Serve(ctx, p) })
 	}
 }
 
@@ -44,10 +44,11 @@ func (g *Gateway) actorMetrics() []prometheus.Collector {
 	return g.options.Actors.Metrics()
 }
 
-// TaskStarter makes actors.Options.StartTask. A request is the body with which yr.tasks starts a task, and goes through the same door.
-func TaskStarter(seat *controller.Elector, dial func(ctx context.Context, address string) (net.Conn, error)) func(context.Context, []byte) error {
-	door := http.NewServeMux()
-	tasksdoor.Register(door, way.New(seat, dial))
+// TaskStarter returns actors.Options.StartTask. A request is the body that yr.tasks posts to start a task, and goes through the
+// same handler.
+func TaskStarter(elector *controller.Elector, dial func(ctx context.Context, address string) (net.Conn, error)) func(context.Context, []byte) error {
+	handler := http.NewServeMux()
+	tasksdoor.Register(handler, way.NewForwarder(elector, dial))
 	return func(ctx context.Context, request []byte) error {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, tasksdoor.Path, bytes.NewReader(request))
 		if err != nil {
@@ -55,12 +56,12 @@ func TaskStarter(seat *controller.Elector, dial func(ctx context.Context, addres
 		}
 		r.Header.Set("Content-Type", "application/msgpack")
 		w := keptAnswer{statusOnly: statusOnly{http.Header{}, http.StatusOK}}
-		if door.ServeHTTP(&w, r); w.status == http.StatusOK {
+		if handler.ServeHTTP(&w, r); w.status == http.StatusOK {
 			return nil
 		}
-		refusal := answer.Error{Code: yr.Internal, Message: w.body.String()}
-		_ = json.Unmarshal(w.body.Bytes(), &refusal) // or it is told as it came
-		return yr.E("start a task", refusal.Code, "%s", refusal.Message)
+		failure := answer.Error{Code: yr.Internal, Message: w.body.String()}
+		_ = json.Unmarshal(w.body.Bytes(), &failure) // a body that is not JSON becomes the message
+		return yr.E("start a task", failure.Code, "%s", failure.Message)
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// Changes enter the audit log on the node that the client asked, before the client learns the status.
+// Writes the audit log. The node that receives a change from a client records it before sending the status.
 
-// serveAdmin serves a request of somebody who may do everything.
+// serveAdmin serves an administrator's request.
 //
 // hot: once per request.
 func (g *Gateway) serveAdmin(w http.ResponseWriter, r *http.Request, who string, next http.Handler) {
@@ -31,22 +31,23 @@ func (g *Gateway) audited(w http.ResponseWriter, r *http.Request, rule *rule, wh
 		serve(w, r)
 		return
 	}
-	token := caller.Of(r.Context())
+	token := caller.Caller(r.Context())
 	e := audit.Entry{
 		Who: who, Name: token.Name, Role: token.Role, From: strings.TrimPrefix(r.RemoteAddr, "@"), Method: r.Method, Path: r.URL.RequestURI(),
 		Tenant: cmp.Or(token.Tenant, yr.Tenant(r.Header.Get(tenantHeader)), yr.Tenant(r.URL.Query().Get("tenant"))),
 	}
-	noting := &statusWriter{ResponseWriter: w, before: func(status int) error {
-		if e.Status = status; !rule.checksKeys || status != http.StatusUnauthorized && status != http.StatusForbidden { // strangers cannot fill the log
+	auditing := &statusWriter{ResponseWriter: w, before: func(status int) error {
+		// unauthenticated callers must not fill the log
+		if e.Status = status; !rule.checksKeys || status != http.StatusUnauthorized && status != http.StatusForbidden {
 			g.options.Audit.Add(e)
 		}
 		return nil
 	}}
-	serve(noting, r.WithContext(caller.Audited(r.Context(), &e.Subject)))
-	noting.WriteHeader(http.StatusOK)
+	serve(auditing, r.WithContext(caller.WithAuditSubject(r.Context(), &e.Subject)))
+	auditing.WriteHeader(http.StatusOK)
 }
 
-// statusWriter calls before once, when the status is known and not sent yet. An error of it is answered instead.
+// statusWriter calls before once, just before the status is sent. If before fails, its error replaces the response.
 type statusWriter struct {
 	http.ResponseWriter
 	before        func(status int) error
@@ -78,7 +79,7 @@ func (w *statusWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// FlushError is what http.ResponseController flushes with.
+// FlushError implements the flush of http.ResponseController.
 func (w *statusWriter) FlushError() error {
 	w.WriteHeader(http.StatusOK)
 	return http.NewResponseController(w.ResponseWriter).Flush()

@@ -19,8 +19,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// Who asks, on each kind of listener. A tenant's token counts wherever it is shown, also where none is needed: it only
-// takes rights away there. tenant.go says what such a token may do.
+// Authenticates requests on each kind of listener. A tenant's token always applies, even where no token is needed and it only
+// reduces rights. tenant.go authorizes such tokens.
 
 // The administrators, as the audit log calls them.
 const (
@@ -33,7 +33,7 @@ const (
 func (g *Gateway) withToken(trustLocal bool, next http.Handler) http.Handler {
 	o := g.options
 	takeToken := tokenTaker(o.Token)
-	refusal := yr.E("authorize", yr.Unauthorized,
+	denial := yr.E("authorize", yr.Unauthorized,
 		"send the cluster's token as `Authorization: Bearer <token>`, or one from `yr token create`; `yr start` shows the cluster's, and on the master it is in %s", o.TokenFile)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		noteTLS(r)
@@ -43,27 +43,27 @@ func (g *Gateway) withToken(trustLocal bool, next http.Handler) http.Handler {
 			g.serveTenant(w, r, token, next)
 		case isAdmin:
 			g.serveAdmin(w, r, clusterToken, next)
-		case trustLocal && (forServices(r) || forActors(r)) && ofOwnUser(r):
+		case trustLocal && (forServices(r) || forActors(r)) && fromLocalUser(r):
 			g.serveAdmin(w, r, localUser, next)
 		case o.Insecure:
 			g.serveAdmin(w, r, anonymous, next)
 		default:
-			g.serveStranger(w, r, refusal, next)
+			g.serveAnonymous(w, r, denial, next)
 		}
 	})
 }
 
-// serveStranger serves a request without a valid token: what everybody may know, and public functions.
-func (g *Gateway) serveStranger(w http.ResponseWriter, r *http.Request, refusal error, next http.Handler) {
+// serveAnonymous serves a request without a valid token. It allows only public routes and public functions.
+func (g *Gateway) serveAnonymous(w http.ResponseWriter, r *http.Request, denial error, next http.Handler) {
 	switch {
 	case frontend.IsCall(r):
 		keepTenantHeader(r)
-		next.ServeHTTP(w, r.WithContext(frontend.Anonymous(r.Context(), refusal)))
-	case g.ruleOf(r).who == everybody:
+		next.ServeHTTP(w, r.WithContext(frontend.Anonymous(r.Context(), denial)))
+	case g.ruleOf(r).audience == everybody:
 		next.ServeHTTP(w, r.WithContext(scheduler.Stranger(r.Context())))
 	default:
 		w.Header().Set("WWW-Authenticate", "Bearer")
-		answer.Fail(w, refusal)
+		answer.Fail(w, denial)
 	}
 }
 
@@ -91,14 +91,15 @@ func (g *Gateway) withProof(next http.Handler) http.Handler {
 	})
 }
 
-// tokenTaker returns what tells whether a request carries the token. It takes the token out: users' code reads the other headers.
+// tokenTaker returns a function that reports whether a request carries the token. That function also removes the token, because
+// user code reads the headers.
 func tokenTaker(token string) func(*http.Request) bool {
 	want := sha256.Sum256([]byte(token))
 	isToken := func(said string) bool {
 		if said == "" {
 			return false
 		}
-		got := sha256.Sum256([]byte(said)) // digests have one length, so that comparing them takes one time
+		got := sha256.Sum256([]byte(said)) // digests have equal lengths, so the comparison takes constant time
 		return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 	}
 	return func(r *http.Request) (known bool) {
@@ -123,15 +124,15 @@ func noteTLS(r *http.Request) {
 	}
 }
 
-// forServices are the routes of services and jobs, whose clients have no Unix socket to go to.
+// forServices reports whether a request is for services or jobs, whose clients cannot use the Unix socket.
 func forServices(r *http.Request) bool {
 	under := func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) }
 	return frontend.IsCall(r) || under("/serverless/") || under("/admin/") || under("/frontend/") || under("/api/") || under("/app/")
 }
 
-// ofOwnUser reports whether the daemon's user or root asks, on this machine and in their
-// own name: a proxy asks for others, and a browser for whichever page it shows.
-func ofOwnUser(r *http.Request) bool {
+// fromLocalUser reports whether a request comes from the daemon's user or root on this machine, on their own behalf. A proxy acts for
+// its clients, and a browser for the page that it shows.
+func fromLocalUser(r *http.Request) bool {
 	conn, ok := r.Context().Value(connKey{}).(*countedConn)
 	if !ok || !conn.ofOwnUser() {
 		return false
@@ -141,7 +142,7 @@ func ofOwnUser(r *http.Request) bool {
 			return false
 		}
 	}
-	// Whoever has a domain can make its name lead to this machine.
+	// Prevent DNS rebinding: the owner of a domain can point it at this machine.
 	host := (&url.URL{Host: r.Host}).Hostname()
 	if _, err := netip.ParseAddr(host); err != nil && host != "localhost" {
 		return false
@@ -173,7 +174,7 @@ func rememberPeer(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// samePeer lets the daemon's own user and root pass; with guests, whoever could connect.
+// samePeer admits the daemon's user and root. With guests, it admits every user who can open the socket.
 func samePeer(guests bool, next http.Handler) http.Handler {
 	if guests {
 		return next

@@ -15,7 +15,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Dashboard is where the dashboard is served, and what it needs of the node.
+// Dashboard configures the dashboard.
 type Dashboard struct {
 	Listeners []net.Listener
 	URL       string // empty if this node serves none
@@ -35,7 +35,7 @@ func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API, _ promethe
 	if d.Summary == nil {
 		return
 	}
-	// Each has a registry of its own, so that reading one does not pay for the other.
+	// Separate registries, so that gathering one does not collect the other.
 	requests, tasks := prometheus.NewRegistry(), prometheus.NewRegistry()
 	if o.Services != nil {
 		requests.MustRegister(g.frontend)
@@ -44,17 +44,17 @@ func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API, _ promethe
 		tasks.MustRegister(o.Tasks)
 	}
 	d.recorder = usage.New(usage.Options{Node: o.Source.Node, Memory: d.Memory, Requests: requests})
-	figures := api.Figures{API: own, Summary: d.Summary, Recorder: d.recorder, Tasks: tasks}
-	figures.Register(mux)
+	aggregates := api.Aggregates{API: own, Summary: d.Summary, Recorder: d.recorder, Tasks: tasks}
+	aggregates.Register(mux)
 
-	door := rest.Door{API: figures, Nodes: g.nodes(), Prometheus: d.Prometheus}
-	if door.Nodes == nil {
-		door.Nodes = func(context.Context) ([]yr.NodeView, error) { return []yr.NodeView{o.Source.Node()}, nil }
+	handler := rest.Handler{API: aggregates, Nodes: g.nodes(), Prometheus: d.Prometheus}
+	if handler.Nodes == nil {
+		handler.Nodes = func(context.Context) ([]yr.NodeView, error) { return []yr.NodeView{o.Source.Node()}, nil }
 	}
 	if o.Submitted != nil {
-		door.Submission = o.Submitted.Get
+		handler.Submission = o.Submitted.Get
 	}
-	door.Register(mux)
+	handler.Register(mux)
 
 	d.site = dashboard.New(dashboard.Options{URL: d.URL, Insecure: o.Insecure, Fan: g.fan, IsCall: frontend.IsCall})
 	mux.HandleFunc("GET "+dashboard.Path, d.site.Locate)
@@ -62,16 +62,16 @@ func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API, _ promethe
 }
 
 // openDashboard serves the dashboard. authorized has every route, behind the check of tokens.
-func (g *Gateway) openDashboard(life context.Context, authorized http.Handler) {
+func (g *Gateway) openDashboard(ctx context.Context, authorized http.Handler) {
 	d := g.options.Dashboard
 	if d.site == nil {
 		return
 	}
 	d.site.Open(authorized)
 	if d.Memory != nil {
-		g.serving.Go(func() { d.recorder.Run(life) })
+		g.serving.Go(func() { d.recorder.Run(ctx) })
 	}
 	for _, l := range d.Listeners {
-		g.serveOnly(life, l, withBodyLimit(d.site), false)
+		g.serveOnly(ctx, l, withBodyLimit(d.site), false)
 	}
 }

@@ -88,7 +88,7 @@ type Options struct {
 	// These three are nil in a cluster without masters, which has no tokens of tenants.
 	Tokens *tokens.Store
 	Audit  *audit.Log
-	Owners Owners
+	Owners TenantResolver
 
 	Token     string // of the cluster; may be empty only with Insecure
 	TokenFile string // where a person finds it, for the message of 401
@@ -147,7 +147,7 @@ type Gateway struct {
 	options  Options
 	fan      *fanout.Fan
 	clients  *within.Clients // of the front doors
-	frontend *frontend.Door
+	frontend *frontend.Handler
 	mux      *http.ServeMux
 	servers  []*http.Server
 	stop     context.CancelFunc // ends followed logs
@@ -161,7 +161,7 @@ func New(o Options) *Gateway {
 	if o.Cluster != nil {
 		o.Cluster = informed{o.Cluster, o.Source}
 	}
-	return &Gateway{options: o, clients: within.New(o.Node)}
+	return &Gateway{options: o, clients: within.NewClients(o.Node)}
 }
 
 // Open begins to serve. The listeners belong to the Gateway from now on, also
@@ -183,7 +183,7 @@ func (g *Gateway) Open(context.Context) error {
 	})
 	g.mux = g.routes()
 	g.openActors(life, g.mux)
-	routes := g.withTrace(g.frontend.InFront(g.withNarrowLists(jsonErrors(g.mux))))
+	routes := g.withTrace(g.frontend.Wrap(g.withTenantLists(jsonErrors(g.mux))))
 	if o.Unix != nil {
 		local := http.NewServeMux()
 		local.Handle("/", g.withPeer(routes))
@@ -295,11 +295,11 @@ func (g *Gateway) routes() *http.ServeMux {
 	own := api.New(g.apiOptions())
 	own.Register(mux)
 	g.registerOwn(mux)
-	iam.Door{Tokens: o.Tokens, Audit: o.Audit}.Register(mux)
+	iam.Handler{Tokens: o.Tokens, Audit: o.Audit}.Register(mux)
 	packagesdoor.Register(mux, o.Packages, o.Records)
 	jobsdoor.Register(mux, o.Submitted)
 	if o.Services != nil { // else the node runs nobody's code
-		sandboxes.Door{Clients: g.clients, Instances: own.AllInstances}.Register(mux)
+		sandboxes.Handler{Clients: g.clients, Instances: own.AllInstances}.Register(mux)
 	}
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
@@ -317,7 +317,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	g.registerTasks(mux, ofServices)
 	ofServices.MustRegister(g.actorMetrics()...)
 	if o.Services != nil {
-		meta.Door{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check, Serve: o.Services.Serve, CodeStore: o.CodeStore, HasPython: o.HasPython}.Register(mux)
+		meta.Handler{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check, Serve: o.Services.Serve, CodeStore: o.CodeStore, HasPython: o.HasPython}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
 	}
 	g.registerTraces(mux, ofServices)

@@ -15,8 +15,8 @@ type socketID struct {
 	Cookie           [2]uint32
 }
 
-// socketQuestion is inet_diag_req_v2.
-type socketQuestion struct {
+// diagRequest is inet_diag_req_v2.
+type diagRequest struct {
 	Header           unix.NlMsghdr
 	Family, Protocol uint8
 	_                [2]byte
@@ -24,8 +24,8 @@ type socketQuestion struct {
 	ID               socketID
 }
 
-// socketAnswer is inet_diag_msg.
-type socketAnswer struct {
+// diagResponse is inet_diag_msg.
+type diagResponse struct {
 	Header        unix.NlMsghdr
 	Family, State uint8
 	_             [2]byte
@@ -34,8 +34,8 @@ type socketAnswer struct {
 	UID, Inode    uint32
 }
 
-// socketOwner asks the kernel which user has the other end of a TCP connection. It knows
-// that only of a process of this machine, in this network namespace.
+// socketOwner returns the user who owns the other end of a TCP connection. The kernel knows this only for a process in the same
+// network namespace.
 func socketOwner(c net.Conn) (uid uint32, ok bool) {
 	from, fromTCP := c.RemoteAddr().(*net.TCPAddr)
 	to, toTCP := c.LocalAddr().(*net.TCPAddr)
@@ -43,7 +43,7 @@ func socketOwner(c net.Conn) (uid uint32, ok bool) {
 		return 0, false
 	}
 	const all = ^uint32(0)
-	q := socketQuestion{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all, ID: socketID{Cookie: [2]uint32{all, all}}}
+	q := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all, ID: socketID{Cookie: [2]uint32{all, all}}}
 	q.Header = unix.NlMsghdr{Len: uint32(binary.Size(q)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST} //nolint:gosec // 72
 	if from.IP.To4() != nil {
 		q.Family = unix.AF_INET
@@ -53,13 +53,13 @@ func socketOwner(c net.Conn) (uid uint32, ok bool) {
 	binary.BigEndian.PutUint16(q.ID.FromPort[:], from.AddrPort().Port())
 	binary.BigEndian.PutUint16(q.ID.ToPort[:], to.AddrPort().Port())
 
-	a, err := askKernel(&q)
-	// Where there is no such connection the kernel tells of a listener at that port, and a
-	// socket that its process has closed is root's: neither is who asks.
+	a, err := querySockDiag(&q)
+	// Without such a connection the kernel reports a listener on that port, and it reports a closed socket as root's. Neither
+	// identifies the caller.
 	return a.UID, err == nil && a.Header.Type == unix.SOCK_DIAG_BY_FAMILY && a.State == unix.BPF_TCP_ESTABLISHED && a.Inode != 0
 }
 
-func askKernel(q *socketQuestion) (a socketAnswer, err error) {
+func querySockDiag(q *diagRequest) (a diagResponse, err error) {
 	message, err := binary.Append(nil, binary.NativeEndian, q)
 	if err != nil {
 		return a, err
@@ -73,7 +73,7 @@ func askKernel(q *socketQuestion) (a socketAnswer, err error) {
 		return a, err
 	}
 	message = make([]byte, binary.Size(a))
-	n, _, err := unix.Recvfrom(fd, message, unix.MSG_DONTWAIT) // it was answered while it was sent
+	n, _, err := unix.Recvfrom(fd, message, unix.MSG_DONTWAIT) // the kernel responded during Sendto
 	if err == nil {
 		_, err = binary.Decode(message[:n], binary.NativeEndian, &a)
 	}

@@ -9,7 +9,8 @@ import (
 	"yr/pkg/tokens"
 )
 
-// Where a request may carry a tenant's token. The cluster's token is accepted only in headers.
+// Extracts tenants' tokens from headers, the query, cookies and WebSocket subprotocols. The cluster's token is accepted only in
+// headers.
 
 const (
 	tokenParameter = "token"
@@ -17,14 +18,14 @@ const (
 	protocolHeader = "Sec-Websocket-Protocol"
 )
 
-// shownTokens are the tenants' tokens of a request. Each may be empty.
-type shownTokens struct{ explicit, cookie string }
+// requestTokens are the tenants' tokens of a request. Each may be empty.
+type requestTokens struct{ explicit, cookie string }
 
-// takeTenantTokens removes such tokens from every place, so that they reach neither
-// users' code nor a log, and leaves the application's own credentials as they are.
+// takeTenantTokens removes all tenants' tokens from a request, so that they reach neither user code nor a log. It leaves the
+// application's own credentials.
 //
 // hot: once per request.
-func takeTenantTokens(w http.ResponseWriter, r *http.Request) shownTokens {
+func takeTenantTokens(w http.ResponseWriter, r *http.Request) requestTokens {
 	var token string
 	take := func(text string) bool {
 		ours := tokens.Is(text)
@@ -53,20 +54,21 @@ func takeTenantTokens(w http.ResponseWriter, r *http.Request) shownTokens {
 	if token = ""; r.Header["Cookie"] != nil {
 		takeFromHeader(r.Header, "Cookie", ";", tokenCookie+"=", take)
 	}
-	return shownTokens{explicit, token}
+	return requestTokens{explicit, token}
 }
 
-// choose returns the token that a request is made with, or "". The cluster's token goes before a cookie.
-func (s shownTokens) choose(r *http.Request, isAdmin bool) string {
-	if s.explicit == "" && s.cookie != "" && !isAdmin && cookieCounts(r) {
+// choose returns the tenant's token that applies, or "". The cluster's token takes precedence over a cookie.
+func (s requestTokens) choose(r *http.Request, isAdmin bool) string {
+	if s.explicit == "" && s.cookie != "" && !isAdmin && cookieApplies(r) {
 		return s.cookie
 	}
 	return s.explicit
 }
 
-// cookieCounts: a browser sends the cookie with whatever a page asks, and applications share their origin with the API.
-// So the cookie only calls functions and applications, and not from another origin, except by a link.
-func cookieCounts(r *http.Request) bool {
+// cookieApplies reports whether the cookie authenticates a request. A browser sends cookies with every request of a page, and
+// applications share their origin with the API. So the cookie is valid only for calls, and from another origin only for following
+// a link.
+func cookieApplies(r *http.Request) bool {
 	if !frontend.IsCall(r) {
 		return false
 	}

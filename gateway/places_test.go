@@ -71,7 +71,7 @@ func TestARouteWithoutARuleIsForAdministrators(t *testing.T) {
 	g := &Gateway{mux: http.NewServeMux()}
 	g.mux.Handle("POST /yr/v1/forgotten/{id}", http.NotFoundHandler())
 	rule := g.ruleOf(httptest.NewRequest(http.MethodPost, "/yr/v1/forgotten/1", nil))
-	require.ErrorContains(t, rule.who.admit(tokens.Developer, "use it"), "needs the cluster's token")
+	require.ErrorContains(t, rule.audience.admit(tokens.Developer, "use it"), "needs the cluster's token")
 	require.True(t, rule.changes)
 	require.Equal(t, []string{"POST /yr/v1/forgotten/{id}"}, patternsOf(g.mux))
 }
@@ -83,7 +83,7 @@ func TestTheTable(t *testing.T) {
 			require.False(t, seen[pattern], "%s has two rows", pattern)
 			seen[pattern] = true
 		}
-		require.Equal(t, r.who == admin, r.scope.name == "", "%s: exactly the routes of tenants have a scope", r.pattern)
+		require.Equal(t, r.audience == admin, r.scope.name == "", "%s: exactly the routes of tenants have a scope", r.pattern)
 	}
 }
 

@@ -8,36 +8,37 @@ import (
 	"yr/pkg/yr"
 )
 
-// publicRoutes are all that the public port has: calls of functions and web applications, and with
-// a token the results of asynchronous ones. They do not lead to the gateway's mux, so a route that
-// is added there is not published. Neither a socket's owner nor Insecure counts for anything here.
+// publicRoutes serves the public port: calls of functions and web applications, and with a token the results of asynchronous
+// calls. It bypasses the gateway's mux, so new routes are not exposed by accident. The socket's owner and Insecure grant nothing
+// here.
 func (g *Gateway) publicRoutes() http.Handler {
-	absent := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	notFound := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		answer.Write(w, http.StatusNotFound, answer.Error{Code: yr.ParamInvalid, Message: "this port serves only calls of functions and web applications"})
 	})
-	calls, takeToken := g.frontend.InFront(absent), tokenTaker(g.options.Token)
-	refusal := yr.E("authorize", yr.Unauthorized, "send the cluster's token as `Authorization: Bearer <token>`")
+	calls, takeToken := g.frontend.Wrap(notFound), tokenTaker(g.options.Token)
+	denial := yr.E("authorize", yr.Unauthorized, "send the cluster's token as `Authorization: Bearer <token>`")
 	return withWriteTimeout(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		noteTLS(r)
-		isAdmin, shown, ctx := takeToken(r), takeTenantTokens(w, r), r.Context()
+		isAdmin, carried, ctx := takeToken(r), takeTenantTokens(w, r), r.Context()
 		known := isAdmin
-		if shown.explicit != "" {
-			_, err := g.options.Tokens.Verify(ctx, shown.explicit)
+		if carried.explicit != "" {
+			_, err := g.options.Tokens.Verify(ctx, carried.explicit)
 			known = err == nil
 		}
 		if !known {
-			r = r.WithContext(frontend.Anonymous(ctx, refusal))
+			r = r.WithContext(frontend.Anonymous(ctx, denial))
 		}
-		// Whether a cookie counts is known only behind WithSites, which makes a call of a request for an application's host.
+		// Choose the token after WithSites, which turns a request for an application's host into a call: cookies apply only to
+		// calls.
 		g.frontend.WithSites(withBodyLimit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			switch token := shown.choose(r, isAdmin); {
+			switch token := carried.choose(r, isAdmin); {
 			case token != "" && (frontend.IsCall(r) || frontend.IsResult(r)):
 				g.serveTenant(w, r.WithContext(frontend.Anonymous(r.Context(), nil)), token, calls)
 			case isAdmin || frontend.IsCall(r):
 				keepTenantHeader(r)
 				calls.ServeHTTP(w, r)
 			default:
-				absent(w, r)
+				notFound(w, r)
 			}
 		}))).ServeHTTP(w, r)
 	}))

@@ -38,29 +38,29 @@ const (
 
 type object = map[string]any
 
-// whole is the scope of routes for administrators: they are about the whole cluster.
-var whole scope
+// clusterWide is the scope of routes for administrators, which concern the whole cluster.
+var clusterWide scope
 
 func table() []rule {
 	return slices.Concat(accessRows(), clusterRows(), workRows(), serviceRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
 }
 
 func accessRows() []rule {
-	abandon := row("GET /iam-server/v1/token/abandon, POST /iam-server/v1/token/abandon", anyRole, filtered, "Revoke the token in X-Auth.").loud().gives(tokens.Token{})
-	abandon.endsToken = true
+	abandon := row("GET /iam-server/v1/token/abandon, POST /iam-server/v1/token/abandon", anyRole, filtered, "Revoke the token in X-Auth.").audited().returns(tokens.Token{})
+	abandon.revokesToken = true
 	return []rule{
-		row("GET /yr/v1/openapi.json", everybody, shared, "This document.").gives(object{}),
-		row("GET /yr/v1/whoami", anyRole, filtered, "The tenant, role and expiry of the request's token.").gives(iam.Identity{}),
-		row("POST /yr/v1/tokens", admin, whole, "Create a token. The answer is the only place where its text appears.").takes(tokens.Request{}).gives(tokens.Issued{}),
-		lists[tokens.Token](row("GET /yr/v1/tokens", admin, whole, "Valid tokens, the newest first.").query("tenant")),
-		row("DELETE /yr/v1/tokens/{id}", admin, whole, "Revoke a token on all nodes.").gives(tokens.Token{}),
-		row("GET /yr/v1/audit", develop, filtered, "The audit log, the newest entry first.").query("limit from").gives(audit.Page{}),
-		row("GET /iam-server/v1/token/require, POST /iam-server/v1/token/require", admin, whole,
-			"Create a token from the headers X-Tenant-Id, X-Role and X-TTL. Its text is in the header X-Auth of the answer.").loud().gives(tokens.Token{}),
-		row("GET /iam-server/v1/token/auth, POST /iam-server/v1/token/auth", anyRole, filtered, "Check the token in X-Auth.").gives(iam.Identity{}),
+		row("GET /yr/v1/openapi.json", everybody, shared, "This document.").returns(object{}),
+		row("GET /yr/v1/whoami", anyRole, filtered, "The tenant, role and expiry of the request's token.").returns(iam.Identity{}),
+		row("POST /yr/v1/tokens", admin, clusterWide, "Create a token. The answer is the only place where its text appears.").takes(tokens.Request{}).returns(tokens.Issued{}),
+		lists[tokens.Token](row("GET /yr/v1/tokens", admin, clusterWide, "Valid tokens, the newest first.").query("tenant")),
+		row("DELETE /yr/v1/tokens/{id}", admin, clusterWide, "Revoke a token on all nodes.").returns(tokens.Token{}),
+		row("GET /yr/v1/audit", develop, filtered, "The audit log, the newest entry first.").query("limit from").returns(audit.Page{}),
+		row("GET /iam-server/v1/token/require, POST /iam-server/v1/token/require", admin, clusterWide,
+			"Create a token from the headers X-Tenant-Id, X-Role and X-TTL. Its text is in the header X-Auth of the answer.").audited().returns(tokens.Token{}),
+		row("GET /iam-server/v1/token/auth, POST /iam-server/v1/token/auth", anyRole, filtered, "Check the token in X-Auth.").returns(iam.Identity{}),
 		abandon,
-		row("GET "+whosePath, admin, whole, "What this node knows about the tenant of an ID or job. Nodes ask each other.").query("kind id").gives(whose{}),
-		row("GET "+sessionPath, develop, filtered, "Upgrade to a remote driver's session. The token is proved, not sent; see docs/http.md.").gives(rawBytes),
+		row("GET "+tenantLookupPath, admin, clusterWide, "What this node knows about the tenant of an ID or job. Nodes ask each other.").query("kind id").returns(tenantLookup{}),
+		row("GET "+sessionPath, develop, filtered, "Upgrade to a remote driver's session. The token is proved, not sent; see docs/http.md.").returns(rawBytes),
 	}
 }
 
@@ -76,31 +76,31 @@ func clusterRows() []rule {
 		counters = map[string]uint64
 	)
 	return []rule{
-		row("GET /yr/v1/endpoint", everybody, shared, "Where this node's Unix socket is. An SDK uses it if boot_id is its own machine's.").gives(api.Endpoint{}),
+		row("GET /yr/v1/endpoint", everybody, shared, "Where this node's Unix socket is. An SDK uses it if boot_id is its own machine's.").returns(api.Endpoint{}),
 		lists[yr.NodeView](row("GET /yr/v1/nodes", view, shared, "The machines of the cluster.")),
-		row("GET /yr/v1/slots", view, shared, "Which node holds which range of keys, as far as this node knows.").gives(yr.DataView{}),
-		row("POST /yr/v1/nodes/{node}/cordon", admin, whole, "Give a node no new work.").gives(cordon{}),
-		row("DELETE /yr/v1/nodes/{node}/cordon", admin, whole, "Give a node work again.").gives(cordon{}),
-		row("POST /yr/v1/nodes/{node}/drain", admin, whole, "Cordon a node and wait until it is empty.").query("timeout").gives(jsonLines),
-		row("POST /yr/v1/nodes/{node}/evict", admin, whole, "Drain a node, and end what still runs after the grace period.").query("grace").gives(jsonLines),
-		lists[yr.Remainder](row("GET /yr/v1/remainders", admin, whole, "What keeps this node from being empty, except calls.")),
-		row("POST /yr/v1/leave", admin, whole, "Take this node out of its cluster.").gives(done{}),
-		lists[api.MasterView](row("GET /yr/v1/masters", admin, whole, "The masters.")),
-		row("DELETE /yr/v1/masters/{node}", admin, whole, "Remove a master's vote.").gives(done{}),
-		row("GET /yr/v1/backup", admin, whole, "The durable state of the cluster. A backup that fails breaks the connection.").loud().gives(rawBytes),
-		row("GET /yr/v1/backup/local", admin, whole, "A backup of what this master has. It needs no majority, and may lack the last writes.").loud().gives(rawBytes),
-		row("GET /yr/v1/memory", admin, whole, "The MB that each worker of this node uses, by its ID.").gives(map[string]float64{}),
-		row("GET /yr/v1/health", admin, whole, "Whether this node is ready, and what is wrong with its cluster or certificates.").gives(yr.Health{}),
-		row("GET /yr/v1/counters", admin, whole, "This node's counters.").gives(counters{}),
-		lists[yr.LoadView](row("GET /yr/v1/load", admin, whole, "The counters and shared memory of every node. Two answers give rates.").query("local")),
-		row("GET /yr/v1/config", admin, whole, "The merged configuration, without secrets.").gives(object{}),
-		row("GET /yr/v1/written", admin, whole, "The first files that were written into this node's copy of a package.").query("package").gives([]string{}),
-		row("GET /yr/v1/debug/counters", admin, whole, "The counters, and the daemon's goroutines, descriptors and heap.").gives(counters{}),
-		row("GET /yr/v1/debug/routes", admin, whole, "The patterns of the routes that this node has registered.").gives([]string{}),
-		row("POST /yr/v1/debug/gc", admin, whole, "Collect garbage and return memory to the system.").quiet().gives(counters{}),
-		row("GET /yr/v1/debug/loglevel", admin, whole, "The level of the daemon's logs.").gives(map[string]string{}),
-		row("POST /yr/v1/debug/loglevel", admin, whole, "Change the level of the daemon's logs.").query("level").gives(map[string]string{}),
-		row("GET /metrics", admin, whole, "This node's metrics for Prometheus.").gives(plainText),
+		row("GET /yr/v1/slots", view, shared, "Which node holds which range of keys, as far as this node knows.").returns(yr.DataView{}),
+		row("POST /yr/v1/nodes/{node}/cordon", admin, clusterWide, "Give a node no new work.").returns(cordon{}),
+		row("DELETE /yr/v1/nodes/{node}/cordon", admin, clusterWide, "Give a node work again.").returns(cordon{}),
+		row("POST /yr/v1/nodes/{node}/drain", admin, clusterWide, "Cordon a node and wait until it is empty.").query("timeout").returns(jsonLines),
+		row("POST /yr/v1/nodes/{node}/evict", admin, clusterWide, "Drain a node, and end what still runs after the grace period.").query("grace").returns(jsonLines),
+		lists[yr.Remainder](row("GET /yr/v1/remainders", admin, clusterWide, "What keeps this node from being empty, except calls.")),
+		row("POST /yr/v1/leave", admin, clusterWide, "Take this node out of its cluster.").returns(done{}),
+		lists[api.MasterView](row("GET /yr/v1/masters", admin, clusterWide, "The masters.")),
+		row("DELETE /yr/v1/masters/{node}", admin, clusterWide, "Remove a master's vote.").returns(done{}),
+		row("GET /yr/v1/backup", admin, clusterWide, "The durable state of the cluster. A backup that fails breaks the connection.").audited().returns(rawBytes),
+		row("GET /yr/v1/backup/local", admin, clusterWide, "A backup of what this master has. It needs no majority, and may lack the last writes.").audited().returns(rawBytes),
+		row("GET /yr/v1/memory", admin, clusterWide, "The MB that each worker of this node uses, by its ID.").returns(map[string]float64{}),
+		row("GET /yr/v1/health", admin, clusterWide, "Whether this node is ready, and what is wrong with its cluster or certificates.").returns(yr.Health{}),
+		row("GET /yr/v1/counters", admin, clusterWide, "This node's counters.").returns(counters{}),
+		lists[yr.LoadView](row("GET /yr/v1/load", admin, clusterWide, "The counters and shared memory of every node. Two answers give rates.").query("local")),
+		row("GET /yr/v1/config", admin, clusterWide, "The merged configuration, without secrets.").returns(object{}),
+		row("GET /yr/v1/written", admin, clusterWide, "The first files that were written into this node's copy of a package.").query("package").returns([]string{}),
+		row("GET /yr/v1/debug/counters", admin, clusterWide, "The counters, and the daemon's goroutines, descriptors and heap.").returns(counters{}),
+		row("GET /yr/v1/debug/routes", admin, clusterWide, "The patterns of the routes that this node has registered.").returns([]string{}),
+		row("POST /yr/v1/debug/gc", admin, clusterWide, "Collect garbage and return memory to the system.").unaudited().returns(counters{}),
+		row("GET /yr/v1/debug/loglevel", admin, clusterWide, "The level of the daemon's logs.").returns(map[string]string{}),
+		row("POST /yr/v1/debug/loglevel", admin, clusterWide, "Change the level of the daemon's logs.").query("level").returns(map[string]string{}),
+		row("GET /metrics", admin, clusterWide, "This node's metrics for Prometheus.").returns(plainText),
 	}
 }
 
@@ -118,18 +118,18 @@ func workRows() []rule {
 		lists[yr.GroupView](row("GET /yr/v1/groups", view, filtered, "Resource groups.").query("job " + filters)),
 		lists[yr.DeviceView](row("GET /yr/v1/devices", view, filtered, "The processes that hold or wait for device objects.").query("name " + filters)),
 		lists[yr.StreamView](row("GET /yr/v1/streams", view, filtered, "Streams, with their subscriptions and lag.").query("name " + filters)),
-		row("DELETE /yr/v1/streams", develop, filtered, "Delete a stream that nobody has open.").query("name").gives(object{}),
-		row("GET /yr/v1/why/{id}", view, byID, "What a call, instance, worker, object, service or node waits for, or why it ended.").query("local").gives(yr.Explanation{}),
-		row("GET /yr/v1/logs/{id}", view, byID, "What a worker, or the worker of an instance or call, printed.").query("tail bytes stream follow").gives(plainText),
-		row("GET /yr/v1/worker/{id}", view, byID, "Which worker's log belongs to an ID, and on which node it is.").gives(place{}),
-		row("POST /yr/v1/output/{job}", develop, byJob, "Follow what all workers of a job print; see docs/http.md.").quiet().takes(map[string]logs.Cursor{}).gives(rawBytes),
+		row("DELETE /yr/v1/streams", develop, filtered, "Delete a stream that nobody has open.").query("name").returns(object{}),
+		row("GET /yr/v1/why/{id}", view, byID, "What a call, instance, worker, object, service or node waits for, or why it ended.").query("local").returns(yr.Explanation{}),
+		row("GET /yr/v1/logs/{id}", view, byID, "What a worker, or the worker of an instance or call, printed.").query("tail bytes stream follow").returns(plainText),
+		row("GET /yr/v1/worker/{id}", view, byID, "Which worker's log belongs to an ID, and on which node it is.").returns(place{}),
+		row("POST /yr/v1/output/{job}", develop, byJob, "Follow what all workers of a job print; see docs/http.md.").unaudited().takes(map[string]logs.Cursor{}).returns(rawBytes),
 	}
 }
 
 func serviceRows() []rule {
 	// Functions are managed under two prefixes.
 	meta := func(method, path string, who audience, s scope, summary string) rule {
-		return row(method+" "+functionsPath+path+", "+method+" /admin/v1/functions"+path, who, s, summary).gives(object{})
+		return row(method+" "+functionsPath+path+", "+method+" /admin/v1/functions"+path, who, s, summary).returns(object{})
 	}
 	type reservation struct {
 		FuncName string `json:"funcName"`
@@ -137,11 +137,11 @@ func serviceRows() []rule {
 	type kill struct {
 		InstanceID string `json:"instanceID"`
 	}
-	byFunction := byBody(func(_ *Gateway, r scoped, b reservation) error { return r.ownsFunction(b.FuncName) })
-	byInstance := byBody(func(g *Gateway, r scoped, b kill) error { return g.checkOwner(r, "ID", b.InstanceID) })
+	byFunction := byBody(func(_ *Gateway, r tenantRequest, b reservation) error { return r.ownsFunction(b.FuncName) })
+	byInstance := byBody(func(g *Gateway, r tenantRequest, b kill) error { return g.checkOwner(r, "ID", b.InstanceID) })
 	const session, contexts = functionsPath + "/{urn}/sessions/{id}", functionsPath + "/{urn}/session-contexts"
 	managing := []rule{
-		row("GET "+frontend.CapabilitiesPath, everybody, shared, "What the cluster offers to drivers.").gives(object{}),
+		row("GET "+frontend.CapabilitiesPath, everybody, shared, "What the cluster offers to drivers.").returns(object{}),
 		lists[yr.Function](row("GET /yr/v1/functions", view, filtered, "Registered functions.")),
 		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered, "Versions of services, with their instances and queues.").query("node local")),
 		lists[logs.Instance](row("GET /yr/v1/services/logs", view, filtered, "The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log.").query("name")),
@@ -168,20 +168,20 @@ func serviceRows() []rule {
 	calling := []rule{
 		// Calls are not on the mux: serveCall applies these rules.
 		row("POST "+functionsPath+"/{urn}/invocations, POST /invocations/{tenant}/{service}/{function}/", call, byURN,
-			"Call a function; see docs/services.md for the headers. A public function needs no token.").quiet().takes(openapi.Any).gives(openapi.Any),
-		row(resultPattern, call, byRequest, "The state and result of an asynchronous call.").gives(results.Result{}),
+			"Call a function; see docs/services.md for the headers. A public function needs no token.").unaudited().takes(openapi.Any).returns(openapi.Any),
+		row(resultPattern, call, byRequest, "The state and result of an asynchronous call.").returns(results.Result{}),
 
-		row("POST "+session+"/interrupt", call, byURN, "Interrupt the request of a session.").quiet().gives(object{}),
+		row("POST "+session+"/interrupt", call, byURN, "Interrupt the request of a session.").unaudited().returns(object{}),
 		row("DELETE "+session, call, byURN, "End a session."),
-		row("GET "+contexts, view, byURN, "List session contexts.").query("limit pageToken").gives(object{}),
-		row("GET "+contexts+"/{context}", view, byURN, "Show a session context.").gives(object{}),
-		row("GET "+contexts+"/{context}/turns", view, byURN, "List its turns.").query("limit pageToken").gives(object{}),
-		row("GET "+contexts+"/{context}/turns/{turn}", view, byURN, "Show a turn.").gives(object{}),
-		row("GET "+contexts+"/{context}/events", view, byURN, "List its events.").query("limit afterSeq turnId source eventType").gives(object{}),
-		row("POST "+contexts+"/{context}/fork", develop, byURN, "Copy a session context up to a turn.").takes(object{}).gives(object{}),
-		row("DELETE "+contexts+"/{context}", develop, byURN, "Delete a session context.").gives(object{}),
-		row("GET /serverless/v1/stream/subscribe", call, filtered, "Receive the stream that the header X-Stream-Name names, one element a line.").gives(rawBytes),
-		row("POST /frontend/v1/instance/kill, POST /serverless/v1/posix/instance/kill", develop, byInstance, "End an instance.").takes(kill{}).gives(answer.Error{}),
+		row("GET "+contexts, view, byURN, "List session contexts.").query("limit pageToken").returns(object{}),
+		row("GET "+contexts+"/{context}", view, byURN, "Show a session context.").returns(object{}),
+		row("GET "+contexts+"/{context}/turns", view, byURN, "List its turns.").query("limit pageToken").returns(object{}),
+		row("GET "+contexts+"/{context}/turns/{turn}", view, byURN, "Show a turn.").returns(object{}),
+		row("GET "+contexts+"/{context}/events", view, byURN, "List its events.").query("limit afterSeq turnId source eventType").returns(object{}),
+		row("POST "+contexts+"/{context}/fork", develop, byURN, "Copy a session context up to a turn.").takes(object{}).returns(object{}),
+		row("DELETE "+contexts+"/{context}", develop, byURN, "Delete a session context.").returns(object{}),
+		row("GET /serverless/v1/stream/subscribe", call, filtered, "Receive the stream that the header X-Stream-Name names, one element a line.").returns(rawBytes),
+		row("POST /frontend/v1/instance/kill, POST /serverless/v1/posix/instance/kill", develop, byInstance, "End an instance.").takes(kill{}).returns(answer.Error{}),
 	}
 	for i := range calling {
 		calling[i].Failure = callError{}
@@ -191,7 +191,7 @@ func serviceRows() []rule {
 
 // callError covers the errors of openYuanrong's frontend, whose routes differ in them.
 type callError struct {
-	Code    any    `json:"code,omitempty"` // a number; of session contexts, a word
+	Code    any    `json:"code,omitempty"` // a number, or a string on the routes of session contexts
 	Message string `json:"message,omitempty"`
 	Trace   string `json:"trace_id,omitempty"`
 	Error   string `json:"error,omitempty"` // instead of the others, if a result is missing
@@ -199,21 +199,21 @@ type callError struct {
 
 func jobRows() []rule {
 	const adapter, one = "/api/adapter/api/jobs/", "/api/packages/{protocol}/{name}"
-	byTenant := byBody(func(_ *Gateway, r scoped, s yr.Submission) error { return sameTenant(r.tenant, s.Tenant) })
+	byTenant := byBody(func(_ *Gateway, r tenantRequest, s yr.Submission) error { return sameTenant(r.tenant, s.Tenant) })
 	foreign := func(patterns string, who audience, summary string) rule {
-		r := row(patterns, who, filtered, summary+" For the job clients of Ray and openYuanrong.").gives(openapi.Any)
+		r := row(patterns, who, filtered, summary+" For the job clients of Ray and openYuanrong.").returns(openapi.Any)
 		r.Failure = openapi.Any // mostly a JSON string
 		return r
 	}
 	return []rule{
 		lists[yr.SubmissionView](row("GET /yr/v1/jobs", view, filtered, "Submitted jobs, the newest first.").query("state node")),
-		row("POST /yr/v1/jobs", develop, byTenant, "Submit a job.").takes(yr.Submission{}).gives(yr.SubmissionView{}),
-		row("GET /yr/v1/jobs/{id}", view, filtered, "Show a job.").gives(yr.SubmissionView{}),
-		row("DELETE /yr/v1/jobs/{id}", develop, filtered, "Delete a job that has ended.").gives(yr.SubmissionView{}),
-		row("POST /yr/v1/jobs/{id}/stop", develop, filtered, "Stop a job.").gives(yr.SubmissionView{}),
-		row("GET /yr/v1/jobs/{id}/log", view, filtered, "What a job printed.").query("follow").gives(plainText),
+		row("POST /yr/v1/jobs", develop, byTenant, "Submit a job.").takes(yr.Submission{}).returns(yr.SubmissionView{}),
+		row("GET /yr/v1/jobs/{id}", view, filtered, "Show a job.").returns(yr.SubmissionView{}),
+		row("DELETE /yr/v1/jobs/{id}", develop, filtered, "Delete a job that has ended.").returns(yr.SubmissionView{}),
+		row("POST /yr/v1/jobs/{id}/stop", develop, filtered, "Stop a job.").returns(yr.SubmissionView{}),
+		row("GET /yr/v1/jobs/{id}/log", view, filtered, "What a job printed.").query("follow").returns(plainText),
 
-		row("GET /api/version", view, shared, "The version that Ray's job client asks for.").gives(map[string]string{}),
+		row("GET /api/version", view, shared, "The version that Ray's job client asks for.").returns(map[string]string{}),
 		foreign("POST /api/jobs, POST /api/jobs/{$}, POST /app/v1/posix/instance/create, POST "+adapter+"{$}", develop, "Submit a job.").takes(object{}),
 		foreign("GET /api/jobs, GET /api/jobs/{$}, GET /app/v1/list, GET "+adapter+"{$}", view, "List jobs."),
 		foreign("GET /api/jobs/{id}, GET /app/v1/getappinfo/{id}, GET "+adapter+"{id}", view, "Show a job."),
@@ -222,76 +222,76 @@ func jobRows() []rule {
 		foreign("GET /api/jobs/{id}/logs", view, "What a job printed."),
 		foreign("GET /api/jobs/{id}/logs/tail", view, "Follow a job's log over a WebSocket."),
 
-		row("GET "+one, develop, filtered, "Describe a package of code. With ?download=1 the answer is the zip.").query("download").gives(packages.Package{}),
-		row("PUT "+one, develop, filtered, "Upload a package.").takes(openapi.Media("application/zip")).gives(packages.Package{}),
-		row("DELETE "+one, develop, filtered, "Delete a package.").gives(object{}),
+		row("GET "+one, develop, filtered, "Describe a package of code. With ?download=1 the answer is the zip.").query("download").returns(packages.Package{}),
+		row("PUT "+one, develop, filtered, "Upload a package.").takes(openapi.Media("application/zip")).returns(packages.Package{}),
+		row("DELETE "+one, develop, filtered, "Delete a package.").returns(object{}),
 	}
 }
 
 func taskRows() []rule {
 	const all, one = shapes.Path, shapes.Path + "/{id}"
 	return []rule{
-		row("GET "+all, view, filtered, "Durable tasks, the newest first.").query("project name version state parent search limit from").gives(shapes.Page{}),
-		row("POST "+all, call, filtered, "Start tasks of a declared function.").quiet().takes(controller.Start{}).gives([]tasks.ID{}),
-		row("POST "+all+"/wait", call, filtered, "Wait for tasks, and fetch their results.").quiet().takes(shapes.Waiting{}).gives([]shapes.Result{}),
-		row("GET "+one, anyRole, filtered, "Show a task with its attempts.").query("steps").gives(tasks.View{}),
-		row("POST "+one+"/cancel", call, filtered, "Cancel a task.").gives(tasks.View{}),
-		row("POST "+one+"/retry", develop, filtered, "Retry a task that did not succeed, from the step that ?from= names.").query("from").gives(tasks.View{}),
-		row("POST "+one+"/events", call, filtered, "Send an event to a task.").quiet().takes(controller.Message{}).gives(tasks.View{}),
-		row("GET "+one+"/events", view, filtered, "The value of an event in a list, which is empty if it was not sent.").query("name number").gives([][]byte{}),
-		row("GET "+one+"/next-event", view, filtered, "The first event of a name that no wait has taken.").query("name number").gives(controller.NextEvent{}),
-		row("POST "+one+"/pause", develop, filtered, "Keep a task from workers.").gives(tasks.View{}),
-		row("POST "+one+"/resume", develop, filtered, "Let a paused task continue.").gives(tasks.View{}),
-		row("POST "+all+"/functions/pause", develop, filtered, "Keep all tasks of a function from workers.").takes(shapes.Queue{}).gives(tasks.Project{}),
-		row("POST "+all+"/functions/resume", develop, filtered, "Let the tasks of a paused function continue.").takes(shapes.Queue{}).gives(tasks.Project{}),
-		row("POST "+all+"/move", develop, filtered, "Move tasks to another version, after a dry run of their journals.").takes(tasks.Move{}).gives([]tasks.Moved{}),
-		row("GET "+one+"/steps", view, filtered, "The steps of a task.").gives([]tasks.Step{}),
-		row("GET "+one+"/step", view, filtered, "The stored result of one step.").query("name").gives(openapi.Any),
-		row("GET "+one+"/log", view, filtered, "A part of what the attempts printed.").query("attempt from").gives(shapes.Log{}),
-		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name").gives(shapes.Queue{}),
-		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(controller.Declaration{}).gives(shapes.Queue{}),
-		row("GET "+all+"/values", develop, filtered, "Read a large input.").query("queue sha256").gives([]byte{}),
-		row("POST "+all+"/values", develop, filtered, "Store a large input.").quiet().takes(shapes.Value{}).gives(openapi.Any),
-		row("GET "+all+"/projects", view, filtered, "Projects, with their schedules.").gives([]tasks.Project{}),
-		row("PATCH "+all+"/projects", develop, filtered, "Change a project's retention.").takes(tasks.Project{}).gives(tasks.Project{}),
-		row("DELETE "+all+"/projects", develop, filtered, "Delete a project and its tasks.").query("name").gives(tasks.Project{}),
-		row("POST "+all+"/news", admin, whole, "A worker reports on its attempts.").quiet().takes(object{}).gives(object{}),
-		row("GET "+all+"/pulse", admin, whole, "The seconds that a worker may go on without an answer from its daemon.").gives(0.0),
+		row("GET "+all, view, filtered, "Durable tasks, the newest first.").query("project name version state parent search limit from").returns(shapes.Page{}),
+		row("POST "+all, call, filtered, "Start tasks of a declared function.").unaudited().takes(controller.Start{}).returns([]tasks.ID{}),
+		row("POST "+all+"/wait", call, filtered, "Wait for tasks, and fetch their results.").unaudited().takes(shapes.WaitRequest{}).returns([]shapes.Result{}),
+		row("GET "+one, anyRole, filtered, "Show a task with its attempts.").query("steps").returns(tasks.View{}),
+		row("POST "+one+"/cancel", call, filtered, "Cancel a task.").returns(tasks.View{}),
+		row("POST "+one+"/retry", develop, filtered, "Retry a task that did not succeed, from the step that ?from= names.").query("from").returns(tasks.View{}),
+		row("POST "+one+"/events", call, filtered, "Send an event to a task.").unaudited().takes(controller.Message{}).returns(tasks.View{}),
+		row("GET "+one+"/events", view, filtered, "The value of an event in a list, which is empty if it was not sent.").query("name number").returns([][]byte{}),
+		row("GET "+one+"/next-event", view, filtered, "The first event of a name that no wait has taken.").query("name number").returns(controller.NextEvent{}),
+		row("POST "+one+"/pause", develop, filtered, "Keep a task from workers.").returns(tasks.View{}),
+		row("POST "+one+"/resume", develop, filtered, "Let a paused task continue.").returns(tasks.View{}),
+		row("POST "+all+"/functions/pause", develop, filtered, "Keep all tasks of a function from workers.").takes(shapes.Queue{}).returns(tasks.Project{}),
+		row("POST "+all+"/functions/resume", develop, filtered, "Let the tasks of a paused function continue.").takes(shapes.Queue{}).returns(tasks.Project{}),
+		row("POST "+all+"/move", develop, filtered, "Move tasks to another version, after a dry run of their journals.").takes(tasks.Move{}).returns([]tasks.Moved{}),
+		row("GET "+one+"/steps", view, filtered, "The steps of a task.").returns([]tasks.Step{}),
+		row("GET "+one+"/step", view, filtered, "The stored result of one step.").query("name").returns(openapi.Any),
+		row("GET "+one+"/log", view, filtered, "A part of what the attempts printed.").query("attempt from").returns(shapes.Log{}),
+		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name").returns(shapes.Queue{}),
+		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(controller.Declaration{}).returns(shapes.Queue{}),
+		row("GET "+all+"/values", develop, filtered, "Read a large input.").query("queue sha256").returns([]byte{}),
+		row("POST "+all+"/values", develop, filtered, "Store a large input.").unaudited().takes(shapes.Value{}).returns(openapi.Any),
+		row("GET "+all+"/projects", view, filtered, "Projects, with their schedules.").returns([]tasks.Project{}),
+		row("PATCH "+all+"/projects", develop, filtered, "Change a project's retention.").takes(tasks.Project{}).returns(tasks.Project{}),
+		row("DELETE "+all+"/projects", develop, filtered, "Delete a project and its tasks.").query("name").returns(tasks.Project{}),
+		row("POST "+all+"/news", admin, clusterWide, "A worker reports on its attempts.").unaudited().takes(object{}).returns(object{}),
+		row("GET "+all+"/pulse", admin, clusterWide, "The seconds that a worker may go on without an answer from its daemon.").returns(0.0),
 	}
 }
 
 func actorRows() []rule {
 	const one, dead, message = "/actors/{system}/{name}", "/yr/v1/actors/dead-letters", "delay wait key"
 	return []rule{
-		row("GET /actors", view, filtered, "Registered types of actors.").gives(yr.ActorPage[yr.ActorTypeView]{}),
-		row("PUT /actors", develop, filtered, "Register classes, as yr.actors does.").takes(workers.Classes{}).gives(openapi.Any),
-		row("POST /actors", call, filtered, "Publish a message to a topic.").quiet().query("topic action " + message).takes(openapi.Any).gives(openapi.Any),
-		row("GET /actors/{system}", view, filtered, "The actors of a system.").query("limit after").gives(yr.ActorPage[yr.ActorView]{}),
-		row("DELETE /actors/{system}", develop, filtered, "Unregister a system. Its states stay.").gives(openapi.Any),
-		row("GET "+one, view, filtered, "Show an actor.").gives(yr.ActorView{}),
-		row("DELETE "+one, develop, filtered, "Delete an actor and its history.").gives(openapi.Any),
-		row("POST "+one+"/{action}", call, filtered, "Call an actor.").quiet().query("async stored noted parent callers " + message).takes(openapi.Any).gives(openapi.Any),
-		row("GET "+one+"/history", view, filtered, "The revisions of its state, the newest first.").query("limit before").gives(yr.ActorPage[yr.ActorRevision]{}),
-		row("PUT "+one+"/state", develop, filtered, "Restore an earlier state.").query("revision at").gives(yr.ActorRestored{}),
-		row("GET "+dead, view, filtered, "Messages that have used up their attempts.").query("system name id limit after").gives(yr.ActorPage[yr.DeadLetter]{}),
-		row("POST "+dead+"/retry", develop, filtered, "Send dead letters again.").query("system name id all").gives(yr.DeadLetterCount{}),
-		row("DELETE "+dead, develop, filtered, "Discard dead letters.").query("system name id all").gives(yr.DeadLetterCount{}),
-		row("PUT /yr/v1/actors/schema", admin, whole, "Add protobuf types, which all actors share.").takes(rawBytes).gives(yr.ActorPage[string]{}),
-		row("POST /yr/v1/actors/port", admin, whole, "Hold a port for a Spawn SDK open while the request lasts.").query("host port").gives(map[string]int{}),
+		row("GET /actors", view, filtered, "Registered types of actors.").returns(yr.ActorPage[yr.ActorTypeView]{}),
+		row("PUT /actors", develop, filtered, "Register classes, as yr.actors does.").takes(workers.Classes{}).returns(openapi.Any),
+		row("POST /actors", call, filtered, "Publish a message to a topic.").unaudited().query("topic action " + message).takes(openapi.Any).returns(openapi.Any),
+		row("GET /actors/{system}", view, filtered, "The actors of a system.").query("limit after").returns(yr.ActorPage[yr.ActorView]{}),
+		row("DELETE /actors/{system}", develop, filtered, "Unregister a system. Its states stay.").returns(openapi.Any),
+		row("GET "+one, view, filtered, "Show an actor.").returns(yr.ActorView{}),
+		row("DELETE "+one, develop, filtered, "Delete an actor and its history.").returns(openapi.Any),
+		row("POST "+one+"/{action}", call, filtered, "Call an actor.").unaudited().query("async stored noted parent callers " + message).takes(openapi.Any).returns(openapi.Any),
+		row("GET "+one+"/history", view, filtered, "The revisions of its state, the newest first.").query("limit before").returns(yr.ActorPage[yr.ActorRevision]{}),
+		row("PUT "+one+"/state", develop, filtered, "Restore an earlier state.").query("revision at").returns(yr.ActorRestored{}),
+		row("GET "+dead, view, filtered, "Messages that have used up their attempts.").query("system name id limit after").returns(yr.ActorPage[yr.DeadLetter]{}),
+		row("POST "+dead+"/retry", develop, filtered, "Send dead letters again.").query("system name id all").returns(yr.DeadLetterCount{}),
+		row("DELETE "+dead, develop, filtered, "Discard dead letters.").query("system name id all").returns(yr.DeadLetterCount{}),
+		row("PUT /yr/v1/actors/schema", admin, clusterWide, "Add protobuf types, which all actors share.").takes(rawBytes).returns(yr.ActorPage[string]{}),
+		row("POST /yr/v1/actors/port", admin, clusterWide, "Hold a port for a Spawn SDK open while the request lasts.").query("host port").returns(map[string]int{}),
 	}
 }
 
 func sandboxRows() []rule {
 	const one, command = sandbox.Path + "/{id}", sandbox.Path + "/{id}/commands/{n}"
-	bySandbox := scope{byID.name, func(g *Gateway, r scoped) error { return g.checkOwner(r, "ID", r.wildcard()) }}
+	bySandbox := scope{byID.name, func(g *Gateway, r tenantRequest) error { return g.checkOwner(r, "ID", r.wildcard()) }}
 	return []rule{
-		row("POST "+sandbox.Path, develop, filtered, "Create a sandbox.").takes(sandbox.Wanted{}).gives(sandbox.Envelope{}),
-		row("GET "+sandbox.Path, view, filtered, "List sandboxes.").query("namespace").gives(answer.Page[yr.InstanceView]{}),
-		row("GET "+one, view, filtered, "Show a sandbox.").gives(yr.InstanceView{}),
-		row("DELETE "+one, develop, filtered, "End a sandbox.").gives(sandbox.Envelope{}),
-		row("POST "+one+"/commands", develop, filtered, "Start a command, for yrcli exec.").takes(sandbox.Command{}).gives(sandbox.Started{}),
-		row("POST "+command+"/input", develop, bySandbox, "Send input to a command.").quiet().takes(sandbox.Input{}).gives(0),
-		row("POST "+command+"/output", develop, bySandbox, "Fetch a command's output.").quiet().gives(sandbox.Output{}),
+		row("POST "+sandbox.Path, develop, filtered, "Create a sandbox.").takes(sandbox.Spec{}).returns(sandbox.Envelope{}),
+		row("GET "+sandbox.Path, view, filtered, "List sandboxes.").query("namespace").returns(answer.Page[yr.InstanceView]{}),
+		row("GET "+one, view, filtered, "Show a sandbox.").returns(yr.InstanceView{}),
+		row("DELETE "+one, develop, filtered, "End a sandbox.").returns(sandbox.Envelope{}),
+		row("POST "+one+"/commands", develop, filtered, "Start a command, for yrcli exec.").takes(sandbox.Command{}).returns(sandbox.Started{}),
+		row("POST "+command+"/input", develop, bySandbox, "Send input to a command.").unaudited().takes(sandbox.Input{}).returns(0),
+		row("POST "+command+"/output", develop, bySandbox, "Fetch a command's output.").unaudited().returns(sandbox.Output{}),
 	}
 }
 
@@ -299,19 +299,19 @@ func sandboxRows() []rule {
 func schedulerRows() []rule {
 	const global, manager, pages = "/global-scheduler/", "/instance-manager/", "page page_size"
 	return []rule{
-		row("GET "+strings.Join(scheduler.HealthPaths, ", GET "), everybody, shared, "Whether the daemon serves. /health/ready answers 503 while the node has no leader, is stopping, or is a master without a vote.").gives(map[string]string{}),
-		row("GET "+scheduler.PublicPath, everybody, shared, "Where the masters are. With a token, also the nodes and this node's ports.").gives(scheduler.MasterInfo{}),
-		row("GET "+global+"queryagentcount", view, shared, "The number of live nodes.").gives(0),
-		row("GET "+global+"resources, POST "+global+"resources", view, shared, "The resources of the cluster and of each node.").gives(scheduler.Resources{}),
-		row("GET "+global+"queryagents", view, shared, "The nodes.").gives(object{}),
-		row("GET "+global+"scheduling_queue", admin, whole, "Instances that wait for resources.").gives(object{}),
-		row("POST "+global+"node/localschedulingstatus", admin, whole, "Cordon a node.").query("node_id").gives(map[string]string{}),
-		row("DELETE "+global+"node/localschedulingstatus", admin, whole, "Uncordon a node.").query("node_id").gives(map[string]string{}),
-		row("POST "+global+"evictagent", admin, whole, "Evict the node agentID after at most timeoutSec seconds.").takes(object{}).gives(object{}),
-		row("GET "+manager+"queryinstances", admin, whole, "All instances.").query(pages).gives(object{}),
-		row("GET "+manager+"named-ins", admin, whole, "All named instances.").query(pages).gives(object{}),
-		row("GET "+manager+"query-tenant-instances", view, filtered, "The instances of a tenant.").query("tenant_id instance_id node_id " + pages).gives(object{}),
-		row("GET /api/instances", view, filtered, "The instances of a tenant: an array, or an object if a page is asked for.").query("tenant_id instance_id fields " + pages).gives(openapi.Any),
-		row("GET "+manager+"query-debug-instances, GET /resource-group/rgroup", admin, whole, "Not offered: answers 501."),
+		row("GET "+strings.Join(scheduler.HealthPaths, ", GET "), everybody, shared, "Whether the daemon serves. /health/ready answers 503 while the node has no leader, is stopping, or is a master without a vote.").returns(map[string]string{}),
+		row("GET "+scheduler.PublicPath, everybody, shared, "Where the masters are. With a token, also the nodes and this node's ports.").returns(scheduler.MasterInfo{}),
+		row("GET "+global+"queryagentcount", view, shared, "The number of live nodes.").returns(0),
+		row("GET "+global+"resources, POST "+global+"resources", view, shared, "The resources of the cluster and of each node.").returns(scheduler.Resources{}),
+		row("GET "+global+"queryagents", view, shared, "The nodes.").returns(object{}),
+		row("GET "+global+"scheduling_queue", admin, clusterWide, "Instances that wait for resources.").returns(object{}),
+		row("POST "+global+"node/localschedulingstatus", admin, clusterWide, "Cordon a node.").query("node_id").returns(map[string]string{}),
+		row("DELETE "+global+"node/localschedulingstatus", admin, clusterWide, "Uncordon a node.").query("node_id").returns(map[string]string{}),
+		row("POST "+global+"evictagent", admin, clusterWide, "Evict the node agentID after at most timeoutSec seconds.").takes(object{}).returns(object{}),
+		row("GET "+manager+"queryinstances", admin, clusterWide, "All instances.").query(pages).returns(object{}),
+		row("GET "+manager+"named-ins", admin, clusterWide, "All named instances.").query(pages).returns(object{}),
+		row("GET "+manager+"query-tenant-instances", view, filtered, "The instances of a tenant.").query("tenant_id instance_id node_id " + pages).returns(object{}),
+		row("GET /api/instances", view, filtered, "The instances of a tenant: an array, or an object if a page is asked for.").query("tenant_id instance_id fields " + pages).returns(openapi.Any),
+		row("GET "+manager+"query-debug-instances, GET /resource-group/rgroup", admin, clusterWide, "Not offered: answers 501."),
 	}
 }

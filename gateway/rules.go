@@ -17,13 +17,13 @@ import (
 // A rule is a row of the table in routes.go. Authorization, the audit log and the OpenAPI document all read it.
 type rule struct {
 	openapi.Route
-	pattern string // as it is registered on the mux
-	who     audience
-	scope   scope
+	pattern  string // as it is registered on the mux
+	audience audience
+	scope    scope
 
-	changes    bool // it enters the audit log
-	endsToken  bool // it may revoke the token that it is made with
-	checksKeys bool // its front door decides who may ask
+	changes      bool // it enters the audit log
+	revokesToken bool // it may revoke the token that it is made with
+	checksKeys   bool // its handler does the authentication
 }
 
 // audience is the roles that may use a route. An administrator may use all.
@@ -59,26 +59,26 @@ func (a audience) admit(role tokens.Role, action string) error {
 
 // row makes a rule for one or more patterns, separated by commas. Methods other than GET count as changes.
 func row(patterns string, who audience, s scope, summary string) rule {
-	return rule{Route: openapi.Route{Summary: summary}, pattern: patterns, who: who, scope: s, changes: !strings.HasPrefix(patterns, "GET ")}
+	return rule{Route: openapi.Route{Summary: summary}, pattern: patterns, audience: who, scope: s, changes: !strings.HasPrefix(patterns, "GET ")}
 }
 
-// query names the parameters, separated by spaces. openapi.Parameters describes them.
+// query adds query parameters, separated by spaces.
 func (r rule) query(names string) rule { r.Query = append(r.Query, strings.Fields(names)...); return r }
 
-// takes gives the body of the request by a value of its type, or by an openapi.Media.
+// takes sets the request body, as a value of its type or an openapi.Media.
 func (r rule) takes(body any) rule { r.Body = body; return r }
 
-// gives does the same for the answer.
-func (r rule) gives(result any) rule { r.Result = result; return r }
+// returns sets the response body, as a value of its type or an openapi.Media.
+func (r rule) returns(result any) rule { r.Result = result; return r }
 
-// quiet keeps a route out of the audit log: it calls or reads, whatever its method.
-func (r rule) quiet() rule { r.changes = false; return r }
+// unaudited keeps a route out of the audit log: it calls or reads, whatever its method.
+func (r rule) unaudited() rule { r.changes = false; return r }
 
-// loud puts a route into the audit log although its method is GET.
-func (r rule) loud() rule { r.changes = true; return r }
+// audited puts a route into the audit log although its method is GET.
+func (r rule) audited() rule { r.changes = true; return r }
 
 // lists says that a route answers with a page of T.
-func lists[T any](r rule) rule { return r.query("limit offset").gives(answer.Page[T]{}) }
+func lists[T any](r rule) rule { return r.query("limit offset").returns(answer.Page[T]{}) }
 
 // rules is the table by single patterns.
 var rules = sync.OnceValue(func() map[string]*rule {
@@ -93,9 +93,9 @@ var rules = sync.OnceValue(func() map[string]*rule {
 })
 
 // noRoute is the rule of a request that the mux answers with 404 or 405.
-var noRoute = &rule{who: anyRole}
+var noRoute = &rule{audience: anyRole}
 
-// ruleOf finds the rule of a request that is no call. A route without one is for administrators.
+// ruleOf returns the rule of a request that is not a call. A route without a rule is for administrators only.
 func (g *Gateway) ruleOf(r *http.Request) *rule {
 	if frontend.IsResult(r) {
 		return rules()[resultPattern]
@@ -117,8 +117,8 @@ func document(version string) any {
 		r := rules()[pattern]
 		route := r.Route
 		route.Method, route.Path, _ = strings.Cut(strings.TrimSuffix(pattern, "{$}"), " ")
-		route.Open, route.Audited, route.Scope = r.who == everybody, r.changes, r.scope.name
-		for _, role := range append(r.who.roles(), tokens.Admin) {
+		route.Open, route.Audited, route.Scope = r.audience == everybody, r.changes, r.scope.name
+		for _, role := range append(r.audience.roles(), tokens.Admin) {
 			route.Roles = append(route.Roles, string(role))
 		}
 		routes = append(routes, route)
@@ -158,7 +158,7 @@ func patternsOf(mux *http.ServeMux) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// registerOwn adds the routes about routes and owners.
+// registerOwn adds the gateway's own routes: OpenAPI, the route list, health and the tenant lookup.
 func (g *Gateway) registerOwn(mux *http.ServeMux) {
 	described := sync.OnceValue(func() any { return document(g.options.Endpoint.Version) })
 	mux.HandleFunc("GET /yr/v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, described()) })
@@ -166,7 +166,7 @@ func (g *Gateway) registerOwn(mux *http.ServeMux) {
 	if health := g.options.Health; health != nil {
 		mux.HandleFunc("GET /yr/v1/health", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, health()) })
 	}
-	mux.HandleFunc("GET "+whosePath, func(w http.ResponseWriter, r *http.Request) {
-		answer.JSON(w, g.whoseHere(r.URL.Query().Get("kind"), r.URL.Query().Get("id")))
+	mux.HandleFunc("GET "+tenantLookupPath, func(w http.ResponseWriter, r *http.Request) {
+		answer.JSON(w, g.lookupTenantLocally(r.URL.Query().Get("kind"), r.URL.Query().Get("id")))
 	})
 }

@@ -12,23 +12,23 @@ import (
 	"yr/gateway/tasks/way"
 )
 
-// registerTasks makes both front doors of durable tasks.
+// registerTasks registers the native API of durable tasks, and creates the multinode handler.
 func (g *Gateway) registerTasks(mux *http.ServeMux, metrics *prometheus.Registry) {
 	o := g.options
 	if o.Tasks == nil {
 		return
 	}
-	to := way.New(o.Tasks, o.Dial)
-	tasksdoor.Register(mux, to)
+	forwarder := way.NewForwarder(o.Tasks, o.Dial)
+	tasksdoor.Register(mux, forwarder)
 	metrics.MustRegister(o.Tasks)
-	g.multinode = withWriteTimeout(multinode.New(multinode.Options{Way: to, Token: o.Token, Insecure: o.Insecure}))
+	g.multinode = withWriteTimeout(multinode.New(multinode.Options{Forwarder: forwarder, Token: o.Token, Insecure: o.Insecure}))
 }
 
-// withMultinode stands before the check of the token: that door checks keys itself, on every listener, and knows no tenants' tokens.
-// With audit, changes of projects and versions enter the audit log.
+// withMultinode serves multinode's routes before authentication, because that handler checks its own keys and accepts no tenants'
+// tokens. With audit, changes of projects and versions enter the audit log.
 func (g *Gateway) withMultinode(audit bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if g.multinode != nil && multinode.Has(r) && !frontend.IsCall(r) { // a tenant may have its name
+		if g.multinode != nil && multinode.Matches(r) && !frontend.IsCall(r) { // a tenant may be named "multinode"
 			changes := audit && r.Method != http.MethodGet && multinode.Deploys(r)
 			g.audited(w, r, &rule{changes: changes, checksKeys: true}, "multinode key", g.multinode.ServeHTTP)
 			return

@@ -18,7 +18,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// What a tenant's token may do: its role must be in the route's rule, and the rule's scope confines it to its tenant.
+// Authorizes tenants' tokens. The token's role must be in the route's rule, and the rule's scope confines the request to the
+// token's tenant.
 
 const (
 	tenantHeader = "X-Tenant-Id"
@@ -26,17 +27,17 @@ const (
 	maxParameters = 100
 )
 
-// tenantParameters are the names that front doors have for the tenant in a query.
+// tenantParameters are the query parameters from which handlers read the tenant.
 var tenantParameters = [...]string{"tenant", "tenant_id"}
 
-// serveTenant serves a request that shows a tenant's token. The request ends when the token does.
+// serveTenant serves a request with a tenant's token. The request is aborted if the token expires or is revoked.
 func (g *Gateway) serveTenant(w http.ResponseWriter, r *http.Request, token string, next http.Handler) {
 	grant, err := g.options.Tokens.Verify(r.Context(), token)
 	if err != nil {
-		g.serveStranger(w, r, err, next)
+		g.serveAnonymous(w, r, err, next)
 		return
 	}
-	ctx, cancel := context.WithCancel(caller.With(r.Context(), &grant.Token))
+	ctx, cancel := context.WithCancel(caller.WithCaller(r.Context(), &grant.Token))
 	defer cancel()
 	defer context.AfterFunc(grant.Life, cancel)()
 	r = r.WithContext(ctx)
@@ -51,44 +52,44 @@ func (g *Gateway) serveTenant(w http.ResponseWriter, r *http.Request, token stri
 			}
 			next.ServeHTTP(w, r)
 		})
-		if rule.endsToken {
+		if rule.revokesToken {
 			return
 		}
 	}
 	if grant.Life.Err() != nil {
-		panic(http.ErrAbortHandler) // so that the client does not take what it has for the whole answer
+		panic(http.ErrAbortHandler) // so that the client sees that the response is incomplete
 	}
 }
 
-// serveCall lets a token call its tenant's functions. For all others it counts as none, so public ones stay open.
+// serveCall lets a token call its tenant's functions. Other calls are treated as anonymous, so public functions remain callable.
 func (g *Gateway) serveCall(w http.ResponseWriter, r *http.Request, grant *tokens.Grant, next http.Handler) {
 	if r.Header.Get(tenantHeader) == "" {
 		r.Header.Set(tenantHeader, string(grant.Tenant))
 	}
 	keepTenantHeader(r)
-	refusal := call.admit(grant.Role, "call functions")
-	if refusal == nil {
-		refusal = g.frontend.Permit(r, &grant.Token)
+	denial := call.admit(grant.Role, "call functions")
+	if denial == nil {
+		denial = g.frontend.Permit(r, &grant.Token)
 	}
-	if refusal != nil {
-		r = r.WithContext(frontend.Anonymous(r.Context(), refusal))
+	if denial != nil {
+		r = r.WithContext(frontend.Anonymous(r.Context(), denial))
 	} else if frontend.IsAsync(r) {
-		w = g.rememberResult(w, r, grant.Tenant)
+		w = g.recordResultTenant(w, r, grant.Tenant)
 	}
 	next.ServeHTTP(w, r)
 }
 
-// keepTenantHeader keeps a client from declaring the header hop-by-hop. The node that a call is
-// passed on to trusts this one, and would look for the application in the default tenant.
+// keepTenantHeader keeps a client from declaring the tenant header hop-by-hop. The owner trusts forwarded calls, and without the
+// header would look for the application in the default tenant.
 func keepTenantHeader(r *http.Request) {
 	if r.Header["Connection"] != nil {
 		takeFromHeader(r.Header, "Connection", ",", "", func(name string) bool { return strings.EqualFold(name, tenantHeader) })
 	}
 }
 
-// authorize refuses a request, or changes it so that it names the token's tenant wherever a front door looks for one.
+// authorize rejects a request, or sets the token's tenant in every place where handlers read the tenant.
 func (g *Gateway) authorize(r *http.Request, rule *rule, grant *tokens.Grant) error {
-	if err := rule.who.admit(grant.Role, "use "+rule.pattern); err != nil || rule.who == everybody {
+	if err := rule.audience.admit(grant.Role, "use "+rule.pattern); err != nil || rule.audience == everybody {
 		return err
 	}
 	if strings.Count(r.URL.RawQuery, "&") >= maxParameters {
@@ -106,11 +107,11 @@ func (g *Gateway) authorize(r *http.Request, rule *rule, grant *tokens.Grant) er
 	}
 	query.Del("local") // it is for other nodes, and some lists skip their filters with it
 	r.URL.RawQuery = query.Encode()
-	frontend.Unforward(r)
+	frontend.StripForwarded(r)
 	if rule.scope.check == nil {
 		return nil
 	}
-	return rule.scope.check(g, scoped{r, rule.pattern, grant.Tenant})
+	return rule.scope.check(g, tenantRequest{r, rule.pattern, grant.Tenant})
 }
 
 func sameTenant(own, named yr.Tenant) error {
@@ -123,27 +124,27 @@ func sameTenant(own, named yr.Tenant) error {
 // A scope says how a route is confined to one tenant, beyond the header and the query, which authorize sets for every route.
 type scope struct {
 	name  string
-	check func(*Gateway, scoped) error // may be nil
+	check func(*Gateway, tenantRequest) error // may be nil
 }
 
 var (
 	// shared: the route shows nothing that belongs to a tenant.
 	shared = scope{name: "shared"}
-	// filtered: the handler keeps to the tenant in the header, in the query, or from package caller.
+	// filtered: the handler filters by the tenant in the header, in the query, or from httpapi.CallerTenant.
 	filtered = scope{name: "filtered"}
 	// byURN: the first wildcard of the path may be a function's URN.
-	byURN = scope{"urn", func(_ *Gateway, r scoped) error { return r.ownsFunction(r.wildcard()) }}
+	byURN = scope{"urn", func(_ *Gateway, r tenantRequest) error { return r.ownsFunction(r.wildcard()) }}
 	// byID: the first wildcard is the ID or the name of something that runs, or has run.
 	byID = scope{"id", (*Gateway).checkID}
 	// byJob: the first wildcard is a driver's job.
-	byJob = scope{"job", func(g *Gateway, r scoped) error { return g.checkOwner(r, "job", r.wildcard()) }}
+	byJob = scope{"job", func(g *Gateway, r tenantRequest) error { return g.checkOwner(r, "job", r.wildcard()) }}
 	// byRequest: the path ends with the ID of an asynchronous call.
 	byRequest = scope{"request", (*Gateway).checkResult}
 )
 
 // byBody is the scope of a route whose JSON body names a tenant, or something that has one.
-func byBody[T any](check func(*Gateway, scoped, T) error) scope {
-	return scope{"body", func(g *Gateway, r scoped) error {
+func byBody[T any](check func(*Gateway, tenantRequest, T) error) scope {
+	return scope{"body", func(g *Gateway, r tenantRequest) error {
 		text, err := io.ReadAll(r.Body) // withBodyLimit bounds it
 		if err != nil {
 			return err
@@ -157,15 +158,15 @@ func byBody[T any](check func(*Gateway, scoped, T) error) scope {
 	}}
 }
 
-// scoped is a request of a tenant's token.
-type scoped struct {
+// tenantRequest is a request of a tenant's token.
+type tenantRequest struct {
 	*http.Request
 	pattern string
 	tenant  yr.Tenant
 }
 
 // wildcard returns the value of the pattern's first wildcard. The mux has not seen the request yet, so PathValue is empty.
-func (r scoped) wildcard() string {
+func (r tenantRequest) wildcard() string {
 	before, _, _ := strings.Cut(r.pattern, "{")
 	segments, at := strings.Split(r.URL.EscapedPath(), "/"), strings.Count(before, "/")
 	if at >= len(segments) {
@@ -178,8 +179,8 @@ func (r scoped) wildcard() string {
 	return value
 }
 
-// ownsFunction accepts a plain name, which means the token's tenant.
-func (r scoped) ownsFunction(name string) error {
+// ownsFunction rejects the name of another tenant's function. A plain name belongs to the token's tenant.
+func (r tenantRequest) ownsFunction(name string) error {
 	if u, err := yr.ParseURN(name); err == nil {
 		return sameTenant(r.tenant, cmp.Or(u.Tenant, yr.DefaultTenant))
 	}

@@ -11,7 +11,7 @@ import (
 
 // registerTraces adds the routes and metrics of traces.
 func (g *Gateway) registerTraces(mux *http.ServeMux, metrics prometheus.Registerer) {
-	traces.Door{Tracer: g.options.Tracer, Fan: g.fan}.Register(mux)
+	traces.Handler{Tracer: g.options.Tracer, Fan: g.fan}.Register(mux)
 	metrics.MustRegister(g.options.Tracer)
 }
 

@@ -21,29 +21,29 @@ import (
 	"yr/workloads/services/results"
 )
 
-// Finding the tenant of things whose views and IDs do not say it.
+// Looks up the tenant of IDs, jobs and asynchronous calls, which do not contain it.
 
-// Owners knows the tenants of what a node runs. Its methods return "" for what they do not know.
-type Owners interface {
+// TenantResolver looks up the tenants of a node's work. Its methods return "" for unknown IDs and jobs.
+type TenantResolver interface {
 	TenantOf(yr.ID) yr.Tenant
 	TenantOfJob(yr.Job) yr.Tenant
 }
 
-const whosePath = "/yr/v1/whose"
+const tenantLookupPath = "/yr/v1/whose"
 
-// whose is what one node knows about the owner of something.
-type whose struct {
+// tenantLookup is one node's response to a tenant lookup.
+type tenantLookup struct {
 	Tenant yr.Tenant `json:"tenant,omitempty"`
 	Worker string    `json:"worker,omitempty"` // in which an ended call or instance ran, perhaps on another node
 }
 
-func (g *Gateway) whoseHere(kind, id string) (found whose) {
+func (g *Gateway) lookupTenantLocally(kind, id string) (found tenantLookup) {
 	o := g.options
 	if o.Owners == nil {
 		return found
 	}
 	if kind == "job" {
-		return whose{Tenant: o.Owners.TenantOfJob(yr.Job(id))}
+		return tenantLookup{Tenant: o.Owners.TenantOfJob(yr.Job(id))}
 	}
 	if parsed, err := yr.ParseID(id); err == nil {
 		if found.Tenant = o.Owners.TenantOf(parsed); found.Tenant == "" {
@@ -54,44 +54,44 @@ func (g *Gateway) whoseHere(kind, id string) (found whose) {
 	return found
 }
 
-// whoseAnywhere asks this node, and the others if it does not know the tenant.
-func (g *Gateway) whoseAnywhere(ctx context.Context, kind, id string) (found whose, silent []answer.Unreachable) {
-	if found = g.whoseHere(kind, id); found.Tenant != "" {
+// lookupTenant asks this node, and the others if it does not know the tenant.
+func (g *Gateway) lookupTenant(ctx context.Context, kind, id string) (found tenantLookup, unreachable []answer.Unreachable) {
+	if found = g.lookupTenantLocally(kind, id); found.Tenant != "" {
 		return found, nil
 	}
 	others, missed := g.fan.Others(ctx)
-	ctx, enough := context.WithCancel(ctx)
-	defer enough()
-	silent = fanout.Each(ctx, g.fan, others, func(ctx context.Context, at *ask.Asker) (said whose, err error) {
-		err = at.Get(ctx, whosePath, url.Values{"kind": {kind}, "id": {id}}, &said)
-		return said, err
-	}, func(_ yr.NodeView, said whose) {
-		if found = (whose{cmp.Or(found.Tenant, said.Tenant), cmp.Or(found.Worker, said.Worker)}); found.Tenant != "" {
-			enough()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	unreachable = fanout.Each(ctx, g.fan, others, func(ctx context.Context, at *ask.Client) (response tenantLookup, err error) {
+		err = at.Get(ctx, tenantLookupPath, url.Values{"kind": {kind}, "id": {id}}, &response)
+		return response, err
+	}, func(_ yr.NodeView, response tenantLookup) {
+		if found = (tenantLookup{cmp.Or(found.Tenant, response.Tenant), cmp.Or(found.Worker, response.Worker)}); found.Tenant != "" {
+			cancel()
 		}
 	})
-	return found, append(missed, silent...)
+	return found, append(missed, unreachable...)
 }
 
 // checkOwner refuses an ID or a job that is not known to be the tenant's.
-func (g *Gateway) checkOwner(r scoped, kind, id string) error {
-	found, silent := g.whoseAnywhere(r.Context(), kind, id)
+func (g *Gateway) checkOwner(r tenantRequest, kind, id string) error {
+	found, unreachable := g.lookupTenant(r.Context(), kind, id)
 	if found.Tenant == "" && found.Worker != "" {
-		found, silent = g.whoseAnywhere(r.Context(), kind, found.Worker)
+		found, unreachable = g.lookupTenant(r.Context(), kind, found.Worker)
 	}
 	switch {
 	case found.Tenant == r.tenant:
 		return nil
 	case found.Tenant != "":
-		return answer.NotOwn(r.tenant, kind, id)
-	case len(silent) > 0:
-		return yr.E("find the owner", yr.Communication, "%.80q was not found, and not every node answered (%s); try again", id, silent[0].Reason)
+		return answer.WrongTenant(r.tenant, kind, id)
+	case len(unreachable) > 0:
+		return yr.E("find the owner", yr.Communication, "%.80q was not found, and not every node answered (%s); try again", id, unreachable[0].Reason)
 	}
 	return yr.E("find the owner", yr.ObjectNotFound, "tenant %s has nothing called %.80q; `yr list instances` and `yr list calls` show what it has", r.tenant, id)
 }
 
-// checkID checks the last segment of the path. Tenants may use the same names, so a name is replaced by the ID or URN of the tenant's own.
-func (g *Gateway) checkID(r scoped) error {
+// checkID checks the last segment of the path. Names are unique only within a tenant, so a name is replaced by its ID or URN.
+func (g *Gateway) checkID(r tenantRequest) error {
 	id := r.wildcard()
 	if u, err := yr.ParseURN(id); err == nil {
 		return sameTenant(r.tenant, cmp.Or(u.Tenant, yr.DefaultTenant))
@@ -101,7 +101,7 @@ func (g *Gateway) checkID(r scoped) error {
 			return err
 		}
 	}
-	own := g.ownName(r.Context(), r.tenant, id)
+	own := g.resolveName(r.Context(), r.tenant, id)
 	if own == "" {
 		return g.checkOwner(r, "ID", id)
 	}
@@ -110,14 +110,14 @@ func (g *Gateway) checkID(r scoped) error {
 	return nil
 }
 
-func (g *Gateway) ownName(ctx context.Context, tenant yr.Tenant, name string) string {
+func (g *Gateway) resolveName(ctx context.Context, tenant yr.Tenant, name string) string {
 	if service, function, ok := strings.Cut(name, "/"); ok && g.options.Registry != nil {
 		if f := g.options.Registry.Get(yr.URN{Tenant: tenant, Name: yr.ServiceName(service, function)}.Draft()); f != nil {
 			return f.URN
 		}
 	}
-	const most = 100_000
-	for _, v := range api.New(g.apiOptions()).AllInstances(ctx, most).Items {
+	const limit = 100_000
+	for _, v := range api.New(g.apiOptions()).AllInstances(ctx, limit).Items {
 		if v.Tenant == tenant && v.Name == name {
 			return v.ID.String()
 		}
@@ -125,15 +125,16 @@ func (g *Gateway) ownName(ctx context.Context, tenant yr.Tenant, name string) st
 	return ""
 }
 
-// withNarrowLists adds ?tenant= to the lists whose entries have no such field. Other nodes are asked with it, and do the same.
-func (g *Gateway) withNarrowLists(next http.Handler) http.Handler {
+// withTenantLists implements ?tenant= for the lists whose entries have no tenant field. The parameter is passed on, so other
+// nodes filter too.
+func (g *Gateway) withTenantLists(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p := r.URL.Path; p != "/yr/v1/calls" && p != "/yr/v1/objects" && p != "/yr/v1/functions" || r.URL.Query().Get("tenant") == "" {
 			next.ServeHTTP(w, r)
 			return
 		}
 		o := g.apiOptions()
-		own := narrowed{o.Source, g, yr.Tenant(r.URL.Query().Get("tenant")), map[yr.Job]bool{}}
+		own := tenantSource{o.Source, g, yr.Tenant(r.URL.Query().Get("tenant")), map[yr.Job]bool{}}
 		o.Source, o.Functions = own, func() []yr.Function { return own.functions(caller.SeesSecrets(r.Context())) }
 		mux := http.NewServeMux()
 		api.New(o).Register(mux)
@@ -141,32 +142,32 @@ func (g *Gateway) withNarrowLists(next http.Handler) http.Handler {
 	})
 }
 
-// narrowed is one tenant's part of a node, for one request.
-type narrowed struct {
+// tenantSource is a view of the node that shows only one tenant's entries. It lives for one request.
+type tenantSource struct {
 	api.Source
 	g      *Gateway
 	tenant yr.Tenant
 	known  map[yr.Job]bool
 }
 
-func (n narrowed) foreign(job yr.Job) bool {
+func (n tenantSource) foreign(job yr.Job) bool {
 	if _, ok := n.known[job]; !ok {
-		n.known[job] = n.g.whoseHere("job", string(job)).Tenant != n.tenant
+		n.known[job] = n.g.lookupTenantLocally("job", string(job)).Tenant != n.tenant
 	}
 	return n.known[job]
 }
 
 // Calls implements api.Source.
-func (n narrowed) Calls() []yr.CallView {
+func (n tenantSource) Calls() []yr.CallView {
 	return slices.DeleteFunc(slices.Clone(n.Source.Calls()), func(v yr.CallView) bool { return n.foreign(v.Job) })
 }
 
 // Objects implements api.Source.
-func (n narrowed) Objects() []yr.ObjectView {
+func (n tenantSource) Objects() []yr.ObjectView {
 	return slices.DeleteFunc(slices.Clone(n.Source.Objects()), func(v yr.ObjectView) bool { return n.foreign(v.Job) })
 }
 
-func (n narrowed) functions(withSecrets bool) (own []yr.Function) {
+func (n tenantSource) functions(withSecrets bool) (own []yr.Function) {
 	if n.g.options.Functions == nil {
 		return nil
 	}
@@ -182,17 +183,17 @@ func (n narrowed) functions(withSecrets bool) (own []yr.Function) {
 }
 
 const (
-	resultOwners = "access/results/" // ID: the tenant whose token made the asynchronous call
-	// resultKept is longer than any call and its result last.
-	resultKept     = services.AsyncQueueTimeout + yr.MaxTimeout*time.Second + results.Retention
-	recordsTimeout = 10 * time.Second
+	resultTenantsPrefix = "access/results/" // ID: the tenant whose token made the asynchronous call
+	// resultTenantTTL is longer than any call and its result last.
+	resultTenantTTL = services.AsyncQueueTimeout + yr.MaxTimeout*time.Second + results.Retention
+	recordsTimeout  = 10 * time.Second
 )
 
-// rememberResult notes who made an asynchronous call, before the caller learns its ID.
-func (g *Gateway) rememberResult(w http.ResponseWriter, r *http.Request, tenant yr.Tenant) http.ResponseWriter {
-	kept := resultKept
+// recordResultTenant stores the tenant of an asynchronous call, before the caller receives its ID.
+func (g *Gateway) recordResultTenant(w http.ResponseWriter, r *http.Request, tenant yr.Tenant) http.ResponseWriter {
+	ttl := resultTenantTTL
 	if timeout, ok := g.frontend.LongestTimeout(r); ok {
-		kept += timeout - yr.MaxTimeout*time.Second
+		ttl += timeout - yr.MaxTimeout*time.Second
 	}
 	return &statusWriter{ResponseWriter: w, before: func(status int) error {
 		if status != http.StatusAccepted {
@@ -201,26 +202,26 @@ func (g *Gateway) rememberResult(w http.ResponseWriter, r *http.Request, tenant 
 		ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 		defer cancel()
 		id := w.Header().Get("X-Request-Id")
-		if _, err := g.options.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: resultOwners + id, Value: []byte(tenant), TTL: kept}}}); err != nil {
+		if _, err := g.options.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: resultTenantsPrefix + id, Value: []byte(tenant), TTL: ttl}}}); err != nil {
 			return yr.E("call", yr.Communication, "call %s was accepted and will run, but only the cluster's token can fetch its result: %v", id, err)
 		}
 		return nil
 	}}
 }
 
-func (g *Gateway) checkResult(r scoped) error {
+func (g *Gateway) checkResult(r tenantRequest) error {
 	const maxID = 128
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
 	id := strings.TrimPrefix(r.URL.Path, resultsPath)
-	owner, found, err := g.options.Records.Get(ctx, resultOwners+id[:min(len(id), maxID)])
+	owner, found, err := g.options.Records.Get(ctx, resultTenantsPrefix+id[:min(len(id), maxID)])
 	switch {
 	case err != nil:
 		return yr.Wrap("find the result", yr.Communication, err)
 	case !found:
 		return yr.E("find the result", yr.ObjectNotFound, "async result not found: no token of tenant %s made a call %.80q", r.tenant, id)
 	case yr.Tenant(owner.Value) != r.tenant:
-		return answer.NotOwn(r.tenant, "call", id)
+		return answer.WrongTenant(r.tenant, "call", id)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error)
 	defer signal.Stop(resized)
 	for err == nil {
 		var out sandbox.Output
-		if out, err = c.at.Hear(ctx, c.name); err != nil {
+		if out, err = c.at.ReadOutput(ctx, c.name); err != nil {
 			break
 		}
 		_, errOut := opt.Out.Write(out.Stdout)
@@ -56,11 +56,11 @@ func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error)
 		}
 		select {
 		case <-resized:
-			_, _ = c.at.Tell(ctx, c.name, sandbox.Input{Size: terminalSize()})
+			_, _ = c.at.SendInput(ctx, c.name, sandbox.Input{Size: terminalSize()})
 		default:
 		}
 	}
-	_, _ = c.at.Tell(context.WithoutCancel(ctx), c.name, sandbox.Input{Kill: true})
+	_, _ = c.at.SendInput(context.WithoutCancel(ctx), c.name, sandbox.Input{Kill: true})
 	if errors.Is(ctx.Err(), context.Canceled) || errors.Is(err, unix.EPIPE) {
 		return exitInterrupted, nil
 	}
@@ -78,7 +78,7 @@ func (c command) feed(ctx context.Context, opt ExecOptions) {
 	for more := opt.In != nil; more; {
 		n, end := opt.In.Read(buffer)
 		for rest := buffer[:n]; len(rest) > 0; {
-			taken, err := c.at.Tell(ctx, c.name, sandbox.Input{Data: rest})
+			taken, err := c.at.SendInput(ctx, c.name, sandbox.Input{Data: rest})
 			if err != nil {
 				return
 			}
@@ -87,7 +87,7 @@ func (c command) feed(ctx context.Context, opt ExecOptions) {
 		more = end == nil
 	}
 	if opt.In != nil || !opt.Terminal {
-		_, _ = c.at.Tell(ctx, c.name, sandbox.Input{Close: true})
+		_, _ = c.at.SendInput(ctx, c.name, sandbox.Input{Close: true})
 	}
 }
 

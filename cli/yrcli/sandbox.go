@@ -9,7 +9,7 @@ import (
 )
 
 // CreateSandbox makes one that stays until it is deleted.
-func (u User) CreateSandbox(ctx context.Context, w sandbox.Wanted) error {
+func (u User) CreateSandbox(ctx context.Context, w sandbox.Spec) error {
 	made, err := u.At.Sandboxes(u.Tenant).Create(ctx, w)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Package actors is the front door to actors in JSON: for curl, `yr actors` and the Python SDK.
+// Package actors serves the JSON API of actors, for curl, `yr actors` and the Python SDK.
 package actors
 
 import (
@@ -27,7 +27,7 @@ import (
 // maxPageBytes ends a page of history or of dead letters early.
 const maxPageBytes = 4 << 20
 
-type door struct {
+type handler struct {
 	actors *actors.Actors
 	schema *schema
 	owners *owners
@@ -35,7 +35,7 @@ type door struct {
 
 // Register adds the routes.
 func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
-	d := door{a, &schema{records: records}, &owners{actors: a, records: records}}
+	d := handler{a, &schema{records: records}, &owners{actors: a, records: records}}
 	for pattern, route := range map[string]func(*http.Request, yr.Actor) (any, error){
 		"GET /actors":                           d.types,
 		"PUT /actors":                           d.register,
@@ -49,8 +49,8 @@ func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
 		"PUT /actors/{system}/{name}/state":     d.restore,
 		"PUT /yr/v1/actors/schema":              d.describeTypes,
 		"GET " + deadPath:                       d.deadLetters,
-		"POST " + deadPath + "/retry":           d.takeDead(a.Retry),
-		"DELETE " + deadPath:                    d.takeDead(a.Discard),
+		"POST " + deadPath + "/retry":           d.deadLetterAction(a.Retry),
+		"DELETE " + deadPath:                    d.deadLetterAction(a.Discard),
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, actors.MaxValue)
@@ -79,9 +79,9 @@ func invalid(format string, args ...any) error {
 	return yr.E("request", yr.ParamInvalid, format, args...)
 }
 
-func (d door) types(r *http.Request, _ yr.Actor) (any, error) {
+func (d handler) types(r *http.Request, _ yr.Actor) (any, error) {
 	types, err := d.actors.Types()
-	if tenant := caller.Tenant(r.Context()); tenant != "" && err == nil {
+	if tenant := caller.CallerTenant(r.Context()); tenant != "" && err == nil {
 		var own []string
 		own, err = d.owners.systemsOf(tenant)
 		types = slices.DeleteFunc(types, func(t yr.ActorTypeView) bool { return !slices.Contains(own, t.System) })
@@ -89,14 +89,14 @@ func (d door) types(r *http.Request, _ yr.Actor) (any, error) {
 	return yr.ActorPage[yr.ActorTypeView]{Items: types}, err
 }
 
-func (d door) register(r *http.Request, _ yr.Actor) (any, error) {
+func (d handler) register(r *http.Request, _ yr.Actor) (any, error) {
 	var classes workers.Classes
 	if err := json.NewDecoder(r.Body).Decode(&classes); err != nil {
 		return nil, yr.Wrap("read the classes", yr.ParamInvalid, err)
 	}
-	ctx, own := r.Context(), caller.Tenant(r.Context())
+	ctx, own := r.Context(), caller.CallerTenant(r.Context())
 	if classes.Code.Tenant = cmp.Or(classes.Code.Tenant, string(own)); own != "" && classes.Code.Tenant != string(own) {
-		return nil, answer.NotOwn(own, "the code's tenant", classes.Code.Tenant)
+		return nil, answer.WrongTenant(own, "the code's tenant", classes.Code.Tenant)
 	}
 	var names []string
 	for _, class := range classes.Classes {
@@ -105,18 +105,18 @@ func (d door) register(r *http.Request, _ yr.Actor) (any, error) {
 			return nil, err
 		}
 	}
-	caller.Note(ctx, strings.Join(names, ", "))
+	caller.SetAuditSubject(ctx, strings.Join(names, ", "))
 	return nil, d.actors.Register(classes.Types(), nil)
 }
 
-func (d door) unregister(r *http.Request, id yr.Actor) (any, error) {
-	if err := d.owners.remember(r.Context(), id.System); err != nil {
+func (d handler) unregister(r *http.Request, id yr.Actor) (any, error) {
+	if err := d.owners.recordFormerOwner(r.Context(), id.System); err != nil {
 		return nil, err
 	}
 	return nil, d.actors.Unregister(id.System)
 }
 
-func (d door) list(r *http.Request, id yr.Actor) (any, error) {
+func (d handler) list(r *http.Request, id yr.Actor) (any, error) {
 	var page yr.ActorPage[yr.ActorView]
 	limit, err := answer.Number(r.URL.Query(), "limit", durable.MaxPage, 1, durable.MaxPage)
 	if err == nil {
@@ -125,9 +125,9 @@ func (d door) list(r *http.Request, id yr.Actor) (any, error) {
 	return page, err
 }
 
-func (d door) describe(_ *http.Request, id yr.Actor) (any, error) { return d.actors.Describe(id) }
+func (d handler) describe(_ *http.Request, id yr.Actor) (any, error) { return d.actors.Describe(id) }
 
-func (d door) delete(r *http.Request, id yr.Actor) (any, error) {
+func (d handler) delete(r *http.Request, id yr.Actor) (any, error) {
 	return nil, d.actors.Delete(r.Context(), id)
 }
 
@@ -142,7 +142,7 @@ func seconds(q url.Values, name string) (time.Duration, error) {
 	return time.Duration(n * float64(time.Second)), nil
 }
 
-func (d door) message(r *http.Request, q url.Values) (m actors.Message, _ error) {
+func (d handler) message(r *http.Request, q url.Values) (m actors.Message, _ error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return m, err
@@ -153,13 +153,13 @@ func (d door) message(r *http.Request, q url.Values) (m actors.Message, _ error)
 		m.Due = time.Now().Add(delay)
 	}
 	m.Payload, err = d.schema.value(r.Context(), body)
-	if len(m.Payload.Notes) > 0 && caller.Of(r.Context()).Role == tokens.User { // notes choose classes that the worker constructs
+	if len(m.Payload.Notes) > 0 && caller.Caller(r.Context()).Role == tokens.User { // notes choose classes that the worker constructs
 		return m, answer.Forbidden("the role user may send only plain JSON to an actor; %s needs the role developer", notedType)
 	}
 	return m, errors.Join(badDelay, badWait, err)
 }
 
-func (d door) call(r *http.Request, id yr.Actor) (any, error) {
+func (d handler) call(r *http.Request, id yr.Actor) (any, error) {
 	q := r.URL.Query()
 	oneWay, badAsync := answer.Flag(q, "async")
 	stored, badStored := answer.Flag(q, "stored")
@@ -185,7 +185,7 @@ func (d door) call(r *http.Request, id yr.Actor) (any, error) {
 	return value, err
 }
 
-func (d door) publish(r *http.Request, _ yr.Actor) (any, error) {
+func (d handler) publish(r *http.Request, _ yr.Actor) (any, error) {
 	q := r.URL.Query()
 	m, err := d.message(r, q)
 	if err != nil {
@@ -205,7 +205,7 @@ func revisionIn(q url.Values, name string) (uint64, error) {
 	return uint64(n), err //nolint:gosec // not negative
 }
 
-func (d door) history(r *http.Request, id yr.Actor) (any, error) {
+func (d handler) history(r *http.Request, id yr.Actor) (any, error) {
 	limit, badLimit := answer.Number(r.URL.Query(), "limit", 20, 1, answer.MaxLimit)
 	before, err := revisionIn(r.URL.Query(), "before")
 	if err = errors.Join(badLimit, err); err != nil {
@@ -225,7 +225,7 @@ func (d door) history(r *http.Request, id yr.Actor) (any, error) {
 	return page, nil
 }
 
-func (d door) restore(r *http.Request, id yr.Actor) (any, error) {
+func (d handler) restore(r *http.Request, id yr.Actor) (any, error) {
 	q := r.URL.Query()
 	if q.Has("at") == q.Has("revision") {
 		return nil, invalid("a restore needs either ?revision=N or ?at=TIME")
@@ -245,7 +245,7 @@ func (d door) restore(r *http.Request, id yr.Actor) (any, error) {
 	return yr.ActorRestored{Revision: revision, From: from}, err
 }
 
-func (d door) describeTypes(r *http.Request, _ yr.Actor) (any, error) {
+func (d handler) describeTypes(r *http.Request, _ yr.Actor) (any, error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"yr/workloads/actors"
 )
 
-// Dead letters. Every name below /actors may be an actor's, so their routes are not there.
+// The routes of dead letters. They are not below /actors, where any name may be an actor's.
 
 const deadPath = "/yr/v1/actors/dead-letters"
 
@@ -22,9 +22,9 @@ func selection(q url.Values) actors.Selection {
 	return actors.Selection{Actor: yr.Actor{System: q.Get("system"), Name: q.Get("name")}, ID: q.Get("id")}
 }
 
-// reach returns the only systems whose dead letters a request may touch; nil if it may touch its whole selection.
-func (d door) reach(ctx context.Context, of actors.Selection) ([]string, error) {
-	tenant := caller.Tenant(ctx)
+// allowedSystems returns the systems whose dead letters a request may access, or nil if there is no restriction.
+func (d handler) allowedSystems(ctx context.Context, of actors.Selection) ([]string, error) {
+	tenant := caller.CallerTenant(ctx)
 	switch {
 	case tenant == "":
 		return nil, nil
@@ -35,15 +35,15 @@ func (d door) reach(ctx context.Context, of actors.Selection) ([]string, error) 
 	return append([]string{}, own...), err
 }
 
-func (d door) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
+func (d handler) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 	q := r.URL.Query()
 	limit, badLimit := answer.Number(q, "limit", 100, 1, answer.MaxLimit)
 	after, err := base64.RawURLEncoding.DecodeString(q.Get("after"))
 	if err != nil {
 		err = invalid("?after=%.40q is not the \"next\" of a page", q.Get("after"))
 	}
-	only, refusal := d.reach(r.Context(), selection(q))
-	if err = errors.Join(badLimit, err, refusal); err != nil {
+	only, denial := d.allowedSystems(r.Context(), selection(q))
+	if err = errors.Join(badLimit, err, denial); err != nil {
 		return nil, err
 	}
 	page, size, last := yr.ActorPage[yr.DeadLetter]{Items: []yr.DeadLetter{}}, 0, ""
@@ -63,25 +63,25 @@ func (d door) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 	return page, nil
 }
 
-// takeDead makes the route that retries or discards.
-func (d door) takeDead(take func(context.Context, actors.Selection) (int, error)) func(*http.Request, yr.Actor) (any, error) {
+// deadLetterAction returns the route that retries or discards dead letters.
+func (d handler) deadLetterAction(action func(context.Context, actors.Selection) (int, error)) func(*http.Request, yr.Actor) (any, error) {
 	return func(r *http.Request, _ yr.Actor) (any, error) {
 		of := selection(r.URL.Query())
 		all, err := answer.Flag(r.URL.Query(), "all")
 		if err != nil || all == (of.ID != "") {
 			return nil, errors.Join(err, invalid("name the dead letters with either ?id=ID or ?all"))
 		}
-		only, err := d.reach(r.Context(), of)
+		only, err := d.allowedSystems(r.Context(), of)
 		if err != nil {
 			return nil, err
 		}
 		if only == nil {
-			count, err := take(r.Context(), of)
+			count, err := action(r.Context(), of)
 			return yr.DeadLetterCount{Count: count}, err
 		}
 		var total yr.DeadLetterCount
 		for _, of.System = range only {
-			count, err := take(r.Context(), of)
+			count, err := action(r.Context(), of)
 			if total.Count += count; err != nil && !errors.Is(err, yr.ObjectNotFound) {
 				return total, err
 			}

@@ -24,8 +24,8 @@ import (
 	"yr/workloads/actors"
 )
 
-// Protobuf values as JSON. A value names its type in "@type", and has its fields if the cluster was
-// given the type's description, else "@bytes".
+// Converts protobuf values to and from JSON. A value names its type in "@type". It has its fields if the type's descriptor was
+// uploaded, and "@bytes" otherwise.
 
 const (
 	setsPrefix   = "actors/schema/sets/"  // a FileDescriptorSet, by its digest
@@ -50,12 +50,12 @@ type opaque struct {
 	Bytes []byte `json:"@bytes"`
 }
 
-// noted is JSON with its notes, as yr.actors sends it, and as it is answered with ?noted.
+// noted is a JSON value with notes about its Python types. yr.actors sends this form, and requests it with ?noted.
 type noted struct {
 	Type    string          `json:"@type"`
 	Value   json.RawMessage `json:"value"`
 	Notes   json.RawMessage `json:"notes,omitempty"`
-	Changed bool            `json:"changed"` // of an answer
+	Changed bool            `json:"changed"` // only in responses
 }
 
 func parseSet(raw []byte) (_ resolver, names []string, _ error) {
@@ -98,13 +98,13 @@ func (s *schema) add(ctx context.Context, raw []byte) ([]string, error) {
 	return names, err
 }
 
-// of returns what knows a type, if anything does.
-func (s *schema) of(ctx context.Context, typeURL string) (resolver, error) {
+// resolverFor returns the resolver for a type: its uploaded descriptor set, or else the global registry.
+func (s *schema) resolverFor(ctx context.Context, typeURL string) (resolver, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	name, ok, err := s.records.Get(ctx, namesPrefix+typeURL[strings.LastIndex(typeURL, "/")+1:])
 	if !ok {
-		return protoregistry.GlobalTypes, err // it has protobuf's own
+		return protoregistry.GlobalTypes, err // has the well-known types
 	}
 	if known, ok := s.sets.Load(string(name.Value)); ok {
 		return known.(resolver), nil
@@ -142,7 +142,7 @@ func (s *schema) value(ctx context.Context, body []byte) (v actors.Value, _ erro
 	if o.Bytes != nil {
 		return actors.Value{Type: o.Type, Data: o.Bytes}, nil
 	}
-	types, err := s.of(ctx, o.Type)
+	types, err := s.resolverFor(ctx, o.Type)
 	if err != nil {
 		return v, err
 	}
@@ -160,7 +160,7 @@ func (s *schema) json(ctx context.Context, v actors.Value) json.RawMessage {
 	case v.Type == actors.JSON && json.Valid(v.Data):
 		return v.Data
 	}
-	if types, err := s.of(ctx, v.Type); err == nil {
+	if types, err := s.resolverFor(ctx, v.Type); err == nil {
 		if text, err := (protojson.MarshalOptions{Resolver: types, EmitDefaultValues: true}).Marshal(&anypb.Any{TypeUrl: v.Type, Value: v.Data}); err == nil {
 			return text
 		}

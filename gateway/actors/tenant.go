@@ -44,7 +44,7 @@ func (o *owners) ofType(t *actors.Type) yr.Tenant {
 	return tenant
 }
 
-// ofSystem returns "" for a name that is free.
+// ofSystem returns the tenant that owns a system, or "" if the name is unused.
 func (o *owners) ofSystem(ctx context.Context, system string) (yr.Tenant, error) {
 	types, err := o.actors.Registered()
 	if err != nil {
@@ -61,10 +61,10 @@ func (o *owners) ofSystem(ctx context.Context, system string) (yr.Tenant, error)
 	return cmp.Or(yr.Tenant(former.Value), yr.DefaultTenant), yr.Wrap("actors", yr.Communication, err)
 }
 
-// check refuses a tenant's token that names a system of another tenant. Only a registration may name a free one:
-// a message to it would wait for whoever registers it.
+// check rejects a tenant's token that names another tenant's system. Only a registration may name an unused system, because a
+// message to it would be delivered to whichever tenant registers it later.
 func (o *owners) check(ctx context.Context, system string, mayBeFree bool) error {
-	own := caller.Tenant(ctx)
+	own := caller.CallerTenant(ctx)
 	if own == "" {
 		return nil
 	}
@@ -77,12 +77,12 @@ func (o *owners) check(ctx context.Context, system string, mayBeFree bool) error
 	case owner == "":
 		return yr.E("actors", yr.InstanceNotFound, "tenant %s has no system %.40q; see `yr actors types`", own, system)
 	}
-	return answer.NotOwn(own, "system", system)
+	return answer.WrongTenant(own, "system", system)
 }
 
 // checkTopics refuses topics that actors of another tenant subscribe to.
 func (o *owners) checkTopics(ctx context.Context, topics ...string) error {
-	own := caller.Tenant(ctx)
+	own := caller.CallerTenant(ctx)
 	if own == "" || len(topics) == 0 {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (o *owners) checkTopics(ctx context.Context, topics ...string) error {
 	for _, t := range types {
 		for _, topic := range topics {
 			if _, subscribes := t.Topics[topic]; subscribes && o.ofType(t) != own {
-				return answer.NotOwn(own, "topic", topic)
+				return answer.WrongTenant(own, "topic", topic)
 			}
 		}
 	}
@@ -109,8 +109,8 @@ func (o *owners) systemsOf(tenant yr.Tenant) (systems []string, _ error) {
 	return slices.Compact(systems), err
 }
 
-// remember notes the owner of a system that is about to be unregistered.
-func (o *owners) remember(ctx context.Context, system string) error {
+// recordFormerOwner notes the owner of a system that is about to be unregistered.
+func (o *owners) recordFormerOwner(ctx context.Context, system string) error {
 	owner, err := o.ofSystem(ctx, system)
 	if err != nil || owner == "" {
 		return err

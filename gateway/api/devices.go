@@ -9,8 +9,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// devices lists who holds and who wants device objects, by their keys; ?name=,
-// ?tenant=, ?state= and ?node= filter.
+// devices lists the processes that hold or wait for device objects, ordered by key. It filters by ?name=, ?tenant=, ?state= and
+// ?node=.
 func (a *API) devices(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	name, tenant, state, node := query.Get("name"), query.Get("tenant"), query.Get("state"), query.Get("node")
@@ -33,7 +33,7 @@ func byKey(a, b yr.DeviceView) int {
 	return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Tenant, b.Tenant), a.Since.Compare(b.Since), cmp.Compare(a.Node, b.Node), cmp.Compare(a.PID, b.PID))
 }
 
-// whyDevice explains a key by the first process that waits with it; the trail has them all.
+// whyDevice explains a key by the first process that waits for it. The trail lists all its processes.
 func (a *API) whyDevice(key string) (yr.Explanation, bool) {
 	views := a.deviceViews(func(v yr.DeviceView) bool { return v.Key != key })
 	if len(views) == 0 {

@@ -93,7 +93,7 @@ func find[V any](a *API, r *http.Request, id, path string, own func() (V, error)
 	}
 	ctx := r.Context()
 	path += url.PathEscape(id)
-	question := func(ctx context.Context, at *ask.Asker) (v V, err error) {
+	question := func(ctx context.Context, at *ask.Client) (v V, err error) {
 		err = at.Get(ctx, path, url.Values{"local": {"1"}}, &v)
 		return v, err
 	}
@@ -121,7 +121,7 @@ func find[V any](a *API, r *http.Request, id, path string, own func() (V, error)
 
 // ask1 asks nodes at once and returns the first that knows, and who was silent.
 func ask1[V any](ctx context.Context, fan *fanout.Fan, nodes []yr.NodeView,
-	question func(context.Context, *ask.Asker) (V, error),
+	question func(context.Context, *ask.Client) (V, error),
 ) (found *V, silent []answer.Unreachable) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -129,7 +129,7 @@ func ask1[V any](ctx context.Context, fan *fanout.Fan, nodes []yr.NodeView,
 		value V
 		known bool
 	}
-	silent = fanout.Each(ctx, fan, nodes, func(ctx context.Context, at *ask.Asker) (maybe, error) {
+	silent = fanout.Each(ctx, fan, nodes, func(ctx context.Context, at *ask.Client) (maybe, error) {
 		v, err := question(ctx, at)
 		return maybe{v, err == nil}, notThere(err)
 	}, func(_ yr.NodeView, m maybe) {

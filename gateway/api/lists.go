@@ -178,7 +178,7 @@ func gather[V any](ctx context.Context, fan *fanout.Fan, l list[V], others []yr.
 ) answer.Page[V] {
 	need := offset + limit
 	items, total := l.own[:min(need, len(l.own)):len(l.own)], len(l.own)
-	question := func(ctx context.Context, at *ask.Asker) (answer.Page[V], error) {
+	question := func(ctx context.Context, at *ask.Client) (answer.Page[V], error) {
 		return first[V](ctx, at, l.path, query, need)
 	}
 	missed = append(missed, fanout.Each(ctx, fan, others, question, func(_ yr.NodeView, p answer.Page[V]) {
@@ -193,7 +193,7 @@ func gather[V any](ctx context.Context, fan *fanout.Fan, l list[V], others []yr.
 }
 
 // first fetches the first entries of a node's own list, page by page.
-func first[V any](ctx context.Context, at *ask.Asker, path string, query url.Values, need int) (whole answer.Page[V], err error) {
+func first[V any](ctx context.Context, at *ask.Client, path string, query url.Values, need int) (whole answer.Page[V], err error) {
 	q := url.Values{"local": {"1"}}
 	for _, name := range []string{"id", "job", "tenant", "state", "node", "name", "all", "samples"} {
 		if query.Has(name) {

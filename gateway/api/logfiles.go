@@ -16,7 +16,7 @@ import (
 
 const logFilesPath = "/yr/v1/logfiles"
 
-// logFiles lists log files, the last written first; ?node= and ?name=, a part of the name, filter.
+// logFiles lists log files, the most recently written first. It filters by ?node=, and by the substring ?name=.
 func (a *API) logFiles(w http.ResponseWriter, r *http.Request) {
 	l, err := a.ownLogFiles(r.URL.Query())
 	if err != nil {
@@ -26,15 +26,15 @@ func (a *API) logFiles(w http.ResponseWriter, r *http.Request) {
 	serve(a, w, r, l)
 }
 
-// LogFiles lists the log files of all nodes whose names contain a text, at most so many.
-func (a *API) LogFiles(ctx context.Context, containing string, most int) (none answer.Page[logs.File], _ error) {
+// LogFiles lists up to limit log files, of all nodes, whose names contain a substring.
+func (a *API) LogFiles(ctx context.Context, containing string, limit int) (none answer.Page[logs.File], _ error) {
 	query := url.Values{"name": {containing}}
 	l, err := a.ownLogFiles(query)
 	if err != nil {
 		return none, err
 	}
 	others, missed := a.options.Fan.Others(ctx)
-	return gather(ctx, a.options.Fan, l, others, missed, query, 0, most), nil
+	return gather(ctx, a.options.Fan, l, others, missed, query, 0, limit), nil
 }
 
 func (a *API) ownLogFiles(query url.Values) (l list[logs.File], err error) {

@@ -11,7 +11,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// What workers use is known where they run, while an instance is listed by its home.
+// Adds memory use to lists of instances. An instance is listed by the node that owns it, but measured by the node that runs it.
 
 const memoryPath = "/yr/v1/memory"
 
@@ -25,14 +25,14 @@ func (a *API) memoryUsed() map[string]float64 {
 	return a.options.MemoryUsed()
 }
 
-// serveMeasured serves a list of instances or workers with what they use. That is left out where a node does not say it.
+// serveMeasured serves a list of instances or workers with their memory use, which is omitted for nodes that do not respond.
 func (a *API) serveMeasured(w http.ResponseWriter, r *http.Request, l list[yr.InstanceView]) {
 	p, err := joined(a, r, l)
 	if err != nil {
 		answer.Fail(w, err)
 		return
 	}
-	if local, _ := answer.Flag(r.URL.Query(), "local"); !local { // else the node that asks will
+	if local, _ := answer.Flag(r.URL.Query(), "local"); !local { // otherwise the requesting node adds it
 		a.measure(r.Context(), p.Items)
 	}
 	answer.JSON(w, p)
@@ -58,7 +58,7 @@ func (a *API) measure(ctx context.Context, views []yr.InstanceView) {
 	}
 	others, _ := a.options.Fan.Others(ctx)
 	others = slices.DeleteFunc(slices.Clone(others), func(n yr.NodeView) bool { return !hosts[n.ID] })
-	fanout.Each(ctx, a.options.Fan, others, func(ctx context.Context, at *ask.Asker) (used map[string]float64, err error) {
+	fanout.Each(ctx, a.options.Fan, others, func(ctx context.Context, at *ask.Client) (used map[string]float64, err error) {
 		err = at.Get(ctx, memoryPath, nil, &used)
 		return used, err
 	}, take)

@@ -46,16 +46,16 @@ type Owner struct {
 	Remote  uint64  `json:"remote"` // bytes on other nodes
 }
 
-// Figures answers the routes that aggregate: overview, usage, traffic and owners.
-type Figures struct {
+// Aggregates serves the routes that aggregate: overview, usage, traffic and owners.
+type Aggregates struct {
 	*API
 	Summary  func() yr.Summary
 	Recorder *usage.Recorder
-	Tasks    prometheus.Gatherer // has figures of the projects whose home this master is
+	Tasks    prometheus.Gatherer // metrics of the projects that this master owns
 }
 
 // Register adds these routes and those of log files to mux.
-func (f Figures) Register(mux *http.ServeMux) {
+func (f Aggregates) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+overviewPath, f.overview)
 	mux.HandleFunc("GET "+usagePath, f.usage)
 	mux.HandleFunc("GET "+trafficPath, f.traffic)
@@ -64,7 +64,7 @@ func (f Figures) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+logFilesPath+"/{name}", f.logFile)
 }
 
-func (f Figures) overview(w http.ResponseWriter, r *http.Request) {
+func (f Aggregates) overview(w http.ResponseWriter, r *http.Request) {
 	switch local, err := answer.Flag(r.URL.Query(), "local"); {
 	case err != nil:
 		answer.Fail(w, err)
@@ -76,14 +76,14 @@ func (f Figures) overview(w http.ResponseWriter, r *http.Request) {
 }
 
 // Overview adds up the summaries of all nodes.
-func (f Figures) Overview(ctx context.Context) Overview {
+func (f Aggregates) Overview(ctx context.Context) Overview {
 	all := f.ownOverview()
 	others, missed := f.options.Fan.Others(ctx)
-	silent := fanout.Each(ctx, f.options.Fan, others, func(ctx context.Context, at *ask.Asker) (o Overview, err error) {
+	unreachable := fanout.Each(ctx, f.options.Fan, others, func(ctx context.Context, at *ask.Client) (o Overview, err error) {
 		err = at.Get(ctx, overviewPath, url.Values{"local": {"1"}}, &o)
 		return o, err
 	}, func(_ yr.NodeView, o Overview) { all.add(o) })
-	all.Unreachable = slices.Concat(missed, silent)
+	all.Unreachable = slices.Concat(missed, unreachable)
 	return all
 }
 
@@ -97,7 +97,7 @@ func (o *Overview) add(other Overview) {
 	for _, issue := range other.Waiting {
 		o.AddWaiting(issue)
 	}
-	// Failures have no time. Every node gets its turn, so one with many does not hide the others'.
+	// Failures have no timestamp. Interleave the lists, so that a node with many failures does not hide the others.
 	mine := o.Failed
 	o.Failed = []yr.Issue{}
 	for i := range yr.MaxIssues {
@@ -109,7 +109,7 @@ func (o *Overview) add(other Overview) {
 	}
 }
 
-func (f Figures) ownOverview() Overview {
+func (f Aggregates) ownOverview() Overview {
 	o := Overview{Summary: yr.Summary{Instances: map[string]int{}, Waiting: []yr.Issue{}}}
 	own := Overview{Summary: f.Summary()}
 	for _, g := range f.options.Source.Groups() {
@@ -122,7 +122,7 @@ func (f Figures) ownOverview() Overview {
 			own.AddWaiting(yr.Issue{Kind: "stream", ID: s.Name, State: s.State, Reason: s.Reason})
 		}
 	}
-	families, _ := f.Tasks.Gather() // what was gathered is returned with an error too
+	families, _ := f.Tasks.Gather() // partial results are returned even with an error
 	for _, family := range families {
 		if sum := map[string]*int{"yr_tasks_waiting": &own.TasksWaiting, "yr_tasks_running": &own.TasksRunning}[family.GetName()]; sum != nil {
 			for _, m := range family.GetMetric() {
@@ -134,8 +134,8 @@ func (f Figures) ownOverview() Overview {
 	return o
 }
 
-// usage lists the history of each machine, or of ?node=; ?samples= says how much of it.
-func (f Figures) usage(w http.ResponseWriter, r *http.Request) {
+// usage lists the last ?samples= samples of each machine, or of ?node=.
+func (f Aggregates) usage(w http.ResponseWriter, r *http.Request) {
 	samples, err := answer.Number(r.URL.Query(), "samples", 1, 1, usage.MaxSamples)
 	if err != nil {
 		answer.Fail(w, err)
@@ -149,20 +149,20 @@ func (f Figures) usage(w http.ResponseWriter, r *http.Request) {
 }
 
 // traffic lists the load of services, of all or of ?tenant=. With ?name=0@SERVICE@FUNCTION[:VERSION] it has their history too.
-func (f Figures) traffic(w http.ResponseWriter, r *http.Request) {
+func (f Aggregates) traffic(w http.ResponseWriter, r *http.Request) {
 	tenant, name := r.URL.Query().Get("tenant"), r.URL.Query().Get("name")
 	wanted := func(u yr.URN) bool { return !differs(tenant, string(u.Tenant)) }
 	if name != "" {
 		u := yr.URN{Tenant: cmp.Or(yr.Tenant(tenant), yr.DefaultTenant)}
 		u.Name, u.Version, _ = strings.Cut(name, ":")
-		wanted = logs.Of(u)
+		wanted = logs.MatchURN(u)
 	}
 	byURN := func(a, b usage.Traffic) int { return cmp.Or(cmp.Compare(a.URN, b.URN), cmp.Compare(a.Node, b.Node)) }
 	serve(f.API, w, r, list[usage.Traffic]{trafficPath, f.Recorder.Traffic(wanted, name != ""), byURN})
 }
 
-// owners lists who owns objects, the most memory first.
-func (f Figures) owners(w http.ResponseWriter, r *http.Request) {
+// owners lists the owners of objects, the largest in memory first.
+func (f Aggregates) owners(w http.ResponseWriter, r *http.Request) {
 	sums, self := map[Owner]Owner{}, f.self()
 	for _, v := range f.options.Source.Objects() {
 		key := Owner{Owner: v.Owner, Job: v.Job, Node: self}

@@ -12,7 +12,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Services are the functions whose queues this node has.
+// Services describes the services whose queues this node owns.
 type Services interface {
 	Views() []yr.ServiceView
 	Why(id string) (yr.Explanation, bool)
@@ -60,11 +60,12 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 	answer.JSON(w, part)
 }
 
-// serviceLogs lists the instances that have a log, the one that printed last first, of ?tenant= and ?name=0@SERVICE@[FUNCTION][:VERSION].
+// serviceLogs lists the instances that have a log, the most recently written first. It filters by ?tenant= and
+// ?name=0@SERVICE@[FUNCTION][:VERSION].
 func (a *API) serviceLogs(w http.ResponseWriter, r *http.Request) {
 	u := yr.URN{Tenant: cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)}
 	u.Name, u.Version, _ = strings.Cut(r.URL.Query().Get("name"), ":")
-	own, err := a.logs.Instances(logs.Of(u))
+	own, err := a.logs.Instances(logs.MatchURN(u))
 	if err != nil {
 		answer.Fail(w, err)
 		return

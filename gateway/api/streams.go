@@ -9,8 +9,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// streams lists streams by their names; ?name=, ?tenant=, ?state= and ?node=, where they
-// live, filter.
+// streams lists streams, ordered by name. It filters by ?name=, ?tenant=, ?state= and ?node=.
 func (a *API) streams(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	name, tenant, state, node := query.Get("name"), query.Get("tenant"), query.Get("state"), query.Get("node")

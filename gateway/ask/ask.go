@@ -26,8 +26,8 @@ const (
 	// maxAnswer is the longest answer that is read; pages are far shorter.
 	maxAnswer = 256 << 20
 
-	// Said is the Op of an error that the gateway has answered.
-	Said = "the daemon says"
+	// RemoteOp is the Op of an error that the gateway has answered.
+	RemoteOp = "the daemon says"
 
 	unixBase = "http://yr"
 )
@@ -36,8 +36,8 @@ const (
 // also while a followed log is silent.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3}
 
-// Asker asks one gateway. It is safe for concurrent use.
-type Asker struct {
+// Client asks one gateway. It is safe for concurrent use.
+type Client struct {
 	base   string
 	token  string
 	where  string // for messages
@@ -49,9 +49,9 @@ type Asker struct {
 type Dial func(ctx context.Context, address string) (net.Conn, error)
 
 // Unix makes an Asker of the gateway behind a Unix socket.
-func Unix(path string) *Asker {
+func Unix(path string) *Client {
 	dialer := &net.Dialer{}
-	return &Asker{base: unixBase, where: path, http: &http.Client{Transport: &http.Transport{
+	return &Client{base: unixBase, where: path, http: &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "unix", path)
 		},
@@ -61,35 +61,35 @@ func Unix(path string) *Asker {
 
 // TCP makes an Asker of the gateway at an address, host:port, which is asked over
 // TLS if there is a configuration for it.
-func TCP(address, token string, secure *tls.Config) *Asker {
+func TCP(address, token string, secure *tls.Config) *Client {
 	scheme := "http"
 	if secure != nil {
 		scheme = "https"
 	}
-	return &Asker{base: scheme + "://" + address, token: token, where: address, http: &http.Client{Transport: transport(nil, secure)}}
+	return &Client{base: scheme + "://" + address, token: token, where: address, http: &http.Client{Transport: transport(nil, secure)}}
 }
 
-// Many is what the Askers of many gateways share: connections that are kept for
+// Pool is what the Askers of many gateways share: connections that are kept for
 // the next question.
-type Many struct {
+type Pool struct {
 	http  *http.Client
 	token string
 }
 
-// NewMany makes a Many whose connections come from dial (nil: plain TCP).
-func NewMany(dial Dial, token string) *Many {
+// NewPool makes a Many whose connections come from dial (nil: plain TCP).
+func NewPool(dial Dial, token string) *Pool {
 	t := transport(dial, nil)
 	t.MaxIdleConnsPerHost, t.MaxIdleConns, t.IdleConnTimeout = 2, 128, 30*time.Second
-	return &Many{http: &http.Client{Transport: t}, token: token}
+	return &Pool{http: &http.Client{Transport: t}, token: token}
 }
 
 // At makes an Asker of the gateway at an address.
-func (m *Many) At(address string) *Asker {
-	return &Asker{base: "http://" + address, token: m.token, where: address, http: m.http}
+func (m *Pool) At(address string) *Client {
+	return &Client{base: "http://" + address, token: m.token, where: address, http: m.http}
 }
 
 // Close gives idle connections back.
-func (m *Many) Close() { m.http.CloseIdleConnections() }
+func (m *Pool) Close() { m.http.CloseIdleConnections() }
 
 // transport never uses the proxies of the environment: a cluster talks to itself.
 func transport(dial Dial, secure *tls.Config) *http.Transport {
@@ -106,10 +106,10 @@ func transport(dial Dial, secure *tls.Config) *http.Transport {
 }
 
 // Close gives idle connections back.
-func (a *Asker) Close() { a.http.CloseIdleConnections() }
+func (a *Client) Close() { a.http.CloseIdleConnections() }
 
 // With returns an Asker over the same connections whose requests have these headers too.
-func (a *Asker) With(header http.Header) *Asker {
+func (a *Client) With(header http.Header) *Client {
 	with := *a
 	with.header = http.Header{}
 	maps.Copy(with.header, a.header)
@@ -118,7 +118,7 @@ func (a *Asker) With(header http.Header) *Asker {
 }
 
 // URL is where the gateway is, without a path; empty behind a Unix socket.
-func (a *Asker) URL() string {
+func (a *Client) URL() string {
 	if a.base == unixBase {
 		return ""
 	}
@@ -126,17 +126,17 @@ func (a *Asker) URL() string {
 }
 
 // Get asks for a value.
-func (a *Asker) Get(ctx context.Context, path string, q url.Values, into any) error {
+func (a *Client) Get(ctx context.Context, path string, q url.Values, into any) error {
 	return a.Do(ctx, http.MethodGet, path, q, into)
 }
 
 // Do asks for something to be done; into may be nil.
-func (a *Asker) Do(ctx context.Context, method, path string, q url.Values, into any) error {
+func (a *Client) Do(ctx context.Context, method, path string, q url.Values, into any) error {
 	return a.Exchange(ctx, method, path, q, nil, into)
 }
 
 // Exchange is Do with a value that is sent as JSON, unless it is nil.
-func (a *Asker) Exchange(ctx context.Context, method, path string, q url.Values, value, into any) (err error) {
+func (a *Client) Exchange(ctx context.Context, method, path string, q url.Values, value, into any) (err error) {
 	var sent []byte
 	if value != nil {
 		if sent, err = json.Marshal(value); err != nil {
@@ -168,12 +168,12 @@ func (a *Asker) Exchange(ctx context.Context, method, path string, q url.Values,
 
 // Stream returns the answer if it is a success, else its error as a *yr.Error.
 // The caller closes the body; nothing but ctx bounds it.
-func (a *Asker) Stream(ctx context.Context, method, path string, q url.Values) (*http.Response, error) {
+func (a *Client) Stream(ctx context.Context, method, path string, q url.Values) (*http.Response, error) {
 	return a.Send(ctx, method, path, q, nil)
 }
 
 // Send is Stream with a body.
-func (a *Asker) Send(ctx context.Context, method, path string, q url.Values, body []byte) (*http.Response, error) {
+func (a *Client) Send(ctx context.Context, method, path string, q url.Values, body []byte) (*http.Response, error) {
 	target := a.base + path
 	if len(q) > 0 {
 		target += "?" + q.Encode()
@@ -201,7 +201,7 @@ func (a *Asker) Send(ctx context.Context, method, path string, q url.Values, bod
 	return nil, failure(resp)
 }
 
-func (a *Asker) unreachable(ctx context.Context, err error) error {
+func (a *Client) unreachable(ctx context.Context, err error) error {
 	var u *url.Error
 	if errors.As(err, &u) {
 		err = u.Err // the URL of a Unix socket means nothing to a person
@@ -229,13 +229,13 @@ func failure(resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	var bare struct{ Error string } // as results of asynchronous calls are missed
 	if resp.StatusCode == http.StatusNotFound && json.Unmarshal(body, &bare) == nil && bare.Error != "" {
-		return &yr.Error{Op: Said, Code: yr.ObjectNotFound, Msg: bare.Error}
+		return &yr.Error{Op: RemoteOp, Code: yr.ObjectNotFound, Msg: bare.Error}
 	}
 	var e answer.Error
 	if err := json.Unmarshal(body, &e); err != nil || e.Message == "" {
 		return yr.E("ask the daemon", yr.Communication, "HTTP %s: %s", resp.Status, firstLine(body))
 	}
-	return &yr.Error{Op: Said, Code: e.Code, Msg: e.Message}
+	return &yr.Error{Op: RemoteOp, Code: e.Code, Msg: e.Message}
 }
 
 func firstLine(b []byte) string {

@@ -13,35 +13,35 @@ type (
 	subjectKey struct{}
 )
 
-// With marks a request as made with a tenant's token.
-func With(ctx context.Context, t *tokens.Token) context.Context {
+// WithCaller marks a request as made with a tenant's token.
+func WithCaller(ctx context.Context, t *tokens.Token) context.Context {
 	return context.WithValue(ctx, tokenKey{}, t)
 }
 
-// Of returns the token of a request. An administrator's has only the role.
-func Of(ctx context.Context) tokens.Token {
+// Caller returns the token of a request. For an administrator, only the role is set.
+func Caller(ctx context.Context) tokens.Token {
 	if t, ok := ctx.Value(tokenKey{}).(*tokens.Token); ok {
 		return *t
 	}
 	return tokens.Token{Role: tokens.Admin}
 }
 
-// Tenant is the only tenant that a request may reach; empty for an administrator, who reaches all.
-func Tenant(ctx context.Context) yr.Tenant { return Of(ctx).Tenant }
+// CallerTenant returns the tenant that a request is confined to, or "" for an administrator.
+func CallerTenant(ctx context.Context) yr.Tenant { return Caller(ctx).Tenant }
 
 // SeesSecrets reports whether the answer may hold the values of environment variables.
 func SeesSecrets(ctx context.Context) bool {
-	role := Of(ctx).Role
+	role := Caller(ctx).Role
 	return role == tokens.Admin || role == tokens.Developer
 }
 
-// Audited gives a request a place where Note leaves its subject.
-func Audited(ctx context.Context, subject *string) context.Context {
+// WithAuditSubject returns a context in which SetAuditSubject writes to subject.
+func WithAuditSubject(ctx context.Context, subject *string) context.Context {
 	return context.WithValue(ctx, subjectKey{}, subject)
 }
 
-// Note tells the audit log what a request changes, where its path does not say it. Call it before answering.
-func Note(ctx context.Context, subject string) {
+// SetAuditSubject records what a request changes, for routes whose path does not name it. Call it before responding.
+func SetAuditSubject(ctx context.Context, subject string) {
 	if into, ok := ctx.Value(subjectKey{}).(*string); ok {
 		*into = subject
 	}

@@ -14,24 +14,24 @@ import (
 
 // Virtual actors.
 
-// turnTimeout is longer than a request waits in a mailbox.
-const turnTimeout = 2 * time.Minute
+// actorTimeout is longer than a request waits in a mailbox.
+const actorTimeout = 2 * time.Minute
 
 func actorPath(id yr.Actor) string {
 	return "/actors/" + url.PathEscape(id.System) + "/" + url.PathEscape(id.Name)
 }
 
-// ActorTypes lists what is registered.
+// ActorTypes lists the registered types of actors.
 func (c *Client) ActorTypes(ctx context.Context) (page yr.ActorPage[yr.ActorTypeView], err error) {
 	return page, c.at.Get(ctx, "/actors", nil, &page)
 }
 
-// Actors lists those of a system whose names come after one.
+// Actors lists the actors of after.System whose names sort after after.Name.
 func (c *Client) Actors(ctx context.Context, after yr.Actor, limit int) (page yr.ActorPage[yr.ActorView], err error) {
 	return page, c.at.Get(ctx, "/actors/"+url.PathEscape(after.System), url.Values{"after": {after.Name}, "limit": {strconv.Itoa(limit)}}, &page)
 }
 
-// Actor shows one.
+// Actor describes an actor.
 func (c *Client) Actor(ctx context.Context, id yr.Actor) (v yr.ActorView, err error) {
 	return v, c.at.Get(ctx, actorPath(id), nil, &v)
 }
@@ -41,7 +41,7 @@ func (c *Client) CallActor(ctx context.Context, id yr.Actor, action string, payl
 	return result, c.sendBytes(ctx, http.MethodPost, actorPath(id)+"/"+url.PathEscape(action), q, payload, &result)
 }
 
-// ActorHistory lists revisions before one (0: all), the newest first.
+// ActorHistory lists an actor's revisions, the newest first. If before is not 0, it lists only older revisions.
 func (c *Client) ActorHistory(ctx context.Context, id yr.Actor, before uint64, limit int) (page yr.ActorPage[yr.ActorRevision], err error) {
 	q := url.Values{"limit": {strconv.Itoa(limit)}}
 	if before > 0 {
@@ -52,7 +52,7 @@ func (c *Client) ActorHistory(ctx context.Context, id yr.Actor, before uint64, l
 
 // RestoreActor goes back to a revision, or if that is 0, to a time.
 func (c *Client) RestoreActor(ctx context.Context, id yr.Actor, revision uint64, at time.Time) (r yr.ActorRestored, err error) {
-	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	ctx, cancel := context.WithTimeout(ctx, actorTimeout)
 	defer cancel()
 	q := url.Values{"revision": {strconv.FormatUint(revision, 10)}}
 	if revision == 0 {
@@ -63,30 +63,31 @@ func (c *Client) RestoreActor(ctx context.Context, id yr.Actor, revision uint64,
 
 // DeleteActor removes an actor and its history.
 func (c *Client) DeleteActor(ctx context.Context, id yr.Actor) error {
-	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	ctx, cancel := context.WithTimeout(ctx, actorTimeout)
 	defer cancel()
 	return c.at.Do(ctx, http.MethodDelete, actorPath(id), nil, nil)
 }
 
 const deadPath = "/yr/v1/actors/dead-letters"
 
-// DeadLetters lists those of an actor; without its name, of a system; without that too, of all.
+// DeadLetters lists the dead letters of an actor. An empty name selects the whole system, and an empty system selects all
+// systems.
 func (c *Client) DeadLetters(ctx context.Context, of yr.Actor, after string, limit int) (page yr.ActorPage[yr.DeadLetter], err error) {
 	return page, c.at.Get(ctx, deadPath, url.Values{"system": {of.System}, "name": {of.Name}, "after": {after}, "limit": {strconv.Itoa(limit)}}, &page)
 }
 
-// RetryDeadLetters has one of those delivered again, or without an ID all.
+// RetryDeadLetters redelivers a dead letter. An empty id selects all that DeadLetters lists.
 func (c *Client) RetryDeadLetters(ctx context.Context, of yr.Actor, id string) (yr.DeadLetterCount, error) {
-	return c.takeDead(ctx, http.MethodPost, deadPath+"/retry", of, id)
+	return c.deadLetterAction(ctx, http.MethodPost, deadPath+"/retry", of, id)
 }
 
-// DiscardDeadLetters removes one of those, or without an ID all.
+// DiscardDeadLetters deletes a dead letter. An empty id selects all that DeadLetters lists.
 func (c *Client) DiscardDeadLetters(ctx context.Context, of yr.Actor, id string) (yr.DeadLetterCount, error) {
-	return c.takeDead(ctx, http.MethodDelete, deadPath, of, id)
+	return c.deadLetterAction(ctx, http.MethodDelete, deadPath, of, id)
 }
 
-func (c *Client) takeDead(ctx context.Context, method, path string, of yr.Actor, id string) (n yr.DeadLetterCount, err error) {
-	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+func (c *Client) deadLetterAction(ctx context.Context, method, path string, of yr.Actor, id string) (n yr.DeadLetterCount, err error) {
+	ctx, cancel := context.WithTimeout(ctx, actorTimeout)
 	defer cancel()
 	q := url.Values{"system": {of.System}, "name": {of.Name}, "id": {id}, "all": {strconv.FormatBool(id == "")}}
 	return n, c.at.Do(ctx, method, path, q, &n)
@@ -104,7 +105,8 @@ func (c *Client) AddActorSchema(ctx context.Context, set []byte) (page yr.ActorP
 	return page, c.sendBytes(ctx, http.MethodPut, "/yr/v1/actors/schema", nil, set, &page)
 }
 
-// SpawnPort has the node serve a port (0: any) for a program that listens on host, until held is closed or at its end.
+// SpawnPort opens a Spawn port on the node (0: any port) for a program that listens on the port host. The port stays open until
+// held is closed; held ends if the node closes the port.
 func (c *Client) SpawnPort(ctx context.Context, port, host int) (_ int, held io.ReadCloser, _ error) {
 	resp, err := c.at.Stream(ctx, http.MethodPost, "/yr/v1/actors/port", url.Values{"port": {strconv.Itoa(port)}, "host": {strconv.Itoa(host)}})
 	if err != nil {

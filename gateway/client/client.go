@@ -23,7 +23,7 @@ import (
 )
 
 // Client asks one gateway. It is safe for concurrent use.
-type Client struct{ at *ask.Asker }
+type Client struct{ at *ask.Client }
 
 // Unix makes a client of the gateway behind a Unix socket.
 func Unix(path string) *Client { return &Client{ask.Unix(path)} }

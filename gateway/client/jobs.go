@@ -16,11 +16,11 @@ import (
 const (
 	jobsPath = "/yr/v1/jobs"
 
-	// changeTimeout is longer than a node waits for its masters, so that its own account of a failure arrives.
+	// changeTimeout is longer than a node waits for its masters, so that the client receives the node's own error.
 	changeTimeout = 30 * time.Second
 )
 
-// JobName says which job is meant. An empty tenant is the default one.
+// JobName identifies a job. An empty tenant is the default tenant.
 type JobName struct {
 	Tenant yr.Tenant
 	ID     string
@@ -46,19 +46,19 @@ func (c *Client) Job(ctx context.Context, n JobName) (v yr.SubmissionView, err e
 	return v, c.at.Get(ctx, n.path(), n.query(), &v)
 }
 
-// StopJob ends a job, and shows it when it has ended, or after some seconds.
+// StopJob stops a job, waits a few seconds for it to end, and returns its state.
 func (c *Client) StopJob(ctx context.Context, n JobName) (v yr.SubmissionView, err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	return v, c.at.Do(ctx, http.MethodPost, n.path()+"/stop", n.query(), &v)
 }
 
-// DeleteJob forgets a job that has ended, and shows what it was.
+// DeleteJob deletes a job that has ended, and returns its last state.
 func (c *Client) DeleteJob(ctx context.Context, n JobName) (v yr.SubmissionView, err error) {
 	return v, c.at.Do(ctx, http.MethodDelete, n.path(), n.query(), &v)
 }
 
-// JobLog copies what a job has printed; with follow until it has ended, or ctx has.
+// JobLog copies a job's output to w. With follow, it continues until the job or ctx ends.
 func (c *Client) JobLog(ctx context.Context, n JobName, follow bool, w io.Writer) error {
 	q := n.query()
 	if follow {

@@ -15,7 +15,7 @@ import (
 
 // Zips of code.
 
-// transferTimeout lets the largest package pass a line of 1.2 Mbit/s.
+// transferTimeout is enough for the largest package at 1.2 Mbit/s.
 const transferTimeout = 30 * time.Minute
 
 func packagePath(uri string) string {
@@ -23,7 +23,7 @@ func packagePath(uri string) string {
 	return "/api/packages/" + url.PathEscape(protocol) + "/" + url.PathEscape(name)
 }
 
-// Upload gives the cluster a zip, unless it has it, and returns its URI.
+// Upload stores a zip in the cluster, unless it is already there, and returns its URI.
 func (c *Client) Upload(ctx context.Context, zip []byte) (string, error) {
 	uri := packages.URIOf(zip)
 	if err := c.at.Get(ctx, packagePath(uri), nil, nil); !errors.Is(err, yr.ObjectNotFound) {

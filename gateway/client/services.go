@@ -28,17 +28,18 @@ const (
 	noSuchFunction = 4115
 )
 
-// Refusal is an error of these routes. Their numbers are no yr.Code: 4002 is a handler that raised.
-type Refusal struct {
+// ServiceError is an error from the meta service or the frontend. Its code is openYuanrong's, not a yr.Code: 4002 means that a handler
+// raised an exception.
+type ServiceError struct {
 	Code    int
 	Message string
 }
 
-func (r *Refusal) Error() string { return fmt.Sprintf("%s (code %d)", r.Message, r.Code) }
+func (r *ServiceError) Error() string { return fmt.Sprintf("%s (code %d)", r.Message, r.Code) }
 
-func refusal(err error) error {
-	if e, ok := errors.AsType[*yr.Error](err); ok && e.Op == ask.Said {
-		return &Refusal{int(e.Code), e.Msg}
+func asServiceError(err error) error {
+	if e, ok := errors.AsType[*yr.Error](err); ok && e.Op == ask.RemoteOp {
+		return &ServiceError{int(e.Code), e.Msg}
 	}
 	return err
 }
@@ -46,13 +47,13 @@ func refusal(err error) error {
 // Description is a function with the fields of docs/services.md.
 type Description map[string]any
 
-// Text is a field that is one.
+// Text returns a string field, or "" if there is no such field.
 func (d Description) Text(field string) string {
 	text, _ := d[field].(string)
 	return text
 }
 
-// Alias is one as it is set and shown. Versions are shown as URNs.
+// Alias routes a name to versions of a function. In responses, the versions are URNs.
 type Alias struct {
 	Name    string        `json:"name"`
 	Version string        `json:"functionVersion"`
@@ -70,8 +71,8 @@ type AliasWeight struct {
 	Percent int    `json:"weight"`
 }
 
-// metaAnswer has the fields of all answers of the meta service.
-type metaAnswer struct {
+// metaResponse has the fields of all answers of the meta service.
+type metaResponse struct {
 	Function   Description
 	Warnings   []string
 	Released   string
@@ -84,7 +85,7 @@ type metaAnswer struct {
 	}
 }
 
-func (c *Client) meta(ctx context.Context, tenant yr.Tenant, method, path string, q url.Values, body any) (a metaAnswer, err error) {
+func (c *Client) meta(ctx context.Context, tenant yr.Tenant, method, path string, q url.Values, body any) (a metaResponse, err error) {
 	timeout := changeTimeout
 	if q.Has("check") {
 		timeout = checkTimeout
@@ -92,7 +93,7 @@ func (c *Client) meta(ctx context.Context, tenant yr.Tenant, method, path string
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = c.at.With(http.Header{"X-Tenant-Id": {string(tenant)}}).Exchange(ctx, method, functionsPath+path, q, body, &a)
-	return a, refusal(err)
+	return a, asServiceError(err)
 }
 
 func pathOf(u yr.URN) string        { return "/" + url.PathEscape(u.Name) }
@@ -103,13 +104,13 @@ func (c *Client) Services(ctx context.Context, f Filter) (page answer.Page[yr.Se
 	return page, c.at.Get(ctx, "/yr/v1/services", f.query(), &page)
 }
 
-// Describe shows a version of a function; without one the draft.
+// Describe returns a version of a function, or the draft if u has no version.
 func (c *Client) Describe(ctx context.Context, u yr.URN) (Description, error) {
 	a, err := c.meta(ctx, u.Tenant, http.MethodGet, pathOf(u), versionOf(u), nil)
 	return a.Function, err
 }
 
-// DescribeAll shows a page of a tenant's functions; the first one is 1.
+// DescribeAll returns a page of a tenant's functions. Pages count from 1.
 func (c *Client) DescribeAll(ctx context.Context, tenant yr.Tenant, page, size int) (some []Description, total int, err error) {
 	a, err := c.meta(ctx, tenant, http.MethodGet, "", url.Values{"pageIndex": {strconv.Itoa(page)}, "pageSize": {strconv.Itoa(size)}}, nil)
 	return a.Result.Functions, a.Result.Total, err
@@ -121,7 +122,8 @@ func (c *Client) HasRuntime(ctx context.Context, tenant yr.Tenant, runtime strin
 	return a.HasRuntime, err
 }
 
-// Deploy registers a function, if a worker can load its code. With update it changes the one that has the name.
+// Deploy registers a function after checking that a worker can load its code. With update, it replaces an existing function of
+// that name.
 func (c *Client) Deploy(ctx context.Context, u yr.URN, d Description, update bool) (Description, error) {
 	d = maps.Clone(d)
 	d["name"] = u.Name
@@ -130,7 +132,7 @@ func (c *Client) Deploy(ctx context.Context, u yr.URN, d Description, update boo
 		old, err := c.Describe(ctx, u.Draft())
 		if err == nil {
 			method, path, d["revisionId"] = http.MethodPut, pathOf(u), old["revisionId"]
-		} else if r, ok := errors.AsType[*Refusal](err); !ok || r.Code != noSuchFunction {
+		} else if r, ok := errors.AsType[*ServiceError](err); !ok || r.Code != noSuchFunction {
 			return nil, err
 		}
 	}
@@ -144,8 +146,8 @@ func (c *Client) Rollback(ctx context.Context, u yr.URN) (Description, error) {
 	return a.release(), err
 }
 
-// release is the function with what was said beside it.
-func (a metaAnswer) release() Description {
+// release returns the function, with the response's warnings and release time as extra fields.
+func (a metaResponse) release() Description {
 	if a.Function != nil && len(a.Warnings) > 0 {
 		a.Function["warnings"] = a.Warnings
 	}
@@ -155,19 +157,19 @@ func (a metaAnswer) release() Description {
 	return a.Function
 }
 
-// Warnings are those of Deploy or Rollback.
+// Warnings returns the warnings of Deploy or Rollback.
 func (d Description) Warnings() []string {
 	warnings, _ := d["warnings"].([]string)
 	return warnings
 }
 
-// ServiceLogs lists the instances of a function that have a log, the one that printed last first.
+// ServiceLogs lists the instances of a function that have a log, the most recently written first.
 func (c *Client) ServiceLogs(ctx context.Context, u yr.URN) (page answer.Page[logs.Instance], err error) {
 	err = c.at.Get(ctx, "/yr/v1/services/logs", Filter{Tenant: u.Tenant, Name: u.Name + ":" + u.Version}.query(), &page)
 	return page, err
 }
 
-// Publish makes the version u of a function's draft; the cluster names it if u does not.
+// Publish publishes a function's draft as the version u. If u has no version, the cluster chooses one.
 func (c *Client) Publish(ctx context.Context, u yr.URN, note string) (Description, error) {
 	draft, err := c.Describe(ctx, u.Draft())
 	if err != nil {
@@ -184,7 +186,7 @@ func (c *Client) Undeploy(ctx context.Context, u yr.URN) error {
 	return err
 }
 
-// Aliases lists those of a function.
+// Aliases lists the aliases of a function.
 func (c *Client) Aliases(ctx context.Context, u yr.URN) ([]Alias, error) {
 	a, err := c.meta(ctx, u.Tenant, http.MethodGet, pathOf(u)+"/aliases", nil, nil)
 	return a.Aliases, err
@@ -196,23 +198,23 @@ func (c *Client) SetAlias(ctx context.Context, u yr.URN, alias Alias) (Alias, er
 	return a.Alias, err
 }
 
-// DeleteAlias removes one.
+// DeleteAlias deletes an alias.
 func (c *Client) DeleteAlias(ctx context.Context, u yr.URN, name string) error {
 	_, err := c.meta(ctx, u.Tenant, http.MethodDelete, pathOf(u)+"/aliases/"+url.PathEscape(name), nil, nil)
 	return err
 }
 
-// Invoke sends an event to a version or an alias; without one to the draft. The caller closes the body.
+// Invoke sends an event to a version or an alias, or to the draft if u has neither. The caller closes the body.
 func (c *Client) Invoke(ctx context.Context, u yr.URN, event []byte, header http.Header) (*http.Response, error) {
 	if u.Version == "" {
 		u = u.Draft()
 	}
 	at := c.at.With(http.Header{"Content-Type": {"application/json"}}).With(header)
 	resp, err := at.Send(ctx, http.MethodPost, functionsPath+"/"+url.PathEscape(u.String())+"/invocations", nil, event)
-	return resp, refusal(err)
+	return resp, asServiceError(err)
 }
 
-// AsyncResult shows how far an asynchronous call is.
+// AsyncResult returns the state and result of an asynchronous call.
 func (c *Client) AsyncResult(ctx context.Context, id string) (result json.RawMessage, err error) {
 	return result, c.at.Get(ctx, functionsPath+"/async-results/"+url.PathEscape(id), nil, &result)
 }

@@ -34,7 +34,7 @@ func (c *Client) WhoAmI(ctx context.Context) (id iam.Identity, err error) {
 	return id, c.at.Get(ctx, "/yr/v1/whoami", nil, &id)
 }
 
-// CheckToken says whose a token is, or why it is not valid.
+// CheckToken returns a token's identity, or the reason why the token is invalid.
 func (c *Client) CheckToken(ctx context.Context, token string) (id iam.Identity, err error) {
 	return id, c.at.With(http.Header{"X-Auth": {token}}).Do(ctx, http.MethodPost, "/iam-server/v1/token/auth", nil, &id)
 }

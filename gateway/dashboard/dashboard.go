@@ -53,8 +53,8 @@ func New(o Options) *Dashboard {
 	return &Dashboard{options: o, codes: newGrants(CodeLifetime), sessions: newGrants(SessionLifetime), opened: make(chan struct{})}
 }
 
-// Open gives the dashboard every route of the node, behind the check of tokens. Those routes include
-// Locate and MakeLink, so they cannot be known to New; requests that arrive earlier wait.
+// Open sets the node's authenticated API handler. New cannot take that handler, because it includes Locate and MakeLink. Requests
+// that arrive before Open wait.
 func (d *Dashboard) Open(api http.Handler) {
 	d.api = api
 	close(d.opened)
@@ -91,8 +91,8 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	if refusal := d.refusal(r); refusal != "" {
-		answer.Write(w, http.StatusForbidden, answer.Error{Code: yr.Unauthorized, Message: refusal})
+	if reason := d.checkOrigin(r); reason != "" {
+		answer.Write(w, http.StatusForbidden, answer.Error{Code: yr.Unauthorized, Message: reason})
 		return
 	}
 	switch {
@@ -102,7 +102,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		d.sessions.take(bearer(r))
 		answer.JSON(w, struct{}{})
 	case isAPI(r) && !d.options.IsCall(r):
-		d.pass(w, r)
+		d.serveWithSession(w, r)
 	case !serveStatic(w, r):
 		answer.Write(w, http.StatusNotFound, answer.Error{
 			Code: yr.ParamInvalid, Message: "this port serves only the dashboard and the API; functions and web applications are at the frontend's port, see `yr status`",
@@ -110,8 +110,8 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refusal stops other sites from acting through a browser where no secret is needed. It is empty for a request that may pass.
-func (d *Dashboard) refusal(r *http.Request) string {
+// checkOrigin returns why a request is rejected, or "". It keeps other sites from using a browser on routes that need no token.
+func (d *Dashboard) checkOrigin(r *http.Request) string {
 	if d.options.Insecure && !isOwnHost(r.Host) {
 		return "with --insecure the dashboard answers only under an IP address, localhost or the machine's host name"
 	}
@@ -134,8 +134,8 @@ func isAPI(r *http.Request) bool {
 	return slices.ContainsFunc(apiPrefixes, func(p string) bool { return strings.HasPrefix(r.URL.Path+"/", p) })
 }
 
-// pass replaces a session's token by the credential it stands for, so the API checks that credential on every request.
-func (d *Dashboard) pass(w http.ResponseWriter, r *http.Request) {
+// serveWithSession replaces a session's token by the credential it stands for, so the API checks that credential on every request.
+func (d *Dashboard) serveWithSession(w http.ResponseWriter, r *http.Request) {
 	if token := bearer(r); strings.HasPrefix(token, grantPrefix) {
 		g, ok := d.sessions.find(token)
 		if !ok {
@@ -167,7 +167,7 @@ func (d *Dashboard) logIn(r *http.Request, l Login) (Session, error) {
 
 // verify asks the API whether it accepts a token.
 func (d *Dashboard) verify(ctx context.Context, token string) error {
-	// Without the values of ctx, which say who made the connection: only the token may count.
+	// Drop the values of ctx, which identify the connection's user: only the token must count.
 	bare, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()

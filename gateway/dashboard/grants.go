@@ -16,7 +16,7 @@ const (
 	SessionLifetime = 12 * time.Hour
 
 	maxGrants     = 10_000
-	maxPerSubject = 100 // of one credential; a further one replaces its oldest
+	maxPerSubject = 100 // per credential; one more replaces the oldest
 	grantPrefix   = "yrd_"
 )
 
@@ -70,7 +70,7 @@ func (gs *grants) find(secret string) (grant, bool) {
 	return g, time.Now().Before(g.expires)
 }
 
-// take is find, after which the secret is worth nothing.
+// take finds a grant and removes it.
 func (gs *grants) take(secret string) (grant, bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()

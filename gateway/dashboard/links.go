@@ -11,13 +11,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// The routes by which any node leads to a dashboard.
+// The routes that locate a dashboard. Every node serves them.
 const (
 	Path      = "/yr/v1/dashboard"
 	LinksPath = Path + "/links"
 )
 
-// Link leads to a dashboard. One that expires also logs in.
+// Link is the URL of a dashboard. A link with an expiry also contains a login code.
 type Link struct {
 	URL     string    `json:"url"`
 	Expires time.Time `json:"expires,omitzero"`
@@ -29,7 +29,7 @@ func (d *Dashboard) Locate(w http.ResponseWriter, r *http.Request) {
 	answer.JSON(w, link)
 }
 
-// MakeLink answers POST LinksPath. The link has the rights of the token in the body, whoever asks for it.
+// MakeLink serves POST LinksPath. The link has the rights of the token in the body, not those of the caller.
 func (d *Dashboard) MakeLink(w http.ResponseWriter, r *http.Request) { respond(w, r, d.makeLink) }
 
 func (d *Dashboard) makeLink(r *http.Request, l Login) (Link, error) {
@@ -48,7 +48,7 @@ func (d *Dashboard) makeLink(r *http.Request, l Login) (Link, error) {
 	return Link{link.URL + "/#login=" + code, expires}, err
 }
 
-// find returns this node's dashboard, or else that of a master and which master it is. ?local=1 asks no other node.
+// find returns this node's dashboard, or else a master's dashboard and that master. With ?local=1 it queries no other node.
 func (d *Dashboard) find(r *http.Request) (Link, yr.NodeView) {
 	if d.options.URL != "" || r.URL.Query().Has("local") {
 		return Link{URL: d.options.URL}, yr.NodeView{}

@@ -24,7 +24,7 @@ var contentTypes = map[string]string{
 
 type asset struct{ plain, zipped []byte }
 
-// assets are compressed for the first visitor, so a node that has none pays nothing.
+// assets are compressed on first use, so a node whose dashboard is unused pays nothing.
 var assets = sync.OnceValue(func() map[string]asset {
 	all := map[string]asset{}
 	entries, _ := fs.ReadDir(static, "static") // neither embedded files nor a buffer can fail

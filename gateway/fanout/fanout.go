@@ -41,14 +41,14 @@ type Options struct {
 // Fan asks the other nodes.
 type Fan struct {
 	options Options
-	many    *ask.Many
+	many    *ask.Pool
 
 	mu    sync.Mutex
 	known []yr.NodeView // the last answer of Nodes
 }
 
 // New makes a Fan.
-func New(o Options) *Fan { return &Fan{options: o, many: ask.NewMany(o.Dial, o.Token)} }
+func New(o Options) *Fan { return &Fan{options: o, many: ask.NewPool(o.Dial, o.Token)} }
 
 // Close gives idle connections back.
 func (f *Fan) Close() { f.many.Close() }
@@ -108,12 +108,12 @@ func (f *Fan) members(ctx context.Context) ([]yr.NodeView, []answer.Unreachable)
 }
 
 // At asks one node; the caller bounds the question with its context.
-func (f *Fan) At(n yr.NodeView) *ask.Asker { return f.many.At(n.Address) }
+func (f *Fan) At(n yr.NodeView) *ask.Client { return f.many.At(n.Address) }
 
 // Each puts a question to nodes, many at a time, and gives each answer to take,
 // one at a time. It returns who did not answer.
 func Each[V any](ctx context.Context, f *Fan, nodes []yr.NodeView,
-	question func(context.Context, *ask.Asker) (V, error), take func(yr.NodeView, V),
+	question func(context.Context, *ask.Client) (V, error), take func(yr.NodeView, V),
 ) []answer.Unreachable {
 	ctx, cancel := context.WithTimeout(ctx, wholeTimeout)
 	defer cancel()
@@ -145,7 +145,7 @@ func Each[V any](ctx context.Context, f *Fan, nodes []yr.NodeView,
 	return missed
 }
 
-func one[V any](ctx context.Context, at *ask.Asker, question func(context.Context, *ask.Asker) (V, error)) (V, error) {
+func one[V any](ctx context.Context, at *ask.Client, question func(context.Context, *ask.Client) (V, error)) (V, error) {
 	ctx, cancel := context.WithTimeout(ctx, NodeTimeout)
 	defer cancel()
 	return question(ctx, at)

@@ -14,8 +14,8 @@ const (
 	affinityCookie = "yr-affinity"
 	// affinityHeader tells a client that the instance of its session has ended.
 	affinityHeader = "X-Yr-Affinity"
-	// The application makes the ID in mcpHeader. The client gets it with mcpMark and the token of the instance, so no node
-	// has to remember it.
+	// The application sets the session ID in mcpHeader. The frontend appends mcpMark and the instance's token, so that no node
+	// has to store the mapping.
 	mcpHeader = "Mcp-Session-Id"
 	mcpMark   = ".yr"
 )
@@ -38,7 +38,7 @@ func cutToken(id string) (own, token string) {
 
 // readAffinity finds the affinity of a request for a web application.
 func readAffinity(r *http.Request, s *yr.Service) (a services.Affinity, _ error) {
-	if _, a.Token = cutToken(first(r.Header, mcpHeader)); a.Token != "" {
+	if _, a.Token = cutToken(headerValue(r.Header, mcpHeader)); a.Token != "" {
 		return a, nil
 	}
 	if name, ok := strings.CutPrefix(s.Affinity, yr.AffinityHeader); ok {
@@ -56,7 +56,7 @@ func readAffinity(r *http.Request, s *yr.Service) (a services.Affinity, _ error)
 // setCookie sets the cookie for the application at root, or deletes it if token is empty.
 func setCookie(h http.Header, r *http.Request, root, token string) {
 	cookie := http.Cookie{Name: affinityCookie, Value: token, Path: root, HttpOnly: true, SameSite: http.SameSiteLaxMode} //nolint:gosec // also over HTTP
-	if cookie.Secure = first(r.Header, "X-Forwarded-Proto") == "https"; root == "" {
+	if cookie.Secure = headerValue(r.Header, "X-Forwarded-Proto") == "https"; root == "" {
 		cookie.Path = "/"
 	}
 	if token == "" {
@@ -65,20 +65,20 @@ func setCookie(h http.Header, r *http.Request, root, token string) {
 	h.Add("Set-Cookie", cookie.String())
 }
 
-// hideAffinity gives the application the session ID that it has made.
-func hideAffinity(out http.Header) {
-	if own, token := cutToken(first(out, mcpHeader)); token != "" {
+// stripAffinity removes the instance's token from the MCP session ID, restoring the application's own ID.
+func stripAffinity(out http.Header) {
+	if own, token := cutToken(headerValue(out, mcpHeader)); token != "" {
 		out[mcpHeader] = []string{own}
 	}
 }
 
-// showAffinity gives the client the token of the instance that has answered.
-func (c *call) showAffinity(h http.Header, r *http.Request, app *services.App, root string) {
+// addAffinity gives the client the token of the instance that has answered.
+func (c *call) addAffinity(h http.Header, r *http.Request, app *services.App, root string) {
 	s, begins := &c.Function.Service, c.Affinity.Token != app.Token
 	if begins && c.Affinity.Token != "" {
 		h.Set(affinityHeader, "reassigned")
 	}
-	id := first(h, mcpHeader)
+	id := headerValue(h, mcpHeader)
 	switch {
 	case id != "" && s.Affinity != yr.AffinityNone:
 		h[mcpHeader] = []string{id + mcpMark + app.Token}

@@ -12,27 +12,27 @@ import (
 	"yr/workloads/services"
 )
 
-// appHeader brings the server of an application its secret, the path that the application is at, and the client's address.
+// appHeader carries "SECRET PREFIX CLIENT" to an application's server: its secret, its mount path and the client's address.
 const appHeader = "X-Yr-App"
 
-// requestHeader brings it the ID by which it is asked whether it has finished the request.
+// requestHeader carries the request's ID, by which the node later checks that the application has finished the request.
 const requestHeader = "X-Yr-Request"
 
-// livenessTimeout is the least time that an application gets to show that it still runs.
+// livenessTimeout is the minimum time that an application gets to respond to a liveness check.
 const livenessTimeout = 10 * time.Second
 
-// visit passes a request to a web application.
-func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
-	c := begin(r)
+// serveApp proxies a request to a web application.
+func (d *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
+	c := newCall(r)
 	c.app, c.LongLived = true, isWebSocket(r.Header)
 	var prefix string
-	c.asked, prefix = d.findApp(r)
+	c.requested, prefix = d.findApp(r)
 	if _, passed := r.Header[forwardedHeader]; !passed {
-		d.noteClient(r)
-		noteSite(r)
+		d.setClientHeaders(r)
+		setSiteHeader(r)
 	}
-	answered, err := d.forward(w, r, c)
-	if answered {
+	responded, err := d.forward(w, r, c)
+	if responded {
 		return
 	}
 	if err == nil {
@@ -42,21 +42,21 @@ func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 		setCookie(w.Header(), r, rootOf(r, prefix), "")
 	}
 	if err != nil {
-		d.refuse(w, c, err)
+		d.reject(w, c, err)
 		return
 	}
 	instance := ""
-	defer func() { d.observe(c, instance, err) }() // an answer that breaks off is a panic
+	defer func() { d.observe(c, instance, err) }() // deferred, because an aborted response panics
 	body, small := readSmall(w, r)
 	err = d.Services.WithApp(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
-		return d.passToApp(r, c, app, prefix, func(ctx context.Context, to hop) error {
+		return d.proxyToApp(r, c, app, prefix, func(ctx context.Context, to upstream) error {
 			if small && app.Local() && !app.Command {
-				if err := d.passSmall(ctx, w, r, to, app, body); !errors.Is(err, errStale) {
+				if err := d.proxySmall(ctx, w, r, to, app, body); !errors.Is(err, errStale) {
 					return err
 				}
 			}
-			return d.pass(ctx, w, r, to)
+			return d.proxy(ctx, w, r, to)
 		})
 	})
 	if err != nil {
@@ -66,7 +66,7 @@ func (d *Door) visit(w http.ResponseWriter, r *http.Request) {
 
 // findApp reads /apps/[TENANT@]SERVICE/NAME, or /apps/NAME for the service default; a :VERSION may follow the name.
 // X-Tenant-Id is the application's own header, unless the tenant that it names has something at that path.
-func (d *Door) findApp(r *http.Request) (u yr.URN, prefix string) {
+func (d *Handler) findApp(r *http.Request) (u yr.URN, prefix string) {
 	one, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, appsPath), "/")
 	two, _, _ := strings.Cut(rest, "/")
 	long := appsPath + one + "/" + two
@@ -87,10 +87,10 @@ func (d *Door) findApp(r *http.Request) (u yr.URN, prefix string) {
 	return urnOf(tenantOf(r), one, two), long
 }
 
-// identifyBeside is identify, but an X-Request-Id that the visitor or the application has given stays.
-func (c *call) identifyBeside(h http.Header) {
+// addIDHeaders is like setIDHeaders, but keeps an X-Request-Id that the client or the application has set.
+func (c *call) addIDHeaders(h http.Header) {
 	own := h["X-Request-Id"]
-	if c.identify(h); own != nil {
+	if c.setIDHeaders(h); own != nil {
 		h["X-Request-Id"] = own
 	}
 }
@@ -109,14 +109,14 @@ func rootOf(r *http.Request, prefix string) string {
 	return prefix
 }
 
-// passToApp gives an application the function's timeout to begin its answer, and any time to finish it. It returns
-// when the application has finished the request, even if the visitor has left before.
-func (d *Door) passToApp(r *http.Request, c *call, app *services.App, prefix string, pass func(context.Context, hop) error) (reached bool, err error) {
-	visitor, answering, root := r.Context(), false, rootOf(r, prefix)
-	if app.Command { // only its answer says that it has finished
-		visitor = context.WithoutCancel(visitor)
+// proxyToApp proxies a request to an instance. The function's timeout limits only the start of the response. It returns when the
+// application has finished the request, even if the client disconnected earlier.
+func (d *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix string, proxy func(context.Context, upstream) error) (reached bool, err error) {
+	parent, responding, root := r.Context(), false, rootOf(r, prefix)
+	if app.Command { // only a command's response shows that it has finished
+		parent = context.WithoutCancel(parent)
 	}
-	ctx, cancel := context.WithCancelCause(context.WithValue(visitor, appKey{}, app))
+	ctx, cancel := context.WithCancelCause(context.WithValue(parent, appKey{}, app))
 	defer cancel(nil)
 	defer context.AfterFunc(app.Ctx, func() { cancel(errors.New("its process has ended")) })()
 	limit, began := time.Duration(c.Function.Service.Timeout)*time.Second, time.Now()
@@ -125,26 +125,26 @@ func (d *Door) passToApp(r *http.Request, c *call, app *services.App, prefix str
 	timedOut := func() error {
 		return services.Timeout.Errorf("%s did not begin to answer within its timeout of %v; its instance is replaced", c.URN, limit)
 	}
-	whole := false
-	defer func() { // an answer that breaks off is a panic
-		if answering && !whole && app.Tracks && !app.Finish(c.ID, limit) && !app.Finish("", livenessTimeout) {
+	complete := false
+	defer func() { // deferred, because an aborted response panics
+		if responding && !complete && app.Tracks && !app.Finish(c.ID, limit) && !app.Finish("", livenessTimeout) {
 			app.Discard()
 		}
 	}()
-	err = pass(ctx, hop{
-		over: d.apps, host: app.Socket,
-		send: func(out *http.Request) { c.address(out, app, prefix, root) },
-		answer: func(said *http.Response) error {
+	err = proxy(ctx, upstream{
+		transport: d.apps, host: app.Socket,
+		rewrite: func(out *http.Request) { c.rewriteForApp(out, app, prefix, root) },
+		onResponse: func(resp *http.Response) error {
 			if timeout.Stop(); app.Command {
 				context.AfterFunc(r.Context(), func() { cancel(nil) })
 			}
-			c.status, answering = said.StatusCode, true
-			c.identifyBeside(said.Header)
-			c.showAffinity(said.Header, r, app, root)
+			c.status, responding = resp.StatusCode, true
+			c.addIDHeaders(resp.Header)
+			c.addAffinity(resp.Header, r, app, root)
 			return nil
 		},
 	})
-	switch whole = true; {
+	switch complete = true; {
 	case err == nil:
 		return true, nil
 	case errors.Is(context.Cause(ctx), services.Timeout):
@@ -157,17 +157,17 @@ func (d *Door) passToApp(r *http.Request, c *call, app *services.App, prefix str
 	return true, services.CallerGone.Errorf("the caller has gone")
 }
 
-// address gives a request what the application's server needs to know.
-func (c *call) address(out *http.Request, app *services.App, prefix, root string) {
+// rewriteForApp sets the path and headers that the application's server needs.
+func (c *call) rewriteForApp(out *http.Request, app *services.App, prefix, root string) {
 	h := out.Header
-	client := first(h, clientHeader)
-	if client == "" { // a node of an earlier version has passed it on
-		hops := first(h, "X-Forwarded-For")
+	client := headerValue(h, clientHeader)
+	if client == "" { // forwarded by a node of an earlier version
+		hops := headerValue(h, "X-Forwarded-For")
 		client = hops[strings.LastIndexByte(hops, ' ')+1:]
 	}
 	delete(h, clientHeader)
-	c.identifyBeside(h)
-	if hideAffinity(h); root == "" || app.Command {
+	c.addIDHeaders(h)
+	if stripAffinity(h); root == "" || app.Command {
 		cutPrefix(out, prefix)
 	}
 	if !app.Command {

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	callsPrefix    = "services/calls/"    // ID: a keptCall as JSON
+	callsPrefix    = "services/calls/"    // ID: a storedCall as JSON
 	requestsPrefix = "services/requests/" // ID: its properties and its event
 
 	maxAsync       = 1000 // calls of a node that have not ended
@@ -30,93 +30,95 @@ const (
 
 	webhookAttempts = 3
 	webhookTimeout  = 10 * time.Second
-	webhookPause    = time.Second // before the second attempt; doubled before the next
+	webhookBackoff  = time.Second // before the second attempt; doubled before the next
 )
 
-// invokeLater answers with the id of a call as soon as the records have it whole.
-func (d *Door) invokeLater(w http.ResponseWriter, r *http.Request, c *call) error {
+// invokeAsync stores an asynchronous call, and responds with its ID.
+func (d *Handler) invokeAsync(w http.ResponseWriter, r *http.Request, c *call) error {
 	webhook := r.Header.Get("X-Webhook-Url")
 	if to, err := url.Parse(webhook); webhook != "" && (err != nil || to.Host == "" || to.Scheme != "http" && to.Scheme != "https") {
 		return services.BadRequest.Errorf("X-Webhook-Url is %.200q; an http:// or https:// address is possible", webhook)
 	}
 	defer d.accepting.Add(-1)
-	if int(d.accepting.Add(1))+d.later.Len() > maxAsync {
+	if int(d.accepting.Add(1))+d.asyncCalls.Len() > maxAsync {
 		return services.QueueFull.Errorf("node %s has %d asynchronous calls that have not ended, which is the limit; try again later", d.Node, maxAsync)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
 	c.Async = true
-	kept := keptCall{Request: c.Request, Asked: c.asked, Span: c.span, Caller: c.caller, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
-	err := d.results.Begin(ctx, kept.result(), services.AsyncQueueTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
-		kept.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
+	stored := storedCall{Request: c.Request, Asked: c.requested, Span: c.span, Caller: c.caller, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
+	err := d.results.Begin(ctx, stored.result(), services.AsyncQueueTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
+		stored.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
 	if errors.Is(err, durable.ErrUnknown) {
 		return fmt.Errorf("the masters did not confirm the call, which may yet run: %w", err)
 	} else if err != nil {
 		return fmt.Errorf("the call cannot be noted, and did not run: %w", err)
 	}
-	d.later.Claim(callsPrefix + c.ID)
-	c.identify(w.Header())
+	d.asyncCalls.Claim(callsPrefix + c.ID)
+	c.setIDHeaders(w.Header())
 	answer.Write(w, http.StatusAccepted, fields{"requestId": c.ID})
 	return nil
 }
 
-// keptCall is an asynchronous call until its result is stored and told. It is a duty of its function's owner.
-type keptCall struct {
+// storedCall is the record of an asynchronous call, until its result is stored and its webhook notified. The owner of the function
+// runs the call. The field names are stored.
+type storedCall struct {
 	services.Request
 	Asked   yr.URN
 	Span    string
 	Caller  tracectx.Span `json:",omitzero"`
 	Begun   time.Time
 	Webhook string
-	Head    int  // bytes of the request's record that are its properties
-	Handed  bool // to a handler that must not have it twice
+	Head    int  // the length of the properties at the start of the request's record
+	Handed  bool // a handler that is not idempotent has received the call
 }
 
-func (k *keptCall) write() durable.Write {
+func (k *storedCall) write() durable.Write {
 	value, _ := json.Marshal(k)
 	return durable.Write{Key: callsPrefix + k.ID, Value: value}
 }
 
-func (k *keptCall) result() *results.Result {
+func (k *storedCall) result() *results.Result {
 	return &results.Result{ID: k.ID, State: results.Running, Created: k.Begun.UTC()}
 }
 
-// mayHaveCalls reports whether this node looks for calls that nobody has: a master does for functions without an owner.
-func (d *Door) mayHaveCalls() bool {
+// mayHaveCalls reports whether this node scans for unclaimed calls. Masters always do, for functions without an owner.
+func (d *Handler) mayHaveCalls() bool {
 	return d.Services.Member().Master || d.Services.Owners().OwnsAny()
 }
 
-func (d *Door) ownsCall(_ context.Context, duty durable.Record) bool {
-	var k keptCall
+func (d *Handler) ownsCall(_ context.Context, item durable.Record) bool {
+	var k storedCall
 	owners := d.Services.Owners()
-	if json.Unmarshal(duty.Value, &k) != nil || !d.Services.Member().Master && owners.Cached(k.URN.Draft()).Node != d.Node {
+	if json.Unmarshal(item.Value, &k) != nil || !d.Services.Member().Master && owners.Cached(k.URN.Draft()).Node != d.Node {
 		return false
 	}
 	return owners.Lookup(k.URN.Draft(), time.Now()).Node == d.Node
 }
 
-// seeThrough makes a call, unless that has been done, and tells its webhook. What it leaves undone is the next owner's.
-func (d *Door) seeThrough(term context.Context, duty durable.Record, fence durable.Condition) {
-	var k keptCall
-	if json.Unmarshal(duty.Value, &k) != nil {
+// runAsync runs a stored call, unless it already has a result, and notifies its webhook. If it is interrupted, the next owner
+// continues.
+func (d *Handler) runAsync(term context.Context, item durable.Record, fence durable.Condition) {
+	var k storedCall
+	if json.Unmarshal(item.Value, &k) != nil {
 		return
 	}
-	c := &call{Request: k.Request, asked: k.Asked, span: k.Span, caller: k.Caller, method: http.MethodPost, begun: k.Begun, status: http.StatusOK}
+	c := &call{Request: k.Request, requested: k.Asked, span: k.Span, caller: k.Caller, method: http.MethodPost, begun: k.Begun, status: http.StatusOK}
 	result, err := d.results.Get(term, k.ID)
 	if err != nil {
 		return
 	}
 	if result == nil || result.State == results.Running {
-		if result = k.result(); !d.complete(term, c, &k, fence, result) || !d.keep(result) {
+		if result = k.result(); !d.complete(term, c, &k, fence, result) || !d.storeResult(result) {
 			return
 		}
 	}
 	if k.Webhook != "" {
 		d.notify(k.Webhook, c, result)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.life), recordsTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.ctx), recordsTimeout)
 	defer cancel()
-	_, _ = d.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: duty.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}})
+	_, _ = d.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: item.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}})
 }
 
 // recorder is where the answer goes that nobody waits for.
@@ -137,8 +139,8 @@ func (r recorder) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// complete gives a call its result; false if it did not run, and is to wait for another node.
-func (d *Door) complete(term context.Context, c *call, k *keptCall, fence durable.Condition, result *results.Result) bool {
+// complete runs a call and fills in its result. It returns false if the call did not run and is left for another node.
+func (d *Handler) complete(term context.Context, c *call, k *storedCall, fence durable.Condition, result *results.Result) bool {
 	if k.Handed {
 		result.State, result.Error, result.Completed = results.Failed, results.MayHaveRun, new(time.Now().UTC())
 		return true
@@ -157,7 +159,7 @@ func (d *Door) complete(term context.Context, c *call, k *keptCall, fence durabl
 	defer reply.Release()
 	if err == nil {
 		if !c.Function.Service.Idempotent {
-			c.Before = func() error { return d.hand(k, fence) }
+			c.Before = func() error { return d.markDispatched(k, fence) }
 		}
 		err = d.Services.Call(term, &c.Request, &reply)
 	}
@@ -170,16 +172,16 @@ func (d *Door) complete(term context.Context, c *call, k *keptCall, fence durabl
 		result.State, result.Error = results.Failed, err.Error()
 	}
 	w := recorder{result, http.Header{}}
-	c.answer(w, &reply, err)
+	c.respond(w, &reply, err)
 	for name := range w.header {
 		result.Headers[name] = w.header.Get(name)
 	}
 	return true
 }
 
-// hand notes that a handler is about to get a call.
-func (d *Door) hand(k *keptCall, fence durable.Condition) error {
-	ctx, cancel := context.WithTimeout(d.life, recordsTimeout)
+// markDispatched records that a handler is about to receive the call.
+func (d *Handler) markDispatched(k *storedCall, fence durable.Condition) error {
+	ctx, cancel := context.WithTimeout(d.ctx, recordsTimeout)
 	defer cancel()
 	handed := *k
 	handed.Handed = true
@@ -190,26 +192,26 @@ func (d *Door) hand(k *keptCall, fence durable.Condition) error {
 	return nil
 }
 
-// keep stores a result, and waits for the records as long as the node runs.
-func (d *Door) keep(result *results.Result) bool {
+// storeResult stores a result, retrying until the node stops.
+func (d *Handler) storeResult(result *results.Result) bool {
 	for {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(d.life), recordsTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(d.ctx), recordsTimeout)
 		err := d.results.End(ctx, result)
 		if cancel(); err == nil {
 			return true
 		}
 		d.Log.Error().Err(err).Str("request", result.ID).Msg("the result of an asynchronous call cannot be stored")
-		if !retry.Sleep(d.life, time.Second) {
+		if !retry.Sleep(d.ctx, time.Second) {
 			return false
 		}
 	}
 }
 
-func (d *Door) notify(webhook string, c *call, result *results.Result) {
+func (d *Handler) notify(webhook string, c *call, result *results.Result) {
 	body, _ := json.Marshal(result)
-	err := d.post(webhook, c, body)
-	for n := 0; err != nil && n < webhookAttempts-1 && retry.Sleep(d.life, webhookPause<<n); n++ {
-		err = d.post(webhook, c, body)
+	err := d.postWebhook(webhook, c, body)
+	for n := 0; err != nil && n < webhookAttempts-1 && retry.Sleep(d.ctx, webhookBackoff<<n); n++ {
+		err = d.postWebhook(webhook, c, body)
 	}
 	if err != nil {
 		d.Log.Warn().Err(err).Str("request", c.ID).Msg("a webhook did not take its result")
@@ -217,29 +219,29 @@ func (d *Door) notify(webhook string, c *call, result *results.Result) {
 	}
 }
 
-// post follows no redirect.
-func (d *Door) post(webhook string, c *call, body []byte) error {
-	ctx, cancel := context.WithTimeout(d.life, webhookTimeout)
+// postWebhook posts a result to a webhook, without following redirects.
+func (d *Handler) postWebhook(webhook string, c *call, body []byte) error {
+	ctx, cancel := context.WithTimeout(d.ctx, webhookTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, webhook, bytes.NewReader(body)) // named by a caller who may run any code here
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, webhook, bytes.NewReader(body)) // the URL is from a caller who may run any code here
 	if err != nil {
 		return err
 	}
-	c.identify(r.Header)
+	c.setIDHeaders(r.Header)
 	r.Header["Content-Type"] = jsonType
 	r.Header.Set("Via", "1.1 yr") // so that no gateway takes it for a request of the daemon's own user
-	said, err := d.webhooks.RoundTrip(r)
+	resp, err := d.webhooks.RoundTrip(r)
 	if err != nil {
 		return err
 	}
-	defer said.Body.Close()
-	if said.StatusCode/100 != 2 {
-		return fmt.Errorf("it answered with status %d", said.StatusCode)
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		return fmt.Errorf("it answered with status %d", resp.StatusCode)
 	}
 	return nil
 }
 
-func (d *Door) result(w http.ResponseWriter, r *http.Request, id string) {
+func (d *Handler) result(w http.ResponseWriter, r *http.Request, id string) {
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
 	switch result, err := d.results.Get(ctx, id[:min(len(id), maxTraceID)]); {

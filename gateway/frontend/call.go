@@ -16,39 +16,39 @@ import (
 	"yr/workloads/services"
 )
 
-// maxTraceID bounds what a caller calls its request, in bytes.
+// maxTraceID is the maximum length, in bytes, of a trace ID that a caller supplies.
 const maxTraceID = 128
 
-// call is a request for users' code, from its headers to its line in the log.
+// call is the state of one request to a handler or a web application.
 type call struct {
 	services.Request
-	asked  yr.URN        // its version may be an alias
-	caller tracectx.Span // the parent of own
-	own    tracectx.Span // also Request.Parent, if it is traced
-	span   string        // the traceparent for users' code and the answer
-	begun  time.Time
-	app    bool
-	status int // of a success
+	requested yr.URN        // its version may be an alias
+	caller    tracectx.Span // the parent of own
+	own       tracectx.Span // also Request.Parent, if it is traced
+	span      string        // the traceparent for users' code and the answer
+	begun     time.Time
+	app       bool
+	status    int // of a success
 
 	method, path string
 }
 
-// first is Header.Get for a name that is spelt as net/http spells it.
-func first(h http.Header, name string) string {
+// headerValue is a faster Header.Get for a name in canonical form.
+func headerValue(h http.Header, name string) string {
 	if values := h[name]; len(values) > 0 {
 		return values[0]
 	}
 	return ""
 }
 
-// begin gives a request its id and its place in a trace.
-func begin(r *http.Request) *call {
+// newCall assigns a request its ID and its span.
+func newCall(r *http.Request) *call {
 	id := tracectx.NewTraceID()
 	c := &call{begun: time.Now(), status: http.StatusOK, method: r.Method, path: r.URL.Path}
 	c.ID = id.String()
-	c.Trace = cmp.Or(first(r.Header, "X-Trace-Id"), first(r.Header, "X-Request-Id"))
+	c.Trace = cmp.Or(headerValue(r.Header, "X-Trace-Id"), headerValue(r.Header, "X-Request-Id"))
 	c.Trace = strings.ToValidUTF8(c.Trace[:min(len(c.Trace), maxTraceID)], "?")
-	if c.caller = tracectx.OfCaller(first(r.Header, "Traceparent"), c.Trace); c.caller.IsZero() {
+	if c.caller = tracectx.OfCaller(headerValue(r.Header, "Traceparent"), c.Trace); c.caller.IsZero() {
 		c.caller.TraceID, c.Trace = id, cmp.Or(c.Trace, c.ID)
 	} else if c.Trace == "" {
 		c.Trace = c.caller.TraceID.String()
@@ -58,8 +58,8 @@ func begin(r *http.Request) *call {
 	return c
 }
 
-// untraced is the parent for users' code while tracing is off, which must leave the code's own tracing working. So it is
-// the caller's, or else a sampled one: OpenTelemetry's default sampler follows the parent.
+// untraced returns the parent span for user code while tracing is off. To keep that code's own tracing working, it is the
+// caller's span, or else a sampled span: OpenTelemetry's default sampler follows the parent.
 func (c *call) untraced() tracectx.Span {
 	if c.caller.SpanID.IsValid() {
 		return c.caller
@@ -69,8 +69,8 @@ func (c *call) untraced() tracectx.Span {
 	return parent
 }
 
-// trace decides whether a request is recorded, unless its caller has. Users' code is told of a caller's decision either way.
-func (d *Door) trace(c *call) {
+// trace makes the sampling decision, unless the caller has made it. User code receives the decision in its traceparent.
+func (d *Handler) trace(c *call) {
 	switch {
 	case d.Tracer == nil:
 	case c.caller.SpanID.IsValid():
@@ -83,13 +83,13 @@ func (d *Door) trace(c *call) {
 	}
 }
 
-// identify tells the caller, or users' code, which request this is.
-func (c *call) identify(h http.Header) {
+// setIDHeaders sets the request and trace IDs in headers for the caller or for user code.
+func (c *call) setIDHeaders(h http.Header) {
 	values := []string{c.ID, c.Trace, c.span}
 	h["X-Request-Id"], h["X-Trace-Id"], h["Traceparent"] = values[0:1:1], values[1:2:2], values[2:]
 }
 
-// parseName reads what invoked has found.
+// parseName parses a function name that invokedName has returned.
 func parseName(name string) (yr.URN, error) {
 	tenant, rest, short := strings.Cut(name, "/")
 	if short {
@@ -111,30 +111,31 @@ func urnOf(tenant yr.Tenant, service, function string) yr.URN {
 }
 
 func tenantOf(r *http.Request) yr.Tenant {
-	return cmp.Or(yr.Tenant(first(r.Header, "X-Tenant-Id")), yr.DefaultTenant)
+	return cmp.Or(yr.Tenant(headerValue(r.Header, "X-Tenant-Id")), yr.DefaultTenant)
 }
 
-// trustedHeaders choose machines, hold them, show logs or have the node send requests: they need the token.
+// trustedHeaders require a token, because they select or hold resources, expose logs, or make the node send requests.
 var trustedHeaders = [...]string{
 	"X-Instance-Cpu", "X-Instance-Memory", "X-Instance-Custom-Resource", "X-Instance-Customresource", "X-Instance-Label", "X-Pool-Label",
 	"X-Instance-Session", "X-Session-Context", "X-Invoke-Type", "X-Webhook-Url", "X-Log-Type", forwardedHeader,
 }
 
-// admit says whether there is such a function for this caller. Without a token nobody learns which there are.
-func (d *Door) admit(r *http.Request, c *call) (err error) {
-	draft := d.Registry.Get(c.asked.Draft())
-	if refusal, anonymous := r.Context().Value(anonymousKey{}).(error); anonymous {
+// admit checks that the function exists and that the caller may call it. Its errors do not reveal to anonymous callers which
+// functions exist.
+func (d *Handler) admit(r *http.Request, c *call) (err error) {
+	draft := d.Registry.Get(c.requested.Draft())
+	if denial, anonymous := r.Context().Value(anonymousKey{}).(error); anonymous {
 		if draft == nil || !draft.Service.Public {
-			return refusal
+			return denial
 		}
 		for _, name := range trustedHeaders {
-			if _, said := r.Header[name]; said {
-				return fmt.Errorf("the function is public, but the header %s is not: %w", name, refusal)
+			if _, present := r.Header[name]; present {
+				return fmt.Errorf("the function is public, but the header %s is not: %w", name, denial)
 			}
 		}
 	}
 	if draft == nil {
-		if draft, err = d.Registry.Current(r.Context(), c.asked.Draft()); err != nil {
+		if draft, err = d.Registry.Current(r.Context(), c.requested.Draft()); err != nil {
 			return err
 		}
 	}
@@ -144,9 +145,9 @@ func (d *Door) admit(r *http.Request, c *call) (err error) {
 	return nil
 }
 
-// route chooses the version. A session stays with the one that an alias has led it to.
-func (d *Door) route(r *http.Request, c *call) (err error) {
-	u := c.asked
+// route selects the version. A session stays with the version that its alias first resolved to.
+func (d *Handler) route(r *http.Request, c *call) (err error) {
+	u := c.requested
 	if draft := d.Registry.Get(u.Draft()); draft != nil && c.app {
 		if c.Affinity, err = readAffinity(r, &draft.Service); err != nil {
 			return err
@@ -164,7 +165,7 @@ func (d *Door) route(r *http.Request, c *call) (err error) {
 			}
 		}
 	}
-	parameters := aliasParameters(first(r.Header, "X-Invoke-Alias"))
+	parameters := aliasParameters(headerValue(r.Header, "X-Invoke-Alias"))
 	if c.Function, c.URN, err = d.Registry.Route(u, parameters); err != nil {
 		d.Registry.Refresh(r.Context(), u)
 		c.Function, c.URN, err = d.Registry.Route(u, parameters)
@@ -190,16 +191,16 @@ func aliasParameters(text string) map[string]string {
 	}
 	for key, raw := range object {
 		value := string(raw)
-		_ = json.Unmarshal(raw, &value) // what is no string stays as it is written
+		_ = json.Unmarshal(raw, &value) // values other than strings stay as they are written
 		parameters[key] = value
 	}
 	return parameters
 }
 
 // prepare reads the headers that say where a request runs.
-func (d *Door) prepare(r *http.Request, c *call) error {
+func (d *Handler) prepare(r *http.Request, c *call) error {
 	h := r.Header
-	if text := first(h, "X-Instance-Session"); text != "" {
+	if text := headerValue(h, "X-Instance-Session"); text != "" {
 		var s struct {
 			SessionID   string
 			SessionTTL  int32
@@ -213,36 +214,36 @@ func (d *Door) prepare(r *http.Request, c *call) error {
 	if err := d.route(r, c); err != nil {
 		return err
 	}
-	if text := first(h, "X-Session-Context"); text != "" && c.Function.Service.Contexts {
+	if text := headerValue(h, "X-Session-Context"); text != "" && c.Function.Service.Contexts {
 		var s struct{ SessionCtx string }
 		if json.Unmarshal([]byte(text), &s) != nil || len(s.SessionCtx) > services.MaxID || strings.ContainsRune(s.SessionCtx, 0) {
 			return services.BadSession.Errorf(`X-Session-Context is %.100q; write {"sessionCtx":"abc"}, with at most %d bytes`, text, services.MaxID)
 		}
 		c.Pool.Context = s.SessionCtx
 	}
-	c.Pool.Label, c.Pool.NodeLabel = first(h, "X-Instance-Label"), first(h, "X-Pool-Label")
+	c.Pool.Label, c.Pool.NodeLabel = headerValue(h, "X-Instance-Label"), headerValue(h, "X-Pool-Label")
 	return cmp.Or(
 		amount(h, "X-Instance-Cpu", &c.Pool.CPU, functions.MaxCPU),
 		amount(h, "X-Instance-Memory", &c.Pool.Memory, maxMemory),
-		resources(cmp.Or(first(h, "X-Instance-Custom-Resource"), first(h, "X-Instance-Customresource")), &c.Pool.Resources),
+		resources(cmp.Or(headerValue(h, "X-Instance-Custom-Resource"), headerValue(h, "X-Instance-Customresource")), &c.Pool.Resources),
 	)
 }
 
 const maxMemory = 1 << 30 // MB
 
-func amount(h http.Header, name string, into *float64, most int) error {
-	text := first(h, name)
+func amount(h http.Header, name string, into *float64, limit int) error {
+	text := headerValue(h, name)
 	if text == "" {
 		return nil
 	}
 	n, err := strconv.Atoi(text)
-	if *into = float64(n); err != nil || n < 0 || n > most {
-		return services.BadRequest.Errorf("%s is %.40q; a whole number up to %d is possible", name, text, most)
+	if *into = float64(n); err != nil || n < 0 || n > limit {
+		return services.BadRequest.Errorf("%s is %.40q; a whole number up to %d is possible", name, text, limit)
 	}
 	return nil
 }
 
-// resources writes equal demands alike.
+// resources parses custom resources into canonical JSON, so that equal demands share a pool.
 func resources(text string, into *string) error {
 	if text == "" {
 		return nil

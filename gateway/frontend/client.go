@@ -1,6 +1,6 @@
 package frontend
 
-// Who the visitor of a web application is, and which proxies are believed about that.
+// Determines the address of a web application's client, which may be behind trusted proxies.
 
 import (
 	"cmp"
@@ -11,11 +11,11 @@ import (
 	"strings"
 )
 
-// clientHeader tells the node with the queue the visitor's address.
+// clientHeader carries the client's address to the node that owns the queue.
 const clientHeader = "X-Yr-Client"
 
-// noteClient says in the usual headers who asks, and how. Without TrustedProxies the visitor is whatever has connected.
-func (d *Door) noteClient(r *http.Request) {
+// setClientHeaders sets clientHeader and the X-Forwarded headers. Without TrustedProxies, the client is the connection's peer.
+func (d *Handler) setClientHeaders(r *http.Request) {
 	client, _, _ := net.SplitHostPort(r.RemoteAddr)
 	client = cmp.Or(client, "127.0.0.1")
 	h := r.Header
@@ -42,7 +42,7 @@ func (d *Door) noteClient(r *http.Request) {
 	}
 }
 
-func (d *Door) trusts(text string) bool {
+func (d *Handler) trusts(text string) bool {
 	address, err := netip.ParseAddr(text)
 	return err == nil && slices.ContainsFunc(d.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(address.Unmap().WithZone("")) })
 }

@@ -21,10 +21,10 @@ type transcript struct {
 	*http.Request
 	urn   yr.URN
 	store transcripts.Store
-	head  *transcripts.Context // that the path names
+	head  *transcripts.Context // the context that the path names
 }
 
-func (d *Door) registerContexts(mux *http.ServeMux) {
+func (d *Handler) registerContexts(mux *http.ServeMux) {
 	const all = functionsPath + "/{urn}/session-contexts"
 	const one = all + "/{context}"
 	for pattern, handle := range map[string]func(transcript) (fields, error){
@@ -36,25 +36,25 @@ func (d *Door) registerContexts(mux *http.ServeMux) {
 		},
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			c := begin(r)
-			if !d.atOwner(w, r, c) {
+			c := newCall(r)
+			if !d.resolveOnOwner(w, r, c) {
 				return
 			}
 			t := transcript{Request: r, urn: c.URN, store: transcripts.Of(d.Records, c.Function)}
-			var said fields
+			var body fields
 			var err error
 			if id := r.PathValue("context"); id != "" {
 				t.head, err = t.store.Get(r.Context(), id)
 			}
 			if err == nil {
-				said, err = handle(t)
+				body, err = handle(t)
 			}
 			if err != nil {
 				failTranscript(w, err)
 				return
 			}
-			said["functionUrn"] = c.Function.URN
-			answer.JSON(w, said)
+			body["functionUrn"] = c.Function.URN
+			answer.JSON(w, body)
 		})
 	}
 }
@@ -72,10 +72,10 @@ func failTranscript(w http.ResponseWriter, err error) {
 	answer.Write(w, status, fields{"code": code, "message": err.Error()})
 }
 
-// How long pages are unless asked, and at most.
+// The default and maximum sizes of pages.
 const (
-	usualPage, longestPage     = 50, 200
-	usualEvents, longestEvents = 100, 1000
+	defaultPage, maxPage     = 50, 200
+	defaultEvents, maxEvents = 100, 1000
 )
 
 func (t transcript) showHead(c *transcripts.Context) fields {
@@ -86,7 +86,7 @@ func (t transcript) showHead(c *transcripts.Context) fields {
 }
 
 func (t transcript) list() (fields, error) {
-	limit, err := answer.Number(t.URL.Query(), "limit", usualPage, 1, longestPage)
+	limit, err := answer.Number(t.URL.Query(), "limit", defaultPage, 1, maxPage)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func stateOf(turn *transcripts.Turn) string {
 	return "COMPLETED"
 }
 
-// value is a text as the JSON that it is, if it is.
+// value returns text as raw JSON if it is valid JSON, and as a string otherwise.
 func value(text string) any {
 	if json.Valid([]byte(text)) {
 		return json.RawMessage(text)
@@ -138,7 +138,7 @@ func showTurn(turn *transcripts.Turn) fields {
 }
 
 func (t transcript) turns() (fields, error) {
-	limit, errLimit := answer.Number(t.URL.Query(), "limit", usualPage, 1, longestPage)
+	limit, errLimit := answer.Number(t.URL.Query(), "limit", defaultPage, 1, maxPage)
 	from, errFrom := answer.Number(t.URL.Query(), "pageToken", 0, 0, math.MaxInt32)
 	if err := cmp.Or(errLimit, errFrom); err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func (t transcript) eventsOf(turn *transcripts.Turn) (events []fields) {
 
 func (t transcript) events() (fields, error) {
 	query := t.URL.Query()
-	limit, errLimit := answer.Number(query, "limit", usualEvents, 1, longestEvents)
+	limit, errLimit := answer.Number(query, "limit", defaultEvents, 1, maxEvents)
 	after, errAfter := answer.Number(query, "afterSeq", 0, 0, math.MaxInt32)
 	if err := cmp.Or(errLimit, errAfter); err != nil {
 		return nil, err

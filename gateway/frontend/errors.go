@@ -12,7 +12,7 @@ import (
 	"yr/workloads/services"
 )
 
-// The kinds that only this door has.
+// The error kinds that only this package uses.
 const (
 	largeBody   services.Kind = "body too large"
 	unreachable services.Kind = "owner unreachable"
@@ -20,7 +20,7 @@ const (
 	badCookie   services.Kind = "bad affinity cookie"
 )
 
-// codes are openYuanrong's numbers, and the HTTP status that says the same.
+// codes maps errors to openYuanrong's codes and to HTTP statuses.
 var codes = []struct {
 	kind         error
 	code, status int
@@ -56,7 +56,7 @@ var codes = []struct {
 
 const internalError = 150500
 
-// failure is the body of an answer that is no success.
+// failure is the body of an error response.
 type failure struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"`
@@ -65,8 +65,8 @@ type failure struct {
 	status int
 }
 
-// failureOf translates an error. On openYuanrong's routes only the codes 200xxx have their own status, and
-// all others 500; web applications have the one that fits.
+// failureOf translates an error. On openYuanrong's routes, only the codes 200xxx keep their status, and all others get 500. Web
+// applications always keep the status.
 func (c *call) failureOf(err error) failure {
 	f := failure{internalError, err.Error(), c.Trace, http.StatusInternalServerError}
 	for _, known := range codes {
@@ -85,7 +85,7 @@ func (c *call) failureOf(err error) failure {
 
 func (c *call) fail(w http.ResponseWriter, err error) {
 	f := c.failureOf(err)
-	c.identify(w.Header())
+	c.setIDHeaders(w.Header())
 	w.Header().Set("X-Inner-Code", strconv.Itoa(f.Code))
 	if f.status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")

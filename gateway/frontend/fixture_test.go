@@ -39,7 +39,7 @@ type node struct {
 	*servicetest.Node
 	t       *testing.T
 	cluster *servicetest.Cluster
-	door    *frontend.Door
+	door    *frontend.Handler
 	server  *http.Server
 	client  *http.Client
 	stop    func() // as `yr stop` does
@@ -56,14 +56,14 @@ func onNode(t *testing.T, test func(t *testing.T, n *node)) {
 
 func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 	n := &node{Node: cluster.Node(name), t: t, cluster: cluster}
-	network, clients := cluster.Network(name, "http"), within.New(n.Agent)
-	life, end := context.WithCancel(context.Background())
-	n.door = frontend.New(life, frontend.Options{
+	network, clients := cluster.Network(name, "http"), within.NewClients(n.Agent)
+	ctx, end := context.WithCancel(context.Background())
+	n.door = frontend.New(ctx, frontend.Options{
 		Node: name, Services: n.Services, Registry: n.Registry, Records: cluster.Records, Clients: clients, Dial: network.Dial,
 	})
 	mux := http.NewServeMux()
 	n.door.Register(mux)
-	routes := n.door.WithSites(n.door.InFront(mux))
+	routes := n.door.WithSites(n.door.Wrap(mux))
 	n.server = &http.Server{ReadHeaderTimeout: time.Minute, ErrorLog: log.New(failer{t}, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(withoutToken) != "" {
 			r = r.WithContext(frontend.Anonymous(r.Context(), yr.E("request", yr.Unauthorized, "it has no token")))

@@ -1,5 +1,5 @@
-// Package frontend is the front door of openYuanrong's frontend: it turns HTTP requests into
-// requests of workloads/services, on the node that has the function's queue. docs/services.md lists the routes.
+// Package frontend serves the API of openYuanrong's frontend. It turns HTTP requests into requests of workloads/services, on the
+// node that owns the function's queue. docs/services.md lists the routes.
 package frontend
 
 import (
@@ -37,53 +37,53 @@ type Options struct {
 	Tracer   *telemetry.Tracer                                           // nil: nothing is traced
 	Dial     func(ctx context.Context, address string) (net.Conn, error) // to the gateway of another node
 
-	// TrustedProxies may say who their visitors are. If there are any, the same headers of others are dropped.
+	// TrustedProxies may set the X-Forwarded headers. If the list is not empty, those headers are dropped from all other peers.
 	TrustedProxies []netip.Prefix
 
 	Access, Log zerolog.Logger
 }
 
-// Door answers the routes. New, Close.
-type Door struct {
+// Handler serves the routes. It must be closed.
+type Handler struct {
 	Options
 	metrics *metrics
 	results results.Store
 
 	nodes, apps, webhooks *http.Transport
 	idle                  idleConns   // to applications of this node
-	complaints            *log.Logger // of proxies
+	errorLog              *log.Logger // for the reverse proxies
 
-	life      context.Context
-	later     *ownership.WorkItems // asynchronous calls; nil without Services
-	accepting atomic.Int32         // further ones
+	ctx        context.Context
+	asyncCalls *ownership.WorkItems // asynchronous calls; nil without Services
+	accepting  atomic.Int32         // asynchronous calls that are being stored
 }
 
-// New makes a Door whose work in the background ends with life.
-func New(life context.Context, o Options) *Door {
-	d := &Door{
-		Options: o, life: life, metrics: newMetrics(o.Registry),
+// New returns a Handler whose background work ends with ctx.
+func New(ctx context.Context, o Options) *Handler {
+	d := &Handler{
+		Options: o, ctx: ctx, metrics: newMetrics(o.Registry),
 		nodes: transport(o.Dial), apps: transport(dialApp), webhooks: &http.Transport{DisableKeepAlives: true},
-		idle: idleConns{to: map[string][]*appConn{}}, complaints: log.New(o.Log, "", 0),
+		idle: idleConns{to: map[string][]*appConn{}}, errorLog: log.New(o.Log, "", 0),
 	}
 	if o.Services != nil {
 		d.results = results.Store{Records: o.Records, Member: o.Services.Member()}
-		d.later = ownership.NewWorkItems(o.Services.Member(), callsPrefix, d.seeThrough)
-		d.later.Open(d.mayHaveCalls, d.ownsCall)
+		d.asyncCalls = ownership.NewWorkItems(o.Services.Member(), callsPrefix, d.runAsync)
+		d.asyncCalls.Open(d.mayHaveCalls, d.ownsCall)
 	}
 	return d
 }
 
 // Close waits until the results of the asynchronous calls that run are stored, or ctx ends.
-func (d *Door) Close(ctx context.Context) {
-	if d.later != nil {
-		d.later.Close(ctx)
+func (d *Handler) Close(ctx context.Context) {
+	if d.asyncCalls != nil {
+		d.asyncCalls.Close(ctx)
 	}
 	d.nodes.CloseIdleConnections()
 	d.apps.CloseIdleConnections()
 }
 
 // Register adds the routes that have a pattern.
-func (d *Door) Register(mux *http.ServeMux) {
+func (d *Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+CapabilitiesPath, func(w http.ResponseWriter, _ *http.Request) {
 		answer.JSON(w, fields{"dataSystem": fields{"dataSystemDeployed": true, "bypassDataSystem": false}})
 	})
@@ -98,10 +98,11 @@ func (d *Door) Register(mux *http.ServeMux) {
 	d.registerContexts(mux)
 }
 
-// InFront serves the routes that have none, and leaves the rest to next. Nothing of which IsCall holds gets there.
-func (d *Door) InFront(next http.Handler) http.Handler {
+// Wrap serves the routes that no mux pattern can express, and passes other requests to next. A request for which IsCall is
+// true never reaches next.
+func (d *Handler) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name, isInvocation := invoked(r)
+		name, isInvocation := invokedName(r)
 		result, isResult := strings.CutPrefix(r.URL.Path, resultsPath)
 		switch isApp := strings.HasPrefix(r.URL.Path, appsPath); {
 		case !isInvocation && !isApp && (!isResult || r.Method != http.MethodGet):
@@ -111,12 +112,12 @@ func (d *Door) InFront(next http.Handler) http.Handler {
 		case isInvocation:
 			d.invoke(w, r, name)
 		case isApp:
-			d.visit(w, r)
+			d.serveApp(w, r)
 		default:
 			d.result(w, r, result)
 		}
 	})
 }
 
-// fields are those of an answer.
+// fields is a JSON object.
 type fields = map[string]any

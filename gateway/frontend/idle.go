@@ -16,7 +16,7 @@ import (
 type appConn struct {
 	net.Conn
 	in   *bufio.Reader
-	idle time.Time // since
+	idle time.Time // when it became idle
 }
 
 // idleConns keeps connections for the next request, for idleTimeout and while their application lives.
@@ -52,12 +52,12 @@ func (i *idleConns) put(app *services.App, c *appConn) (kept bool) {
 }
 
 // expire runs until an application has no idle connections.
-func (i *idleConns) expire(life context.Context, socket string) {
+func (i *idleConns) expire(ctx context.Context, socket string) {
 	for more := true; more; {
-		lives := retry.Sleep(life, idleTimeout)
+		alive := retry.Sleep(ctx, idleTimeout)
 		i.mu.Lock()
 		i.to[socket] = slices.DeleteFunc(i.to[socket], func(c *appConn) bool {
-			if lives && time.Since(c.idle) < idleTimeout {
+			if alive && time.Since(c.idle) < idleTimeout {
 				return false
 			}
 			_ = c.Close()

@@ -19,33 +19,33 @@ var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 // invoke gives the body of a request to a handler.
 //
 // hot: once per request.
-func (d *Door) invoke(w http.ResponseWriter, r *http.Request, name string) {
-	c := begin(r)
+func (d *Handler) invoke(w http.ResponseWriter, r *http.Request, name string) {
+	c := newCall(r)
 	buffer := buffers.Get().(*bytes.Buffer)
 	defer buffers.Put(buffer)
-	answered, err := d.receive(w, r, c, name, buffer)
+	responded, err := d.receive(w, r, c, name, buffer)
 	switch {
-	case answered:
+	case responded:
 	case err != nil:
-		d.refuse(w, c, err)
-	case strings.EqualFold(first(r.Header, "X-Invoke-Type"), "async"):
-		if err := d.invokeLater(w, r, c); err != nil {
-			d.refuse(w, c, err)
+		d.reject(w, c, err)
+	case strings.EqualFold(headerValue(r.Header, "X-Invoke-Type"), "async"):
+		if err := d.invokeAsync(w, r, c); err != nil {
+			d.reject(w, c, err)
 		}
-	case strings.Contains(first(r.Header, "Accept"), "text/event-stream"):
+	case strings.Contains(headerValue(r.Header, "Accept"), "text/event-stream"):
 		d.invokeWithEvents(w, r, c)
 	default:
 		var reply services.Reply
 		defer reply.Release()
 		err := d.Services.Call(r.Context(), &c.Request, &reply)
 		d.observe(c, reply.Instance, err)
-		c.answer(w, &reply, err)
+		c.respond(w, &reply, err)
 	}
 }
 
-// receive reads a request, unless it was another node's to answer.
-func (d *Door) receive(w http.ResponseWriter, r *http.Request, c *call, name string, buffer *bytes.Buffer) (answered bool, err error) {
-	if c.asked, err = parseName(name); err != nil {
+// receive reads a request into c, or forwards it to the owner.
+func (d *Handler) receive(w http.ResponseWriter, r *http.Request, c *call, name string, buffer *bytes.Buffer) (responded bool, err error) {
+	if c.requested, err = parseName(name); err != nil {
 		return false, err
 	}
 	if r.Method != http.MethodPost {
@@ -54,13 +54,13 @@ func (d *Door) receive(w http.ResponseWriter, r *http.Request, c *call, name str
 	if r.ContentLength > services.MaxBody {
 		return false, tooLarge(r)
 	}
-	if answered, err = d.forward(w, r, c); answered || err != nil {
-		return answered, err
+	if responded, err = d.forward(w, r, c); responded || err != nil {
+		return responded, err
 	}
 	if err := d.prepare(r, c); err != nil {
 		return false, err
 	}
-	c.Tail = strings.EqualFold(first(r.Header, "X-Log-Type"), "tail")
+	c.Tail = strings.EqualFold(headerValue(r.Header, "X-Log-Type"), "tail")
 	buffer.Reset()
 	c.writeProperties(buffer, r.Header)
 	head := buffer.Len()
@@ -76,7 +76,7 @@ func (d *Door) receive(w http.ResponseWriter, r *http.Request, c *call, name str
 	return false, nil
 }
 
-// tooLarge reads on for a while: most clients look at no answer before they have sent everything.
+// tooLarge discards more of the body before failing, because most clients read no response until they have sent everything.
 func tooLarge(r *http.Request) error {
 	if r.Header.Get("Expect") == "" {
 		_, _ = io.CopyN(io.Discard, r.Body, 10*services.MaxBody)
@@ -84,7 +84,7 @@ func tooLarge(r *http.Request) error {
 	return largeBody.Errorf("the body has more than %d bytes; keep larger data in a key, or send it to a web application", services.MaxBody)
 }
 
-// writeProperties writes what the handler's context knows. The last line with a name counts.
+// writeProperties writes the properties of the handler's context. If a name is repeated, the last line wins.
 func (c *call) writeProperties(to *bytes.Buffer, h http.Header) {
 	line := func(name, value string) {
 		to.Write(append(append(append(append(to.AvailableBuffer(), name...), ':'), value...), '\n'))
@@ -97,19 +97,19 @@ func (c *call) writeProperties(to *bytes.Buffer, h http.Header) {
 	line("X-Request-Id", c.ID)
 	line("X-Trace-Id", c.Trace)
 	line("Traceparent", c.span)
-	if c.asked != c.URN {
-		line("X-Function-Alias", c.asked.Version)
+	if c.requested != c.URN {
+		line("X-Function-Alias", c.requested.Version)
 	}
 }
 
-func (d *Door) refuse(w http.ResponseWriter, c *call, err error) {
+func (d *Handler) reject(w http.ResponseWriter, c *call, err error) {
 	d.observe(c, "", err)
 	c.fail(w, err)
 }
 
 var jsonType, noError = []string{"application/json"}, []string{"0"}
 
-func (c *call) answer(w http.ResponseWriter, reply *services.Reply, err error) {
+func (c *call) respond(w http.ResponseWriter, reply *services.Reply, err error) {
 	h := w.Header()
 	if c.Tail {
 		h.Set("X-Log-Result", base64.StdEncoding.EncodeToString([]byte(reply.Log)))
@@ -118,7 +118,7 @@ func (c *call) answer(w http.ResponseWriter, reply *services.Reply, err error) {
 		c.fail(w, err)
 		return
 	}
-	c.identify(h)
+	c.setIDHeaders(h)
 	values := []string{
 		strconv.Itoa(len(reply.Body)),
 		strconv.FormatInt(reply.Ran.Milliseconds()+1, 10),
@@ -131,12 +131,12 @@ func (c *call) answer(w http.ResponseWriter, reply *services.Reply, err error) {
 
 // invokeWithEvents answers with server-sent events. A failure before the first one is an ordinary
 // answer; a later one is the last event, called error, in place of [DONE].
-func (d *Door) invokeWithEvents(w http.ResponseWriter, r *http.Request, c *call) {
+func (d *Handler) invokeWithEvents(w http.ResponseWriter, r *http.Request, c *call) {
 	begun := false
 	emit := func(data []byte) error {
 		if !begun {
 			begun = true
-			c.identify(w.Header())
+			c.setIDHeaders(w.Header())
 			w.Header().Set("Content-Type", "text/event-stream")
 			w.Header().Set("Cache-Control", "no-cache")
 			w.Header()["X-Inner-Code"] = noError
@@ -153,18 +153,18 @@ func (d *Door) invokeWithEvents(w http.ResponseWriter, r *http.Request, c *call)
 	d.observe(c, reply.Instance, err)
 	switch {
 	case err != nil && !begun:
-		c.answer(w, &reply, err)
+		c.respond(w, &reply, err)
 	case err != nil:
-		said, _ := json.Marshal(c.failureOf(err))
+		body, _ := json.Marshal(c.failureOf(err))
 		_, _ = io.WriteString(w, "event: error\n")
-		_ = emit(said)
+		_ = emit(body)
 	default:
-		if !begun && string(reply.Body) != `""` { // a handler that knows of no stream
+		if !begun && string(reply.Body) != `""` { // the handler wrote no events
 			_ = emit(reply.Body)
 		}
 		_ = emit([]byte("[DONE]"))
 	}
 }
 
-// eventLines keeps a text of several lines one event.
+// eventLines keeps a multi-line text in one event.
 var eventLines = strings.NewReplacer("\r\n", "\ndata: ", "\n", "\ndata: ", "\r", "\ndata: ")

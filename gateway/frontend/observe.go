@@ -18,10 +18,10 @@ import (
 
 const loggedText = 200 // bytes of a name, or of an error
 
-// observe tells the access log, the metrics, the trace and `yr why` how a request has ended.
+// observe records the outcome of a request for the access log, the metrics, the trace and `yr why`.
 //
 // hot: once per request.
-func (d *Door) observe(c *call, instance string, err error) {
+func (d *Handler) observe(c *call, instance string, err error) {
 	took, outcome := time.Since(c.begun), failure{status: c.status}
 	if err != nil {
 		outcome = c.failureOf(err)
@@ -42,7 +42,7 @@ func (d *Door) observe(c *call, instance string, err error) {
 		d.metrics.count(c.URN, outcome.status, took)
 		line.Str("function", c.Function.URN)
 	} else {
-		text("function", c.asked.String())
+		text("function", c.requested.String())
 	}
 	line.Int("status", outcome.status).Int("code", outcome.Code).Int64("us", took.Microseconds()).Str("request", c.ID)
 	if c.Trace != c.ID {
@@ -57,11 +57,11 @@ func (d *Door) observe(c *call, instance string, err error) {
 }
 
 // record ends the span of a request.
-func (d *Door) record(c *call, instance string, took time.Duration, outcome failure) {
-	service, function := c.asked.Service()
+func (d *Handler) record(c *call, instance string, took time.Duration, outcome failure) {
+	service, function := c.requested.Service()
 	s := &telemetry.Span{
 		ID: c.Parent, Parent: c.caller, Name: c.method + " " + service + "/" + function, Service: telemetry.ServiceFrontend, Kind: trace.SpanKindServer,
-		Tenant: c.asked.Tenant, Start: c.begun, End: c.begun.Add(took), Error: outcome.Message,
+		Tenant: c.requested.Tenant, Start: c.begun, End: c.begun.Add(took), Error: outcome.Message,
 		Attributes: []attribute.KeyValue{
 			attribute.String("http.request.method", c.method), attribute.String("url.path", c.path), attribute.Int("http.response.status_code", outcome.status),
 			attribute.String("yr.request", c.ID), attribute.String("yr.version", c.URN.Version), attribute.String("yr.instance", instance),
@@ -120,10 +120,10 @@ func (m *metrics) count(u yr.URN, status int, took time.Duration) {
 }
 
 // Describe implements prometheus.Collector.
-func (d *Door) Describe(chan<- *prometheus.Desc) {}
+func (d *Handler) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (d *Door) Collect(to chan<- prometheus.Metric) {
+func (d *Handler) Collect(to chan<- prometheus.Metric) {
 	m := d.metrics
 	m.mu.Lock()
 	for u := range m.series {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// The paths that lead to users' code. They are read by hand: the oldest form has no fixed word, so
-// that no pattern can stand for it beside the others.
+// Parses the paths of calls to user code. The oldest form has no fixed segment, so a mux pattern for it would conflict with the
+// other routes.
 const (
 	functionsPath = "/serverless/v1/functions"
 	resultsPath   = functionsPath + "/async-results/"
@@ -17,12 +17,12 @@ const (
 
 // IsCall reports whether a request is for users' code: a handler, or a web application.
 func IsCall(r *http.Request) bool {
-	_, ok := invoked(r)
+	_, ok := invokedName(r)
 	return ok || strings.HasPrefix(r.URL.Path, appsPath)
 }
 
-// invoked returns how the path of an invocation names its function: by a URN, or as TENANT/SERVICE/FUNCTION[:VERSION].
-func invoked(r *http.Request) (name string, ok bool) {
+// invokedName returns the function name in an invocation's path: a URN, or TENANT/SERVICE/FUNCTION[:VERSION].
+func invokedName(r *http.Request) (name string, ok bool) {
 	path := r.URL.Path
 	if rest, ok := strings.CutPrefix(path, functionsPath+"/"); ok {
 		urn, last, _ := strings.Cut(rest, "/")
@@ -42,8 +42,8 @@ func invoked(r *http.Request) (name string, ok bool) {
 
 type anonymousKey struct{}
 
-// Anonymous marks a request that has proved nothing. It may call a public function, and gets refusal for all else.
-// A nil refusal takes the mark away.
-func Anonymous(ctx context.Context, refusal error) context.Context {
-	return context.WithValue(ctx, anonymousKey{}, refusal)
+// Anonymous marks a request as unauthenticated. It may call public functions, and otherwise fails with denial. A nil denial
+// removes the mark.
+func Anonymous(ctx context.Context, denial error) context.Context {
+	return context.WithValue(ctx, anonymousKey{}, denial)
 }

@@ -37,35 +37,35 @@ func transport(dial func(ctx context.Context, address string) (net.Conn, error))
 	}
 }
 
-// hop is the way to another server.
-type hop struct {
-	over   *http.Transport
-	host   string
-	send   func(out *http.Request)
-	answer func(*http.Response) error // may be nil
+// upstream is the server that a request is proxied to, with hooks for the request and the response.
+type upstream struct {
+	transport  *http.Transport
+	host       string
+	rewrite    func(out *http.Request)
+	onResponse func(*http.Response) error // may be nil
 }
 
-// pass sends a request on and its answer back, as they flow. After an error nothing was answered.
-func (d *Door) pass(ctx context.Context, w http.ResponseWriter, r *http.Request, to hop) (err error) {
+// proxy streams a request upstream and its response back. If it returns an error, no response was written.
+func (d *Handler) proxy(ctx context.Context, w http.ResponseWriter, r *http.Request, to upstream) (err error) {
 	controller := http.NewResponseController(w)
 	_ = controller.EnableFullDuplex()
 	proxy := httputil.ReverseProxy{
-		Transport: to.over, BufferPool: copyBuffers{}, ErrorLog: d.complaints,
-		ModifyResponse: func(said *http.Response) error {
-			if endWithCloseFrame(said); to.answer == nil {
+		Transport: to.transport, BufferPool: copyBuffers{}, ErrorLog: d.errorLog,
+		ModifyResponse: func(resp *http.Response) error {
+			if endWithCloseFrame(resp); to.onResponse == nil {
 				return nil
 			}
-			return to.answer(said)
+			return to.onResponse(resp)
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, failed error) { err = failed },
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host, p.Out.URL.RawQuery = "http", to.host, r.URL.RawQuery
 			for _, name := range [...]string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
-				if said, ok := r.Header[name]; ok {
-					p.Out.Header[name] = said
+				if resp, ok := r.Header[name]; ok {
+					p.Out.Header[name] = resp
 				}
 			}
-			to.send(p.Out)
+			to.rewrite(p.Out)
 		},
 	}
 	out := r.WithContext(ctx)
@@ -77,7 +77,7 @@ func (d *Door) pass(ctx context.Context, w http.ResponseWriter, r *http.Request,
 	return err
 }
 
-// upload is a body that may take any time while it moves, and that stays open for another attempt.
+// upload is a request body with a timeout for each read. It ignores Close, so that it can be used for another attempt.
 type upload struct {
 	body       io.Reader
 	controller *http.ResponseController

@@ -9,31 +9,32 @@ import (
 	"yr/workloads/services"
 )
 
-// atOwner finds the version that a path names, and reports whether this node is to answer.
-func (d *Door) atOwner(w http.ResponseWriter, r *http.Request, c *call) bool {
-	var answered bool
+// resolveOnOwner resolves the version in the path. It returns false if it has already responded, by forwarding the request or with an
+// error.
+func (d *Handler) resolveOnOwner(w http.ResponseWriter, r *http.Request, c *call) bool {
+	var responded bool
 	var err error
-	if c.asked, err = parseName(r.PathValue("urn")); err == nil {
-		answered, err = d.forward(w, r, c)
+	if c.requested, err = parseName(r.PathValue("urn")); err == nil {
+		responded, err = d.forward(w, r, c)
 	}
-	if err == nil && !answered {
+	if err == nil && !responded {
 		err = d.route(r, c)
 	}
 	if err != nil {
 		c.fail(w, err)
 	}
-	return err == nil && !answered
+	return err == nil && !responded
 }
 
 // session interrupts or deletes a session.
-func (d *Door) session(w http.ResponseWriter, r *http.Request) {
-	c := begin(r)
+func (d *Handler) session(w http.ResponseWriter, r *http.Request) {
+	c := newCall(r)
 	c.Session.ID = r.PathValue("id")
 	var err error
 	switch {
 	case len(c.Session.ID) > services.MaxID:
 		err = services.BadRequest.Errorf("the id of a session has at most %d bytes", services.MaxID)
-	case !d.atOwner(w, r, c):
+	case !d.resolveOnOwner(w, r, c):
 	case r.Method == http.MethodDelete:
 		err = d.Services.EndSession(r.Context(), c.URN, c.Function, c.Session.ID)
 	default:
@@ -47,14 +48,14 @@ func (d *Door) session(w http.ResponseWriter, r *http.Request) {
 }
 
 // kill ends an instance.
-func (d *Door) kill(w http.ResponseWriter, r *http.Request) {
+func (d *Handler) kill(w http.ResponseWriter, r *http.Request) {
 	var b struct{ InstanceID string }
 	if json.NewDecoder(r.Body).Decode(&b) != nil || b.InstanceID == "" {
-		begin(r).fail(w, services.BadRequest.Errorf(`send JSON: {"instanceID":"…"}`))
+		newCall(r).fail(w, services.BadRequest.Errorf(`send JSON: {"instanceID":"…"}`))
 		return
 	}
-	caller.Note(r.Context(), b.InstanceID)
-	client, err := d.Clients.Of(r.Context(), tenantOf(r))
+	caller.SetAuditSubject(r.Context(), b.InstanceID)
+	client, err := d.Clients.ForTenant(r.Context(), tenantOf(r))
 	if err == nil {
 		err = client.Terminate(r.Context(), b.InstanceID)
 	}

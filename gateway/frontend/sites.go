@@ -9,15 +9,16 @@ import (
 	"yr/pkg/yr"
 )
 
-// A request for a host name becomes one for its application's path, which every node understands.
+// Virtual hosts. A request for an application's host name is rewritten to the application's path, which every node can route.
 
-// siteHeader tells the node with the queue that the visitor has not seen that path.
+// siteHeader tells the owner of the queue that the path was rewritten.
 const siteHeader = "X-Yr-Site"
 
 type siteKey struct{}
 
-// WithSites leads requests for the hosts of applications to them. Under yr.AnyHost the paths of registered functions stay theirs.
-func (d *Door) WithSites(next http.Handler) http.Handler {
+// WithSites routes requests for an application's host to that application. Paths of registered functions take precedence over
+// yr.AnyHost.
+func (d *Handler) WithSites(next http.Handler) http.Handler {
 	if d.Services == nil {
 		return next
 	}
@@ -39,10 +40,11 @@ func (d *Door) WithSites(next http.Handler) http.Handler {
 	})
 }
 
-// namesFunction counts only those that the caller may call: without a token nobody learns which others there are.
-func (d *Door) namesFunction(r *http.Request) bool {
+// namesFunction reports whether the path names a function that the caller may call. Private functions are not revealed to
+// anonymous callers.
+func (d *Handler) namesFunction(r *http.Request) bool {
 	var u yr.URN
-	if name, ok := invoked(r); ok {
+	if name, ok := invokedName(r); ok {
 		u, _ = parseName(name)
 	} else if strings.HasPrefix(r.URL.Path, appsPath) {
 		u, _ = d.findApp(r)
@@ -54,14 +56,14 @@ func (d *Door) namesFunction(r *http.Request) bool {
 	return f != nil || strings.HasPrefix(r.URL.Path, resultsPath)
 }
 
-// noteSite says in the header whether a request came for a host name, whatever the visitor has said.
-func noteSite(r *http.Request) {
+// setSiteHeader sets siteHeader if the request was rewritten, and drops any value that the client sent.
+func setSiteHeader(r *http.Request) {
 	if delete(r.Header, siteHeader); r.Context().Value(siteKey{}) != nil {
 		r.Header.Set(siteHeader, "1")
 	}
 }
 
-// cutPrefix gives a request the path that its visitor has asked for.
+// cutPrefix removes the application's prefix from the path.
 func cutPrefix(out *http.Request, prefix string) {
 	delete(out.Header, siteHeader)
 	out.URL.Path, out.URL.RawPath = strings.TrimPrefix(out.URL.Path, prefix), strings.TrimPrefix(out.URL.RawPath, prefix)

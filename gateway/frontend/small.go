@@ -18,10 +18,10 @@ import (
 	"yr/workloads/services"
 )
 
-// A small request goes to an application of this node in one write, and its own goroutine reads the answer.
-// httputil.ReverseProxy, which passes all others, writes headers and body apart and needs two more goroutines.
+// A fast path for small requests to local applications: one write, and no extra goroutine. httputil.ReverseProxy, which handles
+// all other requests, writes headers and body separately and needs two more goroutines.
 
-// smallBody is the most that such a request brings, in bytes.
+// smallBody is the largest body on the fast path, in bytes.
 const smallBody = 16 << 10
 
 // hopHeaders concern one connection, and are not passed on.
@@ -30,12 +30,12 @@ var hopHeaders = [...]string{"Connection", "Proxy-Connection", "Keep-Alive", "Pr
 // errStale says that a connection had ended while it was idle, and that the request can be sent again.
 var errStale = errors.New("an idle connection was closed")
 
-// readSmall returns the body of a request that asks nothing of its connection, if that body is small and has come
-// in one piece. Either way r keeps its body.
+// readSmall returns the body if a request qualifies for the fast path: it needs no connection features, and its small body has
+// arrived in one read. In any case r.Body still yields the whole body.
 func readSmall(w http.ResponseWriter, r *http.Request) (body []byte, small bool) {
 	h := r.Header
-	special := func(said string) bool {
-		return !strings.EqualFold(said, "keep-alive") && !strings.EqualFold(said, "close")
+	special := func(resp string) bool {
+		return !strings.EqualFold(resp, "keep-alive") && !strings.EqualFold(resp, "close")
 	}
 	if r.ContentLength < 0 || r.ContentLength > smallBody || r.Method == http.MethodConnect ||
 		h["Expect"] != nil || h["Te"] != nil || slices.ContainsFunc(h["Connection"], special) {
@@ -45,19 +45,19 @@ func readSmall(w http.ResponseWriter, r *http.Request) (body []byte, small bool)
 		return nil, true
 	}
 	body = make([]byte, r.ContentLength)
-	n, _ := (&upload{r.Body, http.NewResponseController(w)}).Read(body) // after an error the next reader misses the rest
+	n, _ := (&upload{r.Body, http.NewResponseController(w)}).Read(body) // after an error, the next reader sees a short body
 	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body[:n]), r.Body))
 	return body, n == len(body)
 }
 
-// passSmall is pass for such a request.
+// proxySmall is proxy on the fast path.
 //
 // hot: once per request.
-func (d *Door) passSmall(ctx context.Context, w http.ResponseWriter, r *http.Request, to hop, app *services.App, body []byte) error {
+func (d *Handler) proxySmall(ctx context.Context, w http.ResponseWriter, r *http.Request, to upstream, app *services.App, body []byte) error {
 	c := d.idle.take(app)
 	old := c != nil
 	if !old {
-		conn, err := to.over.DialContext(ctx, "", to.host)
+		conn, err := to.transport.DialContext(ctx, "", to.host)
 		if err != nil {
 			return err
 		}
@@ -79,41 +79,41 @@ func (d *Door) passSmall(ctx context.Context, w http.ResponseWriter, r *http.Req
 	if err != nil && old && ctx.Err() == nil && (unread || repeatable(r)) {
 		return errStale
 	}
-	var said *http.Response
-	for err == nil && (said == nil || said.StatusCode < http.StatusOK) {
-		said, err = http.ReadResponse(c.in, r) //nolint:bodyclose // its connection is closed, or has nothing left of it
+	var resp *http.Response
+	for err == nil && (resp == nil || resp.StatusCode < http.StatusOK) {
+		resp, err = http.ReadResponse(c.in, r) //nolint:bodyclose // its connection is closed, or has nothing left of it
 	}
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	dropHopHeaders(said.Header)
-	if err := to.answer(said); err != nil {
+	dropHopHeaders(resp.Header)
+	if err := to.onResponse(resp); err != nil {
 		return err
 	}
-	if err := relay(w, said); err != nil {
-		panic(http.ErrAbortHandler) // the visitor must not take a part for the whole
+	if err := relay(w, resp); err != nil {
+		panic(http.ErrAbortHandler) // so that the client sees that the response is incomplete
 	}
-	reusable = !said.Close && c.in.Buffered() == 0
+	reusable = !resp.Close && c.in.Buffered() == 0
 	return nil
 }
 
 var requestBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-func sendSmall(c *appConn, r *http.Request, to hop, body []byte) error {
+func sendSmall(c *appConn, r *http.Request, to upstream, body []byte) error {
 	at := *r.URL
 	out := &http.Request{URL: &at, Header: maps.Clone(r.Header)}
 	dropHopHeaders(out.Header)
 	if delete(out.Header, "Content-Length"); len(body) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
 		out.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
 	}
-	to.send(out)
+	to.rewrite(out)
 	b := requestBuffers.Get().(*bytes.Buffer)
 	defer requestBuffers.Put(b)
 	b.Reset()
 	for _, part := range [...]string{r.Method, " ", at.RequestURI(), " HTTP/1.1\r\nHost: ", cmp.Or(r.Host, to.host), "\r\n"} {
 		b.WriteString(part)
 	}
-	_ = out.Header.Write(b) // a Buffer takes everything
+	_ = out.Header.Write(b) // writes to a Buffer cannot fail
 	b.WriteString("\r\n")
 	b.Write(body)
 	_, err := c.Write(b.Bytes())
@@ -131,23 +131,23 @@ func dropHopHeaders(h http.Header) {
 	}
 }
 
-// repeatable holds for what http.Transport, too, sends again when an old connection ends without an answer.
+// repeatable reports whether a request may be resent after a reused connection fails. It follows http.Transport's rule.
 func repeatable(r *http.Request) bool {
 	safe := slices.Contains([]string{http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace}, r.Method)
 	return r.ContentLength == 0 && (safe || r.Header["Idempotency-Key"] != nil || r.Header["X-Idempotency-Key"] != nil)
 }
 
-// relay gives the visitor an answer; a stream piece by piece, as it comes.
-func relay(w http.ResponseWriter, said *http.Response) error {
+// relay copies a response to the client, flushing each chunk of a stream.
+func relay(w http.ResponseWriter, resp *http.Response) error {
 	h := w.Header()
-	for name, values := range said.Header {
+	for name, values := range resp.Header {
 		if own := h[name]; own != nil {
 			values = slices.Concat(own, values)
 		}
 		h[name] = values
 	}
-	w.WriteHeader(said.StatusCode)
-	streams := said.ContentLength < 0 || strings.HasPrefix(first(said.Header, "Content-Type"), "text/event-stream")
+	w.WriteHeader(resp.StatusCode)
+	streams := resp.ContentLength < 0 || strings.HasPrefix(headerValue(resp.Header, "Content-Type"), "text/event-stream")
 	buf := copyPool.Get().(*copyBuffer)
 	defer copyPool.Put(buf)
 	for {
@@ -156,7 +156,7 @@ func relay(w http.ResponseWriter, said *http.Response) error {
 				return err
 			}
 		}
-		n, err := said.Body.Read(buf[:])
+		n, err := resp.Body.Read(buf[:])
 		if n > 0 {
 			if _, err := w.Write(buf[:n]); err != nil {
 				return err

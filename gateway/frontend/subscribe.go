@@ -14,16 +14,16 @@ import (
 
 const (
 	// endOfStream is the element by which a producer ends the answer.
-	endOfStream = "\xe0\xff\xe0\xff"
-	mostAtOnce  = 10_000 // elements
-	usualWaitMs = 1000
+	endOfStream   = "\xe0\xff\xe0\xff"
+	maxBatch      = 10_000 // elements
+	defaultWaitMs = 1000
 )
 
-// subscribe answers with the elements of a stream, one on each line. The headers come when the subscription stands.
-func (d *Door) subscribe(w http.ResponseWriter, r *http.Request) {
-	c, name := begin(r), r.Header.Get("X-Stream-Name")
+// subscribe responds with the elements of a stream, one per line. The headers are sent once the subscription exists.
+func (d *Handler) subscribe(w http.ResponseWriter, r *http.Request) {
+	c, name := newCall(r), r.Header.Get("X-Stream-Name")
 	var least, waitMs float64
-	err := cmp.Or(amount(r.Header, "X-Expect-Num", &least, mostAtOnce), amount(r.Header, "X-Timeout-Ms", &waitMs, math.MaxInt32))
+	err := cmp.Or(amount(r.Header, "X-Expect-Num", &least, maxBatch), amount(r.Header, "X-Timeout-Ms", &waitMs, math.MaxInt32))
 	if name == "" {
 		err = services.BadRequest.Errorf("name the stream in the header X-Stream-Name")
 	}
@@ -32,7 +32,7 @@ func (d *Door) subscribe(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var consumer *datasystem.Consumer
-	client, err := d.Clients.Of(r.Context(), tenantOf(r))
+	client, err := d.Clients.ForTenant(r.Context(), tenantOf(r))
 	if err == nil {
 		consumer, err = client.Data().Consumer(r.Context(), name, "http-"+c.ID)
 	}
@@ -41,24 +41,24 @@ func (d *Door) subscribe(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer func() { _ = consumer.Close() }()
-	c.identify(w.Header())
+	c.setIDHeaders(w.Header())
 	w.Header().Set("Content-Type", "application/octet-stream")
 	for http.NewResponseController(w).Flush() == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), time.Duration(cmp.Or(waitMs, usualWaitMs))*time.Millisecond)
-		elements, err := consumer.Receive(ctx, max(1, int(least)), mostAtOnce)
+		ctx, cancel := context.WithTimeout(r.Context(), time.Duration(cmp.Or(waitMs, defaultWaitMs))*time.Millisecond)
+		elements, err := consumer.Receive(ctx, max(1, int(least)), maxBatch)
 		cancel()
 		for _, e := range elements {
 			if string(e.Data) == endOfStream {
 				return
 			}
-			_, _ = w.Write(e.Data) // Flush finds out
+			_, _ = w.Write(e.Data) // the next Flush reports any error
 			_, _ = io.WriteString(w, "\n")
 		}
 		if n := len(elements); n > 0 {
 			err = consumer.Ack(elements[n-1].ID)
 		}
 		if err != nil {
-			panic(http.ErrAbortHandler) // so that the client does not take what it has for the whole
+			panic(http.ErrAbortHandler) // so that the client sees that the response is incomplete
 		}
 	}
 }

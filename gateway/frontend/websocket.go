@@ -10,22 +10,25 @@ import (
 // closeFrame has status 1012, Service Restart, on which clients connect again.
 var closeFrame = []byte{0x88, 2, 1012 >> 8, 1012 & 0xff}
 
-func isWebSocket(h http.Header) bool { return strings.EqualFold(first(h, "Upgrade"), "websocket") }
+func isWebSocket(h http.Header) bool {
+	return strings.EqualFold(headerValue(h, "Upgrade"), "websocket")
+}
 
-// endWithCloseFrame sees to it that the client of a WebSocket gets a close frame, even if the server is killed.
-func endWithCloseFrame(said *http.Response) {
-	if conn, ok := said.Body.(io.ReadWriteCloser); ok && said.StatusCode == http.StatusSwitchingProtocols && isWebSocket(said.Header) {
-		said.Body = &serverFrames{ReadWriteCloser: conn}
+// endWithCloseFrame ensures that a WebSocket's client gets a close frame, even if the server is killed.
+func endWithCloseFrame(resp *http.Response) {
+	if conn, ok := resp.Body.(io.ReadWriteCloser); ok && resp.StatusCode == http.StatusSwitchingProtocols && isWebSocket(resp.Header) {
+		resp.Body = &serverFrames{ReadWriteCloser: conn}
 	}
 }
 
-// serverFrames follows the frames that a server sends. If they end between two frames and none was a close frame, it adds one.
+// serverFrames tracks the frames that a server sends. If the connection ends between frames and without a close frame, it appends
+// a close frame.
 type serverFrames struct {
 	io.ReadWriteCloser
 	header  []byte // of the frame that has begun, while it is incomplete
-	payload uint64 // bytes that the frame still has
+	payload uint64 // bytes left in the current frame
 	closed  bool
-	last    []byte // of the added frame
+	last    []byte // unread bytes of the appended frame
 	err     error  // of the connection
 }
 

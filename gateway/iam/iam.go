@@ -1,5 +1,5 @@
-// Package iam is the front door for tokens and the audit log: /yr/v1/tokens, /yr/v1/whoami, /yr/v1/audit,
-// and the same tokens at the paths of openYuanrong's IAM server.
+// Package iam serves tokens and the audit log: /yr/v1/tokens, /yr/v1/whoami, /yr/v1/audit, and the same tokens at the paths of
+// openYuanrong's IAM server.
 package iam
 
 import (
@@ -26,14 +26,14 @@ type Identity struct {
 	Name    string      `json:"name,omitempty"`
 }
 
-// Door answers the routes. Its fields are nil in a cluster without masters.
-type Door struct {
+// Handler serves the routes. Its fields are nil in a cluster without masters.
+type Handler struct {
 	Tokens *tokens.Store
 	Audit  *audit.Log
 }
 
 // Register adds the routes to mux.
-func (d Door) Register(mux *http.ServeMux) {
+func (d Handler) Register(mux *http.ServeMux) {
 	routes := map[string]func(http.Header, *http.Request) (any, error){
 		"POST /yr/v1/tokens": d.create, "GET /yr/v1/tokens": d.list, "DELETE /yr/v1/tokens/{id}": d.revoke, "GET /yr/v1/audit": d.audit,
 	}
@@ -57,7 +57,7 @@ func (d Door) Register(mux *http.ServeMux) {
 }
 
 func identity(r *http.Request) Identity {
-	t := caller.Of(r.Context())
+	t := caller.Caller(r.Context())
 	id := Identity{Tenant: t.Tenant, Role: t.Role, ID: t.ID, Name: t.Name}
 	if !t.Expires.IsZero() {
 		id.Expires = &t.Expires
@@ -65,7 +65,7 @@ func identity(r *http.Request) Identity {
 	return id
 }
 
-func (d Door) create(_ http.Header, r *http.Request) (any, error) {
+func (d Handler) create(_ http.Header, r *http.Request) (any, error) {
 	var wanted tokens.Request
 	body := json.NewDecoder(r.Body)
 	body.DisallowUnknownFields() // a misspelt ttl must not give another lifetime
@@ -75,15 +75,15 @@ func (d Door) create(_ http.Header, r *http.Request) (any, error) {
 	return d.issue(r, wanted)
 }
 
-func (d Door) issue(r *http.Request, wanted tokens.Request) (tokens.Issued, error) {
+func (d Handler) issue(r *http.Request, wanted tokens.Request) (tokens.Issued, error) {
 	issued, err := d.Tokens.Create(r.Context(), wanted)
 	if err == nil {
-		caller.Note(r.Context(), issued.ID+" ("+string(issued.Role)+" of "+string(issued.Tenant)+")")
+		caller.SetAuditSubject(r.Context(), issued.ID+" ("+string(issued.Role)+" of "+string(issued.Tenant)+")")
 	}
 	return issued, err
 }
 
-func (d Door) list(_ http.Header, r *http.Request) (any, error) {
+func (d Handler) list(_ http.Header, r *http.Request) (any, error) {
 	all, err := d.Tokens.List(r.Context())
 	if err != nil {
 		return nil, err
@@ -92,11 +92,11 @@ func (d Door) list(_ http.Header, r *http.Request) (any, error) {
 	return answer.Cut(r.URL.Query(), slices.DeleteFunc(all, func(t tokens.Token) bool { return tenant != "" && t.Tenant != tenant }))
 }
 
-func (d Door) revoke(_ http.Header, r *http.Request) (any, error) {
+func (d Handler) revoke(_ http.Header, r *http.Request) (any, error) {
 	return d.Tokens.Revoke(r.Context(), r.PathValue("id"))
 }
 
-func (d Door) audit(_ http.Header, r *http.Request) (any, error) {
+func (d Handler) audit(_ http.Header, r *http.Request) (any, error) {
 	q := r.URL.Query()
 	limit, err := answer.Number(q, "limit", 100, 1, answer.MaxLimit)
 	if err != nil {
@@ -105,9 +105,9 @@ func (d Door) audit(_ http.Header, r *http.Request) (any, error) {
 	return d.Audit.Read(r.Context(), yr.Tenant(q.Get("tenant")), q.Get("from"), limit)
 }
 
-// The IAM server's routes speak in headers.
+// The IAM server's routes take their arguments and return their results in headers.
 
-func (d Door) require(h http.Header, r *http.Request) (any, error) {
+func (d Handler) require(h http.Header, r *http.Request) (any, error) {
 	wanted := tokens.Request{Tenant: yr.Tenant(r.Header.Get("X-Tenant-Id")), Role: cmp.Or(tokens.Role(r.Header.Get("X-Role")), tokens.Developer)}
 	if text := r.Header.Get("X-Ttl"); text != "" {
 		seconds, err := strconv.ParseInt(text, 10, 64)
@@ -123,7 +123,8 @@ func (d Door) require(h http.Header, r *http.Request) (any, error) {
 	return issued.Token, err
 }
 
-// errNoToken keeps a local user, who needs no token, from being told that any text is a valid one.
+// errNoToken is for callers who were admitted without a tenant's token. Without it, a local user would see any text as a valid
+// token.
 var errNoToken = yr.E("authorize", yr.Unauthorized, "X-Auth does not hold a tenant's token of this cluster")
 
 func auth(h http.Header, r *http.Request) (any, error) {
@@ -136,8 +137,8 @@ func auth(h http.Header, r *http.Request) (any, error) {
 	return id, nil
 }
 
-func (d Door) abandon(_ http.Header, r *http.Request) (any, error) {
-	t := caller.Of(r.Context())
+func (d Handler) abandon(_ http.Header, r *http.Request) (any, error) {
+	t := caller.Caller(r.Context())
 	if t.ID == "" {
 		return nil, errNoToken
 	}

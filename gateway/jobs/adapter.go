@@ -7,13 +7,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// adapterPath is what the job client of ray_adapter is given after a node's address. It asks as Ray's client
-// does, and takes no answer with a field that it does not know, some of which Ray's client needs.
+// adapterPath is the base path for the job client of ray_adapter. That client sends the same requests as Ray's, but rejects
+// unknown response fields, some of which Ray's client needs.
 const adapterPath = "/api/adapter"
 
-func (d door) registerAdapter(mux *http.ServeMux) {
+func (d handler) registerAdapter(mux *http.ServeMux) {
 	route := func(method, path string, f func(*http.Request) (any, error)) {
-		mux.Handle(method+" "+adapterPath+"/api/jobs/"+path, answered(f, failAsText))
+		mux.Handle(method+" "+adapterPath+"/api/jobs/"+path, jsonHandler(f, failAsText))
 	}
 	route("POST", "{$}", d.submit(viaRay, "submission_id"))
 	route("GET", "{$}", func(r *http.Request) (any, error) { return d.listAs(r, withoutKey) })

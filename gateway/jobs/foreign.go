@@ -9,21 +9,21 @@ import (
 	"yr/pkg/yr"
 )
 
-// The routes of Ray and of openYuanrong. The two have the same paths, but other rules for ids and other
-// answers to stop and delete. Only a submission tells them apart, which Ray's client sends with a slash
-// at the end; so a job is answered for in the way in which it came.
+// The job routes of Ray and of openYuanrong. They share paths, but differ in their rules for IDs and their responses to stop and
+// delete. Only a submission tells the clients apart, because Ray's has a trailing slash. So each job's responses use the dialect
+// in which it was submitted.
 const (
 	viaRay      = "ray"
 	viaYuanrong = "openyuanrong"
 )
 
-// rayVersion is the oldest one to which Ray's client sends every field that is read here.
+// rayVersion is the oldest server version to which Ray's client sends every field that is read here.
 const rayVersion = "2.8.0"
 
-func (d door) registerForeign(mux *http.ServeMux) {
+func (d handler) registerCompat(mux *http.ServeMux) {
 	route := func(f func(*http.Request) (any, error), patterns ...string) {
 		for _, pattern := range patterns {
-			mux.Handle(pattern, answered(f, failAsText))
+			mux.Handle(pattern, jsonHandler(f, failAsText))
 		}
 	}
 	route(version, "GET /api/version")
@@ -54,7 +54,7 @@ func version(*http.Request) (any, error) {
 }
 
 // submit answers with the job's id under each of names.
-func (d door) submit(via string, names ...string) func(*http.Request) (any, error) {
+func (d handler) submit(via string, names ...string) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		var q request
 		if err := readBody(r, &q); err != nil {
@@ -75,23 +75,23 @@ func (d door) submit(via string, names ...string) func(*http.Request) (any, erro
 	}
 }
 
-func (d door) list(r *http.Request) (any, error) { return d.listAs(r, detailsOf) }
+func (d handler) list(r *http.Request) (any, error) { return d.listAs(r, detailsOf) }
 
-func (d door) listAs(r *http.Request, shape func(*yr.SubmissionView) details) (any, error) {
+func (d handler) listAs(r *http.Request, convert func(*yr.SubmissionView) details) (any, error) {
 	views, err := d.jobs.List(r.Context(), cmp.Or(tenantOf(r), yr.DefaultTenant))
 	all := make([]details, len(views))
 	for i := range views {
-		all[i] = shape(&views[i])
+		all[i] = convert(&views[i])
 	}
 	return all, err
 }
 
-func (d door) get(r *http.Request) (any, error) {
+func (d handler) get(r *http.Request) (any, error) {
 	v, err := d.jobs.Get(r.Context(), tenantOf(r), idOf(r))
 	return detailsOf(&v), err
 }
 
-func (d door) stop(r *http.Request) (any, error) {
+func (d handler) stop(r *http.Request) (any, error) {
 	v, stopped, err := d.jobs.Stop(r.Context(), tenantOf(r), idOf(r))
 	if v.Via == viaYuanrong {
 		return stopped, err
@@ -99,7 +99,7 @@ func (d door) stop(r *http.Request) (any, error) {
 	return map[string]bool{"stopped": stopped}, err
 }
 
-func (d door) delete(r *http.Request) (any, error) {
+func (d handler) delete(r *http.Request) (any, error) {
 	v, err := d.jobs.Delete(r.Context(), tenantOf(r), idOf(r))
 	switch {
 	case v.Via != viaYuanrong:

@@ -1,5 +1,4 @@
-// Package jobs is the front door for submitted jobs: /api/jobs for the clients of Ray and of
-// openYuanrong, and /yr/v1/jobs for the yr command.
+// Package jobs serves submitted jobs: /api/jobs for the clients of Ray and of openYuanrong, and /yr/v1/jobs for the yr command.
 package jobs
 
 import (
@@ -12,23 +11,23 @@ import (
 	"yr/workloads/jobs"
 )
 
-type door struct{ jobs discreet }
+type handler struct{ jobs redacted }
 
 // Register adds the routes; without jobs there are none.
 func Register(mux *http.ServeMux, js *jobs.Jobs) {
 	if js == nil {
 		return
 	}
-	d := door{discreet{js}}
-	d.registerOwn(mux)
-	d.registerForeign(mux)
+	d := handler{redacted{js}}
+	d.registerNative(mux)
+	d.registerCompat(mux)
 	d.registerAdapter(mux)
 }
 
-// answered makes a handler of a function that returns what is answered.
-func answered(f func(*http.Request) (any, error), fail func(http.ResponseWriter, *http.Request, error)) http.HandlerFunc {
+// jsonHandler returns a handler that responds with f's result as JSON, or passes its error to fail.
+func jsonHandler(f func(*http.Request) (any, error), fail func(http.ResponseWriter, *http.Request, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, 4*jobs.MaxBytes) // spaces and escapes do not count there
+		r.Body = http.MaxBytesReader(w, r.Body, 4*jobs.MaxBytes) // jobs.MaxBytes does not count spaces and escapes
 		v, err := f(r)
 		if err != nil {
 			fail(w, r, err)

@@ -18,22 +18,22 @@ import (
 // The log of a job, in three forms.
 
 const (
-	sendWithin  = time.Minute // one message of a WebSocket
-	closeWithin = 5 * time.Second
+	sendTimeout  = time.Minute // one message of a WebSocket
+	closeTimeout = 5 * time.Second
 )
 
 type writerFunc func([]byte) error
 
 func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
 
-func (d door) logAsJSON(r *http.Request) (any, error) {
+func (d handler) logAsJSON(r *http.Request) (any, error) {
 	var text strings.Builder
 	err := d.jobs.Log(r.Context(), tenantOf(r), idOf(r), false, &text)
 	return map[string]string{"logs": text.String()}, err
 }
 
 // logAsText sends the bytes as they were printed; with ?follow=1 until the job has ended.
-func (d door) logAsText(w http.ResponseWriter, r *http.Request) {
+func (d handler) logAsText(w http.ResponseWriter, r *http.Request) {
 	follow, err := answer.Flag(r.URL.Query(), "follow")
 	if err == nil {
 		_, err = d.jobs.Get(r.Context(), tenantOf(r), idOf(r))
@@ -52,17 +52,17 @@ func (d door) logAsText(w http.ResponseWriter, r *http.Request) {
 	if d.jobs.Log(r.Context(), tenantOf(r), idOf(r), follow, send) != nil {
 		panic(http.ErrAbortHandler) // the status is sent, and this is how HTTP says "incomplete"
 	}
-	_ = send(nil) // the time for a write begins anew, for the end of a log that was long silent
+	_ = send(nil) // renews the write deadline, which may have passed while the log was silent
 }
 
-// logOverWebSocket follows the log in messages of text, which must be whole characters of UTF-8. A log that
-// breaks off ends without a word, which is the one end that Ray's client reports.
-func (d door) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
+// logOverWebSocket follows the log in text messages, which must be valid UTF-8. After a failure it closes without a close frame,
+// the only kind of failure that Ray's client reports.
+func (d handler) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
 	if _, err := d.jobs.Get(r.Context(), tenantOf(r), idOf(r)); err != nil {
 		failAsText(w, r, err)
 		return
 	}
-	conn, err := new(websocket.Upgrader).Upgrade(innermost(w), r, w.Header()) // which may choose the protocol that brought the token
+	conn, err := new(websocket.Upgrader).Upgrade(innermost(w), r, w.Header()) // the header may select the subprotocol that carried the token
 	if err != nil {
 		return // Upgrade has answered
 	}
@@ -82,16 +82,16 @@ func (d door) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
 		if len(p) == 0 {
 			return nil
 		}
-		_ = conn.SetWriteDeadline(time.Now().Add(sendWithin))
+		_ = conn.SetWriteDeadline(time.Now().Add(sendTimeout))
 		return conn.WriteMessage(websocket.TextMessage, p)
 	}), runes.ReplaceIllFormed())
 	if d.jobs.Log(ctx, tenantOf(r), idOf(r), true, text) != nil || text.Close() != nil {
 		return
 	}
-	_ = conn.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseNormalClosure, ""), time.Now().Add(sendWithin))
+	_ = conn.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseNormalClosure, ""), time.Now().Add(sendTimeout))
 	select {
 	case <-ctx.Done():
-	case <-time.After(closeWithin):
+	case <-time.After(closeTimeout):
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// The routes in yr's own words: views, pages, and errors with their codes.
+// The native routes, under /yr/v1/jobs.
 
-func (d door) registerOwn(mux *http.ServeMux) {
+func (d handler) registerNative(mux *http.ServeMux) {
 	fail := func(w http.ResponseWriter, _ *http.Request, err error) { answer.Fail(w, err) }
 	for pattern, f := range map[string]func(*http.Request) (any, error){
 		"GET /yr/v1/jobs": d.page,
@@ -31,12 +31,12 @@ func (d door) registerOwn(mux *http.ServeMux) {
 			return v, err
 		},
 	} {
-		mux.Handle(pattern, answered(f, fail))
+		mux.Handle(pattern, jsonHandler(f, fail))
 	}
 	mux.HandleFunc("GET /yr/v1/jobs/{id}/log", d.logAsText)
 }
 
-func (d door) page(r *http.Request) (any, error) {
+func (d handler) page(r *http.Request) (any, error) {
 	all, err := d.jobs.List(r.Context(), tenantOf(r))
 	if err != nil {
 		return nil, err

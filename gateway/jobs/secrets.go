@@ -8,11 +8,11 @@ import (
 	"yr/workloads/jobs"
 )
 
-// discreet are the jobs without their environment variables, for callers who may not see those.
-// It also names in the audit log the job that is submitted.
-type discreet struct{ *jobs.Jobs }
+// redacted hides the environment variables of jobs from callers who may not see secrets. It also names a submitted job in the
+// audit log.
+type redacted struct{ *jobs.Jobs }
 
-func (d discreet) Get(ctx context.Context, tenant yr.Tenant, id string) (yr.SubmissionView, error) {
+func (d redacted) Get(ctx context.Context, tenant yr.Tenant, id string) (yr.SubmissionView, error) {
 	v, err := d.Jobs.Get(ctx, tenant, id)
 	if !caller.SeesSecrets(ctx) {
 		v.Env = nil
@@ -20,7 +20,7 @@ func (d discreet) Get(ctx context.Context, tenant yr.Tenant, id string) (yr.Subm
 	return v, err
 }
 
-func (d discreet) List(ctx context.Context, tenant yr.Tenant) ([]yr.SubmissionView, error) {
+func (d redacted) List(ctx context.Context, tenant yr.Tenant) ([]yr.SubmissionView, error) {
 	all, err := d.Jobs.List(ctx, tenant)
 	if !caller.SeesSecrets(ctx) {
 		for i := range all {
@@ -30,8 +30,8 @@ func (d discreet) List(ctx context.Context, tenant yr.Tenant) ([]yr.SubmissionVi
 	return all, err
 }
 
-func (d discreet) Submit(ctx context.Context, s yr.Submission) (yr.SubmissionView, error) {
+func (d redacted) Submit(ctx context.Context, s yr.Submission) (yr.SubmissionView, error) {
 	v, err := d.Jobs.Submit(ctx, s)
-	caller.Note(ctx, v.ID)
+	caller.SetAuditSubject(ctx, v.ID)
 	return v, err
 }

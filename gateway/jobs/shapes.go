@@ -14,7 +14,7 @@ import (
 	"yr/workloads/jobs"
 )
 
-// A job in the JSON of Ray and of openYuanrong, coming and going.
+// Converts jobs to and from the JSON of Ray and of openYuanrong.
 
 type request struct {
 	Entrypoint    string                     `json:"entrypoint"`
@@ -34,7 +34,7 @@ type request struct {
 
 const (
 	anyGPU       = "GPU/.+/count"
-	anyOtherNode = "unUseAntiOtherLabels" // among labels: they are a wish
+	anyOtherNode = "unUseAntiOtherLabels" // a label that makes the other labels a preference
 )
 
 var yuanrongID = regexp.MustCompile(`^[a-z0-9-]{1,64}$`)
@@ -62,7 +62,7 @@ func (q *request) submission(via string) (yr.Submission, error) {
 	if err := readRuntimeEnv(q.RuntimeEnv, &s); err != nil {
 		return s, err
 	}
-	if via == viaRay { // which has no least amounts
+	if via == viaRay { // Ray has no minimum amounts
 		s.CPU, s.Memory = atLeast(s.CPU, jobs.MinCPU), atLeast(s.Memory, jobs.MinMemory)
 		return s, nil
 	}
@@ -78,7 +78,7 @@ func (q *request) submission(via string) (yr.Submission, error) {
 	return s, nil
 }
 
-// atLeast leaves an amount below zero to be refused.
+// atLeast raises an amount to the minimum. A negative amount is kept, so that validation rejects it.
 func atLeast(amount, least float64) float64 {
 	if amount < 0 {
 		return amount
@@ -95,7 +95,7 @@ func readRuntimeEnv(env map[string]json.RawMessage, s *yr.Submission) (err error
 			err = json.Unmarshal(value, &s.Env)
 		case "pip":
 			s.Pip, err = readPip(value)
-		case "excludes", "config", "_ray_commit": // the client has obeyed the first; the others do not change what runs
+		case "excludes", "config", "_ray_commit": // the client has applied excludes; the others do not change what runs
 		default:
 			return invalid("runtime_env has %.80q, which is not supported; there are working_dir, pip and env_vars", key)
 		}
@@ -106,7 +106,7 @@ func readRuntimeEnv(env map[string]json.RawMessage, s *yr.Submission) (err error
 	return nil
 }
 
-// readPip takes a list, or what Ray's client makes of one: the lines of a requirements file, for one.
+// readPip accepts a list of packages, or the object that Ray's client sends, which may hold the lines of a requirements file.
 func readPip(value json.RawMessage) ([]string, error) {
 	var pip struct {
 		Packages []string `json:"packages"`

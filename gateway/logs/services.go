@@ -13,18 +13,18 @@ import (
 // They enter it themselves: sdk/python/yr/_service/files.py.
 const servicesRoll = "yr_services"
 
-// maxInstances of a node are listed: the last ones that were started.
+// maxInstances limits the list to a node's most recently started instances.
 const maxInstances = 100
 
-// Instance is one of a service that has left a log.
+// Instance is a service instance that has a log.
 type Instance struct {
 	Worker  string    `json:"worker"`
 	URN     string    `json:"urn"`
-	Printed time.Time `json:"printed"` // last
+	Printed time.Time `json:"printed"` // time of the last output
 	Alive   bool      `json:"alive"`
 }
 
-// Instances lists those of some functions that run, or have printed something.
+// Instances lists the instances of the wanted functions that are running or have printed something.
 func (r Reader) Instances(wanted func(yr.URN) bool) (found []Instance, err error) {
 	entries, _, err := session.ReadRoll(r.Dir, servicesRoll, 0)
 	for _, e := range slices.Backward(entries) {
@@ -48,8 +48,9 @@ func (r Reader) Instances(wanted func(yr.URN) bool) (found []Instance, err error
 	return found, yr.Wrap("read the roll of services", yr.DiskFailed, err)
 }
 
-// Of returns what tells the functions that a name means: all versions if it has none, and a whole service if it ends with @.
-func Of(name yr.URN) func(yr.URN) bool {
+// MatchURN returns a filter for the functions that name selects. Without a version it selects all versions, and with a trailing @ a
+// whole service.
+func MatchURN(name yr.URN) func(yr.URN) bool {
 	return func(u yr.URN) bool {
 		service, _ := u.Service()
 		return u.Tenant == name.Tenant && (u.Name == name.Name || yr.ServiceName(service, "") == name.Name) && (name.Version == "" || u.Version == name.Version)

@@ -11,7 +11,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// alias is one as clients write and read it. Where it has the URN of a version, its name alone will do.
+// alias is the JSON form of an alias. Requests may give a version's name in place of its URN.
 type alias struct {
 	Name        string   `json:"name"`
 	URN         string   `json:"aliasUrn"`
@@ -34,7 +34,7 @@ type weight struct {
 	Weight     number `json:"weight"`
 }
 
-func (d Door) setAlias(r *http.Request) (fields, error) {
+func (d Handler) setAlias(r *http.Request) (fields, error) {
 	var b alias
 	if err := read(r, &b); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func showAlias(u yr.URN, a yr.Alias) alias {
 	return shown
 }
 
-func (d Door) aliases(r *http.Request) (fields, error) {
+func (d Handler) aliases(r *http.Request) (fields, error) {
 	u := draftOf(r)
 	f, err := d.Registry.Current(r.Context(), u)
 	if err != nil {
@@ -90,8 +90,8 @@ func (d Door) aliases(r *http.Request) (fields, error) {
 	return success(fields{"aliases": shown}), nil
 }
 
-func (d Door) alias(r *http.Request) (fields, error) {
-	u := named(r, r.PathValue("name"), r.PathValue("alias"))
+func (d Handler) alias(r *http.Request) (fields, error) {
+	u := resolveURN(r, r.PathValue("name"), r.PathValue("alias"))
 	f, err := d.Registry.Current(r.Context(), u.Draft())
 	if err != nil {
 		return nil, err
@@ -103,6 +103,6 @@ func (d Door) alias(r *http.Request) (fields, error) {
 	return success(fields{"alias": showAlias(u, a)}), nil
 }
 
-func (d Door) removeAlias(r *http.Request) (fields, error) {
-	return fields{}, d.Registry.DeleteAlias(r.Context(), named(r, r.PathValue("name"), r.PathValue("alias")))
+func (d Handler) removeAlias(r *http.Request) (fields, error) {
+	return fields{}, d.Registry.DeleteAlias(r.Context(), resolveURN(r, r.PathValue("name"), r.PathValue("alias")))
 }

@@ -63,20 +63,20 @@ func (n *number) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-func set[T any](field, said *T) {
-	if said != nil {
-		*field = *said
+func set[T any](field, given *T) {
+	if given != nil {
+		*field = *given
 	}
 }
 
-func setNumber[T int | float64](field *T, said *number) {
-	if said != nil {
-		*field = T(*said)
+func setNumber[T int | float64](field *T, given *number) {
+	if given != nil {
+		*field = T(*given)
 	}
 }
 
-// over changes what the description says, but for where the code is.
-func (b *description) over(f *yr.Function) error {
+// applyTo applies the description to f, except for the location of the code.
+func (b *description) applyTo(f *yr.Function) error {
 	f.Runtime = strings.ToLower(cmp.Or(b.Runtime, f.Runtime))
 	set(&f.Description, b.Description)
 	set(&f.Handler, b.Handler)
@@ -146,8 +146,8 @@ func (b *description) policies(s *yr.Service) error {
 	return fmt.Errorf("schedulePolicy is %.40q; concurrency, round-robin and microservice are possible", m.SchedulePolicy)
 }
 
-// locate notes where the code is. The folder of a copy, and an object in S3, become a package.
-func (d Door) locate(r *http.Request, b *description, f *yr.Function) (err error) {
+// locate sets the location of f's code. A folder to copy, or an object in S3, is stored as a package.
+func (d Handler) locate(r *http.Request, b *description, f *yr.Function) (err error) {
 	switch storage := cmp.Or(b.StorageType, r.Header.Get("X-Storage-Type"), "local"); {
 	case storage == "s3":
 		uri, err := d.copyFromS3(r.Context(), b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
@@ -180,7 +180,7 @@ func (d Door) locate(r *http.Request, b *description, f *yr.Function) (err error
 
 const timeLayout = "2006-01-02 15:04:05.000 MST"
 
-// show is a function with all the fields that clients look for, also those that mean nothing here.
+// show returns a function's JSON with every field that clients expect, including fields that yr does not use.
 func show(f *yr.Function) fields {
 	u, _ := yr.ParseURN(f.URN)
 	s := f.Service.WithDefaults()

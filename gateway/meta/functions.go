@@ -15,7 +15,7 @@ import (
 	"yr/pkg/yr"
 )
 
-func (d Door) register(r *http.Request) (fields, error) {
+func (d Handler) register(r *http.Request) (fields, error) {
 	var b description
 	if err := read(r, &b); err != nil {
 		return nil, err
@@ -25,7 +25,7 @@ func (d Door) register(r *http.Request) (fields, error) {
 		kind = yr.KindService
 	}
 	f := &yr.Function{URN: yr.URN{Tenant: tenant(r), Name: b.Name}.Draft().String(), Kind: cmp.Or(b.Kind, kind)}
-	caller.Note(r.Context(), f.URN)
+	caller.SetAuditSubject(r.Context(), f.URN)
 	if err := d.describe(r, &b, f); err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (d Door) register(r *http.Request) (fields, error) {
 	return d.released(r, f, "", b.warning), nil
 }
 
-func (d Door) update(r *http.Request) (fields, error) {
+func (d Handler) update(r *http.Request) (fields, error) {
 	var b description
 	if err := read(r, &b); err != nil {
 		return nil, err
@@ -54,10 +54,10 @@ func (d Door) update(r *http.Request) (fields, error) {
 	return d.released(r, &f, old.Package, b.warning), nil
 }
 
-// describe makes f what a request says, and with ?check=1 loads its code.
-func (d Door) describe(r *http.Request, b *description, f *yr.Function) error {
+// describe applies a request to f. With ?check=1 it also loads the code.
+func (d Handler) describe(r *http.Request, b *description, f *yr.Function) error {
 	check, err := answer.Flag(r.URL.Query(), "check")
-	if err = errors.Join(err, b.over(f)); err != nil {
+	if err = errors.Join(err, b.applyTo(f)); err != nil {
 		return functions.Invalid.Errorf("%v", err)
 	}
 	if err := d.locate(r, b, f); err != nil {
@@ -72,24 +72,24 @@ func (d Door) describe(r *http.Request, b *description, f *yr.Function) error {
 	return functions.Invalid.Errorf("%s is a handler or has no port, and only a web application can have a host; leave the host out", f.Handler)
 }
 
-func (d Door) get(r *http.Request) (fields, error) {
-	f, err := d.Registry.Current(r.Context(), named(r, r.PathValue("name"), r.URL.Query().Get("versionNumber")))
+func (d Handler) get(r *http.Request) (fields, error) {
+	f, err := d.Registry.Current(r.Context(), resolveURN(r, r.PathValue("name"), r.URL.Query().Get("versionNumber")))
 	if err != nil {
 		return nil, err
 	}
 	return success(fields{"function": show(f)}), nil
 }
 
-func (d Door) remove(r *http.Request) (fields, error) {
+func (d Handler) remove(r *http.Request) (fields, error) {
 	version := r.URL.Query().Get("versionNumber")
-	u := named(r, r.PathValue("name"), version)
+	u := resolveURN(r, r.PathValue("name"), version)
 	if version == "" && u == u.Draft() {
 		u.Version = ""
 	}
 	return fields{}, d.Registry.Delete(r.Context(), u)
 }
 
-func (d Door) publish(r *http.Request) (fields, error) {
+func (d Handler) publish(r *http.Request) (fields, error) {
 	var b struct{ RevisionID, VersionNumber, VersionDesc string }
 	if err := read(r, &b); err != nil {
 		return nil, err
@@ -105,19 +105,19 @@ func (d Door) publish(r *http.Request) (fields, error) {
 
 var pythonRuntime = regexp.MustCompile(`^python3\.\d\d?$`)
 
-func (d Door) list(r *http.Request) (fields, error) {
+func (d Handler) list(r *http.Request) (fields, error) {
 	of, name, version := tenant(r), r.URL.Query().Get("name"), r.URL.Query().Get("versionNumber")
 	shown, info, err := d.page(r, func(u yr.URN) bool {
 		return u.Tenant == of && strings.Contains(u.Name, name) && (version == "" || u.Version == version)
 	})
-	said := fields{"result": fields{"functions": shown, "total": info["total"]}}
+	response := fields{"result": fields{"functions": shown, "total": info["total"]}}
 	if runtime := r.URL.Query().Get("hasRuntime"); runtime != "" {
-		said["hasRuntime"] = runtime == "python3" || pythonRuntime.MatchString(runtime) && d.HasPython(r.Context(), strings.TrimPrefix(runtime, "python"))
+		response["hasRuntime"] = runtime == "python3" || pythonRuntime.MatchString(runtime) && d.HasPython(r.Context(), strings.TrimPrefix(runtime, "python"))
 	}
-	return success(said), err
+	return success(response), err
 }
 
-func (d Door) versions(r *http.Request) (fields, error) {
+func (d Handler) versions(r *http.Request) (fields, error) {
 	draft := draftOf(r)
 	if _, err := d.Registry.Current(r.Context(), draft); err != nil {
 		return nil, err
@@ -126,8 +126,8 @@ func (d Door) versions(r *http.Request) (fields, error) {
 	return success(fields{"functions": shown, "pageInfo": info}), err
 }
 
-// page shows the part of some functions that ?pageIndex=, from 1, and ?pageSize= ask for.
-func (d Door) page(r *http.Request, want func(yr.URN) bool) (shown []fields, info fields, err error) {
+// page returns a page of the matching functions, selected by ?pageIndex= (from 1) and ?pageSize=.
+func (d Handler) page(r *http.Request, want func(yr.URN) bool) (shown []fields, info fields, err error) {
 	index, errIndex := answer.Number(r.URL.Query(), "pageIndex", 1, 0, math.MaxInt32)
 	size, errSize := answer.Number(r.URL.Query(), "pageSize", answer.DefaultLimit, 1, answer.MaxLimit)
 	if err := cmp.Or(errIndex, errSize); err != nil {

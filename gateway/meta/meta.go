@@ -1,5 +1,5 @@
-// Package meta is the front door of openYuanrong's meta service: functions are registered, published,
-// given aliases and reserved instances here. docs/services.md lists the routes.
+// Package meta serves the API of openYuanrong's meta service, which manages functions, versions, aliases and reserved instances.
+// docs/services.md lists the routes.
 package meta
 
 import (
@@ -22,8 +22,8 @@ import (
 	"yr/workloads/services"
 )
 
-// Door answers the routes.
-type Door struct {
+// Handler serves the routes.
+type Handler struct {
 	Node      yr.Node
 	Fan       *fanout.Fan
 	Registry  *functions.Registry
@@ -34,11 +34,11 @@ type Door struct {
 	Serve     func(*yr.Function)                                            // takes over the instances of Check, once the function is stored
 }
 
-// fields are those of an answer.
+// fields is a JSON object.
 type fields = map[string]any
 
 // Register adds the routes to mux.
-func (d Door) Register(mux *http.ServeMux) {
+func (d Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+writtenPath, func(w http.ResponseWriter, r *http.Request) { answer.JSON(w, d.written(r.URL.Query())) })
 	for route, handle := range map[string]func(*http.Request) (fields, error){
 		"POST ": d.register, "GET ": d.list,
@@ -51,13 +51,13 @@ func (d Door) Register(mux *http.ServeMux) {
 	} {
 		for _, prefix := range []string{" /serverless/v1/functions", " /admin/v1/functions"} {
 			mux.HandleFunc(strings.Replace(route, " ", prefix, 1), func(w http.ResponseWriter, r *http.Request) {
-				if said, err := handle(r); err != nil {
+				if response, err := handle(r); err != nil {
 					fail(w, err)
 				} else {
 					if !caller.SeesSecrets(r.Context()) {
-						hideEnvironments(said)
+						hideEnvironments(response)
 					}
-					answer.JSON(w, said)
+					answer.JSON(w, response)
 				}
 			})
 		}
@@ -65,8 +65,8 @@ func (d Door) Register(mux *http.ServeMux) {
 }
 
 // hideEnvironments empties the variables of every function in an answer.
-func hideEnvironments(said any) {
-	switch v := said.(type) {
+func hideEnvironments(response any) {
+	switch v := response.(type) {
 	case fields:
 		if _, ok := v["environment"]; ok {
 			v["environment"] = fields{}
@@ -86,7 +86,7 @@ func success(f fields) fields {
 	return f
 }
 
-// The kinds that only this door has.
+// The error kinds that only this package uses.
 const badJSON, badPage functions.Kind = "bad JSON", "bad page"
 
 var codes = map[functions.Kind]yr.Code{
@@ -127,8 +127,8 @@ func tenant(r *http.Request) yr.Tenant {
 	return cmp.Or(yr.Tenant(r.Header.Get("X-Tenant-Id")), yr.DefaultTenant)
 }
 
-// named is the version of a function that a request means, which calls the function by its name or its URN.
-func named(r *http.Request, name, version string) yr.URN {
+// resolveURN resolves a function's name or URN, and an optional version, to a URN.
+func resolveURN(r *http.Request, name, version string) yr.URN {
 	u, err := yr.ParseURN(name)
 	if err != nil {
 		u = yr.URN{Tenant: tenant(r), Name: name}.Draft()
@@ -139,4 +139,4 @@ func named(r *http.Request, name, version string) yr.URN {
 	return u
 }
 
-func draftOf(r *http.Request) yr.URN { return named(r, r.PathValue("name"), "").Draft() }
+func draftOf(r *http.Request) yr.URN { return resolveURN(r, r.PathValue("name"), "").Draft() }

@@ -14,13 +14,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// Going back to the previous release, and what whoever makes a release is told.
+// Rollbacks, and the warnings that accompany a release.
 
-// writtenPath is where a node says what was written beside the code of each ?package=.
+// writtenPath lists the files that were written into a node's copy of each ?package=.
 const writtenPath = "/yr/v1/written"
 
-// rollback makes the previous release the present one, if its code loads, and the present one the previous.
-func (d Door) rollback(r *http.Request) (fields, error) {
+// rollback swaps the current release with the previous one, if the previous code loads.
+func (d Handler) rollback(r *http.Request) (fields, error) {
 	f, old, err := d.Registry.Previous(r.Context(), draftOf(r))
 	if err != nil {
 		return nil, err
@@ -40,16 +40,16 @@ func (d Door) rollback(r *http.Request) (fields, error) {
 }
 
 // released is the answer to a request that has registered or changed f.
-func (d Door) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
-	said := fields{"function": show(f)}
+func (d Handler) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
+	response := fields{"function": show(f)}
 	if check, _ := answer.Flag(r.URL.Query(), "check"); check {
 		d.Serve(f)
-		said["warnings"] = d.warnings(r.Context(), f, oldPackage, warning)
+		response["warnings"] = d.warnings(r.Context(), f, oldPackage, warning)
 	}
-	return success(said)
+	return success(response)
 }
 
-func (d Door) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck string) []string {
+func (d Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck string) []string {
 	warnings := []string{}
 	if ofCheck != "" {
 		warnings = append(warnings, ofCheck)
@@ -63,14 +63,14 @@ func (d Door) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck 
 	}
 	note(d.Node, d.written(query))
 	others, _ := d.Fan.Others(ctx) // a node that does not answer holds up no release
-	fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Asker) (paths []string, err error) {
+	fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Client) (paths []string, err error) {
 		err = at.Get(ctx, writtenPath, query, &paths)
 		return paths, err
 	}, func(n yr.NodeView, paths []string) { note(n.ID, paths) })
 	return warnings
 }
 
-func (d Door) written(query url.Values) (paths []string) {
+func (d Handler) written(query url.Values) (paths []string) {
 	for _, uri := range query["package"] {
 		if uri != "" {
 			paths = append(paths, d.Packages.Written(uri)...)

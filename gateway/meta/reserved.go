@@ -21,15 +21,15 @@ type reservation struct {
 
 func readReservation(r *http.Request) (b reservation, u yr.URN, err error) {
 	err = read(r, &b)
-	caller.Note(r.Context(), b.FuncName)
-	return b, named(r, b.FuncName, b.Version), err
+	caller.SetAuditSubject(r.Context(), b.FuncName)
+	return b, resolveURN(r, b.FuncName, b.Version), err
 }
 
 func showBounds(b yr.Bounds) []fields {
 	return []fields{{"clusterId": clusterID, "minInstance": b.Min, "maxInstance": b.Max}}
 }
 
-func (d Door) reserve(r *http.Request) (fields, error) {
+func (d Handler) reserve(r *http.Request) (fields, error) {
 	b, u, err := readReservation(r)
 	switch {
 	case err != nil:
@@ -46,7 +46,7 @@ func (d Door) reserve(r *http.Request) (fields, error) {
 	}), d.Registry.Reserve(r.Context(), u, b.InstanceLabel, bounds)
 }
 
-func (d Door) reserved(r *http.Request) (fields, error) {
+func (d Handler) reserved(r *http.Request) (fields, error) {
 	b, u, err := readReservation(r)
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (d Door) reserved(r *http.Request) (fields, error) {
 	return success(fields{"total": len(results), "results": results}), nil
 }
 
-func (d Door) unreserve(r *http.Request) (fields, error) {
+func (d Handler) unreserve(r *http.Request) (fields, error) {
 	b, u, err := readReservation(r)
 	if err != nil {
 		return nil, err

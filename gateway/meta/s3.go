@@ -19,7 +19,7 @@ import (
 type s3Object struct{ BucketID, ObjectID string }
 
 // copyFromS3 returns the URI of the package.
-func (d Door) copyFromS3(ctx context.Context, o s3Object, timeout time.Duration) (string, error) {
+func (d Handler) copyFromS3(ctx context.Context, o s3Object, timeout time.Duration) (string, error) {
 	store := d.CodeStore
 	invalid := func(format string, args ...any) error {
 		return functions.Invalid.Errorf("s3CodePath %.80q in bucket %.80q: "+format, append([]any{o.ObjectID, o.BucketID}, args...)...)

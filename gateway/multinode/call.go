@@ -12,10 +12,10 @@ import (
 	"yr/workloads/tasks"
 )
 
-// Lengths, in characters. What the client lets through is accepted.
+// Maximum lengths, in characters. They admit everything that the client sends.
 const maxText, maxErrorText = 250_000, 16_384
 
-// call is a request, and after resolve what its path names.
+// call is a request. resolve fills in the records that its path names.
 type call struct {
 	way.Request
 	project *tasks.Project
@@ -25,9 +25,9 @@ type call struct {
 	attempt int // an index
 }
 
-// resolve finds all that the path names, and reports the first that does not exist.
+// resolve loads the records that the path names, and fails at the first that does not exist.
 func (c *call) resolve() (err error) {
-	if c.project, err = c.Home.Catalog.Project(c.PathValue("project")); err != nil || c.PathValue("version") == "" {
+	if c.project, err = c.Controller.Catalog.Project(c.PathValue("project")); err != nil || c.PathValue("version") == "" {
 		return err
 	}
 	if c.version = c.findVersion(); c.version == nil {
@@ -47,16 +47,16 @@ func (c *call) resolve() (err error) {
 	if !id.Valid() || id.Queue() != c.f.Queue {
 		return tasks.ErrNoInvocation
 	}
-	if c.v, err = c.Home.Reader.Get(c.Context(), id); err != nil || c.PathValue("execution") == "" {
+	if c.v, err = c.Controller.Reader.Get(c.Context(), id); err != nil || c.PathValue("execution") == "" {
 		return err
 	}
 	c.attempt, err = attemptOf(c.v, c.PathValue("execution"))
 	return err
 }
 
-// findVersion takes for the latest one that was declared by yr.task only if the project has no other.
+// findVersion returns the version in the path. "latest" skips versions that yr.task declared, unless the project has no others.
 func (c *call) findVersion() *tasks.Version {
-	all, id := c.Home.Catalog.Versions(c.project.Name), c.PathValue("version")
+	all, id := c.Controller.Catalog.Versions(c.project.Name), c.PathValue("version")
 	latest := strings.EqualFold(id, "latest")
 	for _, v := range all {
 		if v.ID == id || latest && !v.Declared {
@@ -69,7 +69,7 @@ func (c *call) findVersion() *tasks.Version {
 	return nil
 }
 
-// executionID has the number of the attempt in the place of the queue. runners/stock.py makes the same.
+// executionID is the task's ID with the attempt number in place of the queue. runners/stock.py computes the same ID.
 func executionID(id tasks.ID, index int) string {
 	return fmt.Sprintf("exe-%08x%s", index+1, id.SortKey())
 }
@@ -85,33 +85,33 @@ func attemptOf(v *tasks.Invocation, execution string) (int, error) {
 
 func (c *call) read(into any) error {
 	if kind := c.Header.Get("Content-Type"); kind != "" && !strings.Contains(kind, "json") {
-		return demand(false, "send application/json", "body")
+		return validate(false, "send application/json", "body")
 	}
 	if err := json.Unmarshal(c.Body, into); err != nil {
-		return &flaw{"json_invalid", []any{"body"}, fmt.Sprintf("%.200s", err)}
+		return &fieldError{"json_invalid", []any{"body"}, fmt.Sprintf("%.200s", err)}
 	}
 	return nil
 }
 
-// count reads a parameter that is most if it is more, or absent.
-func (c *call) count(name string, most int) (int, error) {
+// count reads a query parameter that defaults to limit and is capped at limit.
+func (c *call) count(name string, limit int) (int, error) {
 	q := c.URL.Query()
 	if !q.Has(name) {
-		return most, nil
+		return limit, nil
 	}
 	n, err := strconv.Atoi(q.Get(name))
-	return min(n, most), demand(err == nil && n >= 0, "give a whole number, 0 or more", "query", name)
+	return min(n, limit), validate(err == nil && n >= 0, "give a whole number, 0 or more", "query", name)
 }
 
-func optional(text *string, most int, where ...any) error {
+func optional(text *string, limit int, where ...any) error {
 	if text == nil {
 		return nil
 	}
-	return required(text, most, where...)
+	return required(text, limit, where...)
 }
 
-func required(text *string, most int, where ...any) error {
-	return demand(text != nil && utf8.RuneCountInString(*text) <= most, fmt.Sprintf("give a text of at most %d characters", most), where...)
+func required(text *string, limit int, where ...any) error {
+	return validate(text != nil && utf8.RuneCountInString(*text) <= limit, fmt.Sprintf("give a text of at most %d characters", limit), where...)
 }
 
 func valueOf(text *string) string {

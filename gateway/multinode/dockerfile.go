@@ -13,11 +13,11 @@ var (
 	clientPattern = regexp.MustCompile(`(?m)^RUN pip install .*(multinode==\S+)$`)
 	// The client writes each line of .env on a line of its own, as it is.
 	pairPattern     = regexp.MustCompile(`(?m)^    (?:export +)?([^=\s]+)=(.*?)(?: \\)?$`)
-	commentPattern  = regexp.MustCompile(`^(?:[ \t]+#|#[ \t])`) // the client has taken the space from before an empty value's
+	commentPattern  = regexp.MustCompile(`^(?:[ \t]+#|#[ \t])`) // after an empty value, the client strips the space before the comment
 	variablePattern = regexp.MustCompile(`^\$(?:(\w+)|\{(\w+)(?::-([^}]*))?\})`)
 )
 
-// readDockerfile understands the one that the client writes, and no other.
+// readDockerfile parses the Dockerfile that the client generates. It supports no other Dockerfile.
 func readDockerfile(text, requirements string) (tasks.Environment, error) {
 	text = strings.NewReplacer("\r\n", "\n", "\ufeff", "").Replace(text)
 	e := tasks.Environment{Runner: runner, Variables: map[string]string{}}
@@ -52,7 +52,7 @@ func word(text string, known map[string]string) string {
 		case c == '\\' && i+1 < len(text) && (quote == 0 || strings.IndexByte(`"$\`, text[i+1]) >= 0):
 			i++
 			out.WriteByte(text[i])
-		case c == '$' && variablePattern.MatchString(text[i:]) && out.Len() < maxRecipe:
+		case c == '$' && variablePattern.MatchString(text[i:]) && out.Len() < maxBuildFile:
 			found := variablePattern.FindStringSubmatch(text[i:])
 			value := known[found[1]+found[2]]
 			if i += len(found[0]) - 1; value == "" {

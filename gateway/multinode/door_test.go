@@ -24,7 +24,7 @@ const functions = "/projects/p/versions/LATEST/functions/"
 type stage struct {
 	*controllertest.Fixture
 	t    *testing.T
-	door *Door
+	door *Handler
 	auth string
 }
 
@@ -41,7 +41,7 @@ func open(t *testing.T) *stage {
 	t.Parallel()
 	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
 	seat := s.Master("a")
-	s.door = New(Options{Way: way.New(seat, nil), Token: "secret"})
+	s.door = New(Options{Forwarder: way.NewForwarder(seat, nil), Token: "secret"})
 	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
 	s.must("PUT /projects/p", "")
 	s.must("POST /projects/p/versions", version()) // in the same second
@@ -78,7 +78,7 @@ func TestProjectsOfDifferentHomesAreListedAndMayBeParents(t *testing.T) {
 	t.Parallel()
 	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
 	seat := s.Sharded()
-	s.door = New(Options{Way: way.New(seat, nil), Token: "secret"})
+	s.door = New(Options{Forwarder: way.NewForwarder(seat, nil), Token: "secret"})
 	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
 	require.NotEqual(t, controller.ShardOf("p"), controller.ShardOf("q"))
 	for _, name := range []string{"p", "q"} {

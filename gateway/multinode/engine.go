@@ -18,8 +18,8 @@ import (
 	"yr/workloads/tasks/controller"
 )
 
-// The engine. Docker's client shows no key, so the name of the repository is one: a permit, signed with the cluster's
-// token, that the holder of the API key gets for each deployment. A build does all the work; the other routes change nothing.
+// Emulates a Docker engine. Docker's client sends no API key, so the repository name is the credential: a permit, signed with the
+// cluster's token, that the holder of the API key fetches for each deployment. The build route does all the work.
 const (
 	permitTime    = time.Hour
 	uploadTimeout = 10 * time.Minute
@@ -27,40 +27,40 @@ const (
 
 var permitPattern = regexp.MustCompile(`^yr-([0-9]+)-[0-9a-f]{32}/src`)
 
-func (d *Door) sign(text string) []byte {
+func (d *Handler) sign(text string) []byte {
 	mac := hmac.New(sha256.New, []byte(d.Token))
 	_, _ = io.WriteString(mac, "multinode "+text)
 	return mac.Sum(nil)
 }
 
-func (d *Door) permit(until int64) string {
+func (d *Handler) permit(until int64) string {
 	return fmt.Sprintf("yr-%d-%.16x/src", until, d.sign(strconv.FormatInt(until, 10)))
 }
 
-func (d *Door) permits(image string) bool {
+func (d *Handler) permits(image string) bool {
 	found := permitPattern.FindStringSubmatch(image)
 	if found == nil {
 		return false
 	}
-	until, _ := strconv.ParseInt(found[1], 10, 64) // or the signature is wrong
-	return hmac.Equal([]byte(found[0]), []byte(d.permit(until))) && d.Way.Now().Unix() <= until
+	until, _ := strconv.ParseInt(found[1], 10, 64) // after an error the signature does not match
+	return hmac.Equal([]byte(found[0]), []byte(d.permit(until))) && d.Forwarder.Now().Unix() <= until
 }
 
 // withoutPermit is the name under which an image is kept and shown.
 func withoutPermit(image string) string { return permitPattern.ReplaceAllString(image, "yr/src") }
 
-func (d *Door) credentials(*call) (any, error) {
-	return fields{"repository_name": d.permit(d.Way.Now().Add(permitTime).Unix()), "username": "yr", "password": "none", "endpoint_url": "yr.invalid"}, nil
+func (d *Handler) credentials(*call) (any, error) {
+	return fields{"repository_name": d.permit(d.Forwarder.Now().Add(permitTime).Unix()), "username": "yr", "password": "none", "endpoint_url": "yr.invalid"}, nil
 }
 
-func (d *Door) registerEngine() {
+func (d *Handler) registerEngine() {
 	const engine, api = Path + EnginePath, Path + EnginePath + "/{api}"
-	says := func(v any) http.HandlerFunc {
+	constant := func(v any) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, v) }
 	}
-	d.mux.Handle("GET "+engine+"/version", says(fields{"ApiVersion": "1.41"}))
-	d.mux.Handle("POST "+api+"/auth", says(fields{"Status": "Login Succeeded"}))
-	d.mux.Handle("DELETE "+api+"/images/", says([]fields{}))
+	d.mux.Handle("GET "+engine+"/version", constant(fields{"ApiVersion": "1.41"}))
+	d.mux.Handle("POST "+api+"/auth", constant(fields{"Status": "Login Succeeded"}))
+	d.mux.Handle("DELETE "+api+"/images/", constant([]fields{}))
 	d.mux.HandleFunc("POST "+api+"/build", d.build)
 	d.mux.HandleFunc("POST "+api+"/images/{permit}/src/push", d.push)
 	d.mux.HandleFunc("GET "+api+"/images/{id}/json", func(w http.ResponseWriter, r *http.Request) {
@@ -68,14 +68,14 @@ func (d *Door) registerEngine() {
 	})
 }
 
-// say sends a line as a chunk of its own, as the client needs it.
-func say(w http.ResponseWriter, line fields) {
+// sendLine sends a JSON line as its own chunk, which the client requires.
+func sendLine(w http.ResponseWriter, line fields) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(line) // or the client has gone
+	_ = json.NewEncoder(w).Encode(line) // fails only if the client has disconnected
 	_ = http.NewResponseController(w).Flush()
 }
 
-func (d *Door) refused(w http.ResponseWriter, image string) bool {
+func (d *Handler) rejectUnpermitted(w http.ResponseWriter, image string) bool {
 	if d.permits(image) {
 		return false
 	}
@@ -84,21 +84,21 @@ func (d *Door) refused(w http.ResponseWriter, image string) bool {
 	return true
 }
 
-func (d *Door) build(w http.ResponseWriter, r *http.Request) {
+func (d *Handler) build(w http.ResponseWriter, r *http.Request) {
 	image := r.URL.Query().Get("t")
-	if d.refused(w, image) {
+	if d.rejectUnpermitted(w, image) {
 		return
 	}
 	stored, err := d.prepare(w, r, withoutPermit(image))
 	if err != nil {
-		say(w, fields{"error": err.Error(), "errorDetail": fields{"message": err.Error()}})
+		sendLine(w, fields{"error": err.Error(), "errorDetail": fields{"message": err.Error()}})
 		return
 	}
-	say(w, fields{"stream": fmt.Sprintf("yr has stored %d bytes of code, installed its requirements and imported main.py\n", stored.Size)})
-	say(w, fields{"stream": "Successfully built " + stored.SHA256 + "\n"})
+	sendLine(w, fields{"stream": fmt.Sprintf("yr has stored %d bytes of code, installed its requirements and imported main.py\n", stored.Size)})
+	sendLine(w, fields{"stream": "Successfully built " + stored.SHA256 + "\n"})
 }
 
-func (d *Door) prepare(w http.ResponseWriter, r *http.Request, image string) (stored packages.Package, err error) {
+func (d *Handler) prepare(w http.ResponseWriter, r *http.Request, image string) (stored packages.Package, err error) {
 	controller, body := http.NewResponseController(w), http.MaxBytesReader(w, r.Body, packages.MaxUnpacked)
 	_ = controller.SetReadDeadline(time.Now().Add(uploadTimeout))
 	zip, e, err := readSource(body, r.URL.Query().Get("dockerfile"))
@@ -112,31 +112,31 @@ func (d *Door) prepare(w http.ResponseWriter, r *http.Request, image string) (st
 		return stored, err
 	}
 	if warning := packed.Warning(packages.MostNamed); warning != "" {
-		say(w, fields{"stream": warning + "\n"})
+		sendLine(w, fields{"stream": warning + "\n"})
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), uploadTimeout)
 	defer cancel()
-	if stored, err = d.Way.Packages.Put(ctx, "", bytes.NewReader(packed.Zip)); err != nil {
+	if stored, err = d.Forwarder.Packages.Put(ctx, "", bytes.NewReader(packed.Zip)); err != nil {
 		return stored, err
 	}
 	e.Source, e.WorkingDir = image, stored.URI
-	return stored, d.Way.Prepare(r.Context(), e)
+	return stored, d.Forwarder.Prepare(r.Context(), e)
 }
 
-// push tells of failure by its status: the client passes over errors in the stream.
-func (d *Door) push(w http.ResponseWriter, r *http.Request) {
+// push reports failure by its status, because the client ignores errors in the stream.
+func (d *Handler) push(w http.ResponseWriter, r *http.Request) {
 	image := r.PathValue("permit") + "/src:" + r.URL.Query().Get("tag")
-	if d.refused(w, image) {
+	if d.rejectUnpermitted(w, image) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
-	switch _, found, err := d.Way.Prepared(ctx, withoutPermit(image)); {
+	switch _, found, err := d.Forwarder.Prepared(ctx, withoutPermit(image)); {
 	case err != nil:
 		answer.Fail(w, err)
 	case !found:
 		answer.Write(w, http.StatusNotFound, fields{"message": "No such image: " + withoutPermit(image)})
 	default:
-		say(w, fields{"status": "Pushed"})
+		sendLine(w, fields{"status": "Pushed"})
 	}
 }

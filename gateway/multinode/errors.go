@@ -9,26 +9,26 @@ import (
 	"yr/workloads/tasks"
 )
 
-// refusal is an answer that the client turns into an exception of its own if status and text are exactly these.
-type refusal struct {
+// apiError is an error response. The client maps it to an exception by its exact status and text.
+type apiError struct {
 	status int
 	detail string
 }
 
-func (r refusal) Error() string { return r.detail }
+func (r apiError) Error() string { return r.detail }
 
 var (
-	errNoHeader       = refusal{403, "Not authenticated"}
-	errScheme         = refusal{403, "Invalid authentication credentials"}
-	errKey            = refusal{403, "The API key is invalid"}
-	errNoRoute        = refusal{404, "Not Found"}
-	errMethod         = refusal{405, "Method Not Allowed"}
-	errOffset         = refusal{400, "The next offset is in an invalid format"}
-	errParentFunction = refusal{400, "The parent function name is missing"}
-	errParentID       = refusal{400, "The parent invocation ID is missing"}
-	errLongName       = refusal{400, "The project name is too long"}
+	errNoHeader       = apiError{403, "Not authenticated"}
+	errScheme         = apiError{403, "Invalid authentication credentials"}
+	errKey            = apiError{403, "The API key is invalid"}
+	errNoRoute        = apiError{404, "Not Found"}
+	errMethod         = apiError{405, "Method Not Allowed"}
+	errOffset         = apiError{400, "The next offset is in an invalid format"}
+	errParentFunction = apiError{400, "The parent function name is missing"}
+	errParentID       = apiError{400, "The parent invocation ID is missing"}
+	errLongName       = apiError{400, "The project name is too long"}
 
-	refusals = map[error]refusal{
+	apiErrors = map[error]apiError{
 		tasks.ErrDeleting:      {400, "The project is being deleted"},
 		tasks.ErrNoParent:      {400, "The ID of the parent invocation is invalid"},
 		tasks.ErrNoProject:     {404, "A project with this name does not exist"},
@@ -45,36 +45,36 @@ var (
 	}
 )
 
-// flaw is what is wrong with a field. It never repeats the value: a worker could not report so long an error.
-type flaw struct {
+// fieldError is a validation error. It never includes the value, because a worker could not report such a long error.
+type fieldError struct {
 	Type  string `json:"type"`
 	Where []any  `json:"loc"`
 	Text  string `json:"msg"`
 }
 
-func (f *flaw) Error() string { return f.Text }
+func (f *fieldError) Error() string { return f.Text }
 
-// demand is nil if ok.
-func demand(ok bool, text string, where ...any) error {
+// validate returns a fieldError unless ok is true.
+func validate(ok bool, text string, where ...any) error {
 	if ok {
 		return nil
 	}
-	return &flaw{"value_error", where, text}
+	return &fieldError{"value_error", where, text}
 }
 
 func fail(w http.ResponseWriter, err error) {
-	r := refusal{answer.Status(yr.CodeOf(err)), err.Error()}
+	r := apiError{answer.Status(yr.CodeOf(err)), err.Error()}
 	known := errors.As(err, &r)
-	for cause, said := range refusals {
+	for cause, mapped := range apiErrors {
 		if errors.Is(err, cause) {
-			r, known = said, true
+			r, known = mapped, true
 		}
 	}
 	if !known && errors.Is(err, yr.ParamInvalid) {
-		err = demand(false, err.Error(), "body")
+		err = validate(false, err.Error(), "body")
 	}
-	if f, ok := errors.AsType[*flaw](err); ok {
-		answer.Write(w, http.StatusUnprocessableEntity, fields{"detail": []*flaw{f}})
+	if f, ok := errors.AsType[*fieldError](err); ok {
+		answer.Write(w, http.StatusUnprocessableEntity, fields{"detail": []*fieldError{f}})
 		return
 	}
 	answer.Write(w, r.status, fields{"detail": r.detail})

@@ -8,20 +8,20 @@ import (
 	"yr/workloads/tasks"
 )
 
-// Executions are attempts.
+// The routes of executions, which is multinode's word for attempts.
 
 const maxLines = 250
 
 func getExecution(c *call) (any, error) {
 	err := c.resolve()
-	return c.executionAnswer(c.v, err)
+	return c.executionResponse(c.v, err)
 }
 
-func (c *call) executionAnswer(v *tasks.Invocation, err error) (any, error) {
+func (c *call) executionResponse(v *tasks.Invocation, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return joined(attemptShape(v, c.attempt), namesShape(c.f), specShape(c.f), fields{
+	return joined(attemptJSON(v, c.attempt), namesJSON(c.f), specJSON(c.f), fields{
 		"invocation_id": v.ID, "input": textOf(v.Input), "cancellation_request_time": seconds(v.Cancelled), "invocation_creation_time": seconds(v.Created),
 	}), nil
 }
@@ -31,8 +31,8 @@ func (c *call) change(event func(*tasks.Invocation, *tasks.Attempt, tasks.Time) 
 		return nil, err
 	}
 	index := c.attempt
-	return c.executionAnswer(c.Home.Change(c.Context(), c.v.ID, func(v *tasks.Invocation, now tasks.Time) error {
-		if index >= len(v.Attempts) { // it was taken back meanwhile
+	return c.executionResponse(c.Controller.Change(c.Context(), c.v.ID, func(v *tasks.Invocation, now tasks.Time) error {
+		if index >= len(v.Attempts) { // the attempt was withdrawn meanwhile
 			return tasks.ErrNoAttempt
 		}
 		return event(v, &v.Attempts[index], now)
@@ -73,18 +73,18 @@ func finishExecution(c *call) (any, error) {
 			outcome = state
 		}
 	}
-	err = cmp.Or(err, demand(outcome != "", "give SUCCEEDED, FAILED or ABORTED", "body", "outcome"),
+	err = cmp.Or(err, validate(outcome != "", "give SUCCEEDED, FAILED or ABORTED", "body", "outcome"),
 		optional(body.Output, maxText, "body", "final_output"), optional(body.Error, maxErrorText, "body", "error_message"),
-		demand((body.Error != nil) == (outcome == tasks.Failed), "give it with FAILED, and only then", "body", "error_message"))
+		validate((body.Error != nil) == (outcome == tasks.Failed), "give it with FAILED, and only then", "body", "error_message"))
 	if err != nil {
 		return nil, err
 	}
 	return c.report(outcome, body.Output, body.Error)
 }
 
-// getLogs has a byte of the log for its offset.
+// getLogs returns lines of an attempt's log. Offsets count bytes.
 func getLogs(c *call) (any, error) {
-	most, err := c.count("max_lines", maxLines)
+	limit, err := c.count("max_lines", maxLines)
 	if err := cmp.Or(err, c.resolve()); err != nil {
 		return nil, err
 	}
@@ -92,18 +92,18 @@ func getLogs(c *call) (any, error) {
 	if err != nil || from < 0 {
 		return nil, errOffset
 	}
-	text, err := c.Home.Reader.Log(c.Context(), c.v.ID, c.attempt+1, from)
+	text, err := c.Controller.Reader.Log(c.Context(), c.v.ID, c.attempt+1, from)
 	a, lines := &c.v.Attempts[c.attempt], []string{}
 	for line := range bytes.Lines(text) {
-		bare, whole := bytes.CutSuffix(line, []byte("\n"))
-		if len(lines) == most || !whole && a.Ended == 0 {
+		bare, complete := bytes.CutSuffix(line, []byte("\n"))
+		if len(lines) == limit || !complete && a.Ended == 0 {
 			break
 		}
 		lines, from = append(lines, string(bare)), from+int64(len(line))
 	}
-	shape := joined(namesShape(c.f), fields{"invocation_id": c.v.ID, "execution_id": executionID(c.v.ID, c.attempt), "log_lines": lines, "next_offset": nil})
+	object := joined(namesJSON(c.f), fields{"invocation_id": c.v.ID, "execution_id": executionID(c.v.ID, c.attempt), "log_lines": lines, "next_offset": nil})
 	if a.Worker != "" {
-		shape["next_offset"] = strconv.FormatInt(from, 10)
+		object["next_offset"] = strconv.FormatInt(from, 10)
 	}
-	return shape, err
+	return object, err
 }

@@ -18,18 +18,18 @@ type parent struct {
 	ID       tasks.ID `json:"invocation_id"`
 }
 
-// parentOf is nil if id is of no function, in any project.
+// parentOf returns the parent with an ID, or nil if the ID belongs to no function of any project.
 func (c *call) parentOf(id tasks.ID) (p *parent, err error) {
 	if id.Valid() {
 		var f *tasks.Function
-		if f, err = c.Home.Function(c.Context(), id.Queue()); f != nil {
+		if f, err = c.Controller.Function(c.Context(), id.Queue()); f != nil {
 			p = &parent{f.Name, id}
 		}
 	}
 	return p, err
 }
 
-func (c *call) knows(p parent) (bool, error) {
+func (c *call) parentExists(p parent) (bool, error) {
 	known, err := c.parentOf(p.ID)
 	return known != nil && *known == p, err
 }
@@ -45,45 +45,45 @@ func createInvocation(c *call) (any, error) {
 	}
 	s := controller.Start{Queue: c.f.Queue, Inputs: [][]byte{[]byte(*body.Input)}}
 	if body.Parent != nil {
-		if known, err := c.knows(*body.Parent); !known {
+		if known, err := c.parentExists(*body.Parent); !known {
 			return nil, cmp.Or(err, tasks.ErrNoParent)
 		}
 		s.Parent = body.Parent.ID
 	}
-	return c.invocationAnswer(c.Home.StartOne(c.Context(), s))
+	return c.invocationResponse(c.Controller.StartOne(c.Context(), s))
 }
 
 func getInvocation(c *call) (any, error) {
 	err := c.resolve()
-	return c.invocationAnswer(c.v, err)
+	return c.invocationResponse(c.v, err)
 }
 
 func cancelInvocation(c *call) (any, error) {
 	if err := c.resolve(); err != nil {
 		return nil, err
 	}
-	return c.invocationAnswer(c.Home.Cancel(c.Context(), c.v.ID))
+	return c.invocationResponse(c.Controller.Cancel(c.Context(), c.v.ID))
 }
 
-func (c *call) invocationAnswer(v *tasks.Invocation, err error) (any, error) {
+func (c *call) invocationResponse(v *tasks.Invocation, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
 	executions := make([]fields, len(v.Attempts))
 	for i := range executions {
-		executions[i] = attemptShape(v, i)
+		executions[i] = attemptJSON(v, i)
 	}
-	shape := joined(fields{"input": textOf(v.Input), "executions": executions, "parent_invocation": nil}, namesShape(c.f), specShape(c.f), stateShape(v))
+	object := joined(fields{"input": textOf(v.Input), "executions": executions, "parent_invocation": nil}, namesJSON(c.f), specJSON(c.f), stateJSON(v))
 	p, err := c.parentOf(v.Parent)
 	if p != nil {
-		switch now, err := c.Home.Reader.Get(c.Context(), p.ID); {
+		switch now, err := c.Controller.Reader.Get(c.Context(), p.ID); {
 		case err == nil:
-			shape["parent_invocation"] = joined(stateShape(now), fields{"function_name": p.Function})
+			object["parent_invocation"] = joined(stateJSON(now), fields{"function_name": p.Function})
 		case !errors.Is(err, tasks.ErrNoInvocation):
 			return nil, err
 		}
 	}
-	return shape, err
+	return object, err
 }
 
 func listInvocations(c *call) (any, error) {
@@ -91,24 +91,24 @@ func listInvocations(c *call) (any, error) {
 	if err := cmp.Or(err, c.resolve()); err != nil {
 		return nil, err
 	}
-	found, next, err := c.Home.List(c.Context(), s)
+	found, next, err := c.Controller.List(c.Context(), s)
 	items := make([]fields, len(found))
 	for i, view := range found {
-		p, unread := c.parentOf(view.Invocation.Parent)
-		items[i], err = joined(stateShape(view.Invocation), fields{"parent_invocation": p}), cmp.Or(err, unread)
+		p, readErr := c.parentOf(view.Invocation.Parent)
+		items[i], err = joined(stateJSON(view.Invocation), fields{"parent_invocation": p}), cmp.Or(err, readErr)
 	}
-	shape := joined(namesShape(c.f), fields{"invocations": items, "next_offset": nil})
+	object := joined(namesJSON(c.f), fields{"invocations": items, "next_offset": nil})
 	if next != nil {
-		shape["next_offset"] = fmt.Sprintf("%d,%s", next.Created.Time().Unix(), next.ID)
+		object["next_offset"] = fmt.Sprintf("%d,%s", next.Created.Time().Unix(), next.ID)
 	}
-	return shape, err
+	return object, err
 }
 
 func (c *call) search() (s controller.Search, err error) {
 	q := c.URL.Query()
 	status, of := q.Get("status"), parent{q.Get("parent_function_name"), tasks.ID(q.Get("parent_invocation_id"))}
 	s.Limit, err = c.count("max_results", pageLength)
-	switch err = cmp.Or(err, demand(status == "" || status == running || status == terminated, "give RUNNING or TERMINATED", "query", "status")); {
+	switch err = cmp.Or(err, validate(status == "" || status == running || status == terminated, "give RUNNING or TERMINATED", "query", "status")); {
 	case err != nil:
 		return s, err
 	case of.ID != "" && of.Function == "":
@@ -118,13 +118,13 @@ func (c *call) search() (s controller.Search, err error) {
 	case q.Has("initial_offset"):
 		s.From, err = offset(q.Get("initial_offset"))
 	}
-	known, unread := c.knows(of)
+	known, readErr := c.parentExists(of)
 	possible := of.ID == "" || known
 	s.Of = func(f *tasks.Function) bool { return possible && f.Queue == c.f.Queue }
 	s.Match = func(v *tasks.Invocation) bool {
 		return (status == "" || status == statusOf(v)) && (of.ID == "" || of.ID == v.Parent)
 	}
-	return s, cmp.Or(err, unread)
+	return s, cmp.Or(err, readErr)
 }
 
 // offset reads "SECOND,ID". With a foreign ID the list begins at the end of that second.

@@ -1,5 +1,5 @@
-// Package multinode is the front door of the Python package multinode: its control plane, and as much
-// of a Docker engine as its deployments need. It checks keys itself, since the client knows refusals by their text.
+// Package multinode serves the Python package multinode: its control plane, and as much of a Docker engine as its deployments
+// need. It checks keys itself, because the client recognizes errors by their text.
 package multinode
 
 import (
@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// Path begins all routes. They bound their bodies themselves.
+	// Path is the prefix of all routes. They limit the size of their own bodies.
 	Path = "/multinode"
-	// EnginePath follows it in those of the engine.
+	// EnginePath follows Path in the routes of the Docker engine.
 	EnginePath = "/docker"
 
 	maxBody = 4 << 20 // the longest text, with every character escaped
@@ -30,13 +30,13 @@ const (
 
 // Options of a Door.
 type Options struct {
-	Way      *way.Way
-	Token    string // of the cluster: the API key
-	Insecure bool   // any key will do
+	Forwarder *way.Forwarder
+	Token     string // of the cluster: the API key
+	Insecure  bool   // any key will do
 }
 
-// Door serves everything under Path.
-type Door struct {
+// Handler serves everything under Path.
+type Handler struct {
 	Options
 	mux *http.ServeMux
 }
@@ -45,11 +45,11 @@ type fields = map[string]any
 
 type route struct {
 	serve   func(*call) (any, error)
-	workers bool // their keys are good for it
+	workers bool // a worker's key is accepted
 }
 
-// New makes one.
-func New(o Options) *Door {
+// New returns a Handler.
+func New(o Options) *Handler {
 	const (
 		project     = "/projects/{project}"
 		version     = project + "/versions/{version}"
@@ -57,7 +57,7 @@ func New(o Options) *Door {
 		invocation  = invocations + "/{invocation}"
 		execution   = invocation + "/executions/{execution}"
 	)
-	d := &Door{o, http.NewServeMux()}
+	d := &Handler{o, http.NewServeMux()}
 	for pattern, methods := range map[string]map[string]route{
 		"/container_repository_credentials": {"GET": {d.credentials, false}},
 
@@ -86,8 +86,10 @@ func New(o Options) *Door {
 	return d
 }
 
-// Has reports whether a request is for this door.
-func Has(r *http.Request) bool { return r.URL.Path == Path || strings.HasPrefix(r.URL.Path, Path+"/") }
+// Matches reports whether a request is under Path.
+func Matches(r *http.Request) bool {
+	return r.URL.Path == Path || strings.HasPrefix(r.URL.Path, Path+"/")
+}
 
 // Deploys reports whether a request is about a project or its versions, and not about an invocation.
 func Deploys(r *http.Request) bool {
@@ -95,14 +97,14 @@ func Deploys(r *http.Request) bool {
 	return ok && (!strings.Contains(rest, "/") || strings.Count(rest, "/") == 1 && strings.HasSuffix(rest, "/versions"))
 }
 
-// ServeHTTP implements http.Handler. Doubled and trailing slashes count for nothing.
-func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP implements http.Handler. It ignores doubled and trailing slashes.
+func (d *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.URL.RawPath = path.Clean(r.URL.EscapedPath())
 	r.URL.Path, _ = url.PathUnescape(r.URL.RawPath) // it was escaped just now
 	d.mux.ServeHTTP(w, r)
 }
 
-func (d *Door) serve(w http.ResponseWriter, r *http.Request, methods map[string]route) error {
+func (d *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[string]route) error {
 	to, ok := methods[r.Method]
 	if !ok {
 		w.Header().Set("Allow", strings.Join(slices.Sorted(maps.Keys(methods)), ", "))
@@ -113,10 +115,10 @@ func (d *Door) serve(w http.ResponseWriter, r *http.Request, methods map[string]
 		return err
 	}
 	route := way.Route{
-		About: func(r way.Request) way.Subject { return way.Subject{Project: r.PathValue("project")} },
-		Here: func(w http.ResponseWriter, r way.Request) error {
+		Key: func(r way.Request) way.ShardKey { return way.ShardKey{Project: r.PathValue("project")} },
+		Serve: func(w http.ResponseWriter, r way.Request) error {
 			if worker != "" {
-				if known, err := r.Home.HasWorker(r.Context(), worker); !known {
+				if known, err := r.Controller.HasWorker(r.Context(), worker); !known {
 					return cmp.Or(err, error(errKey))
 				}
 			}
@@ -130,27 +132,27 @@ func (d *Door) serve(w http.ResponseWriter, r *http.Request, methods map[string]
 	if r.URL.Path == Path+"/projects" {
 		route.Merge = mergeProjects
 	}
-	return d.Way.Serve(w, r, maxBody, route)
+	return d.Forwarder.Serve(w, r, maxBody, route)
 }
 
-// admit returns the key if it may be a worker's, which only the home can tell.
-func (d *Door) admit(r *http.Request, to route) (worker string, err error) {
+// admit checks the API key. If the key may be a worker's, it is returned for the project's owner to verify.
+func (d *Handler) admit(r *http.Request, to route) (worker string, err error) {
 	scheme, key, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {
 	case scheme == "":
 		return "", errNoHeader
 	case !strings.EqualFold(scheme, "Bearer") || key == "":
 		return "", errScheme
-	case d.Insecure || hmac.Equal(d.sign(key), d.sign(d.Token)): // of one length, so that comparing takes one time
+	case d.Insecure || hmac.Equal(d.sign(key), d.sign(d.Token)): // signatures have equal lengths, so the comparison takes constant time
 		return "", nil
 	case !to.workers || !strings.HasPrefix(key, controller.KeyPrefix):
 		return "", errKey
-	case d.Way.Controller(controller.Unsharded) != nil || d.Way.IsSharded():
+	case d.Forwarder.Controller(controller.Unsharded) != nil || d.Forwarder.IsSharded():
 		return key, nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
-	wanted, err := d.Way.Enabled(ctx) // a stranger does not make a master take the seat
+	wanted, err := d.Forwarder.Enabled(ctx) // an unauthenticated request must not make a master start serving tasks
 	if err == nil && !wanted {
 		err = errKey
 	}

@@ -18,15 +18,15 @@ import (
 const (
 	maxTimeout = 86400
 	grace      = 120
-	// wholeSecond: the client compares whole seconds. It sees a time-out only in a later second than the deadline's,
-	// and takes a retry for the newer attempt only in a later second than the last one's end.
+	// wholeSecond pads deadlines and retries, because the client compares times in whole seconds. It detects a timeout only in
+	// the second after the deadline, and orders attempts by the second.
 	wholeSecond = 1
 )
 
 func listProjects(c *call) (any, error) {
 	all := []fields{}
-	for _, p := range c.Home.Catalog.Projects() {
-		all = append(all, projectShape(p))
+	for _, p := range c.Controller.Catalog.Projects() {
+		all = append(all, projectJSON(p))
 	}
 	return fields{"projects": all}, nil
 }
@@ -48,15 +48,15 @@ func mergeProjects(w http.ResponseWriter, _ way.Request, parts [][]byte) error {
 	return nil
 }
 
-func projectAnswer(p *tasks.Project, err error) (any, error) {
+func projectResponse(p *tasks.Project, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return projectShape(p), nil
+	return projectJSON(p), nil
 }
 
 func getProject(c *call) (any, error) {
-	return projectAnswer(c.Home.Catalog.Project(c.PathValue("project")))
+	return projectResponse(c.Controller.Catalog.Project(c.PathValue("project")))
 }
 
 func createProject(c *call) (any, error) {
@@ -64,11 +64,11 @@ func createProject(c *call) (any, error) {
 	if utf8.RuneCountInString(name) > tasks.MaxProjectName {
 		return nil, errLongName
 	}
-	return projectAnswer(c.Home.CreateProject(c.Context(), name))
+	return projectResponse(c.Controller.CreateProject(c.Context(), name))
 }
 
 func deleteProject(c *call) (any, error) {
-	return projectAnswer(c.Home.DeleteProject(c.Context(), c.PathValue("project")))
+	return projectResponse(c.Controller.DeleteProject(c.Context(), c.PathValue("project")))
 }
 
 func listVersions(c *call) (any, error) {
@@ -76,7 +76,7 @@ func listVersions(c *call) (any, error) {
 		return nil, err
 	}
 	all := []fields{}
-	for _, v := range c.Home.Catalog.Versions(c.project.Name) {
+	for _, v := range c.Controller.Catalog.Versions(c.project.Name) {
 		all = append(all, fields{"version_id": v.ID, "creation_time": seconds(v.Created)})
 	}
 	return fields{"project_name": c.project.Name, "versions": all}, nil
@@ -86,7 +86,7 @@ func getVersion(c *call) (any, error) {
 	if err := c.resolve(); err != nil {
 		return nil, err
 	}
-	return versionShape(c.version), nil
+	return versionJSON(c.version), nil
 }
 
 type functionSpec struct {
@@ -112,22 +112,22 @@ func (s *functionSpec) check(index int, taken map[string]bool) error {
 	r, e := s.Resources, s.Execution
 	return cmp.Or(
 		required(s.Name, tasks.MaxName, at("function_name")...),
-		demand(!taken[valueOf(s.Name)], "another function has this name", at("function_name")...),
+		validate(!taken[valueOf(s.Name)], "another function has this name", at("function_name")...),
 		optional(s.Image, tasks.MaxName, at("docker_image_override")...),
-		demand(r.CPUs > 0 && r.CPUs <= 16, "give more than 0, up to 16", at("resource_spec", "virtual_cpus")...),
-		demand(r.Memory > 0 && r.Memory <= 64, "give more than 0, up to 64", at("resource_spec", "memory_gbs")...),
-		demand(r.Concurrency > 0 && r.Concurrency <= 100, "give 1 to 100", at("resource_spec", "max_concurrency")...),
-		demand(e.Retries != nil && *e.Retries >= 0 && *e.Retries <= 50, "give 0 to 50", at("execution_spec", "max_retries")...),
-		demand(e.Timeout > 0 && e.Timeout <= maxTimeout, "give 1 to 86400", at("execution_spec", "timeout_seconds")...))
+		validate(r.CPUs > 0 && r.CPUs <= 16, "give more than 0, up to 16", at("resource_spec", "virtual_cpus")...),
+		validate(r.Memory > 0 && r.Memory <= 64, "give more than 0, up to 64", at("resource_spec", "memory_gbs")...),
+		validate(r.Concurrency > 0 && r.Concurrency <= 100, "give 1 to 100", at("resource_spec", "max_concurrency")...),
+		validate(e.Retries != nil && *e.Retries >= 0 && *e.Retries <= 50, "give 0 to 50", at("execution_spec", "max_retries")...),
+		validate(e.Timeout > 0 && e.Timeout <= maxTimeout, "give 1 to 86400", at("execution_spec", "timeout_seconds")...))
 }
 
-func (d *Door) createVersion(c *call) (any, error) {
+func (d *Handler) createVersion(c *call) (any, error) {
 	var body struct {
 		Image     *string        `json:"default_docker_image"`
 		Functions []functionSpec `json:"functions"`
 	}
 	err := c.read(&body)
-	err = cmp.Or(err, required(body.Image, tasks.MaxName, "body", "default_docker_image"), demand(body.Functions != nil, "give a list", "body", "functions"))
+	err = cmp.Or(err, required(body.Image, tasks.MaxName, "body", "default_docker_image"), validate(body.Functions != nil, "give a list", "body", "functions"))
 	if err != nil {
 		return nil, err
 	}
@@ -141,16 +141,16 @@ func (d *Door) createVersion(c *call) (any, error) {
 			return nil, err
 		}
 	}
-	v, err := c.Home.Deploy(c.Context(), c.PathValue("project"), functions)
+	v, err := c.Controller.Deploy(c.Context(), c.PathValue("project"), functions)
 	if err != nil {
 		return nil, err
 	}
-	return versionShape(v), nil
+	return versionJSON(v), nil
 }
 
-func (d *Door) function(c *call, s functionSpec, image string) (*tasks.Function, error) {
+func (d *Handler) function(c *call, s functionSpec, image string) (*tasks.Function, error) {
 	image = withoutPermit(image)
-	e, found, err := d.Way.Prepared(c.Context(), image)
+	e, found, err := d.Forwarder.Prepared(c.Context(), image)
 	if !found {
 		e.Runner, e.Source = runner, image
 		e.Missing = fmt.Sprintf("image %q was not built by this cluster, which runs no containers; deploy with `yr multinode -- multinode upgrade ...`", image)

@@ -7,7 +7,7 @@ import (
 	"yr/workloads/tasks"
 )
 
-// Records in the client's words. Its enumerations are closed, and "TEST" is the one kind of worker that is not Amazon's.
+// Converts records to the client's JSON. Its enumerations are closed, and "TEST" is the only worker type that is not Amazon's.
 
 const running, terminated = "RUNNING", "TERMINATED"
 
@@ -29,7 +29,7 @@ func orNull[T comparable](v T) any {
 	return v
 }
 
-// textOf leaves out the pickles of yr.task.
+// textOf returns a value as text, or "" for a pickle of yr.task.
 func textOf(value []byte) string {
 	if !utf8.Valid(value) {
 		return ""
@@ -37,23 +37,23 @@ func textOf(value []byte) string {
 	return string(value)
 }
 
-func projectShape(p *tasks.Project) fields {
+func projectJSON(p *tasks.Project) fields {
 	return fields{"project_name": p.Name, "creation_time": seconds(p.Created), "deletion_request_time": seconds(p.Deleted)}
 }
 
-func versionShape(v *tasks.Version) fields {
+func versionJSON(v *tasks.Version) fields {
 	functions := []fields{}
 	for _, f := range v.Functions {
-		functions = append(functions, joined(specShape(f), fields{"function_name": f.Name, "docker_image": f.Environment.Source}))
+		functions = append(functions, joined(specJSON(f), fields{"function_name": f.Name, "docker_image": f.Environment.Source}))
 	}
 	return fields{"project_name": v.Project, "version_id": v.ID, "creation_time": seconds(v.Created), "functions": functions}
 }
 
-func namesShape(f *tasks.Function) fields {
+func namesJSON(f *tasks.Function) fields {
 	return fields{"project_name": f.Project, "version_id": f.Version, "function_name": f.Name}
 }
 
-func specShape(f *tasks.Function) fields {
+func specJSON(f *tasks.Function) fields {
 	timeout := maxTimeout
 	if f.Policy.Lifetime > 0 {
 		timeout = int(f.Policy.Lifetime) - wholeSecond
@@ -72,29 +72,29 @@ func statusOf(v *tasks.Invocation) string {
 	return running
 }
 
-func stateShape(v *tasks.Invocation) fields {
+func stateJSON(v *tasks.Invocation) fields {
 	return fields{
 		"invocation_id": v.ID, "invocation_status": statusOf(v), "cancellation_request_time": seconds(v.Cancelled),
 		"creation_time": seconds(v.Created), "last_update_time": seconds(max(v.Created, v.Cancelled, v.Ended)),
 	}
 }
 
-func attemptShape(v *tasks.Invocation, index int) fields {
+func attemptJSON(v *tasks.Invocation, index int) fields {
 	a, id := &v.Attempts[index], executionID(v.ID, index)
-	shape := fields{
+	object := fields{
 		"execution_id": id, "worker_status": running, "worker_details": nil, "outcome": nil,
 		"output": orNull(textOf(a.Output)), "error_message": orNull(a.Error),
 		"creation_time": seconds(a.Created), "execution_start_time": seconds(a.Started), "execution_finish_time": seconds(a.Finished),
 		"termination_signal_time": seconds(a.StopRequested), "last_update_time": seconds(max(a.Created, a.Started, a.Updated, a.StopRequested, a.Finished, a.Ended)),
 	}
 	if a.Ended != 0 {
-		shape["worker_status"] = terminated
+		object["worker_status"] = terminated
 	}
 	if a.Worker != "" {
-		shape["worker_details"] = fields{"type": "TEST", "identifier": a.Worker, "logs_identifier": id}
+		object["worker_details"] = fields{"type": "TEST", "identifier": a.Worker, "logs_identifier": id}
 	}
 	if a.Finished != 0 {
-		shape["outcome"] = outcomes[a.Outcome]
+		object["outcome"] = outcomes[a.Outcome]
 	}
-	return shape
+	return object
 }

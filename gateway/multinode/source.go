@@ -17,8 +17,8 @@ import (
 	"yr/workloads/tasks"
 )
 
-// maxRecipe bounds the Dockerfile, and requirements.txt.
-const maxRecipe = 1 << 20
+// maxBuildFile bounds the Dockerfile, and requirements.txt.
+const maxBuildFile = 1 << 20
 
 // readSource turns the context of a build into a package, and its Dockerfile into an environment.
 func readSource(body io.Reader, dockerfile string) (_ []byte, e tasks.Environment, err error) {
@@ -31,7 +31,7 @@ func readSource(body io.Reader, dockerfile string) (_ []byte, e tasks.Environmen
 	}
 	var packed bytes.Buffer
 	in, out := tar.NewReader(io.LimitReader(body, packages.MaxUnpacked)), zip.NewWriter(&packed)
-	recipes := map[string]*strings.Builder{dockerfile: {}, "requirements.txt": {}}
+	buildFiles := map[string]*strings.Builder{dockerfile: {}, "requirements.txt": {}}
 	for size := int64(0); ; {
 		header, err := in.Next()
 		if errors.Is(err, io.EOF) {
@@ -46,9 +46,9 @@ func readSource(body io.Reader, dockerfile string) (_ []byte, e tasks.Environmen
 		if err != nil {
 			return nil, e, err
 		}
-		if text := recipes[path.Clean(header.Name)]; text != nil {
-			if to = io.MultiWriter(to, text); header.Size > maxRecipe {
-				return nil, e, fmt.Errorf("%s has more than %d bytes", header.Name, maxRecipe)
+		if text := buildFiles[path.Clean(header.Name)]; text != nil {
+			if to = io.MultiWriter(to, text); header.Size > maxBuildFile {
+				return nil, e, fmt.Errorf("%s has more than %d bytes", header.Name, maxBuildFile)
 			}
 		}
 		if _, err := io.CopyN(to, in, header.Size); err != nil {
@@ -58,7 +58,7 @@ func readSource(body io.Reader, dockerfile string) (_ []byte, e tasks.Environmen
 	if err := out.Close(); err != nil {
 		return nil, e, err
 	}
-	e, err = readDockerfile(recipes[dockerfile].String(), recipes["requirements.txt"].String())
+	e, err = readDockerfile(buildFiles[dockerfile].String(), buildFiles["requirements.txt"].String())
 	return packed.Bytes(), e, err
 }
 

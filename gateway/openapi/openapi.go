@@ -30,7 +30,8 @@ type Route struct {
 
 type fields = map[string]any
 
-// parameters describes those that mean the same on every route. The others are text, and the route's summary or page explains them.
+// parameters describes the query parameters that mean the same on every route. Others are strings, explained by the route's
+// summary or documentation.
 var parameters = map[string]struct{ kind, text string }{
 	"limit":  {"integer", "The most entries of a page."},
 	"offset": {"integer", "The number of entries to skip."},

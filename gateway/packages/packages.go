@@ -1,4 +1,4 @@
-// Package packages is the front door for zips of code, at the paths where Ray's client uploads them.
+// Package packages serves zips of code, at the paths where Ray's client uploads them.
 package packages
 
 import (
@@ -12,10 +12,10 @@ import (
 	"yr/pkg/packages"
 )
 
-// uploadSilence is how long an upload may stand still. As a whole it may take as long as it needs.
-const uploadSilence = 30 * time.Second
+// uploadIdleTimeout is how long an upload may stall. There is no limit on its total time.
+const uploadIdleTimeout = 30 * time.Second
 
-type door struct {
+type handler struct {
 	store   *packages.Store
 	records durable.Store
 }
@@ -25,7 +25,7 @@ func Register(mux *http.ServeMux, store *packages.Store, records durable.Store) 
 	if store == nil {
 		return
 	}
-	d := door{store, records}
+	d := handler{store, records}
 	mux.HandleFunc("GET /api/packages/{protocol}/{name}", d.get)
 	mux.HandleFunc("PUT /api/packages/{protocol}/{name}", d.put)
 	mux.HandleFunc("DELETE /api/packages/{protocol}/{name}", d.delete)
@@ -34,7 +34,7 @@ func Register(mux *http.ServeMux, store *packages.Store, records durable.Store) 
 func uriOf(r *http.Request) string { return r.PathValue("protocol") + "://" + r.PathValue("name") }
 
 // get describes a package: clients ask before they upload. With ?download=1 it sends the zip.
-func (d door) get(w http.ResponseWriter, r *http.Request) {
+func (d handler) get(w http.ResponseWriter, r *http.Request) {
 	download, err := answer.Flag(r.URL.Query(), "download")
 	if err != nil {
 		answer.Fail(w, err)
@@ -49,12 +49,12 @@ func (d door) get(w http.ResponseWriter, r *http.Request) {
 	default:
 		w.Header().Set("Content-Type", "application/zip")
 		w.Header().Set("Content-Length", strconv.FormatInt(p.Size, 10))
-		_ = d.store.Copy(r.Context(), w, p) // the client sees that it is shorter than was said
+		_ = d.store.Copy(r.Context(), w, p) // after an error the client sees a short body
 	}
 }
 
-func (d door) put(w http.ResponseWriter, r *http.Request) {
-	p, err := d.keep(r.Context(), uriOf(r), upload{r.Body, http.NewResponseController(w)})
+func (d handler) put(w http.ResponseWriter, r *http.Request) {
+	p, err := d.save(r.Context(), uriOf(r), upload{r.Body, http.NewResponseController(w)})
 	if err != nil {
 		answer.Fail(w, err)
 		return
@@ -62,7 +62,7 @@ func (d door) put(w http.ResponseWriter, r *http.Request) {
 	answer.JSON(w, p)
 }
 
-func (d door) delete(w http.ResponseWriter, r *http.Request) {
+func (d handler) delete(w http.ResponseWriter, r *http.Request) {
 	if err := d.remove(r.Context(), uriOf(r)); err != nil {
 		answer.Fail(w, err)
 		return
@@ -70,13 +70,13 @@ func (d door) delete(w http.ResponseWriter, r *http.Request) {
 	answer.JSON(w, struct{}{})
 }
 
-// upload gives each read of a body uploadSilence.
+// upload is a request body with a timeout for each read.
 type upload struct {
 	body       io.Reader
 	controller *http.ResponseController
 }
 
 func (u upload) Read(p []byte) (int, error) {
-	_ = u.controller.SetReadDeadline(time.Now().Add(uploadSilence))
+	_ = u.controller.SetReadDeadline(time.Now().Add(uploadIdleTimeout))
 	return u.body.Read(p)
 }

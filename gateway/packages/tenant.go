@@ -21,21 +21,21 @@ import (
 // the packages that its tenant has uploaded. It replaces or deletes only those that nobody else has uploaded.
 
 const (
-	uploadsPrefix = "access/packages/" // URI, a space, TENANT: the zip's SHA-256, and first if the package did not exist before
-	first         = " first"
-	uploadKept    = 365 * 24 * time.Hour
+	uploadsPrefix = "access/packages/" // key: URI, a space, TENANT; value: the zip's SHA-256, plus firstSuffix if the upload created the package
+	firstSuffix   = " first"
+	claimTTL      = 365 * 24 * time.Hour
 )
 
-// claim is what a tenant has to do with a package.
+// claim says whether a tenant has uploaded a package, and whether it is the only uploader.
 type claim struct{ uploaded, alone bool }
 
 func uploadKey(uri string, tenant yr.Tenant) string {
 	return uploadsPrefix + uri + " " + string(tenant)
 }
 
-// claimOf is asked about a package that exists.
-func (d door) claimOf(ctx context.Context, p packages.Package) (c claim, _ error) {
-	tenant := caller.Tenant(ctx)
+// claimOf returns the caller's claim on an existing package.
+func (d handler) claimOf(ctx context.Context, p packages.Package) (c claim, _ error) {
+	tenant := caller.CallerTenant(ctx)
 	if tenant == "" {
 		return claim{true, true}, nil
 	}
@@ -44,8 +44,8 @@ func (d door) claimOf(ctx context.Context, p packages.Package) (c claim, _ error
 		if err != nil {
 			return c, yr.Wrap("package "+p.URI, yr.Communication, err)
 		}
-		switch sum, wasFirst := strings.CutSuffix(string(r.Value), first); {
-		case sum != p.SHA256: // it is about an earlier package of this name
+		switch sum, wasFirst := strings.CutSuffix(string(r.Value), firstSuffix); {
+		case sum != p.SHA256: // a record of an earlier package with this name
 		case r.Key == uploadKey(p.URI, tenant):
 			c = claim{true, wasFirst}
 		default:
@@ -56,20 +56,20 @@ func (d door) claimOf(ctx context.Context, p packages.Package) (c claim, _ error
 	return c, nil
 }
 
-// find does not show a package that the tenant has not uploaded: its client then uploads it.
-func (d door) find(ctx context.Context, uri string) (p packages.Package, c claim, err error) {
+// find hides a package that the tenant has not uploaded, so that the tenant's client uploads it.
+func (d handler) find(ctx context.Context, uri string) (p packages.Package, c claim, err error) {
 	if p, err = d.store.Find(ctx, uri); err == nil {
 		c, err = d.claimOf(ctx, p)
 	}
 	if err == nil && !c.uploaded {
-		err = yr.E("package "+uri, yr.ObjectNotFound, "tenant %s has not uploaded it; upload it", caller.Tenant(ctx))
+		err = yr.E("package "+uri, yr.ObjectNotFound, "tenant %s has not uploaded it; upload it", caller.CallerTenant(ctx))
 	}
 	return p, c, err
 }
 
-// keep stores a package, and notes the tenant that uploaded it.
-func (d door) keep(ctx context.Context, uri string, zip io.Reader) (packages.Package, error) {
-	tenant := caller.Tenant(ctx)
+// save stores a package, and notes the tenant that uploaded it.
+func (d handler) save(ctx context.Context, uri string, zip io.Reader) (packages.Package, error) {
+	tenant := caller.CallerTenant(ctx)
 	if tenant == "" {
 		return d.store.Put(ctx, uri, zip)
 	}
@@ -77,23 +77,23 @@ func (d door) keep(ctx context.Context, uri string, zip io.Reader) (packages.Pac
 	if err != nil && !errors.Is(err, yr.ObjectNotFound) {
 		return old, err
 	}
-	mark, same := first, &sameZip{zip: zip, want: old.SHA256, sum: sha256.New()}
+	mark, same := firstSuffix, &sameZip{zip: zip, want: old.SHA256, sum: sha256.New()}
 	if old.SHA256 != "" && !c.alone {
 		mark, zip = "", same
 	}
 	p, err := d.store.Put(ctx, uri, zip)
 	if same.differs {
-		return p, answer.NotOwn(tenant, "package", uri)
+		return p, answer.WrongTenant(tenant, "package", uri)
 	} else if err != nil {
 		return p, err
 	}
-	_, err = d.records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: uploadKey(p.URI, tenant), Value: []byte(p.SHA256 + mark), TTL: uploadKept}}})
+	_, err = d.records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: uploadKey(p.URI, tenant), Value: []byte(p.SHA256 + mark), TTL: claimTTL}}})
 	return p, yr.Wrap("upload a package", yr.Communication, err)
 }
 
 // remove deletes a package, or only the tenant's claim if others have it too.
-func (d door) remove(ctx context.Context, uri string) error {
-	tenant := caller.Tenant(ctx)
+func (d handler) remove(ctx context.Context, uri string) error {
+	tenant := caller.CallerTenant(ctx)
 	if tenant == "" {
 		return d.store.Delete(ctx, uri)
 	}

@@ -7,9 +7,9 @@ import (
 	"yr/sdk/go/yr"
 )
 
-// A command is started, and then its output is asked for until it has ended. No request waits for more than a second.
+// Commands in a sandbox. A client starts a command, and polls for output until it ends. No poll waits for more than a second.
 
-func (d Door) start(r *http.Request, client *yr.Client) (any, error) {
+func (d Handler) start(r *http.Request, client *yr.Client) (any, error) {
 	var c sandbox.Command
 	if err := readBody(r, &c); err != nil {
 		return nil, err
@@ -34,14 +34,14 @@ func input(r *http.Request, client *yr.Client) (any, error) {
 	if err := readBody(r, &in); err != nil {
 		return nil, err
 	}
-	return aboutCommand[int](r, client, "tell", in.Data, in.Close, in.Kill, in.Rows, in.Columns)
+	return callCommand[int](r, client, "tell", in.Data, in.Close, in.Kill, in.Rows, in.Columns)
 }
 
 func output(r *http.Request, client *yr.Client) (any, error) {
-	return aboutCommand[sandbox.Output](r, client, "hear")
+	return callCommand[sandbox.Output](r, client, "hear")
 }
 
-func aboutCommand[T any](r *http.Request, client *yr.Client, method string, args ...any) (any, error) {
+func callCommand[T any](r *http.Request, client *yr.Client, method string, args ...any) (any, error) {
 	box, err := client.InstanceWithID(yr.Python, r.PathValue("id"))
 	if err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// Package sandboxes is the front door for `yrcli sandbox` and `yrcli exec`. A sandbox is an instance of
-// SandboxInstance, in sdk/python/yr/sandbox.
+// Package sandboxes serves `yrcli sandbox` and `yrcli exec`. A sandbox is an instance of SandboxInstance, in
+// sdk/python/yr/sandbox.
 package sandboxes
 
 import (
@@ -21,19 +21,19 @@ import (
 const (
 	module, class = "yr.sandbox.instance", "SandboxInstance"
 
-	atOnce        = 64 // calls of one sandbox; a command that is attached takes up to two
-	createTimeout = 60 // seconds
-	mostInstances = 100_000
+	maxConcurrency = 64 // calls of one sandbox; a command that is attached takes up to two
+	createTimeout  = 60 // seconds
+	maxInstances   = 100_000
 )
 
-// Door serves the routes.
-type Door struct {
+// Handler serves the routes.
+type Handler struct {
 	Clients   *within.Clients
-	Instances func(ctx context.Context, most int) answer.Page[core.InstanceView] // of the whole cluster
+	Instances func(ctx context.Context, limit int) answer.Page[core.InstanceView] // of the whole cluster
 }
 
 // Register adds the routes.
-func (d Door) Register(mux *http.ServeMux) {
+func (d Handler) Register(mux *http.ServeMux) {
 	for pattern, serve := range map[string]func(*http.Request, *yr.Client) (any, error){
 		"POST " + sandbox.Path:                               create,
 		"GET " + sandbox.Path:                                d.list,
@@ -45,7 +45,7 @@ func (d Door) Register(mux *http.ServeMux) {
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			var v any
-			client, err := d.Clients.Of(r.Context(), tenantOf(r))
+			client, err := d.Clients.ForTenant(r.Context(), tenantOf(r))
 			if err == nil {
 				v, err = serve(r, client)
 			}
@@ -79,7 +79,7 @@ func enveloped(v any) (any, error) {
 }
 
 func create(r *http.Request, client *yr.Client) (any, error) {
-	var w sandbox.Wanted
+	var w sandbox.Spec
 	if err := readBody(r, &w); err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), o.ScheduleTimeout+time.Second) // the scheduler says better why
+	ctx, cancel := context.WithTimeout(r.Context(), o.ScheduleTimeout+time.Second) // let the scheduler time out first, since its error has the reason
 	defer cancel()
 	box, err := client.Class(module, class).With(o).Create(ctx, nil, w.Env)
 	if err != nil {
@@ -95,7 +95,7 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 	}
 	made := sandbox.Created{SandboxID: box.ID(), InstanceID: box.ID(), Status: "running"}
 	if made.URLs, err = call[map[int]string](ctx, box, "get_internal_urls"); err != nil {
-		if w.Name == "" { // nobody knows of it
+		if w.Name == "" { // the caller cannot find it to delete it
 			_ = box.Terminate(context.WithoutCancel(ctx))
 		}
 		return nil, err
@@ -103,7 +103,7 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 	return enveloped(made)
 }
 
-func optionsOf(w *sandbox.Wanted) (o yr.InvokeOptions, _ error) {
+func optionsOf(w *sandbox.Spec) (o yr.InvokeOptions, _ error) {
 	switch {
 	case w.Image != "" || w.Rootfs != nil || len(w.Mounts) > 0:
 		return o, invalid("an image, a rootfs and mounts need a container, and commands are plain processes here; leave them out")
@@ -114,7 +114,7 @@ func optionsOf(w *sandbox.Wanted) (o yr.InvokeOptions, _ error) {
 	}
 	o = yr.InvokeOptions{
 		Name: cmp.Or(w.Name, "sandbox-"+strings.ToLower(core.NewID().String())), Namespace: w.Namespace, GetIfExists: true, Detached: true,
-		Runtime: w.Runtime, CPU: w.CPU, Memory: w.Memory, Concurrency: atOnce, Unordered: true,
+		Runtime: w.Runtime, CPU: w.CPU, Memory: w.Memory, Concurrency: maxConcurrency, Unordered: true,
 		IdleTimeout:     time.Duration(w.IdleTimeout) * time.Second,
 		ScheduleTimeout: time.Duration(cmp.Or(w.CreateTimeout, createTimeout)) * time.Second,
 	}
@@ -132,9 +132,9 @@ func optionsOf(w *sandbox.Wanted) (o yr.InvokeOptions, _ error) {
 	return o, nil
 }
 
-// living are the sandboxes of the request's tenant; with ?namespace=, those in it.
-func (d Door) living(r *http.Request) answer.Page[core.InstanceView] {
-	all, namespace := d.Instances(r.Context(), mostInstances), r.URL.Query().Get("namespace")
+// sandboxes returns the sandboxes of the request's tenant, filtered by ?namespace=.
+func (d Handler) sandboxes(r *http.Request) answer.Page[core.InstanceView] {
+	all, namespace := d.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
 	page := answer.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
 	for _, v := range all.Items {
 		if v.Class == module+"."+class && v.Tenant == tenantOf(r) && (namespace == "" || namespace == v.Namespace) {
@@ -145,11 +145,11 @@ func (d Door) living(r *http.Request) answer.Page[core.InstanceView] {
 	return page
 }
 
-func (d Door) list(r *http.Request, _ *yr.Client) (any, error) { return d.living(r), nil }
+func (d Handler) list(r *http.Request, _ *yr.Client) (any, error) { return d.sandboxes(r), nil }
 
 // find takes an ID, or a name that only one sandbox has.
-func (d Door) find(r *http.Request) (none core.InstanceView, _ error) {
-	id, page := r.PathValue("id"), d.living(r)
+func (d Handler) find(r *http.Request) (none core.InstanceView, _ error) {
+	id, page := r.PathValue("id"), d.sandboxes(r)
 	var found []core.InstanceView
 	for _, v := range page.Items {
 		if v.ID.String() == id || v.Name == id {
@@ -167,7 +167,7 @@ func (d Door) find(r *http.Request) (none core.InstanceView, _ error) {
 	return none, core.E("sandbox", core.InstanceNotFound, "tenant %s has no sandbox %.80q; `yrcli sandbox list` shows which it has", tenantOf(r), id)
 }
 
-func (d Door) delete(r *http.Request, client *yr.Client) (any, error) {
+func (d Handler) delete(r *http.Request, client *yr.Client) (any, error) {
 	v, err := d.find(r)
 	if err != nil {
 		return nil, err

@@ -20,23 +20,23 @@ import (
 )
 
 const (
-	maxHostConns = 1024
-	maxOutcome   = 2*actors.MaxValue + 1<<20 // a state, a result and effects
-	connIdle     = time.Second               // well before an SDK's server would hang up
-	dialTimeout  = 3 * time.Second
-	keptBuffer   = 64 << 10
+	maxHostConns    = 1024
+	maxOutcome      = 2*actors.MaxValue + 1<<20 // a state, a result and effects
+	connIdle        = time.Second               // well before an SDK's server would hang up
+	dialTimeout     = 3 * time.Second
+	maxReusedBuffer = 64 << 10
 )
 
-// host is the server of an SDK. Its connections are kept here and not by an HTTP client, for two things that none
-// promises: it is known whether a request has left, and it leaves in one write, as the Node SDK needs.
+// host is a client of an SDK's server. It pools its own connections, because HTTP clients neither report whether a request was
+// sent, nor send it in one write, which the Node SDK needs.
 type host struct {
 	sdk, address string
-	head         string // of a request, up to its length
+	head         string // the request head, up to the value of Content-Length
 
 	mu     sync.Mutex
-	idle   []*hostConn // the last used one last
+	idle   []*hostConn // the most recently used last
 	inUse  int
-	reaper *time.Timer // while there are idle ones
+	reaper *time.Timer // set while there are idle connections
 }
 
 type hostConn struct {
@@ -48,8 +48,8 @@ type hostConn struct {
 	stop   func() bool
 }
 
-// Reach is actors.Options.Reach.
-func Reach(p actors.Program) actors.Host {
+// Connect returns the actors.Host that calls a registered program.
+func Connect(p actors.Program) actors.Host {
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(p.Port))
 	return &host{sdk: p.Dialect, address: address,
 		head: "POST /api/v1/actors/actions HTTP/1.1\r\nHost: " + address + "\r\nContent-Type: " + contentType + "\r\nContent-Length: "}
@@ -59,17 +59,17 @@ func Reach(p actors.Program) actors.Host {
 //
 // hot: once per action.
 func (h *host) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ error) {
-	if want := t.Type.Initial.Type; want != "" && t.State.Type != want { // the Node SDK would die of it
+	if want := t.Type.Initial.Type; want != "" && t.State.Type != want { // the Node SDK would crash
 		return out, actors.Errorf(t.To, yr.Deserialization, "its state is a %q, and its program now has %q. The state is kept: run the former program, or see `yr actors restore` and `yr actors delete`", t.State.Type, want)
 	}
-	c, err := h.take(ctx)
+	c, err := h.acquire(ctx)
 	if err != nil {
 		return out, err
 	}
 	response := fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseResponse(response)
 	err = c.exchange(h.head, t, response)
-	h.give(c, err == nil && !response.ConnectionClose() && c.reader.Buffered() == 0)
+	h.release(c, err == nil && !response.ConnectionClose() && c.reader.Buffered() == 0)
 
 	failed := func(code yr.Code, what string) error {
 		return actors.Errorf(t.To, code, "action %s: the host at %s %s. The state is as before; see that program's output", t.Action, h.address, what)
@@ -102,24 +102,24 @@ func (c *hostConn) exchange(head string, t *actors.Turn, into *fasthttp.Response
 	if err != nil {
 		return err
 	}
-	if cap(request) <= keptBuffer {
+	if cap(request) <= maxReusedBuffer {
 		c.buffer = request
 	}
-	_ = c.SetDeadline(t.Deadline) // or the write fails
+	_ = c.SetDeadline(t.Deadline) // after an error the write fails too
 	if _, err := c.Write(request); err != nil {
 		return err
 	}
 	return into.ReadLimitBody(c.reader, maxOutcome)
 }
 
-// quiet reports whether the host has neither hung up nor said anything unasked.
-func (c *hostConn) quiet() (quiet bool) {
+// usable reports whether the host has neither closed the connection nor sent unexpected bytes.
+func (c *hostConn) usable() (usable bool) {
 	_ = c.raw.Control(func(fd uintptr) {
 		var one [1]byte
 		_, err := unix.Read(int(fd), one[:])
-		quiet = errors.Is(err, unix.EAGAIN)
+		usable = errors.Is(err, unix.EAGAIN)
 	})
-	return quiet
+	return usable
 }
 
 func (c *hostConn) close() {
@@ -127,7 +127,7 @@ func (c *hostConn) close() {
 	_ = c.Close()
 }
 
-func (h *host) take(ctx context.Context) (c *hostConn, _ error) {
+func (h *host) acquire(ctx context.Context) (c *hostConn, _ error) {
 	h.mu.Lock()
 	if h.inUse == maxHostConns {
 		h.mu.Unlock()
@@ -139,24 +139,24 @@ func (h *host) take(ctx context.Context) (c *hostConn, _ error) {
 	}
 	h.mu.Unlock()
 	if c != nil {
-		if c.quiet() {
+		if c.usable() {
 			return c, nil
 		}
 		c.close()
 	}
 	conn, err := (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1}).DialContext(ctx, "tcp", h.address)
 	if err != nil {
-		if h.give(nil, false); errors.Is(err, unix.ECONNREFUSED) {
+		if h.release(nil, false); errors.Is(err, unix.ECONNREFUSED) {
 			return nil, actors.ErrGone
 		}
 		return nil, actors.ErrBusy
 	}
 	c = &hostConn{TCPConn: conn.(*net.TCPConn), reader: bufio.NewReader(conn), stop: context.AfterFunc(ctx, func() { _ = conn.Close() })}
-	c.raw, _ = c.SyscallConn() // of a connection that there is
+	c.raw, _ = c.SyscallConn() // cannot fail on an open connection
 	return c, nil
 }
 
-func (h *host) give(c *hostConn, reusable bool) {
+func (h *host) release(c *hostConn, reusable bool) {
 	if c != nil && !reusable {
 		c.close()
 	}

@@ -17,13 +17,13 @@ import (
 	"yr/workloads/actors"
 )
 
-// What SDKs ask. Every answer to them is a message with a status: they take anything else for success, or die of it.
+// The routes that SDKs call. Every response is a message with a status, because SDKs treat anything else as success, or crash.
 
 const systemPath = "/api/v1/system"
 
 var accepted = &pb.Status{Code: pb.Status_OK, Text: "Accepted"}
 
-func (d *Door) route(c *fasthttp.RequestCtx, hostPort int) {
+func (d *Handler) route(c *fasthttp.RequestCtx, hostPort int) {
 	path := string(c.Path())
 	rest, inSystem := strings.CutPrefix(path, systemPath+"/")
 	system, rest, _ := strings.Cut(rest, "/actors/")
@@ -35,8 +35,8 @@ func (d *Door) route(c *fasthttp.RequestCtx, hostPort int) {
 			c.SetStatusCode(http.StatusServiceUnavailable)
 			c.SetBodyString(`{"status":"down"}`)
 		}
-	case !d.Admit(c.Conn().(unclosed).Conn) || forOthers(&c.Request.Header):
-		refuse(c, http.StatusForbidden, "this port serves programs of the daemon's user and of root, and no browser or proxy; others call /actors/ with the cluster's token")
+	case !d.Admit(c.Conn().(unclosed).Conn) || isRelayed(&c.Request.Header):
+		writeError(c, http.StatusForbidden, "this port serves programs of the daemon's user and of root, and no browser or proxy; others call /actors/ with the cluster's token")
 	case path == "/metrics":
 		fasthttpadaptor.NewFastHTTPHandler(d.Metrics)(c)
 	case c.IsPost() && path == systemPath:
@@ -50,8 +50,8 @@ func (d *Door) route(c *fasthttp.RequestCtx, hostPort int) {
 	}
 }
 
-// forOthers: a browser asks for whichever page it shows, a proxy for anybody.
-func forOthers(h *fasthttp.RequestHeader) bool {
+// isRelayed reports whether a request comes from a browser or a proxy, which act on behalf of others.
+func isRelayed(h *fasthttp.RequestHeader) bool {
 	for _, name := range [...]string{"Origin", "Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via"} {
 		if len(h.Peek(name)) > 0 {
 			return true
@@ -60,7 +60,7 @@ func forOthers(h *fasthttp.RequestHeader) bool {
 	return false
 }
 
-func (d *Door) register(c *fasthttp.RequestCtx, hostPort int) {
+func (d *Handler) register(c *fasthttp.RequestCtx, hostPort int) {
 	var r pb.Registration
 	if !read(c, &r) {
 		return
@@ -70,11 +70,11 @@ func (d *Door) register(c *fasthttp.RequestCtx, hostPort int) {
 	for name, definition := range r.System.GetDefinitions().GetByName() {
 		types = append(types, typeOf(system, name, definition))
 	}
-	err := d.Actors.Register(types, &actors.Program{System: system, Dialect: sdk, Port: cmp.Or(hostPort, usualPort(sdk))})
+	err := d.Actors.Register(types, &actors.Program{System: system, Dialect: sdk, Port: cmp.Or(hostPort, defaultPort(sdk))})
 	reply(c, &pb.Accepted{Status: accepted, Proxy: &pb.Accepted_Proxy{Major: 1, Minor: 2, Name: "yr", Version: d.Version}}, err)
 }
 
-func (d *Door) spawn(c *fasthttp.RequestCtx, system string) {
+func (d *Handler) spawn(c *fasthttp.RequestCtx, system string) {
 	var r pb.Spawn
 	if !read(c, &r) {
 		return
@@ -86,17 +86,17 @@ func (d *Door) spawn(c *fasthttp.RequestCtx, system string) {
 	for _, one := range r.Actors {
 		id := yr.Actor{System: cmp.Or(one.System, system), Name: one.Name}
 		if err == nil {
-			err = d.Actors.Spawn(d.life, id, one.Parent)
+			err = d.Actors.Spawn(d.ctx, id, one.Parent)
 		}
-		if err == nil && revision > 0 { // an action of that actor may be who asks
-			_, err = d.Actors.Restore(d.life, id, uint64(revision), false)
+		if err == nil && revision > 0 { // the caller may be an action of this same actor
+			_, err = d.Actors.Restore(d.ctx, id, uint64(revision), false)
 		}
 	}
 	reply(c, &pb.Accepted{Status: accepted}, err)
 }
 
 // hot: once per call.
-func (d *Door) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
+func (d *Handler) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
 	var r pb.Call
 	if !read(c, &r) {
 		return
@@ -104,10 +104,10 @@ func (d *Door) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
 	m, result := messageOf(&r, inPath), &pb.Result{Status: accepted, System: r.System, Actor: r.Actor}
 	_ = m.Trace.UnmarshalText(c.Request.Header.Peek("Traceparent")) // it never fails
 	if r.OneWay || !m.Due.IsZero() {
-		reply(c, result, d.Actors.Send(d.life, m))
+		reply(c, result, d.Actors.Send(d.ctx, m))
 		return
 	}
-	value, err := d.Actors.Call(d.life, m)
+	value, err := d.Actors.Call(d.ctx, m)
 	result.Value, result.Nothing = pack(value.Value)
 	reply(c, result, err)
 }
@@ -115,11 +115,11 @@ func (d *Door) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
 func read(c *fasthttp.RequestCtx, into proto.Message) bool {
 	kind, _, _ := bytes.Cut(c.Request.Header.ContentType(), []byte{';'})
 	if string(kind) != contentType && string(kind) != "application/protobuf" {
-		refuse(c, http.StatusUnsupportedMediaType, "this port takes protobuf as "+contentType+"; JSON goes to /actors/ at the frontend that `yr status` shows")
+		writeError(c, http.StatusUnsupportedMediaType, "this port takes protobuf as "+contentType+"; JSON goes to /actors/ at the frontend that `yr status` shows")
 		return false
 	}
 	if err := decoding.Unmarshal(c.PostBody(), into); err != nil {
-		refuse(c, http.StatusBadRequest, "the body is not the message of this route: "+err.Error())
+		writeError(c, http.StatusBadRequest, "the body is not the message of this route: "+err.Error())
 		return false
 	}
 	return true
@@ -132,17 +132,17 @@ func reply(c *fasthttp.RequestCtx, m proto.Message, err error) {
 		c.SetContentType(contentType)
 		c.Response.SetBodyRaw(body)
 	case errors.Is(err, yr.InstanceNotFound):
-		refuse(c, http.StatusNotFound, err.Error())
+		writeError(c, http.StatusNotFound, err.Error())
 	case errors.Is(err, yr.ParamInvalid):
-		refuse(c, http.StatusBadRequest, err.Error())
+		writeError(c, http.StatusBadRequest, err.Error())
 	case errors.Is(err, yr.Finalized):
-		refuse(c, http.StatusServiceUnavailable, err.Error())
+		writeError(c, http.StatusServiceUnavailable, err.Error())
 	default:
-		refuse(c, http.StatusInternalServerError, err.Error())
+		writeError(c, http.StatusInternalServerError, err.Error())
 	}
 }
 
-func refuse(c *fasthttp.RequestCtx, status int, text string) {
+func writeError(c *fasthttp.RequestCtx, status int, text string) {
 	s := &pb.Status{Code: pb.Status_ERROR, Text: strings.ToValidUTF8(text, "?")}
 	if status == http.StatusNotFound {
 		s.Code = pb.Status_ACTOR_NOT_FOUND

@@ -1,5 +1,5 @@
-// Package spawn is the front door for the SDKs of eigr's Spawn: it is their proxy, and calls them
-// back as hosts of workloads/actors. Its ports are on loopback, since the SDKs can show no token.
+// Package spawn is the proxy for the SDKs of eigr's Spawn, and calls them back as hosts of workloads/actors. Its ports are on
+// loopback, because the SDKs cannot send a token.
 package spawn
 
 import (
@@ -27,7 +27,7 @@ const (
 	maxHead     = 8 << 10
 )
 
-// Port is where SDKs connect. A registration does not say where its program listens, so the port does.
+// Port is a listener for SDKs. A registration does not include its program's port, so Host supplies it.
 type Port struct {
 	Listener net.Listener
 	Host     int // 0: where its SDK listens by default
@@ -38,20 +38,20 @@ type Options struct {
 	Actors  *actors.Actors
 	Version string
 	Metrics http.Handler
-	Bound   func(net.Listener) net.Listener // around each listener
-	Admit   func(net.Conn) bool             // of a connection of such a listener
+	Bound   func(net.Listener) net.Listener // wraps each listener
+	Admit   func(net.Conn) bool             // authenticates a connection from a wrapped listener
 }
 
-// Door serves ports. Calls stop waiting when its life ends.
-type Door struct {
+// Handler serves Spawn ports. Calls stop waiting when its context ends.
+type Handler struct {
 	Options
-	life context.Context
+	ctx context.Context
 }
 
 // New makes a Door without ports.
-func New(life context.Context, o Options) *Door { return &Door{Options: o, life: life} }
+func New(ctx context.Context, o Options) *Handler { return &Handler{Options: o, ctx: ctx} }
 
-// Addresses says where ports are, for people.
+// Addresses formats ports for display.
 func Addresses(ports []Port) string {
 	var all []string
 	for _, p := range ports {
@@ -69,13 +69,13 @@ type unclosed struct{ net.Conn }
 
 func (unclosed) Close() error { return nil }
 
-// silent: what a client did wrong is told to the client.
-type silent struct{}
+// discardLogger discards the server's log, since clients receive their errors in responses.
+type discardLogger struct{}
 
-func (silent) Printf(string, ...any) {}
+func (discardLogger) Printf(string, ...any) {}
 
 // Serve returns when ctx has ended and the port's connections are closed.
-func (d *Door) Serve(ctx context.Context, p Port) {
+func (d *Handler) Serve(ctx context.Context, p Port) {
 	s := &fasthttp.Server{
 		Handler: func(c *fasthttp.RequestCtx) { d.route(c, p.Host) },
 		ErrorHandler: func(c *fasthttp.RequestCtx, err error) {
@@ -83,11 +83,11 @@ func (d *Door) Serve(ctx context.Context, p Port) {
 			if errors.Is(err, fasthttp.ErrBodyTooLarge) {
 				status = http.StatusRequestEntityTooLarge
 			}
-			refuse(c, status, fmt.Sprintf("a request is HTTP/1.1 with a head of up to %d bytes and a payload of up to %d: %v", maxHead, actors.MaxValue, err))
+			writeError(c, status, fmt.Sprintf("a request is HTTP/1.1 with a head of up to %d bytes and a payload of up to %d: %v", maxHead, actors.MaxValue, err))
 		},
 		MaxRequestBodySize: maxBody, ReadBufferSize: maxHead, ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute,
 		IdleTimeout:           10 * time.Minute, // longer than SDKs keep a connection
-		NoDefaultServerHeader: true, NoDefaultDate: true, DisablePreParseMultipartForm: true, SecureErrorLogMessage: true, Logger: silent{},
+		NoDefaultServerHeader: true, NoDefaultDate: true, DisablePreParseMultipartForm: true, SecureErrorLogMessage: true, Logger: discardLogger{},
 	}
 	l := d.Bound(p.Listener)
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
@@ -103,10 +103,10 @@ func (d *Door) Serve(ctx context.Context, p Port) {
 			continue
 		}
 		conns.Go(func() {
-			const lastAnswer = 100 * time.Millisecond
-			defer context.AfterFunc(ctx, func() { time.AfterFunc(lastAnswer, func() { _ = conn.Close() }) })()
+			const closeGrace = 100 * time.Millisecond
+			defer context.AfterFunc(ctx, func() { time.AfterFunc(closeGrace, func() { _ = conn.Close() }) })()
 			defer conn.Close()
-			if errors.Is(s.ServeConn(unclosed{conn}), fasthttp.ErrBodyTooLarge) { // clients read the refusal when they have sent all
+			if errors.Is(s.ServeConn(unclosed{conn}), fasthttp.ErrBodyTooLarge) { // clients read the error only after sending everything
 				_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second))
 				_, _ = io.Copy(io.Discard, conn)
 			}
@@ -114,8 +114,8 @@ func (d *Door) Serve(ctx context.Context, p Port) {
 	}
 }
 
-// Lend serves a further port for as long as the request lasts, and answers with its number.
-func (d *Door) Lend(w http.ResponseWriter, r *http.Request) {
+// OpenPort opens an extra port, responds with its number, and serves it until the request ends.
+func (d *Handler) OpenPort(w http.ResponseWriter, r *http.Request) {
 	host, badHost := answer.Number(r.URL.Query(), "host", 0, 1, 65535)
 	port, badPort := answer.Number(r.URL.Query(), "port", 0, 0, 65535)
 	if err := errors.Join(badHost, badPort); err != nil {
@@ -128,6 +128,6 @@ func (d *Door) Lend(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answer.JSON(w, map[string]int{"port": l.Addr().(*net.TCPAddr).Port})
-	_ = http.NewResponseController(w).Flush() // or the context ends
+	_ = http.NewResponseController(w).Flush() // after an error the context ends
 	d.Serve(r.Context(), Port{l, host})
 }

@@ -65,7 +65,7 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 	require.NoError(t, records.Open(t.Context()))
 	member := ownership.New(ownership.Options{Node: "a", Records: records, LeaseTTL: time.Hour})
 	a := actors.New(actors.Options{
-		Member: member, Revisions: 10, HistoryAge: time.Hour, Timeout: time.Minute, Connect: Reach, Peers: listen(), Published: func(string, actors.Value) {},
+		Member: member, Revisions: 10, HistoryAge: time.Hour, Timeout: time.Minute, Connect: Connect, Peers: listen(), Published: func(string, actors.Value) {},
 	})
 	require.NoError(t, a.Open(t.Context()))
 	p := &proxy{T: t, url: "http://" + l.Addr().String()}

@@ -15,7 +15,7 @@ import (
 	"yr/workloads/actors"
 )
 
-// Spawn's messages in the words of workloads/actors, and back. Every quirk of an SDK is here.
+// Converts Spawn's messages to and from the types of workloads/actors. Every quirk of an SDK is here.
 
 // How SDKs name themselves.
 const (
@@ -27,7 +27,7 @@ const (
 const (
 	jsonType = "type.googleapis.com/eigr.functions.protocol.JSONType"
 
-	// relativeBelow: the Java SDKs send a delay where a time is meant.
+	// Due times below relativeBelow are delays, which the Java SDKs send in place of a time.
 	relativeBelow = 1e11
 	longestMs     = 100 * 365 * 24 * 3600 * 1000
 )
@@ -39,29 +39,29 @@ var (
 	decoding = proto.UnmarshalOptions{DiscardUnknown: true}
 )
 
-// usualPort is where an SDK listens unless it is told otherwise.
-func usualPort(sdk string) int {
+// defaultPort is where an SDK listens unless it is told otherwise.
+func defaultPort(sdk string) int {
 	if sdk == pythonSDK || strings.HasPrefix(sdk, javaSDKs) {
 		return 8091
 	}
 	return 8090
 }
 
-// sendsTags is false of SDKs that answer without tags whatever they were given.
+// sendsTags is false for SDKs that never return tags.
 func sendsTags(sdk string) bool {
 	return sdk != pythonSDK && sdk != goSDK && !strings.HasPrefix(sdk, javaSDKs)
 }
 
-// topic keeps the channels of systems apart.
+// topic prefixes a channel with its system, so that systems do not share channels.
 func topic(system, channel string) string { return system + ":" + channel }
 
 func millis(ms int64) time.Duration {
 	return time.Duration(min(max(ms, 0), longestMs)) * time.Millisecond
 }
 
-func span(s *pb.Settings_Strategy, otherwise time.Duration) time.Duration {
+func span(s *pb.Settings_Strategy, fallback time.Duration) time.Duration {
 	if s.GetAfter() == nil {
-		return otherwise
+		return fallback
 	}
 	return millis(s.After.Ms)
 }
@@ -130,7 +130,8 @@ func typeOf(system, name string, d *pb.Definition) *actors.Type {
 	return t
 }
 
-// channelOf tells the generations apart by the first byte, which as text would be a control character.
+// channelOf decodes a channel, which is a message or a plain string, depending on the protocol version. A message's first byte
+// would be a control character in a string.
 func channelOf(raw []byte) *pb.Channel {
 	if c := new(pb.Channel); len(raw) > 0 && (raw[0] == 0x0a || raw[0] == 0x12) && proto.Unmarshal(raw, c) == nil {
 		return c
@@ -138,15 +139,15 @@ func channelOf(raw []byte) *pb.Channel {
 	return &pb.Channel{Topic: string(raw)}
 }
 
-// messageOf takes from otherwise what a call does not say of its actor.
-func messageOf(c *pb.Call, otherwise yr.Actor) actors.Message {
+// messageOf converts a call. Missing parts of the actor's address come from fallback.
+func messageOf(c *pb.Call, fallback yr.Actor) actors.Message {
 	id := c.GetActor().GetId()
 	m := actors.Message{
-		To:    yr.Actor{System: cmp.Or(id.GetSystem(), c.GetSystem().GetText(), otherwise.System), Name: cmp.Or(id.GetName(), otherwise.Name)},
+		To:    yr.Actor{System: cmp.Or(id.GetSystem(), c.GetSystem().GetText(), fallback.System), Name: cmp.Or(id.GetName(), fallback.Name)},
 		Spawn: cmp.Or(c.GetParent(), id.GetParent()), Action: c.GetAction(), Payload: unpack(c.GetValue(), c.GetNothing()),
 		Caller: yr.Actor{System: c.GetCaller().GetSystem(), Name: c.GetCaller().GetName()}, Metadata: c.GetMetadata(),
 	}
-	if m.Spawn == m.To.Name { // the Go SDK says the name there
+	if m.Spawn == m.To.Name { // the Go SDK sends the actor's name as the parent
 		m.Spawn = cmp.Or(id.GetParent(), m.Spawn)
 	}
 	if text := m.Metadata["request-timeout"]; text != "" {

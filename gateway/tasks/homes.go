@@ -11,47 +11,47 @@ import (
 	"yr/workloads/tasks"
 )
 
-// Which home a request is for, and how the lists of all become one. What is wrong with a request, the home says.
+// Finds the shard key of each kind of request, and merges the lists of all shards. Validation is left to the owner.
 
-func byNothing(way.Request) way.Subject { return way.Subject{} }
+func byNothing(way.Request) way.ShardKey { return way.ShardKey{} }
 
-func byPath(r way.Request) way.Subject { return byID(idOf(r)) }
+func byPath(r way.Request) way.ShardKey { return byID(idOf(r)) }
 
-func byID(id tasks.ID) (s way.Subject) {
+func byID(id tasks.ID) (s way.ShardKey) {
 	if id.Valid() {
 		s.Queue = id.Queue()
 	}
 	return s
 }
 
-func byParameter(name string) func(way.Request) way.Subject {
-	return func(r way.Request) way.Subject { return way.Subject{Project: r.URL.Query().Get(name)} }
+func byParameter(name string) func(way.Request) way.ShardKey {
+	return func(r way.Request) way.ShardKey { return way.ShardKey{Project: r.URL.Query().Get(name)} }
 }
 
-func byFunction(r way.Request) way.Subject { return way.Subject{Project: projectOf(r)} }
+func byFunction(r way.Request) way.ShardKey { return way.ShardKey{Project: projectOf(r)} }
 
-func byQueue(r way.Request) way.Subject {
+func byQueue(r way.Request) way.ShardKey {
 	number, _ := strconv.ParseUint(r.URL.Query().Get("queue"), 10, 32)
-	return way.Subject{Queue: tasks.Queue(number)}
+	return way.ShardKey{Queue: tasks.Queue(number)}
 }
 
-// fromBody finds the subject in the few fields of a body that T has.
-func fromBody[T any](subject func(T) way.Subject) func(way.Request) way.Subject {
-	return func(r way.Request) way.Subject {
+// fromBody decodes only the fields of the body that T has, and derives the shard key from them.
+func fromBody[T any](keyOf func(T) way.ShardKey) func(way.Request) way.ShardKey {
+	return func(r way.Request) way.ShardKey {
 		var body T
 		_ = read(r, &body)
-		return subject(body)
+		return keyOf(body)
 	}
 }
 
 type (
-	ofQueue struct {
+	queueBody struct {
 		Queue tasks.Queue `json:"queue"`
 	}
-	ofFunction struct {
+	functionBody struct {
 		Function tasks.Function `json:"function"`
 	}
-	ofNews struct {
+	updatesBody struct {
 		News []struct {
 			ID tasks.ID `json:"id"`
 		} `json:"news"`
@@ -59,12 +59,12 @@ type (
 )
 
 var (
-	byQueueInBody = fromBody(func(b ofQueue) way.Subject { return way.Subject{Queue: b.Queue} })
-	byDeclaration = fromBody(func(b ofFunction) way.Subject { return way.Subject{Project: b.Function.Project} })
-	byProject     = fromBody(func(p tasks.Project) way.Subject { return way.Subject{Project: p.Name} })
-	byFirstID     = fromBody(func(w shapes.Waiting) way.Subject { return byID(cmp.Or(w.IDs...)) })
+	byQueueInBody = fromBody(func(b queueBody) way.ShardKey { return way.ShardKey{Queue: b.Queue} })
+	byDeclaration = fromBody(func(b functionBody) way.ShardKey { return way.ShardKey{Project: b.Function.Project} })
+	byProject     = fromBody(func(p tasks.Project) way.ShardKey { return way.ShardKey{Project: p.Name} })
+	byFirstID     = fromBody(func(w shapes.WaitRequest) way.ShardKey { return byID(cmp.Or(w.IDs...)) })
 	// A worker names an attempt in every report.
-	byNews = fromBody(func(b ofNews) (s way.Subject) {
+	byUpdates = fromBody(func(b updatesBody) (s way.ShardKey) {
 		if len(b.News) > 0 {
 			s = byID(b.News[0].ID)
 		}
@@ -72,7 +72,8 @@ var (
 	})
 )
 
-// mergePages ends where the first of the pages does: its home may have more that come before the others' next.
+// mergePages merges the shards' pages. The result ends at the earliest Next, because that shard may have more entries that
+// precede the other shards' entries.
 func mergePages(r way.Request, parts [][]byte) (any, error) {
 	limit, err := limitOf(r)
 	if err != nil {

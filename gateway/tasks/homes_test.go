@@ -25,28 +25,28 @@ import (
 	"yr/workloads/tasks/controllertest"
 )
 
-func ask[T any](t *testing.T, door http.Handler, status int, method, path string, body any) (answer T) {
+func request[T any](t *testing.T, handler http.Handler, status int, method, path string, body any) (response T) {
 	t.Helper()
 	text, err := json.Marshal(body)
 	require.NoError(t, err)
 	w := httptest.NewRecorder()
-	door.ServeHTTP(w, httptest.NewRequest(method, Path+path, bytes.NewReader(text)))
+	handler.ServeHTTP(w, httptest.NewRequest(method, Path+path, bytes.NewReader(text)))
 	require.Equal(t, status, w.Code, w.Body.String())
-	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
-	return answer
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &response))
+	return response
 }
 
 func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
-	s, door := controllertest.New(t), http.NewServeMux()
-	Register(door, way.New(s.Sharded(), nil))
+	s, handler := controllertest.New(t), http.NewServeMux()
+	Register(handler, way.NewForwarder(s.Sharded(), nil))
 	var queues []tasks.Queue
 	for i := range 6 {
 		f := tasks.Function{Project: fmt.Sprint("p", i), Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}, Environment: tasks.Environment{Tenant: yr.Tenant(fmt.Sprint("t", i/2))}}
-		queues = append(queues, ask[shapes.Queue](t, door, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue)
+		queues = append(queues, request[shapes.Queue](t, handler, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue)
 	}
 	start := func(status int, query string, q tasks.Queue, parent tasks.ID) json.RawMessage {
 		s.Advance(time.Second)
-		return ask[json.RawMessage](t, door, status, "POST", query, controller.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Parent: parent})
+		return request[json.RawMessage](t, handler, status, "POST", query, controller.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Parent: parent})
 	}
 	var ids []tasks.ID
 	for i := range 40 {
@@ -56,17 +56,17 @@ func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
 	}
 	var listed []tasks.ID
 	for page := (shapes.Page{Next: "first"}); page.Next != ""; {
-		page = ask[shapes.Page](t, door, 200, "GET", "?limit=3&from="+string(page.Next), nil)
+		page = request[shapes.Page](t, handler, 200, "GET", "?limit=3&from="+string(page.Next), nil)
 		require.LessOrEqual(t, len(page.Items), 3)
 		for _, v := range page.Items {
 			listed = append(listed, v.Invocation.ID)
 		}
 	}
 	require.Equal(t, ids, listed)
-	require.Len(t, ask[[]tasks.Project](t, door, 200, "GET", "/projects", nil), len(queues))
-	require.Len(t, ask[[]tasks.Project](t, door, 200, "GET", "/projects?tenant=t1", nil), 2)
-	ask[any](t, door, 400, "GET", "?state=none", nil)
-	ask[any](t, door, 404, "GET", "/"+string(tasks.NewID(999, 0, 0)), nil)
+	require.Len(t, request[[]tasks.Project](t, handler, 200, "GET", "/projects", nil), len(queues))
+	require.Len(t, request[[]tasks.Project](t, handler, 200, "GET", "/projects?tenant=t1", nil), 2)
+	request[any](t, handler, 400, "GET", "?state=none", nil)
+	request[any](t, handler, 404, "GET", "/"+string(tasks.NewID(999, 0, 0)), nil)
 
 	ofFirst := ids[len(ids)-1]
 	require.NotContains(t, []controller.Shard{controller.ShardOf("p1"), controller.ShardOf("p2")}, controller.ShardOf("p0"))
@@ -77,7 +77,7 @@ func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
 func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 	s, atHome, far := controllertest.New(t), http.NewServeMux(), http.NewServeMux()
 	seat := s.Sharded()
-	Register(atHome, way.New(seat, nil))
+	Register(atHome, way.NewForwarder(seat, nil))
 	var last []byte // request that the network has carried
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		last, _ = httputil.DumpRequest(r, true)
@@ -85,19 +85,19 @@ func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 	}))
 	defer server.Close()
 	agent := controller.NewElector(controller.Options{Member: ownership.New(ownership.Options{Node: "agent", Records: s.Records})})
-	Register(far, way.New(agent, func(ctx context.Context, _ string) (net.Conn, error) {
+	Register(far, way.NewForwarder(agent, func(ctx context.Context, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
 	}))
 	f := tasks.Function{Project: "p", Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}}
-	q := ask[shapes.Queue](t, far, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue
-	ask[[]tasks.ID](t, far, 200, "POST", "", controller.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Request: "r"})
+	q := request[shapes.Queue](t, far, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue
+	request[[]tasks.ID](t, far, 200, "POST", "", controller.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Request: "r"})
 	late, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(last)))
 	require.NoError(t, err)
 
 	require.NoError(t, seat.Close(t.Context()))
-	back, door := s.Elector("a", 2), http.NewServeMux()
+	back, handler := s.Elector("a", 2), http.NewServeMux()
 	s.WaitBalanced(back)
-	Register(door, way.New(back, nil))
-	door.ServeHTTP(httptest.NewRecorder(), late)
-	require.Len(t, ask[shapes.Page](t, door, 200, "GET", "", nil).Items, 1)
+	Register(handler, way.NewForwarder(back, nil))
+	handler.ServeHTTP(httptest.NewRecorder(), late)
+	require.Len(t, request[shapes.Page](t, handler, 200, "GET", "", nil).Items, 1)
 }

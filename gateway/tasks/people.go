@@ -15,7 +15,7 @@ import (
 	"yr/workloads/tasks/controller"
 )
 
-// The routes of those who look after tasks.
+// The routes that inspect and manage tasks.
 
 func limitOf(r way.Request) (int, error) {
 	return answer.Number(r.URL.Query(), "limit", 100, 1, shapes.MaxPage)
@@ -33,12 +33,12 @@ func list(r way.Request) (any, error) {
 	}
 	is := func(name, value string) bool { return cmp.Or(q.Get(name), value) == value }
 	text, tenant := q.Get("search"), tenantOf(r)
-	found, next, err := r.Home.List(r.Context(), controller.Search{
+	found, next, err := r.Controller.List(r.Context(), controller.Search{
 		From: tasks.ID(q.Get("from")), Limit: limit, State: state,
 		Of: func(f *tasks.Function) bool { return owns(tenant, f) && is("project", f.Project) && is("name", f.Name) },
 		Match: func(v *tasks.Invocation) bool {
 			return is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.LastRun().Error, text)) &&
-				(q.Get("version") == "" || q.Get("version") == r.Home.View(v).Version)
+				(q.Get("version") == "" || q.Get("version") == r.Controller.View(v).Version)
 		},
 	})
 	page := shapes.Page{Items: append([]tasks.View{}, found...)}
@@ -53,21 +53,21 @@ func viewed(r way.Request) func(*tasks.Invocation, error) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return r.Home.View(v), nil
+		return r.Controller.View(v), nil
 	}
 }
 
 func show(r way.Request) (any, error) {
-	v, err := r.Home.Reader.Get(r.Context(), idOf(r))
+	v, err := r.Controller.Reader.Get(r.Context(), idOf(r))
 	if err != nil {
 		return nil, err
 	}
-	view := r.Home.View(v)
+	view := r.Controller.View(v)
 	if v.Extras {
-		view.Pending, err = r.Home.Reader.Pending(r.Context(), v.ID)
+		view.Pending, err = r.Controller.Reader.Pending(r.Context(), v.ID)
 	}
 	if err == nil && v.Extras && r.URL.Query().Has("steps") {
-		view.Steps, err = r.Home.Reader.Journal(r.Context(), v)
+		view.Steps, err = r.Controller.Reader.Journal(r.Context(), v)
 	}
 	for i := range view.Steps {
 		view.Steps[i].Value, view.Steps[i].Mark = nil, nil
@@ -75,22 +75,24 @@ func show(r way.Request) (any, error) {
 	return view, err
 }
 
-func cancel(r way.Request) (any, error) { return viewed(r)(r.Home.Cancel(r.Context(), idOf(r))) }
+func cancelTask(r way.Request) (any, error) {
+	return viewed(r)(r.Controller.Cancel(r.Context(), idOf(r)))
+}
 
-func retry(r way.Request) (any, error) {
-	return viewed(r)(r.Home.Retry(r.Context(), idOf(r), r.URL.Query().Get("from")))
+func retryTask(r way.Request) (any, error) {
+	return viewed(r)(r.Controller.Retry(r.Context(), idOf(r), r.URL.Query().Get("from")))
 }
 
 func pause(paused bool) func(way.Request) (any, error) {
-	return func(r way.Request) (any, error) { return viewed(r)(r.Home.Pause(r.Context(), idOf(r), paused)) }
+	return func(r way.Request) (any, error) { return viewed(r)(r.Controller.Pause(r.Context(), idOf(r), paused)) }
 }
 
 func pauseFunction(paused bool) func(way.Request) (any, error) {
-	return with(func(r way.Request, q shapes.Queue) (any, error) {
+	return withBody(func(r way.Request, q shapes.Queue) (any, error) {
 		if err := checkQueue(r, q.Queue); err != nil {
 			return nil, err
 		}
-		return r.Home.PauseFunction(r.Context(), q.Queue, paused)
+		return r.Controller.PauseFunction(r.Context(), q.Queue, paused)
 	})
 }
 
@@ -98,7 +100,7 @@ func move(r way.Request, m tasks.Move) (any, error) {
 	if err := checkTasks(r, m.IDs...); err != nil {
 		return nil, err
 	}
-	return r.Home.Move(r.Context(), m)
+	return r.Controller.Move(r.Context(), m)
 }
 
 func send(r way.Request, m controller.Message) (any, error) {
@@ -109,19 +111,19 @@ func send(r way.Request, m controller.Message) (any, error) {
 	if err := checkPlain(r, false, m.Value); err != nil {
 		return nil, err
 	}
-	return viewed(r)(r.Home.Send(r.Context(), idOf(r), m))
+	return viewed(r)(r.Controller.Send(r.Context(), idOf(r), m))
 }
 
-func log(r way.Request) (any, error) {
+func readLog(r way.Request) (any, error) {
 	q := r.URL.Query()
 	attempt, badAttempt := answer.Number(q, "attempt", 1, 1, math.MaxInt32)
 	from, badFrom := answer.Number(q, "from", 0, 0, math.MaxInt32)
-	v, err := r.Home.Reader.Get(r.Context(), idOf(r)) // first: the log of an attempt that has ended is whole
+	v, err := r.Controller.Reader.Get(r.Context(), idOf(r)) // read the state before the log, so that Ended implies a complete log
 	if err := cmp.Or(badAttempt, badFrom, err); err != nil {
 		return nil, err
 	}
 	for ; ; attempt, from = attempt+1, 0 {
-		text, err := r.Home.Reader.Log(r.Context(), v.ID, attempt, int64(from))
+		text, err := r.Controller.Reader.Log(r.Context(), v.ID, attempt, int64(from))
 		if err != nil || len(text) > 0 || attempt >= len(v.Attempts) {
 			return shapes.Log{Text: text, Attempt: attempt, From: from + len(text), Ended: v.Ended != 0}, err
 		}
@@ -130,21 +132,21 @@ func log(r way.Request) (any, error) {
 
 func projects(r way.Request) (any, error) {
 	all := []tasks.Project{}
-	for _, p := range r.Home.Catalog.Projects() {
+	for _, p := range r.Controller.Catalog.Projects() {
 		if shown := *p; checkProject(r, p.Name) == nil {
-			shown.Home = r.Home.Node()
+			shown.Home = r.Controller.Node()
 			all = append(all, shown)
 		}
 	}
 	return all, nil
 }
 
-func retain(r way.Request, p tasks.Project) (any, error) {
-	caller.Note(r.Context(), p.Name)
+func setRetention(r way.Request, p tasks.Project) (any, error) {
+	caller.SetAuditSubject(r.Context(), p.Name)
 	if err := checkProject(r, p.Name); err != nil {
 		return nil, err
 	}
-	return r.Home.SetRetention(r.Context(), p.Name, p.Retention)
+	return r.Controller.SetRetention(r.Context(), p.Name, p.Retention)
 }
 
 func deleteProject(r way.Request) (any, error) {
@@ -152,5 +154,5 @@ func deleteProject(r way.Request) (any, error) {
 	if err := checkProject(r, name); err != nil {
 		return nil, err
 	}
-	return r.Home.DeleteProject(r.Context(), name)
+	return r.Controller.DeleteProject(r.Context(), name)
 }

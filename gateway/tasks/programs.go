@@ -20,14 +20,14 @@ const maxWaitSeconds, maxWaitIDs = 10, 1000
 func declare(r way.Request, d controller.Declaration) (any, error) {
 	f, tenant := &d.Function, tenantOf(r)
 	f.Environment.Runner, f.Environment.Tenant = "native", cmp.Or(f.Environment.Tenant, tenant)
-	caller.Note(r.Context(), f.Project+"/"+f.Name)
+	caller.SetAuditSubject(r.Context(), f.Project+"/"+f.Name)
 	if !owns(tenant, f) {
-		return nil, answer.NotOwn(tenant, "the environment's tenant", string(f.Environment.Tenant))
+		return nil, answer.WrongTenant(tenant, "the environment's tenant", string(f.Environment.Tenant))
 	}
 	if err := checkProject(r, f.Project); err != nil {
 		return nil, err
 	}
-	return queueOf(r.Home.Declare(r.Context(), d))
+	return queueOf(r.Controller.Declare(r.Context(), d))
 }
 
 func projectOf(r way.Request) string {
@@ -35,7 +35,7 @@ func projectOf(r way.Request) string {
 }
 
 func find(r way.Request) (any, error) {
-	f, err := r.Home.Catalog.Latest(projectOf(r), r.URL.Query().Get("name"))
+	f, err := r.Controller.Catalog.Latest(projectOf(r), r.URL.Query().Get("name"))
 	if err == nil {
 		err = checkQueue(r, f.Queue)
 	}
@@ -50,19 +50,19 @@ func queueOf(f *tasks.Function, err error) (any, error) {
 }
 
 func start(r way.Request, s controller.Start) (any, error) {
-	f, err := r.Home.Function(r.Context(), s.Queue)
-	ofSDK := len(s.Values) > 0 || s.Parent != "" || s.Step != nil || f != nil && f.Environment.Runner != "native" // multinode's JSON can name code
-	if err := cmp.Or(err, checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, ofSDK, s.Inputs...)); err != nil {
+	f, err := r.Controller.Function(r.Context(), s.Queue)
+	sdkOnly := len(s.Values) > 0 || s.Parent != "" || s.Step != nil || f != nil && f.Environment.Runner != "native" // multinode's JSON can name code
+	if err := cmp.Or(err, checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, sdkOnly, s.Inputs...)); err != nil {
 		return nil, err
 	}
-	return r.Home.Start(r.Context(), s)
+	return r.Controller.Start(r.Context(), s)
 }
 
-func wait(r way.Request, w shapes.Waiting) (any, error) {
+func wait(r way.Request, w shapes.WaitRequest) (any, error) {
 	if err := cmp.Or(tasks.CheckRange("seconds", w.Seconds, 0, maxWaitSeconds), tasks.CheckRange("the number of ids", len(w.IDs), 1, maxWaitIDs), checkTasks(r, w.IDs...)); err != nil {
 		return nil, err
 	}
-	found, err := r.Home.Wait(r.Context(), w.IDs, time.Duration(w.Seconds*float64(time.Second)), func(v *tasks.Invocation) bool {
+	found, err := r.Controller.Wait(r.Context(), w.IDs, time.Duration(w.Seconds*float64(time.Second)), func(v *tasks.Invocation) bool {
 		return v.Ended != 0 || w.Outputs != nil && v.Outputs > *w.Outputs
 	})
 	results := make([]shapes.Result, len(found))
@@ -76,7 +76,7 @@ func putValue(r way.Request, v shapes.Value) (any, error) {
 	if err := checkQueue(r, v.Queue); err != nil {
 		return nil, err
 	}
-	return nil, r.Home.PutValue(r.Context(), v.Queue, v.Value)
+	return nil, r.Controller.PutValue(r.Context(), v.Queue, v.Value)
 }
 
 func getValue(r way.Request) (any, error) {
@@ -86,22 +86,24 @@ func getValue(r way.Request) (any, error) {
 	if err = cmp.Or(err, checkQueue(r, queue)); err != nil {
 		return nil, err
 	}
-	return r.Home.Reader.Value(r.Context(), queue, q.Get("sha256"))
+	return r.Controller.Reader.Value(r.Context(), queue, q.Get("sha256"))
 }
 
-type news struct {
-	Key  string              `json:"key"`
-	News []controller.Update `json:"news"`
+type workerReport struct {
+	Key     string              `json:"key"`
+	Updates []controller.Update `json:"news"`
 }
 
-func report(r way.Request, n news) (any, error) { return r.Home.Report(r.Context(), n.Key, n.News) }
+func report(r way.Request, n workerReport) (any, error) {
+	return r.Controller.Report(r.Context(), n.Key, n.Updates)
+}
 
 func step(r way.Request) (any, error) {
-	return r.Home.Reader.Step(r.Context(), idOf(r), r.URL.Query().Get("name"))
+	return r.Controller.Reader.Step(r.Context(), idOf(r), r.URL.Query().Get("name"))
 }
 
 func steps(r way.Request) (any, error) {
-	all, err := r.Home.Reader.Steps(r.Context(), idOf(r))
+	all, err := r.Controller.Reader.Steps(r.Context(), idOf(r))
 	for i := range all {
 		s := &all[i]
 		s.Began, s.Finished, s.Round, s.Event = 0, 0, 0, nil // see tasks.Step
@@ -115,7 +117,7 @@ func nextEvent(r way.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.Home.Reader.NextEvent(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
+	return r.Controller.Reader.NextEvent(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
 }
 
 // event answers with a list that has the value, or is empty.
@@ -125,7 +127,7 @@ func event(r way.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	value, found, err := r.Home.Reader.Event(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
+	value, found, err := r.Controller.Reader.Event(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
 	if !found {
 		return [][]byte{}, err
 	}

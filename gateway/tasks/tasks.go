@@ -1,4 +1,5 @@
-// Package tasks is the front door of yr.tasks and `yr tasks`. It answers in MessagePack if it is asked in that, else in JSON.
+// Package tasks serves yr.tasks and `yr tasks`, and forwards each request to the master that owns its project. Responses are
+// MessagePack if the request is, and JSON otherwise.
 package tasks
 
 import (
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	// Path begins all routes. They bound their bodies themselves.
+	// Path is the prefix of all routes. They limit the size of their own bodies.
 	Path = shapes.Path
 
 	messagePack = "application/msgpack"
@@ -22,39 +23,40 @@ const (
 )
 
 // Register adds the routes.
-func Register(mux *http.ServeMux, to *way.Way) {
-	// A worker asks this of its own daemon, and ends after so many seconds without an answer. 0: it need not.
+func Register(mux *http.ServeMux, to *way.Forwarder) {
+	// A worker's heartbeat to its own daemon. The response is the number of seconds without a response after which the worker
+	// must exit; 0 means never.
 	mux.HandleFunc("GET "+Path+"/pulse", func(w http.ResponseWriter, r *http.Request) {
 		_ = write(w, way.Request{Request: r}, to.HeartbeatTimeout().Seconds())
 	})
-	for pattern, one := range map[string]route{
+	for pattern, one := range map[string]valueRoute{
 		"GET " + Path:                        {list, byParameter("project"), mergePages},
-		"POST " + Path:                       {with(start), byQueueInBody, nil},
-		"POST " + Path + "/wait":             {with(wait), byFirstID, nil},
+		"POST " + Path:                       {withBody(start), byQueueInBody, nil},
+		"POST " + Path + "/wait":             {withBody(wait), byFirstID, nil},
 		"GET " + Path + "/{id}":              {show, byPath, nil},
-		"POST " + Path + "/{id}/cancel":      {cancel, byPath, nil},
-		"POST " + Path + "/{id}/retry":       {retry, byPath, nil},
-		"POST " + Path + "/{id}/events":      {with(send), byPath, nil},
+		"POST " + Path + "/{id}/cancel":      {cancelTask, byPath, nil},
+		"POST " + Path + "/{id}/retry":       {retryTask, byPath, nil},
+		"POST " + Path + "/{id}/events":      {withBody(send), byPath, nil},
 		"GET " + Path + "/{id}/events":       {event, byPath, nil},
 		"GET " + Path + "/{id}/next-event":   {nextEvent, byPath, nil},
 		"POST " + Path + "/{id}/pause":       {pause(true), byPath, nil},
 		"POST " + Path + "/{id}/resume":      {pause(false), byPath, nil},
 		"POST " + Path + "/functions/pause":  {pauseFunction(true), byQueueInBody, nil},
 		"POST " + Path + "/functions/resume": {pauseFunction(false), byQueueInBody, nil},
-		"POST " + Path + "/move":             {with(move), byFirstID, nil},
+		"POST " + Path + "/move":             {withBody(move), byFirstID, nil},
 		"GET " + Path + "/{id}/steps":        {steps, byPath, nil},
-		"GET " + Path + "/{id}/log":          {log, byPath, nil},
+		"GET " + Path + "/{id}/log":          {readLog, byPath, nil},
 		"GET " + Path + "/{id}/step":         {step, byPath, nil},
 		"GET " + Path + "/functions":         {find, byFunction, nil},
-		"POST " + Path + "/functions":        {with(declare), byDeclaration, nil},
+		"POST " + Path + "/functions":        {withBody(declare), byDeclaration, nil},
 		"GET " + Path + "/values":            {getValue, byQueue, nil},
-		"POST " + Path + "/values":           {with(putValue), byQueueInBody, nil},
-		"POST " + Path + "/news":             {with(report), byNews, nil},
+		"POST " + Path + "/values":           {withBody(putValue), byQueueInBody, nil},
+		"POST " + Path + "/news":             {withBody(report), byUpdates, nil},
 		"GET " + Path + "/projects":          {projects, byNothing, mergeProjects},
-		"PATCH " + Path + "/projects":        {with(retain), byProject, nil},
+		"PATCH " + Path + "/projects":        {withBody(setRetention), byProject, nil},
 		"DELETE " + Path + "/projects":       {deleteProject, byParameter("name"), nil},
 	} {
-		route := one.onTheWay()
+		route := one.route()
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			markPlain(r)
 			if err := to.Serve(w, r, maxBody, route); err != nil {
@@ -64,15 +66,15 @@ func Register(mux *http.ServeMux, to *way.Way) {
 	}
 }
 
-// route is a way.Route whose answers are values.
-type route struct {
+// valueRoute is a Route whose functions return values instead of writing responses.
+type valueRoute struct {
 	serve func(way.Request) (any, error)
-	about func(way.Request) way.Subject
+	key   func(way.Request) way.ShardKey
 	merge func(way.Request, [][]byte) (any, error)
 }
 
-func (rt route) onTheWay() way.Route {
-	to := way.Route{About: rt.about, Here: func(w http.ResponseWriter, r way.Request) error {
+func (rt valueRoute) route() way.Route {
+	to := way.Route{Key: rt.key, Serve: func(w http.ResponseWriter, r way.Request) error {
 		if err := checkTasks(r, idOf(r)); err != nil {
 			return err
 		}
@@ -96,8 +98,8 @@ func (rt route) onTheWay() way.Route {
 
 func packed(r way.Request) bool { return r.Header.Get("Content-Type") == messagePack }
 
-// with gives a route its body.
-func with[T any](f func(way.Request, T) (any, error)) func(way.Request) (any, error) {
+// withBody decodes the request body for f.
+func withBody[T any](f func(way.Request, T) (any, error)) func(way.Request) (any, error) {
 	return func(r way.Request) (any, error) {
 		var body T
 		if err := read(r, &body); err != nil {
@@ -123,7 +125,7 @@ func write(w http.ResponseWriter, r way.Request, v any) error {
 	if err == nil {
 		w.Header().Set("Content-Type", messagePack)
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-		_, _ = w.Write(body) // or the client has gone
+		_, _ = w.Write(body) // fails only if the client has disconnected
 	}
 	return err
 }

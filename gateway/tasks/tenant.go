@@ -14,8 +14,8 @@ import (
 	"yr/workloads/tasks"
 )
 
-// ?tenant= confines a request to one tenant. The gateway sets it for a tenant's token, and it travels to the home.
-// A task belongs to the tenant that its workers run as, and a project to the tenant of all its functions.
+// ?tenant= confines a request to one tenant. The gateway sets it for a tenant's token, and it is forwarded to the owner. A task
+// belongs to the tenant that its workers run as, and a project to the tenant of all its functions.
 
 func tenantOf(r way.Request) yr.Tenant {
 	if r.URL.RawQuery == "" {
@@ -24,25 +24,25 @@ func tenantOf(r way.Request) yr.Tenant {
 	return yr.Tenant(r.URL.Query().Get("tenant"))
 }
 
-// markPlain tells the home that a request may bring only JSON. Loading a pickle runs code, which the role user may not do.
+// markPlain restricts a request with the role user to JSON values. Loading a pickle runs code, which that role may not do.
 func markPlain(r *http.Request) {
-	if caller.Of(r.Context()).Role == tokens.User {
+	if caller.Caller(r.Context()).Role == tokens.User {
 		r.URL.RawQuery += "&plain=1"
 	}
 }
 
-// checkPlain refuses what such a request may not bring. ofSDK says that it has fields that only the SDK sets.
-func checkPlain(r way.Request, ofSDK bool, values ...[]byte) error {
+// checkPlain enforces the restriction of markPlain. sdkOnly says that the request has fields that only the SDK sets.
+func checkPlain(r way.Request, sdkOnly bool, values ...[]byte) error {
 	if r.URL.RawQuery == "" || !r.URL.Query().Has("plain") {
 		return nil
 	}
-	if ofSDK || slices.ContainsFunc(values, func(v []byte) bool { return len(v) > 0 && !json.Valid(v) }) {
+	if sdkOnly || slices.ContainsFunc(values, func(v []byte) bool { return len(v) > 0 && !json.Valid(v) }) {
 		return answer.Forbidden("the role user may send only JSON to a task of yr.task, without stored values, a parent or a step; the rest needs the role developer")
 	}
 	return nil
 }
 
-// owns reports whether a function is within the reach of a tenant; the empty tenant reaches all.
+// owns reports whether a tenant may access a function. The empty tenant may access all functions.
 func owns(tenant yr.Tenant, f *tasks.Function) bool {
 	return tenant == "" || cmp.Or(f.Environment.Tenant, yr.DefaultTenant) == tenant
 }
@@ -52,25 +52,25 @@ func checkQueue(r way.Request, q tasks.Queue) error {
 	if tenant == "" {
 		return nil
 	}
-	switch f, err := r.Home.Function(r.Context(), q); {
+	switch f, err := r.Controller.Function(r.Context(), q); {
 	case err != nil:
 		return err
 	case f == nil:
 		return tasks.ErrNoVersion
 	case !owns(tenant, f):
-		return answer.NotOwn(tenant, "the function of queue", q.Prefix())
+		return answer.WrongTenant(tenant, "the function of queue", q.Prefix())
 	}
 	return nil
 }
 
-// checkTasks skips empty IDs.
+// checkTasks rejects tasks of other tenants. It skips empty IDs.
 func checkTasks(r way.Request, ids ...tasks.ID) error {
 	tenant := tenantOf(r)
 	for _, id := range ids {
 		if tenant == "" || id == "" {
 			continue
 		}
-		f, err := r.Home.Function(r.Context(), byID(id).Queue)
+		f, err := r.Controller.Function(r.Context(), byID(id).Queue)
 		if err != nil {
 			return err
 		}
@@ -78,24 +78,25 @@ func checkTasks(r way.Request, ids ...tasks.ID) error {
 			return tasks.About(id, tasks.ErrNoInvocation)
 		}
 		if !owns(tenant, f) {
-			return answer.NotOwn(tenant, "task", string(id))
+			return answer.WrongTenant(tenant, "task", string(id))
 		}
 	}
 	return nil
 }
 
-// checkProject accepts a project that does not exist. One without functions is the tenant's of that name, or else the default tenant's.
+// checkProject rejects another tenant's project, and accepts a missing one. A project without functions is open to the tenant of
+// the same name and to the default tenant.
 func checkProject(r way.Request, name string) error {
 	tenant := tenantOf(r)
-	if _, err := r.Home.Catalog.Project(name); tenant == "" || err != nil {
+	if _, err := r.Controller.Catalog.Project(name); tenant == "" || err != nil {
 		return nil //nolint:nilerr // whoever asks for it next learns that it is missing
 	}
-	versions := r.Home.Catalog.Versions(name)
+	versions := r.Controller.Catalog.Versions(name)
 	foreign := slices.ContainsFunc(versions, func(v *tasks.Version) bool {
 		return slices.ContainsFunc(v.Functions, func(f *tasks.Function) bool { return !owns(tenant, f) })
 	})
 	if foreign || len(versions) == 0 && name != string(tenant) && tenant != yr.DefaultTenant {
-		return answer.NotOwn(tenant, "project", name)
+		return answer.WrongTenant(tenant, "project", name)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-// Package traces is the front door to the recent traces of all nodes, and takes spans of users' programs by OTLP/HTTP.
+// Package traces serves the recent traces of all nodes, and receives spans from users' programs by OTLP/HTTP.
 package traces
 
 import (
@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// Path is that of the list.
+	// Path is the prefix of all routes.
 	Path = "/yr/v1/traces"
 
 	defaultLimit = 100
@@ -46,20 +46,20 @@ type Trace struct {
 	Unreachable []answer.Unreachable `json:"unreachable,omitempty"`
 }
 
-// parts is what a node answers to ?local=1.
+// parts is a node's response to ?local=1.
 type parts struct {
 	answer.Page[telemetry.TracePart]
 	Enabled bool `json:"enabled"`
 }
 
-// Door answers the routes.
-type Door struct {
+// Handler serves the routes.
+type Handler struct {
 	Tracer *telemetry.Tracer // nil: this node records nothing, and still asks the others
 	Fan    *fanout.Fan
 }
 
 // Register adds the routes.
-func (d Door) Register(mux *http.ServeMux) {
+func (d Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+Path, inJSON(d.list))
 	mux.HandleFunc("GET "+Path+"/{id}", inJSON(d.show))
 	mux.HandleFunc("POST "+Path, d.receive)
@@ -75,8 +75,8 @@ func inJSON(route func(*http.Request) (any, error)) http.HandlerFunc {
 	}
 }
 
-// list asks the nodes twice: for their newest traces that match, and then for all that they have of those.
-func (d Door) list(r *http.Request) (any, error) {
+// list queries the nodes twice: for their newest matching traces, and then for every part of those traces.
+func (d Handler) list(r *http.Request) (any, error) {
 	ctx, q := r.Context(), r.URL.Query()
 	limit, badLimit := answer.Number(q, "limit", defaultLimit, 1, maxWindow)
 	offset, badOffset := answer.Number(q, "offset", 0, 0, maxWindow-limit)
@@ -93,19 +93,19 @@ func (d Door) list(r *http.Request) (any, error) {
 		}
 	}
 	if local {
-		return d.here(filter, limit), nil
+		return d.localParts(filter, limit), nil
 	}
 	others, missed := d.Fan.Others(ctx)
-	found := d.everywhere(ctx, others, filter, offset+limit)
+	found := d.gatherParts(ctx, others, filter, offset+limit)
 	if missed = append(missed, found.Unreachable...); len(others) > 0 && len(found.Items) > 0 {
-		whole := telemetry.TraceFilter{Tenant: filter.Tenant, IDs: map[string]bool{}}
+		byID := telemetry.TraceFilter{Tenant: filter.Tenant, IDs: map[string]bool{}}
 		for _, p := range found.Items {
-			whole.IDs[p.ID] = true
+			byID.IDs[p.ID] = true
 		}
 		others = slices.DeleteFunc(others, func(n yr.NodeView) bool {
 			return slices.ContainsFunc(missed, func(u answer.Unreachable) bool { return u.Node == n.ID })
 		})
-		again := d.everywhere(ctx, others, whole, offset+limit)
+		again := d.gatherParts(ctx, others, byID, offset+limit)
 		found.Items, missed = again.Items, append(missed, again.Unreachable...)
 	}
 	views := make([]telemetry.TraceView, len(found.Items))
@@ -117,13 +117,13 @@ func (d Door) list(r *http.Request) (any, error) {
 	return list, nil
 }
 
-func (d Door) here(f telemetry.TraceFilter, limit int) parts {
+func (d Handler) localParts(f telemetry.TraceFilter, limit int) parts {
 	all := d.Tracer.Traces(f)
 	return parts{answer.Slice(all, len(all), 0, limit), d.Tracer != nil}
 }
 
-// everywhere merges the answers of this node and others.
-func (d Door) everywhere(ctx context.Context, others []yr.NodeView, f telemetry.TraceFilter, limit int) (all parts) {
+// gatherParts merges the answers of this node and others.
+func (d Handler) gatherParts(ctx context.Context, others []yr.NodeView, f telemetry.TraceFilter, limit int) (all parts) {
 	q := url.Values{"local": {"1"}, "limit": {strconv.Itoa(limit)}, "tenant": {string(f.Tenant)}, "name": {f.Name}, "failed": {strconv.FormatBool(f.Failed)}}
 	if f.IDs != nil {
 		q.Set("ids", strings.Join(slices.Collect(maps.Keys(f.IDs)), ","))
@@ -137,8 +137,8 @@ func (d Door) everywhere(ctx context.Context, others []yr.NodeView, f telemetry.
 			merged[part.ID] = sum
 		}
 	}
-	take(yr.NodeView{}, d.here(f, limit))
-	all.Unreachable = fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Asker) (one parts, err error) {
+	take(yr.NodeView{}, d.localParts(f, limit))
+	all.Unreachable = fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Client) (one parts, err error) {
 		err = at.Get(ctx, Path, q, &one)
 		return one, err
 	}, take)
@@ -148,7 +148,7 @@ func (d Door) everywhere(ctx context.Context, others []yr.NodeView, f telemetry.
 	return all
 }
 
-func (d Door) show(r *http.Request) (any, error) {
+func (d Handler) show(r *http.Request) (any, error) {
 	const op = "show a trace"
 	id, ok := tracectx.ParseID(r.PathValue("id"))
 	if !ok {
@@ -160,7 +160,7 @@ func (d Door) show(r *http.Request) (any, error) {
 		return t, err
 	}
 	others, missed := d.Fan.Others(r.Context())
-	t.Unreachable = append(missed, fanout.Each(r.Context(), d.Fan, others, func(ctx context.Context, at *ask.Asker) (one Trace, err error) {
+	t.Unreachable = append(missed, fanout.Each(r.Context(), d.Fan, others, func(ctx context.Context, at *ask.Client) (one Trace, err error) {
 		err = at.Get(ctx, Path+"/"+t.ID, url.Values{"local": {"1"}, "tenant": {tenant}}, &one)
 		return one, err
 	}, func(_ yr.NodeView, one Trace) { t.Spans = append(t.Spans, one.Spans...) })...)
@@ -174,7 +174,7 @@ func (d Door) show(r *http.Request) (any, error) {
 }
 
 // receive is the server side of OTLP/HTTP.
-func (d Door) receive(w http.ResponseWriter, r *http.Request) {
+func (d Handler) receive(w http.ResponseWriter, r *http.Request) {
 	if d.Tracer == nil {
 		answer.NotOffered(w, "this node records no traces; start it with --enable_trace true")
 		return

@@ -14,9 +14,9 @@ import (
 // The history of services is made from the frontend's metrics, so it adds nothing to the cost of a request.
 
 const (
-	// TrafficKept is how long the history of a service is.
-	TrafficKept = 15 * time.Minute
-	recent      = time.Minute
+	// TrafficRetention is how long the history of a service is.
+	TrafficRetention = 15 * time.Minute
+	recent           = time.Minute
 )
 
 // Load describes the requests that ended in a period.
@@ -33,11 +33,11 @@ type Point struct {
 	Load
 }
 
-// Traffic is what one node has answered for one version of a service.
+// Traffic is the load of one version of a service on one node.
 type Traffic struct {
 	URN     string  `json:"urn"`
 	Node    yr.Node `json:"node"`
-	Minute  Load    `json:"minute"`           // the last one
+	Minute  Load    `json:"minute"`           // the last minute
 	History []Point `json:"points,omitempty"` // intervals without requests are left out
 }
 
@@ -104,7 +104,7 @@ func (r *Recorder) sampleServices(now time.Time) {
 		// A total that has fallen belongs to a service that was removed and deployed again.
 		if old := r.services[urn]; old != nil && old.total.requests <= s.total.requests {
 			fresh.add(old.total, -1)
-			s.history = slices.DeleteFunc(old.history, func(t tally) bool { return now.Sub(t.at) >= TrafficKept })
+			s.history = slices.DeleteFunc(old.history, func(t tally) bool { return now.Sub(t.at) >= TrafficRetention })
 		}
 		if fresh.requests > 0 || fresh.errors > 0 {
 			s.history = append(s.history, fresh)

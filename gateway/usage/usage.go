@@ -76,7 +76,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	}
 }
 
-// Machine returns the latest samples, at most so many.
+// Machine returns the machine's history, limited to the latest samples.
 func (r *Recorder) Machine(samples int) Machine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,11 +95,11 @@ func (r *Recorder) sampleMachine(now time.Time, cpu cpuTimes) {
 	if before.all == 0 || cpu.all <= before.all {
 		return
 	}
-	share := min(1, max(0, (cpu.busy-before.busy)/(cpu.all-before.all)))
+	fraction := min(1, max(0, (cpu.busy-before.busy)/(cpu.all-before.all)))
 	if len(m.Samples) == MaxSamples {
 		m.Samples = slices.Delete(m.Samples, 0, 1)
 	}
-	m.Samples = append(m.Samples, Sample{At: now, CPU: round(share*float64(cpu.cores), 1e3), Memory: total - min(free, total), Store: store})
+	m.Samples = append(m.Samples, Sample{At: now, CPU: round(fraction*float64(cpu.cores), 1e3), Memory: total - min(free, total), Store: store})
 }
 
 // cpuTimes are clock ticks of all cores since the machine started.

@@ -61,7 +61,7 @@ func TestTrafficIsWhatWasAddedSinceThePreviousSample(t *testing.T) {
 		got = after(time.Minute)[0]
 		require.Len(t, got.History, 2, "idle intervals take no room")
 		require.Zero(t, got.Minute)
-		require.Empty(t, after(TrafficKept))
+		require.Empty(t, after(TrafficRetention))
 
 		counts.Reset()
 		times.Reset()

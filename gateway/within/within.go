@@ -13,29 +13,29 @@ import (
 	"yr/sdk/go/yr"
 )
 
-// Clients are those of one gateway. New, Close.
+// Clients holds one Go SDK client per tenant, connected to the gateway's own node in memory. It must be closed.
 type Clients struct {
 	node session.Node
 
 	mu     sync.Mutex
-	open   map[core.Tenant]*opening
+	open   map[core.Tenant]*pendingClient
 	closed bool
 }
 
-// opening is a client that is there once ready is closed, or why it is not.
-type opening struct {
+// pendingClient is a client that is being opened. client and err are set before ready is closed.
+type pendingClient struct {
 	ready  chan struct{}
 	client *yr.Client
 	err    error
 }
 
-// New makes the clients of a node, none yet.
-func New(node session.Node) *Clients {
-	return &Clients{node: node, open: make(map[core.Tenant]*opening)}
+// NewClients returns Clients that connect to node on first use.
+func NewClients(node session.Node) *Clients {
+	return &Clients{node: node, open: make(map[core.Tenant]*pendingClient)}
 }
 
-// Of returns the client of a tenant, which belongs to all that ask for it: nobody closes it.
-func (c *Clients) Of(ctx context.Context, tenant core.Tenant) (*yr.Client, error) {
+// ForTenant returns a tenant's client. The client is shared, so callers must not close it.
+func (c *Clients) ForTenant(ctx context.Context, tenant core.Tenant) (*yr.Client, error) {
 	if tenant == "" {
 		tenant = core.DefaultTenant
 	}
@@ -46,13 +46,13 @@ func (c *Clients) Of(ctx context.Context, tenant core.Tenant) (*yr.Client, error
 	}
 	o := c.open[tenant]
 	if o == nil {
-		o = &opening{ready: make(chan struct{})}
+		o = &pendingClient{ready: make(chan struct{})}
 		c.open[tenant] = o
 		c.mu.Unlock()
 		o.client, o.err = yr.Open(ctx, yr.Options{Node: c.node, Tenant: string(tenant)})
 		c.mu.Lock()
 		if o.err != nil {
-			delete(c.open, tenant) // the next one tries again
+			delete(c.open, tenant) // the next call tries again
 		}
 		close(o.ready)
 	}
@@ -65,7 +65,7 @@ func (c *Clients) Of(ctx context.Context, tenant core.Tenant) (*yr.Client, error
 	}
 }
 
-// Close ends all clients, and what they made.
+// Close closes all clients, which releases their objects and instances.
 func (c *Clients) Close(context.Context) error {
 	c.mu.Lock()
 	c.closed = true

@@ -69,7 +69,7 @@ func (l *taskLoad) verify() {
 	for id, input := range l.started {
 		l.confirm(fmt.Sprint("task ", id, " with input ", input, " succeeds"), func(ctx context.Context) error {
 			var results []shapes.Result
-			waiting := shapes.Waiting{IDs: []tasks.ID{id}, Seconds: 5}
+			waiting := shapes.WaitRequest{IDs: []tasks.ID{id}, Seconds: 5}
 			if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, shapes.Path+"/wait", waiting, &results); err != nil {
 				return err
 			}

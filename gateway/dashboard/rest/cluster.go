@@ -105,12 +105,12 @@ func cards(resources map[string]float64, kind string) (sum float64) {
 	return sum
 }
 
-func (d Door) resources(r *http.Request) (all Resources, _ error) {
+func (d Handler) resources(r *http.Request) (all Resources, _ error) {
 	c, err := d.components(r)
 	return Resources{c.Amounts, len(c.Components)}, err
 }
 
-func (d Door) components(r *http.Request) (Components, error) {
+func (d Handler) components(r *http.Request) (Components, error) {
 	nodes, err := d.Nodes(r.Context())
 	c := Components{Nodes: []Unit{}, Components: map[string][]Unit{}}
 	for _, n := range nodes {
@@ -128,12 +128,12 @@ func (d Door) components(r *http.Request) (Components, error) {
 	return c, err
 }
 
-func (d Door) units(r *http.Request) ([]Unit, error) {
+func (d Handler) units(r *http.Request) ([]Unit, error) {
 	c, err := d.components(r)
 	return c.Nodes, err
 }
 
-func (d Door) unit(r *http.Request) (Unit, error) {
+func (d Handler) unit(r *http.Request) (Unit, error) {
 	units, err := d.units(r)
 	if err != nil {
 		return Unit{}, err
@@ -145,7 +145,7 @@ func (d Door) unit(r *http.Request) (Unit, error) {
 	return units[at], nil
 }
 
-func (d Door) instances(r *http.Request) ([]Instance, error) {
+func (d Handler) instances(r *http.Request) ([]Instance, error) {
 	if r.URL.Query().Get("parent_id") != "" {
 		return nil, yr.E("list instances", yr.ParamInvalid, "yr does not record the parents of instances; GET /yr/v1/instances?job= lists those of a job")
 	}
@@ -168,10 +168,10 @@ func (d Door) instances(r *http.Request) ([]Instance, error) {
 			list[i].ExitDetail = v.Reason
 		}
 	}
-	return list, complete(page.Unreachable)
+	return list, requireAllNodes(page.Unreachable)
 }
 
-func (d Door) instance(r *http.Request) (Instance, error) {
+func (d Handler) instance(r *http.Request) (Instance, error) {
 	list, err := d.instances(r)
 	if at := slices.IndexFunc(list, func(in Instance) bool { return in.ID == r.PathValue("id") }); at >= 0 {
 		return list[at], nil
@@ -182,7 +182,7 @@ func (d Door) instance(r *http.Request) (Instance, error) {
 	return Instance{}, err
 }
 
-func (d Door) instanceCounts(r *http.Request) (InstanceCounts, error) {
+func (d Handler) instanceCounts(r *http.Request) (InstanceCounts, error) {
 	o := d.API.Overview(r.Context())
 	counts := InstanceCounts{
 		Running: o.Instances[yr.StateRunning.String()], Exited: o.Instances[yr.StateExited.String()], Fatal: o.Instances[yr.StateFatal.String()],
@@ -190,13 +190,13 @@ func (d Door) instanceCounts(r *http.Request) (InstanceCounts, error) {
 	for _, n := range o.Instances {
 		counts.Total += n
 	}
-	return counts, complete(o.Unreachable)
+	return counts, requireAllNodes(o.Unreachable)
 }
 
 // clusterStatus groups the instances that wait for resources by what they ask for.
-func (d Door) clusterStatus(w http.ResponseWriter, r *http.Request) {
+func (d Handler) clusterStatus(w http.ResponseWriter, r *http.Request) {
 	page := d.API.AllInstances(r.Context(), maxListed)
-	if err := complete(page.Unreachable); err != nil {
+	if err := requireAllNodes(page.Unreachable); err != nil {
 		fail(w, codeResources, err)
 		return
 	}

@@ -22,7 +22,7 @@ type LogList struct {
 }
 
 // listLogs lists all log files, or those of ?instance_id= or of the command of ?submission_id=.
-func (d Door) listLogs(w http.ResponseWriter, r *http.Request) {
+func (d Handler) listLogs(w http.ResponseWriter, r *http.Request) {
 	worker, err := d.workerOf(r)
 	var files []logs.File
 	if err == nil {
@@ -39,8 +39,8 @@ func (d Door) listLogs(w http.ResponseWriter, r *http.Request) {
 	answer.JSON(w, list)
 }
 
-// workerOf returns the worker that a request asks about, empty if it names none.
-func (d Door) workerOf(r *http.Request) (string, error) {
+// workerOf returns the worker of the instance or job in the query, or "" if the query names neither.
+func (d Handler) workerOf(r *http.Request) (string, error) {
 	id := r.URL.Query().Get("instance_id")
 	if submission := r.URL.Query().Get("submission_id"); id == "" && submission != "" {
 		if d.Submission == nil {
@@ -57,13 +57,13 @@ func (d Door) workerOf(r *http.Request) (string, error) {
 	return d.API.WorkerOf(r, id)
 }
 
-func (d Door) files(r *http.Request, containing string) ([]logs.File, error) {
+func (d Handler) files(r *http.Request, containing string) ([]logs.File, error) {
 	page, err := d.API.LogFiles(r.Context(), containing, maxListed)
-	return page.Items, cmp.Or(err, complete(page.Unreachable))
+	return page.Items, cmp.Or(err, requireAllNodes(page.Unreachable))
 }
 
 // readLog streams ?filename= from line ?start_line= up to, but without, ?end_line=. Lines count from 0.
-func (d Door) readLog(w http.ResponseWriter, r *http.Request) {
+func (d Handler) readLog(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	start, badStart := answer.Number(query, "start_line", 0, 0, math.MaxInt)
 	end, badEnd := answer.Number(query, "end_line", math.MaxInt, 0, math.MaxInt)
@@ -78,12 +78,12 @@ func (d Door) readLog(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": file.Name}))
 	}
 	err = d.API.CopyLogFile(r.Context(), &lineRange{to: w, start: start, end: end}, file.Node, file.Name, logs.Request{Tail: -1})
-	if err != nil && !errors.Is(err, errEnough) {
+	if err != nil && !errors.Is(err, errRangeEnd) {
 		panic(http.ErrAbortHandler) // the only way left to say that the answer is incomplete
 	}
 }
 
-func (d Door) findFile(r *http.Request, name string, node yr.Node) (none logs.File, _ error) {
+func (d Handler) findFile(r *http.Request, name string, node yr.Node) (none logs.File, _ error) {
 	files, err := d.files(r, name)
 	files = slices.DeleteFunc(files, func(f logs.File) bool { return f.Name != name || node != "" && f.Node != node })
 	switch len(files) {
@@ -95,7 +95,7 @@ func (d Door) findFile(r *http.Request, name string, node yr.Node) (none logs.Fi
 	return none, yr.E("read log", yr.ParamInvalid, "%d nodes have a log file %.80q; choose one with ?node=", len(files), name)
 }
 
-var errEnough = errors.New("the last line that was asked for has been written")
+var errRangeEnd = errors.New("the last line that was asked for has been written")
 
 // lineRange passes on the lines from start to before end, and never holds a whole line.
 type lineRange struct {
@@ -107,7 +107,7 @@ type lineRange struct {
 func (l *lineRange) Write(p []byte) (int, error) {
 	for part := range bytes.Lines(p) {
 		if l.line >= l.end {
-			return 0, errEnough
+			return 0, errRangeEnd
 		}
 		if l.line >= l.start {
 			if _, err := l.to.Write(part); err != nil {

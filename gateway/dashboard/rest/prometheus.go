@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	queryTimeout   = 20 * time.Second
-	maxQueryAnswer = 16 << 20
+	queryTimeout     = 20 * time.Second
+	maxQueryResponse = 16 << 20
 )
 
 // Prometheus is the server that PromQL is passed to.
@@ -30,7 +30,7 @@ func (p Prometheus) query(w http.ResponseWriter, r *http.Request) {
 		answer.NotOffered(w, "no Prometheus is configured; set values.dashboard.prometheus.address, or read /metrics")
 		return
 	}
-	status, body, err := p.ask(r.Context(), r.URL.Query().Get("query"))
+	status, body, err := p.fetch(r.Context(), r.URL.Query().Get("query"))
 	if err != nil {
 		fail(w, codeFrontend, yr.Wrap("ask Prometheus at "+p.Address, yr.Communication, err))
 		return
@@ -38,7 +38,7 @@ func (p Prometheus) query(w http.ResponseWriter, r *http.Request) {
 	answer.Write(w, status, body)
 }
 
-func (p Prometheus) ask(ctx context.Context, query string) (status int, body json.RawMessage, err error) {
+func (p Prometheus) fetch(ctx context.Context, query string) (status int, body json.RawMessage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	target := url.URL{Scheme: "http", Host: p.Address, Path: "/api/v1/query", RawQuery: url.Values{"query": {query}}.Encode()}
@@ -58,6 +58,6 @@ func (p Prometheus) ask(ctx context.Context, query string) (status int, body jso
 		return 0, nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	err = json.NewDecoder(io.LimitReader(response.Body, maxQueryAnswer)).Decode(&body)
+	err = json.NewDecoder(io.LimitReader(response.Body, maxQueryResponse)).Decode(&body)
 	return response.StatusCode, body, err
 }

@@ -19,7 +19,7 @@ func TestPromQLIsPassedToTheConfiguredServer(t *testing.T) {
 	defer server.Close()
 	query := func(p rest.Prometheus) *httptest.ResponseRecorder {
 		mux, w := http.NewServeMux(), httptest.NewRecorder()
-		rest.Door{Prometheus: p}.Register(mux)
+		rest.Handler{Prometheus: p}.Register(mux)
 		mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/api/v1/prometheus/query?query=a%2Bb", nil))
 		return w
 	}

@@ -18,9 +18,9 @@ const (
 	codeFrontend  = 3000
 )
 
-// Door answers the routes.
-type Door struct {
-	API        api.Figures
+// Handler serves the routes.
+type Handler struct {
+	API        api.Aggregates
 	Nodes      func(context.Context) ([]yr.NodeView, error)
 	Submission func(ctx context.Context, tenant yr.Tenant, id string) (yr.SubmissionView, error) // nil: there are no jobs
 	Prometheus Prometheus
@@ -35,7 +35,7 @@ type Reply[T any] struct {
 }
 
 // Register adds the routes.
-func (d Door) Register(mux *http.ServeMux) {
+func (d Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /api/v1/logical-resources/summary", reply(codeResources, d.resources))
 	mux.HandleFunc("GET /api/v1/logical-resources", reply(codeResources, d.units))
 	mux.HandleFunc("GET /api/v1/logical-resources/{id}", reply(codeResources, d.unit))
@@ -74,8 +74,8 @@ func fail(w http.ResponseWriter, code int, err error) {
 	answer.Write(w, http.StatusInternalServerError, Reply[any]{Code: code, Msg: "fail", Message: err.Error()})
 }
 
-// complete turns a partial answer into an error, because these replies have no place to say what is missing.
-func complete(missed []answer.Unreachable) error {
+// requireAllNodes turns a partial answer into an error, because these replies have no place to say what is missing.
+func requireAllNodes(missed []answer.Unreachable) error {
 	if len(missed) == 0 {
 		return nil
 	}

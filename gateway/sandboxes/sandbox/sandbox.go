@@ -1,11 +1,11 @@
 // Package sandbox is what the front door for sandboxes and its clients say to each other.
 package sandbox
 
-// Path is where the routes begin.
+// Path is the prefix of all routes.
 const Path = "/api/sandbox/v1/sandboxes"
 
-// Wanted describes a new sandbox.
-type Wanted struct {
+// Spec describes a new sandbox.
+type Spec struct {
 	Name          string            `json:"name,omitempty"`
 	Namespace     string            `json:"namespace,omitempty"`
 	Runtime       string            `json:"runtime,omitempty"`
@@ -16,7 +16,7 @@ type Wanted struct {
 	IdleTimeout   int32             `json:"idleTimeoutSeconds,omitempty"`
 	CreateTimeout int32             `json:"createTimeoutSeconds,omitempty"`
 
-	// What needs a container or a gateway, and is refused.
+	// These need a container or a tunnel gateway, and are rejected.
 	Image  string `json:"image,omitempty"`
 	Rootfs any    `json:"rootfs,omitempty"`
 	Mounts []any  `json:"mounts,omitempty"`
@@ -33,21 +33,21 @@ type Created struct {
 	URLs       map[int]string `json:"urls,omitempty"` // by port
 }
 
-// Envelope is how openYuanrong answers: Data is JSON once more.
+// Envelope is openYuanrong's response format. Data holds encoded JSON.
 type Envelope struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"`
 	Data    []byte `json:"data"`
 }
 
-// Command is what is to run.
+// Command is a request to start a command.
 type Command struct {
 	Argv     []string `json:"argv"`
-	Terminal string   `json:"terminal,omitempty"` // the kind that it gets, as in $TERM; empty: pipes
+	Terminal string   `json:"terminal,omitempty"` // the value of $TERM; empty means pipes
 	Size
 }
 
-// Size is that of a terminal.
+// Size is the size of a terminal.
 type Size struct {
 	Rows    uint16 `json:"rows,omitempty"`
 	Columns uint16 `json:"columns,omitempty"`
@@ -59,11 +59,11 @@ type Started struct {
 	Number  string `json:"number"`
 }
 
-// Input is what a command is told. The answer is how many bytes of Data it took.
+// Input is sent to a running command. The response is the number of bytes of Data accepted.
 type Input struct {
 	Data  []byte `json:"data,omitempty"`
-	Close bool   `json:"close,omitempty"` // there is no more
-	Kill  bool   `json:"kill,omitempty"`  // and nobody will ask for more output
+	Close bool   `json:"close,omitempty"` // end of input
+	Kill  bool   `json:"kill,omitempty"`  // kill the command; no more output will be fetched
 	Size
 }
 
@@ -71,5 +71,5 @@ type Input struct {
 type Output struct {
 	Stdout   []byte `json:"stdout,omitempty"`
 	Stderr   []byte `json:"stderr,omitempty"`
-	ExitCode *int   `json:"exit_code,omitempty"` // with the last
+	ExitCode *int   `json:"exit_code,omitempty"` // set with the last output
 }

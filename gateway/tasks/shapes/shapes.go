@@ -20,21 +20,21 @@ type Log struct {
 	Text    []byte `json:"text"` // empty: there is no more now
 	Attempt int    `json:"attempt"`
 	From    int    `json:"from"`
-	Ended   bool   `json:"ended"` // the task
+	Ended   bool   `json:"ended"` // the task has ended
 }
 
-// Queue says where the tasks of a function's version are started.
+// Queue identifies the queue of a function's version.
 type Queue struct {
 	Queue   tasks.Queue `json:"queue"`
 	Version string      `json:"version"`
 	Runner  string      `json:"runner"`
 }
 
-// Waiting asks for the results of tasks.
-type Waiting struct {
+// WaitRequest is a request to wait for the results of tasks.
+type WaitRequest struct {
 	IDs     []tasks.ID `json:"ids"`
 	Seconds float64    `json:"seconds"`
-	Outputs *int       `json:"outputs"` // progress beyond so many values is enough
+	Outputs *int       `json:"outputs"` // also return once a task has more progress values than this
 }
 
 // Result is what a task has returned so far.

@@ -24,27 +24,27 @@ func (p *part) Header() http.Header { return p.header }
 // WriteHeader implements http.ResponseWriter.
 func (p *part) WriteHeader(status int) { p.status = status }
 
-// gather asks all homes for a list. If one fails, the list does.
-func (way *Way) gather(w http.ResponseWriter, r Request, route Route) error {
-	var asking sync.WaitGroup
+// gather requests a list from every shard and merges the results. It fails if any shard fails.
+func (f *Forwarder) gather(w http.ResponseWriter, r Request, route Route) error {
+	var wg sync.WaitGroup
 	parts, errs := make([]part, controller.NumShards), make([]error, controller.NumShards)
-	for share := range parts {
+	for shard := range parts {
 		one := r.Clone(r.Context())
 		one.Body = http.NoBody
 		one.Header.Del(forwardedHeader)
 		one.Header.Del("Content-Type")
-		one.Header.Set(shareHeader, strconv.Itoa(share))
-		parts[share] = part{header: http.Header{}, status: http.StatusOK}
-		asking.Go(func() { errs[share] = way.Serve(&parts[share], one, 0, route) })
+		one.Header.Set(shardHeader, strconv.Itoa(shard))
+		parts[shard] = part{header: http.Header{}, status: http.StatusOK}
+		wg.Go(func() { errs[shard] = f.Serve(&parts[shard], one, 0, route) })
 	}
-	asking.Wait()
+	wg.Wait()
 	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
 	bodies := make([][]byte, len(parts))
-	for share := range parts {
-		p := &parts[share]
-		if bodies[share] = p.Bytes(); p.status != http.StatusOK {
+	for shard := range parts {
+		p := &parts[shard]
+		if bodies[shard] = p.Bytes(); p.status != http.StatusOK {
 			maps.Copy(w.Header(), p.header)
 			w.WriteHeader(p.status)
 			_, _ = p.WriteTo(w) // or the client has gone

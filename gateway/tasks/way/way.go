@@ -24,155 +24,155 @@ import (
 )
 
 const (
-	// forwardedHeader marks a request that another node has passed on. After forTerm it names the only home that may
-	// answer: the network may deliver it long after it was given up and sent again, to a master that has the share once more.
-	// A node of d82a33a says "1". It knows only one home, so its requests are passed on.
+	// forwardedHeader marks a request that another node has forwarded. Its value names the only ownership term in which the
+	// request may be served: the network may deliver it long after it was retried, to a master that owns the shard again. A node
+	// of d82a33a sends "1" and knows nothing of shards, so its requests may be forwarded once more.
 	forwardedHeader = "X-Yr-Tasks-Forwarded"
-	forTerm         = "term "
-	// shareHeader names the home that a part of a list is for.
-	shareHeader = "X-Yr-Tasks-Share"
+	termPrefix      = "term "
+	// shardHeader selects the shard for one part of a list.
+	shardHeader = "X-Yr-Tasks-Share"
 
-	dialTimeout   = 2 * time.Second
-	answerTimeout = 2 * controller.RequestTimeout
-	watchEvery    = time.Second
+	dialTimeout        = 2 * time.Second
+	responseTimeout    = 2 * controller.RequestTimeout
+	leaseCheckInterval = time.Second
 )
 
 var (
-	errNotThere = errors.New("the home is not there")
-	errAllHomes = errors.New("the request is for all homes")
-	errNoHome   = yr.E("tasks", yr.InitConnection, "no master has taken the request within %v, and nothing was done; a majority of them must run, see `yr nodes`", controller.RequestTimeout)
+	errNotOwner  = errors.New("the home is not there")
+	errAllShards = errors.New("the request is for all homes")
+	errNoOwner   = yr.E("tasks", yr.InitConnection, "no master has taken the request within %v, and nothing was done; a majority of them must run, see `yr nodes`", controller.RequestTimeout)
 )
 
-// Way is that of one node.
-type Way struct {
+// Forwarder sends task requests to the master that owns the project.
+type Forwarder struct {
 	*controller.Elector
-	nodes   *http.Transport
-	holders [controller.Unsharded + 1]atomic.Pointer[ownership.Owner] // the last ones that answered
+	nodes  *http.Transport
+	owners [controller.Unsharded + 1]atomic.Pointer[ownership.Owner] // by shard, the last owner that responded
 }
 
-// New makes one. dial reaches the gateway of another node.
-func New(seat *controller.Elector, dial func(ctx context.Context, address string) (net.Conn, error)) *Way {
-	return &Way{Elector: seat, nodes: &http.Transport{
+// NewForwarder returns a Forwarder. dial connects to the gateway of another node.
+func NewForwarder(elector *controller.Elector, dial func(ctx context.Context, address string) (net.Conn, error)) *Forwarder {
+	return &Forwarder{Elector: elector, nodes: &http.Transport{
 		MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second, DisableCompression: true,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
 			conn, err := dial(ctx, address)
 			if err != nil {
-				return nil, fmt.Errorf("%w: %s", errNotThere, err.Error())
+				return nil, fmt.Errorf("%w: %s", errNotOwner, err.Error())
 			}
 			return conn, nil
 		},
 	}}
 }
 
-// Request is one that has arrived at the home.
+// Request is an HTTP request with its body, and with its shard's controller once it has reached the owner.
 type Request struct {
 	*http.Request
-	Home *controller.Controller
-	Body []byte
+	Controller *controller.Controller
+	Body       []byte
 }
 
-// Subject is what a request is about: a project, or else a queue. Any home answers one that is about neither.
-type Subject struct {
+// ShardKey selects a shard by project, or else by queue. Any shard can serve a request that has neither.
+type ShardKey struct {
 	Project string
 	Queue   tasks.Queue
 }
 
-// Route is how one kind of request is answered.
+// Route describes how to forward and serve one kind of request.
 type Route struct {
-	// About is asked only if tasks are spread. Its Request has no Home.
-	About func(Request) Subject
-	// Here answers at the home. After an error nothing was answered.
-	Here func(http.ResponseWriter, Request) error
-	// Merge is set for a list: unless that is about one project, it makes the answer from those of all homes, which are JSON.
+	// Key is called only if tasks are sharded. Its Request has no Controller yet.
+	Key func(Request) ShardKey
+	// Serve handles the request on the owner. If it returns an error, no response was written.
+	Serve func(http.ResponseWriter, Request) error
+	// Merge is set for lists. It combines the JSON responses of all shards, unless the key names one project.
 	Merge func(w http.ResponseWriter, r Request, parts [][]byte) error
 }
 
-// Serve has a request answered. After an error nothing was answered.
-func (way *Way) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, route Route) error {
+// Serve handles a request locally or forwards it. If it returns an error, no response was written.
+func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, maxBody int64, route Route) error {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
 		return yr.E("tasks", yr.ParamInvalid, "the request's body, of at most %d bytes, cannot be read: %v", maxBody, err)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
-	here := Request{Request: r.WithContext(ctx), Body: body}
-	term, lastHop := strings.CutPrefix(r.Header.Get(forwardedHeader), forTerm)
+	local := Request{Request: r.WithContext(ctx), Body: body}
+	term, lastHop := strings.CutPrefix(r.Header.Get(forwardedHeader), termPrefix)
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
-		share, err := way.shareOf(here, route)
+		shard, err := f.shardOf(local, route)
 		switch {
-		case errors.Is(err, errAllHomes):
-			return way.gather(w, here, route)
+		case errors.Is(err, errAllShards):
+			return f.gather(w, local, route)
 		case err == nil:
-			if here.Home = way.Controller(share); here.Home != nil && (!lastHop || term == termText(here.Home.Term())) {
-				return route.Here(w, here)
+			if local.Controller = f.Controller(shard); local.Controller != nil && (!lastHop || term == termText(local.Controller.Term())) {
+				return route.Serve(w, local)
 			}
 			if lastHop {
 				w.WriteHeader(http.StatusMisdirectedRequest)
 				return nil
 			}
-			if to := way.find(ctx, share); to != nil {
-				err := way.pass(w, r, body, share, *to)
+			if to := f.remoteOwner(ctx, shard); to != nil {
+				err := f.forward(w, r, body, shard, *to)
 				if err == nil {
-					way.holders[share].Store(to)
+					f.owners[shard].Store(to)
 					return nil
 				}
-				if way.holders[share].Store(nil); !errors.Is(err, errNotThere) && r.Method != http.MethodGet {
+				if f.owners[shard].Store(nil); !errors.Is(err, errNotOwner) && r.Method != http.MethodGet {
 					return yr.E("tasks", yr.Communication, "master %s was lost with the request, which may have been done or not: %v", to.Node, err)
 				}
 			}
 		}
 		if !retry.Sleep(ctx, pause) {
-			return errNoHome
+			return errNoOwner
 		}
 	}
 }
 
 func termText(term durable.Revision) string { return strconv.FormatUint(uint64(term), 10) }
 
-// shareOf fails while the records do, or with errAllHomes.
-func (way *Way) shareOf(r Request, route Route) (controller.Shard, error) {
+// shardOf returns the shard of a request. It fails with errAllShards, or if the records are unavailable.
+func (f *Forwarder) shardOf(r Request, route Route) (controller.Shard, error) {
 	if route.Merge != nil {
-		if n, err := strconv.Atoi(r.Header.Get(shareHeader)); err == nil && n >= 0 && n < controller.NumShards {
+		if n, err := strconv.Atoi(r.Header.Get(shardHeader)); err == nil && n >= 0 && n < controller.NumShards {
 			return controller.Shard(n), nil
 		}
 	}
-	if !way.IsSharded() {
+	if !f.IsSharded() {
 		return controller.Unsharded, nil
 	}
-	switch about := route.About(r); {
-	case about.Project != "":
-		return controller.ShardOf(about.Project), nil
+	switch key := route.Key(r); {
+	case key.Project != "":
+		return controller.ShardOf(key.Project), nil
 	case route.Merge != nil:
-		return 0, errAllHomes
+		return 0, errAllShards
 	default:
-		return way.ShardOfQueue(r.Context(), about.Queue)
+		return f.ShardOfQueue(r.Context(), key.Queue)
 	}
 }
 
-// find returns the other node that is a home, if there is one.
-func (way *Way) find(ctx context.Context, share controller.Shard) *ownership.Owner {
-	if known := way.holders[share].Load(); known != nil {
+// remoteOwner returns the owner of a shard, or nil if that is this node or there is none.
+func (f *Forwarder) remoteOwner(ctx context.Context, shard controller.Shard) *ownership.Owner {
+	if known := f.owners[shard].Load(); known != nil {
 		return known
 	}
-	holder, _ := way.ShardOwner(ctx, share) // failures are tried again until ctx ends
-	if holder.Node == "" && !way.IsSharded() {
-		_ = way.Enable(ctx)
+	owner, _ := f.ShardOwner(ctx, shard) // Serve retries until ctx ends
+	if owner.Node == "" && !f.IsSharded() {
+		_ = f.Enable(ctx)
 	}
-	if holder.Node == "" || holder.Node == way.Node {
+	if owner.Node == "" || owner.Node == f.Node {
 		return nil
 	}
-	return &holder
+	return &owner
 }
 
-// pass waits for a node's answer as long as that is the home, or has its lease.
-func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, share controller.Shard, to ownership.Owner) error {
-	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
+// forward sends a request to the owner and copies the response. It gives up when that node has lost both the shard and its lease.
+func (f *Forwarder) forward(w http.ResponseWriter, r *http.Request, body []byte, shard controller.Shard, to ownership.Owner) error {
+	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout)
 	defer cancel()
-	defer time.AfterFunc(watchEvery, func() {
-		for retry.Sleep(ctx, watchEvery) {
-			if now, err := way.ShardOwner(ctx, share); err == nil && now.Node != to.Node && way.LeaseExpired(ctx, to.Lease) {
+	defer time.AfterFunc(leaseCheckInterval, func() {
+		for retry.Sleep(ctx, leaseCheckInterval) {
+			if now, err := f.ShardOwner(ctx, shard); err == nil && now.Node != to.Node && f.LeaseExpired(ctx, to.Lease) {
 				cancel()
 			}
 		}
@@ -181,24 +181,24 @@ func (way *Way) pass(w http.ResponseWriter, r *http.Request, body []byte, share 
 	if err != nil {
 		return err
 	}
-	out.Header = http.Header{forwardedHeader: {forTerm + termText(to.Term)}}
-	for _, name := range []string{"Content-Type", "Authorization", "Traceparent", "X-Trace-Id", shareHeader} {
+	out.Header = http.Header{forwardedHeader: {termPrefix + termText(to.Term)}}
+	for _, name := range []string{"Content-Type", "Authorization", "Traceparent", "X-Trace-Id", shardHeader} {
 		out.Header[name] = r.Header[name]
 	}
-	in, err := way.nodes.RoundTrip(out)
+	in, err := f.nodes.RoundTrip(out)
 	if err != nil {
 		return err
 	}
 	defer in.Body.Close()
 	if in.StatusCode == http.StatusMisdirectedRequest {
-		return errNotThere
+		return errNotOwner
 	}
-	answer, err := io.ReadAll(in.Body)
+	response, err := io.ReadAll(in.Body)
 	if err != nil {
 		return err
 	}
 	maps.Copy(w.Header(), in.Header)
 	w.WriteHeader(in.StatusCode)
-	_, _ = w.Write(answer) // or the client has gone
+	_, _ = w.Write(response) // fails only if the client has disconnected
 	return nil
 }
