@@ -60,7 +60,7 @@ linters:
           files: ["${base-path}/gateway/**", "!$test"]
           list-mode: lax
           allow: [yr/pkg, yr/sdk/go, yr/workloads, yr/gateway]
-          deny: [{pkg: yr/, desc: a front door translates and knows no inside}]
+          deny: [{pkg: yr/, desc: an HTTP handler only translates and does not import the agent}]
     errcheck:
       # What can only be logged, and is about to be gone anyway.
       exclude-functions:

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/gateway"
-	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -87,7 +87,7 @@ func TestHowManyLossesTheMastersSurvive(t *testing.T) {
 		3: "the cluster has 3 masters and survives the loss of 1",
 		5: "the cluster has 5 masters and survives the loss of 2",
 	} {
-		require.Equal(t, want, survives(answer.Page[api.MasterView]{Total: n}))
+		require.Equal(t, want, survives(httpapi.Page[api.MasterView]{Total: n}))
 	}
 }
 

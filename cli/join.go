@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/ask"
+	"yr/gateway/nodeclient"
 	"yr/gateway/scheduler"
 	"yr/pkg/certs"
 	"yr/pkg/config"
@@ -76,7 +76,7 @@ func (opt *StartOptions) discover(ctx context.Context) ([]any, error) {
 	if u.Port() == "" {
 		address = net.JoinHostPort(u.Hostname(), strconv.Itoa(config.DefaultMasterPort))
 	}
-	at := ask.TCP(address, "", nil)
+	at := nodeclient.TCP(address, "", nil)
 	if u.Scheme == "https" {
 		files, err := opt.Config.TLSFiles()
 		if err != nil {
@@ -86,7 +86,7 @@ func (opt *StartOptions) discover(ctx context.Context) ([]any, error) {
 		if err != nil {
 			return nil, err
 		}
-		at = ask.TCP(address, "", secure)
+		at = nodeclient.TCP(address, "", secure)
 	}
 	defer at.Close()
 	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -28,7 +28,7 @@ type listing struct {
 var listings = []listing{
 	{"nodes", func(ctx context.Context, c *client.Client, _ client.Filter, out *Output) error {
 		nodes, err := c.Nodes(ctx)
-		page := answer.Page[yr.NodeView]{Items: nodes, Total: len(nodes)}
+		page := httpapi.Page[yr.NodeView]{Items: nodes, Total: len(nodes)}
 		return show(out, page, err, nodeRow, "ID", "ADDRESS", "ROLE", "STATE", "CPU", "MEMORY", "OTHER", "WORKERS", "STORE", "VERSION", "REASON")
 	}},
 	{"instances", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
@@ -86,7 +86,7 @@ func List(ctx context.Context, c *client.Client, opt ListOptions, out *Output) e
 	return yr.E("list", yr.ParamInvalid, "there is no list of %s; there are %s", opt.What, strings.Join(Listings(), ", "))
 }
 
-func show[V any](out *Output, page answer.Page[V], err error, row func(V) []any, header ...any) error {
+func show[V any](out *Output, page httpapi.Page[V], err error, row func(V) []any, header ...any) error {
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func show[V any](out *Output, page answer.Page[V], err error, row func(V) []any,
 }
 
 // missing says whose entries a list lacks, and why.
-func missing(u answer.Unreachable) string {
+func missing(u httpapi.Unreachable) string {
 	if u.Node == "" {
 		return u.Reason
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/retry"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -169,7 +169,7 @@ func ReplaceMaster(ctx context.Context, c *client.Client, gone yr.Node, token st
 	return AddMaster(ctx, c, token, out)
 }
 
-func survives(page answer.Page[api.MasterView]) string {
+func survives(page httpapi.Page[api.MasterView]) string {
 	n := page.Total
 	text := fmt.Sprintf("the cluster has %s and survives the loss of %d", count(n, "master"), (n-1)/2)
 	if n%2 == 0 {

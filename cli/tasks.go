@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"yr/gateway/client"
-	"yr/gateway/tasks/shapes"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
@@ -156,7 +156,7 @@ func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, 
 func TaskLog(ctx context.Context, c *client.Client, id string, follow bool, out *Output) error {
 	const lookEvery = 200 * time.Millisecond
 	return out.Relay(func(w io.Writer) (err error) {
-		for part := (shapes.Log{}); ; {
+		for part := (httpapi.TaskLog{}); ; {
 			part, err = c.TaskLog(ctx, id, part)
 			if follow && ctx.Err() != nil {
 				return nil //nolint:nilerr // Ctrl-C is how following ends

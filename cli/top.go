@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -81,7 +81,7 @@ type nodeRates struct {
 
 // ratesOf compares two looks. A node that was restarted in between, or was not
 // there before, has no rates yet.
-func ratesOf(before, now answer.Page[yr.LoadView]) []nodeRates {
+func ratesOf(before, now httpapi.Page[yr.LoadView]) []nodeRates {
 	old := make(map[yr.Node]yr.LoadView, len(before.Items))
 	for _, v := range before.Items {
 		old[v.Node] = v
@@ -109,7 +109,7 @@ func ratesOf(before, now answer.Page[yr.LoadView]) []nodeRates {
 	return all
 }
 
-func topTable(rates []nodeRates, now answer.Page[yr.LoadView], out *Output) {
+func topTable(rates []nodeRates, now httpapi.Page[yr.LoadView], out *Output) {
 	sum := nodeRates{Node: "all"}
 	hits := 0.0
 	rows := make([][]any, 0, len(rates)+1)

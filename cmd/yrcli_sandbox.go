@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli/yrcli"
-	"yr/gateway/sandboxes/sandbox"
+	"yr/gateway/httpapi"
 )
 
 // The commands of yrcli for sandboxes.
@@ -27,7 +27,7 @@ func (y *yrcliApp) sandbox() *cobra.Command {
 }
 
 func (y *yrcliApp) createSandbox() *cobra.Command {
-	var w sandbox.Spec
+	var w httpapi.SandboxSpec
 	c := &cobra.Command{Use: "create", Short: "Make a sandbox that stays until it is deleted"}
 	flags := c.Flags()
 	flags.StringVar(&w.Name, "name", "", "its `name` (default: a new one)")

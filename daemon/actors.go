@@ -8,7 +8,6 @@ import (
 
 	"yr/gateway"
 	"yr/gateway/spawn"
-	"yr/gateway/within"
 	"yr/pkg/telemetry"
 	"yr/workloads/actors"
 	"yr/workloads/actors/workers"
@@ -25,7 +24,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*ac
 	if err != nil {
 		return nil, err
 	}
-	hosts, clients, peers := workers.New(d.workers), within.NewClients(d.agent), d.network("actors")
+	hosts, clients, peers := workers.New(d.workers), gateway.NewClients(d.agent), d.network("actors")
 	d.closers = append(d.closers, closer{"hosts of actors", hosts.Close}, closer{"sessions of actors", clients.Close})
 	return actors.New(actors.Options{
 		Member: d.owner, Cipher: cipher,

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"yr/agent"
-	"yr/gateway/within"
+	"yr/gateway"
 	"yr/pkg/config"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
@@ -173,7 +173,7 @@ func TestDataClientsFindTheNodeAtLocalhost(t *testing.T) {
 func TestFrontDoorsCallFunctions(t *testing.T) {
 	t.Setenv("YR_PYTHON", harness.Python(t))
 	d := open(t, plan(t))
-	clients := within.NewClients(d.agent)
+	clients := gateway.NewClients(d.agent)
 	client, err := clients.ForTenant(t.Context(), "")
 	require.NoError(t, err)
 	again, err := clients.ForTenant(t.Context(), yr.DefaultTenant)

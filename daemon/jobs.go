@@ -3,7 +3,7 @@ package daemon
 import (
 	"context"
 
-	"yr/gateway/within"
+	"yr/gateway"
 	"yr/pkg/telemetry"
 	"yr/workloads/jobs"
 )
@@ -13,7 +13,7 @@ func (d *Daemon) openJobs(ctx context.Context, logs *telemetry.Logs) error {
 	if d.owner == nil {
 		return nil
 	}
-	clients := within.NewClients(d.agent)
+	clients := gateway.NewClients(d.agent)
 	d.closers = append(d.closers, closer{"sessions of jobs", clients.Close})
 	d.jobs = jobs.New(jobs.Options{
 		Member: d.owner, Workers: d.workers, Packages: d.packages,

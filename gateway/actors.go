@@ -10,11 +10,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	actorsdoor "yr/gateway/actors"
-	"yr/gateway/answer"
+	actorsapi "yr/gateway/actors"
+	"yr/gateway/httpapi"
 	"yr/gateway/spawn"
-	tasksdoor "yr/gateway/tasks"
-	"yr/gateway/tasks/way"
+	tasksapi "yr/gateway/tasks"
+	"yr/pkg/httpclient"
 	"yr/pkg/yr"
 	"yr/workloads/tasks/controller"
 )
@@ -30,7 +30,7 @@ func (g *Gateway) openActors(ctx context.Context, mux *http.ServeMux) {
 		Bound: func(l net.Listener) net.Listener { return bound(l, maxConnections) },
 		Admit: func(c net.Conn) bool { return o.Insecure || c.(*countedConn).ofOwnUser() },
 	})
-	actorsdoor.Register(mux, o.Actors, o.Records)
+	actorsapi.Register(mux, o.Actors, o.Records)
 	mux.HandleFunc("POST /yr/v1/actors/port", handler.OpenPort)
 	for _, p := range o.SpawnPorts {
 		g.serving.Go(func() { handler.Serve(ctx, p) })
@@ -46,33 +46,25 @@ func (g *Gateway) actorMetrics() []prometheus.Collector {
 
 // TaskStarter returns actors.Options.StartTask. A request is the body that yr.tasks posts to start a task, and goes through the
 // same handler.
-func TaskStarter(elector *controller.Elector, dial func(ctx context.Context, address string) (net.Conn, error)) func(context.Context, []byte) error {
+func TaskStarter(elector *controller.Elector, dial httpclient.Dial) func(context.Context, []byte) error {
 	handler := http.NewServeMux()
-	tasksdoor.Register(handler, way.NewForwarder(elector, dial))
+	tasksapi.Register(handler, tasksapi.NewForwarder(elector, dial))
 	return func(ctx context.Context, request []byte) error {
-		r, err := http.NewRequestWithContext(ctx, http.MethodPost, tasksdoor.Path, bytes.NewReader(request))
+		r, err := http.NewRequestWithContext(ctx, http.MethodPost, httpapi.TasksPath, bytes.NewReader(request))
 		if err != nil {
 			return err
 		}
 		r.Header.Set("Content-Type", "application/msgpack")
-		w := keptAnswer{statusOnly: statusOnly{http.Header{}, http.StatusOK}}
-		if handler.ServeHTTP(&w, r); w.status == http.StatusOK {
+		w := httpapi.NewRecorder()
+		handler.ServeHTTP(w, r)
+		if w.Status == http.StatusOK {
 			return nil
 		}
-		failure := answer.Error{Code: yr.Internal, Message: w.body.String()}
-		_ = json.Unmarshal(w.body.Bytes(), &failure) // a body that is not JSON becomes the message
+		failure := httpapi.Error{Code: yr.Internal, Message: w.String()}
+		_ = json.Unmarshal(w.Bytes(), &failure) // a body that is not JSON becomes the message
 		return yr.E("start a task", failure.Code, "%s", failure.Message)
 	}
 }
-
-// keptAnswer learns the body of an answer too.
-type keptAnswer struct {
-	statusOnly
-	body bytes.Buffer
-}
-
-// Write implements http.ResponseWriter.
-func (k *keptAnswer) Write(p []byte) (int, error) { return k.body.Write(p) }
 
 func forActors(r *http.Request) bool {
 	return r.URL.Path == "/actors" || strings.HasPrefix(r.URL.Path, "/actors/")

@@ -5,9 +5,8 @@ import (
 	"net/http"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/pkg/audit"
 	"yr/pkg/yr"
 )
@@ -31,19 +30,20 @@ func (g *Gateway) audited(w http.ResponseWriter, r *http.Request, rule *rule, wh
 		serve(w, r)
 		return
 	}
-	token := caller.Caller(r.Context())
+	token := httpapi.Caller(r.Context())
 	e := audit.Entry{
 		Who: who, Name: token.Name, Role: token.Role, From: strings.TrimPrefix(r.RemoteAddr, "@"), Method: r.Method, Path: r.URL.RequestURI(),
 		Tenant: cmp.Or(token.Tenant, yr.Tenant(r.Header.Get(tenantHeader)), yr.Tenant(r.URL.Query().Get("tenant"))),
 	}
 	auditing := &statusWriter{ResponseWriter: w, before: func(status int) error {
 		// unauthenticated callers must not fill the log
-		if e.Status = status; !rule.checksKeys || status != http.StatusUnauthorized && status != http.StatusForbidden {
+		e.Status = status
+		if !rule.checksKeys || status != http.StatusUnauthorized && status != http.StatusForbidden {
 			g.options.Audit.Add(e)
 		}
 		return nil
 	}}
-	serve(auditing, r.WithContext(caller.WithAuditSubject(r.Context(), &e.Subject)))
+	serve(auditing, r.WithContext(httpapi.WithAuditSubject(r.Context(), &e.Subject)))
 	auditing.WriteHeader(http.StatusOK)
 }
 
@@ -64,7 +64,7 @@ func (w *statusWriter) WriteHeader(status int) {
 		if err := w.before(status); err != nil {
 			w.failed = true
 			w.Header().Del("Content-Length")
-			answer.Fail(w.ResponseWriter, err)
+			httpapi.Fail(w.ResponseWriter, err)
 			return
 		}
 	}
@@ -73,7 +73,8 @@ func (w *statusWriter) WriteHeader(status int) {
 
 // Write implements http.ResponseWriter.
 func (w *statusWriter) Write(p []byte) (int, error) {
-	if w.WriteHeader(http.StatusOK); w.failed {
+	w.WriteHeader(http.StatusOK)
+	if w.failed {
 		return len(p), nil
 	}
 	return w.ResponseWriter.Write(p)

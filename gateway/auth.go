@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"yr/gateway/answer"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/gateway/scheduler"
 	"yr/pkg/peer"
 	"yr/pkg/yr"
@@ -63,7 +63,7 @@ func (g *Gateway) serveAnonymous(w http.ResponseWriter, r *http.Request, denial 
 		next.ServeHTTP(w, r.WithContext(scheduler.Stranger(r.Context())))
 	default:
 		w.Header().Set("WWW-Authenticate", "Bearer")
-		answer.Fail(w, denial)
+		httpapi.Fail(w, denial)
 	}
 }
 
@@ -183,7 +183,7 @@ func samePeer(guests bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		uid, ok := r.Context().Value(peerKey{}).(uint32)
 		if !ok || (uid != own && uid != 0) {
-			answer.Fail(w, yr.E("authorize", yr.Unauthorized,
+			httpapi.Fail(w, yr.E("authorize", yr.Unauthorized,
 				"this socket serves user %d and root; run the command as that user, or use TCP with the cluster's token", own))
 			return
 		}

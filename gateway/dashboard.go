@@ -30,7 +30,7 @@ type Dashboard struct {
 }
 
 // registerDashboard adds the routes that the dashboard needs to those of every listener.
-func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API, _ prometheus.Gatherer) {
+func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API) {
 	o, d := g.options, &g.options.Dashboard
 	if d.Summary == nil {
 		return

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/peer"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
@@ -93,7 +93,7 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if !ok || r.Method != http.MethodGet || !strings.EqualFold(r.Header.Get("Upgrade"), protocol) {
 		w.Header().Set("Upgrade", sessionProtocol)
-		answer.Write(w, http.StatusUpgradeRequired, answer.Error{Code: yr.ParamInvalid,
+		httpapi.Write(w, http.StatusUpgradeRequired, httpapi.Error{Code: yr.ParamInvalid,
 			Message: "SDKs on other machines open their sessions here: GET with `Upgrade: " + sessionProtocol + "`"})
 		return
 	}
@@ -103,12 +103,12 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		w.Header().Set("WWW-Authenticate", proofScheme+` nonce="`+hex.EncodeToString(conn.nonce)+`"`)
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	hijacked, buffer, err := http.NewResponseController(w).Hijack()
 	if err != nil {
-		answer.Fail(w, yr.Wrap("session", yr.Internal, err))
+		httpapi.Fail(w, yr.Wrap("session", yr.Internal, err))
 		return
 	}
 	_ = hijacked.SetDeadline(time.Now().Add(readHeaderTimeout))

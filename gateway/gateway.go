@@ -25,18 +25,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/rs/zerolog"
 
-	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/fanout"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/gateway/iam"
-	jobsdoor "yr/gateway/jobs"
+	jobsapi "yr/gateway/jobs"
 	"yr/gateway/meta"
-	packagesdoor "yr/gateway/packages"
+	packagesapi "yr/gateway/packages"
 	"yr/gateway/sandboxes"
 	"yr/gateway/scheduler"
 	"yr/gateway/spawn"
-	"yr/gateway/within"
 	"yr/pkg/audit"
 	"yr/pkg/config"
 	"yr/pkg/durable"
@@ -129,7 +128,7 @@ type Options struct {
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 
 	TrustedProxies []netip.Prefix                                 // see frontend.Options
-	CodeStore      config.Bucket                                  // see meta.Door
+	CodeStore      config.Bucket                                  // see meta.Handler
 	HasPython      func(ctx context.Context, version string) bool // likewise
 
 	Health   func() yr.Health // nil: not offered
@@ -146,7 +145,7 @@ type Cluster = api.Cluster
 type Gateway struct {
 	options  Options
 	fan      *fanout.Fan
-	clients  *within.Clients // of the front doors
+	clients  *Clients // of the front doors
 	frontend *frontend.Handler
 	mux      *http.ServeMux
 	servers  []*http.Server
@@ -161,7 +160,7 @@ func New(o Options) *Gateway {
 	if o.Cluster != nil {
 		o.Cluster = informed{o.Cluster, o.Source}
 	}
-	return &Gateway{options: o, clients: within.NewClients(o.Node)}
+	return &Gateway{options: o, clients: NewClients(o.Node)}
 }
 
 // Open begins to serve. The listeners belong to the Gateway from now on, also
@@ -178,7 +177,7 @@ func (g *Gateway) Open(context.Context) error {
 		Self: o.Source.Node().ID, Nodes: g.nodes(), Dial: o.Dial, Token: g.tokenForNodes(),
 	})
 	g.frontend = frontend.New(life, frontend.Options{
-		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Clients: g.clients, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,
+		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Client: g.clients.ForTenant, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,
 		TrustedProxies: o.TrustedProxies,
 	})
 	g.mux = g.routes()
@@ -296,10 +295,10 @@ func (g *Gateway) routes() *http.ServeMux {
 	own.Register(mux)
 	g.registerOwn(mux)
 	iam.Handler{Tokens: o.Tokens, Audit: o.Audit}.Register(mux)
-	packagesdoor.Register(mux, o.Packages, o.Records)
-	jobsdoor.Register(mux, o.Submitted)
+	packagesapi.Register(mux, o.Packages, o.Records)
+	jobsapi.Register(mux, o.Submitted)
 	if o.Services != nil { // else the node runs nobody's code
-		sandboxes.Handler{Clients: g.clients, Instances: own.AllInstances}.Register(mux)
+		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances}.Register(mux)
 	}
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
@@ -321,7 +320,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		ofServices.MustRegister(o.Services, g.frontend)
 	}
 	g.registerTraces(mux, ofServices)
-	g.registerDashboard(mux, own, ofServices)
+	g.registerDashboard(mux, own)
 	if o.Metrics != nil {
 		mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{o.Metrics, ofServices}, promhttp.HandlerOpts{
 			MaxRequestsInFlight: maxScrapes, ErrorLog: complaints(o.Log), ErrorHandling: promhttp.ContinueOnError,
@@ -405,27 +404,12 @@ func jsonErrors(mux *http.ServeMux) http.Handler {
 			mux.ServeHTTP(w, r)
 			return
 		}
-		probe := statusOnly{header: w.Header()}
+		probe := httpapi.Recorder{Headers: w.Header()}
 		h.ServeHTTP(&probe, r)
 		message := "there is no route " + r.Method + " " + r.URL.Path + "; /yr/v1/openapi.json and docs/http.md list them"
-		answer.Write(w, probe.status, answer.Error{Code: yr.ParamInvalid, Message: message})
+		httpapi.Write(w, probe.Status, httpapi.Error{Code: yr.ParamInvalid, Message: message})
 	})
 }
-
-// statusOnly learns the status and headers of an answer and drops its body.
-type statusOnly struct {
-	header http.Header
-	status int
-}
-
-// Header implements http.ResponseWriter.
-func (s *statusOnly) Header() http.Header { return s.header }
-
-// WriteHeader implements http.ResponseWriter.
-func (s *statusOnly) WriteHeader(status int) { s.status = status }
-
-// Write implements http.ResponseWriter.
-func (s *statusOnly) Write(p []byte) (int, error) { return len(p), nil }
 
 func registerProfiles(mux *http.ServeMux) {
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)

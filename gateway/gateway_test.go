@@ -19,9 +19,9 @@ import (
 	"go.uber.org/goleak"
 
 	"yr/gateway"
-	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
@@ -179,7 +179,7 @@ func TestWhoMayAsk(t *testing.T) {
 			resp, body := f.get(t, row.method, row.path, "Authorization", row.authorization)
 			require.Equal(t, row.status, resp.StatusCode, body)
 			if row.status >= 400 {
-				var e answer.Error
+				var e httpapi.Error
 				require.NoError(t, json.Unmarshal([]byte(body), &e), "errors are JSON: %s", body)
 				require.NotEmpty(t, e.Message)
 			}

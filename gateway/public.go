@@ -3,8 +3,8 @@ package gateway
 import (
 	"net/http"
 
-	"yr/gateway/answer"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -13,7 +13,7 @@ import (
 // here.
 func (g *Gateway) publicRoutes() http.Handler {
 	notFound := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		answer.Write(w, http.StatusNotFound, answer.Error{Code: yr.ParamInvalid, Message: "this port serves only calls of functions and web applications"})
+		httpapi.Write(w, http.StatusNotFound, httpapi.Error{Code: yr.ParamInvalid, Message: "this port serves only calls of functions and web applications"})
 	})
 	calls, takeToken := g.frontend.Wrap(notFound), tokenTaker(g.options.Token)
 	denial := yr.E("authorize", yr.Unauthorized, "send the cluster's token as `Authorization: Bearer <token>`")

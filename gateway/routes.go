@@ -4,15 +4,13 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/gateway/iam"
 	"yr/gateway/logs"
 	"yr/gateway/openapi"
-	"yr/gateway/sandboxes/sandbox"
 	"yr/gateway/scheduler"
-	"yr/gateway/tasks/shapes"
 	"yr/pkg/audit"
 	"yr/pkg/packages"
 	"yr/pkg/tokens"
@@ -181,7 +179,7 @@ func serviceRows() []rule {
 		row("POST "+contexts+"/{context}/fork", develop, byURN, "Copy a session context up to a turn.").takes(object{}).returns(object{}),
 		row("DELETE "+contexts+"/{context}", develop, byURN, "Delete a session context.").returns(object{}),
 		row("GET /serverless/v1/stream/subscribe", call, filtered, "Receive the stream that the header X-Stream-Name names, one element a line.").returns(rawBytes),
-		row("POST /frontend/v1/instance/kill, POST /serverless/v1/posix/instance/kill", develop, byInstance, "End an instance.").takes(kill{}).returns(answer.Error{}),
+		row("POST /frontend/v1/instance/kill, POST /serverless/v1/posix/instance/kill", develop, byInstance, "End an instance.").takes(kill{}).returns(httpapi.Error{}),
 	}
 	for i := range calling {
 		calling[i].Failure = callError{}
@@ -229,11 +227,11 @@ func jobRows() []rule {
 }
 
 func taskRows() []rule {
-	const all, one = shapes.Path, shapes.Path + "/{id}"
+	const all, one = httpapi.TasksPath, httpapi.TasksPath + "/{id}"
 	return []rule{
-		row("GET "+all, view, filtered, "Durable tasks, the newest first.").query("project name version state parent search limit from").returns(shapes.Page{}),
+		row("GET "+all, view, filtered, "Durable tasks, the newest first.").query("project name version state parent search limit from").returns(httpapi.TaskPage{}),
 		row("POST "+all, call, filtered, "Start tasks of a declared function.").unaudited().takes(controller.Start{}).returns([]tasks.ID{}),
-		row("POST "+all+"/wait", call, filtered, "Wait for tasks, and fetch their results.").unaudited().takes(shapes.WaitRequest{}).returns([]shapes.Result{}),
+		row("POST "+all+"/wait", call, filtered, "Wait for tasks, and fetch their results.").unaudited().takes(httpapi.TaskWait{}).returns([]httpapi.TaskResult{}),
 		row("GET "+one, anyRole, filtered, "Show a task with its attempts.").query("steps").returns(tasks.View{}),
 		row("POST "+one+"/cancel", call, filtered, "Cancel a task.").returns(tasks.View{}),
 		row("POST "+one+"/retry", develop, filtered, "Retry a task that did not succeed, from the step that ?from= names.").query("from").returns(tasks.View{}),
@@ -242,16 +240,16 @@ func taskRows() []rule {
 		row("GET "+one+"/next-event", view, filtered, "The first event of a name that no wait has taken.").query("name number").returns(controller.NextEvent{}),
 		row("POST "+one+"/pause", develop, filtered, "Keep a task from workers.").returns(tasks.View{}),
 		row("POST "+one+"/resume", develop, filtered, "Let a paused task continue.").returns(tasks.View{}),
-		row("POST "+all+"/functions/pause", develop, filtered, "Keep all tasks of a function from workers.").takes(shapes.Queue{}).returns(tasks.Project{}),
-		row("POST "+all+"/functions/resume", develop, filtered, "Let the tasks of a paused function continue.").takes(shapes.Queue{}).returns(tasks.Project{}),
+		row("POST "+all+"/functions/pause", develop, filtered, "Keep all tasks of a function from workers.").takes(httpapi.TaskQueue{}).returns(tasks.Project{}),
+		row("POST "+all+"/functions/resume", develop, filtered, "Let the tasks of a paused function continue.").takes(httpapi.TaskQueue{}).returns(tasks.Project{}),
 		row("POST "+all+"/move", develop, filtered, "Move tasks to another version, after a dry run of their journals.").takes(tasks.Move{}).returns([]tasks.Moved{}),
 		row("GET "+one+"/steps", view, filtered, "The steps of a task.").returns([]tasks.Step{}),
 		row("GET "+one+"/step", view, filtered, "The stored result of one step.").query("name").returns(openapi.Any),
-		row("GET "+one+"/log", view, filtered, "A part of what the attempts printed.").query("attempt from").returns(shapes.Log{}),
-		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name").returns(shapes.Queue{}),
-		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(controller.Declaration{}).returns(shapes.Queue{}),
+		row("GET "+one+"/log", view, filtered, "A part of what the attempts printed.").query("attempt from").returns(httpapi.TaskLog{}),
+		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name").returns(httpapi.TaskQueue{}),
+		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(controller.Declaration{}).returns(httpapi.TaskQueue{}),
 		row("GET "+all+"/values", develop, filtered, "Read a large input.").query("queue sha256").returns([]byte{}),
-		row("POST "+all+"/values", develop, filtered, "Store a large input.").unaudited().takes(shapes.Value{}).returns(openapi.Any),
+		row("POST "+all+"/values", develop, filtered, "Store a large input.").unaudited().takes(httpapi.TaskValue{}).returns(openapi.Any),
 		row("GET "+all+"/projects", view, filtered, "Projects, with their schedules.").returns([]tasks.Project{}),
 		row("PATCH "+all+"/projects", develop, filtered, "Change a project's retention.").takes(tasks.Project{}).returns(tasks.Project{}),
 		row("DELETE "+all+"/projects", develop, filtered, "Delete a project and its tasks.").query("name").returns(tasks.Project{}),
@@ -282,16 +280,16 @@ func actorRows() []rule {
 }
 
 func sandboxRows() []rule {
-	const one, command = sandbox.Path + "/{id}", sandbox.Path + "/{id}/commands/{n}"
+	const one, command = httpapi.SandboxesPath + "/{id}", httpapi.SandboxesPath + "/{id}/commands/{n}"
 	bySandbox := scope{byID.name, func(g *Gateway, r tenantRequest) error { return g.checkOwner(r, "ID", r.wildcard()) }}
 	return []rule{
-		row("POST "+sandbox.Path, develop, filtered, "Create a sandbox.").takes(sandbox.Spec{}).returns(sandbox.Envelope{}),
-		row("GET "+sandbox.Path, view, filtered, "List sandboxes.").query("namespace").returns(answer.Page[yr.InstanceView]{}),
+		row("POST "+httpapi.SandboxesPath, develop, filtered, "Create a sandbox.").takes(httpapi.SandboxSpec{}).returns(httpapi.SandboxEnvelope{}),
+		row("GET "+httpapi.SandboxesPath, view, filtered, "List sandboxes.").query("namespace").returns(httpapi.Page[yr.InstanceView]{}),
 		row("GET "+one, view, filtered, "Show a sandbox.").returns(yr.InstanceView{}),
-		row("DELETE "+one, develop, filtered, "End a sandbox.").returns(sandbox.Envelope{}),
-		row("POST "+one+"/commands", develop, filtered, "Start a command, for yrcli exec.").takes(sandbox.Command{}).returns(sandbox.Started{}),
-		row("POST "+command+"/input", develop, bySandbox, "Send input to a command.").unaudited().takes(sandbox.Input{}).returns(0),
-		row("POST "+command+"/output", develop, bySandbox, "Fetch a command's output.").unaudited().returns(sandbox.Output{}),
+		row("DELETE "+one, develop, filtered, "End a sandbox.").returns(httpapi.SandboxEnvelope{}),
+		row("POST "+one+"/commands", develop, filtered, "Start a command, for yrcli exec.").takes(httpapi.SandboxCommand{}).returns(httpapi.CommandRef{}),
+		row("POST "+command+"/input", develop, bySandbox, "Send input to a command.").unaudited().takes(httpapi.CommandInput{}).returns(0),
+		row("POST "+command+"/output", develop, bySandbox, "Fetch a command's output.").unaudited().returns(httpapi.CommandOutput{}),
 	}
 }
 

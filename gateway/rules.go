@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"yr/gateway/answer"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/gateway/openapi"
 	"yr/pkg/tokens"
 )
@@ -52,9 +52,9 @@ func (a audience) admit(role tokens.Role, action string) error {
 	case slices.Contains(roles, role):
 		return nil
 	case len(roles) == 0:
-		return answer.Forbidden("a tenant's token may not %s; that needs the cluster's token", action)
+		return httpapi.Forbidden("a tenant's token may not %s; that needs the cluster's token", action)
 	}
-	return answer.Forbidden("the role %s may not %s; that needs a token with the role %s", role, action, roles[0])
+	return httpapi.Forbidden("the role %s may not %s; that needs a token with the role %s", role, action, roles[0])
 }
 
 // row makes a rule for one or more patterns, separated by commas. Methods other than GET count as changes.
@@ -77,8 +77,8 @@ func (r rule) unaudited() rule { r.changes = false; return r }
 // audited puts a route into the audit log although its method is GET.
 func (r rule) audited() rule { r.changes = true; return r }
 
-// lists says that a route answers with a page of T.
-func lists[T any](r rule) rule { return r.query("limit offset").returns(answer.Page[T]{}) }
+// lists says that a route responds with a page of T.
+func lists[T any](r rule) rule { return r.query("limit offset").returns(httpapi.Page[T]{}) }
 
 // rules is the table by single patterns.
 var rules = sync.OnceValue(func() map[string]*rule {
@@ -92,7 +92,7 @@ var rules = sync.OnceValue(func() map[string]*rule {
 	return all
 })
 
-// noRoute is the rule of a request that the mux answers with 404 or 405.
+// noRoute is the rule of a request that the mux responds with 404 or 405.
 var noRoute = &rule{audience: anyRole}
 
 // ruleOf returns the rule of a request that is not a call. A route without a rule is for administrators only.
@@ -161,12 +161,12 @@ func patternsOf(mux *http.ServeMux) []string {
 // registerOwn adds the gateway's own routes: OpenAPI, the route list, health and the tenant lookup.
 func (g *Gateway) registerOwn(mux *http.ServeMux) {
 	described := sync.OnceValue(func() any { return document(g.options.Endpoint.Version) })
-	mux.HandleFunc("GET /yr/v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, described()) })
-	mux.HandleFunc("GET /yr/v1/debug/routes", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, patternsOf(mux)) })
+	mux.HandleFunc("GET /yr/v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, described()) })
+	mux.HandleFunc("GET /yr/v1/debug/routes", func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, patternsOf(mux)) })
 	if health := g.options.Health; health != nil {
-		mux.HandleFunc("GET /yr/v1/health", func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, health()) })
+		mux.HandleFunc("GET /yr/v1/health", func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, health()) })
 	}
 	mux.HandleFunc("GET "+tenantLookupPath, func(w http.ResponseWriter, r *http.Request) {
-		answer.JSON(w, g.lookupTenantLocally(r.URL.Query().Get("kind"), r.URL.Query().Get("id")))
+		httpapi.JSON(w, g.lookupTenantLocally(r.URL.Query().Get("kind"), r.URL.Query().Get("id")))
 	})
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/gateway/multinode"
-	tasksdoor "yr/gateway/tasks"
-	"yr/gateway/tasks/way"
+	tasksapi "yr/gateway/tasks"
 )
 
 // registerTasks registers the native API of durable tasks, and creates the multinode handler.
@@ -18,8 +18,8 @@ func (g *Gateway) registerTasks(mux *http.ServeMux, metrics *prometheus.Registry
 	if o.Tasks == nil {
 		return
 	}
-	forwarder := way.NewForwarder(o.Tasks, o.Dial)
-	tasksdoor.Register(mux, forwarder)
+	forwarder := tasksapi.NewForwarder(o.Tasks, o.Dial)
+	tasksapi.Register(mux, forwarder)
 	metrics.MustRegister(o.Tasks)
 	g.multinode = withWriteTimeout(multinode.New(multinode.Options{Forwarder: forwarder, Token: o.Token, Insecure: o.Insecure}))
 }
@@ -37,4 +37,4 @@ func (g *Gateway) withMultinode(audit bool, next http.Handler) http.Handler {
 	})
 }
 
-func forTasks(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, tasksdoor.Path) }
+func forTasks(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, httpapi.TasksPath) }

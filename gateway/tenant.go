@@ -11,9 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
@@ -37,7 +36,7 @@ func (g *Gateway) serveTenant(w http.ResponseWriter, r *http.Request, token stri
 		g.serveAnonymous(w, r, err, next)
 		return
 	}
-	ctx, cancel := context.WithCancel(caller.WithCaller(r.Context(), &grant.Token))
+	ctx, cancel := context.WithCancel(httpapi.WithCaller(r.Context(), &grant.Token))
 	defer cancel()
 	defer context.AfterFunc(grant.Life, cancel)()
 	r = r.WithContext(ctx)
@@ -47,7 +46,7 @@ func (g *Gateway) serveTenant(w http.ResponseWriter, r *http.Request, token stri
 		rule := g.ruleOf(r)
 		g.audited(w, r, rule, grant.ID, func(w http.ResponseWriter, r *http.Request) {
 			if err := g.authorize(r, rule, grant); err != nil {
-				answer.Fail(w, err)
+				httpapi.Fail(w, err)
 				return
 			}
 			next.ServeHTTP(w, r)
@@ -118,7 +117,7 @@ func sameTenant(own, named yr.Tenant) error {
 	if named == "" || named == own {
 		return nil
 	}
-	return answer.Forbidden("the token is for tenant %s, and the request names tenant %.140q; leave the tenant out, or use a token of that tenant", own, named)
+	return httpapi.Forbidden("the token is for tenant %s, and the request names tenant %.140q; leave the tenant out, or use a token of that tenant", own, named)
 }
 
 // A scope says how a route is confined to one tenant, beyond the header and the query, which authorize sets for every route.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"yr/cli"
-	"yr/gateway/answer"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/packages"
 	"yr/pkg/textfile"
 	"yr/pkg/yr"
@@ -147,7 +147,7 @@ func (u User) Query(ctx context.Context, name yr.URN) error {
 
 // QueryInstance shows an instance.
 func (u User) QueryInstance(ctx context.Context, id string) error {
-	for f := (client.Filter{Tenant: u.Tenant, Limit: answer.MaxLimit}); ; f.Offset += f.Limit {
+	for f := (client.Filter{Tenant: u.Tenant, Limit: httpapi.MaxLimit}); ; f.Offset += f.Limit {
 		page, err := u.At.Instances(ctx, f)
 		if err != nil {
 			return err

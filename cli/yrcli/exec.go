@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/gateway/client"
-	"yr/gateway/sandboxes/sandbox"
+	"yr/gateway/httpapi"
 )
 
 // ExecOptions say what runs in which sandbox.
@@ -28,9 +28,9 @@ const exitInterrupted = 130
 
 // Exec runs a command, shows its output as it comes, and returns its exit status. If this is interrupted, it is killed.
 func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error) {
-	want := sandbox.Command{Argv: opt.Argv}
+	want := httpapi.SandboxCommand{Argv: opt.Argv}
 	if opt.Terminal {
-		want.Terminal, want.Size = cmp.Or(os.Getenv("TERM"), "xterm"), terminalSize()
+		want.Terminal, want.TerminalSize = cmp.Or(os.Getenv("TERM"), "xterm"), terminalSize()
 	}
 	c := command{at: u.At.Sandboxes(u.Tenant)}
 	if c.name, err = c.at.Start(ctx, opt.Sandbox, want); err != nil {
@@ -45,7 +45,7 @@ func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error)
 	signal.Ignore(unix.SIGPIPE) // so that the command is killed when our reader leaves
 	defer signal.Stop(resized)
 	for err == nil {
-		var out sandbox.Output
+		var out httpapi.CommandOutput
 		if out, err = c.at.ReadOutput(ctx, c.name); err != nil {
 			break
 		}
@@ -56,11 +56,11 @@ func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error)
 		}
 		select {
 		case <-resized:
-			_, _ = c.at.SendInput(ctx, c.name, sandbox.Input{Size: terminalSize()})
+			_, _ = c.at.SendInput(ctx, c.name, httpapi.CommandInput{TerminalSize: terminalSize()})
 		default:
 		}
 	}
-	_, _ = c.at.SendInput(context.WithoutCancel(ctx), c.name, sandbox.Input{Kill: true})
+	_, _ = c.at.SendInput(context.WithoutCancel(ctx), c.name, httpapi.CommandInput{Kill: true})
 	if errors.Is(ctx.Err(), context.Canceled) || errors.Is(err, unix.EPIPE) {
 		return exitInterrupted, nil
 	}
@@ -69,7 +69,7 @@ func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error)
 
 type command struct {
 	at   client.Sandboxes
-	name sandbox.Started
+	name httpapi.CommandRef
 }
 
 // feed passes the input on. If that fails, the command has ended, or whoever asks for its output fails too.
@@ -78,7 +78,7 @@ func (c command) feed(ctx context.Context, opt ExecOptions) {
 	for more := opt.In != nil; more; {
 		n, end := opt.In.Read(buffer)
 		for rest := buffer[:n]; len(rest) > 0; {
-			taken, err := c.at.SendInput(ctx, c.name, sandbox.Input{Data: rest})
+			taken, err := c.at.SendInput(ctx, c.name, httpapi.CommandInput{Data: rest})
 			if err != nil {
 				return
 			}
@@ -87,16 +87,16 @@ func (c command) feed(ctx context.Context, opt ExecOptions) {
 		more = end == nil
 	}
 	if opt.In != nil || !opt.Terminal {
-		_, _ = c.at.SendInput(ctx, c.name, sandbox.Input{Close: true})
+		_, _ = c.at.SendInput(ctx, c.name, httpapi.CommandInput{Close: true})
 	}
 }
 
-func terminalSize() sandbox.Size {
+func terminalSize() httpapi.TerminalSize {
 	size, err := unix.IoctlGetWinsize(unix.Stdout, unix.TIOCGWINSZ)
 	if err != nil {
-		return sandbox.Size{Rows: 24, Columns: 80}
+		return httpapi.TerminalSize{Rows: 24, Columns: 80}
 	}
-	return sandbox.Size{Rows: size.Row, Columns: size.Col}
+	return httpapi.TerminalSize{Rows: size.Row, Columns: size.Col}
 }
 
 // rawTerminal leaves every key, Ctrl-C too, to the command's terminal.

@@ -5,11 +5,11 @@ import (
 	"maps"
 	"slices"
 
-	"yr/gateway/sandboxes/sandbox"
+	"yr/gateway/httpapi"
 )
 
 // CreateSandbox makes one that stays until it is deleted.
-func (u User) CreateSandbox(ctx context.Context, w sandbox.Spec) error {
+func (u User) CreateSandbox(ctx context.Context, w httpapi.SandboxSpec) error {
 	made, err := u.At.Sandboxes(u.Tenant).Create(ctx, w)
 	if err != nil {
 		return err

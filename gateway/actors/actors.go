@@ -15,8 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
@@ -35,22 +34,22 @@ type handler struct {
 
 // Register adds the routes.
 func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
-	d := handler{a, &schema{records: records}, &owners{actors: a, records: records}}
+	h := handler{a, &schema{records: records}, &owners{actors: a, records: records}}
 	for pattern, route := range map[string]func(*http.Request, yr.Actor) (any, error){
-		"GET /actors":                           d.types,
-		"PUT /actors":                           d.register,
-		"POST /actors":                          d.publish,
-		"GET /actors/{system}":                  d.list,
-		"DELETE /actors/{system}":               d.unregister,
-		"GET /actors/{system}/{name}":           d.describe,
-		"DELETE /actors/{system}/{name}":        d.delete,
-		"POST /actors/{system}/{name}/{action}": d.call,
-		"GET /actors/{system}/{name}/history":   d.history,
-		"PUT /actors/{system}/{name}/state":     d.restore,
-		"PUT /yr/v1/actors/schema":              d.describeTypes,
-		"GET " + deadPath:                       d.deadLetters,
-		"POST " + deadPath + "/retry":           d.deadLetterAction(a.Retry),
-		"DELETE " + deadPath:                    d.deadLetterAction(a.Discard),
+		"GET /actors":                           h.types,
+		"PUT /actors":                           h.register,
+		"POST /actors":                          h.publish,
+		"GET /actors/{system}":                  h.list,
+		"DELETE /actors/{system}":               h.unregister,
+		"GET /actors/{system}/{name}":           h.describe,
+		"DELETE /actors/{system}/{name}":        h.delete,
+		"POST /actors/{system}/{name}/{action}": h.call,
+		"GET /actors/{system}/{name}/history":   h.history,
+		"PUT /actors/{system}/{name}/state":     h.restore,
+		"PUT /yr/v1/actors/schema":              h.describeTypes,
+		"GET " + deadPath:                       h.deadLetters,
+		"POST " + deadPath + "/retry":           h.deadLetterAction(a.Retry),
+		"DELETE " + deadPath:                    h.deadLetterAction(a.Discard),
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, actors.MaxValue)
@@ -58,18 +57,18 @@ func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
 			var v any
 			var err error
 			if id.System != "" {
-				err = d.owners.check(r.Context(), id.System, false)
+				err = h.owners.check(r.Context(), id.System, false)
 			}
 			if err == nil {
 				v, err = route(r, id)
 			}
 			switch {
 			case err == nil:
-				answer.JSON(w, v)
+				httpapi.JSON(w, v)
 			case errors.Is(err, yr.FunctionNotFound):
-				answer.Write(w, http.StatusNotFound, answer.Error{Code: yr.FunctionNotFound, Message: err.Error()})
+				httpapi.Write(w, http.StatusNotFound, httpapi.Error{Code: yr.FunctionNotFound, Message: err.Error()})
 			default:
-				answer.Fail(w, err)
+				httpapi.Fail(w, err)
 			}
 		})
 	}
@@ -79,56 +78,57 @@ func invalid(format string, args ...any) error {
 	return yr.E("request", yr.ParamInvalid, format, args...)
 }
 
-func (d handler) types(r *http.Request, _ yr.Actor) (any, error) {
-	types, err := d.actors.Types()
-	if tenant := caller.CallerTenant(r.Context()); tenant != "" && err == nil {
+func (h handler) types(r *http.Request, _ yr.Actor) (any, error) {
+	types, err := h.actors.Types()
+	if tenant := httpapi.CallerTenant(r.Context()); tenant != "" && err == nil {
 		var own []string
-		own, err = d.owners.systemsOf(tenant)
+		own, err = h.owners.systemsOf(tenant)
 		types = slices.DeleteFunc(types, func(t yr.ActorTypeView) bool { return !slices.Contains(own, t.System) })
 	}
 	return yr.ActorPage[yr.ActorTypeView]{Items: types}, err
 }
 
-func (d handler) register(r *http.Request, _ yr.Actor) (any, error) {
+func (h handler) register(r *http.Request, _ yr.Actor) (any, error) {
 	var classes workers.Classes
 	if err := json.NewDecoder(r.Body).Decode(&classes); err != nil {
 		return nil, yr.Wrap("read the classes", yr.ParamInvalid, err)
 	}
-	ctx, own := r.Context(), caller.CallerTenant(r.Context())
-	if classes.Code.Tenant = cmp.Or(classes.Code.Tenant, string(own)); own != "" && classes.Code.Tenant != string(own) {
-		return nil, answer.WrongTenant(own, "the code's tenant", classes.Code.Tenant)
+	ctx, own := r.Context(), httpapi.CallerTenant(r.Context())
+	classes.Code.Tenant = cmp.Or(classes.Code.Tenant, string(own))
+	if own != "" && classes.Code.Tenant != string(own) {
+		return nil, httpapi.WrongTenant(own, "the code's tenant", classes.Code.Tenant)
 	}
 	var names []string
 	for _, class := range classes.Classes {
 		names = append(names, class.Name)
-		if err := cmp.Or(d.owners.check(ctx, class.Name, true), d.owners.checkTopics(ctx, slices.Collect(maps.Keys(class.Topics))...)); err != nil {
+		if err := cmp.Or(h.owners.check(ctx, class.Name, true), h.owners.checkTopics(ctx, slices.Collect(maps.Keys(class.Topics))...)); err != nil {
 			return nil, err
 		}
 	}
-	caller.SetAuditSubject(ctx, strings.Join(names, ", "))
-	return nil, d.actors.Register(classes.Types(), nil)
+	httpapi.SetAuditSubject(ctx, strings.Join(names, ", "))
+	return nil, h.actors.Register(classes.Types(), nil)
 }
 
-func (d handler) unregister(r *http.Request, id yr.Actor) (any, error) {
-	if err := d.owners.recordFormerOwner(r.Context(), id.System); err != nil {
+func (h handler) unregister(r *http.Request, id yr.Actor) (any, error) {
+	if err := h.owners.recordFormerOwner(r.Context(), id.System); err != nil {
 		return nil, err
 	}
-	return nil, d.actors.Unregister(id.System)
+	return nil, h.actors.Unregister(id.System)
 }
 
-func (d handler) list(r *http.Request, id yr.Actor) (any, error) {
+func (h handler) list(r *http.Request, id yr.Actor) (any, error) {
 	var page yr.ActorPage[yr.ActorView]
-	limit, err := answer.Number(r.URL.Query(), "limit", durable.MaxPage, 1, durable.MaxPage)
+	limit, err := httpapi.Number(r.URL.Query(), "limit", durable.MaxPage, 1, durable.MaxPage)
 	if err == nil {
-		page.Items, page.More, err = d.actors.List(id.System, r.URL.Query().Get("after"), limit)
+		page.Items, page.More, err = h.actors.List(id.System, r.URL.Query().Get("after"), limit)
 	}
 	return page, err
 }
 
-func (d handler) describe(_ *http.Request, id yr.Actor) (any, error) { return d.actors.Describe(id) }
+func (h handler) describe(_ *http.Request, id yr.Actor) (any, error) { return h.actors.Describe(id) }
 
-func (d handler) delete(r *http.Request, id yr.Actor) (any, error) {
-	return nil, d.actors.Delete(r.Context(), id)
+func (h handler) delete(r *http.Request, id yr.Actor) (any, error) {
+	return nil, h.actors.Delete(r.Context(), id)
 }
 
 func seconds(q url.Values, name string) (time.Duration, error) {
@@ -142,81 +142,85 @@ func seconds(q url.Values, name string) (time.Duration, error) {
 	return time.Duration(n * float64(time.Second)), nil
 }
 
-func (d handler) message(r *http.Request, q url.Values) (m actors.Message, _ error) {
+func (h handler) message(r *http.Request, q url.Values) (m actors.Message, _ error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return m, err
 	}
 	delay, badDelay := seconds(q, "delay")
 	wait, badWait := seconds(q, "wait")
-	if m.QueueTimeout, m.Key = wait, q.Get("key"); q.Has("delay") {
+	m.QueueTimeout, m.Key = wait, q.Get("key")
+	if q.Has("delay") {
 		m.Due = time.Now().Add(delay)
 	}
-	m.Payload, err = d.schema.value(r.Context(), body)
-	if len(m.Payload.Notes) > 0 && caller.Caller(r.Context()).Role == tokens.User { // notes choose classes that the worker constructs
-		return m, answer.Forbidden("the role user may send only plain JSON to an actor; %s needs the role developer", notedType)
+	m.Payload, err = h.schema.value(r.Context(), body)
+	if len(m.Payload.Notes) > 0 && httpapi.Caller(r.Context()).Role == tokens.User { // notes choose classes that the worker constructs
+		return m, httpapi.Forbidden("the role user may send only plain JSON to an actor; %s needs the role developer", notedType)
 	}
 	return m, errors.Join(badDelay, badWait, err)
 }
 
-func (d handler) call(r *http.Request, id yr.Actor) (any, error) {
+func (h handler) call(r *http.Request, id yr.Actor) (any, error) {
 	q := r.URL.Query()
-	oneWay, badAsync := answer.Flag(q, "async")
-	stored, badStored := answer.Flag(q, "stored")
-	withNotes, badNoted := answer.Flag(q, "noted")
-	m, err := d.message(r, q)
+	oneWay, badAsync := httpapi.Flag(q, "async")
+	stored, badStored := httpapi.Flag(q, "stored")
+	withNotes, badNoted := httpapi.Flag(q, "noted")
+	m, err := h.message(r, q)
 	m.To, m.Action, m.Spawn = id, r.PathValue("action"), q.Get("parent")
-	switch err = errors.Join(badAsync, badStored, badNoted, err); {
+	err = errors.Join(badAsync, badStored, badNoted, err)
+	switch {
 	case err != nil:
 		return nil, err
 	case stored:
-		return nil, d.actors.Store(m.WithTrace(r.Context()))
+		return nil, h.actors.Store(m.WithTrace(r.Context()))
 	case oneWay || !m.Due.IsZero():
-		return nil, d.actors.Send(r.Context(), m)
+		return nil, h.actors.Send(r.Context(), m)
 	}
 	if q.Has("callers") && json.Unmarshal([]byte(q.Get("callers")), &m.Callers) != nil {
 		return nil, invalid("?callers=%.80q is no JSON list of actors", q.Get("callers"))
 	}
-	result, err := d.actors.Call(r.Context(), m)
-	value := d.schema.json(r.Context(), result.Value)
+	result, err := h.actors.Call(r.Context(), m)
+	value := h.schema.json(r.Context(), result.Value)
 	if withNotes {
 		return noted{notedType, value, result.Notes, result.Changed}, err
 	}
 	return value, err
 }
 
-func (d handler) publish(r *http.Request, _ yr.Actor) (any, error) {
+func (h handler) publish(r *http.Request, _ yr.Actor) (any, error) {
 	q := r.URL.Query()
-	m, err := d.message(r, q)
+	m, err := h.message(r, q)
 	if err != nil {
 		return nil, err
 	}
-	if m.Topic, m.Action = q.Get("topic"), q.Get("action"); m.Topic == "" {
+	m.Topic, m.Action = q.Get("topic"), q.Get("action")
+	if m.Topic == "" {
 		return nil, invalid("POST /actors publishes, and needs ?topic=; a call goes to /actors/SYSTEM/NAME/ACTION")
 	}
-	if err := d.owners.checkTopics(r.Context(), m.Topic); err != nil {
+	if err := h.owners.checkTopics(r.Context(), m.Topic); err != nil {
 		return nil, err
 	}
-	return nil, d.actors.Send(r.Context(), m)
+	return nil, h.actors.Send(r.Context(), m)
 }
 
 func revisionIn(q url.Values, name string) (uint64, error) {
-	n, err := answer.Number(q, name, 0, 1, math.MaxInt)
+	n, err := httpapi.Number(q, name, 0, 1, math.MaxInt)
 	return uint64(n), err //nolint:gosec // not negative
 }
 
-func (d handler) history(r *http.Request, id yr.Actor) (any, error) {
-	limit, badLimit := answer.Number(r.URL.Query(), "limit", 20, 1, answer.MaxLimit)
+func (h handler) history(r *http.Request, id yr.Actor) (any, error) {
+	limit, badLimit := httpapi.Number(r.URL.Query(), "limit", 20, 1, httpapi.MaxLimit)
 	before, err := revisionIn(r.URL.Query(), "before")
 	if err = errors.Join(badLimit, err); err != nil {
 		return nil, err
 	}
 	page, size := yr.ActorPage[yr.ActorRevision]{Items: []yr.ActorRevision{}}, 0
-	for s, err := range d.actors.History(id, before) {
-		if page.More = len(page.Items) == limit || size > maxPageBytes; page.More || err != nil {
+	for s, err := range h.actors.History(id, before) {
+		page.More = len(page.Items) == limit || size > maxPageBytes
+		if page.More || err != nil {
 			return page, err
 		}
-		v := yr.ActorRevision{Revision: s.Revision, Time: s.Time, From: s.From, State: d.schema.json(r.Context(), s.Value), Tags: s.Tags}
+		v := yr.ActorRevision{Revision: s.Revision, Time: s.Time, From: s.From, State: h.schema.json(r.Context(), s.Value), Tags: s.Tags}
 		if s.Err != nil {
 			v.Error = yr.Reason(s.Err)
 		}
@@ -225,7 +229,7 @@ func (d handler) history(r *http.Request, id yr.Actor) (any, error) {
 	return page, nil
 }
 
-func (d handler) restore(r *http.Request, id yr.Actor) (any, error) {
+func (h handler) restore(r *http.Request, id yr.Actor) (any, error) {
 	q := r.URL.Query()
 	if q.Has("at") == q.Has("revision") {
 		return nil, invalid("a restore needs either ?revision=N or ?at=TIME")
@@ -236,20 +240,20 @@ func (d handler) restore(r *http.Request, id yr.Actor) (any, error) {
 		if bad != nil {
 			return nil, invalid("?at=%.40q is no time such as 2030-01-31T12:00:00Z", q.Get("at"))
 		}
-		from, err = d.actors.RevisionAt(id, at)
+		from, err = h.actors.RevisionAt(id, at)
 	}
 	if err != nil {
 		return nil, err
 	}
-	revision, err := d.actors.Restore(r.Context(), id, from, true)
+	revision, err := h.actors.Restore(r.Context(), id, from, true)
 	return yr.ActorRestored{Revision: revision, From: from}, err
 }
 
-func (d handler) describeTypes(r *http.Request, _ yr.Actor) (any, error) {
+func (h handler) describeTypes(r *http.Request, _ yr.Actor) (any, error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err
 	}
-	names, err := d.schema.add(r.Context(), body)
+	names, err := h.schema.add(r.Context(), body)
 	return yr.ActorPage[string]{Items: names}, err
 }

@@ -7,8 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
@@ -64,7 +63,7 @@ func (o *owners) ofSystem(ctx context.Context, system string) (yr.Tenant, error)
 // check rejects a tenant's token that names another tenant's system. Only a registration may name an unused system, because a
 // message to it would be delivered to whichever tenant registers it later.
 func (o *owners) check(ctx context.Context, system string, mayBeFree bool) error {
-	own := caller.CallerTenant(ctx)
+	own := httpapi.CallerTenant(ctx)
 	if own == "" {
 		return nil
 	}
@@ -77,12 +76,12 @@ func (o *owners) check(ctx context.Context, system string, mayBeFree bool) error
 	case owner == "":
 		return yr.E("actors", yr.InstanceNotFound, "tenant %s has no system %.40q; see `yr actors types`", own, system)
 	}
-	return answer.WrongTenant(own, "system", system)
+	return httpapi.WrongTenant(own, "system", system)
 }
 
 // checkTopics refuses topics that actors of another tenant subscribe to.
 func (o *owners) checkTopics(ctx context.Context, topics ...string) error {
-	own := caller.CallerTenant(ctx)
+	own := httpapi.CallerTenant(ctx)
 	if own == "" || len(topics) == 0 {
 		return nil
 	}
@@ -90,7 +89,7 @@ func (o *owners) checkTopics(ctx context.Context, topics ...string) error {
 	for _, t := range types {
 		for _, topic := range topics {
 			if _, subscribes := t.Topics[topic]; subscribes && o.ofType(t) != own {
-				return answer.WrongTenant(own, "topic", topic)
+				return httpapi.WrongTenant(own, "topic", topic)
 			}
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"yr/gateway/answer"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
@@ -112,7 +112,7 @@ func (a *API) Register(mux *http.ServeMux) {
 }
 
 func (a *API) endpoint(w http.ResponseWriter, _ *http.Request) {
-	answer.JSON(w, a.options.Endpoint)
+	httpapi.JSON(w, a.options.Endpoint)
 }
 
 func (a *API) nodes(w http.ResponseWriter, r *http.Request) {
@@ -122,26 +122,26 @@ func (a *API) nodes(w http.ResponseWriter, r *http.Request) {
 	}
 	nodes, err := a.options.Cluster.Nodes(r.Context())
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	page(w, r, nodes)
 }
 
 func (a *API) counters(w http.ResponseWriter, _ *http.Request) {
-	answer.JSON(w, a.options.Source.Counters())
+	httpapi.JSON(w, a.options.Source.Counters())
 }
 
 func (a *API) config(w http.ResponseWriter, _ *http.Request) {
 	if a.options.Config == nil {
-		answer.NotOffered(w, "this daemon does not show its configuration; use `yr config dump`")
+		httpapi.NotOffered(w, "this daemon does not show its configuration; use `yr config dump`")
 		return
 	}
-	answer.JSON(w, a.options.Config())
+	httpapi.JSON(w, a.options.Config())
 }
 
 func (a *API) logLevel(w http.ResponseWriter, _ *http.Request) {
-	answer.JSON(w, map[string]string{"level": telemetry.Level()})
+	httpapi.JSON(w, map[string]string{"level": telemetry.Level()})
 }
 
 // setLogLevel changes the level of the daemon's logs: ?level=DEBUG.
@@ -149,11 +149,11 @@ func (a *API) setLogLevel(w http.ResponseWriter, r *http.Request) {
 	before := telemetry.Level()
 	level := r.URL.Query().Get("level")
 	if level == "" {
-		answer.Fail(w, yr.E("log level", yr.ParamInvalid, "say which: ?level=DEBUG, INFO, WARN or ERROR"))
+		httpapi.Fail(w, yr.E("log level", yr.ParamInvalid, "say which: ?level=DEBUG, INFO, WARN or ERROR"))
 		return
 	}
 	if err := telemetry.SetLevel(level); err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	a.options.Log.Info().Str("before", before).Str("now", telemetry.Level()).Msg("log level changed")
@@ -161,12 +161,12 @@ func (a *API) setLogLevel(w http.ResponseWriter, r *http.Request) {
 }
 
 func page[T any](w http.ResponseWriter, r *http.Request, all []T) {
-	part, err := answer.Cut(r.URL.Query(), all)
+	part, err := httpapi.Cut(r.URL.Query(), all)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, part)
+	httpapi.JSON(w, part)
 }
 
 func unknown(op, id string) error {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -76,7 +76,7 @@ func (a *API) registerCluster(mux *http.ServeMux) {
 func (a *API) several(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if a.options.Cluster == nil {
-			answer.NotOffered(w, "this node is a cluster of its own, which has no other nodes")
+			httpapi.NotOffered(w, "this node is a cluster of its own, which has no other nodes")
 			return
 		}
 		next(w, r)
@@ -87,9 +87,9 @@ func (a *API) several(next http.HandlerFunc) http.HandlerFunc {
 // ?local=1 marks one that was passed on; it goes no further.
 func (a *API) atLeader(next http.HandlerFunc) http.HandlerFunc {
 	return a.several(func(w http.ResponseWriter, r *http.Request) {
-		local, err := answer.Flag(r.URL.Query(), "local")
+		local, err := httpapi.Flag(r.URL.Query(), "local")
 		if err != nil {
-			answer.Fail(w, err)
+			httpapi.Fail(w, err)
 			return
 		}
 		if local {
@@ -98,13 +98,13 @@ func (a *API) atLeader(next http.HandlerFunc) http.HandlerFunc {
 		}
 		nodes, err := a.options.Cluster.Nodes(r.Context())
 		if err != nil {
-			answer.Fail(w, err)
+			httpapi.Fail(w, err)
 			return
 		}
 		at := slices.IndexFunc(nodes, func(n yr.NodeView) bool { return n.Leader })
 		switch {
 		case at < 0:
-			answer.Fail(w, yr.E("find the leader", yr.Communication, "the masters have no leader at the moment; ask again in a few seconds"))
+			httpapi.Fail(w, yr.E("find the leader", yr.Communication, "the masters have no leader at the moment; ask again in a few seconds"))
 		case nodes[at].ID == a.self():
 			next(w, r)
 		default:
@@ -119,7 +119,7 @@ func (a *API) pass(w http.ResponseWriter, r *http.Request, n yr.NodeView) {
 	query.Set("local", "1")
 	resp, err := a.options.Fan.At(n).Stream(r.Context(), r.Method, r.URL.EscapedPath(), query)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	defer func() { _ = resp.Body.Close() }()
@@ -133,10 +133,10 @@ func (a *API) cordon(cordoned bool) http.HandlerFunc {
 	return a.several(func(w http.ResponseWriter, r *http.Request) {
 		node := yr.Node(r.PathValue("node"))
 		if err := a.options.Cluster.SetCordoned(r.Context(), node, cordoned); err != nil {
-			answer.Fail(w, err)
+			httpapi.Fail(w, err)
 			return
 		}
-		answer.JSON(w, struct {
+		httpapi.JSON(w, struct {
 			Node     yr.Node `json:"node"`
 			Cordoned bool    `json:"cordoned"`
 		}{node, cordoned})
@@ -146,10 +146,10 @@ func (a *API) cordon(cordoned bool) http.HandlerFunc {
 func (a *API) slots(w http.ResponseWriter, _ *http.Request) {
 	view, err := a.options.Cluster.DataSystem()
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, view)
+	httpapi.JSON(w, view)
 }
 
 func (a *API) leave(w http.ResponseWriter, r *http.Request) {
@@ -159,7 +159,7 @@ func (a *API) leave(w http.ResponseWriter, r *http.Request) {
 func (a *API) masters(w http.ResponseWriter, r *http.Request) {
 	masters, err := a.options.Cluster.Masters(r.Context())
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	page(w, r, masters)
@@ -171,10 +171,10 @@ func (a *API) removeMaster(w http.ResponseWriter, r *http.Request) {
 
 func (a *API) done(w http.ResponseWriter, err error) {
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, map[string]bool{"done": true})
+	httpapi.JSON(w, map[string]bool{"done": true})
 }
 
 // backup streams the backup. One that could not be written to its end breaks off.
@@ -186,7 +186,7 @@ func (a *API) backup(local bool) http.HandlerFunc {
 		case err == nil:
 			out.begin()
 		case !out.begun:
-			answer.Fail(w, err)
+			httpapi.Fail(w, err)
 		default:
 			a.options.Log.Warn().Err(err).Msg("a backup could not be written to its end")
 			panic(http.ErrAbortHandler)

@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -16,7 +16,7 @@ import (
 func (a *API) debugCounters(w http.ResponseWriter, _ *http.Request) {
 	descriptors, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
-		answer.Fail(w, yr.Wrap("count descriptors", yr.Internal, err))
+		httpapi.Fail(w, yr.Wrap("count descriptors", yr.Internal, err))
 		return
 	}
 	counters := maps.Clone(a.options.Source.Counters())
@@ -32,7 +32,7 @@ func (a *API) debugCounters(w http.ResponseWriter, _ *http.Request) {
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
 	counters["heap_bytes"] = memory.HeapAlloc
-	answer.JSON(w, counters)
+	httpapi.JSON(w, counters)
 }
 
 func setDefault(counters map[string]uint64, name string, n int) {
@@ -47,5 +47,5 @@ func (a *API) debugGC(w http.ResponseWriter, _ *http.Request) {
 	runtime.ReadMemStats(&before)
 	debug.FreeOSMemory()
 	runtime.ReadMemStats(&after)
-	answer.JSON(w, map[string]uint64{"heap_bytes_before": before.HeapAlloc, "heap_bytes": after.HeapAlloc})
+	httpapi.JSON(w, map[string]uint64{"heap_bytes_before": before.HeapAlloc, "heap_bytes": after.HeapAlloc})
 }

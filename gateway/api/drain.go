@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -24,7 +24,7 @@ type Progress struct {
 	More      int            `json:"more,omitempty"`   // how many others
 	Reason    string         `json:"reason,omitempty"` // why the numbers are too low
 	Done      bool           `json:"done,omitempty"`
-	Error     *answer.Error  `json:"error,omitempty"`
+	Error     *httpapi.Error `json:"error,omitempty"`
 }
 
 // progressInterval is how often what still runs is counted.
@@ -45,7 +45,7 @@ func Evict(ctx context.Context, c Cluster, node yr.Node, grace time.Duration) er
 func (a *API) drain(w http.ResponseWriter, r *http.Request) {
 	timeout, err := wait(r.URL.Query(), "timeout", DefaultDrain)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	a.whileEmptying(w, r, func(ctx context.Context, node yr.Node) error {
@@ -57,7 +57,7 @@ func (a *API) drain(w http.ResponseWriter, r *http.Request) {
 func (a *API) evict(w http.ResponseWriter, r *http.Request) {
 	grace, err := wait(r.URL.Query(), "grace", DefaultGrace)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	a.whileEmptying(w, r, func(ctx context.Context, node yr.Node) error {
@@ -71,7 +71,7 @@ func (a *API) whileEmptying(w http.ResponseWriter, r *http.Request, do func(cont
 	node := yr.Node(r.PathValue("node"))
 	view, err := a.nodeView(r.Context(), node)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	ended := make(chan error, 1)
@@ -97,10 +97,10 @@ func (a *API) whileEmptying(w http.ResponseWriter, r *http.Request, do func(cont
 			case err == nil:
 				tell(Progress{Node: node, Done: true})
 			case !begun && yr.CodeOf(err) != yr.DeadlineExceeded:
-				answer.Fail(w, err)
+				httpapi.Fail(w, err)
 			default:
 				left := a.running(r.Context(), view)
-				left.Error = &answer.Error{Code: yr.CodeOf(err), Message: err.Error() + left.named()}
+				left.Error = &httpapi.Error{Code: yr.CodeOf(err), Message: err.Error() + left.named()}
 				tell(left)
 			}
 			return
@@ -158,7 +158,7 @@ func (a *API) remainders(w http.ResponseWriter, r *http.Request) {
 }
 
 // left asks a node for the first of those. One of an earlier version names none.
-func (a *API) left(ctx context.Context, n yr.NodeView) answer.Page[yr.Remainder] {
+func (a *API) left(ctx context.Context, n yr.NodeView) httpapi.Page[yr.Remainder] {
 	l := list[yr.Remainder]{path: "/yr/v1/remainders", compare: yr.Remainder.Compare}
 	others := []yr.NodeView{n}
 	if n.ID == a.self() {

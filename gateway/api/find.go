@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
+	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
 
@@ -37,10 +37,10 @@ func (a *API) why(w http.ResponseWriter, r *http.Request) {
 		e, err = explainNode(n, e, err), nil
 	}
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, e)
+	httpapi.JSON(w, e)
 }
 
 // explainNode joins what the cluster knows of a node, whether it gets work above
@@ -68,10 +68,10 @@ type place struct {
 func (a *API) workerOfID(w http.ResponseWriter, r *http.Request) {
 	p, err := a.locate(r, r.PathValue("id"))
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, p)
+	httpapi.JSON(w, p)
 }
 
 func (a *API) locate(r *http.Request, id string) (place, error) {
@@ -83,7 +83,7 @@ func (a *API) locate(r *http.Request, id string) (place, error) {
 // this node only.
 func find[V any](a *API, r *http.Request, id, path string, own func() (V, error)) (V, error) {
 	var none V
-	local, err := answer.Flag(r.URL.Query(), "local")
+	local, err := httpapi.Flag(r.URL.Query(), "local")
 	if err != nil {
 		return none, err
 	}
@@ -93,7 +93,7 @@ func find[V any](a *API, r *http.Request, id, path string, own func() (V, error)
 	}
 	ctx := r.Context()
 	path += url.PathEscape(id)
-	question := func(ctx context.Context, at *ask.Client) (v V, err error) {
+	question := func(ctx context.Context, at *nodeclient.Client) (v V, err error) {
 		err = at.Get(ctx, path, url.Values{"local": {"1"}}, &v)
 		return v, err
 	}
@@ -121,15 +121,15 @@ func find[V any](a *API, r *http.Request, id, path string, own func() (V, error)
 
 // ask1 asks nodes at once and returns the first that knows, and who was silent.
 func ask1[V any](ctx context.Context, fan *fanout.Fan, nodes []yr.NodeView,
-	question func(context.Context, *ask.Client) (V, error),
-) (found *V, silent []answer.Unreachable) {
+	question func(context.Context, *nodeclient.Client) (V, error),
+) (found *V, silent []httpapi.Unreachable) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type maybe struct {
 		value V
 		known bool
 	}
-	silent = fanout.Each(ctx, fan, nodes, func(ctx context.Context, at *ask.Client) (maybe, error) {
+	silent = fanout.Each(ctx, fan, nodes, func(ctx context.Context, at *nodeclient.Client) (maybe, error) {
 		v, err := question(ctx, at)
 		return maybe{v, err == nil}, notThere(err)
 	}, func(_ yr.NodeView, m maybe) {
@@ -150,7 +150,7 @@ func notThere(err error) error {
 }
 
 // withMissed adds to "nothing is called so" which nodes might know better.
-func withMissed(err error, missed []answer.Unreachable) error {
+func withMissed(err error, missed []httpapi.Unreachable) error {
 	if len(missed) == 0 {
 		return err
 	}

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"time"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
+	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
 
@@ -25,9 +25,9 @@ type list[V any] struct {
 // instances lists instances of users' classes, with ?all=1 stateless workers
 // too; ?id=, ?job=, ?tenant=, ?state= and ?node=, where they run, filter.
 func (a *API) instances(w http.ResponseWriter, r *http.Request) {
-	all, err := answer.Flag(r.URL.Query(), "all")
+	all, err := httpapi.Flag(r.URL.Query(), "all")
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	a.serveMeasured(w, r, list[yr.InstanceView]{
@@ -131,7 +131,7 @@ func (a *API) load(w http.ResponseWriter, r *http.Request) {
 
 // AllInstances lists the instances and stateless workers of all nodes, at most
 // so many, in the order of their ids, and how many there are.
-func (a *API) AllInstances(ctx context.Context, most int) answer.Page[yr.InstanceView] {
+func (a *API) AllInstances(ctx context.Context, most int) httpapi.Page[yr.InstanceView] {
 	own := a.selected(nil, func(yr.InstanceView) bool { return true })
 	others, missed := a.options.Fan.Others(ctx)
 	l := list[yr.InstanceView]{"/yr/v1/instances", own, byInstance}
@@ -142,25 +142,25 @@ func (a *API) AllInstances(ctx context.Context, most int) answer.Page[yr.Instanc
 func serve[V any](a *API, w http.ResponseWriter, r *http.Request, l list[V]) {
 	p, err := joined(a, r, l)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, p)
+	httpapi.JSON(w, p)
 }
 
 // joined is the page that a request asks for.
-func joined[V any](a *API, r *http.Request, l list[V]) (none answer.Page[V], _ error) {
+func joined[V any](a *API, r *http.Request, l list[V]) (none httpapi.Page[V], _ error) {
 	query := r.URL.Query()
-	offset, limit, err := answer.Window(query)
+	offset, limit, err := httpapi.Window(query)
 	if err != nil {
 		return none, err
 	}
-	local, err := answer.Flag(query, "local")
+	local, err := httpapi.Flag(query, "local")
 	if err != nil {
 		return none, err
 	}
 	if local || a.options.Fan.Alone() {
-		return answer.Cut(query, l.own)
+		return httpapi.Cut(query, l.own)
 	}
 	if only := yr.Node(query.Get("node")); only != "" {
 		if _, ok := a.options.Fan.Node(r.Context(), only); !ok {
@@ -173,27 +173,27 @@ func joined[V any](a *API, r *http.Request, l list[V]) (none answer.Page[V], _ e
 
 // gather joins the lists of the others with this node's. Every list is sorted, so
 // that the first offset+limit entries of each are enough; no more are kept.
-func gather[V any](ctx context.Context, fan *fanout.Fan, l list[V], others []yr.NodeView, missed []answer.Unreachable,
+func gather[V any](ctx context.Context, fan *fanout.Fan, l list[V], others []yr.NodeView, missed []httpapi.Unreachable,
 	query url.Values, offset, limit int,
-) answer.Page[V] {
+) httpapi.Page[V] {
 	need := offset + limit
 	items, total := l.own[:min(need, len(l.own)):len(l.own)], len(l.own)
-	question := func(ctx context.Context, at *ask.Client) (answer.Page[V], error) {
+	question := func(ctx context.Context, at *nodeclient.Client) (httpapi.Page[V], error) {
 		return first[V](ctx, at, l.path, query, need)
 	}
-	missed = append(missed, fanout.Each(ctx, fan, others, question, func(_ yr.NodeView, p answer.Page[V]) {
+	missed = append(missed, fanout.Each(ctx, fan, others, question, func(_ yr.NodeView, p httpapi.Page[V]) {
 		total += p.Total
 		items = append(slices.Clip(items), p.Items...)
 		slices.SortFunc(items, l.compare)
 		items = items[:min(need, len(items))]
 	})...)
-	p := answer.Slice(items, total, offset, limit)
+	p := httpapi.Slice(items, total, offset, limit)
 	p.Unreachable = missed
 	return p
 }
 
 // first fetches the first entries of a node's own list, page by page.
-func first[V any](ctx context.Context, at *ask.Client, path string, query url.Values, need int) (whole answer.Page[V], err error) {
+func first[V any](ctx context.Context, at *nodeclient.Client, path string, query url.Values, need int) (whole httpapi.Page[V], err error) {
 	q := url.Values{"local": {"1"}}
 	for _, name := range []string{"id", "job", "tenant", "state", "node", "name", "all", "samples"} {
 		if query.Has(name) {
@@ -202,8 +202,8 @@ func first[V any](ctx context.Context, at *ask.Client, path string, query url.Va
 	}
 	for len(whole.Items) < need {
 		q.Set("offset", strconv.Itoa(len(whole.Items)))
-		q.Set("limit", strconv.Itoa(min(need-len(whole.Items), answer.MaxLimit)))
-		var p answer.Page[V]
+		q.Set("limit", strconv.Itoa(min(need-len(whole.Items), httpapi.MaxLimit)))
+		var p httpapi.Page[V]
 		if err := at.Get(ctx, path, q, &p); err != nil {
 			return whole, err
 		}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
@@ -20,14 +20,14 @@ const logFilesPath = "/yr/v1/logfiles"
 func (a *API) logFiles(w http.ResponseWriter, r *http.Request) {
 	l, err := a.ownLogFiles(r.URL.Query())
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	serve(a, w, r, l)
 }
 
 // LogFiles lists up to limit log files, of all nodes, whose names contain a substring.
-func (a *API) LogFiles(ctx context.Context, containing string, limit int) (none answer.Page[logs.File], _ error) {
+func (a *API) LogFiles(ctx context.Context, containing string, limit int) (none httpapi.Page[logs.File], _ error) {
 	query := url.Values{"name": {containing}}
 	l, err := a.ownLogFiles(query)
 	if err != nil {
@@ -52,7 +52,7 @@ func (a *API) ownLogFiles(query url.Values) (l list[logs.File], err error) {
 func (a *API) logFile(w http.ResponseWriter, r *http.Request) {
 	request, err := a.logRequest(r)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	node, begun := cmp.Or(yr.Node(r.URL.Query().Get("node")), a.self()), false
@@ -62,12 +62,13 @@ func (a *API) logFile(w http.ResponseWriter, r *http.Request) {
 	})
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	switch err = a.CopyLogFile(r.Context(), out, node, r.PathValue("name"), request); {
+	err = a.CopyLogFile(r.Context(), out, node, r.PathValue("name"), request)
+	switch {
 	case err == nil:
 	case begun:
 		panic(http.ErrAbortHandler) // also when the node stops, since a followed file has no end
 	default:
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
@@ -22,16 +22,16 @@ import (
 func (a *API) log(w http.ResponseWriter, r *http.Request) {
 	request, err := a.logRequest(r)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	at, err := a.locate(r, r.PathValue("id"))
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	request.Worker = at.Worker
-	local, _ := answer.Flag(r.URL.Query(), "local")
+	local, _ := httpapi.Flag(r.URL.Query(), "local")
 	if at.Node != a.self() && !local && !a.options.Fan.Alone() {
 		a.passLog(w, r, at)
 		return
@@ -46,7 +46,7 @@ func (a *API) log(w http.ResponseWriter, r *http.Request) {
 func (a *API) passLog(w http.ResponseWriter, r *http.Request, at place) {
 	n, ok := a.options.Fan.Node(r.Context(), at.Node)
 	if !ok {
-		answer.Fail(w, yr.E("logs", yr.ObjectNotFound, "worker %s ran on node %s, which has left; its log lies there, in the logs directory of its session", at.Worker, at.Node))
+		httpapi.Fail(w, yr.E("logs", yr.ObjectNotFound, "worker %s ran on node %s, which has left; its log lies there, in the logs directory of its session", at.Worker, at.Node))
 		return
 	}
 	query := r.URL.Query()
@@ -56,7 +56,7 @@ func (a *API) passLog(w http.ResponseWriter, r *http.Request, at place) {
 		if notThere(err) != nil {
 			err = yr.E("logs", yr.CodeOf(err), "the log of worker %s lies on node %s (%s): %v", at.Worker, n.ID, n.Address, err)
 		}
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	defer func() { _ = resp.Body.Close() }()
@@ -101,15 +101,15 @@ func (a *API) logRequest(r *http.Request) (logs.Request, error) {
 		return request, yr.E("logs", yr.ParamInvalid, "?stream=%.40q is neither out nor err", string(request.Stream))
 	}
 	var err error
-	if request.Follow, err = answer.Flag(query, "follow"); err != nil {
+	if request.Follow, err = httpapi.Flag(query, "follow"); err != nil {
 		return request, err
 	}
-	most, err := answer.Number(query, "bytes", 0, 1, math.MaxInt)
+	most, err := httpapi.Number(query, "bytes", 0, 1, math.MaxInt)
 	if err != nil {
 		return request, err
 	}
 	request.Bytes = int64(most)
-	request.Tail, err = answer.Number(query, "tail", -1, 0, logs.MaxTail)
+	request.Tail, err = httpapi.Number(query, "tail", -1, 0, logs.MaxTail)
 	return request, err
 }
 

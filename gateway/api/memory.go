@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"slices"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
+	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
 
@@ -15,8 +15,8 @@ import (
 
 const memoryPath = "/yr/v1/memory"
 
-// memory answers with the MB that each worker of this node uses.
-func (a *API) memory(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, a.memoryUsed()) }
+// memory responds with the MB that each worker of this node uses.
+func (a *API) memory(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, a.memoryUsed()) }
 
 func (a *API) memoryUsed() map[string]float64 {
 	if a.options.MemoryUsed == nil {
@@ -29,13 +29,13 @@ func (a *API) memoryUsed() map[string]float64 {
 func (a *API) serveMeasured(w http.ResponseWriter, r *http.Request, l list[yr.InstanceView]) {
 	p, err := joined(a, r, l)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	if local, _ := answer.Flag(r.URL.Query(), "local"); !local { // otherwise the requesting node adds it
+	if local, _ := httpapi.Flag(r.URL.Query(), "local"); !local { // otherwise the requesting node adds it
 		a.measure(r.Context(), p.Items)
 	}
-	answer.JSON(w, p)
+	httpapi.JSON(w, p)
 }
 
 func (a *API) measure(ctx context.Context, views []yr.InstanceView) {
@@ -58,7 +58,7 @@ func (a *API) measure(ctx context.Context, views []yr.InstanceView) {
 	}
 	others, _ := a.options.Fan.Others(ctx)
 	others = slices.DeleteFunc(slices.Clone(others), func(n yr.NodeView) bool { return !hosts[n.ID] })
-	fanout.Each(ctx, a.options.Fan, others, func(ctx context.Context, at *ask.Client) (used map[string]float64, err error) {
+	fanout.Each(ctx, a.options.Fan, others, func(ctx context.Context, at *nodeclient.Client) (used map[string]float64, err error) {
 		err = at.Get(ctx, memoryPath, nil, &used)
 		return used, err
 	}, take)

@@ -13,8 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -36,12 +37,12 @@ const (
 func (a *API) output(w http.ResponseWriter, r *http.Request) {
 	var cursors map[yr.Node]*logs.Cursor
 	if err := json.NewDecoder(r.Body).Decode(&cursors); err != nil && !errors.Is(err, io.EOF) {
-		answer.Fail(w, yr.E("output", yr.ParamInvalid, "the body holds no cursors: %v", err))
+		httpapi.Fail(w, yr.E("output", yr.ParamInvalid, "the body holds no cursors: %v", err))
 		return
 	}
-	local, err := answer.Flag(r.URL.Query(), "local")
+	local, err := httpapi.Flag(r.URL.Query(), "local")
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
@@ -189,10 +190,7 @@ func (p *part) follow(ctx, following context.Context) error {
 			break
 		}
 		p.api.options.Log.Debug().Err(err).Str("node", string(p.node)).Msg("the output of a job is asked for again")
-		select {
-		case <-following.Done():
-		case <-time.After(time.Second):
-		}
+		retry.Sleep(following, time.Second)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lastSweeps)
 	defer cancel()

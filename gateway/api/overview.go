@@ -11,10 +11,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
+	"yr/gateway/nodeclient"
 	"yr/gateway/usage"
 	"yr/pkg/yr"
 )
@@ -32,7 +32,7 @@ type Overview struct {
 	TasksWaiting int `json:"tasks_waiting"`
 	TasksRunning int `json:"tasks_running"`
 
-	Unreachable []answer.Unreachable `json:"unreachable,omitempty"`
+	Unreachable []httpapi.Unreachable `json:"unreachable,omitempty"`
 }
 
 // Owner adds up the objects that one session owns on one node.
@@ -65,13 +65,13 @@ func (f Aggregates) Register(mux *http.ServeMux) {
 }
 
 func (f Aggregates) overview(w http.ResponseWriter, r *http.Request) {
-	switch local, err := answer.Flag(r.URL.Query(), "local"); {
+	switch local, err := httpapi.Flag(r.URL.Query(), "local"); {
 	case err != nil:
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 	case local:
-		answer.JSON(w, f.ownOverview())
+		httpapi.JSON(w, f.ownOverview())
 	default:
-		answer.JSON(w, f.Overview(r.Context()))
+		httpapi.JSON(w, f.Overview(r.Context()))
 	}
 }
 
@@ -79,7 +79,7 @@ func (f Aggregates) overview(w http.ResponseWriter, r *http.Request) {
 func (f Aggregates) Overview(ctx context.Context) Overview {
 	all := f.ownOverview()
 	others, missed := f.options.Fan.Others(ctx)
-	unreachable := fanout.Each(ctx, f.options.Fan, others, func(ctx context.Context, at *ask.Client) (o Overview, err error) {
+	unreachable := fanout.Each(ctx, f.options.Fan, others, func(ctx context.Context, at *nodeclient.Client) (o Overview, err error) {
 		err = at.Get(ctx, overviewPath, url.Values{"local": {"1"}}, &o)
 		return o, err
 	}, func(_ yr.NodeView, o Overview) { all.add(o) })
@@ -136,9 +136,9 @@ func (f Aggregates) ownOverview() Overview {
 
 // usage lists the last ?samples= samples of each machine, or of ?node=.
 func (f Aggregates) usage(w http.ResponseWriter, r *http.Request) {
-	samples, err := answer.Number(r.URL.Query(), "samples", 1, 1, usage.MaxSamples)
+	samples, err := httpapi.Number(r.URL.Query(), "samples", 1, 1, usage.MaxSamples)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	var own []usage.Machine

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
@@ -49,15 +49,15 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 			views = append(views, v)
 		}
 	}
-	part, err := answer.Cut(query, slices.DeleteFunc(views, func(v yr.ServiceView) bool {
+	part, err := httpapi.Cut(query, slices.DeleteFunc(views, func(v yr.ServiceView) bool {
 		return differs(query.Get("tenant"), string(v.Tenant)) || differs(query.Get("node"), string(v.Node))
 	}))
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	part.Unreachable = active.Unreachable
-	answer.JSON(w, part)
+	httpapi.JSON(w, part)
 }
 
 // serviceLogs lists the instances that have a log, the most recently written first. It filters by ?tenant= and
@@ -67,7 +67,7 @@ func (a *API) serviceLogs(w http.ResponseWriter, r *http.Request) {
 	u.Name, u.Version, _ = strings.Cut(r.URL.Query().Get("name"), ":")
 	own, err := a.logs.Instances(logs.MatchURN(u))
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	byTime := func(a, b logs.Instance) int {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -27,12 +27,12 @@ func (a *API) streams(w http.ResponseWriter, r *http.Request) {
 func (a *API) deleteStream(w http.ResponseWriter, r *http.Request) {
 	name, tenant := r.URL.Query().Get("name"), cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)
 	if name == "" {
-		answer.Fail(w, yr.E("delete stream", yr.ParamInvalid, "say which: ?name=NAME"))
+		httpapi.Fail(w, yr.E("delete stream", yr.ParamInvalid, "say which: ?name=NAME"))
 		return
 	}
 	if err := a.options.Source.DeleteStream(r.Context(), tenant, name); err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, struct{}{})
+	httpapi.JSON(w, struct{}{})
 }

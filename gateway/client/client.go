@@ -15,26 +15,26 @@ import (
 	"net/url"
 	"strconv"
 
-	"yr/gateway/answer"
 	"yr/gateway/api"
-	"yr/gateway/ask"
+	"yr/gateway/httpapi"
+	"yr/gateway/nodeclient"
 	"yr/gateway/scheduler"
 	"yr/pkg/yr"
 )
 
 // Client asks one gateway. It is safe for concurrent use.
-type Client struct{ at *ask.Client }
+type Client struct{ at *nodeclient.Client }
 
 // Unix makes a client of the gateway behind a Unix socket.
-func Unix(path string) *Client { return &Client{ask.Unix(path)} }
+func Unix(path string) *Client { return &Client{nodeclient.Unix(path)} }
 
 // TCP makes a client of the gateway at an address, host:port. Proxies of the
 // environment are not used: a cluster talks to itself.
-func TCP(address, token string) *Client { return &Client{ask.TCP(address, token, nil)} }
+func TCP(address, token string) *Client { return &Client{nodeclient.TCP(address, token, nil)} }
 
 // TLS makes a client of a gateway that serves mutual TLS.
 func TLS(address, token string, secure *tls.Config) *Client {
-	return &Client{ask.TCP(address, token, secure)}
+	return &Client{nodeclient.TCP(address, token, secure)}
 }
 
 // Close gives idle connections back.
@@ -48,7 +48,7 @@ type Filter struct {
 	State  string
 	Node   yr.Node // where they run, of objects where they are at home
 	Offset int
-	Limit  int // 0: answer.DefaultLimit
+	Limit  int // 0: httpapi.DefaultLimit
 }
 
 func (f Filter) query() url.Values {
@@ -74,48 +74,48 @@ func (c *Client) Endpoint(ctx context.Context) (e api.Endpoint, err error) {
 
 // Nodes lists the machines of the cluster.
 func (c *Client) Nodes(ctx context.Context) ([]yr.NodeView, error) {
-	var page answer.Page[yr.NodeView]
-	err := c.at.Get(ctx, "/yr/v1/nodes", Filter{Limit: answer.MaxLimit}.query(), &page)
+	var page httpapi.Page[yr.NodeView]
+	err := c.at.Get(ctx, "/yr/v1/nodes", Filter{Limit: httpapi.MaxLimit}.query(), &page)
 	return page.Items, err
 }
 
 // Instances lists instances of users' classes.
-func (c *Client) Instances(ctx context.Context, f Filter) (page answer.Page[yr.InstanceView], err error) {
+func (c *Client) Instances(ctx context.Context, f Filter) (page httpapi.Page[yr.InstanceView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/instances", f.query(), &page)
 }
 
 // Workers lists everything that has a process.
-func (c *Client) Workers(ctx context.Context, f Filter) (page answer.Page[yr.InstanceView], err error) {
+func (c *Client) Workers(ctx context.Context, f Filter) (page httpapi.Page[yr.InstanceView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/workers", f.query(), &page)
 }
 
 // Calls lists calls that have not ended, the oldest first.
-func (c *Client) Calls(ctx context.Context, f Filter) (page answer.Page[yr.CallView], err error) {
+func (c *Client) Calls(ctx context.Context, f Filter) (page httpapi.Page[yr.CallView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/calls", f.query(), &page)
 }
 
 // Objects lists objects that somebody refers to.
-func (c *Client) Objects(ctx context.Context, f Filter) (page answer.Page[yr.ObjectView], err error) {
+func (c *Client) Objects(ctx context.Context, f Filter) (page httpapi.Page[yr.ObjectView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/objects", f.query(), &page)
 }
 
 // Functions lists registered functions.
-func (c *Client) Functions(ctx context.Context, f Filter) (page answer.Page[yr.Function], err error) {
+func (c *Client) Functions(ctx context.Context, f Filter) (page httpapi.Page[yr.Function], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/functions", f.query(), &page)
 }
 
 // Groups lists resource groups.
-func (c *Client) Groups(ctx context.Context, f Filter) (page answer.Page[yr.GroupView], err error) {
+func (c *Client) Groups(ctx context.Context, f Filter) (page httpapi.Page[yr.GroupView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/groups", f.query(), &page)
 }
 
 // Devices lists who holds and who wants device objects.
-func (c *Client) Devices(ctx context.Context, f Filter) (page answer.Page[yr.DeviceView], err error) {
+func (c *Client) Devices(ctx context.Context, f Filter) (page httpapi.Page[yr.DeviceView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/devices", f.query(), &page)
 }
 
 // Streams lists streams by their names.
-func (c *Client) Streams(ctx context.Context, f Filter) (page answer.Page[yr.StreamView], err error) {
+func (c *Client) Streams(ctx context.Context, f Filter) (page httpapi.Page[yr.StreamView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/streams", f.query(), &page)
 }
 
@@ -135,8 +135,8 @@ func (c *Client) Counters(ctx context.Context) (counters map[string]uint64, err 
 }
 
 // Load is what every node has counted until now.
-func (c *Client) Load(ctx context.Context) (page answer.Page[yr.LoadView], err error) {
-	return page, c.at.Get(ctx, "/yr/v1/load", Filter{Limit: answer.MaxLimit}.query(), &page)
+func (c *Client) Load(ctx context.Context) (page httpapi.Page[yr.LoadView], err error) {
+	return page, c.at.Get(ctx, "/yr/v1/load", Filter{Limit: httpapi.MaxLimit}.query(), &page)
 }
 
 // DebugCounters are the agent's counters and what the daemon's process holds:

@@ -9,9 +9,9 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/dashboard"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -75,7 +75,7 @@ func (c *Client) DataSystem(ctx context.Context) (view yr.DataView, err error) {
 }
 
 // Masters lists the masters.
-func (c *Client) Masters(ctx context.Context) (page answer.Page[api.MasterView], err error) {
+func (c *Client) Masters(ctx context.Context) (page httpapi.Page[api.MasterView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/masters", nil, &page)
 }
 

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -30,7 +30,7 @@ func (n JobName) path() string      { return jobsPath + "/" + url.PathEscape(n.I
 func (n JobName) query() url.Values { return Filter{Tenant: n.Tenant}.query() }
 
 // Jobs lists submitted jobs, the newest first.
-func (c *Client) Jobs(ctx context.Context, f Filter) (page answer.Page[yr.SubmissionView], err error) {
+func (c *Client) Jobs(ctx context.Context, f Filter) (page httpapi.Page[yr.SubmissionView], err error) {
 	return page, c.at.Get(ctx, jobsPath, f.query(), &page)
 }
 

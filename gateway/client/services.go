@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"time"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
+	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
 
@@ -38,7 +38,7 @@ type ServiceError struct {
 func (r *ServiceError) Error() string { return fmt.Sprintf("%s (code %d)", r.Message, r.Code) }
 
 func asServiceError(err error) error {
-	if e, ok := errors.AsType[*yr.Error](err); ok && e.Op == ask.RemoteOp {
+	if e, ok := errors.AsType[*yr.Error](err); ok && e.Op == nodeclient.RemoteOp {
 		return &ServiceError{int(e.Code), e.Msg}
 	}
 	return err
@@ -71,7 +71,7 @@ type AliasWeight struct {
 	Percent int    `json:"weight"`
 }
 
-// metaResponse has the fields of all answers of the meta service.
+// metaResponse has the fields of all responses of the meta service.
 type metaResponse struct {
 	Function   Description
 	Warnings   []string
@@ -100,7 +100,7 @@ func pathOf(u yr.URN) string        { return "/" + url.PathEscape(u.Name) }
 func versionOf(u yr.URN) url.Values { return url.Values{"versionNumber": {u.Version}} }
 
 // Services lists the versions of functions that take requests.
-func (c *Client) Services(ctx context.Context, f Filter) (page answer.Page[yr.ServiceView], err error) {
+func (c *Client) Services(ctx context.Context, f Filter) (page httpapi.Page[yr.ServiceView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/services", f.query(), &page)
 }
 
@@ -164,7 +164,7 @@ func (d Description) Warnings() []string {
 }
 
 // ServiceLogs lists the instances of a function that have a log, the most recently written first.
-func (c *Client) ServiceLogs(ctx context.Context, u yr.URN) (page answer.Page[logs.Instance], err error) {
+func (c *Client) ServiceLogs(ctx context.Context, u yr.URN) (page httpapi.Page[logs.Instance], err error) {
 	err = c.at.Get(ctx, "/yr/v1/services/logs", Filter{Tenant: u.Tenant, Name: u.Name + ":" + u.Version}.query(), &page)
 	return page, err
 }

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"yr/gateway/tasks/shapes"
+	"yr/gateway/httpapi"
 	"yr/workloads/tasks"
 )
 
@@ -15,7 +15,7 @@ import (
 func taskRequest[T any](ctx context.Context, c *Client, method, path string, q url.Values, body any) (response T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	err = c.at.Exchange(ctx, method, shapes.Path+path, q, body, &response)
+	err = c.at.Exchange(ctx, method, httpapi.TasksPath+path, q, body, &response)
 	return response, err
 }
 
@@ -27,12 +27,12 @@ type TaskFilter struct {
 }
 
 // Tasks lists up to f.Limit tasks, the newest first. Next is set if there may be more.
-func (c *Client) Tasks(ctx context.Context, f TaskFilter) (shapes.Page, error) {
-	all := shapes.Page{Items: []tasks.View{}}
+func (c *Client) Tasks(ctx context.Context, f TaskFilter) (httpapi.TaskPage, error) {
+	all := httpapi.TaskPage{Items: []tasks.View{}}
 	for {
-		page, err := taskRequest[shapes.Page](ctx, c, http.MethodGet, "", url.Values{
+		page, err := taskRequest[httpapi.TaskPage](ctx, c, http.MethodGet, "", url.Values{
 			"project": {f.Project}, "name": {f.Name}, "version": {f.Version}, "state": {f.State}, "parent": {f.Parent}, "search": {f.Search},
-			"from": {string(all.Next)}, "limit": {strconv.Itoa(min(f.Limit-len(all.Items), shapes.MaxPage))},
+			"from": {string(all.Next)}, "limit": {strconv.Itoa(min(f.Limit-len(all.Items), httpapi.MaxTaskPage))},
 		}, nil)
 		all.Items, all.Next = append(all.Items, page.Items...), page.Next
 		if err != nil || page.Next == "" || len(all.Items) >= f.Limit {
@@ -70,7 +70,7 @@ func (c *Client) PauseTask(ctx context.Context, id string, paused bool) (tasks.V
 
 // PauseFunction pauses or resumes all tasks of a function.
 func (c *Client) PauseFunction(ctx context.Context, project, name string, paused bool) (tasks.Project, error) {
-	queue, err := taskRequest[shapes.Queue](ctx, c, http.MethodGet, "/functions", url.Values{"project": {project}, "name": {name}}, nil)
+	queue, err := taskRequest[httpapi.TaskQueue](ctx, c, http.MethodGet, "/functions", url.Values{"project": {project}, "name": {name}}, nil)
 	if err != nil {
 		return tasks.Project{}, err
 	}
@@ -88,9 +88,9 @@ func (c *Client) SendEvent(ctx context.Context, id, name, key string, value []by
 }
 
 // TaskLog returns the part of a task's log that follows last.
-func (c *Client) TaskLog(ctx context.Context, id string, last shapes.Log) (shapes.Log, error) {
+func (c *Client) TaskLog(ctx context.Context, id string, last httpapi.TaskLog) (httpapi.TaskLog, error) {
 	q := url.Values{"attempt": {strconv.Itoa(max(1, last.Attempt))}, "from": {strconv.Itoa(last.From)}}
-	return taskRequest[shapes.Log](ctx, c, http.MethodGet, "/"+url.PathEscape(id)+"/log", q, nil)
+	return taskRequest[httpapi.TaskLog](ctx, c, http.MethodGet, "/"+url.PathEscape(id)+"/log", q, nil)
 }
 
 // Projects lists the projects of tasks.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/gateway/iam"
 	"yr/pkg/audit"
 	"yr/pkg/tokens"
@@ -20,8 +20,8 @@ func (c *Client) CreateToken(ctx context.Context, r tokens.Request) (issued toke
 }
 
 // Tokens lists the valid tokens of a tenant; empty: of all.
-func (c *Client) Tokens(ctx context.Context, tenant yr.Tenant) (page answer.Page[tokens.Token], err error) {
-	return page, c.at.Get(ctx, tokensPath, Filter{Tenant: tenant, Limit: answer.MaxLimit}.query(), &page)
+func (c *Client) Tokens(ctx context.Context, tenant yr.Tenant) (page httpapi.Page[tokens.Token], err error) {
+	return page, c.at.Get(ctx, tokensPath, Filter{Tenant: tenant, Limit: httpapi.MaxLimit}.query(), &page)
 }
 
 // RevokeToken ends the token with an ID.

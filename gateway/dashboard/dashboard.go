@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -36,7 +36,7 @@ type Options struct {
 	URL      string // where this node serves it; empty if it does not
 	Insecure bool   // the API asks for no token
 	Fan      *fanout.Fan
-	IsCall   func(*http.Request) bool // the request is for users' code, which this port never serves
+	IsCall   func(*http.Request) bool // the request is for user code, which this port never serves
 }
 
 // Dashboard is the handler of the dashboard's port.
@@ -48,7 +48,7 @@ type Dashboard struct {
 	api    http.Handler
 }
 
-// New makes a Dashboard.
+// New returns a Dashboard.
 func New(o Options) *Dashboard {
 	return &Dashboard{options: o, codes: newGrants(CodeLifetime), sessions: newGrants(SessionLifetime), opened: make(chan struct{})}
 }
@@ -65,7 +65,7 @@ func (d *Dashboard) serveAPI(w http.ResponseWriter, r *http.Request) {
 	case <-d.opened:
 		d.api.ServeHTTP(w, r)
 	case <-r.Context().Done():
-		answer.Fail(w, yr.E("dashboard", yr.Communication, "the node has not finished starting"))
+		httpapi.Fail(w, yr.E("dashboard", yr.Communication, "the node has not finished starting"))
 	}
 }
 
@@ -92,7 +92,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
 	if reason := d.checkOrigin(r); reason != "" {
-		answer.Write(w, http.StatusForbidden, answer.Error{Code: yr.Unauthorized, Message: reason})
+		httpapi.Write(w, http.StatusForbidden, httpapi.Error{Code: yr.Unauthorized, Message: reason})
 		return
 	}
 	switch {
@@ -100,11 +100,11 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		respond(w, r, d.logIn)
 	case r.URL.Path == sessionPath && r.Method == http.MethodDelete:
 		d.sessions.take(bearer(r))
-		answer.JSON(w, struct{}{})
+		httpapi.JSON(w, struct{}{})
 	case isAPI(r) && !d.options.IsCall(r):
 		d.serveWithSession(w, r)
 	case !serveStatic(w, r):
-		answer.Write(w, http.StatusNotFound, answer.Error{
+		httpapi.Write(w, http.StatusNotFound, httpapi.Error{
 			Code: yr.ParamInvalid, Message: "this port serves only the dashboard and the API; functions and web applications are at the frontend's port, see `yr status`",
 		})
 	}
@@ -139,7 +139,7 @@ func (d *Dashboard) serveWithSession(w http.ResponseWriter, r *http.Request) {
 	if token := bearer(r); strings.HasPrefix(token, grantPrefix) {
 		g, ok := d.sessions.find(token)
 		if !ok {
-			answer.Fail(w, yr.E("dashboard", yr.Unauthorized, "this login has ended; `yr dashboard` prints a new link"))
+			httpapi.Fail(w, yr.E("dashboard", yr.Unauthorized, "this login has ended; `yr dashboard` prints a new link"))
 			return
 		}
 		ctx, cancel := context.WithDeadline(r.Context(), g.expires)
@@ -176,45 +176,31 @@ func (d *Dashboard) verify(ctx context.Context, token string) error {
 		return err
 	}
 	r.Header.Set("Authorization", "Bearer "+token)
-	w := verdict{header: http.Header{}, status: http.StatusOK}
-	switch d.serveAPI(&w, r); {
-	case w.status == http.StatusUnauthorized:
+	w := httpapi.NewRecorder()
+	d.serveAPI(w, r)
+	switch {
+	case w.Status == http.StatusUnauthorized:
 		return yr.E("log in", yr.Unauthorized, "the token is wrong, has expired or was revoked")
-	case w.status >= http.StatusInternalServerError:
+	case w.Status >= http.StatusInternalServerError:
 		return yr.E("log in", yr.Communication, "the token cannot be checked at the moment; try again in a few seconds")
 	}
 	return nil
 }
-
-// verdict keeps the status of an answer and drops the rest.
-type verdict struct {
-	header http.Header
-	status int
-}
-
-// Header implements http.ResponseWriter.
-func (v *verdict) Header() http.Header { return v.header }
-
-// WriteHeader implements http.ResponseWriter.
-func (v *verdict) WriteHeader(status int) { v.status = status }
-
-// Write implements http.ResponseWriter.
-func (v *verdict) Write(p []byte) (int, error) { return len(p), nil }
 
 // respond answers a request whose body is a Login.
 func respond[T any](w http.ResponseWriter, r *http.Request, handle func(*http.Request, Login) (T, error)) {
 	const maxLogin = 16 << 10
 	var l Login
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLogin)).Decode(&l); err != nil {
-		answer.Fail(w, yr.E("log in", yr.ParamInvalid, `the body is not {"token": TOKEN}: %v`, err))
+		httpapi.Fail(w, yr.E("log in", yr.ParamInvalid, `the body is not {"token": TOKEN}: %v`, err))
 		return
 	}
 	v, err := handle(r, l)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, v)
+	httpapi.JSON(w, v)
 }
 
 func bearer(r *http.Request) string {

@@ -47,7 +47,8 @@ func (gs *grants) add(credential string) (secret string, expires time.Time, _ er
 		if !now.Before(g.expires) {
 			delete(gs.all, key)
 		} else if g.credential == credential {
-			if same++; same == 1 || g.expires.Before(gs.all[oldest].expires) {
+			same++
+			if same == 1 || g.expires.Before(gs.all[oldest].expires) {
 				oldest = key
 			}
 		}

@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -26,7 +26,7 @@ type Link struct {
 // Locate answers GET Path. The URL is empty if no master serves a dashboard.
 func (d *Dashboard) Locate(w http.ResponseWriter, r *http.Request) {
 	link, _ := d.find(r)
-	answer.JSON(w, link)
+	httpapi.JSON(w, link)
 }
 
 // MakeLink serves POST LinksPath. The link has the rights of the token in the body, not those of the caller.
@@ -61,7 +61,8 @@ func (d *Dashboard) find(r *http.Request) (Link, yr.NodeView) {
 		var link Link
 		ctx, cancel := context.WithTimeout(r.Context(), fanout.NodeTimeout)
 		err := d.options.Fan.At(n).Get(ctx, Path, url.Values{"local": {"1"}}, &link)
-		if cancel(); err == nil && link.URL != "" {
+		cancel()
+		if err == nil && link.URL != "" {
 			return link, n
 		}
 	}

@@ -39,7 +39,7 @@ var assets = sync.OnceValue(func() map[string]asset {
 	return all
 })
 
-// serveStatic answers with a file of the page, and reports whether the request was for one.
+// serveStatic responds with a file of the page, and reports whether the request was for one.
 func serveStatic(w http.ResponseWriter, r *http.Request) bool {
 	name := cmp.Or(strings.TrimPrefix(r.URL.Path, "/"), "index.html")
 	a, ok := assets()[name]

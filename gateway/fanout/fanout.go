@@ -14,8 +14,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
+	"yr/gateway/httpapi"
+	"yr/gateway/nodeclient"
+	"yr/pkg/httpclient"
 	"yr/pkg/yr"
 )
 
@@ -24,7 +25,7 @@ const (
 	NodeTimeout = 2 * time.Second
 	// Parallel is how many nodes are asked at a time.
 	Parallel = 64
-	// wholeTimeout bounds the whole question; below ask.DefaultTimeout, so that the
+	// wholeTimeout bounds the whole question; below nodeclient.DefaultTimeout, so that the
 	// asker gets what there is.
 	wholeTimeout = 8 * time.Second
 )
@@ -34,21 +35,21 @@ type Options struct {
 	Self yr.Node
 	// Nodes lists the nodes of the cluster; nil: there is only this one.
 	Nodes func(context.Context) ([]yr.NodeView, error)
-	Dial  ask.Dial // connects to a node's address; nil: plain TCP
-	Token string   // sent with every question; empty where Dial proves who asks
+	Dial  httpclient.Dial // connects to a node's address; nil: plain TCP
+	Token string          // sent with every question; empty where Dial proves who asks
 }
 
 // Fan asks the other nodes.
 type Fan struct {
 	options Options
-	many    *ask.Pool
+	many    *nodeclient.Pool
 
 	mu    sync.Mutex
 	known []yr.NodeView // the last answer of Nodes
 }
 
 // New makes a Fan.
-func New(o Options) *Fan { return &Fan{options: o, many: ask.NewPool(o.Dial, o.Token)} }
+func New(o Options) *Fan { return &Fan{options: o, many: nodeclient.NewPool(o.Dial, o.Token)} }
 
 // Close gives idle connections back.
 func (f *Fan) Close() { f.many.Close() }
@@ -58,7 +59,7 @@ func (f *Fan) Alone() bool { return f.options.Nodes == nil }
 
 // Others lists the other nodes that live. When the list is not to be had, it is
 // the last one that was, and the entry of Unreachable says so.
-func (f *Fan) Others(ctx context.Context) ([]yr.NodeView, []answer.Unreachable) {
+func (f *Fan) Others(ctx context.Context) ([]yr.NodeView, []httpapi.Unreachable) {
 	if f.Alone() {
 		return nil, nil
 	}
@@ -92,14 +93,14 @@ func (f *Fan) find(ctx context.Context, is func(yr.NodeView) bool) (yr.NodeView,
 	return yr.NodeView{}, false
 }
 
-func (f *Fan) members(ctx context.Context) ([]yr.NodeView, []answer.Unreachable) {
+func (f *Fan) members(ctx context.Context) ([]yr.NodeView, []httpapi.Unreachable) {
 	ctx, cancel := context.WithTimeout(ctx, NodeTimeout)
 	defer cancel()
 	nodes, err := f.options.Nodes(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
-		return slices.Clone(f.known), []answer.Unreachable{{
+		return slices.Clone(f.known), []httpapi.Unreachable{{
 			Reason: "the list of nodes is not to be had, so the nodes that were known last were asked: " + err.Error(),
 		}}
 	}
@@ -108,18 +109,18 @@ func (f *Fan) members(ctx context.Context) ([]yr.NodeView, []answer.Unreachable)
 }
 
 // At asks one node; the caller bounds the question with its context.
-func (f *Fan) At(n yr.NodeView) *ask.Client { return f.many.At(n.Address) }
+func (f *Fan) At(n yr.NodeView) *nodeclient.Client { return f.many.At(n.Address) }
 
 // Each puts a question to nodes, many at a time, and gives each answer to take,
 // one at a time. It returns who did not answer.
 func Each[V any](ctx context.Context, f *Fan, nodes []yr.NodeView,
-	question func(context.Context, *ask.Client) (V, error), take func(yr.NodeView, V),
-) []answer.Unreachable {
+	question func(context.Context, *nodeclient.Client) (V, error), take func(yr.NodeView, V),
+) []httpapi.Unreachable {
 	ctx, cancel := context.WithTimeout(ctx, wholeTimeout)
 	defer cancel()
 	var next atomic.Int64
 	var mu sync.Mutex // take and missed
-	var missed []answer.Unreachable
+	var missed []httpapi.Unreachable
 	var askers sync.WaitGroup
 	for range min(Parallel, len(nodes)) {
 		askers.Go(func() {
@@ -132,7 +133,7 @@ func Each[V any](ctx context.Context, f *Fan, nodes []yr.NodeView,
 				value, err := one(ctx, f.At(n), question)
 				mu.Lock()
 				if err != nil {
-					missed = append(missed, answer.Unreachable{Node: n.ID, Address: n.Address, Reason: err.Error()})
+					missed = append(missed, httpapi.Unreachable{Node: n.ID, Address: n.Address, Reason: err.Error()})
 				} else {
 					take(n, value)
 				}
@@ -141,11 +142,11 @@ func Each[V any](ctx context.Context, f *Fan, nodes []yr.NodeView,
 		})
 	}
 	askers.Wait()
-	slices.SortFunc(missed, func(a, b answer.Unreachable) int { return cmp.Compare(a.Node, b.Node) })
+	slices.SortFunc(missed, func(a, b httpapi.Unreachable) int { return cmp.Compare(a.Node, b.Node) })
 	return missed
 }
 
-func one[V any](ctx context.Context, at *ask.Client, question func(context.Context, *ask.Client) (V, error)) (V, error) {
+func one[V any](ctx context.Context, at *nodeclient.Client, question func(context.Context, *nodeclient.Client) (V, error)) (V, error) {
 	ctx, cancel := context.WithTimeout(ctx, NodeTimeout)
 	defer cancel()
 	return question(ctx, at)

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"yr/gateway/ask"
+	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
 
@@ -47,7 +47,7 @@ func crowd(tb testing.TB, n int, answer http.HandlerFunc) (f *Fan, nodes []yr.No
 	return f, nodes, most
 }
 
-func number(ctx context.Context, at *ask.Client) (n int, err error) {
+func number(ctx context.Context, at *nodeclient.Client) (n int, err error) {
 	return n, at.Get(ctx, "/", nil, &n)
 }
 
@@ -91,7 +91,7 @@ func TestHowLongNodesThatHangDelayAnAnswer(t *testing.T) {
 				defer f.Close()
 				ctx, cancel := context.WithTimeout(t.Context(), row.timeout)
 				defer cancel()
-				hang := func(ctx context.Context, _ *ask.Client) (int, error) {
+				hang := func(ctx context.Context, _ *nodeclient.Client) (int, error) {
 					<-ctx.Done()
 					return 0, ctx.Err()
 				}

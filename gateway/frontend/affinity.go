@@ -38,14 +38,16 @@ func cutToken(id string) (own, token string) {
 
 // readAffinity finds the affinity of a request for a web application.
 func readAffinity(r *http.Request, s *yr.Service) (a services.Affinity, _ error) {
-	if _, a.Token = cutToken(headerValue(r.Header, mcpHeader)); a.Token != "" {
+	_, a.Token = cutToken(headerValue(r.Header, mcpHeader))
+	if a.Token != "" {
 		return a, nil
 	}
 	if name, ok := strings.CutPrefix(s.Affinity, yr.AffinityHeader); ok {
 		a.Key = r.Header.Get(name)
 	} else if usesCookie(s) {
 		if cookie, err := r.Cookie(affinityCookie); err == nil {
-			if a.Token = cookie.Value; !isToken(a.Token) {
+			a.Token = cookie.Value
+			if !isToken(a.Token) {
 				return services.Affinity{}, badCookie.Errorf("the cookie %s is not one that yr has set; it is deleted, so send the request again", affinityCookie)
 			}
 		}
@@ -56,7 +58,8 @@ func readAffinity(r *http.Request, s *yr.Service) (a services.Affinity, _ error)
 // setCookie sets the cookie for the application at root, or deletes it if token is empty.
 func setCookie(h http.Header, r *http.Request, root, token string) {
 	cookie := http.Cookie{Name: affinityCookie, Value: token, Path: root, HttpOnly: true, SameSite: http.SameSiteLaxMode} //nolint:gosec // also over HTTP
-	if cookie.Secure = headerValue(r.Header, "X-Forwarded-Proto") == "https"; root == "" {
+	cookie.Secure = headerValue(r.Header, "X-Forwarded-Proto") == "https"
+	if root == "" {
 		cookie.Path = "/"
 	}
 	if token == "" {
@@ -72,7 +75,7 @@ func stripAffinity(out http.Header) {
 	}
 }
 
-// addAffinity gives the client the token of the instance that has answered.
+// addAffinity gives the client the token of the instance that has responded.
 func (c *call) addAffinity(h http.Header, r *http.Request, app *services.App, root string) {
 	s, begins := &c.Function.Service, c.Affinity.Token != app.Token
 	if begins && c.Affinity.Token != "" {

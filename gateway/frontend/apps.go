@@ -22,41 +22,41 @@ const requestHeader = "X-Yr-Request"
 const livenessTimeout = 10 * time.Second
 
 // serveApp proxies a request to a web application.
-func (d *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
+func (h *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
 	c := newCall(r)
 	c.app, c.LongLived = true, isWebSocket(r.Header)
 	var prefix string
-	c.requested, prefix = d.findApp(r)
+	c.requested, prefix = h.findApp(r)
 	if _, passed := r.Header[forwardedHeader]; !passed {
-		d.setClientHeaders(r)
+		h.setClientHeaders(r)
 		setSiteHeader(r)
 	}
-	responded, err := d.forward(w, r, c)
+	responded, err := h.forward(w, r, c)
 	if responded {
 		return
 	}
 	if err == nil {
-		err = d.prepare(r, c)
+		err = h.prepare(r, c)
 	}
 	if errors.Is(err, badCookie) {
 		setCookie(w.Header(), r, rootOf(r, prefix), "")
 	}
 	if err != nil {
-		d.reject(w, c, err)
+		h.reject(w, c, err)
 		return
 	}
 	instance := ""
-	defer func() { d.observe(c, instance, err) }() // deferred, because an aborted response panics
+	defer func() { h.observe(c, instance, err) }() // deferred, because an aborted response panics
 	body, small := readSmall(w, r)
-	err = d.Services.WithApp(r.Context(), &c.Request, func(app *services.App) (bool, error) {
+	err = h.Services.WithApp(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
-		return d.proxyToApp(r, c, app, prefix, func(ctx context.Context, to upstream) error {
+		return h.proxyToApp(r, c, app, prefix, func(ctx context.Context, to upstream) error {
 			if small && app.Local() && !app.Command {
-				if err := d.proxySmall(ctx, w, r, to, app, body); !errors.Is(err, errStale) {
+				if err := h.proxySmall(ctx, w, r, to, app, body); !errors.Is(err, errStale) {
 					return err
 				}
 			}
-			return d.proxy(ctx, w, r, to)
+			return h.proxy(ctx, w, r, to)
 		})
 	})
 	if err != nil {
@@ -66,7 +66,7 @@ func (d *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
 
 // findApp reads /apps/[TENANT@]SERVICE/NAME, or /apps/NAME for the service default; a :VERSION may follow the name.
 // X-Tenant-Id is the application's own header, unless the tenant that it names has something at that path.
-func (d *Handler) findApp(r *http.Request) (u yr.URN, prefix string) {
+func (h *Handler) findApp(r *http.Request) (u yr.URN, prefix string) {
 	one, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, appsPath), "/")
 	two, _, _ := strings.Cut(rest, "/")
 	long := appsPath + one + "/" + two
@@ -74,10 +74,12 @@ func (d *Handler) findApp(r *http.Request) (u yr.URN, prefix string) {
 		return urnOf(yr.Tenant(one[:at]), one[at+1:], two), long
 	}
 	for _, tenant := range [...]yr.Tenant{tenantOf(r), yr.DefaultTenant} {
-		if u = urnOf(tenant, one, two); d.Registry.Get(u.Draft()) != nil {
+		u = urnOf(tenant, one, two)
+		if h.Registry.Get(u.Draft()) != nil {
 			return u, long
 		}
-		if u = urnOf(tenant, "default", one); d.Registry.Get(u.Draft()) != nil {
+		u = urnOf(tenant, "default", one)
+		if h.Registry.Get(u.Draft()) != nil {
 			return u, appsPath + one
 		}
 	}
@@ -90,7 +92,8 @@ func (d *Handler) findApp(r *http.Request) (u yr.URN, prefix string) {
 // addIDHeaders is like setIDHeaders, but keeps an X-Request-Id that the client or the application has set.
 func (c *call) addIDHeaders(h http.Header) {
 	own := h["X-Request-Id"]
-	if c.setIDHeaders(h); own != nil {
+	c.setIDHeaders(h)
+	if own != nil {
 		h["X-Request-Id"] = own
 	}
 }
@@ -101,7 +104,7 @@ func dialApp(ctx context.Context, _ string) (net.Conn, error) {
 	return ctx.Value(appKey{}).(*services.App).Dial(ctx)
 }
 
-// rootOf is the path under which the visitor sees the application.
+// rootOf is the path under which the client sees the application.
 func rootOf(r *http.Request, prefix string) string {
 	if _, site := r.Header[siteHeader]; site {
 		return ""
@@ -111,7 +114,7 @@ func rootOf(r *http.Request, prefix string) string {
 
 // proxyToApp proxies a request to an instance. The function's timeout limits only the start of the response. It returns when the
 // application has finished the request, even if the client disconnected earlier.
-func (d *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix string, proxy func(context.Context, upstream) error) (reached bool, err error) {
+func (h *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix string, proxy func(context.Context, upstream) error) (reached bool, err error) {
 	parent, responding, root := r.Context(), false, rootOf(r, prefix)
 	if app.Command { // only a command's response shows that it has finished
 		parent = context.WithoutCancel(parent)
@@ -132,10 +135,11 @@ func (d *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix
 		}
 	}()
 	err = proxy(ctx, upstream{
-		transport: d.apps, host: app.Socket,
+		transport: h.apps.Transport, host: app.Socket,
 		rewrite: func(out *http.Request) { c.rewriteForApp(out, app, prefix, root) },
 		onResponse: func(resp *http.Response) error {
-			if timeout.Stop(); app.Command {
+			timeout.Stop()
+			if app.Command {
 				context.AfterFunc(r.Context(), func() { cancel(nil) })
 			}
 			c.status, responding = resp.StatusCode, true
@@ -144,13 +148,14 @@ func (d *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix
 			return nil
 		},
 	})
-	switch complete = true; {
+	complete = true
+	switch {
 	case err == nil:
 		return true, nil
 	case errors.Is(context.Cause(ctx), services.Timeout):
 		return true, timedOut()
 	case r.Context().Err() == nil:
-		return !errors.Is(err, errNotReached), services.Lost.Errorf("%s gave no answer, and the request may have run: %v. See `yr logs %s`", c.URN, err, app.Instance)
+		return !isDialError(err), services.Lost.Errorf("%s gave no answer, and the request may have run: %v. See `yr logs %s`", c.URN, err, app.Instance)
 	case app.Tracks && !app.Finish(c.ID, limit-time.Since(began)):
 		return true, timedOut()
 	}
@@ -167,7 +172,8 @@ func (c *call) rewriteForApp(out *http.Request, app *services.App, prefix, root 
 	}
 	delete(h, clientHeader)
 	c.addIDHeaders(h)
-	if stripAffinity(h); root == "" || app.Command {
+	stripAffinity(h)
+	if root == "" || app.Command {
 		cutPrefix(out, prefix)
 	}
 	if !app.Command {

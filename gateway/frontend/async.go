@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/retry"
@@ -34,29 +34,29 @@ const (
 )
 
 // invokeAsync stores an asynchronous call, and responds with its ID.
-func (d *Handler) invokeAsync(w http.ResponseWriter, r *http.Request, c *call) error {
+func (h *Handler) invokeAsync(w http.ResponseWriter, r *http.Request, c *call) error {
 	webhook := r.Header.Get("X-Webhook-Url")
 	if to, err := url.Parse(webhook); webhook != "" && (err != nil || to.Host == "" || to.Scheme != "http" && to.Scheme != "https") {
 		return services.BadRequest.Errorf("X-Webhook-Url is %.200q; an http:// or https:// address is possible", webhook)
 	}
-	defer d.accepting.Add(-1)
-	if int(d.accepting.Add(1))+d.asyncCalls.Len() > maxAsync {
-		return services.QueueFull.Errorf("node %s has %d asynchronous calls that have not ended, which is the limit; try again later", d.Node, maxAsync)
+	defer h.accepting.Add(-1)
+	if int(h.accepting.Add(1))+h.asyncCalls.Len() > maxAsync {
+		return services.QueueFull.Errorf("node %s has %d asynchronous calls that have not ended, which is the limit; try again later", h.Node, maxAsync)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
 	c.Async = true
 	stored := storedCall{Request: c.Request, Asked: c.requested, Span: c.span, Caller: c.caller, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
-	err := d.results.Begin(ctx, stored.result(), services.AsyncQueueTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
+	err := h.results.Begin(ctx, stored.result(), services.AsyncQueueTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
 		stored.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
 	if errors.Is(err, durable.ErrUnknown) {
 		return fmt.Errorf("the masters did not confirm the call, which may yet run: %w", err)
 	} else if err != nil {
 		return fmt.Errorf("the call cannot be noted, and did not run: %w", err)
 	}
-	d.asyncCalls.Claim(callsPrefix + c.ID)
+	h.asyncCalls.Claim(callsPrefix + c.ID)
 	c.setIDHeaders(w.Header())
-	answer.Write(w, http.StatusAccepted, fields{"requestId": c.ID})
+	httpapi.Write(w, http.StatusAccepted, fields{"requestId": c.ID})
 	return nil
 }
 
@@ -83,75 +83,59 @@ func (k *storedCall) result() *results.Result {
 }
 
 // mayHaveCalls reports whether this node scans for unclaimed calls. Masters always do, for functions without an owner.
-func (d *Handler) mayHaveCalls() bool {
-	return d.Services.Member().Master || d.Services.Owners().OwnsAny()
+func (h *Handler) mayHaveCalls() bool {
+	return h.Services.Member().Master || h.Services.Owners().OwnsAny()
 }
 
-func (d *Handler) ownsCall(_ context.Context, item durable.Record) bool {
+func (h *Handler) ownsCall(_ context.Context, item durable.Record) bool {
 	var k storedCall
-	owners := d.Services.Owners()
-	if json.Unmarshal(item.Value, &k) != nil || !d.Services.Member().Master && owners.Cached(k.URN.Draft()).Node != d.Node {
+	owners := h.Services.Owners()
+	if json.Unmarshal(item.Value, &k) != nil || !h.Services.Member().Master && owners.Cached(k.URN.Draft()).Node != h.Node {
 		return false
 	}
-	return owners.Lookup(k.URN.Draft(), time.Now()).Node == d.Node
+	return owners.Lookup(k.URN.Draft(), time.Now()).Node == h.Node
 }
 
 // runAsync runs a stored call, unless it already has a result, and notifies its webhook. If it is interrupted, the next owner
 // continues.
-func (d *Handler) runAsync(term context.Context, item durable.Record, fence durable.Condition) {
+func (h *Handler) runAsync(term context.Context, item durable.Record, fence durable.Condition) {
 	var k storedCall
 	if json.Unmarshal(item.Value, &k) != nil {
 		return
 	}
 	c := &call{Request: k.Request, requested: k.Asked, span: k.Span, caller: k.Caller, method: http.MethodPost, begun: k.Begun, status: http.StatusOK}
-	result, err := d.results.Get(term, k.ID)
+	result, err := h.results.Get(term, k.ID)
 	if err != nil {
 		return
 	}
 	if result == nil || result.State == results.Running {
-		if result = k.result(); !d.complete(term, c, &k, fence, result) || !d.storeResult(result) {
+		result = k.result()
+		if !h.complete(term, c, &k, fence, result) || !h.storeResult(result) {
 			return
 		}
 	}
 	if k.Webhook != "" {
-		d.notify(k.Webhook, c, result)
+		h.notify(k.Webhook, c, result)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.ctx), recordsTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), recordsTimeout)
 	defer cancel()
-	_, _ = d.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: item.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}})
-}
-
-// recorder is where the answer goes that nobody waits for.
-type recorder struct {
-	*results.Result
-	header http.Header
-}
-
-// Header implements http.ResponseWriter.
-func (r recorder) Header() http.Header { return r.header }
-
-// WriteHeader implements http.ResponseWriter.
-func (r recorder) WriteHeader(status int) { r.Status = status }
-
-// Write implements http.ResponseWriter.
-func (r recorder) Write(p []byte) (int, error) {
-	r.Body = append(r.Body, p...)
-	return len(p), nil
+	_, _ = h.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: item.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}})
 }
 
 // complete runs a call and fills in its result. It returns false if the call did not run and is left for another node.
-func (d *Handler) complete(term context.Context, c *call, k *storedCall, fence durable.Condition, result *results.Result) bool {
+func (h *Handler) complete(term context.Context, c *call, k *storedCall, fence durable.Condition, result *results.Result) bool {
 	if k.Handed {
 		result.State, result.Error, result.Completed = results.Failed, results.MayHaveRun, new(time.Now().UTC())
 		return true
 	}
-	request, found, err := d.Records.Get(term, requestsPrefix+k.ID)
+	request, found, err := h.Records.Get(term, requestsPrefix+k.ID)
 	if err != nil || !found {
 		return false
 	}
 	c.Properties, c.Event = request.Value[:k.Head], request.Value[k.Head:]
-	if c.Function = d.Registry.Get(c.URN); c.Function == nil {
-		if c.Function, err = d.Registry.Current(term, c.URN); err != nil && !errors.Is(err, functions.NoFunction) && !errors.Is(err, functions.NoVersion) {
+	c.Function = h.Registry.Get(c.URN)
+	if c.Function == nil {
+		if c.Function, err = h.Registry.Current(term, c.URN); err != nil && !errors.Is(err, functions.NoFunction) && !errors.Is(err, functions.NoVersion) {
 			return false
 		}
 	}
@@ -159,69 +143,73 @@ func (d *Handler) complete(term context.Context, c *call, k *storedCall, fence d
 	defer reply.Release()
 	if err == nil {
 		if !c.Function.Service.Idempotent {
-			c.Before = func() error { return d.markDispatched(k, fence) }
+			c.Before = func() error { return h.markDispatched(k, fence) }
 		}
-		err = d.Services.Call(term, &c.Request, &reply)
+		err = h.Services.Call(term, &c.Request, &reply)
 	}
 	if !k.Handed && (errors.Is(err, services.CallerGone) || errors.Is(err, services.Stopping) || err != nil && term.Err() != nil) {
 		return false
 	}
-	d.observe(c, reply.Instance, err)
-	result.State, result.Status, result.Completed, result.Headers = results.Completed, http.StatusOK, new(time.Now().UTC()), map[string]string{}
+	h.observe(c, reply.Instance, err)
+	result.State, result.Completed, result.Headers = results.Completed, new(time.Now().UTC()), map[string]string{}
 	if err != nil {
 		result.State, result.Error = results.Failed, err.Error()
 	}
-	w := recorder{result, http.Header{}}
+	w := httpapi.NewRecorder()
 	c.respond(w, &reply, err)
-	for name := range w.header {
-		result.Headers[name] = w.header.Get(name)
+	result.Status, result.Body = w.Status, w.Bytes()
+	for name := range w.Headers {
+		result.Headers[name] = w.Headers.Get(name)
 	}
 	return true
 }
 
 // markDispatched records that a handler is about to receive the call.
-func (d *Handler) markDispatched(k *storedCall, fence durable.Condition) error {
-	ctx, cancel := context.WithTimeout(d.ctx, recordsTimeout)
+func (h *Handler) markDispatched(k *storedCall, fence durable.Condition) error {
+	ctx, cancel := context.WithTimeout(h.ctx, recordsTimeout)
 	defer cancel()
 	handed := *k
 	handed.Handed = true
-	result, err := d.Records.Apply(ctx, durable.Txn{If: []durable.Condition{fence}, Do: []durable.Write{handed.write()}})
-	if k.Handed = err == nil && result.OK; !k.Handed {
-		return services.Stopping.Errorf("node %s may not have the call any more", d.Node)
+	result, err := h.Records.Apply(ctx, durable.Txn{If: []durable.Condition{fence}, Do: []durable.Write{handed.write()}})
+	k.Handed = err == nil && result.OK
+	if !k.Handed {
+		return services.Stopping.Errorf("node %s may not have the call any more", h.Node)
 	}
 	return nil
 }
 
 // storeResult stores a result, retrying until the node stops.
-func (d *Handler) storeResult(result *results.Result) bool {
+func (h *Handler) storeResult(result *results.Result) bool {
 	for {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(d.ctx), recordsTimeout)
-		err := d.results.End(ctx, result)
-		if cancel(); err == nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), recordsTimeout)
+		err := h.results.End(ctx, result)
+		cancel()
+		if err == nil {
 			return true
 		}
-		d.Log.Error().Err(err).Str("request", result.ID).Msg("the result of an asynchronous call cannot be stored")
-		if !retry.Sleep(d.ctx, time.Second) {
+		h.Log.Error().Err(err).Str("request", result.ID).Msg("the result of an asynchronous call cannot be stored")
+		if !retry.Sleep(h.ctx, time.Second) {
 			return false
 		}
 	}
 }
 
-func (d *Handler) notify(webhook string, c *call, result *results.Result) {
+func (h *Handler) notify(webhook string, c *call, result *results.Result) {
 	body, _ := json.Marshal(result)
-	err := d.postWebhook(webhook, c, body)
-	for n := 0; err != nil && n < webhookAttempts-1 && retry.Sleep(d.ctx, webhookBackoff<<n); n++ {
-		err = d.postWebhook(webhook, c, body)
+	err := h.postWebhook(webhook, c, body)
+	backoff := retry.Backoff{Min: webhookBackoff, Max: webhookTimeout}
+	for attempt := 1; err != nil && attempt < webhookAttempts && backoff.Sleep(h.ctx); attempt++ {
+		err = h.postWebhook(webhook, c, body)
 	}
 	if err != nil {
-		d.Log.Warn().Err(err).Str("request", c.ID).Msg("a webhook did not take its result")
-		d.Services.RecordFailure(&c.Request, "", fmt.Errorf("the call has %s, and its webhook did not take the result: %w", result.State, err))
+		h.Log.Warn().Err(err).Str("request", c.ID).Msg("a webhook did not take its result")
+		h.Services.RecordFailure(&c.Request, "", fmt.Errorf("the call has %s, and its webhook did not take the result: %w", result.State, err))
 	}
 }
 
 // postWebhook posts a result to a webhook, without following redirects.
-func (d *Handler) postWebhook(webhook string, c *call, body []byte) error {
-	ctx, cancel := context.WithTimeout(d.ctx, webhookTimeout)
+func (h *Handler) postWebhook(webhook string, c *call, body []byte) error {
+	ctx, cancel := context.WithTimeout(h.ctx, webhookTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, webhook, bytes.NewReader(body)) // the URL is from a caller who may run any code here
 	if err != nil {
@@ -230,7 +218,7 @@ func (d *Handler) postWebhook(webhook string, c *call, body []byte) error {
 	c.setIDHeaders(r.Header)
 	r.Header["Content-Type"] = jsonType
 	r.Header.Set("Via", "1.1 yr") // so that no gateway takes it for a request of the daemon's own user
-	resp, err := d.webhooks.RoundTrip(r)
+	resp, err := h.webhooks.Transport.RoundTrip(r)
 	if err != nil {
 		return err
 	}
@@ -241,15 +229,15 @@ func (d *Handler) postWebhook(webhook string, c *call, body []byte) error {
 	return nil
 }
 
-func (d *Handler) result(w http.ResponseWriter, r *http.Request, id string) {
+func (h *Handler) result(w http.ResponseWriter, r *http.Request, id string) {
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
-	switch result, err := d.results.Get(ctx, id[:min(len(id), maxTraceID)]); {
+	switch result, err := h.results.Get(ctx, id[:min(len(id), maxTraceID)]); {
 	case err != nil:
-		answer.Write(w, http.StatusServiceUnavailable, fields{"error": err.Error()})
+		httpapi.Write(w, http.StatusServiceUnavailable, fields{"error": err.Error()})
 	case result == nil:
-		answer.Write(w, http.StatusNotFound, fields{"error": "async result not found"})
+		httpapi.Write(w, http.StatusNotFound, fields{"error": "async result not found"})
 	default:
-		answer.JSON(w, result)
+		httpapi.JSON(w, result)
 	}
 }

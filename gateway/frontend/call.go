@@ -25,7 +25,7 @@ type call struct {
 	requested yr.URN        // its version may be an alias
 	caller    tracectx.Span // the parent of own
 	own       tracectx.Span // also Request.Parent, if it is traced
-	span      string        // the traceparent for users' code and the answer
+	span      string        // the traceparent for user code and the response
 	begun     time.Time
 	app       bool
 	status    int // of a success
@@ -48,7 +48,8 @@ func newCall(r *http.Request) *call {
 	c.ID = id.String()
 	c.Trace = cmp.Or(headerValue(r.Header, "X-Trace-Id"), headerValue(r.Header, "X-Request-Id"))
 	c.Trace = strings.ToValidUTF8(c.Trace[:min(len(c.Trace), maxTraceID)], "?")
-	if c.caller = tracectx.OfCaller(headerValue(r.Header, "Traceparent"), c.Trace); c.caller.IsZero() {
+	c.caller = tracectx.OfCaller(headerValue(r.Header, "Traceparent"), c.Trace)
+	if c.caller.IsZero() {
 		c.caller.TraceID, c.Trace = id, cmp.Or(c.Trace, c.ID)
 	} else if c.Trace == "" {
 		c.Trace = c.caller.TraceID.String()
@@ -70,13 +71,14 @@ func (c *call) untraced() tracectx.Span {
 }
 
 // trace makes the sampling decision, unless the caller has made it. User code receives the decision in its traceparent.
-func (d *Handler) trace(c *call) {
+func (h *Handler) trace(c *call) {
 	switch {
-	case d.Tracer == nil:
+	case h.Tracer == nil:
 	case c.caller.SpanID.IsValid():
 		c.Parent, c.span = c.own, c.own.String()
 	default:
-		if c.own.Sampled = d.Tracer.Sample(); c.own.Sampled {
+		c.own.Sampled = h.Tracer.Sample()
+		if c.own.Sampled {
 			c.Parent = c.own
 		}
 		c.span = c.own.String()
@@ -122,8 +124,8 @@ var trustedHeaders = [...]string{
 
 // admit checks that the function exists and that the caller may call it. Its errors do not reveal to anonymous callers which
 // functions exist.
-func (d *Handler) admit(r *http.Request, c *call) (err error) {
-	draft := d.Registry.Get(c.requested.Draft())
+func (h *Handler) admit(r *http.Request, c *call) (err error) {
+	draft := h.Registry.Get(c.requested.Draft())
 	if denial, anonymous := r.Context().Value(anonymousKey{}).(error); anonymous {
 		if draft == nil || !draft.Service.Public {
 			return denial
@@ -135,7 +137,7 @@ func (d *Handler) admit(r *http.Request, c *call) (err error) {
 		}
 	}
 	if draft == nil {
-		if draft, err = d.Registry.Current(r.Context(), c.requested.Draft()); err != nil {
+		if draft, err = h.Registry.Current(r.Context(), c.requested.Draft()); err != nil {
 			return err
 		}
 	}
@@ -146,29 +148,29 @@ func (d *Handler) admit(r *http.Request, c *call) (err error) {
 }
 
 // route selects the version. A session stays with the version that its alias first resolved to.
-func (d *Handler) route(r *http.Request, c *call) (err error) {
+func (h *Handler) route(r *http.Request, c *call) (err error) {
 	u := c.requested
-	if draft := d.Registry.Get(u.Draft()); draft != nil && c.app {
+	if draft := h.Registry.Get(u.Draft()); draft != nil && c.app {
 		if c.Affinity, err = readAffinity(r, &draft.Service); err != nil {
 			return err
 		}
 		if alias, ok := draft.Aliases[u.Version]; ok && c.Affinity != (services.Affinity{}) {
-			if bound, ok := d.Services.VersionOf(u, functions.Targets(alias), &c.Request); ok {
+			if bound, ok := h.Services.VersionOf(u, functions.Targets(alias), &c.Request); ok {
 				u = bound
 			}
 		}
 	}
 	if c.Session.ID != "" {
-		if draft := d.Registry.Get(u.Draft()); draft != nil {
-			if pinned, ok := d.Services.Pinned(u, functions.Targets(draft.Aliases[u.Version]), c.Session.ID); ok {
+		if draft := h.Registry.Get(u.Draft()); draft != nil {
+			if pinned, ok := h.Services.Pinned(u, functions.Targets(draft.Aliases[u.Version]), c.Session.ID); ok {
 				u = pinned
 			}
 		}
 	}
 	parameters := aliasParameters(headerValue(r.Header, "X-Invoke-Alias"))
-	if c.Function, c.URN, err = d.Registry.Route(u, parameters); err != nil {
-		d.Registry.Refresh(r.Context(), u)
-		c.Function, c.URN, err = d.Registry.Route(u, parameters)
+	if c.Function, c.URN, err = h.Registry.Route(u, parameters); err != nil {
+		h.Registry.Refresh(r.Context(), u)
+		c.Function, c.URN, err = h.Registry.Route(u, parameters)
 	}
 	if err == nil && c.app && c.URN != c.URN.Draft() { // a version keeps the setting that it was published with
 		c.Affinity, err = readAffinity(r, &c.Function.Service)
@@ -198,9 +200,9 @@ func aliasParameters(text string) map[string]string {
 }
 
 // prepare reads the headers that say where a request runs.
-func (d *Handler) prepare(r *http.Request, c *call) error {
-	h := r.Header
-	if text := headerValue(h, "X-Instance-Session"); text != "" {
+func (h *Handler) prepare(r *http.Request, c *call) error {
+	header := r.Header
+	if text := headerValue(header, "X-Instance-Session"); text != "" {
 		var s struct {
 			SessionID   string
 			SessionTTL  int32
@@ -211,21 +213,21 @@ func (d *Handler) prepare(r *http.Request, c *call) error {
 		}
 		c.Session = services.Session{ID: s.SessionID, TTL: time.Duration(s.SessionTTL) * time.Second, Slots: s.Concurrency}
 	}
-	if err := d.route(r, c); err != nil {
+	if err := h.route(r, c); err != nil {
 		return err
 	}
-	if text := headerValue(h, "X-Session-Context"); text != "" && c.Function.Service.Contexts {
+	if text := headerValue(header, "X-Session-Context"); text != "" && c.Function.Service.Contexts {
 		var s struct{ SessionCtx string }
 		if json.Unmarshal([]byte(text), &s) != nil || len(s.SessionCtx) > services.MaxID || strings.ContainsRune(s.SessionCtx, 0) {
 			return services.BadSession.Errorf(`X-Session-Context is %.100q; write {"sessionCtx":"abc"}, with at most %d bytes`, text, services.MaxID)
 		}
 		c.Pool.Context = s.SessionCtx
 	}
-	c.Pool.Label, c.Pool.NodeLabel = headerValue(h, "X-Instance-Label"), headerValue(h, "X-Pool-Label")
+	c.Pool.Label, c.Pool.NodeLabel = headerValue(header, "X-Instance-Label"), headerValue(header, "X-Pool-Label")
 	return cmp.Or(
-		amount(h, "X-Instance-Cpu", &c.Pool.CPU, functions.MaxCPU),
-		amount(h, "X-Instance-Memory", &c.Pool.Memory, maxMemory),
-		resources(cmp.Or(headerValue(h, "X-Instance-Custom-Resource"), headerValue(h, "X-Instance-Customresource")), &c.Pool.Resources),
+		amount(header, "X-Instance-Cpu", &c.Pool.CPU, functions.MaxCPU),
+		amount(header, "X-Instance-Memory", &c.Pool.Memory, maxMemory),
+		resources(cmp.Or(headerValue(header, "X-Instance-Custom-Resource"), headerValue(header, "X-Instance-Customresource")), &c.Pool.Resources),
 	)
 }
 
@@ -237,7 +239,8 @@ func amount(h http.Header, name string, into *float64, limit int) error {
 		return nil
 	}
 	n, err := strconv.Atoi(text)
-	if *into = float64(n); err != nil || n < 0 || n > limit {
+	*into = float64(n)
+	if err != nil || n < 0 || n > limit {
 		return services.BadRequest.Errorf("%s is %.40q; a whole number up to %d is possible", name, text, limit)
 	}
 	return nil

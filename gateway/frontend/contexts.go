@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/services"
 	"yr/workloads/services/transcripts"
@@ -24,23 +24,23 @@ type transcript struct {
 	head  *transcripts.Context // the context that the path names
 }
 
-func (d *Handler) registerContexts(mux *http.ServeMux) {
+func (h *Handler) registerContexts(mux *http.ServeMux) {
 	const all = functionsPath + "/{urn}/session-contexts"
 	const one = all + "/{context}"
 	for pattern, handle := range map[string]func(transcript) (fields, error){
 		"GET " + all: transcript.list, "GET " + one: transcript.show, "GET " + one + "/turns": transcript.turns,
 		"GET " + one + "/turns/{turn}": transcript.turn, "GET " + one + "/events": transcript.events, "POST " + one + "/fork": transcript.fork,
 		"DELETE " + one: func(t transcript) (fields, error) {
-			d.Services.EndContext(t.urn, t.head.ID)
+			h.Services.EndContext(t.urn, t.head.ID)
 			return fields{}, t.store.Delete(t.Context(), t.head)
 		},
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			c := newCall(r)
-			if !d.resolveOnOwner(w, r, c) {
+			if !h.resolveOnOwner(w, r, c) {
 				return
 			}
-			t := transcript{Request: r, urn: c.URN, store: transcripts.Of(d.Records, c.Function)}
+			t := transcript{Request: r, urn: c.URN, store: transcripts.Of(h.Records, c.Function)}
 			var body fields
 			var err error
 			if id := r.PathValue("context"); id != "" {
@@ -54,7 +54,7 @@ func (d *Handler) registerContexts(mux *http.ServeMux) {
 				return
 			}
 			body["functionUrn"] = c.Function.URN
-			answer.JSON(w, body)
+			httpapi.JSON(w, body)
 		})
 	}
 }
@@ -69,7 +69,7 @@ func failTranscript(w http.ResponseWriter, err error) {
 	case errors.Is(err, transcripts.ErrExists), errors.Is(err, yr.ParamInvalid):
 		status, code = http.StatusBadRequest, "INVALID_QUERY"
 	}
-	answer.Write(w, status, fields{"code": code, "message": err.Error()})
+	httpapi.Write(w, status, fields{"code": code, "message": err.Error()})
 }
 
 // The default and maximum sizes of pages.
@@ -86,7 +86,7 @@ func (t transcript) showHead(c *transcripts.Context) fields {
 }
 
 func (t transcript) list() (fields, error) {
-	limit, err := answer.Number(t.URL.Query(), "limit", defaultPage, 1, maxPage)
+	limit, err := httpapi.Number(t.URL.Query(), "limit", defaultPage, 1, maxPage)
 	if err != nil {
 		return nil, err
 	}
@@ -138,8 +138,8 @@ func showTurn(turn *transcripts.Turn) fields {
 }
 
 func (t transcript) turns() (fields, error) {
-	limit, errLimit := answer.Number(t.URL.Query(), "limit", defaultPage, 1, maxPage)
-	from, errFrom := answer.Number(t.URL.Query(), "pageToken", 0, 0, math.MaxInt32)
+	limit, errLimit := httpapi.Number(t.URL.Query(), "limit", defaultPage, 1, maxPage)
+	from, errFrom := httpapi.Number(t.URL.Query(), "pageToken", 0, 0, math.MaxInt32)
 	if err := cmp.Or(errLimit, errFrom); err != nil {
 		return nil, err
 	}
@@ -187,8 +187,8 @@ func (t transcript) eventsOf(turn *transcripts.Turn) (events []fields) {
 
 func (t transcript) events() (fields, error) {
 	query := t.URL.Query()
-	limit, errLimit := answer.Number(query, "limit", defaultEvents, 1, maxEvents)
-	after, errAfter := answer.Number(query, "afterSeq", 0, 0, math.MaxInt32)
+	limit, errLimit := httpapi.Number(query, "limit", defaultEvents, 1, maxEvents)
+	after, errAfter := httpapi.Number(query, "afterSeq", 0, 0, math.MaxInt32)
 	if err := cmp.Or(errLimit, errAfter); err != nil {
 		return nil, err
 	}

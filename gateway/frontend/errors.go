@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/services"
@@ -27,7 +27,7 @@ var codes = []struct {
 }{
 	{services.BadRequest, 200400, http.StatusBadRequest},
 	{badCookie, 200400, http.StatusBadRequest},
-	{answer.ErrForbidden, 200403, http.StatusForbidden},
+	{httpapi.ErrForbidden, 200403, http.StatusForbidden},
 	{yr.Unauthorized, 200401, http.StatusUnauthorized},
 	{services.NoSession, 200404, http.StatusNotFound},
 	{services.QueueFull, 200429, http.StatusTooManyRequests},
@@ -51,7 +51,7 @@ var codes = []struct {
 	{services.Lost, int(yr.InstanceExited), http.StatusBadGateway},
 	{unreachable, int(yr.Communication), http.StatusBadGateway},
 	{services.Stopping, int(yr.Finalized), http.StatusServiceUnavailable},
-	{services.CallerGone, 200499, 499}, // for the log: nobody reads the answer
+	{services.CallerGone, 200499, 499}, // for the log: nobody reads the response
 }
 
 const internalError = 150500
@@ -71,7 +71,8 @@ func (c *call) failureOf(err error) failure {
 	f := failure{internalError, err.Error(), c.Trace, http.StatusInternalServerError}
 	for _, known := range codes {
 		if errors.Is(err, known.kind) {
-			if f.Code = known.code; c.app || known.code/1000 == 200 {
+			f.Code = known.code
+			if c.app || known.code/1000 == 200 {
 				f.status = known.status
 			}
 			break
@@ -95,5 +96,5 @@ func (c *call) fail(w http.ResponseWriter, err error) {
 	} else if f.status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
-	answer.Write(w, f.status, f)
+	httpapi.Write(w, f.status, f)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"yr/gateway"
 	"yr/gateway/frontend"
-	"yr/gateway/within"
 	"yr/pkg/yr"
 	"yr/test/inprocess/servicetest"
 )
@@ -34,12 +34,12 @@ var draft = servicetest.URN("f", "latest")
 // withoutToken is a header by which a test says that the gateway has found no token in a request.
 const withoutToken = "Test-Without-Token"
 
-// node is a node with a front door, which is served over the cluster's network in memory.
+// node is a node with a front handler, which is served over the cluster's network in memory.
 type node struct {
 	*servicetest.Node
 	t       *testing.T
 	cluster *servicetest.Cluster
-	door    *frontend.Handler
+	handler *frontend.Handler
 	server  *http.Server
 	client  *http.Client
 	stop    func() // as `yr stop` does
@@ -56,14 +56,14 @@ func onNode(t *testing.T, test func(t *testing.T, n *node)) {
 
 func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 	n := &node{Node: cluster.Node(name), t: t, cluster: cluster}
-	network, clients := cluster.Network(name, "http"), within.NewClients(n.Agent)
+	network, clients := cluster.Network(name, "http"), gateway.NewClients(n.Agent)
 	ctx, end := context.WithCancel(context.Background())
-	n.door = frontend.New(ctx, frontend.Options{
-		Node: name, Services: n.Services, Registry: n.Registry, Records: cluster.Records, Clients: clients, Dial: network.Dial,
+	n.handler = frontend.New(ctx, frontend.Options{
+		Node: name, Services: n.Services, Registry: n.Registry, Records: cluster.Records, Client: clients.ForTenant, Dial: network.Dial,
 	})
 	mux := http.NewServeMux()
-	n.door.Register(mux)
-	routes := n.door.WithSites(n.door.Wrap(mux))
+	n.handler.Register(mux)
+	routes := n.handler.WithSites(n.handler.Wrap(mux))
 	n.server = &http.Server{ReadHeaderTimeout: time.Minute, ErrorLog: log.New(failer{t}, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(withoutToken) != "" {
 			r = r.WithContext(frontend.Anonymous(r.Context(), yr.E("request", yr.Unauthorized, "it has no token")))
@@ -78,7 +78,7 @@ func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 		ctx := context.Background()
 		require.NoError(t, n.Close(ctx))
 		end()
-		n.door.Close(context.Background())
+		n.handler.Close(context.Background())
 		require.NoError(t, errors.Join(n.server.Close(), clients.Close(ctx), n.Member().Close(ctx)))
 		n.client.CloseIdleConnections()
 	})

@@ -27,50 +27,50 @@ const (
 
 // forward admits a request, and proxies it to the node that owns the function's queue. If this node is the owner, it does not
 // respond.
-func (d *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (responded bool, err error) {
-	if err := d.admit(r, c); err != nil {
+func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (responded bool, err error) {
+	if err := h.admit(r, c); err != nil {
 		return false, err
 	}
-	d.trace(c)
-	table, hops := d.Services.Owners(), 0
+	h.trace(c)
+	table, hops := h.Services.Owners(), 0
 	if count, change, ok := strings.Cut(headerValue(r.Header, forwardedHeader), " "); ok {
 		hops, _ = strconv.Atoi(count)
 		revision, _ := strconv.ParseUint(change, 10, 64)
-		d.Registry.CatchUp(r.Context(), durable.Revision(revision))
+		h.Registry.CatchUp(r.Context(), durable.Revision(revision))
 		table.Invalidate(c.requested.Draft())
 		delete(r.Header, forwardedHeader)
 	}
 	for now := c.begun; ; now = time.Now() {
 		owner := table.Lookup(c.requested.Draft(), now)
-		if owner.Node == d.Node || hops >= maxHops {
+		if owner.Node == h.Node || hops >= maxHops {
 			return false, nil
 		}
-		switch err := d.proxyToOwner(w, r, owner, hops+1); {
+		switch err := h.proxyToOwner(w, r, owner, hops+1); {
 		case err == nil:
 			return true, nil
 		case r.Context().Err() != nil:
 			return false, services.CallerGone.Errorf("the caller has gone")
-		case !errors.Is(err, errNotReached):
+		case !isDialError(err):
 			return false, unreachable.Errorf("node %s was lost while it had the request, which may have run: %v. Call again if that does no harm", owner.Node, err)
 		case now.Sub(c.begun) > takeoverTimeout || !retry.Sleep(r.Context(), takeoverInterval):
-			return false, unreachable.Errorf("node %s has the queue of %s and is %v; the request did not run. See `yr nodes`", owner.Node, c.requested, err)
+			return false, unreachable.Errorf("node %s has the queue of %s and is not reached: %v; the request did not run. See `yr nodes`", owner.Node, c.requested, err)
 		}
 		table.Invalidate(c.requested.Draft())
 	}
 }
 
 // proxyToOwner proxies a request to the owner, and gives up when the owner's lease ends.
-func (d *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, owner ownership.Owner, hops int) error {
+func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, owner ownership.Owner, hops int) error {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer time.AfterFunc(leaseCheckInterval, func() {
 		for retry.Sleep(ctx, leaseCheckInterval) {
-			if d.Services.Member().LeaseExpired(ctx, owner.Lease) {
+			if h.Services.Member().LeaseExpired(ctx, owner.Lease) {
 				cancel(errors.New("it has fallen silent"))
 			}
 		}
 	}).Stop()
-	return d.proxy(ctx, w, r, upstream{transport: d.nodes, host: owner.Address, rewrite: func(out *http.Request) {
-		out.Header.Set(forwardedHeader, fmt.Sprint(hops, d.Registry.LastChange()))
+	return h.proxy(ctx, w, r, upstream{transport: h.nodes.Transport, host: owner.Address, rewrite: func(out *http.Request) {
+		out.Header.Set(forwardedHeader, fmt.Sprint(hops, h.Registry.LastChange()))
 	}})
 }

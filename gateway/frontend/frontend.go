@@ -5,7 +5,6 @@ package frontend
 import (
 	"context"
 	"log"
-	"net"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -13,12 +12,13 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"yr/gateway/answer"
-	"yr/gateway/within"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/httpclient"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
+	sdk "yr/sdk/go/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/services"
 	"yr/workloads/services/results"
@@ -27,15 +27,15 @@ import (
 // CapabilitiesPath is asked by drivers before they connect, so it needs no token.
 const CapabilitiesPath = "/serverless/v1/capabilities"
 
-// Options of a Door.
+// Options of a Handler.
 type Options struct {
 	Node     yr.Node
 	Services *services.Services // nil: this node runs no functions
 	Registry *functions.Registry
 	Records  durable.Store
-	Clients  *within.Clients
-	Tracer   *telemetry.Tracer                                           // nil: nothing is traced
-	Dial     func(ctx context.Context, address string) (net.Conn, error) // to the gateway of another node
+	Client   func(context.Context, yr.Tenant) (*sdk.Client, error) // the tenant's shared client; not to be closed
+	Tracer   *telemetry.Tracer                                     // nil: nothing is traced
+	Dial     httpclient.Dial                                       // to the gateway of another node
 
 	// TrustedProxies may set the X-Forwarded headers. If the list is not empty, those headers are dropped from all other peers.
 	TrustedProxies []netip.Prefix
@@ -49,7 +49,7 @@ type Handler struct {
 	metrics *metrics
 	results results.Store
 
-	nodes, apps, webhooks *http.Transport
+	nodes, apps, webhooks *http.Client
 	idle                  idleConns   // to applications of this node
 	errorLog              *log.Logger // for the reverse proxies
 
@@ -60,61 +60,61 @@ type Handler struct {
 
 // New returns a Handler whose background work ends with ctx.
 func New(ctx context.Context, o Options) *Handler {
-	d := &Handler{
+	h := &Handler{
 		Options: o, ctx: ctx, metrics: newMetrics(o.Registry),
-		nodes: transport(o.Dial), apps: transport(dialApp), webhooks: &http.Transport{DisableKeepAlives: true},
+		nodes: newProxyClient(o.Dial), apps: newProxyClient(dialApp), webhooks: httpclient.New(httpclient.Options{}),
 		idle: idleConns{to: map[string][]*appConn{}}, errorLog: log.New(o.Log, "", 0),
 	}
 	if o.Services != nil {
-		d.results = results.Store{Records: o.Records, Member: o.Services.Member()}
-		d.asyncCalls = ownership.NewWorkItems(o.Services.Member(), callsPrefix, d.runAsync)
-		d.asyncCalls.Open(d.mayHaveCalls, d.ownsCall)
+		h.results = results.Store{Records: o.Records, Member: o.Services.Member()}
+		h.asyncCalls = ownership.NewWorkItems(o.Services.Member(), callsPrefix, h.runAsync)
+		h.asyncCalls.Open(h.mayHaveCalls, h.ownsCall)
 	}
-	return d
+	return h
 }
 
 // Close waits until the results of the asynchronous calls that run are stored, or ctx ends.
-func (d *Handler) Close(ctx context.Context) {
-	if d.asyncCalls != nil {
-		d.asyncCalls.Close(ctx)
+func (h *Handler) Close(ctx context.Context) {
+	if h.asyncCalls != nil {
+		h.asyncCalls.Close(ctx)
 	}
-	d.nodes.CloseIdleConnections()
-	d.apps.CloseIdleConnections()
+	h.nodes.CloseIdleConnections()
+	h.apps.CloseIdleConnections()
 }
 
 // Register adds the routes that have a pattern.
-func (d *Handler) Register(mux *http.ServeMux) {
+func (h *Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+CapabilitiesPath, func(w http.ResponseWriter, _ *http.Request) {
-		answer.JSON(w, fields{"dataSystem": fields{"dataSystemDeployed": true, "bypassDataSystem": false}})
+		httpapi.JSON(w, fields{"dataSystem": fields{"dataSystemDeployed": true, "bypassDataSystem": false}})
 	})
-	mux.HandleFunc("GET /serverless/v1/stream/subscribe", d.subscribe)
-	if d.Services == nil {
+	mux.HandleFunc("GET /serverless/v1/stream/subscribe", h.subscribe)
+	if h.Services == nil {
 		return
 	}
-	mux.HandleFunc("POST /frontend/v1/instance/kill", d.kill)
-	mux.HandleFunc("POST /serverless/v1/posix/instance/kill", d.kill)
-	mux.HandleFunc("POST "+functionsPath+"/{urn}/sessions/{id}/interrupt", d.session)
-	mux.HandleFunc("DELETE "+functionsPath+"/{urn}/sessions/{id}", d.session)
-	d.registerContexts(mux)
+	mux.HandleFunc("POST /frontend/v1/instance/kill", h.kill)
+	mux.HandleFunc("POST /serverless/v1/posix/instance/kill", h.kill)
+	mux.HandleFunc("POST "+functionsPath+"/{urn}/sessions/{id}/interrupt", h.session)
+	mux.HandleFunc("DELETE "+functionsPath+"/{urn}/sessions/{id}", h.session)
+	h.registerContexts(mux)
 }
 
 // Wrap serves the routes that no mux pattern can express, and passes other requests to next. A request for which IsCall is
 // true never reaches next.
-func (d *Handler) Wrap(next http.Handler) http.Handler {
+func (h *Handler) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, isInvocation := invokedName(r)
-		result, isResult := strings.CutPrefix(r.URL.Path, resultsPath)
+		result, isResult := strings.CutPrefix(r.URL.Path, ResultsPath)
 		switch isApp := strings.HasPrefix(r.URL.Path, appsPath); {
 		case !isInvocation && !isApp && (!isResult || r.Method != http.MethodGet):
 			next.ServeHTTP(w, r)
-		case d.Services == nil:
-			answer.NotOffered(w, "this node runs no functions; ask one that `yr start` has started")
+		case h.Services == nil:
+			httpapi.NotOffered(w, "this node runs no functions; ask one that `yr start` has started")
 		case isInvocation:
-			d.invoke(w, r, name)
+			h.invoke(w, r, name)
 		case isApp:
-			d.serveApp(w, r)
+			h.serveApp(w, r)
 		default:
-			d.result(w, r, result)
+			h.result(w, r, result)
 		}
 	})
 }

@@ -63,7 +63,8 @@ func (i *idleConns) expire(ctx context.Context, socket string) {
 			_ = c.Close()
 			return true
 		})
-		if more = len(i.to[socket]) > 0; !more {
+		more = len(i.to[socket]) > 0
+		if !more {
 			delete(i.to, socket)
 		}
 		i.mu.Unlock()

@@ -19,32 +19,32 @@ var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 // invoke gives the body of a request to a handler.
 //
 // hot: once per request.
-func (d *Handler) invoke(w http.ResponseWriter, r *http.Request, name string) {
+func (h *Handler) invoke(w http.ResponseWriter, r *http.Request, name string) {
 	c := newCall(r)
 	buffer := buffers.Get().(*bytes.Buffer)
 	defer buffers.Put(buffer)
-	responded, err := d.receive(w, r, c, name, buffer)
+	responded, err := h.receive(w, r, c, name, buffer)
 	switch {
 	case responded:
 	case err != nil:
-		d.reject(w, c, err)
+		h.reject(w, c, err)
 	case strings.EqualFold(headerValue(r.Header, "X-Invoke-Type"), "async"):
-		if err := d.invokeAsync(w, r, c); err != nil {
-			d.reject(w, c, err)
+		if err := h.invokeAsync(w, r, c); err != nil {
+			h.reject(w, c, err)
 		}
 	case strings.Contains(headerValue(r.Header, "Accept"), "text/event-stream"):
-		d.invokeWithEvents(w, r, c)
+		h.invokeWithEvents(w, r, c)
 	default:
 		var reply services.Reply
 		defer reply.Release()
-		err := d.Services.Call(r.Context(), &c.Request, &reply)
-		d.observe(c, reply.Instance, err)
+		err := h.Services.Call(r.Context(), &c.Request, &reply)
+		h.observe(c, reply.Instance, err)
 		c.respond(w, &reply, err)
 	}
 }
 
 // receive reads a request into c, or forwards it to the owner.
-func (d *Handler) receive(w http.ResponseWriter, r *http.Request, c *call, name string, buffer *bytes.Buffer) (responded bool, err error) {
+func (h *Handler) receive(w http.ResponseWriter, r *http.Request, c *call, name string, buffer *bytes.Buffer) (responded bool, err error) {
 	if c.requested, err = parseName(name); err != nil {
 		return false, err
 	}
@@ -54,10 +54,10 @@ func (d *Handler) receive(w http.ResponseWriter, r *http.Request, c *call, name 
 	if r.ContentLength > services.MaxBody {
 		return false, tooLarge(r)
 	}
-	if responded, err = d.forward(w, r, c); responded || err != nil {
+	if responded, err = h.forward(w, r, c); responded || err != nil {
 		return responded, err
 	}
-	if err := d.prepare(r, c); err != nil {
+	if err := h.prepare(r, c); err != nil {
 		return false, err
 	}
 	c.Tail = strings.EqualFold(headerValue(r.Header, "X-Log-Type"), "tail")
@@ -102,8 +102,8 @@ func (c *call) writeProperties(to *bytes.Buffer, h http.Header) {
 	}
 }
 
-func (d *Handler) reject(w http.ResponseWriter, c *call, err error) {
-	d.observe(c, "", err)
+func (h *Handler) reject(w http.ResponseWriter, c *call, err error) {
+	h.observe(c, "", err)
 	c.fail(w, err)
 }
 
@@ -129,9 +129,9 @@ func (c *call) respond(w http.ResponseWriter, reply *services.Reply, err error) 
 	_, _ = w.Write(reply.Body)
 }
 
-// invokeWithEvents answers with server-sent events. A failure before the first one is an ordinary
+// invokeWithEvents responds with server-sent events. A failure before the first one is an ordinary
 // answer; a later one is the last event, called error, in place of [DONE].
-func (d *Handler) invokeWithEvents(w http.ResponseWriter, r *http.Request, c *call) {
+func (h *Handler) invokeWithEvents(w http.ResponseWriter, r *http.Request, c *call) {
 	begun := false
 	emit := func(data []byte) error {
 		if !begun {
@@ -149,8 +149,8 @@ func (d *Handler) invokeWithEvents(w http.ResponseWriter, r *http.Request, c *ca
 	c.Emit = emit
 	var reply services.Reply
 	defer reply.Release()
-	err := d.Services.Call(r.Context(), &c.Request, &reply)
-	d.observe(c, reply.Instance, err)
+	err := h.Services.Call(r.Context(), &c.Request, &reply)
+	h.observe(c, reply.Instance, err)
 	switch {
 	case err != nil && !begun:
 		c.respond(w, &reply, err)

@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/answer"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
@@ -88,7 +88,7 @@ func TestTheAnswerAndTheHandlerHaveTheSameIdentifiers(t *testing.T) {
 			require.Equal(t, got.Header.Get(name), properties[name], name)
 		}
 		require.Equal(t, "mine", properties["X-Own"])
-		require.NotContains(t, properties, "X-Function-Alias", "only the front door names an alias")
+		require.NotContains(t, properties, "X-Function-Alias", "only the front handler names an alias")
 
 		plain := n.post(path, "{}").Header
 		require.NotEqual(t, got.Header.Get("X-Request-Id"), plain.Get("X-Request-Id"))
@@ -169,15 +169,15 @@ func TestATenantsTokenCallsOnlyItsOwnFunctions(t *testing.T) {
 			want                  error
 		}{
 			{"/invocations/blue/demo/f/", "blue", "", tokens.User, nil},
-			{"/invocations/red/demo/f/", "blue", "", tokens.User, answer.ErrForbidden},
-			{"/invocations/blue/demo/f/", "red", "", tokens.User, answer.ErrForbidden},
+			{"/invocations/red/demo/f/", "blue", "", tokens.User, httpapi.ErrForbidden},
+			{"/invocations/blue/demo/f/", "red", "", tokens.User, httpapi.ErrForbidden},
 			{"/apps/blue@demo/f/", "", "", tokens.User, nil},
-			{"/apps/red@demo/f/", "blue", "", tokens.User, answer.ErrForbidden},
-			{"/invocations/blue/demo/f/", "blue", "http://127.0.0.1/", tokens.User, answer.ErrForbidden},
+			{"/apps/red@demo/f/", "blue", "", tokens.User, httpapi.ErrForbidden},
+			{"/invocations/blue/demo/f/", "blue", "http://127.0.0.1/", tokens.User, httpapi.ErrForbidden},
 			{"/invocations/blue/demo/f/", "blue", "http://127.0.0.1/", tokens.Developer, nil},
 		} {
 			r := n.request(http.MethodPost, c.path, "", "X-Tenant-Id", c.tenant, "X-Webhook-Url", c.webhook)
-			require.ErrorIs(t, n.door.Permit(r, &tokens.Token{Tenant: "blue", Role: c.role}), c.want, "%+v", c)
+			require.ErrorIs(t, n.handler.Permit(r, &tokens.Token{Tenant: "blue", Role: c.role}), c.want, "%+v", c)
 		}
 	})
 }
@@ -260,7 +260,7 @@ func TestRequestsAreCountedByStatusWhileTheirFunctionExists(t *testing.T) {
 			n.post(path, event)
 		}
 		metrics := prometheus.NewRegistry()
-		metrics.MustRegister(n.door)
+		metrics.MustRegister(n.handler)
 		counts := func() map[string]float64 {
 			families, err := metrics.Gather()
 			require.NoError(t, err)

@@ -21,25 +21,25 @@ const loggedText = 200 // bytes of a name, or of an error
 // observe records the outcome of a request for the access log, the metrics, the trace and `yr why`.
 //
 // hot: once per request.
-func (d *Handler) observe(c *call, instance string, err error) {
+func (h *Handler) observe(c *call, instance string, err error) {
 	took, outcome := time.Since(c.begun), failure{status: c.status}
 	if err != nil {
 		outcome = c.failureOf(err)
 		if !errors.Is(err, yr.Unauthorized) {
-			d.Services.RecordFailure(&c.Request, instance, err)
+			h.Services.RecordFailure(&c.Request, instance, err)
 		}
 	}
 	if c.Parent.Sampled {
-		d.record(c, instance, took, outcome)
+		h.record(c, instance, took, outcome)
 	}
-	line := d.Access.Log()
+	line := h.Access.Log()
 	text := func(key, value string) {
 		if value != "" {
 			line.Str(key, value[:min(len(value), loggedText)])
 		}
 	}
 	if c.Function != nil {
-		d.metrics.count(c.URN, outcome.status, took)
+		h.metrics.count(c.URN, outcome.status, took)
 		line.Str("function", c.Function.URN)
 	} else {
 		text("function", c.requested.String())
@@ -57,7 +57,7 @@ func (d *Handler) observe(c *call, instance string, err error) {
 }
 
 // record ends the span of a request.
-func (d *Handler) record(c *call, instance string, took time.Duration, outcome failure) {
+func (h *Handler) record(c *call, instance string, took time.Duration, outcome failure) {
 	service, function := c.requested.Service()
 	s := &telemetry.Span{
 		ID: c.Parent, Parent: c.caller, Name: c.method + " " + service + "/" + function, Service: telemetry.ServiceFrontend, Kind: trace.SpanKindServer,
@@ -70,7 +70,7 @@ func (d *Handler) record(c *call, instance string, took time.Duration, outcome f
 	if s.Error == "" && outcome.status >= http.StatusInternalServerError {
 		s.Error = "the application answered with status " + strconv.Itoa(outcome.status)
 	}
-	d.Tracer.Record(s)
+	h.Tracer.Record(s)
 }
 
 // metrics has series for the versions that were called and are still registered.
@@ -120,11 +120,11 @@ func (m *metrics) count(u yr.URN, status int, took time.Duration) {
 }
 
 // Describe implements prometheus.Collector.
-func (d *Handler) Describe(chan<- *prometheus.Desc) {}
+func (h *Handler) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (d *Handler) Collect(to chan<- prometheus.Metric) {
-	m := d.metrics
+func (h *Handler) Collect(to chan<- prometheus.Metric) {
+	m := h.metrics
 	m.mu.Lock()
 	for u := range m.series {
 		if m.registry.Get(u) == nil {

@@ -10,12 +10,14 @@ import (
 // other routes.
 const (
 	functionsPath = "/serverless/v1/functions"
-	resultsPath   = functionsPath + "/async-results/"
 	shortPath     = "/invocations/"
 	appsPath      = "/apps/"
 )
 
-// IsCall reports whether a request is for users' code: a handler, or a web application.
+// ResultsPath is followed by the ID of an asynchronous call.
+const ResultsPath = functionsPath + "/async-results/"
+
+// IsCall reports whether a request is for user code: a handler, or a web application.
 func IsCall(r *http.Request) bool {
 	_, ok := invokedName(r)
 	return ok || strings.HasPrefix(r.URL.Path, appsPath)

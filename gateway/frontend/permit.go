@@ -5,19 +5,16 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
 // Helps the gateway authorize calls that are made with a tenant's token.
 
-// ResultsPath is followed by the ID of an asynchronous call.
-const ResultsPath = resultsPath
-
 // IsResult reports whether a request fetches the result of an asynchronous call.
 func IsResult(r *http.Request) bool {
-	return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, resultsPath) && !IsCall(r)
+	return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, ResultsPath) && !IsCall(r)
 }
 
 // IsAsync reports whether a request starts an asynchronous call.
@@ -30,42 +27,42 @@ func IsAsync(r *http.Request) bool {
 func StripForwarded(r *http.Request) { delete(r.Header, forwardedHeader) }
 
 // Permit refuses a call of another tenant's function. The role has been checked.
-func (d *Handler) Permit(r *http.Request, t *tokens.Token) error {
-	if d.Services == nil {
+func (h *Handler) Permit(r *http.Request, t *tokens.Token) error {
+	if h.Services == nil {
 		return nil // Wrap responds that this node runs no functions
 	}
 	StripForwarded(r)
 	var u yr.URN
 	if name, ok := invokedName(r); !ok {
-		u, _ = d.findApp(r)
+		u, _ = h.findApp(r)
 	} else if named := tenantOf(r); named != t.Tenant {
-		return answer.WrongTenant(t.Tenant, "the tenant in X-Tenant-Id", string(named))
+		return httpapi.WrongTenant(t.Tenant, "the tenant in X-Tenant-Id", string(named))
 	} else {
 		u, _ = parseName(name) // a malformed name has no tenant, and is rejected before admission
 	}
 	switch {
 	case u.Tenant != t.Tenant:
-		return answer.WrongTenant(t.Tenant, "the function of tenant", string(u.Tenant))
+		return httpapi.WrongTenant(t.Tenant, "the function of tenant", string(u.Tenant))
 	case t.Role != tokens.Developer && headerValue(r.Header, "X-Webhook-Url") != "":
-		return answer.Forbidden("X-Webhook-Url makes the node send a request, so it needs the role developer; fetch the result instead")
+		return httpapi.Forbidden("X-Webhook-Url makes the node send a request, so it needs the role developer; fetch the result instead")
 	}
 	return nil
 }
 
 // LongestTimeout is the longest timeout among the versions of the function that a request calls.
-func (d *Handler) LongestTimeout(r *http.Request) (longest time.Duration, known bool) {
+func (h *Handler) LongestTimeout(r *http.Request) (longest time.Duration, known bool) {
 	name, _ := invokedName(r)
 	u, err := parseName(name)
-	if err != nil || d.Services == nil {
+	if err != nil || h.Services == nil {
 		return 0, false
 	}
-	draft := d.Registry.Get(u.Draft())
+	draft := h.Registry.Get(u.Draft())
 	if draft == nil {
 		return 0, false
 	}
 	seconds := draft.Service.Timeout
 	for _, u.Version = range draft.Versions {
-		if f := d.Registry.Get(u); f != nil {
+		if f := h.Registry.Get(u); f != nil {
 			seconds = max(seconds, f.Service.Timeout)
 		}
 	}

@@ -3,13 +3,13 @@ package frontend
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"sync"
 	"time"
+
+	"yr/pkg/httpclient"
 )
 
 const (
@@ -19,40 +19,33 @@ const (
 	uploadTimeout   = time.Minute // for each part of a body that is passed on
 )
 
-// errNotReached says that nothing of a request was sent.
-var errNotReached = errors.New("not reached")
+func newProxyClient(dial httpclient.Dial) *http.Client {
+	return httpclient.New(httpclient.Options{Dial: dial, DialTimeout: dialTimeout, MaxIdlePerHost: idleConnections})
+}
 
-func transport(dial func(ctx context.Context, address string) (net.Conn, error)) *http.Transport {
-	return &http.Transport{
-		MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: idleTimeout, DisableCompression: true,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-			defer cancel()
-			conn, err := dial(ctx, address)
-			if err != nil {
-				return nil, fmt.Errorf("%w: %s", errNotReached, err.Error())
-			}
-			return conn, nil
-		},
-	}
+// isDialError reports whether a request failed before any of it was sent.
+func isDialError(err error) bool {
+	_, ok := errors.AsType[*httpclient.DialError](err)
+	return ok
 }
 
 // upstream is the server that a request is proxied to, with hooks for the request and the response.
 type upstream struct {
-	transport  *http.Transport
+	transport  http.RoundTripper
 	host       string
 	rewrite    func(out *http.Request)
 	onResponse func(*http.Response) error // may be nil
 }
 
 // proxy streams a request upstream and its response back. If it returns an error, no response was written.
-func (d *Handler) proxy(ctx context.Context, w http.ResponseWriter, r *http.Request, to upstream) (err error) {
+func (h *Handler) proxy(ctx context.Context, w http.ResponseWriter, r *http.Request, to upstream) (err error) {
 	controller := http.NewResponseController(w)
 	_ = controller.EnableFullDuplex()
 	proxy := httputil.ReverseProxy{
-		Transport: to.transport, BufferPool: copyBuffers{}, ErrorLog: d.errorLog,
+		Transport: to.transport, BufferPool: copyBuffers{}, ErrorLog: h.errorLog,
 		ModifyResponse: func(resp *http.Response) error {
-			if endWithCloseFrame(resp); to.onResponse == nil {
+			endWithCloseFrame(resp)
+			if to.onResponse == nil {
 				return nil
 			}
 			return to.onResponse(resp)
@@ -61,8 +54,8 @@ func (d *Handler) proxy(ctx context.Context, w http.ResponseWriter, r *http.Requ
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host, p.Out.URL.RawQuery = "http", to.host, r.URL.RawQuery
 			for _, name := range [...]string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
-				if resp, ok := r.Header[name]; ok {
-					p.Out.Header[name] = resp
+				if values, ok := r.Header[name]; ok {
+					p.Out.Header[name] = values
 				}
 			}
 			to.rewrite(p.Out)

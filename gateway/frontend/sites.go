@@ -18,14 +18,15 @@ type siteKey struct{}
 
 // WithSites routes requests for an application's host to that application. Paths of registered functions take precedence over
 // yr.AnyHost.
-func (d *Handler) WithSites(next http.Handler) http.Handler {
-	if d.Services == nil {
+func (h *Handler) WithSites(next http.Handler) http.Handler {
+	if h.Services == nil {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		site := d.Registry.Site(strings.TrimSuffix(strings.ToLower((&url.URL{Host: r.Host}).Hostname()), "."))
+		site := h.Registry.Site(strings.TrimSuffix(strings.ToLower((&url.URL{Host: r.Host}).Hostname()), "."))
 		if site == nil {
-			if site = d.Registry.Site(yr.AnyHost); site == nil || d.namesFunction(r) {
+			site = h.Registry.Site(yr.AnyHost)
+			if site == nil || h.namesFunction(r) {
 				next.ServeHTTP(w, r)
 				return
 			}
@@ -42,23 +43,24 @@ func (d *Handler) WithSites(next http.Handler) http.Handler {
 
 // namesFunction reports whether the path names a function that the caller may call. Private functions are not revealed to
 // anonymous callers.
-func (d *Handler) namesFunction(r *http.Request) bool {
+func (h *Handler) namesFunction(r *http.Request) bool {
 	var u yr.URN
 	if name, ok := invokedName(r); ok {
 		u, _ = parseName(name)
 	} else if strings.HasPrefix(r.URL.Path, appsPath) {
-		u, _ = d.findApp(r)
+		u, _ = h.findApp(r)
 	}
-	f := d.Registry.Get(u.Draft())
+	f := h.Registry.Get(u.Draft())
 	if r.Context().Value(anonymousKey{}) != nil {
 		return f != nil && f.Service.Public
 	}
-	return f != nil || strings.HasPrefix(r.URL.Path, resultsPath)
+	return f != nil || strings.HasPrefix(r.URL.Path, ResultsPath)
 }
 
 // setSiteHeader sets siteHeader if the request was rewritten, and drops any value that the client sent.
 func setSiteHeader(r *http.Request) {
-	if delete(r.Header, siteHeader); r.Context().Value(siteKey{}) != nil {
+	delete(r.Header, siteHeader)
+	if r.Context().Value(siteKey{}) != nil {
 		r.Header.Set(siteHeader, "1")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 
+	"yr/pkg/httpclient"
 	"yr/workloads/services"
 )
 
@@ -34,8 +35,8 @@ var errStale = errors.New("an idle connection was closed")
 // arrived in one read. In any case r.Body still yields the whole body.
 func readSmall(w http.ResponseWriter, r *http.Request) (body []byte, small bool) {
 	h := r.Header
-	special := func(resp string) bool {
-		return !strings.EqualFold(resp, "keep-alive") && !strings.EqualFold(resp, "close")
+	special := func(option string) bool {
+		return !strings.EqualFold(option, "keep-alive") && !strings.EqualFold(option, "close")
 	}
 	if r.ContentLength < 0 || r.ContentLength > smallBody || r.Method == http.MethodConnect ||
 		h["Expect"] != nil || h["Te"] != nil || slices.ContainsFunc(h["Connection"], special) {
@@ -53,19 +54,21 @@ func readSmall(w http.ResponseWriter, r *http.Request) (body []byte, small bool)
 // proxySmall is proxy on the fast path.
 //
 // hot: once per request.
-func (d *Handler) proxySmall(ctx context.Context, w http.ResponseWriter, r *http.Request, to upstream, app *services.App, body []byte) error {
-	c := d.idle.take(app)
+func (h *Handler) proxySmall(ctx context.Context, w http.ResponseWriter, r *http.Request, to upstream, app *services.App, body []byte) error {
+	c := h.idle.take(app)
 	old := c != nil
 	if !old {
-		conn, err := to.transport.DialContext(ctx, "", to.host)
+		dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+		conn, err := app.Dial(dialCtx)
+		cancel()
 		if err != nil {
-			return err
+			return &httpclient.DialError{Err: err}
 		}
 		c = &appConn{Conn: conn, in: bufio.NewReader(conn)}
 	}
 	stop, reusable := context.AfterFunc(ctx, func() { _ = c.Close() }), false
 	defer func() {
-		if !stop() || !reusable || !d.idle.put(app, c) {
+		if !stop() || !reusable || !h.idle.put(app, c) {
 			_ = c.Close()
 		}
 	}()
@@ -103,7 +106,8 @@ func sendSmall(c *appConn, r *http.Request, to upstream, body []byte) error {
 	at := *r.URL
 	out := &http.Request{URL: &at, Header: maps.Clone(r.Header)}
 	dropHopHeaders(out.Header)
-	if delete(out.Header, "Content-Length"); len(body) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
+	delete(out.Header, "Content-Length")
+	if len(body) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
 		out.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
 	}
 	to.rewrite(out)

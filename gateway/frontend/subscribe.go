@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// endOfStream is the element by which a producer ends the answer.
+	// endOfStream is the element by which a producer ends the response.
 	endOfStream   = "\xe0\xff\xe0\xff"
 	maxBatch      = 10_000 // elements
 	defaultWaitMs = 1000
 )
 
 // subscribe responds with the elements of a stream, one per line. The headers are sent once the subscription exists.
-func (d *Handler) subscribe(w http.ResponseWriter, r *http.Request) {
+func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) {
 	c, name := newCall(r), r.Header.Get("X-Stream-Name")
 	var least, waitMs float64
 	err := cmp.Or(amount(r.Header, "X-Expect-Num", &least, maxBatch), amount(r.Header, "X-Timeout-Ms", &waitMs, math.MaxInt32))
@@ -32,7 +32,7 @@ func (d *Handler) subscribe(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var consumer *datasystem.Consumer
-	client, err := d.Clients.ForTenant(r.Context(), tenantOf(r))
+	client, err := h.Client(r.Context(), tenantOf(r))
 	if err == nil {
 		consumer, err = client.Data().Consumer(r.Context(), name, "http-"+c.ID)
 	}

@@ -36,14 +36,16 @@ type serverFrames struct {
 func (f *serverFrames) Read(p []byte) (n int, _ error) {
 	if f.err == nil {
 		n, f.err = f.ReadWriteCloser.Read(p)
-		if f.follow(p[:n]); f.err != nil && !f.closed && len(f.header) == 0 && f.payload == 0 {
+		f.follow(p[:n])
+		if f.err != nil && !f.closed && len(f.header) == 0 && f.payload == 0 {
 			f.last = closeFrame
 		}
 		if n > 0 || f.err == nil {
 			return n, nil
 		}
 	}
-	if n = copy(p, f.last); len(f.last) == 0 {
+	n = copy(p, f.last)
+	if len(f.last) == 0 {
 		return 0, f.err
 	}
 	f.last = f.last[n:]
@@ -78,7 +80,8 @@ func payloadLength(header []byte) (length uint64, complete bool) {
 	if len(header) < 2 {
 		return 0, false
 	}
-	switch length = uint64(header[1] & 0x7f); {
+	length = uint64(header[1] & 0x7f)
+	switch {
 	case length == 126 && len(header) == 4:
 		return uint64(binary.BigEndian.Uint16(header[2:])), true
 	case length == 127 && len(header) == 10:

@@ -10,8 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
+	"yr/gateway/httpapi"
 	"yr/pkg/audit"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
@@ -33,31 +32,31 @@ type Handler struct {
 }
 
 // Register adds the routes to mux.
-func (d Handler) Register(mux *http.ServeMux) {
+func (h Handler) Register(mux *http.ServeMux) {
 	routes := map[string]func(http.Header, *http.Request) (any, error){
-		"POST /yr/v1/tokens": d.create, "GET /yr/v1/tokens": d.list, "DELETE /yr/v1/tokens/{id}": d.revoke, "GET /yr/v1/audit": d.audit,
+		"POST /yr/v1/tokens": h.create, "GET /yr/v1/tokens": h.list, "DELETE /yr/v1/tokens/{id}": h.revoke, "GET /yr/v1/audit": h.audit,
 	}
 	for _, method := range []string{"GET", "POST"} {
 		at := method + " /iam-server/v1/token/"
-		routes[at+"require"], routes[at+"auth"], routes[at+"abandon"] = d.require, auth, d.abandon
+		routes[at+"require"], routes[at+"auth"], routes[at+"abandon"] = h.require, auth, h.abandon
 	}
 	for pattern, serve := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Cache-Control", "no-store")
-			if d.Tokens == nil {
-				answer.NotOffered(w, "this cluster has no masters, which keep tokens and the audit log; use one that `yr start --master` began")
+			if h.Tokens == nil {
+				httpapi.NotOffered(w, "this cluster has no masters, which keep tokens and the audit log; use one that `yr start --master` began")
 			} else if v, err := serve(w.Header(), r); err != nil {
-				answer.Fail(w, err)
+				httpapi.Fail(w, err)
 			} else {
-				answer.JSON(w, v)
+				httpapi.JSON(w, v)
 			}
 		})
 	}
-	mux.HandleFunc("GET /yr/v1/whoami", func(w http.ResponseWriter, r *http.Request) { answer.JSON(w, identity(r)) })
+	mux.HandleFunc("GET /yr/v1/whoami", func(w http.ResponseWriter, r *http.Request) { httpapi.JSON(w, identity(r)) })
 }
 
 func identity(r *http.Request) Identity {
-	t := caller.Caller(r.Context())
+	t := httpapi.Caller(r.Context())
 	id := Identity{Tenant: t.Tenant, Role: t.Role, ID: t.ID, Name: t.Name}
 	if !t.Expires.IsZero() {
 		id.Expires = &t.Expires
@@ -65,49 +64,49 @@ func identity(r *http.Request) Identity {
 	return id
 }
 
-func (d Handler) create(_ http.Header, r *http.Request) (any, error) {
+func (h Handler) create(_ http.Header, r *http.Request) (any, error) {
 	var wanted tokens.Request
 	body := json.NewDecoder(r.Body)
-	body.DisallowUnknownFields() // a misspelt ttl must not give another lifetime
+	body.DisallowUnknownFields() // a misspelled ttl must not give another lifetime
 	if err := body.Decode(&wanted); err != nil {
 		return nil, yr.E("create a token", yr.ParamInvalid, `the body is not {"tenant": "shop", "role": "user", "ttl": 3600, "name": "web"}: %v`, err)
 	}
-	return d.issue(r, wanted)
+	return h.issue(r, wanted)
 }
 
-func (d Handler) issue(r *http.Request, wanted tokens.Request) (tokens.Issued, error) {
-	issued, err := d.Tokens.Create(r.Context(), wanted)
+func (h Handler) issue(r *http.Request, wanted tokens.Request) (tokens.Issued, error) {
+	issued, err := h.Tokens.Create(r.Context(), wanted)
 	if err == nil {
-		caller.SetAuditSubject(r.Context(), issued.ID+" ("+string(issued.Role)+" of "+string(issued.Tenant)+")")
+		httpapi.SetAuditSubject(r.Context(), issued.ID+" ("+string(issued.Role)+" of "+string(issued.Tenant)+")")
 	}
 	return issued, err
 }
 
-func (d Handler) list(_ http.Header, r *http.Request) (any, error) {
-	all, err := d.Tokens.List(r.Context())
+func (h Handler) list(_ http.Header, r *http.Request) (any, error) {
+	all, err := h.Tokens.List(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	tenant := yr.Tenant(r.URL.Query().Get("tenant"))
-	return answer.Cut(r.URL.Query(), slices.DeleteFunc(all, func(t tokens.Token) bool { return tenant != "" && t.Tenant != tenant }))
+	return httpapi.Cut(r.URL.Query(), slices.DeleteFunc(all, func(t tokens.Token) bool { return tenant != "" && t.Tenant != tenant }))
 }
 
-func (d Handler) revoke(_ http.Header, r *http.Request) (any, error) {
-	return d.Tokens.Revoke(r.Context(), r.PathValue("id"))
+func (h Handler) revoke(_ http.Header, r *http.Request) (any, error) {
+	return h.Tokens.Revoke(r.Context(), r.PathValue("id"))
 }
 
-func (d Handler) audit(_ http.Header, r *http.Request) (any, error) {
+func (h Handler) audit(_ http.Header, r *http.Request) (any, error) {
 	q := r.URL.Query()
-	limit, err := answer.Number(q, "limit", 100, 1, answer.MaxLimit)
+	limit, err := httpapi.Number(q, "limit", 100, 1, httpapi.MaxLimit)
 	if err != nil {
 		return nil, err
 	}
-	return d.Audit.Read(r.Context(), yr.Tenant(q.Get("tenant")), q.Get("from"), limit)
+	return h.Audit.Read(r.Context(), yr.Tenant(q.Get("tenant")), q.Get("from"), limit)
 }
 
 // The IAM server's routes take their arguments and return their results in headers.
 
-func (d Handler) require(h http.Header, r *http.Request) (any, error) {
+func (h Handler) require(header http.Header, r *http.Request) (any, error) {
 	wanted := tokens.Request{Tenant: yr.Tenant(r.Header.Get("X-Tenant-Id")), Role: cmp.Or(tokens.Role(r.Header.Get("X-Role")), tokens.Developer)}
 	if text := r.Header.Get("X-Ttl"); text != "" {
 		seconds, err := strconv.ParseInt(text, 10, 64)
@@ -116,9 +115,9 @@ func (d Handler) require(h http.Header, r *http.Request) (any, error) {
 		}
 		wanted.TTL = &seconds
 	}
-	issued, err := d.issue(r, wanted)
+	issued, err := h.issue(r, wanted)
 	if err == nil {
-		h.Set("X-Auth", issued.Text)
+		header.Set("X-Auth", issued.Text)
 	}
 	return issued.Token, err
 }
@@ -137,10 +136,10 @@ func auth(h http.Header, r *http.Request) (any, error) {
 	return id, nil
 }
 
-func (d Handler) abandon(_ http.Header, r *http.Request) (any, error) {
-	t := caller.Caller(r.Context())
+func (h Handler) abandon(_ http.Header, r *http.Request) (any, error) {
+	t := httpapi.Caller(r.Context())
 	if t.ID == "" {
 		return nil, errNoToken
 	}
-	return d.Tokens.Revoke(r.Context(), t.ID)
+	return h.Tokens.Revoke(r.Context(), t.ID)
 }

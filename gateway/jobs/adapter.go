@@ -11,22 +11,22 @@ import (
 // unknown response fields, some of which Ray's client needs.
 const adapterPath = "/api/adapter"
 
-func (d handler) registerAdapter(mux *http.ServeMux) {
+func (h handler) registerAdapter(mux *http.ServeMux) {
 	route := func(method, path string, f func(*http.Request) (any, error)) {
 		mux.Handle(method+" "+adapterPath+"/api/jobs/"+path, jsonHandler(f, failAsText))
 	}
-	route("POST", "{$}", d.submit(viaRay, "submission_id"))
-	route("GET", "{$}", func(r *http.Request) (any, error) { return d.listAs(r, withoutKey) })
+	route("POST", "{$}", h.submit(viaRay, "submission_id"))
+	route("GET", "{$}", func(r *http.Request) (any, error) { return h.listAs(r, withoutKey) })
 	route("GET", "{id}", func(r *http.Request) (any, error) {
-		v, err := d.jobs.Get(r.Context(), tenantOf(r), idOf(r))
+		v, err := h.jobs.Get(r.Context(), tenantOf(r), idOf(r))
 		return withoutKey(&v), err
 	})
 	route("POST", "{id}/stop", func(r *http.Request) (any, error) {
-		_, stopped, err := d.jobs.Stop(r.Context(), tenantOf(r), idOf(r))
+		_, stopped, err := h.jobs.Stop(r.Context(), tenantOf(r), idOf(r))
 		return stopped, err
 	})
 	route("DELETE", "{id}", func(r *http.Request) (any, error) {
-		_, err := d.jobs.Delete(r.Context(), tenantOf(r), idOf(r))
+		_, err := h.jobs.Delete(r.Context(), tenantOf(r), idOf(r))
 		if errors.Is(err, yr.AlreadyRunning) {
 			return false, nil
 		}

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/jobs"
 )
@@ -18,10 +18,10 @@ func Register(mux *http.ServeMux, js *jobs.Jobs) {
 	if js == nil {
 		return
 	}
-	d := handler{redacted{js}}
-	d.registerNative(mux)
-	d.registerCompat(mux)
-	d.registerAdapter(mux)
+	h := handler{redacted{js}}
+	h.registerNative(mux)
+	h.registerCompat(mux)
+	h.registerAdapter(mux)
 }
 
 // jsonHandler returns a handler that responds with f's result as JSON, or passes its error to fail.
@@ -33,7 +33,7 @@ func jsonHandler(f func(*http.Request) (any, error), fail func(http.ResponseWrit
 			fail(w, r, err)
 			return
 		}
-		answer.JSON(w, v)
+		httpapi.JSON(w, v)
 	}
 }
 

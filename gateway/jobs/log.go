@@ -12,7 +12,8 @@ import (
 	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
+	"yr/pkg/retry"
 )
 
 // The log of a job, in three forms.
@@ -26,20 +27,20 @@ type writerFunc func([]byte) error
 
 func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
 
-func (d handler) logAsJSON(r *http.Request) (any, error) {
+func (h handler) logAsJSON(r *http.Request) (any, error) {
 	var text strings.Builder
-	err := d.jobs.Log(r.Context(), tenantOf(r), idOf(r), false, &text)
+	err := h.jobs.Log(r.Context(), tenantOf(r), idOf(r), false, &text)
 	return map[string]string{"logs": text.String()}, err
 }
 
 // logAsText sends the bytes as they were printed; with ?follow=1 until the job has ended.
-func (d handler) logAsText(w http.ResponseWriter, r *http.Request) {
-	follow, err := answer.Flag(r.URL.Query(), "follow")
+func (h handler) logAsText(w http.ResponseWriter, r *http.Request) {
+	follow, err := httpapi.Flag(r.URL.Query(), "follow")
 	if err == nil {
-		_, err = d.jobs.Get(r.Context(), tenantOf(r), idOf(r))
+		_, err = h.jobs.Get(r.Context(), tenantOf(r), idOf(r))
 	}
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -49,7 +50,7 @@ func (d handler) logAsText(w http.ResponseWriter, r *http.Request) {
 		return errors.Join(err, http.NewResponseController(w).Flush())
 	})
 	_ = send(nil) // the headers
-	if d.jobs.Log(r.Context(), tenantOf(r), idOf(r), follow, send) != nil {
+	if h.jobs.Log(r.Context(), tenantOf(r), idOf(r), follow, send) != nil {
 		panic(http.ErrAbortHandler) // the status is sent, and this is how HTTP says "incomplete"
 	}
 	_ = send(nil) // renews the write deadline, which may have passed while the log was silent
@@ -57,14 +58,14 @@ func (d handler) logAsText(w http.ResponseWriter, r *http.Request) {
 
 // logOverWebSocket follows the log in text messages, which must be valid UTF-8. After a failure it closes without a close frame,
 // the only kind of failure that Ray's client reports.
-func (d handler) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
-	if _, err := d.jobs.Get(r.Context(), tenantOf(r), idOf(r)); err != nil {
+func (h handler) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
+	if _, err := h.jobs.Get(r.Context(), tenantOf(r), idOf(r)); err != nil {
 		failAsText(w, r, err)
 		return
 	}
 	conn, err := new(websocket.Upgrader).Upgrade(innermost(w), r, w.Header()) // the header may select the subprotocol that carried the token
 	if err != nil {
-		return // Upgrade has answered
+		return // Upgrade has responded
 	}
 	ctx, gone := context.WithCancel(r.Context())
 	var reading sync.WaitGroup
@@ -85,14 +86,11 @@ func (d handler) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
 		_ = conn.SetWriteDeadline(time.Now().Add(sendTimeout))
 		return conn.WriteMessage(websocket.TextMessage, p)
 	}), runes.ReplaceIllFormed())
-	if d.jobs.Log(ctx, tenantOf(r), idOf(r), true, text) != nil || text.Close() != nil {
+	if h.jobs.Log(ctx, tenantOf(r), idOf(r), true, text) != nil || text.Close() != nil {
 		return
 	}
 	_ = conn.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseNormalClosure, ""), time.Now().Add(sendTimeout))
-	select {
-	case <-ctx.Done():
-	case <-time.After(closeTimeout):
-	}
+	retry.Sleep(ctx, closeTimeout) // ctx ends when the client closes its side
 }
 
 // innermost is the server's own writer, whose connection can be taken over.

@@ -3,7 +3,7 @@ package jobs
 import (
 	"context"
 
-	"yr/gateway/caller"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/jobs"
 )
@@ -14,7 +14,7 @@ type redacted struct{ *jobs.Jobs }
 
 func (d redacted) Get(ctx context.Context, tenant yr.Tenant, id string) (yr.SubmissionView, error) {
 	v, err := d.Jobs.Get(ctx, tenant, id)
-	if !caller.SeesSecrets(ctx) {
+	if !httpapi.SeesSecrets(ctx) {
 		v.Env = nil
 	}
 	return v, err
@@ -22,7 +22,7 @@ func (d redacted) Get(ctx context.Context, tenant yr.Tenant, id string) (yr.Subm
 
 func (d redacted) List(ctx context.Context, tenant yr.Tenant) ([]yr.SubmissionView, error) {
 	all, err := d.Jobs.List(ctx, tenant)
-	if !caller.SeesSecrets(ctx) {
+	if !httpapi.SeesSecrets(ctx) {
 		for i := range all {
 			all[i].Env = nil
 		}
@@ -32,6 +32,6 @@ func (d redacted) List(ctx context.Context, tenant yr.Tenant) ([]yr.SubmissionVi
 
 func (d redacted) Submit(ctx context.Context, s yr.Submission) (yr.SubmissionView, error) {
 	v, err := d.Jobs.Submit(ctx, s)
-	caller.SetAuditSubject(ctx, v.ID)
+	httpapi.SetAuditSubject(ctx, v.ID)
 	return v, err
 }

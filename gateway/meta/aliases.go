@@ -34,7 +34,7 @@ type weight struct {
 	Weight     number `json:"weight"`
 }
 
-func (d Handler) setAlias(r *http.Request) (fields, error) {
+func (h Handler) setAlias(r *http.Request) (fields, error) {
 	var b alias
 	if err := read(r, &b); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (d Handler) setAlias(r *http.Request) (fields, error) {
 		}
 	}
 	u.Version = cmp.Or(r.PathValue("alias"), b.Name)
-	err := d.Registry.SetAlias(r.Context(), u, &a, r.Method == http.MethodPut)
+	err := h.Registry.SetAlias(r.Context(), u, &a, r.Method == http.MethodPut)
 	return success(fields{"alias": showAlias(u, a)}), err
 }
 
@@ -77,9 +77,9 @@ func showAlias(u yr.URN, a yr.Alias) alias {
 	return shown
 }
 
-func (d Handler) aliases(r *http.Request) (fields, error) {
+func (h Handler) aliases(r *http.Request) (fields, error) {
 	u := draftOf(r)
-	f, err := d.Registry.Current(r.Context(), u)
+	f, err := h.Registry.Current(r.Context(), u)
 	if err != nil {
 		return nil, err
 	}
@@ -90,9 +90,9 @@ func (d Handler) aliases(r *http.Request) (fields, error) {
 	return success(fields{"aliases": shown}), nil
 }
 
-func (d Handler) alias(r *http.Request) (fields, error) {
+func (h Handler) alias(r *http.Request) (fields, error) {
 	u := resolveURN(r, r.PathValue("name"), r.PathValue("alias"))
-	f, err := d.Registry.Current(r.Context(), u.Draft())
+	f, err := h.Registry.Current(r.Context(), u.Draft())
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +103,6 @@ func (d Handler) alias(r *http.Request) (fields, error) {
 	return success(fields{"alias": showAlias(u, a)}), nil
 }
 
-func (d Handler) removeAlias(r *http.Request) (fields, error) {
-	return fields{}, d.Registry.DeleteAlias(r.Context(), resolveURN(r, r.PathValue("name"), r.PathValue("alias")))
+func (h Handler) removeAlias(r *http.Request) (fields, error) {
+	return fields{}, h.Registry.DeleteAlias(r.Context(), resolveURN(r, r.PathValue("name"), r.PathValue("alias")))
 }

@@ -57,7 +57,8 @@ func (n *number) UnmarshalJSON(text []byte) error {
 		return nil
 	}
 	value, err := strconv.ParseFloat(strings.Trim(string(text), `"`), 64)
-	if *n = number(value); err != nil || float64(*n) != value {
+	*n = number(value)
+	if err != nil || float64(*n) != value {
 		return &json.UnmarshalTypeError{Value: fmt.Sprintf("%.40s, which is no whole number", text), Type: reflect.TypeFor[int]()}
 	}
 	return nil
@@ -119,7 +120,8 @@ func (b *description) applyTo(f *yr.Function) error {
 	}
 	set(&s.Command, b.Command)
 	set(&s.ReadyPath, b.ReadyPath)
-	if set(&s.NoPort, b.NoPort); s.Command != "" {
+	set(&s.NoPort, b.NoPort)
+	if s.Command != "" {
 		f.Runtime, f.Handler = cmp.Or(f.Runtime, "python3"), cmp.Or(f.Handler, "command")
 	}
 	return b.policies(s)
@@ -147,10 +149,10 @@ func (b *description) policies(s *yr.Service) error {
 }
 
 // locate sets the location of f's code. A folder to copy, or an object in S3, is stored as a package.
-func (d Handler) locate(r *http.Request, b *description, f *yr.Function) (err error) {
+func (h Handler) locate(r *http.Request, b *description, f *yr.Function) (err error) {
 	switch storage := cmp.Or(b.StorageType, r.Header.Get("X-Storage-Type"), "local"); {
 	case storage == "s3":
-		uri, err := d.copyFromS3(r.Context(), b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
+		uri, err := h.copyFromS3(r.Context(), b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
 		if err == nil {
 			f.CodePath, f.Package = "", uri
 		}
@@ -160,14 +162,14 @@ func (d Handler) locate(r *http.Request, b *description, f *yr.Function) (err er
 	case b.CodePath == "":
 	case packages.IsStored(b.CodePath):
 		f.CodePath, f.Package = "", b.CodePath
-		_, err = d.Packages.Find(r.Context(), b.CodePath)
+		_, err = h.Packages.Find(r.Context(), b.CodePath)
 	case packages.IsURI(b.CodePath):
 		f.CodePath, f.Package, err = "", b.CodePath, packages.CheckURI(b.CodePath)
 	case storage == "copy" && filepath.IsAbs(b.CodePath):
 		var zip []byte
 		if zip, err = packages.Zip(b.CodePath); err == nil {
 			f.CodePath, f.Package = "", packages.URIOf(zip)
-			_, err = d.Packages.Put(r.Context(), f.Package, bytes.NewReader(zip))
+			_, err = h.Packages.Put(r.Context(), f.Package, bytes.NewReader(zip))
 		}
 	default:
 		f.CodePath, f.Package = b.CodePath, ""

@@ -12,9 +12,8 @@ import (
 	"net/http"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/pkg/config"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
@@ -38,33 +37,33 @@ type Handler struct {
 type fields = map[string]any
 
 // Register adds the routes to mux.
-func (d Handler) Register(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+writtenPath, func(w http.ResponseWriter, r *http.Request) { answer.JSON(w, d.written(r.URL.Query())) })
+func (h Handler) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+writtenPath, func(w http.ResponseWriter, r *http.Request) { httpapi.JSON(w, h.written(r.URL.Query())) })
 	for route, handle := range map[string]func(*http.Request) (fields, error){
-		"POST ": d.register, "GET ": d.list,
-		"GET /{name}": d.get, "PUT /{name}": d.update, "DELETE /{name}": d.remove, "POST /{name}/rollback": d.rollback,
-		"POST /{name}/versions": d.publish, "GET /{name}/versions": d.versions,
-		"POST /{name}/aliases": d.setAlias, "POST /{name}/aliases/{alias}": d.setAlias, "PUT /{name}/aliases/{alias}": d.setAlias,
-		"GET /{name}/aliases": d.aliases, "GET /{name}/aliases/{alias}": d.alias, "DELETE /{name}/aliases/{alias}": d.removeAlias,
-		"POST /reserve-instance": d.reserve, "PUT /reserve-instance": d.reserve,
-		"GET /reserve-instance": d.reserved, "DELETE /reserve-instance": d.unreserve,
+		"POST ": h.register, "GET ": h.list,
+		"GET /{name}": h.get, "PUT /{name}": h.update, "DELETE /{name}": h.remove, "POST /{name}/rollback": h.rollback,
+		"POST /{name}/versions": h.publish, "GET /{name}/versions": h.versions,
+		"POST /{name}/aliases": h.setAlias, "POST /{name}/aliases/{alias}": h.setAlias, "PUT /{name}/aliases/{alias}": h.setAlias,
+		"GET /{name}/aliases": h.aliases, "GET /{name}/aliases/{alias}": h.alias, "DELETE /{name}/aliases/{alias}": h.removeAlias,
+		"POST /reserve-instance": h.reserve, "PUT /reserve-instance": h.reserve,
+		"GET /reserve-instance": h.reserved, "DELETE /reserve-instance": h.unreserve,
 	} {
 		for _, prefix := range []string{" /serverless/v1/functions", " /admin/v1/functions"} {
 			mux.HandleFunc(strings.Replace(route, " ", prefix, 1), func(w http.ResponseWriter, r *http.Request) {
 				if response, err := handle(r); err != nil {
 					fail(w, err)
 				} else {
-					if !caller.SeesSecrets(r.Context()) {
+					if !httpapi.SeesSecrets(r.Context()) {
 						hideEnvironments(response)
 					}
-					answer.JSON(w, response)
+					httpapi.JSON(w, response)
 				}
 			})
 		}
 	}
 }
 
-// hideEnvironments empties the variables of every function in an answer.
+// hideEnvironments empties the variables of every function in a response.
 func hideEnvironments(response any) {
 	switch v := response.(type) {
 	case fields:
@@ -106,7 +105,7 @@ func fail(w http.ResponseWriter, err error) {
 	} else if errors.Is(err, yr.ResourceNotEnough) {
 		code = yr.ResourceNotEnough
 	}
-	answer.Write(w, status, answer.Error{Code: code, Message: err.Error()})
+	httpapi.Write(w, status, httpapi.Error{Code: code, Message: err.Error()})
 }
 
 func read(r *http.Request, into any) error {
@@ -133,7 +132,8 @@ func resolveURN(r *http.Request, name, version string) yr.URN {
 	if err != nil {
 		u = yr.URN{Tenant: tenant(r), Name: name}.Draft()
 	}
-	if u.Version = cmp.Or(version, u.Version); strings.TrimPrefix(u.Version, "$") == "latest" {
+	u.Version = cmp.Or(version, u.Version)
+	if strings.TrimPrefix(u.Version, "$") == "latest" {
 		return u.Draft()
 	}
 	return u

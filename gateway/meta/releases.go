@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
+	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
 
@@ -20,36 +20,36 @@ import (
 const writtenPath = "/yr/v1/written"
 
 // rollback swaps the current release with the previous one, if the previous code loads.
-func (d Handler) rollback(r *http.Request) (fields, error) {
-	f, old, err := d.Registry.Previous(r.Context(), draftOf(r))
+func (h Handler) rollback(r *http.Request) (fields, error) {
+	f, old, err := h.Registry.Previous(r.Context(), draftOf(r))
 	if err != nil {
 		return nil, err
 	}
 	released := f.Updated.UTC().Format(timeLayout)
 	warning := ""
 	if f.Kind == yr.KindService {
-		if warning, err = d.Check(r.Context(), f); err != nil {
+		if warning, err = h.Check(r.Context(), f); err != nil {
 			return nil, err
 		}
 	}
-	if err := d.Registry.Update(r.Context(), f, old.Revision); err != nil {
+	if err := h.Registry.Update(r.Context(), f, old.Revision); err != nil {
 		return nil, err
 	}
-	d.Serve(f)
-	return success(fields{"function": show(f), "released": released, "warnings": d.warnings(r.Context(), f, old.Package, warning)}), nil
+	h.Serve(f)
+	return success(fields{"function": show(f), "released": released, "warnings": h.warnings(r.Context(), f, old.Package, warning)}), nil
 }
 
-// released is the answer to a request that has registered or changed f.
-func (d Handler) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
+// released is the response to a request that has registered or changed f.
+func (h Handler) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
 	response := fields{"function": show(f)}
-	if check, _ := answer.Flag(r.URL.Query(), "check"); check {
-		d.Serve(f)
-		response["warnings"] = d.warnings(r.Context(), f, oldPackage, warning)
+	if check, _ := httpapi.Flag(r.URL.Query(), "check"); check {
+		h.Serve(f)
+		response["warnings"] = h.warnings(r.Context(), f, oldPackage, warning)
 	}
 	return success(response)
 }
 
-func (d Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck string) []string {
+func (h Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck string) []string {
 	warnings := []string{}
 	if ofCheck != "" {
 		warnings = append(warnings, ofCheck)
@@ -61,19 +61,19 @@ func (d Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofChe
 				"and the node deletes them a day after their last use; keep such files in the folder $YR_APP_DATA", node, strings.Join(paths, ", ")))
 		}
 	}
-	note(d.Node, d.written(query))
-	others, _ := d.Fan.Others(ctx) // a node that does not answer holds up no release
-	fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Client) (paths []string, err error) {
+	note(h.Node, h.written(query))
+	others, _ := h.Fan.Others(ctx) // a node that does not answer holds up no release
+	fanout.Each(ctx, h.Fan, others, func(ctx context.Context, at *nodeclient.Client) (paths []string, err error) {
 		err = at.Get(ctx, writtenPath, query, &paths)
 		return paths, err
 	}, func(n yr.NodeView, paths []string) { note(n.ID, paths) })
 	return warnings
 }
 
-func (d Handler) written(query url.Values) (paths []string) {
+func (h Handler) written(query url.Values) (paths []string) {
 	for _, uri := range query["package"] {
 		if uri != "" {
-			paths = append(paths, d.Packages.Written(uri)...)
+			paths = append(paths, h.Packages.Written(uri)...)
 		}
 	}
 	return paths

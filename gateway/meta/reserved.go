@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"yr/gateway/caller"
+	"yr/gateway/httpapi"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 )
@@ -21,7 +21,7 @@ type reservation struct {
 
 func readReservation(r *http.Request) (b reservation, u yr.URN, err error) {
 	err = read(r, &b)
-	caller.SetAuditSubject(r.Context(), b.FuncName)
+	httpapi.SetAuditSubject(r.Context(), b.FuncName)
 	return b, resolveURN(r, b.FuncName, b.Version), err
 }
 
@@ -29,7 +29,7 @@ func showBounds(b yr.Bounds) []fields {
 	return []fields{{"clusterId": clusterID, "minInstance": b.Min, "maxInstance": b.Max}}
 }
 
-func (d Handler) reserve(r *http.Request) (fields, error) {
+func (h Handler) reserve(r *http.Request) (fields, error) {
 	b, u, err := readReservation(r)
 	switch {
 	case err != nil:
@@ -43,15 +43,15 @@ func (d Handler) reserve(r *http.Request) (fields, error) {
 	return success(fields{
 		"instanceConfigInfos": showBounds(bounds),
 		"reserveInsBaseInfo":  fields{"funcName": u.Name, "version": u.Version, "instanceLabel": b.InstanceLabel},
-	}), d.Registry.Reserve(r.Context(), u, b.InstanceLabel, bounds)
+	}), h.Registry.Reserve(r.Context(), u, b.InstanceLabel, bounds)
 }
 
-func (d Handler) reserved(r *http.Request) (fields, error) {
+func (h Handler) reserved(r *http.Request) (fields, error) {
 	b, u, err := readReservation(r)
 	if err != nil {
 		return nil, err
 	}
-	f, err := d.Registry.Current(r.Context(), u)
+	f, err := h.Registry.Current(r.Context(), u)
 	if err != nil {
 		return nil, err
 	}
@@ -66,10 +66,10 @@ func (d Handler) reserved(r *http.Request) (fields, error) {
 	return success(fields{"total": len(results), "results": results}), nil
 }
 
-func (d Handler) unreserve(r *http.Request) (fields, error) {
+func (h Handler) unreserve(r *http.Request) (fields, error) {
 	b, u, err := readReservation(r)
 	if err != nil {
 		return nil, err
 	}
-	return success(fields{}), d.Registry.Unreserve(r.Context(), u, b.InstanceLabel)
+	return success(fields{}), h.Registry.Unreserve(r.Context(), u, b.InstanceLabel)
 }

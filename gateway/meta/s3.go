@@ -19,14 +19,14 @@ import (
 type s3Object struct{ BucketID, ObjectID string }
 
 // copyFromS3 returns the URI of the package.
-func (d Handler) copyFromS3(ctx context.Context, o s3Object, timeout time.Duration) (string, error) {
-	store := d.CodeStore
+func (h Handler) copyFromS3(ctx context.Context, o s3Object, timeout time.Duration) (string, error) {
+	store := h.CodeStore
 	invalid := func(format string, args ...any) error {
 		return functions.Invalid.Errorf("s3CodePath %.80q in bucket %.80q: "+format, append([]any{o.ObjectID, o.BucketID}, args...)...)
 	}
 	switch {
 	case store.Endpoint == "":
-		return "", functions.Invalid.Errorf("storageType is s3, and node %s has no S3 service for code; start it with values.code.obs_endpoint, or upload the code with `yr deploy`", d.Node)
+		return "", functions.Invalid.Errorf("storageType is s3, and node %s has no S3 service for code; start it with values.code.obs_endpoint, or upload the code with `yr deploy`", h.Node)
 	case o.BucketID == "" || o.ObjectID == "":
 		return "", invalid("bucketId and objectId must name a zip")
 	case store.Name != "" && o.BucketID != store.Name:
@@ -51,7 +51,7 @@ func (d Handler) copyFromS3(ctx context.Context, o s3Object, timeout time.Durati
 	if info.Size > packages.MaxBytes {
 		return "", invalid("it has %d MiB, and a package may have %d; leave data out of it", info.Size>>20, packages.MaxBytes>>20)
 	}
-	stored, err := d.Packages.Put(ctx, "", zip)
+	stored, err := h.Packages.Put(ctx, "", zip)
 	if errors.Is(err, yr.ParamInvalid) {
 		return "", invalid("%s", yr.Reason(err))
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"yr/gateway/tasks/way"
+	tasksapi "yr/gateway/tasks"
 	"yr/workloads/tasks"
 )
 
@@ -17,7 +17,7 @@ const maxText, maxErrorText = 250_000, 16_384
 
 // call is a request. resolve fills in the records that its path names.
 type call struct {
-	way.Request
+	tasksapi.Request
 	project *tasks.Project
 	version *tasks.Version
 	f       *tasks.Function
@@ -30,7 +30,8 @@ func (c *call) resolve() (err error) {
 	if c.project, err = c.Controller.Catalog.Project(c.PathValue("project")); err != nil || c.PathValue("version") == "" {
 		return err
 	}
-	if c.version = c.findVersion(); c.version == nil {
+	c.version = c.findVersion()
+	if c.version == nil {
 		return tasks.ErrNoVersion
 	}
 	name, id := c.PathValue("function"), tasks.ID(c.PathValue("invocation"))
@@ -41,7 +42,8 @@ func (c *call) resolve() (err error) {
 	if at < 0 {
 		return tasks.ErrNoFunction
 	}
-	if c.f = c.version.Functions[at]; id == "" {
+	c.f = c.version.Functions[at]
+	if id == "" {
 		return nil
 	}
 	if !id.Valid() || id.Queue() != c.f.Queue {

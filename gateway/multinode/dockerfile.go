@@ -55,7 +55,8 @@ func word(text string, known map[string]string) string {
 		case c == '$' && variablePattern.MatchString(text[i:]) && out.Len() < maxBuildFile:
 			found := variablePattern.FindStringSubmatch(text[i:])
 			value := known[found[1]+found[2]]
-			if i += len(found[0]) - 1; value == "" {
+			i += len(found[0]) - 1
+			if value == "" {
 				value = found[3]
 			}
 			out.WriteString(value)

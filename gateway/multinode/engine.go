@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/packages"
 	"yr/workloads/tasks/controller"
 )
@@ -27,44 +27,44 @@ const (
 
 var permitPattern = regexp.MustCompile(`^yr-([0-9]+)-[0-9a-f]{32}/src`)
 
-func (d *Handler) sign(text string) []byte {
-	mac := hmac.New(sha256.New, []byte(d.Token))
+func (h *Handler) sign(text string) []byte {
+	mac := hmac.New(sha256.New, []byte(h.Token))
 	_, _ = io.WriteString(mac, "multinode "+text)
 	return mac.Sum(nil)
 }
 
-func (d *Handler) permit(until int64) string {
-	return fmt.Sprintf("yr-%d-%.16x/src", until, d.sign(strconv.FormatInt(until, 10)))
+func (h *Handler) permit(until int64) string {
+	return fmt.Sprintf("yr-%d-%.16x/src", until, h.sign(strconv.FormatInt(until, 10)))
 }
 
-func (d *Handler) permits(image string) bool {
+func (h *Handler) permits(image string) bool {
 	found := permitPattern.FindStringSubmatch(image)
 	if found == nil {
 		return false
 	}
 	until, _ := strconv.ParseInt(found[1], 10, 64) // after an error the signature does not match
-	return hmac.Equal([]byte(found[0]), []byte(d.permit(until))) && d.Forwarder.Now().Unix() <= until
+	return hmac.Equal([]byte(found[0]), []byte(h.permit(until))) && h.Forwarder.Now().Unix() <= until
 }
 
 // withoutPermit is the name under which an image is kept and shown.
 func withoutPermit(image string) string { return permitPattern.ReplaceAllString(image, "yr/src") }
 
-func (d *Handler) credentials(*call) (any, error) {
-	return fields{"repository_name": d.permit(d.Forwarder.Now().Add(permitTime).Unix()), "username": "yr", "password": "none", "endpoint_url": "yr.invalid"}, nil
+func (h *Handler) credentials(*call) (any, error) {
+	return fields{"repository_name": h.permit(h.Forwarder.Now().Add(permitTime).Unix()), "username": "yr", "password": "none", "endpoint_url": "yr.invalid"}, nil
 }
 
-func (d *Handler) registerEngine() {
+func (h *Handler) registerEngine() {
 	const engine, api = Path + EnginePath, Path + EnginePath + "/{api}"
 	constant := func(v any) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, v) }
+		return func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, v) }
 	}
-	d.mux.Handle("GET "+engine+"/version", constant(fields{"ApiVersion": "1.41"}))
-	d.mux.Handle("POST "+api+"/auth", constant(fields{"Status": "Login Succeeded"}))
-	d.mux.Handle("DELETE "+api+"/images/", constant([]fields{}))
-	d.mux.HandleFunc("POST "+api+"/build", d.build)
-	d.mux.HandleFunc("POST "+api+"/images/{permit}/src/push", d.push)
-	d.mux.HandleFunc("GET "+api+"/images/{id}/json", func(w http.ResponseWriter, r *http.Request) {
-		answer.JSON(w, fields{"Id": "sha256:" + r.PathValue("id"), "RepoTags": []string{}})
+	h.mux.Handle("GET "+engine+"/version", constant(fields{"ApiVersion": "1.41"}))
+	h.mux.Handle("POST "+api+"/auth", constant(fields{"Status": "Login Succeeded"}))
+	h.mux.Handle("DELETE "+api+"/images/", constant([]fields{}))
+	h.mux.HandleFunc("POST "+api+"/build", h.build)
+	h.mux.HandleFunc("POST "+api+"/images/{permit}/src/push", h.push)
+	h.mux.HandleFunc("GET "+api+"/images/{id}/json", func(w http.ResponseWriter, r *http.Request) {
+		httpapi.JSON(w, fields{"Id": "sha256:" + r.PathValue("id"), "RepoTags": []string{}})
 	})
 }
 
@@ -75,21 +75,21 @@ func sendLine(w http.ResponseWriter, line fields) {
 	_ = http.NewResponseController(w).Flush()
 }
 
-func (d *Handler) rejectUnpermitted(w http.ResponseWriter, image string) bool {
-	if d.permits(image) {
+func (h *Handler) rejectUnpermitted(w http.ResponseWriter, image string) bool {
+	if h.permits(image) {
 		return false
 	}
-	answer.Write(w, http.StatusForbidden, fields{"message": "this cluster has not named that repository within the last hour; " +
+	httpapi.Write(w, http.StatusForbidden, fields{"message": "this cluster has not named that repository within the last hour; " +
 		"DOCKER_HOST and `multinode login` must lead to the same cluster, as they do with `yr multinode -- multinode deploy ...`"})
 	return true
 }
 
-func (d *Handler) build(w http.ResponseWriter, r *http.Request) {
+func (h *Handler) build(w http.ResponseWriter, r *http.Request) {
 	image := r.URL.Query().Get("t")
-	if d.rejectUnpermitted(w, image) {
+	if h.rejectUnpermitted(w, image) {
 		return
 	}
-	stored, err := d.prepare(w, r, withoutPermit(image))
+	stored, err := h.prepare(w, r, withoutPermit(image))
 	if err != nil {
 		sendLine(w, fields{"error": err.Error(), "errorDetail": fields{"message": err.Error()}})
 		return
@@ -98,7 +98,7 @@ func (d *Handler) build(w http.ResponseWriter, r *http.Request) {
 	sendLine(w, fields{"stream": "Successfully built " + stored.SHA256 + "\n"})
 }
 
-func (d *Handler) prepare(w http.ResponseWriter, r *http.Request, image string) (stored packages.Package, err error) {
+func (h *Handler) prepare(w http.ResponseWriter, r *http.Request, image string) (stored packages.Package, err error) {
 	controller, body := http.NewResponseController(w), http.MaxBytesReader(w, r.Body, packages.MaxUnpacked)
 	_ = controller.SetReadDeadline(time.Now().Add(uploadTimeout))
 	zip, e, err := readSource(body, r.URL.Query().Get("dockerfile"))
@@ -116,26 +116,26 @@ func (d *Handler) prepare(w http.ResponseWriter, r *http.Request, image string) 
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), uploadTimeout)
 	defer cancel()
-	if stored, err = d.Forwarder.Packages.Put(ctx, "", bytes.NewReader(packed.Zip)); err != nil {
+	if stored, err = h.Forwarder.Packages.Put(ctx, "", bytes.NewReader(packed.Zip)); err != nil {
 		return stored, err
 	}
 	e.Source, e.WorkingDir = image, stored.URI
-	return stored, d.Forwarder.Prepare(r.Context(), e)
+	return stored, h.Forwarder.Prepare(r.Context(), e)
 }
 
 // push reports failure by its status, because the client ignores errors in the stream.
-func (d *Handler) push(w http.ResponseWriter, r *http.Request) {
+func (h *Handler) push(w http.ResponseWriter, r *http.Request) {
 	image := r.PathValue("permit") + "/src:" + r.URL.Query().Get("tag")
-	if d.rejectUnpermitted(w, image) {
+	if h.rejectUnpermitted(w, image) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
-	switch _, found, err := d.Forwarder.Prepared(ctx, withoutPermit(image)); {
+	switch _, found, err := h.Forwarder.Prepared(ctx, withoutPermit(image)); {
 	case err != nil:
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 	case !found:
-		answer.Write(w, http.StatusNotFound, fields{"message": "No such image: " + withoutPermit(image)})
+		httpapi.Write(w, http.StatusNotFound, fields{"message": "No such image: " + withoutPermit(image)})
 	default:
 		sendLine(w, fields{"status": "Pushed"})
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/http"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
@@ -63,7 +63,7 @@ func validate(ok bool, text string, where ...any) error {
 }
 
 func fail(w http.ResponseWriter, err error) {
-	r := apiError{answer.Status(yr.CodeOf(err)), err.Error()}
+	r := apiError{httpapi.Status(yr.CodeOf(err)), err.Error()}
 	known := errors.As(err, &r)
 	for cause, mapped := range apiErrors {
 		if errors.Is(err, cause) {
@@ -74,8 +74,8 @@ func fail(w http.ResponseWriter, err error) {
 		err = validate(false, err.Error(), "body")
 	}
 	if f, ok := errors.AsType[*fieldError](err); ok {
-		answer.Write(w, http.StatusUnprocessableEntity, fields{"detail": []*fieldError{f}})
+		httpapi.Write(w, http.StatusUnprocessableEntity, fields{"detail": []*fieldError{f}})
 		return
 	}
-	answer.Write(w, r.status, fields{"detail": r.detail})
+	httpapi.Write(w, r.status, fields{"detail": r.detail})
 }

@@ -22,7 +22,8 @@ type parent struct {
 func (c *call) parentOf(id tasks.ID) (p *parent, err error) {
 	if id.Valid() {
 		var f *tasks.Function
-		if f, err = c.Controller.Function(c.Context(), id.Queue()); f != nil {
+		f, err = c.Controller.Function(c.Context(), id.Queue())
+		if f != nil {
 			p = &parent{f.Name, id}
 		}
 	}
@@ -108,7 +109,8 @@ func (c *call) search() (s controller.Search, err error) {
 	q := c.URL.Query()
 	status, of := q.Get("status"), parent{q.Get("parent_function_name"), tasks.ID(q.Get("parent_invocation_id"))}
 	s.Limit, err = c.count("max_results", pageLength)
-	switch err = cmp.Or(err, validate(status == "" || status == running || status == terminated, "give RUNNING or TERMINATED", "query", "status")); {
+	err = cmp.Or(err, validate(status == "" || status == running || status == terminated, "give RUNNING or TERMINATED", "query", "status"))
+	switch {
 	case err != nil:
 		return s, err
 	case of.ID != "" && of.Function == "":

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/tasks/way"
+	"yr/gateway/httpapi"
+	tasksapi "yr/gateway/tasks"
 	"yr/workloads/tasks/controller"
 )
 
@@ -28,9 +28,9 @@ const (
 	runner  = "stock"
 )
 
-// Options of a Door.
+// Options of a Handler.
 type Options struct {
-	Forwarder *way.Forwarder
+	Forwarder *tasksapi.Forwarder
 	Token     string // of the cluster: the API key
 	Insecure  bool   // any key will do
 }
@@ -57,13 +57,13 @@ func New(o Options) *Handler {
 		invocation  = invocations + "/{invocation}"
 		execution   = invocation + "/executions/{execution}"
 	)
-	d := &Handler{o, http.NewServeMux()}
+	h := &Handler{o, http.NewServeMux()}
 	for pattern, methods := range map[string]map[string]route{
-		"/container_repository_credentials": {"GET": {d.credentials, false}},
+		"/container_repository_credentials": {"GET": {h.credentials, false}},
 
 		"/projects":            {"GET": {listProjects, false}},
 		project:                {"GET": {getProject, false}, "PUT": {createProject, false}, "DELETE": {deleteProject, false}},
-		project + "/versions":  {"GET": {listVersions, false}, "POST": {d.createVersion, false}},
+		project + "/versions":  {"GET": {listVersions, false}, "POST": {h.createVersion, false}},
 		version:                {"GET": {getVersion, true}},
 		invocations:            {"GET": {listInvocations, true}, "POST": {createInvocation, true}},
 		invocation:             {"GET": {getInvocation, true}},
@@ -74,16 +74,16 @@ func New(o Options) *Handler {
 		execution + "/finish":  {"PUT": {finishExecution, true}},
 		execution + "/logs":    {"GET": {getLogs, false}},
 	} {
-		d.mux.HandleFunc(Path+pattern, func(w http.ResponseWriter, r *http.Request) {
-			if err := d.serve(w, r, methods); err != nil {
+		h.mux.HandleFunc(Path+pattern, func(w http.ResponseWriter, r *http.Request) {
+			if err := h.serve(w, r, methods); err != nil {
 				fail(w, err)
 			}
 		})
 	}
-	d.mux.HandleFunc(Path, func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, fields{"status": "healthy"}) })
-	d.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fail(w, errNoRoute) })
-	d.registerEngine()
-	return d
+	h.mux.HandleFunc(Path, func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, fields{"status": "healthy"}) })
+	h.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fail(w, errNoRoute) })
+	h.registerEngine()
+	return h
 }
 
 // Matches reports whether a request is under Path.
@@ -98,25 +98,25 @@ func Deploys(r *http.Request) bool {
 }
 
 // ServeHTTP implements http.Handler. It ignores doubled and trailing slashes.
-func (d *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.URL.RawPath = path.Clean(r.URL.EscapedPath())
 	r.URL.Path, _ = url.PathUnescape(r.URL.RawPath) // it was escaped just now
-	d.mux.ServeHTTP(w, r)
+	h.mux.ServeHTTP(w, r)
 }
 
-func (d *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[string]route) error {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[string]route) error {
 	to, ok := methods[r.Method]
 	if !ok {
 		w.Header().Set("Allow", strings.Join(slices.Sorted(maps.Keys(methods)), ", "))
 		return errMethod
 	}
-	worker, err := d.admit(r, to)
+	worker, err := h.admit(r, to)
 	if err != nil {
 		return err
 	}
-	route := way.Route{
-		Key: func(r way.Request) way.ShardKey { return way.ShardKey{Project: r.PathValue("project")} },
-		Serve: func(w http.ResponseWriter, r way.Request) error {
+	route := tasksapi.Route{
+		Key: func(r tasksapi.Request) tasksapi.ShardKey { return tasksapi.ShardKey{Project: r.PathValue("project")} },
+		Serve: func(w http.ResponseWriter, r tasksapi.Request) error {
 			if worker != "" {
 				if known, err := r.Controller.HasWorker(r.Context(), worker); !known {
 					return cmp.Or(err, error(errKey))
@@ -124,7 +124,7 @@ func (d *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[stri
 			}
 			v, err := to.serve(&call{Request: r})
 			if err == nil {
-				answer.JSON(w, v)
+				httpapi.JSON(w, v)
 			}
 			return err
 		},
@@ -132,27 +132,27 @@ func (d *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[stri
 	if r.URL.Path == Path+"/projects" {
 		route.Merge = mergeProjects
 	}
-	return d.Forwarder.Serve(w, r, maxBody, route)
+	return h.Forwarder.Serve(w, r, maxBody, route)
 }
 
 // admit checks the API key. If the key may be a worker's, it is returned for the project's owner to verify.
-func (d *Handler) admit(r *http.Request, to route) (worker string, err error) {
+func (h *Handler) admit(r *http.Request, to route) (worker string, err error) {
 	scheme, key, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {
 	case scheme == "":
 		return "", errNoHeader
 	case !strings.EqualFold(scheme, "Bearer") || key == "":
 		return "", errScheme
-	case d.Insecure || hmac.Equal(d.sign(key), d.sign(d.Token)): // signatures have equal lengths, so the comparison takes constant time
+	case h.Insecure || hmac.Equal(h.sign(key), h.sign(h.Token)): // signatures have equal lengths, so the comparison takes constant time
 		return "", nil
 	case !to.workers || !strings.HasPrefix(key, controller.KeyPrefix):
 		return "", errKey
-	case d.Forwarder.Controller(controller.Unsharded) != nil || d.Forwarder.IsSharded():
+	case h.Forwarder.Controller(controller.Unsharded) != nil || h.Forwarder.IsSharded():
 		return key, nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
-	wanted, err := d.Forwarder.Enabled(ctx) // an unauthenticated request must not make a master start serving tasks
+	wanted, err := h.Forwarder.Enabled(ctx) // an unauthenticated request must not make a master start serving tasks
 	if err == nil && !wanted {
 		err = errKey
 	}

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"yr/gateway/answer"
-	"yr/gateway/tasks/way"
+	"yr/gateway/httpapi"
+	tasksapi "yr/gateway/tasks"
 	"yr/workloads/tasks"
 )
 
@@ -32,7 +32,7 @@ func listProjects(c *call) (any, error) {
 }
 
 // mergeProjects keeps the order of listProjects.
-func mergeProjects(w http.ResponseWriter, _ way.Request, parts [][]byte) error {
+func mergeProjects(w http.ResponseWriter, _ tasksapi.Request, parts [][]byte) error {
 	all := []fields{}
 	for _, part := range parts {
 		var some map[string][]fields
@@ -44,7 +44,7 @@ func mergeProjects(w http.ResponseWriter, _ way.Request, parts [][]byte) error {
 	slices.SortFunc(all, func(a, b fields) int {
 		return cmp.Or(cmp.Compare(b["creation_time"].(float64), a["creation_time"].(float64)), cmp.Compare(a["project_name"].(string), b["project_name"].(string)))
 	})
-	answer.JSON(w, fields{"projects": all})
+	httpapi.JSON(w, fields{"projects": all})
 	return nil
 }
 
@@ -121,7 +121,7 @@ func (s *functionSpec) check(index int, taken map[string]bool) error {
 		validate(e.Timeout > 0 && e.Timeout <= maxTimeout, "give 1 to 86400", at("execution_spec", "timeout_seconds")...))
 }
 
-func (d *Handler) createVersion(c *call) (any, error) {
+func (h *Handler) createVersion(c *call) (any, error) {
 	var body struct {
 		Image     *string        `json:"default_docker_image"`
 		Functions []functionSpec `json:"functions"`
@@ -137,7 +137,8 @@ func (d *Handler) createVersion(c *call) (any, error) {
 			return nil, err
 		}
 		taken[*s.Name] = true
-		if functions[i], err = d.function(c, s, *cmp.Or(s.Image, body.Image)); err != nil {
+		functions[i], err = h.function(c, s, *cmp.Or(s.Image, body.Image))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -148,9 +149,9 @@ func (d *Handler) createVersion(c *call) (any, error) {
 	return versionJSON(v), nil
 }
 
-func (d *Handler) function(c *call, s functionSpec, image string) (*tasks.Function, error) {
+func (h *Handler) function(c *call, s functionSpec, image string) (*tasks.Function, error) {
 	image = withoutPermit(image)
-	e, found, err := d.Forwarder.Prepared(c.Context(), image)
+	e, found, err := h.Forwarder.Prepared(c.Context(), image)
 	if !found {
 		e.Runner, e.Source = runner, image
 		e.Missing = fmt.Sprintf("image %q was not built by this cluster, which runs no containers; deploy with `yr multinode -- multinode upgrade ...`", image)

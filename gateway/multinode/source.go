@@ -39,7 +39,8 @@ func readSource(body io.Reader, dockerfile string) (_ []byte, e tasks.Environmen
 		} else if err != nil {
 			return nil, e, err
 		}
-		if size += header.Size; size > packages.MaxUnpacked || packed.Len() > packages.MaxBytes {
+		size += header.Size
+		if size > packages.MaxUnpacked || packed.Len() > packages.MaxBytes {
 			return nil, e, fmt.Errorf("it has more than %d MiB, or %d MiB packed; name in .dockerignore what is not needed", packages.MaxUnpacked>>20, packages.MaxBytes>>20)
 		}
 		to, err := entry(out, header)
@@ -47,7 +48,8 @@ func readSource(body io.Reader, dockerfile string) (_ []byte, e tasks.Environmen
 			return nil, e, err
 		}
 		if text := buildFiles[path.Clean(header.Name)]; text != nil {
-			if to = io.MultiWriter(to, text); header.Size > maxBuildFile {
+			to = io.MultiWriter(to, text)
+			if header.Size > maxBuildFile {
 				return nil, e, fmt.Errorf("%s has more than %d bytes", header.Name, maxBuildFile)
 			}
 		}

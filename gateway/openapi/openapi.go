@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 )
 
 // Media stands for a body that is not JSON, by its content type.
@@ -19,7 +19,7 @@ type Route struct {
 	Method, Path string
 	Summary      string
 	Query        []string
-	// A value of the Go type, or a Media. nil: there is no body; for Failure, it is an answer.Error.
+	// A value of the Go type, or a Media. nil: there is no body; for Failure, it is a response.Error.
 	Body, Result, Failure any
 
 	Roles   []string
@@ -93,7 +93,7 @@ func (s *schemas) operation(r Route) fields {
 		list = append(list, p)
 	}
 	if r.Failure == nil {
-		r.Failure = answer.Error{}
+		r.Failure = httpapi.Error{}
 	}
 	op := fields{
 		"operationId": operationID(r), "summary": r.Summary, "parameters": list, "x-yr-roles": r.Roles, "x-yr-audited": r.Audited,

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// schemas follows the rules of encoding/json. The types of answers are named components, in which
+// schemas follows the rules of encoding/json. The types of responses are named components, in which
 // the fields that are always written are required. In requests any field may be left out.
 type schemas struct{ named fields }
 
@@ -67,11 +67,31 @@ func (s *schemas) of(t reflect.Type, request bool) fields {
 	}
 }
 
-var importPath = regexp.MustCompile(`[\w./]*/`)
+var qualifiedName = regexp.MustCompile(`[\w./]+`)
 
-// nameOf turns answer.Page[yr/pkg/yr.NodeView] into answer.Page.yr.NodeView.
+// publishedNames maps Go types to the names under which they were released. Client generators derive class
+// names from these, so they must not change when a type moves or is renamed.
+var publishedNames = map[string]string{
+	"yr/gateway.tenantLookup":            "gateway.whose",
+	"yr/gateway/httpapi.Error":           "answer.Error",
+	"yr/gateway/httpapi.Page":            "answer.Page",
+	"yr/gateway/httpapi.Unreachable":     "answer.Unreachable",
+	"yr/gateway/httpapi.SandboxEnvelope": "sandbox.Envelope",
+	"yr/gateway/httpapi.CommandOutput":   "sandbox.Output",
+	"yr/gateway/httpapi.CommandRef":      "sandbox.Started",
+	"yr/gateway/httpapi.TaskLog":         "shapes.Log",
+	"yr/gateway/httpapi.TaskPage":        "shapes.Page",
+	"yr/gateway/httpapi.TaskQueue":       "shapes.Queue",
+	"yr/gateway/httpapi.TaskResult":      "shapes.Result",
+}
+
+// nameOf returns a type's name in the document: rest.Reply[[]rest.Unit] becomes rest.Reply.List.rest.Unit.
 func nameOf(t reflect.Type) string {
-	return path.Base(t.PkgPath()) + "." + strings.Trim(notInNames.ReplaceAllString(strings.ReplaceAll(importPath.ReplaceAllString(t.Name(), ""), "[]", "List."), "."), ".")
+	names := qualifiedName.FindAllString(t.PkgPath()+"."+strings.ReplaceAll(t.Name(), "[]", "List "), -1)
+	for i, name := range names {
+		names[i] = cmp.Or(publishedNames[name], path.Base(name))
+	}
+	return strings.Join(names, ".")
 }
 
 func (s *schemas) object(t reflect.Type, request bool) fields {

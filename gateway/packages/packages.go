@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/packages"
 )
@@ -25,49 +25,45 @@ func Register(mux *http.ServeMux, store *packages.Store, records durable.Store) 
 	if store == nil {
 		return
 	}
-	d := handler{store, records}
-	mux.HandleFunc("GET /api/packages/{protocol}/{name}", d.get)
-	mux.HandleFunc("PUT /api/packages/{protocol}/{name}", d.put)
-	mux.HandleFunc("DELETE /api/packages/{protocol}/{name}", d.delete)
+	h := handler{store, records}
+	mux.HandleFunc("GET /api/packages/{protocol}/{name}", h.get)
+	mux.HandleFunc("PUT /api/packages/{protocol}/{name}", h.put)
+	mux.HandleFunc("DELETE /api/packages/{protocol}/{name}", httpapi.JSONHandler(h.delete))
 }
 
 func uriOf(r *http.Request) string { return r.PathValue("protocol") + "://" + r.PathValue("name") }
 
 // get describes a package: clients ask before they upload. With ?download=1 it sends the zip.
-func (d handler) get(w http.ResponseWriter, r *http.Request) {
-	download, err := answer.Flag(r.URL.Query(), "download")
+func (h handler) get(w http.ResponseWriter, r *http.Request) {
+	download, err := httpapi.Flag(r.URL.Query(), "download")
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	p, _, err := d.find(r.Context(), uriOf(r))
+	p, _, err := h.find(r.Context(), uriOf(r))
 	switch {
 	case err != nil:
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 	case !download:
-		answer.JSON(w, p)
+		httpapi.JSON(w, p)
 	default:
 		w.Header().Set("Content-Type", "application/zip")
 		w.Header().Set("Content-Length", strconv.FormatInt(p.Size, 10))
-		_ = d.store.Copy(r.Context(), w, p) // after an error the client sees a short body
+		_ = h.store.Copy(r.Context(), w, p) // after an error the client sees a short body
 	}
 }
 
-func (d handler) put(w http.ResponseWriter, r *http.Request) {
-	p, err := d.save(r.Context(), uriOf(r), upload{r.Body, http.NewResponseController(w)})
+func (h handler) put(w http.ResponseWriter, r *http.Request) {
+	p, err := h.save(r.Context(), uriOf(r), upload{r.Body, http.NewResponseController(w)})
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, p)
+	httpapi.JSON(w, p)
 }
 
-func (d handler) delete(w http.ResponseWriter, r *http.Request) {
-	if err := d.remove(r.Context(), uriOf(r)); err != nil {
-		answer.Fail(w, err)
-		return
-	}
-	answer.JSON(w, struct{}{})
+func (h handler) delete(r *http.Request) (any, error) {
+	return struct{}{}, h.remove(r.Context(), uriOf(r))
 }
 
 // upload is a request body with a timeout for each read.

@@ -10,8 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
@@ -34,13 +33,13 @@ func uploadKey(uri string, tenant yr.Tenant) string {
 }
 
 // claimOf returns the caller's claim on an existing package.
-func (d handler) claimOf(ctx context.Context, p packages.Package) (c claim, _ error) {
-	tenant := caller.CallerTenant(ctx)
+func (h handler) claimOf(ctx context.Context, p packages.Package) (c claim, _ error) {
+	tenant := httpapi.CallerTenant(ctx)
 	if tenant == "" {
 		return claim{true, true}, nil
 	}
 	others := false
-	for r, err := range durable.All(ctx, d.records, uploadKey(p.URI, "")) {
+	for r, err := range durable.All(ctx, h.records, uploadKey(p.URI, "")) {
 		if err != nil {
 			return c, yr.Wrap("package "+p.URI, yr.Communication, err)
 		}
@@ -57,23 +56,23 @@ func (d handler) claimOf(ctx context.Context, p packages.Package) (c claim, _ er
 }
 
 // find hides a package that the tenant has not uploaded, so that the tenant's client uploads it.
-func (d handler) find(ctx context.Context, uri string) (p packages.Package, c claim, err error) {
-	if p, err = d.store.Find(ctx, uri); err == nil {
-		c, err = d.claimOf(ctx, p)
+func (h handler) find(ctx context.Context, uri string) (p packages.Package, c claim, err error) {
+	if p, err = h.store.Find(ctx, uri); err == nil {
+		c, err = h.claimOf(ctx, p)
 	}
 	if err == nil && !c.uploaded {
-		err = yr.E("package "+uri, yr.ObjectNotFound, "tenant %s has not uploaded it; upload it", caller.CallerTenant(ctx))
+		err = yr.E("package "+uri, yr.ObjectNotFound, "tenant %s has not uploaded it; upload it", httpapi.CallerTenant(ctx))
 	}
 	return p, c, err
 }
 
 // save stores a package, and notes the tenant that uploaded it.
-func (d handler) save(ctx context.Context, uri string, zip io.Reader) (packages.Package, error) {
-	tenant := caller.CallerTenant(ctx)
+func (h handler) save(ctx context.Context, uri string, zip io.Reader) (packages.Package, error) {
+	tenant := httpapi.CallerTenant(ctx)
 	if tenant == "" {
-		return d.store.Put(ctx, uri, zip)
+		return h.store.Put(ctx, uri, zip)
 	}
-	old, c, err := d.find(ctx, uri)
+	old, c, err := h.find(ctx, uri)
 	if err != nil && !errors.Is(err, yr.ObjectNotFound) {
 		return old, err
 	}
@@ -81,30 +80,30 @@ func (d handler) save(ctx context.Context, uri string, zip io.Reader) (packages.
 	if old.SHA256 != "" && !c.alone {
 		mark, zip = "", same
 	}
-	p, err := d.store.Put(ctx, uri, zip)
+	p, err := h.store.Put(ctx, uri, zip)
 	if same.differs {
-		return p, answer.WrongTenant(tenant, "package", uri)
+		return p, httpapi.WrongTenant(tenant, "package", uri)
 	} else if err != nil {
 		return p, err
 	}
-	_, err = d.records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: uploadKey(p.URI, tenant), Value: []byte(p.SHA256 + mark), TTL: claimTTL}}})
+	_, err = h.records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: uploadKey(p.URI, tenant), Value: []byte(p.SHA256 + mark), TTL: claimTTL}}})
 	return p, yr.Wrap("upload a package", yr.Communication, err)
 }
 
 // remove deletes a package, or only the tenant's claim if others have it too.
-func (d handler) remove(ctx context.Context, uri string) error {
-	tenant := caller.CallerTenant(ctx)
+func (h handler) remove(ctx context.Context, uri string) error {
+	tenant := httpapi.CallerTenant(ctx)
 	if tenant == "" {
-		return d.store.Delete(ctx, uri)
+		return h.store.Delete(ctx, uri)
 	}
-	_, c, err := d.find(ctx, uri)
+	_, c, err := h.find(ctx, uri)
 	if err == nil && c.alone {
-		err = d.store.Delete(ctx, uri)
+		err = h.store.Delete(ctx, uri)
 	}
 	if err != nil {
 		return err
 	}
-	return yr.Wrap("delete package "+uri, yr.Communication, durable.Delete(ctx, d.records, uploadKey(uri, tenant)))
+	return yr.Wrap("delete package "+uri, yr.Communication, durable.Delete(ctx, h.records, uploadKey(uri, tenant)))
 }
 
 // sameZip fails at its end unless it had the wanted content.

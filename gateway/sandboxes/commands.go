@@ -3,21 +3,21 @@ package sandboxes
 import (
 	"net/http"
 
-	"yr/gateway/sandboxes/sandbox"
+	"yr/gateway/httpapi"
 	"yr/sdk/go/yr"
 )
 
 // Commands in a sandbox. A client starts a command, and polls for output until it ends. No poll waits for more than a second.
 
-func (d Handler) start(r *http.Request, client *yr.Client) (any, error) {
-	var c sandbox.Command
+func (h Handler) start(r *http.Request, client *yr.Client) (any, error) {
+	var c httpapi.SandboxCommand
 	if err := readBody(r, &c); err != nil {
 		return nil, err
 	}
 	if len(c.Argv) == 0 {
 		return nil, invalid("argv is empty; name a program")
 	}
-	v, err := d.find(r)
+	v, err := h.find(r)
 	if err != nil {
 		return nil, err
 	}
@@ -26,11 +26,11 @@ func (d Handler) start(r *http.Request, client *yr.Client) (any, error) {
 		return nil, err
 	}
 	number, err := call[string](r.Context(), box, "attach", c.Argv, c.Terminal, c.Rows, c.Columns)
-	return sandbox.Started{Sandbox: box.ID(), Number: number}, err
+	return httpapi.CommandRef{Sandbox: box.ID(), Number: number}, err
 }
 
 func input(r *http.Request, client *yr.Client) (any, error) {
-	var in sandbox.Input
+	var in httpapi.CommandInput
 	if err := readBody(r, &in); err != nil {
 		return nil, err
 	}
@@ -38,7 +38,7 @@ func input(r *http.Request, client *yr.Client) (any, error) {
 }
 
 func output(r *http.Request, client *yr.Client) (any, error) {
-	return callCommand[sandbox.Output](r, client, "hear")
+	return callCommand[httpapi.CommandOutput](r, client, "hear")
 }
 
 func callCommand[T any](r *http.Request, client *yr.Client, method string, args ...any) (any, error) {

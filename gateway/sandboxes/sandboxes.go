@@ -11,9 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
-	"yr/gateway/sandboxes/sandbox"
-	"yr/gateway/within"
+	"yr/gateway/httpapi"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 )
@@ -28,33 +26,28 @@ const (
 
 // Handler serves the routes.
 type Handler struct {
-	Clients   *within.Clients
-	Instances func(ctx context.Context, limit int) answer.Page[core.InstanceView] // of the whole cluster
+	Client    func(context.Context, core.Tenant) (*yr.Client, error)               // the tenant's shared client; not to be closed
+	Instances func(ctx context.Context, limit int) httpapi.Page[core.InstanceView] // of the whole cluster
 }
 
 // Register adds the routes.
-func (d Handler) Register(mux *http.ServeMux) {
+func (h Handler) Register(mux *http.ServeMux) {
 	for pattern, serve := range map[string]func(*http.Request, *yr.Client) (any, error){
-		"POST " + sandbox.Path:                               create,
-		"GET " + sandbox.Path:                                d.list,
-		"GET " + sandbox.Path + "/{id}":                      func(r *http.Request, _ *yr.Client) (any, error) { return d.find(r) },
-		"DELETE " + sandbox.Path + "/{id}":                   d.delete,
-		"POST " + sandbox.Path + "/{id}/commands":            d.start,
-		"POST " + sandbox.Path + "/{id}/commands/{n}/input":  input,
-		"POST " + sandbox.Path + "/{id}/commands/{n}/output": output,
+		"POST " + httpapi.SandboxesPath:                               create,
+		"GET " + httpapi.SandboxesPath:                                h.list,
+		"GET " + httpapi.SandboxesPath + "/{id}":                      func(r *http.Request, _ *yr.Client) (any, error) { return h.find(r) },
+		"DELETE " + httpapi.SandboxesPath + "/{id}":                   h.delete,
+		"POST " + httpapi.SandboxesPath + "/{id}/commands":            h.start,
+		"POST " + httpapi.SandboxesPath + "/{id}/commands/{n}/input":  input,
+		"POST " + httpapi.SandboxesPath + "/{id}/commands/{n}/output": output,
 	} {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			var v any
-			client, err := d.Clients.ForTenant(r.Context(), tenantOf(r))
-			if err == nil {
-				v, err = serve(r, client)
-			}
+		mux.Handle(pattern, httpapi.JSONHandler(func(r *http.Request) (any, error) {
+			client, err := h.Client(r.Context(), tenantOf(r))
 			if err != nil {
-				answer.Fail(w, err)
-				return
+				return nil, err
 			}
-			answer.JSON(w, v)
-		})
+			return serve(r, client)
+		}))
 	}
 }
 
@@ -75,11 +68,11 @@ func readBody(r *http.Request, into any) error {
 
 func enveloped(v any) (any, error) {
 	text, err := json.Marshal(v)
-	return sandbox.Envelope{Code: http.StatusOK, Data: text}, err
+	return httpapi.SandboxEnvelope{Code: http.StatusOK, Data: text}, err
 }
 
 func create(r *http.Request, client *yr.Client) (any, error) {
-	var w sandbox.Spec
+	var w httpapi.SandboxSpec
 	if err := readBody(r, &w); err != nil {
 		return nil, err
 	}
@@ -93,7 +86,7 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := sandbox.Created{SandboxID: box.ID(), InstanceID: box.ID(), Status: "running"}
+	made := httpapi.SandboxCreated{SandboxID: box.ID(), InstanceID: box.ID(), Status: "running"}
 	if made.URLs, err = call[map[int]string](ctx, box, "get_internal_urls"); err != nil {
 		if w.Name == "" { // the caller cannot find it to delete it
 			_ = box.Terminate(context.WithoutCancel(ctx))
@@ -103,7 +96,7 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 	return enveloped(made)
 }
 
-func optionsOf(w *sandbox.Spec) (o yr.InvokeOptions, _ error) {
+func optionsOf(w *httpapi.SandboxSpec) (o yr.InvokeOptions, _ error) {
 	switch {
 	case w.Image != "" || w.Rootfs != nil || len(w.Mounts) > 0:
 		return o, invalid("an image, a rootfs and mounts need a container, and commands are plain processes here; leave them out")
@@ -133,9 +126,9 @@ func optionsOf(w *sandbox.Spec) (o yr.InvokeOptions, _ error) {
 }
 
 // sandboxes returns the sandboxes of the request's tenant, filtered by ?namespace=.
-func (d Handler) sandboxes(r *http.Request) answer.Page[core.InstanceView] {
-	all, namespace := d.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
-	page := answer.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
+func (h Handler) sandboxes(r *http.Request) httpapi.Page[core.InstanceView] {
+	all, namespace := h.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
+	page := httpapi.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
 	for _, v := range all.Items {
 		if v.Class == module+"."+class && v.Tenant == tenantOf(r) && (namespace == "" || namespace == v.Namespace) {
 			page.Items = append(page.Items, v)
@@ -145,11 +138,11 @@ func (d Handler) sandboxes(r *http.Request) answer.Page[core.InstanceView] {
 	return page
 }
 
-func (d Handler) list(r *http.Request, _ *yr.Client) (any, error) { return d.sandboxes(r), nil }
+func (h Handler) list(r *http.Request, _ *yr.Client) (any, error) { return h.sandboxes(r), nil }
 
 // find takes an ID, or a name that only one sandbox has.
-func (d Handler) find(r *http.Request) (none core.InstanceView, _ error) {
-	id, page := r.PathValue("id"), d.sandboxes(r)
+func (h Handler) find(r *http.Request) (none core.InstanceView, _ error) {
+	id, page := r.PathValue("id"), h.sandboxes(r)
 	var found []core.InstanceView
 	for _, v := range page.Items {
 		if v.ID.String() == id || v.Name == id {
@@ -167,15 +160,15 @@ func (d Handler) find(r *http.Request) (none core.InstanceView, _ error) {
 	return none, core.E("sandbox", core.InstanceNotFound, "tenant %s has no sandbox %.80q; `yrcli sandbox list` shows which it has", tenantOf(r), id)
 }
 
-func (d Handler) delete(r *http.Request, client *yr.Client) (any, error) {
-	v, err := d.find(r)
+func (h Handler) delete(r *http.Request, client *yr.Client) (any, error) {
+	v, err := h.find(r)
 	if err != nil {
 		return nil, err
 	}
 	if err := client.Terminate(r.Context(), v.ID.String()); err != nil {
 		return nil, err
 	}
-	return enveloped(sandbox.Created{SandboxID: v.ID.String(), InstanceID: v.ID.String(), Status: "deleted"})
+	return enveloped(httpapi.SandboxCreated{SandboxID: v.ID.String(), InstanceID: v.ID.String(), Status: "deleted"})
 }
 
 func call[T any](ctx context.Context, box *yr.Instance, method string, args ...any) (T, error) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -43,7 +43,7 @@ type instanceList struct {
 	Page       int        `json:"page,omitempty"`
 	PageSize   int        `json:"pageSize,omitempty"`
 
-	Unreachable []answer.Unreachable `json:"unreachable,omitempty"` // nodes whose instances are missing here
+	Unreachable []httpapi.Unreachable `json:"unreachable,omitempty"` // nodes whose instances are missing here
 }
 
 // queued is an instance that waits for resources.
@@ -70,15 +70,15 @@ func (s *Scheduler) queue(w http.ResponseWriter, r *http.Request) {
 			WaitDurationMs: strconv.FormatInt(max(0, now.Sub(v.Since).Milliseconds()), 10),
 			Reason:         v.Reason,
 		})
-		if len(waiting) == answer.MaxLimit {
+		if len(waiting) == httpapi.MaxLimit {
 			break
 		}
 	}
-	answer.JSON(w, struct {
+	httpapi.JSON(w, struct {
 		Count         int      `json:"count"`
 		InstanceInfos []queued `json:"instanceInfos"`
 
-		Unreachable []answer.Unreachable `json:"unreachable,omitempty"`
+		Unreachable []httpapi.Unreachable `json:"unreachable,omitempty"`
 	}{len(waiting), waiting, missed})
 }
 
@@ -96,7 +96,7 @@ func (s *Scheduler) tenantInstances(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	list := instanceList{TenantID: query.Get("tenant_id"), InstanceID: query.Get("instance_id"), NodeID: query.Get("node_id")}
 	if list.TenantID == "" {
-		answer.Fail(w, yr.E("query instances", yr.ParamInvalid, "say whose: ?tenant_id=default"))
+		httpapi.Fail(w, yr.E("query instances", yr.ParamInvalid, "say whose: ?tenant_id=default"))
 		return
 	}
 	s.list(w, r, list, func(v yr.InstanceView) bool {
@@ -109,14 +109,14 @@ func (s *Scheduler) tenantInstances(w http.ResponseWriter, r *http.Request) {
 // list answers with the page that ?page= (from 1) and ?page_size= ask for.
 func (s *Scheduler) list(w http.ResponseWriter, r *http.Request, list instanceList, want func(yr.InstanceView) bool) {
 	query := r.URL.Query()
-	size, err := answer.Number(query, "page_size", answer.DefaultLimit, 1, answer.MaxLimit)
+	size, err := httpapi.Number(query, "page_size", httpapi.DefaultLimit, 1, httpapi.MaxLimit)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	page, err := answer.Number(query, "page", 1, 1, 1<<30)
+	page, err := httpapi.Number(query, "page", 1, 1, 1<<30)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	views, missed := s.sorted(r.Context(), want)
@@ -128,12 +128,12 @@ func (s *Scheduler) list(w http.ResponseWriter, r *http.Request, list instanceLi
 	for _, v := range views[from:min(from+size, len(views))] {
 		list.Instances = append(list.Instances, instanceOf(v))
 	}
-	answer.JSON(w, list)
+	httpapi.JSON(w, list)
 }
 
 // sorted lists the instances of all nodes, and the nodes that did not say theirs.
-func (s *Scheduler) sorted(ctx context.Context, want func(yr.InstanceView) bool) ([]yr.InstanceView, []answer.Unreachable) {
-	var page answer.Page[yr.InstanceView]
+func (s *Scheduler) sorted(ctx context.Context, want func(yr.InstanceView) bool) ([]yr.InstanceView, []httpapi.Unreachable) {
+	var page httpapi.Page[yr.InstanceView]
 	if s.options.Instances != nil {
 		page = s.options.Instances(ctx, maxInstances)
 	} else {

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -46,16 +46,16 @@ const clusterUnit = "InnerDomainScheduler"
 // resources answers GET and POST; the header Type chooses the encoding.
 func (s *Scheduler) resources(w http.ResponseWriter, r *http.Request) {
 	if kind := r.Header.Get("Type"); kind != "" && !strings.EqualFold(kind, "json") {
-		answer.Write(w, http.StatusUnsupportedMediaType, answer.Error{Code: yr.ParamInvalid,
+		httpapi.Write(w, http.StatusUnsupportedMediaType, httpapi.Error{Code: yr.ParamInvalid,
 			Message: "resources are offered as JSON only; send the header `Type: json`, or none"})
 		return
 	}
 	nodes, err := s.nodes(r.Context())
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, Resources{clusterOf(nodes)})
+	httpapi.JSON(w, Resources{clusterOf(nodes)})
 }
 
 func clusterOf(nodes []yr.NodeView) Unit {
@@ -116,14 +116,14 @@ type agent struct {
 func (s *Scheduler) agents(w http.ResponseWriter, r *http.Request) {
 	nodes, err := s.nodes(r.Context())
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	list := make([]agent, len(nodes))
 	for i, n := range nodes {
 		list[i] = agent{AgentID: string(n.ID), NodeID: string(n.ID), Address: n.Address, Status: n.State, Capacity: n.Capacity}
 	}
-	answer.JSON(w, struct {
+	httpapi.JSON(w, struct {
 		Count  int     `json:"count"`
 		Agents []agent `json:"agents"`
 	}{len(list), list})

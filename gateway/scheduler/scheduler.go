@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -33,7 +33,7 @@ type Options struct {
 
 	// Of several nodes; nil: there is only this one.
 	Nodes     func(context.Context) ([]yr.NodeView, error)
-	Instances func(ctx context.Context, most int) answer.Page[yr.InstanceView]
+	Instances func(ctx context.Context, most int) httpapi.Page[yr.InstanceView]
 	Cordon    func(ctx context.Context, node yr.Node, cordoned bool) error
 	Evict     func(ctx context.Context, node yr.Node, grace time.Duration) error
 
@@ -89,19 +89,19 @@ func (s *Scheduler) Register(mux *http.ServeMux) {
 func (s *Scheduler) healthy(w http.ResponseWriter, r *http.Request) {
 	node, pid := s.options.Source.Node().ID, strconv.Itoa(os.Getpid())
 	if h := r.Header.Get("Node-ID"); h != "" && h != string(node) {
-		answer.Fail(w, yr.E("health", yr.ParamInvalid, "this is node %q, not %.80q", node, h))
+		httpapi.Fail(w, yr.E("health", yr.ParamInvalid, "this is node %q, not %.80q", node, h))
 		return
 	}
 	if h := r.Header.Get("PID"); h != "" && h != pid {
-		answer.Fail(w, yr.E("health", yr.ParamInvalid, "this is process %s, not %.20q", pid, h))
+		httpapi.Fail(w, yr.E("health", yr.ParamInvalid, "this is process %s, not %.20q", pid, h))
 		return
 	}
 	if r.URL.Path == "/health/ready" && s.options.NotReady != nil && s.options.NotReady() != "" {
 		// The reason names the masters, and this route asks for no token.
-		answer.Write(w, http.StatusServiceUnavailable, answer.Error{Code: yr.Communication, Message: "this node is not ready; `yr health` on it says why"})
+		httpapi.Write(w, http.StatusServiceUnavailable, httpapi.Error{Code: yr.Communication, Message: "this node is not ready; `yr health` on it says why"})
 		return
 	}
-	answer.JSON(w, map[string]string{"status": "ok", "node": string(node)})
+	httpapi.JSON(w, map[string]string{"status": "ok", "node": string(node)})
 }
 
 // MasterInfo is what a joining node and `yr status` learn first.
@@ -142,7 +142,7 @@ const PublicPath = "/global-scheduler/masterinfo"
 func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 	nodes, err := s.nodes(r.Context())
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	info := MasterInfo{MasterAddress: s.options.MasterAddress, MetaStoreAddress: s.options.MetaStore, Masters: []string{}}
@@ -164,7 +164,7 @@ func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 			info.ScheduleTopo.Members = append(info.ScheduleTopo.Members, TopologyMember{string(n.ID), n.Address})
 		}
 	}
-	answer.JSON(w, info)
+	httpapi.JSON(w, info)
 }
 
 // joinAddress is where a master is joined: this one on the port that is meant
@@ -179,7 +179,7 @@ func (s *Scheduler) joinAddress(n yr.NodeView) string {
 func (s *Scheduler) agentCount(w http.ResponseWriter, r *http.Request) {
 	nodes, err := s.nodes(r.Context())
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	ready := 0
@@ -188,7 +188,7 @@ func (s *Scheduler) agentCount(w http.ResponseWriter, r *http.Request) {
 			ready++
 		}
 	}
-	answer.JSON(w, ready)
+	httpapi.JSON(w, ready)
 }
 
 func (s *Scheduler) nodes(ctx context.Context) ([]yr.NodeView, error) {
@@ -208,7 +208,7 @@ const (
 // then ended. It answers when that is done.
 func (s *Scheduler) evict(w http.ResponseWriter, r *http.Request) {
 	if s.options.Evict == nil {
-		answer.NotOffered(w, "this daemon is a cluster of its own; there is no other node to which its work could go")
+		httpapi.NotOffered(w, "this daemon is a cluster of its own; there is no other node to which its work could go")
 		return
 	}
 	var body struct {
@@ -221,14 +221,14 @@ func (s *Scheduler) evict(w http.ResponseWriter, r *http.Request) {
 		seconds = *body.TimeoutSec
 	}
 	if err != nil || body.AgentID == "" || seconds < 0 || seconds > maxEvict {
-		answer.Fail(w, yr.E("evict", yr.ParamInvalid, `send {"agentID":"NODE","timeoutSec":30}, with at most %d seconds`, maxEvict))
+		httpapi.Fail(w, yr.E("evict", yr.ParamInvalid, `send {"agentID":"NODE","timeoutSec":30}, with at most %d seconds`, maxEvict))
 		return
 	}
 	if err := s.options.Evict(r.Context(), yr.Node(body.AgentID), time.Duration(seconds*float64(time.Second))); err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
-	answer.JSON(w, map[string]any{"code": 0, "agentID": body.AgentID, "message": "success"})
+	httpapi.JSON(w, map[string]any{"code": 0, "agentID": body.AgentID, "message": "success"})
 }
 
 func (s *Scheduler) cordon(cordoned bool) http.HandlerFunc {
@@ -238,22 +238,22 @@ func (s *Scheduler) cordon(cordoned bool) http.HandlerFunc {
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s.options.Cordon == nil {
-			answer.NotOffered(w, "this daemon is a cluster of its own; work has nowhere else to go")
+			httpapi.NotOffered(w, "this daemon is a cluster of its own; work has nowhere else to go")
 			return
 		}
 		node := r.URL.Query().Get("node_id")
 		if node == "" {
-			answer.Fail(w, yr.E("cordon", yr.ParamInvalid, "say which node: ?node_id=..."))
+			httpapi.Fail(w, yr.E("cordon", yr.ParamInvalid, "say which node: ?node_id=..."))
 			return
 		}
 		if err := s.options.Cordon(r.Context(), yr.Node(node), cordoned); err != nil {
-			answer.Fail(w, err)
+			httpapi.Fail(w, err)
 			return
 		}
-		answer.JSON(w, map[string]string{"status": status, "message": "success"})
+		httpapi.JSON(w, map[string]string{"status": status, "message": "success"})
 	}
 }
 
 func notOffered(what string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) { answer.NotOffered(w, what) }
+	return func(w http.ResponseWriter, _ *http.Request) { httpapi.NotOffered(w, what) }
 }

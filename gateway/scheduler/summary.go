@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -15,10 +15,10 @@ import (
 // ?page_size= ask for a part. ?instance_id= filters, and ?fields= names what each entry has.
 func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	size, errSize := answer.Number(query, "page_size", answer.DefaultLimit, 1, answer.MaxLimit)
-	page, errPage := answer.Number(query, "page", 1, 1, 1<<30)
+	size, errSize := httpapi.Number(query, "page_size", httpapi.DefaultLimit, 1, httpapi.MaxLimit)
+	page, errPage := httpapi.Number(query, "page", 1, 1, 1<<30)
 	if err := cmp.Or(errSize, errPage); err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	tenant, id := cmp.Or(query.Get("tenant_id"), r.Header.Get("X-Tenant-Id"), string(yr.DefaultTenant)), query.Get("instance_id")
@@ -36,9 +36,9 @@ func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 		all = append(all, entry)
 	}
 	if !query.Has("page") && !query.Has("page_size") {
-		answer.JSON(w, all)
+		httpapi.JSON(w, all)
 		return
 	}
-	part := answer.Slice(all, len(all), (page-1)*size, size)
-	answer.JSON(w, map[string]any{"instances": part.Items, "count": part.Total, "tenantID": tenant, "page": page, "pageSize": size})
+	part := httpapi.Slice(all, len(all), (page-1)*size, size)
+	httpapi.JSON(w, map[string]any{"instances": part.Items, "count": part.Total, "tenantID": tenant, "page": page, "pageSize": size})
 }

@@ -146,7 +146,8 @@ func (h *host) acquire(ctx context.Context) (c *hostConn, _ error) {
 	}
 	conn, err := (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1}).DialContext(ctx, "tcp", h.address)
 	if err != nil {
-		if h.release(nil, false); errors.Is(err, unix.ECONNREFUSED) {
+		h.release(nil, false)
+		if errors.Is(err, unix.ECONNREFUSED) {
 			return nil, actors.ErrGone
 		}
 		return nil, actors.ErrBusy
@@ -162,8 +163,10 @@ func (h *host) release(c *hostConn, reusable bool) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.inUse--; reusable {
-		if c.used, h.idle = time.Now(), append(h.idle, c); h.reaper == nil {
+	h.inUse--
+	if reusable {
+		c.used, h.idle = time.Now(), append(h.idle, c)
+		if h.reaper == nil {
 			h.reaper = time.AfterFunc(connIdle, h.reap)
 		}
 	}
@@ -176,7 +179,8 @@ func (h *host) reap() {
 		h.idle[0].close()
 		h.idle = h.idle[1:]
 	}
-	if h.reaper = nil; len(h.idle) > 0 {
+	h.reaper = nil
+	if len(h.idle) > 0 {
 		h.reaper = time.AfterFunc(connIdle, h.reap)
 	}
 }

@@ -23,7 +23,7 @@ const systemPath = "/api/v1/system"
 
 var accepted = &pb.Status{Code: pb.Status_OK, Text: "Accepted"}
 
-func (d *Handler) route(c *fasthttp.RequestCtx, hostPort int) {
+func (h *Handler) route(c *fasthttp.RequestCtx, hostPort int) {
 	path := string(c.Path())
 	rest, inSystem := strings.CutPrefix(path, systemPath+"/")
 	system, rest, _ := strings.Cut(rest, "/actors/")
@@ -31,20 +31,20 @@ func (d *Handler) route(c *fasthttp.RequestCtx, hostPort int) {
 	switch {
 	case path == "/health", path == "/health/liveness", path == "/health/readiness":
 		c.Success("application/json", []byte(`{"status":"up"}`))
-		if path == "/health/readiness" && d.Actors.Stopping() {
+		if path == "/health/readiness" && h.Actors.Stopping() {
 			c.SetStatusCode(http.StatusServiceUnavailable)
 			c.SetBodyString(`{"status":"down"}`)
 		}
-	case !d.Admit(c.Conn().(unclosed).Conn) || isRelayed(&c.Request.Header):
+	case !h.Admit(c.Conn().(unclosed).Conn) || isRelayed(&c.Request.Header):
 		writeError(c, http.StatusForbidden, "this port serves programs of the daemon's user and of root, and no browser or proxy; others call /actors/ with the cluster's token")
 	case path == "/metrics":
-		fasthttpadaptor.NewFastHTTPHandler(d.Metrics)(c)
+		fasthttpadaptor.NewFastHTTPHandler(h.Metrics)(c)
 	case c.IsPost() && path == systemPath:
-		d.register(c, hostPort)
+		h.register(c, hostPort)
 	case c.IsPost() && inSystem && rest == "spawn":
-		d.spawn(c, system)
+		h.spawn(c, system)
 	case c.IsPost() && inSystem && invokes:
-		d.invoke(c, yr.Actor{System: system, Name: strings.TrimSuffix(name, "/")})
+		h.invoke(c, yr.Actor{System: system, Name: strings.TrimSuffix(name, "/")})
 	default:
 		c.Error("this port has the routes of Spawn's proxy; docs/actors.md lists them\n", http.StatusNotFound)
 	}
@@ -60,7 +60,7 @@ func isRelayed(h *fasthttp.RequestHeader) bool {
 	return false
 }
 
-func (d *Handler) register(c *fasthttp.RequestCtx, hostPort int) {
+func (h *Handler) register(c *fasthttp.RequestCtx, hostPort int) {
 	var r pb.Registration
 	if !read(c, &r) {
 		return
@@ -70,11 +70,11 @@ func (d *Handler) register(c *fasthttp.RequestCtx, hostPort int) {
 	for name, definition := range r.System.GetDefinitions().GetByName() {
 		types = append(types, typeOf(system, name, definition))
 	}
-	err := d.Actors.Register(types, &actors.Program{System: system, Dialect: sdk, Port: cmp.Or(hostPort, defaultPort(sdk))})
-	reply(c, &pb.Accepted{Status: accepted, Proxy: &pb.Accepted_Proxy{Major: 1, Minor: 2, Name: "yr", Version: d.Version}}, err)
+	err := h.Actors.Register(types, &actors.Program{System: system, Dialect: sdk, Port: cmp.Or(hostPort, defaultPort(sdk))})
+	reply(c, &pb.Accepted{Status: accepted, Proxy: &pb.Accepted_Proxy{Major: 1, Minor: 2, Name: "yr", Version: h.Version}}, err)
 }
 
-func (d *Handler) spawn(c *fasthttp.RequestCtx, system string) {
+func (h *Handler) spawn(c *fasthttp.RequestCtx, system string) {
 	var r pb.Spawn
 	if !read(c, &r) {
 		return
@@ -86,17 +86,17 @@ func (d *Handler) spawn(c *fasthttp.RequestCtx, system string) {
 	for _, one := range r.Actors {
 		id := yr.Actor{System: cmp.Or(one.System, system), Name: one.Name}
 		if err == nil {
-			err = d.Actors.Spawn(d.ctx, id, one.Parent)
+			err = h.Actors.Spawn(h.ctx, id, one.Parent)
 		}
 		if err == nil && revision > 0 { // the caller may be an action of this same actor
-			_, err = d.Actors.Restore(d.ctx, id, uint64(revision), false)
+			_, err = h.Actors.Restore(h.ctx, id, uint64(revision), false)
 		}
 	}
 	reply(c, &pb.Accepted{Status: accepted}, err)
 }
 
 // hot: once per call.
-func (d *Handler) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
+func (h *Handler) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
 	var r pb.Call
 	if !read(c, &r) {
 		return
@@ -104,10 +104,10 @@ func (d *Handler) invoke(c *fasthttp.RequestCtx, inPath yr.Actor) {
 	m, result := messageOf(&r, inPath), &pb.Result{Status: accepted, System: r.System, Actor: r.Actor}
 	_ = m.Trace.UnmarshalText(c.Request.Header.Peek("Traceparent")) // it never fails
 	if r.OneWay || !m.Due.IsZero() {
-		reply(c, result, d.Actors.Send(d.ctx, m))
+		reply(c, result, h.Actors.Send(h.ctx, m))
 		return
 	}
-	value, err := d.Actors.Call(d.ctx, m)
+	value, err := h.Actors.Call(h.ctx, m)
 	result.Value, result.Nothing = pack(value.Value)
 	reply(c, result, err)
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
 )
@@ -33,7 +33,7 @@ type Port struct {
 	Host     int // 0: where its SDK listens by default
 }
 
-// Options configure a Door.
+// Options configure a Handler.
 type Options struct {
 	Actors  *actors.Actors
 	Version string
@@ -48,7 +48,7 @@ type Handler struct {
 	ctx context.Context
 }
 
-// New makes a Door without ports.
+// New returns a Handler without ports.
 func New(ctx context.Context, o Options) *Handler { return &Handler{Options: o, ctx: ctx} }
 
 // Addresses formats ports for display.
@@ -75,9 +75,9 @@ type discardLogger struct{}
 func (discardLogger) Printf(string, ...any) {}
 
 // Serve returns when ctx has ended and the port's connections are closed.
-func (d *Handler) Serve(ctx context.Context, p Port) {
+func (h *Handler) Serve(ctx context.Context, p Port) {
 	s := &fasthttp.Server{
-		Handler: func(c *fasthttp.RequestCtx) { d.route(c, p.Host) },
+		Handler: func(c *fasthttp.RequestCtx) { h.route(c, p.Host) },
 		ErrorHandler: func(c *fasthttp.RequestCtx, err error) {
 			status := http.StatusBadRequest
 			if errors.Is(err, fasthttp.ErrBodyTooLarge) {
@@ -89,7 +89,7 @@ func (d *Handler) Serve(ctx context.Context, p Port) {
 		IdleTimeout:           10 * time.Minute, // longer than SDKs keep a connection
 		NoDefaultServerHeader: true, NoDefaultDate: true, DisablePreParseMultipartForm: true, SecureErrorLogMessage: true, Logger: discardLogger{},
 	}
-	l := d.Bound(p.Listener)
+	l := h.Bound(p.Listener)
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	var conns sync.WaitGroup
 	defer conns.Wait()
@@ -115,19 +115,19 @@ func (d *Handler) Serve(ctx context.Context, p Port) {
 }
 
 // OpenPort opens an extra port, responds with its number, and serves it until the request ends.
-func (d *Handler) OpenPort(w http.ResponseWriter, r *http.Request) {
-	host, badHost := answer.Number(r.URL.Query(), "host", 0, 1, 65535)
-	port, badPort := answer.Number(r.URL.Query(), "port", 0, 0, 65535)
+func (h *Handler) OpenPort(w http.ResponseWriter, r *http.Request) {
+	host, badHost := httpapi.Number(r.URL.Query(), "host", 0, 1, 65535)
+	port, badPort := httpapi.Number(r.URL.Query(), "port", 0, 0, 65535)
 	if err := errors.Join(badHost, badPort); err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
 	if err != nil {
-		answer.Fail(w, yr.E("open a port for actors", yr.AlreadyRunning, "%v; choose another one", err))
+		httpapi.Fail(w, yr.E("open a port for actors", yr.AlreadyRunning, "%v; choose another one", err))
 		return
 	}
-	answer.JSON(w, map[string]int{"port": l.Addr().(*net.TCPAddr).Port})
+	httpapi.JSON(w, map[string]int{"port": l.Addr().(*net.TCPAddr).Port})
 	_ = http.NewResponseController(w).Flush() // after an error the context ends
-	d.Serve(r.Context(), Port{l, host})
+	h.Serve(r.Context(), Port{l, host})
 }

@@ -69,9 +69,9 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 	})
 	require.NoError(t, a.Open(t.Context()))
 	p := &proxy{T: t, url: "http://" + l.Addr().String()}
-	door := New(t.Context(), Options{Actors: a, Bound: func(l net.Listener) net.Listener { return l }, Admit: func(net.Conn) bool { return !p.stranger.Load() }})
+	handler := New(t.Context(), Options{Actors: a, Bound: func(l net.Listener) net.Listener { return l }, Admit: func(net.Conn) bool { return !p.stranger.Load() }})
 	var serving sync.WaitGroup
-	serving.Go(func() { door.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
+	serving.Go(func() { handler.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
 	t.Cleanup(func() {
 		_ = a.Close(context.WithoutCancel(t.Context()))
 		serving.Wait()

@@ -112,7 +112,8 @@ func typeOf(system, name string, d *pb.Definition) *actors.Type {
 		t.Initial.Tags = d.GetExtras().GetTags()
 	}
 	for _, action := range d.GetActions() {
-		if t.Actions = append(t.Actions, action.Text); t.Init == "" && slices.Contains(inits, action.Text) {
+		t.Actions = append(t.Actions, action.Text)
+		if t.Init == "" && slices.Contains(inits, action.Text) {
 			t.Init = action.Text
 		}
 	}

@@ -6,9 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
-	"yr/gateway/tasks/way"
+	"yr/gateway/httpapi"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
@@ -17,7 +15,7 @@ import (
 // ?tenant= confines a request to one tenant. The gateway sets it for a tenant's token, and it is forwarded to the owner. A task
 // belongs to the tenant that its workers run as, and a project to the tenant of all its functions.
 
-func tenantOf(r way.Request) yr.Tenant {
+func tenantOf(r Request) yr.Tenant {
 	if r.URL.RawQuery == "" {
 		return ""
 	}
@@ -26,18 +24,18 @@ func tenantOf(r way.Request) yr.Tenant {
 
 // markPlain restricts a request with the role user to JSON values. Loading a pickle runs code, which that role may not do.
 func markPlain(r *http.Request) {
-	if caller.Caller(r.Context()).Role == tokens.User {
+	if httpapi.Caller(r.Context()).Role == tokens.User {
 		r.URL.RawQuery += "&plain=1"
 	}
 }
 
 // checkPlain enforces the restriction of markPlain. sdkOnly says that the request has fields that only the SDK sets.
-func checkPlain(r way.Request, sdkOnly bool, values ...[]byte) error {
+func checkPlain(r Request, sdkOnly bool, values ...[]byte) error {
 	if r.URL.RawQuery == "" || !r.URL.Query().Has("plain") {
 		return nil
 	}
 	if sdkOnly || slices.ContainsFunc(values, func(v []byte) bool { return len(v) > 0 && !json.Valid(v) }) {
-		return answer.Forbidden("the role user may send only JSON to a task of yr.task, without stored values, a parent or a step; the rest needs the role developer")
+		return httpapi.Forbidden("the role user may send only JSON to a task of yr.task, without stored values, a parent or a step; the rest needs the role developer")
 	}
 	return nil
 }
@@ -47,7 +45,7 @@ func owns(tenant yr.Tenant, f *tasks.Function) bool {
 	return tenant == "" || cmp.Or(f.Environment.Tenant, yr.DefaultTenant) == tenant
 }
 
-func checkQueue(r way.Request, q tasks.Queue) error {
+func checkQueue(r Request, q tasks.Queue) error {
 	tenant := tenantOf(r)
 	if tenant == "" {
 		return nil
@@ -58,13 +56,13 @@ func checkQueue(r way.Request, q tasks.Queue) error {
 	case f == nil:
 		return tasks.ErrNoVersion
 	case !owns(tenant, f):
-		return answer.WrongTenant(tenant, "the function of queue", q.Prefix())
+		return httpapi.WrongTenant(tenant, "the function of queue", q.Prefix())
 	}
 	return nil
 }
 
 // checkTasks rejects tasks of other tenants. It skips empty IDs.
-func checkTasks(r way.Request, ids ...tasks.ID) error {
+func checkTasks(r Request, ids ...tasks.ID) error {
 	tenant := tenantOf(r)
 	for _, id := range ids {
 		if tenant == "" || id == "" {
@@ -78,7 +76,7 @@ func checkTasks(r way.Request, ids ...tasks.ID) error {
 			return tasks.About(id, tasks.ErrNoInvocation)
 		}
 		if !owns(tenant, f) {
-			return answer.WrongTenant(tenant, "task", string(id))
+			return httpapi.WrongTenant(tenant, "task", string(id))
 		}
 	}
 	return nil
@@ -86,17 +84,17 @@ func checkTasks(r way.Request, ids ...tasks.ID) error {
 
 // checkProject rejects another tenant's project, and accepts a missing one. A project without functions is open to the tenant of
 // the same name and to the default tenant.
-func checkProject(r way.Request, name string) error {
+func checkProject(r Request, name string) error {
 	tenant := tenantOf(r)
 	if _, err := r.Controller.Catalog.Project(name); tenant == "" || err != nil {
-		return nil //nolint:nilerr // whoever asks for it next learns that it is missing
+		return nil //nolint:nilerr // the route reports the missing project
 	}
 	versions := r.Controller.Catalog.Versions(name)
 	foreign := slices.ContainsFunc(versions, func(v *tasks.Version) bool {
 		return slices.ContainsFunc(v.Functions, func(f *tasks.Function) bool { return !owns(tenant, f) })
 	})
 	if foreign || len(versions) == 0 && name != string(tenant) && tenant != yr.DefaultTenant {
-		return answer.WrongTenant(tenant, "project", name)
+		return httpapi.WrongTenant(tenant, "project", name)
 	}
 	return nil
 }

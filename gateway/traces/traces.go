@@ -16,9 +16,9 @@ import (
 	collectorpb "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
+	"yr/gateway/nodeclient"
 	"yr/pkg/telemetry"
 	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
@@ -35,20 +35,20 @@ const (
 
 // List is a page of traces, the newest first. With several nodes, Total is a lower bound.
 type List struct {
-	answer.Page[telemetry.TraceView]
+	httpapi.Page[telemetry.TraceView]
 	Enabled bool `json:"enabled"` // some node records traces
 }
 
 // Trace is what the nodes still have of one trace, in the order in which the spans began.
 type Trace struct {
-	ID          string               `json:"id"`
-	Spans       []telemetry.SpanView `json:"spans"`
-	Unreachable []answer.Unreachable `json:"unreachable,omitempty"`
+	ID          string                `json:"id"`
+	Spans       []telemetry.SpanView  `json:"spans"`
+	Unreachable []httpapi.Unreachable `json:"unreachable,omitempty"`
 }
 
 // parts is a node's response to ?local=1.
 type parts struct {
-	answer.Page[telemetry.TracePart]
+	httpapi.Page[telemetry.TracePart]
 	Enabled bool `json:"enabled"`
 }
 
@@ -59,29 +59,19 @@ type Handler struct {
 }
 
 // Register adds the routes.
-func (d Handler) Register(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+Path, inJSON(d.list))
-	mux.HandleFunc("GET "+Path+"/{id}", inJSON(d.show))
-	mux.HandleFunc("POST "+Path, d.receive)
-}
-
-func inJSON(route func(*http.Request) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if v, err := route(r); err != nil {
-			answer.Fail(w, err)
-		} else {
-			answer.JSON(w, v)
-		}
-	}
+func (h Handler) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+Path, httpapi.JSONHandler(h.list))
+	mux.HandleFunc("GET "+Path+"/{id}", httpapi.JSONHandler(h.show))
+	mux.HandleFunc("POST "+Path, h.receive)
 }
 
 // list queries the nodes twice: for their newest matching traces, and then for every part of those traces.
-func (d Handler) list(r *http.Request) (any, error) {
+func (h Handler) list(r *http.Request) (any, error) {
 	ctx, q := r.Context(), r.URL.Query()
-	limit, badLimit := answer.Number(q, "limit", defaultLimit, 1, maxWindow)
-	offset, badOffset := answer.Number(q, "offset", 0, 0, maxWindow-limit)
-	failed, badFailed := answer.Flag(q, "failed")
-	local, badLocal := answer.Flag(q, "local")
+	limit, badLimit := httpapi.Number(q, "limit", defaultLimit, 1, maxWindow)
+	offset, badOffset := httpapi.Number(q, "offset", 0, 0, maxWindow-limit)
+	failed, badFailed := httpapi.Flag(q, "failed")
+	local, badLocal := httpapi.Flag(q, "local")
 	if err := cmp.Or(badLimit, badOffset, badFailed, badLocal); err != nil {
 		return nil, err
 	}
@@ -93,37 +83,38 @@ func (d Handler) list(r *http.Request) (any, error) {
 		}
 	}
 	if local {
-		return d.localParts(filter, limit), nil
+		return h.localParts(filter, limit), nil
 	}
-	others, missed := d.Fan.Others(ctx)
-	found := d.gatherParts(ctx, others, filter, offset+limit)
-	if missed = append(missed, found.Unreachable...); len(others) > 0 && len(found.Items) > 0 {
+	others, missed := h.Fan.Others(ctx)
+	found := h.gatherParts(ctx, others, filter, offset+limit)
+	missed = append(missed, found.Unreachable...)
+	if len(others) > 0 && len(found.Items) > 0 {
 		byID := telemetry.TraceFilter{Tenant: filter.Tenant, IDs: map[string]bool{}}
 		for _, p := range found.Items {
 			byID.IDs[p.ID] = true
 		}
 		others = slices.DeleteFunc(others, func(n yr.NodeView) bool {
-			return slices.ContainsFunc(missed, func(u answer.Unreachable) bool { return u.Node == n.ID })
+			return slices.ContainsFunc(missed, func(u httpapi.Unreachable) bool { return u.Node == n.ID })
 		})
-		again := d.gatherParts(ctx, others, byID, offset+limit)
+		again := h.gatherParts(ctx, others, byID, offset+limit)
 		found.Items, missed = again.Items, append(missed, again.Unreachable...)
 	}
 	views := make([]telemetry.TraceView, len(found.Items))
 	for i, p := range found.Items {
 		views[i] = p.TraceView
 	}
-	list := List{answer.Slice(views, found.Total, offset, limit), found.Enabled}
+	list := List{httpapi.Slice(views, found.Total, offset, limit), found.Enabled}
 	list.Unreachable = missed
 	return list, nil
 }
 
-func (d Handler) localParts(f telemetry.TraceFilter, limit int) parts {
-	all := d.Tracer.Traces(f)
-	return parts{answer.Slice(all, len(all), 0, limit), d.Tracer != nil}
+func (h Handler) localParts(f telemetry.TraceFilter, limit int) parts {
+	all := h.Tracer.Traces(f)
+	return parts{httpapi.Slice(all, len(all), 0, limit), h.Tracer != nil}
 }
 
-// gatherParts merges the answers of this node and others.
-func (d Handler) gatherParts(ctx context.Context, others []yr.NodeView, f telemetry.TraceFilter, limit int) (all parts) {
+// gatherParts merges the responses of this node and others.
+func (h Handler) gatherParts(ctx context.Context, others []yr.NodeView, f telemetry.TraceFilter, limit int) (all parts) {
 	q := url.Values{"local": {"1"}, "limit": {strconv.Itoa(limit)}, "tenant": {string(f.Tenant)}, "name": {f.Name}, "failed": {strconv.FormatBool(f.Failed)}}
 	if f.IDs != nil {
 		q.Set("ids", strings.Join(slices.Collect(maps.Keys(f.IDs)), ","))
@@ -137,8 +128,8 @@ func (d Handler) gatherParts(ctx context.Context, others []yr.NodeView, f teleme
 			merged[part.ID] = sum
 		}
 	}
-	take(yr.NodeView{}, d.localParts(f, limit))
-	all.Unreachable = fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Client) (one parts, err error) {
+	take(yr.NodeView{}, h.localParts(f, limit))
+	all.Unreachable = fanout.Each(ctx, h.Fan, others, func(ctx context.Context, at *nodeclient.Client) (one parts, err error) {
 		err = at.Get(ctx, Path, q, &one)
 		return one, err
 	}, take)
@@ -148,19 +139,19 @@ func (d Handler) gatherParts(ctx context.Context, others []yr.NodeView, f teleme
 	return all
 }
 
-func (d Handler) show(r *http.Request) (any, error) {
+func (h Handler) show(r *http.Request) (any, error) {
 	const op = "show a trace"
 	id, ok := tracectx.ParseID(r.PathValue("id"))
 	if !ok {
 		return nil, yr.E(op, yr.ParamInvalid, "%.40q is not a trace id, which is 32 hexadecimal digits or a UUID", r.PathValue("id"))
 	}
 	tenant := r.URL.Query().Get("tenant")
-	t := Trace{ID: id.String(), Spans: d.Tracer.Spans(id, yr.Tenant(tenant))}
-	if local, err := answer.Flag(r.URL.Query(), "local"); local || err != nil {
+	t := Trace{ID: id.String(), Spans: h.Tracer.Spans(id, yr.Tenant(tenant))}
+	if local, err := httpapi.Flag(r.URL.Query(), "local"); local || err != nil {
 		return t, err
 	}
-	others, missed := d.Fan.Others(r.Context())
-	t.Unreachable = append(missed, fanout.Each(r.Context(), d.Fan, others, func(ctx context.Context, at *ask.Client) (one Trace, err error) {
+	others, missed := h.Fan.Others(r.Context())
+	t.Unreachable = append(missed, fanout.Each(r.Context(), h.Fan, others, func(ctx context.Context, at *nodeclient.Client) (one Trace, err error) {
 		err = at.Get(ctx, Path+"/"+t.ID, url.Values{"local": {"1"}, "tenant": {tenant}}, &one)
 		return one, err
 	}, func(_ yr.NodeView, one Trace) { t.Spans = append(t.Spans, one.Spans...) })...)
@@ -174,22 +165,22 @@ func (d Handler) show(r *http.Request) (any, error) {
 }
 
 // receive is the server side of OTLP/HTTP.
-func (d Handler) receive(w http.ResponseWriter, r *http.Request) {
-	if d.Tracer == nil {
-		answer.NotOffered(w, "this node records no traces; start it with --enable_trace true")
+func (h Handler) receive(w http.ResponseWriter, r *http.Request) {
+	if h.Tracer == nil {
+		httpapi.NotOffered(w, "this node records no traces; start it with --enable_trace true")
 		return
 	}
 	if r.Header.Get("Content-Type") != protobuf {
-		answer.Write(w, http.StatusUnsupportedMediaType, answer.Error{Code: yr.ParamInvalid, Message: "spans are taken as " + protobuf + "; use the protocol http/protobuf"})
+		httpapi.Write(w, http.StatusUnsupportedMediaType, httpapi.Error{Code: yr.ParamInvalid, Message: "spans are taken as " + protobuf + "; use the protocol http/protobuf"})
 		return
 	}
 	body, err := bodyOf(r)
 	rejected := 0
 	if err == nil {
-		rejected, err = d.Tracer.Receive(yr.Tenant(r.URL.Query().Get("tenant")), body)
+		rejected, err = h.Tracer.Receive(yr.Tenant(r.URL.Query().Get("tenant")), body)
 	}
 	if err != nil {
-		answer.Fail(w, yr.Wrap("take spans", yr.ParamInvalid, err))
+		httpapi.Fail(w, yr.Wrap("take spans", yr.ParamInvalid, err))
 		return
 	}
 	var reply collectorpb.ExportTraceServiceResponse

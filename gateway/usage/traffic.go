@@ -65,7 +65,7 @@ func (t *tally) add(other tally, sign float64) {
 	}
 }
 
-// Traffic lists the wanted versions that had requests in the last TrafficKept, ordered by URN.
+// Traffic lists the wanted versions that had requests in the last TrafficRetention, ordered by URN.
 func (r *Recorder) Traffic(wanted func(yr.URN) bool, withHistory bool) (list []Traffic) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -56,7 +57,7 @@ type Recorder struct {
 	services map[string]*service // by URN
 }
 
-// New makes a Recorder that has no samples.
+// New returns a Recorder that has no samples.
 func New(o Options) *Recorder {
 	return &Recorder{options: o, machine: Machine{Node: o.Node().ID}, services: map[string]*service{}}
 }
@@ -68,10 +69,8 @@ func (r *Recorder) Run(ctx context.Context) {
 		now := time.Now().Truncate(Interval)
 		r.sampleMachine(now, parseCPU(string(stat)))
 		r.sampleServices(now)
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, time.Until(now.Add(Interval))) {
 			return
-		case <-time.After(time.Until(now.Add(Interval))):
 		}
 	}
 }
@@ -122,7 +121,8 @@ func parseCPU(stat string) (t cpuTimes) {
 		}
 		for i := 1; i < len(fields) && i <= steal; i++ {
 			ticks, _ := strconv.ParseFloat(fields[i], 64)
-			if t.all += ticks; i != idle && i != iowait {
+			t.all += ticks
+			if i != idle && i != iowait {
 				t.busy += ticks
 			}
 		}

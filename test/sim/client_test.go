@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
@@ -52,7 +52,7 @@ func (c *client) request(ctx context.Context, to *node, method, path string, bod
 		return fmt.Errorf("%s at %s: %w", path, to.name, err)
 	}
 	if response.StatusCode >= http.StatusMultipleChoices {
-		var refusal answer.Error
+		var refusal httpapi.Error
 		_ = json.Unmarshal(text, &refusal)
 		return yr.E(fmt.Sprint(path, " at ", to.name), refusal.Code, "%d %s", response.StatusCode, bytes.TrimSpace(text))
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"yr/gateway/tasks/shapes"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 	"yr/workloads/pool"
@@ -35,9 +35,9 @@ func newTaskLoad(s *simulation) *taskLoad {
 			Project: fmt.Sprint("project-", s.random.intN(1000)), Name: "echo",
 			Policy: tasks.Policy{Concurrency: 1, Crashes: 100, Backoff: 0.1, MaxBackoff: 1, Grace: 1},
 		}}
-		var declared shapes.Queue
+		var declared httpapi.TaskQueue
 		s.confirm("a task is declared", func(ctx context.Context) error {
-			return s.outside.request(ctx, s.anyNode(), http.MethodPost, shapes.Path+"/functions", d, &declared)
+			return s.outside.request(ctx, s.anyNode(), http.MethodPost, httpapi.TasksPath+"/functions", d, &declared)
 		})
 		l.queues = append(l.queues, declared.Queue)
 	}
@@ -53,7 +53,7 @@ func (l *taskLoad) operate(ctx context.Context, number int) (err error) {
 	}
 	for n := l.anyNode(); ; start.Resent = true {
 		var ids []tasks.ID
-		if err = l.outside.request(ctx, n, http.MethodPost, shapes.Path, start, &ids); err == nil {
+		if err = l.outside.request(ctx, n, http.MethodPost, httpapi.TasksPath, start, &ids); err == nil {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.started[ids[0]] = input
@@ -68,9 +68,9 @@ func (l *taskLoad) operate(ctx context.Context, number int) (err error) {
 func (l *taskLoad) verify() {
 	for id, input := range l.started {
 		l.confirm(fmt.Sprint("task ", id, " with input ", input, " succeeds"), func(ctx context.Context) error {
-			var results []shapes.Result
-			waiting := shapes.WaitRequest{IDs: []tasks.ID{id}, Seconds: 5}
-			if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, shapes.Path+"/wait", waiting, &results); err != nil {
+			var results []httpapi.TaskResult
+			waiting := httpapi.TaskWait{IDs: []tasks.ID{id}, Seconds: 5}
+			if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, httpapi.TasksPath+"/wait", waiting, &results); err != nil {
 				return err
 			}
 			if len(results) != 1 || results[0].State != tasks.Succeeded || string(results[0].Output) != input {
@@ -140,7 +140,7 @@ func (h *taskHost) attempt(work controller.Work, news []controller.Update, waiti
 func (h *taskHost) report(news []controller.Update) {
 	passing := []yr.Code{yr.Communication, yr.InitConnection, yr.Finalized, yr.Interrupted, yr.DeadlineExceeded}
 	for ; !h.ended(); sleep(h.ctx, 200*time.Millisecond) {
-		err := h.client.request(h.ctx, h.node, http.MethodPost, shapes.Path+"/news", map[string]any{"key": h.key, "news": news}, nil)
+		err := h.client.request(h.ctx, h.node, http.MethodPost, httpapi.TasksPath+"/news", map[string]any{"key": h.key, "news": news}, nil)
 		if err == nil {
 			return
 		}
@@ -154,7 +154,7 @@ func (h *taskHost) report(news []controller.Update) {
 func (h *taskHost) watchDaemon(running context.Context) {
 	for sleep(running, 500*time.Millisecond) {
 		ctx, cancel := context.WithTimeout(h.ctx, pool.HeartbeatTimeout)
-		for h.client.request(ctx, h.node, http.MethodGet, shapes.Path+"/pulse", nil, nil) != nil {
+		for h.client.request(ctx, h.node, http.MethodGet, httpapi.TasksPath+"/pulse", nil, nil) != nil {
 			if !sleep(ctx, 100*time.Millisecond) {
 				h.end()
 				break

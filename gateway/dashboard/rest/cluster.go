@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"strings"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
-// maxListed bounds the instances and the log files of one answer.
+// maxListed bounds the instances and the log files of one response.
 const maxListed = 100_000
 
 // Amounts are logical resources in millicores, MB and cards. Alloc is what is still allocatable.
@@ -74,7 +74,7 @@ type InstanceCounts struct {
 	Fatal   int `json:"fatal"`
 }
 
-// ClusterStatus is the answer in the layout of Ray's autoscaler.
+// ClusterStatus is the response in the layout of Ray's autoscaler.
 type ClusterStatus struct {
 	Result bool   `json:"result"`
 	Msg    string `json:"msg"`
@@ -105,13 +105,13 @@ func cards(resources map[string]float64, kind string) (sum float64) {
 	return sum
 }
 
-func (d Handler) resources(r *http.Request) (all Resources, _ error) {
-	c, err := d.components(r)
+func (h Handler) resources(r *http.Request) (all Resources, _ error) {
+	c, err := h.components(r)
 	return Resources{c.Amounts, len(c.Components)}, err
 }
 
-func (d Handler) components(r *http.Request) (Components, error) {
-	nodes, err := d.Nodes(r.Context())
+func (h Handler) components(r *http.Request) (Components, error) {
+	nodes, err := h.Nodes(r.Context())
 	c := Components{Nodes: []Unit{}, Components: map[string][]Unit{}}
 	for _, n := range nodes {
 		u := Unit{Hostname: string(n.ID), Status: "alive", Address: n.Address}
@@ -128,13 +128,13 @@ func (d Handler) components(r *http.Request) (Components, error) {
 	return c, err
 }
 
-func (d Handler) units(r *http.Request) ([]Unit, error) {
-	c, err := d.components(r)
+func (h Handler) units(r *http.Request) ([]Unit, error) {
+	c, err := h.components(r)
 	return c.Nodes, err
 }
 
-func (d Handler) unit(r *http.Request) (Unit, error) {
-	units, err := d.units(r)
+func (h Handler) unit(r *http.Request) (Unit, error) {
+	units, err := h.units(r)
 	if err != nil {
 		return Unit{}, err
 	}
@@ -145,11 +145,11 @@ func (d Handler) unit(r *http.Request) (Unit, error) {
 	return units[at], nil
 }
 
-func (d Handler) instances(r *http.Request) ([]Instance, error) {
+func (h Handler) instances(r *http.Request) ([]Instance, error) {
 	if r.URL.Query().Get("parent_id") != "" {
 		return nil, yr.E("list instances", yr.ParamInvalid, "yr does not record the parents of instances; GET /yr/v1/instances?job= lists those of a job")
 	}
-	nodes, err := d.Nodes(r.Context())
+	nodes, err := h.Nodes(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (d Handler) instances(r *http.Request) ([]Instance, error) {
 	for _, n := range nodes {
 		ips[n.ID], _, _ = net.SplitHostPort(n.Address)
 	}
-	page := d.API.AllInstances(r.Context(), maxListed)
+	page := h.API.AllInstances(r.Context(), maxListed)
 	list := make([]Instance, len(page.Items))
 	for i, v := range page.Items {
 		list[i] = Instance{
@@ -171,8 +171,8 @@ func (d Handler) instances(r *http.Request) ([]Instance, error) {
 	return list, requireAllNodes(page.Unreachable)
 }
 
-func (d Handler) instance(r *http.Request) (Instance, error) {
-	list, err := d.instances(r)
+func (h Handler) instance(r *http.Request) (Instance, error) {
+	list, err := h.instances(r)
 	if at := slices.IndexFunc(list, func(in Instance) bool { return in.ID == r.PathValue("id") }); at >= 0 {
 		return list[at], nil
 	}
@@ -182,8 +182,8 @@ func (d Handler) instance(r *http.Request) (Instance, error) {
 	return Instance{}, err
 }
 
-func (d Handler) instanceCounts(r *http.Request) (InstanceCounts, error) {
-	o := d.API.Overview(r.Context())
+func (h Handler) instanceCounts(r *http.Request) (InstanceCounts, error) {
+	o := h.API.Overview(r.Context())
 	counts := InstanceCounts{
 		Running: o.Instances[yr.StateRunning.String()], Exited: o.Instances[yr.StateExited.String()], Fatal: o.Instances[yr.StateFatal.String()],
 	}
@@ -194,8 +194,8 @@ func (d Handler) instanceCounts(r *http.Request) (InstanceCounts, error) {
 }
 
 // clusterStatus groups the instances that wait for resources by what they ask for.
-func (d Handler) clusterStatus(w http.ResponseWriter, r *http.Request) {
-	page := d.API.AllInstances(r.Context(), maxListed)
+func (h Handler) clusterStatus(w http.ResponseWriter, r *http.Request) {
+	page := h.API.AllInstances(r.Context(), maxListed)
 	if err := requireAllNodes(page.Unreachable); err != nil {
 		fail(w, codeResources, err)
 		return
@@ -212,7 +212,7 @@ func (d Handler) clusterStatus(w http.ResponseWriter, r *http.Request) {
 	}
 	status := ClusterStatus{Result: true, Msg: "Got formatted cluster status."}
 	status.Data.ClusterStatus = strings.Join(text, "\n")
-	answer.JSON(w, status)
+	httpapi.JSON(w, status)
 }
 
 // demand writes resources as Ray does: CPU in cores, memory in bytes.

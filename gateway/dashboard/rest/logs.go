@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
@@ -22,11 +22,11 @@ type LogList struct {
 }
 
 // listLogs lists all log files, or those of ?instance_id= or of the command of ?submission_id=.
-func (d Handler) listLogs(w http.ResponseWriter, r *http.Request) {
-	worker, err := d.workerOf(r)
+func (h Handler) listLogs(w http.ResponseWriter, r *http.Request) {
+	worker, err := h.workerOf(r)
 	var files []logs.File
 	if err == nil {
-		files, err = d.files(r, worker)
+		files, err = h.files(r, worker)
 	}
 	if err != nil {
 		fail(w, codeInstances, err)
@@ -36,38 +36,39 @@ func (d Handler) listLogs(w http.ResponseWriter, r *http.Request) {
 	for _, f := range files {
 		list.Data[f.Node] = append(list.Data[f.Node], f.Name)
 	}
-	answer.JSON(w, list)
+	httpapi.JSON(w, list)
 }
 
 // workerOf returns the worker of the instance or job in the query, or "" if the query names neither.
-func (d Handler) workerOf(r *http.Request) (string, error) {
+func (h Handler) workerOf(r *http.Request) (string, error) {
 	id := r.URL.Query().Get("instance_id")
 	if submission := r.URL.Query().Get("submission_id"); id == "" && submission != "" {
-		if d.Submission == nil {
+		if h.Submission == nil {
 			return "", yr.E("list logs", yr.ParamInvalid, "this node takes no jobs; ask a master")
 		}
-		job, err := d.Submission(r.Context(), yr.Tenant(r.Header.Get("X-Tenant-Id")), submission)
-		if id = job.Instance; id == "" {
+		job, err := h.Submission(r.Context(), yr.Tenant(r.Header.Get("X-Tenant-Id")), submission)
+		id = job.Instance
+		if id == "" {
 			return "", cmp.Or[error](err, yr.E("list logs", yr.ObjectNotFound, "job %.80q has not started", submission))
 		}
 	}
 	if id == "" {
 		return "", nil
 	}
-	return d.API.WorkerOf(r, id)
+	return h.API.WorkerOf(r, id)
 }
 
-func (d Handler) files(r *http.Request, containing string) ([]logs.File, error) {
-	page, err := d.API.LogFiles(r.Context(), containing, maxListed)
+func (h Handler) files(r *http.Request, containing string) ([]logs.File, error) {
+	page, err := h.API.LogFiles(r.Context(), containing, maxListed)
 	return page.Items, cmp.Or(err, requireAllNodes(page.Unreachable))
 }
 
 // readLog streams ?filename= from line ?start_line= up to, but without, ?end_line=. Lines count from 0.
-func (d Handler) readLog(w http.ResponseWriter, r *http.Request) {
+func (h Handler) readLog(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	start, badStart := answer.Number(query, "start_line", 0, 0, math.MaxInt)
-	end, badEnd := answer.Number(query, "end_line", math.MaxInt, 0, math.MaxInt)
-	file, err := d.findFile(r, query.Get("filename"), yr.Node(query.Get("node")))
+	start, badStart := httpapi.Number(query, "start_line", 0, 0, math.MaxInt)
+	end, badEnd := httpapi.Number(query, "end_line", math.MaxInt, 0, math.MaxInt)
+	file, err := h.findFile(r, query.Get("filename"), yr.Node(query.Get("node")))
 	if err = cmp.Or(badStart, badEnd, err); err != nil {
 		fail(w, codeFrontend, err)
 		return
@@ -77,14 +78,14 @@ func (d Handler) readLog(w http.ResponseWriter, r *http.Request) {
 	if strings.HasSuffix(r.URL.Path, "/download") {
 		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": file.Name}))
 	}
-	err = d.API.CopyLogFile(r.Context(), &lineRange{to: w, start: start, end: end}, file.Node, file.Name, logs.Request{Tail: -1})
+	err = h.API.CopyLogFile(r.Context(), &lineRange{to: w, start: start, end: end}, file.Node, file.Name, logs.Request{Tail: -1})
 	if err != nil && !errors.Is(err, errRangeEnd) {
-		panic(http.ErrAbortHandler) // the only way left to say that the answer is incomplete
+		panic(http.ErrAbortHandler) // the only way left to say that the response is incomplete
 	}
 }
 
-func (d Handler) findFile(r *http.Request, name string, node yr.Node) (none logs.File, _ error) {
-	files, err := d.files(r, name)
+func (h Handler) findFile(r *http.Request, name string, node yr.Node) (none logs.File, _ error) {
+	files, err := h.files(r, name)
 	files = slices.DeleteFunc(files, func(f logs.File) bool { return f.Name != name || node != "" && f.Node != node })
 	switch len(files) {
 	case 0:

@@ -9,7 +9,8 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
+	"yr/pkg/httpclient"
 	"yr/pkg/yr"
 )
 
@@ -24,10 +25,10 @@ type Prometheus struct {
 	TLS     func() (*tls.Config, error) // nil: plain HTTP
 }
 
-// query returns Prometheus's own answer, with its status.
+// query returns Prometheus's own response, with its status.
 func (p Prometheus) query(w http.ResponseWriter, r *http.Request) {
 	if p.Address == "" {
-		answer.NotOffered(w, "no Prometheus is configured; set values.dashboard.prometheus.address, or read /metrics")
+		httpapi.NotOffered(w, "no Prometheus is configured; set values.dashboard.prometheus.address, or read /metrics")
 		return
 	}
 	status, body, err := p.fetch(r.Context(), r.URL.Query().Get("query"))
@@ -35,17 +36,17 @@ func (p Prometheus) query(w http.ResponseWriter, r *http.Request) {
 		fail(w, codeFrontend, yr.Wrap("ask Prometheus at "+p.Address, yr.Communication, err))
 		return
 	}
-	answer.Write(w, status, body)
+	httpapi.Write(w, status, body)
 }
 
 func (p Prometheus) fetch(ctx context.Context, query string) (status int, body json.RawMessage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	target := url.URL{Scheme: "http", Host: p.Address, Path: "/api/v1/query", RawQuery: url.Values{"query": {query}}.Encode()}
-	transport := &http.Transport{DisableKeepAlives: true}
+	var options httpclient.Options
 	if p.TLS != nil {
 		target.Scheme = "https"
-		if transport.TLSClientConfig, err = p.TLS(); err != nil {
+		if options.TLS, err = p.TLS(); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -53,7 +54,7 @@ func (p Prometheus) fetch(ctx context.Context, query string) (status int, body j
 	if err != nil {
 		return 0, nil, err
 	}
-	response, err := transport.RoundTrip(request)
+	response, err := httpclient.New(options).Transport.RoundTrip(request)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -6,8 +6,8 @@ import (
 	"context"
 	"net/http"
 
-	"yr/gateway/answer"
 	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -26,7 +26,7 @@ type Handler struct {
 	Prometheus Prometheus
 }
 
-// Reply wraps the answers of /api/v1.
+// Reply wraps the responses of /api/v1.
 type Reply[T any] struct {
 	Code    int    `json:"code"`
 	Msg     string `json:"msg"`               // "succeed" or "fail"
@@ -35,27 +35,27 @@ type Reply[T any] struct {
 }
 
 // Register adds the routes.
-func (d Handler) Register(mux *http.ServeMux) {
-	mux.HandleFunc("GET /api/v1/logical-resources/summary", reply(codeResources, d.resources))
-	mux.HandleFunc("GET /api/v1/logical-resources", reply(codeResources, d.units))
-	mux.HandleFunc("GET /api/v1/logical-resources/{id}", reply(codeResources, d.unit))
-	mux.HandleFunc("GET /api/v1/components", reply(codeResources, d.components))
-	mux.HandleFunc("GET /api/v1/components/{id}", reply(codeResources, d.unit))
-	mux.HandleFunc("GET /api/v1/instances", reply(codeInstances, d.instances))
-	mux.HandleFunc("GET /api/v1/instances/summary", reply(codeInstances, d.instanceCounts))
-	mux.HandleFunc("GET /api/v1/instances/{id}", reply(codeInstances, d.instance))
-	mux.HandleFunc("GET /api/v1/prometheus/query", d.Prometheus.query)
-	mux.HandleFunc("GET /api/cluster_status", d.clusterStatus)
-	mux.HandleFunc("GET /api/logs/list", d.listLogs)
-	mux.HandleFunc("GET /api/logs", d.readLog)
-	mux.HandleFunc("GET /api/logs/download", d.readLog)
+func (h Handler) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET /api/v1/logical-resources/summary", reply(codeResources, h.resources))
+	mux.HandleFunc("GET /api/v1/logical-resources", reply(codeResources, h.units))
+	mux.HandleFunc("GET /api/v1/logical-resources/{id}", reply(codeResources, h.unit))
+	mux.HandleFunc("GET /api/v1/components", reply(codeResources, h.components))
+	mux.HandleFunc("GET /api/v1/components/{id}", reply(codeResources, h.unit))
+	mux.HandleFunc("GET /api/v1/instances", reply(codeInstances, h.instances))
+	mux.HandleFunc("GET /api/v1/instances/summary", reply(codeInstances, h.instanceCounts))
+	mux.HandleFunc("GET /api/v1/instances/{id}", reply(codeInstances, h.instance))
+	mux.HandleFunc("GET /api/v1/prometheus/query", h.Prometheus.query)
+	mux.HandleFunc("GET /api/cluster_status", h.clusterStatus)
+	mux.HandleFunc("GET /api/logs/list", h.listLogs)
+	mux.HandleFunc("GET /api/logs", h.readLog)
+	mux.HandleFunc("GET /api/logs/download", h.readLog)
 	mux.HandleFunc("GET /api/serve/applications", noServe)
 	mux.HandleFunc("PUT /api/serve/applications", noServe)
 	mux.HandleFunc("DELETE /api/serve/applications", noServe)
 }
 
 func noServe(w http.ResponseWriter, _ *http.Request) {
-	answer.NotOffered(w, "yr does not run Ray Serve's deployments; deploy a web application with `yr deploy app.py:app`, and list them with GET /yr/v1/services")
+	httpapi.NotOffered(w, "yr does not run Ray Serve's deployments; deploy a web application with `yr deploy app.py:app`, and list them with GET /yr/v1/services")
 }
 
 func reply[T any](code int, read func(*http.Request) (T, error)) http.HandlerFunc {
@@ -65,17 +65,17 @@ func reply[T any](code int, read func(*http.Request) (T, error)) http.HandlerFun
 			fail(w, code, err)
 			return
 		}
-		answer.JSON(w, Reply[T]{Msg: "succeed", Data: data})
+		httpapi.JSON(w, Reply[T]{Msg: "succeed", Data: data})
 	}
 }
 
 // fail answers 500 whatever the cause, as the clients of this interface expect.
 func fail(w http.ResponseWriter, code int, err error) {
-	answer.Write(w, http.StatusInternalServerError, Reply[any]{Code: code, Msg: "fail", Message: err.Error()})
+	httpapi.Write(w, http.StatusInternalServerError, Reply[any]{Code: code, Msg: "fail", Message: err.Error()})
 }
 
-// requireAllNodes turns a partial answer into an error, because these replies have no place to say what is missing.
-func requireAllNodes(missed []answer.Unreachable) error {
+// requireAllNodes turns a partial response into an error, because these replies have no place to say what is missing.
+func requireAllNodes(missed []httpapi.Unreachable) error {
 	if len(missed) == 0 {
 		return nil
 	}

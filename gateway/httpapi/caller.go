@@ -1,8 +1,10 @@
-// Package caller tells a front door who made a request. The gateway has checked the role before the door sees it.
-package caller
+package httpapi
+
+// The caller of a request. The gateway has authenticated it and checked its role before any handler runs.
 
 import (
 	"context"
+	"errors"
 
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
@@ -29,7 +31,7 @@ func Caller(ctx context.Context) tokens.Token {
 // CallerTenant returns the tenant that a request is confined to, or "" for an administrator.
 func CallerTenant(ctx context.Context) yr.Tenant { return Caller(ctx).Tenant }
 
-// SeesSecrets reports whether the answer may hold the values of environment variables.
+// SeesSecrets reports whether the response may hold the values of environment variables.
 func SeesSecrets(ctx context.Context) bool {
 	role := Caller(ctx).Role
 	return role == tokens.Admin || role == tokens.Developer
@@ -45,4 +47,22 @@ func SetAuditSubject(ctx context.Context, subject string) {
 	if into, ok := ctx.Value(subjectKey{}).(*string); ok {
 		*into = subject
 	}
+}
+
+// ErrForbidden is wrapped by errors for a caller who is authenticated but lacks permission. They have the code yr.Unauthorized
+// and the status 403.
+var ErrForbidden = errors.New("forbidden")
+
+type forbidden struct{ error }
+
+func (f forbidden) Unwrap() []error { return []error{f.error, ErrForbidden} }
+
+// Forbidden returns an error that wraps ErrForbidden.
+func Forbidden(format string, args ...any) error {
+	return forbidden{yr.E("authorize", yr.Unauthorized, format, args...)}
+}
+
+// WrongTenant returns the error for a token that names another tenant's resource. The message does not reveal that tenant.
+func WrongTenant(own yr.Tenant, kind, name string) error {
+	return Forbidden("the token is for tenant %s, and %s %.140q is not its own; use a token of the right tenant", own, kind, name)
 }

@@ -1,11 +1,12 @@
-// Package within gives front doors their sessions with the node that they are part of: one for
-// each tenant, over a connection in memory. It is all that they use of the agent to run
-// functions, keep values and send elements; what they do appears in lists like the doings of any program.
-package within
+package gateway
+
+// Handlers and workloads use their node only through these SDK clients, so their work appears in lists like any program's.
 
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 
 	core "yr/pkg/yr"
@@ -72,21 +73,16 @@ func (c *Clients) Close(context.Context) error {
 	open := c.open
 	c.open = nil
 	c.mu.Unlock()
-	var all sync.WaitGroup
-	errs := make(chan error, len(open))
-	for _, o := range open {
-		all.Go(func() {
+	var wg sync.WaitGroup
+	errs := make([]error, len(open))
+	for i, o := range slices.Collect(maps.Values(open)) {
+		wg.Go(func() {
 			<-o.ready
 			if o.client != nil {
-				errs <- o.client.Close()
+				errs[i] = o.client.Close()
 			}
 		})
 	}
-	all.Wait()
-	close(errs)
-	var err error
-	for one := range errs {
-		err = errors.Join(err, one)
-	}
-	return err
+	wg.Wait()
+	return errors.Join(errs...)
 }

@@ -1,4 +1,4 @@
-package answer_test
+package httpapi_test
 
 import (
 	"encoding/json"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -20,7 +20,7 @@ func TestStatusOfCodes(t *testing.T) {
 		yr.RateLimited: 429, yr.Internal: 500, yr.UserException: 500, yr.Communication: 503, yr.StoreFull: 503,
 		yr.DeadlineExceeded: 504, yr.DiskFull: 507, yr.Code(12345): 500, yr.OK: 200,
 	} {
-		require.Equal(t, status, answer.Status(code), code)
+		require.Equal(t, status, httpapi.Status(code), code)
 	}
 }
 
@@ -37,7 +37,7 @@ func TestFail(t *testing.T) {
 		{yr.Wrap("read", yr.Internal, &http.MaxBytesError{Limit: 5}), 413, `{"code":1001,"message":"the request's body is too large: read: http: request body too large"}`},
 	} {
 		w := httptest.NewRecorder()
-		answer.Fail(w, row.err)
+		httpapi.Fail(w, row.err)
 		require.Equal(t, row.status, w.Code)
 		require.Equal(t, row.body+"\n", w.Body.String())
 		require.Equal(t, "application/json", w.Header().Get("Content-Type"))
@@ -46,7 +46,7 @@ func TestFail(t *testing.T) {
 
 func TestWhatCannotBeEncodedIsAnError(t *testing.T) {
 	w := httptest.NewRecorder()
-	answer.JSON(w, make(chan int))
+	httpapi.JSON(w, make(chan int))
 	require.Equal(t, 500, w.Code)
 	require.True(t, json.Valid(w.Body.Bytes()))
 }
@@ -55,11 +55,11 @@ func TestFlag(t *testing.T) {
 	for text, want := range map[string]bool{"": false, "f": true, "f=": true, "f=1": true, "f=true": true, "f=0": false, "f=false": false} {
 		q, err := url.ParseQuery(text)
 		require.NoError(t, err)
-		got, err := answer.Flag(q, "f")
+		got, err := httpapi.Flag(q, "f")
 		require.NoError(t, err)
 		require.Equal(t, want, got, text)
 	}
-	_, err := answer.Flag(url.Values{"f": {"perhaps"}}, "f")
+	_, err := httpapi.Flag(url.Values{"f": {"perhaps"}}, "f")
 	require.Equal(t, yr.ParamInvalid, yr.CodeOf(err))
 }
 
@@ -78,14 +78,14 @@ func FuzzCut(f *testing.F) {
 		for i := range all {
 			all[i] = i
 		}
-		page, err := answer.Cut(query, all)
+		page, err := httpapi.Cut(query, all)
 		if err != nil {
 			require.Equal(t, yr.ParamInvalid, yr.CodeOf(err))
 			return
 		}
 		require.Equal(t, n, page.Total)
 		require.LessOrEqual(t, len(page.Items), page.Limit)
-		require.LessOrEqual(t, page.Limit, answer.MaxLimit)
+		require.LessOrEqual(t, page.Limit, httpapi.MaxLimit)
 		require.NotNil(t, page.Items)
 		for i, v := range page.Items {
 			require.Equal(t, page.Offset+i, v)

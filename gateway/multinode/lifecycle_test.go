@@ -172,7 +172,7 @@ func TestAnUnknownImageFailsItsExecutionAndIsRetriedAsANewInvocation(t *testing.
 	e := s.ends(v, nil)["executions"].([]any)[0].(fields)
 	require.Contains(t, e["error_message"], `image "elsewhere" was not built`)
 	require.Nil(t, e["worker_details"])
-	again, err := s.door.Forwarder.Controller(controller.Unsharded).Retry(t.Context(), tasks.ID(path.Base(v)), "")
+	again, err := s.handler.Forwarder.Controller(controller.Unsharded).Retry(t.Context(), tasks.ID(path.Base(v)), "")
 	require.NoError(t, err)
 	require.Equal(t, "in", s.ends(path.Dir(v)+"/"+string(again.ID), nil)["input"])
 }

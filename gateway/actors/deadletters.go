@@ -8,8 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
 )
@@ -23,40 +22,41 @@ func selection(q url.Values) actors.Selection {
 }
 
 // allowedSystems returns the systems whose dead letters a request may access, or nil if there is no restriction.
-func (d handler) allowedSystems(ctx context.Context, of actors.Selection) ([]string, error) {
-	tenant := caller.CallerTenant(ctx)
+func (h handler) allowedSystems(ctx context.Context, of actors.Selection) ([]string, error) {
+	tenant := httpapi.CallerTenant(ctx)
 	switch {
 	case tenant == "":
 		return nil, nil
 	case of.System != "":
-		return nil, d.owners.check(ctx, of.System, false)
+		return nil, h.owners.check(ctx, of.System, false)
 	}
-	own, err := d.owners.systemsOf(tenant)
+	own, err := h.owners.systemsOf(tenant)
 	return append([]string{}, own...), err
 }
 
-func (d handler) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
+func (h handler) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 	q := r.URL.Query()
-	limit, badLimit := answer.Number(q, "limit", 100, 1, answer.MaxLimit)
+	limit, badLimit := httpapi.Number(q, "limit", 100, 1, httpapi.MaxLimit)
 	after, err := base64.RawURLEncoding.DecodeString(q.Get("after"))
 	if err != nil {
 		err = invalid("?after=%.40q is not the \"next\" of a page", q.Get("after"))
 	}
-	only, denial := d.allowedSystems(r.Context(), selection(q))
+	only, denial := h.allowedSystems(r.Context(), selection(q))
 	if err = errors.Join(badLimit, err, denial); err != nil {
 		return nil, err
 	}
 	page, size, last := yr.ActorPage[yr.DeadLetter]{Items: []yr.DeadLetter{}}, 0, ""
-	for l, err := range d.actors.DeadLetters(selection(q), string(after)) {
+	for l, err := range h.actors.DeadLetters(selection(q), string(after)) {
 		if err == nil && only != nil && !slices.Contains(only, l.System) {
 			continue
 		}
-		if page.More = len(page.Items) == limit || size > maxPageBytes; page.More || err != nil {
+		page.More = len(page.Items) == limit || size > maxPageBytes
+		if page.More || err != nil {
 			page.Next = base64.RawURLEncoding.EncodeToString([]byte(last))
 			return page, err
 		}
 		if l.Task == "" {
-			l.Payload = d.schema.json(r.Context(), l.Value)
+			l.Payload = h.schema.json(r.Context(), l.Value)
 		}
 		page.Items, size, last = append(page.Items, l.DeadLetter), size+len(l.Payload)+len(l.Error), l.Cursor
 	}
@@ -64,14 +64,14 @@ func (d handler) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 }
 
 // deadLetterAction returns the route that retries or discards dead letters.
-func (d handler) deadLetterAction(action func(context.Context, actors.Selection) (int, error)) func(*http.Request, yr.Actor) (any, error) {
+func (h handler) deadLetterAction(action func(context.Context, actors.Selection) (int, error)) func(*http.Request, yr.Actor) (any, error) {
 	return func(r *http.Request, _ yr.Actor) (any, error) {
 		of := selection(r.URL.Query())
-		all, err := answer.Flag(r.URL.Query(), "all")
+		all, err := httpapi.Flag(r.URL.Query(), "all")
 		if err != nil || all == (of.ID != "") {
 			return nil, errors.Join(err, invalid("name the dead letters with either ?id=ID or ?all"))
 		}
-		only, err := d.allowedSystems(r.Context(), of)
+		only, err := h.allowedSystems(r.Context(), of)
 		if err != nil {
 			return nil, err
 		}
@@ -82,7 +82,8 @@ func (d handler) deadLetterAction(action func(context.Context, actors.Selection)
 		var total yr.DeadLetterCount
 		for _, of.System = range only {
 			count, err := action(r.Context(), of)
-			if total.Count += count; err != nil && !errors.Is(err, yr.ObjectNotFound) {
+			total.Count += count
+			if err != nil && !errors.Is(err, yr.ObjectNotFound) {
 				return total, err
 			}
 		}

@@ -10,11 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/api"
-	"yr/gateway/ask"
-	"yr/gateway/caller"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
+	"yr/gateway/nodeclient"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 	"yr/workloads/services"
@@ -46,7 +45,8 @@ func (g *Gateway) lookupTenantLocally(kind, id string) (found tenantLookup) {
 		return tenantLookup{Tenant: o.Owners.TenantOfJob(yr.Job(id))}
 	}
 	if parsed, err := yr.ParseID(id); err == nil {
-		if found.Tenant = o.Owners.TenantOf(parsed); found.Tenant == "" {
+		found.Tenant = o.Owners.TenantOf(parsed)
+		if found.Tenant == "" {
 			e, _ := o.Source.Why(id)
 			found.Worker = e.Worker
 		}
@@ -55,18 +55,20 @@ func (g *Gateway) lookupTenantLocally(kind, id string) (found tenantLookup) {
 }
 
 // lookupTenant asks this node, and the others if it does not know the tenant.
-func (g *Gateway) lookupTenant(ctx context.Context, kind, id string) (found tenantLookup, unreachable []answer.Unreachable) {
-	if found = g.lookupTenantLocally(kind, id); found.Tenant != "" {
+func (g *Gateway) lookupTenant(ctx context.Context, kind, id string) (found tenantLookup, unreachable []httpapi.Unreachable) {
+	found = g.lookupTenantLocally(kind, id)
+	if found.Tenant != "" {
 		return found, nil
 	}
 	others, missed := g.fan.Others(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	unreachable = fanout.Each(ctx, g.fan, others, func(ctx context.Context, at *ask.Client) (response tenantLookup, err error) {
+	unreachable = fanout.Each(ctx, g.fan, others, func(ctx context.Context, at *nodeclient.Client) (response tenantLookup, err error) {
 		err = at.Get(ctx, tenantLookupPath, url.Values{"kind": {kind}, "id": {id}}, &response)
 		return response, err
 	}, func(_ yr.NodeView, response tenantLookup) {
-		if found = (tenantLookup{cmp.Or(found.Tenant, response.Tenant), cmp.Or(found.Worker, response.Worker)}); found.Tenant != "" {
+		found = (tenantLookup{cmp.Or(found.Tenant, response.Tenant), cmp.Or(found.Worker, response.Worker)})
+		if found.Tenant != "" {
 			cancel()
 		}
 	})
@@ -83,7 +85,7 @@ func (g *Gateway) checkOwner(r tenantRequest, kind, id string) error {
 	case found.Tenant == r.tenant:
 		return nil
 	case found.Tenant != "":
-		return answer.WrongTenant(r.tenant, kind, id)
+		return httpapi.WrongTenant(r.tenant, kind, id)
 	case len(unreachable) > 0:
 		return yr.E("find the owner", yr.Communication, "%.80q was not found, and not every node answered (%s); try again", id, unreachable[0].Reason)
 	}
@@ -135,7 +137,7 @@ func (g *Gateway) withTenantLists(next http.Handler) http.Handler {
 		}
 		o := g.apiOptions()
 		own := tenantSource{o.Source, g, yr.Tenant(r.URL.Query().Get("tenant")), map[yr.Job]bool{}}
-		o.Source, o.Functions = own, func() []yr.Function { return own.functions(caller.SeesSecrets(r.Context())) }
+		o.Source, o.Functions = own, func() []yr.Function { return own.functions(httpapi.SeesSecrets(r.Context())) }
 		mux := http.NewServeMux()
 		api.New(o).Register(mux)
 		jsonErrors(mux).ServeHTTP(w, r)
@@ -221,7 +223,7 @@ func (g *Gateway) checkResult(r tenantRequest) error {
 	case !found:
 		return yr.E("find the result", yr.ObjectNotFound, "async result not found: no token of tenant %s made a call %.80q", r.tenant, id)
 	case yr.Tenant(owner.Value) != r.tenant:
-		return answer.WrongTenant(r.tenant, "call", id)
+		return httpapi.WrongTenant(r.tenant, "call", id)
 	}
 	return nil
 }

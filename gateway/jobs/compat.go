@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -20,32 +20,32 @@ const (
 // rayVersion is the oldest server version to which Ray's client sends every field that is read here.
 const rayVersion = "2.8.0"
 
-func (d handler) registerCompat(mux *http.ServeMux) {
+func (h handler) registerCompat(mux *http.ServeMux) {
 	route := func(f func(*http.Request) (any, error), patterns ...string) {
 		for _, pattern := range patterns {
 			mux.Handle(pattern, jsonHandler(f, failAsText))
 		}
 	}
 	route(version, "GET /api/version")
-	route(d.submit(viaRay, "submission_id", "job_id"), "POST /api/jobs/{$}")
-	route(d.submit(viaYuanrong, "submission_id"), "POST /api/jobs", "POST /app/v1/posix/instance/create")
-	route(d.list, "GET /api/jobs", "GET /api/jobs/{$}", "GET /app/v1/list")
-	route(d.get, "GET /api/jobs/{id}", "GET /app/v1/getappinfo/{id}")
-	route(d.stop, "POST /api/jobs/{id}/stop", "POST /app/v1/posix/kill/{id}")
-	route(d.delete, "DELETE /api/jobs/{id}", "DELETE /app/v1/delete/{id}")
-	route(d.logAsJSON, "GET /api/jobs/{id}/logs")
-	mux.HandleFunc("GET /api/jobs/{id}/logs/tail", d.logOverWebSocket)
+	route(h.submit(viaRay, "submission_id", "job_id"), "POST /api/jobs/{$}")
+	route(h.submit(viaYuanrong, "submission_id"), "POST /api/jobs", "POST /app/v1/posix/instance/create")
+	route(h.list, "GET /api/jobs", "GET /api/jobs/{$}", "GET /app/v1/list")
+	route(h.get, "GET /api/jobs/{id}", "GET /app/v1/getappinfo/{id}")
+	route(h.stop, "POST /api/jobs/{id}/stop", "POST /app/v1/posix/kill/{id}")
+	route(h.delete, "DELETE /api/jobs/{id}", "DELETE /app/v1/delete/{id}")
+	route(h.logAsJSON, "GET /api/jobs/{id}/logs")
+	mux.HandleFunc("GET /api/jobs/{id}/logs/tail", h.logOverWebSocket)
 }
 
-// failAsText answers with a JSON string.
+// failAsText responds with a JSON string.
 func failAsText(w http.ResponseWriter, r *http.Request, err error) {
 	switch code := yr.CodeOf(err); code {
 	case yr.InstanceNotFound:
-		answer.Write(w, http.StatusNotFound, "not found app, submissionId: "+idOf(r))
+		httpapi.Write(w, http.StatusNotFound, "not found app, submissionId: "+idOf(r))
 	case yr.KeyExists, yr.AlreadyRunning:
-		answer.Write(w, http.StatusBadRequest, err.Error())
+		httpapi.Write(w, http.StatusBadRequest, err.Error())
 	default:
-		answer.Write(w, answer.Status(code), err.Error())
+		httpapi.Write(w, httpapi.Status(code), err.Error())
 	}
 }
 
@@ -53,8 +53,8 @@ func version(*http.Request) (any, error) {
 	return map[string]string{"version": "4", "ray_version": rayVersion, "ray_commit": "", "session_name": "yr"}, nil
 }
 
-// submit answers with the job's id under each of names.
-func (d handler) submit(via string, names ...string) func(*http.Request) (any, error) {
+// submit responds with the job's id under each of names.
+func (h handler) submit(via string, names ...string) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		var q request
 		if err := readBody(r, &q); err != nil {
@@ -66,7 +66,7 @@ func (d handler) submit(via string, names ...string) func(*http.Request) (any, e
 			return nil, err
 		}
 		s.Tenant = tenantOf(r)
-		v, err := d.jobs.Submit(r.Context(), s)
+		v, err := h.jobs.Submit(r.Context(), s)
 		ids := map[string]string{}
 		for _, name := range names {
 			ids[name] = v.ID
@@ -75,10 +75,10 @@ func (d handler) submit(via string, names ...string) func(*http.Request) (any, e
 	}
 }
 
-func (d handler) list(r *http.Request) (any, error) { return d.listAs(r, detailsOf) }
+func (h handler) list(r *http.Request) (any, error) { return h.listAs(r, detailsOf) }
 
-func (d handler) listAs(r *http.Request, convert func(*yr.SubmissionView) details) (any, error) {
-	views, err := d.jobs.List(r.Context(), cmp.Or(tenantOf(r), yr.DefaultTenant))
+func (h handler) listAs(r *http.Request, convert func(*yr.SubmissionView) details) (any, error) {
+	views, err := h.jobs.List(r.Context(), cmp.Or(tenantOf(r), yr.DefaultTenant))
 	all := make([]details, len(views))
 	for i := range views {
 		all[i] = convert(&views[i])
@@ -86,21 +86,21 @@ func (d handler) listAs(r *http.Request, convert func(*yr.SubmissionView) detail
 	return all, err
 }
 
-func (d handler) get(r *http.Request) (any, error) {
-	v, err := d.jobs.Get(r.Context(), tenantOf(r), idOf(r))
+func (h handler) get(r *http.Request) (any, error) {
+	v, err := h.jobs.Get(r.Context(), tenantOf(r), idOf(r))
 	return detailsOf(&v), err
 }
 
-func (d handler) stop(r *http.Request) (any, error) {
-	v, stopped, err := d.jobs.Stop(r.Context(), tenantOf(r), idOf(r))
+func (h handler) stop(r *http.Request) (any, error) {
+	v, stopped, err := h.jobs.Stop(r.Context(), tenantOf(r), idOf(r))
 	if v.Via == viaYuanrong {
 		return stopped, err
 	}
 	return map[string]bool{"stopped": stopped}, err
 }
 
-func (d handler) delete(r *http.Request) (any, error) {
-	v, err := d.jobs.Delete(r.Context(), tenantOf(r), idOf(r))
+func (h handler) delete(r *http.Request) (any, error) {
+	v, err := h.jobs.Delete(r.Context(), tenantOf(r), idOf(r))
 	switch {
 	case v.Via != viaYuanrong:
 		return map[string]bool{"deleted": true}, err

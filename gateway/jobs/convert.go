@@ -50,7 +50,8 @@ func (q *request) submission(via string) (yr.Submission, error) {
 		s.Resources[anyGPU] = q.GPUs
 	}
 	for label := range strings.SplitSeq(q.Labels, ",") {
-		if label = strings.TrimSpace(label); label == anyOtherNode {
+		label = strings.TrimSpace(label)
+		if label == anyOtherNode {
 			s.LabelsPreferred = true
 		} else if label != "" {
 			s.Labels = append(s.Labels, label)

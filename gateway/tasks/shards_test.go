@@ -16,8 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/tasks/shapes"
-	"yr/gateway/tasks/way"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/tasks"
@@ -30,7 +29,7 @@ func request[T any](t *testing.T, handler http.Handler, status int, method, path
 	text, err := json.Marshal(body)
 	require.NoError(t, err)
 	w := httptest.NewRecorder()
-	handler.ServeHTTP(w, httptest.NewRequest(method, Path+path, bytes.NewReader(text)))
+	handler.ServeHTTP(w, httptest.NewRequest(method, httpapi.TasksPath+path, bytes.NewReader(text)))
 	require.Equal(t, status, w.Code, w.Body.String())
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &response))
 	return response
@@ -38,11 +37,11 @@ func request[T any](t *testing.T, handler http.Handler, status int, method, path
 
 func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
 	s, handler := controllertest.New(t), http.NewServeMux()
-	Register(handler, way.NewForwarder(s.Sharded(), nil))
+	Register(handler, NewForwarder(s.Sharded(), nil))
 	var queues []tasks.Queue
 	for i := range 6 {
 		f := tasks.Function{Project: fmt.Sprint("p", i), Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}, Environment: tasks.Environment{Tenant: yr.Tenant(fmt.Sprint("t", i/2))}}
-		queues = append(queues, request[shapes.Queue](t, handler, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue)
+		queues = append(queues, request[httpapi.TaskQueue](t, handler, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue)
 	}
 	start := func(status int, query string, q tasks.Queue, parent tasks.ID) json.RawMessage {
 		s.Advance(time.Second)
@@ -55,8 +54,8 @@ func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
 		ids = slices.Insert(ids, 0, one...)
 	}
 	var listed []tasks.ID
-	for page := (shapes.Page{Next: "first"}); page.Next != ""; {
-		page = request[shapes.Page](t, handler, 200, "GET", "?limit=3&from="+string(page.Next), nil)
+	for page := (httpapi.TaskPage{Next: "first"}); page.Next != ""; {
+		page = request[httpapi.TaskPage](t, handler, 200, "GET", "?limit=3&from="+string(page.Next), nil)
 		require.LessOrEqual(t, len(page.Items), 3)
 		for _, v := range page.Items {
 			listed = append(listed, v.Invocation.ID)
@@ -77,7 +76,7 @@ func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
 func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 	s, atHome, far := controllertest.New(t), http.NewServeMux(), http.NewServeMux()
 	seat := s.Sharded()
-	Register(atHome, way.NewForwarder(seat, nil))
+	Register(atHome, NewForwarder(seat, nil))
 	var last []byte // request that the network has carried
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		last, _ = httputil.DumpRequest(r, true)
@@ -85,11 +84,11 @@ func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 	}))
 	defer server.Close()
 	agent := controller.NewElector(controller.Options{Member: ownership.New(ownership.Options{Node: "agent", Records: s.Records})})
-	Register(far, way.NewForwarder(agent, func(ctx context.Context, _ string) (net.Conn, error) {
+	Register(far, NewForwarder(agent, func(ctx context.Context, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
 	}))
 	f := tasks.Function{Project: "p", Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}}
-	q := request[shapes.Queue](t, far, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue
+	q := request[httpapi.TaskQueue](t, far, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")}).Queue
 	request[[]tasks.ID](t, far, 200, "POST", "", controller.Start{Queue: q, Inputs: make([][]byte, 1), Delay: 999, Request: "r"})
 	late, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(last)))
 	require.NoError(t, err)
@@ -97,7 +96,7 @@ func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 	require.NoError(t, seat.Close(t.Context()))
 	back, handler := s.Elector("a", 2), http.NewServeMux()
 	s.WaitBalanced(back)
-	Register(handler, way.NewForwarder(back, nil))
+	Register(handler, NewForwarder(back, nil))
 	handler.ServeHTTP(httptest.NewRecorder(), late)
-	require.Len(t, request[shapes.Page](t, handler, 200, "GET", "", nil).Items, 1)
+	require.Len(t, request[httpapi.TaskPage](t, handler, 200, "GET", "", nil).Items, 1)
 }

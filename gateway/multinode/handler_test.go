@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/tasks/way"
+	tasksapi "yr/gateway/tasks"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 	"yr/workloads/tasks/controllertest"
@@ -23,9 +23,9 @@ const functions = "/projects/p/versions/LATEST/functions/"
 // stage has a project p with four functions, whose timeout is 30 s.
 type stage struct {
 	*controllertest.Fixture
-	t    *testing.T
-	door *Handler
-	auth string
+	t       *testing.T
+	handler *Handler
+	auth    string
 }
 
 func spec(name string, concurrency, retries int) string {
@@ -41,7 +41,7 @@ func open(t *testing.T) *stage {
 	t.Parallel()
 	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
 	seat := s.Master("a")
-	s.door = New(Options{Forwarder: way.NewForwarder(seat, nil), Token: "secret"})
+	s.handler = New(Options{Forwarder: tasksapi.NewForwarder(seat, nil), Token: "secret"})
 	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
 	s.must("PUT /projects/p", "")
 	s.must("POST /projects/p/versions", version()) // in the same second
@@ -55,7 +55,7 @@ func (s *stage) ask(request, body string) (status int, answer fields) {
 	method, path, _ := strings.Cut(request, " ")
 	r, w := httptest.NewRequest(method, Path+path, strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("Authorization", s.auth)
-	s.door.ServeHTTP(w, r)
+	s.handler.ServeHTTP(w, r)
 	require.NoError(s.t, json.Unmarshal(w.Body.Bytes(), &answer), w.Body.String())
 	return w.Code, answer
 }
@@ -78,7 +78,7 @@ func TestProjectsOfDifferentHomesAreListedAndMayBeParents(t *testing.T) {
 	t.Parallel()
 	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
 	seat := s.Sharded()
-	s.door = New(Options{Forwarder: way.NewForwarder(seat, nil), Token: "secret"})
+	s.handler = New(Options{Forwarder: tasksapi.NewForwarder(seat, nil), Token: "secret"})
 	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
 	require.NotEqual(t, controller.ShardOf("p"), controller.ShardOf("q"))
 	for _, name := range []string{"p", "q"} {

@@ -6,38 +6,37 @@ import (
 	"slices"
 	"strconv"
 
-	"yr/gateway/tasks/shapes"
-	"yr/gateway/tasks/way"
+	"yr/gateway/httpapi"
 	"yr/workloads/tasks"
 )
 
 // Finds the shard key of each kind of request, and merges the lists of all shards. Validation is left to the owner.
 
-func byNothing(way.Request) way.ShardKey { return way.ShardKey{} }
+func byNothing(Request) ShardKey { return ShardKey{} }
 
-func byPath(r way.Request) way.ShardKey { return byID(idOf(r)) }
+func byPath(r Request) ShardKey { return byID(idOf(r)) }
 
-func byID(id tasks.ID) (s way.ShardKey) {
+func byID(id tasks.ID) (s ShardKey) {
 	if id.Valid() {
 		s.Queue = id.Queue()
 	}
 	return s
 }
 
-func byParameter(name string) func(way.Request) way.ShardKey {
-	return func(r way.Request) way.ShardKey { return way.ShardKey{Project: r.URL.Query().Get(name)} }
+func byParameter(name string) func(Request) ShardKey {
+	return func(r Request) ShardKey { return ShardKey{Project: r.URL.Query().Get(name)} }
 }
 
-func byFunction(r way.Request) way.ShardKey { return way.ShardKey{Project: projectOf(r)} }
+func byFunction(r Request) ShardKey { return ShardKey{Project: projectOf(r)} }
 
-func byQueue(r way.Request) way.ShardKey {
+func byQueue(r Request) ShardKey {
 	number, _ := strconv.ParseUint(r.URL.Query().Get("queue"), 10, 32)
-	return way.ShardKey{Queue: tasks.Queue(number)}
+	return ShardKey{Queue: tasks.Queue(number)}
 }
 
 // fromBody decodes only the fields of the body that T has, and derives the shard key from them.
-func fromBody[T any](keyOf func(T) way.ShardKey) func(way.Request) way.ShardKey {
-	return func(r way.Request) way.ShardKey {
+func fromBody[T any](keyOf func(T) ShardKey) func(Request) ShardKey {
+	return func(r Request) ShardKey {
 		var body T
 		_ = read(r, &body)
 		return keyOf(body)
@@ -59,12 +58,12 @@ type (
 )
 
 var (
-	byQueueInBody = fromBody(func(b queueBody) way.ShardKey { return way.ShardKey{Queue: b.Queue} })
-	byDeclaration = fromBody(func(b functionBody) way.ShardKey { return way.ShardKey{Project: b.Function.Project} })
-	byProject     = fromBody(func(p tasks.Project) way.ShardKey { return way.ShardKey{Project: p.Name} })
-	byFirstID     = fromBody(func(w shapes.WaitRequest) way.ShardKey { return byID(cmp.Or(w.IDs...)) })
+	byQueueInBody = fromBody(func(b queueBody) ShardKey { return ShardKey{Queue: b.Queue} })
+	byDeclaration = fromBody(func(b functionBody) ShardKey { return ShardKey{Project: b.Function.Project} })
+	byProject     = fromBody(func(p tasks.Project) ShardKey { return ShardKey{Project: p.Name} })
+	byFirstID     = fromBody(func(w httpapi.TaskWait) ShardKey { return byID(cmp.Or(w.IDs...)) })
 	// A worker names an attempt in every report.
-	byUpdates = fromBody(func(b updatesBody) (s way.ShardKey) {
+	byUpdates = fromBody(func(b updatesBody) (s ShardKey) {
 		if len(b.News) > 0 {
 			s = byID(b.News[0].ID)
 		}
@@ -74,14 +73,14 @@ var (
 
 // mergePages merges the shards' pages. The result ends at the earliest Next, because that shard may have more entries that
 // precede the other shards' entries.
-func mergePages(r way.Request, parts [][]byte) (any, error) {
+func mergePages(r Request, parts [][]byte) (any, error) {
 	limit, err := limitOf(r)
 	if err != nil {
 		return nil, err
 	}
-	all := shapes.Page{Items: []tasks.View{}}
+	all := httpapi.TaskPage{Items: []tasks.View{}}
 	for _, part := range parts {
-		var page shapes.Page
+		var page httpapi.TaskPage
 		if err := json.Unmarshal(part, &page); err != nil {
 			return nil, err
 		}
@@ -98,7 +97,7 @@ func mergePages(r way.Request, parts [][]byte) (any, error) {
 	return all, nil
 }
 
-func mergeProjects(_ way.Request, parts [][]byte) (any, error) {
+func mergeProjects(_ Request, parts [][]byte) (any, error) {
 	all := []*tasks.Project{}
 	for _, part := range parts {
 		var some []*tasks.Project

@@ -1,6 +1,6 @@
-// Package answer writes what every front door answers alike: JSON, errors with
-// their public code, and pages of long lists.
-package answer
+// Package httpapi has what the gateway's handlers share: JSON responses, errors, pagination, the identity of the
+// caller, and the types that clients also use. It must not import sdk/go, whose tests import the gateway's client.
+package httpapi
 
 import (
 	"bytes"

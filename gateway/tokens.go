@@ -51,7 +51,8 @@ func takeTenantTokens(w http.ResponseWriter, r *http.Request) requestTokens {
 		}
 	}
 	explicit := token
-	if token = ""; r.Header["Cookie"] != nil {
+	token = ""
+	if r.Header["Cookie"] != nil {
 		takeFromHeader(r.Header, "Cookie", ";", tokenCookie+"=", take)
 	}
 	return requestTokens{explicit, token}

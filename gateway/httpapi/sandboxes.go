@@ -1,11 +1,12 @@
-// Package sandbox is what the front door for sandboxes and its clients say to each other.
-package sandbox
+package httpapi
 
-// Path is the prefix of all routes.
-const Path = "/api/sandbox/v1/sandboxes"
+// The requests and responses of sandboxes.
 
-// Spec describes a new sandbox.
-type Spec struct {
+// SandboxesPath is the prefix of the routes of sandboxes.
+const SandboxesPath = "/api/sandbox/v1/sandboxes"
+
+// SandboxSpec describes a new sandbox.
+type SandboxSpec struct {
 	Name          string            `json:"name,omitempty"`
 	Namespace     string            `json:"namespace,omitempty"`
 	Runtime       string            `json:"runtime,omitempty"`
@@ -25,50 +26,50 @@ type Spec struct {
 	} `json:"tunnel,omitzero"`
 }
 
-// Created is a new sandbox.
-type Created struct {
+// SandboxCreated is a new sandbox.
+type SandboxCreated struct {
 	SandboxID  string         `json:"sandboxId"`
 	InstanceID string         `json:"instanceId"`
 	Status     string         `json:"status"`
 	URLs       map[int]string `json:"urls,omitempty"` // by port
 }
 
-// Envelope is openYuanrong's response format. Data holds encoded JSON.
-type Envelope struct {
+// SandboxEnvelope is openYuanrong's response format. Data holds encoded JSON.
+type SandboxEnvelope struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"`
 	Data    []byte `json:"data"`
 }
 
-// Command is a request to start a command.
-type Command struct {
+// SandboxCommand is a request to start a command.
+type SandboxCommand struct {
 	Argv     []string `json:"argv"`
 	Terminal string   `json:"terminal,omitempty"` // the value of $TERM; empty means pipes
-	Size
+	TerminalSize
 }
 
-// Size is the size of a terminal.
-type Size struct {
+// TerminalSize is the size of a terminal.
+type TerminalSize struct {
 	Rows    uint16 `json:"rows,omitempty"`
 	Columns uint16 `json:"columns,omitempty"`
 }
 
-// Started names a command that runs.
-type Started struct {
+// CommandRef names a command that runs.
+type CommandRef struct {
 	Sandbox string `json:"sandbox"` // its ID
 	Number  string `json:"number"`
 }
 
-// Input is sent to a running command. The response is the number of bytes of Data accepted.
-type Input struct {
+// CommandInput is sent to a running command. The response is the number of bytes of Data accepted.
+type CommandInput struct {
 	Data  []byte `json:"data,omitempty"`
 	Close bool   `json:"close,omitempty"` // end of input
 	Kill  bool   `json:"kill,omitempty"`  // kill the command; no more output will be fetched
-	Size
+	TerminalSize
 }
 
-// Output is what a command has printed since the last answer.
-type Output struct {
+// CommandOutput is what a command has printed since the last answer.
+type CommandOutput struct {
 	Stdout   []byte `json:"stdout,omitempty"`
 	Stderr   []byte `json:"stderr,omitempty"`
 	ExitCode *int   `json:"exit_code,omitempty"` // set with the last output

@@ -1,6 +1,6 @@
-// Package ask puts one question to one gateway over HTTP: what comes back is a
-// value, a stream, or the gateway's own typed error.
-package ask
+// Package nodeclient sends HTTP requests to a node's gateway, and decodes its responses and errors. Handlers
+// use it to query other nodes, and package client builds the typed API on it.
+package nodeclient
 
 import (
 	"bytes"
@@ -16,7 +16,8 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
+	"yr/pkg/httpclient"
 	"yr/pkg/yr"
 )
 
@@ -45,102 +46,90 @@ type Client struct {
 	header http.Header // of every request
 }
 
-// Dial connects to an address, host:port.
-type Dial func(ctx context.Context, address string) (net.Conn, error)
-
-// Unix makes an Asker of the gateway behind a Unix socket.
+// Unix makes a Client of the gateway behind a Unix socket.
 func Unix(path string) *Client {
-	dialer := &net.Dialer{}
-	return &Client{base: unixBase, where: path, http: &http.Client{Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialer.DialContext(ctx, "unix", path)
-		},
-		DisableCompression: true,
-	}}}
+	dial := func(ctx context.Context, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", path)
+	}
+	return &Client{base: unixBase, where: path, http: newHTTPClient(dial, nil)}
 }
 
-// TCP makes an Asker of the gateway at an address, host:port, which is asked over
+// TCP makes a Client of the gateway at an address, host:port, which is asked over
 // TLS if there is a configuration for it.
 func TCP(address, token string, secure *tls.Config) *Client {
 	scheme := "http"
 	if secure != nil {
 		scheme = "https"
 	}
-	return &Client{base: scheme + "://" + address, token: token, where: address, http: &http.Client{Transport: transport(nil, secure)}}
+	return &Client{base: scheme + "://" + address, token: token, where: address, http: newHTTPClient(nil, secure)}
 }
 
-// Pool is what the Askers of many gateways share: connections that are kept for
+// Pool is what the Clients of many gateways share: connections that are kept for
 // the next question.
 type Pool struct {
 	http  *http.Client
 	token string
 }
 
-// NewPool makes a Many whose connections come from dial (nil: plain TCP).
-func NewPool(dial Dial, token string) *Pool {
-	t := transport(dial, nil)
-	t.MaxIdleConnsPerHost, t.MaxIdleConns, t.IdleConnTimeout = 2, 128, 30*time.Second
-	return &Pool{http: &http.Client{Transport: t}, token: token}
+// NewPool makes a Pool whose connections come from dial (nil: plain TCP).
+func NewPool(dial httpclient.Dial, token string) *Pool {
+	return &Pool{http: newHTTPClient(dial, nil), token: token}
 }
 
-// At makes an Asker of the gateway at an address.
-func (m *Pool) At(address string) *Client {
-	return &Client{base: "http://" + address, token: m.token, where: address, http: m.http}
+// At makes a Client of the gateway at an address.
+func (p *Pool) At(address string) *Client {
+	return &Client{base: "http://" + address, token: p.token, where: address, http: p.http}
 }
 
 // Close gives idle connections back.
-func (m *Pool) Close() { m.http.CloseIdleConnections() }
+func (p *Pool) Close() { p.http.CloseIdleConnections() }
 
-// transport never uses the proxies of the environment: a cluster talks to itself.
-func transport(dial Dial, secure *tls.Config) *http.Transport {
+func newHTTPClient(dial httpclient.Dial, secure *tls.Config) *http.Client {
 	if dial == nil {
 		dialer := &net.Dialer{KeepAliveConfig: keepAlive}
 		dial = func(ctx context.Context, address string) (net.Conn, error) {
 			return dialer.DialContext(ctx, "tcp", address)
 		}
 	}
-	return &http.Transport{
-		Proxy: nil, DisableCompression: true, TLSClientConfig: secure,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
-	}
+	return httpclient.New(httpclient.Options{Dial: dial, TLS: secure, MaxIdlePerHost: 2, MaxIdle: 128})
 }
 
 // Close gives idle connections back.
-func (a *Client) Close() { a.http.CloseIdleConnections() }
+func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// With returns an Asker over the same connections whose requests have these headers too.
-func (a *Client) With(header http.Header) *Client {
-	with := *a
+// With returns a Client over the same connections whose requests have these headers too.
+func (c *Client) With(header http.Header) *Client {
+	with := *c
 	with.header = http.Header{}
-	maps.Copy(with.header, a.header)
+	maps.Copy(with.header, c.header)
 	maps.Copy(with.header, header)
 	return &with
 }
 
 // URL is where the gateway is, without a path; empty behind a Unix socket.
-func (a *Client) URL() string {
-	if a.base == unixBase {
+func (c *Client) URL() string {
+	if c.base == unixBase {
 		return ""
 	}
-	return a.base
+	return c.base
 }
 
 // Get asks for a value.
-func (a *Client) Get(ctx context.Context, path string, q url.Values, into any) error {
-	return a.Do(ctx, http.MethodGet, path, q, into)
+func (c *Client) Get(ctx context.Context, path string, q url.Values, into any) error {
+	return c.Do(ctx, http.MethodGet, path, q, into)
 }
 
 // Do asks for something to be done; into may be nil.
-func (a *Client) Do(ctx context.Context, method, path string, q url.Values, into any) error {
-	return a.Exchange(ctx, method, path, q, nil, into)
+func (c *Client) Do(ctx context.Context, method, path string, q url.Values, into any) error {
+	return c.Exchange(ctx, method, path, q, nil, into)
 }
 
 // Exchange is Do with a value that is sent as JSON, unless it is nil.
-func (a *Client) Exchange(ctx context.Context, method, path string, q url.Values, value, into any) (err error) {
+func (c *Client) Exchange(ctx context.Context, method, path string, q url.Values, value, into any) (err error) {
 	var sent []byte
 	if value != nil {
 		if sent, err = json.Marshal(value); err != nil {
-			return yr.Wrap("ask "+a.where, yr.ParamInvalid, err)
+			return yr.Wrap("ask "+c.where, yr.ParamInvalid, err)
 		}
 	}
 	if _, ok := ctx.Deadline(); !ok {
@@ -148,51 +137,51 @@ func (a *Client) Exchange(ctx context.Context, method, path string, q url.Values
 		ctx, cancel = context.WithTimeout(ctx, DefaultTimeout)
 		defer cancel()
 	}
-	resp, err := a.Send(ctx, method, path, q, sent)
+	resp, err := c.Send(ctx, method, path, q, sent)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
-		return yr.Wrap("ask "+a.where, yr.Communication, err)
+		return yr.Wrap("ask "+c.where, yr.Communication, err)
 	}
 	if into == nil {
 		return nil
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return yr.E("ask "+a.where, yr.Communication, "the answer to %s is not what this yr expects (%v); is another program listening there, or another version of yr?", path, err)
+		return yr.E("ask "+c.where, yr.Communication, "the answer to %s is not what this yr expects (%v); is another program listening there, or another version of yr?", path, err)
 	}
 	return nil
 }
 
 // Stream returns the answer if it is a success, else its error as a *yr.Error.
 // The caller closes the body; nothing but ctx bounds it.
-func (a *Client) Stream(ctx context.Context, method, path string, q url.Values) (*http.Response, error) {
-	return a.Send(ctx, method, path, q, nil)
+func (c *Client) Stream(ctx context.Context, method, path string, q url.Values) (*http.Response, error) {
+	return c.Send(ctx, method, path, q, nil)
 }
 
 // Send is Stream with a body.
-func (a *Client) Send(ctx context.Context, method, path string, q url.Values, body []byte) (*http.Response, error) {
-	target := a.base + path
+func (c *Client) Send(ctx context.Context, method, path string, q url.Values, body []byte) (*http.Response, error) {
+	target := c.base + path
 	if len(q) > 0 {
 		target += "?" + q.Encode()
 	}
 	req, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
-		return nil, yr.Wrap("ask "+a.where, yr.ParamInvalid, err)
+		return nil, yr.Wrap("ask "+c.where, yr.ParamInvalid, err)
 	}
-	maps.Copy(req.Header, a.header)
+	maps.Copy(req.Header, c.header)
 	switch {
-	case a.token == "":
+	case c.token == "":
 	case req.Header.Get("Authorization") != "": // a function's own
-		req.Header.Set("X-Auth", a.token)
+		req.Header.Set("X-Auth", c.token)
 	default:
-		req.Header.Set("Authorization", "Bearer "+a.token)
+		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	resp, err := a.http.Do(req)
+	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, a.unreachable(ctx, err)
+		return nil, c.unreachable(ctx, err)
 	}
 	if resp.StatusCode == http.StatusOK || resp.StatusCode == http.StatusAccepted {
 		return resp, nil
@@ -201,7 +190,7 @@ func (a *Client) Send(ctx context.Context, method, path string, q url.Values, bo
 	return nil, failure(resp)
 }
 
-func (a *Client) unreachable(ctx context.Context, err error) error {
+func (c *Client) unreachable(ctx context.Context, err error) error {
 	var u *url.Error
 	if errors.As(err, &u) {
 		err = u.Err // the URL of a Unix socket means nothing to a person
@@ -210,14 +199,14 @@ func (a *Client) unreachable(ctx context.Context, err error) error {
 	if errors.As(err, &own) && ctx.Err() == nil {
 		return own // of a Dial that knows better
 	}
-	code, msg := yr.InitConnection, "no daemon answers at "+a.where+"; `yr health` shows whether one runs"
+	code, msg := yr.InitConnection, "no daemon answers at "+c.where+"; `yr health` shows whether one runs"
 	var unverified *tls.CertificateVerificationError
 	var alert *net.OpError
 	if errors.As(err, &unverified) || errors.As(err, &alert) && alert.Op == "remote error" {
-		msg = "TLS with " + a.where + " failed; values.fs.tls.base_path names the cluster's authority and this machine's certificate"
+		msg = "TLS with " + c.where + " failed; values.fs.tls.base_path names the cluster's authority and this machine's certificate"
 	}
 	if ctx.Err() != nil {
-		code, msg = yr.GetTimeout, "the daemon at "+a.where+" did not answer in time"
+		code, msg = yr.GetTimeout, "the daemon at "+c.where+" did not answer in time"
 		if errors.Is(ctx.Err(), context.Canceled) {
 			code, msg = yr.Interrupted, "interrupted"
 		}
@@ -231,7 +220,7 @@ func failure(resp *http.Response) error {
 	if resp.StatusCode == http.StatusNotFound && json.Unmarshal(body, &bare) == nil && bare.Error != "" {
 		return &yr.Error{Op: RemoteOp, Code: yr.ObjectNotFound, Msg: bare.Error}
 	}
-	var e answer.Error
+	var e httpapi.Error
 	if err := json.Unmarshal(body, &e); err != nil || e.Message == "" {
 		return yr.E("ask the daemon", yr.Communication, "HTTP %s: %s", resp.Status, firstLine(body))
 	}

@@ -7,21 +7,18 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
-	"yr/gateway/tasks/shapes"
-	"yr/gateway/tasks/way"
+	"yr/gateway/httpapi"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 )
 
 // The routes that inspect and manage tasks.
 
-func limitOf(r way.Request) (int, error) {
-	return answer.Number(r.URL.Query(), "limit", 100, 1, shapes.MaxPage)
+func limitOf(r Request) (int, error) {
+	return httpapi.Number(r.URL.Query(), "limit", 100, 1, httpapi.MaxTaskPage)
 }
 
-func list(r way.Request) (any, error) {
+func list(r Request) (any, error) {
 	q := r.URL.Query()
 	limit, err := limitOf(r)
 	if err != nil {
@@ -41,14 +38,14 @@ func list(r way.Request) (any, error) {
 				(q.Get("version") == "" || q.Get("version") == r.Controller.View(v).Version)
 		},
 	})
-	page := shapes.Page{Items: append([]tasks.View{}, found...)}
+	page := httpapi.TaskPage{Items: append([]tasks.View{}, found...)}
 	if next != nil {
 		page.Next = next.ID
 	}
 	return page, err
 }
 
-func viewed(r way.Request) func(*tasks.Invocation, error) (any, error) {
+func viewed(r Request) func(*tasks.Invocation, error) (any, error) {
 	return func(v *tasks.Invocation, err error) (any, error) {
 		if err != nil {
 			return nil, err
@@ -57,7 +54,7 @@ func viewed(r way.Request) func(*tasks.Invocation, error) (any, error) {
 	}
 }
 
-func show(r way.Request) (any, error) {
+func show(r Request) (any, error) {
 	v, err := r.Controller.Reader.Get(r.Context(), idOf(r))
 	if err != nil {
 		return nil, err
@@ -75,20 +72,20 @@ func show(r way.Request) (any, error) {
 	return view, err
 }
 
-func cancelTask(r way.Request) (any, error) {
+func cancelTask(r Request) (any, error) {
 	return viewed(r)(r.Controller.Cancel(r.Context(), idOf(r)))
 }
 
-func retryTask(r way.Request) (any, error) {
+func retryTask(r Request) (any, error) {
 	return viewed(r)(r.Controller.Retry(r.Context(), idOf(r), r.URL.Query().Get("from")))
 }
 
-func pause(paused bool) func(way.Request) (any, error) {
-	return func(r way.Request) (any, error) { return viewed(r)(r.Controller.Pause(r.Context(), idOf(r), paused)) }
+func pause(paused bool) func(Request) (any, error) {
+	return func(r Request) (any, error) { return viewed(r)(r.Controller.Pause(r.Context(), idOf(r), paused)) }
 }
 
-func pauseFunction(paused bool) func(way.Request) (any, error) {
-	return withBody(func(r way.Request, q shapes.Queue) (any, error) {
+func pauseFunction(paused bool) func(Request) (any, error) {
+	return withBody(func(r Request, q httpapi.TaskQueue) (any, error) {
 		if err := checkQueue(r, q.Queue); err != nil {
 			return nil, err
 		}
@@ -96,14 +93,14 @@ func pauseFunction(paused bool) func(way.Request) (any, error) {
 	})
 }
 
-func move(r way.Request, m tasks.Move) (any, error) {
+func move(r Request, m tasks.Move) (any, error) {
 	if err := checkTasks(r, m.IDs...); err != nil {
 		return nil, err
 	}
 	return r.Controller.Move(r.Context(), m)
 }
 
-func send(r way.Request, m controller.Message) (any, error) {
+func send(r Request, m controller.Message) (any, error) {
 	const pickled = 0x80
 	if len(m.Value) > 0 && m.Value[0] != pickled && !json.Valid(m.Value) {
 		return nil, tasks.Invalid("the value %.40q of an event is no JSON; write text in double quotes", m.Value)
@@ -114,10 +111,10 @@ func send(r way.Request, m controller.Message) (any, error) {
 	return viewed(r)(r.Controller.Send(r.Context(), idOf(r), m))
 }
 
-func readLog(r way.Request) (any, error) {
+func readLog(r Request) (any, error) {
 	q := r.URL.Query()
-	attempt, badAttempt := answer.Number(q, "attempt", 1, 1, math.MaxInt32)
-	from, badFrom := answer.Number(q, "from", 0, 0, math.MaxInt32)
+	attempt, badAttempt := httpapi.Number(q, "attempt", 1, 1, math.MaxInt32)
+	from, badFrom := httpapi.Number(q, "from", 0, 0, math.MaxInt32)
 	v, err := r.Controller.Reader.Get(r.Context(), idOf(r)) // read the state before the log, so that Ended implies a complete log
 	if err := cmp.Or(badAttempt, badFrom, err); err != nil {
 		return nil, err
@@ -125,12 +122,12 @@ func readLog(r way.Request) (any, error) {
 	for ; ; attempt, from = attempt+1, 0 {
 		text, err := r.Controller.Reader.Log(r.Context(), v.ID, attempt, int64(from))
 		if err != nil || len(text) > 0 || attempt >= len(v.Attempts) {
-			return shapes.Log{Text: text, Attempt: attempt, From: from + len(text), Ended: v.Ended != 0}, err
+			return httpapi.TaskLog{Text: text, Attempt: attempt, From: from + len(text), Ended: v.Ended != 0}, err
 		}
 	}
 }
 
-func projects(r way.Request) (any, error) {
+func projects(r Request) (any, error) {
 	all := []tasks.Project{}
 	for _, p := range r.Controller.Catalog.Projects() {
 		if shown := *p; checkProject(r, p.Name) == nil {
@@ -141,15 +138,15 @@ func projects(r way.Request) (any, error) {
 	return all, nil
 }
 
-func setRetention(r way.Request, p tasks.Project) (any, error) {
-	caller.SetAuditSubject(r.Context(), p.Name)
+func setRetention(r Request, p tasks.Project) (any, error) {
+	httpapi.SetAuditSubject(r.Context(), p.Name)
 	if err := checkProject(r, p.Name); err != nil {
 		return nil, err
 	}
 	return r.Controller.SetRetention(r.Context(), p.Name, p.Retention)
 }
 
-func deleteProject(r way.Request) (any, error) {
+func deleteProject(r Request) (any, error) {
 	name := r.URL.Query().Get("name")
 	if err := checkProject(r, name); err != nil {
 		return nil, err

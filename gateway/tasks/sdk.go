@@ -5,10 +5,7 @@ import (
 	"math"
 	"time"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
-	"yr/gateway/tasks/shapes"
-	"yr/gateway/tasks/way"
+	"yr/gateway/httpapi"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 )
@@ -17,12 +14,12 @@ import (
 
 const maxWaitSeconds, maxWaitIDs = 10, 1000
 
-func declare(r way.Request, d controller.Declaration) (any, error) {
+func declare(r Request, d controller.Declaration) (any, error) {
 	f, tenant := &d.Function, tenantOf(r)
 	f.Environment.Runner, f.Environment.Tenant = "native", cmp.Or(f.Environment.Tenant, tenant)
-	caller.SetAuditSubject(r.Context(), f.Project+"/"+f.Name)
+	httpapi.SetAuditSubject(r.Context(), f.Project+"/"+f.Name)
 	if !owns(tenant, f) {
-		return nil, answer.WrongTenant(tenant, "the environment's tenant", string(f.Environment.Tenant))
+		return nil, httpapi.WrongTenant(tenant, "the environment's tenant", string(f.Environment.Tenant))
 	}
 	if err := checkProject(r, f.Project); err != nil {
 		return nil, err
@@ -30,11 +27,11 @@ func declare(r way.Request, d controller.Declaration) (any, error) {
 	return queueOf(r.Controller.Declare(r.Context(), d))
 }
 
-func projectOf(r way.Request) string {
+func projectOf(r Request) string {
 	return cmp.Or(r.URL.Query().Get("project"), string(tenantOf(r)))
 }
 
-func find(r way.Request) (any, error) {
+func find(r Request) (any, error) {
 	f, err := r.Controller.Catalog.Latest(projectOf(r), r.URL.Query().Get("name"))
 	if err == nil {
 		err = checkQueue(r, f.Queue)
@@ -46,10 +43,10 @@ func queueOf(f *tasks.Function, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return shapes.Queue{Queue: f.Queue, Version: f.Version, Runner: f.Environment.Runner}, nil
+	return httpapi.TaskQueue{Queue: f.Queue, Version: f.Version, Runner: f.Environment.Runner}, nil
 }
 
-func start(r way.Request, s controller.Start) (any, error) {
+func start(r Request, s controller.Start) (any, error) {
 	f, err := r.Controller.Function(r.Context(), s.Queue)
 	sdkOnly := len(s.Values) > 0 || s.Parent != "" || s.Step != nil || f != nil && f.Environment.Runner != "native" // multinode's JSON can name code
 	if err := cmp.Or(err, checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, sdkOnly, s.Inputs...)); err != nil {
@@ -58,30 +55,30 @@ func start(r way.Request, s controller.Start) (any, error) {
 	return r.Controller.Start(r.Context(), s)
 }
 
-func wait(r way.Request, w shapes.WaitRequest) (any, error) {
+func wait(r Request, w httpapi.TaskWait) (any, error) {
 	if err := cmp.Or(tasks.CheckRange("seconds", w.Seconds, 0, maxWaitSeconds), tasks.CheckRange("the number of ids", len(w.IDs), 1, maxWaitIDs), checkTasks(r, w.IDs...)); err != nil {
 		return nil, err
 	}
 	found, err := r.Controller.Wait(r.Context(), w.IDs, time.Duration(w.Seconds*float64(time.Second)), func(v *tasks.Invocation) bool {
 		return v.Ended != 0 || w.Outputs != nil && v.Outputs > *w.Outputs
 	})
-	results := make([]shapes.Result, len(found))
+	results := make([]httpapi.TaskResult, len(found))
 	for i, v := range found {
-		results[i] = shapes.Result{ID: string(v.ID), State: v.State, Output: v.LastRun().Output, Outputs: v.Outputs, Error: v.LastRun().Error, Ended: v.Ended}
+		results[i] = httpapi.TaskResult{ID: string(v.ID), State: v.State, Output: v.LastRun().Output, Outputs: v.Outputs, Error: v.LastRun().Error, Ended: v.Ended}
 	}
 	return results, err
 }
 
-func putValue(r way.Request, v shapes.Value) (any, error) {
+func putValue(r Request, v httpapi.TaskValue) (any, error) {
 	if err := checkQueue(r, v.Queue); err != nil {
 		return nil, err
 	}
 	return nil, r.Controller.PutValue(r.Context(), v.Queue, v.Value)
 }
 
-func getValue(r way.Request) (any, error) {
+func getValue(r Request) (any, error) {
 	q := r.URL.Query()
-	number, err := answer.Number(q, "queue", 0, 0, math.MaxUint32)
+	number, err := httpapi.Number(q, "queue", 0, 0, math.MaxUint32)
 	queue := tasks.Queue(number) //nolint:gosec // within its range
 	if err = cmp.Or(err, checkQueue(r, queue)); err != nil {
 		return nil, err
@@ -94,15 +91,15 @@ type workerReport struct {
 	Updates []controller.Update `json:"news"`
 }
 
-func report(r way.Request, n workerReport) (any, error) {
+func report(r Request, n workerReport) (any, error) {
 	return r.Controller.Report(r.Context(), n.Key, n.Updates)
 }
 
-func step(r way.Request) (any, error) {
+func step(r Request) (any, error) {
 	return r.Controller.Reader.Step(r.Context(), idOf(r), r.URL.Query().Get("name"))
 }
 
-func steps(r way.Request) (any, error) {
+func steps(r Request) (any, error) {
 	all, err := r.Controller.Reader.Steps(r.Context(), idOf(r))
 	for i := range all {
 		s := &all[i]
@@ -111,19 +108,19 @@ func steps(r way.Request) (any, error) {
 	return all, err
 }
 
-func nextEvent(r way.Request) (any, error) {
+func nextEvent(r Request) (any, error) {
 	q := r.URL.Query()
-	number, err := answer.Number(q, "number", 0, 0, math.MaxInt32)
+	number, err := httpapi.Number(q, "number", 0, 0, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
 	return r.Controller.Reader.NextEvent(r.Context(), idOf(r), tasks.Event{Name: q.Get("name"), Number: number})
 }
 
-// event answers with a list that has the value, or is empty.
-func event(r way.Request) (any, error) {
+// event responds with a list that has the value, or is empty.
+func event(r Request) (any, error) {
 	q := r.URL.Query()
-	number, err := answer.Number(q, "number", 0, 0, math.MaxInt32)
+	number, err := httpapi.Number(q, "number", 0, 0, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}

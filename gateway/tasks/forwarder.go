@@ -1,21 +1,24 @@
-// Package way brings a request about tasks from any node to the home of their project.
-package way
+package tasks
+
+// Forwards a request from any node to the master that owns its shard. Package multinode uses this too.
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
+	"yr/pkg/httpclient"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
@@ -38,32 +41,22 @@ const (
 )
 
 var (
-	errNotOwner  = errors.New("the home is not there")
-	errAllShards = errors.New("the request is for all homes")
+	errNotOwner  = errors.New("the node does not own the shard")
+	errAllShards = errors.New("the request is for all shards")
 	errNoOwner   = yr.E("tasks", yr.InitConnection, "no master has taken the request within %v, and nothing was done; a majority of them must run, see `yr nodes`", controller.RequestTimeout)
 )
 
 // Forwarder sends task requests to the master that owns the project.
 type Forwarder struct {
 	*controller.Elector
-	nodes  *http.Transport
+	nodes  http.RoundTripper
 	owners [controller.Unsharded + 1]atomic.Pointer[ownership.Owner] // by shard, the last owner that responded
 }
 
 // NewForwarder returns a Forwarder. dial connects to the gateway of another node.
-func NewForwarder(elector *controller.Elector, dial func(ctx context.Context, address string) (net.Conn, error)) *Forwarder {
-	return &Forwarder{Elector: elector, nodes: &http.Transport{
-		MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second, DisableCompression: true,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-			defer cancel()
-			conn, err := dial(ctx, address)
-			if err != nil {
-				return nil, fmt.Errorf("%w: %s", errNotOwner, err.Error())
-			}
-			return conn, nil
-		},
-	}}
+func NewForwarder(elector *controller.Elector, dial httpclient.Dial) *Forwarder {
+	client := httpclient.New(httpclient.Options{Dial: dial, DialTimeout: dialTimeout, MaxIdlePerHost: 64})
+	return &Forwarder{Elector: elector, nodes: client.Transport}
 }
 
 // Request is an HTTP request with its body, and with its shard's controller once it has reached the owner.
@@ -99,34 +92,43 @@ func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, maxBody int64,
 	defer cancel()
 	local := Request{Request: r.WithContext(ctx), Body: body}
 	term, lastHop := strings.CutPrefix(r.Header.Get(forwardedHeader), termPrefix)
-	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+	backoff := retry.Backoff{Min: time.Millisecond, Max: 100 * time.Millisecond}
+	for {
 		shard, err := f.shardOf(local, route)
-		switch {
-		case errors.Is(err, errAllShards):
+		if errors.Is(err, errAllShards) {
 			return f.gather(w, local, route)
-		case err == nil:
-			if local.Controller = f.Controller(shard); local.Controller != nil && (!lastHop || term == termText(local.Controller.Term())) {
+		}
+		if err == nil {
+			local.Controller = f.Controller(shard)
+			if local.Controller != nil && (!lastHop || term == termText(local.Controller.Term())) {
 				return route.Serve(w, local)
 			}
 			if lastHop {
 				w.WriteHeader(http.StatusMisdirectedRequest)
 				return nil
 			}
-			if to := f.remoteOwner(ctx, shard); to != nil {
-				err := f.forward(w, r, body, shard, *to)
+			if owner := f.remoteOwner(ctx, shard); owner != nil {
+				err := f.forward(w, r, body, shard, *owner)
 				if err == nil {
-					f.owners[shard].Store(to)
+					f.owners[shard].Store(owner)
 					return nil
 				}
-				if f.owners[shard].Store(nil); !errors.Is(err, errNotOwner) && r.Method != http.MethodGet {
-					return yr.E("tasks", yr.Communication, "master %s was lost with the request, which may have been done or not: %v", to.Node, err)
+				f.owners[shard].Store(nil)
+				if !canRetry(r, err) {
+					return yr.E("tasks", yr.Communication, "master %s was lost with the request, which may have been done or not: %v", owner.Node, err)
 				}
 			}
 		}
-		if !retry.Sleep(ctx, pause) {
+		if !backoff.Sleep(ctx) {
 			return errNoOwner
 		}
 	}
+}
+
+// canRetry reports whether a request that failed with err is known to have changed nothing.
+func canRetry(r *http.Request, err error) bool {
+	_, unsent := errors.AsType[*httpclient.DialError](err)
+	return unsent || errors.Is(err, errNotOwner) || r.Method == http.MethodGet
 }
 
 func termText(term durable.Revision) string { return strconv.FormatUint(uint64(term), 10) }
@@ -201,4 +203,34 @@ func (f *Forwarder) forward(w http.ResponseWriter, r *http.Request, body []byte,
 	w.WriteHeader(in.StatusCode)
 	_, _ = w.Write(response) // fails only if the client has disconnected
 	return nil
+}
+
+// gather requests a list from every shard and merges the results. It fails if any shard fails.
+func (f *Forwarder) gather(w http.ResponseWriter, r Request, route Route) error {
+	var wg sync.WaitGroup
+	parts, errs := make([]*httpapi.Recorder, controller.NumShards), make([]error, controller.NumShards)
+	for shard := range parts {
+		one := r.Clone(r.Context())
+		one.Body = http.NoBody
+		one.Header.Del(forwardedHeader)
+		one.Header.Del("Content-Type")
+		one.Header.Set(shardHeader, strconv.Itoa(shard))
+		parts[shard] = httpapi.NewRecorder()
+		wg.Go(func() { errs[shard] = f.Serve(parts[shard], one, 0, route) })
+	}
+	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	bodies := make([][]byte, len(parts))
+	for shard, p := range parts {
+		bodies[shard] = p.Bytes()
+		if p.Status != http.StatusOK {
+			maps.Copy(w.Header(), p.Headers)
+			w.WriteHeader(p.Status)
+			_, _ = p.WriteTo(w) // fails only if the client has disconnected
+			return nil
+		}
+	}
+	return route.Merge(w, r, bodies)
 }
