@@ -95,11 +95,11 @@ func (g *Gateway) withProof(next http.Handler) http.Handler {
 // user code reads the headers.
 func tokenTaker(token string) func(*http.Request) bool {
 	want := sha256.Sum256([]byte(token))
-	isToken := func(said string) bool {
-		if said == "" {
+	isToken := func(given string) bool {
+		if given == "" {
 			return false
 		}
-		got := sha256.Sum256([]byte(said)) // digests have equal lengths, so the comparison takes constant time
+		got := sha256.Sum256([]byte(given)) // digests have equal lengths, so the comparison takes constant time
 		return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 	}
 	return func(r *http.Request) (known bool) {
@@ -138,7 +138,7 @@ func fromLocalUser(r *http.Request) bool {
 		return false
 	}
 	for _, name := range [...]string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via"} {
-		if _, said := r.Header[name]; said {
+		if _, present := r.Header[name]; present {
 			return false
 		}
 	}

@@ -23,7 +23,7 @@ type Link struct {
 	Expires time.Time `json:"expires,omitzero"`
 }
 
-// Locate answers GET Path. The URL is empty if no master serves a dashboard.
+// Locate serves GET Path. The URL is empty if no master serves a dashboard.
 func (d *Dashboard) Locate(w http.ResponseWriter, r *http.Request) {
 	link, _ := d.find(r)
 	httpapi.JSON(w, link)

@@ -24,7 +24,7 @@ import (
 	"yr/workloads/services/results"
 )
 
-// CapabilitiesPath is asked by drivers before they connect, so it needs no token.
+// CapabilitiesPath is read by drivers before they connect, so it needs no token.
 const CapabilitiesPath = "/serverless/v1/capabilities"
 
 // Options of a Handler.

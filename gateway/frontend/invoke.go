@@ -130,7 +130,7 @@ func (c *call) respond(w http.ResponseWriter, reply *services.Reply, err error) 
 }
 
 // invokeWithEvents responds with server-sent events. A failure before the first one is an ordinary
-// answer; a later one is the last event, called error, in place of [DONE].
+// response; a later one is the last event, called error, in place of [DONE].
 func (h *Handler) invokeWithEvents(w http.ResponseWriter, r *http.Request, c *call) {
 	begun := false
 	emit := func(data []byte) error {

@@ -68,7 +68,7 @@ type CommandInput struct {
 	TerminalSize
 }
 
-// CommandOutput is what a command has printed since the last answer.
+// CommandOutput is what a command has printed since the last poll.
 type CommandOutput struct {
 	Stdout   []byte `json:"stdout,omitempty"`
 	Stderr   []byte `json:"stderr,omitempty"`

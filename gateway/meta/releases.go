@@ -62,7 +62,7 @@ func (h Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofChe
 		}
 	}
 	note(h.Node, h.written(query))
-	others, _ := h.Fan.Others(ctx) // a node that does not answer holds up no release
+	others, _ := h.Fan.Others(ctx) // a node that is unreachable does not block a release
 	fanout.Each(ctx, h.Fan, others, func(ctx context.Context, at *nodeclient.Client) (paths []string, err error) {
 		err = at.Get(ctx, writtenPath, query, &paths)
 		return paths, err

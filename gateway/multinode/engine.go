@@ -102,7 +102,7 @@ func (h *Handler) prepare(w http.ResponseWriter, r *http.Request, image string) 
 	controller, body := http.NewResponseController(w), http.MaxBytesReader(w, r.Body, packages.MaxUnpacked)
 	_ = controller.SetReadDeadline(time.Now().Add(uploadTimeout))
 	zip, e, err := readSource(body, r.URL.Query().Get("dockerfile"))
-	_, _ = io.Copy(io.Discard, body) // the client reads no answer before it has sent all
+	_, _ = io.Copy(io.Discard, body) // the client reads no response before it has sent all
 	if err != nil {
 		return stored, fmt.Errorf("the project's folder cannot be deployed: %w", err)
 	}

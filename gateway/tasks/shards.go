@@ -51,7 +51,7 @@ type (
 		Function tasks.Function `json:"function"`
 	}
 	updatesBody struct {
-		News []struct {
+		Updates []struct {
 			ID tasks.ID `json:"id"`
 		} `json:"news"`
 	}
@@ -64,8 +64,8 @@ var (
 	byFirstID     = fromBody(func(w httpapi.TaskWait) ShardKey { return byID(cmp.Or(w.IDs...)) })
 	// A worker names an attempt in every report.
 	byUpdates = fromBody(func(b updatesBody) (s ShardKey) {
-		if len(b.News) > 0 {
-			s = byID(b.News[0].ID)
+		if len(b.Updates) > 0 {
+			s = byID(b.Updates[0].ID)
 		}
 		return s
 	})

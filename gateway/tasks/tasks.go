@@ -19,37 +19,38 @@ const (
 
 // Register adds the routes.
 func Register(mux *http.ServeMux, to *Forwarder) {
+	const prefix = httpapi.TasksPath
 	// A worker's heartbeat to its own daemon. The response is the number of seconds without a response after which the worker
 	// must exit; 0 means never.
-	mux.HandleFunc("GET "+httpapi.TasksPath+"/pulse", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET "+prefix+"/pulse", func(w http.ResponseWriter, r *http.Request) {
 		_ = write(w, Request{Request: r}, to.HeartbeatTimeout().Seconds())
 	})
 	for pattern, one := range map[string]valueRoute{
-		"GET " + httpapi.TasksPath:                        {list, byParameter("project"), mergePages},
-		"POST " + httpapi.TasksPath:                       {withBody(start), byQueueInBody, nil},
-		"POST " + httpapi.TasksPath + "/wait":             {withBody(wait), byFirstID, nil},
-		"GET " + httpapi.TasksPath + "/{id}":              {show, byPath, nil},
-		"POST " + httpapi.TasksPath + "/{id}/cancel":      {cancelTask, byPath, nil},
-		"POST " + httpapi.TasksPath + "/{id}/retry":       {retryTask, byPath, nil},
-		"POST " + httpapi.TasksPath + "/{id}/events":      {withBody(send), byPath, nil},
-		"GET " + httpapi.TasksPath + "/{id}/events":       {event, byPath, nil},
-		"GET " + httpapi.TasksPath + "/{id}/next-event":   {nextEvent, byPath, nil},
-		"POST " + httpapi.TasksPath + "/{id}/pause":       {pause(true), byPath, nil},
-		"POST " + httpapi.TasksPath + "/{id}/resume":      {pause(false), byPath, nil},
-		"POST " + httpapi.TasksPath + "/functions/pause":  {pauseFunction(true), byQueueInBody, nil},
-		"POST " + httpapi.TasksPath + "/functions/resume": {pauseFunction(false), byQueueInBody, nil},
-		"POST " + httpapi.TasksPath + "/move":             {withBody(move), byFirstID, nil},
-		"GET " + httpapi.TasksPath + "/{id}/steps":        {steps, byPath, nil},
-		"GET " + httpapi.TasksPath + "/{id}/log":          {readLog, byPath, nil},
-		"GET " + httpapi.TasksPath + "/{id}/step":         {step, byPath, nil},
-		"GET " + httpapi.TasksPath + "/functions":         {find, byFunction, nil},
-		"POST " + httpapi.TasksPath + "/functions":        {withBody(declare), byDeclaration, nil},
-		"GET " + httpapi.TasksPath + "/values":            {getValue, byQueue, nil},
-		"POST " + httpapi.TasksPath + "/values":           {withBody(putValue), byQueueInBody, nil},
-		"POST " + httpapi.TasksPath + "/news":             {withBody(report), byUpdates, nil},
-		"GET " + httpapi.TasksPath + "/projects":          {projects, byNothing, mergeProjects},
-		"PATCH " + httpapi.TasksPath + "/projects":        {withBody(setRetention), byProject, nil},
-		"DELETE " + httpapi.TasksPath + "/projects":       {deleteProject, byParameter("name"), nil},
+		"GET " + prefix:                        {list, byParameter("project"), mergePages},
+		"POST " + prefix:                       {withBody(start), byQueueInBody, nil},
+		"POST " + prefix + "/wait":             {withBody(wait), byFirstID, nil},
+		"GET " + prefix + "/{id}":              {show, byPath, nil},
+		"POST " + prefix + "/{id}/cancel":      {cancelTask, byPath, nil},
+		"POST " + prefix + "/{id}/retry":       {retryTask, byPath, nil},
+		"POST " + prefix + "/{id}/events":      {withBody(send), byPath, nil},
+		"GET " + prefix + "/{id}/events":       {event, byPath, nil},
+		"GET " + prefix + "/{id}/next-event":   {nextEvent, byPath, nil},
+		"POST " + prefix + "/{id}/pause":       {pause(true), byPath, nil},
+		"POST " + prefix + "/{id}/resume":      {pause(false), byPath, nil},
+		"POST " + prefix + "/functions/pause":  {pauseFunction(true), byQueueInBody, nil},
+		"POST " + prefix + "/functions/resume": {pauseFunction(false), byQueueInBody, nil},
+		"POST " + prefix + "/move":             {withBody(move), byFirstID, nil},
+		"GET " + prefix + "/{id}/steps":        {steps, byPath, nil},
+		"GET " + prefix + "/{id}/log":          {readLog, byPath, nil},
+		"GET " + prefix + "/{id}/step":         {step, byPath, nil},
+		"GET " + prefix + "/functions":         {find, byFunction, nil},
+		"POST " + prefix + "/functions":        {withBody(declare), byDeclaration, nil},
+		"GET " + prefix + "/values":            {getValue, byQueue, nil},
+		"POST " + prefix + "/values":           {withBody(putValue), byQueueInBody, nil},
+		"POST " + prefix + "/news":             {withBody(report), byUpdates, nil},
+		"GET " + prefix + "/projects":          {projects, byNothing, mergeProjects},
+		"PATCH " + prefix + "/projects":        {withBody(setRetention), byProject, nil},
+		"DELETE " + prefix + "/projects":       {deleteProject, byParameter("name"), nil},
 	} {
 		route := one.route()
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {

@@ -1,5 +1,5 @@
 // Package usage keeps a node's recent history in memory: the CPU and memory that its machine uses, and
-// the requests that its services have answered.
+// the requests that its services have handled.
 package usage
 
 import (

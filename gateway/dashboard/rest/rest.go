@@ -69,7 +69,7 @@ func reply[T any](code int, read func(*http.Request) (T, error)) http.HandlerFun
 	}
 }
 
-// fail answers 500 whatever the cause, as the clients of this interface expect.
+// fail responds with 500 whatever the cause, as the clients of this interface expect.
 func fail(w http.ResponseWriter, code int, err error) {
 	httpapi.Write(w, http.StatusInternalServerError, Reply[any]{Code: code, Msg: "fail", Message: err.Error()})
 }
