@@ -8,16 +8,16 @@ import (
 	"yr/pkg/durable"
 )
 
-// activation is an actor in this node's memory: how it stays the only one, is saved, and ends.
+// activation is an actor in this node's memory. The cluster has at most one activation of an actor that is not pooled.
 type activation struct {
 	a *Actors
 	activationKey
 	typeName string
 	mailbox
-	lease atomic.Uint64 // that the head is known to name; 0 after a write whose outcome is unknown
+	lease atomic.Uint64 // the lease in the stored head; 0 after a write with an unknown outcome
 
-	// mu protects all below. It is held while the records are asked, and not while a host is, so that
-	// a slow action delays no snapshot. It is taken before Actors.mu.
+	// mu guards the fields below, and is taken before Actors.mu. It is held during I/O with the records, but not while a host runs an
+	// action, so a slow action does not delay snapshots.
 	mu           ioMutex
 	head         head
 	subscribed   *Type
@@ -26,12 +26,12 @@ type activation struct {
 	loaded       bool
 	initialized  bool // the init action has run
 	closed       bool
-	moving       bool      // it ends when its mailbox is empty
+	moving       bool      // deactivate as soon as the mailbox is empty
 	restoredFrom uint64    // the revision that state was restored from, until it is saved
-	saveBy       time.Time // zero: the state is saved
+	saveBy       time.Time // zero if the state is saved
 	idleBy       time.Time
 	timer        *time.Timer
-	timerAt      time.Time // zero: it is not set
+	timerAt      time.Time // zero if the timer is not set
 }
 
 // ioMutex is a mutex that may be held during I/O. Virtual time stands still while a goroutine waits for a sync.Mutex,
@@ -41,7 +41,7 @@ type ioMutex chan struct{}
 func (m ioMutex) Lock()   { m <- struct{}{} }
 func (m ioMutex) Unlock() { <-m }
 
-// activate needs a.mu.
+// activate registers a new activation. The caller holds a.mu.
 func (a *Actors) activate(s activationKey, h head) *activation {
 	act := &activation{a: a, activationKey: s, typeName: h.Type, head: h, mu: make(ioMutex, 1)}
 	act.lease.Store(uint64(h.Lease))
@@ -53,13 +53,13 @@ func (act *activation) pooled() bool { return act.instance > 0 }
 
 func (act *activation) dirty() bool { return !act.saveBy.IsZero() }
 
-// isOwner reports whether no other node can have the actor now.
+// isOwner reports whether it is certain that no other node has the actor.
 func (act *activation) isOwner() bool {
 	lease := uint64(act.a.lease())
 	return act.pooled() || lease != 0 && lease == act.lease.Load()
 }
 
-// ensureOwner makes held true. An actor that nobody took while the lease was lost goes on with all its state.
+// ensureOwner reestablishes ownership after a lost lease or write. If no other node took the actor in between, its unsaved state survives.
 func (act *activation) ensureOwner(deadline time.Time) error {
 	for !act.closed && !act.isOwner() {
 		if _, err := act.a.awaitLease(deadline); err != nil {
@@ -75,7 +75,7 @@ func (act *activation) ensureOwner(deadline time.Time) error {
 	return nil
 }
 
-// save writes the head, a changed state as the next revision, and more: all or nothing.
+// save atomically writes the head, the state as a new revision if it has changed, and any additional writes.
 func (act *activation) save(more ...durable.Write) error {
 	a, h := act.a, act.head
 	if act.pooled() {
@@ -85,7 +85,7 @@ func (act *activation) save(more ...durable.Write) error {
 	if act.dirty() {
 		h.Revision++
 		more = append(more, a.store.sealSnapshot(act.Actor, Snapshot{Revision: h.Revision, Time: time.Now(), From: act.restoredFrom, State: act.state}))
-		// Two at a time, so that one state that grew by mistake does not take the good ones with it.
+		// Drop at most two revisions per save, so that one accidentally large state does not wipe out the good history.
 		for n := 0; n < 2 && h.Revision-h.Dropped > a.revisionLimit(act.state.size()); n++ {
 			h.Dropped++
 			more = append(more, removal(stateKey(act.Actor, h.Dropped)))
@@ -93,7 +93,8 @@ func (act *activation) save(more ...durable.Write) error {
 	}
 	h, err := a.store.setHead(act.Actor, h, more...)
 	if err != nil {
-		if act.lease.Store(0); errors.Is(err, errMoved) {
+		act.lease.Store(0)
+		if errors.Is(err, errMoved) {
 			act.close()
 		}
 		return err
@@ -104,7 +105,7 @@ func (act *activation) save(more ...durable.Write) error {
 	return nil
 }
 
-// setTimer has tend called when a snapshot or the end of idleness is due, but not before a time.
+// setTimer schedules onTimer for the next snapshot or the idle timeout, but no earlier than notBefore.
 func (act *activation) setTimer(notBefore time.Time) {
 	at := act.idleBy
 	if act.dirty() && act.saveBy.Before(at) {
@@ -127,7 +128,8 @@ func (act *activation) setTimer(notBefore time.Time) {
 func (act *activation) onTimer() {
 	act.mu.Lock()
 	defer act.mu.Unlock()
-	if act.timerAt = (time.Time{}); act.closed || act.a.running.Err() != nil {
+	act.timerAt = (time.Time{})
+	if act.closed || act.a.running.Err() != nil {
 		return
 	}
 	now := time.Now()
@@ -138,12 +140,12 @@ func (act *activation) onTimer() {
 	}
 	if idle {
 		act.deactivate()
-		now = now.Add(retryDelay) // if it was busy
+		now = now.Add(retryDelay) // try again in case the actor was busy
 	}
 	act.setTimer(now)
 }
 
-// deactivate frees a saved actor for any node, unless it has something to do.
+// deactivate releases a saved actor, so that any node can activate it. It does nothing if the actor has work.
 func (act *activation) deactivate() {
 	a := act.a
 	a.mu.Lock()
@@ -154,20 +156,23 @@ func (act *activation) deactivate() {
 	act.rejecting, a.changing[act.Actor] = true, make(chan struct{})
 	a.mu.Unlock()
 	defer a.endChange(act.Actor)
-	if act.close(); !act.pooled() {
+	act.close()
+	if !act.pooled() {
 		act.head.Lease = 0
-		_, _ = a.store.setHead(act.Actor, act.head) // or it is activated here the next time
+		_, _ = a.store.setHead(act.Actor, act.head) // on failure, the next activation is on this node
 	}
 }
 
-// close ends the activation; what is in its mailbox looks for the next one.
+// close ends the activation. Requests in its mailbox are routed again.
 func (act *activation) close() {
-	if act.closed = true; act.timer != nil {
+	act.closed = true
+	if act.timer != nil {
 		act.timer.Stop()
 	}
 	act.a.mu.Lock()
 	defer act.a.mu.Unlock()
-	if act.rejecting = true; act.a.active[act.activationKey] == act {
+	act.rejecting = true
+	if act.a.active[act.activationKey] == act {
 		delete(act.a.active, act.activationKey)
 	}
 }

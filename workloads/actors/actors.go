@@ -1,5 +1,5 @@
-// Package actors keeps virtual actors: where each one is active, its mailbox, its revisions, and the
-// messages that wait in the records. It knows no protocol of hosts or callers. DESIGN.md has the reasons.
+// Package actors implements virtual actors: placement, mailboxes, state revisions and stored messages. It is independent of the protocols
+// of hosts and callers. See DESIGN.md.
 package actors
 
 import (
@@ -20,66 +20,66 @@ import (
 )
 
 const (
-	catalogPollInterval = 5 * time.Second // for types, while the cluster has none
+	catalogPollInterval = 5 * time.Second // until the cluster has an actor type
 	closeGrace          = 5 * time.Second // for mailboxes when the node stops
 	retryDelay          = 20 * time.Millisecond
 )
 
 // Options configure Actors.
 type Options struct {
-	*ownership.Member             // the actors of a silent node go elsewhere when its lease has ended
-	Cipher            cipher.AEAD // of snapshots and letters; nil: none
+	*ownership.Member             // a node's actors move when its lease expires
+	Cipher            cipher.AEAD // encrypts snapshots and stored messages; may be nil
 
-	Revisions    int           // that are kept of an actor
-	HistoryBytes int           // that they may take
-	HistoryAge   time.Duration // for which a revision is kept after the next one was saved
-	Attempts     int           // of a stored message, before it is a dead letter
+	Revisions    int           // the number of revisions kept for each actor
+	HistoryBytes int           // the total size of those revisions
+	HistoryAge   time.Duration // how long a revision is kept after the next one is saved
+	Attempts     int           // before a stored message becomes a dead letter
 	Timeout      time.Duration // of an action
 
 	Connect   func(Program) Host
 	Workers   Host                        // runs the types that have code
-	Published func(topic string, v Value) // tells those who are no actors
+	Published func(topic string, v Value) // notifies subscribers that are not actors
 
-	// StartTask does what a message with a Task asks for. The same request may come again, and then starts nothing.
+	// StartTask delivers a message that has a Task. It must be idempotent.
 	StartTask func(ctx context.Context, request []byte) error
 
-	// Peers yields the connections that other nodes make with their Dial.
+	// Peers accepts the connections that other nodes open with Dial.
 	Peers net.Listener
 	Dial  func(ctx context.Context, address string) (net.Conn, error)
 
-	Tracer *telemetry.Tracer // nil: nothing is traced
+	Tracer *telemetry.Tracer // nil disables tracing
 	Log    zerolog.Logger
 }
 
-// Actors is one node's part in the cluster's actors. New, Open, Close.
+// Actors is the actor runtime of one node.
 type Actors struct {
 	opt    Options
 	store  store
 	outbox *outbox
 	peers  *peers
 
-	// Close ends taking, then running, then the store's life.
+	// Close cancels accepting, then running, then the store's context.
 	accepting, running                    context.Context
 	stopAccepting, stopRunning, stopStore context.CancelFunc
 	wg                                    sync.WaitGroup
 	enabled                               chan struct{}
-	enable                                func() // closes needed
+	enable                                func() // closes enabled
 
 	catalog    atomic.Pointer[catalog]
-	refreshing sync.Mutex    // orders changes of catalog
-	joined     atomic.Uint64 // the lease under which the catalog has this node
+	refreshing sync.Mutex    // serializes updates of catalog
+	joined     atomic.Uint64 // the lease under which this node is in the catalog
 
 	turns, failures, snapshots, asyncFailures atomic.Uint64
 
-	mu         sync.Mutex // of all below, and of every mailbox
+	mu         sync.Mutex // guards the fields below, and every mailbox
 	closed     bool
-	busy       int // mailboxes
+	busy       int // the number of busy mailboxes
 	active     map[activationKey]*activation
-	changing   map[yr.Actor]chan struct{} // being looked up or deactivated; closed when that is over
-	ownerCache map[yr.Actor]durable.Lease // where actors of other nodes were last found
+	changing   map[yr.Actor]chan struct{} // actors being placed or deactivated; the channel is closed afterwards
+	ownerCache map[yr.Actor]durable.Lease // the last known owners of remote actors
 }
 
-// New makes Actors that do nothing yet.
+// New returns an Actors that must be opened before use.
 func New(opt Options) *Actors {
 	a := &Actors{
 		opt: opt, store: store{records: opt.Records, cipher: opt.Cipher}, enabled: make(chan struct{}),
@@ -95,7 +95,7 @@ func New(opt Options) *Actors {
 	return a
 }
 
-// Open has the node take part as soon as the cluster has a type of actors.
+// Open starts the runtime in the background. The node stays dormant until the cluster has an actor type.
 func (a *Actors) Open(context.Context) error {
 	a.goTracked(func() {
 		for {
@@ -121,7 +121,7 @@ func (a *Actors) Open(context.Context) error {
 // Stopping reports whether Close has begun.
 func (a *Actors) Stopping() bool { return a.accepting.Err() != nil }
 
-// Close gives mailboxes a moment, saves all states and what is left in mailboxes, and leaves the actors to other nodes.
+// Close gives mailboxes closeGrace to drain, saves all states and remaining messages, and releases the actors to other nodes.
 func (a *Actors) Close(ctx context.Context) error {
 	defer context.AfterFunc(ctx, a.stopStore)()
 	defer time.AfterFunc(closeGrace+storeTimeout, a.stopStore).Stop()
@@ -152,7 +152,7 @@ func (a *Actors) Close(ctx context.Context) error {
 	return nil
 }
 
-// goTracked runs f in a goroutine that Close waits for, unless it is too late for that.
+// goTracked runs f in a goroutine that Close waits for. It drops f if the runtime is closed.
 func (a *Actors) goTracked(f func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -147,7 +147,7 @@ func TestEverySubscriberHasEachMessageOnceAndInOrder(t *testing.T) {
 	for i := range 3 {
 		b.send(Message{Topic: "news", Payload: text(strconv.Itoa(i))})
 	}
-	l.node("c").hosts(news) // the shares of the post change under way
+	l.node("c").hosts(news) // reassigns delivery queues during the fan-out
 	l.until("no letter is left", func() bool { return len(a.stored(messagesPrefix)) == 0 })
 	for i := range subscribers {
 		require.Equal(t, "012", a.call(strconv.Itoa(i), "get", ""))

@@ -6,27 +6,27 @@ import (
 	"yr/pkg/durable"
 )
 
-// Writes for many actors share a transaction: a request to the masters costs more than the writes in it.
+// Writes for different actors share a transaction, because a request to the masters costs more than the writes in it.
 
 const (
-	maxBatches  = 2   // under way at once
-	maxBatch    = 100 // swaps
+	maxBatches  = 2   // in flight at once
+	maxBatch    = 100 // swaps in one batch
 	smallWrites = durable.MaxTxn/maxBatch - 1
 	smallBytes  = durable.MaxTxnBytes/maxBatch - durable.MaxKey
 )
 
-// batches are the swaps that wait while others are under way. A lone one waits for nobody.
+// batches queues swaps while other batches are in flight. Otherwise a swap is sent immediately.
 type batches struct {
 	mu      sync.Mutex
 	waiting []*headSwap
 	sending int
 }
 
-// headSwap writes an actor's head first, and then only what no other actor writes.
+// headSwap is a compare-and-swap of an actor's head. The first write is the head, and the others touch only that actor's keys.
 type headSwap struct {
 	at     durable.Revision
 	writes []durable.Write
-	wake   chan []*headSwap // with a batch to send, or with nil when the next two are set
+	wake   chan []*headSwap // receives a batch to send, or nil once result and err are set
 	result durable.Result
 	err    error
 }
@@ -55,18 +55,19 @@ func (b *batches) add(swap *headSwap) {
 	b.next()
 }
 
-// sent fails those that wait if the masters have, so that their time-outs do not add up.
+// sent ends a batch. After an error it also fails the waiting swaps, so that their timeouts do not add up.
 func (b *batches) sent(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.sending--; err != nil {
+	b.sending--
+	if err != nil {
 		completeSwaps(b.waiting, durable.Result{}, err)
 		b.waiting = nil
 	}
 	b.next()
 }
 
-// next has the first that waits send a batch, in which no actor is twice.
+// next wakes the first waiting swap to send a batch. A batch has at most one swap per actor.
 func (b *batches) next() {
 	if len(b.waiting) == 0 || b.sending == maxBatches {
 		return
@@ -81,7 +82,7 @@ func (b *batches) next() {
 	batch[0].wake <- batch
 }
 
-// send settles every swap of a batch. Those whose head has changed fail alone.
+// send completes every swap of a batch. A swap whose head has changed fails without affecting the others.
 func (s *store) send(batch []*headSwap) error {
 	for len(batch) > 0 {
 		t := durable.Txn{If: make([]durable.Condition, 0, len(batch)), Do: make([]durable.Write, 0, 3*len(batch))}
@@ -101,7 +102,8 @@ func (s *store) send(batch []*headSwap) error {
 				rest = append(rest, swap)
 			}
 		}
-		if completeSwaps(changed, durable.Result{}, nil); len(changed) == 0 { // the answer does not say which
+		completeSwaps(changed, durable.Result{}, nil)
+		if len(changed) == 0 { // the response does not say which condition failed
 			_ = s.send(rest[:1])
 			rest = rest[1:]
 		}

@@ -9,38 +9,38 @@ import (
 	"yr/pkg/yr"
 )
 
-// A message's way to the node where its actor is active.
+// Routing of a message to the node where its actor is active.
 
 const (
 	defaultQueueTimeout = time.Minute
-	registerGrace       = time.Second // a caller may be ahead of the program that hosts its actor
+	registerGrace       = time.Second // a call may arrive before the actor's host has registered
 )
 
-// errMoved: nothing was done, and the actor is to be looked for again.
+// errMoved means that the request had no effect, and must be routed again.
 var errMoved = errors.New("the actor is not here")
 
-// verb says what a turn is for. Nodes send these numbers to each other.
+// verb is the operation of a request. The numbers are sent between nodes.
 type verb int
 
 const (
 	verbInvoke      verb = iota
 	verbActivate         // activate, and run the init action
 	verbEnsureOwner      // make sure that the activation is the only one
-	verbRestore          // Revision
+	verbRestore          // restore request.Revision
 	verbDelete
 )
 
-// request is what waits in a mailbox.
+// request is an entry in a mailbox.
 type request struct {
 	Message
 	Verb     verb   `json:"verb,omitempty"`
-	OneWay   bool   `json:"one_way,omitempty"` // answered when it is in the mailbox
-	Ack      *ack   `json:"receipt,omitempty"` // of a letter
+	OneWay   bool   `json:"one_way,omitempty"` // acknowledged as soon as it is in the mailbox
+	Ack      *ack   `json:"receipt,omitempty"` // set for a stored message
 	Revision uint64 `json:"revision,omitempty"`
 
 	forwarded bool
-	deadline  time.Time  // by which its turn must begin
-	done      chan reply // of a caller who waits in a mailbox
+	deadline  time.Time  // for the start of the turn
+	done      chan reply // set while a caller waits in the mailbox
 }
 
 type reply struct {
@@ -52,13 +52,13 @@ type reply struct {
 	err error
 }
 
-// Result is what a call has led to.
+// Result is the result of a call.
 type Result struct {
 	Value
-	Changed bool // it, or the first call with its key, has changed a state or sent a message
+	Changed bool // the call, or the first call with its key, changed a state or sent a message
 }
 
-// Call runs an action at most once and returns its result, or that of the last actor that it was passed on to.
+// Call runs an action at most once and returns its result. If the action forwards the call, the result comes from the last actor.
 func (a *Actors) Call(ctx context.Context, m Message) (Result, error) {
 	r, err := a.route(ctx, &request{Message: m.WithTrace(ctx)})
 	if err != nil {
@@ -83,16 +83,17 @@ func tooManyHops(to yr.Actor) error {
 	return Errorf(to, yr.InvokeUsage, "a call was forwarded or piped %d times, which is the limit; look for a circle", MaxHops)
 }
 
-// Send returns when a message is in its actor's mailbox. One for a topic or with a time is stored.
+// Send returns once a message is in its actor's mailbox. Messages for a topic or with a due time are stored instead.
 func (a *Actors) Send(ctx context.Context, m Message) error {
-	if m = m.WithTrace(ctx); m.published() || !m.Due.IsZero() {
+	m = m.WithTrace(ctx)
+	if m.published() || !m.Due.IsZero() {
 		return a.Store(m)
 	}
 	_, err := a.route(ctx, &request{Message: m, OneWay: true})
 	return err
 }
 
-// Store returns when a message is in the records, which it leaves by its action's success or as a dead letter.
+// Store returns once a message is in the records. The message stays there until its action succeeds or it becomes a dead letter.
 func (a *Actors) Store(m Message) error {
 	writes, err := a.messageWrites(m)
 	if err == nil && !m.published() {
@@ -156,7 +157,7 @@ func (a *Actors) routeOnce(ctx context.Context, r *request) (reply, error) {
 	return resp, err
 }
 
-// finishAsync ends a message whose result nobody waits for.
+// finishAsync follows the forwards of a message that has no waiting caller, and logs any failure.
 func (a *Actors) finishAsync(m *Message, r reply) {
 	if r.err == nil {
 		_, r.err = a.followForwards(a.running, r)

@@ -13,10 +13,10 @@ import (
 	"yr/pkg/yr"
 )
 
-// catalog is the types, hosts and members as of a revision or later. It is replaced, never changed.
+// catalog is an immutable snapshot of the types, hosts and members. It is at least as new as revision.
 type catalog struct {
 	revision durable.Revision
-	newest   durable.Revision // of its records
+	newest   durable.Revision // the highest revision among the catalog's records
 	written  map[string]durable.Revision
 	types    map[yr.Actor]*Type
 	programs map[string]*program
@@ -36,7 +36,7 @@ func (a *Actors) watchCatalog() {
 	}
 }
 
-// watch tells of changes until that fails.
+// watch passes events under a prefix to changed, until the watch or the callback fails.
 func (a *Actors) watch(prefix string, after durable.Revision, changed func([]durable.Event) error) {
 	ctx, cancel := context.WithCancel(a.running)
 	defer cancel()
@@ -93,7 +93,7 @@ func (a *Actors) refresh() (*catalog, error) {
 	return c, nil
 }
 
-// addToCatalog adds a record to c. What has not changed is shared with the old catalog.
+// addToCatalog adds a record to c. Unchanged entries are shared with the old catalog.
 func (a *Actors) addToCatalog(c, old *catalog, r durable.Record) (err error) {
 	c.written[r.Key], c.newest = r.Revision, max(c.newest, r.Revision)
 	changed := old.written[r.Key] != r.Revision
@@ -109,7 +109,8 @@ func (a *Actors) addToCatalog(c, old *catalog, r durable.Record) (err error) {
 		p := old.programs[r.Key]
 		if changed {
 			p = &program{key: r.Key, at: r.Revision}
-			if err = json.Unmarshal(r.Value, &p.Program); p.Node == a.opt.Node {
+			err = json.Unmarshal(r.Value, &p.Program)
+			if p.Node == a.opt.Node {
 				p.host = a.opt.Connect(p.Program)
 			}
 		}
@@ -136,7 +137,8 @@ func (a *Actors) addToCatalog(c, old *catalog, r durable.Record) (err error) {
 	return err
 }
 
-// typeOf finds an actor's type: the one that it has, else the one of its name, else the one to spawn it from, else its system's.
+// typeOf finds an actor's type. In order of precedence, that is the stored type (has), the type with the actor's name, the type to spawn
+// from, or the class of the actor's system.
 func (c *catalog) typeOf(id yr.Actor, has, spawn string) *Type {
 	find := func(name string) *Type { return c.types[yr.Actor{System: id.System, Name: name}] }
 	if has != "" {
@@ -154,7 +156,7 @@ func (c *catalog) typeOf(id yr.Actor, has, spawn string) *Type {
 	return nil
 }
 
-// typeOf asks the records before it says that there is none.
+// typeOf is like catalog.typeOf, but refreshes the catalog before it reports a missing type.
 func (a *Actors) typeOf(id yr.Actor, has, spawn string) (*Type, error) {
 	if t := a.catalog.Load().typeOf(id, has, spawn); t != nil {
 		return t, nil
@@ -182,7 +184,7 @@ func (a *Actors) typeOf(id yr.Actor, has, spawn string) (*Type, error) {
 	return nil, Errorf(id, yr.InstanceNotFound, "its system has no such actor; spawn it from a parent. %s", advice)
 }
 
-// typeFor is the type of an actor that has one, if it offers what r asks for.
+// typeFor returns an actor's stored type, and checks that the type offers the requested action.
 func (a *Actors) typeFor(r *request, has string) (*Type, error) {
 	t, err := a.typeOf(r.To, has, "")
 	if err != nil || r.Verb != verbInvoke || t.offers(r.Action) {

@@ -1,6 +1,6 @@
 package actors
 
-// Stored messages are due at times of the wall clock. This file keeps timers and retries going after that clock was wrong.
+// Due times of stored messages are wall-clock times. This file keeps timers and retries working after the clock was wrong.
 
 import (
 	"container/heap"
@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	// clockTolerance is how far the clocks of two nodes may differ before a stored time counts as the work of a wrong clock.
+	// clockTolerance is the largest clock skew between nodes that is not treated as a wrong clock.
 	clockTolerance = time.Minute
-	// clockCheckInterval is how often the wall clock is compared with the monotonic one, and the smallest jump that counts.
+	// clockCheckInterval is how often the wall clock is compared with the monotonic clock. It is also the smallest jump that counts.
 	clockCheckInterval = 2 * time.Second
 )
 
-// timerPeriod is the period of a timer's record; 0 for other messages.
+// timerPeriod returns the period of a timer's record, or 0 for other messages.
 func (s *store) timerPeriod(r durable.Record) time.Duration {
 	if !strings.HasPrefix(r.Key, messagesPrefix) || !strings.Contains(r.Key, "timer/") {
 		return 0
 	}
-	l, _ := s.readMessage(r) // its delivery reports the error
+	l, _ := s.readMessage(r) // the delivery reports any error
 	return l.Every
 }
 
@@ -46,7 +46,7 @@ func (o *outbox) watchClock() {
 	}
 }
 
-// clockJumped plans every delivery again, because alarms run on the monotonic clock and were set by the old wall clock.
+// clockJumped reschedules every delivery, because timers run on the monotonic clock and were set from the old wall clock.
 func (o *outbox) clockJumped() {
 	defer o.rescheduleAll()
 	o.mu.Lock()

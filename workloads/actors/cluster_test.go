@@ -20,16 +20,16 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// cluster is nodes in one process on the same records. Their hosts keep a text in the state.
+// cluster runs nodes in one process on shared records. The state of its actors is a string.
 type cluster struct {
 	*testing.T
 	records *durable.Memory
-	entered chan struct{} // "wait" has begun
-	gate    chan struct{} // and may end
+	entered chan struct{} // the action "wait" has started
+	gate    chan struct{} // lets "wait" return
 	flaky   sync.Map
 }
 
-// failuresOf counts how often "flaky" is still to fail with a payload.
+// failuresOf returns how many more times the action "flaky" fails for a payload.
 func (l *cluster) failuresOf(payload string) *atomic.Int64 {
 	left, _ := l.flaky.LoadOrStore(payload, new(atomic.Int64))
 	return left.(*atomic.Int64)
@@ -39,16 +39,16 @@ type node struct {
 	*Actors
 	*cluster
 	line *faultyStore
-	gone atomic.Bool // its host
+	gone atomic.Bool // the node's host has exited
 	ran  atomic.Int64
 	stop func()
 }
 
-// faultyStore is a node's way to the records.
+// faultyStore injects faults between a node and the records.
 type faultyStore struct {
 	durable.Store
-	cut, mute atomic.Bool            // mute: writes happen, and their answers are lost
-	slow      atomic.Pointer[func()] // is told of a read of a head, which then gets no answer
+	cut, mute atomic.Bool            // mute applies writes but loses their responses
+	slow      atomic.Pointer[func()] // called on a read of a head, which then hangs
 }
 
 func (l *faultyStore) Get(ctx context.Context, key string) (durable.Record, bool, error) {

@@ -13,23 +13,23 @@ import (
 	"yr/pkg/yr"
 )
 
-// What becomes of a letter that fails: it is tried again, and then kept as a dead letter until somebody retries or discards it.
+// A stored message that fails is retried, and then kept as a dead letter until an operator retries or discards it.
 
 const (
-	minRedeliveryDelay = 100 * time.Millisecond // it doubles, so ten attempts take 51 s
+	minRedeliveryDelay = 100 * time.Millisecond // doubles, so ten attempts take 51 s
 	maxRedeliveryDelay = 5 * time.Minute
 	maxErrorText       = 16 << 10
 )
 
-// failure is what a letter remembers of its attempts, so that they go on from there on any node.
+// failure is stored with a message, so that any node can continue its retries.
 type failure struct {
 	Attempts int       `json:"attempts"`
-	Time     time.Time `json:"time"` // of the last one, like the next two
+	Time     time.Time `json:"time"` // Time, Code and Error describe the last attempt
 	Code     yr.Code   `json:"code"`
 	Error    string    `json:"error"`
 }
 
-// retryAt is zero of a letter that has not failed. A timer does not become slower than its period.
+// retryAt returns the time of the next attempt, or zero if the message has not failed. A timer's backoff never exceeds its period.
 func (msg *storedMessage) retryAt() time.Time {
 	if msg.Failed.Attempts == 0 {
 		return time.Time{}
@@ -37,8 +37,8 @@ func (msg *storedMessage) retryAt() time.Time {
 	return msg.Failed.Time.Add(min(minRedeliveryDelay<<min(msg.Failed.Attempts-1, 20), maxRedeliveryDelay, cmp.Or(msg.Every, maxRedeliveryDelay)))
 }
 
-// isTransient reports whether an error would meet every letter of a lane alike: the cluster, a host or the actor's state
-// is not to be had. That costs no attempt.
+// isTransient reports whether an error would affect every message of a queue, because the cluster, a host or the actor's state is
+// unavailable. Such errors do not count as attempts.
 func isTransient(err error) bool {
 	switch yr.CodeOf(err) {
 	case yr.Communication, yr.InitConnection, yr.Finalized, yr.Interrupted, yr.GetTimeout, yr.RateLimited,
@@ -48,7 +48,7 @@ func isTransient(err error) bool {
 	return false
 }
 
-// recordFailure counts an attempt, and returns when the next one is due; zero: the letter has left its lane.
+// recordFailure counts a failed attempt and returns the time of the next. The time is zero if the message became a dead letter.
 func (a *Actors) recordFailure(r durable.Record, msg storedMessage, cause error) (retryAt time.Time, _ error) {
 	limit, err := a.maxAttempts(&msg)
 	if err != nil {
@@ -68,7 +68,8 @@ func (a *Actors) recordFailure(r durable.Record, msg storedMessage, cause error)
 	if result, err := a.store.swap(r.Revision, writes...); err != nil || !result.OK {
 		return time.Time{}, cmp.Or(err, error(errRewritten))
 	}
-	if a.asyncFailures.Add(1); retryAt.IsZero() {
+	a.asyncFailures.Add(1)
+	if retryAt.IsZero() {
 		a.opt.Log.Warn().Stringer("actor", msg.keyActor()).Str("action", cmp.Or(msg.Task, msg.Action)).Err(cause).Msg("a stored message is a dead letter; see `yr actors dead-letters`")
 	}
 	return retryAt, nil
@@ -85,7 +86,7 @@ func (a *Actors) maxAttempts(msg *storedMessage) (int, error) {
 	return a.opt.Attempts, err
 }
 
-// deadKey ends with the ID, which sorts an actor's dead letters as they were sent. All ticks of a timer have the same.
+// deadKey returns a dead letter's key. The key ends in an ID that sorts in sending order. All ticks of a timer share one ID.
 func deadKey(r durable.Record, msg *storedMessage) string {
 	batch, index, _ := strings.Cut(lastName(r.Key), "/")
 	return fmt.Sprintf("%s%010x-%.6s-%s", key(deadPrefix, msg.keyActor()), r.Created, batch, index)
@@ -96,17 +97,17 @@ func lastName(key string) string { return key[strings.LastIndex(key, sep)+1:] }
 // DeadLetter is a stored message that has used up its attempts.
 type DeadLetter struct {
 	yr.DeadLetter
-	Value  Value  // its payload
-	Cursor string // for listing those after it
+	Value  Value  // the payload
+	Cursor string // continues a listing after this dead letter
 }
 
-// Selection names dead letters: all, those of a system, or those of an actor; with ID, one of these.
+// Selection selects all dead letters, or those of a system or an actor. ID narrows it to one.
 type Selection struct {
 	yr.Actor
 	ID string
 }
 
-// records yields those of a selection after a cursor, or an error as the last thing.
+// records yields the selected records after a cursor. An error ends the sequence.
 func (sel Selection) records(s *store, after string) iter.Seq2[durable.Record, error] {
 	prefix := deadPrefix
 	if sel.Name != "" {
@@ -115,9 +116,10 @@ func (sel Selection) records(s *store, after string) iter.Seq2[durable.Record, e
 		prefix += sel.System + sep
 	}
 	return func(yield func(durable.Record, error) bool) {
-		var begun durable.Revision // a letter that is retried and dies again meanwhile is not met twice
+		var begun durable.Revision // skips messages that are retried and fail again during the scan
 		for page, err := range s.pages(prefix, deadPrefix+after+"\x00") {
-			if begun = cmp.Or(begun, page.Revision); err != nil {
+			begun = cmp.Or(begun, page.Revision)
+			if err != nil {
 				yield(durable.Record{}, err)
 			}
 			for _, r := range page.Records {
@@ -129,7 +131,7 @@ func (sel Selection) records(s *store, after string) iter.Seq2[durable.Record, e
 	}
 }
 
-// DeadLetters yields a selection after a cursor, by actor and then as they were sent, or an error as the last thing.
+// DeadLetters yields the selected dead letters after a cursor, by actor and then in sending order. An error ends the sequence.
 func (a *Actors) DeadLetters(sel Selection, after string) iter.Seq2[DeadLetter, error] {
 	return func(yield func(DeadLetter, error) bool) {
 		for r, err := range sel.records(&a.store, after) {
@@ -138,7 +140,7 @@ func (a *Actors) DeadLetters(sel Selection, after string) iter.Seq2[DeadLetter, 
 				return
 			}
 			msg, err := a.store.readMessage(r)
-			if err != nil { // it is shown, so that it can be discarded
+			if err != nil { // list it anyway, so that it can be discarded
 				msg.Failed.Code, msg.Failed.Error = yr.CodeOf(err), yr.Reason(err)
 			}
 			view := yr.DeadLetter{
@@ -152,7 +154,7 @@ func (a *Actors) DeadLetters(sel Selection, after string) iter.Seq2[DeadLetter, 
 	}
 }
 
-// Retry stores dead letters anew, in their order and with all their attempts, and returns how many.
+// Retry requeues dead letters in order with their attempts reset, and returns how many.
 func (a *Actors) Retry(ctx context.Context, sel Selection) (int, error) {
 	a.enable()
 	return a.replaceDead(ctx, sel, func(r durable.Record) ([]durable.Write, error) {
@@ -167,7 +169,7 @@ func (a *Actors) Discard(ctx context.Context, sel Selection) (int, error) {
 	return a.replaceDead(ctx, sel, func(durable.Record) ([]durable.Write, error) { return nil, nil })
 }
 
-// replaceDead replaces each dead letter of a selection. Of two that ask for one at once, one gets it.
+// replaceDead atomically replaces each selected dead letter with other writes. Concurrent callers never take the same dead letter.
 func (a *Actors) replaceDead(ctx context.Context, sel Selection, replacement func(durable.Record) ([]durable.Write, error)) (taken int, _ error) {
 	for r, err := range sel.records(&a.store, "") {
 		if err = cmp.Or(err, yr.Wrap("actors", yr.Interrupted, ctx.Err())); err != nil {

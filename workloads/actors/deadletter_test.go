@@ -34,7 +34,7 @@ func (n *node) delivered() {
 	n.until("no letter is left", func() bool { return len(n.stored(messagesPrefix))+len(n.stored(taskStartsPrefix)) == 0 })
 }
 
-// Each message fails a random number of times, while the nodes that carry and host them change.
+// Each message fails a random number of times, while the nodes that deliver and host the messages change.
 func TestAStoredMessageSucceedsOnceAndInOrderOrIsADeadLetter(t *testing.T) {
 	l, rng := newCluster(t), rand.New(rand.NewPCG(1, 2))
 	a := l.node("a").hosts()
@@ -42,7 +42,8 @@ func TestAStoredMessageSucceedsOnceAndInOrderOrIsADeadLetter(t *testing.T) {
 	for i := range 120 {
 		name, payload := fmt.Sprint(rng.IntN(20)), fmt.Sprint(i, " ")
 		times := []int{0, 0, 1, 2, 1000}[rng.IntN(5)]
-		if l.failuresOf(payload).Store(int64(times)); times < a.opt.Attempts {
+		l.failuresOf(payload).Store(int64(times))
+		if times < a.opt.Attempts {
 			arrive[name] += payload
 		} else {
 			die[name] += payload
@@ -112,7 +113,8 @@ func TestTheStartOfATaskIsALetter(t *testing.T) {
 	a := newCluster(t).node("a", func(o *Options) {
 		o.StartTask = func(context.Context, []byte) error {
 			code := yr.Code(resp.Load())
-			if asked.Add(1); code != yr.OK {
+			asked.Add(1)
+			if code != yr.OK {
 				return yr.E("tasks", code, "no")
 			}
 			started.Add(1)
@@ -133,7 +135,7 @@ func TestTheStartOfATaskIsALetter(t *testing.T) {
 	require.EqualValues(t, 1, started.Load())
 }
 
-// Callers repeat each key through all nodes, while answers of the records get lost and the actor comes and goes.
+// Callers repeat each key through all nodes, while responses from the records are lost and the actor is deactivated repeatedly.
 func TestAKeyChangesItsActorOnce(t *testing.T) {
 	l := newCluster(t)
 	brief := func(t *Type) { t.Idle = 0 }
@@ -151,7 +153,8 @@ func TestAKeyChangesItsActorOnce(t *testing.T) {
 				m.Key = fmt.Sprint("key", i)
 				n.line.mute.Store(rng.IntN(4) == 0)
 				r, err := n.Call(t.Context(), m)
-				if n.line.mute.Store(false); err == nil {
+				n.line.mute.Store(false)
+				if err == nil {
 					assert.True(t, r.Changed && strings.HasPrefix(want, string(r.Data)) && strings.HasSuffix(string(r.Data), fmt.Sprint(i, " ")), "%d: %s", i, r.Data)
 					i++
 				}

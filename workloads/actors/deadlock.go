@@ -13,18 +13,18 @@ import (
 	"yr/pkg/yr"
 )
 
-// Deadlocks between separate calls, as when A calls B while B calls A. A host refuses a circle within one chain of calls.
+// Detection of deadlocks between separate call chains, as when A calls B while B calls A. Hosts reject cycles within one chain.
 //
-// A call that an action makes, and that waits in a mailbox, stores which actors wait for it. Then it reads all such
-// records, so the call that closes a circle finds it on any node.
+// When a call from an action waits in a mailbox, it stores its chain of callers and then reads all stored chains. The call that closes a
+// cycle therefore finds it, on any node.
 
 const (
 	deadlockDelay    = 100 * time.Millisecond // shorter waits cost no write
 	deadlockInterval = 2 * time.Second
-	waitRecordTTL    = 3 * deadlockInterval // of the record of a node that has died
+	waitRecordTTL    = 3 * deadlockInterval // removes the records of a dead node
 )
 
-// detectDeadlock reports a circle that a waiting request is part of. stop returns when the request's record is removed.
+// detectDeadlock reports a cycle that includes a waiting request. stop ends the detection, and waits until the request's record is removed.
 func (a *Actors) detectDeadlock(r *request) (_ <-chan error, stop func()) {
 	ctx, cancel := context.WithCancel(a.running)
 	found, done := make(chan error, 1), make(chan struct{})
@@ -35,8 +35,8 @@ func (a *Actors) detectDeadlock(r *request) (_ <-chan error, stop func()) {
 			return
 		}
 		record := durable.Write{Key: waitsPrefix + rand.Text(), TTL: waitRecordTTL}
-		record.Value, _ = json.Marshal(path)                      // it is text
-		defer func() { _ = a.store.write(removal(record.Key)) }() // or it expires
+		record.Value, _ = json.Marshal(path)                      // cannot fail for strings
+		defer func() { _ = a.store.write(removal(record.Key)) }() // on failure, the record expires
 		for {
 			if a.store.write(record) == nil {
 				if cycle := findCycle(path, a.waitingCalls()); cycle != nil {
@@ -56,7 +56,7 @@ func (a *Actors) detectDeadlock(r *request) (_ <-chan error, stop func()) {
 	}
 }
 
-// waitingCalls returns the paths of the calls that wait. What cannot be read now is read at the next renewal.
+// waitingCalls returns the chains of all waiting calls. After a read error the result is partial, and the next round reads again.
 func (a *Actors) waitingCalls() (paths [][]string) {
 	for page, err := range a.store.pages(waitsPrefix, "") {
 		if err != nil {
@@ -72,7 +72,7 @@ func (a *Actors) waitingCalls() (paths [][]string) {
 	return paths
 }
 
-// findCycle returns a circle through the last call of own, or nil. In a path each actor waits for the next.
+// findCycle returns a cycle through the last call of own, or nil. In a path, each actor waits for the next.
 func findCycle(own []string, paths [][]string) []string {
 	waitsFor := map[string][]string{}
 	for _, path := range append(paths, own) {

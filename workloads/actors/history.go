@@ -13,7 +13,7 @@ import (
 // Snapshot is one revision of an actor's state.
 type Snapshot struct {
 	State
-	From     uint64    `json:"from,omitempty"` // the revision that it restores
+	From     uint64    `json:"from,omitempty"` // the revision that this one was restored from
 	Revision uint64    `json:"-"`
 	Time     time.Time `json:"-"`
 	Err      error     `json:"-"` // why State cannot be read
@@ -45,7 +45,7 @@ func (s *store) snapshot(id yr.Actor, revision uint64) (Snapshot, error) {
 	return snap, yr.Wrap("actor "+id.String(), yr.Deserialization, snap.Err)
 }
 
-// History yields an actor's revisions before one (0: all), the newest first, or an error as the last thing.
+// History yields an actor's revisions older than before, newest first. With 0, it yields all. An error ends the sequence.
 func (a *Actors) History(id yr.Actor, before uint64) iter.Seq2[Snapshot, error] {
 	return func(yield func(Snapshot, error) bool) {
 		v, err := a.Describe(id)
@@ -66,7 +66,7 @@ func (a *Actors) History(id yr.Actor, before uint64) iter.Seq2[Snapshot, error] 
 	}
 }
 
-// RevisionAt is the last revision that was saved by a time.
+// RevisionAt returns the last revision saved at or before a time.
 func (a *Actors) RevisionAt(id yr.Actor, at time.Time) (uint64, error) {
 	for snap, err := range a.History(id, 0) {
 		if err != nil || !snap.Time.After(at) {
@@ -76,8 +76,8 @@ func (a *Actors) RevisionAt(id yr.Actor, at time.Time) (uint64, error) {
 	return 0, Errorf(id, yr.ObjectNotFound, "it has no revision as old as %s; `yr actors history` lists those that are kept", at.Format(time.RFC3339))
 }
 
-// Restore saves the state of a revision as the newest one, and returns its number. It takes a turn
-// like a message; without wait it returns when it is in the mailbox.
+// Restore saves an old state as a new revision, and returns the new number. The request is queued in the mailbox like a message. Without
+// wait, Restore returns once it is queued.
 func (a *Actors) Restore(ctx context.Context, id yr.Actor, revision uint64, wait bool) (uint64, error) {
 	if _, err := a.Describe(id); err != nil {
 		return 0, err
@@ -96,11 +96,11 @@ func (act *activation) restore(revision uint64) (reply, error) {
 	}
 	act.state, act.restoredFrom, act.saveBy = snap.State, revision, time.Now()
 	err = act.save()
-	act.restoredFrom, act.saveBy, act.loaded, act.initialized = 0, time.Time{}, false, false // the next turn begins with what is stored
+	act.restoredFrom, act.saveBy, act.loaded, act.initialized = 0, time.Time{}, false, false // the next turn reloads the stored state
 	return reply{Revision: act.head.Revision}, err
 }
 
-// Delete removes an actor with its revisions, timers, subscriptions, letters and receipts.
+// Delete removes an actor with its revisions, timers, subscriptions, stored messages and receipts.
 func (a *Actors) Delete(ctx context.Context, id yr.Actor) error {
 	_, err := a.Describe(id)
 	if err == nil {
@@ -109,7 +109,7 @@ func (a *Actors) Delete(ctx context.Context, id yr.Actor) error {
 	return err
 }
 
-// erase leaves an actor without state if it breaks off, and can be repeated.
+// erase deletes the actor's records. If it is interrupted, the actor has no state, and erase can be repeated.
 func (act *activation) erase() error {
 	defer act.close()
 	s := &act.a.store

@@ -12,11 +12,11 @@ import (
 	"yr/pkg/yr"
 )
 
-// Which host runs a turn.
+// The choice of a host for a turn.
 
 const (
 	listenGrace = 30 * time.Second // a program may register before it listens
-	avoidTime   = 5 * time.Minute  // others are preferred to a host that did not answer
+	avoidTime   = 5 * time.Minute  // how long other hosts are preferred after a host times out
 )
 
 // program is a registered host.
@@ -24,14 +24,14 @@ type program struct {
 	Program
 	key  string
 	at   durable.Revision
-	host Host // nil: it is on another node
+	host Host // nil if the program is on another node
 
 	running    atomic.Int64
 	responded  atomic.Bool
-	avoidUntil atomic.Int64 // until this Unix time
+	avoidUntil atomic.Int64 // Unix time
 }
 
-// cost prefers hosts that answer, then those of this node, then those with little to do.
+// cost ranks hosts: responsive hosts first, then local hosts, then by load.
 func (p *program) cost(now int64) int64 {
 	cost := p.running.Load()
 	if p.host == nil {
@@ -54,10 +54,11 @@ func (c *catalog) hostedElsewhere(t *Type) (elsewhere bool) {
 	return elsewhere
 }
 
-// run gives a turn to the first host that takes it; ErrBusy: none has.
+// run sends a turn to the first host that accepts it. It returns ErrBusy if none does.
 func (a *Actors) run(t *Turn, anywhere bool) (Outcome, error) {
 	now, c := time.Now(), a.catalog.Load()
-	if t.Deadline = now.Add(a.opt.Timeout); t.Type.Code != nil {
+	t.Deadline = now.Add(a.opt.Timeout)
+	if t.Type.Code != nil {
 		return a.opt.Workers.Run(a.running, t)
 	}
 	hosts := c.hosts[t.Type.id()]
@@ -91,7 +92,7 @@ func (a *Actors) runLocal(p *program, t *Turn) (Outcome, error) {
 		p.avoidUntil.Store(time.Now().Add(avoidTime).Unix())
 	case errors.Is(err, ErrGone):
 		if p.responded.Load() || time.Since(p.Since) > listenGrace {
-			_, _ = a.store.swap(p.at, removal(p.key)) // or the next turn does
+			_, _ = a.store.swap(p.at, removal(p.key)) // on failure, the next turn removes it
 		}
 		err = ErrBusy
 	}

@@ -13,8 +13,8 @@ import (
 type mailbox struct {
 	queue     []*request
 	bytes     int
-	reserved  int  // requests that have chosen this instance of a pool, and are not here yet
-	busy      bool // somebody has the turn
+	reserved  int  // requests that picked this pooled instance and are not enqueued yet
+	busy      bool // a turn is running
 	rejecting bool
 }
 
@@ -25,7 +25,9 @@ func (m *mailbox) load() int {
 	return m.reserved
 }
 
-// hot: a caller who finds the mailbox empty takes the turn in its own goroutine.
+// submit enqueues a request, and waits for the reply unless the request is one-way.
+//
+// hot: if the mailbox is empty, the turn runs in the caller's goroutine.
 func (act *activation) submit(ctx context.Context, r *request) (reply, error) {
 	first, err := act.enqueue(r, act.checkOneWay(ctx, r))
 	switch {
@@ -41,7 +43,8 @@ func (act *activation) submit(ctx context.Context, r *request) (reply, error) {
 	return resp, resp.err
 }
 
-// checkOneWay finds out what the sender of a one-way request cannot be told later.
+// checkOneWay checks the action and the ownership before a one-way request is acknowledged, because its sender cannot receive a later
+// error.
 func (act *activation) checkOneWay(ctx context.Context, r *request) error {
 	if !r.OneWay {
 		return nil
@@ -112,7 +115,7 @@ func (act *activation) await(ctx context.Context, r *request) (reply, error) {
 	return resp, resp.err
 }
 
-// next passes the turn on, or gives it up.
+// next dequeues the next request. If there is none, it marks the mailbox idle and returns nil.
 func (act *activation) next() *request {
 	act.a.mu.Lock()
 	defer act.a.mu.Unlock()
@@ -137,13 +140,13 @@ func (act *activation) drain(r *request) {
 	}
 }
 
-// oneWay gives a turn to a request that was acknowledged. If it cannot have one here, it becomes a letter.
+// oneWay runs an acknowledged request. If the request cannot run on this node, it becomes a stored message.
 func (act *activation) oneWay(r *request) {
 	a := act.a
 	r.deadline = time.Now().Add(defaultQueueTimeout)
 	resp := act.turn(r)
 	if r.Verb == verbInvoke && (errors.Is(resp.err, errMoved) || errors.Is(resp.err, yr.ResourceNotEnough)) {
-		_ = act.flush() // those behind it follow, in order
+		_ = act.flush() // so that later requests are stored too, in order
 		writes, err := a.messageWrites(r.Message)
 		resp.err = errors.Join(err, a.store.write(writes...))
 	}

@@ -15,24 +15,24 @@ import (
 	"yr/pkg/yr"
 )
 
-// This node as one that has actors: its record in the catalog, and what it does when it is drained.
+// This node's member record in the catalog, and the handover of its actors during a drain.
 
-// memberVersion is that of this node. From 1 on, members start tasks and sweep histories.
+// memberVersion is this node's protocol version. From version 1 on, members start tasks and sweep histories.
 const memberVersion = 1
 
-// member is a node that has a lease. Its record is under that lease, and older than every head that names it.
+// member is a node that runs actors. Its record is attached to its lease, and is older than every head that names the lease.
 type member struct {
 	Node     yr.Node       `json:"node"`
 	Address  string        `json:"address"`
 	Lease    durable.Lease `json:"lease"`
-	Draining bool          `json:"leaving,omitempty"` // it gets only the actors that no other node can have
+	Draining bool          `json:"leaving,omitempty"` // the node gets only actors that no other node can run
 	Version  int           `json:"version,omitempty"`
 
-	ctx    context.Context // ends when the record is seen to be gone
+	ctx    context.Context // ends when the record disappears from the catalog
 	cancel context.CancelFunc
 }
 
-// lease is 0 while this node cannot be sure of one.
+// lease returns the lease under which this node is a member, or 0 if the lease may have expired.
 func (a *Actors) lease() durable.Lease {
 	if lease := a.opt.ValidLease(0); uint64(lease) == a.joined.Load() {
 		return lease
@@ -51,7 +51,7 @@ func (a *Actors) awaitLease(deadline time.Time) (durable.Lease, error) {
 	}
 }
 
-// membershipLoop keeps this node's record true, and hands its actors over while it is drained.
+// membershipLoop keeps this node's record current, and hands over its actors during a drain.
 func (a *Actors) membershipLoop() {
 	for written := (member{}); a.accepting.Err() == nil; {
 		changed, again := a.opt.Changed(), (<-chan time.Time)(nil)
@@ -99,11 +99,11 @@ func (a *Actors) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if lease := a.joined.Swap(0); lease != 0 {
-		_ = durable.Delete(ctx, a.opt.Records, memberKey(durable.Lease(lease))) // or it goes with the lease
+		_ = durable.Delete(ctx, a.opt.Records, memberKey(durable.Lease(lease))) // on failure, the record expires with the lease
 	}
 }
 
-// movable are the activations here that a node which stays could have.
+// movable returns the local activations that a node which is not draining could take over.
 func (a *Actors) movable() []*activation {
 	a.mu.Lock()
 	all := slices.Collect(maps.Values(a.active))
@@ -111,7 +111,7 @@ func (a *Actors) movable() []*activation {
 	c := a.catalog.Load()
 	return slices.DeleteFunc(all, func(act *activation) bool {
 		t := c.types[yr.Actor{System: act.System, Name: act.typeName}]
-		if t == nil || act.pooled() || !t.Durable { // its state is nowhere else
+		if t == nil || act.pooled() || !t.Durable { // the state exists only in this node's memory
 			return true
 		}
 		m := c.choose(act.Actor, t)
@@ -119,7 +119,7 @@ func (a *Actors) movable() []*activation {
 	})
 }
 
-// warmUp has the nodes that will get the movable actors start processes for their classes. The actors serve here meanwhile.
+// warmUp starts class processes on the nodes that will receive the movable actors. The actors keep serving here in the meantime.
 func (a *Actors) warmUp() {
 	type host struct {
 		*member
@@ -134,14 +134,14 @@ func (a *Actors) warmUp() {
 		}
 		if m := c.choose(act.Actor, t); m != nil && !asked[host{m, t}] {
 			asked[host{m, t}] = true
-			starting.Go(func() { _, _ = a.peers.relay(m, &Turn{Message: Message{To: act.Actor}, Type: t}) }) // or the first turn there starts it
+			starting.Go(func() { _, _ = a.peers.relay(m, &Turn{Message: Message{To: act.Actor}, Type: t}) }) // on failure, the first turn starts the process
 		}
 	}
 	starting.Wait()
 }
 
-// handOver takes no more messages for the movable actors, and frees those whose mailboxes have become empty. Callers look
-// for them until then, so that their order is kept.
+// handOver closes the mailboxes of movable actors, and releases each actor once its mailbox is empty. Callers retry until then, which
+// preserves their order.
 func (a *Actors) handOver() {
 	var saving errgroup.Group
 	saving.SetLimit(256)

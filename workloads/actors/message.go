@@ -11,15 +11,15 @@ import (
 	"yr/pkg/yr"
 )
 
-// storedMessage is a message that waits in the records: a timer, a delayed one, a side effect, one of a topic, or the start of a task.
+// storedMessage is a message in the records: a timer, a delayed message, a side effect, a topic message, or the start of a task.
 type storedMessage struct {
 	Message
-	Every  time.Duration `json:"every,omitempty"` // of a timer
-	From   string        `json:"from,omitempty"`  // subscribers before this key have their copy
+	Every  time.Duration `json:"every,omitempty"` // the period of a timer
+	From   string        `json:"from,omitempty"`  // the fan-out cursor: subscribers before this key have their copy
 	Failed failure       `json:"failed,omitzero"`
 }
 
-// keyActor is the actor in a letter's key. A topic is there as an actor without a system.
+// keyActor returns the actor in the message's key. A topic is represented as an actor without a system.
 func (msg *storedMessage) keyActor() yr.Actor {
 	if msg.published() {
 		return yr.Actor{Name: msg.Topic}
@@ -27,10 +27,11 @@ func (msg *storedMessage) keyActor() yr.Actor {
 	return msg.To
 }
 
-// nextTick is the letter that follows a timer's. Ticks that were missed are one.
+// nextTick returns a timer's next message. Missed ticks are coalesced.
 func (msg *storedMessage) nextTick() storedMessage {
 	next := storedMessage{Message: msg.Message, Every: msg.Every}
-	if next.Identity = ""; time.Until(msg.Due) > clockTolerance { // a clock that was ahead has stored it
+	next.Identity = ""
+	if time.Until(msg.Due) > clockTolerance { // Due was set by a clock that was ahead
 		next.Due = time.Now().Add(msg.Every)
 		return next
 	}
@@ -38,14 +39,14 @@ func (msg *storedMessage) nextTick() storedMessage {
 	return next
 }
 
-// ack is the write that ends a letter. It is made together with the state that the letter led to.
+// ack removes a stored message, in the same transaction as the state change that the message caused.
 type ack struct {
 	Key      string           `json:"key"`
 	At       durable.Revision `json:"at"`
-	NextTick []byte           `json:"again,omitempty"` // a timer's next letter
+	NextTick []byte           `json:"again,omitempty"` // for a timer, the message that replaces this one
 }
 
-// writes are none for a request that is no letter.
+// writes returns nil for a direct call, which has no ack.
 func (k *ack) writes() []durable.Write {
 	if k == nil {
 		return nil
@@ -54,13 +55,13 @@ func (k *ack) writes() []durable.Write {
 }
 
 var (
-	// errDelivered: a letter has had its turn, or went with its actor.
+	// errDelivered means that a stored message was already delivered, or was deleted with its actor.
 	errDelivered = errors.New("the letter is gone")
-	// errRewritten: it is there, and those behind it wait until the watch has told of its new form.
+	// errRewritten means that another node changed a stored message. Its queue waits until the watch reports the change.
 	errRewritten = yr.E("actors", yr.Communication, "another node has tried the stored message meanwhile")
 )
 
-// checkUnchanged is nil of a request that is no letter.
+// checkUnchanged fails if the stored message was deleted or rewritten. Direct calls always pass.
 func (s *store) checkUnchanged(k *ack) error {
 	if k == nil {
 		return nil
@@ -69,7 +70,7 @@ func (s *store) checkUnchanged(k *ack) error {
 	return err
 }
 
-// getUnchanged reads the record of a letter that was written at a revision.
+// getUnchanged reads a stored message, and fails unless it still has the given revision.
 func (s *store) getUnchanged(key string, at durable.Revision) (durable.Record, error) {
 	r, err := s.get(key)
 	switch {
@@ -81,10 +82,11 @@ func (s *store) getUnchanged(key string, at durable.Revision) (durable.Record, e
 	return r, errRewritten
 }
 
-// sealMessage stamps a letter with its place in its lane. One that has failed keeps that, unless it is a tick.
+// sealMessage encodes a message with the timestamp that orders its queue. A failed message keeps its position, unless it is a timer's tick.
 func (s *store) sealMessage(key string, msg storedMessage) durable.Write {
 	data, due := msg.Payload.Data, msg.Due
-	if msg.Payload.Data = nil; msg.Every > 0 && msg.Failed.Attempts > 0 {
+	msg.Payload.Data = nil
+	if msg.Every > 0 && msg.Failed.Attempts > 0 {
 		due = msg.retryAt()
 	}
 	return s.seal(key, due, msg, data)
@@ -96,7 +98,7 @@ func (s *store) readMessage(r durable.Record) (msg storedMessage, err error) {
 	return msg, err
 }
 
-// messageWrites are the writes that store messages.
+// messageWrites validates messages, and returns the writes that store them.
 func (a *Actors) messageWrites(messages ...Message) ([]durable.Write, error) {
 	if len(messages) == 0 {
 		return nil, nil
@@ -115,7 +117,7 @@ func (a *Actors) messageWrites(messages ...Message) ([]durable.Write, error) {
 	return a.store.sealMessages(messages), nil
 }
 
-// sealMessages gives messages keys in their order.
+// sealMessages encodes messages under keys that preserve their order.
 func (s *store) sealMessages(messages []Message) (writes []durable.Write) {
 	batch := rand.Text()
 	for i, m := range messages {
@@ -132,7 +134,7 @@ func (s *store) sealInBatch(msg storedMessage, batch string, index int) durable.
 	return s.sealMessage(fmt.Sprintf("%s%s/%04d", key(prefix, msg.keyActor()), batch, index), msg)
 }
 
-// deliver tries the letter that was written at a revision. Without an error and a time to come again, it is gone.
+// deliver makes one attempt to deliver a stored message. If it returns neither an error nor a retry time, the message has left its queue.
 func (a *Actors) deliver(key string, at durable.Revision) (retryAt time.Time, _ error) {
 	r, err := a.store.getUnchanged(key, at)
 	if errors.Is(err, errDelivered) {
@@ -144,7 +146,7 @@ func (a *Actors) deliver(key string, at durable.Revision) (retryAt time.Time, _ 
 	switch {
 	case err != nil:
 		return retryAt, err
-	case time.Now().Before(msg.retryAt()) && time.Until(msg.Failed.Time) <= clockTolerance: // or a clock was ahead at the failure
+	case time.Now().Before(msg.retryAt()) && time.Until(msg.Failed.Time) <= clockTolerance: // a failure in the future means that a clock was ahead
 		return msg.retryAt(), nil
 	case msg.published():
 		err = a.fanOut(&r, &msg)
@@ -153,7 +155,7 @@ func (a *Actors) deliver(key string, at durable.Revision) (retryAt time.Time, _ 
 			_, err = a.store.swap(at, removal(key))
 		}
 	default:
-		if msg.Identity == "" { // a failure stores it, so it outlives the record's key
+		if msg.Identity == "" { // stored with the first failure, so it survives a change of the key
 			msg.Identity = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, key, r.Created, msg.Due.UnixNano())))[:32]
 		}
 		err = a.deliverToActor(r, msg)
@@ -164,7 +166,7 @@ func (a *Actors) deliver(key string, at durable.Revision) (retryAt time.Time, _ 
 	return a.recordFailure(r, msg, err)
 }
 
-// deliverToActor gives a letter its turn at its actor.
+// deliverToActor runs a stored message on its actor.
 func (a *Actors) deliverToActor(r durable.Record, msg storedMessage) error {
 	done := &ack{Key: r.Key, At: r.Revision}
 	if msg.Every > 0 {
@@ -173,14 +175,14 @@ func (a *Actors) deliverToActor(r durable.Record, msg storedMessage) error {
 	resp, err := a.route(a.running, &request{Message: msg.Message, Ack: done})
 	switch {
 	case err == nil:
-		a.finishAsync(&msg.Message, resp) // a member of version 0 leaves it to this one to pass it on
-	case msg.Every > 0 && (errors.Is(err, yr.InstanceNotFound) || errors.Is(err, yr.FunctionNotFound)): // a timer ends with its declaration
+		a.finishAsync(&msg.Message, resp) // a member of version 0 leaves forwarding to the sender
+	case msg.Every > 0 && (errors.Is(err, yr.InstanceNotFound) || errors.Is(err, yr.FunctionNotFound)): // the type no longer declares the timer
 		_, err = a.store.swap(r.Revision, removal(r.Key))
 	}
 	return err
 }
 
-// fanOut turns a topic's letter into one for each subscription, as many at a time as a transaction takes. r and l follow its progress.
+// fanOut copies a topic message to each subscription, in batches that fit a transaction. It updates r and msg as it progresses.
 func (a *Actors) fanOut(r *durable.Record, msg *storedMessage) error {
 	prefix := subscribers(msg.Topic)
 	batch := max(1, min(200, durable.MaxTxnBytes/4/(msg.Payload.size()+1024)))
@@ -215,7 +217,7 @@ func (a *Actors) fanOut(r *durable.Record, msg *storedMessage) error {
 	}
 }
 
-// copies addresses a message to subscribers. An action that it names wins over theirs.
+// copies addresses a message to each subscriber. An action in the message overrides the subscribed actions.
 func (a *Actors) copies(m Message, subscriptions []durable.Record) (all []Message, err error) {
 	c := a.catalog.Load()
 	for _, s := range subscriptions {

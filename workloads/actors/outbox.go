@@ -14,36 +14,36 @@ import (
 )
 
 const (
-	maxSenders = 128 // letters that a node delivers at a time
+	maxSenders = 128 // concurrent deliveries per node
 	maxBackoff = 30 * time.Second
 )
 
-// outbox knows when every letter of the cluster is due, and delivers this node's share.
+// outbox indexes all stored messages of the cluster by due time, and delivers the queues that are assigned to this node.
 type outbox struct {
 	a *Actors
 
 	mu      sync.Mutex
 	limit   int
 	entries map[string]*outboxEntry
-	dead    map[string]bool // by key
+	dead    map[string]bool // keys of dead letters
 	queues  map[queueKey]*deliveryQueue
 	ready   []*deliveryQueue
 	senders int
 	epoch   int // counts changes of the catalog
 }
 
-// outboxEntry stands for a letter.
+// outboxEntry is the in-memory index entry of a stored message.
 type outboxEntry struct {
 	key         string
 	due         time.Time
-	period      time.Duration // of a timer; else 0
-	retryAt     time.Time     // after a failure; known once the letter has been read
+	period      time.Duration // 0 unless the message is a timer
+	retryAt     time.Time     // set after a delivery finds that the message has failed
 	at, created durable.Revision
 	queue       *deliveryQueue
 	index       int
 }
 
-// queueKey names a lane: that of the letters to an actor, or of the tasks that it starts.
+// queueKey identifies a delivery queue: the messages to an actor, or the tasks that the actor starts.
 type queueKey struct {
 	yr.Actor
 	starts bool
@@ -56,7 +56,7 @@ func queueKeyOf(key string) queueKey {
 	return queueKey{Actor: actorOf(key, messagesPrefix)}
 }
 
-// sender is the member that delivers a lane's letters; nil: there is none.
+// sender returns the member that delivers a queue, or nil.
 func (c *catalog) sender(to queueKey) *member {
 	if to.starts {
 		return c.pickMember(to.String(), 1)
@@ -64,11 +64,11 @@ func (c *catalog) sender(to queueKey) *member {
 	return c.pickMember(to.String(), 0)
 }
 
-// deliveryQueue has letters that are delivered one after the other. It is a heap.
+// deliveryQueue is a heap of stored messages that are delivered one at a time.
 type deliveryQueue struct {
 	to      queueKey
 	entries []*outboxEntry
-	active  bool // it is ready, or with a carrier
+	active  bool // in outbox.ready, or being delivered
 	backoff time.Duration
 	retryAt time.Time
 	timer   *time.Timer
@@ -89,7 +89,7 @@ func (o *outbox) admit(more int) error {
 }
 
 func (o *outbox) watch() {
-	defer o.rescheduleAll() // which stops the alarms
+	defer o.rescheduleAll() // stops the timers
 	for wait := time.Duration(0); retry.Sleep(o.a.running, wait); wait = 10 * retryDelay {
 		if revision, err := o.load(); err == nil {
 			o.a.watch(outboxPrefix, revision, o.apply)
@@ -103,7 +103,7 @@ func (o *outbox) newEntry(r durable.Record) *outboxEntry {
 	return entry
 }
 
-// load replaces all slips by those of one revision; what is newer comes from the watch, in order.
+// load rebuilds the index as of one revision. Newer messages arrive in order through the watch.
 func (o *outbox) load() (revision durable.Revision, _ error) {
 	var all []*outboxEntry
 	for page, err := range o.a.store.pages(outboxPrefix, "") {
@@ -134,7 +134,7 @@ func (o *outbox) load() (revision durable.Revision, _ error) {
 func (o *outbox) apply(events []durable.Event) error {
 	entries := make([]*outboxEntry, len(events))
 	for i, e := range events {
-		if !e.Deleted && e.Value == nil { // too large for a watch
+		if !e.Deleted && e.Value == nil { // watches omit large values
 			var err error
 			if e.Record, err = o.a.store.get(e.Key); err != nil {
 				return err
@@ -153,7 +153,8 @@ func (o *outbox) apply(events []durable.Event) error {
 			o.schedule(old.queue)
 		}
 		if entry := entries[i]; entry != nil {
-			if o.add(entry); entry.queue != nil {
+			o.add(entry)
+			if entry.queue != nil {
 				o.schedule(entry.queue)
 			}
 		}
@@ -161,14 +162,15 @@ func (o *outbox) apply(events []durable.Event) error {
 	return nil
 }
 
-// add puts a slip in its lane. That of a dead letter is only counted.
+// add inserts an entry into its queue. Dead letters are only counted.
 func (o *outbox) add(entry *outboxEntry) {
 	if strings.HasPrefix(entry.key, deadPrefix) {
 		o.dead[entry.key] = true
 		return
 	}
 	to := queueKeyOf(entry.key)
-	if entry.queue = o.queues[to]; entry.queue == nil {
+	entry.queue = o.queues[to]
+	if entry.queue == nil {
 		entry.queue = &deliveryQueue{to: to}
 		o.queues[to] = entry.queue
 	}
@@ -183,7 +185,7 @@ func (o *outbox) remove(entry *outboxEntry) {
 	}
 }
 
-// rescheduleAll looks at every lane again: hosts or members have changed.
+// rescheduleAll reschedules every queue, for example after hosts or members have changed.
 func (o *outbox) rescheduleAll() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -194,7 +196,7 @@ func (o *outbox) rescheduleAll() {
 	}
 }
 
-// schedule has a lane's first letter delivered when it is due, if that is for this node to do.
+// schedule arranges the delivery of a queue's first message at its due time, if this node is the queue's sender.
 func (o *outbox) schedule(q *deliveryQueue) {
 	if q.timer != nil {
 		q.timer.Stop()
@@ -229,7 +231,8 @@ func (o *outbox) sendLoop() {
 	defer o.mu.Unlock()
 	for len(o.ready) > 0 && !o.a.Stopping() {
 		q := o.ready[0]
-		if o.ready = o.ready[1:]; len(q.entries) > 0 && time.Until(q.entries[0].due) <= 0 {
+		o.ready = o.ready[1:]
+		if len(q.entries) > 0 && time.Until(q.entries[0].due) <= 0 {
 			o.deliver(q, q.entries[0])
 		}
 		q.active = false
@@ -245,7 +248,8 @@ func (o *outbox) deliver(q *deliveryQueue, entry *outboxEntry) {
 	o.mu.Lock()
 	switch {
 	case err == nil:
-		if entry.retryAt, q.backoff = again, 0; again.IsZero() {
+		entry.retryAt, q.backoff = again, 0
+		if again.IsZero() {
 			o.remove(entry)
 		}
 	case epoch == o.epoch:

@@ -16,7 +16,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// peers is what nodes ask each other: to take a request for an actor, or to have a host run a turn.
+// peers is the protocol between nodes. It forwards requests to an actor's owner, and relays turns to remote hosts.
 type peers struct {
 	a         *Actors
 	server    http.Server
@@ -28,13 +28,13 @@ type peerRequest struct {
 	Turn    *Turn    `json:"turn,omitempty"`
 	Type    string   `json:"type,omitempty"` // of Turn
 
-	CatalogRevision durable.Revision `json:"known"` // of the catalog: a call that follows a registration finds it on every node
+	CatalogRevision durable.Revision `json:"known"` // makes a registration visible to later calls on every node
 }
 
 type peerResponse struct {
 	Reply   reply   `json:"reply,omitzero"`
 	Outcome Outcome `json:"outcome,omitzero"`
-	Refused bool    `json:"refused,omitempty"` // nothing was done
+	Refused bool    `json:"refused,omitempty"` // the request had no effect
 	Code    yr.Code `json:"code,omitempty"`
 	Error   string  `json:"error,omitempty"`
 }
@@ -57,7 +57,7 @@ func (p *peers) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	p.transport.CloseIdleConnections()
-	_ = p.server.Shutdown(ctx) // the last answers leave
+	_ = p.server.Shutdown(ctx) // lets the last responses finish
 	_ = p.server.Close()
 	_ = p.a.opt.Peers.Close()
 }
@@ -80,10 +80,10 @@ func (p *peers) relay(to *member, t *Turn) (Outcome, error) {
 	return resp.Outcome, err
 }
 
-// responseGrace is how long the answer of a member that has left may still be on its way.
+// responseGrace is how long to wait for a response in flight from a member that has left.
 const responseGrace = 250 * time.Millisecond
 
-// call waits for a member as long as it has its lease.
+// call sends a request to a member, and waits while the member's lease is alive.
 func (p *peers) call(ctx context.Context, to *member, actor yr.Actor, timeout time.Duration, req peerRequest) (resp peerResponse, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout+p.a.opt.Timeout+storeTimeout)
 	defer cancel()
@@ -124,7 +124,7 @@ func (p *peers) roundTrip(ctx context.Context, address string, req peerRequest, 
 	return json.Unmarshal(body, into)
 }
 
-// ServeHTTP answers another node.
+// ServeHTTP handles a request from another node.
 func (p *peers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var req peerRequest
 	var resp peerResponse
@@ -147,5 +147,5 @@ func (p *peers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		resp = peerResponse{Refused: errors.Is(err, errMoved) || errors.Is(err, ErrBusy), Code: yr.CodeOf(err), Error: err.Error()}
 	}
-	_ = json.NewEncoder(w).Encode(resp) // or the other node has gone
+	_ = json.NewEncoder(w).Encode(resp) // fails only if the other node has gone
 }

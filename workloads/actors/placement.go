@@ -7,17 +7,17 @@ import (
 	"yr/pkg/yr"
 )
 
-// Where an actor is active, and where it becomes so.
+// Finding an actor's activation, and choosing the node for a new one.
 
 const maxOwnerCache = 100_000
 
-// activationKey is an actor, and of a pooled one the number of an instance, from 1.
+// activationKey identifies an activation. instance starts at 1 for pooled actors, and is 0 otherwise.
 type activationKey struct {
 	yr.Actor
 	instance int
 }
 
-// find returns an actor's activation on this node, or the member that has it or is to make it.
+// find returns either the actor's local activation, or the member that owns or should activate the actor.
 func (a *Actors) find(r *request) (*activation, *member, error) {
 	c := a.catalog.Load()
 	if a.Stopping() {
@@ -28,7 +28,7 @@ func (a *Actors) find(r *request) (*activation, *member, error) {
 	}
 	a.mu.Lock()
 	act, owner, change := a.active[activationKey{Actor: r.To}], c.members[a.ownerCache[r.To]], a.changing[r.To]
-	if owner != nil && owner.Draining { // it may have freed the actor and be about to stop, so the head is read again
+	if owner != nil && owner.Draining { // the owner may have released the actor and be about to stop, so reread the head
 		owner = nil
 	}
 	if act != nil || owner != nil {
@@ -44,7 +44,7 @@ func (a *Actors) find(r *request) (*activation, *member, error) {
 	a.mu.Unlock()
 	defer a.endChange(r.To)
 	act, owner, err := a.place(r)
-	if err != nil && a.Stopping() { // which ends its questions to the records
+	if err != nil && a.Stopping() { // stopping cancels requests to the records
 		err = errMoved
 	}
 	return act, owner, err
@@ -57,13 +57,13 @@ func (a *Actors) endChange(id yr.Actor) {
 	delete(a.changing, id)
 }
 
-// lookUp reads what the records know of the actor of r, which must be able to take it.
+// lookUp reads the head and the type of a request's actor, and checks that the type offers the action.
 func (a *Actors) lookUp(r *request) (h head, t *Type, err error) {
 	if h, err = a.store.head(r.To); err != nil {
 		return h, nil, err
 	}
 	if r.Verb == verbDelete && h.at != 0 {
-		return h, &Type{System: r.To.System, Name: h.Type}, nil // it need not be registered
+		return h, &Type{System: r.To.System, Name: h.Type}, nil // deleting does not need a registered type
 	}
 	if t, err = a.typeOf(r.To, h.Type, r.Spawn); err == nil {
 		t, err = a.typeFor(r, t.Name)
@@ -73,7 +73,7 @@ func (a *Actors) lookUp(r *request) (h head, t *Type, err error) {
 
 func (a *Actors) place(r *request) (*activation, *member, error) {
 	h, t, err := a.lookUp(r)
-	if err == nil && h.at == 0 { // a tick that was under way must not bring a deleted actor back
+	if err == nil && h.at == 0 { // a tick in flight must not recreate a deleted actor
 		err = a.store.checkUnchanged(r.Ack)
 	}
 	if err != nil {
@@ -88,7 +88,7 @@ func (a *Actors) place(r *request) (*activation, *member, error) {
 		return nil, nil, err
 	}
 	c := a.catalog.Load()
-	if h.Lease != 0 && c.members[h.Lease] == nil && c.revision < h.at { // too old to prove that the lease has ended
+	if h.Lease != 0 && c.members[h.Lease] == nil && c.revision < h.at { // the catalog is too old to prove that the lease has expired
 		if c, err = a.refresh(); err != nil {
 			return nil, nil, err
 		}
@@ -115,7 +115,7 @@ func (a *Actors) place(r *request) (*activation, *member, error) {
 	return a.activate(activationKey{Actor: r.To}, h), nil, nil
 }
 
-// choose spreads actors over the hosts of their type, alike on every node. nil: there is none.
+// choose picks an actor's node by rendezvous hashing over the hosts of its type. It returns nil if the type has no host.
 func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	if t.Code != nil {
 		return c.pickMember(id.String(), 0)
@@ -129,7 +129,7 @@ func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	return chosen
 }
 
-// pickMember picks one of those that have at least a version, alike on every node.
+// pickMember picks a member with at least the given version, by rendezvous hashing.
 func (c *catalog) pickMember(name string, version int) (chosen *member) {
 	var best uint64
 	for node, m := range c.nodes {
@@ -140,7 +140,7 @@ func (c *catalog) pickMember(name string, version int) (chosen *member) {
 	return chosen
 }
 
-// beats orders members: those that stay, then by their scores.
+// beats prefers members that are not draining, and then higher scores.
 func (m *member) beats(other *member, score, others uint64) bool {
 	if other == nil || m.Draining != other.Draining {
 		return other == nil || other.Draining
@@ -153,7 +153,7 @@ func rank(name, candidate string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// pickPooled returns an instance that rests, else a new one, else the one for which least waits.
+// pickPooled returns an idle instance of a pooled actor, or else a new instance, or else the least loaded.
 func (a *Actors) pickPooled(id yr.Actor, t *Type) (least *activation) {
 	size := t.Pool
 	if size <= 0 || size > MaxPool {

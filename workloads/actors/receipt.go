@@ -9,9 +9,10 @@ import (
 	"yr/pkg/yr"
 )
 
-// A message with a key changes its actor at most once: its reply is committed with that change, and answers whoever comes with the key again.
+// A message with an idempotency key changes its actor at most once. Its reply is committed with the change as a receipt, and is returned
+// for later messages with the same key.
 
-// ReceiptTTL is how long a key is remembered. The records count it only while they run.
+// ReceiptTTL is how long a key is remembered, counted only while the cluster runs.
 const ReceiptTTL = 7 * 24 * time.Hour
 
 type receipt struct {
@@ -23,7 +24,7 @@ func receiptKey(r *request) string {
 	return fmt.Sprintf("%s%x", key(receiptsPrefix, r.To), sha256.Sum256([]byte(r.Key)))
 }
 
-// nextKey is the key with which a message is passed on.
+// nextKey derives the key of a forwarded message.
 func nextKey(key string) string {
 	if key == "" {
 		return ""
@@ -50,7 +51,8 @@ func (s *store) receiptOf(r *request) (_ reply, found bool, _ error) {
 	}
 	var first receipt
 	data, err := s.unseal(stored, &first)
-	if first.Reply.Result.Data = data; err == nil && first.Action != r.Action {
+	first.Reply.Result.Data = data
+	if err == nil && first.Action != r.Action {
 		err = Errorf(r.To, yr.ParamInvalid, "the key %.80q belongs to a call of %s, so %s did not run; give each call a key of its own", r.Key, first.Action, r.Action)
 	}
 	return first.Reply, true, err

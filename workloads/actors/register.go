@@ -11,10 +11,10 @@ import (
 	"yr/pkg/yr"
 )
 
-// How types, hosts and actors come to be known.
+// Registration of types, hosts and actors.
 
-// Register adds or replaces types; active actors have them from their next turn on. A program
-// that hosts them says its Port, Dialect and System, and replaces the one that had the port.
+// Register adds or replaces types. Active actors use the new types from their next turn. If a program hosts the types, p must have Port,
+// Dialect and System set, and replaces any earlier program on that port.
 func (a *Actors) Register(types []*Type, p *Program) error {
 	for _, t := range types {
 		if err := t.check(); err != nil {
@@ -28,7 +28,7 @@ func (a *Actors) Register(types []*Type, p *Program) error {
 		}
 		names = append(names, t.Name)
 	}
-	if p != nil && len(types) > 0 { // a program without actors only calls
+	if p != nil && len(types) > 0 { // a program without types is only a client
 		p.Node, p.Types, p.Since = a.opt.Node, names, time.Now()
 		if err := a.store.write(asJSON(fmt.Sprintf("%s%s/%d", programsPrefix, p.Node, p.Port), p)); err != nil {
 			return err
@@ -42,13 +42,13 @@ func (a *Actors) Register(types []*Type, p *Program) error {
 			if err := a.subscribe(t.id(), t); err != nil {
 				return err
 			}
-			a.goTracked(func() { _, _ = a.route(a.accepting, &request{Message: Message{To: t.id()}, Verb: verbActivate}) }) // or its first call does
+			a.goTracked(func() { _, _ = a.route(a.accepting, &request{Message: Message{To: t.id()}, Verb: verbActivate}) }) // on failure, the first call activates the actor
 		}
 	}
 	return nil
 }
 
-// Unregister forgets the types and hosts of a system, which ends its timers. States stay.
+// Unregister removes a system's types and hosts, which ends its timers. Actor states are kept.
 func (a *Actors) Unregister(system string) error {
 	c, err := a.refresh()
 	if err != nil {
@@ -72,7 +72,7 @@ func (a *Actors) Unregister(system string) error {
 	return err
 }
 
-// Spawn makes an actor known, unless it is. It activates nothing, and waits for no actor.
+// Spawn creates an actor's head unless it exists. It neither activates the actor nor waits for it.
 func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
 	if err := checkActor(id); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
 	return err
 }
 
-// subscribe gives an actor the timers and subscriptions of its type. A timer that it has keeps its phase.
+// subscribe stores the timers and subscriptions of an actor's type. An existing timer keeps its phase.
 func (a *Actors) subscribe(id yr.Actor, t *Type) error {
 	var writes []durable.Write
 	for action, every := range t.Timers {

@@ -18,7 +18,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// What lies where in the records, and in which form.
+// The layout and encoding of the records.
 const (
 	catalogPrefix  = "actors/catalog/"
 	typesPrefix    = catalogPrefix + "types/"
@@ -27,16 +27,16 @@ const (
 	headsPrefix    = "actors/heads/"
 	statesPrefix   = "actors/states/"
 	topicsPrefix   = "actors/topics/"
-	waitsPrefix    = "actors/waits/" // see circle.go
+	waitsPrefix    = "actors/waits/" // see deadlock.go
 	receiptsPrefix = "actors/receipts/"
 
-	// One watch follows these three. Members of version 0 see the first alone.
+	// One watch on outboxPrefix covers the next three prefixes. Members of version 0 see only messagesPrefix.
 	outboxPrefix     = "actors/letters"
 	messagesPrefix   = outboxPrefix + "/"       // by recipient
 	taskStartsPrefix = outboxPrefix + ".tasks/" // by sender
 	deadPrefix       = outboxPrefix + ".dead/"
 
-	sep = "\x1f" // ends each name in a key; no name has it
+	sep = "\x1f" // terminates each name in a key; names cannot contain it
 
 	storeTimeout = 10 * time.Second
 )
@@ -59,14 +59,14 @@ func subscribers(topic string) string { return topicsPrefix + topic + sep }
 // head is the record that every write for an actor is conditional on.
 type head struct {
 	Type     string        `json:"type"`
-	Lease    durable.Lease `json:"lease,omitempty"`    // of the node where it is active
-	Revision uint64        `json:"revision,omitempty"` // the newest
+	Lease    durable.Lease `json:"lease,omitempty"`    // of the node where the actor is active
+	Revision uint64        `json:"revision,omitempty"` // the newest state revision
 	Dropped  uint64        `json:"dropped,omitempty"`  // revisions up to this one are gone
 
-	at durable.Revision // of the record; 0: there is none
+	at durable.Revision // the record's revision; 0 if it does not exist
 }
 
-// store is the records, with a bound on every wait.
+// store wraps the records with timeouts, batching and encryption.
 type store struct {
 	records durable.Store
 	cipher  cipher.AEAD
@@ -88,7 +88,7 @@ func (s *store) page(prefix, from string, limit int) (durable.Page, error) {
 	return page, storeError(err)
 }
 
-// pages yields all records under a prefix from a key on, or an error as the last thing.
+// pages yields the records under a prefix, starting at a key. An error ends the sequence.
 func (s *store) pages(prefix, from string) iter.Seq2[durable.Page, error] {
 	return func(yield func(durable.Page, error) bool) {
 		for {
@@ -116,7 +116,7 @@ func (s *store) write(writes ...durable.Write) error {
 	return err
 }
 
-// swap writes if the record of the first write is still at a revision.
+// swap applies writes if the key of the first write still has the given revision.
 func (s *store) swap(at durable.Revision, writes ...durable.Write) (durable.Result, error) {
 	return s.apply(durable.Txn{If: []durable.Condition{{Key: writes[0].Key, Revision: at}}, Do: writes})
 }
@@ -144,7 +144,7 @@ func storeError(err error) error {
 func removal(key string) durable.Write { return durable.Write{Key: key, Delete: true} }
 
 func asJSON(key string, v any) durable.Write {
-	value, _ := json.Marshal(v) // of this package's own types
+	value, _ := json.Marshal(v) // cannot fail for this package's types
 	return durable.Write{Key: key, Value: value}
 }
 
@@ -158,7 +158,7 @@ func (s *store) head(id yr.Actor) (head, error) {
 	return h, err
 }
 
-// setHead writes h and more, if nobody has written the head since h was read; else the error is errMoved.
+// setHead writes h and more atomically. It fails with errMoved if the head has changed since h was read.
 func (s *store) setHead(id yr.Actor, h head, more ...durable.Write) (head, error) {
 	result, err := s.swapBatched(h.at, append([]durable.Write{asJSON(key(headsPrefix, id), h)}, more...))
 	if err == nil && !result.OK {
@@ -168,17 +168,17 @@ func (s *store) setHead(id yr.Actor, h head, more ...durable.Write) (head, error
 	return h, err
 }
 
-// A snapshot, letter or receipt is a byte for its format, a time in microseconds, and then, encrypted
-// or not, a line of JSON and the user's bytes.
+// A snapshot, stored message or receipt consists of a format byte, a timestamp in microseconds, and a body that may be encrypted. The body
+// is a line of JSON followed by the user's bytes.
 const (
 	formatClear, formatEncrypted = 1, 2
 	stampBytes                   = 9
 )
 
-// KeyVariable names the variable of a node's environment that has the key.
+// KeyVariable is the environment variable that holds a node's encryption key.
 const KeyVariable = "SPAWN_STATESTORE_KEY"
 
-// NewCipher makes Options.Cipher of the text of KeyVariable.
+// NewCipher builds Options.Cipher from the value of KeyVariable.
 func NewCipher(text string) (cipher.AEAD, error) {
 	if text == "" {
 		return nil, nil

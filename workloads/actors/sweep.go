@@ -8,20 +8,21 @@ import (
 	"yr/pkg/yr"
 )
 
-// Which revisions are kept. A save goes by the size of its own state and reads nothing. The sweep is exact, and reaches actors that rest.
+// Retention of revisions. A save estimates the history's size from the current state, and reads nothing. A periodic sweep applies the
+// limits exactly, and also covers inactive actors.
 
 const (
-	minRevisions  = 10 // are kept whatever their size
+	minRevisions  = 10 // kept regardless of their size
 	firstSweep    = 10 * time.Minute
 	sweepInterval = 6 * time.Hour
 )
 
-// revisionLimit is how many revisions of a size an actor keeps.
+// revisionLimit returns how many revisions of the given size an actor keeps.
 func (a *Actors) revisionLimit(size int) uint64 {
 	return uint64(min(a.opt.Revisions, max(minRevisions, a.opt.HistoryBytes/(size+1)))) //nolint:gosec // positive
 }
 
-// sweep has one member prune all histories from time to time.
+// sweep periodically prunes all histories, if this node is the member chosen for that.
 func (a *Actors) sweep() {
 	for wait := firstSweep; retry.Sleep(a.accepting, min(wait, max(a.opt.HistoryAge/4, time.Second))); wait = sweepInterval {
 		if m := a.catalog.Load().pickMember(statesPrefix, 1); m == nil || m.Node != a.opt.Node {
@@ -33,24 +34,24 @@ func (a *Actors) sweep() {
 	}
 }
 
-// historyStats is what has been seen of one actor's revisions, which come the newest first.
+// historyStats accumulates one actor's revisions during a scan, newest first.
 type historyStats struct {
 	yr.Actor
 	count, bytes int
-	last         durable.Revision // of the record of the one seen last,
-	saved        time.Time        // and when that was saved
+	last         durable.Revision // the record revision of the previous entry
+	saved        time.Time        // the timestamp of the previous entry
 }
 
-// prune removes revisions that are beyond the bytes of their history, or were replaced too long ago. Never the newest.
+// prune removes revisions beyond HistoryBytes or HistoryAge. It always keeps an actor's newest revision.
 func (a *Actors) prune(now time.Time) error {
 	var seen historyStats
 	for page, err := range a.store.pages(statesPrefix, "") {
-		if err != nil || !retry.Sleep(a.accepting, retryDelay) { // calls come first
+		if err != nil || !retry.Sleep(a.accepting, retryDelay) { // throttled in favor of calls
 			return err
 		}
 		var t durable.Txn
 		for _, r := range page.Records {
-			// One that was written later than the one before it belongs to an actor that was deleted and has begun anew.
+			// A record that is newer than its predecessor belongs to an actor that was deleted and recreated.
 			if id := actorOf(r.Key, statesPrefix); id != seen.Actor || r.Revision > seen.last {
 				seen = historyStats{Actor: id, saved: now}
 			}
@@ -67,7 +68,7 @@ func (a *Actors) prune(now time.Time) error {
 	return nil
 }
 
-// removeUnchanged applies a transaction that has a condition for each write, without those that do not hold.
+// removeUnchanged applies a transaction with one condition per write, dropping the writes whose condition fails.
 func (s *store) removeUnchanged(t durable.Txn) error {
 	for len(t.Do) > 0 {
 		result, err := s.apply(t)

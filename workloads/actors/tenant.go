@@ -7,9 +7,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// Types do not have a tenant of their own: it is in their Code. The front door reads it there.
+// A type's tenant is part of its Code. These methods let the gateway read it.
 
-// Registered returns all types as they are now. The caller does not change them.
+// Registered returns all current types. The caller must not modify them.
 func (a *Actors) Registered() ([]*Type, error) {
 	c, err := a.refresh()
 	if err != nil {
@@ -18,7 +18,7 @@ func (a *Actors) Registered() ([]*Type, error) {
 	return slices.Collect(maps.Values(c.types)), nil
 }
 
-// KnownClass returns the type of a system that is a class, as far as this node knows without asking; nil otherwise.
+// KnownClass returns a system's class from the cached catalog, or nil.
 func (a *Actors) KnownClass(system string) *Type {
 	if t := a.catalog.Load().types[yr.Actor{System: system, Name: system}]; t != nil && t.Kind == Class {
 		return t

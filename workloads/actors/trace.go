@@ -14,7 +14,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// WithTrace returns the message as a part of the trace that ctx has, unless it has one of its own.
+// WithTrace returns the message with the span of ctx, unless the message already has a span.
 func (m Message) WithTrace(ctx context.Context) Message {
 	if m.Trace.IsZero() {
 		m.Trace = tracectx.From(ctx)
@@ -41,7 +41,7 @@ func (act *activation) serveTraced(r *request) (reply, error) {
 	}
 	r.Trace = s.ID
 	resp, err := act.serve(r)
-	r.Trace = caller // it may be tried again
+	r.Trace = caller // the request may be retried
 	if errors.Is(err, errMoved) || errors.Is(err, errDelivered) || r.Ack != nil && isTransient(err) {
 		return resp, err
 	}
@@ -52,14 +52,15 @@ func (act *activation) serveTraced(r *request) (reply, error) {
 	if r.Ack != nil || r.OneWay {
 		s.Kind = trace.SpanKindConsumer
 	}
-	if s.End = time.Now(); err != nil {
+	s.End = time.Now()
+	if err != nil {
 		s.Error = err.Error()
 	}
 	tracer.Record(s)
 	return resp, err
 }
 
-// typeTenant remembers the tenant of an activation's type, because the code that names it can be large.
+// typeTenant caches the tenant of an activation's type, because parsing a large Code is slow.
 type typeTenant struct {
 	of     *Type
 	Tenant yr.Tenant `json:"tenant"`
@@ -73,8 +74,8 @@ func (act *activation) tenantOf(t *Type) yr.Tenant {
 	return act.traced.Tenant
 }
 
-// continueTrace puts what an action sends into its trace. A delayed message is left out, or an actor that keeps
-// reminding itself would have one endless trace.
+// continueTrace adds an action's outgoing messages to its trace. Delayed messages are excluded, because an actor that keeps scheduling
+// itself would have one endless trace.
 func (out *Outcome) continueTrace(of tracectx.Span) {
 	if out.Next != nil {
 		out.Next.Trace = of

@@ -9,7 +9,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// What an actor does with one request.
+// A turn is the processing of one request by an actor.
 
 // hot: once per message.
 func (act *activation) turn(r *request) reply {
@@ -21,7 +21,7 @@ func (act *activation) turn(r *request) reply {
 	act.idleBy = now.Add(retryDelay)
 	if t := c.typeOf(act.Actor, act.typeName, ""); t != nil {
 		if act.moving || !act.pooled() && c.hostedElsewhere(t) {
-			act.idleBy = now // it follows its hosts
+			act.idleBy = now // deactivate, so that the actor moves to another node
 		} else {
 			act.idleBy = now.Add(max(t.Idle, time.Millisecond))
 		}
@@ -75,13 +75,13 @@ func (act *activation) serve(r *request) (reply, error) {
 	return act.commitRequest(t, r, &out)
 }
 
-// commitRequest commits the outcome of a request, with the end of its letter and the receipt for its key.
+// commitRequest commits a request's outcome together with its ack and its receipt.
 func (act *activation) commitRequest(t *Type, r *request, out *Outcome) (reply, error) {
 	out.continueTrace(r.Trace)
 	if next := out.Next; next != nil {
 		next.Key, next.Hops = nextKey(r.Key), r.Hops+1
 	}
-	if r.Ack != nil && out.Next != nil { // what is stored is passed on as a stored message
+	if r.Ack != nil && out.Next != nil { // a stored message is forwarded as a stored message
 		if r.Hops >= MaxHops {
 			return reply{}, tooManyHops(r.To)
 		}
@@ -98,7 +98,7 @@ func (act *activation) commitRequest(t *Type, r *request, out *Outcome) (reply, 
 	return resp, nil
 }
 
-// replayReceipt answers a request like the first one with its key.
+// replayReceipt returns the reply of the first request with the same key.
 func (act *activation) replayReceipt(t *Type, r *request, first reply) (reply, error) {
 	if r.Ack != nil {
 		first.Next = nil
@@ -106,7 +106,8 @@ func (act *activation) replayReceipt(t *Type, r *request, first reply) (reply, e
 	return first, act.commit(t, &Outcome{State: act.state}, r.Ack.writes()...)
 }
 
-// hostDeadline is how long a request waits for a host. A letter does so in the records, and a getter needs none.
+// hostDeadline returns how long a request waits for a host. It is zero for stored messages, which wait in the records, and for getters,
+// which need no host.
 func (r *request) hostDeadline(t *Type) time.Time {
 	if r.Ack != nil || r.Verb == verbInvoke && !t.runs(r.Action) {
 		return time.Time{}
@@ -114,10 +115,11 @@ func (r *request) hostDeadline(t *Type) time.Time {
 	return r.deadline
 }
 
-// prepare does what is still missing of an activation.
+// prepare loads the state, stores the subscriptions and runs the init action, unless that is already done.
 func (act *activation) prepare(r *request, t *Type) error {
 	if !act.loaded {
-		if act.state = t.Initial; t.Durable && act.head.Revision > 0 {
+		act.state = t.Initial
+		if t.Durable && act.head.Revision > 0 {
 			saved, err := act.a.store.snapshot(act.Actor, act.head.Revision)
 			if err != nil {
 				return err
@@ -151,7 +153,7 @@ func (act *activation) prepare(r *request, t *Type) error {
 	return err
 }
 
-// run has a host run an action, and waits for one until a time.
+// run runs an action on a host, waiting for a free host until the deadline. It releases act.mu in the meantime.
 func (act *activation) run(m Message, t *Type, deadline time.Time) (Outcome, error) {
 	a, turn := act.a, &Turn{Message: m, Type: t, State: act.state}
 	for wait := time.Millisecond; ; wait = min(2*wait, 10*retryDelay) {
@@ -172,14 +174,15 @@ func (act *activation) run(m Message, t *Type, deadline time.Time) (Outcome, err
 		case err != nil && a.running.Err() != nil:
 			err = Errorf(m.To, yr.Communication, "node %s stopped while %s ran; the state is as before", a.opt.Node, m.Action)
 		}
-		if a.turns.Add(1); err != nil {
+		a.turns.Add(1)
+		if err != nil {
 			a.failures.Add(1)
 		}
 		return out, err
 	}
 }
 
-// commit makes an outcome the actor's, together with more writes: whole or not at all.
+// commit applies an outcome atomically with any additional writes.
 func (act *activation) commit(t *Type, out *Outcome, more ...durable.Write) error {
 	if size := max(out.State.size(), out.Result.size()); size > MaxValue {
 		return Errorf(act.Actor, yr.ParamInvalid, "the action made a state or result of %d bytes, and at most %d are possible; the state is as before", size, MaxValue)

@@ -21,7 +21,7 @@ const (
 	MaxName           = 200     // bytes of the name of a system, type, actor, action or topic
 	MaxKey            = 1024    // bytes of the key of a call
 	MaxValue          = 8 << 20 // bytes of a payload, a result or a state
-	MaxHops           = 64      // times that a call is passed on
+	MaxHops           = 64      // forwards of one call
 	MaxMailbox        = 10_000  // messages that wait for one actor
 	MaxMailboxBytes   = 64 << 20
 	MaxEffects        = 256       // messages that one action sends
@@ -31,24 +31,24 @@ const (
 	MaxQueueTimeout   = time.Hour
 )
 
-// Types of a Value that all front doors know.
+// Value types that all protocols understand.
 const (
 	JSON    = "json"
-	Nothing = "nothing" // said to be none, as of a timer
+	Nothing = "nothing" // an explicitly empty value, such as a timer's payload
 )
 
-// Value is bytes that only hosts and callers read. Without a Type it is no value.
+// Value is opaque data for hosts and callers. An empty Type means that there is no value.
 type Value struct {
 	Type string `json:"type,omitempty"`
 	Data []byte `json:"data,omitempty"`
 
-	// Notes say what the JSON in Data cannot, such as that an array is a tuple. They are JSON too.
+	// Notes is JSON with type information that Data cannot express, such as that an array is a tuple.
 	Notes json.RawMessage `json:"notes,omitempty"`
 }
 
 func (v Value) size() int { return len(v.Data) + len(v.Notes) }
 
-// State is what an actor keeps. Its bytes and tags are replaced, never changed.
+// State is an actor's state. Its bytes and tags are replaced, never modified.
 type State struct {
 	Value
 	Tags map[string]string `json:"tags,omitempty"`
@@ -58,37 +58,37 @@ func (s State) equal(other State) bool {
 	return s.Type == other.Type && bytes.Equal(s.Data, other.Data) && bytes.Equal(s.Notes, other.Notes) && maps.Equal(s.Tags, other.Tags)
 }
 
-// Kind says which actors a type has.
+// Kind determines which actors belong to a type.
 type Kind string
 
 // The kinds.
 const (
-	Named   Kind = "named"   // one, called like the type
-	Unnamed Kind = "unnamed" // those that were spawned
+	Named   Kind = "named"   // a single actor with the type's name
+	Unnamed Kind = "unnamed" // actors spawned from the type
 	Pooled  Kind = "pooled"  // one name for many instances, whose state is never saved
-	Class   Kind = "class"   // every name of the system, which is called like the type
+	Class   Kind = "class"   // every actor of the system that has the type's name
 )
 
-// Type is what actors have in common. It never changes once it is registered.
+// Type defines the behavior of actors. It is immutable once registered.
 type Type struct {
 	System  string   `json:"system"`
 	Name    string   `json:"name"`
 	Kind    Kind     `json:"kind"`
 	Actions []string `json:"actions"`
-	Getters []string `json:"getters,omitempty"` // answered with the state, unless they are among Actions
+	Getters []string `json:"getters,omitempty"` // return the state, unless they are also in Actions
 	Init    string   `json:"init,omitempty"`    // the action that begins every activation
 
 	Timers map[string]time.Duration `json:"timers,omitempty"` // by action
-	Topics map[string][]string      `json:"topics,omitempty"` // and the actions that get their messages
+	Topics map[string][]string      `json:"topics,omitempty"` // the subscribed actions, by topic
 
 	Initial  State         `json:"initial"`
 	Durable  bool          `json:"durable"`
 	Snapshot time.Duration `json:"snapshot"` // how long a change may stay unsaved
 	Idle     time.Duration `json:"idle"`
-	Pool     int           `json:"pool,omitempty"`     // 0: MaxPool
-	Attempts int           `json:"attempts,omitempty"` // of a stored message; 0: Options.Attempts
+	Pool     int           `json:"pool,omitempty"`     // defaults to MaxPool
+	Attempts int           `json:"attempts,omitempty"` // for stored messages; defaults to Options.Attempts
 
-	Code   json.RawMessage `json:"code,omitempty"` // for Options.Workers; nil: hosts register themselves
+	Code   json.RawMessage `json:"code,omitempty"` // for Options.Workers; nil if hosts register themselves
 	CodeID string          `json:"code_id,omitempty"`
 }
 
@@ -116,24 +116,24 @@ func (t *Type) check() error {
 	return errors.Join(errs...)
 }
 
-// Message asks an actor for an action, or with Topic and without To all that subscribe to it.
-// With Task it is an actor's request to start a durable task, and To is that actor.
+// Message invokes an action of an actor. With Topic and without To, it goes to all subscribers. With Task, it starts a durable task on
+// behalf of the actor To.
 type Message struct {
 	To           yr.Actor          `json:"to,omitzero"`
 	Topic        string            `json:"topic,omitempty"`
-	Task         string            `json:"task,omitempty"`  // its name; Payload is for Options.StartTask
-	Key          string            `json:"key,omitempty"`   // messages with the same one change To at most once
-	Hops         int               `json:"hops,omitempty"`  // times that it was passed on
+	Task         string            `json:"task,omitempty"`  // the task's name; Payload goes to Options.StartTask
+	Key          string            `json:"key,omitempty"`   // the idempotency key
+	Hops         int               `json:"hops,omitempty"`  // how often the message was forwarded
 	Spawn        string            `json:"spawn,omitempty"` // the type that To gets if it has none
 	Action       string            `json:"action,omitempty"`
 	Payload      Value             `json:"payload,omitzero"`
 	Caller       yr.Actor          `json:"caller,omitzero"`
 	Metadata     map[string]string `json:"metadata,omitempty"`
 	Due          time.Time         `json:"due,omitzero"`
-	QueueTimeout time.Duration     `json:"patience,omitempty"` // how long it may wait for its turn and a host; 0: a minute
+	QueueTimeout time.Duration     `json:"patience,omitempty"` // the longest wait for the turn and a host; defaults to a minute
 	Trace        tracectx.Span     `json:"trace,omitzero"`     // the sender's span; in a Turn, the action's
 
-	// Identity names a stored message in all its attempts. Hosts derive the keys of the action's own calls from it.
+	// Identity is the same in all attempts of a stored message. Hosts derive the idempotency keys of the action's own calls from it.
 	Identity string `json:"identity,omitempty"`
 	// Callers are the actors, as "system/name", whose actions wait for this call; the outermost first.
 	Callers []string `json:"callers,omitempty"`
@@ -157,7 +157,7 @@ func (m *Message) check() error {
 	return checkActor(m.To)
 }
 
-// Turn is one action for a host to run. Without an Action it asks Options.Workers only to be ready.
+// Turn is one action for a host to run. A Turn without an Action only warms up Options.Workers.
 type Turn struct {
 	Message
 	Type     *Type `json:"-"`
@@ -165,23 +165,23 @@ type Turn struct {
 	Deadline time.Time `json:"-"`
 }
 
-// Outcome is what an action has done.
+// Outcome is the effect of an action.
 type Outcome struct {
 	State      State
 	Result     Value
-	Checkpoint bool      // the state is saved before the caller is answered
-	Changed    bool      // the action has changed another actor or a task by a call of its own
+	Checkpoint bool      // save the state before replying
+	Changed    bool      // the action changed another actor or a task through a direct call
 	Effects    []Message // stored together with the state
-	Next       *Message  // whose result is the caller's
+	Next       *Message  // forwards the call; its result goes to the caller
 }
 
-// A Host runs actions and keeps nothing between them.
+// Host runs actions, and keeps no state between them.
 type Host interface {
 	// Run returns by the turn's deadline. After every error but ErrBusy and ErrGone the action may have run.
 	Run(ctx context.Context, t *Turn) (Outcome, error)
 }
 
-// What a host says of a turn that it has not begun.
+// Errors with which a host rejects a turn without starting it.
 var (
 	ErrBusy = errors.New("the host takes no turn now")
 	ErrGone = errors.New("the host does not listen")
@@ -191,7 +191,7 @@ var (
 type Program struct {
 	Node    yr.Node   `json:"node"`
 	Port    int       `json:"port"`    // on that node's loopback
-	Dialect string    `json:"dialect"` // for Options.Reach
+	Dialect string    `json:"dialect"` // for Options.Connect
 	System  string    `json:"system"`
 	Types   []string  `json:"types"`
 	Since   time.Time `json:"since"`
@@ -215,7 +215,7 @@ func invalid(format string, args ...any) error {
 	return yr.E("actors", yr.ParamInvalid, format, args...)
 }
 
-// Errorf makes an error about an actor.
+// Errorf returns an error about an actor.
 func Errorf(id yr.Actor, code yr.Code, format string, args ...any) error {
 	return yr.E("actor "+id.String(), code, format, args...)
 }

@@ -11,9 +11,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// What operators see. Nothing here activates an actor.
+// Views for operators. Nothing here activates an actor.
 
-// Types lists what is registered.
+// Types lists the registered types.
 func (a *Actors) Types() ([]yr.ActorTypeView, error) {
 	c, err := a.refresh()
 	if err != nil {
@@ -38,7 +38,7 @@ func (a *Actors) Types() ([]yr.ActorTypeView, error) {
 	return views, nil
 }
 
-// List returns actors of a system whose names come after one, and whether there are more.
+// List returns a page of a system's actors whose names sort after the given name.
 func (a *Actors) List(system, after string, limit int) (views []yr.ActorView, more bool, err error) {
 	if err := checkName("system", system); err != nil {
 		return nil, false, err
@@ -89,7 +89,7 @@ func (c *catalog) view(id yr.Actor, h head) yr.ActorView {
 	return v
 }
 
-// Metrics are this node's.
+// Metrics returns this node's collectors.
 func (a *Actors) Metrics() []prometheus.Collector {
 	counter := func(name, help string, read func() uint64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(read()) })

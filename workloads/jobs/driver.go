@@ -13,42 +13,42 @@ import (
 	"yr/workloads/pool"
 )
 
-// The instance that runs the command of a job: Driver of sdk/python/yr/_job_driver.py.
+// The driver is the instance that runs a job's command. Its class is Driver in sdk/python/yr/_job_driver.py.
 const (
 	driverModule, driverClass = "yr._job_driver", "Driver"
 	driverNamespace           = "yr-jobs"
 
-	// startTimeout is how long a job may wait for room and for its environment.
+	// startTimeout is how long a job may wait for resources and for its environment.
 	startTimeout = 30 * time.Minute
-	// scheduleTimeout is how long it waits in the line of one node, before all are looked at again.
+	// scheduleTimeout is how long a driver is queued on one node before all nodes are considered again.
 	scheduleTimeout = 2 * time.Second
-	// driverAttempts is how often in a row a driver is asked that has not ended and does not answer.
+	// driverAttempts limits consecutive calls to a driver that is alive but unreachable.
 	driverAttempts = 20
 )
 
-// driverLocation is what a driver answers to "place".
+// driverLocation is the result of the driver's method "place".
 type driverLocation struct {
 	Node string `yr:"node"`
 	IP   string `yr:"ip"`
 	PID  int    `yr:"pid"`
 }
 
-// driverUpdate is what a driver answers to "follow".
+// driverUpdate is the result of the driver's method "follow".
 type driverUpdate struct {
-	At       int64  `yr:"at"` // where Text begins in the output: later than was asked, if that is kept no more
+	At       int64  `yr:"at"` // the offset of Text in the output; beyond the requested offset if output was dropped
 	Text     []byte `yr:"text"`
-	ExitCode *int   `yr:"exit_code"` // with the last Text, when no process of the job is left
+	ExitCode *int   `yr:"exit_code"` // set with the last Text, once all processes of the job have exited
 }
 
 func (item workItem) driverName() string { return fmt.Sprintf("job-driver-%d", item.Lease) }
 
-// createDriver makes the driver of a job. It has started nothing yet.
+// createDriver creates a job's driver without starting the command.
 func (js *Jobs) createDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	runtimeEnv := RuntimeEnv(&j.Submission)
 	if j.WorkingDir != "" {
-		runtimeEnv["copy_for"] = j.workItem().driverName() // not its ID, which may be used again
+		runtimeEnv["copy_for"] = j.workItem().driverName() // not the job's ID, which can be reused
 	}
 	o := yr.InvokeOptions{
 		Name: j.workItem().driverName(), Namespace: driverNamespace, Detached: true, ScheduleTimeout: scheduleTimeout,
@@ -64,16 +64,16 @@ func (js *Jobs) createDriver(ctx context.Context, j job) (*yr.Instance, error) {
 		_, err = js.opt.Workers.Launch(ctx, spec)
 	}
 	switch {
-	case err == nil, errors.Is(err, core.InstanceDuplicated): // an answer was lost
+	case err == nil, errors.Is(err, core.InstanceDuplicated): // a duplicate means that an earlier response was lost
 		return js.findDriver(ctx, j.workItem())
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return nil, core.E("start the job", core.DeadlineExceeded, "it had no room, or no environment, within %v; `yr list nodes` shows what is free", startTimeout)
 	}
-	why := strings.ReplaceAll(err.Error(), "create "+driverModule+"."+driverClass+": ", "") // users know of no such class
+	why := strings.ReplaceAll(err.Error(), "create "+driverModule+"."+driverClass+": ", "") // the class is internal
 	return nil, core.E("start the job", core.CodeOf(err), "%s", why)
 }
 
-// RuntimeEnv is what a job wants around its code, in the words of the option runtime_env.
+// RuntimeEnv returns a job's environment in the format of the runtime_env option.
 func RuntimeEnv(s *core.Submission) map[string]any {
 	env := map[string]any{}
 	if s.WorkingDir != "" {
@@ -96,7 +96,7 @@ func (js *Jobs) findDriver(ctx context.Context, item workItem) (*yr.Instance, er
 	return client.InstanceOf(ctx, driverNamespace, item.driverName())
 }
 
-// callDriver calls a method of a driver. Each may be called twice, so one that was lost with a daemon is.
+// callDriver calls a driver's method. All methods are idempotent, so lost calls are retried.
 func callDriver[T any](ctx context.Context, driver *yr.Instance, method string, args ...any) (result T, err error) {
 	for range driverAttempts {
 		ref := driver.Call(ctx, method, args...)

@@ -1,8 +1,8 @@
-// Package jobs runs commands that were submitted to the cluster, and remembers what became of them.
+// Package jobs runs commands that are submitted to the cluster, and stores their results.
 //
-// A job is a record, and so is the end of what it printed: every node answers for every job. Its owner, the
-// home, has a detached instance made, the driver, which runs the command on whichever node has room. It copies
-// the driver's news to the records. The next home finds the driver by its name. No command is started twice.
+// A job's state and the tail of its output are records, so any node can serve requests about any job. The job's owner creates a detached
+// instance, the driver, which runs the command on a node with free capacity. The owner copies the driver's updates to the records, and a
+// later owner finds the driver by name. No command is started twice.
 package jobs
 
 import (
@@ -26,40 +26,40 @@ import (
 )
 
 const (
-	// MaxActive is how many jobs that have not ended a node is the home of.
+	// MaxActive limits the unfinished jobs that one node owns.
 	MaxActive = 1000
 
-	requestTimeout = 10 * time.Second       // with the masters, and with a job that is to stop
-	pollInterval   = 100 * time.Millisecond // at a job that somebody waits for
-	retryDelay     = 500 * time.Millisecond // what failed and must be done
+	requestTimeout = 10 * time.Second       // for the records, and for a job to stop
+	pollInterval   = 100 * time.Millisecond // while waiting for a job
+	retryDelay     = 500 * time.Millisecond // between attempts of a step that must succeed
 )
 
-// Options of Jobs.
+// Options configure Jobs.
 type Options struct {
 	*ownership.Member
 	Workers  *pool.Workers
 	Packages *packages.Store
-	Client   func(context.Context, core.Tenant) (*yr.Client, error) // a session with this node; it is not closed here
+	Client   func(context.Context, core.Tenant) (*yr.Client, error) // returns a shared session with this node, which Jobs does not close
 	Log      zerolog.Logger
 }
 
-// Jobs are those of the cluster, as one node has to do with them. It is safe for concurrent use.
+// Jobs is one node's access to the cluster's jobs. It is safe for concurrent use.
 type Jobs struct {
 	opt     Options
 	items   *ownership.WorkItems
 	stop    context.CancelFunc
 	opening sync.WaitGroup
-	owned   atomic.Int32 // jobs that this node sees through
+	owned   atomic.Int32 // jobs that this node owns
 }
 
-// New makes Jobs that are closed.
+// New returns a Jobs that must be opened before use.
 func New(o Options) *Jobs {
 	js := &Jobs{opt: o}
 	js.items = ownership.NewWorkItems(o.Member, workItemsPrefix, js.own)
 	return js
 }
 
-// Open has a master take up the jobs that have no home.
+// Open starts taking over jobs without an owner, if this node is a master.
 func (js *Jobs) Open(context.Context) error {
 	js.items.Open(func() bool { return js.opt.Master }, js.mayClaim)
 	ctx, stop := context.WithCancel(context.Background())
@@ -68,7 +68,7 @@ func (js *Jobs) Open(context.Context) error {
 	return nil
 }
 
-// Close leaves the jobs of this node to their next home.
+// Close leaves this node's jobs running for their next owner.
 func (js *Jobs) Close(ctx context.Context) error {
 	js.stop()
 	js.opening.Wait()
@@ -76,9 +76,9 @@ func (js *Jobs) Close(ctx context.Context) error {
 	return nil
 }
 
-// Submit returns when the job is in the records. The code is KeyExists if its id is taken.
+// Submit stores a new job and starts it in the background. It fails with KeyExists if the ID is taken.
 func (js *Jobs) Submit(ctx context.Context, s core.Submission) (core.SubmissionView, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout) // a job that is written must be run
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout) // a stored job must run even if the caller has gone
 	defer cancel()
 	setDefaults(&s)
 	if err := js.admit(ctx, &s); err != nil {
@@ -98,7 +98,7 @@ func (js *Jobs) Submit(ctx context.Context, s core.Submission) (core.SubmissionV
 	if err == nil || errors.Is(err, durable.ErrUnknown) {
 		js.items.Claim(item.key)
 	} else {
-		_ = js.opt.Records.Revoke(ctx, lease) // else it runs out
+		_ = js.opt.Records.Revoke(ctx, lease) // on failure, the lease expires
 	}
 	return v, err
 }
@@ -120,7 +120,7 @@ func (js *Jobs) admit(ctx context.Context, s *core.Submission) error {
 	return err
 }
 
-// Get shows a job. The code is InstanceNotFound if there is none.
+// Get returns a job, or fails with InstanceNotFound.
 func (js *Jobs) Get(ctx context.Context, tenant core.Tenant, id string) (core.SubmissionView, error) {
 	j, err := js.current(ctx, tenant, id)
 	return j.SubmissionView, err
@@ -132,7 +132,7 @@ func (js *Jobs) current(ctx context.Context, tenant core.Tenant, id string) (job
 	return js.read(ctx, tenant, id)
 }
 
-// List shows the jobs of a tenant, or of all if it is empty, the newest first.
+// List returns a tenant's jobs, newest first. An empty tenant selects all tenants.
 func (js *Jobs) List(ctx context.Context, tenant core.Tenant) (all []core.SubmissionView, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -151,7 +151,7 @@ func (js *Jobs) List(ctx context.Context, tenant core.Tenant) (all []core.Submis
 	return all, core.Wrap("list jobs", core.Communication, err)
 }
 
-// Stop ends a job, and waits for that for some seconds. It reports false if the job had ended before.
+// Stop requests a job to stop, and waits up to requestTimeout for its end. stopped is false if the job had already ended.
 func (js *Jobs) Stop(ctx context.Context, tenant core.Tenant, id string) (v core.SubmissionView, stopped bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -172,7 +172,7 @@ func (js *Jobs) Stop(ctx context.Context, tenant core.Tenant, id string) (v core
 	return j.SubmissionView, true, nil
 }
 
-// Delete forgets a job and its log. The code is AlreadyRunning if it has not ended.
+// Delete deletes a job and its log. It fails with AlreadyRunning if the job has not ended.
 func (js *Jobs) Delete(ctx context.Context, tenant core.Tenant, id string) (core.SubmissionView, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

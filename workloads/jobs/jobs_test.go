@@ -13,7 +13,7 @@ import (
 	"yr/workloads/ownership"
 )
 
-// The records of jobs. test/jobs_test.go has jobs that run.
+// Tests of the records of jobs. test/jobs_test.go runs real jobs.
 
 func withJob(t *testing.T) (*Jobs, workItem) {
 	records := durable.NewMemory()

@@ -15,9 +15,9 @@ import (
 	"yr/workloads/ownership"
 )
 
-// The log of a job is pages of one size. The last one is written again as it grows, and the oldest go.
+// A job's log is stored in fixed-size pages. The last page is rewritten as it grows, and the oldest pages are deleted.
 const (
-	// MaxLog is how much of the end of a job's output is kept.
+	// MaxLog is the number of bytes kept from the end of a job's output.
 	MaxLog    = 4 << 20
 	pageBytes = 16 << 10
 
@@ -26,13 +26,13 @@ const (
 
 func logPrefix(lease durable.Lease) string { return fmt.Sprintf("%s%d/", logsPrefix, lease) }
 
-// pageKey names the page that has a byte of the log.
+// pageKey returns the key of the page that contains a log offset.
 func pageKey(lease durable.Lease, at int64) string {
 	return fmt.Sprintf("%s%012d", logPrefix(lease), at/pageBytes)
 }
 
-// appendLog adds text to the log, and notes with it how far the driver's output is read. After an
-// error it may be called again with the same, whether that was written or not.
+// appendLog appends text to the log, and stores the read offset in the same transaction. After an error it is safe to repeat the call,
+// whether or not the write took effect.
 func (js *Jobs) appendLog(ctx context.Context, item *workItem, text []byte, read int64) error {
 	next := *item
 	next.Read, next.Logged = read, item.Logged+int64(len(text))
@@ -63,12 +63,12 @@ func (js *Jobs) appendLog(ctx context.Context, item *workItem, text []byte, read
 	return nil
 }
 
-// Log writes what a job has printed; with follow, until the job has ended.
+// Log writes a job's output. With follow, it continues until the job ends.
 func (js *Jobs) Log(ctx context.Context, tenant core.Tenant, id string, follow bool, to io.Writer) error {
 	var at int64
 	var lease durable.Lease
 	for {
-		j, err := js.current(ctx, tenant, id) // before the log: that of a job which has ended is whole
+		j, err := js.current(ctx, tenant, id) // read first: if the job has ended, the log read afterwards is complete
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (js *Jobs) Log(ctx context.Context, tenant core.Tenant, id string, follow b
 	}
 }
 
-// readLog returns the log from a byte on, and where it ends.
+// readLog returns the log from an offset, and the offset of its end.
 func (js *Jobs) readLog(ctx context.Context, j job, at int64) (text []byte, next int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

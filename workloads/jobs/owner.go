@@ -16,15 +16,15 @@ import (
 	"yr/sdk/go/yr"
 )
 
-// What the home of a job does for it. A daemon may crash between any two steps, and the next one goes
-// on: a job is RUNNING in the records before its command starts, and no driver is made for it after that.
+// The owner's side of a job. A daemon may crash between any two steps, and the next owner continues. A job is recorded as RUNNING before
+// its command starts, and no driver is created for it after that.
 
-// renewInterval is how often the lease of a job is renewed until it has ended.
+// renewInterval is how often the lease of an unfinished job is renewed.
 const renewInterval = time.Hour
 
 var errStopped = core.E("job", core.ScheduleCancelled, "it has ended, or is to stop")
 
-// own is the home of a job for one term.
+// own manages a job for one ownership term.
 func (js *Jobs) own(term context.Context, r durable.Record, fence durable.Condition) {
 	item := workItem{key: r.Key, fence: []durable.Condition{fence}}
 	if json.Unmarshal(r.Value, &item) != nil {
@@ -43,7 +43,7 @@ func (js *Jobs) own(term context.Context, r durable.Record, fence durable.Condit
 	js.run(term, item)
 }
 
-// upgradeWorkItems lets masters take the duties that a released version has left on this node.
+// upgradeWorkItems lets masters claim the work items that an older release left on this node.
 func (js *Jobs) upgradeWorkItems(ctx context.Context) error {
 	own := workItemsOf(js.opt.Node)
 	return js.scan(ctx, own, own, func(r durable.Record) (err error) {
@@ -55,7 +55,7 @@ func (js *Jobs) upgradeWorkItems(ctx context.Context) error {
 	})
 }
 
-// mayClaim reports whether a duty that nobody has claimed is free. One of a released version is not while its node lives.
+// mayClaim reports whether an unclaimed work item is free. An item of an older release belongs to its node while that node lives.
 func (js *Jobs) mayClaim(ctx context.Context, r durable.Record) bool {
 	if item := (workItem{}); json.Unmarshal(r.Value, &item) != nil || item.Owned {
 		return item.Owned
@@ -102,8 +102,8 @@ func (js *Jobs) run(ctx context.Context, item workItem) {
 	}
 }
 
-// waitWhileActive reports false if a job is to stop, has ended or is gone. Else it keeps the job in the
-// records, and returns when there is a reason to ask again.
+// waitWhileActive returns false if the job is stopping, ended or deleted. Otherwise it renews the job's lease, and returns true when the
+// job should be checked again.
 func (js *Jobs) waitWhileActive(ctx context.Context, item workItem) bool {
 	ctx, cancel := context.WithTimeout(ctx, renewInterval)
 	defer cancel()
@@ -118,7 +118,7 @@ func (js *Jobs) waitWhileActive(ctx context.Context, item workItem) bool {
 	if j, err := decode(page.Records[0]); err == nil && (j.lease != item.Lease || j.Stopping || j.State.Ended()) {
 		return false
 	}
-	_ = js.opt.Records.Renew(ctx, item.Lease) // there are hundreds of further tries before it runs out
+	_ = js.opt.Records.Renew(ctx, item.Lease) // hundreds of renewals can fail before the lease expires
 	if changes, err := js.opt.Records.Watch(ctx, key, page.Revision); err == nil {
 		for c := range changes {
 			if len(c.Events) > 0 {
@@ -129,7 +129,7 @@ func (js *Jobs) waitWhileActive(ctx context.Context, item workItem) bool {
 	return true
 }
 
-// start returns the driver of a job that is RUNNING then.
+// start finds or creates a job's driver, and records the job as RUNNING.
 func (js *Jobs) start(ctx, active context.Context, item workItem) (driver *yr.Instance, err error) {
 	var j job
 	if err := js.retryStep(ctx, func(ctx context.Context) (err error) { j, err = js.readItem(ctx, item); return err }); err != nil {
@@ -145,7 +145,7 @@ func (js *Jobs) start(ctx, active context.Context, item workItem) (driver *yr.In
 	if j.State.Ended() || j.Stopping {
 		return nil, errStopped
 	}
-	if err = js.retryStep(active, find); errors.Is(err, core.InstanceNotFound) { // else an earlier daemon has made it
+	if err = js.retryStep(active, find); errors.Is(err, core.InstanceNotFound) { // otherwise a previous owner created it
 		driver, err = js.createDriver(active, j)
 	}
 	if err != nil {
@@ -168,7 +168,7 @@ func (js *Jobs) start(ctx, active context.Context, item workItem) (driver *yr.In
 	return driver, err
 }
 
-// follow has the command run, and copies its output to the log until it has ended.
+// follow starts the command if necessary, and copies its output to the log until it exits.
 func (js *Jobs) follow(ctx, active context.Context, item workItem, driver *yr.Instance) (exitCode *int, err error) {
 	for exitCode == nil {
 		n, err := callDriver[driverUpdate](ctx, driver, "follow", item.Read, active.Err() != nil && ctx.Err() == nil)

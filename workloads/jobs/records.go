@@ -15,35 +15,35 @@ import (
 	"yr/workloads/ownership"
 )
 
-// How jobs lie in the records. State and log of a job are under one lease, which its home renews
-// until the job has ended. The lease also tells a job from an earlier one with the same id.
+// The layout of the records. A job's state and log share a lease, which the owner renews until the job ends. The lease also distinguishes
+// the job from earlier jobs with the same ID.
 const (
 	statesPrefix    = "jobs/states/" // TENANT/ID: a SubmissionView as JSON
-	workItemsPrefix = "jobs/duties/" // NODE/LEASE, of the node that took it: a duty as JSON
+	workItemsPrefix = "jobs/duties/" // NODE/LEASE, with the node that accepted the job: a workItem as JSON
 	logsPrefix      = "jobs/logs/"   // LEASE/PAGE: bytes
 
-	retention = 30 * 24 * time.Hour // after its end, counted while the cluster runs
+	retention = 30 * 24 * time.Hour // after the job's end, counted only while the cluster runs
 )
 
-// job is one as it was read.
+// job is a decoded state record.
 type job struct {
 	core.SubmissionView
 	lease    durable.Lease
 	revision durable.Revision
 }
 
-// A duty tells the next home of a job that may have a driver. It outlives a job that is deleted.
+// workItem tells the next owner about a job that may have a driver. It survives the deletion of the job.
 type workItem struct {
 	Tenant core.Tenant   `json:"tenant"`
 	ID     string        `json:"id"`
 	Lease  durable.Lease `json:"lease"`
-	Read   int64         `json:"read"`   // bytes of the driver's output that were dealt with
-	Logged int64         `json:"logged"` // bytes that were ever put into the log
-	// Owned: who sees it through has claimed it. Released versions do not: their node does, while it lives.
+	Read   int64         `json:"read"`   // bytes of the driver's output that have been processed
+	Logged int64         `json:"logged"` // total bytes appended to the log
+	// Owned means that the item is claimed through package ownership. In older releases, the node in the key runs the job without a claim.
 	Owned bool `json:"owned,omitempty"`
 
 	key   string
-	fence []durable.Condition // of its home's writes
+	fence []durable.Condition // the condition of the owner's writes
 }
 
 func (j job) workItem() workItem { return workItem{Tenant: j.Tenant, ID: j.ID, Lease: j.lease} }
@@ -54,7 +54,7 @@ func stateKey(tenant core.Tenant, id string) string {
 
 func workItemsOf(node core.Node) string { return workItemsPrefix + url.PathEscape(string(node)) + "/" }
 
-// encode is for values that JSON has a form for.
+// encode marshals a value whose encoding cannot fail.
 func encode(v any) []byte {
 	text, _ := json.Marshal(v)
 	return text
@@ -96,7 +96,7 @@ func notFound(id string) error {
 	return core.E(fmt.Sprintf("job %.140q", id), core.InstanceNotFound, "there is none; `yr list jobs` shows which there are")
 }
 
-// readItem reads the job of a duty, and no later one with its id.
+// readItem reads a work item's job. A later job with the same ID counts as not found.
 func (js *Jobs) readItem(ctx context.Context, item workItem) (job, error) {
 	j, err := js.read(ctx, item.Tenant, item.ID)
 	if err == nil && j.lease != item.Lease {
@@ -105,7 +105,7 @@ func (js *Jobs) readItem(ctx context.Context, item workItem) (job, error) {
 	return j, err
 }
 
-// update edits a job, unless it has ended, and returns what it is then.
+// update edits a job unless it has ended, and returns the resulting job.
 func (js *Jobs) update(ctx context.Context, item workItem, edit func(*core.SubmissionView)) (job, error) {
 	key := stateKey(item.Tenant, item.ID)
 	for {
@@ -127,7 +127,7 @@ func (js *Jobs) update(ctx context.Context, item workItem, edit func(*core.Submi
 	}
 }
 
-// scan visits the records under a prefix, from a key on.
+// scan visits the records under a prefix, starting at a key.
 func (js *Jobs) scan(ctx context.Context, prefix, from string, visit func(durable.Record) error) error {
 	for {
 		page, err := js.opt.Records.Range(ctx, from, durable.PrefixEnd(prefix), 0)
@@ -146,7 +146,7 @@ func (js *Jobs) scan(ctx context.Context, prefix, from string, visit func(durabl
 	}
 }
 
-// retryStep repeats a step until it is done, what it is about is gone, or ctx ends: jobs outlast an absence of the masters.
+// retryStep repeats a step until it succeeds, its job or driver is gone, or ctx ends. Jobs thus survive an outage of the masters.
 func (js *Jobs) retryStep(ctx context.Context, step func(context.Context) error) error {
 	for logged := false; ; logged = true {
 		attempt, cancel := context.WithTimeout(ctx, requestTimeout)

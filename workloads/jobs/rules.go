@@ -14,9 +14,9 @@ import (
 	core "yr/pkg/yr"
 )
 
-// What may be submitted, and what the end of a command means.
+// Validation of submissions, and the final state of a job.
 
-// What the command itself may take of a node. Without a wish it takes the least.
+// Bounds on the resources of the command itself. The minimums are the defaults.
 const (
 	MinCPU    = 300 // millicores
 	MaxCPU    = 16000
@@ -25,9 +25,9 @@ const (
 )
 
 const (
-	// IDPrefix begins the ids that are made here.
+	// IDPrefix is the prefix of generated job IDs.
 	IDPrefix = "app-"
-	// MaxBytes bounds a submission, as JSON.
+	// MaxBytes limits the size of a submission as JSON.
 	MaxBytes  = 64 << 10
 	maxReason = 8 << 10
 
@@ -82,7 +82,7 @@ func invalid(format string, args ...any) error {
 	return core.E(opSubmit, core.ParamInvalid, format, args...)
 }
 
-// finish gives a job its last state, by the exit code of its command, or else by the cause of there being none.
+// finish sets a job's final state from its exit code, or from cause if there is no exit code.
 func finish(v *core.SubmissionView, exitCode *int, cause error) {
 	v.Ended, v.ExitCode = time.Now().UTC(), exitCode
 	switch {

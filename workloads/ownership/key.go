@@ -12,26 +12,26 @@ import (
 	"yr/pkg/yr"
 )
 
-// Why a term ends.
+// Causes for the end of a term.
 var (
 	ErrLeaseLost  = errors.New("this node's lease has ended")
 	ErrHandedOver = errors.New("this node is being drained")
 )
 
-// Key is the record that names an owner.
+// Key identifies an owner record.
 type Key struct {
 	Name string
-	// Packed: its value is a byte 1 and MessagePack, as all records of tasks are. Else it is JSON.
+	// Packed selects the encoding of task records, a byte 1 followed by MessagePack, instead of JSON.
 	Packed bool
 }
 
-// Owner is the node that is in charge of a key.
+// Owner is the node that owns a key.
 type Owner struct {
-	Node    yr.Node `json:"node"` // empty: nobody is
+	Node    yr.Node `json:"node"` // empty if the key has no owner
 	Address string  `json:"address"`
 
 	Lease durable.Lease `json:"-"`
-	// Term is the revision of the record: greater than that of every earlier owner, and the condition of writes that are fenced.
+	// Term is the revision of the owner record. It grows with every new owner, and serves as the fencing token for writes.
 	Term durable.Revision `json:"-"`
 }
 
@@ -54,7 +54,7 @@ func (k Key) decode(r durable.Record) (o Owner, err error) {
 	return o, err
 }
 
-// Owner reads who has a key.
+// Owner reads the current owner of a key.
 func (m *Member) Owner(ctx context.Context, k Key) (Owner, error) {
 	r, found, err := m.Records.Get(ctx, k.Name)
 	if err != nil || !found {
@@ -63,8 +63,8 @@ func (m *Member) Owner(ctx context.Context, k Key) (Owner, error) {
 	return k.decode(r)
 }
 
-// claim returns the owner of a key. This node begins a new term if there is none, if it has the key itself, as a
-// daemon that crashed may, or if the key is still in the term that is being handed over.
+// claim tries to acquire a key, and returns the resulting owner. It starts a new term if the key is free, is still in handoverTerm, or
+// already names this node, as it may after a crash of the daemon.
 func (m *Member) claim(ctx context.Context, k Key, handoverTerm durable.Revision) (Owner, error) {
 	for {
 		old, err := m.Owner(ctx, k)
@@ -79,13 +79,14 @@ func (m *Member) claim(ctx context.Context, k Key, handoverTerm durable.Revision
 			If: []durable.Condition{{Key: k.Name, Revision: old.Term}},
 			Do: []durable.Write{{Key: k.Name, Value: k.encode(own), Lease: own.Lease}},
 		})
-		if own.Term = result.Revision; err != nil || result.OK {
+		own.Term = result.Revision
+		if err != nil || result.OK {
 			return own, err
 		}
 	}
 }
 
-// release ends a term of this node. If the records do not hear of it, the node stays the owner.
+// release ends a term of this node. After an error, the node may still be the owner.
 func (m *Member) release(ctx context.Context, k Key, own Owner) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
@@ -96,9 +97,8 @@ func (m *Member) release(ctx context.Context, k Key, own Owner) error {
 	return err
 }
 
-// Hold runs a term if the key is free, and frees it afterwards. The term's context ends with ctx, with ErrLost, or
-// with ErrHandedOver when this node is drained and another master stays. If none does, masters keep what they have, as
-// they keep the records.
+// Hold acquires a key if it is free, calls run, and then releases the key. The term's context ends with ctx, with ErrLeaseLost, or with
+// ErrHandedOver when this node drains. A draining master keeps its keys if no other master is ready, just as it keeps the records.
 func (m *Member) Hold(ctx context.Context, k Key, run func(term context.Context, own Owner)) error {
 	if m.mustHandOver(ctx) {
 		return ErrHandedOver
@@ -124,7 +124,7 @@ func (m *Member) Hold(ctx context.Context, k Key, run func(term context.Context,
 	return nil
 }
 
-// watchTerm returns why a term must end.
+// watchTerm blocks until the term must end, and returns the cause.
 func (m *Member) watchTerm(term context.Context, own Owner) error {
 	for term.Err() == nil {
 		changed := m.Changed()
@@ -157,7 +157,7 @@ func (m *Member) mustHandOver(ctx context.Context) bool {
 	return len(masters) > 0
 }
 
-// WaitForKey returns when a key exists, or when it does not. An error means that this is not known.
+// WaitForKey blocks until the key's existence matches exists. After an error, the key's state is unknown.
 func (m *Member) WaitForKey(ctx context.Context, key string, exists bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

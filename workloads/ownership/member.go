@@ -1,6 +1,6 @@
-// Package ownership says which node is in charge of a key. A daemon has one lease in the records; what it owns is a
-// record under that lease, whose revision fences its writes. It is handed over when its node is drained, and taken
-// over when the lease has ended. ../DESIGN.md has the reasons.
+// Package ownership decides which node owns a key. Each daemon has one lease in the records. Ownership is a record attached to that lease,
+// and the record's revision fences the owner's writes. Keys are handed over when a node drains, and taken over when its lease expires. See
+// ../DESIGN.md.
 package ownership
 
 import (
@@ -23,29 +23,29 @@ import (
 )
 
 const (
-	// LeaseTTL is as long as the leader waits for a silent node.
+	// LeaseTTL matches the leader's timeout for node heartbeats.
 	LeaseTTL = 5 * time.Second
 
-	// presencePrefix and a lease is the record by which others see that it lasts. Released versions look there.
+	// presencePrefix, followed by a lease ID, is a key that exists while the lease is alive. Released versions read it.
 	presencePrefix = "services/leases/"
 
 	requestTimeout = 3 * time.Second
 )
 
-// Network is the connections between the members of a cluster.
+// Network connects the members of a cluster.
 type Network = rpc.Network
 
-// Options of a Member.
+// Options configure a Member.
 type Options struct {
 	Node     yr.Node
 	Address  string // where other nodes reach this one
-	Master   bool   // it takes over what nobody owns and nobody asks for
+	Master   bool   // masters take over keys that have no owner and receive no requests
 	Records  durable.Store
 	Nodes    func(context.Context) ([]yr.NodeView, error)
-	LeaseTTL time.Duration // 0: LeaseTime
+	LeaseTTL time.Duration // defaults to LeaseTTL
 }
 
-// Member is a daemon as an owner. New, Open, Close.
+// Member holds a daemon's lease and drain state, and acquires keys for it.
 type Member struct {
 	Options
 	ctx    context.Context
@@ -56,21 +56,22 @@ type Member struct {
 	lease    atomic.Pointer[lease]
 
 	draining    atomic.Bool
-	held        atomic.Int32 // terms of Hold
-	noSuccessor atomic.Bool  // no other master could take them
+	held        atomic.Int32 // terms that Hold is running
+	noSuccessor atomic.Bool  // no other master can take over those terms
 
 	mu       sync.Mutex
-	changed  chan struct{} // closed and replaced when the lease or leaving changes
+	changed  chan struct{} // closed and replaced when lease or draining changes
 	blockers []drainBlocker
 }
 
-// lease is a daemon's, and until when no other node can find it ended. That assumes clocks whose rates differ by less than a tenth.
+// lease is a daemon's lease, with the time before which no other node can see it expire. This assumes that clock rates differ by less than
+// 10%.
 type lease struct {
 	id    durable.Lease
 	until time.Time
 }
 
-// New makes a Member without a lease: a cluster that has no workloads pays for none.
+// New returns a Member. Its lease is granted on first use, so a cluster without workloads renews no leases.
 func New(o Options) *Member {
 	o.LeaseTTL = cmp.Or(o.LeaseTTL, LeaseTTL)
 	m := &Member{Options: o, changed: make(chan struct{})}
@@ -80,11 +81,12 @@ func New(o Options) *Member {
 	return m
 }
 
-// Open has the lease renewed, once there is one.
+// Open starts the loop that renews the lease.
 func (m *Member) Open(context.Context) error {
 	m.wg.Go(func() {
 		for wait := m.LeaseTTL / 5; retry.Sleep(m.ctx, wait); {
-			if wait = m.LeaseTTL / 5; m.renew() != nil {
+			wait = m.LeaseTTL / 5
+			if m.renew() != nil {
 				wait /= 10
 			}
 		}
@@ -92,14 +94,14 @@ func (m *Member) Open(context.Context) error {
 	return nil
 }
 
-// Close gives up all that the daemon owns.
+// Close revokes the lease, which releases all keys.
 func (m *Member) Close(ctx context.Context) error {
 	m.cancel()
 	m.wg.Wait()
 	if l := m.lease.Swap(&lease{}); l.id != 0 {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		_ = m.Records.Revoke(ctx, l.id) // or it runs out
+		_ = m.Records.Revoke(ctx, l.id) // on failure, the lease expires
 	}
 	return nil
 }
@@ -123,7 +125,7 @@ func (m *Member) renew() error {
 	return err
 }
 
-// Lease returns the daemon's lease, which is granted if it has none.
+// Lease returns the daemon's lease, acquiring one if necessary.
 func (m *Member) Lease(ctx context.Context) (durable.Lease, error) {
 	if id := m.CurrentLease(); id != 0 {
 		return id, nil
@@ -144,7 +146,7 @@ func (m *Member) grant() (any, error) {
 	defer cancel()
 	self := string(m.Node) + " " + m.Address
 	for r, err := range durable.All(ctx, m.Records, presencePrefix) {
-		if err == nil && string(r.Value) == self { // of a daemon that has crashed: nobody needs to wait for it
+		if err == nil && string(r.Value) == self { // left by a crashed daemon of this node, so there is no need to wait for its expiry
 			_ = m.Records.Revoke(ctx, r.Lease)
 		}
 	}
@@ -163,10 +165,10 @@ func (m *Member) grant() (any, error) {
 
 func presenceKey(l durable.Lease) string { return presencePrefix + strconv.FormatUint(uint64(l), 10) }
 
-// CurrentLease is the lease as far as this daemon knows; 0 if it has none.
+// CurrentLease returns the daemon's lease, or 0. The lease may have expired unnoticed.
 func (m *Member) CurrentLease() durable.Lease { return m.lease.Load().id }
 
-// ValidLease is the lease if no other node can have found it ended for longer than slack; else 0.
+// ValidLease returns the daemon's lease, or 0 if it may have been expired for longer than grace.
 //
 // hot: twice for each call of an actor.
 func (m *Member) ValidLease(grace time.Duration) durable.Lease {
@@ -176,23 +178,23 @@ func (m *Member) ValidLease(grace time.Duration) durable.Lease {
 	return 0
 }
 
-// LeaseExpired reports whether the daemon that had a lease is known to have it no more.
+// LeaseExpired reports whether a daemon's lease is known to have ended.
 func (m *Member) LeaseExpired(ctx context.Context, l durable.Lease) bool {
 	_, found, err := m.Records.Get(ctx, presenceKey(l))
 	return err == nil && !found
 }
 
-// SetDraining says whether the node is being drained: then it hands over what it owns.
+// SetDraining sets whether the node is draining. A draining node hands over its keys.
 func (m *Member) SetDraining(draining bool) {
 	if m.draining.Swap(draining) != draining {
 		m.notify()
 	}
 }
 
-// Draining is what SetLeaving said.
+// Draining reports whether the node is draining.
 func (m *Member) Draining() bool { return m.draining.Load() }
 
-// Changed is closed at the next change of the lease, or of Leaving.
+// Changed returns a channel that is closed at the next change of the lease or the drain state.
 func (m *Member) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -206,7 +208,7 @@ func (m *Member) notify() {
 	m.changed = make(chan struct{})
 }
 
-// AddDrainBlocker has a drain go on for as long as unmoved holds, and name what it waits for.
+// AddDrainBlocker keeps a drain from finishing while blocks returns true.
 func (m *Member) AddDrainBlocker(description yr.Remainder, blocks func() bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -218,7 +220,7 @@ type drainBlocker struct {
 	blocks      func() bool
 }
 
-// DrainBlockers are what this node has yet to hand over, and can.
+// DrainBlockers lists the work that this node still has to hand over.
 func (m *Member) DrainBlockers() (left []yr.Remainder) {
 	m.mu.Lock()
 	blockers := m.blockers
@@ -231,10 +233,10 @@ func (m *Member) DrainBlockers() (left []yr.Remainder) {
 	return left
 }
 
-// Drained reports whether the node is being drained, and has none.
+// Drained reports whether the node is draining and has no drain blockers.
 func (m *Member) Drained() bool { return m.Draining() && len(m.DrainBlockers()) == 0 }
 
-// successors are the other nodes that take work, in any order.
+// successors returns the other ready nodes in random order.
 func (m *Member) successors(ctx context.Context, mastersOnly bool) ([]yr.NodeView, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -244,16 +246,7 @@ func (m *Member) successors(ctx context.Context, mastersOnly bool) ([]yr.NodeVie
 	return nodes, err
 }
 
-// Pause waits, and reports whether ctx still lives.
-func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
-// Wait waits for goroutines as long as ctx lasts.
+// Wait waits for a group until ctx ends.
 func Wait(ctx context.Context, group *sync.WaitGroup) {
 	done := make(chan struct{})
 	go func() {
@@ -266,7 +259,7 @@ func Wait(ctx context.Context, group *sync.WaitGroup) {
 	}
 }
 
-// RevokeAll ends the leases of all daemons, and so frees all that they own. It is for the first start of a restored cluster.
+// RevokeAll revokes the leases of all daemons, which releases all keys. A restored cluster calls it on its first start.
 func RevokeAll(ctx context.Context, records durable.Store) error {
 	for r, err := range durable.All(ctx, records, presencePrefix) {
 		if err == nil {

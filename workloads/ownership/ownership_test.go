@@ -18,7 +18,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// faultyStore is a node's way to the records. It may be cut, or hold everything up as a paused daemon does.
+// faultyStore injects faults between a node and the records. It can fail requests, or block them as if the daemon were paused.
 type faultyStore struct {
 	durable.Store
 	cut, paused atomic.Bool
@@ -48,7 +48,7 @@ func (l *faultyStore) Apply(ctx context.Context, t durable.Txn) (durable.Result,
 		return durable.Result{}, err
 	}
 	result, err := l.Store.Apply(ctx, t)
-	return result, errors.Join(err, l.pass()) // the answer may be lost too
+	return result, errors.Join(err, l.pass()) // the response may be lost too
 }
 
 func (l *faultyStore) Renew(ctx context.Context, lease durable.Lease) error {
@@ -71,14 +71,14 @@ type master struct {
 	items *WorkItems
 }
 
-// history is three masters that see three duties through. Each term writes as fast as it can.
+// history runs three work items on three masters. Each term writes continuously.
 type history struct {
 	t       *testing.T
 	records durable.Store
 
 	mu      sync.Mutex
 	masters [3]*master
-	written map[string]write // the last one that took effect
+	written map[string]write // the last successful write of each item
 }
 
 type write struct {
@@ -140,7 +140,7 @@ func (m *master) stop() {
 	_ = m.Close(context.Background())
 }
 
-// requireProgress requires that each duty was worked on in the last second, and not by that node.
+// requireProgress checks that a node other than without worked on each item in the last second.
 func (h *history) requireProgress(without yr.Node) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -171,7 +171,8 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 				case 0, 1:
 					fault := []*atomic.Bool{&m.store.cut, &m.store.paused}[kind]
 					fault.Store(true)
-					if time.Sleep(lasts); lasts > LeaseTTL+3*time.Second {
+					time.Sleep(lasts)
+					if lasts > LeaseTTL+3*time.Second {
 						h.requireProgress(m.Node)
 					}
 					fault.Store(false)

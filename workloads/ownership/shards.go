@@ -13,26 +13,26 @@ import (
 	"yr/pkg/yr"
 )
 
-// retryDelay follows a failure of the records, and the end of a share's term.
+// retryDelay is the wait after an error from the records, and after the end of a shard's term.
 const retryDelay = 200 * time.Millisecond
 
-// Shards are a fixed number of keys that the masters divide evenly. Each master that stands for them sees the same
-// records and computes the same division, so nobody hands them out.
+// Shards is a fixed number of keys, divided evenly among the masters. There is no coordinator: every candidate reads the same records and
+// computes the same assignment.
 type Shards struct {
 	*Member
-	Prefix string // of the owners' records, and of those of the masters that stand
+	Prefix string // of the owner and candidate records
 	Count  int
 }
 
-const drainingMark = "leaving" // the value of a standing master that is being drained
+const drainingMark = "leaving" // the value of a draining master's candidate record
 
-// Key names the owner of a share.
+// Key returns the key of a shard's owner record.
 func (s Shards) Key(shard int) Key { return Key{Name: s.Prefix + "owners/" + strconv.Itoa(shard)} }
 
-// CandidatePrefix is the prefix of one record for each master that stands.
+// CandidatePrefix is the prefix of the records of the campaigning masters.
 func (s Shards) CandidatePrefix() string { return s.Prefix + "masters/" }
 
-// Campaign has this master counted in the division, until ctx ends.
+// Campaign registers this master as a candidate until ctx ends.
 func (s Shards) Campaign(ctx context.Context) {
 	key := s.CandidatePrefix() + string(s.Node)
 	for ctx.Err() == nil {
@@ -55,10 +55,11 @@ func (s Shards) Campaign(ctx context.Context) {
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	_ = durable.Delete(last, s.Records, key) // or it goes with the lease
+	_ = durable.Delete(last, s.Records, key) // on failure, the record expires with the lease
 }
 
-// Run holds the shares that fall to this master, until ctx ends. A term ends as those of Hold do, and when its share falls to another.
+// Run holds the shards that are assigned to this master until ctx ends. A term ends for the same reasons as in Hold, or when its shard is
+// reassigned.
 func (s Shards) Run(ctx context.Context, run func(term context.Context, shard int, own Owner)) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -82,7 +83,7 @@ func (s Shards) Run(ctx context.Context, run func(term context.Context, shard in
 			owners, next = s.assignment(records)
 		}
 		for shard, owner := range owners {
-			// A record that names this node without a term is left from a claim whose answer was lost.
+			// A record that names this node without a running term comes from a claim whose response was lost.
 			if cancels[shard] == nil && (owner == s.Node || owner == "" && next[shard] == s.Node) {
 				wanted, cancel := context.WithCancel(ctx)
 				cancels[shard] = cancel
@@ -100,9 +101,9 @@ func (s Shards) Run(ctx context.Context, run func(term context.Context, shard in
 	}
 }
 
-// hold frees the share when it is no longer wanted, and tries that for as long as ctx lasts.
+// hold owns a shard until wanted ends. It keeps trying to release the shard until ctx ends.
 func (s Shards) hold(ctx, wanted context.Context, shard int, run func(context.Context, int, Owner)) {
-	_ = s.Hold(ctx, s.Key(shard), func(term context.Context, own Owner) { // or Run tries again
+	_ = s.Hold(ctx, s.Key(shard), func(term context.Context, own Owner) { // on failure, Run tries again
 		term, cancel := context.WithCancelCause(term)
 		defer cancel(nil)
 		defer context.AfterFunc(wanted, func() { cancel(nil) })()
@@ -112,7 +113,7 @@ func (s Shards) hold(ctx, wanted context.Context, shard int, run func(context.Co
 	})
 }
 
-// assignment returns who has each share, and who is to have it.
+// assignment returns the current and the desired owner of each shard.
 func (s Shards) assignment(records []durable.Record) (owners, next []yr.Node) {
 	var staying, draining []yr.Node
 	named := map[string]yr.Node{}
@@ -136,7 +137,7 @@ func (s Shards) assignment(records []durable.Record) (owners, next []yr.Node) {
 	return owners, balance(owners, staying)
 }
 
-// balance gives the masters equal numbers of shares, and moves as few as it can. The result stays the same while they act on it.
+// balance assigns shards evenly while moving as few as possible. The result stays the same while the masters carry it out.
 func balance(owners, masters []yr.Node) []yr.Node {
 	if len(masters) == 0 {
 		return owners
@@ -165,14 +166,14 @@ func balance(owners, masters []yr.Node) []yr.Node {
 	return next
 }
 
-// WatchPrefix shows look the first page of the records under a prefix, now and after each change, until ctx ends.
+// WatchPrefix calls onChange with the first page of records under a prefix, initially and after each change, until ctx ends.
 func (m *Member) WatchPrefix(ctx context.Context, prefix string, onChange func([]durable.Record)) {
 	for again := true; again; again = retry.Sleep(ctx, retryDelay) {
 		m.watchPrefixOnce(ctx, prefix, onChange)
 	}
 }
 
-// watchPrefixOnce returns when the records fail.
+// watchPrefixOnce returns at the first error from the records.
 func (m *Member) watchPrefixOnce(ctx context.Context, prefix string, onChange func([]durable.Record)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Masters come and go, and free and claim shares in any order.
+// Masters join, leave, and release and claim shards in any order.
 func TestADivisionIsEvenAndHoldsWhileItIsCarriedOut(t *testing.T) {
 	chance, owners := rand.New(rand.NewPCG(1, 0)), make([]yr.Node, 15)
 	for range 500 {

@@ -16,29 +16,29 @@ import (
 )
 
 const (
-	idleTimeout         = 30 * time.Second // after which a key is given up, or its owner forgotten
-	maxHandoverAttempts = 3                // nodes, to take one key
+	idleTimeout         = 30 * time.Second // an unused key is released, or evicted from the cache, after this time
+	maxHandoverAttempts = 3                // nodes to try for each key
 )
 
-// TableOptions of a Table.
+// TableOptions configure a Table.
 type TableOptions[K comparable] struct {
-	Prefix       string         // of the records
-	Name         func(K) string // of a key's record, behind Prefix
-	Pinned       func(K) bool   // a key of this node cannot be handed over now
-	DrainBlocker yr.Remainder   // how a drain names such keys
-	OnAcquired   func()         // a key was handed to this node; it must not wait
+	Prefix       string         // of the owner records
+	Name         func(K) string // returns a key's record name, without Prefix
+	Pinned       func(K) bool   // reports whether a key cannot be handed over at the moment
+	DrainBlocker yr.Remainder   // describes this node's keys during a drain
+	OnAcquired   func()         // called when a key is handed to this node; must not block
 	Network      Network
 }
 
-// Table is what one node knows of the owners of many keys. A key belongs to the first node that is asked for it, for as
-// long as that lives, is not drained, and the key is used. NewTable, Run.
+// Table caches the owners of many keys. The first node to look up a key becomes its owner, and keeps the key until the node dies or drains,
+// or the key goes unused.
 type Table[K comparable] struct {
 	m       *Member
 	opt     TableOptions[K]
 	peers   *rpc.Endpoint[handoverRequest[K], handoverResponse]
 	lookups singleflight.Group
 
-	noSuccessor atomic.Bool // no other node takes the keys of this one
+	noSuccessor atomic.Bool // no other node accepts this node's keys
 
 	mu    sync.Mutex
 	cache map[K]*entry
@@ -49,7 +49,7 @@ type entry struct {
 	lastUsed time.Time
 }
 
-// handoverRequest asks a node to take a key that is free, or still in Term.
+// handoverRequest asks a node to claim a key that is free or still in Term.
 type handoverRequest[K any] struct {
 	Key  K
 	Term durable.Revision
@@ -61,7 +61,7 @@ type handoverResponse struct {
 	Term  durable.Revision
 }
 
-// NewTable makes the table of a node.
+// NewTable returns a node's table. The caller must call Run.
 func NewTable[K comparable](m *Member, o TableOptions[K]) *Table[K] {
 	t := &Table[K]{m: m, opt: o, cache: map[K]*entry{}}
 	t.peers = rpc.New(o.Network, t.acceptHandover)
@@ -71,7 +71,8 @@ func NewTable[K comparable](m *Member, o TableOptions[K]) *Table[K] {
 
 func (t *Table[K]) key(k K) Key { return Key{Name: t.opt.Prefix + t.opt.Name(k)} }
 
-// Lookup returns the owner of a key. While the records do not answer this node stands in, without a lease and a term.
+// Lookup returns the owner of a key, claiming the key if it is free. While the records are unavailable, it returns this node with no lease
+// and no term.
 //
 // hot: once per request.
 func (t *Table[K]) Lookup(k K, now time.Time) Owner {
@@ -106,7 +107,7 @@ func (t *Table[K]) find(ctx context.Context, k K) (Owner, error) {
 	return t.m.claim(ctx, t.key(k), 0)
 }
 
-// remember returns the later one of an owner and what is known.
+// remember caches an owner unless a later one is cached, and returns the later of the two.
 func (t *Table[K]) remember(k K, owner Owner) Owner {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -117,7 +118,7 @@ func (t *Table[K]) remember(k K, owner Owner) Owner {
 	return owner
 }
 
-// Cached is the owner as far as this node knows without asking.
+// Cached returns the cached owner of a key, or zero.
 func (t *Table[K]) Cached(k K) Owner {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,7 +128,7 @@ func (t *Table[K]) Cached(k K) Owner {
 	return Owner{}
 }
 
-// Invalidate has the next Of ask the records, unless this node is the owner.
+// Invalidate makes the next Lookup read the records, unless this node is the owner.
 func (t *Table[K]) Invalidate(k K) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -136,7 +137,7 @@ func (t *Table[K]) Invalidate(k K) {
 	}
 }
 
-// handOver has another node become the owner, in one write: no request finds the key free.
+// handOver transfers a key to another node in one write, so that no request finds the key free.
 func (t *Table[K]) handOver(ctx context.Context, k K, term durable.Revision) (Owner, bool) {
 	nodes, err := t.m.successors(ctx, false)
 	for _, n := range nodes[:min(len(nodes), maxHandoverAttempts)] {
@@ -161,7 +162,7 @@ func (t *Table[K]) acceptHandover(ctx context.Context, h *handoverRequest[K]) (h
 	return handoverResponse{owner, owner.Lease, owner.Term}, err
 }
 
-// OwnsAny reports whether this node owns a key.
+// OwnsAny reports whether this node owns any key.
 func (t *Table[K]) OwnsAny() bool { return len(t.owned()) > 0 }
 
 func (t *Table[K]) owned() map[K]entry {
@@ -176,7 +177,7 @@ func (t *Table[K]) owned() map[K]entry {
 	return own
 }
 
-// Run keeps the table true until ctx ends, and gives everything up then.
+// Run maintains the table until ctx ends, and then releases this node's keys.
 func (t *Table[K]) Run(ctx context.Context) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
@@ -196,12 +197,12 @@ func (t *Table[K]) Run(ctx context.Context) {
 	}
 	for k, e := range t.owned() {
 		if t.m.release(ctx, t.key(k), e.Owner) != nil {
-			return // the rest goes with the lease
+			return // the remaining keys expire with the lease
 		}
 	}
 }
 
-// releaseKeys frees what nobody asks for, and hands over what a drained node has.
+// releaseKeys releases unused keys, and hands over the others if the node is draining.
 func (t *Table[K]) releaseKeys(ctx context.Context) {
 	if !t.m.Draining() {
 		t.noSuccessor.Store(false)
@@ -221,8 +222,8 @@ func (t *Table[K]) releaseKeys(ctx context.Context) {
 	}
 }
 
-// HandOverAll gives this node's keys to other nodes before it stops. If one has moved, it returns when the other nodes
-// have read the new owner: a request that they passed on while this node closes its connections would fail.
+// HandOverAll transfers this node's keys before the node stops. If any key moved, it then waits for the other nodes to learn of the new
+// owner, because a request forwarded here during shutdown would fail.
 func (t *Table[K]) HandOverAll(ctx context.Context) {
 	moved := false
 	for k, e := range t.owned() {
@@ -235,7 +236,7 @@ func (t *Table[K]) HandOverAll(ctx context.Context) {
 		}
 	}
 	if moved {
-		retry.Sleep(ctx, t.m.LeaseTTL/5*3/2) // more than a round of Run
+		retry.Sleep(ctx, t.m.LeaseTTL/5*3/2) // nodes of older releases poll every LeaseTTL/5
 	}
 }
 

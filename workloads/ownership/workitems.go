@@ -8,11 +8,11 @@ import (
 	"yr/pkg/retry"
 )
 
-// itemOwnersPrefix and the key of a duty is the record of its owner.
+// itemOwnersPrefix, followed by a work item's key, is the key of the item's owner record.
 const itemOwnersPrefix = "owners/"
 
-// WorkItems are the records under a prefix, each of which stands for work that one node at a time sees through. The
-// node that wrote one begins; others take over those whose owner is gone or drained. NewDuties, Open, Close.
+// WorkItems runs each record under a prefix on one node at a time. The node that writes an item claims it first. Other nodes take over
+// items whose owner has died or is draining.
 type WorkItems struct {
 	m      *Member
 	prefix string
@@ -26,15 +26,16 @@ type WorkItems struct {
 	claimed map[string]bool
 }
 
-// NewWorkItems makes them. run deletes the record when the work is done, and returns soon after its term has ended.
-// What it writes has the fence as a condition.
+// NewWorkItems returns the work items under prefix. run must make its writes conditional on fence, delete the item's record when the work
+// is done, and return promptly when the term ends.
 func NewWorkItems(m *Member, prefix string, run func(term context.Context, item durable.Record, fence durable.Condition)) *WorkItems {
 	d := &WorkItems{m: m, prefix: prefix, run: run, claimed: map[string]bool{}}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	return d
 }
 
-// Open has the node look for duties that nobody has, whenever looks holds, and take those that it wants.
+// Open starts a periodic scan for items without an owner. The scan runs while enabled returns true, and claims the items that accept
+// approves.
 func (d *WorkItems) Open(enabled func() bool, accept func(context.Context, durable.Record) bool) {
 	d.wg.Go(func() {
 		for again := true; again; again = retry.Sleep(d.ctx, d.m.LeaseTTL/5) {
@@ -45,7 +46,7 @@ func (d *WorkItems) Open(enabled func() bool, accept func(context.Context, durab
 	})
 }
 
-// Close ends this node's terms, and waits for them as long as ctx lasts.
+// Close ends this node's terms, and waits for them until ctx ends.
 func (d *WorkItems) Close(ctx context.Context) {
 	d.mu.Lock()
 	d.cancel()
@@ -80,14 +81,14 @@ func (d *WorkItems) claimOrphans(accept func(context.Context, durable.Record) bo
 	}
 }
 
-// Len is how many this node has.
+// Len returns the number of items that this node has claimed.
 func (d *WorkItems) Len() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.claimed)
 }
 
-// Claim has a duty seen through here, unless a node does that already.
+// Claim runs an item on this node, unless the item already has an owner.
 func (d *WorkItems) Claim(key string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -96,7 +97,7 @@ func (d *WorkItems) Claim(key string) {
 	}
 	d.claimed[key] = true
 	d.wg.Go(func() {
-		_ = d.m.Hold(d.ctx, Key{Name: itemOwnersPrefix + key}, func(term context.Context, own Owner) { // or a sweep finds it
+		_ = d.m.Hold(d.ctx, Key{Name: itemOwnersPrefix + key}, func(term context.Context, own Owner) { // on failure, claimOrphans finds the item
 			if item, found, _ := d.m.Records.Get(term, key); found {
 				d.run(term, item, durable.Condition{Key: itemOwnersPrefix + key, Revision: own.Term})
 			}

@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// Arbiter lets the pools of one daemon take turns in a full cluster. Idle workers need none of this: their nodes ask for them.
+// Arbiter shares a full cluster among the pools of one daemon by making large pools yield busy workers. Idle workers are reclaimed by their
+// nodes instead.
 type Arbiter struct {
 	mu       sync.Mutex
 	pools    map[yielder]usage
-	reserved map[yielder]time.Time // pools for which room has been given up, and until when it is theirs
+	reserved map[yielder]time.Time // pools for which capacity was freed, and when each reservation expires
 }
 
 type yielder interface{ yield(to yielder) }
@@ -21,7 +22,8 @@ func (a *Arbiter) setUsage(p yielder, s usage) {
 	if s.size > a.pools[p].size {
 		delete(a.reserved, p)
 	}
-	if delete(a.pools, p); s.size == 0 {
+	delete(a.pools, p)
+	if s.size == 0 {
 		return
 	}
 	if a.pools == nil {
@@ -30,7 +32,7 @@ func (a *Arbiter) setUsage(p yielder, s usage) {
 	a.pools[p] = s
 }
 
-// pickVictim is the pool that gives a worker to a needy one of some size; nil if none does.
+// pickVictim returns the largest pool that yields to a requester of the given size, or nil.
 func (a *Arbiter) pickVictim(requester yielder, size int) (found yielder) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -42,14 +44,14 @@ func (a *Arbiter) pickVictim(requester yielder, size int) (found yielder) {
 	return found
 }
 
-// Yield has a pool give way to one of another daemon that has so many workers, if one would to a pool of this daemon.
+// Yield frees a worker for another daemon's pool of the given size, by the same rule as for local pools.
 func (a *Arbiter) Yield(workers int) {
 	if p := a.pickVictim(nil, workers); p != nil {
 		p.yield(nil)
 	}
 }
 
-// reserve keeps the room that is given up for a pool from others that lack room too. Otherwise they might get it every time.
+// reserve keeps freed capacity for one pool. Otherwise, other waiting pools could win it every time.
 func (a *Arbiter) reserve(to yielder) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -59,7 +61,7 @@ func (a *Arbiter) reserve(to yielder) {
 	a.reserved[to] = time.Now().Add(yieldDelay)
 }
 
-// reservedForOthers reports whether the next free room is for other pools than this one.
+// reservedForOthers reports whether freed capacity is reserved for pools other than p.
 func (a *Arbiter) reservedForOthers(now time.Time, p yielder) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

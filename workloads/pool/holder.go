@@ -6,38 +6,38 @@ import (
 	"yr/pkg/durable"
 )
 
-// What becomes of the workers of a node, by what their holders say and do not say. No I/O.
+// The rules for who holds a worker, and when its node stops it. No I/O.
 
 const (
-	// holderTimeout is after how long without a word a holder is not asked any more before its idle worker ends.
+	// holderTimeout is how long a holder may miss heartbeats before its idle workers can be stopped without its consent.
 	holderTimeout = 3 * time.Second
-	// orphanTimeout is how long a worker waits for its next holder.
+	// orphanTimeout is how long a worker waits for a new holder.
 	orphanTimeout = 30 * time.Second
 )
 
-// Status is what a worker's node has to say to its holder.
+// Status is the state of a worker that its node reports to the holder.
 type Status uint8
 
-// Of several, the greatest is said.
+// If several statuses apply, the greatest is reported.
 const (
 	Healthy    Status = iota
-	Reclaiming        // it is idle, and other work waits for its room
-	Draining          // its node is being drained
-	Adopted           // a later owner holds it
-	Exited            // its process has ended
+	Reclaiming        // the worker is idle, and other work needs its resources
+	Draining          // the worker's node is draining
+	Adopted           // a later owner holds the worker
+	Exited            // the process has exited
 )
 
-// holderState is a worker as its node knows it.
+// holderState is a node's view of who holds one of its workers.
 type holderState struct {
-	holder        string           // a daemon; empty: it was released
-	term          durable.Revision // of the holder's ownership
+	holder        string           // a daemon's name; empty after a release
+	term          durable.Revision // the holder's ownership term
 	lastHeartbeat time.Time
-	idle          bool          // the holder could do without it
-	reclaiming    bool          // and others want its room
-	fence         durable.Lease // of this node, which it must not outlive; 0: it may
+	idle          bool          // the holder can spare the worker
+	reclaiming    bool          // the worker is idle, and other work needs its resources
+	fence         durable.Lease // the node's lease, which the worker must not outlive; 0 if unfenced
 }
 
-// heartbeat is what a holder says of a worker.
+// heartbeat is a holder's report about one worker.
 type heartbeat struct {
 	Idle bool
 	Seen Status
@@ -49,7 +49,7 @@ func (s *holderState) recordHeartbeat(now time.Time, holder string, h heartbeat)
 	}
 }
 
-// adopt makes somebody the holder, unless an owner that is no earlier has it.
+// adopt changes the holder. It fails for an older term, and for the same term unless the worker was released.
 func (s *holderState) adopt(now time.Time, holder string, term durable.Revision) bool {
 	if term < s.term || term == s.term && s.holder != "" {
 		return false
@@ -70,12 +70,13 @@ func (s *holderState) status(holder string, draining bool) Status {
 	return Healthy
 }
 
-// markOrphanIdle has a worker offered that was released and that nobody has taken.
+// markOrphanIdle marks a released worker as idle if no daemon has adopted it in time.
 func (s *holderState) markOrphanIdle(now time.Time) {
 	s.idle = s.idle || s.holder == "" && s.fence == 0 && now.Sub(s.lastHeartbeat) >= holderTimeout
 }
 
-// mustStop reports whether the node ends the worker without being told to. sure is its lease, unless others may count on that having ended.
+// mustStop reports whether the node must stop the worker without a request from its holder. validLease is the node's lease, or 0 if other
+// nodes may rely on its expiry.
 func (s *holderState) mustStop(now time.Time, validLease durable.Lease, draining bool) bool {
 	silent := now.Sub(s.lastHeartbeat)
 	return s.fence != 0 && s.fence != validLease || silent >= orphanTimeout ||

@@ -6,33 +6,33 @@ import (
 	"time"
 )
 
-// What a pool does next. No I/O.
+// Scaling decisions of a pool. No I/O.
 
 const (
-	// minIdleTime is how long a worker is idle before its room is offered: the gaps between requests are shorter.
+	// minIdleTime is how long a worker must be idle before its resources are offered. Gaps between requests under load are shorter.
 	minIdleTime = 30 * time.Millisecond
-	// A last worker whose start and first work took costly or more stays warmFactor times as long, up to mostWarm.
+	// If the last worker's startCost is at least slowStart, the worker stays for warmFactor times that cost, up to maxWarmTime.
 	slowStart, warmFactor, maxWarmTime = time.Second, 100, 5 * time.Minute
 )
 
-// Target is all that a workload says of the size of a pool.
+// Target is a workload's request for the size of a pool.
 type Target struct {
-	Start, Stop int  // workers, now
-	Min         int  // that stay although they are idle and others want their room
-	Backlog     bool // there is work that no worker has
+	Start, Stop int  // workers to start or stop now
+	Min         int  // workers to keep even if they are idle and other work needs their resources
+	Backlog     bool // some work is waiting for a worker
 
-	// After how long an idle worker ends, and the last one; 0: only by Stop.
+	// Idle timeouts for any worker and for the last one. With 0, only Stop ends workers.
 	IdleTimeout, LastIdleTimeout time.Duration
 }
 
-// workerState is how a worker is.
+// workerState is the part of a Member that plan reads.
 type workerState struct {
-	// Pins are what keeps it although nothing runs, such as sessions. They are the workload's to count.
+	// Pins counts reasons to keep an idle worker, such as sessions. The workload maintains it.
 	Pins int
 
 	running   int
 	idleSince time.Time
-	startCost time.Duration // of its start, and of its first work
+	startCost time.Duration // the time taken to start and to run the first piece of work
 	status    Status
 }
 
@@ -43,17 +43,17 @@ func (s *workerState) idleFor(now time.Time) time.Duration {
 	return now.Sub(s.idleSince)
 }
 
-// action is what becomes of a worker that is ready.
+// action is the decision about a ready worker.
 type action uint8
 
 const (
 	keep   action = iota
-	offer         // it stays until others want its room
-	retire        // it ends when it has done what it has
+	offer         // keep the worker until other work needs its resources
+	retire        // stop the worker after its current work
 )
 
-// plan returns a step for each of the ready workers, and how many are to be starting.
-// With replace, one whose node is drained serves until a new one is ready.
+// plan returns an action for each ready worker, and the number of workers to start. With replace, a worker on a draining node keeps serving
+// until its replacement is ready.
 func plan(now time.Time, target Target, ready []*workerState, starting int, replace bool) (actions []action, start int) {
 	actions = make([]action, len(ready))
 	left, moving := len(ready), 0
@@ -63,7 +63,8 @@ func plan(now time.Time, target Target, ready []*workerState, starting int, repl
 		spare := left > target.Min && !target.Backlog && idle >= minIdleTime
 		limit := target.IdleTimeout
 		if left == 1 && limit > 0 {
-			if limit = target.LastIdleTimeout; s.startCost >= slowStart {
+			limit = target.LastIdleTimeout
+			if s.startCost >= slowStart {
 				limit = max(limit, min(warmFactor*s.startCost, maxWarmTime))
 			}
 		}
@@ -79,7 +80,7 @@ func plan(now time.Time, target Target, ready []*workerState, starting int, repl
 			moving++
 		case spare:
 			actions[i] = offer
-			target.Min++ // if it is taken, there is one less
+			target.Min++ // an offered worker may be reclaimed, so it does not count towards the minimum
 		}
 		if actions[i] == retire {
 			left--
@@ -88,7 +89,7 @@ func plan(now time.Time, target Target, ready []*workerState, starting int, repl
 	return actions, max(target.Start, moving-starting)
 }
 
-// evictionOrder orders workers: those that their nodes want gone, then those with least to do, then those that have rested longest.
+// evictionOrder returns the workers' indexes, most expendable first: by status, then by load, then by idle time.
 func evictionOrder(ready []*workerState) []int {
 	order := make([]int, len(ready))
 	for i := range order {
@@ -101,13 +102,13 @@ func evictionOrder(ready []*workerState) []int {
 	return order
 }
 
-// usage is a pool as others in a full cluster see it.
+// usage is what the Arbiter knows about a pool.
 type usage struct {
 	size, min  int
-	yieldsLast bool // it gives its last worker to a pool that has none
+	yieldsLast bool // see Workload.YieldsLast
 }
 
-// yields reports whether a pool gives a busy worker to one that has so many and finds no room.
+// yields reports whether the pool gives up a busy worker for a pool that has requester workers and finds no capacity.
 func (s usage) yields(requester int) bool {
 	return s.size > s.min && (s.size > requester+1 || requester == 0 && s.yieldsLast)
 }

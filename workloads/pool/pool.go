@@ -11,97 +11,99 @@ import (
 )
 
 const (
-	yieldDelay      = time.Second // in which a pool does not take back the room that it gave
-	restartDelay    = time.Second // before a worker is replaced again
+	yieldDelay      = time.Second // a pool that has yielded a worker starts none for this long
+	restartDelay    = time.Second // after a failed start
 	maxPreemptDelay = 10 * time.Second
 )
 
-// ErrReleased is why a worker is gone whose process lives on.
+// ErrReleased is the cause given to Host.Gone when the process keeps running for another owner.
 var ErrReleased = errors.New("another owner takes its worker")
 
 var errEnded = errors.New("its worker has ended")
 
-// Process is a worker as a pool needs it. *Worker is one.
+// Process is a pool's view of a worker process. *Worker implements it.
 type Process interface {
-	// Done is closed when it cannot be called any more, and Err says why.
+	// Done is closed when the process can no longer be called. Err then returns the cause.
 	Done() <-chan struct{}
 	Err() error
-	// StatusChanged yields when Notice has changed.
+	// StatusChanged receives a value after Status has changed.
 	StatusChanged() <-chan struct{}
 	Status() Status
-	// SetIdle says whether its node may ask for its room.
+	// SetIdle sets whether the node may reclaim the process's resources.
 	SetIdle(bool)
-	// Stop ends it. It returns when a fenced one can run no more, or ctx ends.
+	// Stop terminates the process. For a fenced process, it blocks until the process can no longer run, or ctx ends.
 	Stop(ctx context.Context)
-	// Release leaves it to the next owner.
+	// Release leaves the process running for the next owner.
 	Release(idle bool)
 }
 
-// Host is a workload's side of one worker: a struct with a Member in it. All but Start is called through Kind.Do.
+// Host is a workload's state for one worker. Implementations embed Member. All methods except Start are called through Workload.Do.
 type Host interface {
 	member() *Member
-	// Start makes the process, or finds it.
+	// Start creates or adopts the process.
 	Start(ctx context.Context) (Process, error)
-	// Started says how that went, unless it was retired meanwhile.
+	// Started receives the result of Start, unless the worker was retired in the meantime.
 	Started(err error)
-	// Retired says that it takes no more work.
+	// Retired is called when the worker stops accepting work.
 	Retired()
-	// Gone is the last call: its process has ended, never began, or is another owner's.
+	// Gone is the last call. The process has exited, never started, or belongs to another owner.
 	Gone(cause error)
 }
 
-// Workload is what the pools of a workload have in common.
+// Workload is the configuration that all pools of a workload share.
 type Workload struct {
-	// Ctx ends them all. Their goroutines count in Working.
+	// Ctx is the lifetime of the pools, and WG tracks their goroutines.
 	Ctx context.Context
 	WG  *sync.WaitGroup
-	// Do calls f where the workload's state, and so its pools, may be touched. It need not once Life has ended.
+	// Do calls f with exclusive access to the workload's state, including its pools. It may drop f once Ctx has ended.
 	Do      func(f func())
 	Arbiter *Arbiter
-	// RequestCapacity is called as by Do when no pool of this daemon gives way to one of so many workers. It may be nil. See Room.Yield.
+	// RequestCapacity, if set, asks other daemons to call Arbiter.Yield for a pool of this size. It is called within Do when no local pool
+	// can yield a worker.
 	RequestCapacity func(workers int)
 
-	Replace     bool // a worker whose node is drained serves until another is ready
-	YieldsLast  bool // a pool gives its last worker to one that has none
-	KeepWorkers bool // when Life ends, workers are left to the next owner
+	Replace     bool // a worker on a draining node keeps serving until its replacement is ready
+	YieldsLast  bool // a pool gives up its last worker for a pool that has none
+	KeepWorkers bool // when Ctx ends, workers keep running for the next owner
 }
 
-// Member is a worker in a pool. It is starting, ready, or retired; a retired one ends when its work has.
+// Member is a worker in a pool. It is starting, ready or retired. A retired worker stops when its work is done.
 type Member struct {
 	workerState
 	Created time.Time
-	// Ctx ends when its process is about to.
+	// Ctx ends just before the process is stopped or released.
 	Ctx context.Context
 
 	process        Process
 	cancel         context.CancelCauseFunc
 	removeFromPool func()
-	retired        error // why
+	retired        error // the cause; nil until retired
 	offered        bool
-	warm           bool // it has done work
+	warm           bool // the worker has completed some work
 }
 
 func (m *Member) member() *Member { return m }
 
-// Running is how many pieces of work it has.
+// Running returns the number of unfinished pieces of work.
 func (m *Member) Running() int { return m.running }
 
-// Draining reports whether its node is being drained.
+// Draining reports whether the worker's node is draining.
 func (m *Member) Draining() bool { return m.status == Draining }
 
-// IsRetired reports whether it takes no more work.
+// IsRetired reports whether the worker has stopped accepting work.
 func (m *Member) IsRetired() bool { return m.retired != nil }
 
-// Begin counts a piece of work.
+// Begin records the start of a piece of work.
 //
 // hot: once per request.
 func (m *Member) Begin() { m.running++ }
 
-// End says that a piece of work has ended after some time.
+// End records the end and the duration of a piece of work.
 //
 // hot: once per request.
 func (m *Member) End(now time.Time, took time.Duration) {
-	if m.running, m.idleSince = m.running-1, now; !m.warm {
+	m.running, m.idleSince = m.running-1, now
+	if !m.warm {
 		m.warm, m.startCost = true, m.startCost+took
 	}
 	if m.running == 0 && m.retired != nil {
@@ -109,21 +111,22 @@ func (m *Member) End(now time.Time, took time.Duration) {
 	}
 }
 
-// Retire has it take no more work, and end when it has none. It may be called again.
+// Retire removes the worker from its pool, and stops it after its current work. It is idempotent.
 func (m *Member) Retire() { m.retire(errEnded) }
 
-// Release is Retire, but the process is left to the next owner.
+// Release is like Retire, but leaves the process running for the next owner.
 func (m *Member) Release() { m.retire(ErrReleased) }
 
-// Kill ends it now. It may be called from anywhere.
+// Kill stops the worker immediately. It may be called outside Workload.Do.
 func (m *Member) Kill(cause error) { m.cancel(cause) }
 
-// Abandon is Kill for a retired one whose work does not end.
+// Abandon stops waiting for the work of a retired worker.
 func (m *Member) Abandon() { m.cancel(m.retired) }
 
 func (m *Member) retire(cause error) {
 	if m.retired == nil {
-		if m.retired = cause; m.offered && m.running > 0 {
+		m.retired = cause
+		if m.offered && m.running > 0 {
 			m.process.SetIdle(false)
 		}
 		m.removeFromPool()
@@ -133,40 +136,41 @@ func (m *Member) retire(cause error) {
 	}
 }
 
-// Pool is workers that are alike. Its methods, and those of its members, are called as by Kind.Do.
+// Pool is a set of interchangeable workers. Its methods and those of its members need the exclusive access that Workload.Do provides.
 type Pool[H Host] struct {
-	Ready, Starting []H   // those that are not retired, the oldest first
-	Failure         error // of the last start
+	Ready, Starting []H   // oldest first, without retired workers
+	Failure         error // the error of the last start
 
 	workload     *Workload
 	newHost      func() H
 	target       Target
 	planned      time.Time
 	usage        usage
-	notBefore    time.Time     // of the next start
-	preemptAfter time.Time     // for room, of other pools
-	preemptDelay time.Duration // grows while that does not help
+	notBefore    time.Time     // the earliest time for the next start
+	preemptAfter time.Time     // the earliest time to ask other pools to yield
+	preemptDelay time.Duration // grows until a start succeeds
 }
 
-// NewPool makes one without workers. newHost is called for each that is to start.
+// NewPool returns an empty pool. newHost is called for each worker to start.
 func NewPool[H Host](workload *Workload, newHost func() H) *Pool[H] {
 	return &Pool[H]{workload: workload, newHost: newHost}
 }
 
-// OutOfCapacity reports whether the last start found no room.
+// OutOfCapacity reports whether the last start failed for lack of resources.
 func (p *Pool[H]) OutOfCapacity() bool { return errors.Is(p.Failure, core.ResourceNotEnough) }
 
-// Delay has no worker started for some time.
+// Delay postpones all starts by at least d from now.
 func (p *Pool[H]) Delay(d time.Duration) {
 	if until := time.Now().Add(d); until.After(p.notBefore) {
 		p.notBefore = until
 	}
 }
 
-// Reconcile does what a workload wants, and what the workers' nodes ask for. It is to be called when the want
-// changes, and some times a second while the pool has workers.
+// Reconcile moves the pool towards the target, and acts on the workers' statuses. Call it when the target changes, and several times a
+// second while the pool has workers.
 func (p *Pool[H]) Reconcile(now time.Time, target Target) {
-	if p.target = target; target.Start+target.Stop > 0 || now.Sub(p.planned) >= minIdleTime {
+	p.target = target
+	if target.Start+target.Stop > 0 || now.Sub(p.planned) >= minIdleTime {
 		p.replan(now)
 	}
 }
@@ -186,7 +190,7 @@ func (p *Pool[H]) replan(now time.Time) {
 		}
 	}
 	if p.Failure != nil {
-		start = min(start, 1-len(p.Starting)) // one finds out for all
+		start = min(start, 1-len(p.Starting)) // after a failure, probe with one start at a time
 	}
 	if start > 0 && (p.OutOfCapacity() || len(p.Ready) > 0) && p.workload.Arbiter.reservedForOthers(now, p) {
 		start = 0
@@ -205,7 +209,7 @@ func (p *Pool[H]) workerStates() []*workerState {
 	return all
 }
 
-// Spare is the worker that is missed least, if there is one above the minimum.
+// Spare returns the most expendable worker, if the pool is above its minimum.
 func (p *Pool[H]) Spare() (none H, ok bool) {
 	for _, i := range evictionOrder(p.workerStates()) {
 		if h := p.Ready[i]; h.member().Pins == 0 && len(p.Ready) > p.target.Min {
@@ -215,7 +219,7 @@ func (p *Pool[H]) Spare() (none H, ok bool) {
 	return none, false
 }
 
-// All are the workers that are not retired.
+// All returns the ready and starting workers.
 func (p *Pool[H]) All() []H { return slices.Concat(p.Ready, p.Starting) }
 
 func (p *Pool[H]) reportUsage() {
@@ -225,7 +229,7 @@ func (p *Pool[H]) reportUsage() {
 	}
 }
 
-// optionalKey is how Workers learns, through any Host, that a pool could do without the worker that it starts.
+// optionalKey is a context key that tells Workers.Launch, through any Host, that the pool can do without the new worker.
 type optionalKey struct{}
 
 // Add starts a worker.
@@ -247,7 +251,7 @@ func without[H Host](list []H, m *Member) []H {
 	return slices.DeleteFunc(list, func(h H) bool { return h.member() == m })
 }
 
-// runWorker is the whole life of a worker.
+// runWorker manages a worker from its start to its end.
 func (p *Pool[H]) runWorker(h H) {
 	m, workload := h.member(), p.workload
 	process, cause := h.Start(m.Ctx)
@@ -263,13 +267,14 @@ func (p *Pool[H]) runWorker(h H) {
 			process.Stop(workload.Ctx)
 		}
 	}
-	if m.cancel(cause); workload.Ctx.Err() != nil {
+	m.cancel(cause)
+	if workload.Ctx.Err() != nil {
 		workload.Arbiter.setUsage(p, usage{})
 	}
 	workload.Do(func() { h.Gone(cause) })
 }
 
-// monitor returns why a worker is of no more use.
+// monitor applies status changes until the worker must go, and returns the cause.
 func (p *Pool[H]) monitor(m *Member, process Process) error {
 	for {
 		select {
@@ -284,7 +289,8 @@ func (p *Pool[H]) monitor(m *Member, process Process) error {
 			return errEnded
 		}
 		p.workload.Do(func() {
-			if m.status = status; status == Adopted {
+			m.status = status
+			if status == Adopted {
 				m.Release()
 			}
 			p.replan(time.Now())
@@ -298,7 +304,8 @@ func (p *Pool[H]) started(h H, process Process) {
 		return
 	}
 	m.process, m.idleSince, m.startCost = process, now, now.Sub(m.Created)
-	if m.status = process.Status(); m.status != Draining {
+	m.status = process.Status()
+	if m.status != Draining {
 		if at := slices.IndexFunc(p.Ready, func(old H) bool { return old.member().Draining() && old.member().Pins == 0 }); at >= 0 {
 			p.Ready[at].member().Retire()
 		}
@@ -314,7 +321,8 @@ func (p *Pool[H]) failed(h H, err error) {
 		return
 	}
 	m.Retire()
-	switch p.Failure = err; {
+	p.Failure = err
+	switch {
 	case p.OutOfCapacity():
 		p.Delay(scheduleTimeout - now.Sub(m.Created))
 		if requester := p.target.Backlog || len(p.Ready) < p.target.Min; requester && len(p.Starting) == 0 && now.After(p.preemptAfter) && !p.workload.Arbiter.reservedForOthers(now, p) {
@@ -322,7 +330,7 @@ func (p *Pool[H]) failed(h H, err error) {
 			p.preemptAfter = now.Add(p.preemptDelay)
 			if other := p.workload.Arbiter.pickVictim(p, len(p.Ready)); other != nil {
 				p.workload.Arbiter.reserve(p)
-				time.AfterFunc(scheduleTimeout, func() { other.yield(p) }) // when the starts of others have ended
+				time.AfterFunc(scheduleTimeout, func() { other.yield(p) }) // by then, the pending starts of other pools have finished
 			} else if p.workload.RequestCapacity != nil {
 				p.workload.RequestCapacity(len(p.Ready))
 			}
@@ -333,7 +341,7 @@ func (p *Pool[H]) failed(h H, err error) {
 	h.Started(err)
 }
 
-// yield retires a worker, and leaves its room to another pool.
+// yield retires a worker, and reserves its resources for another pool.
 func (p *Pool[H]) yield(to yielder) {
 	p.workload.Do(func() {
 		h, ok := p.Spare()

@@ -47,7 +47,7 @@ func TestWhatBecomesOfWorkers(t *testing.T) {
 	}
 }
 
-// Owners come, say things late, fall silent and let go, in any order.
+// Owners adopt, send late heartbeats, go silent and release in any order.
 func TestAWorkerHasTheLatestOwnerOrEnds(t *testing.T) {
 	for seed := range uint64(300) {
 		random, now := rand.New(rand.NewPCG(seed, 0)), time.Now()
@@ -70,9 +70,9 @@ func TestAWorkerHasTheLatestOwnerOrEnds(t *testing.T) {
 	}
 }
 
-// cluster has room for some processes, which its nodes kill, ask for and drain.
+// cluster has capacity for a few processes, which its nodes kill, reclaim and drain.
 type cluster struct {
-	mu     sync.Mutex // the workloads' too
+	mu     sync.Mutex // also guards the pools
 	t      *testing.T
 	random *rand.Rand
 	room   int
@@ -130,7 +130,7 @@ func (p *process) StatusChanged() <-chan struct{} { return p.statusChanged }
 func (p *process) Status() Status                 { return Status(p.status.Load() & 0xff) }
 func (p *process) SetIdle(idle bool)              { p.idle = idle }
 
-// Three pools work off bursts in room for two workers. One has a backlog that never ends.
+// Three pools process bursts with capacity for two workers. One pool has an endless backlog.
 func TestNoPoolStarvesThroughKillsAndDrains(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,12 +10,12 @@ import (
 	core "yr/pkg/yr"
 )
 
-// ErrWrongPython says that a node lacks the version of Python that stored code needs. Its code lets tasks wait.
+// ErrWrongPython means that a node lacks the Python version that stored code needs. Its code makes tasks wait instead of failing.
 var ErrWrongPython = &core.Error{Code: core.ResourceConfigError, Op: "no interpreter fits"}
 
-// StartPickled is Start for code that runs only in the minor version of Python that s.Options.Runtime names.
-// The worker checks its version before it loads the code (yr/_python_version.py), because a path may lead to another
-// Python than it did. The candidates are s.Python, that version on the node's PATH, and the node's own.
+// StartPickled is like Start, for code that needs the minor Python version in s.Options.Runtime. It tries s.Python, then that version on
+// the node's PATH, then the node's default. The worker checks its version before loading the code (yr/_python_version.py), because the
+// interpreter at a path can change.
 func (ws *Workers) StartPickled(ctx context.Context, s Spec) (*Worker, error) {
 	runtime, env := s.Options.Runtime, map[string]string{}
 	maps.Copy(env, s.Env)

@@ -13,19 +13,21 @@ import (
 	"yr/sdk/go/yr"
 )
 
-// The keeper makes the workers of its node, whoever wants them. So each is at home where it runs, and outlives its owner.
+// The supervisor creates all workers of its node on behalf of any daemon. A worker therefore belongs to the node where it runs, and
+// survives the loss of its holder.
 
 const (
 	checkInterval = 100 * time.Millisecond
-	pollTimeout   = time.Second // after which a holder is answered although there is no news
-	// fenceGrace is how long a fenced worker outlives its node's lease: masters may be electing.
+	pollTimeout   = time.Second // a sync request returns after this time even without updates
+	// fenceGrace is how long a fenced worker outlives its node's lease, to allow for a leader election.
 	fenceGrace = 3 * time.Second
-	// HeartbeatTimeout is how long a fenced worker waits for a word of its daemon before it ends by itself. With the second by which
-	// the last renewal may be older, and half of one between its questions, that is less than the lease and the slack.
+	// HeartbeatTimeout is how long a fenced worker runs without a response from its daemon before it exits. The last lease renewal may be 1
+	// s older, and heartbeats are 0.5 s apart. The sum must stay below the lease's TTL plus fenceGrace.
 	HeartbeatTimeout = 6 * time.Second
 )
 
-// request is what a keeper is asked. One of the fields after Holder is set.
+// request is a request to a supervisor. Exactly one field after Holder is set. The field names of requests and responses are sent between
+// nodes.
 type request struct {
 	Holder string
 
@@ -47,7 +49,7 @@ type (
 		Record Record
 	}
 	syncRequest struct {
-		Number  uint64 // an overtaken one says nothing
+		Number  uint64 // increases with each request, so that reordered ones are ignored
 		Workers map[string]heartbeat
 	}
 	releaseRequest struct {
@@ -71,7 +73,7 @@ type supervisor struct {
 	mu      sync.Mutex
 	workers map[string]*localWorker
 	jobs    map[string]*job
-	changed chan struct{} // closed and replaced when there may be a notice
+	changed chan struct{} // closed and replaced when a worker's status may have changed
 }
 
 type localWorker struct {
@@ -79,12 +81,12 @@ type localWorker struct {
 	id        core.ID
 	lastSync  uint64
 	offered   bool
-	recordKey string // its key, if it has one
+	recordKey string // empty until published
 	cancel    context.CancelFunc
 	exited    chan struct{}
 }
 
-// job is a session with this node. What its workers make in the cluster ends with it.
+// job is a client session with this node. Everything that its workers create in the cluster ends with the session.
 type job struct {
 	client func() (*yr.Client, error)
 	refs   int
@@ -108,18 +110,19 @@ func (sv *supervisor) handle(ctx context.Context, req *request) (resp response, 
 	return resp, err
 }
 
-// acquireJob returns a job with one user more, and what takes that back.
+// acquireJob takes a reference to a spec's job, and returns a function that releases the reference.
 func (sv *supervisor) acquireJob(s *Spec) (*job, func()) {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
 	j := sv.jobs[s.Job]
 	if j == nil {
 		j = &job{client: sync.OnceValues(func() (*yr.Client, error) {
-			python, _ := exec.LookPath(s.Python) // work may outlive the environment of its program
+			python, _ := exec.LookPath(s.Python) // the declaring program's environment may be gone by now
 			return yr.Open(sv.ctx, yr.Options{Node: sv.opt.Agent, Tenant: string(s.Tenant), Python: python, CodePaths: s.CodePaths, Package: s.Package, Env: s.Env})
 		})}
 	}
-	if j.refs++; s.Job != "" {
+	j.refs++
+	if s.Job != "" {
 		sv.jobs[s.Job] = j
 	}
 	return j, func() {
@@ -152,7 +155,8 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 	}
 	if err != nil || s.Options.Detached {
 		sv.mu.Unlock()
-		if releaseJob(); err != nil {
+		releaseJob()
+		if err != nil {
 			return "", err
 		}
 		return in.ID(), nil
@@ -169,7 +173,7 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 		}
 		last, cancel := context.WithTimeout(context.Background(), s.Options.Grace+time.Second)
 		defer cancel()
-		_ = in.Terminate(last) // or it ends with its job
+		_ = in.Terminate(last) // on failure, the instance ends with its job
 		releaseJob()
 		sv.reap(w)
 	})
@@ -184,10 +188,11 @@ func (sv *supervisor) reap(w *localWorker) {
 	sv.syncOffer(w)
 	sv.notify()
 	sv.mu.Unlock()
-	if close(w.exited); w.recordKey != "" {
+	close(w.exited)
+	if w.recordKey != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = durable.Delete(ctx, sv.opt.Member.Records, w.recordKey) // or whoever tries to adopt it does
+		_ = durable.Delete(ctx, sv.opt.Member.Records, w.recordKey) // on failure, the next adopter deletes it
 	}
 }
 
@@ -196,15 +201,16 @@ func (sv *supervisor) notify() {
 	sv.changed = make(chan struct{})
 }
 
-// syncOffer tells the node whether a worker's room may be asked for. mu is held.
+// syncOffer tells the agent whether it may reclaim a worker's resources. The caller holds mu.
 func (sv *supervisor) syncOffer(w *localWorker) {
 	if w.offered == w.idle {
 		return
 	}
 	var wanted func()
-	if w.offered = w.idle; w.offered {
+	w.offered = w.idle
+	if w.offered {
 		wanted = func() {
-			go func() { // the node's lock is held
+			go func() { // the agent calls this with its lock held
 				sv.mu.Lock()
 				defer sv.mu.Unlock()
 				w.reclaiming = w.idle
@@ -222,7 +228,7 @@ func (sv *supervisor) stopIfDue(w *localWorker) {
 	}
 }
 
-// run lets time pass, until the keeper's life ends.
+// run checks the workers' timeouts until the supervisor closes.
 func (sv *supervisor) run() {
 	for wait, draining := pollTimeout, false; retry.Sleep(sv.ctx, wait); {
 		sv.mu.Lock()
@@ -272,7 +278,8 @@ func (sv *supervisor) release(holder string, r *releaseRequest) {
 	}
 }
 
-// publish writes the record by which a later owner finds a worker. That of a fenced one stays until it is known to have ended.
+// publish writes the record through which a later owner finds a worker. A fenced worker's record has no lease, and stays until the worker
+// is known to have exited.
 func (sv *supervisor) publish(ctx context.Context, p *publishRequest) (lease durable.Lease, err error) {
 	if lease, err = sv.opt.Member.Lease(ctx); err != nil {
 		return 0, err
@@ -282,7 +289,8 @@ func (sv *supervisor) publish(ctx context.Context, p *publishRequest) (lease dur
 	sv.mu.Lock()
 	w := sv.workers[p.Record.ID]
 	if w != nil {
-		if w.recordKey = p.Key; p.Record.Fenced {
+		w.recordKey = p.Key
+		if p.Record.Fenced {
 			w.fence, write.Lease = lease, 0
 		}
 	}
@@ -295,7 +303,7 @@ func (sv *supervisor) publish(ctx context.Context, p *publishRequest) (lease dur
 	return lease, err
 }
 
-// sync takes what a holder says of its workers, and returns when there is a notice that it has not seen.
+// sync records a holder's heartbeats, and then waits up to pollTimeout for a status that the holder has not seen.
 func (sv *supervisor) sync(ctx context.Context, holder string, s *syncRequest) map[string]Status {
 	sv.mu.Lock()
 	for id, h := range s.Workers {
@@ -333,7 +341,7 @@ func (sv *supervisor) sync(ctx context.Context, holder string, s *syncRequest) m
 	}
 }
 
-// stop returns when a worker has ended, unless somebody else holds it.
+// stop terminates a worker and waits for its exit. It does nothing if another daemon holds the worker.
 func (sv *supervisor) stop(ctx context.Context, holder, id string) error {
 	sv.mu.Lock()
 	w := sv.workers[id]

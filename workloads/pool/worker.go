@@ -12,26 +12,26 @@ import (
 	"yr/sdk/go/yr"
 )
 
-// Worker is a process that this daemon holds, on any node. It is let go by Stop or Release.
+// Worker is this daemon's handle to a process on any node. The holder must call Stop or Release.
 type Worker struct {
 	*yr.Instance
-	// Client calls it, and nothing else: one that is flooded delays no other.
+	// Client is used only for this worker, so that an overloaded worker does not delay others.
 	Client *yr.Client
 	Record Record
 
 	ws            *Workers
 	term          durable.Revision
 	link          *link
-	refs          atomic.Int32 // of Client
+	refs          atomic.Int32 // references to Client
 	statusChanged chan struct{}
 	heartbeat     // guarded by ws.mu
 }
 
-// link is what this daemon holds on one node. It tells the keeper of them at least once a second.
+// link tracks the workers that this daemon holds on one node. Their heartbeats go to the node's supervisor at least once a second.
 type link struct {
 	address string
 	workers map[string]*Worker
-	syncNow context.CancelFunc // has it say at once what has changed
+	syncNow context.CancelFunc // interrupts the pending sync request, so that changes are sent at once
 }
 
 func (ws *Workers) hold(r Record, term durable.Revision) (_ *Worker, err error) {
@@ -46,9 +46,11 @@ func (ws *Workers) hold(r Record, term durable.Revision) (_ *Worker, err error) 
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	if w.link = ws.links[r.Address]; w.link == nil {
+	w.link = ws.links[r.Address]
+	if w.link == nil {
 		l := &link{address: r.Address, workers: map[string]*Worker{}, syncNow: func() {}}
-		if w.link, ws.links[r.Address] = l, l; ws.ctx.Err() == nil {
+		w.link, ws.links[r.Address] = l, l
+		if ws.ctx.Err() == nil {
 			ws.wg.Go(func() { ws.syncLoop(l) })
 		}
 	}
@@ -100,7 +102,7 @@ func (ws *Workers) syncLoop(l *link) {
 	}
 }
 
-// Ref keeps Client open, and what it has read readable, until Unuse; false if it is closed already.
+// Ref keeps Client open, and the values read through it valid, until Unref. It returns false if Client is already closed.
 //
 // hot: once per request.
 func (w *Worker) Ref() bool {
@@ -112,7 +114,7 @@ func (w *Worker) Ref() bool {
 	return false
 }
 
-// Unref is documented at Use.
+// Unref releases a reference taken by Ref.
 func (w *Worker) Unref() {
 	if w.refs.Add(-1) == 0 {
 		_ = w.Client.Close()
@@ -137,13 +139,14 @@ func (w *Worker) SetIdle(idle bool) {
 	w.link.syncNow()
 }
 
-// Publish lets a later owner find the worker in a group, with a note. A fenced one ends when its node has lost touch
-// with the masters, and so before anybody who waits in Stop or Adopt gives its work to another.
+// Publish records the worker and its metadata in a group, where a later owner can find it. A fenced worker stops when its node loses
+// contact with the masters. Stop and Adopt wait for that, so the worker's work is never reassigned while it runs.
 func (w *Worker) Publish(ctx context.Context, group string, metadata []byte, fenced bool) error {
 	r := w.Record
 	r.Metadata, r.Fenced, r.key = metadata, fenced, recordPrefix+group+"/"+r.ID
 	resp, err := w.ws.call(ctx, r.Address, request{Publish: &publishRequest{r.key, r}})
-	if r.Lease = resp.Lease; err == nil && fenced {
+	r.Lease = resp.Lease
+	if err == nil && fenced {
 		w.Record = r
 	}
 	return err
@@ -171,5 +174,5 @@ func (w *Worker) Release(idle bool) {
 	defer w.detach()
 	ctx, cancel := context.WithTimeout(w.ws.ctx, time.Second/2)
 	defer cancel()
-	_, _ = w.ws.call(ctx, w.Record.Address, request{Release: &releaseRequest{w.Record.ID, w.term, idle}}) // or its node notices the silence
+	_, _ = w.ws.call(ctx, w.Record.Address, request{Release: &releaseRequest{w.Record.ID, w.term, idle}}) // on failure, the node notices the missing heartbeats
 }

@@ -1,5 +1,5 @@
-// Package pool gives workloads their worker processes. Workers starts them on any node and finds those of an earlier
-// owner; a Pool has as many of one kind as are wanted, and shares room with all other work. ../DESIGN.md has the reasons.
+// Package pool provides worker processes to workloads. Workers starts processes on any node, and adopts those of earlier owners. A Pool
+// scales a set of interchangeable workers, and shares capacity with other work. See ../DESIGN.md.
 package pool
 
 import (
@@ -23,28 +23,28 @@ import (
 )
 
 const (
-	// MinCPU is what any worker has, in millicores.
+	// MinCPU is the smallest CPU request of a worker, in millicores.
 	MinCPU = 300
-	// MinMemory is the same in MB.
+	// MinMemory is the smallest memory request of a worker, in MB.
 	MinMemory = 128
 
 	recordPrefix = "workers/" // GROUP/ID: a Record as JSON
 
-	scheduleTimeout = 200 * time.Millisecond // unless a Spec says it
-	startTimeout    = 30 * time.Minute       // packages are installed meanwhile
+	scheduleTimeout = 200 * time.Millisecond // the default of Spec.Options.ScheduleTimeout
+	startTimeout    = 30 * time.Minute       // includes installing packages
 	requestTimeout  = 2 * time.Second
-	// legacyScheduleTimeout is longer than the leader holds room back that nobody has taken.
+	// legacyScheduleTimeout outlasts the leader's reservation for a placement that is not used.
 	legacyScheduleTimeout = 3 * time.Second
 )
 
-// Agent is this node. The methods beside those of any program's node are agent/route's.
+// Agent is the local node. agent/route implements Where and Offer.
 type Agent interface {
 	session.Node
 	Where(context.Context, core.Tenant, *wirepb.Options) (core.Placement, error)
 	Offer(instance core.ID, wanted func())
 }
 
-// Options of Workers.
+// Options configure Workers.
 type Options struct {
 	Member  *ownership.Member
 	Agent   Agent
@@ -52,11 +52,11 @@ type Options struct {
 	Network ownership.Network
 }
 
-// Spec says how a worker is made: an instance of a class, in a job.
+// Spec describes a worker: an instance of a class, in a job.
 type Spec struct {
-	Job       string // workers of one node with the same one share their job; empty: it has its own
+	Job       string // workers on one node with the same Job share a job; empty means a job of its own
 	Tenant    core.Tenant
-	Python    string // where it is missing, Options.Runtime
+	Python    string // the interpreter's path; nodes that lack it use Options.Runtime
 	CodePaths []string
 	Package   string
 	Env       map[string]string
@@ -66,31 +66,31 @@ type Spec struct {
 	Args          []any
 	Options       yr.InvokeOptions
 
-	Term durable.Revision // of the ownership that it is made under
-	// Overcommit is the node where it starts if none has room, because what has the room waits for it.
+	Term durable.Revision // the creator's ownership term
+	// Overcommit is the node to use if the cluster is full. Set it when the work that holds the resources is waiting for this worker.
 	Overcommit core.Node
 }
 
-// Record is how a later owner finds a worker.
+// Record is the stored description through which a later owner finds a worker.
 type Record struct {
 	ID       string        `json:"id"`
 	Tenant   core.Tenant   `json:"tenant"`
 	Language yr.Language   `json:"language"`
 	Node     core.Node     `json:"node"`
 	Address  string        `json:"address"`
-	Lease    durable.Lease `json:"lease"`            // of its node
-	Fenced   bool          `json:"fenced,omitempty"` // it does not outlive that lease
-	Metadata []byte        `json:"note,omitempty"`   // the owner's
+	Lease    durable.Lease `json:"lease"`            // of the worker's node
+	Fenced   bool          `json:"fenced,omitempty"` // the worker does not outlive Lease
+	Metadata []byte        `json:"note,omitempty"`   // opaque data of the owner
 
 	key string
 }
 
-// Workers is a daemon's part in the workers of the cluster. New, Open, Close.
+// Workers starts and holds workers anywhere in the cluster, and runs this node's supervisor.
 type Workers struct {
 	Arbiter Arbiter
 
 	opt        Options
-	name       string // of this daemon as a holder
+	name       string // identifies this daemon as a holder
 	supervisor supervisor
 	peers      *rpc.Endpoint[request, response]
 
@@ -99,11 +99,11 @@ type Workers struct {
 	wg     sync.WaitGroup
 
 	mu       sync.Mutex
-	links    map[string]*link // by the addresses of keepers
+	links    map[string]*link // by supervisor address
 	lastSync uint64
 }
 
-// New makes Workers without any.
+// New returns a Workers that serves no requests until Open.
 func New(o Options) *Workers {
 	ws := &Workers{opt: o, name: rand.Text(), links: map[string]*link{}}
 	ws.ctx, ws.cancel = context.WithCancel(context.Background())
@@ -112,14 +112,14 @@ func New(o Options) *Workers {
 	return ws
 }
 
-// Open has this node run workers for others.
+// Open starts the supervisor.
 func (ws *Workers) Open(context.Context) error {
 	ws.wg.Go(ws.peers.Serve)
 	ws.wg.Go(ws.supervisor.run)
 	return nil
 }
 
-// Close ends the workers of this node, and waits for them as long as ctx lasts.
+// Close stops the workers on this node, and waits for them until ctx ends.
 func (ws *Workers) Close(ctx context.Context) error {
 	ws.supervisor.mu.Lock()
 	ws.mu.Lock()
@@ -133,14 +133,15 @@ func (ws *Workers) Close(ctx context.Context) error {
 }
 
 func (ws *Workers) call(ctx context.Context, address string, req request) (response, error) {
-	if req.Holder = ws.name; address == ws.opt.Member.Address {
+	req.Holder = ws.name
+	if address == ws.opt.Member.Address {
 		return ws.supervisor.handle(ctx, &req)
 	}
 	return ws.peers.Call(ctx, address, &req)
 }
 
-// Launch makes an instance on a node that has room, and says where. The code is ResourceNotEnough if none has now. A
-// detached instance is nobody's afterwards; for all others there is Start.
+// Launch creates an instance on a node with free capacity, or fails with ResourceNotEnough. Use it for detached instances, which have no
+// holder, and Start for all others.
 func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -155,7 +156,8 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if err != nil {
 		return r, err
 	}
-	if o.Overcommit = place.Waits != "" && s.Overcommit != ""; o.Overcommit {
+	o.Overcommit = place.Waits != "" && s.Overcommit != ""
+	if o.Overcommit {
 		place.Node = s.Overcommit
 	}
 	if place.Node == "" {
@@ -166,11 +168,12 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 		return r, core.E("no room", core.ResourceNotEnough, "node %s has room, and is not found: %v", r.Node, err)
 	}
 	resp, err := ws.call(ctx, r.Address, request{Start: &s})
-	if errors.Is(err, peer.ErrProtocol) { // a node of an earlier version, which runs it for this one
+	if errors.Is(err, peer.ErrProtocol) { // an older node has no supervisor, so the local one creates the instance remotely
 		r.Node, r.Address, o.Placement, o.ScheduleTimeout = m.Node, m.Address, "", legacyScheduleTimeout
 		resp, err = ws.call(ctx, r.Address, request{Start: &s})
 	}
-	switch r.ID = resp.ID; {
+	r.ID = resp.ID
+	switch {
 	case ctx.Err() == nil && (errors.Is(err, rpc.ErrNoResponse) || errors.Is(err, core.Finalized)):
 		err = core.E("no room", core.ResourceNotEnough, "node %s has room, but does not answer", r.Node)
 	case place.Waits != "" && (errors.Is(err, core.ResourceNotEnough) || errors.Is(err, core.ResourceConfigError)):
@@ -201,8 +204,8 @@ func (ws *Workers) Find(ctx context.Context, group string) (found []Record, _ er
 	return found, nil
 }
 
-// Adopt makes this daemon the holder of a worker that an earlier owner has made. The code is InstanceDuplicated if it
-// has a holder of this term or a later one; any other error means that it is of no use. A fenced one has ended then.
+// Adopt makes this daemon the holder of an earlier owner's worker. It fails with InstanceDuplicated if the worker has a holder in this term
+// or a later one. Any other error means that the worker is unusable, and that a fenced worker has stopped.
 func (ws *Workers) Adopt(ctx context.Context, r Record, term durable.Revision) (*Worker, error) {
 	if ws.holds(&r) {
 		return nil, errHeld
@@ -213,12 +216,13 @@ func (ws *Workers) Adopt(ctx context.Context, r Record, term durable.Revision) (
 	}
 	if errors.Is(err, core.InstanceNotFound) {
 		ws.Terminate(ctx, r.Tenant, r.ID)
-		_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // or the next owner does
+		_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // on failure, the next owner deletes it
 	}
 	return nil, err
 }
 
-// callUntilFenced asks a keeper about a worker. About a fenced one it asks until it is answered, or the worker cannot run any more.
+// callUntilFenced sends a request to a worker's supervisor. For a fenced worker, it retries until there is a response or the worker can no
+// longer be running.
 func (ws *Workers) callUntilFenced(ctx context.Context, r *Record, req request) error {
 	for deadline, expired := time.Now().Add(orphanTimeout+ownership.LeaseTTL), false; ; {
 		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
@@ -226,17 +230,19 @@ func (ws *Workers) callUntilFenced(ctx context.Context, r *Record, req request) 
 			deadline, expired = time.Now().Add(fenceGrace), true
 		}
 		err := ws.callSupervisor(attempt, r, req)
-		if cancel(); !r.Fenced || !errors.Is(err, core.Communication) || !retry.Sleep(ctx, checkInterval) {
+		cancel()
+		if !r.Fenced || !errors.Is(err, core.Communication) || !retry.Sleep(ctx, checkInterval) {
 			return err
 		}
 		if time.Now().After(deadline) {
-			_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // or the next owner does
+			_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // on failure, the next owner deletes it
 			return core.E("node "+string(r.Node), core.WorkerLost, "it is lost, or was stopped")
 		}
 	}
 }
 
-// callSupervisor asks the node of a worker, wherever it is now: a record may be of an earlier start, or from the backup of another cluster.
+// callSupervisor sends one request to a worker's node. For an adoption it resolves the node's address again, because the record may predate
+// a restart or come from another cluster's backup.
 func (ws *Workers) callSupervisor(ctx context.Context, r *Record, req request) (err error) {
 	if req.Take != nil {
 		if r.Address, err = ws.locate(ctx, r.Node); err != nil {
@@ -254,12 +260,12 @@ func (ws *Workers) locate(ctx context.Context, node core.Node) (string, error) {
 	return ws.opt.Locate(ctx, node)
 }
 
-// Terminate ends an instance that no keeper knows: of a daemon that has crashed, or of an earlier version.
+// Terminate stops an instance that has no supervisor, because it was created by a crashed daemon or an older release.
 func (ws *Workers) Terminate(ctx context.Context, tenant core.Tenant, id string) {
-	ctx, cancel := context.WithTimeout(ctx, ownership.LeaseTTL+time.Second) // a node that is not reached has ended its workers by then
+	ctx, cancel := context.WithTimeout(ctx, ownership.LeaseTTL+time.Second) // an unreachable node has stopped its workers by then
 	defer cancel()
 	if client, err := yr.Open(ctx, yr.Options{Node: ws.opt.Agent, Tenant: string(tenant)}); err == nil {
-		_ = client.Terminate(ctx, id) // mostly it has gone with its session
+		_ = client.Terminate(ctx, id) // the instance has usually ended with its session
 		_ = client.Close()
 	}
 }

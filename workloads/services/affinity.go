@@ -1,6 +1,6 @@
 package services
 
-// Session affinity of web applications. Unlike a Session it reserves no slots, and the client need not know of it.
+// Session affinity for web applications. Unlike a Session, an affinity reserves no slots, and is transparent to the client.
 
 import (
 	"crypto/sha256"
@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// TokenLength is that of the token of an instance, in hexadecimal digits.
+	// TokenLength is the length of an instance's affinity token, in hexadecimal digits.
 	TokenLength = 16
 	// MaxAffinityKeys bounds the keys that one version of a function remembers. Further keys have no affinity.
 	MaxAffinityKeys = 100_000
 )
 
-// Affinity names the instance that a request needs. If that has ended, any instance takes the request.
+// Affinity routes a request to a specific instance. If that instance has ended, any instance serves the request.
 type Affinity struct {
-	Token string // as App.Token gave it
-	Key   string // chosen by the client: requests with the same key go to the instance that had the first
+	Token string // from App.Token
+	Key   string // chosen by the client; requests with the same key go to the same instance
 }
 
-// tokenOf cannot be guessed, and is the same for the next owner of the instance.
+// tokenOf derives an instance's affinity token. The token cannot be guessed, and stays the same under a new owner.
 func tokenOf(h *host) string {
 	sum := sha256.Sum256([]byte("affinity " + h.Socket + h.Secret))
 	return hex.EncodeToString(sum[:TokenLength/2])
 }
 
-// boundTo returns the instance of a request's affinity while that can serve it. An instance of an earlier
-// release does so until its last request has ended.
+// boundTo returns the instance that a request's affinity names, or nil if that instance cannot serve. An instance of an earlier release
+// serves until its last request ends.
 func (q *requestQueue) boundTo(r *Request) *instance {
 	in := q.v.s.byToken[r.Affinity.Token]
 	if in == nil {
@@ -43,7 +43,7 @@ func (q *requestQueue) boundTo(r *Request) *instance {
 	return in
 }
 
-// keyOf bounds the size of a key.
+// keyOf returns a request's affinity key, hashed if it is long.
 func keyOf(r *Request) string {
 	if len(r.Affinity.Key) <= sha256.Size {
 		return r.Affinity.Key
@@ -52,7 +52,7 @@ func keyOf(r *Request) string {
 	return string(sum[:])
 }
 
-// pickFor returns the instance for a request without a session; nil if it must wait.
+// pickFor returns the instance for a request without a session, or nil if the request must wait.
 //
 // hot: once per request.
 func (q *requestQueue) pickFor(r *Request, now time.Time) *instance {
@@ -62,7 +62,8 @@ func (q *requestQueue) pickFor(r *Request, now time.Time) *instance {
 	in := q.boundTo(r)
 	switch {
 	case in == nil:
-		if in = q.pick(1); in == nil || r.Affinity.Key == "" {
+		in = q.pick(1)
+		if in == nil || r.Affinity.Key == "" {
 			return in
 		}
 		if key := keyOf(r); len(q.byKey) < MaxAffinityKeys || q.byKey[key] != nil {
@@ -75,7 +76,7 @@ func (q *requestQueue) pickFor(r *Request, now time.Time) *instance {
 	return in
 }
 
-// touchAffinity keeps an instance from being scaled in for the idle time of its function.
+// touchAffinity pins an instance for its function's idle time.
 func (in *instance) touchAffinity(now time.Time) {
 	if in.affinityUsed.IsZero() && !in.Draining() {
 		in.Pins++
@@ -85,7 +86,7 @@ func (in *instance) touchAffinity(now time.Time) {
 	in.affinityUsed = now
 }
 
-// expireAffinity lets go of instances whose sessions are idle, or whose node is being drained.
+// expireAffinity unpins instances whose affinity sessions are idle, or whose node is draining.
 func (q *requestQueue) expireAffinity(now time.Time) {
 	for _, in := range q.Ready {
 		idle := in.Running() == 0 && now.Sub(in.affinityUsed) >= seconds(q.v.f.Service.IdleTime)
@@ -96,7 +97,7 @@ func (q *requestQueue) expireAffinity(now time.Time) {
 	}
 }
 
-// forgetAffinity is told that an instance has ended.
+// forgetAffinity removes the token and keys of an instance that has ended.
 func (in *instance) forgetAffinity() {
 	if s := in.revision.s; s.byToken[in.token] == in {
 		delete(s.byToken, in.token)
@@ -104,14 +105,14 @@ func (in *instance) forgetAffinity() {
 	maps.DeleteFunc(in.queue.byKey, func(_ string, bound *instance) bool { return bound == in })
 }
 
-// BeginSession says that the answer gives the client the instance's token.
+// BeginSession pins the instance. Call it when a response gives the client the instance's token.
 func (a *App) BeginSession() {
 	a.s.mu.Lock()
 	defer a.s.mu.Unlock()
 	a.in.touchAffinity(time.Now())
 }
 
-// VersionOf returns the version, among those that an alias may lead to, that has the instance of an affinity.
+// VersionOf returns which of an alias's versions has the instance that a request's affinity names.
 func (s *Services) VersionOf(u core.URN, versions []string, r *Request) (core.URN, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,36 +11,36 @@ import (
 	core "yr/pkg/yr"
 )
 
-// A web application listens on an abstract Unix socket of its node. Another node gets there
-// through a tunnel: it says the socket's name, and is answered one byte when it is connected.
+// A web application listens on an abstract Unix socket. Other nodes reach it through a tunnel: they send the socket's name, and receive one
+// byte once the tunnel is connected.
 const (
 	socketPrefix  = "@yr-app-"
 	socketNameLen = 32
 	tunnelTimeout = 10 * time.Second
 
-	// A command listens on a TCP port of the loopback interface instead. Its name begins with portPrefix and five digits.
+	// A command listens on a loopback TCP port instead. Its socket name starts with portPrefix and the port in five digits.
 	portPrefix = "port"
 )
 
-// exitDelay is how long the news of a process's end may take.
+// exitDelay is the longest wait for the report that a process has exited.
 const exitDelay = 2 * time.Second
 
 // App is an instance of a web application.
 type App struct {
 	Instance string
-	Socket   string          // names it among all
-	Secret   string          // that each request must bring
+	Socket   string          // unique among all instances
+	Secret   string          // must accompany every request
 	Ctx      context.Context // ends with the instance
 	Token    string          // see Affinity
-	Command  bool            // it is not behind the SDK's server, so it needs no secret and knows no prefix
-	Tracks   bool            // it can say when it has finished a request; see Finish
+	Command  bool            // runs without the SDK's server, so it checks no secret and strips no path prefix
+	Tracks   bool            // supports Finish for individual requests
 
 	s  *Services
 	in *instance
 }
 
-// WithApp holds a slot of a web application while visit runs. If visit says that the application was
-// not reached, it is called again with another instance.
+// WithApp holds a slot of a web application while use runs. If use reports that it did not reach the application, it is called again with
+// another instance.
 func (s *Services) WithApp(ctx context.Context, r *Request, use func(*App) (reached bool, err error)) error {
 	for attempt := 0; ; attempt++ {
 		if err := s.acquire(ctx, r); err != nil {
@@ -66,7 +66,7 @@ func (s *Services) withApp(r *Request, use func(*App) (bool, error)) (bool, erro
 		Instance: in.ID(), Socket: in.Socket, Secret: in.Secret, Ctx: in.Ctx, Token: in.token,
 		Command: in.Interface == core.InterfaceHTTP, Tracks: in.Tracks, s: s, in: in,
 	})
-	if reached && errors.Is(err, Lost) { // a socket closes before its process is known to be dead: nobody else is to get this slot
+	if reached && errors.Is(err, Lost) { // the socket closes before the exit is reported, so hold the slot until then
 		select {
 		case <-in.Done():
 		case <-time.After(exitDelay):
@@ -78,18 +78,18 @@ func (s *Services) withApp(r *Request, use func(*App) (bool, error)) (bool, erro
 	return reached, err
 }
 
-// Finish waits until the application has finished a request whose caller has gone, and reports whether it has within
-// the limit. Without an ID it only waits for a sign that the application's event loop runs.
+// Finish waits for the application to finish a request whose caller has gone, and reports whether it did so within the limit. With an empty
+// request ID, it only checks that the application's event loop is responsive.
 func (a *App) Finish(request string, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(a.Ctx, limit)
 	defer cancel()
 	ref := a.in.Call(context.WithoutCancel(ctx), "finish", request, limit.Seconds()+1)
 	defer ref.Release()
-	_ = ref.Wait(ctx) // an instance that has ended has finished it too
+	_ = ref.Wait(ctx) // an exited instance counts as finished
 	return !errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
 
-// Discard has an instance replaced that does not respond.
+// Discard replaces an unresponsive instance.
 func (a *App) Discard() { a.s.discard(a.in, nil) }
 
 // Local reports whether the application runs on this node.
@@ -115,7 +115,7 @@ func (a *App) Dial(ctx context.Context) (net.Conn, error) {
 	return conn, conn.SetDeadline(time.Time{})
 }
 
-// locate finds the way to an application on another node.
+// locate resolves the node address of an application on another node.
 func (s *Services) locate(ctx context.Context, h *host) error {
 	if h.Socket == "" || h.Node == s.opt.Member.Node {
 		return nil

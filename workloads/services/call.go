@@ -20,17 +20,17 @@ import (
 
 const (
 	maxRetries = 5
-	// largeEvent and more is an object of its own, which the handler's process reads in place.
+	// Events of at least largeEvent bytes are passed as objects, which the handler's process reads in place.
 	largeEvent = 32 << 10
 
-	// What a host says begins with one of these, or is a result: no JSON does.
+	// A host's response is either a JSON result, or starts with one of these bytes.
 	reportTag, eventTag = 0, 1
 )
 
-// Reply is what a handler has answered. Release it, also after an error.
+// Reply is a handler's response. The caller must call Release, even after an error.
 type Reply struct {
-	Body     []byte // JSON, good until Release
-	Log      string // of a request with Tail
+	Body     []byte // JSON, valid until Release
+	Log      string // set for a request with Tail
 	Instance string
 	Ran      time.Duration
 
@@ -39,7 +39,7 @@ type Reply struct {
 	in   *instance
 }
 
-// Release lets go of the body.
+// Release frees the body.
 func (r *Reply) Release() {
 	if r.view != nil {
 		r.view.Release()
@@ -51,23 +51,23 @@ func (r *Reply) Release() {
 	r.Body, r.view, r.ref = nil, nil, nil
 }
 
-// callOptions are what few requests ask of a host.
+// callOptions are sent to a host only for the few requests that need them.
 type callOptions struct {
 	ID      string `json:"id"`
 	Session uint64 `json:"session"`
 	Tail    bool   `json:"tail"`
 }
 
-// report is what a host says beside a result, or in its place.
+// report is the metadata that a host sends with a result, or instead of one.
 type report struct {
 	Failure   *Failure `json:"failure"`
 	Log       string   `json:"log"`
-	Change    int      `json:"change"` // counts those of the histories; 0: there was none
+	Change    int      `json:"change"` // the sequence number of Histories; 0 if unchanged
 	Histories string   `json:"histories"`
 }
 
-// Call runs the handler of a function. A request leaves the queue when ctx ends; one that
-// runs goes on to its end, so that an instance never has more than it has slots.
+// Call runs a function's handler. When ctx ends, a queued request is dropped. A running request keeps its slot until the handler returns,
+// so an instance never exceeds its concurrency.
 func (s *Services) Call(ctx context.Context, r *Request, reply *Reply) error {
 	if r.Pool.Context != "" {
 		return s.callInContext(ctx, r, reply)
@@ -77,7 +77,7 @@ func (s *Services) Call(ctx context.Context, r *Request, reply *Reply) error {
 
 // hot: once per request.
 func (s *Services) call(ctx context.Context, r *Request, reply *Reply) error {
-	var deadline time.Time // of all attempts
+	var deadline time.Time // shared by all attempts
 	for attempt := 0; ; attempt++ {
 		if err := s.acquire(ctx, r); err != nil {
 			return err
@@ -96,7 +96,8 @@ func (s *Services) call(ctx context.Context, r *Request, reply *Reply) error {
 			span = span.Child()
 		}
 		again, err := s.attempt(ctx, r, span, reply, deadline)
-		if reply.Instance, reply.Ran = r.in.ID(), time.Since(r.since); span.Sampled {
+		reply.Instance, reply.Ran = r.in.ID(), time.Since(r.since)
+		if span.Sampled {
 			s.recordAttempt(r, span, attempt+1, err)
 		}
 		s.release(r)
@@ -107,7 +108,7 @@ func (s *Services) call(ctx context.Context, r *Request, reply *Reply) error {
 	}
 }
 
-// recordAttempt ends the span of a handler's run. Its distance from the start of its parent is the time in the queue.
+// recordAttempt records the span of a handler's run. The gap after the start of the parent span is the time spent queued.
 func (s *Services) recordAttempt(r *Request, id tracectx.Span, number int, err error) {
 	service, function := r.URN.Service()
 	span := &telemetry.Span{
@@ -121,7 +122,7 @@ func (s *Services) recordAttempt(r *Request, id tracectx.Span, number int, err e
 	s.opt.Tracer.Record(span)
 }
 
-// attempt runs a request in the instance that it was given. again: it failed, and may run in another.
+// attempt runs a request on its assigned instance. again reports that the request failed and can be retried on another instance.
 func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Span, reply *Reply, deadline time.Time) (again bool, err error) {
 	in, service := r.in, &r.in.revision.f.Service
 	if in.Interface == core.InterfaceBackground {
@@ -140,7 +141,7 @@ func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Spa
 		id := r.ID
 		defer context.AfterFunc(caller, func() { in.notify("abandon", id) })()
 	}
-	safe := true // to run it again
+	safe := true // whether a retry is safe
 	args, event, err := s.arguments(ctx, r)
 	if event != nil {
 		defer event.Release()
@@ -161,7 +162,7 @@ func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Spa
 	case err == nil:
 		return false, s.readReport(r, reply)
 	case ctx.Err() != nil:
-		s.discard(in, r.pin) // no thread can be ended, but a process can
+		s.discard(in, r.pin) // a stuck thread can only be stopped with its process
 		return false, Timeout.Errorf("the handler of %s did not return within its timeout of %d s; its instance is replaced", r.URN, service.Timeout)
 	case in.Err() != nil, code == yr.InstanceExited, code == yr.InstanceNotFound, code == core.InstanceEvicted, code == yr.WorkerLost, code == yr.Communication:
 		s.discard(in, r.pin)
@@ -171,7 +172,7 @@ func (s *Services) attempt(caller context.Context, r *Request, span tracectx.Spa
 	return false, err
 }
 
-// arguments are those of the host's methods handle and stream. event is set if it is an object.
+// arguments builds the arguments of the host's methods handle and stream. event is set if the event is passed as an object.
 func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event *yr.Ref, err error) {
 	args = []any{r.Trace, r.Properties, r.Event, nil}
 	w := callOptions{ID: r.ID, Tail: r.Tail}
@@ -191,7 +192,7 @@ func (s *Services) arguments(ctx context.Context, r *Request) (args []any, event
 	return args, event, err
 }
 
-// read waits for what a host says, and keeps it.
+// read waits for a host's response, and holds it until Release.
 func (r *Reply) read(ctx context.Context, in *instance, ref *yr.Ref) (err error) {
 	in.Ref()
 	r.in, r.ref = in, ref
@@ -201,7 +202,7 @@ func (r *Reply) read(ctx context.Context, in *instance, ref *yr.Ref) (err error)
 	return err
 }
 
-// stream passes the events of a handler on. When nobody listens any more, its next write raises.
+// stream forwards a handler's events. Once the caller has gone, the handler's next write raises an exception.
 func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (emitted bool, err error) {
 	in, id := r.in, r.ID
 	items := in.Items(context.WithoutCancel(ctx), "stream", args...)
@@ -214,7 +215,8 @@ func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (
 		if err != nil || reply.Body[0] != eventTag {
 			return emitted, err
 		}
-		if emitted = true; !abandoned && (caller.Err() != nil || r.Emit(reply.Body[1:]) != nil) {
+		emitted = true
+		if !abandoned && (caller.Err() != nil || r.Emit(reply.Body[1:]) != nil) {
 			abandoned = true
 			in.revision.s.wg.Go(func() { in.notify("abandon", id) })
 		}
@@ -247,7 +249,8 @@ func (s *Services) callInContext(ctx context.Context, r *Request, reply *Reply) 
 	turn := transcripts.Turn{ID: r.ID, Created: time.Now(), Input: string(r.Event)}
 	if emit, size := r.Emit, 0; emit != nil {
 		r.Emit = func(event []byte) error {
-			if size += len(event) + 1; size <= MaxBody {
+			size += len(event) + 1
+			if size <= MaxBody {
 				turn.Outputs = append(turn.Outputs, string(event))
 			}
 			return emit(event)
@@ -255,9 +258,10 @@ func (s *Services) callInContext(ctx context.Context, r *Request, reply *Reply) 
 	}
 	err := s.call(ctx, r, reply)
 	if reply.Instance == "" {
-		return err // it did not run
+		return err // the handler did not run
 	}
-	if turn.Result = string(reply.Body); err != nil {
+	turn.Result = string(reply.Body)
+	if err != nil {
 		turn.Error = err.Error()
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, recordsTimeout)

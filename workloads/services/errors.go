@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Kind is why a request has no answer of its handler. errors.Is and errors.As find it.
+// Kind classifies why a request failed. It works with errors.Is and errors.As.
 type Kind string
 
-// The kinds that an instance reports, in the words that it uses.
+// Kinds that hosts report. The SDKs use the same strings.
 const (
 	LoadFailed  Kind = "load"
 	InitFailed  Kind = "initializer"
@@ -18,7 +18,7 @@ const (
 	LargeResult Kind = "size"
 )
 
-// The others.
+// Kinds that the daemon reports.
 const (
 	BadRequest     Kind = "bad request"
 	BadResources   Kind = "bad resources"
@@ -36,20 +36,20 @@ const (
 
 func (k Kind) Error() string { return string(k) }
 
-// Failure is an error of a kind.
+// Failure is an error with a Kind.
 type Failure struct {
 	Kind      Kind   `json:"kind"`
-	Code      int    `json:"code"` // that the handler has chosen; 0: that of the kind
+	Code      int    `json:"code"` // chosen by the handler; 0 means the default for Kind
 	Message   string `json:"message"`
-	Traceback string `json:"traceback"` // for whoever runs the function, not for its caller
+	Traceback string `json:"traceback"` // for the function's operator, not for its caller
 
-	RetryAfter time.Duration `json:"-"` // of an overloaded service
+	RetryAfter time.Duration `json:"-"` // set if the service is overloaded
 }
 
 func (f *Failure) Error() string { return f.Message }
 func (f *Failure) Unwrap() error { return f.Kind }
 
-// Errorf makes an error of this kind.
+// Errorf returns an error of this kind.
 func (k Kind) Errorf(format string, args ...any) error { return k.failure(format, args...) }
 
 func (k Kind) failure(format string, args ...any) *Failure {

@@ -20,12 +20,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// name is that of the one function that most tests have.
+// name is the function that most tests deploy.
 const name = "f"
 
 var draft = servicetest.URN(name, "latest")
 
-// fixture is a node, and a handler whose events say what it does.
+// fixture is a node with a handler that its events control.
 type fixture struct {
 	*servicetest.Node
 	t       *testing.T
@@ -80,7 +80,7 @@ func (f *fixture) deploy(service yr.Service) {
 // oneSlot is a function that runs one request at a time.
 var oneSlot = yr.Service{Concurrency: 1, Instances: yr.Bounds{Max: 1}}
 
-// outcome is how a request has ended.
+// outcome is the result of a request.
 type outcome struct {
 	body, instance string
 	took           time.Duration
@@ -93,7 +93,7 @@ func inSession(s services.Session) option { return func(r *services.Request) { r
 func inPool(q services.PoolKey) option    { return func(r *services.Request) { r.Pool = q } }
 func async(r *services.Request)           { r.Async = true }
 
-// begin sends a request, and returns when the request waits or has ended. The result waits for its end.
+// begin sends a request, and returns once it is blocked or done. The returned function waits for the outcome.
 func (f *fixture) begin(ctx context.Context, event string, options ...option) func() outcome {
 	r := &services.Request{ID: rand.Text(), URN: draft, Event: []byte(event)}
 	for _, o := range options {
@@ -124,7 +124,7 @@ func (f *fixture) call(event string, options ...option) outcome {
 	return o
 }
 
-// view is that of the only service; the zero view if the node runs none.
+// view returns the view of the only service, or zero if the node runs none.
 func (f *fixture) view() yr.ServiceView {
 	f.t.Helper()
 	views := f.Views()

@@ -13,10 +13,10 @@ import (
 type hostClass struct {
 	language          yr.Language
 	module, name      string
-	streams, sessions bool // whether its handlers have them
+	streams, sessions bool // features that the language's handlers support
 }
 
-// hostClassFor returns the class for a runtime; the zero one if there is none.
+// hostClassFor returns the host class of a runtime, or zero if the runtime is unsupported.
 func hostClassFor(runtime string) hostClass {
 	switch {
 	case strings.HasPrefix(runtime, "python"):
@@ -29,24 +29,24 @@ func hostClassFor(runtime string) hostClass {
 	return hostClass{}
 }
 
-// host is an instance of that class.
+// host is an instance of a hostClass.
 type host struct {
 	*pool.Worker
 	loadResult
-	address string // of its node, if it is a web application on another one
+	address string // set for a web application on another node
 }
 
-// loadResult is what a host has found.
+// loadResult is a host's description of the code that it loaded.
 type loadResult struct {
 	Interface string    `json:"interface"`
 	Runtime   string    `json:"runtime"`
 	Node      core.Node `json:"node"`
-	Missing   []string  `json:"missing"` // packages that a web application needs around it
+	Missing   []string  `json:"missing"` // server packages that a web application lacks
 	Socket    string    `json:"socket"`  // where a web application listens
-	Secret    string    `json:"secret"`  // without which it takes no request
-	Sticky    bool      `json:"sticky"`  // a web application that keeps the state of its visitors
+	Secret    string    `json:"secret"`  // must accompany every request to a web application
+	Sticky    bool      `json:"sticky"`  // the web application keeps state for each client
 	Tracks    bool      `json:"tracks"`  // the host has the method finish
-	Batches   bool      `json:"batches"` // the code forms batches, so the host wants to hear of callers that leave
+	Batches   bool      `json:"batches"` // the code batches requests, so the host must learn when a caller leaves
 	Failure   *Failure  `json:"failure"`
 }
 
@@ -58,7 +58,7 @@ type missingPackages struct {
 
 func (m *missingPackages) Unwrap() error { return m.Failure }
 
-// load makes a host and calls its method inspect, or start, or both: after start it is ready for requests.
+// load creates a host and calls the given methods: inspect, start or both. After start, the host is ready for requests.
 func (rev *revision) load(ctx context.Context, spec pool.Spec, methods ...string) (*host, error) {
 	h, err := rev.create(ctx, spec)
 	if err != nil {
@@ -70,7 +70,8 @@ func (rev *revision) load(ctx context.Context, spec pool.Spec, methods ...string
 	for _, method := range methods {
 		ref := h.Call(context.WithoutCancel(ctx), method)
 		h.loadResult, err = yr.Get[loadResult](ctx, ref)
-		switch ref.Release(); {
+		ref.Release()
+		switch {
 		case err != nil && ctx.Err() != nil:
 			err = InitTimeout.Errorf("loading and initializing %s took longer than %v; raise the initializer's timeout, or see `yr logs %s`", rev.f.URN, limit, h.ID())
 		case err != nil:
@@ -105,7 +106,7 @@ func (rev *revision) create(ctx context.Context, spec pool.Spec) (*host, error) 
 	return nil, LoadFailed.Errorf("an instance of %s cannot be made: %s", rev.f.URN, core.Reason(err))
 }
 
-// notify calls a method whose result nobody needs.
+// notify calls a method and discards the result.
 func (h *host) notify(method string, args ...any) {
 	ref := h.Call(context.Background(), method, args...)
 	<-ref.Done()

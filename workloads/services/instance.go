@@ -11,33 +11,33 @@ import (
 )
 
 const (
-	// placeTimeout is when a start that has not failed yet has surely found room.
+	// A start that has not failed within placeTimeout is known to have found resources.
 	placeTimeout = 5 * time.Second
-	// startAttempts are made when the process dies while it starts, as it does with its node.
+	// startAttempts applies to a process that dies while starting, for example with its node.
 	startAttempts = 3
 )
 
-// instance is a worker of a line, as a pool.Host.
+// instance is a worker of a requestQueue. It implements pool.Host.
 type instance struct {
 	pool.Member
-	*host    // nil while it starts
+	*host    // nil while starting
 	queue    *requestQueue
 	revision *revision
 	term     durable.Revision
-	spread   bool // from the others of its function
+	spread   bool // prefer a node without other instances of the function
 
-	used     int         // slots, of requests and of sessions
-	deadline *time.Timer // of a retired one
-	broken   bool        // it is dead or stuck
+	used     int         // slots held by requests and sessions
+	deadline *time.Timer // limits how long a retired instance keeps running
+	broken   bool        // dead or stuck
 
 	token        string    // of a web application, see Affinity
-	affinityUsed time.Time // by the last request with an affinity; zero: they do not keep it
+	affinityUsed time.Time // the last request with an affinity; zero if no affinity pins the instance
 }
 
 func (q *requestQueue) newInstance() *instance {
 	v := q.v
 	v.instanceCount[q.key.Label]++
-	// A lone one is best where its queue is.
+	// A single instance is best placed on the node that has its queue.
 	return &instance{queue: q, revision: v.revision, term: v.s.owners.Cached(v.urn.Draft()).Term, spread: len(q.Ready)+len(q.Starting) > 0 || q.demand.Min > 1}
 }
 
@@ -54,8 +54,9 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 			return nil, err
 		}
 	}
-	if in.host = h; !in.revision.f.Service.OneShot {
-		in.revision.s.wg.Go(func() { _ = in.revision.publish(ctx, h, spec, in.revision.f.Revision) }) // or it is replaced when its owner goes
+	in.host = h
+	if !in.revision.f.Service.OneShot {
+		in.revision.s.wg.Go(func() { _ = in.revision.publish(ctx, h, spec, in.revision.f.Revision) }) // on failure, the next owner starts a new instance
 	}
 	return h.Worker, nil
 }
@@ -63,12 +64,14 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 // Started implements pool.Host.
 func (in *instance) Started(err error) {
 	q, d, s, now := in.queue, &in.queue.demand, in.revision.s, time.Now()
-	if d.Crowded = (time.Time{}); in.revision == q.v.revision {
+	d.Crowded = (time.Time{})
+	if in.revision == q.v.revision {
 		q.v.hasTrial = false
 	}
 	switch {
 	case err == nil:
-		if d.Failures = 0; in.Secret != "" {
+		d.Failures = 0
+		if in.Secret != "" {
 			in.token = tokenOf(in.host)
 			s.byToken[in.token] = in
 		}
@@ -78,7 +81,7 @@ func (in *instance) Started(err error) {
 	case errors.Is(err, yr.ResourceNotEnough):
 		d.Crowded = now
 	default:
-		if !in.Created.Before(d.Failed) { // those that were started together count once
+		if !in.Created.Before(d.Failed) { // concurrent starts count as one failure
 			d.Failures, d.Failed = d.Failures+1, now
 		}
 		s.startsOf(q.v.urn).failed++
@@ -115,7 +118,8 @@ func (in *instance) Gone(cause error) {
 }
 
 func (in *instance) addUsed(slots int) {
-	if in.used += slots; !in.IsRetired() {
+	in.used += slots
+	if !in.IsRetired() {
 		in.queue.demand.Used += slots
 	}
 }
@@ -125,7 +129,8 @@ func (s *Services) discard(in *instance, stuck *pin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	in.broken = true
-	if in.Retire(); stuck != nil {
+	in.Retire()
+	if stuck != nil {
 		stuck.drop()
 	}
 	in.queue.scale(time.Now())

@@ -64,7 +64,7 @@ func TestWhichInstanceGetsARequest(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		service   yr.Service
-		instances int // that four requests reach, while one instance is busy
+		instances int // reached by four requests while one instance is busy
 	}{
 		{"the least loaded one", yr.Service{Instances: two}, 1},
 		{"each in turn, with round robin", yr.Service{Instances: two, RoundRobin: true}, 2},

@@ -8,7 +8,7 @@ import (
 	core "yr/pkg/yr"
 )
 
-// startStats counts those of a version's instances.
+// startStats counts the instance starts of a version.
 type startStats struct {
 	succeeded, failed int
 	took              time.Duration

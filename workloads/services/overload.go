@@ -1,6 +1,6 @@
 package services
 
-// When a request is refused instead of waiting for a slot.
+// Load shedding: when a request is rejected instead of waiting for a slot.
 
 import (
 	"cmp"
@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// A queue that cannot move is refused after stalledTimeout, or after fullTimeout if no instance may be added.
+	// Requests in a stalled queue are rejected after stalledTimeout, or after fullTimeout if the pool is at its maximum.
 	stalledTimeout = 20 * time.Second
 	fullTimeout    = 10 * time.Second
 	// AsyncQueueTimeout is the longest wait of an asynchronous request, unless the function allows more.
 	AsyncQueueTimeout = time.Hour
 )
 
-// queueLimit is the longest time that a request waits in a queue that moves.
+// queueLimit returns the longest wait in a queue that is making progress.
 func (q *requestQueue) queueLimit() time.Duration {
 	s := &q.v.f.Service
 	return cmp.Or(seconds(s.QueueTimeout), max(seconds(s.Timeout), stalledTimeout))
@@ -28,7 +28,7 @@ func (q *requestQueue) expectedWait() time.Duration {
 	return q.demand.Duration * time.Duration(len(q.waiting)/slots)
 }
 
-// checkOverload is not nil if the queue is full, or too long for the request to get its turn in time.
+// checkOverload fails if the queue is full, or too long for the request to start in time.
 func (q *requestQueue) checkOverload(r *Request) error {
 	v := q.v
 	if v.queued >= v.f.Service.QueueLength || v.queuedBytes+len(r.Event) > MaxQueueBytes {
@@ -48,8 +48,8 @@ func (q *requestQueue) overloaded(kind Kind, format string, args ...any) error {
 	return f
 }
 
-// expireQueue refuses the requests that have waited too long. Without a queueTimeout, the time does not count in which
-// the first instance installs packages or runs its initializer: that has a timeout of its own.
+// expireQueue rejects requests that have waited too long. Without a queueTimeout, no request expires while the first instance is installing
+// packages or initializing, which has its own timeout.
 func (q *requestQueue) expireQueue(now time.Time) {
 	if len(q.waiting) == 0 {
 		return

@@ -16,33 +16,33 @@ const MaxQueueBytes = 256 << 20
 
 // Request is one call of a function.
 type Request struct {
-	ID, Trace string        // `yr why` knows it by both
-	Parent    tracectx.Span `json:",omitzero"` // of the handler's span; zero: it has none
+	ID, Trace string        // `yr why` accepts either
+	Parent    tracectx.Span `json:",omitzero"` // the parent of the handler's span; zero if not traced
 	URN       core.URN
-	Function  *core.Function `json:"-"` // as Route has found it
+	Function  *core.Function `json:"-"` // as resolved by the registry's Route
 
 	Pool      PoolKey
 	Session   Session
 	Affinity  Affinity `json:"-"`
-	LongLived bool     `json:"-"`       // a WebSocket, which may hold its slot for good
-	Async     bool     `json:"Patient"` // nobody waits for the answer, so it may wait up to PatientTimeout for its turn
+	LongLived bool     `json:"-"`       // a WebSocket, which may hold its slot indefinitely
+	Async     bool     `json:"Patient"` // no caller is waiting, so the request may be queued for AsyncQueueTimeout
 
 	Properties []byte `json:"-"` // lines of "name:value", for the handler's context
 	Event      []byte `json:"-"` // JSON
-	Tail       bool   // the reply is to have the end of what the instance printed meanwhile
-	// Emit is given what the handler writes to its stream; nil: it has none. An error says that nobody listens.
+	Tail       bool   // include the tail of the instance's output in the reply
+	// Emit, if set, receives the events that the handler streams. It returns an error when the caller has gone.
 	Emit func(event []byte) error `json:"-"`
-	// Before is called when it has its slot; after an error it does not run. It may be nil.
+	// Before, if set, is called once the request has a slot. If it fails, the request does not run.
 	Before func() error `json:"-"`
 
 	// Guarded by Services.mu.
-	since    time.Time  // it waits, or runs
-	admitted chan error // tells it that it has its instance, or never will
+	since    time.Time  // when the request was queued, or started running
+	admitted chan error // receives nil when the request has an instance, or the reason for its rejection
 	in       *instance
 	pin      *pin
 }
 
-// acquire waits for a slot of an instance. release gives it back.
+// acquire waits for a slot on an instance. On success, the caller must call release.
 //
 // hot: once per request.
 func (s *Services) acquire(ctx context.Context, r *Request) error {
@@ -66,7 +66,7 @@ func (s *Services) acquire(ctx context.Context, r *Request) error {
 	return errCallerGone
 }
 
-// admit gives a request its slot, or returns the pool in whose queue it waits.
+// admit assigns a slot to a request, or enqueues the request and returns its queue.
 func (s *Services) admit(r *Request, now time.Time) (*requestQueue, error) {
 	v, err := s.version(r.URN, r.Function)
 	if err != nil {
@@ -80,7 +80,7 @@ func (s *Services) admit(r *Request, now time.Time) (*requestQueue, error) {
 	}
 	q := v.queueFor(r.Pool)
 	r.since, r.in, r.pin = now, nil, nil
-	if q.assign(r, now) { // it overtakes nobody: whoever could have had the slot was given it
+	if q.assign(r, now) { // this is fair: any waiting request that could use the slot would already have it
 		return nil, nil
 	}
 	if err := q.checkOverload(r); err != nil {
@@ -104,30 +104,33 @@ func (q *requestQueue) count(r *Request, n int) {
 	}
 }
 
-// assign gives a request a slot, if there is one.
+// assign gives a request a slot, if one is free.
 func (q *requestQueue) assign(r *Request, now time.Time) bool {
 	if r.Session.ID != "" {
-		if r.pin = q.join(r.Session); r.pin == nil {
+		r.pin = q.join(r.Session)
+		if r.pin == nil {
 			return false
 		}
 		r.in = r.pin.in
 	} else {
-		if r.in = q.pickFor(r, now); r.in == nil {
+		r.in = q.pickFor(r, now)
+		if r.in == nil {
 			return false
 		}
 		r.in.addUsed(1)
 	}
-	if r.since, q.lastProgress = now, now; !r.LongLived {
+	r.since, q.lastProgress = now, now
+	if !r.LongLived {
 		r.in.queue.finiteRequests++
 	}
 	r.in.Begin()
-	r.in.Ref() // its pool has it, or another request
+	r.in.Ref() // cannot fail: the pool or another request holds a reference
 	q.v.running[r] = struct{}{}
 	q.v.s.callers.Add(1)
 	return true
 }
 
-// release gives the slot of a request to the next one.
+// release frees a request's slot for the next request.
 func (s *Services) release(r *Request) {
 	defer s.callers.Done()
 	defer r.in.Unref()
@@ -157,9 +160,9 @@ func (s *Services) release(r *Request) {
 	q.dispatch(now)
 }
 
-// dispatch gives free slots to those who have waited longest.
+// dispatch assigns free slots to the oldest waiting requests.
 func (q *requestQueue) dispatch(now time.Time) {
-	if q.queuedSessions > 0 { // each waits for something else
+	if q.queuedSessions > 0 { // requests may be waiting for different instances
 		q.remove(func(r *Request) (bool, error) { return q.assign(r, now), nil })
 		return
 	}
@@ -171,7 +174,7 @@ func (q *requestQueue) dispatch(now time.Time) {
 	}
 }
 
-// remove takes the requests out of the queue that leaves names, and tells each its error.
+// remove dequeues the requests for which leaves returns true, and wakes each with the returned error.
 func (q *requestQueue) remove(leaves func(*Request) (bool, error)) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(r *Request) bool {
 		gone, err := leaves(r)
@@ -187,7 +190,7 @@ func (q *requestQueue) rejectAll(cause error) {
 	q.remove(func(*Request) (bool, error) { return true, cause })
 }
 
-// slotsNeeded is how many slots the queue waits for. A session needs its slots once.
+// slotsNeeded returns the number of slots that the waiting requests need. Each session counts once.
 func (q *requestQueue) slotsNeeded() int {
 	slots := len(q.waiting) - q.queuedSessions
 	if q.queuedSessions == 0 {
@@ -205,7 +208,7 @@ func (q *requestQueue) slotsNeeded() int {
 	return slots
 }
 
-// waitReason says why there is a queue.
+// waitReason explains why requests are waiting.
 func (q *requestQueue) waitReason() string {
 	b, _ := q.v.bounds(q.key.Label)
 	text := fmt.Sprintf("%d instances with %d slots each are taken, %d are starting, maxInstance is %d",

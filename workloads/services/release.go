@@ -16,16 +16,16 @@ import (
 	"yr/workloads/pool"
 )
 
-// Instances that pass from one hand to another: from the check of a release to the owner, and from owner to owner.
+// Adoption of running instances: from the trial of a new release, or from a previous owner.
 
 const (
-	// trialRevision stands for the revision that a release is about to get.
+	// trialRevision marks instances of a release that has no revision yet.
 	trialRevision = "trial"
-	// findTimeout bounds the search for an instance to adopt: the records may be away, and a new one is as good.
+	// findTimeout limits the search for an instance to adopt. If the records are unavailable, a new instance is started instead.
 	findTimeout = 500 * time.Millisecond
 )
 
-// metadata is what the next owner must know of an instance.
+// metadata is what the next owner needs to adopt an instance.
 type metadata struct {
 	Revision string     `json:"revision"`
 	Spec     string     `json:"spec"` // a digest
@@ -34,11 +34,11 @@ type metadata struct {
 
 func (rev *revision) group() string { return "services/" + url.PathEscape(rev.f.URN) }
 
-// digest is the same for instances that are alike, wherever and for whomever they were made.
+// digest is equal for interchangeable instances, regardless of their node and owner.
 func digest(s pool.Spec) string {
 	s.Job, s.Term, s.Overcommit = "", 0, ""
 	s.Options.Affinities = slices.DeleteFunc(slices.Clone(s.Options.Affinities), func(a yr.Affinity) bool { return !a.Required })
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+v", s))) // empty is like nil, as it is in the registry
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+v", s))) // %+v prints empty and nil alike, and the registry does not distinguish them
 }
 
 func (rev *revision) publish(ctx context.Context, h *host, spec pool.Spec, revision string) error {
@@ -48,7 +48,7 @@ func (rev *revision) publish(ctx context.Context, h *host, spec pool.Spec, revis
 	return h.Publish(ctx, rev.group(), text, false)
 }
 
-// adopt returns an instance that is ready and waits for an owner; nil if there is none.
+// adopt takes over a ready instance that has no current owner. It returns nil if there is none.
 func (rev *revision) adopt(ctx context.Context, spec pool.Spec) *host {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
@@ -69,8 +69,8 @@ func (rev *revision) adopt(ctx context.Context, spec pool.Spec) *host {
 	return nil
 }
 
-// Check starts a function that need not be registered, as it will run, and notes in f what it is. A web application is
-// given the packages of its server, where they are missing. The instances wait for Serve.
+// Check starts trial instances of a function, which need not be registered, and records the detected interface in f. It adds missing server
+// packages to a web application. The instances keep running for Serve.
 func (s *Services) Check(ctx context.Context, f *core.Function) (warning string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -84,11 +84,11 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 	return warning, err
 }
 
-// Serve takes over the instances that Check has started, now that the function is stored. If another node has the
-// function's queue, that one does so.
+// Serve adopts the instances that Check started, once the function is stored. If another node owns the function, that node adopts them.
 func (s *Services) Serve(f *core.Function) {
 	u, _ := core.ParseURN(f.URN)
-	if f = s.opt.Registry.Get(u); f == nil || f.Kind != core.KindService || s.owners.Lookup(u.Draft(), time.Now()).Node != s.opt.Member.Node {
+	f = s.opt.Registry.Get(u)
+	if f == nil || f.Kind != core.KindService || s.owners.Lookup(u.Draft(), time.Now()).Node != s.opt.Member.Node {
 		return
 	}
 	s.mu.Lock()
@@ -111,8 +111,8 @@ func (s *Services) inspect(ctx context.Context, f core.Function) (loadResult, er
 	return h.loadResult, nil
 }
 
-// startTrial starts a release with its resources, initializer and lifespan while the one before it serves. The instances
-// are left for the owner, who then needs no time to change over.
+// startTrial starts a release with its resources, initializer and lifespan while the previous release serves. It leaves the instances for
+// the owner, which can then switch over without a gap.
 func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadResult, warning string, failure error) {
 	f.Service = f.Service.WithDefaults()
 	u, _ := core.ParseURN(f.URN)
@@ -122,7 +122,8 @@ func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadR
 	for i := range hosts {
 		go func() {
 			h, made, err := rev.startTrialInstance(ctx, time.Second, "inspect", "start")
-			if hosts[i] = h; i == 0 {
+			hosts[i] = h
+			if i == 0 {
 				spec = made
 			}
 			errs <- err
@@ -132,14 +133,15 @@ func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadR
 		switch err := <-errs; {
 		case first && (errors.Is(err, yr.ResourceNotEnough) || errors.Is(err, BadResources)): // a node may be added later
 			warning = "no instance can start now, so requests wait or fail until a node has its resources: " + core.Reason(err)
-		case errors.Is(err, yr.ResourceNotEnough): // the release before it may hold the cards, and must end first
+		case errors.Is(err, yr.ResourceNotEnough): // the previous release may hold the accelerators until it stops
 			warning = "the new release found no room to start beside the old one, so requests wait while it starts, and `yr rollback` helps if it does not: " + core.Reason(err)
 		case err != nil:
 			failure = err
 		}
 	}
 	for _, h := range slices.DeleteFunc(hosts, func(h *host) bool { return h == nil }) {
-		if found = h.loadResult; failure == nil && rev.publish(ctx, h, spec, trialRevision) == nil {
+		found = h.loadResult
+		if failure == nil && rev.publish(ctx, h, spec, trialRevision) == nil {
 			h.Release(false)
 		} else {
 			h.Stop(ctx)
@@ -151,7 +153,7 @@ func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadR
 	return found, warning, failure
 }
 
-// startTrialInstance makes an instance that no queue wants. It does not wait for CPU and memory, and for other room only so long.
+// startTrialInstance starts an instance outside any pool. It overcommits CPU and memory, and waits up to timeout for other resources.
 func (rev *revision) startTrialInstance(ctx context.Context, timeout time.Duration, methods ...string) (*host, pool.Spec, error) {
 	spec, err := rev.spec(PoolKey{}, rev.f.Service.Instances.Min > 1)
 	if err != nil {

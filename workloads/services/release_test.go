@@ -13,7 +13,7 @@ import (
 	"yr/workloads/services"
 )
 
-// newRelease takes three seconds to start, and answers "new".
+// newRelease takes three seconds to start, and returns "new".
 var newRelease = servicetest.Code{
 	Initializer: func(w *inprocess.Worker) error { servicetest.Sleep(w, 3*time.Second); return nil },
 	Handler:     func(*servicetest.Request) (string, error) { return "new", nil },

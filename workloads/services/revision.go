@@ -17,8 +17,8 @@ import (
 // MaxBody bounds an event and a result, in bytes.
 const MaxBody = 6 << 20
 
-// revision is one revision of a function. On each node its instances are in one job of the cluster: whatever
-// its handlers call finds their code and environment, and ends with the last of them.
+// revision is one revision of a function. Its instances on a node share a job, so whatever their handlers call inherits their code and
+// environment, and ends with the last instance.
 type revision struct {
 	s       *Services
 	f       *core.Function
@@ -30,7 +30,7 @@ func (s *Services) newRevision(f *core.Function) *revision {
 	return &revision{s: s, f: f, class: hostClassFor(f.Runtime), jobName: rand.Text()}
 }
 
-// spec says how an instance of a pool is made.
+// spec describes an instance of the pool with the given key.
 func (rev *revision) spec(key PoolKey, spread bool) (pool.Spec, error) {
 	f := rev.f
 	u, _ := core.ParseURN(f.URN)
@@ -58,7 +58,7 @@ func (rev *revision) spec(key PoolKey, spread bool) (pool.Spec, error) {
 	return s, nil
 }
 
-// environment is where a handler, and its context, learn of their function.
+// environment returns the variables that describe a function to its handler and the handler's context.
 func environment(u core.URN, f *core.Function) map[string]string {
 	service, name := u.Service()
 	env := map[string]string{}
@@ -75,20 +75,21 @@ func environment(u core.URN, f *core.Function) map[string]string {
 	return env
 }
 
-// options are those of an instance of a pool.
+// options returns the resources and placement of an instance.
 func (rev *revision) options(key PoolKey, spread bool) (o yr.InvokeOptions, err error) {
 	f := rev.f
 	label := core.ServiceLabel + strings.ReplaceAll(f.URN, ":", "/")
 	o = yr.InvokeOptions{
 		CPU: max(cmp.Or(key.CPU, f.CPU), pool.MinCPU), Memory: max(cmp.Or(key.Memory, f.Memory), pool.MinMemory), CustomResources: maps.Clone(f.Resources),
 		Runtime: f.Runtime, RuntimeEnv: map[string]any{}, Labels: []string{label},
-		// Slots are counted here. The process also runs the calls that handlers make of other functions, and interrupts.
+		// The daemon enforces the slots. The process needs extra threads for interrupts, and for calls that handlers make to other
+		// functions.
 		Concurrency: 2 * core.MaxConcurrency,
 		Grace:       seconds(f.Service.PreStopTimeout) + 2*time.Second,
 	}
 	o.EnvVars = map[string]string{"RUNTIME_CPU": strconv.Itoa(int(o.CPU)), "RUNTIME_MEMORY": strconv.Itoa(int(o.Memory))}
 	o.EnvVars["RUNTIME_INSTANCE_LABEL"] = key.Label
-	o.EnvVars["YR_LAZY_THREADS"] = "1" // a cold start cannot wait for that many
+	o.EnvVars["YR_LAZY_THREADS"] = "1" // starting all threads would slow down a cold start
 	if f.Service.Contexts {
 		o.EnvVars["YR_SESSION_CTX_ID"] = key.Context
 	}

@@ -7,36 +7,36 @@ import (
 	"yr/workloads/pool"
 )
 
-// failureTTL is how long a line without instances is kept for its failed starts: longer than any back-off.
+// failureTTL is how long an empty queue remembers its failed starts. It exceeds the longest backoff.
 const failureTTL = 10 * time.Minute
 
-// PoolKey says which requests of a version share instances. The zero value is the function as it was registered.
+// PoolKey determines which requests of a version share instances. The zero value means the function as registered.
 type PoolKey struct {
 	Label       string  // of reserved instances
-	NodeLabel   string  // "key" or "key:value", which the node has
-	CPU, Memory float64 // 0: as registered
+	NodeLabel   string  // "key" or "key:value", required of the node
+	CPU, Memory float64 // 0 means as registered
 	Resources   string  // JSON, name to amount
-	Context     string  // of sessions
+	Context     string  // a session context
 }
 
-// requestQueue is the requests that wait for instances that are alike, and the pool of those.
+// requestQueue holds a pool of interchangeable instances, and the requests that wait for them.
 type requestQueue struct {
 	*pool.Pool[*instance]
 	v   *version
 	key PoolKey
 
-	nextIndex      int // of a round robin
+	nextIndex      int // the round-robin position
 	waiting        []*Request
-	queuedSessions int                  // requests in it that have a session or an affinity
-	lastProgress   time.Time            // when the queue last moved, or could be expected to
-	finiteRequests int                  // running requests that are not endless
+	queuedSessions int                  // waiting requests that have a session or an affinity
+	lastProgress   time.Time            // when the queue last advanced, or could be expected to
+	finiteRequests int                  // running requests that are not LongLived
 	byKey          map[string]*instance // see Affinity.Key
 	pins           map[string]*pin
 
-	demand core.Demand // Used, and what is remembered, are always true; scale fills in the rest
+	demand core.Demand // Used and the history are always current; scale fills in the rest
 }
 
-// scale asks the scheduler how many instances there are to be.
+// scale resizes the pool as the scheduler decides.
 func (q *requestQueue) scale(now time.Time) {
 	v, d, s := q.v, &q.demand, q.v.s
 	if s.versions[v.urn] != v || v.queues[q.key] != q {
@@ -62,7 +62,7 @@ func (q *requestQueue) scale(now time.Time) {
 	q.Reconcile(now, pool.Target{Start: todo.Start, Stop: todo.Stop, Min: d.Min, Backlog: len(q.waiting) > 0})
 }
 
-// reset lets go of all instances, and forgets what was learnt of them.
+// reset disposes of all instances, and clears the scaling history.
 func (q *requestQueue) reset(dispose func(*instance)) {
 	for _, in := range q.All() {
 		dispose(in)
@@ -75,7 +75,7 @@ func (q *requestQueue) unused(now time.Time) bool {
 		(q.demand.Failures == 0 || now.Sub(q.demand.Failed) > failureTTL)
 }
 
-// pick returns the instance for so many slots; nil if none has them.
+// pick returns an instance with enough free slots, or nil.
 func (q *requestQueue) pick(slots int) (best *instance) {
 	service := &q.v.f.Service
 	for i := range q.Ready {
@@ -83,7 +83,8 @@ func (q *requestQueue) pick(slots int) (best *instance) {
 		if in.used+slots > service.Concurrency || best != nil && best.used <= in.used || in.Err() != nil {
 			continue
 		}
-		if best = in; service.RoundRobin {
+		best = in
+		if service.RoundRobin {
 			q.nextIndex += i + 1
 		}
 		if service.RoundRobin || in.used == 0 {

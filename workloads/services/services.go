@@ -1,5 +1,5 @@
-// Package services runs registered functions for requests: it queues them, keeps as many instances as
-// the scheduler says, and pins sessions. It is an ordinary user of the Go client. DESIGN.md has the reasons.
+// Package services serves requests to registered functions. It queues requests, scales instances as the scheduler decides, and pins
+// sessions. It uses its node through the Go client. See DESIGN.md.
 package services
 
 import (
@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	reconcileInterval = 50 * time.Millisecond // pools are looked at, while there are any
+	reconcileInterval = 50 * time.Millisecond // while any version is active
 	claimInterval     = time.Second
-	closeGrace        = 5 * time.Second // for requests that run when the node stops
+	closeGrace        = 5 * time.Second // for running requests when the node stops
 )
 
 // Options configure Services.
 type Options struct {
-	Member  *ownership.Member // a master starts the least instances of functions that nobody calls
+	Member  *ownership.Member // masters start the minimum instances of functions that receive no requests
 	Owners  ownership.Network
 	Workers *pool.Workers
 
@@ -34,36 +34,36 @@ type Options struct {
 	Records  durable.Store
 	Scale    func(now time.Time, d *core.Demand) core.Scaling
 
-	// Tunnels yields the connections that other nodes make with their Dial, to web applications here.
+	// Tunnels accepts the connections that other nodes open with Dial, to reach web applications on this node.
 	Tunnels net.Listener
 	Dial    func(ctx context.Context, address string) (net.Conn, error)
 
-	Tracer *telemetry.Tracer // nil: nothing is traced
+	Tracer *telemetry.Tracer // nil disables tracing
 	Log    zerolog.Logger
 }
 
-// Services are the functions whose queues this node has. New, Open, Close.
+// Services runs the queues and instances of the functions that this node owns.
 type Services struct {
 	opt      Options
-	owners   *ownership.Table[core.URN] // by drafts
+	owners   *ownership.Table[core.URN] // keyed by the draft's URN
 	workload pool.Workload
 	ctx      context.Context
 	cancel   context.CancelFunc
-	wg       sync.WaitGroup // all goroutines but those of callers
-	callers  sync.WaitGroup // requests that wait or run
-	wake     chan struct{}  // there is a version
+	wg       sync.WaitGroup // background goroutines
+	callers  sync.WaitGroup // requests that hold a slot
+	wake     chan struct{}  // a version has become active
 	acquired chan struct{}  // a function was handed to this node
 
-	mu       sync.Mutex // of all below, and of all that they lead to
+	mu       sync.Mutex // guards the fields below, and everything reachable from them
 	closed   bool
 	versions map[core.URN]*version
-	lastPin  uint64          // the number of the last; those of an earlier owner are less
-	failed   []failedRequest // the last requests that did
+	lastPin  uint64          // starts at the current time, to exceed the pin numbers of earlier owners
+	failed   []failedRequest // the most recent failures
 	started  map[core.URN]*startStats
 	byToken  map[string]*instance
 }
 
-// New makes Services that take requests, and begin to keep time with Open.
+// New returns a Services that accepts requests. Timeouts and periodic scaling start with Open.
 func New(opt Options) *Services {
 	s := &Services{
 		opt: opt, wake: make(chan struct{}, 1), acquired: make(chan struct{}, 1), lastPin: uint64(time.Now().UnixMicro()),
@@ -90,13 +90,13 @@ func signal(c chan struct{}) {
 	}
 }
 
-// Owners says which node the requests of a function's draft, and of all its versions, belong to.
+// Owners maps a function's draft to the node that serves all versions of the function.
 func (s *Services) Owners() *ownership.Table[core.URN] { return s.owners }
 
-// Member is this node as an owner.
+// Member returns this node's ownership state.
 func (s *Services) Member() *ownership.Member { return s.opt.Member }
 
-// Open starts what goes on without requests.
+// Open starts the background loops.
 func (s *Services) Open(context.Context) error {
 	s.wg.Go(func() { s.owners.Run(s.ctx) })
 	s.wg.Go(s.reconcileLoop)
@@ -105,7 +105,7 @@ func (s *Services) Open(context.Context) error {
 	return nil
 }
 
-// Close refuses what waits, gives what runs a moment, and leaves all instances to the next owner.
+// Close rejects waiting requests, gives running requests closeGrace to finish, and releases all instances to the next owner.
 func (s *Services) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
@@ -122,7 +122,7 @@ func (s *Services) Close(ctx context.Context) error {
 	return nil
 }
 
-// reconcileLoop lets time pass for the pools.
+// reconcileLoop applies timeouts and scales the pools periodically.
 func (s *Services) reconcileLoop() {
 	for s.ctx.Err() == nil {
 		var again <-chan time.Time
@@ -143,8 +143,8 @@ func (s *Services) reconcileLoop() {
 	}
 }
 
-// claimLoop keeps this node the owner of what it serves, and has masters serve the functions that want
-// instances although nobody calls them.
+// claimLoop keeps this node's ownership of its active functions from going idle. On masters, it also claims functions that need warm
+// instances but receive no requests.
 func (s *Services) claimLoop() {
 	for s.ctx.Err() == nil {
 		changed := s.opt.Registry.Changed()

@@ -21,11 +21,11 @@ const (
 	recordsTimeout   = 20 * time.Second
 )
 
-// Session names the session of a request. Its requests run in one instance.
+// Session identifies the session of a request. All requests of a session run on one instance.
 type Session struct {
-	ID    string        // empty: there is none
-	TTL   time.Duration // for which it keeps its slots after its last request
-	Slots int           // that are its own; 0: one, -1: all of the instance
+	ID    string        // empty means no session
+	TTL   time.Duration // how long the session keeps its slots after its last request
+	Slots int           // slots to reserve; 0 means one, and -1 the whole instance
 }
 
 func (s Session) check(of *core.Service) error {
@@ -43,23 +43,23 @@ func (s Session) slots(of *core.Service) int {
 	return min(cmp.Or(s.Slots, 1), of.Concurrency)
 }
 
-// pin is a session while it has an instance.
+// pin binds a session to an instance.
 type pin struct {
 	id      string
-	number  uint64 // by which the host knows it: a later pin of the same id is another
+	number  uint64 // identifies the pin to the host; a later pin with the same id has a new number
 	in      *instance
 	slots   int
 	running int
 	ttl     time.Duration
 	until   time.Time
 
-	historyMu sync.Mutex // of the rest, and held while the records are asked
+	historyMu sync.Mutex // guards the fields below, and is held during I/O
 	opened    bool       // the host has the histories
-	stored    int        // the number of their last change that the records have
+	stored    int        // the sequence number of the last stored change
 	deleted   bool
 }
 
-// join counts a request in its session, which is given an instance if it has none. nil: it must wait.
+// join adds a request to its session, pinning the session to an instance if necessary. It returns nil if the request must wait.
 func (q *requestQueue) join(s Session) *pin {
 	service := &q.v.f.Service
 	found := q.pins[s.ID]
@@ -76,7 +76,7 @@ func (q *requestQueue) join(s Session) *pin {
 		in.addUsed(slots)
 	}
 	limit := found.slots
-	if service.Sessions { // they take turns in the host, and one that waits there must let in the one that notifies it
+	if service.Sessions { // the host serializes these requests, and a request that waits there must let in the request that wakes it
 		limit++
 	}
 	if found.running >= limit {
@@ -89,12 +89,13 @@ func (q *requestQueue) join(s Session) *pin {
 
 func (q *pin) leave(now time.Time) {
 	q.running--
-	if q.until = now.Add(q.ttl); q.running == 0 && (q.ttl == 0 || q.in.IsRetired()) {
+	q.until = now.Add(q.ttl)
+	if q.running == 0 && (q.ttl == 0 || q.in.IsRetired()) {
 		q.drop()
 	}
 }
 
-// drop frees the slots of a session. It may be called again.
+// drop frees a session's slots. It is idempotent.
 func (q *pin) drop() {
 	in := q.in
 	if in.queue.pins[q.id] != q {
@@ -116,7 +117,7 @@ func (q *requestQueue) expirePins(now time.Time) {
 	}
 }
 
-// hasSessions reports whether any version of a function has one. They are in the memory of its owner and its instances.
+// hasSessions reports whether any version of a function has a session. Sessions exist only in the memory of the owner and the instances.
 func (s *Services) hasSessions(draft core.URN) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,12 +131,12 @@ func (s *Services) hasSessions(draft core.URN) bool {
 	return false
 }
 
-// historyKey is shared by no function that has the name later.
+// historyKey includes the function's creation time, so a later function with the same name has separate histories.
 func historyKey(f *core.Function, session string) string {
 	return fmt.Sprintf("%s%s/%d/%s", historyPrefix, f.URN, f.Created.UnixMilli(), url.PathEscape(session))
 }
 
-// openSession gives the host what the session remembers, once.
+// openSession sends a session's stored histories to its host, once per pin.
 func (s *Services) openSession(ctx context.Context, q *pin) error {
 	q.historyMu.Lock()
 	defer q.historyMu.Unlock()
@@ -155,7 +156,7 @@ func (s *Services) openSession(ctx context.Context, q *pin) error {
 	return err
 }
 
-// storeHistories keeps the histories of a session, unless later ones are kept.
+// storeHistories stores a session's histories, unless newer ones are stored.
 func (s *Services) storeHistories(q *pin, change int, histories string) error {
 	q.historyMu.Lock()
 	defer q.historyMu.Unlock()
@@ -172,7 +173,7 @@ func (s *Services) storeHistories(q *pin, change int, histories string) error {
 	return nil
 }
 
-// Pinned returns the version of a function that has a session, among those that an alias may lead to.
+// Pinned returns which of an alias's versions has a session.
 func (s *Services) Pinned(u core.URN, versions []string, session string) (core.URN, bool) {
 	for _, u.Version = range versions {
 		if len(s.pinsOf(u, session)) > 0 {
@@ -199,7 +200,7 @@ func noSession(u core.URN, session string) error {
 	return NoSession.Errorf("%s has no session %.70q; one begins with its first request, and ends its TTL after the last", u, session)
 }
 
-// Interrupt tells the requests of a session that run now to stop.
+// Interrupt signals a session's running requests to stop.
 func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) error {
 	pins := s.pinsOf(u, session)
 	if len(pins) == 0 {
@@ -213,7 +214,8 @@ func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) er
 		}
 		ref := q.in.Call(ctx, "interrupt", q.number)
 		err := ref.Wait(ctx)
-		if ref.Release(); err != nil {
+		ref.Release()
+		if err != nil {
 			return err
 		}
 	}

@@ -48,7 +48,8 @@ func TestASessionKeepsItsInstanceBeyondTheIdleTime(t *testing.T) {
 
 // remember adds its event to the session's histories, and returns them.
 func remember(r *servicetest.Request) (string, error) {
-	if r.Session.Histories += r.Event; r.Event == "crash" {
+	r.Session.Histories += r.Event
+	if r.Event == "crash" {
 		r.Exit()
 	}
 	return r.Session.Histories, nil

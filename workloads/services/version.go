@@ -8,12 +8,12 @@ import (
 	"yr/workloads/pool"
 )
 
-// version is a version of a function while it has instances or requests.
+// version is the state of a function version that has instances or requests.
 type version struct {
 	s              *Services
 	urn            core.URN
-	f              *core.Function // as it is now
-	revision       *revision      // of that revision
+	f              *core.Function // the current definition
+	revision       *revision      // of f
 	ownedElsewhere bool           // another node has become the owner
 	hasTrial       bool           // Check has left an instance, which is adopted although no request waits
 
@@ -24,7 +24,7 @@ type version struct {
 	running             map[*Request]struct{}
 }
 
-// version returns what there is of u, of which the caller has seen f.
+// version returns the state of u, creating it if necessary. f is the definition that the caller has seen.
 func (s *Services) version(u core.URN, f *core.Function) (*version, error) {
 	if s.closed {
 		return nil, errStopping
@@ -41,7 +41,8 @@ func (s *Services) version(u core.URN, f *core.Function) (*version, error) {
 	return v, v.refresh()
 }
 
-// refresh takes over what the registry says. Instances of an earlier revision finish what they run; the queue stays.
+// refresh applies the registry's current definition. Instances of an earlier revision finish their requests, and waiting requests stay
+// queued.
 func (v *version) refresh() error {
 	f := v.s.opt.Registry.Get(v.urn)
 	if f == nil {
@@ -51,7 +52,8 @@ func (v *version) refresh() error {
 		return err
 	}
 	changed := f.Revision != v.f.Revision
-	if v.f = f; changed {
+	v.f = f
+	if changed {
 		v.revision, v.hasTrial = v.s.newRevision(f), f.Service.Interface != ""
 		for _, q := range v.queues {
 			q.reset((*instance).Retire)
@@ -68,7 +70,7 @@ func (v *version) close(cause error, dispose func(*instance)) {
 	delete(v.s.versions, v.urn)
 }
 
-// bounds are those of all pools with a label together.
+// bounds returns the instance limits that all pools with a label share.
 func (v *version) bounds(label string) (b core.Bounds, ok bool) {
 	if b, ok = v.f.Reserved[label]; !ok && label == "" {
 		b, ok = v.f.Service.Instances, true
@@ -79,8 +81,8 @@ func (v *version) bounds(label string) (b core.Bounds, ok bool) {
 	return b, ok
 }
 
-// retireSpare retires an instance above its line's minimum, so that another line with the label may have one: an
-// idle one, or else one of a line that has several.
+// retireSpare retires an instance above its pool's minimum, so that another pool with the label can start one. It prefers an idle instance,
+// and takes a busy one only from a pool that has several.
 func (v *version) retireSpare(label string) bool {
 	var found *instance
 	for _, q := range v.queues {
@@ -125,10 +127,12 @@ func (v *version) reconcile(now time.Time) {
 		q.expirePins(now)
 		q.expireAffinity(now)
 		q.dispatch(now)
-		if q.expireQueue(now); v.ownedElsewhere && len(q.waiting) == 0 {
+		q.expireQueue(now)
+		if v.ownedElsewhere && len(q.waiting) == 0 {
 			q.reset((*instance).Release)
 		}
-		if q.scale(now); q.unused(now) {
+		q.scale(now)
+		if q.unused(now) {
 			delete(v.queues, key)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	core "yr/pkg/yr"
 )
 
-// maxFailures is how many failed requests a node can explain.
+// maxFailures is how many failed requests a node remembers.
 const maxFailures = 1000
 
 // Views shows the services that this node runs.
@@ -34,7 +34,7 @@ func (s *Services) Views() (views []core.ServiceView) {
 		views = append(views, view)
 	}
 	seen := map[core.URN]bool{}
-	for _, failed := range s.failed { // a service that fails has often no instance
+	for _, failed := range s.failed { // a failing service often has no instance
 		u := failed.urn
 		if seen[u] || s.versions[u] != nil || time.Since(failed.at) > failureTTL {
 			continue
@@ -49,7 +49,7 @@ func (s *Services) Views() (views []core.ServiceView) {
 	return views
 }
 
-// shownFailures is how many of them the view of a service has.
+// shownFailures is how many failed requests a service's view lists.
 const shownFailures = 5
 
 func (s *Services) failuresOf(u core.URN) (list []core.ServiceFailure) {
@@ -61,7 +61,8 @@ func (s *Services) failuresOf(u core.URN) (list []core.ServiceFailure) {
 		if failure, ok := errors.AsType[*Failure](f.err); ok {
 			shown.Traceback = failure.Traceback
 		}
-		if list = append(list, shown); len(list) == shownFailures {
+		list = append(list, shown)
+		if len(list) == shownFailures {
 			break
 		}
 	}
@@ -75,7 +76,7 @@ type failedRequest struct {
 	err                 error
 }
 
-// RecordFailure remembers why a request has failed, in an instance or before it had one.
+// RecordFailure remembers why a request failed. instance is empty if the request never reached one.
 func (s *Services) RecordFailure(r *Request, instance string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

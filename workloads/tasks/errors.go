@@ -6,7 +6,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// What can stand in the way, for errors.Is.
+// Errors to match with errors.Is.
 var (
 	ErrNoProject     = newError(yr.ObjectNotFound, "no such project; `yr tasks projects` lists them")
 	ErrNoVersion     = newError(yr.ObjectNotFound, "no such version; deploy it again")
@@ -31,7 +31,7 @@ var (
 
 func newError(code yr.Code, text string) error { return &yr.Error{Code: code, Op: text} }
 
-// About adds to an error the name that was asked for.
+// About prefixes an error with the name that the request referred to.
 func About[T ~string](name T, err error) error {
 	if err == nil {
 		return nil
@@ -39,7 +39,7 @@ func About[T ~string](name T, err error) error {
 	return fmt.Errorf("%.80q: %w", name, err)
 }
 
-// Invalid is the error of a request that can never succeed.
+// Invalid returns the error for a request that can never succeed.
 func Invalid(format string, args ...any) error {
 	return yr.E("tasks", yr.ParamInvalid, format, args...)
 }

@@ -1,33 +1,35 @@
 package tasks
 
-// Admission is how far an invocation is in its group.
+// Admission is the state of an invocation within its group.
 type Admission string
 
-// An invocation joins its group when its delay is over, and leaves it with its end. Outside of it, its Turn is empty.
+// An invocation joins its group when its delay is over, and leaves when it ends. Outside the group, its Admission is empty.
 const (
-	Held     Admission = "held"     // it waits in the group's line
-	Admitted Admission = "admitted" // it counts against the group's concurrency
-	Begun    Admission = "begun"    // and has counted against its rate
+	Held     Admission = "held"     // waiting in the group's queue
+	Admitted Admission = "admitted" // counted against the group's concurrency
+	Begun    Admission = "begun"    // also counted against the group's rate
 )
 
-// Group is the invocations of a function that share limits, such as those of one customer.
+// Group tracks invocations of a function that share limits, such as those of one customer.
 type Group struct {
-	Concurrency int     `json:"concurrency"` // as the latest to join has them
+	Concurrency int     `json:"concurrency"` // both limits come from the policy of the last invocation to join
 	Rate        float64 `json:"rate"`
 
 	Open     int  `json:"open"`     // admitted or begun
-	Admitted int  `json:"admitted"` // and not begun
-	Next     Time `json:"next"`     // before which the rate lets none begin
-	Head     int  `json:"head"`     // the line has the places from here
-	Tail     int  `json:"tail"`     // to before here
+	Admitted int  `json:"admitted"` // admitted but not begun
+	Next     Time `json:"next"`     // the earliest start that the rate allows
+	Head     int  `json:"head"`     // the first position in the queue
+	Tail     int  `json:"tail"`     // the position after the last
 }
 
-// CanAdmit reports whether one more can be admitted. The rate counts beginnings, so with one, each waits for the last to begin.
+// CanAdmit reports whether another invocation can be admitted. A rate limits starts, so with a rate the previous invocation must have
+// begun.
 func (g *Group) CanAdmit() bool { return g.Open < g.Concurrency && (g.Rate == 0 || g.Admitted == 0) }
 
-// Admit gives an invocation its turn.
+// Admit admits an invocation, delaying it if the rate requires.
 func (g *Group) Admit(v *Invocation, now Time) {
-	if v.Admission = Admitted; g.Next > now {
+	v.Admission = Admitted
+	if g.Next > now {
 		v.NotBefore = g.Next
 		if g.Rate > 0 { // Next is later than this only if a clock was ahead, or the rate has been raised
 			v.NotBefore = min(g.Next, now.Add(1/g.Rate))
@@ -35,7 +37,7 @@ func (g *Group) Admit(v *Invocation, now Time) {
 	}
 }
 
-// Update does what a change of an invocation means for its group. If it is Held now and was not, its place is Tail-1.
+// Update applies the change of an invocation to its group. A newly Held invocation has the position Tail-1.
 func (g *Group) Update(was Admission, v *Invocation, p *Policy, now Time) {
 	switch {
 	case v.Ended != 0:
@@ -49,7 +51,8 @@ func (g *Group) Update(was Admission, v *Invocation, p *Policy, now Time) {
 			g.Tail++
 		}
 	case v.Admission == Admitted && v.State == Running:
-		if v.Admission = Begun; g.Rate > 0 {
+		v.Admission = Begun
+		if g.Rate > 0 {
 			g.Next = now.Add(1 / g.Rate)
 		}
 	}

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Queue is the number of a function of a version. None is given twice.
+// Queue is the number of a function within a version. Numbers are unique in the cluster and never reused.
 type Queue uint32
 
-// ID names an invocation: "inv-", then in hex its queue, the complement of its place in that queue, and 32 random bits.
-// So the IDs of a function sort together, the newest first, and lists need no index.
+// ID identifies an invocation. It is "inv-" followed, in hex, by the queue, the complement of the sequence, and 32 random bits. The IDs of
+// a function therefore sort together, newest first, and listing them needs no index.
 type ID string
 
-// NewID makes one. A place is about the time of the start, and grows also when the clock does not.
+// NewID builds an ID. The sequence is roughly the creation time, but increases even when the clock does not.
 func NewID(q Queue, sequence Time, random uint32) ID {
 	var b [16]byte
 	binary.BigEndian.PutUint32(b[:], uint32(q))
@@ -23,25 +23,25 @@ func NewID(q Queue, sequence Time, random uint32) ID {
 	return ID("inv-" + hex.EncodeToString(b[:]))
 }
 
-// Prefix is what the IDs of a queue begin with.
+// Prefix returns the common prefix of a queue's IDs.
 func (q Queue) Prefix() string { return string(NewID(q, 0, 0)[:12]) }
 
-// Valid reports whether id has that form, which the other methods need.
+// Valid reports whether id is well formed. The other methods require a valid ID.
 func (id ID) Valid() bool {
 	return len(id) == 36 && id[:4] == "inv-" && strings.TrimLeft(string(id[4:]), "0123456789abcdef") == ""
 }
 
-// Queue is the first part.
+// Queue returns the queue in which the invocation was created.
 func (id ID) Queue() Queue {
 	n, _ := strconv.ParseUint(string(id[4:12]), 16, 32)
 	return Queue(n)
 }
 
-// Sequence is the second part.
+// Sequence returns the invocation's position in that queue.
 func (id ID) Sequence() Time {
 	n, _ := strconv.ParseUint(string(id[12:28]), 16, 64)
 	return Time(^n) //nolint:gosec // it was one
 }
 
-// SortKey orders invocations of all queues, the newest first.
+// SortKey orders invocations across queues, newest first.
 func (id ID) SortKey() string { return string(id[12:]) }

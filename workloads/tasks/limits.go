@@ -2,34 +2,34 @@ package tasks
 
 import "unicode/utf8"
 
-// Limits; sizes are bytes, names are counted in characters.
+// Limits. Sizes are in bytes, and names in characters.
 const (
 	MaxProjectName = 64
 	MaxName        = 1024 // of a function, a key, a group and an event
 	MaxConcurrency = 1000
-	MaxRetries     = 100 // and crashes
-	MaxAttempts    = 500 // beyond which nothing is retried by hand
-	MaxPriority    = 100 // either way
+	MaxRetries     = 100 // also limits Policy.Crashes
+	MaxAttempts    = 500 // beyond this, a manual retry is rejected
+	MaxPriority    = 100 // in absolute value
 	MaxSeconds     = 10 * 365 * 86400
 
-	MaxBatch        = 250       // invocations that are started at once
-	MaxBatchBytes   = 256 << 10 // of their inputs, if they are several
-	MaxInput        = 1 << 20   // larger ones are stored values
+	MaxBatch        = 250       // invocations in one start request
+	MaxBatchBytes   = 256 << 10 // all inputs of a request that has several
+	MaxInput        = 1 << 20   // larger inputs must be stored values
 	MaxValue        = 60 << 20  // of a stored value, and of code
 	MaxOutput       = 8 << 20   // of a result, of progress, and of a step's result
 	MaxError        = 64 << 10
-	MaxStep         = 64 << 10 // of its description
+	MaxStep         = 64 << 10 // of a step's description
 	MaxRate         = 1_000_000
-	MaxPreview      = 1200 // of arguments, a result, an event or a warning as text for people
+	MaxPreview      = 1200 // of the readable form of arguments, a result, an event or a warning
 	MaxWarnings     = 20
 	MaxPending      = 100 // events that a View shows
-	MaxUndoFailures = 10  // after which a task ends with steps that were not undone
+	MaxUndoFailures = 10  // then the task ends with steps that were not undone
 	MaxMoves        = 100 // invocations of one request
 
 	DefaultRetention Seconds = 7 * 86400
 )
 
-// CheckName refuses a name that is empty, too long or no text.
+// CheckName rejects a name that is empty, too long or not UTF-8.
 func CheckName(of, name string, limit int) error {
 	if name == "" || !utf8.ValidString(name) || utf8.RuneCountInString(name) > limit {
 		return Invalid("%s %.80q: give 1 to %d characters", of, name, limit)
@@ -37,7 +37,7 @@ func CheckName(of, name string, limit int) error {
 	return nil
 }
 
-// CheckRange refuses a number outside of [least, most].
+// CheckRange rejects a number outside [minimum, limit].
 func CheckRange[N int | float64](name string, n N, minimum, limit int) error {
 	if n >= N(minimum) && n <= N(limit) {
 		return nil
@@ -52,7 +52,7 @@ func checkRate(rate float64) error {
 	return Invalid("group_rate is %v; give starts a second, from one a year to %d", rate, MaxRate)
 }
 
-// Check refuses a function that cannot be run.
+// Check validates a function's names, policy and resources.
 func (f *Function) Check() error {
 	p := &f.Policy
 	for _, err := range []error{

@@ -6,25 +6,25 @@ import (
 	"strings"
 )
 
-// Move asks that invocations of one function continue with another version of it.
+// Move is a request to continue invocations of one function with another version.
 type Move struct {
 	IDs    []ID   `json:"ids"`
-	To     string `json:"to"`      // a version; empty: the latest
-	DryRun bool   `json:"dry_run"` // their journals are replayed, and nothing else is done
-	Force  bool   `json:"force"`   // their journals are not replayed first
+	To     string `json:"to"`      // a version; empty means the latest
+	DryRun bool   `json:"dry_run"` // only replay the journals
+	Force  bool   `json:"force"`   // skip the replay
 }
 
-// Moved is the answer for one invocation.
+// Moved is the result of a Move for one invocation.
 type Moved struct {
 	ID      ID     `json:"id"`
 	Version string `json:"version"`
-	Error   string `json:"error,omitempty"` // why it stays where it is
+	Error   string `json:"error,omitempty"` // why the invocation was not moved
 }
 
-// Queue is the one whose workers run the invocation.
+// Queue returns the queue whose workers run the invocation.
 func (v *Invocation) Queue() Queue { return cmp.Or(v.Moved, v.ID.Queue()) }
 
-// Move has the invocation continue with the code of another queue of its function.
+// Move switches the invocation to the queue of another version of its function.
 func (v *Invocation) Move(to Queue) error {
 	if v.State == Running || v.State == Succeeded {
 		return ErrNoMove
@@ -33,7 +33,7 @@ func (v *Invocation) Move(to Queue) error {
 	return nil
 }
 
-// Pause keeps the invocation from workers, or lets it have them again. A running attempt continues until it sleeps or ends.
+// Pause pauses or resumes the invocation. A running attempt continues until it sleeps or ends.
 func (v *Invocation) Pause(paused bool) error {
 	if v.Ended != 0 {
 		return ErrEnded
@@ -42,12 +42,13 @@ func (v *Invocation) Pause(paused bool) error {
 	return nil
 }
 
-// Warn adds a warning, unless it is known or there are MaxWarnings.
+// Warn adds a warning, unless it is a duplicate or MaxWarnings is reached.
 func (v *Invocation) Warn(text string) {
-	if text = Preview(text); len(v.Warnings) < MaxWarnings && !slices.Contains(v.Warnings, text) {
+	text = Preview(text)
+	if len(v.Warnings) < MaxWarnings && !slices.Contains(v.Warnings, text) {
 		v.Warnings = append(slices.Clip(v.Warnings), text)
 	}
 }
 
-// Preview cuts a text for people to MaxShown bytes of UTF-8.
+// Preview truncates a text for display to MaxPreview bytes of UTF-8.
 func Preview(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxPreview)], "?") }

@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// The rules. Events change a Clone; Advance follows each of them, and draws the consequences.
+// The state transitions of an invocation. The caller applies an event to a Clone, and then calls Advance.
 
-// Clone returns a copy to change.
+// Clone returns a copy that the caller may modify.
 func (v *Invocation) Clone() *Invocation {
 	c := *v
 	c.Attempts = slices.Clone(v.Attempts)
 	return &c
 }
 
-// Last is the latest attempt, or an empty one.
+// Last returns the latest attempt, or an empty attempt if there is none.
 func (v *Invocation) Last() *Attempt {
 	if len(v.Attempts) == 0 {
 		return new(Attempt)
@@ -26,16 +26,16 @@ func (v *Invocation) Last() *Attempt {
 	return &v.Attempts[len(v.Attempts)-1]
 }
 
-// Ready reports whether it lacks nothing but a worker.
+// Ready reports whether the invocation is only waiting for a worker.
 func (v *Invocation) Ready() bool {
 	return v.State == Waiting && v.NotBefore == 0 && v.Admission != Held && !v.Paused
 }
 
-// Due is when something is to be done about it although nothing happens; 0: never. For attempts see MustStop and MustDie.
+// Due returns when the invocation's timer must fire, or 0 if it needs none. For running attempts, see MustStop and MustKill.
 func (v *Invocation) Due() Time {
 	switch {
 	case v.Cancelled != 0 && v.Children, v.Ended != 0 && v.Awaited:
-		return 1 // at once, whatever the clock says
+		return 1 // immediately, regardless of the clock
 	case v.State != Waiting:
 		return 0
 	case v.NotBefore != 0 && v.Deadline != 0:
@@ -44,7 +44,7 @@ func (v *Invocation) Due() Time {
 	return cmp.Or(v.NotBefore, v.Deadline)
 }
 
-// Begin makes it wait, with all its retries and its whole lifetime.
+// Begin makes the invocation Waiting, with a full retry budget and lifetime.
 func (v *Invocation) Begin(p *Policy, now Time) {
 	v.State, v.Ended, v.RetryBase = Waiting, 0, len(v.Attempts)
 	if p.Lifetime > 0 {
@@ -52,7 +52,7 @@ func (v *Invocation) Begin(p *Policy, now Time) {
 	}
 }
 
-// Retry begins again what has ended badly.
+// Retry restarts an invocation that ended without success.
 func (v *Invocation) Retry(p *Policy, now Time) error {
 	if v.Ended == 0 || v.State == Succeeded {
 		return ErrNoRetry
@@ -65,12 +65,12 @@ func (v *Invocation) Retry(p *Policy, now Time) error {
 	return nil
 }
 
-// Cancel asks for its end, and for that of its children.
+// Cancel requests the cancellation of the invocation and its children.
 func (v *Invocation) Cancel(now Time) { v.Cancelled, v.Paused = cmp.Or(v.Cancelled, now), false }
 
-// Assign adds an attempt, or has a sleeping one go on.
+// Assign starts a new attempt on a worker, or resumes the sleeping attempt there.
 func (v *Invocation) Assign(p *Policy, worker string, now Time) {
-	const keptOutput = 4 << 10 // of earlier attempts, which all lie in one record
+	const keptOutput = 4 << 10 // limits the output of earlier attempts, which all share one record
 	a := Attempt{Worker: worker, Created: now, Undo: v.Undoing != ""}
 	if last := v.Last(); v.Asleep() {
 		a.Output, a.Wakes, a.Logged = last.Output, last.Wakes+1, last.Logged
@@ -84,7 +84,7 @@ func (v *Invocation) Assign(p *Policy, worker string, now Time) {
 	v.State, v.Attempts = Running, append(v.Attempts, a)
 }
 
-// Unassign removes the running attempt, of which it is known that no code has run. One that was woken is to be woken again.
+// Unassign reverts Assign. The caller must know that no code has run. A resumed attempt will be resumed again.
 func (v *Invocation) Unassign() {
 	if a := v.Last(); a.Wakes > 0 {
 		a.Outcome, a.Ended, a.StopRequested, a.StopReason = Asleep, a.Created, 0, ""
@@ -94,7 +94,7 @@ func (v *Invocation) Unassign() {
 	v.State = Waiting
 }
 
-// Start notes that the code of an attempt is about to run.
+// Start records that the attempt's code is about to run.
 func (a *Attempt) Start(now Time) error {
 	switch {
 	case a.Started != 0:
@@ -106,7 +106,7 @@ func (a *Attempt) Start(now Time) error {
 	return nil
 }
 
-// Report notes what one of its attempts says: progress, or with an outcome its last word. Without an output the earlier one stays.
+// Report records an attempt's progress or, if outcome is set, its result. An empty output keeps the previous output.
 func (v *Invocation) Report(a *Attempt, outcome State, output []byte, failure string, now Time) error {
 	switch {
 	case a.Started == 0:
@@ -128,23 +128,24 @@ func (v *Invocation) Report(a *Attempt, outcome State, output []byte, failure st
 	return nil
 }
 
-// End notes that nothing of the running attempt is left. outcome and why count if it has not said its own.
+// End records that the running attempt has stopped completely. outcome and reason apply only if the attempt has not reported its own.
 func (v *Invocation) End(p *Policy, outcome State, reason string, now Time) {
 	v.Finish(p, Ending{Outcome: outcome, Reason: reason}, now)
 }
 
-// Ending is what a worker knows of the end of an attempt.
+// Ending describes how an attempt ended.
 type Ending struct {
 	Outcome State
 	Reason  string
-	Final   bool // no retry follows
-	Halted  bool // yr has stopped the code, which may be repaired, so nothing is undone
+	Final   bool // do not retry
+	Halted  bool // yr stopped the code, and the task may be repaired, so undo calls are skipped
 }
 
-// Finish is End with all that a worker can say.
+// Finish is like End, but takes all details of the ending.
 func (v *Invocation) Finish(p *Policy, e Ending, now Time) {
 	a := v.Last()
-	if a.Ended = now; a.Outcome == "" {
+	a.Ended = now
+	if a.Outcome == "" {
 		a.Outcome, a.Error = e.Outcome, truncateError(e.Reason)
 	}
 	failed, lost := v.countFailures(p)
@@ -185,7 +186,7 @@ func (v *Invocation) countFailures(p *Policy) (failed, lost int) {
 	return failed, lost
 }
 
-// retryDelay is the time after so many failures. Its chance comes from the ID.
+// retryDelay returns the backoff after a number of failures. The jitter is derived from the ID, so the result is deterministic.
 func (p *Policy) retryDelay(id ID, failures int) Seconds {
 	random := float64(crc32.ChecksumIEEE([]byte(strconv.Itoa(failures)+string(id)))) / math.MaxUint32
 	return min(math.Ldexp(p.Backoff, failures-1), max(p.MaxBackoff, p.Backoff)) * (1 - p.Jitter*random)
@@ -195,7 +196,7 @@ func (v *Invocation) end(s State, now Time) {
 	v.State, v.Ended, v.NotBefore, v.Missing, v.Events, v.Undoing, v.Paused = s, now, 0, 0, nil, "", false
 }
 
-// Advance does what cancellation and the time ask for.
+// Advance applies the effects of cancellation and of the current time.
 func (v *Invocation) Advance(p *Policy, now Time) {
 	switch reason := v.MustStop(p, now); {
 	case reason != "" && v.State == Running:
@@ -208,7 +209,8 @@ func (v *Invocation) Advance(p *Policy, now Time) {
 	}
 }
 
-// MustStop says why it may not go on, unless it has ended or been told so. One that sleeps is told of a cancellation when it runs, so that it can tidy up.
+// MustStop returns the reason to stop the invocation. The result is empty if there is none, or a stop was already requested. A sleeping
+// invocation is woken before it is canceled, so that it can clean up.
 func (v *Invocation) MustStop(p *Policy, now Time) State {
 	switch running := v.State == Running; {
 	case v.Ended != 0, running && v.Last().StopRequested != 0:
@@ -223,7 +225,7 @@ func (v *Invocation) MustStop(p *Policy, now Time) State {
 	return ""
 }
 
-// MustKill reports whether the running attempt has had its grace.
+// MustKill reports whether the running attempt has exceeded its grace period.
 func (v *Invocation) MustKill(p *Policy, now Time) bool {
 	return v.State == Running && v.Last().StopRequested != 0 && now >= v.Last().StopRequested.Add(p.Grace)
 }

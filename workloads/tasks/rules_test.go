@@ -12,7 +12,7 @@ import (
 	"yr/pkg/telemetry/tracectx"
 )
 
-// scenario is an invocation, and what can happen to it.
+// scenario applies named events to an invocation.
 type scenario struct {
 	Invocation
 	p   Policy
@@ -100,7 +100,8 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 		s := begin(Policy{Retries: few("retries"), Crashes: few("crashes"), Backoff: 1, Timeout: Seconds(few("timeout")), Lifetime: Seconds(9 * few("lifetime"))})
 		for _, event := range rapid.SliceOfN(rapid.SampledFrom(strings.Fields("hand hand hand failed lost stopped succeeded back sleep wake cancel 2s 2s 1h -1h")), 30, 60).Draw(t, "events") {
 			before := s.Clone()
-			if s.apply(event); before.Ended != 0 {
+			s.apply(event)
+			if before.Ended != 0 {
 				before.Cancelled = s.Cancelled
 				require.Equal(t, before, &s.Invocation)
 			}

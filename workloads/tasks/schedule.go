@@ -16,10 +16,10 @@ type Schedule struct {
 	Cron  string `json:"cron"`
 	Queue Queue  `json:"queue"`
 	Next  Time   `json:"next"`
-	Last  ID     `json:"last,omitempty"` // the run that it started last
+	Last  ID     `json:"last,omitempty"` // the most recent invocation
 }
 
-// After returns the schedule with its first time after now. So times that were missed are made up for once.
+// After returns the schedule with Next set to its first time after now. Several missed times therefore cause only one run.
 func (s Schedule) After(now Time) (Schedule, error) {
 	const advice = `write five fields as in "30 4 * * mon", or "@hourly", or "@every 90s"`
 	if strings.Contains(s.Cron, "TZ=") && !strings.Contains(s.Cron, " ") { // the parser panics
@@ -65,21 +65,21 @@ func sundayAsZero(expression string) string {
 	return strings.Join(fields, " ")
 }
 
-// clockTolerance is how far clocks may differ before a stored time counts as the work of a wrong clock.
-// Without it, a master whose clock is a second behind its predecessor's would repeat the last run.
+// clockTolerance is the largest clock skew that is not treated as a wrong clock. Without it, a master whose clock is a second behind its
+// predecessor's would repeat the last run.
 const clockTolerance Seconds = 60
 
-// Corrected returns the schedule with its next time after now, if a clock that was ahead has stored a later one.
+// Corrected recomputes Next if a clock that was ahead stored a time too far in the future.
 func (s Schedule) Corrected(now Time) (_ Schedule, changed bool) {
 	if latest, err := s.After(now.Add(clockTolerance)); err != nil || s.Next <= latest.Next {
 		return s, false
 	}
-	s, _ = s.After(now) // it has just worked
+	s, _ = s.After(now) // the same expression was just parsed
 	return s, true
 }
 
-// nextTime reads hours that a schedule names as a wall clock shows them. So a time that the change of the clocks
-// repeats counts the first time only, and one that it skips comes as much later as the clocks were put forward.
+// nextTime interprets a schedule's hours as wall-clock time. When daylight saving time repeats a time, only the first occurrence counts. A
+// skipped time is postponed by the length of the gap.
 func nextTime(times cron.Schedule, now time.Time) time.Time {
 	const allHours = 1<<24 - 1
 	spec, ok := times.(*cron.SpecSchedule)
@@ -93,7 +93,8 @@ func nextTime(times cron.Schedule, now time.Time) time.Time {
 	wallSpec := *spec
 	wallSpec.Location = time.UTC
 	for wall := now.Add(-24 * time.Hour); ; {
-		if wall = wallSpec.Next(wall); wall.IsZero() {
+		wall = wallSpec.Next(wall)
+		if wall.IsZero() {
 			return wall
 		}
 		before, after := offset(wall.Add(-24*time.Hour)), offset(wall.Add(24*time.Hour))

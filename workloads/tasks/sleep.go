@@ -1,50 +1,50 @@
 package tasks
 
-// An attempt that waits for a time, an event or other tasks gives its worker up. It stays the same attempt.
+// An attempt that waits for a time, an event or other tasks gives up its worker, and later resumes as the same attempt.
 
-// never is the NotBefore of a sleep that no time ends: the year 9999.
+// never is the NotBefore of a sleep without a timeout. It is in the year 9999.
 const never Time = 253_400_000_000_000_000
 
-// Sleep says what an attempt waits for. Whichever comes first wakes it.
+// Sleep lists the conditions that an attempt waits for. Any of them wakes the attempt.
 type Sleep struct {
-	Seconds Seconds `json:"seconds"` // 0: no time
+	Seconds Seconds `json:"seconds"` // 0 means no timeout
 	Events  []Event `json:"events"`
-	Tasks   [][]ID  `json:"tasks"`  // the end of all in one of these lists
-	Logged  int64   `json:"logged"` // bytes that it has printed since it woke
+	Tasks   [][]ID  `json:"tasks"`  // wake when all tasks in any one list have ended
+	Logged  int64   `json:"logged"` // bytes printed since the attempt last woke
 }
 
-// Event names the nth event of a name that was sent to an invocation, from 0.
+// Event identifies an event by its name and its index, from 0, among the invocation's events of that name.
 type Event struct {
 	Name   string `json:"name"`
 	Number int    `json:"number"`
 }
 
-// PendingEvent is an event that no wait has taken.
+// PendingEvent is an event that no wait has consumed.
 type PendingEvent struct {
 	Event
 	At      Time   `json:"at"`    // when it was sent
-	Preview string `json:"shown"` // its value, for people
+	Preview string `json:"shown"` // the value in readable form
 }
 
 // Restart ends a round: the attempt runs again from the top, with this input and an empty journal.
 type Restart struct {
 	Input  []byte `json:"input"`
-	Call   string `json:"call"`   // the input, for people
-	Logged int64  `json:"logged"` // as of a Sleep
+	Call   string `json:"call"`   // Input in readable form
+	Logged int64  `json:"logged"` // see Sleep.Logged
 }
 
-// Restart takes the running attempt from its worker, and makes it ready for its next round.
+// Restart takes the running attempt off its worker, and makes it ready for its next round.
 func (v *Invocation) Restart(r *Restart, now Time) {
 	v.Sleep(&Sleep{Logged: r.Logged}, 0, now)
 	v.Wake()
 	v.Input, v.Call, v.Round, v.CanUndo = r.Input, Preview(r.Call), v.Round+1, false
 }
 
-// Asleep reports whether its attempt is to go on in some worker.
+// Asleep reports whether the last attempt is suspended, and has yet to resume on a worker.
 func (v *Invocation) Asleep() bool { return v.State == Waiting && v.Last().Outcome == Asleep }
 
-// Sleep takes the running attempt from its worker, until Wake or until so many tasks have ended.
-// An order to stop has come too late for that worker; the next one gets it.
+// Sleep suspends the running attempt until Wake is called or missing tasks have ended. A pending stop request is cleared, and Advance
+// repeats it for the next worker.
 func (v *Invocation) Sleep(s *Sleep, missing int, now Time) {
 	a := v.Last()
 	a.Outcome, a.Ended, a.StopRequested, a.StopReason, a.Logged = Asleep, now, 0, "", a.Logged+s.Logged
@@ -57,14 +57,14 @@ func (v *Invocation) Sleep(s *Sleep, missing int, now Time) {
 	}
 }
 
-// Wake makes a sleeping one ready. It may be woken for nothing, and then sleeps again.
+// Wake makes a sleeping invocation ready. After a spurious wakeup, the attempt sleeps again.
 func (v *Invocation) Wake() {
 	if v.Asleep() {
 		v.NotBefore, v.Missing, v.Events = 0, 0, nil
 	}
 }
 
-// DependencyEnded notes the end of a task that it may wait for.
+// DependencyEnded records the end of a task that the invocation may be waiting for.
 func (v *Invocation) DependencyEnded() {
 	if v.Missing == 1 {
 		v.Wake()
@@ -72,7 +72,7 @@ func (v *Invocation) DependencyEnded() {
 	v.Missing = max(0, v.Missing-1)
 }
 
-// Abandon lets a sleeping one be cancelled without a chance to tidy up.
+// Abandon lets a sleeping invocation be canceled without waking it to clean up.
 func (v *Invocation) Abandon() {
 	if v.Asleep() {
 		v.Last().Outcome = Stopped

@@ -6,36 +6,36 @@ import (
 	"strings"
 )
 
-// Step is one call of a step, a start of children or a wait. The worker decides which call of a later attempt is the same one.
+// Step is a journal entry: a call of a step function, a start of children, or a wait. The worker matches entries to calls during a replay.
 type Step struct {
-	Name    string `json:"name"`  // its function's, a space, and a number that counts those of that function
-	Order   int    `json:"order"` // among all of the invocation, by their beginnings
+	Name    string `json:"name"`  // the function's name, a space, and a counter of calls to that function
+	Order   int    `json:"order"` // the position among all steps of the invocation, by start
 	Attempt int    `json:"attempt"`
-	Call    string `json:"call"`            // for people
+	Call    string `json:"call"`            // in readable form
 	Outcome State  `json:"outcome"`         // Succeeded, Failed, Cancelled or Waiting
-	Result  string `json:"result"`          // or the error, for people
-	Again   bool   `json:"again,omitempty"` // the next attempt does not get this outcome
+	Result  string `json:"result"`          // the result or error in readable form
+	Again   bool   `json:"again,omitempty"` // the next attempt reruns the step instead of replaying it
 	Value   []byte `json:"value,omitempty"` // a small result, or the exception
-	Mark    []byte `json:"mark,omitempty"`  // by which the worker knows the call
+	Mark    []byte `json:"mark,omitempty"`  // opaque data with which the worker recognizes the call
 
-	// Workers have these in Mark too, and are not sent them: one of 7e3a5e4 refuses fields that it does not know.
+	// The fields below are not sent to workers, because release 7e3a5e4 rejects unknown fields. Workers read them from Mark.
 	Began    Time   `json:"began,omitempty"`
 	Finished Time   `json:"finished,omitempty"`
 	Round    int    `json:"round,omitempty"`
-	Event    *Event `json:"event,omitempty"` // that this wait has taken
+	Event    *Event `json:"event,omitempty"` // the event that this wait consumed
 }
 
-// Size is about that of its record.
+// Size estimates the size of the step's record.
 func (s *Step) Size() int {
 	return len(s.Name) + len(s.Call) + len(s.Result) + len(s.Value) + len(s.Mark)
 }
 
-// SortSteps puts them in the order of their beginnings.
+// SortSteps sorts steps by Order.
 func SortSteps(steps []Step) {
 	slices.SortFunc(steps, func(a, b Step) int { return cmp.Compare(a.Order, b.Order) })
 }
 
-// StepsFrom returns the sorted steps from the first that has this name, with or without its number.
+// StepsFrom returns the suffix of sorted steps that starts at the first step with this name. The name's counter may be omitted.
 func StepsFrom(steps []Step, name string) ([]Step, error) {
 	at := slices.IndexFunc(steps, func(s Step) bool {
 		return s.Name == name || !s.Again && s.Name[:max(0, strings.LastIndexByte(s.Name, ' '))] == name

@@ -7,7 +7,7 @@ import (
 	pb "yr/workloads/tasks/taskspb"
 )
 
-// epoch is what stored times count from. 0 stays "not yet", so the others skip it.
+// epoch is the origin of stored times. A stored 0 means "not set", so offsets from 0 up are stored plus one.
 type epoch Time
 
 func (e epoch) pack(t Time) int64 {
@@ -31,7 +31,7 @@ func (e epoch) unpack(d int64) Time {
 	return Time(e) + Time(d)
 }
 
-// Pack appends the form of invocation.proto.
+// Pack appends the encoding that invocation.proto defines.
 //
 // hot: with every change.
 func (v *Invocation) Pack(dst []byte) ([]byte, error) {
@@ -54,7 +54,7 @@ func (v *Invocation) Pack(dst []byte) ([]byte, error) {
 	return proto.MarshalOptions{}.MarshalAppend(dst, m)
 }
 
-// Unpack reads it.
+// Unpack decodes the output of Pack.
 func Unpack(id ID, packed []byte) (*Invocation, error) {
 	var m pb.Invocation
 	if err := proto.Unmarshal(packed, &m); err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Compensation. An invocation with undo calls does not end badly at once: further attempts make those calls first.
+// Compensation. Before an invocation with undo calls ends without success, further attempts run those calls.
 
 func (v *Invocation) undoOrEnd(s State, now Time) {
 	if !v.CanUndo {
@@ -35,7 +35,7 @@ func (v *Invocation) endUndoAttempt(p *Policy, now Time) {
 	}
 }
 
-// LastRun is the latest attempt that ran the function, and so has its result or error; or an empty one.
+// LastRun returns the latest attempt that ran the function rather than undo calls, or an empty attempt.
 func (v *Invocation) LastRun() *Attempt {
 	for i := range slices.Backward(v.Attempts) {
 		if !v.Attempts[i].Undo {

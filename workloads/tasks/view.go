@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// ViewOf shows an invocation; obstacle is what those of its queue wait for.
+// ViewOf describes an invocation. waitReason explains why the ready invocations of its queue are waiting.
 func ViewOf(f *Function, v *Invocation, waitReason string, now Time) View {
 	v = v.Clone()
 	if v.Call == "" && json.Valid(v.Input) {
@@ -62,8 +62,8 @@ func (v *Invocation) reason(p *Policy, waitReason string) string {
 	return "it ended at " + at(v.Ended)
 }
 
-// clockWarning points out a wait that began in the future. The wait is not moved: the clock that is wrong may be
-// the present one, and a wait that was moved back would end too early.
+// clockWarning points out a wait that began in the future. The wait is not adjusted, because the current clock may be the wrong one, and
+// the wait would then end too early.
 func (v *Invocation) clockWarning(now Time) string {
 	began := cmp.Or(v.Last().Ended, v.Created)
 	if v.State != Waiting || v.NotBefore == 0 || v.NotBefore == never || began.Since(now) <= clockTolerance {
@@ -87,7 +87,7 @@ func (v *Invocation) sleepReason() string {
 	return "it sleeps until " + strings.Join(ends, ", or until ")
 }
 
-// Explain says in a line what became of an attempt.
+// Explain summarizes an attempt in one line.
 func (a *Attempt) Explain() string {
 	text := "began " + a.Created.Time().Format(time.RFC3339)
 	if a.Wakes > 0 {

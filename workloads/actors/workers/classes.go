@@ -9,7 +9,7 @@ import (
 	"yr/workloads/actors"
 )
 
-// Classes are what one call of yr.actors.register says. They share their processes. Times are seconds.
+// Classes is the request of one call to yr.actors.register. The classes share their processes. Times are in seconds.
 type Classes struct {
 	Code    code `json:"code"`
 	Classes []struct {
@@ -23,26 +23,26 @@ type Classes struct {
 	} `json:"classes"`
 }
 
-// code is how a process with these classes is made.
+// code describes the processes that host the classes.
 type code struct {
 	Pickle     []byte         `json:"pickle"`
-	Python     string         `json:"python"` // of the program that registered them; where it is missing, Runtime
+	Python     string         `json:"python"` // the registering program's interpreter; nodes that lack it use Runtime
 	Runtime    string         `json:"runtime"`
 	RuntimeEnv map[string]any `json:"runtime_env"`
 	Paths      []string       `json:"paths"`
 	Tenant     string         `json:"tenant"`
 	CPU        float64        `json:"cpu"`
 	Memory     float64        `json:"memory"`
-	Processes  int            `json:"processes"` // on each node, at most
+	Processes  int            `json:"processes"` // the maximum per node
 }
 
 func seconds(n float64) time.Duration {
 	return time.Duration(min(max(n, 0), 1e9) * float64(time.Second))
 }
 
-// Types makes each class a system of its own, so that actors of two classes may have one name.
+// Types returns one type per class. Each class is its own system, so actors of different classes can have the same name.
 func (c *Classes) Types() (types []*actors.Type) {
-	text, _ := json.Marshal(c.Code) // it came as JSON
+	text, _ := json.Marshal(c.Code) // cannot fail: it was decoded from JSON
 	for _, class := range c.Classes {
 		t := &actors.Type{
 			System: class.Name, Name: class.Name, Kind: actors.Class, Actions: class.Actions, Getters: []string{"get_state"},

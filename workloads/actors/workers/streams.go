@@ -10,8 +10,8 @@ import (
 	"yr/workloads/actors"
 )
 
-// StreamPublisher is actors.Options.Published: it sends the bytes of a topic's message to the stream
-// "actors:TOPIC" if that has a consumer and room. Actors have their copies already, so nothing here may fail them.
+// StreamPublisher implements actors.Options.Published. It copies a topic's messages to the stream "actors:TOPIC", if the stream has a
+// consumer and free space. It ignores errors, because subscribed actors already have their copies.
 func StreamPublisher(clientOf func(context.Context, core.Tenant) (*yr.Client, error)) func(string, actors.Value) {
 	return func(topic string, v actors.Value) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)

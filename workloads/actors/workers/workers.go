@@ -1,5 +1,5 @@
-// Package workers is what actors use of their node as an ordinary Go client: instances that host
-// the classes of yr.actors, and streams that repeat topics.
+// Package workers holds the parts of the actor runtime that use the Go client: instances that host the classes of yr.actors, and streams
+// that mirror topics.
 package workers
 
 import (
@@ -21,13 +21,13 @@ import (
 const (
 	hostModule, hostClass = "yr.actors._host", "Host"
 
-	maxTurns          = 1000 // at once in one process
+	maxTurns          = 1000 // concurrent turns in one process
 	idleTimeout       = 10 * time.Second
-	readyTimeout      = 5 * time.Second // that a turn waits for a process, before its caller's patience is looked at
+	readyTimeout      = 5 * time.Second // a turn waits this long for a process before its own deadline is checked
 	reconcileInterval = 50 * time.Millisecond
 )
 
-// Hosts are the processes that run classes for this node's actors. New, Close.
+// Hosts manages the processes that run classes for this node's actors.
 type Hosts struct {
 	workers  *pool.Workers
 	workload pool.Workload
@@ -35,21 +35,21 @@ type Hosts struct {
 	wg       sync.WaitGroup
 
 	mu    sync.Mutex
-	pools map[string]*pool.Pool[*process] // by the id of their code
+	pools map[string]*pool.Pool[*process] // by Type.CodeID
 }
 
-// process is a pool.Host that takes turns.
+// process is a pool.Host that runs turns.
 type process struct {
 	pool.Member
 	workers *pool.Workers
 	code    *code
 
-	ready  chan struct{} // closed when one of the next two is set
+	ready  chan struct{} // closed when worker or err is set
 	worker *pool.Worker
 	err    error
 }
 
-// outcome is what the host answers.
+// outcome is the host's response to a turn.
 type outcome struct {
 	State      value `json:"state"`
 	Result     value `json:"result"`
@@ -69,7 +69,7 @@ type outcome struct {
 	Error string `json:"error"`
 }
 
-// value is JSON with its notes; of a task, the request that starts it.
+// value is JSON with its type notes. For a task, Data is the start request.
 type value struct {
 	Data  []byte `json:"data"`
 	Notes []byte `json:"notes"`
@@ -79,7 +79,7 @@ func (v value) inJSON() actors.Value {
 	return actors.Value{Type: actors.JSON, Data: v.Data, Notes: v.Notes}
 }
 
-// New makes Hosts without processes.
+// New returns a Hosts that starts processes on demand.
 func New(workers *pool.Workers) *Hosts {
 	h := &Hosts{workers: workers, pools: map[string]*pool.Pool[*process]{}}
 	h.workload = pool.Workload{WG: &h.wg, Arbiter: &workers.Arbiter, Replace: true, Do: func(f func()) {
@@ -116,15 +116,16 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	if t.Action == "" {
 		return out, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit) // the start of a process is not the action's time
+	ctx, cancel := context.WithTimeout(ctx, limit) // the process's startup does not count against the action's timeout
 	defer cancel()
 	o, release, err := p.call(ctx, t, t.Identity != "" || t.Key != "" || len(t.Callers) > 0)
-	if raised, ok := errors.AsType[*yr.Exception](err); ok && strings.HasSuffix(raised.Class, "TypeError") { // a host of 7e3a5e4; nothing has run
+	if raised, ok := errors.AsType[*yr.Exception](err); ok && strings.HasSuffix(raised.Class, "TypeError") { // a host of release 7e3a5e4 rejected the extra arguments
 		release()
 		o, release, err = p.call(ctx, t, false)
 	}
 	defer release()
-	switch broken = err != nil; {
+	broken = err != nil
+	switch {
 	case broken && ctx.Err() != nil:
 		return out, actors.Errorf(t.To, core.DeadlineExceeded, "%s took longer than values.actors.timeout_seconds; the state is as before", t.Action)
 	case broken:
@@ -147,7 +148,7 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	return out, nil
 }
 
-// call runs a turn. The outcome may be read until release. withOrigin adds which message it is, and which actors wait for it.
+// call runs a turn. The outcome is valid until release is called. withOrigin also sends the message's identity and callers.
 func (p *process) call(ctx context.Context, t *actors.Turn, withOrigin bool) (_ outcome, release func(), _ error) {
 	args := []any{t.Type.Name, t.To.Name, t.Action, t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != ""}
 	if withOrigin {
@@ -158,7 +159,7 @@ func (p *process) call(ctx context.Context, t *actors.Turn, withOrigin bool) (_ 
 	return o, ref.Release, err
 }
 
-// await returns when the process can be called, which Unuse of its worker ends.
+// await waits until the process is ready. On success, the caller must call Unref on the worker.
 func (p *process) await(ctx context.Context, t *actors.Turn) error {
 	select {
 	case <-p.ready:
@@ -178,15 +179,15 @@ func (p *process) await(ctx context.Context, t *actors.Turn) error {
 	return nil
 }
 
-// acquire returns the process with least to do; nil if none may be started now. If it has something, another one is
-// started for later turns.
+// acquire returns the least loaded process, or nil if there is none and none may start yet. If that process is busy, acquire starts another
+// for later turns.
 func (h *Hosts) acquire(t *actors.Type) (least *process) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.pools[t.CodeID]
 	if p == nil {
 		c := new(code)
-		_ = json.Unmarshal(t.Code, c) // Types wrote it
+		_ = json.Unmarshal(t.Code, c) // Classes.Types encoded it
 		p = pool.NewPool(&h.workload, func() *process { return &process{workers: h.workers, code: c, ready: make(chan struct{})} })
 		h.pools[t.CodeID] = p
 		h.wg.Go(func() { h.reconcileLoop(t.CodeID, p) })
@@ -211,12 +212,13 @@ func (h *Hosts) acquire(t *actors.Type) (least *process) {
 func (h *Hosts) release(p *process, broken bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if p.End(time.Now(), 0); broken {
+	p.End(time.Now(), 0)
+	if broken {
 		p.Retire()
 	}
 }
 
-// reconcileLoop lets time pass for a pool, until it has been empty for a while.
+// reconcileLoop scales a pool in, and removes it once it has been empty for readyTimeout.
 func (h *Hosts) reconcileLoop(id string, p *pool.Pool[*process]) {
 	for used, done := time.Now(), false; !done && retry.Sleep(h.workload.Ctx, reconcileInterval); {
 		h.mu.Lock()
@@ -239,7 +241,7 @@ func (p *process) Start(ctx context.Context) (pool.Process, error) {
 		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Language: yr.Python, Module: hostModule, Class: hostClass, Args: []any{c.Pickle},
 		Options: yr.InvokeOptions{
 			CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second,
-			EnvVars: map[string]string{"YR_LAZY_THREADS": "1"}, // an actor that moves cannot wait for that many threads to start
+			EnvVars: map[string]string{"YR_LAZY_THREADS": "1"}, // starting all threads would delay an actor that moves here
 		},
 	})
 	return p.worker, p.err

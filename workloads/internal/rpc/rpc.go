@@ -1,4 +1,4 @@
-// Package rpc carries the questions that the workloads of one daemon put to those of another.
+// Package rpc carries requests between the workloads of different daemons.
 package rpc
 
 import (
@@ -17,20 +17,21 @@ import (
 
 const (
 	dialTimeout = 2 * time.Second
-	// A question may take as long as it likes, while the other daemon answers pings.
+	// A request has no deadline of its own as long as the other daemon responds to pings.
 	pingAfter, pingTimeout = time.Second, 3 * time.Second
 )
 
-// ErrNoResponse is in the error of a question that the other daemon may or may not have had.
+// ErrNoResponse marks a failed request that the other daemon may or may not have received.
 var ErrNoResponse = errors.New("it does not answer")
 
-// Network is one protocol of the authenticated connections between nodes.
+// Network provides authenticated connections between nodes for one protocol.
 type Network struct {
 	Listener net.Listener
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Endpoint asks, and answers. Questions and answers are plain data. New, Serve, Close.
+// Endpoint is both a client and a server. Requests and responses are encoded by pkg/portable, so their field names are part of the
+// protocol.
 type Endpoint[Req, Resp any] struct {
 	network   Network
 	handle    func(context.Context, *Req) (Resp, error)
@@ -45,7 +46,7 @@ type reply[Resp any] struct {
 	Raised *yr.Exception
 }
 
-// New makes one that answers nobody yet.
+// New returns an Endpoint that passes requests to handle once Serve runs.
 func New[Req, Resp any](n Network, handle func(context.Context, *Req) (Resp, error)) *Endpoint[Req, Resp] {
 	e := &Endpoint[Req, Resp]{network: n, handle: handle}
 	protocols, pings := new(http.Protocols), &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout}
@@ -60,17 +61,17 @@ func New[Req, Resp any](n Network, handle func(context.Context, *Req) (Resp, err
 	return e
 }
 
-// Serve answers until Close.
+// Serve handles requests until Close.
 func (e *Endpoint[Req, Resp]) Serve() { _ = e.server.Serve(e.network.Listener) }
 
-// Close ends all connections.
+// Close closes the listener and all connections.
 func (e *Endpoint[Req, Resp]) Close() {
 	e.transport.CloseIdleConnections()
 	_ = e.server.Close()
 	_ = e.network.Listener.Close()
 }
 
-// Call returns the answer of the daemon at an address, or its error with the code that it had there.
+// Call sends a request to the daemon at address. An error from the remote handler keeps its code.
 func (e *Endpoint[Req, Resp]) Call(ctx context.Context, address string, req *Req) (zero Resp, _ error) {
 	body, err := portable.Append(nil, req, nil)
 	if err != nil {
@@ -104,7 +105,7 @@ func (e *Endpoint[Req, Resp]) roundTrip(ctx context.Context, address string, bod
 	return io.ReadAll(response.Body)
 }
 
-// ServeHTTP answers another daemon.
+// ServeHTTP handles a request from another daemon.
 func (e *Endpoint[Req, Resp]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var req Req
 	var response reply[Resp]
@@ -119,6 +120,6 @@ func (e *Endpoint[Req, Resp]) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 		response = reply[Resp]{Code: core.CodeOf(err), Reason: core.Reason(err)}
 		response.Raised, _ = errors.AsType[*yr.Exception](err)
 	}
-	body, _ = portable.Append(nil, &response, nil) // or the other end finds no answer in it
+	body, _ = portable.Append(nil, &response, nil) // on failure, the caller gets a body that it cannot decode
 	_, _ = w.Write(body)
 }

@@ -1,4 +1,4 @@
-// Package results keeps what became of asynchronous calls in the records, where every node finds it.
+// Package results stores the results of asynchronous calls in the records, where any node can read them.
 package results
 
 import (
@@ -16,7 +16,7 @@ const (
 	Retention = time.Hour
 )
 
-// MayHaveRun is the error of a call that cannot be made again.
+// MayHaveRun is the error of a call that was interrupted and is not safe to retry.
 const MayHaveRun = "the node that had the call was lost; the handler may have run. Call again if that does no harm"
 
 // The states of a call.
@@ -26,7 +26,7 @@ const (
 	Failed    = "failed"
 )
 
-// Result is a call, and its answer once it has one.
+// Result is the state of a call, and its response once there is one.
 type Result struct {
 	ID        string            `json:"requestId"`
 	State     string            `json:"status"`
@@ -40,17 +40,17 @@ type Result struct {
 
 type record struct {
 	Result
-	Lease     durable.Lease `json:"lease,omitempty"` // of the daemon that took the call
-	Resumable bool          `json:"kept,omitempty"`  // with its request, so it does not end with that daemon
+	Lease     durable.Lease `json:"lease,omitempty"` // of the daemon that accepted the call
+	Resumable bool          `json:"kept,omitempty"`  // the request is stored, so another daemon can take over
 }
 
-// Store is the results of a cluster.
+// Store reads and writes results.
 type Store struct {
 	Records durable.Store
 	Member  *ownership.Member
 }
 
-// Begin notes a call that runs for at most so long, together with the records that keep its request.
+// Begin records a running call, in one transaction with the writes that store its request. longest is the call's maximum duration.
 func (s Store) Begin(ctx context.Context, r *Result, longest time.Duration, request ...durable.Write) error {
 	lease, err := s.Member.Lease(ctx)
 	if err != nil {
@@ -59,7 +59,7 @@ func (s Store) Begin(ctx context.Context, r *Result, longest time.Duration, requ
 	return s.write(ctx, record{*r, lease, true}, longest+Retention, request...)
 }
 
-// End keeps the answer.
+// End stores the response.
 func (s Store) End(ctx context.Context, r *Result) error {
 	return s.write(ctx, record{Result: *r}, Retention)
 }
@@ -72,7 +72,7 @@ func (s Store) write(ctx context.Context, r record, ttl time.Duration, more ...d
 	return err
 }
 
-// Get returns a result; nil if there is none. A call of a released version has failed when its node is gone.
+// Get returns a result, or nil if there is none. A call accepted by an older release counts as failed once its node is gone.
 func (s Store) Get(ctx context.Context, id string) (*Result, error) {
 	stored, found, err := s.Records.Get(ctx, prefix+id)
 	if !found || err != nil {

@@ -1,4 +1,4 @@
-// Package transcripts keeps in the records what was asked and answered in each session context, turn by turn.
+// Package transcripts stores the requests and responses of each session context, turn by turn.
 package transcripts
 
 import (
@@ -22,7 +22,7 @@ const (
 	Retention = 7 * 24 * time.Hour
 )
 
-// What cannot be done.
+// Errors to match with errors.Is.
 var (
 	ErrNoContext = errors.New("there is no such session context")
 	ErrNoTurn    = errors.New("the session context has no such turn")
@@ -42,8 +42,8 @@ type Context struct {
 // Turn is one request. Its events are the input, each output, and its end.
 type Turn struct {
 	ID         string    `json:"id"`
-	Index      int       `json:"index"`       // from 1
-	FirstEvent int       `json:"first_event"` // likewise, through the whole context
+	Index      int       `json:"index"`       // starts at 1
+	FirstEvent int       `json:"first_event"` // events are numbered from 1 across the whole context
 	Created    time.Time `json:"created"`
 	Input      string    `json:"input"`
 	Outputs    []string  `json:"outputs,omitempty"`
@@ -54,7 +54,7 @@ type Turn struct {
 // LastEvent is the number of the turn's end.
 func (t *Turn) LastEvent() int { return t.FirstEvent + len(t.Outputs) + 1 }
 
-// Store is the transcripts of one version of a function.
+// Store holds the transcripts of one version of a function.
 type Store struct {
 	records durable.Store
 	name    string
@@ -67,7 +67,7 @@ func Of(records durable.Store, f *yr.Function) Store {
 
 func (s Store) headKey(id string) string { return headPrefix + s.name + url.PathEscape(id) }
 
-// turnsPrefix is what the keys of a context's turns begin with; no later context of the same id shares it.
+// turnsPrefix includes the context's creation time, so a later context with the same ID has separate turns.
 func (s Store) turnsPrefix(c *Context) string {
 	return fmt.Sprintf("%s%s%s/%d/", turnPrefix, s.name, url.PathEscape(c.ID), c.Created.UnixNano())
 }
@@ -77,7 +77,7 @@ func (s Store) turnKey(c *Context, index int) string {
 }
 
 func jsonWrite(key string, v any) durable.Write {
-	value, _ := json.Marshal(v) // texts, numbers and times
+	value, _ := json.Marshal(v) // cannot fail for strings, numbers and times
 	return durable.Write{Key: key, Value: value, TTL: Retention}
 }
 
@@ -99,7 +99,7 @@ func (s Store) Get(ctx context.Context, id string) (*Context, error) {
 	return c, err
 }
 
-// Append adds a turn to a context, which begins with its first one.
+// Append adds a turn to a context, creating the context if necessary.
 func (s Store) Append(ctx context.Context, id string, t *Turn) error {
 	for {
 		c, at, err := s.read(ctx, id)
@@ -120,17 +120,17 @@ func (s Store) Append(ctx context.Context, id string, t *Turn) error {
 	}
 }
 
-// Contexts goes through the contexts, from the one with an id on.
+// Contexts iterates over the contexts, starting at an ID.
 func (s Store) Contexts(ctx context.Context, from string) iter.Seq2[*Context, error] {
 	return scan[Context](ctx, s.records, s.headKey(from))
 }
 
-// Turns goes through the turns of a context, from the one with an index on.
+// Turns iterates over a context's turns, starting at an index.
 func (s Store) Turns(ctx context.Context, c *Context, from int) iter.Seq2[*Turn, error] {
 	return scan[Turn](ctx, s.records, s.turnKey(c, from))
 }
 
-// scan goes through the records from a key on that share it up to its last slash.
+// scan iterates over the records from first onward whose keys match first up to its last slash.
 func scan[V any](ctx context.Context, records durable.Store, first string) iter.Seq2[*V, error] {
 	end := durable.PrefixEnd(first[:strings.LastIndexByte(first, '/')+1])
 	return func(yield func(*V, error) bool) {
@@ -162,7 +162,7 @@ func (s Store) Turn(ctx context.Context, c *Context, id string) (*Turn, error) {
 	return nil, ErrNoTurn
 }
 
-// Fork makes a context that has the turns of c up to one of them.
+// Fork creates a context with a copy of c's turns, up to and including the given turn.
 func (s Store) Fork(ctx context.Context, c *Context, turn, id string) (*Context, error) {
 	last, err := s.Turn(ctx, c, turn)
 	if err != nil {
@@ -187,7 +187,7 @@ func (s Store) Fork(ctx context.Context, c *Context, turn, id string) (*Context,
 			break
 		}
 	}
-	return fork, write(jsonWrite(s.headKey(id), fork)) // last: nobody sees half of it
+	return fork, write(jsonWrite(s.headKey(id), fork)) // written last, so that a partial copy is never visible
 }
 
 // Delete removes a context and its turns.

@@ -23,7 +23,8 @@ func (el *Elector) serveCapacityRequests(ctx context.Context) {
 		before := handled
 		for _, r := range requests {
 			var workers int
-			if handled = max(handled, r.Revision); r.Revision > before && r.Key != capacityRequestPrefix+string(el.Node) && decode(r, &workers) == nil {
+			handled = max(handled, r.Revision)
+			if r.Revision > before && r.Key != capacityRequestPrefix+string(el.Node) && decode(r, &workers) == nil {
 				el.Arbiter.Yield(workers)
 			}
 		}

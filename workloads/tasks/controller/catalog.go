@@ -165,7 +165,8 @@ func (cat *Catalog) setSchedule(f *tasks.Function, s tasks.Schedule) {
 	p := *cat.projects[f.Project]
 	all := map[string]tasks.Schedule{}
 	maps.Copy(all, p.Schedules)
-	if all[f.Name] = s; s.Cron == "" {
+	all[f.Name] = s
+	if s.Cron == "" {
 		delete(all, f.Name)
 	}
 	p.Schedules = all

@@ -51,7 +51,8 @@ func (c *Controller) save(old, v *tasks.Invocation) {
 		v.Abandon()
 		v.CanUndo = false
 	}
-	if v.Advance(&q.f.Policy, c.now); v.Group != "" {
+	v.Advance(&q.f.Policy, c.now)
+	if v.Group != "" {
 		c.updateGroup(q, old, v)
 	}
 	encoded, err := v.Pack([]byte{format})

@@ -47,7 +47,8 @@ func (s *fixture) restart() {
 }
 
 func (s *fixture) start(n int, start controller.Start) []tasks.ID {
-	if start.Queue = s.f.Queue; start.Inputs == nil {
+	start.Queue = s.f.Queue
+	if start.Inputs == nil {
 		start.Inputs = make([][]byte, n)
 	}
 	ids, err := s.elector.Controller(controller.Unsharded).Start(s.t.Context(), start)
@@ -87,7 +88,7 @@ func TestABacklogBeyondMemoryRunsByPriorityAndAge(t *testing.T) {
 	first := s.Next()
 	var by [3][]tasks.ID
 	for i := range 18 {
-		s.Advance(-time.Second) // the order does not hang on the clock
+		s.Advance(-time.Second) // the order does not depend on the clock
 		by[i%3] = append(by[i%3], s.start(tasks.MaxBatch, controller.Start{Priority: i % 3})...)
 	}
 	succeed(first, controller.Update{})
@@ -108,7 +109,7 @@ func TestOfTwoHomesOnlyTheLaterOneCounts(t *testing.T) {
 	s := openCount(t)
 	id, old := s.start(1, controller.Start{})[0], s.elector.Controller(controller.Unsharded)
 	stale := s.Next()
-	require.NoError(t, durable.Delete(t.Context(), s.Records, "tasks/seat")) // as when its lease runs out unnoticed
+	require.NoError(t, durable.Delete(t.Context(), s.Records, "tasks/seat")) // as if the lease had expired unnoticed
 	s.elector = s.Master("b")
 	fresh := s.Next()
 
@@ -228,7 +229,7 @@ func (s *fixture) requireListsByState() {
 	}
 }
 
-// Groups keep their order and their limit, sleepers are woken, and lists stay true, whatever happens in between.
+// Under random events, groups keep their order and limit, sleepers are woken, and lists stay correct.
 func TestSeededHistoriesOfGroupsAndSleeps(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -242,7 +243,8 @@ func TestSeededHistoriesOfGroupsAndSleeps(t *testing.T) {
 			}
 			for len(groupOf) > 0 {
 				batch := s.Next()
-				if s.requireListsByState(); chance.IntN(25) == 0 {
+				s.requireListsByState()
+				if chance.IntN(25) == 0 {
 					s.restart()
 					continue
 				}
@@ -261,7 +263,7 @@ func TestSeededHistoriesOfGroupsAndSleeps(t *testing.T) {
 				}
 				batch.Done <- updates
 				for _, n := range updates {
-					if n.Sleep != nil { // before or after the home hears of the sleep
+					if n.Sleep != nil { // before or after the controller learns of the sleep
 						_, err := s.elector.Controller(controller.Unsharded).Send(t.Context(), n.ID, controller.Message{Name: "go"})
 						require.NoError(t, err)
 					}

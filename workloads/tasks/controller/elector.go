@@ -68,7 +68,8 @@ func NewElector(o Options) *Elector {
 // Open starts campaigning in the background if this node is a master.
 func (el *Elector) Open(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
-	if el.stop = stop; el.Master {
+	el.stop = stop
+	if el.Master {
 		el.wg.Go(func() { el.campaign(ctx) })
 	}
 	return nil
@@ -169,7 +170,8 @@ func (el *Elector) campaign(ctx context.Context) {
 
 // waitForLock returns when lockKey can be claimed or tasks are sharded. With backOff, other masters get to try first.
 func (el *Elector) waitForLock(ctx context.Context, backOff bool) {
-	if _, _ = el.ShardOwner(ctx, Unsharded); el.IsSharded() { // on failure, the watch below reads the record again
+	_, _ = el.ShardOwner(ctx, Unsharded)
+	if el.IsSharded() { // on failure, the watch below reads the record again
 		return
 	}
 	if backOff {
@@ -218,7 +220,8 @@ func (el *Elector) serve(term context.Context, shard Shard, own ownership.Owner)
 		}
 		c.stop(cause)
 	})()
-	if c.restore(); term.Err() == nil {
+	c.restore()
+	if term.Err() == nil {
 		slot.Store(c)
 	}
 	c.run()

@@ -46,14 +46,16 @@ func (c *Controller) Send(ctx context.Context, id tasks.ID, m Message) (*tasks.I
 			return nil, tasks.About(id, tasks.ErrEnded)
 		}
 		v = c.change(v, func(v *tasks.Invocation) {
-			if v.Extras = true; slices.Contains(v.Events, m.Name) {
+			v.Extras = true
+			if slices.Contains(v.Events, m.Name) {
 				v.Wake()
 			}
 		})
 		e := tasks.Event{Name: m.Name, Number: c.store.eventCount(id, m.Name)}
 		c.store.put(eventKey(id, e), m.Value)
 		c.store.put(pendingKey(id, e), encode(tasks.PendingEvent{Event: e, At: c.now, Preview: tasks.Preview(m.Preview)}))
-		if c.store.put(sentKey(id, m.Name), encode(e.Number+1)); dedup.Key != "" {
+		c.store.put(sentKey(id, m.Name), encode(e.Number+1))
+		if dedup.Key != "" {
 			c.store.write(dedup)
 		}
 		return v, nil

@@ -106,7 +106,8 @@ func (c *Controller) deleteInvocation(q *queue, v *tasks.Invocation) {
 	c.store.reserve()
 	c.store.remove(stateKey(v))
 	c.store.replace(movedKey(v), "")
-	if c.store.remove(taskKey(v.ID)); v.Key != "" {
+	c.store.remove(taskKey(v.ID))
+	if v.Key != "" {
 		c.store.remove(idempotencyKey(q.f, v.Key))
 	}
 }

@@ -15,7 +15,8 @@ func (c *Controller) updateGroup(q *queue, old, v *tasks.Invocation) {
 	name, g := digest(q.f.Project, q.f.Name, v.Group), new(tasks.Group)
 	c.store.get(groupPrefix+name, g)
 	before := *g
-	if g.Update(old.Admission, v, &q.f.Policy, c.now); g.Tail > before.Tail {
+	g.Update(old.Admission, v, &q.f.Policy, c.now)
+	if g.Tail > before.Tail {
 		c.store.put(groupQueueKey(name, before.Tail), encode(v.ID))
 	}
 	if *g != before {

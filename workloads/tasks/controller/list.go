@@ -29,7 +29,8 @@ func (q *queue) indexPage(from string) string {
 	page := q.store.page(taskPrefix+q.f.Queue.Prefix(), from, pageSize)
 	for _, r := range page.Records {
 		var v *tasks.Invocation
-		if from = r.Key + "\x00"; q.store.check(decode(r, &v)) && stateKey(v) != "" {
+		from = r.Key + "\x00"
+		if q.store.check(decode(r, &v)) && stateKey(v) != "" {
 			q.store.put(stateKey(v), nil)
 		}
 	}

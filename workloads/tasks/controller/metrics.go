@@ -106,7 +106,8 @@ func (c *Controller) loads() (map[[2]string]*load, error) {
 	}
 	for _, q := range c.Catalog.queues {
 		l := of(q)
-		if l.open += q.stats.Open; !c.Catalog.isPaused(q) && q.fill() {
+		l.open += q.stats.Open
+		if !c.Catalog.isPaused(q) && q.fill() {
 			l.oldest = max(l.oldest, c.now.Since(q.oldest().Sequence()))
 		}
 	}

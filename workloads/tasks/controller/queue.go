@@ -74,7 +74,8 @@ func (c *Controller) enqueue(q *queue, v *tasks.Invocation, encoded []byte) {
 		return
 	}
 	at, _ := q.find(e.key)
-	if q.head = slices.Insert(q.head, at, e); len(q.head) > headLength {
+	q.head = slices.Insert(q.head, at, e)
+	if len(q.head) > headLength {
 		q.unloadedFrom, q.head = q.head[headLength].key, q.head[:headLength]
 	}
 }

@@ -47,7 +47,8 @@ func (c *Controller) Move(ctx context.Context, m tasks.Move) ([]tasks.Moved, err
 	problems := map[tasks.ID]error{}
 	var work []Work
 	for _, v := range all {
-		if problems[v.ID] = v.Clone().Move(to.Queue); problems[v.ID] == nil && !m.Force && len(v.Attempts) > 0 {
+		problems[v.ID] = v.Clone().Move(to.Queue)
+		if problems[v.ID] == nil && !m.Force && len(v.Attempts) > 0 {
 			work = append(work, Work{ID: v.ID, Attempt: len(v.Attempts), Input: v.Input, Round: v.Round})
 			problems[v.ID] = errors.New("the worker of the dry run did not answer")
 		}
@@ -57,7 +58,8 @@ func (c *Controller) Move(ctx context.Context, m tasks.Move) ([]tasks.Moved, err
 		return nil, yr.E("dry run", yr.UserCodeLoad, "version %s could not replay the journals within %v, and nothing was moved: %v", to.Version, RequestTimeout, err)
 	}
 	for _, n := range updates {
-		if problems[n.ID] = nil; n.Outcome != tasks.Succeeded {
+		problems[n.ID] = nil
+		if n.Outcome != tasks.Succeeded {
 			problems[n.ID] = errors.New(cmp.Or(n.Error, "the replay did not reach the end of the journal"))
 		}
 	}

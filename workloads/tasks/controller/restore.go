@@ -21,7 +21,8 @@ func (c *Controller) restore() {
 	for r := range c.store.all(statsPrefix) {
 		var t queueStats
 		if q := c.Catalog.queues[queueIn(r.Key)]; q != nil && c.store.check(decode(r, &t)) {
-			if q.stats = t; t.Open > 0 {
+			q.stats = t
+			if t.Open > 0 {
 				q.unloadedFrom, c.active[q] = q.prefix, true
 			}
 		}
@@ -67,7 +68,8 @@ func (c *Controller) adoptWorker(f Orphan, ids []tasks.ID) {
 			c.running[id], w.assigned = v, append(w.assigned, id)
 		}
 	}
-	if w.sent = w.assigned != nil; w.sent {
+	w.sent = w.assigned != nil
+	if w.sent {
 		c.busy[q.limit]++
 		w.Begin()
 	}

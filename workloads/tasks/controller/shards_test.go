@@ -16,7 +16,7 @@ import (
 	"yr/workloads/tasks/controllertest"
 )
 
-// cluster has three masters, and projects p and q with a function each, whose homes are on different ones.
+// cluster has three masters. Projects p and q have one function each, and different owners.
 type cluster struct {
 	*fixture
 	electors []*controller.Elector
@@ -120,7 +120,7 @@ func TestALostMasterCostsOnlyItsSharesAndGetsSomeAgain(t *testing.T) {
 	c.start(c.q, 1, controller.Start{})
 	undisturbed := c.Next()
 
-	require.NoError(t, c.Records.Revoke(t.Context(), lost.CurrentLease())) // it does not notice
+	require.NoError(t, c.Records.Revoke(t.Context(), lost.CurrentLease())) // the master does not notice
 	c.electors = slices.DeleteFunc(c.electors, func(s *controller.Elector) bool { return s == lost })
 	c.WaitBalanced(c.electors...)
 	succeed(cutOff, controller.Update{})

@@ -18,7 +18,8 @@ func (c *Controller) sleep(v *tasks.Invocation, s *tasks.Sleep) {
 		arrived, missing = arrived || n == 0, min(cmp.Or(missing, n), n)
 	}
 	c.change(c.load(v.ID), func(v *tasks.Invocation) {
-		if v.Sleep(s, missing, c.now); arrived {
+		v.Sleep(s, missing, c.now)
+		if arrived {
 			v.Wake()
 		}
 	})

@@ -60,7 +60,8 @@ func (s *Start) check() error {
 }
 
 func (s *Start) caller(ctx context.Context) (span tracectx.Span) {
-	if _ = span.UnmarshalText([]byte(s.Traceparent)); span.IsZero() {
+	_ = span.UnmarshalText([]byte(s.Traceparent))
+	if span.IsZero() {
 		return tracectx.From(ctx)
 	}
 	return span
@@ -101,7 +102,8 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 	}
 	if (s.Key != "" || s.Resent || c.resent[s.Request] != 0) && dedup.Key != "" && c.store.get(dedup.Key, &ids) {
 		if parent := c.loadAny(s.Parent); parent != nil && s.Step != nil {
-			if c.store.reserve(); !c.locator.sendRemote(parent.ID, hasChildren) {
+			c.store.reserve()
+			if !c.locator.sendRemote(parent.ID, hasChildren) {
 				c.withExtras(parent)
 			}
 			c.putStartStep(&s, ids)
@@ -117,14 +119,17 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 	if err := cmp.Or(q.useValues(s.Values, c.now), c.linkParent(&template)); err != nil {
 		return nil, err
 	}
-	if c.store.reserveFor(len(s.Inputs)); s.Parent != "" {
+	c.store.reserveFor(len(s.Inputs))
+	if s.Parent != "" {
 		c.locator.sendRemote(s.Parent, hasChildren) // in the children's transaction, or the parent's controller might find none to cancel
 	}
 	for i, input := range s.Inputs {
-		if template.Input, template.Call = input, ""; i < len(s.Preview) {
+		template.Input, template.Call = input, ""
+		if i < len(s.Preview) {
 			template.Call = tasks.Preview(s.Preview[i])
 		}
-		if ids = append(ids, c.begin(q, template).ID); s.Delay > 0 && s.Group != "" {
+		ids = append(ids, c.begin(q, template).ID)
+		if s.Delay > 0 && s.Group != "" {
 			template.NotBefore++ // keeps the group's order: among equal due times, the newest would come first
 		}
 	}

@@ -122,7 +122,8 @@ func (s *store) all(prefix string) iter.Seq[durable.Record] {
 		for from, more := "", true; more; {
 			page := s.page(prefix, from, 0)
 			for _, r := range page.Records {
-				if from = r.Key + "\x00"; !yield(r) {
+				from = r.Key + "\x00"
+				if !yield(r) {
 					return
 				}
 			}

@@ -71,7 +71,8 @@ func (c *Controller) applyUpdates(w *worker, updates []Update) {
 		}
 		if u.Warning != "" || u.Undo && !v.CanUndo {
 			v = c.change(v, func(v *tasks.Invocation) {
-				if v.CanUndo = v.CanUndo || u.Undo; u.Warning != "" {
+				v.CanUndo = v.CanUndo || u.Undo
+				if u.Warning != "" {
 					v.Warn(u.Warning)
 				}
 			})

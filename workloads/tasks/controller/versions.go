@@ -75,9 +75,11 @@ func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Functio
 			c.saveVersion(v)
 		}
 		f := v.Functions[0]
-		if s.Queue = f.Queue; d.Deploy {
+		s.Queue = f.Queue
+		if d.Deploy {
 			old := c.Catalog.projects[f.Project].Schedules[f.Name]
-			if s.Last = old.Last; old.Cron == s.Cron {
+			s.Last = old.Last
+			if old.Cron == s.Cron {
 				s.Next = old.Next
 			}
 			c.Catalog.setSchedule(f, s)
@@ -108,7 +110,8 @@ func (c *Controller) addVersion(v *tasks.Version, code []byte, latest bool) {
 	number := c.store.allocateNumbers(len(v.Functions) + 1)
 	for _, f := range v.Functions {
 		f.Queue = tasks.Queue(number)
-		if number++; c.shard != Unsharded {
+		number++
+		if c.shard != Unsharded {
 			c.store.reserve()
 			c.store.put(queueKey(f.Queue), directoryEntry(f))
 		}

@@ -55,7 +55,8 @@ func (ws *waiters) add(w *waiter, ids []tasks.ID) func() {
 		ws.mu.Lock()
 		defer ws.mu.Unlock()
 		for _, id := range ids {
-			if ws.byID[id] = slices.DeleteFunc(ws.byID[id], func(other *waiter) bool { return other == w }); len(ws.byID[id]) == 0 {
+			ws.byID[id] = slices.DeleteFunc(ws.byID[id], func(other *waiter) bool { return other == w })
+			if len(ws.byID[id]) == 0 {
 				delete(ws.byID, id)
 			}
 		}

@@ -100,7 +100,8 @@ func (w *worker) Started(err error) {
 	c, q := w.c, w.q
 	switch {
 	case err == nil:
-		if w.id = w.host.ID(); w.assigned != nil {
+		w.id = w.host.ID()
+		if w.assigned != nil {
 			w.rejoin()
 		}
 	case w.orphan != nil:
@@ -168,11 +169,13 @@ func (w *worker) call(fresh int, run func() ([]Update, error)) {
 		}
 		took := time.Since(begun)
 		c.submit(func() {
-			if c.applyUpdates(w, updates); slices.ContainsFunc(updates, func(n Update) bool { return n.StillRunning }) {
+			c.applyUpdates(w, updates)
+			if slices.ContainsFunc(updates, func(n Update) bool { return n.StillRunning }) {
 				w.Kill(errors.New("something of its attempt still ran"))
 				return
 			}
-			if w.endAttempts("its worker did not say how it came out"); fresh > 0 {
+			w.endAttempts("its worker did not say how it came out")
+			if fresh > 0 {
 				w.q.adjustBatchSize(fresh, took)
 			}
 			w.End(time.Now(), took)

@@ -1,4 +1,4 @@
-// Package hometest is a home of tasks over records in memory, whose clock and workers a test has in its hand.
+// Package controllertest runs task controllers on in-memory records, with a clock and workers that the test controls.
 package controllertest
 
 import (
@@ -20,7 +20,7 @@ import (
 
 const timeout = time.Minute
 
-// Fixture has the records, the clock, and the work that workers are handed. It implements controller.Hosts.
+// Fixture holds the records, the clock and the fake workers. It implements controller.Hosts.
 type Fixture struct {
 	Records *durable.Memory
 	t       *testing.T
@@ -28,14 +28,14 @@ type Fixture struct {
 	batches chan Batch
 }
 
-// Batch is work that a worker has. It ends with what is sent to End.
+// Batch is the work assigned to a fake worker. The test completes it by sending to Done.
 type Batch struct {
 	Work []controller.Work
 	Key  string
 	Done chan []controller.Update
 }
 
-// New makes one whose clock stands, late in a second.
+// New returns a Fixture whose clock is stopped at 0.9 s into a second.
 func New(t *testing.T) *Fixture {
 	s := &Fixture{Records: durable.NewMemory(), t: t, batches: make(chan Batch)}
 	s.Advance(1_800_000_000*time.Second + 900*time.Millisecond)
@@ -47,7 +47,7 @@ func New(t *testing.T) *Fixture {
 // Advance moves the clock.
 func (s *Fixture) Advance(d time.Duration) { s.now.Add(int64(d)) }
 
-// Elector opens that of one of so many masters.
+// Elector opens the elector of one master in a cluster with the given number of masters.
 func (s *Fixture) Elector(node yr.Node, masters int) *controller.Elector {
 	elector := controller.NewElector(controller.Options{
 		Member:  ownership.New(ownership.Options{Node: node, Address: string(node), Master: true, Records: s.Records, LeaseTTL: time.Hour}),
@@ -59,14 +59,14 @@ func (s *Fixture) Elector(node yr.Node, masters int) *controller.Elector {
 	return elector
 }
 
-// Master opens a seat, and waits until it is the home of all projects. Its cluster has masters that never stand for shares.
+// Master opens an elector and waits until it owns all projects. The cluster's other masters never campaign, so tasks stay unsharded.
 func (s *Fixture) Master(node yr.Node) *controller.Elector {
 	elector := s.Elector(node, 3)
 	s.Until(func() bool { return elector.Controller(controller.Unsharded) != nil })
 	return elector
 }
 
-// WaitBalanced waits until some seats have all shares, each as many as the others.
+// WaitBalanced waits until all shards are divided evenly among the electors.
 func (s *Fixture) WaitBalanced(electors ...*controller.Elector) {
 	s.t.Helper()
 	s.Until(func() bool {
@@ -78,7 +78,8 @@ func (s *Fixture) WaitBalanced(electors ...*controller.Elector) {
 					own++
 				}
 			}
-			if total += own; own < controller.NumShards/len(electors) || own > (controller.NumShards+len(electors)-1)/len(electors) {
+			total += own
+			if own < controller.NumShards/len(electors) || own > (controller.NumShards+len(electors)-1)/len(electors) {
 				return false
 			}
 		}
@@ -86,7 +87,7 @@ func (s *Fixture) WaitBalanced(electors ...*controller.Elector) {
 	})
 }
 
-// Sharded returns a seat that has all shares, as the last of several masters has.
+// Sharded returns an elector that owns all shards, like the last survivor of several masters.
 func (s *Fixture) Sharded() *controller.Elector {
 	a, b := s.Elector("a", 2), s.Elector("b", 2)
 	s.WaitBalanced(a, b)
@@ -103,7 +104,7 @@ func (s *Fixture) Until(done func() bool) {
 	}
 }
 
-// Next waits until a worker is handed something.
+// Next waits until a worker is assigned a batch.
 func (s *Fixture) Next() (batch Batch) {
 	s.t.Helper()
 	select {
@@ -122,7 +123,7 @@ func (s *Fixture) Start(_ context.Context, l controller.Launch) (controller.Host
 	return host{s, l.Key}, nil
 }
 
-// Find implements controller.Hosts: workers end with their home.
+// Find implements controller.Hosts. Fake workers end with their controller.
 func (*Fixture) Find(context.Context) ([]controller.Orphan, error) { return nil, nil }
 
 // Adopt implements controller.Hosts.

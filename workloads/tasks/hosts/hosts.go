@@ -1,5 +1,5 @@
-// Package hosts makes the workers of tasks: instances of Host in sdk/python/yr/_tasks/host.py. Each has a
-// job of its own, so that whatever its tasks have made in the cluster ends with it.
+// Package hosts creates task workers, which are instances of Host in sdk/python/yr/_tasks/host.py. Each worker has its own job, so
+// everything that its tasks create in the cluster ends with the worker.
 package hosts
 
 import (
@@ -21,7 +21,7 @@ const (
 	group = "tasks"
 
 	validateTimeout = time.Minute
-	startAttempts   = 3 // when the process dies while it starts, as it does with its node
+	startAttempts   = 3 // for a process that dies while starting, for example with its node
 )
 
 // Instances implements controller.Hosts.
@@ -32,7 +32,7 @@ type Instances struct {
 
 type host struct{ *pool.Worker }
 
-// metadata is what the next home must know of a worker.
+// metadata is what the next controller needs to adopt a worker.
 type metadata struct {
 	Queue tasks.Queue `json:"queue"`
 	Key   string      `json:"key"`
@@ -75,7 +75,7 @@ func (in Instances) Find(ctx context.Context) (found []controller.Orphan, _ erro
 	records, err := in.Workers.Find(ctx, group)
 	for _, r := range records {
 		var n metadata
-		_ = json.Unmarshal(r.Metadata, &n) // or it is of no queue, and ends
+		_ = json.Unmarshal(r.Metadata, &n) // on failure, the worker has no queue and is stopped
 		found = append(found, controller.Orphan{Record: r, Queue: n.Queue, Key: n.Key})
 	}
 	return found, err
