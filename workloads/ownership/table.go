@@ -183,17 +183,23 @@ func (t *Table[K]) Run(ctx context.Context) {
 	defer serving.Wait()
 	defer t.peers.Close()
 	serving.Go(t.peers.Serve)
+	var watch termWatch
+	defer watch.stop()
+	changed, tick := t.m.Changed(), time.After(0)
 	for ctx.Err() == nil {
-		changed := t.m.Changed()
-		step, cancel := context.WithTimeout(ctx, requestTimeout)
-		t.releaseKeys(step)
-		t.refresh(step)
-		cancel()
 		select {
 		case <-ctx.Done():
+			continue
+		case c, open := <-watch.changes:
+			watch.apply(c, open)
+			continue
 		case <-changed:
-		case <-time.After(t.m.LeaseTTL / 5):
+		case <-tick:
 		}
+		changed = t.m.Changed()
+		t.releaseKeys(ctx)
+		t.evictStale(ctx, &watch)
+		tick = time.After(t.m.LeaseTTL / 5)
 	}
 	for k, e := range t.owned() {
 		if t.m.release(ctx, t.key(k), e.Owner) != nil {
@@ -204,6 +210,8 @@ func (t *Table[K]) Run(ctx context.Context) {
 
 // releaseKeys releases unused keys, and hands over the others if the node is draining.
 func (t *Table[K]) releaseKeys(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	if !t.m.Draining() {
 		t.noSuccessor.Store(false)
 	}
@@ -236,7 +244,7 @@ func (t *Table[K]) HandOverAll(ctx context.Context) {
 		}
 	}
 	if moved {
-		retry.Sleep(ctx, t.m.LeaseTTL/5*3/2) // nodes of older releases poll every LeaseTTL/5
+		retry.Sleep(ctx, t.m.LeaseTTL/5*3/2) // longer than one tick of Run
 	}
 }
 
@@ -248,24 +256,28 @@ func (t *Table[K]) evict(k K, term durable.Revision) {
 	}
 }
 
-// refresh forgets the owners that the records no longer name, and other nodes that nobody asks for.
-func (t *Table[K]) refresh(ctx context.Context) {
+// evictStale evicts ended terms and unused remote owners from the cache. It keeps the watch running while the cache is not empty.
+func (t *Table[K]) evictStale(ctx context.Context, watch *termWatch) {
 	t.mu.Lock()
 	maps.DeleteFunc(t.cache, func(_ K, e *entry) bool { return e.Node != t.m.Node && time.Since(e.lastUsed) >= idleTimeout })
-	before := maps.Clone(t.cache)
+	cached := maps.Clone(t.cache)
 	t.mu.Unlock()
-	if len(before) == 0 {
+	if len(cached) == 0 {
+		watch.stop()
 		return
 	}
-	terms := map[string]durable.Revision{}
-	for r, err := range durable.All(ctx, t.m.Records, t.opt.Prefix) {
-		if err != nil {
-			return
-		}
-		terms[r.Key] = r.Revision
+	if watch.changes == nil && watch.start(ctx, t.m.Records, t.opt.Prefix) != nil {
+		return // the next tick tries again
 	}
-	for k, e := range before {
-		if e.Term == 0 || terms[t.key(k).Name] != e.Term {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for k, e := range cached {
+		stale := watch.ended(t.key(k).Name, e.Term)
+		if e.Term == 0 { // Lookup fell back to this node, which lasts until the records respond again
+			_, err := t.m.Owner(ctx, t.key(k))
+			stale = err == nil
+		}
+		if stale {
 			t.evict(k, e.Term)
 		}
 	}

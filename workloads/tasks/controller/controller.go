@@ -71,7 +71,7 @@ func (el *Elector) newController(ctx context.Context, shard Shard, term durable.
 		batch: batch{at: map[string]int{}, dirtyStats: map[*queue]bool{}},
 	}
 	c.Catalog = newCatalog(c.store)
-	c.locator = locator{shard: shard, catalog: c.Catalog, directory: &el.directory, store: c.store}
+	c.locator = locator{shard: shard, catalog: c.Catalog, directory: el.directory, store: c.store}
 	c.workload = pool.Workload{Ctx: c.ctx, WG: &c.wg, Do: c.submit, Arbiter: el.Arbiter, YieldsLast: true, KeepWorkers: true}
 	if shard != Unsharded {
 		c.workload.RequestCapacity = c.requestCapacity

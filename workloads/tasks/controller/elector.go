@@ -53,7 +53,7 @@ type Options struct {
 type Elector struct {
 	Options
 	shards      ownership.Shards
-	directory   directory
+	directory   *directory
 	sharded     atomic.Bool
 	controllers [Unsharded + 1]atomic.Pointer[Controller]
 	stop        context.CancelFunc
@@ -62,7 +62,7 @@ type Elector struct {
 
 // NewElector returns an Elector that does not campaign until Open.
 func NewElector(o Options) *Elector {
-	return &Elector{Options: o, shards: ownership.Shards{Member: o.Member, Prefix: shardPrefix, Count: NumShards}, directory: directory{records: o.Records}}
+	return &Elector{Options: o, shards: ownership.Shards{Member: o.Member, Prefix: shardPrefix, Count: NumShards}, directory: newDirectory(o.Records)}
 }
 
 // Open starts campaigning in the background if this node is a master.

@@ -26,10 +26,19 @@ func ShardOf(project string) Shard {
 	return Shard(crc32.ChecksumIEEE([]byte(digest(project))) % NumShards)
 }
 
+// maxCachedQueues bounds the cache of the directory. Every change to the code of a task creates a queue.
+const maxCachedQueues = 4096
+
 // directory maps queues to their projects once tasks are sharded. Entries never change, so cached ones need no invalidation.
 type directory struct {
 	records durable.Store
-	known   sync.Map
+
+	mu    sync.Mutex
+	cache map[tasks.Queue]*tasks.Function
+}
+
+func newDirectory(records durable.Store) *directory {
+	return &directory{records: records, cache: map[tasks.Queue]*tasks.Function{}}
 }
 
 func queueKey(q tasks.Queue) string { return queuePrefix + q.Prefix() }
@@ -41,14 +50,25 @@ func directoryEntry(f *tasks.Function) []byte {
 
 // find returns a queue's function, or nil if there is no such queue. A cached result may belong to a deleted queue.
 func (d *directory) find(ctx context.Context, q tasks.Queue) (*tasks.Function, error) {
-	if f, ok := d.known.Load(q); ok {
-		return f.(*tasks.Function), nil
+	d.mu.Lock()
+	f := d.cache[q]
+	d.mu.Unlock()
+	if f != nil {
+		return f, nil
 	}
-	f := new(tasks.Function)
+	f = new(tasks.Function)
 	if found, err := read(ctx, d.records, queueKey(q), f); !found {
 		return nil, err
 	}
-	d.known.Store(q, f)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for victim := range d.cache { // map order makes the eviction random
+		if len(d.cache) < maxCachedQueues {
+			break
+		}
+		delete(d.cache, victim)
+	}
+	d.cache[q] = f
 	return f, nil
 }
 
