@@ -128,7 +128,7 @@ func (act *activation) setTimer(notBefore time.Time) {
 func (act *activation) onTimer() {
 	act.mu.Lock()
 	defer act.mu.Unlock()
-	act.timerAt = (time.Time{})
+	act.timerAt = time.Time{}
 	if act.closed || act.a.running.Err() != nil {
 		return
 	}

@@ -116,7 +116,8 @@ func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
 		timeout = defaultQueueTimeout
 	}
 	r.deadline = begun.Add(timeout)
-	for wait := time.Duration(0); ; wait = min(2*wait+time.Millisecond, 10*retryDelay) {
+	backoff := retry.Backoff{Min: time.Millisecond, Max: 10 * retryDelay}
+	for delay := time.Duration(0); ; delay = backoff.Next() { // the first retry is immediate
 		resp, err := a.routeOnce(ctx, r)
 		switch {
 		case errors.Is(err, errDelivered):
@@ -131,7 +132,7 @@ func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
 		case time.Now().After(r.deadline):
 			return resp, Errorf(r.To, yr.Communication, "its node was not reached for %v; the action did not run. See `yr nodes`", timeout)
 		}
-		if !retry.Sleep(ctx, wait) {
+		if !retry.Sleep(ctx, delay) {
 			return resp, Errorf(r.To, yr.Interrupted, "the caller has gone")
 		}
 	}

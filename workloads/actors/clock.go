@@ -28,9 +28,9 @@ func (s *store) timerPeriod(r durable.Record) time.Duration {
 }
 
 // limitToPeriod makes a timer due within its period if a clock that was ahead has stored a later time.
-func (s *outboxEntry) limitToPeriod() {
-	if s.period > 0 && time.Until(s.due)-clockTolerance > s.period {
-		s.due = time.Now().Round(0).Add(s.period)
+func (entry *outboxEntry) limitToPeriod() {
+	if entry.period > 0 && time.Until(entry.due)-clockTolerance > entry.period {
+		entry.due = time.Now().Round(0).Add(entry.period)
 	}
 }
 
@@ -51,11 +51,11 @@ func (o *outbox) clockJumped() {
 	defer o.rescheduleAll()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, l := range o.queues {
-		for _, s := range l.entries {
-			s.retryAt = time.Time{} // the next delivery reads it from the record
-			s.limitToPeriod()
+	for _, q := range o.queues {
+		for _, entry := range q.entries {
+			entry.retryAt = time.Time{} // the next delivery reads it from the record
+			entry.limitToPeriod()
 		}
-		heap.Init(l)
+		heap.Init(q)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -34,7 +35,8 @@ func (msg *storedMessage) retryAt() time.Time {
 	if msg.Failed.Attempts == 0 {
 		return time.Time{}
 	}
-	return msg.Failed.Time.Add(min(minRedeliveryDelay<<min(msg.Failed.Attempts-1, 20), maxRedeliveryDelay, cmp.Or(msg.Every, maxRedeliveryDelay)))
+	limit := min(maxRedeliveryDelay, cmp.Or(msg.Every, maxRedeliveryDelay))
+	return msg.Failed.Time.Add(retry.Delay(minRedeliveryDelay, limit, msg.Failed.Attempts))
 }
 
 // isTransient reports whether an error would affect every message of a queue, because the cluster, a host or the actor's state is

@@ -106,7 +106,7 @@ func TestATimerThatFailsGoesOnAndHasOneDeadLetter(t *testing.T) {
 	require.Len(t, a.dead(Selection{}), 1)
 }
 
-func TestTheStartOfATaskIsALetter(t *testing.T) {
+func TestTheStartOfATaskIsAStoredMessage(t *testing.T) {
 	var resp atomic.Int32
 	var asked, started atomic.Int64
 	resp.Store(int32(yr.Communication))
@@ -196,7 +196,7 @@ func TestHistoryIsBoundedByBytesAndAge(t *testing.T) {
 	require.Equal(t, "59", string(a.store.readSnapshot(a.stored(key(statesPrefix, id("shrunk")))[0]).Data))
 }
 
-func TestTheSweepReachesActorsThatRest(t *testing.T) {
+func TestTheSweepReachesInactiveActors(t *testing.T) {
 	a := newCluster(t).node("a", func(o *Options) { o.HistoryAge = time.Millisecond }).hosts()
 	a.call("x", "save", "1")
 	a.call("x", "save", "2")

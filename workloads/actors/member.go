@@ -41,11 +41,12 @@ func (a *Actors) lease() durable.Lease {
 }
 
 func (a *Actors) awaitLease(deadline time.Time) (durable.Lease, error) {
-	for wait := time.Millisecond; ; wait = min(2*wait, 5*retryDelay) {
+	backoff := retry.Backoff{Min: time.Millisecond, Max: 5 * retryDelay}
+	for {
 		if lease := a.lease(); lease != 0 {
 			return lease, nil
 		}
-		if time.Now().After(deadline) || !retry.Sleep(a.accepting, wait) {
+		if time.Now().After(deadline) || !backoff.Sleep(a.accepting) {
 			return 0, yr.E("actors", yr.Communication, "node %s does not reach a majority of the masters, so it serves no actors; see `yr nodes`", a.opt.Node)
 		}
 	}

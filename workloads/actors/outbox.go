@@ -69,7 +69,7 @@ type deliveryQueue struct {
 	to      queueKey
 	entries []*outboxEntry
 	active  bool // in outbox.ready, or being delivered
-	backoff time.Duration
+	backoff retry.Backoff
 	retryAt time.Time
 	timer   *time.Timer
 }
@@ -171,7 +171,7 @@ func (o *outbox) add(entry *outboxEntry) {
 	to := queueKeyOf(entry.key)
 	entry.queue = o.queues[to]
 	if entry.queue == nil {
-		entry.queue = &deliveryQueue{to: to}
+		entry.queue = &deliveryQueue{to: to, backoff: retry.Backoff{Min: retryDelay, Max: maxBackoff}}
 		o.queues[to] = entry.queue
 	}
 	o.entries[entry.key] = entry
@@ -191,7 +191,8 @@ func (o *outbox) rescheduleAll() {
 	defer o.mu.Unlock()
 	o.epoch++
 	for _, q := range o.queues {
-		q.backoff, q.retryAt = 0, time.Time{}
+		q.backoff.Reset()
+		q.retryAt = time.Time{}
 		o.schedule(q)
 	}
 }
@@ -248,16 +249,16 @@ func (o *outbox) deliver(q *deliveryQueue, entry *outboxEntry) {
 	o.mu.Lock()
 	switch {
 	case err == nil:
-		entry.retryAt, q.backoff = again, 0
+		q.backoff.Reset()
+		entry.retryAt = again
 		if again.IsZero() {
 			o.remove(entry)
 		}
 	case epoch == o.epoch:
-		if q.backoff == 0 && !errors.Is(err, yr.ResourceNotEnough) && !o.a.Stopping() {
+		if q.backoff.Failures() == 0 && !errors.Is(err, yr.ResourceNotEnough) && !o.a.Stopping() {
 			o.a.opt.Log.Warn().Stringer("actor", q.to).Err(err).Msg("stored messages have to wait")
 		}
-		q.backoff = min(2*q.backoff+retryDelay, maxBackoff)
-		q.retryAt = time.Now().Add(q.backoff)
+		q.retryAt = time.Now().Add(q.backoff.Next())
 	}
 }
 

@@ -6,21 +6,21 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/httpclient"
 	"yr/pkg/yr"
 )
 
 // peers is the protocol between nodes. It forwards requests to an actor's owner, and relays turns to remote hosts.
 type peers struct {
-	a         *Actors
-	server    http.Server
-	transport http.Transport
+	a      *Actors
+	server http.Server
+	client *http.Client
 }
 
 type peerRequest struct {
@@ -42,12 +42,7 @@ type peerResponse struct {
 func newPeers(a *Actors) *peers {
 	p := &peers{a: a}
 	p.server.Handler, p.server.ReadHeaderTimeout = p, time.Minute
-	p.transport.MaxIdleConnsPerHost, p.transport.IdleConnTimeout, p.transport.DisableCompression = 256, 30*time.Second, true
-	p.transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-		defer cancel()
-		return a.opt.Dial(ctx, address)
-	}
+	p.client = httpclient.New(httpclient.Options{Dial: a.opt.Dial, DialTimeout: 2 * time.Second, MaxIdlePerHost: 256})
 	return p
 }
 
@@ -56,7 +51,7 @@ func (p *peers) serve() { _ = p.server.Serve(p.a.opt.Peers) }
 func (p *peers) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	p.transport.CloseIdleConnections()
+	p.client.CloseIdleConnections()
 	_ = p.server.Shutdown(ctx) // lets the last responses finish
 	_ = p.server.Close()
 	_ = p.a.opt.Peers.Close()
@@ -113,7 +108,7 @@ func (p *peers) roundTrip(ctx context.Context, address string, req peerRequest, 
 	if err != nil {
 		return err
 	}
-	response, err := p.transport.RoundTrip(r)
+	response, err := p.client.Transport.RoundTrip(r)
 	if err != nil {
 		return err
 	}

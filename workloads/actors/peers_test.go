@@ -15,7 +15,7 @@ import (
 	"yr/pkg/yr"
 )
 
-func TestTheLastAnswerOfAMemberThatHasLeftIsAwaitedBriefly(t *testing.T) {
+func TestTheLastResponseOfAMemberThatHasLeftIsAwaitedBriefly(t *testing.T) {
 	for delay, want := range map[time.Duration]yr.Code{responseGrace / 2: yr.OK, 2 * responseGrace: yr.Communication} {
 		synctest.Test(t, func(t *testing.T) {
 			other := &member{Node: "b", Address: "b:1"}

@@ -156,10 +156,11 @@ func (act *activation) prepare(r *request, t *Type) error {
 // run runs an action on a host, waiting for a free host until the deadline. It releases act.mu in the meantime.
 func (act *activation) run(m Message, t *Type, deadline time.Time) (Outcome, error) {
 	a, turn := act.a, &Turn{Message: m, Type: t, State: act.state}
-	for wait := time.Millisecond; ; wait = min(2*wait, 10*retryDelay) {
+	backoff := retry.Backoff{Min: time.Millisecond, Max: 10 * retryDelay}
+	for {
 		act.mu.Unlock()
 		out, err := a.run(turn, true)
-		again := errors.Is(err, ErrBusy) && time.Now().Before(deadline) && retry.Sleep(a.accepting, wait)
+		again := errors.Is(err, ErrBusy) && time.Now().Before(deadline) && backoff.Sleep(a.accepting)
 		act.mu.Lock()
 		switch {
 		case again:

@@ -47,7 +47,7 @@ func TestALogHasEveryByteOnceThoughWritesAreRepeated(t *testing.T) {
 	}
 }
 
-func TestAHomeThatComesBackLateChangesNothing(t *testing.T) {
+func TestAnOwnerThatComesBackLateChangesNothing(t *testing.T) {
 	js, item := withJob(t)
 	ends := func(exitCode int) (job, error) {
 		return js.update(t.Context(), item, func(v *core.SubmissionView) { finish(v, &exitCode, nil) })
@@ -70,7 +70,7 @@ func TestAHomeThatComesBackLateChangesNothing(t *testing.T) {
 	require.Empty(t, log.String())
 }
 
-func TestANodeTakesSoManyJobs(t *testing.T) {
+func TestANodeLimitsItsActiveJobs(t *testing.T) {
 	js, _ := withJob(t)
 	js.owned.Store(MaxActive)
 	_, err := js.Submit(t.Context(), core.Submission{Command: "true"})

@@ -156,23 +156,3 @@ func (m *Member) mustHandOver(ctx context.Context) bool {
 	m.noSuccessor.Store(err == nil && len(masters) == 0)
 	return len(masters) > 0
 }
-
-// WaitForKey blocks until the key's existence matches exists. After an error, the key's state is unknown.
-func (m *Member) WaitForKey(ctx context.Context, key string, exists bool) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	page, err := m.Records.Range(ctx, key, key+"\x00", 1)
-	if err != nil || (len(page.Records) > 0) == exists {
-		return err
-	}
-	changes, err := m.Records.Watch(ctx, key, page.Revision)
-	if err != nil {
-		return err
-	}
-	for c := range changes {
-		if len(c.Events) > 0 {
-			return nil
-		}
-	}
-	return errors.New("the watch of " + key + " has ended")
-}

@@ -90,7 +90,7 @@ type write struct {
 func (h *history) start(i int) {
 	m := &master{store: &faultyStore{Store: h.records}}
 	m.Member = New(Options{Node: yr.Node(fmt.Sprint(i)), Master: true, Records: m.store, Nodes: h.nodes})
-	m.items = NewWorkItems(m.Member, "duty/", func(term context.Context, item durable.Record, fence durable.Condition) {
+	m.items = NewWorkItems(m.Member, "item/", func(term context.Context, item durable.Record, fence durable.Condition) {
 		lease := m.CurrentLease()
 		for retry.Sleep(term, 100*time.Millisecond) {
 			if m.ValidLease(0) == lease && !m.store.cut.Load() {
@@ -159,7 +159,7 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 			defer records.Close(context.Background())
 			h := &history{t: t, records: records, written: map[string]write{}}
 			for i := range h.masters {
-				_, err := durable.Put(t.Context(), records, fmt.Sprint("duty/", i), nil)
+				_, err := durable.Put(t.Context(), records, fmt.Sprint("item/", i), nil)
 				require.NoError(t, err)
 				h.start(i)
 				defer func() { h.masters[i].stop() }()
@@ -195,7 +195,7 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 	}
 }
 
-func TestTheOnlyMasterKeepsWhatItHasAndDelaysNoDrain(t *testing.T) {
+func TestTheOnlyMasterKeepsItsKeysAndDelaysNoDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		records := durable.NewMemory()
 		require.NoError(t, records.Open(t.Context()))

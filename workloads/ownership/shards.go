@@ -165,34 +165,3 @@ func balance(owners, masters []yr.Node) []yr.Node {
 	}
 	return next
 }
-
-// WatchPrefix calls onChange with the first page of records under a prefix, initially and after each change, until ctx ends.
-func (m *Member) WatchPrefix(ctx context.Context, prefix string, onChange func([]durable.Record)) {
-	for again := true; again; again = retry.Sleep(ctx, retryDelay) {
-		m.watchPrefixOnce(ctx, prefix, onChange)
-	}
-}
-
-// watchPrefixOnce returns at the first error from the records.
-func (m *Member) watchPrefixOnce(ctx context.Context, prefix string, onChange func([]durable.Record)) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var changes <-chan durable.Changes
-	for {
-		page, err := m.Records.Range(ctx, prefix, durable.PrefixEnd(prefix), 0)
-		if err == nil && changes == nil {
-			changes, err = m.Records.Watch(ctx, prefix, page.Revision)
-		}
-		if err != nil {
-			return
-		}
-		onChange(page.Records)
-		for changed := false; !changed; {
-			c, open := <-changes
-			if !open {
-				return
-			}
-			changed = len(c.Events) > 0 && c.Revision > page.Revision
-		}
-	}
-}

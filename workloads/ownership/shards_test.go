@@ -11,7 +11,7 @@ import (
 )
 
 // Masters join, leave, and release and claim shards in any order.
-func TestADivisionIsEvenAndHoldsWhileItIsCarriedOut(t *testing.T) {
+func TestAnAssignmentIsEvenAndHoldsWhileItIsCarriedOut(t *testing.T) {
 	chance, owners := rand.New(rand.NewPCG(1, 0)), make([]yr.Node, 15)
 	for range 500 {
 		masters := slices.DeleteFunc([]yr.Node{"a", "b", "c", "d", "e"}, func(yr.Node) bool { return chance.IntN(3) == 0 })

@@ -7,12 +7,14 @@ import (
 	"sync"
 	"time"
 
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 )
 
 const (
 	yieldDelay      = time.Second // a pool that has yielded a worker starts none for this long
 	restartDelay    = time.Second // after a failed start
+	minPreemptDelay = scheduleTimeout * 3 / 2
 	maxPreemptDelay = 10 * time.Second
 )
 
@@ -148,12 +150,12 @@ type Pool[H Host] struct {
 	usage        usage
 	notBefore    time.Time     // the earliest time for the next start
 	preemptAfter time.Time     // the earliest time to ask other pools to yield
-	preemptDelay time.Duration // grows until a start succeeds
+	preemptDelay retry.Backoff // grows until a start succeeds
 }
 
 // NewPool returns an empty pool. newHost is called for each worker to start.
 func NewPool[H Host](workload *Workload, newHost func() H) *Pool[H] {
-	return &Pool[H]{workload: workload, newHost: newHost}
+	return &Pool[H]{workload: workload, newHost: newHost, preemptDelay: retry.Backoff{Min: minPreemptDelay, Max: maxPreemptDelay}}
 }
 
 // OutOfCapacity reports whether the last start failed for lack of resources.
@@ -310,7 +312,8 @@ func (p *Pool[H]) started(h H, process Process) {
 			p.Ready[at].member().Retire()
 		}
 	}
-	p.Starting, p.Ready, p.Failure, p.preemptDelay = without(p.Starting, m), append(p.Ready, h), nil, 0
+	p.Starting, p.Ready, p.Failure = without(p.Starting, m), append(p.Ready, h), nil
+	p.preemptDelay.Reset()
 	p.reportUsage()
 	h.Started(nil)
 }
@@ -326,8 +329,7 @@ func (p *Pool[H]) failed(h H, err error) {
 	case p.OutOfCapacity():
 		p.Delay(scheduleTimeout - now.Sub(m.Created))
 		if requester := p.target.Backlog || len(p.Ready) < p.target.Min; requester && len(p.Starting) == 0 && now.After(p.preemptAfter) && !p.workload.Arbiter.reservedForOthers(now, p) {
-			p.preemptDelay = min(2*p.preemptDelay+scheduleTimeout, maxPreemptDelay)
-			p.preemptAfter = now.Add(p.preemptDelay)
+			p.preemptAfter = now.Add(p.preemptDelay.Next())
 			if other := p.workload.Arbiter.pickVictim(p, len(p.Ready)); other != nil {
 				p.workload.Arbiter.reserve(p)
 				time.AfterFunc(scheduleTimeout, func() { other.yield(p) }) // by then, the pending starts of other pools have finished

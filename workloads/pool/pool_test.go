@@ -18,7 +18,7 @@ import (
 	core "yr/pkg/yr"
 )
 
-func TestWhatBecomesOfWorkers(t *testing.T) {
+func TestPlanKeepsOffersOrRetiresWorkers(t *testing.T) {
 	now := time.Now()
 	idle := func(d time.Duration) *workerState { return &workerState{idleSince: now.Add(-d)} }
 	told := func(n Status, s *workerState) *workerState { s.status = n; return s }
@@ -60,8 +60,11 @@ func TestAWorkerHasTheLatestOwnerOrEnds(t *testing.T) {
 				if term > latest {
 					latest, lastHeartbeat = term, now
 				}
-			} else if a.recordHeartbeat(now, holder, heartbeat{}); term == latest {
-				lastHeartbeat = now
+			} else {
+				a.recordHeartbeat(now, holder, heartbeat{})
+				if term == latest {
+					lastHeartbeat = now
+				}
 			}
 			require.Equal(t, term != latest, a.status(fmt.Sprint(term), false) == Adopted, "seed %d", seed)
 			require.Equal(t, now.Sub(lastHeartbeat) >= orphanTimeout, a.mustStop(now, 7, false), "seed %d", seed)

@@ -162,13 +162,13 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 		return in.ID(), nil
 	}
 	defer sv.mu.Unlock()
-	life, end := context.WithCancel(sv.ctx)
-	w := &localWorker{holderState: holderState{holder: holder, term: s.Term, lastHeartbeat: time.Now()}, cancel: end, exited: make(chan struct{})}
+	running, stop := context.WithCancel(sv.ctx)
+	w := &localWorker{holderState: holderState{holder: holder, term: s.Term, lastHeartbeat: time.Now()}, cancel: stop, exited: make(chan struct{})}
 	w.id, _ = core.ParseID(in.ID())
 	sv.workers[in.ID()] = w
 	sv.wg.Go(func() {
 		select {
-		case <-life.Done():
+		case <-running.Done():
 		case <-in.Done():
 		}
 		last, cancel := context.WithTimeout(context.Background(), s.Options.Grace+time.Second)

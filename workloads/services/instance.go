@@ -64,7 +64,7 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 // Started implements pool.Host.
 func (in *instance) Started(err error) {
 	q, d, s, now := in.queue, &in.queue.demand, in.revision.s, time.Now()
-	d.Crowded = (time.Time{})
+	d.Crowded = time.Time{}
 	if in.revision == q.v.revision {
 		q.v.hasTrial = false
 	}

@@ -105,7 +105,7 @@ func TestRequestsWithOtherResourcesShareMaxInstance(t *testing.T) {
 	})
 }
 
-func TestAnIdleInstanceGivesItsRoomToAnotherFunction(t *testing.T) {
+func TestAnIdleInstanceGivesItsCapacityToAnotherFunction(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		for _, name := range []string{name, "other"} {
 			function := f.cluster.Function(name, yr.Service{IdleTime: 600}, servicetest.Code{Handler: f.handle})

@@ -51,7 +51,7 @@ func TestAQueueThatCannotMoveIsRefusedAfterTenSecondsAtMaxInstance(t *testing.T)
 	})
 }
 
-func TestAQueueThatCannotMoveWaitsTwentySecondsForRoomInTheCluster(t *testing.T) {
+func TestAQueueThatCannotMoveWaitsTwentySecondsForCapacityInTheCluster(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		function := f.cluster.Function(name, yr.Service{Concurrency: 1}, servicetest.Code{Handler: f.handle})
 		function.CPU = inprocess.MilliCPU
@@ -76,7 +76,7 @@ func TestAServiceSetsTheTimeAndTheLengthOfItsQueue(t *testing.T) {
 	})
 }
 
-func TestARequestThatCannotGetItsTurnInTimeIsRefusedAtOnce(t *testing.T) {
+func TestARequestThatCannotStartInTimeIsRefusedAtOnce(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		f.deploy(withOneSlot(func(s *yr.Service) { s.QueueTimeout = 35 }))
 		f.call("10s")

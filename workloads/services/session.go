@@ -87,25 +87,25 @@ func (q *requestQueue) join(s Session) *pin {
 	return found
 }
 
-func (q *pin) leave(now time.Time) {
-	q.running--
-	q.until = now.Add(q.ttl)
-	if q.running == 0 && (q.ttl == 0 || q.in.IsRetired()) {
-		q.drop()
+func (p *pin) leave(now time.Time) {
+	p.running--
+	p.until = now.Add(p.ttl)
+	if p.running == 0 && (p.ttl == 0 || p.in.IsRetired()) {
+		p.drop()
 	}
 }
 
 // drop frees a session's slots. It is idempotent.
-func (q *pin) drop() {
-	in := q.in
-	if in.queue.pins[q.id] != q {
+func (p *pin) drop() {
+	in := p.in
+	if in.queue.pins[p.id] != p {
 		return
 	}
-	delete(in.queue.pins, q.id)
+	delete(in.queue.pins, p.id)
 	in.Pins--
-	in.addUsed(-q.slots)
+	in.addUsed(-p.slots)
 	if in.revision.f.Service.Sessions && !in.IsRetired() {
-		in.queue.v.s.wg.Go(func() { in.notify("close_session", q.number) })
+		in.queue.v.s.wg.Go(func() { in.notify("close_session", p.number) })
 	}
 }
 
@@ -137,39 +137,39 @@ func historyKey(f *core.Function, session string) string {
 }
 
 // openSession sends a session's stored histories to its host, once per pin.
-func (s *Services) openSession(ctx context.Context, q *pin) error {
-	q.historyMu.Lock()
-	defer q.historyMu.Unlock()
-	if q.opened {
+func (s *Services) openSession(ctx context.Context, p *pin) error {
+	p.historyMu.Lock()
+	defer p.historyMu.Unlock()
+	if p.opened {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	record, _, err := s.opt.Records.Get(ctx, historyKey(q.in.revision.f, q.id))
+	record, _, err := s.opt.Records.Get(ctx, historyKey(p.in.revision.f, p.id))
 	if err != nil {
-		return fmt.Errorf("the histories of session %q cannot be read, so the request did not run: %w", q.id, err)
+		return fmt.Errorf("the histories of session %q cannot be read, so the request did not run: %w", p.id, err)
 	}
-	ref := q.in.Call(context.Background(), "open_session", q.number, q.id, string(record.Value))
+	ref := p.in.Call(context.Background(), "open_session", p.number, p.id, string(record.Value))
 	defer ref.Release()
 	err = ref.Wait(ctx)
-	q.opened = err == nil
+	p.opened = err == nil
 	return err
 }
 
 // storeHistories stores a session's histories, unless newer ones are stored.
-func (s *Services) storeHistories(q *pin, change int, histories string) error {
-	q.historyMu.Lock()
-	defer q.historyMu.Unlock()
-	if change <= q.stored || q.deleted {
+func (s *Services) storeHistories(p *pin, change int, histories string) error {
+	p.historyMu.Lock()
+	defer p.historyMu.Unlock()
+	if change <= p.stored || p.deleted {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, recordsTimeout)
 	defer cancel()
-	write := durable.Write{Key: historyKey(q.in.revision.f, q.id), Value: []byte(histories), TTL: historyRetention}
+	write := durable.Write{Key: historyKey(p.in.revision.f, p.id), Value: []byte(histories), TTL: historyRetention}
 	if _, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{write}}); err != nil {
-		return fmt.Errorf("the handler has run, but the histories of session %q cannot be stored: %w", q.id, err)
+		return fmt.Errorf("the handler has run, but the histories of session %q cannot be stored: %w", p.id, err)
 	}
-	q.stored = change
+	p.stored = change
 	return nil
 }
 
@@ -208,11 +208,11 @@ func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	for _, q := range pins {
-		if !q.in.revision.f.Service.Sessions {
+	for _, p := range pins {
+		if !p.in.revision.f.Service.Sessions {
 			return BadRequest.Errorf("the sessions of %s cannot be interrupted; register it with enableAgentSession", u)
 		}
-		ref := q.in.Call(ctx, "interrupt", q.number)
+		ref := p.in.Call(ctx, "interrupt", p.number)
 		err := ref.Wait(ctx)
 		ref.Release()
 		if err != nil {
@@ -225,12 +225,12 @@ func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) er
 // EndSession frees the slots of a session and deletes its histories.
 func (s *Services) EndSession(ctx context.Context, u core.URN, f *core.Function, session string) error {
 	pins := s.pinsOf(u, session)
-	for _, q := range pins {
-		q.historyMu.Lock()
-		q.deleted = true
-		q.historyMu.Unlock()
+	for _, p := range pins {
+		p.historyMu.Lock()
+		p.deleted = true
+		p.historyMu.Unlock()
 		s.mu.Lock()
-		q.drop()
+		p.drop()
 		s.mu.Unlock()
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)

@@ -52,7 +52,7 @@ func (s *scenario) apply(event string) {
 	s.Advance(&s.p, s.now)
 }
 
-func TestWhatBecomesOfAnInvocation(t *testing.T) {
+func TestInvocationTransitions(t *testing.T) {
 	for name, row := range map[string]struct {
 		p        Policy
 		events   string
@@ -122,7 +122,7 @@ func TestEveryFieldIsStored(t *testing.T) {
 	require.Equal(t, v, back)
 }
 
-func TestJitterSpreadsPauses(t *testing.T) {
+func TestJitterSpreadsRetryDelays(t *testing.T) {
 	p, seen := Policy{Backoff: 10, Jitter: 0.5}, map[int]bool{}
 	for n := range uint32(100) {
 		seen[int(p.retryDelay(NewID(1, 1, n), 1))] = true

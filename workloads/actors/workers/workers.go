@@ -226,7 +226,8 @@ func (h *Hosts) reconcileLoop(id string, p *pool.Pool[*process]) {
 		p.Reconcile(now, pool.Target{Backlog: len(p.Ready) == 0, IdleTimeout: idleTimeout, LastIdleTimeout: idleTimeout})
 		if len(p.Ready)+len(p.Starting) > 0 {
 			used = now
-		} else if done = now.Sub(used) > readyTimeout; done {
+		} else if now.Sub(used) > readyTimeout {
+			done = true
 			delete(h.pools, id)
 		}
 		h.mu.Unlock()

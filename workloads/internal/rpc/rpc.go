@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"yr/pkg/httpclient"
 	"yr/pkg/portable"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
@@ -36,7 +37,7 @@ type Endpoint[Req, Resp any] struct {
 	network   Network
 	handle    func(context.Context, *Req) (Resp, error)
 	server    http.Server
-	transport http.Transport
+	transport *http.Transport
 }
 
 type reply[Resp any] struct {
@@ -52,12 +53,8 @@ func New[Req, Resp any](n Network, handle func(context.Context, *Req) (Resp, err
 	protocols, pings := new(http.Protocols), &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout}
 	protocols.SetUnencryptedHTTP2(true)
 	e.server.Handler, e.server.Protocols, e.server.HTTP2, e.server.ReadHeaderTimeout = e, protocols, pings, time.Minute
-	e.transport.Protocols, e.transport.HTTP2, e.transport.IdleConnTimeout = protocols, pings, 30*time.Second
-	e.transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		return n.Dial(ctx, address)
-	}
+	e.transport = httpclient.New(httpclient.Options{Dial: n.Dial, DialTimeout: dialTimeout, MaxIdlePerHost: 2}).Transport.(*http.Transport)
+	e.transport.Protocols, e.transport.HTTP2 = protocols, pings
 	return e
 }
 

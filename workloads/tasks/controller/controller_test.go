@@ -105,7 +105,7 @@ func TestABacklogBeyondMemoryRunsByPriorityAndAge(t *testing.T) {
 	require.Equal(t, want, ran)
 }
 
-func TestOfTwoHomesOnlyTheLaterOneCounts(t *testing.T) {
+func TestOfTwoOwnersOnlyTheLaterOneCounts(t *testing.T) {
 	s := openCount(t)
 	id, old := s.start(1, controller.Start{})[0], s.elector.Controller(controller.Unsharded)
 	stale := s.Next()
@@ -133,7 +133,7 @@ func TestARequestThatIsSentAgainStartsNothing(t *testing.T) {
 	require.Equal(t, ids, s.start(3, controller.Start{Request: "r", Resent: true}))
 }
 
-func TestARequestThatItsRepetitionHasOvertakenStartsNothing(t *testing.T) {
+func TestAnOriginalThatArrivesAfterItsRetryStartsNothing(t *testing.T) {
 	s := openCount(t)
 	ids := s.start(3, controller.Start{Request: "r", Resent: true})
 	require.Equal(t, ids, s.start(3, controller.Start{Request: "r"}))

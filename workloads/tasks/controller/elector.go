@@ -144,9 +144,13 @@ func (el *Elector) Enable(ctx context.Context) error {
 }
 
 func (el *Elector) campaign(ctx context.Context) {
-	for el.WaitForKey(ctx, enabledKey, true) != nil && retry.Sleep(ctx, claimDelay) {
-		continue
-	}
+	waiting, enabled := context.WithCancel(ctx)
+	defer enabled()
+	el.WatchPrefix(waiting, enabledKey, func(found []durable.Record) {
+		if len(found) > 0 {
+			enabled()
+		}
+	})
 	el.wg.Go(func() { el.shards.Campaign(ctx) })
 	for ctx.Err() == nil && !el.IsSharded() {
 		held := false

@@ -19,7 +19,7 @@ func (s *fixture) views(state tasks.State) []tasks.View {
 	return found
 }
 
-func TestAMoveAndAPauseOutliveTheirHome(t *testing.T) {
+func TestAMoveAndAPauseOutliveTheirOwner(t *testing.T) {
 	s := openCount(t)
 	_, err := s.elector.Controller(controller.Unsharded).PauseFunction(t.Context(), s.f.Queue, true)
 	require.NoError(t, err)

@@ -79,7 +79,7 @@ func (c *cluster) stop(elector *controller.Elector) {
 	c.electors = slices.DeleteFunc(c.electors, func(s *controller.Elector) bool { return s == elector })
 }
 
-func TestTasksAreSpreadOnlyWhenAllMastersCanHaveShares(t *testing.T) {
+func TestTasksAreShardedOnlyWhenAllMastersCanHaveShards(t *testing.T) {
 	s := openCount(t)
 	c, first := &cluster{fixture: s}, s.elector.Controller(controller.Unsharded)
 	c.electors = []*controller.Elector{s.elector, s.Elector("b", 3)}
@@ -108,11 +108,11 @@ func TestTasksAreSpreadOnlyWhenAllMastersCanHaveShares(t *testing.T) {
 	require.Len(t, s.keys("tasks/seat"), 1, "a master of d82a33a would take a free seat")
 }
 
-func TestSharesOfStoredProjectsNeverChange(t *testing.T) {
+func TestShardsOfStoredProjectsNeverChange(t *testing.T) {
 	require.Equal(t, []controller.Shard{7, 13, 7}, []controller.Shard{controller.ShardOf("default"), controller.ShardOf("p"), controller.ShardOf("q")})
 }
 
-func TestALostMasterCostsOnlyItsSharesAndGetsSomeAgain(t *testing.T) {
+func TestALostMasterCostsOnlyItsShardsAndGetsSomeAgain(t *testing.T) {
 	c := openCluster(t)
 	lost, stale, stays := c.electorOf("p"), c.controller("p"), c.controller(c.q.Project)
 	id := c.start(c.p, 1, controller.Start{})[0]
@@ -137,7 +137,7 @@ func TestALostMasterCostsOnlyItsSharesAndGetsSomeAgain(t *testing.T) {
 	c.WaitBalanced(append(c.electors, c.Elector(lost.Node, 3))...)
 }
 
-func TestHomesGiveNoNumberTwice(t *testing.T) {
+func TestOwnersAllocateUniqueNumbers(t *testing.T) {
 	c := openCluster(t)
 	numbers := make([]tasks.Queue, 60)
 	var deploying sync.WaitGroup
@@ -148,7 +148,7 @@ func TestHomesGiveNoNumberTwice(t *testing.T) {
 	require.Len(t, slices.Compact(slices.Sorted(slices.Values(numbers))), len(numbers))
 }
 
-func TestACancellationReachesDescendantsOfOtherHomes(t *testing.T) {
+func TestACancellationReachesDescendantsOfOtherOwners(t *testing.T) {
 	c := openCluster(t)
 	root := c.start(c.p, 1, controller.Start{Delay: 99})[0]
 	children := c.start(c.q, tasks.MaxBatch, controller.Start{Delay: 99, Parent: root, Step: &tasks.Step{Name: "start"}})
@@ -172,7 +172,7 @@ func TestACancellationReachesDescendantsOfOtherHomes(t *testing.T) {
 	})
 }
 
-func TestASleeperIsWokenByTheEndsOfTasksOfAnotherHome(t *testing.T) {
+func TestASleeperIsWokenByTheEndsOfTasksOfAnotherOwner(t *testing.T) {
 	c := openCluster(t)
 	sleeper := c.start(c.p, 1, controller.Start{})[0]
 	batch := c.Next()
@@ -197,7 +197,7 @@ func TestASleeperIsWokenByTheEndsOfTasksOfAnotherHome(t *testing.T) {
 	require.Equal(t, []tasks.ID{sleeper}, succeed(c.Next(), controller.Update{}))
 }
 
-func TestTimersOfOtherHomesHoldNoneUp(t *testing.T) {
+func TestTimersOfOtherOwnersDelayNoTimer(t *testing.T) {
 	c := openCluster(t)
 	others := slices.Concat(c.start(c.p, tasks.MaxBatch, controller.Start{Delay: 10}), c.start(c.p, tasks.MaxBatch, controller.Start{Delay: 10}))
 	own := c.start(c.q, 1, controller.Start{Delay: 20})

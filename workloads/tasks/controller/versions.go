@@ -70,9 +70,12 @@ func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Functio
 			d.Function.Name = c.Catalog.uniqueName(&d.Function)
 			latest, _ := c.Catalog.Latest(v.Project, d.Function.Name)
 			c.addVersion(v, d.Code, d.Deploy || !d.ByTask || latest == nil)
-		} else if *v = *known; d.Deploy {
-			v.Order = c.store.allocateNumbers(1)
-			c.saveVersion(v)
+		} else {
+			*v = *known
+			if d.Deploy {
+				v.Order = c.store.allocateNumbers(1)
+				c.saveVersion(v)
+			}
 		}
 		f := v.Functions[0]
 		s.Queue = f.Queue
