@@ -6,21 +6,21 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/httpclient"
 	"yr/pkg/yr"
 )
 
-// peers is what nodes ask each other: to take a request for an actor, or to have a host run a turn.
+// peers is the protocol between nodes. It forwards requests to an actor's owner, and relays turns to remote hosts.
 type peers struct {
-	a         *Actors
-	server    http.Server
-	transport http.Transport
+	a      *Actors
+	server http.Server
+	client *http.Client
 }
 
 type peerRequest struct {
@@ -28,13 +28,13 @@ type peerRequest struct {
 	Turn    *Turn    `json:"turn,omitempty"`
 	Type    string   `json:"type,omitempty"` // of Turn
 
-	CatalogRevision durable.Revision `json:"known"` // of the catalog: a call that follows a registration finds it on every node
+	CatalogRevision durable.Revision `json:"known"` // makes a registration visible to later calls on every node
 }
 
 type peerResponse struct {
 	Reply   reply   `json:"reply,omitzero"`
 	Outcome Outcome `json:"outcome,omitzero"`
-	Refused bool    `json:"refused,omitempty"` // nothing was done
+	Refused bool    `json:"refused,omitempty"` // the request had no effect
 	Code    yr.Code `json:"code,omitempty"`
 	Error   string  `json:"error,omitempty"`
 }
@@ -42,12 +42,7 @@ type peerResponse struct {
 func newPeers(a *Actors) *peers {
 	p := &peers{a: a}
 	p.server.Handler, p.server.ReadHeaderTimeout = p, time.Minute
-	p.transport.MaxIdleConnsPerHost, p.transport.IdleConnTimeout, p.transport.DisableCompression = 256, 30*time.Second, true
-	p.transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-		defer cancel()
-		return a.opt.Dial(ctx, address)
-	}
+	p.client = httpclient.New(httpclient.Options{Dial: a.opt.Dial, DialTimeout: 2 * time.Second, MaxIdlePerHost: 256})
 	return p
 }
 
@@ -56,8 +51,8 @@ func (p *peers) serve() { _ = p.server.Serve(p.a.opt.Peers) }
 func (p *peers) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	p.transport.CloseIdleConnections()
-	_ = p.server.Shutdown(ctx) // the last answers leave
+	p.client.CloseIdleConnections()
+	_ = p.server.Shutdown(ctx) // lets the last responses finish
 	_ = p.server.Close()
 	_ = p.a.opt.Peers.Close()
 }
@@ -80,10 +75,10 @@ func (p *peers) relay(to *member, t *Turn) (Outcome, error) {
 	return resp.Outcome, err
 }
 
-// responseGrace is how long the answer of a member that has left may still be on its way.
+// responseGrace is how long to wait for a response in flight from a member that has left.
 const responseGrace = 250 * time.Millisecond
 
-// call waits for a member as long as it has its lease.
+// call sends a request to a member, and waits while the member's lease is alive.
 func (p *peers) call(ctx context.Context, to *member, actor yr.Actor, timeout time.Duration, req peerRequest) (resp peerResponse, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout+p.a.opt.Timeout+storeTimeout)
 	defer cancel()
@@ -113,7 +108,7 @@ func (p *peers) roundTrip(ctx context.Context, address string, req peerRequest, 
 	if err != nil {
 		return err
 	}
-	response, err := p.transport.RoundTrip(r)
+	response, err := p.client.Transport.RoundTrip(r)
 	if err != nil {
 		return err
 	}
@@ -124,7 +119,7 @@ func (p *peers) roundTrip(ctx context.Context, address string, req peerRequest, 
 	return json.Unmarshal(body, into)
 }
 
-// ServeHTTP answers another node.
+// ServeHTTP handles a request from another node.
 func (p *peers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var req peerRequest
 	var resp peerResponse
@@ -147,5 +142,5 @@ func (p *peers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		resp = peerResponse{Refused: errors.Is(err, errMoved) || errors.Is(err, ErrBusy), Code: yr.CodeOf(err), Error: err.Error()}
 	}
-	_ = json.NewEncoder(w).Encode(resp) // or the other node has gone
+	_ = json.NewEncoder(w).Encode(resp) // fails only if the other node has gone
 }

@@ -18,7 +18,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// faultyStore is a node's way to the records. It may be cut, or hold everything up as a paused daemon does.
+// faultyStore injects faults between a node and the records. It can fail requests, or block them as if the daemon were paused.
 type faultyStore struct {
 	durable.Store
 	cut, paused atomic.Bool
@@ -48,7 +48,7 @@ func (l *faultyStore) Apply(ctx context.Context, t durable.Txn) (durable.Result,
 		return durable.Result{}, err
 	}
 	result, err := l.Store.Apply(ctx, t)
-	return result, errors.Join(err, l.pass()) // the answer may be lost too
+	return result, errors.Join(err, l.pass()) // the response may be lost too
 }
 
 func (l *faultyStore) Renew(ctx context.Context, lease durable.Lease) error {
@@ -71,14 +71,14 @@ type master struct {
 	items *WorkItems
 }
 
-// history is three masters that see three duties through. Each term writes as fast as it can.
+// history runs three work items on three masters. Each term writes continuously.
 type history struct {
 	t       *testing.T
 	records durable.Store
 
 	mu      sync.Mutex
 	masters [3]*master
-	written map[string]write // the last one that took effect
+	written map[string]write // the last successful write of each item
 }
 
 type write struct {
@@ -90,7 +90,7 @@ type write struct {
 func (h *history) start(i int) {
 	m := &master{store: &faultyStore{Store: h.records}}
 	m.Member = New(Options{Node: yr.Node(fmt.Sprint(i)), Master: true, Records: m.store, Nodes: h.nodes})
-	m.items = NewWorkItems(m.Member, "duty/", func(term context.Context, item durable.Record, fence durable.Condition) {
+	m.items = NewWorkItems(m.Member, "item/", func(term context.Context, item durable.Record, fence durable.Condition) {
 		lease := m.CurrentLease()
 		for retry.Sleep(term, 100*time.Millisecond) {
 			if m.ValidLease(0) == lease && !m.store.cut.Load() {
@@ -140,7 +140,7 @@ func (m *master) stop() {
 	_ = m.Close(context.Background())
 }
 
-// requireProgress requires that each duty was worked on in the last second, and not by that node.
+// requireProgress checks that a node other than without worked on each item in the last second.
 func (h *history) requireProgress(without yr.Node) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -159,7 +159,7 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 			defer records.Close(context.Background())
 			h := &history{t: t, records: records, written: map[string]write{}}
 			for i := range h.masters {
-				_, err := durable.Put(t.Context(), records, fmt.Sprint("duty/", i), nil)
+				_, err := durable.Put(t.Context(), records, fmt.Sprint("item/", i), nil)
 				require.NoError(t, err)
 				h.start(i)
 				defer func() { h.masters[i].stop() }()
@@ -171,7 +171,8 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 				case 0, 1:
 					fault := []*atomic.Bool{&m.store.cut, &m.store.paused}[kind]
 					fault.Store(true)
-					if time.Sleep(lasts); lasts > LeaseTTL+3*time.Second {
+					time.Sleep(lasts)
+					if lasts > LeaseTTL+3*time.Second {
 						h.requireProgress(m.Node)
 					}
 					fault.Store(false)
@@ -194,7 +195,7 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 	}
 }
 
-func TestTheOnlyMasterKeepsWhatItHasAndDelaysNoDrain(t *testing.T) {
+func TestTheOnlyMasterKeepsItsKeysAndDelaysNoDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		records := durable.NewMemory()
 		require.NoError(t, records.Open(t.Context()))

@@ -18,7 +18,7 @@ import (
 	core "yr/pkg/yr"
 )
 
-func TestWhatBecomesOfWorkers(t *testing.T) {
+func TestPlanKeepsOffersOrRetiresWorkers(t *testing.T) {
 	now := time.Now()
 	idle := func(d time.Duration) *workerState { return &workerState{idleSince: now.Add(-d)} }
 	told := func(n Status, s *workerState) *workerState { s.status = n; return s }
@@ -47,7 +47,7 @@ func TestWhatBecomesOfWorkers(t *testing.T) {
 	}
 }
 
-// Owners come, say things late, fall silent and let go, in any order.
+// Owners adopt, send late heartbeats, go silent and release in any order.
 func TestAWorkerHasTheLatestOwnerOrEnds(t *testing.T) {
 	for seed := range uint64(300) {
 		random, now := rand.New(rand.NewPCG(seed, 0)), time.Now()
@@ -60,8 +60,11 @@ func TestAWorkerHasTheLatestOwnerOrEnds(t *testing.T) {
 				if term > latest {
 					latest, lastHeartbeat = term, now
 				}
-			} else if a.recordHeartbeat(now, holder, heartbeat{}); term == latest {
-				lastHeartbeat = now
+			} else {
+				a.recordHeartbeat(now, holder, heartbeat{})
+				if term == latest {
+					lastHeartbeat = now
+				}
 			}
 			require.Equal(t, term != latest, a.status(fmt.Sprint(term), false) == Adopted, "seed %d", seed)
 			require.Equal(t, now.Sub(lastHeartbeat) >= orphanTimeout, a.mustStop(now, 7, false), "seed %d", seed)
@@ -70,9 +73,9 @@ func TestAWorkerHasTheLatestOwnerOrEnds(t *testing.T) {
 	}
 }
 
-// cluster has room for some processes, which its nodes kill, ask for and drain.
+// cluster has capacity for a few processes, which its nodes kill, reclaim and drain.
 type cluster struct {
-	mu     sync.Mutex // the workloads' too
+	mu     sync.Mutex // also guards the pools
 	t      *testing.T
 	random *rand.Rand
 	room   int
@@ -130,7 +133,7 @@ func (p *process) StatusChanged() <-chan struct{} { return p.statusChanged }
 func (p *process) Status() Status                 { return Status(p.status.Load() & 0xff) }
 func (p *process) SetIdle(idle bool)              { p.idle = idle }
 
-// Three pools work off bursts in room for two workers. One has a backlog that never ends.
+// Three pools process bursts with capacity for two workers. One pool has an endless backlog.
 func TestNoPoolStarvesThroughKillsAndDrains(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {

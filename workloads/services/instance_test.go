@@ -64,7 +64,7 @@ func TestWhichInstanceGetsARequest(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		service   yr.Service
-		instances int // that four requests reach, while one instance is busy
+		instances int // reached by four requests while one instance is busy
 	}{
 		{"the least loaded one", yr.Service{Instances: two}, 1},
 		{"each in turn, with round robin", yr.Service{Instances: two, RoundRobin: true}, 2},
@@ -105,7 +105,7 @@ func TestRequestsWithOtherResourcesShareMaxInstance(t *testing.T) {
 	})
 }
 
-func TestAnIdleInstanceGivesItsRoomToAnotherFunction(t *testing.T) {
+func TestAnIdleInstanceGivesItsCapacityToAnotherFunction(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		for _, name := range []string{name, "other"} {
 			function := f.cluster.Function(name, yr.Service{IdleTime: 600}, servicetest.Code{Handler: f.handle})

@@ -12,7 +12,7 @@ import (
 	"yr/pkg/telemetry/tracectx"
 )
 
-// scenario is an invocation, and what can happen to it.
+// scenario applies named events to an invocation.
 type scenario struct {
 	Invocation
 	p   Policy
@@ -52,7 +52,7 @@ func (s *scenario) apply(event string) {
 	s.Advance(&s.p, s.now)
 }
 
-func TestWhatBecomesOfAnInvocation(t *testing.T) {
+func TestInvocationTransitions(t *testing.T) {
 	for name, row := range map[string]struct {
 		p        Policy
 		events   string
@@ -100,7 +100,8 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 		s := begin(Policy{Retries: few("retries"), Crashes: few("crashes"), Backoff: 1, Timeout: Seconds(few("timeout")), Lifetime: Seconds(9 * few("lifetime"))})
 		for _, event := range rapid.SliceOfN(rapid.SampledFrom(strings.Fields("hand hand hand failed lost stopped succeeded back sleep wake cancel 2s 2s 1h -1h")), 30, 60).Draw(t, "events") {
 			before := s.Clone()
-			if s.apply(event); before.Ended != 0 {
+			s.apply(event)
+			if before.Ended != 0 {
 				before.Cancelled = s.Cancelled
 				require.Equal(t, before, &s.Invocation)
 			}
@@ -121,7 +122,7 @@ func TestEveryFieldIsStored(t *testing.T) {
 	require.Equal(t, v, back)
 }
 
-func TestJitterSpreadsPauses(t *testing.T) {
+func TestJitterSpreadsRetryDelays(t *testing.T) {
 	p, seen := Policy{Backoff: 10, Jitter: 0.5}, map[int]bool{}
 	for n := range uint32(100) {
 		seen[int(p.retryDelay(NewID(1, 1, n), 1))] = true

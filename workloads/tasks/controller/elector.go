@@ -53,7 +53,7 @@ type Options struct {
 type Elector struct {
 	Options
 	shards      ownership.Shards
-	directory   directory
+	directory   *directory
 	sharded     atomic.Bool
 	controllers [Unsharded + 1]atomic.Pointer[Controller]
 	stop        context.CancelFunc
@@ -62,13 +62,14 @@ type Elector struct {
 
 // NewElector returns an Elector that does not campaign until Open.
 func NewElector(o Options) *Elector {
-	return &Elector{Options: o, shards: ownership.Shards{Member: o.Member, Prefix: shardPrefix, Count: NumShards}, directory: directory{records: o.Records}}
+	return &Elector{Options: o, shards: ownership.Shards{Member: o.Member, Prefix: shardPrefix, Count: NumShards}, directory: newDirectory(o.Records)}
 }
 
 // Open starts campaigning in the background if this node is a master.
 func (el *Elector) Open(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
-	if el.stop = stop; el.Master {
+	el.stop = stop
+	if el.Master {
 		el.wg.Go(func() { el.campaign(ctx) })
 	}
 	return nil
@@ -143,9 +144,13 @@ func (el *Elector) Enable(ctx context.Context) error {
 }
 
 func (el *Elector) campaign(ctx context.Context) {
-	for el.WaitForKey(ctx, enabledKey, true) != nil && retry.Sleep(ctx, claimDelay) {
-		continue
-	}
+	waiting, enabled := context.WithCancel(ctx)
+	defer enabled()
+	el.WatchPrefix(waiting, enabledKey, func(found []durable.Record) {
+		if len(found) > 0 {
+			enabled()
+		}
+	})
 	el.wg.Go(func() { el.shards.Campaign(ctx) })
 	for ctx.Err() == nil && !el.IsSharded() {
 		held := false
@@ -169,7 +174,8 @@ func (el *Elector) campaign(ctx context.Context) {
 
 // waitForLock returns when lockKey can be claimed or tasks are sharded. With backOff, other masters get to try first.
 func (el *Elector) waitForLock(ctx context.Context, backOff bool) {
-	if _, _ = el.ShardOwner(ctx, Unsharded); el.IsSharded() { // on failure, the watch below reads the record again
+	_, _ = el.ShardOwner(ctx, Unsharded)
+	if el.IsSharded() { // on failure, the watch below reads the record again
 		return
 	}
 	if backOff {
@@ -218,7 +224,8 @@ func (el *Elector) serve(term context.Context, shard Shard, own ownership.Owner)
 		}
 		c.stop(cause)
 	})()
-	if c.restore(); term.Err() == nil {
+	c.restore()
+	if term.Err() == nil {
 		slot.Store(c)
 	}
 	c.run()

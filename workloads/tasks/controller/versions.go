@@ -70,14 +70,19 @@ func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Functio
 			d.Function.Name = c.Catalog.uniqueName(&d.Function)
 			latest, _ := c.Catalog.Latest(v.Project, d.Function.Name)
 			c.addVersion(v, d.Code, d.Deploy || !d.ByTask || latest == nil)
-		} else if *v = *known; d.Deploy {
-			v.Order = c.store.allocateNumbers(1)
-			c.saveVersion(v)
+		} else {
+			*v = *known
+			if d.Deploy {
+				v.Order = c.store.allocateNumbers(1)
+				c.saveVersion(v)
+			}
 		}
 		f := v.Functions[0]
-		if s.Queue = f.Queue; d.Deploy {
+		s.Queue = f.Queue
+		if d.Deploy {
 			old := c.Catalog.projects[f.Project].Schedules[f.Name]
-			if s.Last = old.Last; old.Cron == s.Cron {
+			s.Last = old.Last
+			if old.Cron == s.Cron {
 				s.Next = old.Next
 			}
 			c.Catalog.setSchedule(f, s)
@@ -108,7 +113,8 @@ func (c *Controller) addVersion(v *tasks.Version, code []byte, latest bool) {
 	number := c.store.allocateNumbers(len(v.Functions) + 1)
 	for _, f := range v.Functions {
 		f.Queue = tasks.Queue(number)
-		if number++; c.shard != Unsharded {
+		number++
+		if c.shard != Unsharded {
 			c.store.reserve()
 			c.store.put(queueKey(f.Queue), directoryEntry(f))
 		}
