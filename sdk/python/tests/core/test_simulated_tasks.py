@@ -151,7 +151,7 @@ def test_a_sleep_does_not_get_the_record_of_another(sim):
             raise ConnectionError
         tasks.sleep(30 * DAY)
 
-    begun, sim._owner._strict = sim.now, False
+    begun, sim._controller._strict = sim.now, False
     start(body, retries=1).result()
     assert sim.now - begun > timedelta(days=30)
 
@@ -394,7 +394,7 @@ def test_a_strict_task_stops_before_its_next_effect(message):
 
 @pytest.mark.parametrize("message", HAZARDS)
 def test_another_task_goes_on_and_warns_once(sim, message):
-    sim._owner._strict = False
+    sim._controller._strict = False
     run = start(HAZARDS[message])
     run.result()
     (warning,) = run.status().warnings
@@ -432,7 +432,7 @@ def test_steps_in_a_transaction_that_a_failure_rolls_back_run_again_if_the_task_
             insert(db, 2)
             return db.execute("select * from t").fetchall()
 
-    sim._owner._strict = False
+    sim._controller._strict = False
     assert start(body, retries=1).result() == [(1,), (2,)]
 
 
@@ -657,7 +657,7 @@ def test_a_journal_without_times_and_without_awaited_runs_continues(sim):
 
     run = start(body)
     sim.skip()
-    steps = sim._owner.tasks[run.id].steps
+    steps = sim._controller.tasks[run.id].steps
     del steps["await 1"]
     for step in steps.values():
         mark = msgpack.unpackb(step["mark"])

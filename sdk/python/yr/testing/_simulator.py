@@ -15,7 +15,7 @@ from yr.actors import _node
 from yr.exception import YRTypeError, YRValueError
 
 from ._actors import Actors
-from ._owner import Owner
+from ._controller import Controller
 from ._scheduler import Scheduler
 from ._worker import Execution, SimulatedWorker, is_step
 
@@ -50,7 +50,7 @@ class Simulator:
     def __init__(self, *, strict: bool = True, replay: bool = True, start: datetime.datetime | None = None) -> None:
         self._scheduler = Scheduler(start.timestamp() if start else float(int(time.time())), self._explain)
         self._worker = SimulatedWorker(self._scheduler, replay)
-        self._owner = self._worker.owner = Owner(self._scheduler, self._worker.execute, strict)
+        self._controller = self._worker.controller = Controller(self._scheduler, self._worker.execute, strict)
         self._crashes: list[_Crash] = []
 
     def __enter__(self) -> Simulator:
@@ -112,11 +112,11 @@ class Simulator:
     def _request(self, method: str, path: str, body: dict[str, Any]) -> Any:
         if path == "/wait":
             wanted = len(set(body["ids"]))
-            self._worker.wait(lambda: len(self._owner.request(method, path, body)) >= wanted, body["seconds"])
+            self._worker.wait(lambda: len(self._controller.request(method, path, body)) >= wanted, body["seconds"])
         elif not self._worker.current() and path not in ("/functions", "/values") and (path or method == "GET"):
             self._scheduler.settle()  # the test sees and changes tasks that have got as far as they can
-        return self._owner.request(method, path, body)
+        return self._controller.request(method, path, body)
 
     def _explain(self) -> str:
-        waiting = [f"{task.origin.name}: {task.reason()}" for task in self._owner.tasks.values() if not task.ended]
+        waiting = [f"{task.origin.name}: {task.reason()}" for task in self._controller.tasks.values() if not task.ended]
         return "; ".join(waiting[:10]) or "no task is left"

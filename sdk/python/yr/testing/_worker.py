@@ -17,7 +17,7 @@ from yr._tasks.host import Worker
 from yr._tasks.journal import STEP, Record
 from yr._tasks.sequencer import Sequencer
 
-from ._owner import Invocation, Owner
+from ._controller import Controller, Invocation
 from ._scheduler import Activity, Scheduler
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ class _Stored:
 class SimulatedWorker(Worker):
     """The one worker of a simulator. It runs any number of attempts."""
 
-    owner: Owner
+    controller: Controller
 
     def __init__(self, scheduler: Scheduler, replay: bool) -> None:
         self.function, self.runner, self.lock = {"project": "default"}, None, threading.Lock()
@@ -121,7 +121,7 @@ class SimulatedWorker(Worker):
             update = execution.conclude(attempt, value, error, origin.no_retry)
         with self._scheduler.lock:
             self._store(running, [])
-            self.owner.finish(running.task, _CRASHED if running.crashed else update, attempt._stop)
+            self.controller.finish(running.task, _CRASHED if running.crashed else update, attempt._stop)
             running.crashed = True  # for threads that it has left behind
             del self._executions[attempt]
 
@@ -130,7 +130,7 @@ class SimulatedWorker(Worker):
             updates, running.queued = [*running.queued, *updates, {"output": running.attempt._progress}], []
             running.attempt._progress = b""
             for one in () if running.crashed else updates:
-                self.owner.apply_update(running.task, one)
+                self.controller.apply_update(running.task, one)
 
     def crash_all(self) -> None:
         """End every attempt that runs."""
@@ -179,7 +179,7 @@ class SimulatedWorker(Worker):
         running = self.current()
         assert running
         with self._scheduler.lock:
-            self.owner.finish(running.task, {"outcome": "failed", "error": why, "final": True, "halted": True}, "")
+            self.controller.finish(running.task, {"outcome": "failed", "error": why, "final": True, "halted": True}, "")
         while True:
             self._scheduler.block(running, lambda: False, math.inf)
 
@@ -189,10 +189,12 @@ class SimulatedWorker(Worker):
 
     def pause(self, seconds: float, until_update: bool = False) -> None:
         """Let simulated time pass."""
-        changes, running = self.owner.changes, self.current()
+        changes, running = self.controller.changes, self.current()
         stop = running and running.attempt._stop
         self.wait(
-            lambda: until_update and (self.owner.changes != changes or stop != (running and running.attempt._stop)),
+            lambda: (
+                until_update and (self.controller.changes != changes or stop != (running and running.attempt._stop))
+            ),
             seconds,
         )
 
@@ -250,14 +252,14 @@ class SimulatedWorker(Worker):
             for task in asyncio.all_tasks(sequencer.loop):
                 task.cancel()
             return []
-        seconds, changes = math.inf if timeout is None else max(timeout, _TICK), self.owner.changes
+        seconds, changes = math.inf if timeout is None else max(timeout, _TICK), self.controller.changes
         if len(selector.get_map()) > 1 and attempt._steps and attempt._steps.running:  # one is the loop's own socket
             seconds = min(seconds, _SOCKET_WAIT)
             if ready := select(seconds):
                 return ready
 
         def is_woken() -> bool:
-            changed = self.owner.changes != changes or running.is_interrupted()
+            changed = self.controller.changes != changes or running.is_interrupted()
             return changed or self._scheduler.blocked_threads(running) <= blocked
 
         self._store(running, [])

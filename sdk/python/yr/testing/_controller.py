@@ -1,4 +1,4 @@
-"""Simulates the owner of tasks: the routes and rules of workloads/tasks, over records in memory."""
+"""Simulates the controller of tasks: the routes and rules of workloads/tasks, over records in memory."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from ._worker import Execution
 
 _MAX_UNDO_FAILURES = 10
-_OWNER_ONLY_FIELDS = ("began", "finished", "round", "event")  # fields of a step that no worker is sent
+_CONTROLLER_ONLY_FIELDS = ("began", "finished", "round", "event")  # fields of a step that no worker is sent
 
 
 @dataclasses.dataclass(eq=False)
@@ -69,7 +69,7 @@ class Invocation:
         return "it is paused" if self.paused else self.error().partition("\n")[0] or f"it is {self.state}"
 
 
-class Owner:
+class Controller:
     """Stores the simulated tasks. All methods but ``request`` need the scheduler's lock."""
 
     def __init__(
@@ -178,7 +178,7 @@ class Owner:
 
     def _get_task_steps(self, task: Invocation, _: Any) -> list[dict[str, Any]]:
         steps = sorted(task.steps.values(), key=lambda step: step["order"])
-        return [{name: value for name, value in step.items() if name not in _OWNER_ONLY_FIELDS} for step in steps]
+        return [{name: value for name, value in step.items() if name not in _CONTROLLER_ONLY_FIELDS} for step in steps]
 
     def _get_task_step(self, task: Invocation, query: dict[str, Any]) -> bytes:
         return task.results.get(query["name"], b"")
