@@ -1,10 +1,10 @@
-// Package data is the data system of a node: the keys and streams that its sessions and other nodes ask about.
+// Package data is a node's data system. It serves keys and streams to the node's sessions and to other nodes.
 //
-// What is decided about them is in agent/keys, agent/values and agent/streams. This package owns those state
-// machines: it has their lock and their clock, turns frames into their questions, and waits for storage.
+// The state machines are in agent/keys, agent/values and agent/streams. This package provides their lock and clock, decodes frames into
+// requests, and does their storage I/O.
 //
-// Large values are objects, which are the router's. A turn that meets one takes the router's lock too, and keeps it
-// to its end. The router never takes this package's lock while it has its own: it posts what it has to say.
+// Large values are objects, which belong to the router. A critical section that touches one also takes the router's lock, and holds it to
+// the end. The router never takes this package's lock while holding its own. It uses Post instead.
 package data
 
 import (
@@ -18,14 +18,15 @@ import (
 	"yr/agent/keys"
 	"yr/agent/streams"
 	"yr/agent/values"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/store"
 	"yr/store/secondlevel"
 	"yr/stream/journal"
 )
 
-// tickIdle is the longest time between two ticks.
-const tickIdle = 250 * time.Millisecond
+// maxTickInterval is the longest time between two ticks.
+const maxTickInterval = 250 * time.Millisecond
 
 // Options configure a System.
 type Options[W any] struct {
@@ -33,33 +34,33 @@ type Options[W any] struct {
 	Tag       yr.Tag
 	Router    Router
 	Store     *store.Store
-	Second    secondlevel.Level // where values outlive memory; nil: nowhere
-	Leader    Leader            // nil: there are no other nodes
-	Registry  streams.Registry  // the same
-	StreamDir string            // where durable streams are kept; "": nowhere
+	Second    secondlevel.Level // persistent storage for values; may be nil
+	Leader    Leader            // nil on a standalone node
+	Registry  streams.Registry  // nil on a standalone node
+	StreamDir string            // the directory of durable streams; empty disables them
 	Log       zerolog.Logger
 	Now       func() time.Time
 
-	// Objects makes the router's side of large values. Open calls it once, with the router's lock.
+	// Objects creates the router's side of large values. Open calls it once, under the router's lock.
 	Objects func(places keys.Table) *values.Objects[W]
 }
 
-// System is the data system of one node. W is what the router attaches to an object that somebody waits for.
+// System is the data system of one node. W is the router's type for the waiters of an object.
 type System[W any] struct {
 	opt Options[W]
 
-	mu      sync.Mutex
-	now     time.Time // of the current turn
-	locked  bool      // the turn has the router's lock
-	dirty   []Flusher // have frames queued in this turn
-	next    time.Time // when the clock ticks, at the latest
-	stopped bool      // sessions are not heard any more
-	resting bool
-	keyring keyring[W]
-	streams *streams.Node
-	journal *journal.Journal // nil: there are no durable streams here
-	peers   map[yr.Node]*peer[W]
-	met     map[yr.Node]bool // nodes that this daemon has been linked with
+	mu           sync.Mutex
+	now          time.Time // the start of the current critical section
+	routerLocked bool      // the current critical section holds the router's lock
+	dirty        []Flusher // connections to flush after the critical section
+	nextTick     time.Time // the latest time of the next tick
+	stopped      bool      // frames from sessions are ignored
+	detached     bool
+	keyState     keyState[W]
+	streams      *streams.Node
+	journal      *journal.Journal // nil without durable streams
+	peers        map[yr.Node]*peer[W]
+	everLinked   map[yr.Node]bool // nodes that this daemon has been linked with
 
 	postMu  sync.Mutex
 	posted  []func()
@@ -73,15 +74,16 @@ type System[W any] struct {
 
 // New returns a System that does nothing until Open.
 func New[W any](opt Options[W]) *System[W] {
-	d := &System[W]{opt: opt, peers: map[yr.Node]*peer[W]{}, met: map[yr.Node]bool{}, wake: make(chan struct{}, 1)}
+	d := &System[W]{opt: opt, peers: map[yr.Node]*peer[W]{}, everLinked: map[yr.Node]bool{}, wake: make(chan struct{}, 1)}
 	d.ctx, d.cancel = context.WithCancel(context.Background()) //nolint:gosec // Close cancels
 	d.streams = streams.New(streams.Options{Host: streamHost[W]{d}, Registry: opt.Registry, Node: opt.Node, Tag: opt.Tag, Log: opt.Log})
 	return d
 }
 
-// Open finds the keys and the durable streams of an earlier daemon, and starts the clock.
+// Open recovers the keys and durable streams of the previous daemon, and starts the clock.
 func (d *System[W]) Open() (err error) {
-	if d.turn(func() { err = d.openKeys() }); err == nil {
+	d.withLock(func() { err = d.openKeys() })
+	if err == nil {
 		err = d.openStreams()
 	}
 	if err != nil {
@@ -92,33 +94,33 @@ func (d *System[W]) Open() (err error) {
 	return nil
 }
 
-// Stop ends all streams, and returns when the durable ones are on disk. What sessions say from now on is ignored.
+// Stop closes all streams, and waits until the durable ones are on disk. Later frames from sessions are ignored.
 func (d *System[W]) Stop(ctx context.Context) {
-	d.turn(func() {
+	d.withLock(func() {
 		d.stopped = true
 		d.streams.Close()
 	})
 	if d.journal != nil {
-		_ = d.journal.Close(ctx) // what could not be written was never acknowledged
+		_ = d.journal.Close(ctx) // unwritten elements were never acknowledged
 	}
 }
 
-// Close waits until the second level has what was written back, and ends the work in the background.
+// Close waits for pending write-backs to the second level, and stops the background work.
 func (d *System[W]) Close(ctx context.Context) {
 	d.awaitSaves(ctx)
 	d.cancel()
 	d.wg.Wait()
 }
 
-// Rest ends all turns, so that the store may be closed.
+// Rest disables all further critical sections, so that the store can be closed.
 func (d *System[W]) Rest() {
 	d.mu.Lock()
-	d.resting = true
+	d.detached = true
 	d.mu.Unlock()
 }
 
-// Post has f run in a turn, before anything that comes later. It never waits. The caller calls RunPosted when it has
-// no lock any more.
+// Post queues f to run under the lock, ahead of any later work. It never blocks. The caller must call RunPosted after releasing its own
+// locks.
 func (d *System[W]) Post(f func()) {
 	d.postMu.Lock()
 	d.posted = append(d.posted, f)
@@ -126,39 +128,39 @@ func (d *System[W]) Post(f func()) {
 	d.postMu.Unlock()
 }
 
-// RunPosted runs what was posted, if there is anything.
+// RunPosted runs the functions that Post has queued.
 //
-// hot: once per turn of the router.
+// hot: once per critical section of the router.
 func (d *System[W]) RunPosted() {
 	if d.pending.Load() {
-		d.turn(func() {})
+		d.withLock(func() {})
 	}
 }
 
-// Whole runs f in a turn of both the router and the data system, with all that it posts. It is for what must change
-// at one moment on the whole node, such as the life of a link.
+// Whole runs f, and everything that f posts, under the locks of both the router and the data system. Use it for changes that must be atomic
+// across the node, such as the end of a link.
 func (d *System[W]) Whole(f func()) {
-	d.turn(func() {
-		d.lock()
+	d.withLock(func() {
+		d.lockRouter()
 		d.runPosted()
 		f()
 	})
 }
 
-// turn runs f under the lock, then writes to everybody who was sent something.
+// withLock runs f under the lock, and then flushes the connections that have queued frames.
 //
 // hot: once per read of frames.
-func (d *System[W]) turn(f func()) {
+func (d *System[W]) withLock(f func()) {
 	d.mu.Lock()
-	if d.resting {
+	if d.detached {
 		d.mu.Unlock()
-		return // what f would look at may be mapped no more
+		return // the shared memory may be unmapped
 	}
 	d.now = d.opt.Now()
 	d.runPosted()
 	f()
-	for d.runPosted(); d.locked; d.runPosted() {
-		d.locked = false
+	for d.runPosted(); d.routerLocked; d.runPosted() {
+		d.routerLocked = false
 		d.dirty = d.opt.Router.Unlock(d.dirty)
 	}
 	dirty := d.dirty
@@ -182,22 +184,22 @@ func (d *System[W]) runPosted() {
 	}
 }
 
-// lock takes the router's lock for the rest of the turn.
-func (d *System[W]) lock() {
-	if !d.locked {
+// lockRouter takes the router's lock for the rest of the critical section.
+func (d *System[W]) lockRouter() {
+	if !d.routerLocked {
 		d.opt.Router.Lock()
-		d.locked = true
+		d.routerLocked = true
 	}
 }
 
-// touch has a connection written at the end of the turn.
-func (d *System[W]) touch(to Flusher) {
+// markDirty schedules a connection to be flushed after the critical section.
+func (d *System[W]) markDirty(to Flusher) {
 	if n := len(d.dirty); n == 0 || d.dirty[n-1] != to {
 		d.dirty = append(d.dirty, to)
 	}
 }
 
-// run is the clock: keys expire, questions end.
+// run drives the timers that expire keys and requests.
 func (d *System[W]) run() {
 	t := time.NewTimer(0)
 	defer t.Stop()
@@ -208,24 +210,24 @@ func (d *System[W]) run() {
 		case <-d.wake:
 		case <-t.C:
 		}
-		next := tickIdle
-		d.turn(func() {
-			if due := d.keyring.Tick(); due != 0 {
+		next := maxTickInterval
+		d.withLock(func() {
+			if due := d.keyState.Tick(); due != 0 {
 				next = min(next, due)
 			}
 			if due, ok := d.streams.Tick(); ok {
 				next = max(0, min(next, due.Sub(d.now)))
 			}
-			d.next = d.now.Add(next)
+			d.nextTick = d.now.Add(next)
 		})
 		t.Reset(next)
 	}
 }
 
-// by has the clock tick at a time, or soon after.
-func (d *System[W]) by(t time.Time) {
-	if t.Before(d.next) {
-		d.next = t
+// tickBy schedules a tick for t, unless an earlier one is scheduled.
+func (d *System[W]) tickBy(t time.Time) {
+	if t.Before(d.nextTick) {
+		d.nextTick = t
 		select {
 		case d.wake <- struct{}{}:
 		default:
@@ -240,13 +242,11 @@ func (d *System[W]) background(f func(ctx context.Context)) {
 	}
 }
 
-// later runs f in a turn after some time, unless Close comes first.
-func (d *System[W]) later(after time.Duration, f func()) {
+// after runs f under the lock after a delay, unless Close comes first.
+func (d *System[W]) after(delay time.Duration, f func()) {
 	d.background(func(ctx context.Context) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(after):
-			d.turn(f)
+		if retry.Sleep(ctx, delay) {
+			d.withLock(f)
 		}
 	})
 }

@@ -18,7 +18,7 @@ func (s *Session[W]) keyNames(flags uint8, corr uint64, body []byte) error {
 		return err
 	}
 	d := s.d
-	k := &d.keyring
+	k := &d.keyState
 	names := k.names[:0]
 	k.names = nil // an answer may come back here
 	for range count {
@@ -29,12 +29,12 @@ func (s *Session[W]) keyNames(flags uint8, corr uint64, body []byte) error {
 		names = append(names, key)
 	}
 	q := &keys.Names{
-		What: keys.What(what), Tenant: s.realm(flags), Session: s.id, Keys: names,
-		TTL: time.Duration(argument) * time.Second, Deadline: d.now.Add(keyPatience),
+		What: keys.What(what), Tenant: s.namespace(flags), Session: s.id, Keys: names,
+		TTL: time.Duration(argument) * time.Second, Deadline: d.now.Add(defaultKeyTimeout),
 	}
 	k.Names(q, func(outcomes []keys.Outcome, err error) { s.keyDone(corr, outcomes, err) })
 	if what == wire.KeyExpire && argument > 0 {
-		d.by(d.now.Add(q.TTL))
+		d.tickBy(d.now.Add(q.TTL))
 	}
 	k.names = names
 	return nil
@@ -50,12 +50,12 @@ func (s *Session[W]) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 	case *wirepb.KeyAsk_Latch:
 		s.latch(ask.Latch, time.Duration(m.GetTimeoutMs())*time.Millisecond, func(err error) { answer(&wirepb.KeyAnswer{}, err) })
 	case *wirepb.KeyAsk_List:
-		s.listKeys(s.realm(flags), ask.List, answer)
+		s.listKeys(s.namespace(flags), ask.List, answer)
 	case *wirepb.KeyAsk_Stat:
 		s.statKeys(ask.Stat.GetKeys(), answer)
 	case *wirepb.KeyAsk_Invalidate:
-		q := &keys.Names{What: keys.Delete, Tenant: s.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: s.d.now.Add(keyPatience)}
-		s.d.keyring.Names(q, func(_ []keys.Outcome, err error) { answer(&wirepb.KeyAnswer{}, err) })
+		q := &keys.Names{What: keys.Delete, Tenant: s.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: s.d.now.Add(defaultKeyTimeout)}
+		s.d.keyState.Names(q, func(_ []keys.Outcome, err error) { answer(&wirepb.KeyAnswer{}, err) })
 	default:
 		answer(&wirepb.KeyAnswer{}, yr.E("ask about keys", yr.ParamInvalid, "this node does not know the question; install the same yr version on both sides"))
 	}
@@ -66,12 +66,12 @@ func (s *Session[W]) latch(m *wirepb.KeyLatch, patience time.Duration, answer fu
 		Tenant: s.tenant, Session: s.id, ID: m.GetOwner(), Key: m.GetKey(), Exclusive: m.GetWrite(), Deadline: s.d.now.Add(patience),
 	}
 	if m.GetRelease() {
-		s.d.keyring.Unlatch(q)
+		s.d.keyState.Unlatch(q)
 		answer(nil)
 		return
 	}
-	s.d.keyring.Latch(q, answer)
-	s.d.by(q.Deadline)
+	s.d.keyState.Latch(q, answer)
+	s.d.tickBy(q.Deadline)
 }
 
 // defaultListed is how many keys a list has that names no limit, maxListedKeys how
@@ -89,7 +89,7 @@ func (s *Session[W]) listKeys(tenant yr.Tenant, m *wirepb.KeyList, answer func(*
 	if c := m.GetCursor(); len(c) == 8 {
 		q.Cursor = binary.LittleEndian.Uint64(c)
 	}
-	s.d.keyring.List(q, func(list []keys.Listed, next uint64, err error) {
+	s.d.keyState.List(q, func(list []keys.Listed, next uint64, err error) {
 		a := &wirepb.KeyAnswer{Keys: make([]*wirepb.KeyStat, len(list))}
 		for i, l := range list {
 			a.Keys[i] = &wirepb.KeyStat{Key: l.Key, Size: l.Size, Version: l.Version}
@@ -113,7 +113,7 @@ func (s *Session[W]) statKeys(list [][]byte, answer func(*wirepb.KeyAnswer, erro
 	waits := len(list)
 	for i, key := range list {
 		a.Keys[i] = &wirepb.KeyStat{Key: key}
-		s.d.keyring.Stat(s.tenant, key, func(known *keys.Stat, err error) {
+		s.d.keyState.Stat(s.tenant, key, func(known *keys.Stat, err error) {
 			if err == nil {
 				s.d.fillStat(a.Keys[i], known)
 			} else if missing++; first == nil {
@@ -137,7 +137,7 @@ func (d *System[W]) fillStat(m *wirepb.KeyStat, known *keys.Stat) {
 		m.ExpiresMs = known.Expires.UnixMilli()
 	}
 	if !known.Object.IsZero() {
-		d.lock()
+		d.lockRouter()
 		m.Keeper = string(d.opt.Router.Home(known.Object))
 	}
 }

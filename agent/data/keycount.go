@@ -33,41 +33,41 @@ func (s *Session[W]) keysAsked(h wire.Header, body []byte) {
 	switch h.Type { //nolint:exhaustive // others are rare
 	case wire.KeySetType:
 		if head, _, err := wire.DecodeKeySet(body); err == nil {
-			s.d.keyring.counts.written += uint64(head.N) //nolint:gosec // not negative
+			s.d.keyState.counts.written += uint64(head.N) //nolint:gosec // not negative
 		}
 	case wire.KeyGetType:
 		q.operation = 1
 	case wire.KeyNamesType:
 		q.operation = 2
 		if what, _, n, _, err := wire.DecodeKeyAsked(body); err == nil && what == wire.KeyDelete {
-			s.d.keyring.counts.deleted += uint64(n) //nolint:gosec // not negative
+			s.d.keyState.counts.deleted += uint64(n) //nolint:gosec // not negative
 		}
 	default:
 		return
 	}
-	if s.questions == nil {
-		s.questions = make(map[uint64]keyQuestion)
+	if s.requests == nil {
+		s.requests = make(map[uint64]keyQuestion)
 	}
-	s.questions[h.Corr] = q
+	s.requests[h.Corr] = q
 }
 
 // keysAnswered measures how long the question took, as its session sees it.
 //
 // hot: once per question.
 func (s *Session[W]) keysAnswered(corr uint64) {
-	q, ok := s.questions[corr]
+	q, ok := s.requests[corr]
 	if !ok {
 		return
 	}
-	delete(s.questions, corr)
-	s.d.keyring.counts.latency[q.operation].Add(s.d.opt.Now().Sub(q.since))
+	delete(s.requests, corr)
+	s.d.keyState.counts.latency[q.operation].Add(s.d.opt.Now().Sub(q.since))
 }
 
 // keysRead counts what an answer has and what it lacks.
 //
 // hot: every read of keys.
 func (s *Session[W]) keysRead(corr uint64, list []values.Value[W]) {
-	c := &s.d.keyring.counts
+	c := &s.d.keyState.counts
 	for i := range list {
 		if list[i].Code == yr.OK {
 			c.hits++
@@ -82,7 +82,7 @@ func (s *Session[W]) keysRead(corr uint64, list []values.Value[W]) {
 func (d *System[W]) Counters() map[string]uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c, k, f := &d.keyring.counts, &d.keyring, d.streams.Flow()
+	c, k, f := &d.keyState.counts, &d.keyState, d.streams.Flow()
 	return map[string]uint64{
 		"keys": uint64(max(0, k.AtHome(k.table.Len))), "keys_table_bytes": k.table.Stats().Segments,
 		"keys_written_total": c.written, "keys_deleted_total": c.deleted, "keys_hits_total": c.hits, "keys_misses_total": c.misses,
@@ -101,7 +101,7 @@ func (d *System[W]) KeyLatencies() map[string]yr.Latency {
 	defer d.mu.Unlock()
 	all := make(map[string]yr.Latency, len(keyOperations))
 	for i, name := range keyOperations {
-		all[name] = d.keyring.counts.latency[i]
+		all[name] = d.keyState.counts.latency[i]
 	}
 	return all
 }

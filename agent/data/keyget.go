@@ -10,31 +10,31 @@ import (
 	"yr/pkg/yr"
 )
 
-// keyAnswer is the answer to a KEY_GET. agent/values puts it together.
-type keyAnswer[W any] struct {
+// keyResponse is the response to a KEY_GET. It implements values.Reader.
+type keyResponse[W any] struct {
 	values.Read[W]
 	s     *Session[W]
 	corr  uint64
-	parts []wire.KeyPart // of the values that are wanted; nil: all of them
+	parts []wire.KeyPart // the requested range of each value; nil for whole values
 }
 
-// keyFrame is about how many bytes of values one KEY_VALUES has: as much as is worth
-// a write, so that the client reads the first while the next is made.
-const keyFrame = session.WriteAt
+// keyFrameBytes is the target size of one KEY_VALUES frame. It is large enough to trigger a write, so the client reads one frame while the
+// next is built.
+const keyFrameBytes = session.WriteAt
 
 // keyGet reads keys.
 //
 // hot: every read of keys.
 func (s *Session[W]) keyGet(flags uint8, corr uint64, body []byte) error {
 	d := s.d
-	k := &d.keyring
+	k := &d.keyState
 	timeout, count, rest, err := wire.DecodeKeyGet(body)
 	if err != nil {
 		return err
 	}
-	a := &keyAnswer[W]{s: s, corr: corr}
-	a.Tenant, a.Session, a.Keys, a.Reader = s.realm(flags), s.id, k.names[:0], a
-	k.names = nil // an answer may lead to others
+	a := &keyResponse[W]{s: s, corr: corr}
+	a.Tenant, a.Session, a.Keys, a.Reader = s.namespace(flags), s.id, k.names[:0], a
+	k.names = nil // the response may reenter this function
 	for range count {
 		var key []byte
 		if key, rest, err = wire.NextKey(rest); err != nil {
@@ -57,21 +57,21 @@ func (s *Session[W]) keyGet(flags uint8, corr uint64, body []byte) error {
 		k.names = a.Keys
 	}
 	if timeout > 0 {
-		d.by(a.Deadline)
+		d.tickBy(a.Deadline)
 	}
 	return nil
 }
 
-// Gone is documented at values.Reader.
-func (a *keyAnswer[W]) Gone() bool { return a.s.closed }
+// Gone implements values.Reader.
+func (a *keyResponse[W]) Gone() bool { return a.s.closed }
 
-// comingEvery is how often a session is told that its values are still on their way.
-const comingEvery = 2 * time.Second
+// keepAliveInterval is how often a session is notified that a slow read is still in progress.
+const keepAliveInterval = 2 * time.Second
 
-// Slow is documented at values.Reader. The session is sent parts of the answer that have no values.
-func (a *keyAnswer[W]) Slow() {
-	a.s.d.later(comingEvery, func() {
-		if a.Gone() || !a.Coming(a.s.d.now) {
+// Slow implements values.Reader. It sends empty response frames as keep-alives.
+func (a *keyResponse[W]) Slow() {
+	a.s.d.after(keepAliveInterval, func() {
+		if a.Gone() || !a.InProgress(a.s.d.now) {
 			return
 		}
 		a.s.queue(func(dst []byte) []byte {
@@ -84,7 +84,7 @@ func (a *keyAnswer[W]) Slow() {
 // Answer sends the values, in as many frames as it takes.
 //
 // hot: every read of keys.
-func (a *keyAnswer[W]) Answer(list []values.Value[W]) {
+func (a *keyResponse[W]) Answer(list []values.Value[W]) {
 	a.s.keysRead(a.corr, list)
 	h := wire.KeyHead{}
 	if len(list) > 0 && !anyFound(list) {
@@ -93,7 +93,7 @@ func (a *keyAnswer[W]) Answer(list []values.Value[W]) {
 	}
 	for from := 0; ; {
 		to, size := from, 0
-		for ; to < len(list) && size < keyFrame; to++ {
+		for ; to < len(list) && size < keyFrameBytes; to++ {
 			size += len(list[to].Small) + 64
 		}
 		flags := uint8(0)
@@ -113,7 +113,8 @@ func (a *keyAnswer[W]) Answer(list []values.Value[W]) {
 			}
 			return wire.EndKeys(dst, at)
 		})
-		if from = to; from == len(list) {
+		from = to
+		if from == len(list) {
 			return
 		}
 	}
@@ -128,11 +129,10 @@ func anyFound[W any](list []values.Value[W]) bool {
 	return false
 }
 
-// value is what the session is sent of the i-th value; if that is a place, it has a
-// reference to the object from now on.
+// value returns the wire form of the i-th value. For a value in shared memory, it also gives the session a reference to the object.
 //
 // hot: every key that is read.
-func (a *keyAnswer[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Value) {
+func (a *keyResponse[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Value) {
 	switch {
 	case from.Code != yr.OK:
 		return id, wire.Value{Kind: wire.Failed, Code: from.Code}
@@ -141,7 +141,7 @@ func (a *keyAnswer[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Val
 	default:
 		v = a.s.d.objects().Value(from.Object)
 	}
-	if a.parts != nil && !cut(&v, a.parts[i]) {
+	if a.parts != nil && !slicePart(&v, a.parts[i]) {
 		return id, wire.Value{Kind: wire.Failed, Code: yr.OutOfRange, Data: []byte("the value ends before that offset")}
 	}
 	if v.Kind != wire.Placed {
@@ -150,12 +150,12 @@ func (a *keyAnswer[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Val
 	if err := a.s.holder.Retain(from.Object.ID); err != nil {
 		return id, wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Data: []byte(err.Error())}
 	}
-	a.s.d.objects().Gave(from.Object)
+	a.s.d.objects().TrackCopy(from.Object)
 	return from.Object.ID, v
 }
 
-// cut leaves a part of a value, and reports whether it begins inside it.
-func cut(v *wire.Value, p wire.KeyPart) bool {
+// slicePart narrows a value to a range. It returns false if the range starts beyond the value.
+func slicePart(v *wire.Value, p wire.KeyPart) bool {
 	size := uint64(len(v.Data))
 	if v.Kind == wire.Placed {
 		size = v.Place.Length

@@ -8,21 +8,22 @@ import (
 
 	"yr/agent/keys"
 	"yr/agent/values"
+	"yr/pkg/retry"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
 	"yr/store/secondlevel"
 )
 
-// The second level of keys, as agent/keys and agent/values need it: work that waits for
-// storage is done in the background and reports back in a turn.
+// The adapter between the second level and agent/keys and agent/values. Storage I/O runs in the background, and its callbacks run under the
+// lock.
 
-// secondLevel is the second level as agent/keys sees it.
+// secondLevel implements keys.SecondLevel.
 type secondLevel[W any] struct {
 	d     *System[W]
 	level secondlevel.Level
-	busy  chan struct{} // bounds what is asked of the level at a time
-	bulk  chan struct{} // the same for saving large values, which nothing else has to wait for
+	busy  chan struct{} // a semaphore for requests to the second level
+	bulk  chan struct{} // a separate semaphore for saving large values, so that they do not block other requests
 
 	staged map[yr.ID]secondlevel.Staged // by object, until its key is bound; guarded by System.mu
 }
@@ -30,9 +31,9 @@ type secondLevel[W any] struct {
 const (
 	levelThreads = 32
 	largeThreads = 8
-	// drainPatience is how long a node that stops goes on saving values.
-	drainPatience = 25 * time.Second
-	levelPause    = time.Second // after a failure
+	// flushTimeout is how long a stopping node keeps saving values.
+	flushTimeout    = 25 * time.Second
+	levelRetryDelay = time.Second // after a failure
 )
 
 func newSecondLevel[W any](d *System[W], level secondlevel.Level) secondLevel[W] {
@@ -42,14 +43,14 @@ func newSecondLevel[W any](d *System[W], level secondlevel.Level) secondLevel[W]
 	}
 }
 
-// work runs f when the level has time for it.
+// work runs f in the background, limited by the busy semaphore.
 func (b secondLevel[W]) work(f func(ctx context.Context)) { b.workIn(b.busy, f) }
 
-func (b secondLevel[W]) workIn(lane chan struct{}, f func(ctx context.Context)) {
+func (b secondLevel[W]) workIn(semaphore chan struct{}, f func(ctx context.Context)) {
 	b.d.background(func(ctx context.Context) {
 		select {
-		case lane <- struct{}{}:
-			defer func() { <-lane }()
+		case semaphore <- struct{}{}:
+			defer func() { <-semaphore }()
 			f(ctx)
 		case <-ctx.Done():
 		}
@@ -60,7 +61,7 @@ func secondKey(key []byte) secondlevel.Key {
 	return secondlevel.Key{Slot: yr.SlotOf("", key), Name: string(key)}
 }
 
-// Save is documented at keys.SecondLevel.
+// Save implements keys.SecondLevel.
 func (b secondLevel[W]) Save(key []byte, v *keys.Record, done func(error)) {
 	d, k := b.d, secondKey(key)
 	m := secondlevel.Meta{Version: v.Version, Expires: v.Expires, Mode: v.Mode, Consistency: v.Consistency, Flags: v.Flags, Size: v.Size, Extra: v.Extra}
@@ -68,27 +69,28 @@ func (b secondLevel[W]) Save(key []byte, v *keys.Record, done func(error)) {
 		delete(b.staged, v.Object)
 		b.work(func(ctx context.Context) {
 			err := staged.Commit(ctx, m)
-			d.turn(func() { done(err) })
+			d.withLock(func() { done(err) })
 		})
 		return
 	}
-	var letGo func()
+	var release func()
 	if !v.Object.IsZero() {
-		if letGo = d.objects().Hold(v.Object); letGo == nil { // the key has been bound anew: its new value is saved
-			d.background(func(context.Context) { d.turn(func() { done(nil) }) })
+		release = d.objects().Hold(v.Object)
+		if release == nil { // the key was overwritten, and its new value is saved instead
+			d.background(func(context.Context) { d.withLock(func() { done(nil) }) })
 			return
 		}
 	}
-	lane := b.busy
+	semaphore := b.busy
 	if v.Size > secondlevel.RecordsMost {
-		lane = b.bulk
+		semaphore = b.bulk
 	}
-	b.workIn(lane, func(ctx context.Context) {
+	b.workIn(semaphore, func(ctx context.Context) {
 		err := b.put(ctx, k, m, v)
-		d.turn(func() {
-			if letGo != nil {
-				d.lock()
-				letGo()
+		d.withLock(func() {
+			if release != nil {
+				d.lockRouter()
+				release()
 			}
 			done(err)
 		})
@@ -102,7 +104,7 @@ func (b secondLevel[W]) put(ctx context.Context, k secondlevel.Key, m secondleve
 	return b.withBytes(ctx, v.Object, func(value io.ReaderAt) error { return b.level.Put(ctx, k, m, value) })
 }
 
-// withBytes lets use read an object where it lies.
+// withBytes lets use read an object in place.
 func (b secondLevel[W]) withBytes(ctx context.Context, object yr.ID, use func(value io.ReaderAt) error) error {
 	f, offset, length, release, err := b.d.opt.Router.Bytes(ctx, object)
 	if err != nil {
@@ -113,13 +115,13 @@ func (b secondLevel[W]) withBytes(ctx context.Context, object yr.ID, use func(va
 	return use(io.NewSectionReader(f, offset, length))
 }
 
-// awaitSaves waits until the second level has what was written back.
+// awaitSaves waits for pending write-backs to the second level.
 func (d *System[W]) awaitSaves(ctx context.Context) {
-	ctx, stop := context.WithTimeout(ctx, drainPatience)
+	ctx, stop := context.WithTimeout(ctx, flushTimeout)
 	defer stop()
-	for d.keyring.Node != nil {
+	for d.keyState.Node != nil {
 		left := 0
-		d.turn(func() { left = d.keyring.Unsaved() })
+		d.withLock(func() { left = d.keyState.Unsaved() })
 		if left == 0 {
 			return
 		}
@@ -132,7 +134,7 @@ func (d *System[W]) awaitSaves(ctx context.Context) {
 	}
 }
 
-// GaveUp is documented at keys.SecondLevel.
+// GaveUp implements keys.SecondLevel.
 func (b secondLevel[W]) GaveUp(key []byte, cause error) {
 	if counting, ok := b.level.(*secondlevel.Configured); ok {
 		counting.GaveUp()
@@ -140,7 +142,7 @@ func (b secondLevel[W]) GaveUp(key []byte, cause error) {
 	b.d.opt.Log.Error().Err(cause).Bytes("key", key).Msg("a value that was written back could not be saved, and is in memory only")
 }
 
-// Expire is documented at keys.SecondLevel.
+// Expire implements keys.SecondLevel.
 func (b secondLevel[W]) Expire(key []byte, version uint64, expires int64) {
 	k := secondKey(key)
 	b.work(func(ctx context.Context) {
@@ -150,60 +152,58 @@ func (b secondLevel[W]) Expire(key []byte, version uint64, expires int64) {
 	})
 }
 
-// Delete is documented at keys.SecondLevel.
+// Delete implements keys.SecondLevel.
 func (b secondLevel[W]) Delete(key []byte, upTo uint64, done func()) {
 	k := secondKey(key)
 	b.work(func(ctx context.Context) {
-		if b.insist(ctx, func() error { return b.level.Delete(ctx, k, upTo) }) {
-			b.d.turn(done)
+		if b.retryUntilDone(ctx, func() error { return b.level.Delete(ctx, k, upTo) }) {
+			b.d.withLock(done)
 		}
 	})
 }
 
-// insist tries until f succeeds. It reports false when Close comes first.
-func (b secondLevel[W]) insist(ctx context.Context, f func() error) bool {
+// retryUntilDone repeats f until it succeeds. It returns false if ctx ends first.
+func (b secondLevel[W]) retryUntilDone(ctx context.Context, f func() error) bool {
 	for {
 		err := f()
 		if err == nil {
 			return true
 		}
 		b.d.opt.Log.Warn().Err(err).Msg("the second level of keys fails; it is tried again")
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, levelRetryDelay) {
 			return false
-		case <-time.After(levelPause):
 		}
 	}
 }
 
-// load reads a value into memory: a small one just so, a large one into shared memory.
+// load reads a small value onto the heap, or a large value into shared memory.
 func (b secondLevel[W]) load(ctx context.Context, k secondlevel.Key, version uint64) (l values.Loaded, err error) {
-	var room *store.Reservation
+	var reservation *store.Reservation
 	m, err := b.level.Get(ctx, k, version, func(size uint64) (_ []byte, err error) {
-		if room != nil { // the value was replaced while it was read
-			room.Discard()
-			room = nil
+		if reservation != nil { // the value was replaced while it was read
+			reservation.Discard()
+			reservation = nil
 		}
 		if size <= wire.MaxInlinePut {
 			l.Value = make([]byte, size)
 			return l.Value, nil
 		}
-		if room, err = b.d.opt.Router.Reserve(ctx, size); err != nil {
+		if reservation, err = b.d.opt.Router.Reserve(ctx, size); err != nil {
 			return nil, err
 		}
-		return room.Bytes(), nil
+		return reservation.Bytes(), nil
 	})
 	l.Size, l.Version = m.Size, m.Version
-	if room == nil {
+	if reservation == nil {
 		return l, err
 	}
 	if err == nil {
-		err = room.Publish()
+		err = reservation.Publish()
 	}
 	if err != nil {
-		room.Discard()
+		reservation.Discard()
 		return l, err
 	}
-	l.Place = room.Place
+	l.Place = reservation.Place
 	return l, nil
 }

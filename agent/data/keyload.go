@@ -31,7 +31,7 @@ const loadRanges = 8
 
 // Load is documented at keys.SecondLevel. It succeeds in the end: what is damaged is left out.
 func (b secondLevel[W]) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done func(error)) {
-	k := &b.d.keyring
+	k := &b.d.keyState
 	k.loads = append(k.loads, slotLoad{slot, each, done})
 	if len(k.loads) == 1 { // whatever else is asked for in this turn goes with it
 		b.work(b.loadSlots)
@@ -40,7 +40,7 @@ func (b secondLevel[W]) Load(slot yr.Slot, each func(key []byte, r *keys.Record)
 
 func (b secondLevel[W]) loadSlots(ctx context.Context) {
 	var loads []slotLoad
-	b.d.turn(func() { loads, b.d.keyring.loads = b.d.keyring.loads, nil })
+	b.d.withLock(func() { loads, b.d.keyState.loads = b.d.keyState.loads, nil })
 	slices.SortStableFunc(loads, func(x, y slotLoad) int { return cmp.Compare(x.slot, y.slot) })
 	var ranges errgroup.Group
 	ranges.SetLimit(loadRanges)
@@ -52,8 +52,8 @@ func (b secondLevel[W]) loadSlots(ctx context.Context) {
 		adjoining := loads[:n]
 		loads = loads[n:]
 		ranges.Go(func() error {
-			if b.insist(ctx, func() error { return b.loadRange(ctx, adjoining) }) {
-				b.d.turn(func() {
+			if b.retryUntilDone(ctx, func() error { return b.loadRange(ctx, adjoining) }) {
+				b.d.withLock(func() {
 					for _, l := range adjoining {
 						l.done(nil)
 					}
@@ -73,7 +73,7 @@ func (b secondLevel[W]) loadRange(ctx context.Context, loads []slotLoad) error {
 	}
 	var page []found
 	tell := func() {
-		b.d.turn(func() {
+		b.d.withLock(func() {
 			for i := range page {
 				k, m := &page[i].k, &page[i].m
 				r := keys.Record{

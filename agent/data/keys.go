@@ -13,34 +13,32 @@ import (
 	"yr/store/binding"
 )
 
-// Keys, as far as this node has to do with them. What each key is bound to is
-// decided by agent/keys, and agent/values has the bytes of large values; this is what
-// they stand on, and the frames of sessions that become their questions (keyset.go,
-// keyget.go, keyask.go).
+// The wiring of keys. agent/keys decides what each key is bound to, and agent/values holds large values. keyset.go, keyget.go and keyask.go
+// decode the requests of sessions.
 
-// keyring is guarded by System.mu.
-type keyring[W any] struct {
+// keyState is guarded by System.mu.
+type keyState[W any] struct {
 	*values.Node[W]
-	large  *values.Objects[W] // see objects
-	table  *binding.Table     // what keys are bound to
-	places *binding.Table     // where large values lie; under the router's lock
-	second secondLevel[W]     // if there is one
-	loads  []slotLoad         // of the second level
-	life   uint64             // incarnation of this node, 0: not known yet
-	slots  *yr.SlotMap        // the last one
-	counts keyCounts
+	large       *values.Objects[W] // access through System.objects
+	table       *binding.Table     // what keys are bound to
+	places      *binding.Table     // locations of large values; guarded by the router's lock
+	second      secondLevel[W]     // zero without a second level
+	loads       []slotLoad         // of the second level
+	incarnation uint64             // of this node; 0 until known
+	slots       *yr.SlotMap        // the latest slot map
+	counts      keyCounts
 
-	// Scratch, so that a batch of ten thousand keys allocates nothing for each.
+	// Scratch buffers, so that large batches do not allocate per key.
 	writes []keys.Write
 	names  [][]byte
 }
 
-// keyPatience is how long a question about keys may take that names no time.
-const keyPatience = time.Minute
+// defaultKeyTimeout applies to key requests without a timeout.
+const defaultKeyTimeout = time.Minute
 
-// openKeys finds what an earlier daemon knew of keys, if there was one.
+// openKeys opens the key tables, recovering those of the previous daemon.
 func (d *System[W]) openKeys() (err error) {
-	k := &d.keyring
+	k := &d.keyState
 	if k.places, err = binding.Open(d.opt.Store, "places"); err != nil {
 		return err
 	}
@@ -55,36 +53,36 @@ func (d *System[W]) openKeys() (err error) {
 		k.second = newSecondLevel(d, d.opt.Second)
 		o.SecondLevel = k.second
 	}
-	d.lock()
-	k.large = d.opt.Objects(k.places) // first: New saves values again that an earlier daemon was saving
+	d.lockRouter()
+	k.large = d.opt.Objects(k.places) // before values.New, which resumes the previous daemon's saves
 	k.Node = values.New(values.Options[W]{Host: valuesHost[W]{d}, Objects: k.large, Bound: k.table, Keys: o, Log: d.opt.Log})
 	return nil
 }
 
-// objects returns the large values, with the router's lock.
+// objects takes the router's lock, and returns the large values.
 func (d *System[W]) objects() *values.Objects[W] {
-	d.lock()
-	return d.keyring.large
+	d.lockRouter()
+	return d.keyState.large
 }
 
-// valuesHost is the data system as agent/values sees it.
+// valuesHost implements values.Host.
 type valuesHost[W any] struct{ d *System[W] }
 
 func (h valuesHost[W]) Now() time.Time                      { return h.d.now }
-func (h valuesHost[W]) Later(after time.Duration, f func()) { h.d.later(after, f) }
-func (h valuesHost[W]) Lock()                               { h.d.lock() }
+func (h valuesHost[W]) Later(after time.Duration, f func()) { h.d.after(after, f) }
+func (h valuesHost[W]) Lock()                               { h.d.lockRouter() }
 
 func (h valuesHost[W]) Load(full []byte, version uint64, done func(values.Loaded, error)) {
-	b, k := h.d.keyring.second, secondKey(full)
+	b, k := h.d.keyState.second, secondKey(full)
 	b.work(func(ctx context.Context) {
 		l, err := b.load(ctx, k, version)
-		h.d.turn(func() { done(l, err) })
+		h.d.withLock(func() { done(l, err) })
 	})
 }
 
-// keys handles a question about keys.
+// keys handles a key request.
 //
-// hot: once per question.
+// hot: once per request.
 func (s *Session[W]) keys(h wire.Header, body []byte) error {
 	s.keysAsked(h, body)
 	switch h.Type { //nolint:exhaustive // the caller has looked
@@ -103,21 +101,20 @@ func (s *Session[W]) keys(h wire.Header, body []byte) error {
 	return nil
 }
 
-// realm is whose keys a question is about: its tenant's, or those that the SDK keeps
-// for the tenant, which no key of a program can name.
+// namespace returns the namespace of a request's keys: the tenant's own, or the tenant's hidden namespace, which only the SDK uses.
 //
-// hot: every question about keys.
-func (s *Session[W]) realm(flags uint8) yr.Tenant {
+// hot: every key request.
+func (s *Session[W]) namespace(flags uint8) yr.Tenant {
 	if flags&wire.KeyHidden != 0 {
 		return s.tenant.Hidden()
 	}
 	return s.tenant
 }
 
-// Check verifies what must hold between turns.
+// Check verifies the invariants that hold between critical sections.
 func (d *System[W]) Check() (err error) {
 	d.Whole(func() {
-		k := &d.keyring
+		k := &d.keyState
 		err = errors.Join(k.table.Check(), k.places.Check(), k.large.Check(), d.streams.Check())
 	})
 	return err

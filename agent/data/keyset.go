@@ -18,12 +18,12 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 		return err
 	}
 	d := s.d
-	k := &d.keyring
+	k := &d.keyState
 	writes := k.writes[:0]
-	k.writes = nil // an answer may come back here
+	k.writes = nil // the response may reenter this function
 	var w wire.KeyWrite
 	large := false
-	tenant := s.realm(flags)
+	tenant := s.namespace(flags)
 	for range h.N {
 		if rest, err = wire.NextKeyWrite(rest, h.Flags, &w); err != nil {
 			break
@@ -52,33 +52,33 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 		Disk: h.Flags&wire.SetDisk != 0, Seal: h.Flags&wire.SetSeals != 0, TTL: time.Duration(h.TTL) * time.Second,
 		Deadline: d.now.Add(time.Duration(h.Timeout) * time.Millisecond), Writes: writes,
 	}
-	if large && h.Mode == yr.WriteThrough && d.opt.Second != nil && slices.ContainsFunc(writes, stages) {
+	if large && h.Mode == yr.WriteThrough && d.opt.Second != nil && slices.ContainsFunc(writes, needsStaging) {
 		s.stageSet(corr, set)
 	} else {
 		now, held := true, d.holdUnsaved(set)
 		k.Set(set, func(failed []keys.Outcome, err error) {
-			d.unholdAll(held)
-			if len(failed) > 0 && now && s.tryAgain(corr, set, failed) {
+			d.releaseAll(held)
+			if len(failed) > 0 && now && s.retryWhenFull(corr, set, failed) {
 				return
 			}
 			s.keyDone(corr, failed, err)
 		})
 		now = false
 	}
-	if large && !d.opt.Router.Spills() { // the turn has its lock
-		k.Evict(d.opt.Store.Crowded()) // before somebody has to wait for it
+	if large && !d.opt.Router.Spills() { // keyBinding took the router's lock
+		k.Evict(d.opt.Store.Crowded()) // evict early, before a writer has to wait
 	}
 	if h.TTL > 0 {
-		d.by(d.now.Add(set.TTL))
+		d.tickBy(d.now.Add(set.TTL))
 	}
 	clear(writes)
 	k.writes = writes
 	return nil
 }
 
-// tryAgain answers a question later in which writes found no memory, if there are any.
-func (s *Session[W]) tryAgain(corr uint64, set *keys.Set, failed []keys.Outcome) bool {
-	return s.d.keyring.Again(set, failed, func() bool { return s.closed }, func(failed []keys.Outcome, err error) { s.keyDone(corr, failed, err) })
+// retryWhenFull retries the writes that failed for lack of memory, and responds later. It returns false if there is nothing to retry.
+func (s *Session[W]) retryWhenFull(corr uint64, set *keys.Set, failed []keys.Outcome) bool {
+	return s.d.keyState.RetryWrites(set, failed, func() bool { return s.closed }, func(failed []keys.Outcome, err error) { s.keyDone(corr, failed, err) })
 }
 
 // keyBinding fills an empty b with what a written key will be bound to.
@@ -95,7 +95,7 @@ func (s *Session[W]) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Bind
 		objects := s.d.objects()
 		var place yr.Place
 		if place, err = s.holder.Publish(v.Place); err == nil {
-			b.Object, err = objects.Keep(tenant, w.Key, place, v.Contains.List())
+			b.Object, err = objects.Create(tenant, w.Key, place, v.Contains.List())
 		}
 	default:
 		return yr.E("set "+string(w.Key), yr.ParamInvalid, "a key cannot be bound to an error")
@@ -103,7 +103,7 @@ func (s *Session[W]) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Bind
 	return err
 }
 
-// keyDone answers a question whose answer has no values.
+// keyDone sends a response that carries no values.
 func (s *Session[W]) keyDone(corr uint64, outcomes []keys.Outcome, err error) {
 	s.keysAnswered(corr)
 	h := wire.KeyHead{Code: yr.CodeOf(err), N: len(outcomes)}

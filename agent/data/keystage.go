@@ -14,27 +14,26 @@ import (
 	"yr/store/secondlevel"
 )
 
-// A large value that is written through goes to the second level before its key is bound to it.
-// That takes seconds, in which a disk may fill up or the node may die. Then the key keeps the
-// value that it had, and nobody has seen the new one.
+// A large write-through value is staged in the second level before its key is bound. Staging takes seconds, during which the disk may fill
+// up or the node may die. The key then keeps its old value, and no reader has seen the new one.
 
-// stages reports whether a write is of that kind, if its mode is.
-func stages(w keys.Write) bool { return w.Size > secondlevel.RecordsMost && len(w.Nested) == 0 }
+// needsStaging reports whether a write-through write must be staged.
+func needsStaging(w keys.Write) bool { return w.Size > secondlevel.RecordsMost && len(w.Nested) == 0 }
 
 // stageSet stages the large values of a request, and then binds all its keys, or none.
-func (s *Session[W]) stageSet(corr uint64, asked *keys.Set) {
-	d, set := s.d, ownSet(asked)
-	patience := set.Deadline.Sub(d.now)
-	if patience <= 0 {
-		patience = keyPatience
+func (s *Session[W]) stageSet(corr uint64, request *keys.Set) {
+	d, set := s.d, cloneSet(request)
+	timeout := set.Deadline.Sub(d.now)
+	if timeout <= 0 {
+		timeout = defaultKeyTimeout
 	}
 	d.markStaging(set, true)
 	d.background(func(ctx context.Context) {
-		ctx, stop := context.WithTimeout(ctx, patience)
+		ctx, stop := context.WithTimeout(ctx, timeout)
 		defer stop()
-		staged, err := d.keyring.second.stage(ctx, set)
-		d.turn(func() {
-			if err == nil && s.closed { // its program may have been started again, and have written something newer
+		staged, err := d.keyState.second.stage(ctx, set)
+		d.withLock(func() {
+			if err == nil && s.closed { // the program may have restarted and written a newer value
 				err = yr.E("set", yr.Interrupted, "the session has ended")
 			}
 			d.markStaging(set, false)
@@ -43,7 +42,7 @@ func (s *Session[W]) stageSet(corr uint64, asked *keys.Set) {
 	})
 }
 
-// markStaging keeps the values of a request from being taken for orphans while no key is bound to them.
+// markStaging protects a request's values from the orphan check while no key is bound to them.
 func (d *System[W]) markStaging(set *keys.Set, staging bool) {
 	for i := range set.Writes {
 		if object := set.Writes[i].Object; !object.IsZero() {
@@ -52,9 +51,9 @@ func (d *System[W]) markStaging(set *keys.Set, staging bool) {
 	}
 }
 
-// ownSet copies a request out of its frame.
-func ownSet(asked *keys.Set) *keys.Set {
-	set := *asked
+// cloneSet copies a request out of its frame.
+func cloneSet(request *keys.Set) *keys.Set {
+	set := *request
 	set.Writes = slices.Clone(set.Writes)
 	for i := range set.Writes {
 		w := &set.Writes[i]
@@ -66,13 +65,13 @@ func ownSet(asked *keys.Set) *keys.Set {
 	return &set
 }
 
-// stage returns what it has staged, by the index of the write, also with an error.
+// stage returns the staged values by write index, even after an error.
 func (b secondLevel[W]) stage(ctx context.Context, set *keys.Set) ([]secondlevel.Staged, error) {
 	staged := make([]secondlevel.Staged, len(set.Writes))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(largeThreads)
 	for i, w := range set.Writes {
-		if !stages(w) || yr.CheckKey(w.Key) != nil {
+		if !needsStaging(w) || yr.CheckKey(w.Key) != nil {
 			continue
 		}
 		group.Go(func() error {
@@ -85,9 +84,9 @@ func (b secondLevel[W]) stage(ctx context.Context, set *keys.Set) ([]secondlevel
 	return staged, group.Wait()
 }
 
-// bindStaged goes on with a request when staging has ended.
+// bindStaged completes a request after staging.
 func (s *Session[W]) bindStaged(corr uint64, set *keys.Set, staged []secondlevel.Staged, err error) {
-	k := &s.d.keyring
+	k := &s.d.keyState
 	for i, one := range staged {
 		if one != nil {
 			k.second.staged[set.Writes[i].Object] = one
@@ -95,7 +94,7 @@ func (s *Session[W]) bindStaged(corr uint64, set *keys.Set, staged []secondlevel
 	}
 	held := s.d.holdUnsaved(set)
 	done := func(failed []keys.Outcome, err error) {
-		s.d.unholdAll(held)
+		s.d.releaseAll(held)
 		for i := range set.Writes {
 			if unused := k.second.takeStaged(set.Writes[i].Object); unused != nil {
 				s.d.background(func(context.Context) { unused.Discard() })
@@ -105,7 +104,7 @@ func (s *Session[W]) bindStaged(corr uint64, set *keys.Set, staged []secondlevel
 	}
 	if err == nil {
 		k.Set(set, done)
-		s.d.by(s.d.now.Add(set.TTL))
+		s.d.tickBy(s.d.now.Add(set.TTL))
 		return
 	}
 	failed := make([]keys.Outcome, len(set.Writes))
@@ -118,26 +117,26 @@ func (s *Session[W]) bindStaged(corr uint64, set *keys.Set, staged []secondlevel
 	done(failed, yr.E("set", yr.CodeOf(err), "nothing was changed, because the second level did not take the value: %v", err))
 }
 
-// holdUnsaved keeps the objects of a write-through: another write may replace one before it is saved, and then fail.
+// holdUnsaved pins the objects of a write-through, because another write may replace one before it is saved, and then fail.
 func (d *System[W]) holdUnsaved(set *keys.Set) (held []func()) {
 	for i := 0; set.Mode == yr.WriteThrough && i < len(set.Writes); i++ {
 		if object := set.Writes[i].Object; !object.IsZero() {
-			if letGo := d.objects().Hold(object); letGo != nil {
-				held = append(held, letGo)
+			if release := d.objects().Hold(object); release != nil {
+				held = append(held, release)
 			}
 		}
 	}
 	return held
 }
 
-func (d *System[W]) unholdAll(held []func()) {
-	for _, letGo := range held {
-		d.lock()
-		letGo()
+func (d *System[W]) releaseAll(held []func()) {
+	for _, release := range held {
+		d.lockRouter()
+		release()
 	}
 }
 
-// takeStaged hands over what was staged of an object; nil if nothing was.
+// takeStaged removes and returns an object's staged value, or nil.
 func (b secondLevel[W]) takeStaged(object yr.ID) secondlevel.Staged {
 	staged := b.staged[object]
 	delete(b.staged, object)

@@ -10,10 +10,10 @@ import (
 	"yr/pkg/yr"
 )
 
-// Keys and streams of several nodes. They use the links that the router makes, and it says when the life of one
-// begins and ends. A life ends only within Whole, so nothing that was meant for it is said to the next.
+// Keys and streams across nodes. They use the router's links, and the router reports when a peer connects, restarts or is lost. A peer is
+// dropped only within Whole, so frames meant for one daemon never reach its successor.
 
-// Leader says which slots of keys this node decides about. Its methods are documented at keys.Cluster.
+// Leader connects this node's key slots with the cluster's leader. keys.Cluster documents the methods.
 type Leader interface {
 	Authority() time.Time
 	SlotsInSync(version uint64, slots []yr.Slot)
@@ -26,23 +26,23 @@ type Link interface {
 	Flusher
 }
 
-// peer is one life of another node's daemon. Guarded by System.mu.
+// peer is the state shared with one run of another node's daemon. Guarded by System.mu.
 type peer[W any] struct {
-	d        *System[W]
-	link     Link   // nil: it is not ready to listen
-	early    []byte // what is said until then
-	heard    bool   // what comes from the node is of this life
-	ended    bool
-	streams  *streams.Peer
-	requests map[uint64]func(h wire.Header, body []byte, err error)
-	corr     uint64
+	d         *System[W]
+	link      Link   // nil until the link is established
+	buffered  []byte // frames queued until then
+	receiving bool   // incoming frames come from this run of the daemon
+	ended     bool
+	streams   *streams.Peer
+	requests  map[uint64]func(h wire.Header, body []byte, err error)
+	corr      uint64
 }
 
-// peer finds or makes what is known of a node.
+// peer returns a node's peer, creating it if necessary.
 func (d *System[W]) peer(node yr.Node) *peer[W] {
 	p := d.peers[node]
 	if p == nil {
-		d.lock()
+		d.lockRouter()
 		d.opt.Router.Meet(node)
 		p = &peer[W]{d: d, requests: map[uint64]func(wire.Header, []byte, error){}}
 		p.streams = d.streams.NewPeer(node, d.opt.Tag.NewID(), p)
@@ -55,30 +55,30 @@ func (p *peer[W]) queue(add func(dst []byte) []byte) {
 	switch {
 	case p.ended:
 	case p.link == nil:
-		p.early = add(p.early)
+		p.buffered = add(p.buffered)
 	default:
-		p.d.touch(p.link)
+		p.d.markDirty(p.link)
 		if p.link.Queue(add) > session.WriteAt {
 			p.link.Flush()
 		}
 	}
 }
 
-// Send is documented at streams.Conn.
+// Send implements streams.Conn.
 func (p *peer[W]) Send(frame []byte) {
 	p.queue(func(dst []byte) []byte { return append(dst, frame...) })
 }
 
-// Expect is documented at streams.Link.
-func (p *peer[W]) Expect(answer func(h wire.Header, body []byte, err error)) uint64 {
+// Expect implements streams.Link.
+func (p *peer[W]) Expect(onResponse func(h wire.Header, body []byte, err error)) uint64 {
 	p.corr++
-	p.requests[p.corr] = answer
+	p.requests[p.corr] = onResponse
 	return p.corr
 }
 
 // FromPeer reports whether another node's frame of this type is for the data system.
 func FromPeer(t wire.Type) bool {
-	return isKeyMessage(t) || isStreamQuestion(t) || isStreamAnswer(t) ||
+	return isKeyMessage(t) || isStreamRequest(t) || isStreamResponse(t) ||
 		t == wire.StreamGrant || t == wire.StreamLost || t == wire.StreamPart || t == wire.StreamMove
 }
 
@@ -87,27 +87,27 @@ func isKeyMessage(t wire.Type) bool {
 		t == wire.KeyStale || t == wire.KeyForgotten || t == wire.KeyKept || t == wire.KeyDrop
 }
 
-func isStreamAnswer(t wire.Type) bool { return t == wire.StreamDone || t == wire.StreamBlocks }
+func isStreamResponse(t wire.Type) bool { return t == wire.StreamDone || t == wire.StreamBlocks }
 
-// FromNode handles whole frames of another node in one turn, up to the first that is not for the data system.
+// FromNode handles another node's frames in one critical section, up to the first frame that is not for the data system.
 //
 // hot: once per read.
 func (d *System[W]) FromNode(node yr.Node, frames []byte) (rest []byte, err error) {
-	d.turn(func() {
+	d.withLock(func() {
 		p := d.peers[node]
-		if p == nil || !p.heard {
-			return // said in a life that has ended since: the node's, or this one's
+		if p == nil || !p.receiving {
+			return // the frames predate a restart of either node
 		}
 		rest, err = wire.While(frames, FromPeer, func(h wire.Header, body []byte) error {
 			switch {
 			case isKeyMessage(h.Type):
-				return d.keyring.Frame(node, h, body)
-			case !isStreamAnswer(h.Type):
+				return d.keyState.Frame(node, h, body)
+			case !isStreamResponse(h.Type):
 				return p.streams.Frame(h, body)
 			}
-			if answer := p.requests[h.Corr]; answer != nil {
+			if onResponse := p.requests[h.Corr]; onResponse != nil {
 				delete(p.requests, h.Corr)
-				answer(h, body, nil)
+				onResponse(h, body, nil)
 			}
 			return nil
 		})
@@ -115,81 +115,82 @@ func (d *System[W]) FromNode(node yr.Node, frames []byte) (rest []byte, err erro
 	return rest, err
 }
 
-// Linked posts that a node listens.
+// Linked posts that the link to a node is established.
 func (d *System[W]) Linked(node yr.Node, link Link) {
 	d.Post(func() {
 		p := d.peer(node)
-		p.link, p.heard, d.met[node] = link, true, true
-		p.Send(p.early)
-		p.early = nil
+		p.link, p.receiving, d.everLinked[node] = link, true, true
+		p.Send(p.buffered)
+		p.buffered = nil
 	})
 }
 
-// Greeted posts whether a node takes streams over.
+// Greeted posts whether a node supports moving streams.
 func (d *System[W]) Greeted(node yr.Node, takesStreams bool) {
 	d.Post(func() { d.peer(node).streams.Moves(takesStreams) })
 }
 
-// Restarted posts that the daemon of a node is a new one. It is heard at once, and listens when Linked says so.
+// Restarted posts that a node's daemon has restarted. Its frames are accepted at once, and frames for it are buffered until Linked.
 func (d *System[W]) Restarted(node yr.Node) {
 	d.Post(func() {
 		restarted := fmt.Sprintf("the daemon of node %s was restarted", node)
-		d.lose(node, restarted+"; open the producer or consumer again", yr.E("node "+string(node), yr.Communication, "%s; try again", restarted))
-		d.peer(node).heard = true
+		d.dropPeer(node, restarted+"; open the producer or consumer again", yr.E("node "+string(node), yr.Communication, "%s; try again", restarted))
+		d.peer(node).receiving = true
 	})
 }
 
 // Lost posts that everything that was shared with a node is gone.
 func (d *System[W]) Lost(node yr.Node, cause error) {
-	d.Post(func() { d.lose(node, yr.Reason(cause), cause) })
+	d.Post(func() { d.dropPeer(node, yr.Reason(cause), cause) })
 }
 
-// Dead posts, after Lost, that the leader has given the node up.
-func (d *System[W]) Dead(node yr.Node) { d.Post(func() { d.keyring.NodeLost(node, true) }) }
+// Dead posts, after Lost, that the leader has declared the node dead.
+func (d *System[W]) Dead(node yr.Node) { d.Post(func() { d.keyState.NodeLost(node, true) }) }
 
-func (d *System[W]) lose(node yr.Node, forEndpoints string, cause error) {
+func (d *System[W]) dropPeer(node yr.Node, forEndpoints string, cause error) {
 	if p := d.peers[node]; p != nil {
-		delete(d.peers, node) // what follows may speak to its successor
+		delete(d.peers, node) // first, because the callbacks below may contact the node's next daemon
 		p.ended = true
 		p.streams.Lost(forEndpoints)
-		for _, answer := range p.requests {
-			answer(wire.Header{}, nil, cause)
+		for _, onResponse := range p.requests {
+			onResponse(wire.Header{}, nil, cause)
 		}
 	}
-	d.keyring.NodeLost(node, false)
+	d.keyState.NodeLost(node, false)
 }
 
-// Reborn posts that this node has a new life, after all others were Lost to the former one.
+// Reborn posts that this node has a new incarnation. All peers must have been reported as Lost.
 func (d *System[W]) Reborn(incarnation uint64) {
 	d.Post(func() {
-		k := &d.keyring
-		if k.life = incarnation; k.slots != nil {
+		k := &d.keyState
+		k.incarnation = incarnation
+		if k.slots != nil {
 			k.Map(k.slots, incarnation)
 		}
 		d.streams.Reborn()
-		d.by(d.now)
+		d.tickBy(d.now)
 	})
 }
 
-// Slots takes a new slot map. This node decides by it when Slots returns. incarnation
-// is its first life; of a later one Reborn tells, and until then the map is that of others.
+// Slots applies a new slot map before it returns. incarnation is used only on the first call. Later incarnations come from Reborn, and
+// until then this node treats their slots as another node's.
 func (d *System[W]) Slots(m *yr.SlotMap, incarnation uint64) {
-	d.turn(func() {
-		k := &d.keyring
-		if k.life == 0 {
-			k.life = incarnation
+	d.withLock(func() {
+		k := &d.keyState
+		if k.incarnation == 0 {
+			k.incarnation = incarnation
 		}
 		k.slots = m
-		k.Map(m, k.life)
-		d.by(d.now)
+		k.Map(m, k.incarnation)
+		d.tickBy(d.now)
 	})
 }
 
-// keyCluster is the cluster as agent/keys sees it.
+// keyCluster implements keys.Cluster.
 type keyCluster[W any] struct {
 	Leader
 	d *System[W]
 }
 
 func (c keyCluster[W]) Send(to yr.Node, add func(dst []byte) []byte) { c.d.peer(to).queue(add) }
-func (c keyCluster[W]) Met(node yr.Node) bool                        { return c.d.met[node] }
+func (c keyCluster[W]) Met(node yr.Node) bool                        { return c.d.everLinked[node] }

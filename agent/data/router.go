@@ -13,82 +13,83 @@ import (
 	"yr/store"
 )
 
-// The way between the data system and the router, in both directions.
+// The interface between the data system and the router, in both directions.
 
-// Router is what the data system needs of the router, beside the objects of large values.
+// Router is what the data system needs from the router, apart from the objects of large values.
 type Router interface {
-	// Lock begins a turn of the router. Unlock ends it, and appends the connections that are to be written.
+	// Lock takes the router's lock. Unlock releases it, and appends the connections to flush.
 	Lock()
 	Unlock(dirty []Flusher) []Flusher
 
-	// With that lock:
+	// These methods need the router's lock:
 
-	// Meet has a link made to a node. From then on the System is told what becomes of it.
+	// Meet opens a link to a node. From then on, the router reports the link's state to the System.
 	Meet(node yr.Node)
 	// Reach finds the node with a tag. then runs with the router's lock, now or later.
 	Reach(tag yr.Tag, then func(node yr.Node, err error))
-	// Home is the node that made an object; "" if that is not known here.
+	// Home returns the node that created an object, or "" if it is unknown.
 	Home(object yr.ID) yr.Node
 	// Freed tells a session that it may use a place in its slab again.
 	Freed(lessee yr.ID, p yr.Place)
-	// MakeRoom has shared memory freed, if anything can leave it.
+	// MakeRoom frees shared memory by eviction, if possible.
 	MakeRoom(size uint64)
-	// Spills reports whether a disk takes what memory has no room for.
+	// Spills reports whether objects spill to disk when memory is full.
 	Spills() bool
 
-	// Without it:
+	// These methods are called without the router's lock:
 
-	// Bytes opens an object where it lies. It may wait for the disk.
+	// Bytes opens an object in place. It may wait for the disk.
 	Bytes(ctx context.Context, object yr.ID) (f *os.File, offset, length int64, release func(), err error)
-	// Reserve waits for room in shared memory.
+	// Reserve waits for free space in shared memory.
 	Reserve(ctx context.Context, size uint64) (*store.Reservation, error)
-	// InOrder runs f in the background, after all that was asked of the registry before.
+	// InOrder runs f in the background, after all earlier requests to the registry.
 	InOrder(f func(ctx context.Context))
 }
 
 // Flusher is a connection with frames queued.
 type Flusher interface{ Flush() }
 
-// The methods below are the router's: it calls them under its lock, and they post.
+// The router calls the methods below under its own lock, so they use Post.
 
-// Ask asks about keys that no session asks about. then runs with the router's lock; it may be nil.
+// Ask sends a key request on the node's own behalf. then, if not nil, runs under the router's lock.
 func (d *System[W]) Ask(what keys.What, tenant yr.Tenant, names [][]byte, ttl time.Duration, then func([]keys.Outcome, error)) {
 	d.Post(func() {
-		q := &keys.Names{What: what, Tenant: tenant, Keys: names, TTL: ttl, Deadline: d.now.Add(keyPatience)}
-		d.keyring.Names(q, func(outcomes []keys.Outcome, err error) {
+		q := &keys.Names{What: what, Tenant: tenant, Keys: names, TTL: ttl, Deadline: d.now.Add(defaultKeyTimeout)}
+		d.keyState.Names(q, func(outcomes []keys.Outcome, err error) {
 			if then != nil {
-				d.lock()
+				d.lockRouter()
 				then(outcomes, err)
 			}
 		})
 	})
 }
 
-// Evict has keys end that may, until want bytes are on their way.
-func (d *System[W]) Evict(want uint64) { d.Post(func() { d.keyring.Evict(want) }) }
+// Evict starts evicting keys to free want bytes.
+func (d *System[W]) Evict(want uint64) { d.Post(func() { d.keyState.Evict(want) }) }
 
-// Trim has streams give back the pages that they do not use.
+// Trim releases the unused pages of streams.
 func (d *System[W]) Trim() { d.Post(d.streams.Trim) }
 
-// Drain says whether this node is being drained.
+// Drain sets whether this node is draining.
 func (d *System[W]) Drain(draining bool) {
 	d.Post(func() {
-		d.keyring.Leave(draining)
+		d.keyState.SetDraining(draining)
 		d.streams.Drain(draining)
 	})
 }
 
-// MoveStreams makes a round of a drain. homes runs with the router's lock, if there is anything to move.
+// MoveStreams runs one round of moving streams during a drain. If there are streams, homes is called under the router's lock to list the
+// target nodes.
 func (d *System[W]) MoveStreams(homes func() map[yr.Node]yr.Tag) {
 	d.Post(func() {
 		if d.streams.Len() == 0 {
 			return
 		}
-		d.lock()
-		var to []streams.Home
+		d.lockRouter()
+		var to []streams.Target
 		tags := homes()
 		for _, node := range slices.Sorted(maps.Keys(tags)) {
-			to = append(to, streams.Home{Peer: d.peer(node).streams, Tag: tags[node]})
+			to = append(to, streams.Target{Peer: d.peer(node).streams, Tag: tags[node]})
 		}
 		d.streams.MoveTo(to)
 	})
@@ -97,13 +98,13 @@ func (d *System[W]) MoveStreams(homes func() map[yr.Node]yr.Tag) {
 // Left is what keeps the node from leaving: the number of large values that another node has yet to take, and the
 // streams that live here. It is called within Whole.
 func (d *System[W]) Left() (values int, streams []yr.Remainder) {
-	if d.keyring.Needed() {
+	if d.keyState.BlocksDrain() {
 		values = d.objects().Kept()
 	}
 	return values, d.streams.Remainders()
 }
 
-// Held counts the keys whose home is this node, and the large values in its memory. It runs in Whole.
+// Held counts the keys for which this node is the primary, and the large values in its memory. Call it within Whole.
 func (d *System[W]) Held() (keys, values int) {
-	return d.keyring.AtHome(d.keyring.table.Len), d.objects().Kept()
+	return d.keyState.AtHome(d.keyState.table.Len), d.objects().Kept()
 }

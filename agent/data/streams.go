@@ -10,10 +10,9 @@ import (
 	"yr/stream/journal"
 )
 
-// Streams, as far as this node has to do with them: agent/streams decides, and this is
-// what it stands on.
+// The wiring of streams. Their state machine is in agent/streams.
 
-// openStreams brings back the durable streams of before.
+// openStreams restores the durable streams from their journal.
 func (d *System[W]) openStreams() error {
 	if d.opt.StreamDir == "" {
 		return nil
@@ -22,10 +21,10 @@ func (d *System[W]) openStreams() error {
 		if err != nil {
 			d.opt.Log.Warn().Err(err).Str("stream", k.Name).Msg("a durable stream cannot be written; its producers are told so")
 		}
-		d.turn(func() { d.streams.Synced(k, last, err) })
+		d.withLock(func() { d.streams.Synced(k, last, err) })
 	}})
 	var err error
-	d.turn(func() {
+	d.withLock(func() {
 		err = j.Load(func(state []byte) (stream.Key, bool) {
 			k, ok := stream.Known(state)
 			return k, ok && d.streams.Restore(state, j) == nil
@@ -39,17 +38,17 @@ func (d *System[W]) openStreams() error {
 	return j.Open(d.ctx)
 }
 
-// Streams shows the streams that live here.
+// Streams lists the streams that this node owns.
 func (d *System[W]) Streams() []yr.StreamView {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.streams.Views(d.opt.Node)
 }
 
-// DeleteStream deletes a stream of any node that nobody has open.
+// DeleteStream deletes a stream on any node. The stream must not be open.
 func (d *System[W]) DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error {
 	done := make(chan error, 1)
-	d.turn(func() { d.streams.Remove(stream.Key{Tenant: tenant, Name: name}, func(err error) { done <- err }) })
+	d.withLock(func() { d.streams.Remove(stream.Key{Tenant: tenant, Name: name}, func(err error) { done <- err }) })
 	select {
 	case err := <-done:
 		return err
@@ -58,16 +57,16 @@ func (d *System[W]) DeleteStream(ctx context.Context, tenant yr.Tenant, name str
 	}
 }
 
-// streamHost is the data system as its streams see it.
+// streamHost implements streams.Host.
 type streamHost[W any] struct{ d *System[W] }
 
 func (h streamHost[W]) Now() time.Time   { return h.d.now }
-func (h streamHost[W]) By(t time.Time)   { h.d.by(t) }
+func (h streamHost[W]) By(t time.Time)   { h.d.tickBy(t) }
 func (h streamHost[W]) Capacity() uint64 { return h.d.opt.Store.Capacity() }
 
 func (h streamHost[W]) Free(p yr.Place) {
 	if lessee, ok := h.d.opt.Store.Free(p); ok {
-		h.d.lock()
+		h.d.lockRouter()
 		h.d.opt.Router.Freed(lessee, p)
 	}
 }
@@ -78,28 +77,28 @@ func (h streamHost[W]) Publish(session yr.ID, p yr.Place) error {
 func (h streamHost[W]) Read(p yr.Place) ([]byte, error) { return h.d.opt.Store.Read(p) }
 
 func (h streamHost[W]) Page(size uint64) (stream.Page, error) {
-	room, err := h.d.opt.Store.Reserve(size)
+	reservation, err := h.d.opt.Store.Reserve(size)
 	if err != nil {
-		h.d.lock()
+		h.d.lockRouter()
 		h.d.opt.Router.MakeRoom(size)
 		return stream.Page{}, err
 	}
-	p := stream.Page{Place: room.Place, Bytes: room.Bytes()}
-	return p, room.Publish()
+	p := stream.Page{Place: reservation.Place, Bytes: reservation.Bytes()}
+	return p, reservation.Publish()
 }
 
-// Background goes through the queue of the registry, whose order names rely on.
+// Background uses the registry's queue, because stream names depend on the order of requests.
 func (h streamHost[W]) Background(f func(ctx context.Context) func()) {
 	h.d.opt.Router.InOrder(func(ctx context.Context) {
 		if then := f(ctx); then != nil {
-			h.d.turn(then)
+			h.d.withLock(then)
 		}
 	})
 }
 
 func (h streamHost[W]) Reach(tag yr.Tag, then func(*streams.Peer, error)) {
 	d := h.d
-	d.lock()
+	d.lockRouter()
 	d.opt.Router.Reach(tag, func(node yr.Node, err error) {
 		d.Post(func() {
 			if err != nil {

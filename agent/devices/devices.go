@@ -1,7 +1,5 @@
-// Package devices is a node's part in device objects. It connects its processes
-// with the cluster's table of locations, keeps that table when it is the first node
-// of the slot map, and makes connections between processes (dial.go). It never sees
-// device memory. DESIGN.md tells why.
+// Package devices is a node's service for device objects. It connects local processes to the cluster's location table, hosts that table on
+// the first node of the slot map, and brokers connections between processes (dial.go). It never touches device memory. See DESIGN.md.
 package devices
 
 import (
@@ -20,8 +18,8 @@ import (
 
 const (
 	protocol = "devices"
-	// patience is for another daemon to take a connection and answer its first message.
-	patience = 5 * time.Second
+	// handshakeTimeout is how long another daemon may take to accept a connection, and to respond to its first message.
+	handshakeTimeout = 5 * time.Second
 )
 
 // Options configure a Service.
@@ -30,58 +28,58 @@ type Options struct {
 	Peers *peer.Peers
 }
 
-// Service serves the device clients of a node. New, Open, Close.
+// Service serves the device clients of a node.
 type Service struct {
-	opt     Options
-	life    context.Context // every connection ends with it
-	end     context.CancelFunc
-	running sync.WaitGroup
+	opt    Options
+	ctx    context.Context // every connection ends with it
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
-	mu      sync.Mutex
-	nodes   map[yr.Node]yr.SlotNode // that live
-	keeper  yr.SlotNode             // of the table; zero before the first slot map
-	local   map[string]*client      // by member: processes of this node
-	table   *table.Table            // nil: another node keeps it
-	members map[string]*client      // of that table, on any node
+	mu         sync.Mutex
+	nodes      map[yr.Node]yr.SlotNode // live nodes
+	tableOwner yr.SlotNode             // zero before the first slot map
+	local      map[string]*client      // processes on this node, by member ID
+	table      *table.Table            // nil unless this node is tableOwner
+	members    map[string]*client      // the table's members on all nodes
 }
 
-// A client is a member, and the link that leads to it.
+// client is a member with its connection.
 type client struct {
 	table.Member
 	*link
 }
 
-// New returns a service that knows no table until Slots.
+// New returns a Service. It has no table until the first call of Slots.
 func New(opt Options) *Service {
 	s := &Service{opt: opt, local: map[string]*client{}, members: map[string]*client{}}
-	s.life, s.end = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
 
-// Open begins to answer other nodes.
+// Open starts accepting connections from other nodes.
 func (s *Service) Open(context.Context) error {
 	l := s.opt.Peers.Listen(protocol)
-	context.AfterFunc(s.life, func() { _ = l.Close() })
-	s.running.Go(func() {
+	context.AfterFunc(s.ctx, func() { _ = l.Close() })
+	s.wg.Go(func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
-			s.running.Go(func() { s.servePeer(conn) })
+			s.wg.Go(func() { s.servePeer(conn) })
 		}
 	})
 	return nil
 }
 
-// Close ends all connections but those that processes have with each other.
+// Close closes all connections except direct ones between processes.
 func (s *Service) Close(context.Context) error {
-	s.end()
-	s.running.Wait()
+	s.cancel()
+	s.wg.Wait()
 	return nil
 }
 
-// Slots takes a new slot map. If the table moves, everybody is cut off, and tells the new one what they hold.
+// Slots applies a new slot map. If the table moves, all clients are disconnected, and register their objects with the new table.
 func (s *Service) Slots(m *yr.SlotMap) {
 	living := slices.DeleteFunc(slices.Clone(m.Nodes), func(n yr.SlotNode) bool { return n.ID == "" })
 	if len(living) == 0 {
@@ -94,8 +92,8 @@ func (s *Service) Slots(m *yr.SlotMap) {
 	for _, n := range living {
 		s.nodes[n.ID] = n
 	}
-	moved := living[0].ID != s.keeper.ID
-	s.keeper = living[0]
+	moved := living[0].ID != s.tableOwner.ID
+	s.tableOwner = living[0]
 	for _, c := range s.members {
 		if moved || before[c.Node].ID != "" && s.nodes[c.Node].ID == "" {
 			c.close()
@@ -108,18 +106,18 @@ func (s *Service) Slots(m *yr.SlotMap) {
 		c.close()
 	}
 	s.table, s.members = nil, map[string]*client{}
-	if s.keeper.ID == s.opt.Node {
+	if s.tableOwner.ID == s.opt.Node {
 		s.table = table.New(time.Now())
 	}
 }
 
-// Serve takes the connection of a process that was admitted, and returns when that
-// has ended. It calls welcome once the table can be reached, and fails only before.
-func (s *Service) Serve(conn *net.UnixConn, who table.Member, welcome func() error) error {
-	who.Node = s.opt.Node
-	c := &client{who, newLink(conn)}
+// Serve handles the connection of an admitted process until it closes. It calls welcome once the table is reachable, and returns no error
+// after that.
+func (s *Service) Serve(conn *net.UnixConn, member table.Member, welcome func() error) error {
+	member.Node = s.opt.Node
+	c := &client{member, newLink(conn)}
 	s.mu.Lock()
-	keeper := s.keeper
+	tableOwner := s.tableOwner
 	s.local[c.ID] = c
 	s.mu.Unlock()
 	defer func() {
@@ -129,21 +127,21 @@ func (s *Service) Serve(conn *net.UnixConn, who table.Member, welcome func() err
 			delete(s.local, c.ID)
 		}
 	}()
-	defer context.AfterFunc(s.life, c.close)()
+	defer context.AfterFunc(s.ctx, c.close)()
 
-	tell := func(m *message) { s.handle(c, m) }
-	if keeper.ID == s.opt.Node || keeper.ID == "" {
+	toTable := func(m *message) { s.handle(c, m) }
+	if tableOwner.ID == s.opt.Node || tableOwner.ID == "" {
 		if err := s.join(c); err != nil {
 			return err
 		}
 		defer s.leave(c)
 	} else {
 		join := &message{Kind: wirepb.DeviceMessage_JOIN, Member: c.ID, Tenant: string(c.Tenant), Pid: int64(c.PID), Command: c.Command}
-		far, err := s.call(keeper, join)
+		upstream, err := s.dialPeer(tableOwner, join)
 		if err != nil {
 			return err
 		}
-		up := newLink(far)
+		up := newLink(upstream)
 		var relay sync.WaitGroup
 		relay.Go(func() {
 			up.run(c.send)
@@ -151,7 +149,7 @@ func (s *Service) Serve(conn *net.UnixConn, who table.Member, welcome func() err
 		})
 		defer relay.Wait()
 		defer up.close()
-		tell = up.send
+		toTable = up.send
 	}
 	if err := welcome(); err != nil {
 		c.close()
@@ -163,28 +161,28 @@ func (s *Service) Serve(conn *net.UnixConn, who table.Member, welcome func() err
 		if m.GetKind() == wirepb.DeviceMessage_DIAL {
 			dials.Go(func() { s.dial(c, m) })
 		} else {
-			tell(m)
+			toTable(m)
 		}
 	})
 	return nil
 }
 
-// call makes a connection to another node, which has agreed to what first says.
-func (s *Service) call(node yr.SlotNode, first *message) (net.Conn, error) {
+// dialPeer connects to another node, sends first, and waits for the node to accept it.
+func (s *Service) dialPeer(node yr.SlotNode, first *message) (net.Conn, error) {
 	op := "reach node " + string(node.ID)
-	ctx, cancel := context.WithTimeout(s.life, patience)
+	ctx, cancel := context.WithTimeout(s.ctx, handshakeTimeout)
 	defer cancel()
 	conn, err := s.opt.Peers.Dial(ctx, node.Address, protocol)
 	if err != nil {
 		return nil, yr.E(op, yr.Communication, "%v", err)
 	}
-	_ = conn.SetDeadline(time.Now().Add(patience))
-	var answer *message
+	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	var response *message
 	if _, err = conn.Write(encode(first)); err == nil {
-		answer, err = receive(conn)
+		response, err = receive(conn)
 	}
-	if err == nil && answer.GetCode() != 0 {
-		err = errors.New(answer.GetText())
+	if err == nil && response.GetCode() != 0 {
+		err = errors.New(response.GetText())
 	}
 	if err != nil {
 		_ = conn.Close()
@@ -194,9 +192,9 @@ func (s *Service) call(node yr.SlotNode, first *message) (net.Conn, error) {
 	return conn, nil
 }
 
-// servePeer is the other end of call.
+// servePeer is the server side of dialPeer.
 func (s *Service) servePeer(conn net.Conn) {
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	first, err := receive(conn)
 	_ = conn.SetDeadline(time.Time{})
 	if err != nil {
@@ -212,22 +210,22 @@ func (s *Service) servePeer(conn net.Conn) {
 		PID: int(first.GetPid()), Command: first.GetCommand(),
 	}, newLink(conn)}
 	defer s.leave(c)
-	if agree(conn, s.join(c)) {
-		defer context.AfterFunc(s.life, c.close)()
+	if finishHandshake(conn, s.join(c)) {
+		defer context.AfterFunc(s.ctx, c.close)()
 		c.run(func(m *message) { s.handle(c, m) })
 	}
 }
 
-// agree answers the first message of another node, and closes a connection that is refused.
-func agree(conn net.Conn, refusal error) bool {
-	if _, err := conn.Write(encode(answerOf(0, refusal))); err != nil || refusal != nil {
+// finishHandshake responds to another node's first message. It closes a refused connection and returns false.
+func finishHandshake(conn net.Conn, refusal error) bool {
+	if _, err := conn.Write(encode(newResponse(0, refusal))); err != nil || refusal != nil {
 		_ = conn.Close()
 		return false
 	}
 	return true
 }
 
-func answerOf(request uint64, err error) *message {
+func newResponse(request uint64, err error) *message {
 	m := &message{Kind: wirepb.DeviceMessage_ANSWER, Request: request}
 	if err != nil {
 		m.Code, m.Text = uint32(yr.CodeOf(err)), err.Error() //nolint:gosec // codes are small and positive
@@ -272,7 +270,7 @@ func (s *Service) deliver(sends []table.Send) {
 	}
 }
 
-// Views lists the device objects of the whole cluster, or nothing if another node keeps the table.
+// Views lists the cluster's device objects, or nothing if another node owns the table.
 func (s *Service) Views() []yr.DeviceView {
 	s.mu.Lock()
 	defer s.mu.Unlock()

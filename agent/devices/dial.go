@@ -15,17 +15,17 @@ import (
 	"yr/pkg/yr"
 )
 
-// Connections between processes. No process listens: each is handed a socket whose
-// other end the daemons have found to be of the same cluster and tenant.
+// Connections between processes. No process listens. Each receives a socket from its daemon, after the daemons have checked that both ends
+// belong to the same cluster and tenant.
 
-// dial answers the DIAL of a process here.
+// dial handles a DIAL from a local process.
 func (s *Service) dial(c *client, m *message) {
 	end, err := s.connect(c.Tenant, yr.Node(m.GetNode()), m.GetMember())
 	if err != nil {
-		c.send(answerOf(m.GetRequest(), err))
+		c.send(newResponse(m.GetRequest(), err))
 		return
 	}
-	c.hand(&message{Kind: wirepb.DeviceMessage_DIALED, Request: m.GetRequest(), Node: string(s.opt.Node)}, end)
+	c.sendSocket(&message{Kind: wirepb.DeviceMessage_DIALED, Request: m.GetRequest(), Node: string(s.opt.Node)}, end)
 }
 
 func (s *Service) connect(tenant yr.Tenant, node yr.Node, member string) (socket, error) {
@@ -34,34 +34,34 @@ func (s *Service) connect(tenant yr.Tenant, node yr.Node, member string) (socket
 		if err != nil {
 			return nil, err
 		}
-		one, other, err := pair()
+		one, other, err := socketPair()
 		if err != nil {
 			return nil, err
 		}
-		holder.hand(&message{Kind: wirepb.DeviceMessage_ACCEPTED}, other)
+		holder.sendSocket(&message{Kind: wirepb.DeviceMessage_ACCEPTED}, other)
 		return one, nil
 	}
 	s.mu.Lock()
-	there, lives := s.nodes[node]
+	target, alive := s.nodes[node]
 	s.mu.Unlock()
-	if !lives {
+	if !alive {
 		return nil, yr.E("reach node "+string(node), yr.Communication, "it is not a member of the cluster")
 	}
-	conn, err := s.call(there, &message{Kind: wirepb.DeviceMessage_DIAL, Member: member, Tenant: string(tenant)})
+	conn, err := s.dialPeer(target, &message{Kind: wirepb.DeviceMessage_DIAL, Member: member, Tenant: string(tenant)})
 	if err != nil {
 		return nil, err
 	}
 	return s.socketOf(conn)
 }
 
-// accept answers the DIAL of another node.
+// accept handles a DIAL from another node.
 func (s *Service) accept(conn net.Conn, m *message) {
 	holder, err := s.holder(yr.Tenant(m.GetTenant()), m.GetMember())
-	if !agree(conn, err) {
+	if !finishHandshake(conn, err) {
 		return
 	}
-	if end, err := s.socketOf(conn); err == nil { // else the dialer finds its connection closed
-		holder.hand(&message{Kind: wirepb.DeviceMessage_ACCEPTED}, end)
+	if end, err := s.socketOf(conn); err == nil { // on failure, the dialer sees its connection close
+		holder.sendSocket(&message{Kind: wirepb.DeviceMessage_ACCEPTED}, end)
 	}
 }
 
@@ -74,8 +74,8 @@ func (s *Service) holder(tenant yr.Tenant, member string) (*client, error) {
 	return nil, yr.E("connect", yr.Communication, "the process has left node %s", s.opt.Node)
 }
 
-// socketOf takes over a connection with another node. A process gets the TCP socket
-// itself. Only inside TLS, whose keys stay here, do the bytes pass through the daemon.
+// socketOf turns a connection with another node into a socket for a process. A plain TCP socket is passed on directly. With TLS, the daemon
+// keeps the keys and proxies the bytes.
 func (s *Service) socketOf(conn net.Conn) (socket, error) {
 	if tcp, ok := peer.Plain(conn); ok {
 		return struct {
@@ -83,7 +83,7 @@ func (s *Service) socketOf(conn net.Conn) (socket, error) {
 			io.Closer
 		}{tcp, conn}, nil
 	}
-	theirs, ours, err := pair()
+	theirs, ours, err := socketPair()
 	if err != nil {
 		_ = conn.Close()
 		return nil, err
@@ -92,10 +92,10 @@ func (s *Service) socketOf(conn net.Conn) (socket, error) {
 		_ = conn.Close()
 		_ = ours.Close()
 	}
-	s.running.Go(func() {
-		defer context.AfterFunc(s.life, shut)()
+	s.wg.Go(func() {
+		defer context.AfterFunc(s.ctx, shut)()
 		pump := func(to io.Writer, from io.Reader) {
-			_, _ = io.Copy(to, from) // the processes see the end, and know what it cuts short
+			_, _ = io.Copy(to, from) // the processes detect a truncated transfer themselves
 			shut()
 		}
 		var back sync.WaitGroup
@@ -106,7 +106,7 @@ func (s *Service) socketOf(conn net.Conn) (socket, error) {
 	return theirs, nil
 }
 
-func pair() (one, other *os.File, err error) {
+func socketPair() (one, other *os.File, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, nil, yr.Wrap("connect", yr.Communication, err)

@@ -17,21 +17,21 @@ import (
 )
 
 const (
-	// maxMessage holds the largest call: 10 000 keys of 1024 bytes, and a million blobs.
+	// maxMessage fits the largest call: 10 000 keys of 1024 bytes, and a million blobs.
 	maxMessage = 64 << 20
-	// maxBacklog is what may wait for an end that does not read. More, and it is cut off.
+	// maxBacklog limits the bytes queued for a slow reader. Beyond it, the link is closed.
 	maxBacklog = 2 * maxMessage
 )
 
 type message = wirepb.DeviceMessage
 
 func encode(m *message) []byte {
-	b, _ := proto.MarshalOptions{}.MarshalAppend(make([]byte, 4), m) // its strings were decoded, or are ours
+	b, _ := proto.MarshalOptions{}.MarshalAppend(make([]byte, 4), m) // cannot fail: all strings are valid UTF-8
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-4))               //nolint:gosec // far below 4 GiB
 	return b
 }
 
-// receive reads one message and not a byte more.
+// receive reads exactly one message, without reading ahead.
 func receive(r io.Reader) (*message, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -49,26 +49,26 @@ func receive(r io.Reader) (*message, error) {
 	return m, proto.Unmarshal(body, m)
 }
 
-// A socket can be handed to a process.
+// socket is a descriptor that can be passed to a process.
 type socket interface {
 	syscall.Conn
 	io.Closer
 }
 
-// A link carries messages, and nobody who sends one waits for the other end.
+// link is a message connection on which sending never blocks.
 type link struct {
 	conn net.Conn
 
 	mu      sync.Mutex
 	changed sync.Cond
-	queue   []parcel
+	queue   []outgoing
 	backlog int // bytes
 	closed  bool
 }
 
-type parcel struct {
+type outgoing struct {
 	bytes  []byte
-	socket socket // nil: none goes with them
+	socket socket // passed along with the bytes; may be nil
 }
 
 func newLink(conn net.Conn) *link {
@@ -77,8 +77,8 @@ func newLink(conn net.Conn) *link {
 	return l
 }
 
-// run writes what is sent and gives what comes to take, until the link is closed or breaks.
-func (l *link) run(take func(*message)) {
+// run writes queued messages, and passes incoming ones to handle, until the link closes.
+func (l *link) run(handle func(*message)) {
 	var writer sync.WaitGroup
 	writer.Go(l.write)
 	in := bufio.NewReader(l.conn)
@@ -87,17 +87,17 @@ func (l *link) run(take func(*message)) {
 		if err != nil {
 			break
 		}
-		take(m)
+		handle(m)
 	}
 	l.close()
 	writer.Wait()
 }
 
-func (l *link) send(m *message) { l.hand(m, nil) }
+func (l *link) send(m *message) { l.sendSocket(m, nil) }
 
-// hand sends a message with a socket, which it takes over. The link is a Unix socket.
-func (l *link) hand(m *message, s socket) {
-	p := parcel{encode(m), s}
+// sendSocket sends a message with a socket, and takes ownership of the socket. The link must be a Unix socket unless s is nil.
+func (l *link) sendSocket(m *message, s socket) {
+	p := outgoing{encode(m), s}
 	l.mu.Lock()
 	l.backlog += len(p.bytes)
 	taken := !l.closed && l.backlog <= maxBacklog
@@ -135,7 +135,7 @@ func (l *link) write() {
 			return
 		}
 		p := l.queue[0]
-		l.queue[0] = parcel{}
+		l.queue[0] = outgoing{}
 		l.queue, l.backlog = l.queue[1:], l.backlog-len(p.bytes)
 		l.mu.Unlock()
 		if err := p.write(l.conn); err != nil {
@@ -144,7 +144,7 @@ func (l *link) write() {
 	}
 }
 
-func (p parcel) write(conn net.Conn) error {
+func (p outgoing) write(conn net.Conn) error {
 	defer p.release()
 	written := 0
 	if p.socket != nil {
@@ -164,7 +164,7 @@ func (p parcel) write(conn net.Conn) error {
 	return err
 }
 
-func (p parcel) release() {
+func (p outgoing) release() {
 	if p.socket != nil {
 		_ = p.socket.Close()
 	}

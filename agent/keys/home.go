@@ -185,7 +185,7 @@ func (n *Node) run(a *asked) {
 			}
 			if a.What == askSet && n.durable(a.Mode) { // its writer has yet to save it
 				said.Number = n.versionBound(slot, &i)
-				if said.Number == 0 && n.through(a.Mode) { // it was never saved, and may have been rolled back
+				if said.Number == 0 && n.isWriteThrough(a.Mode) { // it was never saved, and may have been rolled back
 					said.Code = int32(yr.Communication)
 				}
 			}

@@ -6,23 +6,22 @@ import (
 	"yr/pkg/yr"
 )
 
-// A key that the second level has must go there too, also if its home dies first: else it would be
-// back after a restart. So a tombstone stands in the table until then. That is a record which has
-// long expired, which makes any home that has it remove it again.
+// A deleted key must also be deleted from the second level, even if its primary dies first. Otherwise it would reappear after a restart.
+// Until then, the table holds a tombstone: an expired record, which makes any later primary repeat the deletion.
 
-// longAgo is when a tombstone has expired.
-const longAgo = 1
+// tombstoneExpiry is the expiry time that marks a tombstone.
+const tombstoneExpiry = 1
 
-// deletion is what the second level has yet to delete of a key.
+// deletion is a pending deletion of a key in the second level.
 type deletion struct {
-	recall  // answers that wait for it
+	recall  // responses that wait for the deletion
 	upTo    uint64
-	running int // requests
+	running int // requests in flight
 }
 
-// remove unbinds a key for good.
+// remove deletes a key permanently.
 func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
-	if r.Expires == longAgo {
+	if r.Expires == tombstoneExpiry {
 		if d := n.home.deletions[string(key)]; d != nil && d.upTo >= r.Version {
 			n.promise.recalls = append(n.promise.recalls, &d.recall)
 		} else {
@@ -32,8 +31,8 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 	}
 	object, nested, durable := r.Object, bytes.Clone(r.Extra), n.durable(r.Mode)
 	tombstone := Record{
-		Version: max(r.Version, n.nextVersion()-1), // above what was rolled back, and saved all the same
-		Expires: longAgo, Mode: r.Mode, Consistency: r.Consistency, Flags: saved, Object: storedOnly,
+		Version: max(r.Version, n.nextVersion()-1), // also covers versions that were rolled back but still saved
+		Expires: tombstoneExpiry, Mode: r.Mode, Consistency: r.Consistency, Flags: saved, Object: storedOnly,
 	}
 	expiredThereToo := r.Flags&saved != 0 && r.Expires != 0 && r.Expires <= n.now
 	if !durable || expiredThereToo || n.rebind(slot, key, &tombstone) != nil {
@@ -50,7 +49,7 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 	}
 }
 
-// deleteStored removes versions of a key from the second level, and then their tombstone. The present answer waits for it.
+// deleteStored removes a key's versions from the second level, and then the tombstone. The current response waits for that.
 func (n *Node) deleteStored(slot yr.Slot, key []byte, upTo uint64) {
 	d, key := n.home.deletions[string(key)], bytes.Clone(key)
 	if d == nil {
@@ -63,13 +62,14 @@ func (n *Node) deleteStored(slot yr.Slot, key []byte, upTo uint64) {
 }
 
 func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
-	if d.running--; d.running > 0 {
+	d.running--
+	if d.running > 0 {
 		return
 	}
 	n.turn()
 	delete(n.home.deletions, string(key))
 	switch r, ok := n.table.Get(slot, key); {
-	case !ok || r.Expires != longAgo:
+	case !ok || r.Expires != tombstoneExpiry:
 	case r.Version <= d.upTo && n.slots[slot].open && n.authority():
 		n.table.Delete(slot, key)
 		n.tell(slot, copyDelete, key, nil)
@@ -77,7 +77,7 @@ func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
 	default:
 		n.home.timers.arm(slot, key, n.now)
 	}
-	n.readAgain(key)
+	n.markRollbackStale(key)
 	n.settled(&d.recall)
 	n.settle()
 }

@@ -6,40 +6,39 @@ import (
 	"yr/pkg/yr"
 )
 
-// A write-through that fails, or whose bytes die with their node before they are saved, is rolled
-// back: the key gets the value that the second level has, which is the last one that was
-// acknowledged. The record is withdrawn until the home has read what that is. Whoever finds it so
-// asks Lost, which takes the rollback up again at any home and is answered when it is over.
+// A write-through is rolled back if it fails, or if its bytes are lost with their node before they are saved. The key returns to the value
+// in the second level, which is the last acknowledged one. The record is withdrawn until the primary has loaded that value. A reader that
+// finds a withdrawn record sends Lost, which resumes the rollback on the current primary and waits for its end.
 
-// Withdrawn stands for the object of a key that is being rolled back.
+// Withdrawn is the placeholder object of a key that is being rolled back.
 var Withdrawn = yr.ID([]byte("~~withdrawn~~~~~~~~~"))
 
-// rememberEmptied is how long, in ms, a home expects saves that began before a rollback.
-const rememberEmptied = 3_600_000
+// emptiedTTL is how long, in ms, a primary expects late saves that began before a rollback.
+const emptiedTTL = 3_600_000
 
-// rollback is a reading of the second level that is under way for a key.
+// rollback is a pending load of a key from the second level.
 type rollback struct {
-	recall      // answers that wait for it
-	stale  bool // something was saved or deleted meanwhile
+	recall      // responses that wait for the rollback
+	stale  bool // the key was saved or deleted during the load
 }
 
-// bytesLost is told that the bytes of a record are gone from memory, or will never be saved.
+// bytesLost handles a record whose bytes are gone from memory, or will never be saved.
 func (n *Node) bytesLost(at yr.Slot, key []byte, r *Record) yr.Code {
 	switch {
 	case r.Flags&saved != 0:
 		return n.evict(at, key, r)
-	case n.through(r.Mode):
+	case n.isWriteThrough(r.Mode):
 		return n.withdraw(at, key, r)
 	}
 	n.remove(at, key, r)
 	return yr.OK
 }
 
-func (n *Node) through(mode uint8) bool {
+func (n *Node) isWriteThrough(mode uint8) bool {
 	return yr.WriteMode(mode) == yr.WriteThrough && n.secondLevel != nil
 }
 
-// withdraw takes a value away from readers. The present answer waits until the key has another, or none.
+// withdraw hides a value from readers and starts a rollback. The current response waits for the rollback.
 func (n *Node) withdraw(at yr.Slot, key []byte, old *Record) yr.Code {
 	if object := old.Object; object != Withdrawn {
 		r := ownRecord(old)
@@ -48,30 +47,30 @@ func (n *Node) withdraw(at yr.Slot, key []byte, old *Record) yr.Code {
 			return yr.CodeOf(err)
 		}
 		n.release(object, key)
-		n.readAgain(key) // a reading that is under way is of an earlier failure
+		n.markRollbackStale(key) // a pending load belongs to an earlier failure
 	}
 	back := n.home.rollbacks[string(key)]
 	if back == nil {
 		back = &rollback{}
 		n.home.rollbacks[string(key)] = back
-		n.readBack(at, bytes.Clone(key), back)
+		n.loadRollback(at, bytes.Clone(key), back)
 	}
 	n.promise.recalls = append(n.promise.recalls, &back.recall)
 	return yr.OK
 }
 
-// readAgain has the rollback of a key, if there is one, read the second level again.
-func (n *Node) readAgain(key []byte) {
+// markRollbackStale makes a key's pending rollback, if any, load the key again.
+func (n *Node) markRollbackStale(key []byte) {
 	if back := n.home.rollbacks[string(key)]; back != nil {
 		back.stale = true
 	}
 }
 
-func (n *Node) readBack(at yr.Slot, key []byte, back *rollback) {
+func (n *Node) loadRollback(at yr.Slot, key []byte, back *rollback) {
 	var stored *Record
 	back.stale = false
 	n.secondLevel.Load(at, func(name []byte, r *Record) {
-		if bytes.Equal(name, key) && n.through(r.Mode) {
+		if bytes.Equal(name, key) && n.isWriteThrough(r.Mode) {
 			stored = new(ownRecord(r))
 		}
 	}, func(err error) {
@@ -81,13 +80,13 @@ func (n *Node) readBack(at yr.Slot, key []byte, back *rollback) {
 		switch {
 		case !ok || r.Object != Withdrawn || !n.slots[at].open:
 		case err != nil || !n.authority() || n.home.deletions[string(key)] != nil:
-			n.late.add(n.now+saveAgain, func() { n.readBack(at, key, back) })
+			n.late.add(n.now+saveAgain, func() { n.loadRollback(at, key, back) })
 			return
 		case back.stale:
-			n.readBack(at, key, back)
+			n.loadRollback(at, key, back)
 			return
 		default:
-			n.reinstate(at, key, &r, stored)
+			n.finishRollback(at, key, &r, stored)
 		}
 		delete(n.home.rollbacks, string(key))
 		n.promise.forget() // a replica that misses this has the withdrawn record
@@ -95,13 +94,13 @@ func (n *Node) readBack(at yr.Slot, key []byte, back *rollback) {
 	})
 }
 
-// reinstate ends a rollback with what the second level has; nil is nothing.
-func (n *Node) reinstate(at yr.Slot, key []byte, r, stored *Record) {
+// finishRollback restores the stored record, or deletes the key if stored is nil.
+func (n *Node) finishRollback(at yr.Slot, key []byte, r, stored *Record) {
 	if stored == nil {
 		name, version := string(key), r.Version
 		n.remove(at, key, r)
 		n.home.emptied[name] = version
-		n.late.add(n.now+rememberEmptied, func() {
+		n.late.add(n.now+emptiedTTL, func() {
 			if n.home.emptied[name] == version {
 				delete(n.home.emptied, name)
 			}
@@ -109,11 +108,11 @@ func (n *Node) reinstate(at yr.Slot, key []byte, r, stored *Record) {
 		return
 	}
 	stored.Object, stored.Flags = storedOnly, stored.Flags|saved
-	if r.Expires != 0 { // asked for meanwhile
+	if r.Expires != 0 { // set during the rollback
 		stored.Expires = r.Expires
 		n.secondLevel.Expire(key, stored.Version, stored.Expires)
 	}
-	if n.rebind(at, key, stored) == nil && stored.Expires != 0 { // without room, the next reader tries again
+	if n.rebind(at, key, stored) == nil && stored.Expires != 0 { // if memory is full, the next reader tries again
 		n.home.timers.arm(at, key, stored.Expires)
 	}
 }

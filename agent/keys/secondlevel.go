@@ -141,7 +141,7 @@ func (n *Node) saveBack(key []byte, r *Record, tries int) {
 	r.Size = bindingOf(r).Size // the table keeps no size for a small value
 	n.secondLevel.Save(key, r, func(err error) {
 		n.turn()
-		if err != nil && tries == saveTries && !n.through(r.Mode) { // this may last, and the value that it replaces must not come back
+		if err != nil && tries == saveTries && !n.isWriteThrough(r.Mode) { // this may last, and the value that it replaces must not come back
 			n.secondLevel.Delete(key, r.Version-1, func() {})
 		}
 		if err != nil && tries > 1 {
@@ -188,10 +188,10 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	case n.home.emptied[string(key)] >= version: // that rollback came too early to find it
 		n.deleteStored(at, key, version)
 		return yr.DiskFailed
-	case ok && n.through(old.Mode) && (old.Version > version || old.Object == Withdrawn):
-		n.readAgain(key)
+	case ok && n.isWriteThrough(old.Mode) && (old.Version > version || old.Object == Withdrawn):
+		n.markRollbackStale(key)
 		return yr.OK // its writer is told that it is safe, so it stays until the later one is
-	case ok && n.through(old.Mode) && old.Version < version: // a rollback has gone too far back
+	case ok && n.isWriteThrough(old.Mode) && old.Version < version: // a rollback has gone too far back
 		_ = n.withdraw(at, key, &old) // without room, it is found when the key is read from the second level
 		return yr.OK
 	case !ok && version < n.slots[at].first: // an earlier home may have lost the write or rolled it back

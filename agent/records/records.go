@@ -1,7 +1,6 @@
-// Package records answers what programs ask of the cluster's records. Each tenant has records of its own.
+// Package records serves programs' requests for the cluster's records. Each tenant has its own key space.
 //
-// Records lie on the disks of several nodes, so an answer takes a while. A question is taken within the
-// router's turn, and answered by a goroutine of its own.
+// Requests wait for the disks of several nodes, so each is accepted under the router's lock and then handled in its own goroutine.
 package records
 
 import (
@@ -19,85 +18,85 @@ import (
 )
 
 const (
-	// MaxAsked bounds the questions of a session that wait for an answer, watches included.
-	MaxAsked = 1024
-	// MaxValue is the largest value in bytes. One of them, and enough beside it, fit into a frame.
+	// MaxPending limits a session's pending requests, including watches.
+	MaxPending = 1024
+	// MaxValue is the largest value in bytes. MaxValue plus responseBytes fits in a frame.
 	MaxValue = 8 << 20
-	// enough bytes of values are in one answer.
-	enough = 4 << 20
-	// patience is how long a question may take that does not say so.
-	patience = time.Minute
-	// prefix begins the keys of all programs' records. The tenant follows.
+	// responseBytes is the target size of the values in one response.
+	responseBytes = 4 << 20
+	// defaultTimeout applies to requests without a timeout.
+	defaultTimeout = time.Minute
+	// prefix, followed by the tenant, starts the keys of programs' records.
 	prefix = "programs/"
 )
 
-// Client is one session's way to the records of its tenant.
+// Client gives one session access to its tenant's records.
 type Client struct {
 	store  durable.Store
 	tenant yr.Tenant
-	own    string // begins the keys of the tenant
+	prefix string // of the tenant's keys
 	ctx    context.Context
-	end    context.CancelFunc
+	cancel context.CancelFunc
 
 	mu      sync.Mutex
-	asked   int
+	pending int
 	watches map[uint32]*watch
 }
 
-// New makes the client of a session.
+// New returns the client of a session.
 func New(store durable.Store, tenant yr.Tenant) *Client {
-	c := &Client{store: store, tenant: tenant, own: prefix + url.PathEscape(string(tenant)) + "/", watches: make(map[uint32]*watch)}
-	c.ctx, c.end = context.WithCancel(context.Background())
+	c := &Client{store: store, tenant: tenant, prefix: prefix + url.PathEscape(string(tenant)) + "/", watches: make(map[uint32]*watch)}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
 
-// Close ends what the session still waits for. It does not wait for that.
-func (c *Client) Close() { c.end() }
+// Close cancels the session's pending requests without waiting for them.
+func (c *Client) Close() { c.cancel() }
 
-// Ask takes a question and never waits. answer is called by another goroutine, once; not after an error, which is
-// the answer then, and not to what ends a watch.
-func (c *Client) Ask(m *wirepb.RecordAsk, answer func(*wirepb.RecordAnswer)) error {
+// Ask starts a request without blocking. respond is called once, from another goroutine. It is not called if Ask returns an error, or for a
+// request that ends a watch.
+func (c *Client) Ask(m *wirepb.RecordAsk, respond func(*wirepb.RecordAnswer)) error {
 	if m.GetUnwatch() != 0 {
 		c.unwatch(m.GetUnwatch())
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.asked == MaxAsked {
-		return yr.E("records", yr.RateLimited, "%d questions of this program wait for an answer, the most it may have", MaxAsked)
+	if c.pending == MaxPending {
+		return yr.E("records", yr.RateLimited, "%d questions of this program wait for an answer, the most it may have", MaxPending)
 	}
-	c.asked++
+	c.pending++
 	var followed *watch
 	if m.GetWatch() != nil {
-		followed = c.follow(m.GetWatch()) // at once, so that what comes next can end it
+		followed = c.openWatch(m.GetWatch()) // synchronously, so that the next request can end the watch
 	}
 	go func() {
-		var a *wirepb.RecordAnswer
+		var resp *wirepb.RecordAnswer
 		var err error
 		if followed != nil {
-			a, err = c.news(m.GetWatch().GetNumber(), followed)
+			resp, err = c.pollWatch(m.GetWatch().GetNumber(), followed)
 		} else {
-			a, err = c.answer(m)
+			resp, err = c.handle(m)
 		}
 		if err != nil {
-			a = &wirepb.RecordAnswer{Status: wire.StatusOf(public(err))}
+			resp = &wirepb.RecordAnswer{Status: wire.StatusOf(publicError(err))}
 		}
 		c.mu.Lock()
-		c.asked--
+		c.pending--
 		c.mu.Unlock()
-		answer(a)
+		respond(resp)
 	}()
 	return nil
 }
 
-func (c *Client) answer(m *wirepb.RecordAsk) (*wirepb.RecordAnswer, error) {
+func (c *Client) handle(m *wirepb.RecordAsk) (*wirepb.RecordAnswer, error) {
 	timeout := time.Duration(m.GetTimeoutMs()) * time.Millisecond
 	if timeout == 0 {
-		timeout = patience
+		timeout = defaultTimeout
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	a := &wirepb.RecordAnswer{}
+	resp := &wirepb.RecordAnswer{}
 	switch ask := m.GetAsk().(type) {
 	case *wirepb.RecordAsk_Get:
 		key, err := c.key(ask.Get)
@@ -106,47 +105,47 @@ func (c *Client) answer(m *wirepb.RecordAsk) (*wirepb.RecordAnswer, error) {
 		}
 		r, ok, err := c.store.Get(ctx, key)
 		if ok {
-			a.Records = []*wirepb.Record{c.record(&r)}
+			resp.Records = []*wirepb.Record{c.record(&r)}
 		}
-		return a, err
+		return resp, err
 	case *wirepb.RecordAsk_Range:
 		return c.page(ctx, ask.Range)
 	case *wirepb.RecordAsk_Apply:
 		return c.apply(ctx, ask.Apply)
 	case *wirepb.RecordAsk_Grant:
 		lease, err := c.grant(ctx, time.Duration(ask.Grant)*time.Millisecond)
-		a.Lease = uint64(lease)
-		return a, err
+		resp.Lease = uint64(lease)
+		return resp, err
 	case *wirepb.RecordAsk_Renew:
-		if err := c.owns(ctx, durable.Lease(ask.Renew)); err != nil {
+		if err := c.checkLease(ctx, durable.Lease(ask.Renew)); err != nil {
 			return nil, err
 		}
-		return a, c.store.Renew(ctx, durable.Lease(ask.Renew))
+		return resp, c.store.Renew(ctx, durable.Lease(ask.Renew))
 	case *wirepb.RecordAsk_Revoke:
-		if err := c.owns(ctx, durable.Lease(ask.Revoke)); errors.Is(err, yr.ObjectNotFound) {
-			return a, nil // it has ended already, or this program's question came twice
+		if err := c.checkLease(ctx, durable.Lease(ask.Revoke)); errors.Is(err, yr.ObjectNotFound) {
+			return resp, nil // the lease has already ended, or the request was resent
 		} else if err != nil {
 			return nil, err
 		}
-		return a, c.store.Revoke(ctx, durable.Lease(ask.Revoke))
+		return resp, c.store.Revoke(ctx, durable.Lease(ask.Revoke))
 	}
 	return nil, yr.E("records", yr.ParamInvalid, "this node does not know the question; install the same yr version on both sides")
 }
 
 func (c *Client) page(ctx context.Context, m *wirepb.RecordRange) (*wirepb.RecordAnswer, error) {
-	from, to := c.own+string(m.GetFrom()), durable.PrefixEnd(c.own)
+	from, to := c.prefix+string(m.GetFrom()), durable.PrefixEnd(c.prefix)
 	if len(m.GetTo()) > 0 {
-		to = c.own + string(m.GetTo())
+		to = c.prefix + string(m.GetTo())
 	}
 	p, err := c.store.Range(ctx, from, to, int(m.GetLimit()))
 	if err != nil {
 		return nil, err
 	}
-	a := &wirepb.RecordAnswer{More: p.More, Revision: uint64(p.Revision)}
+	resp := &wirepb.RecordAnswer{More: p.More, Revision: uint64(p.Revision)}
 	for i := range p.Records {
-		a.Records = append(a.Records, c.record(&p.Records[i]))
+		resp.Records = append(resp.Records, c.record(&p.Records[i]))
 	}
-	return a, nil
+	return resp, nil
 }
 
 func (c *Client) apply(ctx context.Context, m *wirepb.RecordTxn) (*wirepb.RecordAnswer, error) {
@@ -170,7 +169,7 @@ func (c *Client) apply(ctx context.Context, m *wirepb.RecordTxn) (*wirepb.Record
 			return nil, yr.E("records", yr.ParamInvalid, "the value of %q has %d bytes, at most %d are possible; keep large data in keys or files", w.GetKey(), n, MaxValue)
 		}
 		if lease := durable.Lease(w.GetLease()); lease != 0 && (len(t.Do) == 0 || t.Do[len(t.Do)-1].Lease != lease) {
-			if err := c.owns(ctx, lease); err != nil {
+			if err := c.checkLease(ctx, lease); err != nil {
 				return nil, err
 			}
 		}
@@ -182,29 +181,30 @@ func (c *Client) apply(ctx context.Context, m *wirepb.RecordTxn) (*wirepb.Record
 	if err != nil {
 		return nil, err
 	}
-	a := &wirepb.RecordAnswer{Held: result.OK, Revision: uint64(result.Revision)}
+	resp := &wirepb.RecordAnswer{Held: result.OK, Revision: uint64(result.Revision)}
 	size := 0
 	for i := range result.Current {
 		r := c.record(&result.Current[i])
-		if size += len(r.GetValue()); size > enough {
+		size += len(r.GetValue())
+		if size > responseBytes {
 			r.Value = nil
 		}
-		a.Records = append(a.Records, r)
+		resp.Records = append(resp.Records, r)
 	}
-	return a, nil
+	return resp, nil
 }
 
-// key is a program's key as the store has it.
+// key validates a program's key, and adds the tenant's prefix.
 func (c *Client) key(key []byte) (string, error) {
-	if most := durable.MaxKey - len(c.own); len(key) == 0 || len(key) > most {
-		return "", yr.E("records", yr.ParamInvalid, "a key has %d bytes; 1 to %d are possible", len(key), most)
+	if limit := durable.MaxKey - len(c.prefix); len(key) == 0 || len(key) > limit {
+		return "", yr.E("records", yr.ParamInvalid, "a key has %d bytes; 1 to %d are possible", len(key), limit)
 	}
-	return c.own + string(key), nil
+	return c.prefix + string(key), nil
 }
 
 func (c *Client) record(r *durable.Record) *wirepb.Record {
 	return &wirepb.Record{
-		Key: []byte(strings.TrimPrefix(r.Key, c.own)), Value: r.Value, Size: uint64(r.Size), //nolint:gosec // not negative
+		Key: []byte(strings.TrimPrefix(r.Key, c.prefix)), Value: r.Value, Size: uint64(r.Size), //nolint:gosec // not negative
 		Revision: uint64(r.Revision), Created: uint64(r.Created), Lease: uint64(r.Lease),
 	}
 }

@@ -59,17 +59,17 @@ func TestNewsFitIntoFrames(t *testing.T) {
 			seen++
 			size += len(r.GetValue())
 		}
-		require.Less(t, size, 2*enough)
+		require.Less(t, size, 2*responseBytes)
 		after = a.GetRevision()
 		answers++
 	}
-	require.Greater(t, answers, writes*(200<<10)/(2*enough))
+	require.Greater(t, answers, writes*(200<<10)/(2*responseBytes))
 }
 
 func TestQuestionsAreBounded(t *testing.T) {
 	c := open(t, "shop")
-	ended := make(chan *wirepb.RecordAnswer, MaxAsked)
-	for i := range MaxAsked {
+	ended := make(chan *wirepb.RecordAnswer, MaxPending)
+	for i := range MaxPending {
 		require.NoError(t, c.Ask(watching(uint32(i+1), 0), func(a *wirepb.RecordAnswer) { ended <- a }))
 	}
 	require.ErrorIs(t, c.Ask(put("a", nil), nil), yr.RateLimited)
@@ -77,7 +77,7 @@ func TestQuestionsAreBounded(t *testing.T) {
 	require.EqualValues(t, yr.Interrupted, (<-ended).GetStatus().GetCode())
 	require.Zero(t, ask(t, c, put("a", nil)).GetStatus().GetCode())
 	c.Close()
-	for range MaxAsked - 1 {
+	for range MaxPending - 1 {
 		<-ended
 	}
 }
@@ -98,7 +98,7 @@ func TestLeasesAreTheirTenants(t *testing.T) {
 	for _, question := range []*wirepb.RecordAsk{lock, renew, revoke, revoke} {
 		require.Zero(t, ask(t, shop, question).GetStatus().GetCode())
 	}
-	_, left, err := shop.store.Get(t.Context(), shop.owner(durable.Lease(lease)))
+	_, left, err := shop.store.Get(t.Context(), shop.leaseOwnerKey(durable.Lease(lease)))
 	require.NoError(t, err)
 	require.False(t, left, "what says whose it was ends with the lease")
 }

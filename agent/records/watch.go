@@ -9,40 +9,39 @@ import (
 	"yr/pkg/yr"
 )
 
-// watch is one that a session follows by asking again and again. Between two questions it goes on, so that the
-// next one finds what happened meanwhile. Everything about it is in each question, too: one that was
-// lost with a connection or a daemon begins anew where its session was.
+// watch is a watch that a session reads by long polling. It keeps running between polls. Each poll describes the watch fully, so a watch
+// that was lost with a connection or a daemon resumes at the session's revision.
 type watch struct {
 	prefix string
 	ctx    context.Context
 	stop   context.CancelFunc
 
-	// Of the goroutine that answers, or guarded by Client.mu while there is none.
-	changes <-chan durable.Changes // nil until it has begun
-	after   durable.Revision       // what the session was told last
-	rest    durable.Changes        // what did not fit into that answer
-	asked   bool                   // guarded by Client.mu
+	// Owned by the polling goroutine, and guarded by Client.mu between polls.
+	changes <-chan durable.Changes // nil before the first poll
+	after   durable.Revision       // the revision of the last response
+	rest    durable.Changes        // changes that did not fit in that response
+	polling bool                   // guarded by Client.mu
 }
 
-// follow finds the watch of a question, or notes a new one; mu is held.
-func (c *Client) follow(m *wirepb.RecordWatch) *watch {
-	prefix, after := c.own+string(m.GetPrefix()), durable.Revision(m.GetAfter())
+// openWatch finds or creates the watch for a poll. The caller holds mu.
+func (c *Client) openWatch(m *wirepb.RecordWatch) *watch {
+	prefix, after := c.prefix+string(m.GetPrefix()), durable.Revision(m.GetAfter())
 	w := c.watches[m.GetNumber()]
-	if w != nil && !w.asked && w.prefix == prefix && w.after == after {
-		w.asked = true
+	if w != nil && !w.polling && w.prefix == prefix && w.after == after {
+		w.polling = true
 		return w
 	}
 	if w != nil {
 		w.stop()
 	}
-	w = &watch{prefix: prefix, after: after, asked: true}
+	w = &watch{prefix: prefix, after: after, polling: true}
 	w.ctx, w.stop = context.WithCancel(c.ctx)
 	c.watches[m.GetNumber()] = w
 	return w
 }
 
-// news answers the question of a watch when there is something new.
-func (c *Client) news(number uint32, w *watch) (*wirepb.RecordAnswer, error) {
+// pollWatch waits for changes, and builds the response.
+func (c *Client) pollWatch(number uint32, w *watch) (*wirepb.RecordAnswer, error) {
 	changes, err := w.next(c.store)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,14 +52,14 @@ func (c *Client) news(number uint32, w *watch) (*wirepb.RecordAnswer, error) {
 		}
 		return nil, err
 	}
-	w.after, w.asked = changes.Revision, false
-	a := &wirepb.RecordAnswer{Revision: uint64(changes.Revision)}
+	w.after, w.polling = changes.Revision, false
+	resp := &wirepb.RecordAnswer{Revision: uint64(changes.Revision)}
 	for i := range changes.Events {
 		r := c.record(&changes.Events[i].Record)
 		r.Deleted = changes.Events[i].Deleted
-		a.Records = append(a.Records, r)
+		resp.Records = append(resp.Records, r)
 	}
-	return a, nil
+	return resp, nil
 }
 
 func (c *Client) unwatch(number uint32) {
@@ -72,7 +71,7 @@ func (c *Client) unwatch(number uint32) {
 	}
 }
 
-// next waits for news, as many whole transactions as fit into an answer.
+// next waits for changes, and returns as many whole transactions as fit in a response.
 func (w *watch) next(store durable.Store) (durable.Changes, error) {
 	if w.changes == nil {
 		var err error
@@ -80,37 +79,37 @@ func (w *watch) next(store durable.Store) (durable.Changes, error) {
 			return durable.Changes{}, err
 		}
 	}
-	news := w.rest
-	if len(news.Events) == 0 {
+	batch := w.rest
+	if len(batch.Events) == 0 {
 		select {
 		case changes, ok := <-w.changes:
 			if !ok {
-				return news, errUnwatched
+				return batch, errUnwatched
 			}
-			news = changes
+			batch = changes
 		case <-w.ctx.Done():
-			return news, errUnwatched
+			return batch, errUnwatched
 		}
 	}
-	if news.Err != nil {
-		return news, news.Err
+	if batch.Err != nil {
+		return batch, batch.Err
 	}
 	w.rest = durable.Changes{}
 	size := 0
-	for i, e := range news.Events {
-		if size > enough && e.Revision != news.Events[i-1].Revision {
-			w.rest = durable.Changes{Revision: news.Revision, Events: news.Events[i:]}
-			return durable.Changes{Revision: news.Events[i-1].Revision, Events: news.Events[:i]}, nil
+	for i, e := range batch.Events {
+		if size > responseBytes && e.Revision != batch.Events[i-1].Revision {
+			w.rest = durable.Changes{Revision: batch.Revision, Events: batch.Events[i:]}
+			return durable.Changes{Revision: batch.Events[i-1].Revision, Events: batch.Events[:i]}, nil
 		}
 		size += len(e.Key) + len(e.Value)
 	}
-	return news, nil
+	return batch, nil
 }
 
 var errUnwatched = yr.E("watch records", yr.Interrupted, "the watch was ended")
 
-// public tells programs by a code of its own that the history they ask for is gone.
-func public(err error) error {
+// publicError gives ErrCompacted a code that programs can recognize.
+func publicError(err error) error {
 	if errors.Is(err, durable.ErrCompacted) {
 		return &yr.Error{Op: "watch records", Code: yr.OutOfRange, Err: err}
 	}

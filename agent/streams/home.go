@@ -65,8 +65,8 @@ func registryName(k stream.Key) string {
 // this node is its home from now on when claim is set, and else is as good as any other
 // to say so. then runs in a turn, now or later.
 func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err error)) {
-	if waiting, moves := n.moves.under[k]; moves {
-		n.moves.under[k] = append(waiting, func() { n.home(k, claim, durable, then) })
+	if waiting, moves := n.moves.active[k]; moves {
+		n.moves.active[k] = append(waiting, func() { n.home(k, claim, durable, then) })
 		return
 	}
 	if n.opt.Registry == nil || n.Has(k) {
@@ -80,7 +80,7 @@ func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err er
 	n.host.Background(func(ctx context.Context) func() {
 		at, record, err := n.find(ctx, k, claim, durable)
 		return func() {
-			if _, moves := n.moves.under[k]; moves {
+			if _, moves := n.moves.active[k]; moves {
 				n.home(k, claim, durable, then)
 				return
 			}

@@ -14,64 +14,64 @@ import (
 	"yr/stream"
 )
 
-// Streams of a node that is being drained move to another home. The nodes of their endpoints
-// pause those (pause.go); the next home fetches state and elements and takes the name in the
-// registry; the endpoints go on there. If the next home does not say that it has the name, this
-// one claims it anew. Only one of the two can succeed, so a stream never has two homes.
+// Moving streams off a draining node. The nodes with endpoints pause them (pause.go). The target fetches the state and the elements, and
+// claims the name in the registry. Then the endpoints resume there. If the target does not confirm its claim, this node claims the name
+// again. Only one claim can succeed, so a stream never has two owners.
 
 const (
-	// moveAtOnce is how many streams leave at a time.
-	moveAtOnce = 8
-	// settlePatience is how long a move waits for a disk, or for memory.
-	settlePatience = 10 * time.Second
-	// attachPatience is how long the new home waits for an endpoint.
-	attachPatience = 30 * time.Second
+	// maxConcurrentMoves is how many streams leave at a time.
+	maxConcurrentMoves = 8
+	// settleTimeout is how long a move waits for a disk, or for memory.
+	settleTimeout = 10 * time.Second
+	// attachTimeout is how long the new owner waits for an endpoint.
+	attachTimeout = 30 * time.Second
 )
 
-// Home is a node that streams may go to.
-type Home struct {
+// Target is a node that streams can move to.
+type Target struct {
 	Peer *Peer
 	Tag  yr.Tag
 }
 
-// moves are those of one node.
+// moves is the state of one node's stream moves.
 type moves struct {
-	draining bool
-	homes    []Home
-	turn     int                            // of homes
-	under    map[stream.Key][]func()        // way, from here or to here; and who asks for the stream meanwhile
-	attempts map[stream.Key]*drain.Attempts // of streams that were to leave
+	draining   bool
+	targets    []Target
+	nextTarget int                            // the round-robin position in targets
+	active     map[stream.Key][]func()        // incoming and outgoing moves, with the requests that wait for each
+	attempts   map[stream.Key]*drain.Attempts // of outgoing moves
 }
 
-// Moves is told whether the node knows how streams move.
-func (p *Peer) Moves(knows bool) { p.moves = knows }
+// Moves sets whether the peer supports moving streams.
+func (p *Peer) Moves(supported bool) { p.moves = supported }
 
-// Drain is told whether this node is being drained. Then it takes no streams.
+// Drain sets whether this node is draining. A draining node accepts no streams.
 func (n *Node) Drain(draining bool) {
 	if n.moves.draining != draining {
 		n.moves.draining, n.moves.attempts = draining, make(map[stream.Key]*drain.Attempts)
 	}
 }
 
-// MoveTo has streams begin to move to these nodes. It is called again and again during a drain.
-func (n *Node) MoveTo(homes []Home) {
+// MoveTo starts moving streams to the targets. It is called repeatedly during a drain.
+func (n *Node) MoveTo(targets []Target) {
 	m := &n.moves
-	if m.homes = homes; !m.draining || len(homes) == 0 {
+	m.targets = targets
+	if !m.draining || len(targets) == 0 {
 		return
 	}
 	for _, k := range n.Keys() {
-		if len(m.under) >= moveAtOnce {
+		if len(m.active) >= maxConcurrentMoves {
 			return
 		}
 		if m.attempts[k] == nil {
 			m.attempts[k] = &drain.Attempts{}
 		}
 		a := m.attempts[k]
-		if _, moves := m.under[k]; moves || !a.Due(n.host.Now()) {
+		if _, moves := m.active[k]; moves || !a.Due(n.host.Now()) {
 			continue
 		}
-		if d, why := n.departure(k, a); why != "" {
-			a.Postpone(n.host.Now(), why)
+		if d, reason := n.planMigration(k, a); reason != "" {
+			a.Postpone(n.host.Now(), reason)
 		} else {
 			d.begin()
 		}
@@ -90,23 +90,23 @@ func (n *Node) Remainders() (list []yr.Remainder) {
 	return list
 }
 
-// departure is one attempt to move a stream away.
-type departure struct {
+// migration is one attempt to move a stream away.
+type migration struct {
 	n        *Node
 	key      stream.Key
 	attempts *drain.Attempts
-	to       Home
+	to       Target
 	ends     map[*Peer][]uint32
 	record   []byte // in the registry
 }
 
-// departure plans one, or says what stands in the way.
-func (n *Node) departure(k stream.Key, a *drain.Attempts) (d *departure, why string) {
+// planMigration picks a target for a stream, or returns the reason why the stream cannot move.
+func (n *Node) planMigration(k stream.Key, a *drain.Attempts) (d *migration, reason string) {
 	const old = "runs a version of yr whose streams do not move; upgrade it first"
 	if _, err := n.Settled(k); err != nil {
 		return nil, yr.Reason(err)
 	}
-	d = &departure{n: n, key: k, attempts: a, ends: make(map[*Peer][]uint32)}
+	d = &migration{n: n, key: k, attempts: a, ends: make(map[*Peer][]uint32)}
 	for _, e := range n.Ends(k) {
 		switch c, ok := e.Peer.(*Client); {
 		case !ok:
@@ -119,22 +119,22 @@ func (n *Node) departure(k stream.Key, a *drain.Attempts) (d *departure, why str
 			d.ends[c.peer] = append(d.ends[c.peer], e.Number)
 		}
 	}
-	homes := slices.DeleteFunc(slices.Clone(n.moves.homes), func(h Home) bool { return !h.Peer.moves })
-	if len(homes) == 0 {
+	targets := slices.DeleteFunc(slices.Clone(n.moves.targets), func(h Target) bool { return !h.Peer.moves })
+	if len(targets) == 0 {
 		return nil, "every other node " + old
 	}
-	n.moves.turn++
-	d.to = homes[n.moves.turn%len(homes)]
-	if used := slices.IndexFunc(homes, func(h Home) bool { return d.ends[h.Peer] != nil }); used >= 0 && a.Reason == "" {
-		d.to = homes[used] // where it is used, unless that has been tried
+	n.moves.nextTarget++
+	d.to = targets[n.moves.nextTarget%len(targets)]
+	if used := slices.IndexFunc(targets, func(h Target) bool { return d.ends[h.Peer] != nil }); used >= 0 && a.Reason == "" {
+		d.to = targets[used] // on the first attempt, prefer a node that uses the stream
 	}
 	return d, ""
 }
 
 // begin finds the stream's record, which this daemon may never have seen.
-func (d *departure) begin() {
+func (d *migration) begin() {
 	n, k := d.n, d.key
-	n.moves.under[k] = nil
+	n.moves.active[k] = nil
 	n.host.Background(func(ctx context.Context) func() {
 		at, record, err := n.find(ctx, k, true, false)
 		return func() {
@@ -142,7 +142,7 @@ func (d *departure) begin() {
 				err = yr.E("move stream "+k.Name, yr.StreamInUse, "node %s has a stream of that name too; delete the one here", at.Node)
 			}
 			if err != nil {
-				d.stay(err)
+				d.abort(err)
 				return
 			}
 			d.record = record
@@ -151,52 +151,53 @@ func (d *departure) begin() {
 	})
 }
 
-// pause goes on when nothing of any endpoint is on its way here any more.
-func (d *departure) pause() {
+// pause pauses all endpoints, and continues once none of their frames are in flight.
+func (d *migration) pause() {
 	waits := 1
-	paused := func(wire.Header, []byte, error) { // those of a lost node are closed
-		if waits--; waits == 0 {
-			d.n.whenSettled(d.key, d.n.host.Now().Add(settlePatience), d.offer)
+	paused := func(wire.Header, []byte, error) { // errors are ignored, because a lost node's endpoints are closed
+		waits--
+		if waits == 0 {
+			d.n.whenSettled(d.key, d.n.host.Now().Add(settleTimeout), d.offer)
 		}
 	}
 	for p, numbers := range d.ends {
 		waits++
-		p.step(d.key, &wirepb.StreamMove{Step: wirepb.StreamMove_PAUSE, Endpoints: numbers}, paused)
+		p.sendMove(d.key, &wirepb.StreamMove{Step: wirepb.StreamMove_PAUSE, Endpoints: numbers}, paused)
 	}
 	paused(wire.Header{}, nil, nil)
 }
 
-func (d *departure) offer(err error) {
+func (d *migration) offer(err error) {
 	if err != nil {
-		d.stay(err)
+		d.abort(err)
 		return
 	}
 	n, k := d.n, d.key
 	take := &wirepb.StreamMove{Step: wirepb.StreamMove_TAKE, State: n.Export(k, errMoved(k)), Record: d.record}
-	d.to.Peer.step(k, take, func(_ wire.Header, body []byte, err error) {
+	d.to.Peer.sendMove(k, take, func(_ wire.Header, body []byte, err error) {
 		if err == nil {
 			_, err = wire.DecodeStreamDone(body)
 		}
 		if err == nil {
-			d.leave()
+			d.commit()
 			return
 		}
 		n.claimFrom(k, d.record, func(here bool) {
 			if !here {
-				d.leave()
+				d.commit()
 				return
 			}
-			d.stay(yr.E("move stream "+k.Name, yr.CodeOf(err), "node %s cannot take it: %s", d.to.Peer.node, yr.Reason(err)))
+			d.abort(yr.E("move stream "+k.Name, yr.CodeOf(err), "node %s cannot take it: %s", d.to.Peer.node, yr.Reason(err)))
 		})
 	})
 }
 
-func (d *departure) stay(cause error) {
+func (d *migration) abort(cause error) {
 	d.attempts.Fail(d.n.host.Now(), yr.Reason(cause))
-	d.end("")
+	d.resumeEndpoints("")
 }
 
-func (d *departure) leave() {
+func (d *migration) commit() {
 	n, k := d.n, d.key
 	for _, e := range n.Ends(k) {
 		if c, ok := e.Peer.(*Client); ok {
@@ -206,27 +207,27 @@ func (d *departure) leave() {
 	delete(n.records, k)
 	delete(n.moves.attempts, k)
 	n.Drop(k)
-	d.end(d.to.Tag.String())
-	n.MoveTo(n.moves.homes)
+	d.resumeEndpoints(d.to.Tag.String())
+	n.MoveTo(n.moves.targets)
 }
 
-func (d *departure) end(home string) {
+func (d *migration) resumeEndpoints(home string) {
 	for p, numbers := range d.ends {
-		p.step(d.key, &wirepb.StreamMove{Step: wirepb.StreamMove_RESUME, Endpoints: numbers, Home: home}, nil)
+		p.sendMove(d.key, &wirepb.StreamMove{Step: wirepb.StreamMove_RESUME, Endpoints: numbers, Home: home}, nil)
 	}
-	d.n.moved(d.key)
+	d.n.finishMove(d.key)
 }
 
-// moved lets those go on who have asked for a stream while it moved.
-func (n *Node) moved(k stream.Key) {
-	waiting := n.moves.under[k]
-	delete(n.moves.under, k)
+// finishMove resumes the requests that arrived during a stream's move.
+func (n *Node) finishMove(k stream.Key) {
+	waiting := n.moves.active[k]
+	delete(n.moves.active, k)
 	for _, f := range waiting {
 		f()
 	}
 }
 
-// whenSettled calls then when all elements of a stream are where they belong, or will not be.
+// whenSettled calls then once no element of a stream is waiting for memory or the disk, or with an error.
 func (n *Node) whenSettled(k stream.Key, until time.Time, then func(error)) {
 	switch settled, err := n.Settled(k); {
 	case settled || err != nil:
@@ -239,16 +240,16 @@ func (n *Node) whenSettled(k stream.Key, until time.Time, then func(error)) {
 	}
 }
 
-// claimFrom puts a record of this node in the place of old, and tells then whether the stream
-// lives here. It asks until the registry answers.
+// claimFrom tries to replace the registry record old with one that names this node, and reports to then whether this node owns the stream.
+// It retries until the registry responds.
 func (n *Node) claimFrom(k stream.Key, old []byte, then func(here bool)) {
 	var at homeRecord
-	_ = json.Unmarshal(old, &at) // it was read when it was found
+	_ = json.Unmarshal(old, &at) // already validated by find
 	at.Node, at.Tag, at.Claim = n.opt.Node, n.opt.Tag, n.opt.Tag.NewID()
 	record, registry, name := at.encode(), n.opt.Registry, registryName(k)
 	n.host.Background(func(ctx context.Context) func() {
 		here, err := registry.Replace(ctx, k.Tenant, namespace, name, old, record)
-		if err == nil && !here { // perhaps by an earlier attempt, whose answer was lost
+		if err == nil && !here { // an earlier attempt may have succeeded and lost its response
 			record, here, err = registry.Find(ctx, k.Tenant, namespace, name)
 			here = here && json.Unmarshal(record, &at) == nil && at.Tag == n.opt.Tag
 		}
@@ -266,23 +267,23 @@ func (n *Node) claimFrom(k stream.Key, old []byte, then func(here bool)) {
 	})
 }
 
-// step sends a STREAM_MOVE frame. answer is nil for those that have none.
-func (p *Peer) step(k stream.Key, m *wirepb.StreamMove, answer func(h wire.Header, body []byte, err error)) {
+// sendMove sends a STREAM_MOVE frame. onResponse is nil for steps without a response.
+func (p *Peer) sendMove(k stream.Key, m *wirepb.StreamMove, onResponse func(h wire.Header, body []byte, err error)) {
 	var corr uint64
 	switch {
-	case answer == nil:
+	case onResponse == nil:
 	case p.lost:
-		answer(wire.Header{}, nil, yr.E("move stream "+k.Name, yr.StreamWorkerLost, "node %s was lost", p.node))
+		onResponse(wire.Header{}, nil, yr.E("move stream "+k.Name, yr.StreamWorkerLost, "node %s was lost", p.node))
 		return
 	default:
-		corr = p.link.Expect(answer)
+		corr = p.link.Expect(onResponse)
 	}
 	m.Tenant, m.Name = string(k.Tenant), []byte(k.Name)
 	n := p.client.n
 	n.send(p.link, wire.AppendMessage(n.frame[:0], wire.StreamMove, corr, m))
 }
 
-// moveFrame takes one.
+// moveFrame handles a STREAM_MOVE frame.
 func (p *Peer) moveFrame(h wire.Header, body []byte) error {
 	m := &wirepb.StreamMove{}
 	if err := wire.DecodeMessage(h.Type, body, m); err != nil {
@@ -294,7 +295,7 @@ func (p *Peer) moveFrame(h wire.Header, body []byte) error {
 		p.pause(m.GetEndpoints())
 		p.client.Done(h.Corr, 0, nil)
 	case wirepb.StreamMove_TAKE:
-		p.take(h.Corr, k, m)
+		p.acceptMove(h.Corr, k, m)
 	case wirepb.StreamMove_FETCH:
 		if d, err := n.Read(k, m.GetAfter(), linkBudget); err != nil {
 			p.client.Done(h.Corr, 0, err)
@@ -309,10 +310,10 @@ func (p *Peer) moveFrame(h wire.Header, body []byte) error {
 	return nil
 }
 
-// take makes this node the home of a stream of p.
-func (p *Peer) take(corr uint64, k stream.Key, m *wirepb.StreamMove) {
+// acceptMove makes this node the owner of one of the peer's streams.
+func (p *Peer) acceptMove(corr uint64, k stream.Key, m *wirepb.StreamMove) {
 	n, op := p.client.n, "move stream "+k.Name
-	if _, moves := n.moves.under[k]; moves || n.moves.draining {
+	if _, moves := n.moves.active[k]; moves || n.moves.draining {
 		p.client.Done(corr, 0, yr.E(op, yr.StreamInUse, "it is being drained too"))
 		return
 	}
@@ -321,16 +322,16 @@ func (p *Peer) take(corr uint64, k stream.Key, m *wirepb.StreamMove) {
 		p.client.Done(corr, 0, err)
 		return
 	}
-	n.moves.under[k] = nil
+	n.moves.active[k] = nil
 	delete(n.homes, k)
 	end := func(err error) {
 		if err != nil {
 			n.Drop(k)
 		} else {
-			n.After(attachPatience, func() { n.Abandon(k) })
+			n.After(attachTimeout, func() { n.Abandon(k) })
 		}
 		p.client.Done(corr, 0, err)
-		n.moved(k)
+		n.finishMove(k)
 	}
 	p.fetch(k, after, last, func(err error) {
 		if err != nil {
@@ -346,14 +347,14 @@ func (p *Peer) take(corr uint64, k stream.Key, m *wirepb.StreamMove) {
 	})
 }
 
-// fetch brings the elements of an imported stream here.
+// fetch copies the elements of an imported stream from the peer.
 func (p *Peer) fetch(k stream.Key, after, last uint64, then func(error)) {
 	n := p.client.n
 	if after >= last {
-		n.whenSettled(k, n.host.Now().Add(settlePatience), then)
+		n.whenSettled(k, n.host.Now().Add(settleTimeout), then)
 		return
 	}
-	p.step(k, &wirepb.StreamMove{Step: wirepb.StreamMove_FETCH, After: after}, func(h wire.Header, body []byte, err error) {
+	p.sendMove(k, &wirepb.StreamMove{Step: wirepb.StreamMove_FETCH, After: after}, func(h wire.Header, body []byte, err error) {
 		if err == nil && h.Type == wire.StreamDone {
 			_, err = wire.DecodeStreamDone(body)
 		}

@@ -9,16 +9,16 @@ import (
 	"yr/stream"
 )
 
-// Producers and consumers of this node while their stream moves: what they say is kept, and
-// said to the home that the stream has afterwards. Their programs only see an answer take longer.
+// While a stream moves, the requests of local producers and consumers are buffered, and then replayed to the stream's owner. Programs only
+// see a slower response.
 
-// pausedEnd stands in the place of a remoteEnd meanwhile. Credit bounds what it keeps.
+// pausedEnd replaces a remoteEnd during a move. Flow control bounds its buffer.
 type pausedEnd struct {
-	end  *remoteEnd
-	said []func(to endpoint)
+	end      *remoteEnd
+	buffered []func(to endpoint)
 }
 
-func (e *pausedEnd) keep(f func(to endpoint)) { e.said = append(e.said, f) }
+func (e *pausedEnd) buffer(f func(to endpoint)) { e.buffered = append(e.buffered, f) }
 
 func (e *pausedEnd) send(position uint64, block []byte, place yr.Place) error {
 	c := e.end.c
@@ -26,8 +26,8 @@ func (e *pausedEnd) send(position uint64, block []byte, place yr.Place) error {
 	case block != nil:
 		block = slices.Clone(block)
 	case place.Length > maxRemoteElement:
-		return e.end.send(position, nil, place) // which refuses it
-	default: // the session may be gone before the stream has moved
+		return e.end.send(position, nil, place) // rejects the element as too large
+	default: // copy the element, because the session may end during the move
 		if err := c.n.host.Publish(c.id, place); err != nil {
 			return err
 		}
@@ -38,7 +38,7 @@ func (e *pausedEnd) send(position uint64, block []byte, place yr.Place) error {
 		}
 		block = wire.AppendBlock(nil, element)
 	}
-	e.keep(func(to endpoint) {
+	e.buffer(func(to endpoint) {
 		if err := to.send(position, block, yr.Place{}); err != nil {
 			c.Lost(e.end.number, err)
 		}
@@ -46,36 +46,36 @@ func (e *pausedEnd) send(position uint64, block []byte, place yr.Place) error {
 	return nil
 }
 
-func (e *pausedEnd) wait(corr uint64, q wire.Wait) { e.keep(func(to endpoint) { to.wait(corr, q) }) }
-func (e *pausedEnd) ack(id uint64)                 { e.keep(func(to endpoint) { to.ack(id) }) }
+func (e *pausedEnd) wait(corr uint64, q wire.Wait) { e.buffer(func(to endpoint) { to.wait(corr, q) }) }
+func (e *pausedEnd) ack(id uint64)                 { e.buffer(func(to endpoint) { to.ack(id) }) }
 
 func (e *pausedEnd) receive(corr uint64, q wire.Receive) {
-	e.keep(func(to endpoint) { to.receive(corr, q) })
+	e.buffer(func(to endpoint) { to.receive(corr, q) })
 }
 
 func (e *pausedEnd) close(left bool, done func(error)) {
-	e.keep(func(to endpoint) { to.close(left, done) })
+	e.buffer(func(to endpoint) { to.close(left, done) })
 }
 
-// arrivedEnd is an endpoint whose stream has come to its own node. It may still read elements
-// that were copied here before.
-type arrivedEnd struct {
+// localizedEnd is an endpoint whose stream has moved to the endpoint's own node. It may still hold elements that were copied here before
+// the move.
+type localizedEnd struct {
 	endpoint
 	before *remoteEnd
 }
 
-func (e arrivedEnd) ack(id uint64) {
+func (e localizedEnd) ack(id uint64) {
 	e.before.release(id)
 	e.endpoint.ack(id)
 }
 
-func (e arrivedEnd) close(left bool, done func(error)) {
+func (e localizedEnd) close(left bool, done func(error)) {
 	e.before.closed = true
 	e.before.release(^uint64(0))
 	e.endpoint.close(left, done)
 }
 
-// pause holds back what endpoints say to the node.
+// pause starts buffering the requests of the given endpoints.
 func (p *Peer) pause(numbers []uint32) {
 	for _, far := range numbers {
 		if e := p.remote[far]; e != nil && e.paused == nil {
@@ -85,12 +85,12 @@ func (p *Peer) pause(numbers []uint32) {
 	}
 }
 
-// interrupted reports whether a question was ended by a move, and is to be asked again.
+// interrupted reports whether a request failed because of a move, and must be repeated.
 func (e *remoteEnd) interrupted(err error) bool {
 	return e.paused != nil && yr.CodeOf(err) == yr.StreamNotFound
 }
 
-// resume lets paused endpoints go on: at the node with the tag home, or where they were.
+// resume reconnects paused endpoints to the node whose tag is home, or to their previous node if home is empty.
 func (p *Peer) resume(k stream.Key, numbers []uint32, home string) error {
 	n := p.client.n
 	var tag yr.Tag
@@ -111,7 +111,7 @@ func (p *Peer) resume(k stream.Key, numbers []uint32, home string) error {
 				e.lose(errDetached(k))
 			} else {
 				delete(p.remote, far)
-				e.resume(arrivedEnd{here, e})
+				e.resume(localizedEnd{here, e})
 			}
 		default:
 			delete(p.remote, far)
@@ -121,35 +121,35 @@ func (p *Peer) resume(k stream.Key, numbers []uint32, home string) error {
 	return nil
 }
 
-// follow has an endpoint go on at the new home of its stream.
+// follow reconnects an endpoint to its stream's new owner.
 func (e *remoteEnd) follow(k stream.Key, to *Peer, err error) {
 	if err != nil {
 		e.lose(yr.Wrap("stream "+k.Name, yr.StreamWorkerLost, err))
 		return
 	}
 	to.ends++
-	to.step(k, &wirepb.StreamMove{Step: wirepb.StreamMove_ATTACH, Endpoints: []uint32{e.far, to.ends}}, nil)
+	to.sendMove(k, &wirepb.StreamMove{Step: wirepb.StreamMove_ATTACH, Endpoints: []uint32{e.far, to.ends}}, nil)
 	e.p, e.far = to, to.ends
 	to.remote[e.far] = e
 	e.resume(e)
 }
 
-// resume puts an endpoint in the place of the paused one, and tells it what was kept.
+// resume replaces the paused endpoint with to, and replays the buffered requests.
 func (e *remoteEnd) resume(to endpoint) {
 	paused := e.paused
 	if paused == nil {
 		return
 	}
 	e.paused = nil
-	if e.c.endpoints[e.number] == endpoint(paused) { // else it was closed meanwhile
+	if e.c.endpoints[e.number] == endpoint(paused) { // otherwise the endpoint was closed during the move
 		e.c.endpoints[e.number] = to
 	}
-	for _, say := range paused.said {
-		say(to)
+	for _, replay := range paused.buffered {
+		replay(to)
 	}
 }
 
-// attach takes an endpoint of the node whose stream has moved here.
+// attach connects one of the peer's endpoints to a stream that has moved here.
 func (p *Peer) attach(k stream.Key, numbers []uint32) error {
 	if len(numbers) != 2 {
 		return yr.E("move stream "+k.Name, yr.FrameMalformed, "an endpoint attaches with two numbers, not %d", len(numbers))

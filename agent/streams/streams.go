@@ -76,7 +76,7 @@ type Node struct {
 // New returns a node without streams.
 func New(o Options) *Node {
 	n := &Node{opt: o, host: o.Host, homes: make(map[stream.Key]*Peer), records: make(map[stream.Key][]byte)}
-	n.moves.under = make(map[stream.Key][]func())
+	n.moves.active = make(map[stream.Key][]func())
 	n.Broker = stream.New(brokerHost{o.Host, n})
 	return n
 }

@@ -5,15 +5,13 @@ import (
 	"yr/store"
 )
 
-// Copies of other nodes' values. While a session reads one, this node has a reference
-// where the value was written. After that the copy stays as long as there is room and the
-// value lives, but the reference is given back: nobody need wait for who might read it
-// again, and the other node says when the value is gone.
+// Copies of other nodes' values. While a session reads a copy, this node holds a reference at the value's node. Afterwards it releases the
+// reference, so that the value can be freed. The copy stays cached until it is evicted, or the value's node invalidates it.
 
-// Gave is told that a session was given the place of a value.
+// TrackCopy records that a session was given a value's location, in case the value is a copy.
 //
 // hot: every large value that is read.
-func (o *Objects[W]) Gave(name *store.Name[W]) {
+func (o *Objects[W]) TrackCopy(name *store.Name[W]) {
 	if name.ID.Tag() == o.tag || o.copies[name.ID] {
 		return
 	}
@@ -26,7 +24,7 @@ func (o *Objects[W]) Gave(name *store.Name[W]) {
 // Copied reports whether an object is another node's value that was read here.
 func (o *Objects[W]) Copied(object yr.ID) bool { return o.copies[object] }
 
-// returnCopies gives references back to values that nobody reads any more.
+// returnCopies releases the remote references of copies that have no readers.
 func (o *Objects[W]) returnCopies() {
 	for id := range o.copies {
 		name := o.names.Get(id)

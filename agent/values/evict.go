@@ -9,42 +9,39 @@ import (
 	"yr/pkg/yr"
 )
 
-// What keys give when memory is short. Copies of other nodes' values leave first, then
-// large values go to this node's disk, as all objects do (agent/spill). What is left is
-// here: values that the second level has leave memory, and keys that were written like
-// that end. Their homes decide. All others stay, and who writes waits.
+// Eviction of keys when memory is short. agent/spill first drops copies of remote values, and then spills large values to disk. This file
+// is the last resort: it evicts values that the second level has, and deletes keys written in an evictable mode. Each key's primary
+// decides. All other values stay, and writers wait.
 
 const (
-	// evictPause is the time between two rounds: the homes answer, and room comes back.
-	evictPause = 10 * time.Millisecond
-	// evictStays is how long a value is left alone that its home may want to keep.
-	evictStays = 5 * time.Second
-	// evictLook bounds the keys that are looked at in a round.
-	evictLook = 4096
-	// evictClean is how many bytes of the table are looked through for room that
-	// ended keys left behind: some 3 ms of work.
-	evictClean = 4 << 20
+	// evictInterval separates rounds, so that the primaries can respond and memory is freed.
+	evictInterval = 10 * time.Millisecond
+	// evictCooldown is how long a candidate is skipped after a request, which its primary may have declined.
+	evictCooldown = 5 * time.Second
+	// evictScanLimit limits the keys examined in one round.
+	evictScanLimit = 4096
+	// evictCompactBytes is how much of the table is compacted in one round, about 3 ms of work.
+	evictCompactBytes = 4 << 20
 )
 
-// Evict asks the homes of the least recently used values to let them go, until want bytes
-// are on their way.
+// Evict requests the eviction of want bytes of least recently used values from their primaries.
 func (n *Node[W]) Evict(want uint64) {
 	if want == 0 || n.host.Now().Before(n.evictNext) {
 		return
 	}
-	n.evictNext = n.host.Now().Add(evictPause)
-	n.bound.Step(evictClean)
+	n.evictNext = n.host.Now().Add(evictInterval)
+	n.bound.Step(evictCompactBytes)
 	var list [][]byte
 	o := n.Objects()
-	for name := range o.host.Oldest(evictLook) {
+	for name := range o.host.Oldest(evictScanLimit) {
 		if want == 0 {
 			break
 		}
 		if name.References() > 1 {
-			continue // somebody reads it
+			continue // the value has a reader
 		}
 		if full, ok := o.keyOf(name); ok {
-			o.host.Spare(name, evictStays)
+			o.host.Spare(name, evictCooldown)
 			want -= min(want, name.Size())
 			list = append(list, bytes.Clone(full))
 		}
@@ -54,12 +51,12 @@ func (n *Node[W]) Evict(want uint64) {
 	}
 }
 
-// cold adds keys whose values are too small to be on the list of what may leave.
+// cold appends unused keys whose values are too small for the spill list.
 func (n *Node[W]) cold(list [][]byte, want uint64) [][]byte {
 	if want == 0 {
 		return list
 	}
-	n.bound.Cold(evictLook, func(_ yr.Slot, full []byte, r keys.Record) {
+	n.bound.Cold(evictScanLimit, func(_ yr.Slot, full []byte, r keys.Record) {
 		size := uint64(len(full) + len(r.Value))
 		if !r.Object.IsZero() {
 			size = r.Size
@@ -73,7 +70,7 @@ func (n *Node[W]) cold(list [][]byte, want uint64) [][]byte {
 	return list
 }
 
-// evict asks a key's home to take its value out of memory. done is called if it does.
+// evict requests a key's eviction from its primary, and calls done on success.
 func (n *Node[W]) evict(full []byte, done func()) {
 	tenant, key := cutName(full)
 	n.Names(&keys.Names{What: keys.Evict, Tenant: tenant, Keys: [][]byte{key}}, func(_ []keys.Outcome, err error) {

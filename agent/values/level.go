@@ -13,20 +13,20 @@ type Loaded struct {
 	Size, Version uint64
 }
 
-// reloading names a value that is being read from the second level.
-type reloading struct {
+// reloadKey identifies a value that is being loaded from the second level.
+type reloadKey struct {
 	key     string
 	version uint64
 }
 
-// reload brings a value from the second level back to memory, for everybody to read. then
-// is called in a later turn, when the key can be read again or with the reason why not.
-// All who ask meanwhile share one reading, and so one copy in memory.
+// reload loads a value from the second level back into memory. then is called in a later critical section, once the key is readable or the
+// load has failed. Concurrent callers share one load, and so one copy.
 func (n *Node[W]) reload(tenant yr.Tenant, key []byte, version uint64, then func(error)) {
 	full := FullName(nil, tenant, key)
 	key = full[len(full)-len(key):]
-	which := reloading{string(full), version}
-	if n.reloads[which] = append(n.reloads[which], then); len(n.reloads[which]) > 1 {
+	which := reloadKey{string(full), version}
+	n.reloads[which] = append(n.reloads[which], then)
+	if len(n.reloads[which]) > 1 {
 		return
 	}
 	end := func(err error) {
@@ -39,7 +39,7 @@ func (n *Node[W]) reload(tenant yr.Tenant, key []byte, version uint64, then func
 	n.host.Load(full, version, func(l Loaded, err error) {
 		value := keys.Binding{Value: l.Value, Size: l.Size}
 		if err == nil && l.Place.Length > 0 {
-			value.Object, err = n.Objects().Keep(tenant, key, l.Place, nil)
+			value.Object, err = n.Objects().Create(tenant, key, l.Place, nil)
 		}
 		if err != nil {
 			end(err)

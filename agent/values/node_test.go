@@ -238,7 +238,7 @@ func (n *node) bind(tenant yr.Tenant, key string, value int) {
 }
 
 func (n *node) bindAs(tenant yr.Tenant, key string, value int, mode yr.WriteMode) {
-	id, err := n.Keep(tenant, []byte(key), n.write(value), nil)
+	id, err := n.Create(tenant, []byte(key), n.write(value), nil)
 	require.NoError(n.t, err)
 	n.Set(&keys.Set{Tenant: tenant, Mode: mode, Writes: []keys.Write{{Key: []byte(key), Binding: keys.Binding{Object: id, Size: size}}}},
 		func(failed []keys.Outcome, err error) {

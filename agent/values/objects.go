@@ -12,8 +12,8 @@ import (
 	"yr/store"
 )
 
-// Objects are the large values of keys in a node's object table. The table's lock guards them. W is what the node
-// attaches to a name that somebody waits for.
+// Objects holds the large values of keys in a node's object table, under the table's lock. W is the node's type for the waiters of an
+// object.
 type Objects[W any] struct {
 	host   ObjectHost[W]
 	names  *store.Names[W]
@@ -23,13 +23,13 @@ type Objects[W any] struct {
 	prefix yr.Prefix        // of the objects' IDs
 	last   uint64
 
-	places  keys.Table // by ID: place (none: on disk) and, as Extra, the key's full name
-	changes int        // since places was cleaned
-	unnoted bool       // there was no memory for a note once
+	places     keys.Table // by object ID: the location (empty if on disk), and the key's full name as Extra
+	changes    int        // since places was last compacted
+	unrecorded bool       // a location could not be recorded for lack of memory
 
 	staging map[yr.ID]bool // see Staging
 
-	copies map[yr.ID]bool // of other nodes' values, with a reference there
+	copies map[yr.ID]bool // remote values for which this node holds a reference
 	cache  *store.Holder[W]
 
 	id     yr.ID       // scratch
@@ -39,45 +39,40 @@ type Objects[W any] struct {
 // ObjectHost is the owner of the object table.
 type ObjectHost[W any] interface {
 	Memory[W]
-	Others[W]
+	RemoteObjects[W]
 }
 
 // Memory is the node's shared memory, and its disk.
 type Memory[W any] interface {
-	// Placed is told of every object whose bytes came to lie in shared memory.
+	// Placed is called for every object whose bytes enter shared memory.
 	Placed(n *store.Name[W])
-	// Free gives memory back.
+	// Free releases shared memory.
 	Free(place yr.Place)
-	// Find finds the bytes of an object of an earlier daemon: in memory, at the place that
-	// was noted if it has a length, or on disk.
+	// Find locates the bytes of a previous daemon's object: at the recorded location if that is not empty, or on disk.
 	Find(object yr.ID, noted yr.Place) (store.Value, bool)
-	// Value is what a session is told of an object, which stays in memory for that.
+	// Value returns the wire form of an object, and keeps the object in memory for the reader.
 	Value(n *store.Name[W]) wire.Value
-	// MakeRoom has memory freed, if anything can leave it.
+	// MakeRoom frees shared memory by eviction, if possible.
 	MakeRoom(size uint64)
-	// Oldest yields objects that are in this memory alone, least recently used first, out of
-	// look of them.
-	Oldest(look int) iter.Seq[*store.Name[W]]
-	// Spare has an object that Oldest named left alone for some time.
+	// Oldest examines up to limit objects, least recently used first, and yields those that exist only in this memory.
+	Oldest(limit int) iter.Seq[*store.Name[W]]
+	// Spare excludes an object from Oldest for some time.
 	Spare(n *store.Name[W], d time.Duration)
 }
 
-// Others are the objects of other nodes.
-type Others[W any] interface {
-	// Borrow returns the name of an object, with a reference at its node if that is another
-	// one; nil: no node can have it.
+// RemoteObjects gives access to the objects of other nodes.
+type RemoteObjects[W any] interface {
+	// Borrow returns an object's entry, taking a reference at the object's node if it is remote. It returns nil if no node can have the
+	// object.
 	Borrow(object yr.ID) *store.Name[W]
-	// Borrowed reports whether this node has such a reference, or asks for it, and whether it
-	// was granted.
+	// Borrowed reports whether this node has requested such a reference, and whether it was granted.
 	Borrowed(object yr.ID) (asked, granted bool)
-	// GiveBack ends the reference.
+	// GiveBack releases the reference.
 	GiveBack(object yr.ID)
-	// Fetch has an object's value come here, or its bytes if they are elsewhere. It returns
-	// false, and will not call done, if nothing is to come. done is called in a later turn of the
-	// data system.
+	// Fetch starts bringing an object's value or bytes to this node. done is called in a later critical section of the data system. If
+	// there is nothing to fetch, Fetch returns false and never calls done.
 	Fetch(n *store.Name[W], done func(err error)) bool
-	// Copy copies an object of another node into this node's memory, at a place of its own.
-	// done is called as that of Fetch.
+	// Copy copies a remote object to a new location in this node's memory. done is called as for Fetch.
 	Copy(object yr.ID, done func(place yr.Place, err error))
 }
 
@@ -86,12 +81,12 @@ type ObjectOptions[W any] struct {
 	Host   ObjectHost[W]
 	Names  *store.Names[W]  // the objects of this node
 	Copies *store.Holder[W] // has copies of other nodes' objects
-	Places keys.Table       // where values lie, as an earlier daemon noted it
+	Places keys.Table       // the locations of values, including those of the previous daemon
 	Tag    yr.Tag
 	Log    zerolog.Logger
 }
 
-// NewObjects returns none yet: New finds those of an earlier daemon.
+// NewObjects returns an empty set. New recovers the previous daemon's objects into it.
 func NewObjects[W any](o ObjectOptions[W]) *Objects[W] {
 	id := o.Tag.NewID()
 	return &Objects[W]{
@@ -100,17 +95,17 @@ func NewObjects[W any](o ObjectOptions[W]) *Objects[W] {
 	}
 }
 
-// Kept is how many values lie here.
+// Kept returns the number of large values on this node.
 func (o *Objects[W]) Kept() int { return o.holder.Owned() }
 
-// Tidy gives back what is needed no more: room of notes, and references at other nodes.
+// Tidy compacts the location table, and releases unused remote references.
 func (o *Objects[W]) Tidy() {
-	o.clean(cleanAfter)
+	o.compact(compactAfter)
 	o.returnCopies()
 }
 
-// Hold keeps an object until letGo is called, which needs the lock too. It returns nil if there is no such object.
-func (o *Objects[W]) Hold(object yr.ID) (letGo func()) {
+// Hold pins an object until release is called, also under the lock. It returns nil if the object does not exist.
+func (o *Objects[W]) Hold(object yr.ID) (release func()) {
 	name := o.names.Get(object)
 	if name == nil {
 		return nil
@@ -119,18 +114,16 @@ func (o *Objects[W]) Hold(object yr.ID) (letGo func()) {
 	return func() { o.names.Unhold(name) }
 }
 
-// Value is documented at Memory.
+// Value calls Memory.Value.
 func (o *Objects[W]) Value(name *store.Name[W]) wire.Value { return o.host.Value(name) }
 
-// slotOf is the slot of the key that an object was made for. Its ID says it, so whoever has
-// the ID finds the note.
+// slotOf returns the slot of an object's key. The slot is encoded in the ID, so the ID suffices to find the location record.
 func slotOf(object yr.ID) yr.Slot { return yr.Slot(object.Seq() >> 32 % yr.Slots) }
 
-// Keep makes an object of bytes in shared memory for a key that is going to be bound to it.
-// If that fails the place is freed.
+// Create turns bytes in shared memory into an object for a key that is about to be bound. On failure, it frees the bytes.
 //
 // hot: every large value.
-func (o *Objects[W]) Keep(tenant yr.Tenant, key []byte, place yr.Place, contains []yr.ID) (yr.ID, error) {
+func (o *Objects[W]) Create(tenant yr.Tenant, key []byte, place yr.Place, contains []yr.ID) (yr.ID, error) {
 	o.last++
 	id := o.prefix.ID(uint64(yr.SlotOf(tenant, key))<<32 | o.last&(1<<32-1))
 	name, err := o.holder.Bind(id)
@@ -139,36 +132,35 @@ func (o *Objects[W]) Keep(tenant yr.Tenant, key []byte, place yr.Place, contains
 		return yr.ID{}, err
 	}
 	if err := o.names.Set(name, store.Value{Kind: store.Shared, Place: place}, contains); err != nil {
-		_ = o.holder.Release(id, 1) // it was bound above
+		_ = o.holder.Release(id, 1) // cannot fail after Bind
 		o.host.Free(place)
 		return yr.ID{}, err
 	}
 	o.host.Placed(name)
 	o.record.Extra = FullName(o.record.Extra[:0], tenant, key)
-	o.note(id, place)
+	o.recordLocation(id, place)
 	return id, nil
 }
 
-// Moved is told of every object whose bytes came to lie elsewhere, before their old place
-// is used again.
+// Moved must be called when an object's bytes move, before their old location is reused.
 func (o *Objects[W]) Moved(name *store.Name[W]) {
 	if full, ok := o.keyOf(name); ok {
 		o.record.Extra = append(o.record.Extra[:0], full...)
-		o.note(name.ID, name.Value.Place)
+		o.recordLocation(name.ID, name.Value.Place)
 	}
 }
 
-// drop lets go of an object: its bytes are freed when nobody reads them.
+// drop releases the key's reference to an object. The bytes are freed after the last reader.
 func (o *Objects[W]) drop(object yr.ID) {
 	o.id = object
 	o.places.Delete(slotOf(object), o.id[:])
-	o.clean(1)
+	o.compact(1)
 	if err := o.holder.Release(object, 1); err != nil && yr.CodeOf(err) != yr.ObjectNotFound {
 		o.log.Error().Err(err).Msg("a value that no key is bound to was not kept")
 	}
 }
 
-// keyOf is the full name of the key that an object was made for, if it was.
+// keyOf returns the full name of an object's key, if the object is a key's value.
 func (o *Objects[W]) keyOf(name *store.Name[W]) ([]byte, bool) {
 	if name.Owner() != o.holder.ID {
 		return nil, false
@@ -178,26 +170,27 @@ func (o *Objects[W]) keyOf(name *store.Name[W]) ([]byte, bool) {
 	return r.Extra, ok
 }
 
-// note writes down where an object lies; o.record.Extra is its key.
-func (o *Objects[W]) note(object yr.ID, place yr.Place) {
+// recordLocation stores an object's location. The caller has put the key in o.record.Extra.
+func (o *Objects[W]) recordLocation(object yr.ID, place yr.Place) {
 	o.record.Value = o.record.Value[:0]
 	if place.Length > 0 {
 		o.record.Value = wire.AppendPlace(o.record.Value, place)
 	}
 	o.id = object
 	if err := o.places.Put(slotOf(object), o.id[:], &o.record); err != nil {
-		o.unnoted = true
+		o.unrecorded = true
 		o.log.Warn().Err(err).Stringer("object", object).Msg("there is no memory to note where a value lies; a crash of the daemon would lose it")
 	}
-	o.clean(1)
+	o.compact(1)
 }
 
-// cleanAfter is how many changes are worth looking for room that they left behind.
-const cleanAfter = 256
+// compactAfter is the number of changes between compactions of the location table.
+const compactAfter = 256
 
-func (o *Objects[W]) clean(changes int) {
-	if o.changes += changes; o.changes >= cleanAfter {
+func (o *Objects[W]) compact(changes int) {
+	o.changes += changes
+	if o.changes >= compactAfter {
 		o.changes = 0
-		o.places.Step(128 * cleanAfter)
+		o.places.Step(128 * compactAfter)
 	}
 }

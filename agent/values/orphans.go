@@ -9,13 +9,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// The home of a key tells a value's node once that the key has been rebound or deleted. That message is lost if
-// either node crashes or is declared dead at that moment. The value would then occupy memory for good and keep its
-// node from draining. So after every such event a node asks the homes about all its values.
+// A key's primary notifies the value's node once when the key is rebound or deleted. That message is lost if either node crashes or is
+// declared dead at that moment. The value would then leak, and block its node's drain. After every such event, a node therefore checks all
+// its values with their primaries.
 
 const (
-	orphanBatch = 256 // values that are checked at a time
-	orphanPause = 20 * time.Millisecond
+	orphanBatch    = 256 // values that are checked at a time
+	orphanInterval = 20 * time.Millisecond
 )
 
 // orphan is a value of this node that its key may no longer be bound to.
@@ -29,7 +29,7 @@ type orphanCheck struct {
 	incarnations map[yr.Node]uint64 // of the last slot map
 	slotsLeft    yr.Slot            // the values of the slots below it are still to be checked
 	suspects     []orphan
-	asking       int
+	inFlight     int
 }
 
 // checkAfterLoss starts a check if a node of the last map is missing from m or has a new incarnation.
@@ -47,8 +47,8 @@ func (n *Node[W]) checkAfterLoss(m *yr.SlotMap) {
 	}
 }
 
-// checkOrphans asks about the next values, and reports whether more remain. A question follows this node's earlier
-// writes of the key, so a value that is still being bound is found.
+// checkOrphans checks the next batch of values, and reports whether more remain. Each lookup is ordered after this node's earlier writes of
+// the key, so a value that is still being bound is not mistaken for an orphan.
 func (n *Node[W]) checkOrphans() (more bool) {
 	c := &n.orphans
 	if c.slotsLeft > 0 && n.Objects().Kept() == 0 {
@@ -56,19 +56,19 @@ func (n *Node[W]) checkOrphans() (more bool) {
 	}
 	for c.slotsLeft > 0 && len(c.suspects) < orphanBatch {
 		c.slotsLeft--
-		n.objects.eachNoteOf(c.slotsLeft, func(object yr.ID, r *keys.Record) {
+		n.objects.eachLocationIn(c.slotsLeft, func(object yr.ID, r *keys.Record) {
 			if !n.objects.staging[object] {
 				c.suspects = append(c.suspects, orphan{object, bytes.Clone(r.Extra)})
 			}
 		})
 	}
-	batch := c.suspects[:min(len(c.suspects), orphanBatch-c.asking)]
+	batch := c.suspects[:min(len(c.suspects), orphanBatch-c.inFlight)]
 	c.suspects = c.suspects[len(batch):]
-	c.asking += len(batch)
+	c.inFlight += len(batch)
 	for _, o := range batch {
 		tenant, key := cutName(o.key)
 		n.Get(&keys.Get{Tenant: tenant, Keys: [][]byte{key}}, func(found []keys.Found) {
-			c.asking--
+			c.inFlight--
 			switch f := &found[0]; {
 			case f.Code != yr.OK && f.Code != yr.ObjectNotFound:
 				c.suspects = append(c.suspects, o)
@@ -80,7 +80,7 @@ func (n *Node[W]) checkOrphans() (more bool) {
 	return c.slotsLeft > 0 || len(c.suspects) > 0
 }
 
-// Staging says whether a value is being written to the second level before its key is bound to it.
+// Staging sets whether a value is being written to the second level before its key is bound.
 func (o *Objects[W]) Staging(object yr.ID, staging bool) {
 	if staging {
 		o.staging[object] = true

@@ -10,31 +10,29 @@ import (
 	"yr/store"
 )
 
-// Value is what a key is bound to, as this node has it: small bytes, an object whose bytes
-// are here, or the reason why there is none.
+// Value is the result of reading one key: inline bytes, a local object, or an error code.
 type Value[W any] struct {
 	Small  []byte
-	Object *store.Name[W] // nil: the value is small
+	Object *store.Name[W] // nil for a small value
 	Code   yr.Code
 
 	id      yr.ID // of the object, which may not be here
 	version uint64
-	tried   bool // its bytes were asked for once
+	tried   bool // a fetch of the bytes was attempted
 	stored  bool // only the second level has it
 }
 
-// Reader is who asked for values.
+// Reader receives the result of a Read.
 type Reader[W any] interface {
-	// Answer takes the values of all keys, in their order. They are good until it returns. If one is
-	// an object, the turn has its lock.
+	// Answer receives the values in key order. They are valid only during the call. If any is an object, the router's lock is held.
 	Answer(values []Value[W])
-	// Gone reports whether nobody waits for them any more.
+	// Gone reports whether the client has stopped waiting.
 	Gone() bool
-	// Slow is called once if so many bytes have to come here that it may take seconds. See Read.Coming.
+	// Slow is called once if fetching the values may take seconds. See Read.InProgress.
 	Slow()
 }
 
-// Read is a question for the values of keys.
+// Read is a request for the values of keys.
 type Read[W any] struct {
 	Tenant   yr.Tenant
 	Session  yr.ID
@@ -42,37 +40,37 @@ type Read[W any] struct {
 	Deadline time.Time // wait for missing keys until then; zero: do not wait
 	Reader   Reader[W]
 
-	values   []Value[W]
-	until    time.Time // values that move are run after until then
-	due      time.Time // by when the bytes of a slow read should be here
-	waits    int       // for values that are to come here
-	cause    error     // why one of them did not
-	answered bool
+	values    []Value[W]
+	until     time.Time // the deadline for retrying values that have moved
+	due       time.Time // the expected end of a slow read
+	waits     int       // pending fetches and loads
+	cause     error     // the error of a failed fetch
+	responded bool
 }
 
 const (
-	// readPatience is how long values are run after that move from place to place.
-	readPatience = time.Minute
-	// readAgain is how long a node that does not answer is left alone.
-	readAgain = 100 * time.Millisecond
-	// slowestRate is the bytes a second that a disk or a line is expected to bring at least.
+	// readRetryTimeout is how long a read retries values that keep moving.
+	readRetryTimeout = time.Minute
+	// readRetryDelay is the wait before retrying an unresponsive node.
+	readRetryDelay = 100 * time.Millisecond
+	// slowestRate is the lowest expected throughput of a disk or network, in bytes per second.
 	slowestRate = 10_000_000
 )
 
-// Coming reports whether a slow read is still worth waiting for.
-func (r *Read[W]) Coming(now time.Time) bool { return !r.answered && now.Before(r.due) }
+// InProgress reports whether a slow read is still worth waiting for.
+func (r *Read[W]) InProgress(now time.Time) bool { return !r.responded && now.Before(r.due) }
 
-// Read answers a question, now if all is here, and else when it is. It reports whether it
-// has answered; the slices of the question are not needed after the turn in either case.
+// Read responds to a request once all its values are local, and reports whether that has already happened. In either case, the caller may
+// reuse the request's slices after the critical section.
 //
 // hot: every read of keys.
 func (n *Node[W]) Read(r *Read[W]) bool {
-	r.until = n.host.Now().Add(readPatience)
+	r.until = n.host.Now().Add(readRetryTimeout)
 	n.Get(&keys.Get{Tenant: r.Tenant, Session: r.Session, Keys: r.Keys, Deadline: r.Deadline}, func(found []keys.Found) { n.found(r, found) })
-	if !r.answered {
+	if !r.responded {
 		r.Keys = cloneKeys(r.Keys)
 	}
-	return r.answered
+	return r.responded
 }
 
 func cloneKeys(list [][]byte) [][]byte {
@@ -84,12 +82,12 @@ func cloneKeys(list [][]byte) [][]byte {
 	return own
 }
 
-// found goes on when it is known what keys are bound to.
+// found continues a read once the keys' bindings are known.
 //
 // hot: every read of keys.
 func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 	r.values = slices.Grow(n.values[:0], len(found))[:len(found)]
-	n.values = nil // an answer may lead to other questions
+	n.values = nil // the response may reenter this function
 	here := true
 	for i := range found {
 		v := &r.values[i]
@@ -97,7 +95,7 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 		here = here && !v.stored && (v.id.IsZero() || v.Object != nil && v.Object.State == store.Ready && v.Object.Value.Kind != store.Away)
 	}
 	if here {
-		r.answer()
+		r.respond()
 		clear(r.values)
 		n.values = r.values
 		return
@@ -109,14 +107,13 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 	}
 	if takes := time.Duration(size/slowestRate) * time.Second; takes > 0 {
 		r.due = n.host.Now().Add(takes)
-		r.until = r.due.Add(readPatience)
+		r.until = r.due.Add(readRetryTimeout)
 		r.Reader.Slow()
 	}
 	n.gather(r)
 }
 
-// fill makes v what a key is bound to, as this node has it. An object of another node is
-// borrowed.
+// fill sets v from a key's binding, borrowing the object if it is remote.
 //
 // hot: every key that is read.
 func (n *Node[W]) fill(v *Value[W], f *keys.Found) {
@@ -127,7 +124,7 @@ func (n *Node[W]) fill(v *Value[W], f *keys.Found) {
 	}
 }
 
-// hold makes a value good for later turns.
+// hold keeps a value valid beyond the current critical section.
 func (n *Node[W]) hold(v *Value[W]) {
 	v.Small = bytes.Clone(v.Small)
 	if v.Object != nil {
@@ -135,18 +132,18 @@ func (n *Node[W]) hold(v *Value[W]) {
 	}
 }
 
-func (r *Read[W]) answer() {
-	r.answered = true
+func (r *Read[W]) respond() {
+	r.responded = true
 	r.Reader.Answer(r.values)
 }
 
-// gather has the values come here that are not, or not yet, and then answers. All objects
-// are held until then.
+// gather fetches the values that are not local, and then responds. All objects are held until then.
 func (n *Node[W]) gather(r *Read[W]) {
 	n.host.Lock()
 	r.waits, r.cause = 1, nil
 	arrived := func() {
-		if r.waits--; r.waits == 0 {
+		r.waits--
+		if r.waits == 0 {
 			n.gathered(r)
 		}
 	}
@@ -159,7 +156,7 @@ func (n *Node[W]) gather(r *Read[W]) {
 				arrived()
 			})
 		}
-		if v.Object == nil || !v.wants() {
+		if v.Object == nil || !v.fetchable() {
 			continue
 		}
 		v.tried = v.Object.State == store.Ready
@@ -176,13 +173,13 @@ func (n *Node[W]) gather(r *Read[W]) {
 	arrived()
 }
 
-// wants reports whether there is hope that an object's bytes come here.
-func (v *Value[W]) wants() bool {
+// fetchable reports whether a fetch could still bring the object's bytes here.
+func (v *Value[W]) fetchable() bool {
 	o := v.Object
 	return o.State == store.Pending || o.State == store.Ready && o.Value.Kind == store.Away && !v.tried
 }
 
-// gathered is told that what was waited for is here, or will not come.
+// gathered continues a read after all fetches have completed or failed.
 func (n *Node[W]) gathered(r *Read[W]) {
 	n.host.Lock()
 	var lost []int
@@ -190,7 +187,7 @@ func (n *Node[W]) gathered(r *Read[W]) {
 		v := &r.values[i]
 		switch o := v.Object; {
 		case v.stored && v.Code == yr.OK:
-			lost = append(lost, i) // it is in memory now
+			lost = append(lost, i) // reloaded, so read it again
 		case v.id.IsZero():
 		case o == nil:
 			v.Code = yr.ObjectNotFound
@@ -198,7 +195,7 @@ func (n *Node[W]) gathered(r *Read[W]) {
 		case o.State == store.Failed:
 			v.Code = o.Value.Code
 			lost = append(lost, i)
-		case v.wants():
+		case v.fetchable():
 			n.gather(r)
 			return
 		case o.Value.Kind == store.Away:
@@ -206,15 +203,15 @@ func (n *Node[W]) gathered(r *Read[W]) {
 		}
 	}
 	if len(lost) > 0 && n.host.Now().Before(r.until) && !r.Reader.Gone() {
-		n.again(r, lost)
+		n.reread(r, lost)
 		return
 	}
 	for _, i := range lost {
-		if v := &r.values[i]; v.Code == yr.OK || v.id == keys.Withdrawn { // which must not look like an empty value, or none
+		if v := &r.values[i]; v.Code == yr.OK || v.id == keys.Withdrawn { // must not look like an empty or missing value
 			v.Code = yr.DeadlineExceeded
 		}
 	}
-	r.answer()
+	r.respond()
 	for i := range r.values {
 		if o := r.values[i].Object; o != nil {
 			n.Objects().names.Unhold(o)
@@ -222,20 +219,19 @@ func (n *Node[W]) gathered(r *Read[W]) {
 	}
 }
 
-// again reads keys anew whose objects are not to be had. Most likely they were bound anew
-// while this node asked for the old bytes. If not, and the bytes are gone for good with the
-// node that had the only ones, the key ends here or is rolled back.
-func (n *Node[W]) again(r *Read[W], lost []int) {
+// reread looks up the keys whose objects were unavailable. Usually they were rebound during the fetch. If instead the only copy was lost
+// with its node, the key is deleted or rolled back.
+func (n *Node[W]) reread(r *Read[W], lost []int) {
 	var gone keys.Names
 	list, reloaded := make([][]byte, len(lost)), true
 	for j, i := range lost {
 		v := &r.values[i]
-		list[j], reloaded = bytes.Clone(r.Keys[i]), reloaded && v.stored // the frame may be gone when it is asked
+		list[j], reloaded = bytes.Clone(r.Keys[i]), reloaded && v.stored // the frame's buffer may be reused before the retry
 		if v.Code == yr.ObjectNotFound {
 			gone.Keys, gone.Versions = append(gone.Keys, list[j]), append(gone.Versions, v.version)
 		}
 		if v.Object != nil {
-			n.Objects().names.Unhold(v.Object) // as long as anybody holds what could not be had, nobody asks for it anew
+			n.Objects().names.Unhold(v.Object) // a failed object is not fetched again while it is held
 			v.Object = nil
 		}
 	}
@@ -255,6 +251,6 @@ func (n *Node[W]) again(r *Read[W], lost []int) {
 	case reloaded:
 		read()
 	default:
-		n.host.Later(readAgain, read)
+		n.host.Later(readRetryDelay, read)
 	}
 }

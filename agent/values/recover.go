@@ -10,20 +10,20 @@ import (
 	"yr/store"
 )
 
-// eachNote visits what is noted of values. f must not change that.
-func (o *Objects[W]) eachNote(f func(object yr.ID, r *keys.Record)) {
+// eachLocation visits all location records. f must not modify them.
+func (o *Objects[W]) eachLocation(f func(object yr.ID, r *keys.Record)) {
 	for slot := range yr.Slot(yr.Slots) {
-		o.eachNoteOf(slot, f)
+		o.eachLocationIn(slot, f)
 	}
 }
 
-func (o *Objects[W]) eachNoteOf(slot yr.Slot, f func(object yr.ID, r *keys.Record)) {
+func (o *Objects[W]) eachLocationIn(slot yr.Slot, f func(object yr.ID, r *keys.Record)) {
 	for cursor, more := uint64(0), true; more; {
 		cursor, more = o.places.Range(slot, cursor, 1<<20, func(id []byte, r keys.Record) { f(yr.ID(id), &r) })
 	}
 }
 
-// recover finds the objects of an earlier daemon again, and returns the keys that are bound to them.
+// recover restores the previous daemon's objects, and returns the keys that are bound to them.
 func (n *Node[W]) recover() (bound [][]byte) {
 	type found struct {
 		orphan
@@ -31,7 +31,7 @@ func (n *Node[W]) recover() (bound [][]byte) {
 	}
 	o := n.Objects()
 	var list []found
-	o.eachNote(func(object yr.ID, r *keys.Record) {
+	o.eachLocation(func(object yr.ID, r *keys.Record) {
 		f := found{orphan: orphan{object, bytes.Clone(r.Extra)}}
 		if len(r.Value) > 0 {
 			f.place = wire.DecodePlace(r.Value)
@@ -39,7 +39,7 @@ func (n *Node[W]) recover() (bound [][]byte) {
 		list = append(list, f)
 	})
 	for _, f := range list {
-		if !o.revive(f.object, f.place) {
+		if !o.restore(f.object, f.place) {
 			o.places.Delete(slotOf(f.object), f.object[:])
 			continue
 		}
@@ -55,8 +55,8 @@ func (n *Node[W]) recover() (bound [][]byte) {
 	return bound
 }
 
-// revive gives an object its bytes back.
-func (o *Objects[W]) revive(object yr.ID, place yr.Place) bool {
+// restore reattaches an object to its bytes.
+func (o *Objects[W]) restore(object yr.ID, place yr.Place) bool {
 	value, ok := o.host.Find(object, place)
 	if !ok {
 		return false
@@ -73,10 +73,10 @@ func (o *Objects[W]) revive(object yr.ID, place yr.Place) bool {
 	return true
 }
 
-// Check verifies that what is noted is what there is.
+// Check verifies that the location records match the objects.
 func (o *Objects[W]) Check() (wrong error) {
 	noted := 0
-	o.eachNote(func(object yr.ID, r *keys.Record) {
+	o.eachLocation(func(object yr.ID, r *keys.Record) {
 		noted++
 		name := o.names.Get(object)
 		switch {
@@ -88,7 +88,7 @@ func (o *Objects[W]) Check() (wrong error) {
 			wrong = fmt.Errorf("the value %s is noted to lie in memory, and is on disk", object)
 		}
 	})
-	if kept := o.Kept(); wrong == nil && kept != noted && !o.unnoted {
+	if kept := o.Kept(); wrong == nil && kept != noted && !o.unrecorded {
 		wrong = fmt.Errorf("%d values of keys are kept, %d are noted", kept, noted)
 	}
 	return wrong

@@ -55,7 +55,7 @@ func TestSmallWritesWaitForMemory(t *testing.T) {
 			set := &keys.Set{Deadline: n.now.Add(time.Second), Writes: []keys.Write{{Key: key, Binding: keys.Binding{Value: []byte("value")}}}}
 			answered, code := false, yr.OK
 			n.Set(set, func(failed []keys.Outcome, _ error) {
-				require.True(t, n.Again(set, failed, func() bool { return c.gone }, func(failed []keys.Outcome, _ error) {
+				require.True(t, n.RetryWrites(set, failed, func() bool { return c.gone }, func(failed []keys.Outcome, _ error) {
 					if answered = true; len(failed) > 0 {
 						code = failed[0].Code
 					}
@@ -115,10 +115,10 @@ func TestValuesOfANodeThatLeavesAreTakenOver(t *testing.T) {
 	for i := range 20 {
 		require.Equal(t, i, n.value(n.object("default", fmt.Sprint("k", i))))
 	}
-	require.False(t, n.Needed(), "this node stays")
-	n.Leave(true)
-	require.False(t, n.Needed(), "there is nobody to take them")
+	require.False(t, n.BlocksDrain(), "this node stays")
+	n.SetDraining(true)
+	require.False(t, n.BlocksDrain(), "there is nobody to take them")
 	both.Version = 4
 	n.Map(&both, 1)
-	require.True(t, n.Needed())
+	require.True(t, n.BlocksDrain())
 }

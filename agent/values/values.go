@@ -1,14 +1,13 @@
-// Package values gives the keys of a node their large values.
+// Package values stores the large values of a node's keys.
 //
-// What a key is bound to is decided by agent/keys: small bytes, or an object. The object
-// is this package's: it is of the node where the value was written, and has one reference
-// for its key. Readers have references of their own, so a value that is replaced or
-// deleted lives on for them.
+// agent/keys binds a key to either inline bytes or an object. This package manages those objects. Each belongs to the node where it was
+// written, and has one reference for its key. Readers hold their own references, so they can finish reading a value that is replaced or
+// deleted.
 //
-// Where the objects lie is noted in memory that outlives the daemon. The next one finds
-// them there, or on disk, before any session comes back.
+// The objects' locations are recorded in memory that outlives the daemon. The next daemon recovers the objects, from memory or disk, before
+// any session reconnects.
 //
-// A Node is called within a turn of the data system, its Objects under the router's lock. Neither does I/O.
+// Node runs under the data system's lock, and Objects under the router's. Neither does I/O.
 package values
 
 import (
@@ -21,28 +20,26 @@ import (
 	"yr/pkg/yr"
 )
 
-// Host is what values need of the data system.
+// Host is what this package needs from the data system.
 type Host interface {
 	Now() time.Time
-	// Later runs f in a turn after some time.
+	// Later runs f under the lock after a delay.
 	Later(d time.Duration, f func())
-	// Lock takes the lock of the objects for the rest of the turn.
+	// Lock takes the objects' lock for the rest of the critical section.
 	Lock()
-	// Load reads a version of a key's value from the second level. done is called in a later
-	// turn.
+	// Load reads a version of a key's value from the second level. done is called in a later critical section.
 	Load(full []byte, version uint64, done func(value Loaded, err error))
 }
 
-// Table says what keys are bound to. Cold visits those of some keys that nobody has read
-// since it met them last.
+// Table holds the bindings of keys. Cold examines up to limit keys, and visits those that were not read since it last examined them.
 type Table interface {
 	keys.Table
-	Cold(look int, f func(slot yr.Slot, key []byte, r keys.Record))
+	Cold(limit int, f func(slot yr.Slot, key []byte, r keys.Record))
 }
 
 // Stats are totals since the start.
 type Stats struct {
-	Evicted  uint64 // keys that were asked to leave memory, and did
+	Evicted  uint64 // keys evicted from memory
 	Reloaded uint64 // values that were read back from the second level
 }
 
@@ -50,33 +47,32 @@ type Stats struct {
 type Options[W any] struct {
 	Host    Host
 	Objects *Objects[W]
-	Bound   Table        // what keys are bound to, as an earlier daemon knew it
-	Keys    keys.Options // but for the Host and the Table
+	Bound   Table        // the bindings of keys, including those of the previous daemon
+	Keys    keys.Options // New sets Host and Table
 	Log     zerolog.Logger
 }
 
-// Node is what one node knows and decides about keys, with the large values that were
-// written here.
+// Node extends keys.Node with the large values that were written on this node.
 type Node[W any] struct {
 	*keys.Node
 	host    Host
-	objects *Objects[W] // see Objects
+	objects *Objects[W] // access through Objects
 	log     zerolog.Logger
 	tag     yr.Tag
 
 	orphans   orphanCheck
 	bound     Table
-	evictNext time.Time // no key is asked to leave memory before
-	leaving   leaving
+	evictNext time.Time // the earliest time of the next eviction round
+	drain     drainState
 	stats     Stats
-	reloads   map[reloading][]func(error) // who waits for each
+	reloads   map[reloadKey][]func(error) // callbacks of pending loads
 
 	values []Value[W] // scratch
 }
 
 // New returns a Node with the values that an earlier daemon had.
 func New[W any](o Options[W]) *Node[W] {
-	n := &Node[W]{host: o.Host, objects: o.Objects, log: o.Log, tag: o.Keys.Tag, bound: o.Bound, reloads: make(map[reloading][]func(error))}
+	n := &Node[W]{host: o.Host, objects: o.Objects, log: o.Log, tag: o.Keys.Tag, bound: o.Bound, reloads: make(map[reloadKey][]func(error))}
 	revived := n.recover()
 	o.Keys.Host, o.Keys.Table = n, o.Bound
 	n.Node = keys.New(o.Keys)
@@ -86,31 +82,31 @@ func New[W any](o Options[W]) *Node[W] {
 	return n
 }
 
-// Objects returns the large values, with their lock. A turn that needs none waits for nobody.
+// Objects takes the router's lock, and returns the large values. Requests with only small values never take that lock.
 func (n *Node[W]) Objects() *Objects[W] {
 	n.host.Lock()
 	return n.objects
 }
 
-// Drop is documented at keys.Host.
+// Drop implements keys.Host.
 func (n *Node[W]) Drop(object yr.ID) { n.Objects().drop(object) }
 
-// Now is documented at keys.Host.
+// Now implements keys.Host.
 func (n *Node[W]) Now() time.Time { return n.host.Now() }
 
 // Stats returns the totals.
 func (n *Node[W]) Stats() Stats { return n.stats }
 
-// Tick does what time brings about. It returns when it wants to be called next; 0: no need.
+// Tick runs due timers, and returns the delay until the next tick, or 0 if none is needed.
 func (n *Node[W]) Tick() time.Duration {
 	more, next := n.checkOrphans(), n.Node.Tick()
-	if more && (next == 0 || next > orphanPause) {
-		return orphanPause
+	if more && (next == 0 || next > orphanInterval) {
+		return orphanInterval
 	}
 	return next
 }
 
-// FullName appends a key as it is called on the whole node: with its tenant.
+// FullName appends a key qualified by its tenant.
 func FullName(dst []byte, tenant yr.Tenant, key []byte) []byte {
 	if tenant != "" && tenant != yr.DefaultTenant {
 		dst = append(append(dst, tenant...), '$')

@@ -40,7 +40,7 @@ func TestAValueLivesAsLongAsItIsNeeded(t *testing.T) {
 				case what < 18:
 					n.spill(object)
 				case what == 18:
-					_, err := n.Keep(at.tenant, []byte(at.key), n.write(-1), nil) // the daemon ends before the key is bound
+					_, err := n.Create(at.tenant, []byte(at.key), n.write(-1), nil) // the daemon ends before the key is bound
 					require.NoError(t, err)
 					n.start()
 					reader, reads = n.names.Join(yr.NewID(), ""), map[yr.ID]int{}
@@ -79,7 +79,7 @@ func TestACopyStaysAndItsReferenceGoesBack(t *testing.T) {
 	n.borrowed[id] = false
 	reader := n.names.Join(yr.NewID(), "")
 	require.NoError(t, reader.Retain(id, 1))
-	n.Gave(name)
+	n.TrackCopy(name)
 	for _, still := range []func(){func() {}, func() { n.borrowed[id] = true }, func() { n.borrowed[id] = false; reader.End() }} {
 		still()
 		n.Tidy()

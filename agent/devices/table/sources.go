@@ -9,44 +9,43 @@ import (
 	"yr/pkg/yr"
 )
 
-// Who waits for an object, and from which place each of them reads.
+// Waiters for objects, and the choice of a source replica for each.
 
-// A want waits for a source.
-type want struct {
+// waiter is a request for an object that has no source yet.
+type waiter struct {
 	*item
 	name   name
-	by     *member
+	member *member
 	serial uint64
 	since  time.Time
-	again  bool // its first source has failed: it takes what there is now, or nothing
+	retry  bool // the first source failed, so fail instead of waiting if there is no other
 }
 
-func (t *Table) want(m *member, in *message) {
+func (t *Table) addWaiters(m *member, in *message) {
 	for _, it := range in.GetItems() {
-		if m.wants[it.GetTicket()] != nil || m.places[it.GetTicket()] != nil {
+		if m.waiters[it.GetTicket()] != nil || m.replicas[it.GetTicket()] != nil {
 			continue
 		}
 		t.serial++
-		w := &want{item: it, name: name{m.Tenant, it.GetKey()}, by: m, serial: t.serial, since: t.now, again: in.GetAgain()}
-		m.wants[it.GetTicket()] = w
+		w := &waiter{item: it, name: name{m.Tenant, it.GetKey()}, member: m, serial: t.serial, since: t.now, retry: in.GetAgain()}
+		m.waiters[it.GetTicket()] = w
 		t.waiting[w.name] = append(t.waiting[w.name], w)
 		t.woken = append(t.woken, w.name)
 	}
 }
 
-func (t *Table) forget(w *want) {
-	delete(w.by.wants, w.GetTicket())
-	t.waiting[w.name] = slices.DeleteFunc(t.waiting[w.name], func(v *want) bool { return v == w })
+func (t *Table) removeWaiter(w *waiter) {
+	delete(w.member.waiters, w.GetTicket())
+	t.waiting[w.name] = slices.DeleteFunc(t.waiting[w.name], func(v *waiter) bool { return v == w })
 	if len(t.waiting[w.name]) == 0 {
 		delete(t.waiting, w.name)
 	}
 }
 
-// wake gives sources to those who can have one now, in the order in which they
-// asked. So a call reads only from calls that were served before it, whichever keys
-// they share, and receivers never wait for each other in a circle.
+// wake assigns sources to waiters in request order. A call therefore reads only from calls that were served before it, whichever keys they
+// share, and receivers cannot deadlock.
 func (t *Table) wake() {
-	var wants []*want
+	var wants []*waiter
 	seen := map[name]bool{}
 	for _, n := range t.woken {
 		if len(t.waiting[n]) > 0 && !seen[n] {
@@ -55,7 +54,7 @@ func (t *Table) wake() {
 		}
 	}
 	t.woken = nil
-	slices.SortFunc(wants, func(a, b *want) int { return cmp.Compare(a.serial, b.serial) })
+	slices.SortFunc(wants, func(a, b *waiter) int { return cmp.Compare(a.serial, b.serial) })
 	grants := map[*member]*message{}
 	for _, w := range wants {
 		result, err := t.grant(w)
@@ -65,42 +64,42 @@ func (t *Table) wake() {
 		if result == nil {
 			continue
 		}
-		t.forget(w)
-		if grants[w.by] == nil {
-			grants[w.by] = &message{Kind: wirepb.DeviceMessage_GRANT}
-			t.send(w.by, grants[w.by])
+		t.removeWaiter(w)
+		if grants[w.member] == nil {
+			grants[w.member] = &message{Kind: wirepb.DeviceMessage_GRANT}
+			t.send(w.member, grants[w.member])
 		}
-		grants[w.by].Items = append(grants[w.by].Items, result)
+		grants[w.member].Items = append(grants[w.member].Items, result)
 	}
 }
 
-// grant returns neither an item nor an error for a want that goes on waiting.
-func (t *Table) grant(w *want) (*item, error) {
-	var source *place
+// grant assigns a source to a waiter. It returns nil, nil if the waiter must keep waiting.
+func (t *Table) grant(w *waiter) (*item, error) {
+	var source *replica
 	o := t.objects[w.name]
 	if o != nil {
-		if err := o.fits(w); err != nil {
+		if err := o.checkMatch(w); err != nil {
 			return nil, err
 		}
 		source = o.choose(w)
 	}
 	if source == nil {
-		if w.again {
+		if w.retry {
 			return nil, yr.E(w.name.op(), yr.ObjectNotFound, "no other process holds it")
 		}
 		return nil, nil
 	}
 	source.readers++
-	p := &place{
-		object: o, holder: w.by, ticket: w.GetTicket(), device: w.GetDevice(), source: source, from: source.holder.Member,
+	p := &replica{
+		object: o, holder: w.member, ticket: w.GetTicket(), device: w.GetDevice(), source: source, from: source.holder.Member,
 		serves: !o.once && slices.Equal(w.GetSizes(), o.sizes),
 	}
 	t.add(p)
 	return &item{Ticket: p.ticket, Object: o.id, Copy: p.serves, Node: string(source.holder.Node), Member: source.holder.ID, Source: source.ticket}, nil
 }
 
-// fits checks that an object is what a want takes it for.
-func (o *object) fits(w *want) error {
+// checkMatch checks that an object has the kind and the sizes that a waiter expects.
+func (o *object) checkMatch(w *waiter) error {
 	op := o.name.op()
 	switch {
 	case o.once && !w.GetOnce():
@@ -111,7 +110,7 @@ func (o *object) fits(w *want) error {
 		return yr.E(op, yr.ParamInvalid, "it has %d blobs, and %d were given to receive it", len(o.sizes), len(w.GetSizes()))
 	}
 	for i, size := range w.GetSizes() {
-		// What is published is gone afterwards, so it is taken whole.
+		// A published object is consumed by its receiver, so it must be read in full.
 		if has := o.sizes[i]; w.GetOffset() > has || size > has-w.GetOffset() || o.once && size != has {
 			return yr.E(op, yr.ParamInvalid, "blob %d has %d bytes, and %d from offset %d were asked for", i, has, size, w.GetOffset())
 		}
@@ -119,23 +118,22 @@ func (o *object) fits(w *want) error {
 	return nil
 }
 
-// choose returns the best source for a want, nil if there is none.
+// choose returns the best source for a waiter, or nil.
 //
-// One on the receiver's node comes first, even if it is still receiving: bytes
-// enter a node once. There, one that is whole. Between nodes, the node that sends to
-// the fewest others, so that a broadcast is a tree and not a star, and on it the
-// process with the fewest readers. Then the oldest.
-func (o *object) choose(w *want) *place {
+// Replicas on the receiver's node come first, complete ones before those still receiving, so that bytes enter a node only once. Among
+// remote replicas, it prefers the node with the fewest outgoing transfers, which makes a broadcast a tree, and then the process with the
+// fewest readers. Ties go to the oldest replica.
+func (o *object) choose(w *waiter) *replica {
 	sending := map[yr.Node]int{}
-	for _, p := range o.places {
+	for _, p := range o.replicas {
 		if p.source != nil && p.from.Node != p.holder.Node {
 			sending[p.from.Node]++
 		}
 	}
-	var best *place
+	var best *replica
 	var least [4]int
-	for _, p := range o.places {
-		if !p.sound() || slices.Contains(w.GetAvoid(), p.holder.ID) || o.once && p.readers > 0 || p.holder == w.by && p.source != nil {
+	for _, p := range o.replicas {
+		if !p.usable() || slices.Contains(w.GetAvoid(), p.holder.ID) || o.once && p.readers > 0 || p.holder == w.member && p.source != nil {
 			continue
 		}
 		receiving := 0
@@ -143,7 +141,7 @@ func (o *object) choose(w *want) *place {
 			receiving = 1
 		}
 		cost := [4]int{0, receiving}
-		if p.holder.Node != w.by.Node {
+		if p.holder.Node != w.member.Node {
 			cost = [4]int{1, sending[p.holder.Node], p.readers, receiving}
 		}
 		if best == nil || slices.Compare(cost[:], least[:]) < 0 {
@@ -153,8 +151,8 @@ func (o *object) choose(w *want) *place {
 	return best
 }
 
-// sound says whether a place has all bytes, or is getting them from one that is sound.
-func (p *place) sound() bool {
+// usable reports whether a replica is complete, or is receiving from a usable replica.
+func (p *replica) usable() bool {
 	for ; p != nil; p = p.source {
 		if p.gone || !p.serves {
 			return false

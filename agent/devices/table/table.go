@@ -1,6 +1,5 @@
-// Package table knows which processes hold which device objects, and from whom
-// each receiver reads. It has no lock, goroutine or clock: a message goes in, and
-// the messages that follow from it come out. ../DESIGN.md tells why it is so.
+// Package table tracks which processes hold which device objects, and picks a source for each receiver. It is a pure state machine: a
+// message goes in, and the resulting messages come out. See ../DESIGN.md.
 package table
 
 import (
@@ -11,9 +10,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// Absence is how long after the loss of its connection, or of the table, a member
-// may say again what it holds. Deletions are remembered for as long.
-const Absence = 30 * time.Second
+// ReconnectWindow is how long a member may re-register its objects after losing its connection or the table. Deletions are remembered for
+// the same time.
+const ReconnectWindow = 30 * time.Second
 
 type (
 	message = wirepb.DeviceMessage
@@ -37,8 +36,8 @@ type Send struct {
 
 type member struct {
 	Member
-	places map[uint64]*place // by ticket
-	wants  map[uint64]*want
+	replicas map[uint64]*replica // by ticket
+	waiters  map[uint64]*waiter
 }
 
 type name struct {
@@ -46,86 +45,86 @@ type name struct {
 	key    string
 }
 
-// An object exists while one of its places serves.
+// object is a device object. It exists while at least one of its replicas serves.
 type object struct {
-	name   name
-	id     string
-	sizes  []uint64
-	once   bool
-	places []*place // oldest first
+	name     name
+	id       string
+	sizes    []uint64
+	once     bool
+	replicas []*replica // oldest first
 }
 
-// A place is memory of a member that has the bytes of an object, or is getting them.
-type place struct {
+// replica is a member's buffer that holds, or is receiving, the bytes of an object.
+type replica struct {
 	object *object
 	holder *member
 	ticket uint64
 	device int32
 	since  time.Time
 
-	origin  bool   // it was offered, not received
-	serves  bool   // others may read it: it has all of the object, or will
-	gone    bool   // it has left the table
-	source  *place // where its bytes are coming from; nil: they are there
-	from    Member // who that is or was
-	readers int    // places whose source this is
+	origin  bool     // offered rather than received
+	serves  bool     // readable by others, because it has or will have the whole object
+	gone    bool     // removed from the table
+	source  *replica // nil once the bytes have arrived
+	from    Member   // the holder of the current or former source
+	readers int      // replicas that read from this one
 }
 
-// A deletion is answered when all who held its objects have stopped serving them.
+// deletion is a delete request that waits for all holders to stop serving its objects.
 type deletion struct {
-	asker   *member
-	request uint64
-	holders map[*member]bool
+	requester *member
+	request   uint64
+	holders   map[*member]bool
 }
 
-// A deleted key may be offered again by a member that was away only as the object that it has had since.
-type deleted struct {
-	at    time.Time
-	since string // "": none
+// tombstone keeps a reconnecting member from restoring a deleted object.
+type tombstone struct {
+	at        time.Time
+	successor string // the object that the key has had since, if any, which may be re-registered
 }
 
-// Table is the locations of all device objects of a cluster.
+// Table holds the locations of all device objects in a cluster.
 type Table struct {
 	members   map[string]*member
 	objects   map[name]*object
-	waiting   map[name][]*want // oldest first
+	waiting   map[name][]*waiter // oldest first
 	deletions map[uint64]*deletion
-	serial    uint64 // of wants and deletions
+	serial    uint64 // numbers waiters and deletions
 
-	born    time.Time
-	away    map[string]time.Time // members, and since when
-	deleted map[name]deleted     // while somebody may come back
-	swept   time.Time
+	created      time.Time
+	disconnected map[string]time.Time // when each member left
+	tombstones   map[name]tombstone   // kept for ReconnectWindow
+	swept        time.Time
 
-	now   time.Time // of the step under way,
-	woken []name    // the keys whose waiters it may have helped,
-	out   []Send    // and what it has to say
+	now   time.Time // the time of the current step
+	woken []name    // keys whose waiters the step must recheck
+	out   []Send    // the step's outgoing messages
 }
 
 // New returns an empty table.
 func New(now time.Time) *Table {
 	return &Table{
-		members: map[string]*member{}, objects: map[name]*object{}, waiting: map[name][]*want{}, deletions: map[uint64]*deletion{},
-		born: now, away: map[string]time.Time{}, deleted: map[name]deleted{}, swept: now,
+		members: map[string]*member{}, objects: map[name]*object{}, waiting: map[name][]*waiter{}, deletions: map[uint64]*deletion{},
+		created: now, disconnected: map[string]time.Time{}, tombstones: map[name]tombstone{}, swept: now,
 	}
 }
 
-// Join adds a member that holds nothing. One with the same ID leaves first.
+// Join adds a member without replicas, replacing any member with the same ID.
 func (t *Table) Join(now time.Time, m Member) []Send {
 	sends := t.Leave(now, m.ID)
-	t.members[m.ID] = &member{Member: m, places: map[uint64]*place{}, wants: map[uint64]*want{}}
+	t.members[m.ID] = &member{Member: m, replicas: map[uint64]*replica{}, waiters: map[uint64]*waiter{}}
 	return sends
 }
 
-// Leave removes a member with all that it holds and wants.
+// Leave removes a member with its replicas and waiters.
 func (t *Table) Leave(now time.Time, id string) []Send {
 	return t.step(now, id, func(m *member) {
 		delete(t.members, id)
-		t.away[id] = now
-		for _, w := range m.wants {
-			t.forget(w)
+		t.disconnected[id] = now
+		for _, w := range m.waiters {
+			t.removeWaiter(w)
 		}
-		for _, p := range m.places {
+		for _, p := range m.replicas {
 			t.remove(p)
 		}
 		for serial := range t.deletions {
@@ -134,14 +133,14 @@ func (t *Table) Leave(now time.Time, id string) []Send {
 	})
 }
 
-// Handle takes a message of a member.
+// Handle processes a member's message.
 func (t *Table) Handle(now time.Time, from string, in *wirepb.DeviceMessage) []Send {
 	return t.step(now, from, func(m *member) {
 		switch in.GetKind() {
 		case wirepb.DeviceMessage_OFFER:
 			t.offer(m, in)
 		case wirepb.DeviceMessage_WANT:
-			t.want(m, in)
+			t.addWaiters(m, in)
 		case wirepb.DeviceMessage_RECEIVED:
 			t.received(m, in)
 		case wirepb.DeviceMessage_RETRACT:
@@ -153,7 +152,7 @@ func (t *Table) Handle(now time.Time, from string, in *wirepb.DeviceMessage) []S
 		case wirepb.DeviceMessage_DESCRIBE:
 			t.describe(m, in)
 		default:
-			t.answer(m, &message{Request: in.GetRequest(), Code: code(yr.VersionMismatch), Text: "the table of device objects is older than this SDK; upgrade the nodes"})
+			t.respond(m, &message{Request: in.GetRequest(), Code: code(yr.VersionMismatch), Text: "the table of device objects is older than this SDK; upgrade the nodes"})
 		}
 	})
 }
@@ -176,7 +175,7 @@ func (t *Table) send(to *member, m *message) {
 	}
 }
 
-func (t *Table) answer(to *member, m *message) {
+func (t *Table) respond(to *member, m *message) {
 	if m.GetRequest() != 0 {
 		m.Kind = wirepb.DeviceMessage_ANSWER
 		t.send(to, m)
@@ -184,30 +183,30 @@ func (t *Table) answer(to *member, m *message) {
 }
 
 func (t *Table) sweep() {
-	if t.now.Sub(t.swept) < Absence {
+	if t.now.Sub(t.swept) < ReconnectWindow {
 		return
 	}
 	t.swept = t.now
-	for id, since := range t.away {
+	for id, since := range t.disconnected {
 		if !t.recent(since) {
-			delete(t.away, id)
+			delete(t.disconnected, id)
 		}
 	}
-	for n, d := range t.deleted {
+	for n, d := range t.tombstones {
 		if !t.recent(d.at) {
-			delete(t.deleted, n)
+			delete(t.tombstones, n)
 		}
 	}
 }
 
-func (t *Table) recent(at time.Time) bool { return t.now.Sub(at) < Absence }
+func (t *Table) recent(at time.Time) bool { return t.now.Sub(at) < ReconnectWindow }
 
 func (t *Table) offer(m *member, in *message) {
 	out := &message{Kind: wirepb.DeviceMessage_OFFERED, Request: in.GetRequest()}
 	replaced := map[*member][]*item{}
 	for _, it := range in.GetItems() {
 		result := &item{Ticket: it.GetTicket()}
-		if err := t.hold(m, it, in.GetAgain(), replaced); err != nil {
+		if err := t.register(m, it, in.GetAgain(), replaced); err != nil {
 			result.Code, result.Text = code(yr.CodeOf(err)), err.Error()
 		}
 		out.Items = append(out.Items, result)
@@ -218,69 +217,69 @@ func (t *Table) offer(m *member, in *message) {
 	t.send(m, out)
 }
 
-// hold makes a place that has its bytes.
-func (t *Table) hold(m *member, it *item, again bool, replaced map[*member][]*item) error {
+// register adds a complete replica.
+func (t *Table) register(m *member, it *item, again bool, replaced map[*member][]*item) error {
 	n := name{m.Tenant, it.GetKey()}
-	if m.places[it.GetTicket()] != nil || m.wants[it.GetTicket()] != nil {
+	if m.replicas[it.GetTicket()] != nil || m.waiters[it.GetTicket()] != nil {
 		return yr.E(n.op(), yr.ParamInvalid, "ticket %d is in use", it.GetTicket())
 	}
-	d, wasDeleted := t.deleted[n]
-	if again && (!t.recent(t.born) && !t.recent(t.away[m.ID]) || wasDeleted && d.since != it.GetObject()) {
+	d, wasDeleted := t.tombstones[n]
+	if again && (!t.recent(t.created) && !t.recent(t.disconnected[m.ID]) || wasDeleted && d.successor != it.GetObject()) {
 		return yr.E(n.op(), yr.ObjectNotFound, "it was deleted, or may have been, while this process had no connection; offer it again")
 	}
 	o := t.objects[n]
 	if o != nil && o.id != it.GetObject() {
-		own := slices.ContainsFunc(o.places, func(p *place) bool { return p.origin && p.holder == m })
+		own := slices.ContainsFunc(o.replicas, func(p *replica) bool { return p.origin && p.holder == m })
 		if again || !own || o.once || it.GetOnce() {
-			return yr.E(n.op(), yr.KeyExists, "%s holds it already; delete it first", o.places[0].holder.Member)
+			return yr.E(n.op(), yr.KeyExists, "%s holds it already; delete it first", o.replicas[0].holder.Member)
 		}
-		// Its owner offers it anew, so what others have copied is out of date.
-		t.end(n, replaced)
-		d, wasDeleted, o = t.deleted[n], true, nil
+		// The originator has replaced the object, so all copies are stale.
+		t.deleteObject(n, replaced)
+		d, wasDeleted, o = t.tombstones[n], true, nil
 	}
 	if o == nil {
 		o = &object{name: n, id: it.GetObject(), sizes: it.GetSizes(), once: it.GetOnce()}
 		t.objects[n] = o
 		if wasDeleted {
-			t.deleted[n] = deleted{d.at, o.id}
+			t.tombstones[n] = tombstone{d.at, o.id}
 		}
 	}
-	t.add(&place{object: o, holder: m, ticket: it.GetTicket(), device: it.GetDevice(), origin: !it.GetCopy(), serves: true})
+	t.add(&replica{object: o, holder: m, ticket: it.GetTicket(), device: it.GetDevice(), origin: !it.GetCopy(), serves: true})
 	t.woken = append(t.woken, n)
 	return nil
 }
 
-func (t *Table) add(p *place) {
+func (t *Table) add(p *replica) {
 	p.since = t.now
-	p.object.places = append(p.object.places, p)
-	p.holder.places[p.ticket] = p
+	p.object.replicas = append(p.object.replicas, p)
+	p.holder.replicas[p.ticket] = p
 }
 
-func (t *Table) remove(p *place) {
+func (t *Table) remove(p *replica) {
 	o := p.object
-	p.settle()
+	p.detachSource()
 	p.gone = true
-	delete(p.holder.places, p.ticket)
-	o.places = slices.DeleteFunc(o.places, func(q *place) bool { return q == p })
-	if t.objects[o.name] == o && !slices.ContainsFunc(o.places, func(q *place) bool { return q.serves }) {
+	delete(p.holder.replicas, p.ticket)
+	o.replicas = slices.DeleteFunc(o.replicas, func(q *replica) bool { return q == p })
+	if t.objects[o.name] == o && !slices.ContainsFunc(o.replicas, func(q *replica) bool { return q.serves }) {
 		delete(t.objects, o.name)
 	}
 	t.woken = append(t.woken, o.name)
 }
 
-// settle notes that a place reads no more.
-func (p *place) settle() {
+// detachSource records that a replica has stopped reading.
+func (p *replica) detachSource() {
 	if p.source != nil {
 		p.source.readers--
 		p.source = nil
 	}
 }
 
-// end removes the object of a key, and adds to drops who has to be told.
-func (t *Table) end(n name, drops map[*member][]*item) {
-	t.deleted[n] = deleted{at: t.now}
+// deleteObject removes a key's object, and adds the holders to notify to drops.
+func (t *Table) deleteObject(n name, drops map[*member][]*item) {
+	t.tombstones[n] = tombstone{at: t.now}
 	if o := t.objects[n]; o != nil {
-		for _, p := range slices.Clone(o.places) {
+		for _, p := range slices.Clone(o.replicas) {
 			if p.serves {
 				drops[p.holder] = append(drops[p.holder], &item{Ticket: p.ticket})
 				t.remove(p)
@@ -292,11 +291,11 @@ func (t *Table) end(n name, drops map[*member][]*item) {
 func (t *Table) received(m *member, in *message) {
 	var unknown []*item
 	for _, it := range in.GetItems() {
-		switch p := m.places[it.GetTicket()]; {
+		switch p := m.replicas[it.GetTicket()]; {
 		case p == nil:
 			unknown = append(unknown, &item{Ticket: it.GetTicket()})
 		case p.serves:
-			p.settle()
+			p.detachSource()
 			t.woken = append(t.woken, p.object.name)
 		default:
 			if p.object.once && !p.source.gone {
@@ -312,27 +311,27 @@ func (t *Table) received(m *member, in *message) {
 
 func (t *Table) retract(m *member, in *message) {
 	for _, it := range in.GetItems() {
-		if p := m.places[it.GetTicket()]; p != nil {
+		if p := m.replicas[it.GetTicket()]; p != nil {
 			t.remove(p)
 		}
-		if w := m.wants[it.GetTicket()]; w != nil {
-			t.forget(w)
+		if w := m.waiters[it.GetTicket()]; w != nil {
+			t.removeWaiter(w)
 		}
 	}
-	t.answer(m, &message{Request: in.GetRequest()})
+	t.respond(m, &message{Request: in.GetRequest()})
 }
 
 func (t *Table) delete(m *member, in *message) {
 	drops := map[*member][]*item{}
 	for _, it := range in.GetItems() {
-		t.end(name{m.Tenant, it.GetKey()}, drops)
+		t.deleteObject(name{m.Tenant, it.GetKey()}, drops)
 	}
 	if len(drops) == 0 {
-		t.answer(m, &message{Request: in.GetRequest()})
+		t.respond(m, &message{Request: in.GetRequest()})
 		return
 	}
 	t.serial++
-	d := &deletion{asker: m, request: in.GetRequest(), holders: map[*member]bool{}}
+	d := &deletion{requester: m, request: in.GetRequest(), holders: map[*member]bool{}}
 	t.deletions[t.serial] = d
 	for holder, items := range drops {
 		d.holders[holder] = true
@@ -345,9 +344,10 @@ func (t *Table) dropped(m *member, serial uint64) {
 	if d == nil {
 		return
 	}
-	if delete(d.holders, m); len(d.holders) == 0 {
+	delete(d.holders, m)
+	if len(d.holders) == 0 {
 		delete(t.deletions, serial)
-		t.answer(d.asker, &message{Request: d.request})
+		t.respond(d.requester, &message{Request: d.request})
 	}
 }
 
@@ -357,11 +357,11 @@ func (t *Table) describe(m *member, in *message) {
 		n := name{m.Tenant, it.GetKey()}
 		result := &item{Code: code(yr.ObjectNotFound), Text: n.op() + ": no process holds it"}
 		if o := t.objects[n]; o != nil {
-			result = &item{Sizes: o.sizes, Node: string(o.places[0].holder.Node), Member: o.places[0].holder.ID}
+			result = &item{Sizes: o.sizes, Node: string(o.replicas[0].holder.Node), Member: o.replicas[0].holder.ID}
 		}
 		out.Items = append(out.Items, result)
 	}
-	t.answer(m, out)
+	t.respond(m, out)
 }
 
 func code(c yr.Code) uint32 { return uint32(c) } //nolint:gosec // codes are small and positive

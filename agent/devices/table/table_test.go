@@ -128,8 +128,8 @@ func TestComingBack(t *testing.T) {
 		meanwhile func(*lab)
 		want      yr.Code
 	}{
-		"in time":  {true, func(l *lab) { l.now = l.now.Add(Absence - 1) }, yr.OK},
-		"too late": {false, func(l *lab) { l.now = l.now.Add(Absence) }, yr.ObjectNotFound},
+		"in time":  {true, func(l *lab) { l.now = l.now.Add(ReconnectWindow - 1) }, yr.OK},
+		"too late": {false, func(l *lab) { l.now = l.now.Add(ReconnectWindow) }, yr.ObjectNotFound},
 		"deleted":  {true, func(l *lab) { l.say("b1", wirepb.DeviceMessage_DELETE, false, &item{Key: "k"}) }, yr.ObjectNotFound},
 		"taken":    {false, func(l *lab) { l.offer("b1", l.item("k"), false) }, yr.KeyExists},
 	} {
@@ -170,7 +170,7 @@ func TestAnyHistory(t *testing.T) {
 			case 2, 3, 4, 5:
 				l.say(who, wirepb.DeviceMessage_WANT, chance.IntN(5) == 0, items...)
 			case 6, 7, 8:
-				for ticket, p := range l.table.members[who].places {
+				for ticket, p := range l.table.members[who].replicas {
 					if p.source != nil && ticket%2 == old.GetTicket()%2 {
 						l.say(who, wirepb.DeviceMessage_RECEIVED, false, &item{Ticket: ticket})
 					}
@@ -189,19 +189,19 @@ func TestAnyHistory(t *testing.T) {
 		for _, who := range members {
 			l.leave(who)
 		}
-		l.now = l.now.Add(2 * Absence)
+		l.now = l.now.Add(2 * ReconnectWindow)
 		l.join("z1")
 		l.say("z1", wirepb.DeviceMessage_DESCRIBE, false)
 		tab := l.table
-		expect(l, "entries left", len(tab.objects)+len(tab.waiting)+len(tab.deletions)+len(tab.away)+len(tab.deleted), 0)
+		expect(l, "entries left", len(tab.objects)+len(tab.waiting)+len(tab.deletions)+len(tab.disconnected)+len(tab.tombstones), 0)
 	}
 }
 
 func (l *lab) check(served map[uint64]int, steps *int) error {
 	*steps++
-	readers := map[*place]int{}
+	readers := map[*replica]int{}
 	for _, m := range l.table.members {
-		for ticket, p := range m.places {
+		for ticket, p := range m.replicas {
 			if served[ticket] == 0 {
 				served[ticket] = *steps
 			}
@@ -209,7 +209,7 @@ func (l *lab) check(served map[uint64]int, steps *int) error {
 		}
 	}
 	for _, m := range l.table.members {
-		for ticket, p := range m.places {
+		for ticket, p := range m.replicas {
 			if s := p.source; s != nil && s.source != nil && !s.gone && (served[s.ticket] > served[ticket] || s.holder == m) {
 				return fmt.Errorf("%d reads from %d, which was served later or is its own", ticket, s.ticket)
 			}
@@ -217,8 +217,8 @@ func (l *lab) check(served map[uint64]int, steps *int) error {
 				return fmt.Errorf("%d has %d readers and counts %d", ticket, readers[p], p.readers)
 			}
 		}
-		for ticket, w := range m.wants {
-			if o := l.table.objects[w.name]; w.again || o != nil && o.choose(w) != nil {
+		for ticket, w := range m.waiters {
+			if o := l.table.objects[w.name]; w.retry || o != nil && o.choose(w) != nil {
 				return fmt.Errorf("%d waits, and should have an answer", ticket)
 			}
 		}

@@ -15,16 +15,16 @@ func (m Member) String() string {
 
 func (n name) op() string { return fmt.Sprintf("device object %q", n.key) }
 
-// Views lists every place and every want, in no order.
+// Views lists all replicas and waiters, in no particular order.
 func (t *Table) Views() []yr.DeviceView {
 	views := []yr.DeviceView{}
 	for _, m := range t.members {
-		for _, p := range m.places {
+		for _, p := range m.replicas {
 			views = append(views, p.view())
 		}
-		for _, w := range m.wants {
+		for _, w := range m.waiters {
 			v := m.view(w.name, w.GetDevice(), w.GetSizes(), w.since)
-			v.State, v.Reason = yr.DeviceWaiting, t.obstacle(w)
+			v.State, v.Reason = yr.DeviceWaiting, t.waitReason(w)
 			views = append(views, v)
 		}
 	}
@@ -39,7 +39,7 @@ func (m *member) view(n name, device int32, sizes []uint64, since time.Time) yr.
 	return v
 }
 
-func (p *place) view() yr.DeviceView {
+func (p *replica) view() yr.DeviceView {
 	v := p.holder.view(p.object.name, p.device, p.object.sizes, p.since)
 	v.FromNode, v.FromPID = p.from.Node, p.from.PID
 	switch {
@@ -58,7 +58,7 @@ func (p *place) view() yr.DeviceView {
 	return v
 }
 
-func (t *Table) obstacle(w *want) string {
+func (t *Table) waitReason(w *waiter) string {
 	switch o := t.objects[w.name]; {
 	case o == nil && w.GetOnce():
 		return "nobody has published it"

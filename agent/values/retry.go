@@ -9,30 +9,28 @@ import (
 	"yr/pkg/yr"
 )
 
-// shortAgain is the pause between two tries to write what found no memory.
-const shortAgain = 10 * time.Millisecond
+// writeRetryDelay is the wait between attempts of a write that found memory full.
+const writeRetryDelay = 10 * time.Millisecond
 
-// shortWrites are writes of small values that found no memory. They are tried again until
-// there is some, or their time is over.
-type shortWrites[W any] struct {
+// writeRetry holds writes of small values that found memory full. They are retried until their deadline.
+type writeRetry[W any] struct {
 	n      *Node[W]
 	set    keys.Set
-	index  []int          // of its writes, in the question
-	others []keys.Outcome // of the writes that did something else than finding no memory
-	asked  int
+	index  []int          // each write's index in the original request
+	others []keys.Outcome // failures that are not retried
+	total  int
 	gone   func() bool
 	then   func(failed []keys.Outcome, err error)
 }
 
-// Again takes over a question in which writes found no memory, and calls then when they
-// have ended, or gone says that nobody waits for them. It returns false, and does nothing,
-// if there are no such writes or there is no time. The caller's slices are good.
-func (n *Node[W]) Again(set *keys.Set, failed []keys.Outcome, gone func() bool, then func(failed []keys.Outcome, err error)) bool {
-	w := &shortWrites[W]{n: n, set: *set, asked: len(set.Writes), gone: gone, then: then}
+// RetryWrites retries the writes of a request that found memory full. It calls then when they finish, or when gone reports that the client
+// has left. It returns false if there is nothing to retry or the deadline has passed. The request's slices must still be valid.
+func (n *Node[W]) RetryWrites(set *keys.Set, failed []keys.Outcome, gone func() bool, then func(failed []keys.Outcome, err error)) bool {
+	w := &writeRetry[W]{n: n, set: *set, total: len(set.Writes), gone: gone, then: then}
 	w.set.Writes = nil
 	for _, o := range failed {
 		write := set.Writes[o.Index]
-		if o.Code != yr.StoreFull || !write.Object.IsZero() { // an object is gone with its failure
+		if o.Code != yr.StoreFull || !write.Object.IsZero() { // a failed write has already dropped its object
 			w.others = append(w.others, o)
 			continue
 		}
@@ -51,16 +49,16 @@ func (n *Node[W]) Again(set *keys.Set, failed []keys.Outcome, gone func() bool, 
 	return true
 }
 
-func (w *shortWrites[W]) wait() {
+func (w *writeRetry[W]) wait() {
 	size := uint64(0)
 	for i := range w.set.Writes {
 		size += uint64(len(w.set.Writes[i].Value))
 	}
 	w.n.Objects().host.MakeRoom(max(size, 1<<20)) // a table grows by segments
-	w.n.host.Later(shortAgain, w.again)
+	w.n.host.Later(writeRetryDelay, w.attempt)
 }
 
-func (w *shortWrites[W]) again() {
+func (w *writeRetry[W]) attempt() {
 	w.n.Set(&w.set, func(failed []keys.Outcome, err error) {
 		short := slices.ContainsFunc(failed, func(o keys.Outcome) bool { return o.Code == yr.StoreFull })
 		if short && len(failed) == len(w.index) && w.n.host.Now().Before(w.set.Deadline) && !w.gone() {
@@ -72,7 +70,7 @@ func (w *shortWrites[W]) again() {
 			o.Index = w.index[o.Index]
 			outcomes = append(outcomes, o)
 		}
-		if len(outcomes) < w.asked {
+		if len(outcomes) < w.total {
 			err = nil
 		}
 		w.then(outcomes, err)

@@ -1,0 +1,124 @@
+package values
+
+import (
+	"time"
+
+	"yr/agent/keys"
+	"yr/pkg/yr"
+)
+
+// Moving large values off a draining node. Each key's primary fetches the bytes like any reader, keeps its own copy, and rebinds the key to
+// that copy. Reads and writes continue in the meantime.
+
+const (
+	// maxConcurrentMoves is how many values a primary moves at a time.
+	maxConcurrentMoves = 4
+	// drainScanInterval separates the scans for values while a node is draining.
+	drainScanInterval = 200 * time.Millisecond
+)
+
+// drainState tracks the draining nodes, and the progress of moving their values here.
+type drainState struct {
+	tags       map[yr.Tag]bool
+	hasTargets bool // there are nodes that values can go to
+	requested  bool // this node is draining, even if the slot map does not show it yet
+
+	active   bool         // scanning for values, or moving them
+	next     yr.Slot      // the next slot to scan; yr.Slots after the last
+	scanning bool         // a scan is scheduled
+	strays   []keys.Stray // to be moved
+	moving   int
+}
+
+// Map applies a new slot map, extending keys.Node.Map.
+func (n *Node[W]) Map(m *yr.SlotMap, incarnation uint64) {
+	n.Node.Map(m, incarnation)
+	n.checkAfterLoss(m)
+	l := &n.drain
+	l.tags, l.hasTargets = make(map[yr.Tag]bool), false
+	for i := range m.Nodes {
+		switch at := &m.Nodes[i]; {
+		case at.ID == "":
+		case at.State == "draining":
+			l.tags[at.Tag] = true
+		case at.Tag != n.tag:
+			l.hasTargets = true
+		}
+	}
+	if !l.active && n.shouldTakeOver() {
+		l.active, l.next = true, 0
+		n.takeOver()
+	}
+}
+
+// SetDraining sets whether this node is draining.
+func (n *Node[W]) SetDraining(requested bool) {
+	if requested && !n.drain.requested { // check for orphans, which no primary would fetch
+		n.orphans.slotsLeft = yr.Slots
+	}
+	n.drain.requested = requested
+}
+
+// BlocksDrain reports whether this node is draining, and still has values that another node can take.
+func (n *Node[W]) BlocksDrain() bool {
+	l := &n.drain
+	return (l.requested || l.tags[n.tag]) && l.hasTargets && n.Objects().Kept() > 0
+}
+
+// shouldTakeOver reports whether other nodes are draining and this node is not.
+func (n *Node[W]) shouldTakeOver() bool { return len(n.drain.tags) > 0 && !n.drain.tags[n.tag] }
+
+// takeOver continues moving values off draining nodes. It scans one slot per critical section, because there may be many keys.
+func (n *Node[W]) takeOver() {
+	l := &n.drain
+	for l.moving < maxConcurrentMoves && len(l.strays) > 0 {
+		s := l.strays[0]
+		l.strays = l.strays[1:]
+		n.move(&s)
+	}
+	switch {
+	case l.scanning || l.moving == maxConcurrentMoves:
+	case l.next < yr.Slots:
+		n.scanNextSlot(0)
+	case l.moving > 0:
+	case n.shouldTakeOver():
+		l.next = 0
+		n.scanNextSlot(drainScanInterval)
+	default:
+		l.active = false
+	}
+}
+
+// scanNextSlot collects the values to move in the next slot, after a delay.
+func (n *Node[W]) scanNextSlot(delay time.Duration) {
+	n.drain.scanning = true
+	n.host.Later(delay, func() {
+		l := &n.drain
+		l.strays = append(l.strays, n.Strays(l.next, func(t yr.Tag) bool { return l.tags[t] })...)
+		l.next++
+		l.scanning = false
+		n.takeOver()
+	})
+}
+
+// move gives a key a copy of its value on this node.
+func (n *Node[W]) move(s *keys.Stray) {
+	if s.Saved { // the next read reloads it from the second level
+		n.evict(s.Key, func() {})
+		return
+	}
+	n.drain.moving++
+	n.Objects().host.Copy(s.Object, func(place yr.Place, err error) {
+		var copied yr.ID
+		if err == nil {
+			copied, err = n.Objects().Create("", s.Key, place, nil)
+		}
+		if err == nil {
+			n.Move(s, copied, func() {})
+		} else {
+			n.log.Warn().Err(err).Msg("a value could not be moved from a node that leaves; it is tried again")
+		}
+		n.drain.moving--
+		n.takeOver()
+	})
+}
