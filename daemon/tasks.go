@@ -13,7 +13,7 @@ func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*controll
 	if d.owner == nil {
 		return nil, nil
 	}
-	seat := controller.NewElector(controller.Options{
+	elector := controller.NewElector(controller.Options{
 		Member: d.owner, Packages: d.packages, Hosts: hosts.Instances{Workers: d.workers, Node: d.owner.Node}, Arbiter: &d.workers.Arbiter,
 		Masters: func() int {
 			if d.masters == nil {
@@ -23,5 +23,5 @@ func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*controll
 		},
 		Now: d.host.WallClock, Tracer: d.tracer, Log: logs.For("function_master"),
 	})
-	return seat, d.open(ctx, "tasks", seat)
+	return elector, d.open(ctx, "tasks", elector)
 }

@@ -23,8 +23,8 @@ func (s *store) timerPeriod(r durable.Record) time.Duration {
 	if !strings.HasPrefix(r.Key, messagesPrefix) || !strings.Contains(r.Key, "timer/") {
 		return 0
 	}
-	l, _ := s.readMessage(r) // the delivery reports any error
-	return l.Every
+	msg, _ := s.readMessage(r) // the delivery reports any error
+	return msg.Every
 }
 
 // limitToPeriod makes a timer due within its period if a clock that was ahead has stored a later time.

@@ -126,15 +126,15 @@ func (a *Actors) warmUp() {
 		*member
 		*Type
 	}
-	c, asked := a.catalog.Load(), map[host]bool{}
+	c, started := a.catalog.Load(), map[host]bool{}
 	var starting sync.WaitGroup
 	for _, act := range a.movable() {
 		t := c.typeOf(act.Actor, act.typeName, "")
 		if t == nil || t.Code == nil {
 			continue
 		}
-		if m := c.choose(act.Actor, t); m != nil && !asked[host{m, t}] {
-			asked[host{m, t}] = true
+		if m := c.choose(act.Actor, t); m != nil && !started[host{m, t}] {
+			started[host{m, t}] = true
 			starting.Go(func() { _, _ = a.peers.relay(m, &Turn{Message: Message{To: act.Actor}, Type: t}) }) // on failure, the first turn starts the process
 		}
 	}

@@ -56,7 +56,7 @@ func (k *ack) writes() []durable.Write {
 
 var (
 	// errDelivered means that a stored message was already delivered, or was deleted with its actor.
-	errDelivered = errors.New("the letter is gone")
+	errDelivered = errors.New("the stored message is gone")
 	// errRewritten means that another node changed a stored message. Its queue waits until the watch reports the change.
 	errRewritten = yr.E("actors", yr.Communication, "another node has tried the stored message meanwhile")
 )

@@ -29,36 +29,36 @@ type WorkItems struct {
 // NewWorkItems returns the work items under prefix. run must make its writes conditional on fence, delete the item's record when the work
 // is done, and return promptly when the term ends.
 func NewWorkItems(m *Member, prefix string, run func(term context.Context, item durable.Record, fence durable.Condition)) *WorkItems {
-	d := &WorkItems{m: m, prefix: prefix, run: run, claimed: map[string]bool{}}
-	d.ctx, d.cancel = context.WithCancel(context.Background())
-	return d
+	w := &WorkItems{m: m, prefix: prefix, run: run, claimed: map[string]bool{}}
+	w.ctx, w.cancel = context.WithCancel(context.Background())
+	return w
 }
 
 // Open starts a periodic scan for items without an owner. The scan runs while enabled returns true, and claims the items that accept
 // approves.
-func (d *WorkItems) Open(enabled func() bool, accept func(context.Context, durable.Record) bool) {
-	d.wg.Go(func() {
-		for again := true; again; again = retry.Sleep(d.ctx, d.m.LeaseTTL/5) {
+func (w *WorkItems) Open(enabled func() bool, accept func(context.Context, durable.Record) bool) {
+	w.wg.Go(func() {
+		for again := true; again; again = retry.Sleep(w.ctx, w.m.LeaseTTL/5) {
 			if enabled() {
-				d.claimOrphans(accept)
+				w.claimOrphans(accept)
 			}
 		}
 	})
 }
 
 // Close ends this node's terms, and waits for them until ctx ends.
-func (d *WorkItems) Close(ctx context.Context) {
-	d.mu.Lock()
-	d.cancel()
-	d.mu.Unlock()
-	Wait(ctx, &d.wg)
+func (w *WorkItems) Close(ctx context.Context) {
+	w.mu.Lock()
+	w.cancel()
+	w.mu.Unlock()
+	Wait(ctx, &w.wg)
 }
 
-func (d *WorkItems) claimOrphans(accept func(context.Context, durable.Record) bool) {
-	ctx, cancel := context.WithTimeout(d.ctx, requestTimeout)
+func (w *WorkItems) claimOrphans(accept func(context.Context, durable.Record) bool) {
+	ctx, cancel := context.WithTimeout(w.ctx, requestTimeout)
 	defer cancel()
 	free := map[string]durable.Record{}
-	for r, err := range durable.All(ctx, d.m.Records, d.prefix) {
+	for r, err := range durable.All(ctx, w.m.Records, w.prefix) {
 		if err == nil {
 			free[r.Key] = r
 		}
@@ -66,44 +66,44 @@ func (d *WorkItems) claimOrphans(accept func(context.Context, durable.Record) bo
 	if len(free) == 0 {
 		return
 	}
-	for r, err := range durable.All(ctx, d.m.Records, itemOwnersPrefix+d.prefix) {
+	for r, err := range durable.All(ctx, w.m.Records, itemOwnersPrefix+w.prefix) {
 		if err != nil {
 			return
 		}
-		if o, _ := (Key{}).decode(r); o.Node != d.m.Node {
+		if o, _ := (Key{}).decode(r); o.Node != w.m.Node {
 			delete(free, r.Key[len(itemOwnersPrefix):])
 		}
 	}
 	for key, r := range free {
 		if accept(ctx, r) {
-			d.Claim(key)
+			w.Claim(key)
 		}
 	}
 }
 
 // Len returns the number of items that this node has claimed.
-func (d *WorkItems) Len() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.claimed)
+func (w *WorkItems) Len() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.claimed)
 }
 
 // Claim runs an item on this node, unless the item already has an owner.
-func (d *WorkItems) Claim(key string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.claimed[key] || d.ctx.Err() != nil {
+func (w *WorkItems) Claim(key string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.claimed[key] || w.ctx.Err() != nil {
 		return
 	}
-	d.claimed[key] = true
-	d.wg.Go(func() {
-		_ = d.m.Hold(d.ctx, Key{Name: itemOwnersPrefix + key}, func(term context.Context, own Owner) { // on failure, claimOrphans finds the item
-			if item, found, _ := d.m.Records.Get(term, key); found {
-				d.run(term, item, durable.Condition{Key: itemOwnersPrefix + key, Revision: own.Term})
+	w.claimed[key] = true
+	w.wg.Go(func() {
+		_ = w.m.Hold(w.ctx, Key{Name: itemOwnersPrefix + key}, func(term context.Context, own Owner) { // on failure, claimOrphans finds the item
+			if item, found, _ := w.m.Records.Get(term, key); found {
+				w.run(term, item, durable.Condition{Key: itemOwnersPrefix + key, Revision: own.Term})
 			}
 		})
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		delete(d.claimed, key)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.claimed, key)
 	})
 }

@@ -328,7 +328,8 @@ func (p *Pool[H]) failed(h H, err error) {
 	switch {
 	case p.OutOfCapacity():
 		p.Delay(scheduleTimeout - now.Sub(m.Created))
-		if requester := p.target.Backlog || len(p.Ready) < p.target.Min; requester && len(p.Starting) == 0 && now.After(p.preemptAfter) && !p.workload.Arbiter.reservedForOthers(now, p) {
+		starved := (p.target.Backlog || len(p.Ready) < p.target.Min) && len(p.Starting) == 0
+		if starved && now.After(p.preemptAfter) && !p.workload.Arbiter.reservedForOthers(now, p) {
 			p.preemptAfter = now.Add(p.preemptDelay.Next())
 			if other := p.workload.Arbiter.pickVictim(p, len(p.Ready)); other != nil {
 				p.workload.Arbiter.reserve(p)

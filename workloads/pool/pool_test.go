@@ -21,7 +21,7 @@ import (
 func TestPlanKeepsOffersOrRetiresWorkers(t *testing.T) {
 	now := time.Now()
 	idle := func(d time.Duration) *workerState { return &workerState{idleSince: now.Add(-d)} }
-	told := func(n Status, s *workerState) *workerState { s.status = n; return s }
+	withStatus := func(n Status, s *workerState) *workerState { s.status = n; return s }
 	busy := func() *workerState { return &workerState{running: 1} }
 	ends := Target{IdleTimeout: 2 * time.Second, LastIdleTimeout: 10 * time.Second}
 	for name, row := range map[string]struct {
@@ -34,13 +34,13 @@ func TestPlanKeepsOffersOrRetiresWorkers(t *testing.T) {
 		"above the minimum the oldest is offered": {Target{Min: 1}, []*workerState{idle(time.Second), idle(time.Hour)}, false, []action{keep, offer}, 0},
 		"not between two requests":                {Target{}, []*workerState{idle(time.Millisecond), busy()}, false, []action{keep, keep}, 0},
 		"not while its own work waits":            {Target{Backlog: true}, []*workerState{idle(time.Second)}, false, []action{keep}, 0},
-		"a wanted one goes, unless it got work":   {Target{}, []*workerState{told(Reclaiming, idle(time.Second)), told(Reclaiming, busy())}, false, []action{retire, keep}, 0},
+		"a wanted one goes, unless it got work":   {Target{}, []*workerState{withStatus(Reclaiming, idle(time.Second)), withStatus(Reclaiming, busy())}, false, []action{retire, keep}, 0},
 		"the last one stays longer":               {ends, []*workerState{idle(3 * time.Second), idle(4 * time.Second)}, false, []action{offer, retire}, 0},
 		"and a costly one longer still":           {ends, []*workerState{{idleSince: now.Add(-time.Minute), startCost: time.Second}}, false, []action{offer}, 0},
 		"sessions keep theirs":                    {Target{Stop: 2}, []*workerState{{Pins: 1, status: Draining}, busy()}, true, []action{keep, retire}, 0},
-		"a drained one gets no more work":         {Target{}, []*workerState{told(Draining, busy())}, false, []action{retire}, 0},
-		"or serves until it is replaced":          {Target{Min: 1}, []*workerState{told(Draining, idle(time.Hour))}, true, []action{keep}, 1},
-		"but not if nobody needs it":              {Target{}, []*workerState{told(Draining, idle(time.Hour))}, true, []action{retire}, 0},
+		"a drained one gets no more work":         {Target{}, []*workerState{withStatus(Draining, busy())}, false, []action{retire}, 0},
+		"or serves until it is replaced":          {Target{Min: 1}, []*workerState{withStatus(Draining, idle(time.Hour))}, true, []action{keep}, 1},
+		"but not if nobody needs it":              {Target{}, []*workerState{withStatus(Draining, idle(time.Hour))}, true, []action{retire}, 0},
 	} {
 		actions, start := plan(now, row.target, row.ready, 0, row.replace)
 		require.Equal(t, []any{row.actions, row.start}, []any{actions, start}, name)
@@ -75,11 +75,11 @@ func TestAWorkerHasTheLatestOwnerOrEnds(t *testing.T) {
 
 // cluster has capacity for a few processes, which its nodes kill, reclaim and drain.
 type cluster struct {
-	mu     sync.Mutex // also guards the pools
-	t      *testing.T
-	random *rand.Rand
-	room   int
-	living []*process
+	mu       sync.Mutex // also guards the pools
+	t        *testing.T
+	random   *rand.Rand
+	capacity int
+	living   []*process
 }
 
 // process is a Host and its Process.
@@ -96,7 +96,7 @@ func (p *process) Start(context.Context) (Process, error) {
 	time.Sleep(scheduleTimeout)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.living) == c.room {
+	if len(c.living) == c.capacity {
 		if at := slices.IndexFunc(c.living, func(p *process) bool { return p.idle }); at >= 0 {
 			c.living[at].setStatus(Reclaiming)
 		}
@@ -138,7 +138,7 @@ func TestNoPoolStarvesThroughKillsAndDrains(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
 			var wg sync.WaitGroup
-			c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), room: 2}
+			c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0)), capacity: 2}
 			workload := &Workload{Ctx: t.Context(), WG: &wg, Arbiter: new(Arbiter), YieldsLast: true, Do: func(f func()) {
 				c.mu.Lock()
 				defer c.mu.Unlock()

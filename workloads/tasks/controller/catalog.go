@@ -115,7 +115,7 @@ func (cat *Catalog) uniqueName(f *tasks.Function) string {
 }
 
 func (cat *Catalog) isPaused(q *queue) bool {
-	return slices.Contains(cat.projects[q.f.Project].Paused, q.f.Name)
+	return slices.Contains(cat.projects[q.function.Project].Paused, q.function.Name)
 }
 
 func (cat *Catalog) checkDeployable(project string) error {
@@ -132,7 +132,7 @@ func (cat *Catalog) readyToPurge(p *tasks.Project) bool {
 		return false
 	}
 	for _, q := range cat.queues {
-		if q.f.Project == p.Name && q.stats.Open > 0 {
+		if q.function.Project == p.Name && q.stats.Open > 0 {
 			return false
 		}
 	}

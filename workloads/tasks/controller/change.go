@@ -45,13 +45,13 @@ func (c *Controller) save(old, v *tasks.Invocation) {
 		q.stats.Open += openCount(old)
 		c.store.batch.dirtyStats[from], c.store.batch.dirtyStats[q] = true, true
 	}
-	deleting := c.Catalog.projects[q.f.Project].Deleted != 0
+	deleting := c.Catalog.projects[q.function.Project].Deleted != 0
 	if deleting && v.Ended == 0 {
 		v.Cancel(c.now)
 		v.Abandon()
 		v.CanUndo = false
 	}
-	v.Advance(&q.f.Policy, c.now)
+	v.Advance(&q.function.Policy, c.now)
 	if v.Group != "" {
 		c.updateGroup(q, old, v)
 	}
@@ -87,7 +87,7 @@ func (c *Controller) save(old, v *tasks.Invocation) {
 	}
 	c.metrics.observe(q, old, v)
 	if v.Caller.Sampled {
-		c.recordSpans(q.f, old, v)
+		c.recordSpans(q.function, old, v)
 	}
 	if v.Ended != 0 || v.Outputs != old.Outputs {
 		c.store.afterCommit(func() { c.waiters.notify(v) })
@@ -141,7 +141,7 @@ func (c *Controller) Retry(ctx context.Context, id tasks.ID, from string) (*task
 			return nil, tasks.About(id, tasks.ErrNoInvocation)
 		}
 		q, v := c.Catalog.queues[old.Queue()], old.Clone()
-		if err := v.Retry(&q.f.Policy, c.now); err != nil {
+		if err := v.Retry(&q.function.Policy, c.now); err != nil {
 			return nil, tasks.About(id, err)
 		}
 		if from != "" {
@@ -149,7 +149,7 @@ func (c *Controller) Retry(ctx context.Context, id tasks.ID, from string) (*task
 				return nil, err
 			}
 		}
-		if q.f.Policy.CrashesFail {
+		if q.function.Policy.CrashesFail {
 			return c.begin(q, tasks.Invocation{Input: v.Input, Priority: v.Priority, Caller: v.Caller}), nil
 		}
 		c.save(old, v)

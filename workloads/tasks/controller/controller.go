@@ -184,7 +184,7 @@ func (c *Controller) Term() durable.Revision { return c.term }
 func (c *Controller) View(v *tasks.Invocation) tasks.View {
 	f, waitReason := new(tasks.Function), "its project is gone"
 	if q := c.Catalog.queue(v.Queue()); q != nil {
-		f, waitReason = q.f, q.waitReason.Load().(string)
+		f, waitReason = q.function, q.waitReason.Load().(string)
 	}
 	view := tasks.ViewOf(f, v, waitReason, tasks.TimeOf(c.opt.Now()))
 	view.Home = c.opt.Node

@@ -12,18 +12,18 @@ const batchTime = 10 * time.Millisecond
 
 // dispatch assigns ready invocations to idle workers, and resizes the queue's pool.
 func (c *Controller) dispatch(q *queue) {
-	want := pool.Target{IdleTimeout: idleTimeout, LastIdleTimeout: lastIdleTimeout}
+	target := pool.Target{IdleTimeout: idleTimeout, LastIdleTimeout: lastIdleTimeout}
 	if c.Catalog.isPaused(q) {
 		q.waitReason.Store("its function is paused until `yr tasks resume`")
-	} else if c.Catalog.projects[q.f.Project].Deleted == 0 {
+	} else if c.Catalog.projects[q.function.Project].Deleted == 0 {
 		for _, w := range q.pool.Ready {
 			if w.Running() == 0 && c.busy.free(q) > 0 && q.fill() {
 				c.assign(w)
 			}
 		}
-		want.Start, want.Backlog = c.workersNeeded(q)
+		target.Start, target.Backlog = c.workersNeeded(q)
 	}
-	q.pool.Reconcile(time.Now(), want)
+	q.pool.Reconcile(time.Now(), target)
 	if len(q.pool.Ready)+len(q.pool.Starting)+c.busy[q.limit] == 0 && !q.fill() {
 		q.head = nil
 		delete(c.active, q)
@@ -33,7 +33,7 @@ func (c *Controller) dispatch(q *queue) {
 // slots counts the busy workers under each concurrency limit.
 type slots map[concurrencyKey]int
 
-func (s slots) free(q *queue) int { return q.f.Policy.Concurrency - s[q.limit] }
+func (s slots) free(q *queue) int { return q.function.Policy.Concurrency - s[q.limit] }
 
 func (s slots) release(q *queue) {
 	s[q.limit]--
@@ -43,7 +43,7 @@ func (s slots) release(q *queue) {
 }
 
 // workersNeeded returns how many workers to start for a queue, and whether any invocation is waiting for a worker.
-func (c *Controller) workersNeeded(q *queue) (start int, waits bool) {
+func (c *Controller) workersNeeded(q *queue) (start int, backlog bool) {
 	switch {
 	case !q.fill():
 		return 0, false
@@ -70,7 +70,7 @@ func (c *Controller) assign(w *worker) {
 	q := w.q
 	var next []*tasks.Invocation
 	for _, v := range c.nextBatch(q, q.batchSize) {
-		if v.MustStop(&q.f.Policy, c.now) != "" {
+		if v.MustStop(&q.function.Policy, c.now) != "" {
 			c.change(v, noEvent)
 		} else {
 			next, w.assigned = append(next, v), append(w.assigned, v.ID)
@@ -85,8 +85,8 @@ func (c *Controller) assign(w *worker) {
 	c.store.put(workerPrefix+w.id, encode(w.assigned)) // written first, because the next controller finds the attempts through this record
 	work := make([]Work, len(next))
 	for i, v := range next {
-		v = c.change(v, func(v *tasks.Invocation) { v.Assign(&q.f.Policy, w.id, c.now) })
-		work[i] = workOf(v, &q.f.Policy, c.term)
+		v = c.change(v, func(v *tasks.Invocation) { v.Assign(&q.function.Policy, w.id, c.now) })
+		work[i] = workOf(v, &q.function.Policy, c.term)
 	}
 	c.store.afterCommit(func() { w.call(len(work), func() ([]Update, error) { return w.host.Run(w.Ctx, work) }) })
 }
@@ -94,7 +94,7 @@ func (c *Controller) assign(w *worker) {
 // adjustBatchSize derives the batch size from the duration of the last batch. The size stays 1 if the policy allows no crashes or times
 // each attempt.
 func (q *queue) adjustBatchSize(count int, took time.Duration) {
-	if p := &q.f.Policy; p.Crashes > 0 && p.Timeout == 0 {
+	if p := &q.function.Policy; p.Crashes > 0 && p.Timeout == 0 {
 		q.batchSize = max(1, min(count*int(batchTime)/int(took+1), 2*max(count, q.batchSize/2), tasks.MaxBatch))
 	}
 }

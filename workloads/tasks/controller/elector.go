@@ -23,7 +23,7 @@ import (
 // are several masters and all of them campaign for shards, tasks are sharded permanently. A master of release d82a33a never campaigns.
 
 const (
-	claimDelay = 500 * time.Millisecond // before retrying after an error from the records
+	claimDelay = 500 * time.Millisecond // before claiming the lock again after a term or an error
 	// shutdownGrace gives requests that have just looked up a controller time to reach it before a graceful stop.
 	shutdownGrace = 20 * time.Millisecond
 	// shardedMark replaces the owner in lockKey. The record has no lease, so no master of any release can take the lock again.
@@ -162,7 +162,7 @@ func (el *Elector) campaign(ctx context.Context) {
 	}
 	el.wg.Go(func() { el.serveCapacityRequests(ctx) })
 	el.shards.Run(ctx, func(term context.Context, shard int, own ownership.Owner) {
-		if shard == 0 {
+		if shard == 0 { // its owner receives the requests of older nodes
 			fence := []durable.Condition{{Key: el.key(0).Name, Revision: own.Term}}
 			if _, err := el.Records.Apply(term, durable.Txn{If: fence, Do: []durable.Write{{Key: lockKey, Value: shardedLockValue(el.Address)}}}); err != nil {
 				return
@@ -174,8 +174,8 @@ func (el *Elector) campaign(ctx context.Context) {
 
 // waitForLock returns when lockKey can be claimed or tasks are sharded. With backOff, other masters get to try first.
 func (el *Elector) waitForLock(ctx context.Context, backOff bool) {
-	_, _ = el.ShardOwner(ctx, Unsharded)
-	if el.IsSharded() { // on failure, the watch below reads the record again
+	_, _ = el.ShardOwner(ctx, Unsharded) // on failure, the watch below reads the record again
+	if el.IsSharded() {
 		return
 	}
 	if backOff {
@@ -232,6 +232,6 @@ func (el *Elector) serve(term context.Context, shard Shard, own ownership.Owner)
 	slot.Store(nil)
 	c.wg.Wait()
 	if cause := context.Cause(c.ctx); !errors.Is(cause, context.Canceled) {
-		el.Log.Warn().Err(cause).Int("share", int(shard)).Msg("this node is not the home of these tasks any more")
+		el.Log.Warn().Err(cause).Int("share", int(shard)).Msg("this node no longer owns this shard of tasks")
 	}
 }

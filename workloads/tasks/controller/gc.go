@@ -66,12 +66,12 @@ func (c *Controller) walk(number tasks.Queue, page func(q *queue, from string) (
 
 // sweepPage collects one page of a queue's invocations. It returns the start of the next page, or "".
 func (c *Controller) sweepPage(q *queue, from string) string {
-	p := c.Catalog.projects[q.f.Project]
+	p := c.Catalog.projects[q.function.Project]
 	old, purge := c.now.Add(-p.Retention), c.Catalog.readyToPurge(p)
 	if p.Deleted == 0 {
-		from = max(from, taskKey(tasks.NewID(q.f.Queue, old, 0)))
+		from = max(from, taskKey(tasks.NewID(q.function.Queue, old, 0)))
 	}
-	page := c.store.page(taskPrefix+q.f.Queue.Prefix(), from, pageSize)
+	page := c.store.page(taskPrefix+q.function.Queue.Prefix(), from, pageSize)
 	for _, r := range page.Records {
 		from = r.Key + "\x00"
 		var v *tasks.Invocation
@@ -108,13 +108,13 @@ func (c *Controller) deleteInvocation(q *queue, v *tasks.Invocation) {
 	c.store.replace(movedKey(v), "")
 	c.store.remove(taskKey(v.ID))
 	if v.Key != "" {
-		c.store.remove(idempotencyKey(q.f, v.Key))
+		c.store.remove(idempotencyKey(q.function, v.Key))
 	}
 }
 
 // dropValues deletes the stored values whose last use precedes the oldest remaining invocation.
 func (q *queue) dropValues(all bool, now tasks.Time) {
-	number, needed := q.f.Queue, now.Add(-unusedTTL) // values used since then are kept
+	number, needed := q.function.Queue, now.Add(-unusedTTL) // values used since then are kept
 	for r := range q.store.all(usePrefix + number.Prefix()) {
 		var used tasks.Time
 		switch {

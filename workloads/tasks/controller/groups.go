@@ -12,15 +12,15 @@ import (
 
 // updateGroup applies the change of an invocation to its group.
 func (c *Controller) updateGroup(q *queue, old, v *tasks.Invocation) {
-	name, g := digest(q.f.Project, q.f.Name, v.Group), new(tasks.Group)
+	name, g := digest(q.function.Project, q.function.Name, v.Group), new(tasks.Group)
 	c.store.get(groupPrefix+name, g)
 	before := *g
-	g.Update(old.Admission, v, &q.f.Policy, c.now)
+	g.Update(old.Admission, v, &q.function.Policy, c.now)
 	if g.Tail > before.Tail {
 		c.store.put(groupQueueKey(name, before.Tail), encode(v.ID))
 	}
 	if *g != before {
-		c.saveGroup(name, g, q.f.Project)
+		c.saveGroup(name, g, q.function.Project)
 	}
 }
 

@@ -26,7 +26,7 @@ func (q *queue) indexPage(from string) string {
 	if q.stats.Indexed {
 		return ""
 	}
-	page := q.store.page(taskPrefix+q.f.Queue.Prefix(), from, pageSize)
+	page := q.store.page(taskPrefix+q.function.Queue.Prefix(), from, pageSize)
 	for _, r := range page.Records {
 		var v *tasks.Invocation
 		from = r.Key + "\x00"
@@ -123,7 +123,7 @@ func (c *Controller) cursors(s Search) (all []*cursor) {
 	}
 	if s.State == tasks.Running {
 		for id := range c.running {
-			if id.SortKey() >= from && s.Of(c.Catalog.queues[id.Queue()].f) {
+			if id.SortKey() >= from && s.Of(c.Catalog.queues[id.Queue()].function) {
 				all = append(all, &cursor{page: durable.Page{Records: []durable.Record{{Key: string(id)}}}})
 			}
 		}
@@ -137,7 +137,7 @@ func (c *Controller) cursors(s Search) (all []*cursor) {
 	for number, q := range c.Catalog.queues {
 		invocations, ofState := taskPrefix+number.Prefix(), statesOf(s.State)+number.Prefix()
 		switch {
-		case !s.Of(q.f):
+		case !s.Of(q.function):
 		case s.State == "" || !q.stats.Indexed:
 			add(invocations, durable.PrefixEnd(invocations))
 		case s.State == tasks.Waiting && q.fill(): // ready keys sort by priority, so scan the invocations back to the oldest ready one

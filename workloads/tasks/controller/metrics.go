@@ -59,7 +59,7 @@ func (m metrics) forget(project string) {
 }
 
 func (m metrics) observe(q *queue, old, v *tasks.Invocation) {
-	project, name := q.f.Project, q.f.Name
+	project, name := q.function.Project, q.function.Name
 	if q.meters == nil {
 		q.meters = &meters{
 			m.queued.WithLabelValues(project, name), m.started.WithLabelValues(project, name), m.ended.WithLabelValues(project, name, string(tasks.Succeeded)),
@@ -98,7 +98,7 @@ type load struct {
 func (c *Controller) loads() (map[[2]string]*load, error) {
 	all := map[[2]string]*load{}
 	of := func(q *queue) *load {
-		name := [2]string{q.f.Project, q.f.Name}
+		name := [2]string{q.function.Project, q.function.Name}
 		if all[name] == nil {
 			all[name] = new(load)
 		}

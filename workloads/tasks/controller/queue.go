@@ -19,7 +19,7 @@ const (
 // f, prefix and waitReason may be used outside the event loop.
 type queue struct {
 	store      *store
-	f          *tasks.Function
+	function   *tasks.Function
 	prefix     string
 	waitReason atomic.Value // a string that explains why ready invocations are waiting
 	limit      concurrencyKey
@@ -50,7 +50,7 @@ type entry struct {
 }
 
 func (c *Controller) newQueue(v *tasks.Version, f *tasks.Function) *queue {
-	q := &queue{store: c.store, f: f, prefix: readyPrefix + f.Queue.Prefix(), limit: concurrencyKey{f.Project, f.Version, f.Name}, batchSize: 1, stats: queueStats{Indexed: true}}
+	q := &queue{store: c.store, function: f, prefix: readyPrefix + f.Queue.Prefix(), limit: concurrencyKey{f.Project, f.Version, f.Name}, batchSize: 1, stats: queueStats{Indexed: true}}
 	q.pool = pool.NewPool(&c.workload, func() *worker { return c.addWorker(q) })
 	if v.Declared {
 		q.limit.version = ""

@@ -24,10 +24,10 @@ func (c *Controller) PauseFunction(ctx context.Context, number tasks.Queue, paus
 	if q == nil {
 		return nil, tasks.ErrNoVersion
 	}
-	return c.changeProject(ctx, q.f.Project, func(p *tasks.Project) {
-		p.Paused = slices.DeleteFunc(slices.Clone(p.Paused), func(name string) bool { return name == q.f.Name })
+	return c.changeProject(ctx, q.function.Project, func(p *tasks.Project) {
+		p.Paused = slices.DeleteFunc(slices.Clone(p.Paused), func(name string) bool { return name == q.function.Name })
 		if paused {
-			p.Paused = append(p.Paused, q.f.Name)
+			p.Paused = append(p.Paused, q.function.Name)
 		}
 	})
 }
@@ -87,14 +87,14 @@ func (c *Controller) readMove(ctx context.Context, m tasks.Move) (to *tasks.Func
 		}
 		q := c.Catalog.queue(id.Queue())
 		if q != nil && to == nil {
-			if to, err = c.Catalog.inVersion(q.f, m.To); err != nil {
+			if to, err = c.Catalog.inVersion(q.function, m.To); err != nil {
 				return nil, nil, err
 			}
 		}
-		if q == nil || q.f.Project != to.Project || q.f.Name != to.Name {
+		if q == nil || q.function.Project != to.Project || q.function.Name != to.Name {
 			return nil, nil, tasks.Invalid("task %s is of another function than the first; move one function's tasks at a time", id)
 		}
-		if q.f.Environment.Runner == "stock" || q.f.Environment.Runner != to.Environment.Runner || q.f.Environment.Tenant != to.Environment.Tenant {
+		if q.function.Environment.Runner == "stock" || q.function.Environment.Runner != to.Environment.Runner || q.function.Environment.Tenant != to.Environment.Tenant {
 			return nil, nil, tasks.Invalid("task %s cannot be moved to version %s: both must be of yr.task, and of one tenant", id, to.Version)
 		}
 		all = append(all, v)

@@ -88,7 +88,7 @@ func (c *Controller) reapWorker(instance string, ids []tasks.ID) {
 	}
 	c.busy[q.limit]++
 	c.wg.Go(func() {
-		c.opt.Hosts.Terminate(c.ctx, q.f, instance)
+		c.opt.Hosts.Terminate(c.ctx, q.function, instance)
 		c.submit(func() {
 			for _, id := range ids {
 				if v := c.load(id); v != nil && v.State == tasks.Running && v.Last().Worker == instance {
@@ -96,7 +96,7 @@ func (c *Controller) reapWorker(instance string, ids []tasks.ID) {
 						if v.Last().Started == 0 {
 							v.Unassign()
 						} else {
-							v.End(&c.Catalog.queues[v.Queue()].f.Policy, tasks.Lost, "its worker was stopped or lost with its node", c.now)
+							v.End(&c.Catalog.queues[v.Queue()].function.Policy, tasks.Lost, "its worker was stopped or lost with its node", c.now)
 						}
 					})
 				}

@@ -87,7 +87,7 @@ func (l *locator) owns(project string) bool {
 // remoteFunction returns a queue's function if the queue is in another shard, and nil otherwise.
 func (l *locator) remoteFunction(ctx context.Context, q tasks.Queue) (*tasks.Function, error) {
 	if l.shard == Unsharded || l.catalog.queue(q) != nil {
-		return nil, nil //nolint:nilnil // no other home has it
+		return nil, nil //nolint:nilnil // the queue is local
 	}
 	f, err := l.directory.find(ctx, q)
 	if f == nil || l.owns(f.Project) {
@@ -139,7 +139,7 @@ func (c *Controller) findRunning(id tasks.ID) *tasks.Invocation {
 func (c *Controller) enableSharding() error {
 	for _, q := range c.Catalog.queues {
 		c.store.reserve()
-		c.store.put(queueKey(q.f.Queue), directoryEntry(q.f))
+		c.store.put(queueKey(q.function.Queue), directoryEntry(q.function))
 	}
 	c.store.put(lockKey, shardedLockValue(c.opt.Address))
 	c.store.commit()

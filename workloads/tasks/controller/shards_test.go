@@ -105,7 +105,7 @@ func TestTasksAreShardedOnlyWhenAllMastersCanHaveShards(t *testing.T) {
 		c.stop(elector)
 		require.NoError(t, elector.Member.Close(t.Context()))
 	}
-	require.Len(t, s.keys("tasks/seat"), 1, "a master of d82a33a would take a free seat")
+	require.Len(t, s.keys("tasks/seat"), 1, "a master of d82a33a would take a free lock")
 }
 
 func TestShardsOfStoredProjectsNeverChange(t *testing.T) {
@@ -191,7 +191,7 @@ func TestASleeperIsWokenByTheEndsOfTasksOfAnotherOwner(t *testing.T) {
 
 	found, err := c.controller(c.q.Project).Wait(t.Context(), []tasks.ID{awaited[0], sleeper}, time.Hour, func(v *tasks.Invocation) bool { return v.Ended != 0 })
 	require.NoError(t, err)
-	require.Len(t, found, 1, "a home does not wait for what it is not told of")
+	require.Len(t, found, 1, "a controller does not wait for tasks of other shards")
 
 	succeed(c.Next(), controller.Update{})
 	require.Equal(t, []tasks.ID{sleeper}, succeed(c.Next(), controller.Update{}))

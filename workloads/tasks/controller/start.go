@@ -96,7 +96,7 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 	}
 	var dedup durable.Write
 	if s.Key != "" {
-		dedup.Key = idempotencyKey(q.f, s.Key)
+		dedup.Key = idempotencyKey(q.function, s.Key)
 	} else if s.Request != "" {
 		dedup.Key, dedup.TTL = idempotencyPrefix+digest(s.Request), requestTTL
 	}
@@ -111,7 +111,7 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 		return ids, nil
 	}
 	if s.Latest {
-		if latest, _ := c.Catalog.Latest(q.f.Project, q.f.Name); latest != q.f {
+		if latest, _ := c.Catalog.Latest(q.function.Project, q.function.Name); latest != q.function {
 			return nil, tasks.ErrNoVersion
 		}
 	}
@@ -184,9 +184,9 @@ func (c *Controller) linkParent(child *tasks.Invocation) error {
 
 func (c *Controller) begin(q *queue, v tasks.Invocation) *tasks.Invocation {
 	q.stats.Sequence = max(q.stats.Sequence+1, c.now)
-	v.ID, v.Created = tasks.NewID(q.f.Queue, q.stats.Sequence, rand.Uint32()), c.now //nolint:gosec // no secret
+	v.ID, v.Created = tasks.NewID(q.function.Queue, q.stats.Sequence, rand.Uint32()), c.now //nolint:gosec // no secret
 	v.Caller = c.callerOf(&v)
-	v.Begin(&q.f.Policy, c.now)
+	v.Begin(&q.function.Policy, c.now)
 	if v.Parent != "" {
 		c.store.put(childrenOf(v.Parent)+string(v.ID), nil)
 	}

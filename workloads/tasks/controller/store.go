@@ -10,7 +10,7 @@ import (
 	"yr/pkg/durable"
 )
 
-var errDeposed = errors.New("another master is the home")
+var errDeposed = errors.New("another master owns the shard")
 
 // store batches the event loop's writes into transactions that are fenced by the ownership term.
 // Its methods return no errors. They block while the records are unavailable, and any failure stops the controller,
@@ -61,7 +61,7 @@ func (s *store) reserveFor(invocations int) {
 func (s *store) commit() {
 	b := &s.batch
 	for q := range b.dirtyStats {
-		s.put(statsPrefix+q.f.Queue.Prefix(), encode(q.stats))
+		s.put(statsPrefix+q.function.Queue.Prefix(), encode(q.stats))
 	}
 	if len(b.writes) > 0 && s.ctx.Err() == nil {
 		// The storage engine seeks each key, which is faster in sorted order.

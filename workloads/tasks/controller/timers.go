@@ -61,13 +61,13 @@ func (c *Controller) fireSchedules() {
 			q := c.Catalog.queues[s.Queue]
 			next, err := s.After(c.now)
 			if err != nil { // this master may lack the time zone
-				c.opt.Log.Warn().Err(err).Str("function", q.f.Name).Msg("the next time of a schedule is not known; it is tried in a day")
+				c.opt.Log.Warn().Err(err).Str("function", q.function.Name).Msg("the next time of a schedule is not known; it is tried in a day")
 				next.Next = c.now.Add(86400)
 			}
-			if last := c.load(s.Last); !q.f.Policy.NoOverlap || last == nil || last.Ended != 0 {
+			if last := c.load(s.Last); !q.function.Policy.NoOverlap || last == nil || last.Ended != 0 {
 				next.Last = c.begin(q, tasks.Invocation{}).ID
 			}
-			c.Catalog.setSchedule(q.f, next)
+			c.Catalog.setSchedule(q.function, next)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func (c *Controller) correctSchedules() {
 	for _, p := range c.Catalog.projects {
 		for _, s := range p.Schedules {
 			if next, changed := s.Corrected(c.now); changed {
-				f := c.Catalog.queues[s.Queue].f
+				f := c.Catalog.queues[s.Queue].function
 				c.opt.Log.Warn().Str("function", f.Name).Time("was", s.Next.Time()).Msg("a clock was ahead; the schedule goes on from now")
 				c.store.reserve()
 				c.Catalog.setSchedule(f, next)

@@ -97,7 +97,7 @@ func (c *Controller) applyUpdates(w *worker, updates []Update) {
 				if u.StillRunning {
 					w.ending = ending
 				} else if u.Outcome != "" {
-					v.Finish(&w.q.f.Policy, ending, c.now)
+					v.Finish(&w.q.function.Policy, ending, c.now)
 				}
 			})
 		}

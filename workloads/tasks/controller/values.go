@@ -41,7 +41,7 @@ func (rd Reader) Value(ctx context.Context, q tasks.Queue, sum string) ([]byte, 
 
 func (q *queue) useValues(sums []string, now tasks.Time) error {
 	for _, sum := range sums {
-		name := valueName(q.f.Queue, sum)
+		name := valueName(q.function.Queue, sum)
 		if !q.store.get(usePrefix+name, new(tasks.Time)) {
 			return tasks.About(sum, tasks.ErrNoValue)
 		}

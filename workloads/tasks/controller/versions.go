@@ -16,7 +16,7 @@ func qualified(f *tasks.Function) string { return f.Module + "." + f.Name }
 // Function returns a queue's function, or nil if it was deleted. For a queue of another shard, only the names and the tenant are set.
 func (c *Controller) Function(ctx context.Context, number tasks.Queue) (*tasks.Function, error) {
 	if q := c.Catalog.queue(number); q != nil {
-		return q.f, nil
+		return q.function, nil
 	}
 	return c.locator.remoteFunction(ctx, number)
 }

@@ -84,10 +84,10 @@ func (w *worker) Start(ctx context.Context) (_ pool.Process, err error) {
 	var host Host
 	if w.orphan != nil {
 		host, err = c.opt.Hosts.Adopt(ctx, *w.orphan, c.term)
-	} else if code, _, readErr := c.opt.Records.Get(ctx, codePrefix+w.q.f.Version); readErr != nil {
+	} else if code, _, readErr := c.opt.Records.Get(ctx, codePrefix+w.q.function.Version); readErr != nil {
 		err = readErr
 	} else {
-		host, err = c.opt.Hosts.Start(ctx, Launch{Function: w.q.f, Code: code.Value, Key: w.key, Term: c.term, Overcommit: w.overcommit})
+		host, err = c.opt.Hosts.Start(ctx, Launch{Function: w.q.function, Code: code.Value, Key: w.key, Term: c.term, Overcommit: w.overcommit})
 	}
 	if err == nil {
 		c.submit(func() { w.host = host })
@@ -113,8 +113,8 @@ func (w *worker) Started(err error) {
 		q.pool.Failure = nil
 		for _, v := range c.nextBatch(q, pageSize) {
 			c.change(v, func(v *tasks.Invocation) {
-				v.Assign(&q.f.Policy, "", c.now)
-				v.End(&q.f.Policy, tasks.Failed, "no worker could be started: "+err.Error(), c.now)
+				v.Assign(&q.function.Policy, "", c.now)
+				v.End(&q.function.Policy, tasks.Failed, "no worker could be started: "+err.Error(), c.now)
 			})
 		}
 	}
@@ -204,7 +204,7 @@ func (w *worker) endAttempts(cause string) {
 			if v.Last().Finished != 0 {
 				ending.Final, ending.Halted = w.ending.Final, w.ending.Halted
 			}
-			w.c.change(v, func(v *tasks.Invocation) { v.Finish(&w.q.f.Policy, ending, w.c.now) })
+			w.c.change(v, func(v *tasks.Invocation) { v.Finish(&w.q.function.Policy, ending, w.c.now) })
 		}
 	}
 	w.c.busy.release(w.q)
@@ -214,7 +214,7 @@ func (w *worker) endAttempts(cause string) {
 // enforceTimeouts requests overdue attempts to stop, and kills workers that exceed the grace period.
 func (c *Controller) enforceTimeouts() {
 	for _, w := range c.workers {
-		p := &w.q.f.Policy
+		p := &w.q.function.Policy
 		for _, id := range w.assigned {
 			switch v := w.attempt(id); {
 			case v == nil:

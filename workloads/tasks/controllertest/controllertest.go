@@ -37,39 +37,39 @@ type Batch struct {
 
 // New returns a Fixture whose clock is stopped at 0.9 s into a second.
 func New(t *testing.T) *Fixture {
-	s := &Fixture{Records: durable.NewMemory(), t: t, batches: make(chan Batch)}
-	s.Advance(1_800_000_000*time.Second + 900*time.Millisecond)
-	require.NoError(t, s.Records.Open(t.Context()))
-	t.Cleanup(func() { require.NoError(t, s.Records.Close(context.Background())) })
-	return s
+	f := &Fixture{Records: durable.NewMemory(), t: t, batches: make(chan Batch)}
+	f.Advance(1_800_000_000*time.Second + 900*time.Millisecond)
+	require.NoError(t, f.Records.Open(t.Context()))
+	t.Cleanup(func() { require.NoError(t, f.Records.Close(context.Background())) })
+	return f
 }
 
 // Advance moves the clock.
-func (s *Fixture) Advance(d time.Duration) { s.now.Add(int64(d)) }
+func (f *Fixture) Advance(d time.Duration) { f.now.Add(int64(d)) }
 
 // Elector opens the elector of one master in a cluster with the given number of masters.
-func (s *Fixture) Elector(node yr.Node, masters int) *controller.Elector {
+func (f *Fixture) Elector(node yr.Node, masters int) *controller.Elector {
 	elector := controller.NewElector(controller.Options{
-		Member:  ownership.New(ownership.Options{Node: node, Address: string(node), Master: true, Records: s.Records, LeaseTTL: time.Hour}),
-		Masters: func() int { return masters }, Arbiter: new(pool.Arbiter), Hosts: s, Now: func() time.Time { return time.Unix(0, s.now.Load()) },
+		Member:  ownership.New(ownership.Options{Node: node, Address: string(node), Master: true, Records: f.Records, LeaseTTL: time.Hour}),
+		Masters: func() int { return masters }, Arbiter: new(pool.Arbiter), Hosts: f, Now: func() time.Time { return time.Unix(0, f.now.Load()) },
 	})
-	require.NoError(s.t, elector.Open(s.t.Context()))
-	s.t.Cleanup(func() { require.NoError(s.t, elector.Close(context.Background())) })
-	require.NoError(s.t, elector.Enable(s.t.Context()))
+	require.NoError(f.t, elector.Open(f.t.Context()))
+	f.t.Cleanup(func() { require.NoError(f.t, elector.Close(context.Background())) })
+	require.NoError(f.t, elector.Enable(f.t.Context()))
 	return elector
 }
 
 // Master opens an elector and waits until it owns all projects. The cluster's other masters never campaign, so tasks stay unsharded.
-func (s *Fixture) Master(node yr.Node) *controller.Elector {
-	elector := s.Elector(node, 3)
-	s.Until(func() bool { return elector.Controller(controller.Unsharded) != nil })
+func (f *Fixture) Master(node yr.Node) *controller.Elector {
+	elector := f.Elector(node, 3)
+	f.Until(func() bool { return elector.Controller(controller.Unsharded) != nil })
 	return elector
 }
 
 // WaitBalanced waits until all shards are divided evenly among the electors.
-func (s *Fixture) WaitBalanced(electors ...*controller.Elector) {
-	s.t.Helper()
-	s.Until(func() bool {
+func (f *Fixture) WaitBalanced(electors ...*controller.Elector) {
+	f.t.Helper()
+	f.Until(func() bool {
 		total := 0
 		for _, elector := range electors {
 			own := 0
@@ -88,39 +88,39 @@ func (s *Fixture) WaitBalanced(electors ...*controller.Elector) {
 }
 
 // Sharded returns an elector that owns all shards, like the last survivor of several masters.
-func (s *Fixture) Sharded() *controller.Elector {
-	a, b := s.Elector("a", 2), s.Elector("b", 2)
-	s.WaitBalanced(a, b)
-	require.NoError(s.t, b.Close(s.t.Context()))
-	s.WaitBalanced(a)
+func (f *Fixture) Sharded() *controller.Elector {
+	a, b := f.Elector("a", 2), f.Elector("b", 2)
+	f.WaitBalanced(a, b)
+	require.NoError(f.t, b.Close(f.t.Context()))
+	f.WaitBalanced(a)
 	return a
 }
 
 // Until waits for a condition.
-func (s *Fixture) Until(done func() bool) {
-	s.t.Helper()
+func (f *Fixture) Until(done func() bool) {
+	f.t.Helper()
 	for begun := time.Now(); !done(); time.Sleep(2 * time.Millisecond) {
-		require.Less(s.t, time.Since(begun), timeout, "it did not happen")
+		require.Less(f.t, time.Since(begun), timeout, "it did not happen")
 	}
 }
 
 // Next waits until a worker is assigned a batch.
-func (s *Fixture) Next() (batch Batch) {
-	s.t.Helper()
+func (f *Fixture) Next() (batch Batch) {
+	f.t.Helper()
 	select {
-	case batch = <-s.batches:
+	case batch = <-f.batches:
 	case <-time.After(timeout):
-		s.t.Fatal("no worker is handed anything")
+		f.t.Fatal("no worker is handed anything")
 	}
 	return batch
 }
 
 // Start implements controller.Hosts.
-func (s *Fixture) Start(_ context.Context, l controller.Launch) (controller.Host, error) {
+func (f *Fixture) Start(_ context.Context, l controller.Launch) (controller.Host, error) {
 	if missing := l.Function.Environment.Missing; missing != "" {
 		return nil, errors.New(missing)
 	}
-	return host{s, l.Key}, nil
+	return host{f, l.Key}, nil
 }
 
 // Find implements controller.Hosts. Fake workers end with their controller.
@@ -138,7 +138,7 @@ func (*Fixture) Validate(context.Context, tasks.Environment) error { return nil 
 func (*Fixture) Terminate(context.Context, *tasks.Function, string) {}
 
 type host struct {
-	s   *Fixture
+	f   *Fixture
 	key string
 }
 
@@ -162,7 +162,7 @@ func (h host) DryRun(ctx context.Context, work []controller.Work) ([]controller.
 
 func (h host) Run(ctx context.Context, work []controller.Work) ([]controller.Update, error) {
 	batch := Batch{work, h.key, make(chan []controller.Update, 1)}
-	for batches := h.s.batches; ; batches = nil {
+	for batches := h.f.batches; ; batches = nil {
 		select {
 		case batches <- batch:
 		case updates := <-batch.Done:
