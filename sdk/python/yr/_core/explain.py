@@ -26,7 +26,7 @@ def why(where: Any, id: str) -> str:
         explanation = json.loads(response.read())
         if response.status != 200:
             return ""
-        if "queued" in answer:  # a call whose result it needs
+        if "queued" in explanation:  # a call whose result it needs
             held = [explanation["queued"]]
         else:  # nodes up to 7e3a5e4 lack that field
             held = [line for line in explanation.get("trail") or () if " is queued: " in line]

@@ -25,10 +25,8 @@ if TYPE_CHECKING:
 
 _CRASHED = {"outcome": "lost", "error": "its worker has crashed"}
 _TICK = 1e-6  # seconds: the least by which the clock moves
-_THREAD_WAIT, _SOCKET_WAIT = (
-    0.0005,
-    0.05,
-)  # real seconds for which a loop waits for its threads, and for a step's connections
+_THREAD_WAIT = 0.0005  # real seconds for which a loop waits for its threads
+_SOCKET_WAIT = 0.05  # real seconds for which a loop waits for a step's connections
 
 # Set in the context of an actor's method that an attempt has called.
 on_behalf_of: contextvars.ContextVar[Execution | None] = contextvars.ContextVar("yr_testing", default=None)
