@@ -13,7 +13,6 @@ import (
 	"yr/gateway/api"
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
-	"yr/gateway/nodeclient"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 	"yr/workloads/services"
@@ -63,10 +62,7 @@ func (g *Gateway) lookupTenant(ctx context.Context, kind, id string) (found tena
 	others, missed := g.fan.Others(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	unreachable = fanout.Each(ctx, g.fan, others, func(ctx context.Context, at *nodeclient.Client) (response tenantLookup, err error) {
-		err = at.Get(ctx, tenantLookupPath, url.Values{"kind": {kind}, "id": {id}}, &response)
-		return response, err
-	}, func(_ yr.NodeView, response tenantLookup) {
+	unreachable = fanout.Get(ctx, g.fan, others, tenantLookupPath, url.Values{"kind": {kind}, "id": {id}}, func(_ yr.NodeView, response tenantLookup) {
 		found = (tenantLookup{cmp.Or(found.Tenant, response.Tenant), cmp.Or(found.Worker, response.Worker)})
 		if found.Tenant != "" {
 			cancel()

@@ -97,7 +97,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/groups", a.groups)
 	mux.HandleFunc("GET /yr/v1/devices", a.devices)
 	mux.HandleFunc("GET /yr/v1/streams", a.streams)
-	mux.HandleFunc("DELETE /yr/v1/streams", a.deleteStream)
+	mux.HandleFunc("DELETE /yr/v1/streams", httpapi.JSONHandler(a.deleteStream))
 	mux.HandleFunc("GET /yr/v1/why/{id}", a.why)
 	mux.HandleFunc("GET /yr/v1/logs/{id}", a.log)
 	mux.HandleFunc("POST /yr/v1/output/{job}", a.output)

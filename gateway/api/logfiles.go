@@ -56,9 +56,10 @@ func (a *API) logFile(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	node, begun := cmp.Or(yr.Node(r.URL.Query().Get("node")), a.self()), false
-	out := writerFunc(func(p []byte) (int, error) {
+	out := httpapi.WriterFunc(func(p []byte) error {
 		begun = true
-		return flushing{w, http.NewResponseController(w)}.Write(p)
+		_, err := flushing{w, http.NewResponseController(w)}.Write(p)
+		return err
 	})
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -98,11 +99,6 @@ func (a *API) CopyLogFile(ctx context.Context, w io.Writer, node yr.Node, name s
 	_, err = io.Copy(w, resp.Body)
 	return err
 }
-
-type writerFunc func([]byte) (int, error)
-
-// Write implements io.Writer.
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // WorkerOf names the worker whose log files belong to an instance or a call.
 func (a *API) WorkerOf(r *http.Request, id string) (string, error) {

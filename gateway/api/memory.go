@@ -7,7 +7,6 @@ import (
 
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
-	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
 
@@ -58,8 +57,5 @@ func (a *API) measure(ctx context.Context, views []yr.InstanceView) {
 	}
 	others, _ := a.options.Fan.Others(ctx)
 	others = slices.DeleteFunc(slices.Clone(others), func(n yr.NodeView) bool { return !hosts[n.ID] })
-	fanout.Each(ctx, a.options.Fan, others, func(ctx context.Context, at *nodeclient.Client) (used map[string]float64, err error) {
-		err = at.Get(ctx, memoryPath, nil, &used)
-		return used, err
-	}, take)
+	fanout.Get(ctx, a.options.Fan, others, memoryPath, nil, take)
 }

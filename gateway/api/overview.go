@@ -14,7 +14,6 @@ import (
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/gateway/logs"
-	"yr/gateway/nodeclient"
 	"yr/gateway/usage"
 	"yr/pkg/yr"
 )
@@ -55,34 +54,27 @@ type Aggregates struct {
 }
 
 // Register adds these routes and those of log files to mux.
-func (f Aggregates) Register(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+overviewPath, f.overview)
-	mux.HandleFunc("GET "+usagePath, f.usage)
-	mux.HandleFunc("GET "+trafficPath, f.traffic)
-	mux.HandleFunc("GET "+ownersPath, f.owners)
-	mux.HandleFunc("GET "+logFilesPath, f.logFiles)
-	mux.HandleFunc("GET "+logFilesPath+"/{name}", f.logFile)
+func (a Aggregates) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+overviewPath, httpapi.JSONHandler(a.overview))
+	mux.HandleFunc("GET "+usagePath, a.usage)
+	mux.HandleFunc("GET "+trafficPath, a.traffic)
+	mux.HandleFunc("GET "+ownersPath, a.owners)
+	mux.HandleFunc("GET "+logFilesPath, a.logFiles)
+	mux.HandleFunc("GET "+logFilesPath+"/{name}", a.logFile)
 }
 
-func (f Aggregates) overview(w http.ResponseWriter, r *http.Request) {
-	switch local, err := httpapi.Flag(r.URL.Query(), "local"); {
-	case err != nil:
-		httpapi.Fail(w, err)
-	case local:
-		httpapi.JSON(w, f.ownOverview())
-	default:
-		httpapi.JSON(w, f.Overview(r.Context()))
+func (a Aggregates) overview(r *http.Request) (any, error) {
+	if local, err := httpapi.Flag(r.URL.Query(), "local"); local || err != nil {
+		return a.ownOverview(), err
 	}
+	return a.Overview(r.Context()), nil
 }
 
 // Overview adds up the summaries of all nodes.
-func (f Aggregates) Overview(ctx context.Context) Overview {
-	all := f.ownOverview()
-	others, missed := f.options.Fan.Others(ctx)
-	unreachable := fanout.Each(ctx, f.options.Fan, others, func(ctx context.Context, at *nodeclient.Client) (o Overview, err error) {
-		err = at.Get(ctx, overviewPath, url.Values{"local": {"1"}}, &o)
-		return o, err
-	}, func(_ yr.NodeView, o Overview) { all.add(o) })
+func (a Aggregates) Overview(ctx context.Context) Overview {
+	all := a.ownOverview()
+	others, missed := a.options.Fan.Others(ctx)
+	unreachable := fanout.Get(ctx, a.options.Fan, others, overviewPath, url.Values{"local": {"1"}}, func(_ yr.NodeView, o Overview) { all.add(o) })
 	all.Unreachable = slices.Concat(missed, unreachable)
 	return all
 }
@@ -109,20 +101,20 @@ func (o *Overview) add(other Overview) {
 	}
 }
 
-func (f Aggregates) ownOverview() Overview {
+func (a Aggregates) ownOverview() Overview {
 	o := Overview{Summary: yr.Summary{Instances: map[string]int{}, Waiting: []yr.Issue{}}}
-	own := Overview{Summary: f.Summary()}
-	for _, g := range f.options.Source.Groups() {
+	own := Overview{Summary: a.Summary()}
+	for _, g := range a.options.Source.Groups() {
 		if g.State == "pending" {
 			own.AddWaiting(yr.Issue{Kind: "group", ID: g.ID.String(), Name: g.Name, State: g.State, Reason: g.Reason, Since: g.Since})
 		}
 	}
-	for _, s := range f.options.Source.Streams() {
+	for _, s := range a.options.Source.Streams() {
 		if s.State != "ready" {
 			own.AddWaiting(yr.Issue{Kind: "stream", ID: s.Name, State: s.State, Reason: s.Reason})
 		}
 	}
-	families, _ := f.Tasks.Gather() // partial results are returned even with an error
+	families, _ := a.Tasks.Gather() // partial results are returned even with an error
 	for _, family := range families {
 		if sum := map[string]*int{"yr_tasks_waiting": &own.TasksWaiting, "yr_tasks_running": &own.TasksRunning}[family.GetName()]; sum != nil {
 			for _, m := range family.GetMetric() {
@@ -135,21 +127,21 @@ func (f Aggregates) ownOverview() Overview {
 }
 
 // usage lists the last ?samples= samples of each machine, or of ?node=.
-func (f Aggregates) usage(w http.ResponseWriter, r *http.Request) {
+func (a Aggregates) usage(w http.ResponseWriter, r *http.Request) {
 	samples, err := httpapi.Number(r.URL.Query(), "samples", 1, 1, usage.MaxSamples)
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
 	var own []usage.Machine
-	if !differs(r.URL.Query().Get("node"), string(f.self())) {
-		own = append(own, f.Recorder.Machine(samples))
+	if !differs(r.URL.Query().Get("node"), string(a.self())) {
+		own = append(own, a.Recorder.Machine(samples))
 	}
-	serve(f.API, w, r, list[usage.Machine]{usagePath, own, func(a, b usage.Machine) int { return cmp.Compare(a.Node, b.Node) }})
+	serve(a.API, w, r, list[usage.Machine]{usagePath, own, func(a, b usage.Machine) int { return cmp.Compare(a.Node, b.Node) }})
 }
 
 // traffic lists the load of services, of all or of ?tenant=. With ?name=0@SERVICE@FUNCTION[:VERSION] it has their history too.
-func (f Aggregates) traffic(w http.ResponseWriter, r *http.Request) {
+func (a Aggregates) traffic(w http.ResponseWriter, r *http.Request) {
 	tenant, name := r.URL.Query().Get("tenant"), r.URL.Query().Get("name")
 	wanted := func(u yr.URN) bool { return !differs(tenant, string(u.Tenant)) }
 	if name != "" {
@@ -158,13 +150,13 @@ func (f Aggregates) traffic(w http.ResponseWriter, r *http.Request) {
 		wanted = logs.MatchURN(u)
 	}
 	byURN := func(a, b usage.Traffic) int { return cmp.Or(cmp.Compare(a.URN, b.URN), cmp.Compare(a.Node, b.Node)) }
-	serve(f.API, w, r, list[usage.Traffic]{trafficPath, f.Recorder.Traffic(wanted, name != ""), byURN})
+	serve(a.API, w, r, list[usage.Traffic]{trafficPath, a.Recorder.Traffic(wanted, name != ""), byURN})
 }
 
 // owners lists the owners of objects, the largest in memory first.
-func (f Aggregates) owners(w http.ResponseWriter, r *http.Request) {
-	sums, self := map[Owner]Owner{}, f.self()
-	for _, v := range f.options.Source.Objects() {
+func (a Aggregates) owners(w http.ResponseWriter, r *http.Request) {
+	sums, self := map[Owner]Owner{}, a.self()
+	for _, v := range a.options.Source.Objects() {
 		key := Owner{Owner: v.Owner, Job: v.Job, Node: self}
 		sum := cmp.Or(sums[key], key)
 		sum.Objects++
@@ -181,5 +173,5 @@ func (f Aggregates) owners(w http.ResponseWriter, r *http.Request) {
 	largest := func(a, b Owner) int {
 		return cmp.Or(cmp.Compare(b.Memory, a.Memory), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Job, b.Job), cmp.Compare(a.Node, b.Node))
 	}
-	serve(f.API, w, r, list[Owner]{ownersPath, slices.SortedFunc(maps.Values(sums), largest), largest})
+	serve(a.API, w, r, list[Owner]{ownersPath, slices.SortedFunc(maps.Values(sums), largest), largest})
 }

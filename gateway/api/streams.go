@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -24,15 +23,10 @@ func (a *API) streams(w http.ResponseWriter, r *http.Request) {
 }
 
 // deleteStream deletes the stream ?name= of a ?tenant= if nobody has it open.
-func (a *API) deleteStream(w http.ResponseWriter, r *http.Request) {
+func (a *API) deleteStream(r *http.Request) (any, error) {
 	name, tenant := r.URL.Query().Get("name"), cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)
 	if name == "" {
-		httpapi.Fail(w, yr.E("delete stream", yr.ParamInvalid, "say which: ?name=NAME"))
-		return
+		return nil, yr.E("delete stream", yr.ParamInvalid, "say which: ?name=NAME")
 	}
-	if err := a.options.Source.DeleteStream(r.Context(), tenant, name); err != nil {
-		httpapi.Fail(w, err)
-		return
-	}
-	httpapi.JSON(w, struct{}{})
+	return struct{}{}, a.options.Source.DeleteStream(r.Context(), tenant, name)
 }

@@ -97,7 +97,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case r.URL.Path == sessionPath && r.Method == http.MethodPost:
-		respond(w, r, d.logIn)
+		withLogin(d.logIn).ServeHTTP(w, r)
 	case r.URL.Path == sessionPath && r.Method == http.MethodDelete:
 		d.sessions.take(bearer(r))
 		httpapi.JSON(w, struct{}{})
@@ -187,20 +187,16 @@ func (d *Dashboard) verify(ctx context.Context, token string) error {
 	return nil
 }
 
-// respond answers a request whose body is a Login.
-func respond[T any](w http.ResponseWriter, r *http.Request, handle func(*http.Request, Login) (T, error)) {
+// withLogin returns a handler for requests whose body is a Login.
+func withLogin[T any](handle func(*http.Request, Login) (T, error)) http.Handler {
 	const maxLogin = 16 << 10
-	var l Login
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLogin)).Decode(&l); err != nil {
-		httpapi.Fail(w, yr.E("log in", yr.ParamInvalid, `the body is not {"token": TOKEN}: %v`, err))
-		return
-	}
-	v, err := handle(r, l)
-	if err != nil {
-		httpapi.Fail(w, err)
-		return
-	}
-	httpapi.JSON(w, v)
+	return http.MaxBytesHandler(httpapi.JSONHandler(func(r *http.Request) (any, error) {
+		var l Login
+		if err := json.NewDecoder(r.Body).Decode(&l); err != nil {
+			return nil, yr.E("log in", yr.ParamInvalid, `the body is not {"token": TOKEN}: %v`, err)
+		}
+		return handle(r, l)
+	}), maxLogin)
 }
 
 func bearer(r *http.Request) string {

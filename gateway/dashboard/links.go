@@ -30,7 +30,9 @@ func (d *Dashboard) Locate(w http.ResponseWriter, r *http.Request) {
 }
 
 // MakeLink serves POST LinksPath. The link has the rights of the token in the body, not those of the caller.
-func (d *Dashboard) MakeLink(w http.ResponseWriter, r *http.Request) { respond(w, r, d.makeLink) }
+func (d *Dashboard) MakeLink(w http.ResponseWriter, r *http.Request) {
+	withLogin(d.makeLink).ServeHTTP(w, r)
+}
 
 func (d *Dashboard) makeLink(r *http.Request, l Login) (Link, error) {
 	link, master := d.find(r)

@@ -8,6 +8,7 @@ package fanout
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -150,4 +151,12 @@ func one[V any](ctx context.Context, at *nodeclient.Client, question func(contex
 	ctx, cancel := context.WithTimeout(ctx, NodeTimeout)
 	defer cancel()
 	return question(ctx, at)
+}
+
+// Get is Each for a GET request that is the same for every node.
+func Get[V any](ctx context.Context, f *Fan, nodes []yr.NodeView, path string, query url.Values, take func(yr.NodeView, V)) []httpapi.Unreachable {
+	return Each(ctx, f, nodes, func(ctx context.Context, node *nodeclient.Client) (v V, err error) {
+		err = node.Get(ctx, path, query, &v)
+		return v, err
+	}, take)
 }

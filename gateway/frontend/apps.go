@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/services"
 )
@@ -73,7 +74,7 @@ func (h *Handler) findApp(r *http.Request) (u yr.URN, prefix string) {
 	if at := strings.LastIndexByte(one, '@'); at > 0 && two != "" {
 		return urnOf(yr.Tenant(one[:at]), one[at+1:], two), long
 	}
-	for _, tenant := range [...]yr.Tenant{tenantOf(r), yr.DefaultTenant} {
+	for _, tenant := range [...]yr.Tenant{httpapi.HeaderTenant(r), yr.DefaultTenant} {
 		u = urnOf(tenant, one, two)
 		if h.Registry.Get(u.Draft()) != nil {
 			return u, long
@@ -84,9 +85,9 @@ func (h *Handler) findApp(r *http.Request) (u yr.URN, prefix string) {
 		}
 	}
 	if two == "" { // another node may just have registered it
-		return urnOf(tenantOf(r), "default", one), appsPath + one
+		return urnOf(httpapi.HeaderTenant(r), "default", one), appsPath + one
 	}
-	return urnOf(tenantOf(r), one, two), long
+	return urnOf(httpapi.HeaderTenant(r), one, two), long
 }
 
 // addIDHeaders is like setIDHeaders, but keeps an X-Request-Id that the client or the application has set.

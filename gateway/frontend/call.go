@@ -112,10 +112,6 @@ func urnOf(tenant yr.Tenant, service, function string) yr.URN {
 	return yr.URN{Tenant: tenant, Name: yr.ServiceName(service, function), Version: cmp.Or(strings.TrimLeft(version, "!$"), "latest")}
 }
 
-func tenantOf(r *http.Request) yr.Tenant {
-	return cmp.Or(yr.Tenant(headerValue(r.Header, "X-Tenant-Id")), yr.DefaultTenant)
-}
-
 // trustedHeaders require a token, because they select or hold resources, expose logs, or make the node send requests.
 var trustedHeaders = [...]string{
 	"X-Instance-Cpu", "X-Instance-Memory", "X-Instance-Custom-Resource", "X-Instance-Customresource", "X-Instance-Label", "X-Pool-Label",

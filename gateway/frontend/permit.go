@@ -35,7 +35,7 @@ func (h *Handler) Permit(r *http.Request, t *tokens.Token) error {
 	var u yr.URN
 	if name, ok := invokedName(r); !ok {
 		u, _ = h.findApp(r)
-	} else if named := tenantOf(r); named != t.Tenant {
+	} else if named := httpapi.HeaderTenant(r); named != t.Tenant {
 		return httpapi.WrongTenant(t.Tenant, "the tenant in X-Tenant-Id", string(named))
 	} else {
 		u, _ = parseName(name) // a malformed name has no tenant, and is rejected before admission

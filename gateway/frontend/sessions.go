@@ -54,7 +54,7 @@ func (h *Handler) kill(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	httpapi.SetAuditSubject(r.Context(), b.InstanceID)
-	client, err := h.Client(r.Context(), tenantOf(r))
+	client, err := h.Client(r.Context(), httpapi.HeaderTenant(r))
 	if err == nil {
 		err = client.Terminate(r.Context(), b.InstanceID)
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/sdk/go/datasystem"
 	"yr/workloads/services"
 )
@@ -32,7 +33,7 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var consumer *datasystem.Consumer
-	client, err := h.Client(r.Context(), tenantOf(r))
+	client, err := h.Client(r.Context(), httpapi.HeaderTenant(r))
 	if err == nil {
 		consumer, err = client.Data().Consumer(r.Context(), name, "http-"+c.ID)
 	}

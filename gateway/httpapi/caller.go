@@ -3,8 +3,10 @@ package httpapi
 // The caller of a request. The gateway has authenticated it and checked its role before any handler runs.
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net/http"
 
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
@@ -65,4 +67,9 @@ func Forbidden(format string, args ...any) error {
 // WrongTenant returns the error for a token that names another tenant's resource. The message does not reveal that tenant.
 func WrongTenant(own yr.Tenant, kind, name string) error {
 	return Forbidden("the token is for tenant %s, and %s %.140q is not its own; use a token of the right tenant", own, kind, name)
+}
+
+// HeaderTenant returns the tenant in X-Tenant-Id, or the default tenant. The gateway sets that header for a tenant's token.
+func HeaderTenant(r *http.Request) yr.Tenant {
+	return cmp.Or(yr.Tenant(r.Header.Get("X-Tenant-Id")), yr.DefaultTenant)
 }

@@ -34,3 +34,9 @@ func (r *Recorder) Header() http.Header { return r.Headers }
 
 // WriteHeader implements http.ResponseWriter.
 func (r *Recorder) WriteHeader(status int) { r.Status = status }
+
+// WriterFunc is an io.Writer that passes each write to a function.
+type WriterFunc func([]byte) error
+
+// Write implements io.Writer.
+func (f WriterFunc) Write(p []byte) (int, error) { return len(p), f(p) }

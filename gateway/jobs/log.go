@@ -23,10 +23,6 @@ const (
 	closeTimeout = 5 * time.Second
 )
 
-type writerFunc func([]byte) error
-
-func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
-
 func (h handler) logAsJSON(r *http.Request) (any, error) {
 	var text strings.Builder
 	err := h.jobs.Log(r.Context(), tenantOf(r), idOf(r), false, &text)
@@ -45,7 +41,7 @@ func (h handler) logAsText(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	send := writerFunc(func(p []byte) error {
+	send := httpapi.WriterFunc(func(p []byte) error {
 		_, err := w.Write(p)
 		return errors.Join(err, http.NewResponseController(w).Flush())
 	})
@@ -79,7 +75,7 @@ func (h handler) logOverWebSocket(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	})
-	text := transform.NewWriter(writerFunc(func(p []byte) error {
+	text := transform.NewWriter(httpapi.WriterFunc(func(p []byte) error {
 		if len(p) == 0 {
 			return nil
 		}

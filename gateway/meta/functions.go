@@ -23,7 +23,7 @@ func (h Handler) register(r *http.Request) (fields, error) {
 	if strings.HasPrefix(b.Name, "0@") {
 		kind = yr.KindService
 	}
-	f := &yr.Function{URN: yr.URN{Tenant: tenant(r), Name: b.Name}.Draft().String(), Kind: cmp.Or(b.Kind, kind)}
+	f := &yr.Function{URN: yr.URN{Tenant: httpapi.HeaderTenant(r), Name: b.Name}.Draft().String(), Kind: cmp.Or(b.Kind, kind)}
 	httpapi.SetAuditSubject(r.Context(), f.URN)
 	if err := h.describe(r, &b, f); err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (h Handler) publish(r *http.Request) (fields, error) {
 var pythonRuntime = regexp.MustCompile(`^python3\.\d\d?$`)
 
 func (h Handler) list(r *http.Request) (fields, error) {
-	of, name, version := tenant(r), r.URL.Query().Get("name"), r.URL.Query().Get("versionNumber")
+	of, name, version := httpapi.HeaderTenant(r), r.URL.Query().Get("name"), r.URL.Query().Get("versionNumber")
 	shown, info, err := h.page(r, func(u yr.URN) bool {
 		return u.Tenant == of && strings.Contains(u.Name, name) && (version == "" || u.Version == version)
 	})

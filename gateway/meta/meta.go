@@ -122,15 +122,11 @@ func read(r *http.Request, into any) error {
 	return nil
 }
 
-func tenant(r *http.Request) yr.Tenant {
-	return cmp.Or(yr.Tenant(r.Header.Get("X-Tenant-Id")), yr.DefaultTenant)
-}
-
 // resolveURN resolves a function's name or URN, and an optional version, to a URN.
 func resolveURN(r *http.Request, name, version string) yr.URN {
 	u, err := yr.ParseURN(name)
 	if err != nil {
-		u = yr.URN{Tenant: tenant(r), Name: name}.Draft()
+		u = yr.URN{Tenant: httpapi.HeaderTenant(r), Name: name}.Draft()
 	}
 	u.Version = cmp.Or(version, u.Version)
 	if strings.TrimPrefix(u.Version, "$") == "latest" {

@@ -10,7 +10,6 @@ import (
 
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
-	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
 
@@ -63,10 +62,7 @@ func (h Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofChe
 	}
 	note(h.Node, h.written(query))
 	others, _ := h.Fan.Others(ctx) // a node that is unreachable does not block a release
-	fanout.Each(ctx, h.Fan, others, func(ctx context.Context, at *nodeclient.Client) (paths []string, err error) {
-		err = at.Get(ctx, writtenPath, query, &paths)
-		return paths, err
-	}, func(n yr.NodeView, paths []string) { note(n.ID, paths) })
+	fanout.Get(ctx, h.Fan, others, writtenPath, query, func(n yr.NodeView, paths []string) { note(n.ID, paths) })
 	return warnings
 }
 

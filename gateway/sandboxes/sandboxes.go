@@ -42,17 +42,13 @@ func (h Handler) Register(mux *http.ServeMux) {
 		"POST " + httpapi.SandboxesPath + "/{id}/commands/{n}/output": output,
 	} {
 		mux.Handle(pattern, httpapi.JSONHandler(func(r *http.Request) (any, error) {
-			client, err := h.Client(r.Context(), tenantOf(r))
+			client, err := h.Client(r.Context(), httpapi.HeaderTenant(r))
 			if err != nil {
 				return nil, err
 			}
 			return serve(r, client)
 		}))
 	}
-}
-
-func tenantOf(r *http.Request) core.Tenant {
-	return cmp.Or(core.Tenant(r.Header.Get("X-Tenant-Id")), core.DefaultTenant)
 }
 
 func invalid(format string, args ...any) error {
@@ -130,7 +126,7 @@ func (h Handler) sandboxes(r *http.Request) httpapi.Page[core.InstanceView] {
 	all, namespace := h.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
 	page := httpapi.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
 	for _, v := range all.Items {
-		if v.Class == module+"."+class && v.Tenant == tenantOf(r) && (namespace == "" || namespace == v.Namespace) {
+		if v.Class == module+"."+class && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {
 			page.Items = append(page.Items, v)
 		}
 	}
@@ -157,7 +153,7 @@ func (h Handler) find(r *http.Request) (none core.InstanceView, _ error) {
 	case len(page.Unreachable) > 0:
 		return none, core.E("sandbox", core.Communication, "%.80q was not found, and node %s did not answer; try again", id, page.Unreachable[0].Node)
 	}
-	return none, core.E("sandbox", core.InstanceNotFound, "tenant %s has no sandbox %.80q; `yrcli sandbox list` shows which it has", tenantOf(r), id)
+	return none, core.E("sandbox", core.InstanceNotFound, "tenant %s has no sandbox %.80q; `yrcli sandbox list` shows which it has", httpapi.HeaderTenant(r), id)
 }
 
 func (h Handler) delete(r *http.Request, client *yr.Client) (any, error) {

@@ -18,7 +18,6 @@ import (
 
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
-	"yr/gateway/nodeclient"
 	"yr/pkg/telemetry"
 	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
@@ -129,10 +128,7 @@ func (h Handler) gatherParts(ctx context.Context, others []yr.NodeView, f teleme
 		}
 	}
 	take(yr.NodeView{}, h.localParts(f, limit))
-	all.Unreachable = fanout.Each(ctx, h.Fan, others, func(ctx context.Context, at *nodeclient.Client) (one parts, err error) {
-		err = at.Get(ctx, Path, q, &one)
-		return one, err
-	}, take)
+	all.Unreachable = fanout.Get(ctx, h.Fan, others, Path, q, take)
 	all.Items, all.Total = slices.Collect(maps.Values(merged)), max(all.Total, len(merged))
 	telemetry.NewestFirst(all.Items)
 	all.Items = all.Items[:min(len(all.Items), limit)]
@@ -151,10 +147,7 @@ func (h Handler) show(r *http.Request) (any, error) {
 		return t, err
 	}
 	others, missed := h.Fan.Others(r.Context())
-	t.Unreachable = append(missed, fanout.Each(r.Context(), h.Fan, others, func(ctx context.Context, at *nodeclient.Client) (one Trace, err error) {
-		err = at.Get(ctx, Path+"/"+t.ID, url.Values{"local": {"1"}, "tenant": {tenant}}, &one)
-		return one, err
-	}, func(_ yr.NodeView, one Trace) { t.Spans = append(t.Spans, one.Spans...) })...)
+	t.Unreachable = append(missed, fanout.Get(r.Context(), h.Fan, others, Path+"/"+t.ID, url.Values{"local": {"1"}, "tenant": {tenant}}, func(_ yr.NodeView, one Trace) { t.Spans = append(t.Spans, one.Spans...) })...)
 	if len(t.Spans)+len(t.Unreachable) == 0 {
 		return nil, yr.E(op, yr.ObjectNotFound, "no node has a span of trace %s: tracing is off, the trace was not sampled, none of its spans has ended yet, or newer ones have replaced them", t.ID)
 	}
