@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"yr/gateway/client"
-	"yr/gateway/tasks/shapes"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
@@ -60,7 +60,7 @@ func ShowTask(t tasks.View, out *Output) error {
 			line(&b, 2, "warning", text)
 		}
 		for _, e := range t.Pending {
-			line(&b, 2, "pending", fmt.Sprintf("event %q, sent %s: %s", e.Name, taskTime(e.At), e.Shown))
+			line(&b, 2, "pending", fmt.Sprintf("event %q, sent %s: %s", e.Name, taskTime(e.At), e.Preview))
 		}
 		for i, a := range v.Attempts {
 			line(&b, 2, fmt.Sprint("attempt ", i+1), a.Explain())
@@ -156,7 +156,7 @@ func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, 
 func TaskLog(ctx context.Context, c *client.Client, id string, follow bool, out *Output) error {
 	const lookEvery = 200 * time.Millisecond
 	return out.Relay(func(w io.Writer) (err error) {
-		for part := (shapes.Log{}); ; {
+		for part := (httpapi.TaskLog{}); ; {
 			part, err = c.TaskLog(ctx, id, part)
 			if follow && ctx.Err() != nil {
 				return nil //nolint:nilerr // Ctrl-C is how following ends

@@ -8,15 +8,14 @@ import (
 
 	"yr/gateway"
 	"yr/gateway/spawn"
-	"yr/gateway/within"
 	"yr/pkg/telemetry"
 	"yr/workloads/actors"
 	"yr/workloads/actors/workers"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 // newActors makes virtual actors, on a node that runs code and has records; elsewhere nil.
-func (d *Daemon) newActors(logs *telemetry.Logs, tasks *home.Seat) (*actors.Actors, error) {
+func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*actors.Actors, error) {
 	s := &d.plan.Settings
 	if d.owner == nil {
 		return nil, nil
@@ -25,7 +24,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *home.Seat) (*actors.Acto
 	if err != nil {
 		return nil, err
 	}
-	hosts, clients, peers := workers.New(d.workers), within.New(d.agent), d.network("actors")
+	hosts, clients, peers := workers.New(d.workers), gateway.NewClients(d.agent), d.network("actors")
 	d.closers = append(d.closers, closer{"hosts of actors", hosts.Close}, closer{"sessions of actors", clients.Close})
 	return actors.New(actors.Options{
 		Member: d.owner, Cipher: cipher,
@@ -34,7 +33,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *home.Seat) (*actors.Acto
 		StartTask: gateway.TaskStarter(tasks, func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "http")
 		}),
-		Reach: spawn.Reach, Workers: hosts, Published: workers.Repeater(clients.Of),
+		Connect: spawn.Connect, Workers: hosts, Published: workers.StreamPublisher(clients.ForTenant),
 		Peers: peers.Listener, Dial: peers.Dial,
 		Tracer: d.tracer, Log: logs.For("frontend"),
 	}), nil

@@ -24,7 +24,7 @@ func (d *Daemon) applyDrain(drain master.Drain) {
 	d.whenReady(func(a *agent.Agent) {
 		a.Drain(drain)
 		if d.owner != nil {
-			d.owner.SetLeaving(drain.Draining)
+			d.owner.SetDraining(drain.Draining)
 		}
 		d.draining.Store(drain.Draining)
 	})
@@ -48,7 +48,7 @@ func (d *Daemon) drained(agentEmpty bool) bool {
 
 func (d *Daemon) blockersOutsideAgent() (blockers []yr.Remainder) {
 	if d.owner != nil {
-		blockers = d.owner.Remainders()
+		blockers = d.owner.DrainBlockers()
 	}
 	switch m, node := d.client.Slots(), d.plan.Settings.NodeID; {
 	case m == nil:

@@ -5,16 +5,15 @@ import (
 	"net/http"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/pkg/audit"
 	"yr/pkg/yr"
 )
 
-// Changes enter the audit log on the node that the client asked, before the client learns the status.
+// Writes the audit log. The node that receives a change from a client records it before sending the status.
 
-// serveAdmin serves a request of somebody who may do everything.
+// serveAdmin serves an administrator's request.
 //
 // hot: once per request.
 func (g *Gateway) serveAdmin(w http.ResponseWriter, r *http.Request, who string, next http.Handler) {
@@ -31,22 +30,24 @@ func (g *Gateway) audited(w http.ResponseWriter, r *http.Request, rule *rule, wh
 		serve(w, r)
 		return
 	}
-	token := caller.Of(r.Context())
+	token := httpapi.Caller(r.Context())
 	e := audit.Entry{
 		Who: who, Name: token.Name, Role: token.Role, From: strings.TrimPrefix(r.RemoteAddr, "@"), Method: r.Method, Path: r.URL.RequestURI(),
 		Tenant: cmp.Or(token.Tenant, yr.Tenant(r.Header.Get(tenantHeader)), yr.Tenant(r.URL.Query().Get("tenant"))),
 	}
-	noting := &statusWriter{ResponseWriter: w, before: func(status int) error {
-		if e.Status = status; !rule.checksKeys || status != http.StatusUnauthorized && status != http.StatusForbidden { // strangers cannot fill the log
+	auditing := &statusWriter{ResponseWriter: w, before: func(status int) error {
+		// unauthenticated callers must not fill the log
+		e.Status = status
+		if !rule.checksKeys || status != http.StatusUnauthorized && status != http.StatusForbidden {
 			g.options.Audit.Add(e)
 		}
 		return nil
 	}}
-	serve(noting, r.WithContext(caller.Audited(r.Context(), &e.Subject)))
-	noting.WriteHeader(http.StatusOK)
+	serve(auditing, r.WithContext(httpapi.WithAuditSubject(r.Context(), &e.Subject)))
+	auditing.WriteHeader(http.StatusOK)
 }
 
-// statusWriter calls before once, when the status is known and not sent yet. An error of it is answered instead.
+// statusWriter calls before once, just before the status is sent. If before fails, its error replaces the response.
 type statusWriter struct {
 	http.ResponseWriter
 	before        func(status int) error
@@ -63,7 +64,7 @@ func (w *statusWriter) WriteHeader(status int) {
 		if err := w.before(status); err != nil {
 			w.failed = true
 			w.Header().Del("Content-Length")
-			answer.Fail(w.ResponseWriter, err)
+			httpapi.Fail(w.ResponseWriter, err)
 			return
 		}
 	}
@@ -72,13 +73,14 @@ func (w *statusWriter) WriteHeader(status int) {
 
 // Write implements http.ResponseWriter.
 func (w *statusWriter) Write(p []byte) (int, error) {
-	if w.WriteHeader(http.StatusOK); w.failed {
+	w.WriteHeader(http.StatusOK)
+	if w.failed {
 		return len(p), nil
 	}
 	return w.ResponseWriter.Write(p)
 }
 
-// FlushError is what http.ResponseController flushes with.
+// FlushError implements the flush of http.ResponseController.
 func (w *statusWriter) FlushError() error {
 	w.WriteHeader(http.StatusOK)
 	return http.NewResponseController(w.ResponseWriter).Flush()

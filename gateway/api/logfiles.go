@@ -9,32 +9,32 @@ import (
 	"slices"
 	"strconv"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
 
 const logFilesPath = "/yr/v1/logfiles"
 
-// logFiles lists log files, the last written first; ?node= and ?name=, a part of the name, filter.
+// logFiles lists log files, the most recently written first. It filters by ?node=, and by the substring ?name=.
 func (a *API) logFiles(w http.ResponseWriter, r *http.Request) {
 	l, err := a.ownLogFiles(r.URL.Query())
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	serve(a, w, r, l)
 }
 
-// LogFiles lists the log files of all nodes whose names contain a text, at most so many.
-func (a *API) LogFiles(ctx context.Context, containing string, most int) (none answer.Page[logs.File], _ error) {
+// LogFiles lists up to limit log files, of all nodes, whose names contain a substring.
+func (a *API) LogFiles(ctx context.Context, containing string, limit int) (none httpapi.Page[logs.File], _ error) {
 	query := url.Values{"name": {containing}}
 	l, err := a.ownLogFiles(query)
 	if err != nil {
 		return none, err
 	}
 	others, missed := a.options.Fan.Others(ctx)
-	return gather(ctx, a.options.Fan, l, others, missed, query, 0, most), nil
+	return gather(ctx, a.options.Fan, l, others, missed, query, 0, limit), nil
 }
 
 func (a *API) ownLogFiles(query url.Values) (l list[logs.File], err error) {
@@ -52,22 +52,24 @@ func (a *API) ownLogFiles(query url.Values) (l list[logs.File], err error) {
 func (a *API) logFile(w http.ResponseWriter, r *http.Request) {
 	request, err := a.logRequest(r)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	node, begun := cmp.Or(yr.Node(r.URL.Query().Get("node")), a.self()), false
-	out := writerFunc(func(p []byte) (int, error) {
+	out := httpapi.WriterFunc(func(p []byte) error {
 		begun = true
-		return flushing{w, http.NewResponseController(w)}.Write(p)
+		_, err := flushing{w, http.NewResponseController(w)}.Write(p)
+		return err
 	})
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	switch err = a.CopyLogFile(r.Context(), out, node, r.PathValue("name"), request); {
+	err = a.CopyLogFile(r.Context(), out, node, r.PathValue("name"), request)
+	switch {
 	case err == nil:
 	case begun:
 		panic(http.ErrAbortHandler) // also when the node stops, since a followed file has no end
 	default:
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 	}
 }
 
@@ -97,11 +99,6 @@ func (a *API) CopyLogFile(ctx context.Context, w io.Writer, node yr.Node, name s
 	_, err = io.Copy(w, resp.Body)
 	return err
 }
-
-type writerFunc func([]byte) (int, error)
-
-// Write implements io.Writer.
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 // WorkerOf names the worker whose log files belong to an instance or a call.
 func (a *API) WorkerOf(r *http.Request, id string) (string, error) {

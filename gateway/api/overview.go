@@ -11,9 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/gateway/usage"
 	"yr/pkg/yr"
@@ -32,7 +31,7 @@ type Overview struct {
 	TasksWaiting int `json:"tasks_waiting"`
 	TasksRunning int `json:"tasks_running"`
 
-	Unreachable []answer.Unreachable `json:"unreachable,omitempty"`
+	Unreachable []httpapi.Unreachable `json:"unreachable,omitempty"`
 }
 
 // Owner adds up the objects that one session owns on one node.
@@ -46,44 +45,37 @@ type Owner struct {
 	Remote  uint64  `json:"remote"` // bytes on other nodes
 }
 
-// Figures answers the routes that aggregate: overview, usage, traffic and owners.
-type Figures struct {
+// Aggregates serves the routes that aggregate: overview, usage, traffic and owners.
+type Aggregates struct {
 	*API
 	Summary  func() yr.Summary
 	Recorder *usage.Recorder
-	Tasks    prometheus.Gatherer // has figures of the projects whose home this master is
+	Tasks    prometheus.Gatherer // metrics of the projects that this master owns
 }
 
 // Register adds these routes and those of log files to mux.
-func (f Figures) Register(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+overviewPath, f.overview)
-	mux.HandleFunc("GET "+usagePath, f.usage)
-	mux.HandleFunc("GET "+trafficPath, f.traffic)
-	mux.HandleFunc("GET "+ownersPath, f.owners)
-	mux.HandleFunc("GET "+logFilesPath, f.logFiles)
-	mux.HandleFunc("GET "+logFilesPath+"/{name}", f.logFile)
+func (a Aggregates) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+overviewPath, httpapi.JSONHandler(a.overview))
+	mux.HandleFunc("GET "+usagePath, a.usage)
+	mux.HandleFunc("GET "+trafficPath, a.traffic)
+	mux.HandleFunc("GET "+ownersPath, a.owners)
+	mux.HandleFunc("GET "+logFilesPath, a.logFiles)
+	mux.HandleFunc("GET "+logFilesPath+"/{name}", a.logFile)
 }
 
-func (f Figures) overview(w http.ResponseWriter, r *http.Request) {
-	switch local, err := answer.Flag(r.URL.Query(), "local"); {
-	case err != nil:
-		answer.Fail(w, err)
-	case local:
-		answer.JSON(w, f.ownOverview())
-	default:
-		answer.JSON(w, f.Overview(r.Context()))
+func (a Aggregates) overview(r *http.Request) (any, error) {
+	if local, err := httpapi.Flag(r.URL.Query(), "local"); local || err != nil {
+		return a.ownOverview(), err
 	}
+	return a.Overview(r.Context()), nil
 }
 
 // Overview adds up the summaries of all nodes.
-func (f Figures) Overview(ctx context.Context) Overview {
-	all := f.ownOverview()
-	others, missed := f.options.Fan.Others(ctx)
-	silent := fanout.Each(ctx, f.options.Fan, others, func(ctx context.Context, at *ask.Asker) (o Overview, err error) {
-		err = at.Get(ctx, overviewPath, url.Values{"local": {"1"}}, &o)
-		return o, err
-	}, func(_ yr.NodeView, o Overview) { all.add(o) })
-	all.Unreachable = slices.Concat(missed, silent)
+func (a Aggregates) Overview(ctx context.Context) Overview {
+	all := a.ownOverview()
+	others, missed := a.options.Fan.Others(ctx)
+	unreachable := fanout.Get(ctx, a.options.Fan, others, overviewPath, url.Values{"local": {"1"}}, func(_ yr.NodeView, o Overview) { all.add(o) })
+	all.Unreachable = slices.Concat(missed, unreachable)
 	return all
 }
 
@@ -97,7 +89,7 @@ func (o *Overview) add(other Overview) {
 	for _, issue := range other.Waiting {
 		o.AddWaiting(issue)
 	}
-	// Failures have no time. Every node gets its turn, so one with many does not hide the others'.
+	// Failures have no timestamp. Interleave the lists, so that a node with many failures does not hide the others.
 	mine := o.Failed
 	o.Failed = []yr.Issue{}
 	for i := range yr.MaxIssues {
@@ -109,20 +101,20 @@ func (o *Overview) add(other Overview) {
 	}
 }
 
-func (f Figures) ownOverview() Overview {
+func (a Aggregates) ownOverview() Overview {
 	o := Overview{Summary: yr.Summary{Instances: map[string]int{}, Waiting: []yr.Issue{}}}
-	own := Overview{Summary: f.Summary()}
-	for _, g := range f.options.Source.Groups() {
+	own := Overview{Summary: a.Summary()}
+	for _, g := range a.options.Source.Groups() {
 		if g.State == "pending" {
 			own.AddWaiting(yr.Issue{Kind: "group", ID: g.ID.String(), Name: g.Name, State: g.State, Reason: g.Reason, Since: g.Since})
 		}
 	}
-	for _, s := range f.options.Source.Streams() {
+	for _, s := range a.options.Source.Streams() {
 		if s.State != "ready" {
 			own.AddWaiting(yr.Issue{Kind: "stream", ID: s.Name, State: s.State, Reason: s.Reason})
 		}
 	}
-	families, _ := f.Tasks.Gather() // what was gathered is returned with an error too
+	families, _ := a.Tasks.Gather() // partial results are returned even with an error
 	for _, family := range families {
 		if sum := map[string]*int{"yr_tasks_waiting": &own.TasksWaiting, "yr_tasks_running": &own.TasksRunning}[family.GetName()]; sum != nil {
 			for _, m := range family.GetMetric() {
@@ -134,37 +126,37 @@ func (f Figures) ownOverview() Overview {
 	return o
 }
 
-// usage lists the history of each machine, or of ?node=; ?samples= says how much of it.
-func (f Figures) usage(w http.ResponseWriter, r *http.Request) {
-	samples, err := answer.Number(r.URL.Query(), "samples", 1, 1, usage.MaxSamples)
+// usage lists the last ?samples= samples of each machine, or of ?node=.
+func (a Aggregates) usage(w http.ResponseWriter, r *http.Request) {
+	samples, err := httpapi.Number(r.URL.Query(), "samples", 1, 1, usage.MaxSamples)
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	var own []usage.Machine
-	if !differs(r.URL.Query().Get("node"), string(f.self())) {
-		own = append(own, f.Recorder.Machine(samples))
+	if !differs(r.URL.Query().Get("node"), string(a.self())) {
+		own = append(own, a.Recorder.Machine(samples))
 	}
-	serve(f.API, w, r, list[usage.Machine]{usagePath, own, func(a, b usage.Machine) int { return cmp.Compare(a.Node, b.Node) }})
+	serve(a.API, w, r, list[usage.Machine]{usagePath, own, func(a, b usage.Machine) int { return cmp.Compare(a.Node, b.Node) }})
 }
 
 // traffic lists the load of services, of all or of ?tenant=. With ?name=0@SERVICE@FUNCTION[:VERSION] it has their history too.
-func (f Figures) traffic(w http.ResponseWriter, r *http.Request) {
+func (a Aggregates) traffic(w http.ResponseWriter, r *http.Request) {
 	tenant, name := r.URL.Query().Get("tenant"), r.URL.Query().Get("name")
 	wanted := func(u yr.URN) bool { return !differs(tenant, string(u.Tenant)) }
 	if name != "" {
 		u := yr.URN{Tenant: cmp.Or(yr.Tenant(tenant), yr.DefaultTenant)}
 		u.Name, u.Version, _ = strings.Cut(name, ":")
-		wanted = logs.Of(u)
+		wanted = logs.MatchURN(u)
 	}
 	byURN := func(a, b usage.Traffic) int { return cmp.Or(cmp.Compare(a.URN, b.URN), cmp.Compare(a.Node, b.Node)) }
-	serve(f.API, w, r, list[usage.Traffic]{trafficPath, f.Recorder.Traffic(wanted, name != ""), byURN})
+	serve(a.API, w, r, list[usage.Traffic]{trafficPath, a.Recorder.Traffic(wanted, name != ""), byURN})
 }
 
-// owners lists who owns objects, the most memory first.
-func (f Figures) owners(w http.ResponseWriter, r *http.Request) {
-	sums, self := map[Owner]Owner{}, f.self()
-	for _, v := range f.options.Source.Objects() {
+// owners lists the owners of objects, the largest in memory first.
+func (a Aggregates) owners(w http.ResponseWriter, r *http.Request) {
+	sums, self := map[Owner]Owner{}, a.self()
+	for _, v := range a.options.Source.Objects() {
 		key := Owner{Owner: v.Owner, Job: v.Job, Node: self}
 		sum := cmp.Or(sums[key], key)
 		sum.Objects++
@@ -181,5 +173,5 @@ func (f Figures) owners(w http.ResponseWriter, r *http.Request) {
 	largest := func(a, b Owner) int {
 		return cmp.Or(cmp.Compare(b.Memory, a.Memory), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Job, b.Job), cmp.Compare(a.Node, b.Node))
 	}
-	serve(f.API, w, r, list[Owner]{ownersPath, slices.SortedFunc(maps.Values(sums), largest), largest})
+	serve(a.API, w, r, list[Owner]{ownersPath, slices.SortedFunc(maps.Values(sums), largest), largest})
 }

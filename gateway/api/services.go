@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
 
-// Services are the functions whose queues this node has.
+// Services describes the services whose queues this node owns.
 type Services interface {
 	Views() []yr.ServiceView
 	Why(id string) (yr.Explanation, bool)
@@ -49,24 +49,25 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 			views = append(views, v)
 		}
 	}
-	part, err := answer.Cut(query, slices.DeleteFunc(views, func(v yr.ServiceView) bool {
+	part, err := httpapi.Cut(query, slices.DeleteFunc(views, func(v yr.ServiceView) bool {
 		return differs(query.Get("tenant"), string(v.Tenant)) || differs(query.Get("node"), string(v.Node))
 	}))
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	part.Unreachable = active.Unreachable
-	answer.JSON(w, part)
+	httpapi.JSON(w, part)
 }
 
-// serviceLogs lists the instances that have a log, the one that printed last first, of ?tenant= and ?name=0@SERVICE@[FUNCTION][:VERSION].
+// serviceLogs lists the instances that have a log, the most recently written first. It filters by ?tenant= and
+// ?name=0@SERVICE@[FUNCTION][:VERSION].
 func (a *API) serviceLogs(w http.ResponseWriter, r *http.Request) {
 	u := yr.URN{Tenant: cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)}
 	u.Name, u.Version, _ = strings.Cut(r.URL.Query().Get("name"), ":")
-	own, err := a.logs.Instances(logs.Of(u))
+	own, err := a.logs.Instances(logs.MatchURN(u))
 	if err != nil {
-		answer.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	byTime := func(a, b logs.Instance) int {

@@ -5,12 +5,10 @@ import (
 	"net/http"
 	"slices"
 
-	"yr/gateway/answer"
 	"yr/pkg/yr"
 )
 
-// streams lists streams by their names; ?name=, ?tenant=, ?state= and ?node=, where they
-// live, filter.
+// streams lists streams, ordered by name. It filters by ?name=, ?tenant=, ?state= and ?node=.
 func (a *API) streams(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	name, tenant, state, node := query.Get("name"), query.Get("tenant"), query.Get("state"), query.Get("node")
@@ -25,15 +23,10 @@ func (a *API) streams(w http.ResponseWriter, r *http.Request) {
 }
 
 // deleteStream deletes the stream ?name= of a ?tenant= if nobody has it open.
-func (a *API) deleteStream(w http.ResponseWriter, r *http.Request) {
+func (a *API) deleteStream(r *http.Request) (any, error) {
 	name, tenant := r.URL.Query().Get("name"), cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)
 	if name == "" {
-		answer.Fail(w, yr.E("delete stream", yr.ParamInvalid, "say which: ?name=NAME"))
-		return
+		return nil, yr.E("delete stream", yr.ParamInvalid, "say which: ?name=NAME")
 	}
-	if err := a.options.Source.DeleteStream(r.Context(), tenant, name); err != nil {
-		answer.Fail(w, err)
-		return
-	}
-	answer.JSON(w, struct{}{})
+	return struct{}{}, a.options.Source.DeleteStream(r.Context(), tenant, name)
 }

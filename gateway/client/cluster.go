@@ -9,9 +9,9 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/api"
 	"yr/gateway/dashboard"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -34,7 +34,7 @@ func (c *Client) Drain(ctx context.Context, node yr.Node, timeout time.Duration,
 }
 
 // DrainBlockers returns the first drain blockers of a node, and their total number.
-func (c *Client) DrainBlockers(ctx context.Context, node yr.Node) (page answer.Page[yr.Remainder], err error) {
+func (c *Client) DrainBlockers(ctx context.Context, node yr.Node) (page httpapi.Page[yr.Remainder], err error) {
 	return page, c.at.Get(ctx, ofNode("nodes", node)+"/blockers", nil, &page)
 }
 
@@ -80,7 +80,7 @@ func (c *Client) DataSystem(ctx context.Context) (view yr.DataView, err error) {
 }
 
 // Masters lists the masters.
-func (c *Client) Masters(ctx context.Context) (page answer.Page[api.MasterView], err error) {
+func (c *Client) Masters(ctx context.Context) (page httpapi.Page[api.MasterView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/masters", nil, &page)
 }
 

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -36,7 +36,7 @@ type Options struct {
 	URL      string // where this node serves it; empty if it does not
 	Insecure bool   // the API asks for no token
 	Fan      *fanout.Fan
-	IsCall   func(*http.Request) bool // the request is for users' code, which this port never serves
+	IsCall   func(*http.Request) bool // the request is for user code, which this port never serves
 }
 
 // Dashboard is the handler of the dashboard's port.
@@ -48,13 +48,13 @@ type Dashboard struct {
 	api    http.Handler
 }
 
-// New makes a Dashboard.
+// New returns a Dashboard.
 func New(o Options) *Dashboard {
 	return &Dashboard{options: o, codes: newGrants(CodeLifetime), sessions: newGrants(SessionLifetime), opened: make(chan struct{})}
 }
 
-// Open gives the dashboard every route of the node, behind the check of tokens. Those routes include
-// Locate and MakeLink, so they cannot be known to New; requests that arrive earlier wait.
+// Open sets the node's authenticated API handler. New cannot take that handler, because it includes Locate and MakeLink. Requests
+// that arrive before Open wait.
 func (d *Dashboard) Open(api http.Handler) {
 	d.api = api
 	close(d.opened)
@@ -65,7 +65,7 @@ func (d *Dashboard) serveAPI(w http.ResponseWriter, r *http.Request) {
 	case <-d.opened:
 		d.api.ServeHTTP(w, r)
 	case <-r.Context().Done():
-		answer.Fail(w, yr.E("dashboard", yr.Communication, "the node has not finished starting"))
+		httpapi.Fail(w, yr.E("dashboard", yr.Communication, "the node has not finished starting"))
 	}
 }
 
@@ -91,27 +91,27 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	if refusal := d.refusal(r); refusal != "" {
-		answer.Write(w, http.StatusForbidden, answer.Error{Code: yr.Unauthorized, Message: refusal})
+	if reason := d.checkOrigin(r); reason != "" {
+		httpapi.Write(w, http.StatusForbidden, httpapi.Error{Code: yr.Unauthorized, Message: reason})
 		return
 	}
 	switch {
 	case r.URL.Path == sessionPath && r.Method == http.MethodPost:
-		respond(w, r, d.logIn)
+		withLogin(d.logIn).ServeHTTP(w, r)
 	case r.URL.Path == sessionPath && r.Method == http.MethodDelete:
 		d.sessions.take(bearer(r))
-		answer.JSON(w, struct{}{})
+		httpapi.JSON(w, struct{}{})
 	case isAPI(r) && !d.options.IsCall(r):
-		d.pass(w, r)
+		d.serveWithSession(w, r)
 	case !serveStatic(w, r):
-		answer.Write(w, http.StatusNotFound, answer.Error{
+		httpapi.Write(w, http.StatusNotFound, httpapi.Error{
 			Code: yr.ParamInvalid, Message: "this port serves only the dashboard and the API; functions and web applications are at the frontend's port, see `yr status`",
 		})
 	}
 }
 
-// refusal stops other sites from acting through a browser where no secret is needed. It is empty for a request that may pass.
-func (d *Dashboard) refusal(r *http.Request) string {
+// checkOrigin returns why a request is rejected, or "". It keeps other sites from using a browser on routes that need no token.
+func (d *Dashboard) checkOrigin(r *http.Request) string {
 	if d.options.Insecure && !isOwnHost(r.Host) {
 		return "with --insecure the dashboard answers only under an IP address, localhost or the machine's host name"
 	}
@@ -134,12 +134,12 @@ func isAPI(r *http.Request) bool {
 	return slices.ContainsFunc(apiPrefixes, func(p string) bool { return strings.HasPrefix(r.URL.Path+"/", p) })
 }
 
-// pass replaces a session's token by the credential it stands for, so the API checks that credential on every request.
-func (d *Dashboard) pass(w http.ResponseWriter, r *http.Request) {
+// serveWithSession replaces a session's token by the credential it stands for, so the API checks that credential on every request.
+func (d *Dashboard) serveWithSession(w http.ResponseWriter, r *http.Request) {
 	if token := bearer(r); strings.HasPrefix(token, grantPrefix) {
 		g, ok := d.sessions.find(token)
 		if !ok {
-			answer.Fail(w, yr.E("dashboard", yr.Unauthorized, "this login has ended; `yr dashboard` prints a new link"))
+			httpapi.Fail(w, yr.E("dashboard", yr.Unauthorized, "this login has ended; `yr dashboard` prints a new link"))
 			return
 		}
 		ctx, cancel := context.WithDeadline(r.Context(), g.expires)
@@ -167,7 +167,7 @@ func (d *Dashboard) logIn(r *http.Request, l Login) (Session, error) {
 
 // verify asks the API whether it accepts a token.
 func (d *Dashboard) verify(ctx context.Context, token string) error {
-	// Without the values of ctx, which say who made the connection: only the token may count.
+	// Drop the values of ctx, which identify the connection's user: only the token must count.
 	bare, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
@@ -176,45 +176,27 @@ func (d *Dashboard) verify(ctx context.Context, token string) error {
 		return err
 	}
 	r.Header.Set("Authorization", "Bearer "+token)
-	w := verdict{header: http.Header{}, status: http.StatusOK}
-	switch d.serveAPI(&w, r); {
-	case w.status == http.StatusUnauthorized:
+	w := httpapi.NewRecorder()
+	d.serveAPI(w, r)
+	switch {
+	case w.Status == http.StatusUnauthorized:
 		return yr.E("log in", yr.Unauthorized, "the token is wrong, has expired or was revoked")
-	case w.status >= http.StatusInternalServerError:
+	case w.Status >= http.StatusInternalServerError:
 		return yr.E("log in", yr.Communication, "the token cannot be checked at the moment; try again in a few seconds")
 	}
 	return nil
 }
 
-// verdict keeps the status of an answer and drops the rest.
-type verdict struct {
-	header http.Header
-	status int
-}
-
-// Header implements http.ResponseWriter.
-func (v *verdict) Header() http.Header { return v.header }
-
-// WriteHeader implements http.ResponseWriter.
-func (v *verdict) WriteHeader(status int) { v.status = status }
-
-// Write implements http.ResponseWriter.
-func (v *verdict) Write(p []byte) (int, error) { return len(p), nil }
-
-// respond answers a request whose body is a Login.
-func respond[T any](w http.ResponseWriter, r *http.Request, handle func(*http.Request, Login) (T, error)) {
+// withLogin returns a handler for requests whose body is a Login.
+func withLogin[T any](handle func(*http.Request, Login) (T, error)) http.Handler {
 	const maxLogin = 16 << 10
-	var l Login
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxLogin)).Decode(&l); err != nil {
-		answer.Fail(w, yr.E("log in", yr.ParamInvalid, `the body is not {"token": TOKEN}: %v`, err))
-		return
-	}
-	v, err := handle(r, l)
-	if err != nil {
-		answer.Fail(w, err)
-		return
-	}
-	answer.JSON(w, v)
+	return http.MaxBytesHandler(httpapi.JSONHandler(func(r *http.Request) (any, error) {
+		var l Login
+		if err := json.NewDecoder(r.Body).Decode(&l); err != nil {
+			return nil, yr.E("log in", yr.ParamInvalid, `the body is not {"token": TOKEN}: %v`, err)
+		}
+		return handle(r, l)
+	}), maxLogin)
 }
 
 func bearer(r *http.Request) string {

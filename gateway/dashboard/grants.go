@@ -16,7 +16,7 @@ const (
 	SessionLifetime = 12 * time.Hour
 
 	maxGrants     = 10_000
-	maxPerSubject = 100 // of one credential; a further one replaces its oldest
+	maxPerSubject = 100 // per credential; one more replaces the oldest
 	grantPrefix   = "yrd_"
 )
 
@@ -47,7 +47,8 @@ func (gs *grants) add(credential string) (secret string, expires time.Time, _ er
 		if !now.Before(g.expires) {
 			delete(gs.all, key)
 		} else if g.credential == credential {
-			if same++; same == 1 || g.expires.Before(gs.all[oldest].expires) {
+			same++
+			if same == 1 || g.expires.Before(gs.all[oldest].expires) {
 				oldest = key
 			}
 		}
@@ -70,7 +71,7 @@ func (gs *grants) find(secret string) (grant, bool) {
 	return g, time.Now().Before(g.expires)
 }
 
-// take is find, after which the secret is worth nothing.
+// take finds a grant and removes it.
 func (gs *grants) take(secret string) (grant, bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()

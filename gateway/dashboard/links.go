@@ -6,31 +6,33 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/answer"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
-// The routes by which any node leads to a dashboard.
+// The routes that locate a dashboard. Every node serves them.
 const (
 	Path      = "/yr/v1/dashboard"
 	LinksPath = Path + "/links"
 )
 
-// Link leads to a dashboard. One that expires also logs in.
+// Link is the URL of a dashboard. A link with an expiry also contains a login code.
 type Link struct {
 	URL     string    `json:"url"`
 	Expires time.Time `json:"expires,omitzero"`
 }
 
-// Locate answers GET Path. The URL is empty if no master serves a dashboard.
+// Locate serves GET Path. The URL is empty if no master serves a dashboard.
 func (d *Dashboard) Locate(w http.ResponseWriter, r *http.Request) {
 	link, _ := d.find(r)
-	answer.JSON(w, link)
+	httpapi.JSON(w, link)
 }
 
-// MakeLink answers POST LinksPath. The link has the rights of the token in the body, whoever asks for it.
-func (d *Dashboard) MakeLink(w http.ResponseWriter, r *http.Request) { respond(w, r, d.makeLink) }
+// MakeLink serves POST LinksPath. The link has the rights of the token in the body, not those of the caller.
+func (d *Dashboard) MakeLink(w http.ResponseWriter, r *http.Request) {
+	withLogin(d.makeLink).ServeHTTP(w, r)
+}
 
 func (d *Dashboard) makeLink(r *http.Request, l Login) (Link, error) {
 	link, master := d.find(r)
@@ -48,7 +50,7 @@ func (d *Dashboard) makeLink(r *http.Request, l Login) (Link, error) {
 	return Link{link.URL + "/#login=" + code, expires}, err
 }
 
-// find returns this node's dashboard, or else that of a master and which master it is. ?local=1 asks no other node.
+// find returns this node's dashboard, or else a master's dashboard and that master. With ?local=1 it queries no other node.
 func (d *Dashboard) find(r *http.Request) (Link, yr.NodeView) {
 	if d.options.URL != "" || r.URL.Query().Has("local") {
 		return Link{URL: d.options.URL}, yr.NodeView{}
@@ -61,7 +63,8 @@ func (d *Dashboard) find(r *http.Request) (Link, yr.NodeView) {
 		var link Link
 		ctx, cancel := context.WithTimeout(r.Context(), fanout.NodeTimeout)
 		err := d.options.Fan.At(n).Get(ctx, Path, url.Values{"local": {"1"}}, &link)
-		if cancel(); err == nil && link.URL != "" {
+		cancel()
+		if err == nil && link.URL != "" {
 			return link, n
 		}
 	}

@@ -24,7 +24,7 @@ var contentTypes = map[string]string{
 
 type asset struct{ plain, zipped []byte }
 
-// assets are compressed for the first visitor, so a node that has none pays nothing.
+// assets are compressed on first use, so a node whose dashboard is unused pays nothing.
 var assets = sync.OnceValue(func() map[string]asset {
 	all := map[string]asset{}
 	entries, _ := fs.ReadDir(static, "static") // neither embedded files nor a buffer can fail
@@ -39,7 +39,7 @@ var assets = sync.OnceValue(func() map[string]asset {
 	return all
 })
 
-// serveStatic answers with a file of the page, and reports whether the request was for one.
+// serveStatic responds with a file of the page, and reports whether the request was for one.
 func serveStatic(w http.ResponseWriter, r *http.Request) bool {
 	name := cmp.Or(strings.TrimPrefix(r.URL.Path, "/"), "index.html")
 	a, ok := assets()[name]

@@ -11,18 +11,18 @@ import (
 	"slices"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/retry"
 	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 	"yr/workloads/services"
 	"yr/workloads/services/results"
 )
 
 const (
-	callsPrefix    = "services/calls/"    // ID: a keptCall as JSON
+	callsPrefix    = "services/calls/"    // ID: a storedCall as JSON
 	requestsPrefix = "services/requests/" // ID: its properties and its event
 
 	maxAsync       = 1000 // calls of a node that have not ended
@@ -30,124 +30,112 @@ const (
 
 	webhookAttempts = 3
 	webhookTimeout  = 10 * time.Second
-	webhookPause    = time.Second // before the second attempt; doubled before the next
+	webhookBackoff  = time.Second // before the second attempt; doubled before the next
 )
 
-// invokeLater answers with the id of a call as soon as the records have it whole.
-func (d *Door) invokeLater(w http.ResponseWriter, r *http.Request, c *call) error {
+// invokeAsync stores an asynchronous call, and responds with its ID.
+func (h *Handler) invokeAsync(w http.ResponseWriter, r *http.Request, c *call) error {
 	webhook := r.Header.Get("X-Webhook-Url")
 	if to, err := url.Parse(webhook); webhook != "" && (err != nil || to.Host == "" || to.Scheme != "http" && to.Scheme != "https") {
 		return services.BadRequest.Errorf("X-Webhook-Url is %.200q; an http:// or https:// address is possible", webhook)
 	}
-	defer d.accepting.Add(-1)
-	if int(d.accepting.Add(1))+d.later.Len() > maxAsync {
-		return services.QueueFull.Errorf("node %s has %d asynchronous calls that have not ended, which is the limit; try again later", d.Node, maxAsync)
+	defer h.accepting.Add(-1)
+	if int(h.accepting.Add(1))+h.asyncCalls.Len() > maxAsync {
+		return services.QueueFull.Errorf("node %s has %d asynchronous calls that have not ended, which is the limit; try again later", h.Node, maxAsync)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
-	c.Patient = true
-	kept := keptCall{Request: c.Request, Asked: c.asked, Span: c.span, Caller: c.caller, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
-	err := d.results.Begin(ctx, kept.result(), services.PatientTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
-		kept.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
+	c.Async = true
+	stored := storedCall{Request: c.Request, Asked: c.requested, Span: c.span, Caller: c.caller, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
+	err := h.results.Begin(ctx, stored.result(), services.AsyncQueueTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
+		stored.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
 	if errors.Is(err, durable.ErrUnknown) {
 		return fmt.Errorf("the masters did not confirm the call, which may yet run: %w", err)
 	} else if err != nil {
 		return fmt.Errorf("the call cannot be noted, and did not run: %w", err)
 	}
-	d.later.Take(callsPrefix + c.ID)
-	c.identify(w.Header())
-	answer.Write(w, http.StatusAccepted, fields{"requestId": c.ID})
+	h.asyncCalls.Claim(callsPrefix + c.ID)
+	c.setIDHeaders(w.Header())
+	httpapi.Write(w, http.StatusAccepted, fields{"requestId": c.ID})
 	return nil
 }
 
-// keptCall is an asynchronous call until its result is stored and told. It is a duty of its function's owner.
-type keptCall struct {
+// storedCall is the record of an asynchronous call, until its result is stored and its webhook notified. The owner of the function
+// runs the call. The field names are stored.
+type storedCall struct {
 	services.Request
 	Asked   yr.URN
 	Span    string
 	Caller  tracectx.Span `json:",omitzero"`
 	Begun   time.Time
 	Webhook string
-	Head    int  // bytes of the request's record that are its properties
-	Handed  bool // to a handler that must not have it twice
+	Head    int  // the length of the properties at the start of the request's record
+	Handed  bool // a handler that is not idempotent has received the call
 }
 
-func (k *keptCall) write() durable.Write {
+func (k *storedCall) write() durable.Write {
 	value, _ := json.Marshal(k)
 	return durable.Write{Key: callsPrefix + k.ID, Value: value}
 }
 
-func (k *keptCall) result() *results.Result {
+func (k *storedCall) result() *results.Result {
 	return &results.Result{ID: k.ID, State: results.Running, Created: k.Begun.UTC()}
 }
 
-// mayHaveCalls reports whether this node looks for calls that nobody has: a master does for functions without an owner.
-func (d *Door) mayHaveCalls() bool { return d.Services.Member().Master || d.Services.Owners().HasAny() }
-
-func (d *Door) ownsCall(_ context.Context, duty durable.Record) bool {
-	var k keptCall
-	owners := d.Services.Owners()
-	if json.Unmarshal(duty.Value, &k) != nil || !d.Services.Member().Master && owners.Known(k.URN.Draft()).Node != d.Node {
-		return false
-	}
-	return owners.Of(k.URN.Draft(), time.Now()).Node == d.Node
+// mayHaveCalls reports whether this node scans for unclaimed calls. Masters always do, for functions without an owner.
+func (h *Handler) mayHaveCalls() bool {
+	return h.Services.Member().Master || h.Services.Owners().OwnsAny()
 }
 
-// seeThrough makes a call, unless that has been done, and tells its webhook. What it leaves undone is the next owner's.
-func (d *Door) seeThrough(term context.Context, duty durable.Record, fence durable.Condition) {
-	var k keptCall
-	if json.Unmarshal(duty.Value, &k) != nil {
+func (h *Handler) ownsCall(_ context.Context, item durable.Record) bool {
+	var k storedCall
+	owners := h.Services.Owners()
+	if json.Unmarshal(item.Value, &k) != nil || !h.Services.Member().Master && owners.Cached(k.URN.Draft()).Node != h.Node {
+		return false
+	}
+	return owners.Lookup(k.URN.Draft(), time.Now()).Node == h.Node
+}
+
+// runAsync runs a stored call, unless it already has a result, and notifies its webhook. If it is interrupted, the next owner
+// continues.
+func (h *Handler) runAsync(term context.Context, item durable.Record, fence durable.Condition) {
+	var k storedCall
+	if json.Unmarshal(item.Value, &k) != nil {
 		return
 	}
-	c := &call{Request: k.Request, asked: k.Asked, span: k.Span, caller: k.Caller, method: http.MethodPost, begun: k.Begun, status: http.StatusOK}
-	result, err := d.results.Get(term, k.ID)
+	c := &call{Request: k.Request, requested: k.Asked, span: k.Span, caller: k.Caller, method: http.MethodPost, begun: k.Begun, status: http.StatusOK}
+	result, err := h.results.Get(term, k.ID)
 	if err != nil {
 		return
 	}
 	if result == nil || result.State == results.Running {
-		if result = k.result(); !d.complete(term, c, &k, fence, result) || !d.keep(result) {
+		result = k.result()
+		if !h.complete(term, c, &k, fence, result) || !h.storeResult(result) {
 			return
 		}
 	}
 	if k.Webhook != "" {
-		d.notify(k.Webhook, c, result)
+		h.notify(k.Webhook, c, result)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.life), recordsTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), recordsTimeout)
 	defer cancel()
-	_, _ = d.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: duty.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}})
+	_, _ = h.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: item.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}})
 }
 
-// recorder is where the answer goes that nobody waits for.
-type recorder struct {
-	*results.Result
-	header http.Header
-}
-
-// Header implements http.ResponseWriter.
-func (r recorder) Header() http.Header { return r.header }
-
-// WriteHeader implements http.ResponseWriter.
-func (r recorder) WriteHeader(status int) { r.Status = status }
-
-// Write implements http.ResponseWriter.
-func (r recorder) Write(p []byte) (int, error) {
-	r.Body = append(r.Body, p...)
-	return len(p), nil
-}
-
-// complete gives a call its result; false if it did not run, and is to wait for another node.
-func (d *Door) complete(term context.Context, c *call, k *keptCall, fence durable.Condition, result *results.Result) bool {
+// complete runs a call and fills in its result. It returns false if the call did not run and is left for another node.
+func (h *Handler) complete(term context.Context, c *call, k *storedCall, fence durable.Condition, result *results.Result) bool {
 	if k.Handed {
 		result.State, result.Error, result.Completed = results.Failed, results.MayHaveRun, new(time.Now().UTC())
 		return true
 	}
-	request, found, err := d.Records.Get(term, requestsPrefix+k.ID)
+	request, found, err := h.Records.Get(term, requestsPrefix+k.ID)
 	if err != nil || !found {
 		return false
 	}
 	c.Properties, c.Event = request.Value[:k.Head], request.Value[k.Head:]
-	if c.Function = d.Registry.Get(c.URN); c.Function == nil {
-		if c.Function, err = d.Registry.Current(term, c.URN); err != nil && !errors.Is(err, functions.NoFunction) && !errors.Is(err, functions.NoVersion) {
+	c.Function = h.Registry.Get(c.URN)
+	if c.Function == nil {
+		if c.Function, err = h.Registry.Current(term, c.URN); err != nil && !errors.Is(err, functions.NoFunction) && !errors.Is(err, functions.NoVersion) {
 			return false
 		}
 	}
@@ -155,97 +143,101 @@ func (d *Door) complete(term context.Context, c *call, k *keptCall, fence durabl
 	defer reply.Release()
 	if err == nil {
 		if !c.Function.Service.Idempotent {
-			c.Before = func() error { return d.hand(k, fence) }
+			c.Before = func() error { return h.markDispatched(k, fence) }
 		}
-		err = d.Services.Call(term, &c.Request, &reply)
+		err = h.Services.Call(term, &c.Request, &reply)
 	}
 	if !k.Handed && (errors.Is(err, services.CallerGone) || errors.Is(err, services.Stopping) || err != nil && term.Err() != nil) {
 		return false
 	}
-	d.observe(c, reply.Instance, err)
-	result.State, result.Status, result.Completed, result.Headers = results.Completed, http.StatusOK, new(time.Now().UTC()), map[string]string{}
+	h.observe(c, reply.Instance, err)
+	result.State, result.Completed, result.Headers = results.Completed, new(time.Now().UTC()), map[string]string{}
 	if err != nil {
 		result.State, result.Error = results.Failed, err.Error()
 	}
-	w := recorder{result, http.Header{}}
-	c.answer(w, &reply, err)
-	for name := range w.header {
-		result.Headers[name] = w.header.Get(name)
+	w := httpapi.NewRecorder()
+	c.respond(w, &reply, err)
+	result.Status, result.Body = w.Status, w.Bytes()
+	for name := range w.Headers {
+		result.Headers[name] = w.Headers.Get(name)
 	}
 	return true
 }
 
-// hand notes that a handler is about to get a call.
-func (d *Door) hand(k *keptCall, fence durable.Condition) error {
-	ctx, cancel := context.WithTimeout(d.life, recordsTimeout)
+// markDispatched records that a handler is about to receive the call.
+func (h *Handler) markDispatched(k *storedCall, fence durable.Condition) error {
+	ctx, cancel := context.WithTimeout(h.ctx, recordsTimeout)
 	defer cancel()
 	handed := *k
 	handed.Handed = true
-	result, err := d.Records.Apply(ctx, durable.Txn{If: []durable.Condition{fence}, Do: []durable.Write{handed.write()}})
-	if k.Handed = err == nil && result.OK; !k.Handed {
-		return services.Stopping.Errorf("node %s may not have the call any more", d.Node)
+	result, err := h.Records.Apply(ctx, durable.Txn{If: []durable.Condition{fence}, Do: []durable.Write{handed.write()}})
+	k.Handed = err == nil && result.OK
+	if !k.Handed {
+		return services.Stopping.Errorf("node %s may not have the call any more", h.Node)
 	}
 	return nil
 }
 
-// keep stores a result, and waits for the records as long as the node runs.
-func (d *Door) keep(result *results.Result) bool {
+// storeResult stores a result, retrying until the node stops.
+func (h *Handler) storeResult(result *results.Result) bool {
 	for {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(d.life), recordsTimeout)
-		err := d.results.End(ctx, result)
-		if cancel(); err == nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), recordsTimeout)
+		err := h.results.End(ctx, result)
+		cancel()
+		if err == nil {
 			return true
 		}
-		d.Log.Error().Err(err).Str("request", result.ID).Msg("the result of an asynchronous call cannot be stored")
-		if !ownership.Pause(d.life, time.Second) {
+		h.Log.Error().Err(err).Str("request", result.ID).Msg("the result of an asynchronous call cannot be stored")
+		if !retry.Sleep(h.ctx, time.Second) {
 			return false
 		}
 	}
 }
 
-func (d *Door) notify(webhook string, c *call, result *results.Result) {
+func (h *Handler) notify(webhook string, c *call, result *results.Result) {
 	body, _ := json.Marshal(result)
-	err := d.post(webhook, c, body)
-	for n := 0; err != nil && n < webhookAttempts-1 && ownership.Pause(d.life, webhookPause<<n); n++ {
-		err = d.post(webhook, c, body)
+	err := h.postWebhook(webhook, c, body)
+	backoff := retry.Backoff{Min: webhookBackoff, Max: webhookTimeout}
+	for attempt := 1; err != nil && attempt < webhookAttempts && backoff.Sleep(h.ctx); attempt++ {
+		err = h.postWebhook(webhook, c, body)
 	}
 	if err != nil {
-		d.Log.Warn().Err(err).Str("request", c.ID).Msg("a webhook did not take its result")
-		d.Services.Failed(&c.Request, "", fmt.Errorf("the call has %s, and its webhook did not take the result: %w", result.State, err))
+		h.Log.Warn().Err(err).Str("request", c.ID).Msg("a webhook did not take its result")
+		h.Services.RecordFailure(&c.Request, "", fmt.Errorf("the call has %s, and its webhook did not take the result: %w", result.State, err))
 	}
 }
 
-// post follows no redirect.
-func (d *Door) post(webhook string, c *call, body []byte) error {
-	ctx, cancel := context.WithTimeout(d.life, webhookTimeout)
+// postWebhook posts a result to a webhook, without following redirects.
+func (h *Handler) postWebhook(webhook string, c *call, body []byte) error {
+	ctx, cancel := context.WithTimeout(h.ctx, webhookTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, webhook, bytes.NewReader(body)) // named by a caller who may run any code here
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, webhook, bytes.NewReader(body)) // the URL is from a caller who may run any code here
 	if err != nil {
 		return err
 	}
-	c.identify(r.Header)
+	c.setIDHeaders(r.Header)
 	r.Header["Content-Type"] = jsonType
 	r.Header.Set("Via", "1.1 yr") // so that no gateway takes it for a request of the daemon's own user
-	said, err := d.webhooks.RoundTrip(r)
+	resp, err := h.webhooks.Transport.RoundTrip(r)
 	if err != nil {
 		return err
 	}
-	defer said.Body.Close()
-	if said.StatusCode/100 != 2 {
-		return fmt.Errorf("it answered with status %d", said.StatusCode)
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		return fmt.Errorf("it answered with status %d", resp.StatusCode)
 	}
 	return nil
 }
 
-func (d *Door) result(w http.ResponseWriter, r *http.Request, id string) {
+func (h *Handler) result(w http.ResponseWriter, r *http.Request, id string) {
 	ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout)
 	defer cancel()
-	switch result, err := d.results.Get(ctx, id[:min(len(id), maxTraceID)]); {
+	switch result, err := h.results.Get(ctx, id[:min(len(id), maxTraceID)]); {
 	case err != nil:
-		answer.Write(w, http.StatusServiceUnavailable, fields{"error": err.Error()})
+		httpapi.Write(w, http.StatusServiceUnavailable, fields{"error": err.Error()})
 	case result == nil:
-		answer.Write(w, http.StatusNotFound, fields{"error": "async result not found"})
+		httpapi.Write(w, http.StatusNotFound, fields{"error": "async result not found"})
 	default:
-		answer.JSON(w, result)
+		httpapi.JSON(w, result)
 	}
 }

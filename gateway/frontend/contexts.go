@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/services"
 	"yr/workloads/services/transcripts"
@@ -21,40 +21,40 @@ type transcript struct {
 	*http.Request
 	urn   yr.URN
 	store transcripts.Store
-	head  *transcripts.Context // that the path names
+	head  *transcripts.Context // the context that the path names
 }
 
-func (d *Door) registerContexts(mux *http.ServeMux) {
+func (h *Handler) registerContexts(mux *http.ServeMux) {
 	const all = functionsPath + "/{urn}/session-contexts"
 	const one = all + "/{context}"
 	for pattern, handle := range map[string]func(transcript) (fields, error){
 		"GET " + all: transcript.list, "GET " + one: transcript.show, "GET " + one + "/turns": transcript.turns,
 		"GET " + one + "/turns/{turn}": transcript.turn, "GET " + one + "/events": transcript.events, "POST " + one + "/fork": transcript.fork,
 		"DELETE " + one: func(t transcript) (fields, error) {
-			d.Services.EndContext(t.urn, t.head.ID)
+			h.Services.EndContext(t.urn, t.head.ID)
 			return fields{}, t.store.Delete(t.Context(), t.head)
 		},
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			c := begin(r)
-			if !d.atOwner(w, r, c) {
+			c := newCall(r)
+			if !h.resolveOnOwner(w, r, c) {
 				return
 			}
-			t := transcript{Request: r, urn: c.URN, store: transcripts.Of(d.Records, c.Function)}
-			var said fields
+			t := transcript{Request: r, urn: c.URN, store: transcripts.Of(h.Records, c.Function)}
+			var body fields
 			var err error
 			if id := r.PathValue("context"); id != "" {
 				t.head, err = t.store.Get(r.Context(), id)
 			}
 			if err == nil {
-				said, err = handle(t)
+				body, err = handle(t)
 			}
 			if err != nil {
 				failTranscript(w, err)
 				return
 			}
-			said["functionUrn"] = c.Function.URN
-			answer.JSON(w, said)
+			body["functionUrn"] = c.Function.URN
+			httpapi.JSON(w, body)
 		})
 	}
 }
@@ -69,13 +69,13 @@ func failTranscript(w http.ResponseWriter, err error) {
 	case errors.Is(err, transcripts.ErrExists), errors.Is(err, yr.ParamInvalid):
 		status, code = http.StatusBadRequest, "INVALID_QUERY"
 	}
-	answer.Write(w, status, fields{"code": code, "message": err.Error()})
+	httpapi.Write(w, status, fields{"code": code, "message": err.Error()})
 }
 
-// How long pages are unless asked, and at most.
+// The default and maximum sizes of pages.
 const (
-	usualPage, longestPage     = 50, 200
-	usualEvents, longestEvents = 100, 1000
+	defaultPage, maxPage     = 50, 200
+	defaultEvents, maxEvents = 100, 1000
 )
 
 func (t transcript) showHead(c *transcripts.Context) fields {
@@ -86,7 +86,7 @@ func (t transcript) showHead(c *transcripts.Context) fields {
 }
 
 func (t transcript) list() (fields, error) {
-	limit, err := answer.Number(t.URL.Query(), "limit", usualPage, 1, longestPage)
+	limit, err := httpapi.Number(t.URL.Query(), "limit", defaultPage, 1, maxPage)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func stateOf(turn *transcripts.Turn) string {
 	return "COMPLETED"
 }
 
-// value is a text as the JSON that it is, if it is.
+// value returns text as raw JSON if it is valid JSON, and as a string otherwise.
 func value(text string) any {
 	if json.Valid([]byte(text)) {
 		return json.RawMessage(text)
@@ -138,8 +138,8 @@ func showTurn(turn *transcripts.Turn) fields {
 }
 
 func (t transcript) turns() (fields, error) {
-	limit, errLimit := answer.Number(t.URL.Query(), "limit", usualPage, 1, longestPage)
-	from, errFrom := answer.Number(t.URL.Query(), "pageToken", 0, 0, math.MaxInt32)
+	limit, errLimit := httpapi.Number(t.URL.Query(), "limit", defaultPage, 1, maxPage)
+	from, errFrom := httpapi.Number(t.URL.Query(), "pageToken", 0, 0, math.MaxInt32)
 	if err := cmp.Or(errLimit, errFrom); err != nil {
 		return nil, err
 	}
@@ -187,8 +187,8 @@ func (t transcript) eventsOf(turn *transcripts.Turn) (events []fields) {
 
 func (t transcript) events() (fields, error) {
 	query := t.URL.Query()
-	limit, errLimit := answer.Number(query, "limit", usualEvents, 1, longestEvents)
-	after, errAfter := answer.Number(query, "afterSeq", 0, 0, math.MaxInt32)
+	limit, errLimit := httpapi.Number(query, "limit", defaultEvents, 1, maxEvents)
+	after, errAfter := httpapi.Number(query, "afterSeq", 0, 0, math.MaxInt32)
 	if err := cmp.Or(errLimit, errAfter); err != nil {
 		return nil, err
 	}

@@ -6,13 +6,13 @@ import (
 	"net/http"
 	"strconv"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/services"
 )
 
-// The kinds that only this door has.
+// The error kinds that only this package uses.
 const (
 	largeBody   services.Kind = "body too large"
 	unreachable services.Kind = "owner unreachable"
@@ -20,14 +20,14 @@ const (
 	badCookie   services.Kind = "bad affinity cookie"
 )
 
-// codes are openYuanrong's numbers, and the HTTP status that says the same.
+// codes maps errors to openYuanrong's codes and to HTTP statuses.
 var codes = []struct {
 	kind         error
 	code, status int
 }{
 	{services.BadRequest, 200400, http.StatusBadRequest},
 	{badCookie, 200400, http.StatusBadRequest},
-	{answer.ErrForbidden, 200403, http.StatusForbidden},
+	{httpapi.ErrForbidden, 200403, http.StatusForbidden},
 	{yr.Unauthorized, 200401, http.StatusUnauthorized},
 	{services.NoSession, 200404, http.StatusNotFound},
 	{services.QueueFull, 200429, http.StatusTooManyRequests},
@@ -44,19 +44,19 @@ var codes = []struct {
 	{services.InitTimeout, 4211, http.StatusGatewayTimeout},
 	{functions.NoFunction, 150424, http.StatusNotFound},
 	{functions.NoVersion, 150424, http.StatusNotFound},
-	{services.AtMost, 150429, http.StatusServiceUnavailable},
-	{services.Waited, 150430, http.StatusServiceUnavailable},
+	{services.AtMaxInstances, 150429, http.StatusServiceUnavailable},
+	{services.QueueTimeout, 150430, http.StatusServiceUnavailable},
 	{functions.NoLabel, 150444, http.StatusNotFound},
 	{noStream, 330404, http.StatusNotFound},
 	{services.Lost, int(yr.InstanceExited), http.StatusBadGateway},
 	{unreachable, int(yr.Communication), http.StatusBadGateway},
 	{services.Stopping, int(yr.Finalized), http.StatusServiceUnavailable},
-	{services.CallerGone, 200499, 499}, // for the log: nobody reads the answer
+	{services.CallerGone, 200499, 499}, // for the log: nobody reads the response
 }
 
 const internalError = 150500
 
-// failure is the body of an answer that is no success.
+// failure is the body of an error response.
 type failure struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"`
@@ -65,13 +65,14 @@ type failure struct {
 	status int
 }
 
-// failureOf translates an error. On openYuanrong's routes only the codes 200xxx have their own status, and
-// all others 500; web applications have the one that fits.
+// failureOf translates an error. On openYuanrong's routes, only the codes 200xxx keep their status, and all others get 500. Web
+// applications always keep the status.
 func (c *call) failureOf(err error) failure {
 	f := failure{internalError, err.Error(), c.Trace, http.StatusInternalServerError}
 	for _, known := range codes {
 		if errors.Is(err, known.kind) {
-			if f.Code = known.code; c.app || known.code/1000 == 200 {
+			f.Code = known.code
+			if c.app || known.code/1000 == 200 {
 				f.status = known.status
 			}
 			break
@@ -85,7 +86,7 @@ func (c *call) failureOf(err error) failure {
 
 func (c *call) fail(w http.ResponseWriter, err error) {
 	f := c.failureOf(err)
-	c.identify(w.Header())
+	c.setIDHeaders(w.Header())
 	w.Header().Set("X-Inner-Code", strconv.Itoa(f.Code))
 	if f.status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
@@ -95,5 +96,5 @@ func (c *call) fail(w http.ResponseWriter, err error) {
 	} else if f.status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
-	answer.Write(w, f.status, f)
+	httpapi.Write(w, f.status, f)
 }

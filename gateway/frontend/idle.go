@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"yr/workloads/ownership"
+	"yr/pkg/retry"
 	"yr/workloads/services"
 )
 
@@ -16,7 +16,7 @@ import (
 type appConn struct {
 	net.Conn
 	in   *bufio.Reader
-	idle time.Time // since
+	idle time.Time // when it became idle
 }
 
 // idleConns keeps connections for the next request, for idleTimeout and while their application lives.
@@ -44,7 +44,7 @@ func (i *idleConns) put(app *services.App, c *appConn) (kept bool) {
 		return false
 	}
 	if !known {
-		go i.expire(app.Life, app.Socket)
+		go i.expire(app.Ctx, app.Socket)
 	}
 	c.idle = time.Now()
 	i.to[app.Socket] = append(list, c)
@@ -52,18 +52,19 @@ func (i *idleConns) put(app *services.App, c *appConn) (kept bool) {
 }
 
 // expire runs until an application has no idle connections.
-func (i *idleConns) expire(life context.Context, socket string) {
+func (i *idleConns) expire(ctx context.Context, socket string) {
 	for more := true; more; {
-		lives := ownership.Pause(life, idleTimeout)
+		alive := retry.Sleep(ctx, idleTimeout)
 		i.mu.Lock()
 		i.to[socket] = slices.DeleteFunc(i.to[socket], func(c *appConn) bool {
-			if lives && time.Since(c.idle) < idleTimeout {
+			if alive && time.Since(c.idle) < idleTimeout {
 				return false
 			}
 			_ = c.Close()
 			return true
 		})
-		if more = len(i.to[socket]) > 0; !more {
+		more = len(i.to[socket]) > 0
+		if !more {
 			delete(i.to, socket)
 		}
 		i.mu.Unlock()

@@ -3,13 +3,13 @@ package frontend
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"sync"
 	"time"
+
+	"yr/pkg/httpclient"
 )
 
 const (
@@ -19,53 +19,46 @@ const (
 	uploadTimeout   = time.Minute // for each part of a body that is passed on
 )
 
-// errNotReached says that nothing of a request was sent.
-var errNotReached = errors.New("not reached")
-
-func transport(dial func(ctx context.Context, address string) (net.Conn, error)) *http.Transport {
-	return &http.Transport{
-		MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: idleTimeout, DisableCompression: true,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-			defer cancel()
-			conn, err := dial(ctx, address)
-			if err != nil {
-				return nil, fmt.Errorf("%w: %s", errNotReached, err.Error())
-			}
-			return conn, nil
-		},
-	}
+func newProxyClient(dial httpclient.Dial) *http.Client {
+	return httpclient.New(httpclient.Options{Dial: dial, DialTimeout: dialTimeout, MaxIdlePerHost: idleConnections})
 }
 
-// hop is the way to another server.
-type hop struct {
-	over   *http.Transport
-	host   string
-	send   func(out *http.Request)
-	answer func(*http.Response) error // may be nil
+// isDialError reports whether a request failed before any of it was sent.
+func isDialError(err error) bool {
+	_, ok := errors.AsType[*httpclient.DialError](err)
+	return ok
 }
 
-// pass sends a request on and its answer back, as they flow. After an error nothing was answered.
-func (d *Door) pass(ctx context.Context, w http.ResponseWriter, r *http.Request, to hop) (err error) {
+// upstream is the server that a request is proxied to, with hooks for the request and the response.
+type upstream struct {
+	transport  http.RoundTripper
+	host       string
+	rewrite    func(out *http.Request)
+	onResponse func(*http.Response) error // may be nil
+}
+
+// proxy streams a request upstream and its response back. If it returns an error, no response was written.
+func (h *Handler) proxy(ctx context.Context, w http.ResponseWriter, r *http.Request, to upstream) (err error) {
 	controller := http.NewResponseController(w)
 	_ = controller.EnableFullDuplex()
 	proxy := httputil.ReverseProxy{
-		Transport: to.over, BufferPool: copyBuffers{}, ErrorLog: d.complaints,
-		ModifyResponse: func(said *http.Response) error {
-			if endWithCloseFrame(said); to.answer == nil {
+		Transport: to.transport, BufferPool: copyBuffers{}, ErrorLog: h.errorLog,
+		ModifyResponse: func(resp *http.Response) error {
+			endWithCloseFrame(resp)
+			if to.onResponse == nil {
 				return nil
 			}
-			return to.answer(said)
+			return to.onResponse(resp)
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, failed error) { err = failed },
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host, p.Out.URL.RawQuery = "http", to.host, r.URL.RawQuery
 			for _, name := range [...]string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
-				if said, ok := r.Header[name]; ok {
-					p.Out.Header[name] = said
+				if values, ok := r.Header[name]; ok {
+					p.Out.Header[name] = values
 				}
 			}
-			to.send(p.Out)
+			to.rewrite(p.Out)
 		},
 	}
 	out := r.WithContext(ctx)
@@ -77,7 +70,7 @@ func (d *Door) pass(ctx context.Context, w http.ResponseWriter, r *http.Request,
 	return err
 }
 
-// upload is a body that may take any time while it moves, and that stays open for another attempt.
+// upload is a request body with a timeout for each read. It ignores Close, so that it can be used for another attempt.
 type upload struct {
 	body       io.Reader
 	controller *http.ResponseController

@@ -10,22 +10,25 @@ import (
 // closeFrame has status 1012, Service Restart, on which clients connect again.
 var closeFrame = []byte{0x88, 2, 1012 >> 8, 1012 & 0xff}
 
-func isWebSocket(h http.Header) bool { return strings.EqualFold(first(h, "Upgrade"), "websocket") }
+func isWebSocket(h http.Header) bool {
+	return strings.EqualFold(headerValue(h, "Upgrade"), "websocket")
+}
 
-// endWithCloseFrame sees to it that the client of a WebSocket gets a close frame, even if the server is killed.
-func endWithCloseFrame(said *http.Response) {
-	if conn, ok := said.Body.(io.ReadWriteCloser); ok && said.StatusCode == http.StatusSwitchingProtocols && isWebSocket(said.Header) {
-		said.Body = &serverFrames{ReadWriteCloser: conn}
+// endWithCloseFrame ensures that a WebSocket's client gets a close frame, even if the server is killed.
+func endWithCloseFrame(resp *http.Response) {
+	if conn, ok := resp.Body.(io.ReadWriteCloser); ok && resp.StatusCode == http.StatusSwitchingProtocols && isWebSocket(resp.Header) {
+		resp.Body = &serverFrames{ReadWriteCloser: conn}
 	}
 }
 
-// serverFrames follows the frames that a server sends. If they end between two frames and none was a close frame, it adds one.
+// serverFrames tracks the frames that a server sends. If the connection ends between frames and without a close frame, it appends
+// a close frame.
 type serverFrames struct {
 	io.ReadWriteCloser
 	header  []byte // of the frame that has begun, while it is incomplete
-	payload uint64 // bytes that the frame still has
+	payload uint64 // bytes left in the current frame
 	closed  bool
-	last    []byte // of the added frame
+	last    []byte // unread bytes of the appended frame
 	err     error  // of the connection
 }
 
@@ -33,14 +36,16 @@ type serverFrames struct {
 func (f *serverFrames) Read(p []byte) (n int, _ error) {
 	if f.err == nil {
 		n, f.err = f.ReadWriteCloser.Read(p)
-		if f.follow(p[:n]); f.err != nil && !f.closed && len(f.header) == 0 && f.payload == 0 {
+		f.follow(p[:n])
+		if f.err != nil && !f.closed && len(f.header) == 0 && f.payload == 0 {
 			f.last = closeFrame
 		}
 		if n > 0 || f.err == nil {
 			return n, nil
 		}
 	}
-	if n = copy(p, f.last); len(f.last) == 0 {
+	n = copy(p, f.last)
+	if len(f.last) == 0 {
 		return 0, f.err
 	}
 	f.last = f.last[n:]
@@ -75,7 +80,8 @@ func payloadLength(header []byte) (length uint64, complete bool) {
 	if len(header) < 2 {
 		return 0, false
 	}
-	switch length = uint64(header[1] & 0x7f); {
+	length = uint64(header[1] & 0x7f)
+	switch {
 	case length == 126 && len(header) == 4:
 		return uint64(binary.BigEndian.Uint16(header[2:])), true
 	case length == 127 && len(header) == 10:

@@ -57,26 +57,27 @@ func (n *number) UnmarshalJSON(text []byte) error {
 		return nil
 	}
 	value, err := strconv.ParseFloat(strings.Trim(string(text), `"`), 64)
-	if *n = number(value); err != nil || float64(*n) != value {
+	*n = number(value)
+	if err != nil || float64(*n) != value {
 		return &json.UnmarshalTypeError{Value: fmt.Sprintf("%.40s, which is no whole number", text), Type: reflect.TypeFor[int]()}
 	}
 	return nil
 }
 
-func set[T any](field, said *T) {
-	if said != nil {
-		*field = *said
+func set[T any](field, given *T) {
+	if given != nil {
+		*field = *given
 	}
 }
 
-func setNumber[T int | float64](field *T, said *number) {
-	if said != nil {
-		*field = T(*said)
+func setNumber[T int | float64](field *T, given *number) {
+	if given != nil {
+		*field = T(*given)
 	}
 }
 
-// over changes what the description says, but for where the code is.
-func (b *description) over(f *yr.Function) error {
+// applyTo applies the description to f, except for the location of the code.
+func (b *description) applyTo(f *yr.Function) error {
 	f.Runtime = strings.ToLower(cmp.Or(b.Runtime, f.Runtime))
 	set(&f.Description, b.Description)
 	set(&f.Handler, b.Handler)
@@ -119,7 +120,8 @@ func (b *description) over(f *yr.Function) error {
 	}
 	set(&s.Command, b.Command)
 	set(&s.ReadyPath, b.ReadyPath)
-	if set(&s.NoPort, b.NoPort); s.Command != "" {
+	set(&s.NoPort, b.NoPort)
+	if s.Command != "" {
 		f.Runtime, f.Handler = cmp.Or(f.Runtime, "python3"), cmp.Or(f.Handler, "command")
 	}
 	return b.policies(s)
@@ -146,11 +148,11 @@ func (b *description) policies(s *yr.Service) error {
 	return fmt.Errorf("schedulePolicy is %.40q; concurrency, round-robin and microservice are possible", m.SchedulePolicy)
 }
 
-// locate notes where the code is. The folder of a copy, and an object in S3, become a package.
-func (d Door) locate(r *http.Request, b *description, f *yr.Function) (err error) {
+// locate sets the location of f's code. A folder to copy, or an object in S3, is stored as a package.
+func (h Handler) locate(r *http.Request, b *description, f *yr.Function) (err error) {
 	switch storage := cmp.Or(b.StorageType, r.Header.Get("X-Storage-Type"), "local"); {
 	case storage == "s3":
-		uri, err := d.copyFromS3(r.Context(), b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
+		uri, err := h.copyFromS3(r.Context(), b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
 		if err == nil {
 			f.CodePath, f.Package = "", uri
 		}
@@ -160,14 +162,14 @@ func (d Door) locate(r *http.Request, b *description, f *yr.Function) (err error
 	case b.CodePath == "":
 	case packages.IsStored(b.CodePath):
 		f.CodePath, f.Package = "", b.CodePath
-		_, err = d.Packages.Find(r.Context(), b.CodePath)
+		_, err = h.Packages.Find(r.Context(), b.CodePath)
 	case packages.IsURI(b.CodePath):
 		f.CodePath, f.Package, err = "", b.CodePath, packages.CheckURI(b.CodePath)
 	case storage == "copy" && filepath.IsAbs(b.CodePath):
 		var zip []byte
 		if zip, err = packages.Zip(b.CodePath); err == nil {
 			f.CodePath, f.Package = "", packages.URIOf(zip)
-			_, err = d.Packages.Put(r.Context(), f.Package, bytes.NewReader(zip))
+			_, err = h.Packages.Put(r.Context(), f.Package, bytes.NewReader(zip))
 		}
 	default:
 		f.CodePath, f.Package = b.CodePath, ""
@@ -180,7 +182,7 @@ func (d Door) locate(r *http.Request, b *description, f *yr.Function) (err error
 
 const timeLayout = "2006-01-02 15:04:05.000 MST"
 
-// show is a function with all the fields that clients look for, also those that mean nothing here.
+// show returns a function's JSON with every field that clients expect, including fields that yr does not use.
 func show(f *yr.Function) fields {
 	u, _ := yr.ParseURN(f.URN)
 	s := f.Service.WithDefaults()

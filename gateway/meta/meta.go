@@ -1,5 +1,5 @@
-// Package meta is the front door of openYuanrong's meta service: functions are registered, published,
-// given aliases and reserved instances here. docs/services.md lists the routes.
+// Package meta serves the API of openYuanrong's meta service, which manages functions, versions, aliases and reserved instances.
+// docs/services.md lists the routes.
 package meta
 
 import (
@@ -12,9 +12,8 @@ import (
 	"net/http"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/caller"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/pkg/config"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
@@ -22,8 +21,8 @@ import (
 	"yr/workloads/services"
 )
 
-// Door answers the routes.
-type Door struct {
+// Handler serves the routes.
+type Handler struct {
 	Node      yr.Node
 	Fan       *fanout.Fan
 	Registry  *functions.Registry
@@ -34,39 +33,39 @@ type Door struct {
 	Serve     func(*yr.Function)                                            // takes over the instances of Check, once the function is stored
 }
 
-// fields are those of an answer.
+// fields is a JSON object.
 type fields = map[string]any
 
 // Register adds the routes to mux.
-func (d Door) Register(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+writtenPath, func(w http.ResponseWriter, r *http.Request) { answer.JSON(w, d.written(r.URL.Query())) })
+func (h Handler) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+writtenPath, func(w http.ResponseWriter, r *http.Request) { httpapi.JSON(w, h.written(r.URL.Query())) })
 	for route, handle := range map[string]func(*http.Request) (fields, error){
-		"POST ": d.register, "GET ": d.list,
-		"GET /{name}": d.get, "PUT /{name}": d.update, "DELETE /{name}": d.remove, "POST /{name}/rollback": d.rollback,
-		"POST /{name}/versions": d.publish, "GET /{name}/versions": d.versions,
-		"POST /{name}/aliases": d.setAlias, "POST /{name}/aliases/{alias}": d.setAlias, "PUT /{name}/aliases/{alias}": d.setAlias,
-		"GET /{name}/aliases": d.aliases, "GET /{name}/aliases/{alias}": d.alias, "DELETE /{name}/aliases/{alias}": d.removeAlias,
-		"POST /reserve-instance": d.reserve, "PUT /reserve-instance": d.reserve,
-		"GET /reserve-instance": d.reserved, "DELETE /reserve-instance": d.unreserve,
+		"POST ": h.register, "GET ": h.list,
+		"GET /{name}": h.get, "PUT /{name}": h.update, "DELETE /{name}": h.remove, "POST /{name}/rollback": h.rollback,
+		"POST /{name}/versions": h.publish, "GET /{name}/versions": h.versions,
+		"POST /{name}/aliases": h.setAlias, "POST /{name}/aliases/{alias}": h.setAlias, "PUT /{name}/aliases/{alias}": h.setAlias,
+		"GET /{name}/aliases": h.aliases, "GET /{name}/aliases/{alias}": h.alias, "DELETE /{name}/aliases/{alias}": h.removeAlias,
+		"POST /reserve-instance": h.reserve, "PUT /reserve-instance": h.reserve,
+		"GET /reserve-instance": h.reserved, "DELETE /reserve-instance": h.unreserve,
 	} {
 		for _, prefix := range []string{" /serverless/v1/functions", " /admin/v1/functions"} {
 			mux.HandleFunc(strings.Replace(route, " ", prefix, 1), func(w http.ResponseWriter, r *http.Request) {
-				if said, err := handle(r); err != nil {
+				if response, err := handle(r); err != nil {
 					fail(w, err)
 				} else {
-					if !caller.SeesSecrets(r.Context()) {
-						hideEnvironments(said)
+					if !httpapi.SeesSecrets(r.Context()) {
+						hideEnvironments(response)
 					}
-					answer.JSON(w, said)
+					httpapi.JSON(w, response)
 				}
 			})
 		}
 	}
 }
 
-// hideEnvironments empties the variables of every function in an answer.
-func hideEnvironments(said any) {
-	switch v := said.(type) {
+// hideEnvironments empties the variables of every function in a response.
+func hideEnvironments(response any) {
+	switch v := response.(type) {
 	case fields:
 		if _, ok := v["environment"]; ok {
 			v["environment"] = fields{}
@@ -86,7 +85,7 @@ func success(f fields) fields {
 	return f
 }
 
-// The kinds that only this door has.
+// The error kinds that only this package uses.
 const badJSON, badPage functions.Kind = "bad JSON", "bad page"
 
 var codes = map[functions.Kind]yr.Code{
@@ -106,7 +105,7 @@ func fail(w http.ResponseWriter, err error) {
 	} else if errors.Is(err, yr.ResourceNotEnough) {
 		code = yr.ResourceNotEnough
 	}
-	answer.Write(w, status, answer.Error{Code: code, Message: err.Error()})
+	httpapi.Write(w, status, httpapi.Error{Code: code, Message: err.Error()})
 }
 
 func read(r *http.Request, into any) error {
@@ -123,20 +122,17 @@ func read(r *http.Request, into any) error {
 	return nil
 }
 
-func tenant(r *http.Request) yr.Tenant {
-	return cmp.Or(yr.Tenant(r.Header.Get("X-Tenant-Id")), yr.DefaultTenant)
-}
-
-// named is the version of a function that a request means, which calls the function by its name or its URN.
-func named(r *http.Request, name, version string) yr.URN {
+// resolveURN resolves a function's name or URN, and an optional version, to a URN.
+func resolveURN(r *http.Request, name, version string) yr.URN {
 	u, err := yr.ParseURN(name)
 	if err != nil {
-		u = yr.URN{Tenant: tenant(r), Name: name}.Draft()
+		u = yr.URN{Tenant: httpapi.HeaderTenant(r), Name: name}.Draft()
 	}
-	if u.Version = cmp.Or(version, u.Version); strings.TrimPrefix(u.Version, "$") == "latest" {
+	u.Version = cmp.Or(version, u.Version)
+	if strings.TrimPrefix(u.Version, "$") == "latest" {
 		return u.Draft()
 	}
 	return u
 }
 
-func draftOf(r *http.Request) yr.URN { return named(r, r.PathValue("name"), "").Draft() }
+func draftOf(r *http.Request) yr.URN { return resolveURN(r, r.PathValue("name"), "").Draft() }

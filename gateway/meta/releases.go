@@ -8,48 +8,47 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/ask"
 	"yr/gateway/fanout"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
-// Going back to the previous release, and what whoever makes a release is told.
+// Rollbacks, and the warnings that accompany a release.
 
-// writtenPath is where a node says what was written beside the code of each ?package=.
+// writtenPath lists the files that were written into a node's copy of each ?package=.
 const writtenPath = "/yr/v1/written"
 
-// rollback makes the previous release the present one, if its code loads, and the present one the previous.
-func (d Door) rollback(r *http.Request) (fields, error) {
-	f, old, err := d.Registry.Previous(r.Context(), draftOf(r))
+// rollback swaps the current release with the previous one, if the previous code loads.
+func (h Handler) rollback(r *http.Request) (fields, error) {
+	f, old, err := h.Registry.Previous(r.Context(), draftOf(r))
 	if err != nil {
 		return nil, err
 	}
 	released := f.Updated.UTC().Format(timeLayout)
 	warning := ""
 	if f.Kind == yr.KindService {
-		if warning, err = d.Check(r.Context(), f); err != nil {
+		if warning, err = h.Check(r.Context(), f); err != nil {
 			return nil, err
 		}
 	}
-	if err := d.Registry.Update(r.Context(), f, old.Revision); err != nil {
+	if err := h.Registry.Update(r.Context(), f, old.Revision); err != nil {
 		return nil, err
 	}
-	d.Serve(f)
-	return success(fields{"function": show(f), "released": released, "warnings": d.warnings(r.Context(), f, old.Package, warning)}), nil
+	h.Serve(f)
+	return success(fields{"function": show(f), "released": released, "warnings": h.warnings(r.Context(), f, old.Package, warning)}), nil
 }
 
-// released is the answer to a request that has registered or changed f.
-func (d Door) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
-	said := fields{"function": show(f)}
-	if check, _ := answer.Flag(r.URL.Query(), "check"); check {
-		d.Serve(f)
-		said["warnings"] = d.warnings(r.Context(), f, oldPackage, warning)
+// released is the response to a request that has registered or changed f.
+func (h Handler) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
+	response := fields{"function": show(f)}
+	if check, _ := httpapi.Flag(r.URL.Query(), "check"); check {
+		h.Serve(f)
+		response["warnings"] = h.warnings(r.Context(), f, oldPackage, warning)
 	}
-	return success(said)
+	return success(response)
 }
 
-func (d Door) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck string) []string {
+func (h Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck string) []string {
 	warnings := []string{}
 	if ofCheck != "" {
 		warnings = append(warnings, ofCheck)
@@ -61,19 +60,16 @@ func (d Door) warnings(ctx context.Context, f *yr.Function, oldPackage, ofCheck 
 				"and the node deletes them a day after their last use; keep such files in the folder $YR_APP_DATA", node, strings.Join(paths, ", ")))
 		}
 	}
-	note(d.Node, d.written(query))
-	others, _ := d.Fan.Others(ctx) // a node that does not answer holds up no release
-	fanout.Each(ctx, d.Fan, others, func(ctx context.Context, at *ask.Asker) (paths []string, err error) {
-		err = at.Get(ctx, writtenPath, query, &paths)
-		return paths, err
-	}, func(n yr.NodeView, paths []string) { note(n.ID, paths) })
+	note(h.Node, h.written(query))
+	others, _ := h.Fan.Others(ctx) // a node that is unreachable does not block a release
+	fanout.Get(ctx, h.Fan, others, writtenPath, query, func(n yr.NodeView, paths []string) { note(n.ID, paths) })
 	return warnings
 }
 
-func (d Door) written(query url.Values) (paths []string) {
+func (h Handler) written(query url.Values) (paths []string) {
 	for _, uri := range query["package"] {
 		if uri != "" {
-			paths = append(paths, d.Packages.Written(uri)...)
+			paths = append(paths, h.Packages.Written(uri)...)
 		}
 	}
 	return paths

@@ -1,5 +1,5 @@
-// Package multinode is the front door of the Python package multinode: its control plane, and as much
-// of a Docker engine as its deployments need. It checks keys itself, since the client knows refusals by their text.
+// Package multinode serves the Python package multinode: its control plane, and as much of a Docker engine as its deployments
+// need. It checks keys itself, because the client recognizes errors by their text.
 package multinode
 
 import (
@@ -13,30 +13,30 @@ import (
 	"slices"
 	"strings"
 
-	"yr/gateway/answer"
-	"yr/gateway/tasks/way"
-	"yr/workloads/tasks/home"
+	"yr/gateway/httpapi"
+	tasksapi "yr/gateway/tasks"
+	"yr/workloads/tasks/controller"
 )
 
 const (
-	// Path begins all routes. They bound their bodies themselves.
+	// Path is the prefix of all routes. They limit the size of their own bodies.
 	Path = "/multinode"
-	// EnginePath follows it in those of the engine.
+	// EnginePath follows Path in the routes of the Docker engine.
 	EnginePath = "/docker"
 
 	maxBody = 4 << 20 // the longest text, with every character escaped
 	runner  = "stock"
 )
 
-// Options of a Door.
+// Options of a Handler.
 type Options struct {
-	Way      *way.Way
-	Token    string // of the cluster: the API key
-	Insecure bool   // any key will do
+	Forwarder *tasksapi.Forwarder
+	Token     string // of the cluster: the API key
+	Insecure  bool   // any key will do
 }
 
-// Door serves everything under Path.
-type Door struct {
+// Handler serves everything under Path.
+type Handler struct {
 	Options
 	mux *http.ServeMux
 }
@@ -45,11 +45,11 @@ type fields = map[string]any
 
 type route struct {
 	serve   func(*call) (any, error)
-	workers bool // their keys are good for it
+	workers bool // a worker's key is accepted
 }
 
-// New makes one.
-func New(o Options) *Door {
+// New returns a Handler.
+func New(o Options) *Handler {
 	const (
 		project     = "/projects/{project}"
 		version     = project + "/versions/{version}"
@@ -57,13 +57,13 @@ func New(o Options) *Door {
 		invocation  = invocations + "/{invocation}"
 		execution   = invocation + "/executions/{execution}"
 	)
-	d := &Door{o, http.NewServeMux()}
+	h := &Handler{o, http.NewServeMux()}
 	for pattern, methods := range map[string]map[string]route{
-		"/container_repository_credentials": {"GET": {d.credentials, false}},
+		"/container_repository_credentials": {"GET": {h.credentials, false}},
 
 		"/projects":            {"GET": {listProjects, false}},
 		project:                {"GET": {getProject, false}, "PUT": {createProject, false}, "DELETE": {deleteProject, false}},
-		project + "/versions":  {"GET": {listVersions, false}, "POST": {d.createVersion, false}},
+		project + "/versions":  {"GET": {listVersions, false}, "POST": {h.createVersion, false}},
 		version:                {"GET": {getVersion, true}},
 		invocations:            {"GET": {listInvocations, true}, "POST": {createInvocation, true}},
 		invocation:             {"GET": {getInvocation, true}},
@@ -74,20 +74,22 @@ func New(o Options) *Door {
 		execution + "/finish":  {"PUT": {finishExecution, true}},
 		execution + "/logs":    {"GET": {getLogs, false}},
 	} {
-		d.mux.HandleFunc(Path+pattern, func(w http.ResponseWriter, r *http.Request) {
-			if err := d.serve(w, r, methods); err != nil {
+		h.mux.HandleFunc(Path+pattern, func(w http.ResponseWriter, r *http.Request) {
+			if err := h.serve(w, r, methods); err != nil {
 				fail(w, err)
 			}
 		})
 	}
-	d.mux.HandleFunc(Path, func(w http.ResponseWriter, _ *http.Request) { answer.JSON(w, fields{"status": "healthy"}) })
-	d.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fail(w, errNoRoute) })
-	d.registerEngine()
-	return d
+	h.mux.HandleFunc(Path, func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, fields{"status": "healthy"}) })
+	h.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fail(w, errNoRoute) })
+	h.registerEngine()
+	return h
 }
 
-// Has reports whether a request is for this door.
-func Has(r *http.Request) bool { return r.URL.Path == Path || strings.HasPrefix(r.URL.Path, Path+"/") }
+// Matches reports whether a request is under Path.
+func Matches(r *http.Request) bool {
+	return r.URL.Path == Path || strings.HasPrefix(r.URL.Path, Path+"/")
+}
 
 // Deploys reports whether a request is about a project or its versions, and not about an invocation.
 func Deploys(r *http.Request) bool {
@@ -95,34 +97,34 @@ func Deploys(r *http.Request) bool {
 	return ok && (!strings.Contains(rest, "/") || strings.Count(rest, "/") == 1 && strings.HasSuffix(rest, "/versions"))
 }
 
-// ServeHTTP implements http.Handler. Doubled and trailing slashes count for nothing.
-func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP implements http.Handler. It ignores doubled and trailing slashes.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.URL.RawPath = path.Clean(r.URL.EscapedPath())
 	r.URL.Path, _ = url.PathUnescape(r.URL.RawPath) // it was escaped just now
-	d.mux.ServeHTTP(w, r)
+	h.mux.ServeHTTP(w, r)
 }
 
-func (d *Door) serve(w http.ResponseWriter, r *http.Request, methods map[string]route) error {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[string]route) error {
 	to, ok := methods[r.Method]
 	if !ok {
 		w.Header().Set("Allow", strings.Join(slices.Sorted(maps.Keys(methods)), ", "))
 		return errMethod
 	}
-	worker, err := d.admit(r, to)
+	worker, err := h.admit(r, to)
 	if err != nil {
 		return err
 	}
-	route := way.Route{
-		About: func(r way.Request) way.Subject { return way.Subject{Project: r.PathValue("project")} },
-		Here: func(w http.ResponseWriter, r way.Request) error {
+	route := tasksapi.Route{
+		Key: func(r tasksapi.Request) tasksapi.ShardKey { return tasksapi.ShardKey{Project: r.PathValue("project")} },
+		Serve: func(w http.ResponseWriter, r tasksapi.Request) error {
 			if worker != "" {
-				if known, err := r.Home.HasWorker(r.Context(), worker); !known {
+				if known, err := r.Controller.HasWorker(r.Context(), worker); !known {
 					return cmp.Or(err, error(errKey))
 				}
 			}
 			v, err := to.serve(&call{Request: r})
 			if err == nil {
-				answer.JSON(w, v)
+				httpapi.JSON(w, v)
 			}
 			return err
 		},
@@ -130,27 +132,27 @@ func (d *Door) serve(w http.ResponseWriter, r *http.Request, methods map[string]
 	if r.URL.Path == Path+"/projects" {
 		route.Merge = mergeProjects
 	}
-	return d.Way.Serve(w, r, maxBody, route)
+	return h.Forwarder.Serve(w, r, maxBody, route)
 }
 
-// admit returns the key if it may be a worker's, which only the home can tell.
-func (d *Door) admit(r *http.Request, to route) (worker string, err error) {
+// admit checks the API key. If the key may be a worker's, it is returned for the project's owner to verify.
+func (h *Handler) admit(r *http.Request, to route) (worker string, err error) {
 	scheme, key, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {
 	case scheme == "":
 		return "", errNoHeader
 	case !strings.EqualFold(scheme, "Bearer") || key == "":
 		return "", errScheme
-	case d.Insecure || hmac.Equal(d.sign(key), d.sign(d.Token)): // of one length, so that comparing takes one time
+	case h.Insecure || hmac.Equal(h.sign(key), h.sign(h.Token)): // signatures have equal lengths, so the comparison takes constant time
 		return "", nil
-	case !to.workers || !strings.HasPrefix(key, home.KeyPrefix):
+	case !to.workers || !strings.HasPrefix(key, controller.KeyPrefix):
 		return "", errKey
-	case d.Way.Home(home.Whole) != nil || d.Way.IsSpread():
+	case h.Forwarder.Controller(controller.Unsharded) != nil || h.Forwarder.IsSharded():
 		return key, nil
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), home.Patience)
+	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
-	wanted, err := d.Way.Wanted(ctx) // a stranger does not make a master take the seat
+	wanted, err := h.Forwarder.Enabled(ctx) // an unauthenticated request must not make a master start serving tasks
 	if err == nil && !wanted {
 		err = errKey
 	}

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
 )
 
 // Media stands for a body that is not JSON, by its content type.
@@ -19,7 +19,7 @@ type Route struct {
 	Method, Path string
 	Summary      string
 	Query        []string
-	// A value of the Go type, or a Media. nil: there is no body; for Failure, it is an answer.Error.
+	// A value of the Go type, or a Media. nil: there is no body; for Failure, it is a response.Error.
 	Body, Result, Failure any
 
 	Roles   []string
@@ -30,7 +30,8 @@ type Route struct {
 
 type fields = map[string]any
 
-// parameters describes those that mean the same on every route. The others are text, and the route's summary or page explains them.
+// parameters describes the query parameters that mean the same on every route. Others are strings, explained by the route's
+// summary or documentation.
 var parameters = map[string]struct{ kind, text string }{
 	"limit":  {"integer", "The most entries of a page."},
 	"offset": {"integer", "The number of entries to skip."},
@@ -92,7 +93,7 @@ func (s *schemas) operation(r Route) fields {
 		list = append(list, p)
 	}
 	if r.Failure == nil {
-		r.Failure = answer.Error{}
+		r.Failure = httpapi.Error{}
 	}
 	op := fields{
 		"operationId": operationID(r), "summary": r.Summary, "parameters": list, "x-yr-roles": r.Roles, "x-yr-audited": r.Audited,

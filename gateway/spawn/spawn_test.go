@@ -63,15 +63,15 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 	}
 	records, l := durable.NewMemory(), listen()
 	require.NoError(t, records.Open(t.Context()))
-	member := ownership.New(ownership.Options{Node: "a", Records: records, LeaseTime: time.Hour})
+	member := ownership.New(ownership.Options{Node: "a", Records: records, LeaseTTL: time.Hour})
 	a := actors.New(actors.Options{
-		Member: member, Revisions: 10, HistoryAge: time.Hour, Timeout: time.Minute, Reach: Reach, Peers: listen(), Published: func(string, actors.Value) {},
+		Member: member, Revisions: 10, HistoryAge: time.Hour, Timeout: time.Minute, Connect: Connect, Peers: listen(), Published: func(string, actors.Value) {},
 	})
 	require.NoError(t, a.Open(t.Context()))
 	p := &proxy{T: t, url: "http://" + l.Addr().String()}
-	door := New(t.Context(), Options{Actors: a, Bound: func(l net.Listener) net.Listener { return l }, Admit: func(net.Conn) bool { return !p.stranger.Load() }})
+	handler := New(t.Context(), Options{Actors: a, Bound: func(l net.Listener) net.Listener { return l }, Admit: func(net.Conn) bool { return !p.stranger.Load() }})
 	var serving sync.WaitGroup
-	serving.Go(func() { door.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
+	serving.Go(func() { handler.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
 	t.Cleanup(func() {
 		_ = a.Close(context.WithoutCancel(t.Context()))
 		serving.Wait()

@@ -1,4 +1,5 @@
-// Package tasks is the front door of yr.tasks and `yr tasks`. It answers in MessagePack if it is asked in that, else in JSON.
+// Package tasks serves yr.tasks and `yr tasks`, and forwards each request to the master that owns its project. Responses are
+// MessagePack if the request is, and JSON otherwise.
 package tasks
 
 import (
@@ -6,73 +7,70 @@ import (
 	"net/http"
 	"strconv"
 
-	"yr/gateway/answer"
-	"yr/gateway/tasks/shapes"
-	"yr/gateway/tasks/way"
+	"yr/gateway/httpapi"
 	"yr/pkg/portable"
 	"yr/workloads/tasks"
 )
 
 const (
-	// Path begins all routes. They bound their bodies themselves.
-	Path = shapes.Path
-
 	messagePack = "application/msgpack"
 	maxBody     = tasks.MaxValue + 4<<20
 )
 
 // Register adds the routes.
-func Register(mux *http.ServeMux, to *way.Way) {
-	// A worker asks this of its own daemon, and ends after so many seconds without an answer. 0: it need not.
-	mux.HandleFunc("GET "+Path+"/pulse", func(w http.ResponseWriter, r *http.Request) {
-		_ = write(w, way.Request{Request: r}, to.Pulse().Seconds())
+func Register(mux *http.ServeMux, to *Forwarder) {
+	const prefix = httpapi.TasksPath
+	// A worker's heartbeat to its own daemon. The response is the number of seconds without a response after which the worker
+	// must exit; 0 means never.
+	mux.HandleFunc("GET "+prefix+"/pulse", func(w http.ResponseWriter, r *http.Request) {
+		_ = write(w, Request{Request: r}, to.HeartbeatTimeout().Seconds())
 	})
-	for pattern, one := range map[string]route{
-		"GET " + Path:                        {list, byParameter("project"), mergePages},
-		"POST " + Path:                       {with(start), byQueueInBody, nil},
-		"POST " + Path + "/wait":             {with(wait), byFirstID, nil},
-		"GET " + Path + "/{id}":              {show, byPath, nil},
-		"POST " + Path + "/{id}/cancel":      {cancel, byPath, nil},
-		"POST " + Path + "/{id}/retry":       {retry, byPath, nil},
-		"POST " + Path + "/{id}/events":      {with(send), byPath, nil},
-		"GET " + Path + "/{id}/events":       {event, byPath, nil},
-		"GET " + Path + "/{id}/next-event":   {nextEvent, byPath, nil},
-		"POST " + Path + "/{id}/pause":       {pause(true), byPath, nil},
-		"POST " + Path + "/{id}/resume":      {pause(false), byPath, nil},
-		"POST " + Path + "/functions/pause":  {pauseFunction(true), byQueueInBody, nil},
-		"POST " + Path + "/functions/resume": {pauseFunction(false), byQueueInBody, nil},
-		"POST " + Path + "/move":             {with(move), byFirstID, nil},
-		"GET " + Path + "/{id}/steps":        {steps, byPath, nil},
-		"GET " + Path + "/{id}/log":          {log, byPath, nil},
-		"GET " + Path + "/{id}/step":         {step, byPath, nil},
-		"GET " + Path + "/functions":         {find, byFunction, nil},
-		"POST " + Path + "/functions":        {with(declare), byDeclaration, nil},
-		"GET " + Path + "/values":            {getValue, byQueue, nil},
-		"POST " + Path + "/values":           {with(putValue), byQueueInBody, nil},
-		"POST " + Path + "/news":             {with(report), byNews, nil},
-		"GET " + Path + "/projects":          {projects, byNothing, mergeProjects},
-		"PATCH " + Path + "/projects":        {with(retain), byProject, nil},
-		"DELETE " + Path + "/projects":       {deleteProject, byParameter("name"), nil},
+	for pattern, one := range map[string]valueRoute{
+		"GET " + prefix:                        {list, byParameter("project"), mergePages},
+		"POST " + prefix:                       {withBody(start), byQueueInBody, nil},
+		"POST " + prefix + "/wait":             {withBody(wait), byFirstID, nil},
+		"GET " + prefix + "/{id}":              {show, byPath, nil},
+		"POST " + prefix + "/{id}/cancel":      {cancelTask, byPath, nil},
+		"POST " + prefix + "/{id}/retry":       {retryTask, byPath, nil},
+		"POST " + prefix + "/{id}/events":      {withBody(send), byPath, nil},
+		"GET " + prefix + "/{id}/events":       {event, byPath, nil},
+		"GET " + prefix + "/{id}/next-event":   {nextEvent, byPath, nil},
+		"POST " + prefix + "/{id}/pause":       {pause(true), byPath, nil},
+		"POST " + prefix + "/{id}/resume":      {pause(false), byPath, nil},
+		"POST " + prefix + "/functions/pause":  {pauseFunction(true), byQueueInBody, nil},
+		"POST " + prefix + "/functions/resume": {pauseFunction(false), byQueueInBody, nil},
+		"POST " + prefix + "/move":             {withBody(move), byFirstID, nil},
+		"GET " + prefix + "/{id}/steps":        {steps, byPath, nil},
+		"GET " + prefix + "/{id}/log":          {readLog, byPath, nil},
+		"GET " + prefix + "/{id}/step":         {step, byPath, nil},
+		"GET " + prefix + "/functions":         {find, byFunction, nil},
+		"POST " + prefix + "/functions":        {withBody(declare), byDeclaration, nil},
+		"GET " + prefix + "/values":            {getValue, byQueue, nil},
+		"POST " + prefix + "/values":           {withBody(putValue), byQueueInBody, nil},
+		"POST " + prefix + "/news":             {withBody(report), byUpdates, nil},
+		"GET " + prefix + "/projects":          {projects, byNothing, mergeProjects},
+		"PATCH " + prefix + "/projects":        {withBody(setRetention), byProject, nil},
+		"DELETE " + prefix + "/projects":       {deleteProject, byParameter("name"), nil},
 	} {
-		route := one.onTheWay()
+		route := one.route()
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			markPlain(r)
 			if err := to.Serve(w, r, maxBody, route); err != nil {
-				answer.Fail(w, err)
+				httpapi.Fail(w, err)
 			}
 		})
 	}
 }
 
-// route is a way.Route whose answers are values.
-type route struct {
-	serve func(way.Request) (any, error)
-	about func(way.Request) way.Subject
-	merge func(way.Request, [][]byte) (any, error)
+// valueRoute is a Route whose functions return values instead of writing responses.
+type valueRoute struct {
+	serve func(Request) (any, error)
+	key   func(Request) ShardKey
+	merge func(Request, [][]byte) (any, error)
 }
 
-func (rt route) onTheWay() way.Route {
-	to := way.Route{About: rt.about, Here: func(w http.ResponseWriter, r way.Request) error {
+func (rt valueRoute) route() Route {
+	to := Route{Key: rt.key, Serve: func(w http.ResponseWriter, r Request) error {
 		if err := checkTasks(r, idOf(r)); err != nil {
 			return err
 		}
@@ -83,7 +81,7 @@ func (rt route) onTheWay() way.Route {
 		return write(w, r, v)
 	}}
 	if rt.merge != nil {
-		to.Merge = func(w http.ResponseWriter, r way.Request, parts [][]byte) error {
+		to.Merge = func(w http.ResponseWriter, r Request, parts [][]byte) error {
 			v, err := rt.merge(r, parts)
 			if err != nil {
 				return err
@@ -94,11 +92,11 @@ func (rt route) onTheWay() way.Route {
 	return to
 }
 
-func packed(r way.Request) bool { return r.Header.Get("Content-Type") == messagePack }
+func packed(r Request) bool { return r.Header.Get("Content-Type") == messagePack }
 
-// with gives a route its body.
-func with[T any](f func(way.Request, T) (any, error)) func(way.Request) (any, error) {
-	return func(r way.Request) (any, error) {
+// withBody decodes the request body for f.
+func withBody[T any](f func(Request, T) (any, error)) func(Request) (any, error) {
+	return func(r Request) (any, error) {
 		var body T
 		if err := read(r, &body); err != nil {
 			return nil, tasks.Invalid("the request is not understood: %v", err)
@@ -107,25 +105,25 @@ func with[T any](f func(way.Request, T) (any, error)) func(way.Request) (any, er
 	}
 }
 
-func read(r way.Request, into any) error {
+func read(r Request, into any) error {
 	if packed(r) {
 		return portable.Decode(r.Body, into, nil)
 	}
 	return json.Unmarshal(r.Body, into)
 }
 
-func write(w http.ResponseWriter, r way.Request, v any) error {
+func write(w http.ResponseWriter, r Request, v any) error {
 	if !packed(r) {
-		answer.JSON(w, v)
+		httpapi.JSON(w, v)
 		return nil
 	}
 	body, err := portable.Append(nil, v, nil)
 	if err == nil {
 		w.Header().Set("Content-Type", messagePack)
 		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-		_, _ = w.Write(body) // or the client has gone
+		_, _ = w.Write(body) // fails only if the client has disconnected
 	}
 	return err
 }
 
-func idOf(r way.Request) tasks.ID { return tasks.ID(r.PathValue("id")) }
+func idOf(r Request) tasks.ID { return tasks.ID(r.PathValue("id")) }

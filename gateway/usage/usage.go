@@ -1,5 +1,5 @@
 // Package usage keeps a node's recent history in memory: the CPU and memory that its machine uses, and
-// the requests that its services have answered.
+// the requests that its services have handled.
 package usage
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -56,7 +57,7 @@ type Recorder struct {
 	services map[string]*service // by URN
 }
 
-// New makes a Recorder that has no samples.
+// New returns a Recorder that has no samples.
 func New(o Options) *Recorder {
 	return &Recorder{options: o, machine: Machine{Node: o.Node().ID}, services: map[string]*service{}}
 }
@@ -68,15 +69,13 @@ func (r *Recorder) Run(ctx context.Context) {
 		now := time.Now().Truncate(Interval)
 		r.sampleMachine(now, parseCPU(string(stat)))
 		r.sampleServices(now)
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, time.Until(now.Add(Interval))) {
 			return
-		case <-time.After(time.Until(now.Add(Interval))):
 		}
 	}
 }
 
-// Machine returns the latest samples, at most so many.
+// Machine returns the machine's history, limited to the latest samples.
 func (r *Recorder) Machine(samples int) Machine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,11 +94,11 @@ func (r *Recorder) sampleMachine(now time.Time, cpu cpuTimes) {
 	if before.all == 0 || cpu.all <= before.all {
 		return
 	}
-	share := min(1, max(0, (cpu.busy-before.busy)/(cpu.all-before.all)))
+	fraction := min(1, max(0, (cpu.busy-before.busy)/(cpu.all-before.all)))
 	if len(m.Samples) == MaxSamples {
 		m.Samples = slices.Delete(m.Samples, 0, 1)
 	}
-	m.Samples = append(m.Samples, Sample{At: now, CPU: round(share*float64(cpu.cores), 1e3), Memory: total - min(free, total), Store: store})
+	m.Samples = append(m.Samples, Sample{At: now, CPU: round(fraction*float64(cpu.cores), 1e3), Memory: total - min(free, total), Store: store})
 }
 
 // cpuTimes are clock ticks of all cores since the machine started.
@@ -122,7 +121,8 @@ func parseCPU(stat string) (t cpuTimes) {
 		}
 		for i := 1; i < len(fields) && i <= steal; i++ {
 			ticks, _ := strconv.ParseFloat(fields[i], 64)
-			if t.all += ticks; i != idle && i != iowait {
+			t.all += ticks
+			if i != idle && i != iowait {
 				t.busy += ticks
 			}
 		}

@@ -10,12 +10,12 @@ import (
 	"sync"
 	"time"
 
-	"yr/gateway/tasks/shapes"
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
-	"yr/workloads/tasks/home"
+	"yr/workloads/tasks/controller"
 )
 
 const projects = 4
@@ -31,13 +31,13 @@ type taskLoad struct {
 func newTaskLoad(s *simulation) *taskLoad {
 	l := &taskLoad{simulation: s, started: map[tasks.ID]string{}}
 	for range projects {
-		d := home.Declaration{Code: []byte("echo"), Function: tasks.Function{
+		d := controller.Declaration{Code: []byte("echo"), Function: tasks.Function{
 			Project: fmt.Sprint("project-", s.random.intN(1000)), Name: "echo",
 			Policy: tasks.Policy{Concurrency: 1, Crashes: 100, Backoff: 0.1, MaxBackoff: 1, Grace: 1},
 		}}
-		var declared shapes.Queue
+		var declared httpapi.TaskQueue
 		s.confirm("a task is declared", func(ctx context.Context) error {
-			return s.outside.request(ctx, s.anyNode(), http.MethodPost, shapes.Path+"/functions", d, &declared)
+			return s.outside.request(ctx, s.anyNode(), http.MethodPost, httpapi.TasksPath+"/functions", d, &declared)
 		})
 		l.queues = append(l.queues, declared.Queue)
 	}
@@ -47,13 +47,13 @@ func newTaskLoad(s *simulation) *taskLoad {
 // operate starts a task, and repeats the request after an error as the SDK does.
 func (l *taskLoad) operate(ctx context.Context, number int) (err error) {
 	input := fmt.Sprint(number)
-	start := home.Start{Queue: pick(l.random, l.queues), Inputs: [][]byte{[]byte(input)}, Request: "request-" + input}
+	start := controller.Start{Queue: pick(l.random, l.queues), Inputs: [][]byte{[]byte(input)}, Request: "request-" + input}
 	if number%5 == 0 {
 		start.Delay = 1
 	}
-	for n := l.anyNode(); ; start.Again = true {
+	for n := l.anyNode(); ; start.Resent = true {
 		var ids []tasks.ID
-		if err = l.outside.request(ctx, n, http.MethodPost, shapes.Path, start, &ids); err == nil {
+		if err = l.outside.request(ctx, n, http.MethodPost, httpapi.TasksPath, start, &ids); err == nil {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.started[ids[0]] = input
@@ -68,9 +68,9 @@ func (l *taskLoad) operate(ctx context.Context, number int) (err error) {
 func (l *taskLoad) verify() {
 	for id, input := range l.started {
 		l.confirm(fmt.Sprint("task ", id, " with input ", input, " succeeds"), func(ctx context.Context) error {
-			var results []shapes.Result
-			waiting := shapes.Waiting{IDs: []tasks.ID{id}, Seconds: 5}
-			if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, shapes.Path+"/wait", waiting, &results); err != nil {
+			var results []httpapi.TaskResult
+			waiting := httpapi.TaskWait{IDs: []tasks.ID{id}, Seconds: 5}
+			if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, httpapi.TasksPath+"/wait", waiting, &results); err != nil {
 				return err
 			}
 			if len(results) != 1 || results[0].State != tasks.Succeeded || string(results[0].Output) != input {
@@ -88,8 +88,8 @@ type taskHost struct {
 	key    string
 
 	term     durable.Revision
-	lastWork []home.Work
-	lastNews []home.News
+	lastWork []controller.Work
+	lastNews []controller.Update
 }
 
 func newTaskHost(w *worker, args arguments) *taskHost {
@@ -97,11 +97,11 @@ func newTaskHost(w *worker, args arguments) *taskHost {
 }
 
 func (h *taskHost) call(method string, args arguments) any {
-	work := argument[[]home.Work](args, 0)
+	work := argument[[]controller.Work](args, 0)
 	if method == "rejoin" {
 		return h.rejoin(work, argument[durable.Revision](args, 1))
 	}
-	news := []home.News{}
+	news := []controller.Update{}
 	if work[0].Term < h.term {
 		return news
 	}
@@ -113,7 +113,7 @@ func (h *taskHost) call(method string, args arguments) any {
 }
 
 // attempt makes one attempt. If that takes long, it reports the news so far and gives the waiting attempts back.
-func (h *taskHost) attempt(work home.Work, news []home.News, waiting []home.Work) ([]home.News, []home.Work) {
+func (h *taskHost) attempt(work controller.Work, news []controller.Update, waiting []controller.Work) ([]controller.Update, []controller.Work) {
 	if h.ended() {
 		return news, nil
 	}
@@ -129,18 +129,18 @@ func (h *taskHost) attempt(work home.Work, news []home.News, waiting []home.Work
 	go h.watchDaemon(running)
 	for wait := 50 * time.Millisecond; sleep(running, wait); wait = 500 * time.Millisecond {
 		for _, back := range waiting {
-			news = append(news, home.News{ID: back.ID, Back: true})
+			news = append(news, controller.Update{ID: back.ID, Unstarted: true})
 		}
-		h.report(append(news, home.News{ID: work.ID}))
+		h.report(append(news, controller.Update{ID: work.ID}))
 		news, waiting = nil, nil
 	}
-	return append(news, home.News{ID: work.ID, Outcome: tasks.Succeeded, Output: work.Input}), waiting
+	return append(news, controller.Update{ID: work.ID, Outcome: tasks.Succeeded, Output: work.Input}), waiting
 }
 
-func (h *taskHost) report(news []home.News) {
+func (h *taskHost) report(news []controller.Update) {
 	passing := []yr.Code{yr.Communication, yr.InitConnection, yr.Finalized, yr.Interrupted, yr.DeadlineExceeded}
 	for ; !h.ended(); sleep(h.ctx, 200*time.Millisecond) {
-		err := h.client.request(h.ctx, h.node, http.MethodPost, shapes.Path+"/news", map[string]any{"key": h.key, "news": news}, nil)
+		err := h.client.request(h.ctx, h.node, http.MethodPost, httpapi.TasksPath+"/news", map[string]any{"key": h.key, "news": news}, nil)
 		if err == nil {
 			return
 		}
@@ -153,8 +153,8 @@ func (h *taskHost) report(news []home.News) {
 // watchDaemon ends the worker if its daemon does not answer while an attempt runs.
 func (h *taskHost) watchDaemon(running context.Context) {
 	for sleep(running, 500*time.Millisecond) {
-		ctx, cancel := context.WithTimeout(h.ctx, pool.Pulse)
-		for h.client.request(ctx, h.node, http.MethodGet, shapes.Path+"/pulse", nil, nil) != nil {
+		ctx, cancel := context.WithTimeout(h.ctx, pool.HeartbeatTimeout)
+		for h.client.request(ctx, h.node, http.MethodGet, httpapi.TasksPath+"/pulse", nil, nil) != nil {
 			if !sleep(ctx, 100*time.Millisecond) {
 				h.end()
 				break
@@ -164,12 +164,12 @@ func (h *taskHost) watchDaemon(running context.Context) {
 	}
 }
 
-func (h *taskHost) rejoin(work []home.Work, term durable.Revision) []home.News {
+func (h *taskHost) rejoin(work []controller.Work, term durable.Revision) []controller.Update {
 	h.term = max(h.term, term)
-	news := []home.News{}
+	news := []controller.Update{}
 	for _, one := range work {
-		if !slices.ContainsFunc(h.lastWork, func(made home.Work) bool { return made.ID == one.ID && made.Attempt == one.Attempt }) {
-			news = append(news, home.News{ID: one.ID, Back: true})
+		if !slices.ContainsFunc(h.lastWork, func(made controller.Work) bool { return made.ID == one.ID && made.Attempt == one.Attempt }) {
+			news = append(news, controller.Update{ID: one.ID, Unstarted: true})
 			continue
 		}
 		for _, known := range h.lastNews {

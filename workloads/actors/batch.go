@@ -6,33 +6,33 @@ import (
 	"yr/pkg/durable"
 )
 
-// Writes for many actors share a transaction: a request to the masters costs more than the writes in it.
+// Writes for different actors share a transaction, because a request to the masters costs more than the writes in it.
 
 const (
-	maxBatches  = 2   // under way at once
-	maxBatch    = 100 // swaps
+	maxBatches  = 2   // in flight at once
+	maxBatch    = 100 // swaps in one batch
 	smallWrites = durable.MaxTxn/maxBatch - 1
 	smallBytes  = durable.MaxTxnBytes/maxBatch - durable.MaxKey
 )
 
-// batches are the swaps that wait while others are under way. A lone one waits for nobody.
+// batches queues swaps while other batches are in flight. Otherwise a swap is sent immediately.
 type batches struct {
 	mu      sync.Mutex
 	waiting []*headSwap
 	sending int
 }
 
-// headSwap writes an actor's head first, and then only what no other actor writes.
+// headSwap is a compare-and-swap of an actor's head. The first write is the head, and the others touch only that actor's keys.
 type headSwap struct {
 	at     durable.Revision
 	writes []durable.Write
-	wake   chan []*headSwap // with a batch to send, or with nil when the next two are set
+	wake   chan []*headSwap // receives a batch to send, or nil once result and err are set
 	result durable.Result
 	err    error
 }
 
 // hot: once per activation and snapshot.
-func (s *store) swapTogether(at durable.Revision, writes []durable.Write) (durable.Result, error) {
+func (s *store) swapBatched(at durable.Revision, writes []durable.Write) (durable.Result, error) {
 	size := 0
 	for _, w := range writes {
 		size += len(w.Key) + len(w.Value)
@@ -48,25 +48,26 @@ func (s *store) swapTogether(at durable.Revision, writes []durable.Write) (durab
 	return own.result, own.err
 }
 
-func (b *batches) add(one *headSwap) {
+func (b *batches) add(swap *headSwap) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.waiting = append(b.waiting, one)
+	b.waiting = append(b.waiting, swap)
 	b.next()
 }
 
-// sent fails those that wait if the masters have, so that their time-outs do not add up.
+// sent ends a batch. After an error it also fails the waiting swaps, so that their timeouts do not add up.
 func (b *batches) sent(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.sending--; err != nil {
-		settle(b.waiting, durable.Result{}, err)
+	b.sending--
+	if err != nil {
+		completeSwaps(b.waiting, durable.Result{}, err)
 		b.waiting = nil
 	}
 	b.next()
 }
 
-// next has the first that waits send a batch, in which no actor is twice.
+// next wakes the first waiting swap to send a batch. A batch has at most one swap per actor.
 func (b *batches) next() {
 	if len(b.waiting) == 0 || b.sending == maxBatches {
 		return
@@ -81,27 +82,28 @@ func (b *batches) next() {
 	batch[0].wake <- batch
 }
 
-// send settles every swap of a batch. Those whose head has changed fail alone.
+// send completes every swap of a batch. A swap whose head has changed fails without affecting the others.
 func (s *store) send(batch []*headSwap) error {
 	for len(batch) > 0 {
 		t := durable.Txn{If: make([]durable.Condition, 0, len(batch)), Do: make([]durable.Write, 0, 3*len(batch))}
-		for _, one := range batch {
-			t.If, t.Do = append(t.If, durable.Condition{Key: one.writes[0].Key, Revision: one.at}), append(t.Do, one.writes...)
+		for _, swap := range batch {
+			t.If, t.Do = append(t.If, durable.Condition{Key: swap.writes[0].Key, Revision: swap.at}), append(t.Do, swap.writes...)
 		}
 		result, err := s.apply(t)
 		if err != nil || result.OK || len(batch) == 1 {
-			settle(batch, result, err)
+			completeSwaps(batch, result, err)
 			return err
 		}
 		var changed, rest []*headSwap
-		for i, one := range batch {
-			if i < len(result.Current) && result.Current[i].Revision != one.at {
-				changed = append(changed, one)
+		for i, swap := range batch {
+			if i < len(result.Current) && result.Current[i].Revision != swap.at {
+				changed = append(changed, swap)
 			} else {
-				rest = append(rest, one)
+				rest = append(rest, swap)
 			}
 		}
-		if settle(changed, durable.Result{}, nil); len(changed) == 0 { // the answer does not say which
+		completeSwaps(changed, durable.Result{}, nil)
+		if len(changed) == 0 { // the response does not say which condition failed
 			_ = s.send(rest[:1])
 			rest = rest[1:]
 		}
@@ -110,9 +112,9 @@ func (s *store) send(batch []*headSwap) error {
 	return nil
 }
 
-func settle(swaps []*headSwap, result durable.Result, err error) {
-	for _, one := range swaps {
-		one.result, one.err = result, err
-		one.wake <- nil
+func completeSwaps(swaps []*headSwap, result durable.Result, err error) {
+	for _, swap := range swaps {
+		swap.result, swap.err = result, err
+		swap.wake <- nil
 	}
 }

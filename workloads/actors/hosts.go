@@ -12,11 +12,11 @@ import (
 	"yr/pkg/yr"
 )
 
-// Which host runs a turn.
+// The choice of a host for a turn.
 
 const (
 	listenGrace = 30 * time.Second // a program may register before it listens
-	shunTime    = 5 * time.Minute  // others are preferred to a host that did not answer
+	avoidTime   = 5 * time.Minute  // how long other hosts are preferred after a host times out
 )
 
 // program is a registered host.
@@ -24,20 +24,20 @@ type program struct {
 	Program
 	key  string
 	at   durable.Revision
-	host Host // nil: it is on another node
+	host Host // nil if the program is on another node
 
-	running  atomic.Int64
-	answered atomic.Bool
-	shunned  atomic.Int64 // until this Unix time
+	running    atomic.Int64
+	responded  atomic.Bool
+	avoidUntil atomic.Int64 // Unix time
 }
 
-// cost prefers hosts that answer, then those of this node, then those with little to do.
+// cost ranks hosts: responsive hosts first, then local hosts, then by load.
 func (p *program) cost(now int64) int64 {
 	cost := p.running.Load()
 	if p.host == nil {
 		cost += 1 << 20
 	}
-	if now < p.shunned.Load() {
+	if now < p.avoidUntil.Load() {
 		cost += 1 << 21
 	}
 	return cost
@@ -54,10 +54,11 @@ func (c *catalog) hostedElsewhere(t *Type) (elsewhere bool) {
 	return elsewhere
 }
 
-// run gives a turn to the first host that takes it; ErrBusy: none has.
+// run sends a turn to the first host that accepts it. It returns ErrBusy if none does.
 func (a *Actors) run(t *Turn, anywhere bool) (Outcome, error) {
 	now, c := time.Now(), a.catalog.Load()
-	if t.Deadline = now.Add(a.opt.Timeout); t.Type.Code != nil {
+	t.Deadline = now.Add(a.opt.Timeout)
+	if t.Type.Code != nil {
 		return a.opt.Workers.Run(a.running, t)
 	}
 	hosts := c.hosts[t.Type.id()]
@@ -69,7 +70,7 @@ func (a *Actors) run(t *Turn, anywhere bool) (Outcome, error) {
 	for _, p := range hosts {
 		out, err := Outcome{}, ErrBusy
 		if p.host != nil {
-			out, err = a.runHere(p, t)
+			out, err = a.runLocal(p, t)
 		} else if m := c.nodes[p.Node]; anywhere && m != nil {
 			out, err = a.peers.relay(m, t)
 		}
@@ -80,18 +81,18 @@ func (a *Actors) run(t *Turn, anywhere bool) (Outcome, error) {
 	return Outcome{}, ErrBusy
 }
 
-func (a *Actors) runHere(p *program, t *Turn) (Outcome, error) {
+func (a *Actors) runLocal(p *program, t *Turn) (Outcome, error) {
 	p.running.Add(1)
 	defer p.running.Add(-1)
 	out, err := p.host.Run(a.running, t)
 	switch {
 	case err == nil:
-		p.answered.Store(true)
+		p.responded.Store(true)
 	case errors.Is(err, yr.DeadlineExceeded):
-		p.shunned.Store(time.Now().Add(shunTime).Unix())
+		p.avoidUntil.Store(time.Now().Add(avoidTime).Unix())
 	case errors.Is(err, ErrGone):
-		if p.answered.Load() || time.Since(p.Since) > listenGrace {
-			_, _ = a.store.swap(p.at, removal(p.key)) // or the next turn does
+		if p.responded.Load() || time.Since(p.Since) > listenGrace {
+			_, _ = a.store.swap(p.at, removal(p.key)) // on failure, the next turn removes it
 		}
 		err = ErrBusy
 	}

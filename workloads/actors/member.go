@@ -11,62 +11,63 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
-	"yr/workloads/ownership"
 )
 
-// This node as one that has actors: its record in the catalog, and what it does when it is drained.
+// This node's member record in the catalog, and the handover of its actors during a drain.
 
-// memberVersion is that of this node. From 1 on, members start tasks and sweep histories.
+// memberVersion is this node's protocol version. From version 1 on, members start tasks and sweep histories.
 const memberVersion = 1
 
-// member is a node that has a lease. Its record is under that lease, and older than every head that names it.
+// member is a node that runs actors. Its record is attached to its lease, and is older than every head that names the lease.
 type member struct {
-	Node    yr.Node       `json:"node"`
-	Address string        `json:"address"`
-	Lease   durable.Lease `json:"lease"`
-	Leaving bool          `json:"leaving,omitempty"` // it gets only the actors that no other node can have
-	Version int           `json:"version,omitempty"`
+	Node     yr.Node       `json:"node"`
+	Address  string        `json:"address"`
+	Lease    durable.Lease `json:"lease"`
+	Draining bool          `json:"leaving,omitempty"` // the node gets only actors that no other node can run
+	Version  int           `json:"version,omitempty"`
 
-	life context.Context // ends when the record is seen to be gone
-	end  context.CancelFunc
+	ctx    context.Context // ends when the record disappears from the catalog
+	cancel context.CancelFunc
 }
 
-// lease is 0 while this node cannot be sure of one.
+// lease returns the lease under which this node is a member, or 0 if the lease may have expired.
 func (a *Actors) lease() durable.Lease {
-	if lease := a.opt.Sure(0); uint64(lease) == a.joined.Load() {
+	if lease := a.opt.ValidLease(0); uint64(lease) == a.joined.Load() {
 		return lease
 	}
 	return 0
 }
 
 func (a *Actors) awaitLease(deadline time.Time) (durable.Lease, error) {
-	for wait := time.Millisecond; ; wait = min(2*wait, 5*retryPause) {
+	backoff := retry.Backoff{Min: time.Millisecond, Max: 5 * retryDelay}
+	for {
 		if lease := a.lease(); lease != 0 {
 			return lease, nil
 		}
-		if time.Now().After(deadline) || !ownership.Pause(a.taking, wait) {
+		if time.Now().After(deadline) || !backoff.Sleep(a.accepting) {
 			return 0, yr.E("actors", yr.Communication, "node %s does not reach a majority of the masters, so it serves no actors; see `yr nodes`", a.opt.Node)
 		}
 	}
 }
 
-// stayMember keeps this node's record true, and hands its actors over while it is drained.
-func (a *Actors) stayMember() {
-	for written := (member{}); a.taking.Err() == nil; {
+// membershipLoop keeps this node's record current, and hands over its actors during a drain.
+func (a *Actors) membershipLoop() {
+	for written := (member{}); a.accepting.Err() == nil; {
 		changed, again := a.opt.Changed(), (<-chan time.Time)(nil)
-		stayed := !written.Leaving
-		if err := a.join(&written); err != nil || written.Leaving {
-			again = time.After(5 * retryPause)
+		stayed := !written.Draining
+		if err := a.join(&written); err != nil || written.Draining {
+			again = time.After(5 * retryDelay)
 		}
-		if written.Leaving {
+		if written.Draining {
 			if stayed {
 				a.warmUp()
 			}
 			a.handOver()
 		}
 		select {
-		case <-a.taking.Done():
+		case <-a.accepting.Done():
 		case <-changed:
 		case <-again:
 		}
@@ -74,10 +75,10 @@ func (a *Actors) stayMember() {
 }
 
 func (a *Actors) join(written *member) (err error) {
-	ctx, cancel := context.WithTimeout(a.taking, storeTimeout)
+	ctx, cancel := context.WithTimeout(a.accepting, storeTimeout)
 	defer cancel()
-	m := member{Node: a.opt.Node, Address: a.opt.Address, Leaving: a.opt.Leaving(), Version: memberVersion}
-	if m.Lease, err = a.opt.Lease(ctx); err != nil || m.Lease == written.Lease && m.Leaving == written.Leaving {
+	m := member{Node: a.opt.Node, Address: a.opt.Address, Draining: a.opt.Draining(), Version: memberVersion}
+	if m.Lease, err = a.opt.Lease(ctx); err != nil || m.Lease == written.Lease && m.Draining == written.Draining {
 		return err
 	}
 	w := asJSON(memberKey(m.Lease), m)
@@ -99,11 +100,11 @@ func (a *Actors) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if lease := a.joined.Swap(0); lease != 0 {
-		_ = durable.Delete(ctx, a.opt.Records, memberKey(durable.Lease(lease))) // or it goes with the lease
+		_ = durable.Delete(ctx, a.opt.Records, memberKey(durable.Lease(lease))) // on failure, the record expires with the lease
 	}
 }
 
-// movable are the activations here that a node which stays could have.
+// movable returns the local activations that a node which is not draining could take over.
 func (a *Actors) movable() []*activation {
 	a.mu.Lock()
 	all := slices.Collect(maps.Values(a.active))
@@ -111,49 +112,49 @@ func (a *Actors) movable() []*activation {
 	c := a.catalog.Load()
 	return slices.DeleteFunc(all, func(act *activation) bool {
 		t := c.types[yr.Actor{System: act.System, Name: act.typeName}]
-		if t == nil || act.pooled() || !t.Durable { // its state is nowhere else
+		if t == nil || act.pooled() || !t.Durable { // the state exists only in this node's memory
 			return true
 		}
 		m := c.choose(act.Actor, t)
-		return m == nil || m.Leaving || m.Node == a.opt.Node
+		return m == nil || m.Draining || m.Node == a.opt.Node
 	})
 }
 
-// warmUp has the nodes that will get the movable actors start processes for their classes. The actors serve here meanwhile.
+// warmUp starts class processes on the nodes that will receive the movable actors. The actors keep serving here in the meantime.
 func (a *Actors) warmUp() {
 	type host struct {
 		*member
 		*Type
 	}
-	c, asked := a.catalog.Load(), map[host]bool{}
+	c, started := a.catalog.Load(), map[host]bool{}
 	var starting sync.WaitGroup
 	for _, act := range a.movable() {
 		t := c.typeOf(act.Actor, act.typeName, "")
 		if t == nil || t.Code == nil {
 			continue
 		}
-		if m := c.choose(act.Actor, t); m != nil && !asked[host{m, t}] {
-			asked[host{m, t}] = true
-			starting.Go(func() { _, _ = a.peers.relay(m, &Turn{Message: Message{To: act.Actor}, Type: t}) }) // or the first turn there starts it
+		if m := c.choose(act.Actor, t); m != nil && !started[host{m, t}] {
+			started[host{m, t}] = true
+			starting.Go(func() { _, _ = a.peers.relay(m, &Turn{Message: Message{To: act.Actor}, Type: t}) }) // on failure, the first turn starts the process
 		}
 	}
 	starting.Wait()
 }
 
-// handOver takes no more messages for the movable actors, and frees those whose mailboxes have become empty. Callers look
-// for them until then, so that their order is kept.
+// handOver closes the mailboxes of movable actors, and releases each actor once its mailbox is empty. Callers retry until then, which
+// preserves their order.
 func (a *Actors) handOver() {
 	var saving errgroup.Group
 	saving.SetLimit(256)
 	for _, act := range a.movable() {
 		saving.Go(func() error {
 			a.mu.Lock()
-			act.ended = true
+			act.rejecting = true
 			a.mu.Unlock()
 			act.mu.Lock()
 			act.idleBy, act.moving = time.Now(), true
 			act.mu.Unlock()
-			act.tend()
+			act.onTimer()
 			return nil
 		})
 	}

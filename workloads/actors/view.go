@@ -11,9 +11,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// What operators see. Nothing here activates an actor.
+// Views for operators. Nothing here activates an actor.
 
-// Types lists what is registered.
+// Types lists the registered types.
 func (a *Actors) Types() ([]yr.ActorTypeView, error) {
 	c, err := a.refresh()
 	if err != nil {
@@ -38,7 +38,7 @@ func (a *Actors) Types() ([]yr.ActorTypeView, error) {
 	return views, nil
 }
 
-// List returns actors of a system whose names come after one, and whether there are more.
+// List returns a page of a system's actors whose names sort after the given name.
 func (a *Actors) List(system, after string, limit int) (views []yr.ActorView, more bool, err error) {
 	if err := checkName("system", system); err != nil {
 		return nil, false, err
@@ -89,7 +89,7 @@ func (c *catalog) view(id yr.Actor, h head) yr.ActorView {
 	return v
 }
 
-// Metrics are this node's.
+// Metrics returns this node's collectors.
 func (a *Actors) Metrics() []prometheus.Collector {
 	counter := func(name, help string, read func() uint64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(read()) })
@@ -98,21 +98,21 @@ func (a *Actors) Metrics() []prometheus.Collector {
 		counter("yr_actor_actions_total", "Actions that hosts were given.", a.turns.Load),
 		counter("yr_actor_actions_failed_total", "Those of them that failed.", a.failures.Load),
 		counter("yr_actor_snapshots_total", "Revisions that were saved.", a.snapshots.Load),
-		counter("yr_actor_messages_failed_total", "Failures of messages that nobody waited for.", a.unanswered.Load),
+		counter("yr_actor_messages_failed_total", "Failures of messages that nobody waited for.", a.asyncFailures.Load),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "yr_actors_active", Help: "Actors in this node's memory."}, func() float64 {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			return float64(len(a.active))
 		}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "yr_actor_messages_stored", Help: "Timers and messages in the cluster's records."}, func() float64 {
-			a.post.mu.Lock()
-			defer a.post.mu.Unlock()
-			return float64(len(a.post.slips))
+			a.outbox.mu.Lock()
+			defer a.outbox.mu.Unlock()
+			return float64(len(a.outbox.entries))
 		}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "yr_actor_dead_letters", Help: "Messages in the cluster's records that have used up their attempts."}, func() float64 {
-			a.post.mu.Lock()
-			defer a.post.mu.Unlock()
-			return float64(len(a.post.dead))
+			a.outbox.mu.Lock()
+			defer a.outbox.mu.Unlock()
+			return float64(len(a.outbox.dead))
 		}),
 	}
 }

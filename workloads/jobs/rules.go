@@ -14,9 +14,9 @@ import (
 	core "yr/pkg/yr"
 )
 
-// What may be submitted, and what the end of a command means.
+// Validation of submissions, and the final state of a job.
 
-// What the command itself may take of a node. Without a wish it takes the least.
+// Bounds on the resources of the command itself. The minimums are the defaults.
 const (
 	MinCPU    = 300 // millicores
 	MaxCPU    = 16000
@@ -25,18 +25,18 @@ const (
 )
 
 const (
-	// IDPrefix begins the ids that are made here.
+	// IDPrefix is the prefix of generated job IDs.
 	IDPrefix = "app-"
-	// MaxBytes bounds a submission, as JSON.
+	// MaxBytes limits the size of a submission as JSON.
 	MaxBytes  = 64 << 10
 	maxReason = 8 << 10
 
-	submitting = "submit a job"
+	opSubmit = "submit a job"
 )
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,127}$`)
 
-func complete(s *core.Submission) {
+func setDefaults(s *core.Submission) {
 	if s.ID == "" {
 		s.ID = IDPrefix + uuid.NewString()
 	}
@@ -79,11 +79,11 @@ func check(s *core.Submission) error {
 }
 
 func invalid(format string, args ...any) error {
-	return core.E(submitting, core.ParamInvalid, format, args...)
+	return core.E(opSubmit, core.ParamInvalid, format, args...)
 }
 
-// end gives a job its last state, by the exit code of its command, or else by the cause of there being none.
-func end(v *core.SubmissionView, exitCode *int, cause error) {
+// finish sets a job's final state from its exit code, or from cause if there is no exit code.
+func finish(v *core.SubmissionView, exitCode *int, cause error) {
 	v.Ended, v.ExitCode = time.Now().UTC(), exitCode
 	switch {
 	case v.Stopping:

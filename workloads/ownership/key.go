@@ -8,29 +8,30 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/portable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
-// Why a term ends.
+// Causes for the end of a term.
 var (
-	ErrLost       = errors.New("this node's lease has ended")
+	ErrLeaseLost  = errors.New("this node's lease has ended")
 	ErrHandedOver = errors.New("this node is being drained")
 )
 
-// Key is the record that names an owner.
+// Key identifies an owner record.
 type Key struct {
 	Name string
-	// Packed: its value is a byte 1 and MessagePack, as all records of tasks are. Else it is JSON.
+	// Packed selects the encoding of task records, a byte 1 followed by MessagePack, instead of JSON.
 	Packed bool
 }
 
-// Owner is the node that is in charge of a key.
+// Owner is the node that owns a key.
 type Owner struct {
-	Node    yr.Node `json:"node"` // empty: nobody is
+	Node    yr.Node `json:"node"` // empty if the key has no owner
 	Address string  `json:"address"`
 
 	Lease durable.Lease `json:"-"`
-	// Term is the revision of the record: greater than that of every earlier owner, and the condition of writes that are fenced.
+	// Term is the revision of the owner record. It grows with every new owner, and serves as the fencing token for writes.
 	Term durable.Revision `json:"-"`
 }
 
@@ -53,7 +54,7 @@ func (k Key) decode(r durable.Record) (o Owner, err error) {
 	return o, err
 }
 
-// Owner reads who has a key.
+// Owner reads the current owner of a key.
 func (m *Member) Owner(ctx context.Context, k Key) (Owner, error) {
 	r, found, err := m.Records.Get(ctx, k.Name)
 	if err != nil || !found {
@@ -62,12 +63,12 @@ func (m *Member) Owner(ctx context.Context, k Key) (Owner, error) {
 	return k.decode(r)
 }
 
-// claim returns the owner of a key. This node begins a new term if there is none, if it has the key itself, as a
-// daemon that crashed may, or if the key is still in the term that is being handed over.
-func (m *Member) claim(ctx context.Context, k Key, handed durable.Revision) (Owner, error) {
+// claim tries to acquire a key, and returns the resulting owner. It starts a new term if the key is free, is still in handoverTerm, or
+// already names this node, as it may after a crash of the daemon.
+func (m *Member) claim(ctx context.Context, k Key, handoverTerm durable.Revision) (Owner, error) {
 	for {
 		old, err := m.Owner(ctx, k)
-		if err != nil || old.Node != "" && old.Node != m.Node && old.Term != handed {
+		if err != nil || old.Node != "" && old.Node != m.Node && old.Term != handoverTerm {
 			return old, err
 		}
 		own := Owner{Node: m.Node, Address: m.Address}
@@ -78,13 +79,14 @@ func (m *Member) claim(ctx context.Context, k Key, handed durable.Revision) (Own
 			If: []durable.Condition{{Key: k.Name, Revision: old.Term}},
 			Do: []durable.Write{{Key: k.Name, Value: k.encode(own), Lease: own.Lease}},
 		})
-		if own.Term = result.Revision; err != nil || result.OK {
+		own.Term = result.Revision
+		if err != nil || result.OK {
 			return own, err
 		}
 	}
 }
 
-// release ends a term of this node. If the records do not hear of it, the node stays the owner.
+// release ends a term of this node. After an error, the node may still be the owner.
 func (m *Member) release(ctx context.Context, k Key, own Owner) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
@@ -95,9 +97,8 @@ func (m *Member) release(ctx context.Context, k Key, own Owner) error {
 	return err
 }
 
-// Hold runs a term if the key is free, and frees it afterwards. The term's context ends with ctx, with ErrLost, or
-// with ErrHandedOver when this node is drained and another master stays. If none does, masters keep what they have, as
-// they keep the records.
+// Hold acquires a key if it is free, calls run, and then releases the key. The term's context ends with ctx, with ErrLeaseLost, or with
+// ErrHandedOver when this node drains. A draining master keeps its keys if no other master is ready, just as it keeps the records.
 func (m *Member) Hold(ctx context.Context, k Key, run func(term context.Context, own Owner)) error {
 	if m.mustHandOver(ctx) {
 		return ErrHandedOver
@@ -106,36 +107,36 @@ func (m *Member) Hold(ctx context.Context, k Key, run func(term context.Context,
 	if err != nil || own.Node != m.Node {
 		return err
 	}
-	term, end := context.WithCancelCause(ctx)
+	term, cancel := context.WithCancelCause(ctx)
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
-		end(m.watch(term, own))
+		cancel(m.watchTerm(term, own))
 	}()
 	m.held.Add(1)
 	defer m.held.Add(-1)
 	run(term, own)
-	end(nil)
+	cancel(nil)
 	<-watched
-	for m.release(ctx, k, own) != nil && m.Current() == own.Lease && Pause(ctx, m.LeaseTime/5) {
+	for m.release(ctx, k, own) != nil && m.CurrentLease() == own.Lease && retry.Sleep(ctx, m.LeaseTTL/5) {
 		continue
 	}
 	return nil
 }
 
-// watch returns why a term must end.
-func (m *Member) watch(term context.Context, own Owner) error {
+// watchTerm blocks until the term must end, and returns the cause.
+func (m *Member) watchTerm(term context.Context, own Owner) error {
 	for term.Err() == nil {
 		changed := m.Changed()
-		if m.Current() != own.Lease {
-			return ErrLost
+		if m.CurrentLease() != own.Lease {
+			return ErrLeaseLost
 		}
 		if m.mustHandOver(term) {
 			return ErrHandedOver
 		}
 		var again <-chan time.Time
-		if m.Leaving() {
-			again = time.After(m.LeaseTime / 5)
+		if m.Draining() {
+			again = time.After(m.LeaseTTL / 5)
 		}
 		select {
 		case <-term.Done():
@@ -147,31 +148,11 @@ func (m *Member) watch(term context.Context, own Owner) error {
 }
 
 func (m *Member) mustHandOver(ctx context.Context) bool {
-	if !m.Leaving() {
-		m.irreplaceable.Store(false)
+	if !m.Draining() {
+		m.noSuccessor.Store(false)
 		return false
 	}
 	masters, err := m.successors(ctx, true)
-	m.irreplaceable.Store(err == nil && len(masters) == 0)
+	m.noSuccessor.Store(err == nil && len(masters) == 0)
 	return len(masters) > 0
-}
-
-// Await returns when a key exists, or when it does not. An error means that this is not known.
-func (m *Member) Await(ctx context.Context, key string, exists bool) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	page, err := m.Records.Range(ctx, key, key+"\x00", 1)
-	if err != nil || (len(page.Records) > 0) == exists {
-		return err
-	}
-	changes, err := m.Records.Watch(ctx, key, page.Revision)
-	if err != nil {
-		return err
-	}
-	for c := range changes {
-		if len(c.Events) > 0 {
-			return nil
-		}
-	}
-	return errors.New("the watch of " + key + " has ended")
 }

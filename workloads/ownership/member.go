@@ -1,6 +1,6 @@
-// Package ownership says which node is in charge of a key. A daemon has one lease in the records; what it owns is a
-// record under that lease, whose revision fences its writes. It is handed over when its node is drained, and taken
-// over when the lease has ended. ../DESIGN.md has the reasons.
+// Package ownership decides which node owns a key. Each daemon has one lease in the records. Ownership is a record attached to that lease,
+// and the record's revision fences the owner's writes. Keys are handed over when a node drains, and taken over when its lease expires. See
+// ../DESIGN.md.
 package ownership
 
 import (
@@ -17,73 +17,76 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/workloads/internal/rpc"
 )
 
 const (
-	// LeaseTime is as long as the leader waits for a silent node.
-	LeaseTime = 5 * time.Second
+	// LeaseTTL matches the leader's timeout for node heartbeats.
+	LeaseTTL = 5 * time.Second
 
-	// presencePrefix and a lease is the record by which others see that it lasts. Released versions look there.
+	// presencePrefix, followed by a lease ID, is a key that exists while the lease is alive. Released versions read it.
 	presencePrefix = "services/leases/"
 
-	askTimeout = 3 * time.Second
+	requestTimeout = 3 * time.Second
 )
 
-// Network is the connections between the members of a cluster.
+// Network connects the members of a cluster.
 type Network = rpc.Network
 
-// Options of a Member.
+// Options configure a Member.
 type Options struct {
-	Node      yr.Node
-	Address   string // where other nodes reach this one
-	Master    bool   // it takes over what nobody owns and nobody asks for
-	Records   durable.Store
-	Nodes     func(context.Context) ([]yr.NodeView, error)
-	LeaseTime time.Duration // 0: LeaseTime
+	Node     yr.Node
+	Address  string // where other nodes reach this one
+	Master   bool   // masters take over keys that have no owner and receive no requests
+	Records  durable.Store
+	Nodes    func(context.Context) ([]yr.NodeView, error)
+	LeaseTTL time.Duration // defaults to LeaseTTL
 }
 
-// Member is a daemon as an owner. New, Open, Close.
+// Member holds a daemon's lease and drain state, and acquires keys for it.
 type Member struct {
 	Options
-	life    context.Context
-	end     context.CancelFunc
-	working sync.WaitGroup
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
 	granting singleflight.Group
 	lease    atomic.Pointer[lease]
 
-	leaving       atomic.Bool
-	held          atomic.Int32 // terms of Hold
-	irreplaceable atomic.Bool  // no other master could take them
+	draining    atomic.Bool
+	held        atomic.Int32 // terms that Hold is running
+	noSuccessor atomic.Bool  // no other master can take over those terms
 
-	mu      sync.Mutex
-	changed chan struct{} // closed and replaced when the lease or leaving changes
-	delays  []delay
+	mu       sync.Mutex
+	changed  chan struct{} // closed and replaced when lease or draining changes
+	blockers []drainBlocker
 }
 
-// lease is a daemon's, and until when no other node can find it ended. That assumes clocks whose rates differ by less than a tenth.
+// lease is a daemon's lease, with the time before which no other node can see it expire. This assumes that clock rates differ by less than
+// 10%.
 type lease struct {
 	id    durable.Lease
 	until time.Time
 }
 
-// New makes a Member without a lease: a cluster that has no workloads pays for none.
+// New returns a Member. Its lease is granted on first use, so a cluster without workloads renews no leases.
 func New(o Options) *Member {
-	o.LeaseTime = cmp.Or(o.LeaseTime, LeaseTime)
+	o.LeaseTTL = cmp.Or(o.LeaseTTL, LeaseTTL)
 	m := &Member{Options: o, changed: make(chan struct{})}
-	m.life, m.end = context.WithCancel(context.Background())
+	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.lease.Store(&lease{})
-	m.DelayLeaving(yr.Remainder{What: "its charge of tasks, jobs or asynchronous requests"}, func() bool { return m.held.Load() > 0 && !m.irreplaceable.Load() })
+	m.AddDrainBlocker(yr.Remainder{What: "its charge of tasks, jobs or asynchronous requests"}, func() bool { return m.held.Load() > 0 && !m.noSuccessor.Load() })
 	return m
 }
 
-// Open has the lease renewed, once there is one.
+// Open starts the loop that renews the lease.
 func (m *Member) Open(context.Context) error {
-	m.working.Go(func() {
-		for wait := m.LeaseTime / 5; Pause(m.life, wait); {
-			if wait = m.LeaseTime / 5; m.renew() != nil {
+	m.wg.Go(func() {
+		for wait := m.LeaseTTL / 5; retry.Sleep(m.ctx, wait); {
+			wait = m.LeaseTTL / 5
+			if m.renew() != nil {
 				wait /= 10
 			}
 		}
@@ -91,40 +94,40 @@ func (m *Member) Open(context.Context) error {
 	return nil
 }
 
-// Close gives up all that the daemon owns.
+// Close revokes the lease, which releases all keys.
 func (m *Member) Close(ctx context.Context) error {
-	m.end()
-	m.working.Wait()
+	m.cancel()
+	m.wg.Wait()
 	if l := m.lease.Swap(&lease{}); l.id != 0 {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		_ = m.Records.Revoke(ctx, l.id) // or it runs out
+		_ = m.Records.Revoke(ctx, l.id) // on failure, the lease expires
 	}
 	return nil
 }
 
-func (m *Member) sureUntil() time.Time { return time.Now().Add(m.LeaseTime * 9 / 10) }
+func (m *Member) leaseDeadline() time.Time { return time.Now().Add(m.LeaseTTL * 9 / 10) }
 
 func (m *Member) renew() error {
-	next := lease{m.Current(), m.sureUntil()}
+	next := lease{m.CurrentLease(), m.leaseDeadline()}
 	if next.id == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(m.life, m.LeaseTime)
+	ctx, cancel := context.WithTimeout(m.ctx, m.LeaseTTL)
 	defer cancel()
 	err := m.Records.Renew(ctx, next.id)
 	if err == nil {
 		m.lease.Store(&next)
 	} else if errors.Is(err, durable.ErrLeaseGone) {
 		m.lease.Store(&lease{})
-		m.announce()
+		m.notify()
 	}
 	return err
 }
 
-// Lease returns the daemon's lease, which is granted if it has none.
+// Lease returns the daemon's lease, acquiring one if necessary.
 func (m *Member) Lease(ctx context.Context) (durable.Lease, error) {
-	if id := m.Current(); id != 0 {
+	if id := m.CurrentLease(); id != 0 {
 		return id, nil
 	}
 	select {
@@ -136,19 +139,19 @@ func (m *Member) Lease(ctx context.Context) (durable.Lease, error) {
 }
 
 func (m *Member) grant() (any, error) {
-	if id := m.Current(); id != 0 {
+	if id := m.CurrentLease(); id != 0 {
 		return id, nil
 	}
-	ctx, cancel := context.WithTimeout(m.life, m.LeaseTime)
+	ctx, cancel := context.WithTimeout(m.ctx, m.LeaseTTL)
 	defer cancel()
 	self := string(m.Node) + " " + m.Address
 	for r, err := range durable.All(ctx, m.Records, presencePrefix) {
-		if err == nil && string(r.Value) == self { // of a daemon that has crashed: nobody needs to wait for it
+		if err == nil && string(r.Value) == self { // left by a crashed daemon of this node, so there is no need to wait for its expiry
 			_ = m.Records.Revoke(ctx, r.Lease)
 		}
 	}
-	until := m.sureUntil()
-	id, err := m.Records.Grant(ctx, m.LeaseTime)
+	until := m.leaseDeadline()
+	id, err := m.Records.Grant(ctx, m.LeaseTTL)
 	if err == nil {
 		_, err = m.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: presenceKey(id), Value: []byte(self), Lease: id}}})
 	}
@@ -156,86 +159,86 @@ func (m *Member) grant() (any, error) {
 		return durable.Lease(0), err
 	}
 	m.lease.Store(&lease{id, until})
-	m.announce()
+	m.notify()
 	return id, nil
 }
 
 func presenceKey(l durable.Lease) string { return presencePrefix + strconv.FormatUint(uint64(l), 10) }
 
-// Current is the lease as far as this daemon knows; 0 if it has none.
-func (m *Member) Current() durable.Lease { return m.lease.Load().id }
+// CurrentLease returns the daemon's lease, or 0. The lease may have expired unnoticed.
+func (m *Member) CurrentLease() durable.Lease { return m.lease.Load().id }
 
-// Sure is the lease if no other node can have found it ended for longer than slack; else 0.
+// ValidLease returns the daemon's lease, or 0 if it may have been expired for longer than grace.
 //
 // hot: twice for each call of an actor.
-func (m *Member) Sure(slack time.Duration) durable.Lease {
-	if l := m.lease.Load(); time.Since(l.until) < slack {
+func (m *Member) ValidLease(grace time.Duration) durable.Lease {
+	if l := m.lease.Load(); time.Since(l.until) < grace {
 		return l.id
 	}
 	return 0
 }
 
-// Ended reports whether the daemon that had a lease is known to have it no more.
-func (m *Member) Ended(ctx context.Context, l durable.Lease) bool {
+// LeaseExpired reports whether a daemon's lease is known to have ended.
+func (m *Member) LeaseExpired(ctx context.Context, l durable.Lease) bool {
 	_, found, err := m.Records.Get(ctx, presenceKey(l))
 	return err == nil && !found
 }
 
-// SetLeaving says whether the node is being drained: then it hands over what it owns.
-func (m *Member) SetLeaving(leaving bool) {
-	if m.leaving.Swap(leaving) != leaving {
-		m.announce()
+// SetDraining sets whether the node is draining. A draining node hands over its keys.
+func (m *Member) SetDraining(draining bool) {
+	if m.draining.Swap(draining) != draining {
+		m.notify()
 	}
 }
 
-// Leaving is what SetLeaving said.
-func (m *Member) Leaving() bool { return m.leaving.Load() }
+// Draining reports whether the node is draining.
+func (m *Member) Draining() bool { return m.draining.Load() }
 
-// Changed is closed at the next change of the lease, or of Leaving.
+// Changed returns a channel that is closed at the next change of the lease or the drain state.
 func (m *Member) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.changed
 }
 
-func (m *Member) announce() {
+func (m *Member) notify() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
 
-// DelayLeaving has a drain go on for as long as unmoved holds, and name what it waits for.
-func (m *Member) DelayLeaving(what yr.Remainder, unmoved func() bool) {
+// AddDrainBlocker keeps a drain from finishing while blocks returns true.
+func (m *Member) AddDrainBlocker(description yr.Remainder, blocks func() bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.delays = append(m.delays, delay{what, unmoved})
+	m.blockers = append(m.blockers, drainBlocker{description, blocks})
 }
 
-type delay struct {
-	what    yr.Remainder
-	unmoved func() bool
+type drainBlocker struct {
+	description yr.Remainder
+	blocks      func() bool
 }
 
-// Remainders are what this node has yet to hand over, and can.
-func (m *Member) Remainders() (left []yr.Remainder) {
+// DrainBlockers lists the work that this node still has to hand over.
+func (m *Member) DrainBlockers() (left []yr.Remainder) {
 	m.mu.Lock()
-	delays := m.delays
+	blockers := m.blockers
 	m.mu.Unlock()
-	for _, d := range delays {
-		if d.unmoved() {
-			left = append(left, d.what)
+	for _, d := range blockers {
+		if d.blocks() {
+			left = append(left, d.description)
 		}
 	}
 	return left
 }
 
-// HasLeft reports whether the node is being drained, and has none.
-func (m *Member) HasLeft() bool { return m.Leaving() && len(m.Remainders()) == 0 }
+// Drained reports whether the node is draining and has no drain blockers.
+func (m *Member) Drained() bool { return m.Draining() && len(m.DrainBlockers()) == 0 }
 
-// successors are the other nodes that take work, in any order.
+// successors returns the other ready nodes in random order.
 func (m *Member) successors(ctx context.Context, mastersOnly bool) ([]yr.NodeView, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	nodes, err := m.Nodes(ctx)
 	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool { return n.ID == m.Node || n.State != "ready" || mastersOnly && !n.Master })
@@ -243,16 +246,7 @@ func (m *Member) successors(ctx context.Context, mastersOnly bool) ([]yr.NodeVie
 	return nodes, err
 }
 
-// Pause waits, and reports whether ctx still lives.
-func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
-// Wait waits for goroutines as long as ctx lasts.
+// Wait waits for a group until ctx ends.
 func Wait(ctx context.Context, group *sync.WaitGroup) {
 	done := make(chan struct{})
 	go func() {
@@ -265,7 +259,7 @@ func Wait(ctx context.Context, group *sync.WaitGroup) {
 	}
 }
 
-// RevokeAll ends the leases of all daemons, and so frees all that they own. It is for the first start of a restored cluster.
+// RevokeAll revokes the leases of all daemons, which releases all keys. A restored cluster calls it on its first start.
 func RevokeAll(ctx context.Context, records durable.Store) error {
 	for r, err := range durable.All(ctx, records, presencePrefix) {
 		if err == nil {

@@ -1,5 +1,5 @@
-// Package pool gives workloads their worker processes. Workers starts them on any node and finds those of an earlier
-// owner; a Pool has as many of one kind as are wanted, and shares room with all other work. ../DESIGN.md has the reasons.
+// Package pool provides worker processes to workloads. Workers starts processes on any node, and adopts those of earlier owners. A Pool
+// scales a set of interchangeable workers, and shares capacity with other work. See ../DESIGN.md.
 package pool
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/peer"
+	"yr/pkg/retry"
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
 	"yr/sdk/go/session"
@@ -22,28 +23,28 @@ import (
 )
 
 const (
-	// LeastCPU is what any worker has, in millicores.
-	LeastCPU = 300
-	// LeastMemory is the same in MB.
-	LeastMemory = 128
+	// MinCPU is the smallest CPU request of a worker, in millicores.
+	MinCPU = 300
+	// MinMemory is the smallest memory request of a worker, in MB.
+	MinMemory = 128
 
 	recordPrefix = "workers/" // GROUP/ID: a Record as JSON
 
-	roomTimeout  = 200 * time.Millisecond // unless a Spec says it
-	startTimeout = 30 * time.Minute       // packages are installed meanwhile
-	askTimeout   = 2 * time.Second
-	// hireTimeout is longer than the leader holds room back that nobody has taken.
-	hireTimeout = 3 * time.Second
+	scheduleTimeout = 200 * time.Millisecond // the default of Spec.Options.ScheduleTimeout
+	startTimeout    = 30 * time.Minute       // includes installing packages
+	requestTimeout  = 2 * time.Second
+	// legacyScheduleTimeout outlasts the leader's reservation for a placement that is not used.
+	legacyScheduleTimeout = 3 * time.Second
 )
 
-// Agent is this node. The methods beside those of any program's node are agent/route's.
+// Agent is the local node. agent/route implements Where and Offer.
 type Agent interface {
 	session.Node
 	Where(context.Context, core.Tenant, *wirepb.Options) (core.Placement, error)
 	Offer(instance core.ID, wanted func())
 }
 
-// Options of Workers.
+// Options configure Workers.
 type Options struct {
 	Member  *ownership.Member
 	Agent   Agent
@@ -51,11 +52,11 @@ type Options struct {
 	Network ownership.Network
 }
 
-// Spec says how a worker is made: an instance of a class, in a job.
+// Spec describes a worker: an instance of a class, in a job.
 type Spec struct {
-	Job       string // workers of one node with the same one share their job; empty: it has its own
+	Job       string // workers on one node with the same Job share a job; empty means a job of its own
 	Tenant    core.Tenant
-	Python    string // where it is missing, Options.Runtime
+	Python    string // the interpreter's path; nodes that lack it use Options.Runtime
 	CodePaths []string
 	Package   string
 	Env       map[string]string
@@ -65,96 +66,98 @@ type Spec struct {
 	Args          []any
 	Options       yr.InvokeOptions
 
-	Term durable.Revision // of the ownership that it is made under
-	// Overcommit is the node where it starts if none has room, because what has the room waits for it.
+	Term durable.Revision // the creator's ownership term
+	// Overcommit is the node to use if the cluster is full. Set it when the work that holds the resources is waiting for this worker.
 	Overcommit core.Node
 }
 
-// Record is how a later owner finds a worker.
+// Record is the stored description through which a later owner finds a worker.
 type Record struct {
 	ID       string        `json:"id"`
 	Tenant   core.Tenant   `json:"tenant"`
 	Language yr.Language   `json:"language"`
 	Node     core.Node     `json:"node"`
 	Address  string        `json:"address"`
-	Lease    durable.Lease `json:"lease"`            // of its node
-	Fenced   bool          `json:"fenced,omitempty"` // it does not outlive that lease
-	Note     []byte        `json:"note,omitempty"`   // the owner's
+	Lease    durable.Lease `json:"lease"`            // of the worker's node
+	Fenced   bool          `json:"fenced,omitempty"` // the worker does not outlive Lease
+	Metadata []byte        `json:"note,omitempty"`   // opaque data of the owner
 
 	key string
 }
 
-// Workers is a daemon's part in the workers of the cluster. New, Open, Close.
+// Workers starts and holds workers anywhere in the cluster, and runs this node's supervisor.
 type Workers struct {
-	Room Room
+	Arbiter Arbiter
 
-	opt    Options
-	name   string // of this daemon as a holder
-	keeper keeper
-	peers  *rpc.Endpoint[question, answer]
+	opt        Options
+	name       string // identifies this daemon as a holder
+	supervisor supervisor
+	peers      *rpc.Endpoint[request, response]
 
-	life    context.Context
-	end     context.CancelFunc
-	working sync.WaitGroup
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
-	mu     sync.Mutex
-	links  map[string]*link // by the addresses of keepers
-	synced uint64
+	mu       sync.Mutex
+	links    map[string]*link // by supervisor address
+	lastSync uint64
 }
 
-// New makes Workers without any.
+// New returns a Workers that serves no requests until Open.
 func New(o Options) *Workers {
 	ws := &Workers{opt: o, name: rand.Text(), links: map[string]*link{}}
-	ws.life, ws.end = context.WithCancel(context.Background())
-	ws.keeper = keeper{opt: &ws.opt, life: ws.life, kept: map[string]*kept{}, jobs: map[string]*job{}, changed: make(chan struct{})}
-	ws.peers = rpc.New(o.Network, ws.keeper.answer)
+	ws.ctx, ws.cancel = context.WithCancel(context.Background())
+	ws.supervisor = supervisor{opt: &ws.opt, ctx: ws.ctx, workers: map[string]*localWorker{}, jobs: map[string]*job{}, changed: make(chan struct{})}
+	ws.peers = rpc.New(o.Network, ws.supervisor.handle)
 	return ws
 }
 
-// Open has this node run workers for others.
+// Open starts the supervisor.
 func (ws *Workers) Open(context.Context) error {
-	ws.working.Go(ws.peers.Serve)
-	ws.working.Go(ws.keeper.run)
+	ws.wg.Go(ws.peers.Serve)
+	ws.wg.Go(ws.supervisor.run)
 	return nil
 }
 
-// Close ends the workers of this node, and waits for them as long as ctx lasts.
+// Close stops the workers on this node, and waits for them until ctx ends.
 func (ws *Workers) Close(ctx context.Context) error {
-	ws.keeper.mu.Lock()
+	ws.supervisor.mu.Lock()
 	ws.mu.Lock()
-	ws.end()
+	ws.cancel()
 	ws.mu.Unlock()
-	ws.keeper.mu.Unlock()
-	ownership.Wait(ctx, &ws.keeper.working)
+	ws.supervisor.mu.Unlock()
+	ownership.Wait(ctx, &ws.supervisor.wg)
 	ws.peers.Close()
-	ownership.Wait(ctx, &ws.working)
+	ownership.Wait(ctx, &ws.wg)
 	return nil
 }
 
-func (ws *Workers) ask(ctx context.Context, address string, q question) (answer, error) {
-	if q.Holder = ws.name; address == ws.opt.Member.Address {
-		return ws.keeper.answer(ctx, &q)
+func (ws *Workers) call(ctx context.Context, address string, req request) (response, error) {
+	req.Holder = ws.name
+	if address == ws.opt.Member.Address {
+		return ws.supervisor.handle(ctx, &req)
 	}
-	return ws.peers.Ask(ctx, address, &q)
+	return ws.peers.Call(ctx, address, &req)
 }
 
-// Launch makes an instance on a node that has room, and says where. The code is ResourceNotEnough if none has now. A
-// detached instance is nobody's afterwards; for all others there is Start.
+// Launch creates an instance on a node with free capacity, or fails with ResourceNotEnough. Use it for detached instances, which have no
+// holder, and Start for all others.
 func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	m, o := ws.opt.Member, &s.Options
-	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, roomTimeout)
-	o.Further, _ = ctx.Value(furtherKey{}).(bool)
-	wish, err := o.Message()
+	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, scheduleTimeout)
+	o.Further, _ = ctx.Value(optionalKey{}).(bool)
+	options, err := o.Message()
 	if err != nil {
 		return r, err
 	}
-	place, err := ws.opt.Agent.Where(ctx, cmp.Or(s.Tenant, core.DefaultTenant), wish)
+	place, err := ws.opt.Agent.Where(ctx, cmp.Or(s.Tenant, core.DefaultTenant), options)
 	if err != nil {
 		return r, err
 	}
-	if o.Overcommit = place.Waits != "" && s.Overcommit != ""; o.Overcommit {
+	o.Overcommit = place.Waits != "" && s.Overcommit != ""
+	if o.Overcommit {
 		place.Node = s.Overcommit
 	}
 	if place.Node == "" {
@@ -164,13 +167,14 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if r.Address, err = ws.locate(ctx, r.Node); err != nil {
 		return r, core.E("no room", core.ResourceNotEnough, "node %s has room, and is not found: %v", r.Node, err)
 	}
-	a, err := ws.ask(ctx, r.Address, question{Start: &s})
-	if errors.Is(err, peer.ErrProtocol) { // a node of an earlier version, which runs it for this one
-		r.Node, r.Address, o.Placement, o.ScheduleTimeout = m.Node, m.Address, "", hireTimeout
-		a, err = ws.ask(ctx, r.Address, question{Start: &s})
+	resp, err := ws.call(ctx, r.Address, request{Start: &s})
+	if errors.Is(err, peer.ErrProtocol) { // an older node has no supervisor, so the local one creates the instance remotely
+		r.Node, r.Address, o.Placement, o.ScheduleTimeout = m.Node, m.Address, "", legacyScheduleTimeout
+		resp, err = ws.call(ctx, r.Address, request{Start: &s})
 	}
-	switch r.ID = a.ID; {
-	case ctx.Err() == nil && (errors.Is(err, rpc.ErrUnanswered) || errors.Is(err, core.Finalized)):
+	r.ID = resp.ID
+	switch {
+	case ctx.Err() == nil && (errors.Is(err, rpc.ErrNoResponse) || errors.Is(err, core.Finalized)):
 		err = core.E("no room", core.ResourceNotEnough, "node %s has room, but does not answer", r.Node)
 	case place.Waits != "" && (errors.Is(err, core.ResourceNotEnough) || errors.Is(err, core.ResourceConfigError)):
 		err = core.E("no room", core.ResourceNotEnough, "%s", place.Waits)
@@ -200,49 +204,52 @@ func (ws *Workers) Find(ctx context.Context, group string) (found []Record, _ er
 	return found, nil
 }
 
-// Adopt makes this daemon the holder of a worker that an earlier owner has made. The code is InstanceDuplicated if it
-// has a holder of this term or a later one; any other error means that it is of no use. A fenced one has ended then.
+// Adopt makes this daemon the holder of an earlier owner's worker. It fails with InstanceDuplicated if the worker has a holder in this term
+// or a later one. Any other error means that the worker is unusable, and that a fenced worker has stopped.
 func (ws *Workers) Adopt(ctx context.Context, r Record, term durable.Revision) (*Worker, error) {
 	if ws.holds(&r) {
 		return nil, errHeld
 	}
-	err := ws.insist(ctx, &r, question{Take: &taking{r.ID, term}})
+	err := ws.callUntilFenced(ctx, &r, request{Take: &adoptRequest{r.ID, term}})
 	if err == nil {
 		return ws.hold(r, term)
 	}
 	if errors.Is(err, core.InstanceNotFound) {
 		ws.Terminate(ctx, r.Tenant, r.ID)
-		_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // or the next owner does
+		_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // on failure, the next owner deletes it
 	}
 	return nil, err
 }
 
-// insist asks a keeper about a worker. About a fenced one it asks until it is answered, or the worker cannot run any more.
-func (ws *Workers) insist(ctx context.Context, r *Record, q question) error {
-	for over, expired := time.Now().Add(orphanTime+ownership.LeaseTime), false; ; {
-		step, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
-		if r.Fenced && !expired && ws.opt.Member.Ended(step, r.Lease) {
-			over, expired = time.Now().Add(fenceSlack), true
+// callUntilFenced sends a request to a worker's supervisor. For a fenced worker, it retries until there is a response or the worker can no
+// longer be running.
+func (ws *Workers) callUntilFenced(ctx context.Context, r *Record, req request) error {
+	for deadline, expired := time.Now().Add(orphanTimeout+ownership.LeaseTTL), false; ; {
+		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+		if r.Fenced && !expired && ws.opt.Member.LeaseExpired(attempt, r.Lease) {
+			deadline, expired = time.Now().Add(fenceGrace), true
 		}
-		err := ws.askAbout(step, r, q)
-		if cancel(); !r.Fenced || !errors.Is(err, core.Communication) || !ownership.Pause(ctx, checkEvery) {
+		err := ws.callSupervisor(attempt, r, req)
+		cancel()
+		if !r.Fenced || !errors.Is(err, core.Communication) || !retry.Sleep(ctx, checkInterval) {
 			return err
 		}
-		if time.Now().After(over) {
-			_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // or the next owner does
+		if time.Now().After(deadline) {
+			_ = durable.Delete(ctx, ws.opt.Member.Records, r.key) // on failure, the next owner deletes it
 			return core.E("node "+string(r.Node), core.WorkerLost, "it is lost, or was stopped")
 		}
 	}
 }
 
-// askAbout asks the node of a worker, wherever it is now: a record may be of an earlier start, or from the backup of another cluster.
-func (ws *Workers) askAbout(ctx context.Context, r *Record, q question) (err error) {
-	if q.Take != nil {
+// callSupervisor sends one request to a worker's node. For an adoption it resolves the node's address again, because the record may predate
+// a restart or come from another cluster's backup.
+func (ws *Workers) callSupervisor(ctx context.Context, r *Record, req request) (err error) {
+	if req.Take != nil {
 		if r.Address, err = ws.locate(ctx, r.Node); err != nil {
 			return core.E("node "+string(r.Node), core.Communication, "%s", core.Reason(err))
 		}
 	}
-	_, err = ws.ask(ctx, r.Address, q)
+	_, err = ws.call(ctx, r.Address, req)
 	return err
 }
 
@@ -253,12 +260,12 @@ func (ws *Workers) locate(ctx context.Context, node core.Node) (string, error) {
 	return ws.opt.Locate(ctx, node)
 }
 
-// Terminate ends an instance that no keeper knows: of a daemon that has crashed, or of an earlier version.
+// Terminate stops an instance that has no supervisor, because it was created by a crashed daemon or an older release.
 func (ws *Workers) Terminate(ctx context.Context, tenant core.Tenant, id string) {
-	ctx, cancel := context.WithTimeout(ctx, ownership.LeaseTime+time.Second) // a node that is not reached has ended its workers by then
+	ctx, cancel := context.WithTimeout(ctx, ownership.LeaseTTL+time.Second) // an unreachable node has stopped its workers by then
 	defer cancel()
 	if client, err := yr.Open(ctx, yr.Options{Node: ws.opt.Agent, Tenant: string(tenant)}); err == nil {
-		_ = client.Terminate(ctx, id) // mostly it has gone with its session
+		_ = client.Terminate(ctx, id) // the instance has usually ended with its session
 		_ = client.Close()
 	}
 }

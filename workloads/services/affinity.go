@@ -1,6 +1,6 @@
 package services
 
-// Session affinity of web applications. Unlike a Session it reserves no slots, and the client need not know of it.
+// Session affinity for web applications. Unlike a Session, an affinity reserves no slots, and is transparent to the client.
 
 import (
 	"crypto/sha256"
@@ -12,38 +12,38 @@ import (
 )
 
 const (
-	// TokenLength is that of the token of an instance, in hexadecimal digits.
+	// TokenLength is the length of an instance's affinity token, in hexadecimal digits.
 	TokenLength = 16
 	// MaxAffinityKeys bounds the keys that one version of a function remembers. Further keys have no affinity.
 	MaxAffinityKeys = 100_000
 )
 
-// Affinity names the instance that a request needs. If that has ended, any instance takes the request.
+// Affinity routes a request to a specific instance. If that instance has ended, any instance serves the request.
 type Affinity struct {
-	Token string // as App.Token gave it
-	Key   string // chosen by the client: requests with the same key go to the instance that had the first
+	Token string // from App.Token
+	Key   string // chosen by the client; requests with the same key go to the same instance
 }
 
-// tokenOf cannot be guessed, and is the same for the next owner of the instance.
+// tokenOf derives an instance's affinity token. The token cannot be guessed, and stays the same under a new owner.
 func tokenOf(h *host) string {
 	sum := sha256.Sum256([]byte("affinity " + h.Socket + h.Secret))
 	return hex.EncodeToString(sum[:TokenLength/2])
 }
 
-// boundTo returns the instance of a request's affinity while that can serve it. An instance of an earlier
-// release does so until its last request has ended.
-func (p *line) boundTo(r *Request) *instance {
-	in := p.v.s.byToken[r.Affinity.Token]
+// boundTo returns the instance that a request's affinity names, or nil if that instance cannot serve. An instance of an earlier release
+// serves until its last request ends.
+func (q *requestQueue) boundTo(r *Request) *instance {
+	in := q.v.s.byToken[r.Affinity.Token]
 	if in == nil {
-		in = p.byKey[keyOf(r)]
+		in = q.byKey[keyOf(r)]
 	}
-	if in == nil || in.p.v != p.v || in.p.key != p.key || in.broken || in.Life.Err() != nil || in.Err() != nil {
+	if in == nil || in.queue.v != q.v || in.queue.key != q.key || in.broken || in.Ctx.Err() != nil || in.Err() != nil {
 		return nil
 	}
 	return in
 }
 
-// keyOf bounds the size of a key.
+// keyOf returns a request's affinity key, hashed if it is long.
 func keyOf(r *Request) string {
 	if len(r.Affinity.Key) <= sha256.Size {
 		return r.Affinity.Key
@@ -52,73 +52,74 @@ func keyOf(r *Request) string {
 	return string(sum[:])
 }
 
-// pickFor returns the instance for a request without a session; nil if it must wait.
+// pickFor returns the instance for a request without a session, or nil if the request must wait.
 //
 // hot: once per request.
-func (p *line) pickFor(r *Request, now time.Time) *instance {
+func (q *requestQueue) pickFor(r *Request, now time.Time) *instance {
 	if r.Affinity == (Affinity{}) {
-		return p.pick(1)
+		return q.pick(1)
 	}
-	in := p.boundTo(r)
+	in := q.boundTo(r)
 	switch {
 	case in == nil:
-		if in = p.pick(1); in == nil || r.Affinity.Key == "" {
+		in = q.pick(1)
+		if in == nil || r.Affinity.Key == "" {
 			return in
 		}
-		if key := keyOf(r); len(p.byKey) < MaxAffinityKeys || p.byKey[key] != nil {
-			p.byKey[key] = in
+		if key := keyOf(r); len(q.byKey) < MaxAffinityKeys || q.byKey[key] != nil {
+			q.byKey[key] = in
 		}
-	case in.used >= in.job.f.Service.Concurrency:
+	case in.used >= in.revision.f.Service.Concurrency:
 		return nil
 	}
-	in.visit(now)
+	in.touchAffinity(now)
 	return in
 }
 
-// visit keeps an instance from being scaled in for the idle time of its function.
-func (in *instance) visit(now time.Time) {
-	if in.visited.IsZero() && !in.Leaving() {
+// touchAffinity pins an instance for its function's idle time.
+func (in *instance) touchAffinity(now time.Time) {
+	if in.affinityUsed.IsZero() && !in.Draining() {
 		in.Pins++
-	} else if in.visited.IsZero() {
+	} else if in.affinityUsed.IsZero() {
 		return
 	}
-	in.visited = now
+	in.affinityUsed = now
 }
 
-// expireVisits lets go of instances whose sessions are idle, or whose node is being drained.
-func (p *line) expireVisits(now time.Time) {
-	for _, in := range p.Ready {
-		idle := in.Running() == 0 && now.Sub(in.visited) >= seconds(p.v.f.Service.IdleTime)
-		if !in.visited.IsZero() && (idle || in.Leaving()) {
-			in.visited = time.Time{}
+// expireAffinity unpins instances whose affinity sessions are idle, or whose node is draining.
+func (q *requestQueue) expireAffinity(now time.Time) {
+	for _, in := range q.Ready {
+		idle := in.Running() == 0 && now.Sub(in.affinityUsed) >= seconds(q.v.f.Service.IdleTime)
+		if !in.affinityUsed.IsZero() && (idle || in.Draining()) {
+			in.affinityUsed = time.Time{}
 			in.Pins--
 		}
 	}
 }
 
-// forgetAffinity is told that an instance has ended.
+// forgetAffinity removes the token and keys of an instance that has ended.
 func (in *instance) forgetAffinity() {
-	if s := in.job.s; s.byToken[in.token] == in {
+	if s := in.revision.s; s.byToken[in.token] == in {
 		delete(s.byToken, in.token)
 	}
-	maps.DeleteFunc(in.p.byKey, func(_ string, bound *instance) bool { return bound == in })
+	maps.DeleteFunc(in.queue.byKey, func(_ string, bound *instance) bool { return bound == in })
 }
 
-// BeginSession says that the answer gives the client the instance's token.
+// BeginSession pins the instance. Call it when a response gives the client the instance's token.
 func (a *App) BeginSession() {
 	a.s.mu.Lock()
 	defer a.s.mu.Unlock()
-	a.in.visit(time.Now())
+	a.in.touchAffinity(time.Now())
 }
 
-// VersionOf returns the version, among those that an alias may lead to, that has the instance of an affinity.
+// VersionOf returns which of an alias's versions has the instance that a request's affinity names.
 func (s *Services) VersionOf(u core.URN, versions []string, r *Request) (core.URN, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u.Version = range versions {
 		if v := s.versions[u]; v != nil {
-			for _, p := range v.lines {
-				if p.boundTo(r) != nil {
+			for _, q := range v.queues {
+				if q.boundTo(r) != nil {
 					return u, true
 				}
 			}

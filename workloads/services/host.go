@@ -13,11 +13,11 @@ import (
 type hostClass struct {
 	language          yr.Language
 	module, name      string
-	streams, sessions bool // whether its handlers have them
+	streams, sessions bool // features that the language's handlers support
 }
 
-// hostOf returns the class for a runtime; the zero one if there is none.
-func hostOf(runtime string) hostClass {
+// hostClassFor returns the host class of a runtime, or zero if the runtime is unsupported.
+func hostClassFor(runtime string) hostClass {
 	switch {
 	case strings.HasPrefix(runtime, "python"):
 		return hostClass{language: yr.Python, module: "yr._service.host", name: "Host", streams: true, sessions: true}
@@ -29,24 +29,24 @@ func hostOf(runtime string) hostClass {
 	return hostClass{}
 }
 
-// host is an instance of that class.
+// host is an instance of a hostClass.
 type host struct {
 	*pool.Worker
-	loaded
-	address string // of its node, if it is a web application on another one
+	loadResult
+	address string // set for a web application on another node
 }
 
-// loaded is what a host has found.
-type loaded struct {
+// loadResult is a host's description of the code that it loaded.
+type loadResult struct {
 	Interface string    `json:"interface"`
 	Runtime   string    `json:"runtime"`
 	Node      core.Node `json:"node"`
-	Missing   []string  `json:"missing"` // packages that a web application needs around it
+	Missing   []string  `json:"missing"` // server packages that a web application lacks
 	Socket    string    `json:"socket"`  // where a web application listens
-	Secret    string    `json:"secret"`  // without which it takes no request
-	Sticky    bool      `json:"sticky"`  // a web application that keeps the state of its visitors
+	Secret    string    `json:"secret"`  // must accompany every request to a web application
+	Sticky    bool      `json:"sticky"`  // the web application keeps state for each client
 	Tracks    bool      `json:"tracks"`  // the host has the method finish
-	Batches   bool      `json:"batches"` // the code forms batches, so the host wants to hear of callers that leave
+	Batches   bool      `json:"batches"` // the code batches requests, so the host must learn when a caller leaves
 	Failure   *Failure  `json:"failure"`
 }
 
@@ -58,55 +58,56 @@ type missingPackages struct {
 
 func (m *missingPackages) Unwrap() error { return m.Failure }
 
-// load makes a host and calls its method inspect, or start, or both: after start it is ready for requests.
-func (j *job) load(ctx context.Context, spec pool.Spec, methods ...string) (*host, error) {
-	h, err := j.create(ctx, spec)
+// load creates a host and calls the given methods: inspect, start or both. After start, the host is ready for requests.
+func (rev *revision) load(ctx context.Context, spec pool.Spec, methods ...string) (*host, error) {
+	h, err := rev.create(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
-	limit := seconds(j.f.Service.InitTimeout)
+	limit := seconds(rev.f.Service.InitTimeout)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, method := range methods {
 		ref := h.Call(context.WithoutCancel(ctx), method)
-		h.loaded, err = yr.Get[loaded](ctx, ref)
-		switch ref.Release(); {
+		h.loadResult, err = yr.Get[loadResult](ctx, ref)
+		ref.Release()
+		switch {
 		case err != nil && ctx.Err() != nil:
-			err = InitTimeout.Errorf("loading and initializing %s took longer than %v; raise the initializer's timeout, or see `yr logs %s`", j.f.URN, limit, h.ID())
+			err = InitTimeout.Errorf("loading and initializing %s took longer than %v; raise the initializer's timeout, or see `yr logs %s`", rev.f.URN, limit, h.ID())
 		case err != nil:
-			err = Lost.Errorf("an instance of %s ended while it started: %s", j.f.URN, core.Reason(err))
+			err = Lost.Errorf("an instance of %s ended while it started: %s", rev.f.URN, core.Reason(err))
 		case h.Failure != nil:
 			err = h.Failure
 		case method == "inspect" && len(h.Missing) > 0:
 			err = &missingPackages{LoadFailed.failure("a web application needs the packages %v; add them to pip", h.Missing), h.Missing}
 		default:
-			err = j.s.locate(ctx, h)
+			err = rev.s.locate(ctx, h)
 		}
 		if err != nil {
-			j.s.working.Go(func() { h.Stop(j.s.life) })
+			rev.s.wg.Go(func() { h.Stop(rev.s.ctx) })
 			return nil, err
 		}
 	}
 	return h, nil
 }
 
-func (j *job) create(ctx context.Context, spec pool.Spec) (*host, error) {
-	w, err := j.s.opt.Workers.Start(ctx, spec)
+func (rev *revision) create(ctx context.Context, spec pool.Spec) (*host, error) {
+	w, err := rev.s.opt.Workers.Start(ctx, spec)
 	switch yr.CodeOf(err) {
 	case core.OK:
 		return &host{Worker: w}, nil
 	case yr.ResourceNotEnough:
 		return nil, core.E("no room", yr.ResourceNotEnough, "%s", core.Reason(err))
 	case yr.ResourceConfigError:
-		return nil, BadResources.Errorf("no node can run %s: %s", j.f.URN, core.Reason(err))
+		return nil, BadResources.Errorf("no node can run %s: %s", rev.f.URN, core.Reason(err))
 	case yr.InstanceExited, yr.Communication, core.InstanceEvicted:
-		return nil, Lost.Errorf("an instance of %s ended while it started: %s", j.f.URN, core.Reason(err))
+		return nil, Lost.Errorf("an instance of %s ended while it started: %s", rev.f.URN, core.Reason(err))
 	}
-	return nil, LoadFailed.Errorf("an instance of %s cannot be made: %s", j.f.URN, core.Reason(err))
+	return nil, LoadFailed.Errorf("an instance of %s cannot be made: %s", rev.f.URN, core.Reason(err))
 }
 
-// tell calls a method whose result nobody needs.
-func (h *host) tell(method string, args ...any) {
+// notify calls a method and discards the result.
+func (h *host) notify(method string, args ...any) {
 	ref := h.Call(context.Background(), method, args...)
 	<-ref.Done()
 	ref.Release()

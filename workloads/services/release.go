@@ -10,57 +10,57 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
-	"yr/workloads/ownership"
 	"yr/workloads/pool"
 )
 
-// Instances that pass from one hand to another: from the check of a release to the owner, and from owner to owner.
+// Adoption of running instances: from the trial of a new release, or from a previous owner.
 
 const (
-	// onTrial stands for the revision that a release is about to get.
-	onTrial = "trial"
-	// findTimeout bounds the search for an instance to adopt: the records may be away, and a new one is as good.
+	// trialRevision marks instances of a release that has no revision yet.
+	trialRevision = "trial"
+	// findTimeout limits the search for an instance to adopt. If the records are unavailable, a new instance is started instead.
 	findTimeout = 500 * time.Millisecond
 )
 
-// note is what the next owner must know of an instance.
-type note struct {
-	Revision string `json:"revision"`
-	Spec     string `json:"spec"` // a digest
-	Loaded   loaded `json:"loaded"`
+// metadata is what the next owner needs to adopt an instance.
+type metadata struct {
+	Revision string     `json:"revision"`
+	Spec     string     `json:"spec"` // a digest
+	Loaded   loadResult `json:"loaded"`
 }
 
-func (j *job) group() string { return "services/" + url.PathEscape(j.f.URN) }
+func (rev *revision) group() string { return "services/" + url.PathEscape(rev.f.URN) }
 
-// digest is the same for instances that are alike, wherever and for whomever they were made.
+// digest is equal for interchangeable instances, regardless of their node and owner.
 func digest(s pool.Spec) string {
 	s.Job, s.Term, s.Overcommit = "", 0, ""
 	s.Options.Affinities = slices.DeleteFunc(slices.Clone(s.Options.Affinities), func(a yr.Affinity) bool { return !a.Required })
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+v", s))) // empty is like nil, as it is in the registry
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+v", s))) // %+v prints empty and nil alike, and the registry does not distinguish them
 }
 
-func (j *job) publish(ctx context.Context, h *host, spec pool.Spec, revision string) error {
+func (rev *revision) publish(ctx context.Context, h *host, spec pool.Spec, revision string) error {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	text, _ := json.Marshal(note{revision, digest(spec), h.loaded})
-	return h.Publish(ctx, j.group(), text, false)
+	text, _ := json.Marshal(metadata{revision, digest(spec), h.loadResult})
+	return h.Publish(ctx, rev.group(), text, false)
 }
 
-// adopt returns an instance that is ready and waits for an owner; nil if there is none.
-func (j *job) adopt(ctx context.Context, spec pool.Spec) *host {
+// adopt takes over a ready instance that has no current owner. It returns nil if there is none.
+func (rev *revision) adopt(ctx context.Context, spec pool.Spec) *host {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	found, _ := j.s.opt.Workers.Find(ctx, j.group())
+	found, _ := rev.s.opt.Workers.Find(ctx, rev.group())
 	for _, r := range found {
-		var n note
-		if ctx.Err() != nil || json.Unmarshal(r.Note, &n) != nil || n.Revision != j.f.Revision && n.Revision != onTrial || n.Spec != digest(spec) {
+		var n metadata
+		if ctx.Err() != nil || json.Unmarshal(r.Metadata, &n) != nil || n.Revision != rev.f.Revision && n.Revision != trialRevision || n.Spec != digest(spec) {
 			continue
 		}
-		if w, err := j.s.opt.Workers.Adopt(ctx, r, spec.Term); err == nil {
-			h := &host{Worker: w, loaded: n.Loaded}
-			if j.s.locate(ctx, h) == nil {
+		if w, err := rev.s.opt.Workers.Adopt(ctx, r, spec.Term); err == nil {
+			h := &host{Worker: w, loadResult: n.Loaded}
+			if rev.s.locate(ctx, h) == nil {
 				return h
 			}
 			w.Release(true)
@@ -69,26 +69,26 @@ func (j *job) adopt(ctx context.Context, spec pool.Spec) *host {
 	return nil
 }
 
-// Check starts a function that need not be registered, as it will run, and notes in f what it is. A web application is
-// given the packages of its server, where they are missing. The instances wait for Serve.
+// Check starts trial instances of a function, which need not be registered, and records the detected interface in f. It adds missing server
+// packages to a web application. The instances keep running for Serve.
 func (s *Services) Check(ctx context.Context, f *core.Function) (warning string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
-	found, warning, err := s.rehearse(ctx, *f)
+	defer context.AfterFunc(s.ctx, cancel)()
+	found, warning, err := s.startTrial(ctx, *f)
 	if missing, ok := errors.AsType[*missingPackages](err); ok {
 		f.Pip = slices.Concat(f.Pip, missing.names)
-		found, warning, err = s.rehearse(ctx, *f)
+		found, warning, err = s.startTrial(ctx, *f)
 	}
 	f.Service.Interface, f.Service.Runtime, f.Service.Sticky = found.Interface, found.Runtime, found.Sticky
 	return warning, err
 }
 
-// Serve takes over the instances that Check has started, now that the function is stored. If another node has the
-// function's queue, that one does so.
+// Serve adopts the instances that Check started, once the function is stored. If another node owns the function, that node adopts them.
 func (s *Services) Serve(f *core.Function) {
 	u, _ := core.ParseURN(f.URN)
-	if f = s.opt.Registry.Get(u); f == nil || f.Kind != core.KindService || s.owners.Of(u.Draft(), time.Now()).Node != s.opt.Member.Node {
+	f = s.opt.Registry.Get(u)
+	if f == nil || f.Kind != core.KindService || s.owners.Lookup(u.Draft(), time.Now()).Node != s.opt.Member.Node {
 		return
 	}
 	s.mu.Lock()
@@ -96,33 +96,34 @@ func (s *Services) Serve(f *core.Function) {
 	known := s.versions[u] != nil
 	if v, err := s.version(u, f); err == nil {
 		v.hasTrial = v.hasTrial || !known
-		v.tend(time.Now())
+		v.reconcile(time.Now())
 	}
 }
 
 // inspect loads the code without the function's resources, which the running release may hold.
-func (s *Services) inspect(ctx context.Context, f core.Function) (loaded, error) {
+func (s *Services) inspect(ctx context.Context, f core.Function) (loadResult, error) {
 	f.CPU, f.Memory, f.Resources = 0, 0, nil
-	h, _, err := s.newJob(&f).try(ctx, stalledTimeout, "inspect")
+	h, _, err := s.newRevision(&f).startTrialInstance(ctx, stalledTimeout, "inspect")
 	if err != nil {
-		return loaded{}, err
+		return loadResult{}, err
 	}
 	h.Stop(ctx)
-	return h.loaded, nil
+	return h.loadResult, nil
 }
 
-// rehearse starts a release with its resources, initializer and lifespan while the one before it serves. The instances
-// are left for the owner, who then needs no time to change over.
-func (s *Services) rehearse(ctx context.Context, f core.Function) (found loaded, warning string, failure error) {
+// startTrial starts a release with its resources, initializer and lifespan while the previous release serves. It leaves the instances for
+// the owner, which can then switch over without a gap.
+func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadResult, warning string, failure error) {
 	f.Service = f.Service.WithDefaults()
 	u, _ := core.ParseURN(f.URN)
-	j, first := s.newJob(&f), s.opt.Registry.Get(u) == nil
+	rev, first := s.newRevision(&f), s.opt.Registry.Get(u) == nil
 	hosts, errs := make([]*host, max(1, f.Service.Instances.Min)), make(chan error)
 	var spec pool.Spec
 	for i := range hosts {
 		go func() {
-			h, made, err := j.try(ctx, time.Second, "inspect", "start")
-			if hosts[i] = h; i == 0 {
+			h, made, err := rev.startTrialInstance(ctx, time.Second, "inspect", "start")
+			hosts[i] = h
+			if i == 0 {
 				spec = made
 			}
 			errs <- err
@@ -132,14 +133,15 @@ func (s *Services) rehearse(ctx context.Context, f core.Function) (found loaded,
 		switch err := <-errs; {
 		case first && (errors.Is(err, yr.ResourceNotEnough) || errors.Is(err, BadResources)): // a node may be added later
 			warning = "no instance can start now, so requests wait or fail until a node has its resources: " + core.Reason(err)
-		case errors.Is(err, yr.ResourceNotEnough): // the release before it may hold the cards, and must end first
+		case errors.Is(err, yr.ResourceNotEnough): // the previous release may hold the accelerators until it stops
 			warning = "the new release found no room to start beside the old one, so requests wait while it starts, and `yr rollback` helps if it does not: " + core.Reason(err)
 		case err != nil:
 			failure = err
 		}
 	}
 	for _, h := range slices.DeleteFunc(hosts, func(h *host) bool { return h == nil }) {
-		if found = h.loaded; failure == nil && j.publish(ctx, h, spec, onTrial) == nil {
+		found = h.loadResult
+		if failure == nil && rev.publish(ctx, h, spec, trialRevision) == nil {
 			h.Release(false)
 		} else {
 			h.Stop(ctx)
@@ -151,16 +153,16 @@ func (s *Services) rehearse(ctx context.Context, f core.Function) (found loaded,
 	return found, warning, failure
 }
 
-// try makes an instance that no queue wants. It does not wait for CPU and memory, and for other room only so long.
-func (j *job) try(ctx context.Context, patience time.Duration, methods ...string) (*host, pool.Spec, error) {
-	spec, err := j.spec(Pool{}, j.f.Service.Instances.Min > 1)
+// startTrialInstance starts an instance outside any pool. It overcommits CPU and memory, and waits up to timeout for other resources.
+func (rev *revision) startTrialInstance(ctx context.Context, timeout time.Duration, methods ...string) (*host, pool.Spec, error) {
+	spec, err := rev.spec(PoolKey{}, rev.f.Service.Instances.Min > 1)
 	if err != nil {
 		return nil, spec, err
 	}
-	spec.Overcommit = j.s.opt.Member.Node
+	spec.Overcommit = rev.s.opt.Member.Node
 	for begun := time.Now(); ; {
-		h, err := j.load(ctx, spec, methods...)
-		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > patience || !ownership.Pause(ctx, tendEvery) {
+		h, err := rev.load(ctx, spec, methods...)
+		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > timeout || !retry.Sleep(ctx, reconcileInterval) {
 			return h, spec, err
 		}
 	}

@@ -21,11 +21,11 @@ const (
 	recordsTimeout   = 20 * time.Second
 )
 
-// Session names the session of a request. Its requests run in one instance.
+// Session identifies the session of a request. All requests of a session run on one instance.
 type Session struct {
-	ID    string        // empty: there is none
-	TTL   time.Duration // for which it keeps its slots after its last request
-	Slots int           // that are its own; 0: one, -1: all of the instance
+	ID    string        // empty means no session
+	TTL   time.Duration // how long the session keeps its slots after its last request
+	Slots int           // slots to reserve; 0 means one, and -1 the whole instance
 }
 
 func (s Session) check(of *core.Service) error {
@@ -43,43 +43,43 @@ func (s Session) slots(of *core.Service) int {
 	return min(cmp.Or(s.Slots, 1), of.Concurrency)
 }
 
-// pin is a session while it has an instance.
+// pin binds a session to an instance.
 type pin struct {
 	id      string
-	number  uint64 // by which the host knows it: a later pin of the same id is another
+	number  uint64 // identifies the pin to the host; a later pin with the same id has a new number
 	in      *instance
 	slots   int
 	running int
 	ttl     time.Duration
 	until   time.Time
 
-	history sync.Mutex // of the rest, and held while the records are asked
-	opened  bool       // the host has the histories
-	stored  int        // the number of their last change that the records have
-	deleted bool
+	historyMu sync.Mutex // guards the fields below, and is held during I/O
+	opened    bool       // the host has the histories
+	stored    int        // the sequence number of the last stored change
+	deleted   bool
 }
 
-// join counts a request in its session, which is given an instance if it has none. nil: it must wait.
-func (p *line) join(s Session) *pin {
-	service := &p.v.f.Service
-	found := p.pins[s.ID]
+// join adds a request to its session, pinning the session to an instance if necessary. It returns nil if the request must wait.
+func (q *requestQueue) join(s Session) *pin {
+	service := &q.v.f.Service
+	found := q.pins[s.ID]
 	if found == nil {
 		slots := s.slots(service)
-		in := p.pick(slots)
+		in := q.pick(slots)
 		if in == nil {
 			return nil
 		}
-		p.v.s.pins++
-		found = &pin{id: s.ID, number: p.v.s.pins, in: in, slots: slots}
-		p.pins[s.ID] = found
+		q.v.s.lastPin++
+		found = &pin{id: s.ID, number: q.v.s.lastPin, in: in, slots: slots}
+		q.pins[s.ID] = found
 		in.Pins++
-		in.take(slots)
+		in.addUsed(slots)
 	}
-	most := found.slots
-	if service.Sessions { // they take turns in the host, and one that waits there must let in the one that notifies it
-		most++
+	limit := found.slots
+	if service.Sessions { // the host serializes these requests, and a request that waits there must let in the request that wakes it
+		limit++
 	}
-	if found.running >= most {
+	if found.running >= limit {
 		return nil
 	}
 	found.running++
@@ -89,40 +89,41 @@ func (p *line) join(s Session) *pin {
 
 func (p *pin) leave(now time.Time) {
 	p.running--
-	if p.until = now.Add(p.ttl); p.running == 0 && (p.ttl == 0 || p.in.IsRetired()) {
+	p.until = now.Add(p.ttl)
+	if p.running == 0 && (p.ttl == 0 || p.in.IsRetired()) {
 		p.drop()
 	}
 }
 
-// drop frees the slots of a session. It may be called again.
+// drop frees a session's slots. It is idempotent.
 func (p *pin) drop() {
 	in := p.in
-	if in.p.pins[p.id] != p {
+	if in.queue.pins[p.id] != p {
 		return
 	}
-	delete(in.p.pins, p.id)
+	delete(in.queue.pins, p.id)
 	in.Pins--
-	in.take(-p.slots)
-	if in.job.f.Service.Sessions && !in.IsRetired() {
-		in.p.v.s.working.Go(func() { in.tell("close_session", p.number) })
+	in.addUsed(-p.slots)
+	if in.revision.f.Service.Sessions && !in.IsRetired() {
+		in.queue.v.s.wg.Go(func() { in.notify("close_session", p.number) })
 	}
 }
 
-func (p *line) expirePins(now time.Time) {
-	for _, pin := range p.pins {
+func (q *requestQueue) expirePins(now time.Time) {
+	for _, pin := range q.pins {
 		if pin.running == 0 && now.After(pin.until) {
 			pin.drop()
 		}
 	}
 }
 
-// hasSessions reports whether any version of a function has one. They are in the memory of its owner and its instances.
+// hasSessions reports whether any version of a function has a session. Sessions exist only in the memory of the owner and the instances.
 func (s *Services) hasSessions(draft core.URN) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for u, v := range s.versions {
-		for _, p := range v.lines {
-			if u.Draft() == draft && len(p.pins) > 0 {
+		for _, q := range v.queues {
+			if u.Draft() == draft && len(q.pins) > 0 {
 				return true
 			}
 		}
@@ -130,21 +131,21 @@ func (s *Services) hasSessions(draft core.URN) bool {
 	return false
 }
 
-// historyKey is shared by no function that has the name later.
+// historyKey includes the function's creation time, so a later function with the same name has separate histories.
 func historyKey(f *core.Function, session string) string {
 	return fmt.Sprintf("%s%s/%d/%s", historyPrefix, f.URN, f.Created.UnixMilli(), url.PathEscape(session))
 }
 
-// open gives the host what the session remembers, once.
-func (s *Services) open(ctx context.Context, p *pin) error {
-	p.history.Lock()
-	defer p.history.Unlock()
+// openSession sends a session's stored histories to its host, once per pin.
+func (s *Services) openSession(ctx context.Context, p *pin) error {
+	p.historyMu.Lock()
+	defer p.historyMu.Unlock()
 	if p.opened {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	record, _, err := s.opt.Records.Get(ctx, historyKey(p.in.job.f, p.id))
+	record, _, err := s.opt.Records.Get(ctx, historyKey(p.in.revision.f, p.id))
 	if err != nil {
 		return fmt.Errorf("the histories of session %q cannot be read, so the request did not run: %w", p.id, err)
 	}
@@ -155,16 +156,16 @@ func (s *Services) open(ctx context.Context, p *pin) error {
 	return err
 }
 
-// store keeps the histories of a session, unless later ones are kept.
-func (s *Services) store(p *pin, change int, histories string) error {
-	p.history.Lock()
-	defer p.history.Unlock()
+// storeHistories stores a session's histories, unless newer ones are stored.
+func (s *Services) storeHistories(p *pin, change int, histories string) error {
+	p.historyMu.Lock()
+	defer p.historyMu.Unlock()
 	if change <= p.stored || p.deleted {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.life, recordsTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, recordsTimeout)
 	defer cancel()
-	write := durable.Write{Key: historyKey(p.in.job.f, p.id), Value: []byte(histories), TTL: historyRetention}
+	write := durable.Write{Key: historyKey(p.in.revision.f, p.id), Value: []byte(histories), TTL: historyRetention}
 	if _, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{write}}); err != nil {
 		return fmt.Errorf("the handler has run, but the histories of session %q cannot be stored: %w", p.id, err)
 	}
@@ -172,7 +173,7 @@ func (s *Services) store(p *pin, change int, histories string) error {
 	return nil
 }
 
-// Pinned returns the version of a function that has a session, among those that an alias may lead to.
+// Pinned returns which of an alias's versions has a session.
 func (s *Services) Pinned(u core.URN, versions []string, session string) (core.URN, bool) {
 	for _, u.Version = range versions {
 		if len(s.pinsOf(u, session)) > 0 {
@@ -186,8 +187,8 @@ func (s *Services) pinsOf(u core.URN, session string) (pins []*pin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v := s.versions[u]; v != nil {
-		for _, p := range v.lines {
-			if pin := p.pins[session]; pin != nil {
+		for _, q := range v.queues {
+			if pin := q.pins[session]; pin != nil {
 				pins = append(pins, pin)
 			}
 		}
@@ -199,7 +200,7 @@ func noSession(u core.URN, session string) error {
 	return NoSession.Errorf("%s has no session %.70q; one begins with its first request, and ends its TTL after the last", u, session)
 }
 
-// Interrupt tells the requests of a session that run now to stop.
+// Interrupt signals a session's running requests to stop.
 func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) error {
 	pins := s.pinsOf(u, session)
 	if len(pins) == 0 {
@@ -208,12 +209,13 @@ func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) er
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	for _, p := range pins {
-		if !p.in.job.f.Service.Sessions {
+		if !p.in.revision.f.Service.Sessions {
 			return BadRequest.Errorf("the sessions of %s cannot be interrupted; register it with enableAgentSession", u)
 		}
 		ref := p.in.Call(ctx, "interrupt", p.number)
 		err := ref.Wait(ctx)
-		if ref.Release(); err != nil {
+		ref.Release()
+		if err != nil {
 			return err
 		}
 	}
@@ -224,9 +226,9 @@ func (s *Services) Interrupt(ctx context.Context, u core.URN, session string) er
 func (s *Services) EndSession(ctx context.Context, u core.URN, f *core.Function, session string) error {
 	pins := s.pinsOf(u, session)
 	for _, p := range pins {
-		p.history.Lock()
+		p.historyMu.Lock()
 		p.deleted = true
-		p.history.Unlock()
+		p.historyMu.Unlock()
 		s.mu.Lock()
 		p.drop()
 		s.mu.Unlock()
@@ -248,9 +250,9 @@ func (s *Services) EndContext(u core.URN, context string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v := s.versions[u]; v != nil {
-		for key, p := range v.lines {
+		for key, q := range v.queues {
 			if key.Context == context {
-				p.reset((*instance).Retire)
+				q.reset((*instance).Retire)
 			}
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Compensation. An invocation with undo calls does not end badly at once: further attempts make those calls first.
+// Compensation. Before an invocation with undo calls ends without success, further attempts run those calls.
 
 func (v *Invocation) undoOrEnd(s State, now Time) {
 	if !v.CanUndo {
@@ -18,7 +18,7 @@ func (v *Invocation) undoOrEnd(s State, now Time) {
 
 func (v *Invocation) endUndoAttempt(p *Policy, now Time) {
 	a, tries := v.Last(), 0
-	for i := len(v.Attempts) - 1; i >= v.Forgiven && v.Attempts[i].Undo; i-- {
+	for i := len(v.Attempts) - 1; i >= v.RetryBase && v.Attempts[i].Undo; i-- {
 		tries++
 	}
 	switch {
@@ -31,11 +31,11 @@ func (v *Invocation) endUndoAttempt(p *Policy, now Time) {
 		v.Warn(fmt.Sprintf("UndoFailed: some steps were not undone in %d attempts: %s", tries, failure))
 		v.end(v.Undoing, now)
 	default:
-		v.State, v.NotBefore = Waiting, now.Add(p.pause(v.ID, tries))
+		v.State, v.NotBefore = Waiting, now.Add(p.retryDelay(v.ID, tries))
 	}
 }
 
-// LastRun is the latest attempt that ran the function, and so has its result or error; or an empty one.
+// LastRun returns the latest attempt that ran the function rather than undo calls, or an empty attempt.
 func (v *Invocation) LastRun() *Attempt {
 	for i := range slices.Backward(v.Attempts) {
 		if !v.Attempts[i].Undo {

@@ -9,13 +9,14 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/answer"
+	"yr/gateway/httpapi"
+	"yr/pkg/httpclient"
 	"yr/pkg/yr"
 )
 
 const (
-	queryTimeout   = 20 * time.Second
-	maxQueryAnswer = 16 << 20
+	queryTimeout     = 20 * time.Second
+	maxQueryResponse = 16 << 20
 )
 
 // Prometheus is the server that PromQL is passed to.
@@ -24,28 +25,28 @@ type Prometheus struct {
 	TLS     func() (*tls.Config, error) // nil: plain HTTP
 }
 
-// query returns Prometheus's own answer, with its status.
+// query returns Prometheus's own response, with its status.
 func (p Prometheus) query(w http.ResponseWriter, r *http.Request) {
 	if p.Address == "" {
-		answer.NotOffered(w, "no Prometheus is configured; set values.dashboard.prometheus.address, or read /metrics")
+		httpapi.NotOffered(w, "no Prometheus is configured; set values.dashboard.prometheus.address, or read /metrics")
 		return
 	}
-	status, body, err := p.ask(r.Context(), r.URL.Query().Get("query"))
+	status, body, err := p.fetch(r.Context(), r.URL.Query().Get("query"))
 	if err != nil {
 		fail(w, codeFrontend, yr.Wrap("ask Prometheus at "+p.Address, yr.Communication, err))
 		return
 	}
-	answer.Write(w, status, body)
+	httpapi.Write(w, status, body)
 }
 
-func (p Prometheus) ask(ctx context.Context, query string) (status int, body json.RawMessage, err error) {
+func (p Prometheus) fetch(ctx context.Context, query string) (status int, body json.RawMessage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	target := url.URL{Scheme: "http", Host: p.Address, Path: "/api/v1/query", RawQuery: url.Values{"query": {query}}.Encode()}
-	transport := &http.Transport{DisableKeepAlives: true}
+	var options httpclient.Options
 	if p.TLS != nil {
 		target.Scheme = "https"
-		if transport.TLSClientConfig, err = p.TLS(); err != nil {
+		if options.TLS, err = p.TLS(); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -53,11 +54,11 @@ func (p Prometheus) ask(ctx context.Context, query string) (status int, body jso
 	if err != nil {
 		return 0, nil, err
 	}
-	response, err := transport.RoundTrip(request)
+	response, err := httpclient.New(options).Transport.RoundTrip(request)
 	if err != nil {
 		return 0, nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	err = json.NewDecoder(io.LimitReader(response.Body, maxQueryAnswer)).Decode(&body)
+	err = json.NewDecoder(io.LimitReader(response.Body, maxQueryResponse)).Decode(&body)
 	return response.StatusCode, body, err
 }

@@ -1,4 +1,4 @@
-// Package rpc carries the questions that the workloads of one daemon put to those of another.
+// Package rpc carries requests between the workloads of different daemons.
 package rpc
 
 import (
@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"yr/pkg/httpclient"
 	"yr/pkg/portable"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
@@ -17,81 +18,78 @@ import (
 
 const (
 	dialTimeout = 2 * time.Second
-	// A question may take as long as it likes, while the other daemon answers pings.
+	// A request has no deadline of its own as long as the other daemon responds to pings.
 	pingAfter, pingTimeout = time.Second, 3 * time.Second
 )
 
-// ErrUnanswered is in the error of a question that the other daemon may or may not have had.
-var ErrUnanswered = errors.New("it does not answer")
+// ErrNoResponse marks a failed request that the other daemon may or may not have received.
+var ErrNoResponse = errors.New("it does not answer")
 
-// Network is one protocol of the authenticated connections between nodes.
+// Network provides authenticated connections between nodes for one protocol.
 type Network struct {
 	Listener net.Listener
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Endpoint asks, and answers. Questions and answers are plain data. New, Serve, Close.
-type Endpoint[Q, A any] struct {
+// Endpoint is both a client and a server. Requests and responses are encoded by pkg/portable, so their field names are part of the
+// protocol.
+type Endpoint[Req, Resp any] struct {
 	network   Network
-	answer    func(context.Context, *Q) (A, error)
+	handle    func(context.Context, *Req) (Resp, error)
 	server    http.Server
-	transport http.Transport
+	transport *http.Transport
 }
 
-type reply[A any] struct {
-	Answer A
+type reply[Resp any] struct {
+	Answer Resp
 	Code   core.Code
 	Reason string
 	Raised *yr.Exception
 }
 
-// New makes one that answers nobody yet.
-func New[Q, A any](n Network, answer func(context.Context, *Q) (A, error)) *Endpoint[Q, A] {
-	e := &Endpoint[Q, A]{network: n, answer: answer}
+// New returns an Endpoint that passes requests to handle once Serve runs.
+func New[Req, Resp any](n Network, handle func(context.Context, *Req) (Resp, error)) *Endpoint[Req, Resp] {
+	e := &Endpoint[Req, Resp]{network: n, handle: handle}
 	protocols, pings := new(http.Protocols), &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout}
 	protocols.SetUnencryptedHTTP2(true)
 	e.server.Handler, e.server.Protocols, e.server.HTTP2, e.server.ReadHeaderTimeout = e, protocols, pings, time.Minute
-	e.transport.Protocols, e.transport.HTTP2, e.transport.IdleConnTimeout = protocols, pings, 30*time.Second
-	e.transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		return n.Dial(ctx, address)
-	}
+	e.transport = httpclient.New(httpclient.Options{Dial: n.Dial, DialTimeout: dialTimeout, MaxIdlePerHost: 2}).Transport.(*http.Transport)
+	e.transport.Protocols, e.transport.HTTP2 = protocols, pings
 	return e
 }
 
-// Serve answers until Close.
-func (e *Endpoint[Q, A]) Serve() { _ = e.server.Serve(e.network.Listener) }
+// Serve handles requests until Close.
+func (e *Endpoint[Req, Resp]) Serve() { _ = e.server.Serve(e.network.Listener) }
 
-// Close ends all connections.
-func (e *Endpoint[Q, A]) Close() {
+// Close closes the listener and all connections.
+func (e *Endpoint[Req, Resp]) Close() {
 	e.transport.CloseIdleConnections()
 	_ = e.server.Close()
 	_ = e.network.Listener.Close()
 }
 
-// Ask returns the answer of the daemon at an address, or its error with the code that it had there.
-func (e *Endpoint[Q, A]) Ask(ctx context.Context, address string, q *Q) (none A, _ error) {
-	body, err := portable.Append(nil, q, nil)
+// Call sends a request to the daemon at address. An error from the remote handler keeps its code.
+func (e *Endpoint[Req, Resp]) Call(ctx context.Context, address string, req *Req) (zero Resp, _ error) {
+	body, err := portable.Append(nil, req, nil)
 	if err != nil {
-		return none, core.Wrap("ask "+address, core.ParamInvalid, err)
+		return zero, core.Wrap("ask "+address, core.ParamInvalid, err)
 	}
-	var r reply[A]
-	if body, err = e.exchange(ctx, address, body); err == nil {
+	var r reply[Resp]
+	if body, err = e.roundTrip(ctx, address, body); err == nil {
 		err = portable.Decode(body, &r, nil)
 	}
 	switch {
 	case err != nil:
-		return none, &core.Error{Op: address, Code: core.Communication, Err: errors.Join(ErrUnanswered, err)}
+		return zero, &core.Error{Op: address, Code: core.Communication, Err: errors.Join(ErrNoResponse, err)}
 	case r.Raised != nil:
-		return none, &core.Error{Op: address, Code: r.Code, Err: r.Raised}
+		return zero, &core.Error{Op: address, Code: r.Code, Err: r.Raised}
 	case r.Code != core.OK:
-		return none, core.E(address, r.Code, "%s", r.Reason)
+		return zero, core.E(address, r.Code, "%s", r.Reason)
 	}
 	return r.Answer, nil
 }
 
-func (e *Endpoint[Q, A]) exchange(ctx context.Context, address string, body []byte) ([]byte, error) {
+func (e *Endpoint[Req, Resp]) roundTrip(ctx context.Context, address string, body []byte) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v1", bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -104,21 +102,21 @@ func (e *Endpoint[Q, A]) exchange(ctx context.Context, address string, body []by
 	return io.ReadAll(response.Body)
 }
 
-// ServeHTTP answers another daemon.
-func (e *Endpoint[Q, A]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var q Q
-	var said reply[A]
+// ServeHTTP handles a request from another daemon.
+func (e *Endpoint[Req, Resp]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var req Req
+	var response reply[Resp]
 	body, err := io.ReadAll(r.Body)
 	if err == nil {
-		err = portable.Decode(body, &q, nil)
+		err = portable.Decode(body, &req, nil)
 	}
 	if err == nil {
-		said.Answer, err = e.answer(r.Context(), &q)
+		response.Answer, err = e.handle(r.Context(), &req)
 	}
 	if err != nil {
-		said = reply[A]{Code: core.CodeOf(err), Reason: core.Reason(err)}
-		said.Raised, _ = errors.AsType[*yr.Exception](err)
+		response = reply[Resp]{Code: core.CodeOf(err), Reason: core.Reason(err)}
+		response.Raised, _ = errors.AsType[*yr.Exception](err)
 	}
-	body, _ = portable.Append(nil, &said, nil) // or the other end finds no answer in it
+	body, _ = portable.Append(nil, &response, nil) // on failure, the caller gets a body that it cannot decode
 	_, _ = w.Write(body)
 }

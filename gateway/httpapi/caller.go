@@ -1,0 +1,75 @@
+package httpapi
+
+// The caller of a request. The gateway has authenticated it and checked its role before any handler runs.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+
+	"yr/pkg/tokens"
+	"yr/pkg/yr"
+)
+
+type (
+	tokenKey   struct{}
+	subjectKey struct{}
+)
+
+// WithCaller marks a request as made with a tenant's token.
+func WithCaller(ctx context.Context, t *tokens.Token) context.Context {
+	return context.WithValue(ctx, tokenKey{}, t)
+}
+
+// Caller returns the token of a request. For an administrator, only the role is set.
+func Caller(ctx context.Context) tokens.Token {
+	if t, ok := ctx.Value(tokenKey{}).(*tokens.Token); ok {
+		return *t
+	}
+	return tokens.Token{Role: tokens.Admin}
+}
+
+// CallerTenant returns the tenant that a request is confined to, or "" for an administrator.
+func CallerTenant(ctx context.Context) yr.Tenant { return Caller(ctx).Tenant }
+
+// SeesSecrets reports whether the response may hold the values of environment variables.
+func SeesSecrets(ctx context.Context) bool {
+	role := Caller(ctx).Role
+	return role == tokens.Admin || role == tokens.Developer
+}
+
+// WithAuditSubject returns a context in which SetAuditSubject writes to subject.
+func WithAuditSubject(ctx context.Context, subject *string) context.Context {
+	return context.WithValue(ctx, subjectKey{}, subject)
+}
+
+// SetAuditSubject records what a request changes, for routes whose path does not name it. Call it before responding.
+func SetAuditSubject(ctx context.Context, subject string) {
+	if into, ok := ctx.Value(subjectKey{}).(*string); ok {
+		*into = subject
+	}
+}
+
+// ErrForbidden is wrapped by errors for a caller who is authenticated but lacks permission. They have the code yr.Unauthorized
+// and the status 403.
+var ErrForbidden = errors.New("forbidden")
+
+type forbidden struct{ error }
+
+func (f forbidden) Unwrap() []error { return []error{f.error, ErrForbidden} }
+
+// Forbidden returns an error that wraps ErrForbidden.
+func Forbidden(format string, args ...any) error {
+	return forbidden{yr.E("authorize", yr.Unauthorized, format, args...)}
+}
+
+// WrongTenant returns the error for a token that names another tenant's resource. The message does not reveal that tenant.
+func WrongTenant(own yr.Tenant, kind, name string) error {
+	return Forbidden("the token is for tenant %s, and %s %.140q is not its own; use a token of the right tenant", own, kind, name)
+}
+
+// HeaderTenant returns the tenant in X-Tenant-Id, or the default tenant. The gateway sets that header for a tenant's token.
+func HeaderTenant(r *http.Request) yr.Tenant {
+	return cmp.Or(yr.Tenant(r.Header.Get("X-Tenant-Id")), yr.DefaultTenant)
+}

@@ -1,0 +1,76 @@
+package httpapi
+
+// The requests and responses of sandboxes.
+
+// SandboxesPath is the prefix of the routes of sandboxes.
+const SandboxesPath = "/api/sandbox/v1/sandboxes"
+
+// SandboxSpec describes a new sandbox.
+type SandboxSpec struct {
+	Name          string            `json:"name,omitempty"`
+	Namespace     string            `json:"namespace,omitempty"`
+	Runtime       string            `json:"runtime,omitempty"`
+	Ports         []string          `json:"ports,omitempty"` // PORT or PROTOCOL:PORT
+	CPU           float64           `json:"cpu,omitempty"`
+	Memory        float64           `json:"memory,omitempty"`
+	Env           map[string]string `json:"env,omitempty"`
+	IdleTimeout   int32             `json:"idleTimeoutSeconds,omitempty"`
+	CreateTimeout int32             `json:"createTimeoutSeconds,omitempty"`
+
+	// These need a container or a tunnel gateway, and are rejected.
+	Image  string `json:"image,omitempty"`
+	Rootfs any    `json:"rootfs,omitempty"`
+	Mounts []any  `json:"mounts,omitempty"`
+	Tunnel struct {
+		Enabled bool `json:"enabled"`
+	} `json:"tunnel,omitzero"`
+}
+
+// SandboxCreated is a new sandbox.
+type SandboxCreated struct {
+	SandboxID  string         `json:"sandboxId"`
+	InstanceID string         `json:"instanceId"`
+	Status     string         `json:"status"`
+	URLs       map[int]string `json:"urls,omitempty"` // by port
+}
+
+// SandboxEnvelope is openYuanrong's response format. Data holds encoded JSON.
+type SandboxEnvelope struct {
+	Code    int    `json:"code"`
+	Message string `json:"message"`
+	Data    []byte `json:"data"`
+}
+
+// SandboxCommand is a request to start a command.
+type SandboxCommand struct {
+	Argv     []string `json:"argv"`
+	Terminal string   `json:"terminal,omitempty"` // the value of $TERM; empty means pipes
+	TerminalSize
+}
+
+// TerminalSize is the size of a terminal.
+type TerminalSize struct {
+	Rows    uint16 `json:"rows,omitempty"`
+	Columns uint16 `json:"columns,omitempty"`
+}
+
+// CommandRef names a command that runs.
+type CommandRef struct {
+	Sandbox string `json:"sandbox"` // its ID
+	Number  string `json:"number"`
+}
+
+// CommandInput is sent to a running command. The response is the number of bytes of Data accepted.
+type CommandInput struct {
+	Data  []byte `json:"data,omitempty"`
+	Close bool   `json:"close,omitempty"` // end of input
+	Kill  bool   `json:"kill,omitempty"`  // kill the command; no more output will be fetched
+	TerminalSize
+}
+
+// CommandOutput is what a command has printed since the last poll.
+type CommandOutput struct {
+	Stdout   []byte `json:"stdout,omitempty"`
+	Stderr   []byte `json:"stderr,omitempty"`
+	ExitCode *int   `json:"exit_code,omitempty"` // set with the last output
+}
