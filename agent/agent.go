@@ -23,11 +23,15 @@ import (
 
 	"yr/agent/devices"
 	"yr/agent/fetch"
+	"yr/agent/instances"
+	"yr/agent/jobs"
 	"yr/agent/launch"
 	"yr/agent/line"
+	"yr/agent/names"
 	"yr/agent/records"
 	"yr/agent/route"
 	"yr/agent/session"
+	"yr/agent/workers"
 	"yr/master/client"
 	"yr/pkg/descriptors"
 	"yr/pkg/durable"
@@ -60,7 +64,7 @@ type Listener interface {
 
 // Launcher starts and ends worker processes. The methods are those of launch.Launcher.
 type Launcher interface {
-	route.Launcher
+	workers.Launcher
 	Survivors() []launch.Survivor
 	Adopt(worker yr.ID, pid int) error
 	Match(ctx context.Context, language, interpreter, version string) string
@@ -82,7 +86,7 @@ type Options struct {
 	Master    bool
 	Listener  Listener
 	Store     *store.Store
-	Registry  route.Registry
+	Registry  names.Registry
 	Functions *functions.Registry // opened; nil: no function is registered
 	Client    *client.Client      // of the leader; opened. nil, with Peers: there are no other nodes
 	Peers     *peer.Peers
@@ -94,7 +98,7 @@ type Options struct {
 	Disk      *store.Disk       // opened; for objects that memory has no room for; nil: they stay
 	Restarted bool              // a daemon of this node crashed and this one takes over
 	Launcher  Launcher          // opened; its OnStarted and OnExit call WorkerStarted and WorkerExited
-	Measures  route.Measures    // takes what user code measures; may be nil
+	Measures  workers.Measures  // takes what user code measures; may be nil
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 	Log       zerolog.Logger
 
@@ -148,13 +152,13 @@ func New(opt Options) *Agent {
 		cluster = &others{own: opt.Node, client: opt.Client, peers: opt.Peers}
 		tag = opt.Client.Tag()
 	}
-	var kept route.Keeper
+	var kept instances.Records
 	var ofTenant func(yr.Tenant) route.Records
 	if opt.Records != nil {
 		kept = keeper{opt.Records}
 		ofTenant = func(tenant yr.Tenant) route.Records { return records.New(opt.Records, tenant) }
 	}
-	var registered route.Functions
+	var registered jobs.Functions
 	if opt.Functions != nil {
 		registered = opt.Functions
 	}

@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"yr/agent/peers"
 	"yr/agent/route"
+	"yr/agent/workers"
 	"yr/master"
 	"yr/master/client"
 	"yr/pkg/peer"
@@ -32,7 +34,7 @@ var _ route.Cluster = (*others)(nil)
 
 func (o *others) Kick() { o.client.Kick() }
 
-func (o *others) Sample() []route.Candidate {
+func (o *others) Sample() []workers.Candidate {
 	sample := o.client.Sample()
 	o.mu.Lock()
 	if len(sample) != len(o.sample) || len(sample) > 0 && &sample[0] != &o.sample[0] {
@@ -40,13 +42,13 @@ func (o *others) Sample() []route.Candidate {
 	}
 	heard := o.heard
 	o.mu.Unlock()
-	list := make([]route.Candidate, 0, len(sample))
+	list := make([]workers.Candidate, 0, len(sample))
 	for i := range sample {
 		n := &sample[i]
 		if n.ID == o.own {
 			continue
 		}
-		list = append(list, route.Candidate{Heard: heard, Node: scheduler.Node{
+		list = append(list, workers.Candidate{Heard: heard, Node: scheduler.Node{
 			ID: n.ID, Capacity: n.Capacity, Available: n.Available, Labels: n.Labels, Cordoned: n.Cordoned,
 		}})
 	}
@@ -92,7 +94,7 @@ func (o *others) SlotsAlone(version uint64, slots []yr.Slot) { o.client.SlotsAlo
 
 // Link knows the address of any node that the leader named or that has connected
 // here; for another one it is asked for.
-func (o *others) Link(node yr.Node) route.Link {
+func (o *others) Link(node yr.Node) peers.Link {
 	n, ok := o.client.Node(node)
 	l := o.peers.Link(node, n.Address)
 	if !ok && l.Address() == "" {

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"yr/agent/launch"
-	"yr/agent/route"
+	"yr/agent/workers"
 	"yr/pkg/quota"
 	"yr/pkg/tokens"
 	"yr/pkg/wire/wirepb"
@@ -60,13 +60,13 @@ const maxRemembered = 20_000
 
 // tenantLauncher remembers the tenants of the workers that it starts: logs outlive workers.
 type tenantLauncher struct {
-	route.Launcher
+	workers.Launcher
 
 	mu            sync.Mutex
 	recent, older map[string]yr.Tenant
 }
 
-// Start implements route.Launcher.
+// Start implements workers.Launcher.
 func (l *tenantLauncher) Start(spec launch.Spec) {
 	l.mu.Lock()
 	if l.recent == nil || len(l.recent) >= maxRemembered {

@@ -44,7 +44,7 @@ func (a *Agent) Groups() []yr.GroupView { return a.router.Groups() }
 func (a *Agent) Streams() []yr.StreamView { return a.router.Data().Streams() }
 
 // Remainders lists what keeps this node from being empty.
-func (a *Agent) Remainders() []yr.Remainder { return a.router.Remainders() }
+func (a *Agent) Remainders() []yr.Remainder { return a.router.DrainBlockers() }
 
 // DeleteStream deletes a stream of any node that nobody has open.
 func (a *Agent) DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error {

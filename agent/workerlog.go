@@ -14,7 +14,7 @@ import (
 // workerPrefix begins the names of the files of a workerLog.
 const workerPrefix = "worker~"
 
-// workerLog is a route.WorkerLog with one empty file for each worker, beside those of the sessions. The files need
+// workerLog is a workers.Log with one empty file for each worker, beside those of the sessions. The files need
 // no sync, because the calls that they protect end with the machine.
 type workerLog struct {
 	files *sessionFiles

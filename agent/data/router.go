@@ -47,7 +47,7 @@ type Router interface {
 }
 
 // Flusher is a connection with frames queued.
-type Flusher interface{ Flush() }
+type Flusher = interface{ Flush() }
 
 // The router calls the methods below under its own lock, so they use Post.
 

@@ -16,8 +16,6 @@ import (
 // Asker is a session, or another node that asks for one of its own.
 type Asker interface {
 	Answer(corr uint64, m *wirepb.GroupAnswer)
-	// Pass gives it the body of an answer that came from another node.
-	Pass(corr uint64, body []byte)
 }
 
 // reply is who waits for an answer, and its number.
@@ -99,12 +97,12 @@ func (t *Table) askHome(from reply, k Key, further bool, m *wirepb.GroupAsk) {
 			from.answer(yr.Wrap("ask for resource group "+k.Name, yr.Internal, err))
 			return
 		}
-		t.host.Ask(at.Node, m, func(body []byte, err error) {
+		t.host.Ask(at.Node, m, func(m *wirepb.GroupAnswer, err error) {
 			if err != nil {
 				from.answer(err)
 				return
 			}
-			from.to.Pass(from.corr, body)
+			from.to.Answer(from.corr, m)
 		})
 	})
 }

@@ -113,8 +113,8 @@ type Others interface {
 	Tell(node yr.Node, t wire.Type, m proto.Message)
 	// Reserve asks a node for the room of a bundle.
 	Reserve(node yr.Node, j Job, m *wirepb.Reserve, then func(m *wirepb.Reserved, err error))
-	// Ask passes a question on; body is that of the GROUP_ANSWER.
-	Ask(node yr.Node, m *wirepb.GroupAsk, then func(body []byte, err error))
+	// Ask passes a question on.
+	Ask(node yr.Node, m *wirepb.GroupAsk, then func(*wirepb.GroupAnswer, error))
 }
 
 // Room is what runs on this node.

@@ -186,11 +186,10 @@ func (n *node) Reserve(name yr.Node, j groups.Job, m *wirepb.Reserve, then func(
 	})
 }
 
-func (n *node) Ask(name yr.Node, m *wirepb.GroupAsk, then func([]byte, error)) {
+func (n *node) Ask(name yr.Node, m *wirepb.GroupAsk, then func(*wirepb.GroupAnswer, error)) {
 	n.to(name, func(other *node) {
 		other.groups.Ask(asker(func(m *wirepb.GroupAnswer) {
-			body, err := proto.Marshal(m)
-			n.later(func() { then(body, err) })
+			n.later(func() { then(m, nil) })
 		}), nil, 0, m)
 	})
 }
@@ -199,11 +198,3 @@ func (n *node) Ask(name yr.Node, m *wirepb.GroupAsk, then func([]byte, error)) {
 type asker func(m *wirepb.GroupAnswer)
 
 func (a asker) Answer(_ uint64, m *wirepb.GroupAnswer) { a(m) }
-
-func (a asker) Pass(_ uint64, body []byte) {
-	m := &wirepb.GroupAnswer{}
-	if err := proto.Unmarshal(body, m); err != nil {
-		panic(err)
-	}
-	a(m)
-}

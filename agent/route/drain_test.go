@@ -19,7 +19,7 @@ import (
 func (n *node) untilEmpty(programs ...*reader) {
 	n.t.Helper()
 	for until := time.Now().Add(20 * time.Second); !n.current().Load().Empty; time.Sleep(time.Millisecond) {
-		require.True(n.t, time.Now().Before(until), "still there: %v", n.current().Remainders())
+		require.True(n.t, time.Now().Before(until), "still there: %v", n.current().DrainBlockers())
 		for _, d := range programs {
 			d.pause()
 		}
@@ -119,7 +119,7 @@ func TestAStreamThatNobodyTakesGoesOnWhereItIs(t *testing.T) {
 func (n *node) untilNamed(reason string) {
 	n.t.Helper()
 	require.Eventually(n.t, func() bool {
-		left := n.current().Remainders()
+		left := n.current().DrainBlockers()
 		return len(left) == 1 && strings.Contains(left[0].Reason, reason)
 	}, 10*time.Second, time.Millisecond)
 	require.False(n.t, n.current().Load().Empty)

@@ -1,15 +1,25 @@
 package route
 
 import (
+	"context"
 	"os"
+	"strings"
 
-	"google.golang.org/protobuf/proto"
-
+	"yr/agent/calls"
+	"yr/agent/jobs"
+	"yr/agent/objects"
 	"yr/agent/session"
+	"yr/agent/workers"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
+
+// The beginning and the end of a process's session.
+
+// inlineBudget is the total size of live inline puts of one session; past it
+// the SDK uses slabs, whose exhaustion is an error in the caller.
+const inlineBudget = 64 << 20
 
 // Peer is what the agent knows of a process that says hello.
 type Peer struct {
@@ -23,11 +33,14 @@ type Peer struct {
 
 // Join makes a session of a HELLO and queues the WELCOME. The caller then serves
 // the connection and calls Leave at its end.
-func (r *Router) Join(p Peer, h *wirepb.Hello) (*Session, error) {
-	page := openPage(p.Page)
-	var s *Session
-	var err error
-	r.turn(func() { s, err = r.openSession(p, h, page) })
+func (r *Router) Join(p Peer, h *wirepb.Hello) (s *Session, err error) {
+	page := workers.OpenPage(p.Page)
+	err = yr.E("hello", yr.Communication, "the node is shutting down")
+	r.loop.Do(func() {
+		if !r.loop.ShuttingDown() {
+			s, err = r.openSession(p, h, page)
+		}
+	})
 	if err == nil && s.role != yr.RoleWorker { // a worker is never made to wait: its results are what frees others
 		p.Conn.Throttle()
 	}
@@ -37,106 +50,162 @@ func (r *Router) Join(p Peer, h *wirepb.Hello) (*Session, error) {
 	return s, err
 }
 
-func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (*Session, error) {
-	if r.closing {
-		return nil, yr.E("hello", yr.Communication, "the node is shutting down")
-	}
+func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session, err error) {
+	resumed := h.GetResumeToken() != ""
 	if yr.Tenant(h.GetTenant()).IsHidden() {
 		return nil, yr.E("hello", yr.ParamInvalid, "%q is no name of a tenant", h.GetTenant())
 	}
-	if err := r.completeJob(h); err != nil && h.GetResumeToken() == "" {
+	if err := r.jobs.ResolveHello(h); err != nil && !resumed {
 		return nil, err
 	}
 	prefix := r.opt.Tag.NewPrefix()
-	var err error
 	if h.GetPrefix() != "" {
 		if prefix, err = yr.ParsePrefix(h.GetPrefix()); err != nil {
 			return nil, yr.Wrap("hello", yr.ParamInvalid, err)
 		}
 	}
-	s := &Session{
-		r: r, conn: p.Conn, sock: p.Conn, prefix: prefix, role: yr.Role(h.GetRole()), //nolint:gosec // checked below
-		pid: p.PID, command: h.GetCommand(), evicts: h.GetEvicts(), remote: h.GetApart(), targets: make([]target, 1),
-	}
-	s.id = s.prefix.ID(0)
-	if old := r.sessions[s.prefix]; old != nil {
-		if id, err := r.verify(h.GetResumeToken()); err != nil || id != s.id {
-			return nil, yr.E("hello", yr.ParamInvalid, "the prefix %s belongs to another session", s.prefix)
+	id := prefix.ID(0)
+	if old := r.sessions[prefix]; old != nil {
+		if h.GetResumeToken() != r.resumeToken(id) {
+			return nil, yr.E("hello", yr.ParamInvalid, "the prefix %s belongs to another session", prefix)
 		}
-		r.leave(old, errLeft)
+		old.leave()
 	}
-	resumed := false
-	var w *worker
+	s = &Session{r: r, sock: p.Conn, pid: p.PID, command: h.GetCommand(), role: yr.Role(h.GetRole())} //nolint:gosec // checked below
 	switch s.role {
 	case yr.RoleDriver, yr.RoleData:
-		if resumed = r.resumes(s, h); !resumed {
-			if h.GetResumeToken() != "" {
-				return nil, yr.E("hello", yr.Communication, "the session cannot be resumed: this daemon does not know it; start the program again")
-			}
-			if j := r.jobs[yr.Job(h.GetJob())]; j != nil && h.GetJob() != "" {
-				return nil, yr.E("hello", yr.ParamInvalid, "job %s has a driver already; leave job_id empty to get a new one", j.id)
-			}
-		}
-		s.job = r.jobs[yr.Job(h.GetJob())]
-		if s.job == nil {
-			s.job = r.newJob(h)
-		} else {
-			r.adoptJob(s.job, h)
-		}
+		err = s.joinDriver(id, h)
 	case yr.RoleWorker:
-		if h.GetResumeToken() != "" {
-			w, err = r.resumeWorker(s, h)
-			resumed = true
-		} else {
-			w, err = r.assign(h)
-		}
-		if err != nil {
-			return nil, err
-		}
-		s.job = w.job
+		err = s.joinWorker(id, h)
 	default:
-		return nil, yr.E("hello", yr.ParamInvalid, "unknown role %d", h.GetRole())
+		err = yr.E("hello", yr.ParamInvalid, "unknown role %d", h.GetRole())
 	}
-	s.holder = r.names.Join(s.id, s.job.id)
-	s.data = r.data.NewSession(p.Conn, s.id, s.job.tenant, s)
-	r.sessions[s.prefix] = s
-	s.announcing = resumed
+	if err != nil {
+		return nil, err
+	}
+	j := s.caller.Job
+	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{ID: id, Job: j.ID, Evicts: h.GetEvicts(), Remote: h.GetApart(), Resuming: resumed})
+	s.caller.Client, s.caller.Internal = client, p.Conn.IsWithin()
+	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client)
+	r.sessions[prefix] = s
 	for _, l := range h.GetLeases() {
-		if err := r.opt.Store.Relet(s.id, l.GetSegment(), l.GetGeneration()); err != nil {
-			r.opt.Log.Warn().Err(err).Stringer("session", s.id).Msg("a slab of a resuming session is lost")
+		if err := r.opt.Store.Relet(id, l.GetSegment(), l.GetGeneration()); err != nil {
+			r.opt.Log.Warn().Err(err).Stringer("session", id).Msg("a slab of a resuming session is lost")
 		}
 	}
-	s.welcome(p, w, resumed)
-	if w != nil {
-		if resumed {
-			r.reconnect(w, s, page)
-		} else {
-			r.join(w, s, page)
-		}
+	s.welcome(p, resumed)
+	if s.worker != nil {
+		s.worker.Connect(client, page)
 	}
 	return s, nil
 }
 
+func (s *Session) joinDriver(id yr.ID, h *wirepb.Hello) error {
+	r := s.r
+	switch token := h.GetResumeToken(); {
+	case token == "" && r.jobs.Get(yr.Job(h.GetJob())) != nil:
+		return yr.E("hello", yr.ParamInvalid, "job %s has a driver already; leave job_id empty to get a new one", h.GetJob())
+	case token != "" && (!r.loop.Recovering() || token != r.resumeToken(id)):
+		return yr.E("hello", yr.Communication, "the session cannot be resumed: this daemon does not know it; start the program again")
+	}
+	delete(r.recovery.drivers, id)
+	j := r.jobs.Ensure(h)
+	j.Config = jobs.ConfigOf(h) // after a restart, its workers may have reported a part of this first
+	j.Add(jobs.Driver, 1)
+	s.caller.Job = j
+	if s.role == yr.RoleDriver {
+		r.opt.Launcher.Warm(j.Language, j.Interpreter, j.Env) // its first call need not wait for an interpreter
+	}
+	return nil
+}
+
+func (s *Session) joinWorker(id yr.ID, h *wirepb.Hello) (err error) {
+	switch r := s.r; h.GetResumeToken() {
+	case "":
+		s.worker, err = r.workers.Authenticate(h)
+	case r.resumeToken(id):
+		s.worker, err = r.workers.Resume(id, h, r.instances)
+	default:
+		err = errForeignToken
+	}
+	if err == nil {
+		s.caller.Job, s.caller.Worker = s.worker.Job, s.worker
+	}
+	return err
+}
+
 // welcome queues the WELCOME frame.
-func (s *Session) welcome(p Peer, w *worker, resumed bool) {
+func (s *Session) welcome(p Peer, resumed bool) {
 	r := s.r
 	m := &wirepb.Welcome{
-		Version: uint32(p.Version), Job: string(s.job.id), Node: string(r.opt.Node), NodeIp: r.opt.NodeIP,
-		ResumeToken: r.resumeToken(s.id), Credit: creditDriver,
+		Version: uint32(p.Version), Job: string(s.caller.Job.ID), Node: string(r.opt.Node), NodeIp: r.opt.NodeIP,
+		ResumeToken: r.resumeToken(s.ID()), Credit: calls.DriverCredit,
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
-		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.prefix.String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
+		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
 		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(),
 	}
-	if w != nil {
-		m.Credit = creditWorker
+	if s.worker != nil {
+		m.Credit = calls.WorkerCredit
 		if !resumed {
-			b, err := proto.Marshal(w.assignment(r.opt.Node))
-			if err != nil {
-				panic("route: " + err.Error()) // its strings came out of protobuf messages
-			}
-			m.Assignment = b
+			m.Assignment = []byte(wire.Canonical(s.worker.Assignment()))
 		}
 	}
-	s.queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.Welcome, 0, m) })
+	s.caller.Send(wire.Welcome, 0, m)
+}
+
+// Leave ends the session: its connection is gone, or its process is.
+func (r *Router) Leave(s *Session, cause error) {
+	if cause != nil {
+		r.opt.Log.Debug().Err(cause).Stringer("session", s.ID()).Msg("session ended")
+	}
+	r.loop.Do(s.leave)
+}
+
+func (s *Session) leave() {
+	r := s.r
+	if r.sessions[s.ID().Prefix()] != s {
+		return
+	}
+	delete(r.sessions, s.ID().Prefix())
+	s.caller.Close()
+	r.calls.CallerGone(&s.caller)
+	if s.worker != nil {
+		s.worker.Disconnect(s.caller.Client)
+	}
+	s.releaseTargets()
+	s.data.End()
+	if s.records != nil {
+		s.records.Close()
+	}
+	s.caller.End()
+	if j := s.caller.Job; s.worker == nil {
+		j.Add(jobs.Driver, -1)
+		r.endJob(j, "its driver is gone")
+	}
+	r.capacity.Changed()
+}
+
+var errForeignToken = yr.E("session", yr.Unauthorized, "the session token is not one of this node")
+
+// resumeToken names a session and proves, also to a restarted daemon, that this node made it.
+func (r *Router) resumeToken(id yr.ID) string { return id.String() + "." + r.opt.Sign(id.String()) }
+
+// MapSegment answers a MAP frame: the descriptor of a segment, for a session that proves itself by its resume token.
+// After a restart, it waits for the session to come back.
+func (r *Router) MapSegment(m *wirepb.MapRequest) (*os.File, error) {
+	name, _, _ := strings.Cut(m.GetResumeToken(), ".")
+	id, err := yr.ParseID(name)
+	if err != nil || r.resumeToken(id) != m.GetResumeToken() {
+		return nil, errForeignToken
+	}
+	connected := false
+	r.loop.Poll(context.Background(), func() bool {
+		connected = r.sessions[id.Prefix()] != nil
+		return connected || !r.loop.Recovering()
+	})
+	if !connected {
+		return nil, yr.E("map", yr.Communication, "session %s is not connected", id)
+	}
+	return r.opt.Store.File(m.GetSegment(), m.GetGeneration(), m.GetWritable(), id)
 }

@@ -16,7 +16,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// records keeps instances in memory, as a route.Keeper.
+// records keeps instances in memory, as a instances.Records.
 type records struct{ kept sync.Map }
 
 func (r *records) Keep(_ context.Context, id yr.ID, record []byte) error {

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"yr/agent/peers"
 	"yr/agent/route"
+	"yr/agent/workers"
 	"yr/pkg/yr"
 	"yr/scheduler"
 )
@@ -172,7 +174,7 @@ func (p *place) others() []*node {
 func (p *place) Kick() {}
 
 // Sample is empty, so that every placement asks the leader, whose view is never late.
-func (p *place) Sample() []route.Candidate { return nil }
+func (p *place) Sample() []workers.Candidate { return nil }
 
 func (p *place) Tagged(yr.Tag) (yr.Node, bool) { return "", false }
 
@@ -238,7 +240,7 @@ func (p *place) Fetch(ctx context.Context, at yr.Node, id yr.ID, room func(int64
 	return err
 }
 
-func (p *place) Link(to yr.Node) route.Link {
+func (p *place) Link(to yr.Node) peers.Link {
 	p.lab.mu.Lock()
 	defer p.lab.mu.Unlock()
 	key := [2]yr.Node{p.own.name, to}

@@ -15,7 +15,9 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 
+	"yr/agent/instances"
 	"yr/agent/launch"
+	"yr/agent/names"
 	"yr/agent/route"
 	"yr/agent/session"
 	"yr/pkg/wire"
@@ -31,7 +33,7 @@ import (
 // connect to a Unix socket. A task's arguments are a command to the worker
 // (see worker.run), so that each test says what its functions do.
 type node struct {
-	keeper route.Keeper // from the next router on; nil: none
+	keeper instances.Records // from the next router on; nil: none
 	t      testing.TB
 	router *route.Router
 	store  *store.Store
@@ -47,7 +49,7 @@ type node struct {
 	disk      *store.Disk
 	spillDir  string
 	diskSize  uint64
-	registry  route.Registry
+	registry  names.Registry
 	names     *daemonsNames     // the same, for the present daemon
 	second    secondlevel.Level // of keys, from the next daemon on
 	resources yr.Resources
@@ -71,7 +73,7 @@ func newNode(t testing.TB, resources yr.Resources, options ...func(*node)) *node
 	return newNodeOf(t, "node-1", resources, newNames(), nil, options...)
 }
 
-func newNodeOf(t testing.TB, name yr.Node, resources yr.Resources, registry route.Registry, others *lab, options ...func(*node)) *node {
+func newNodeOf(t testing.TB, name yr.Node, resources yr.Resources, registry names.Registry, others *lab, options ...func(*node)) *node {
 	t.Helper()
 	n := &node{
 		t: t, diskSize: 512 * mib, workers: map[yr.ID]*worker{}, exited: map[yr.ID]bool{},

@@ -7,12 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"yr/agent/route"
+	"yr/agent/names"
 	"yr/pkg/yr"
 )
 
-// names is a registry of one process; the real one is tested beside it, in master.
-type names struct {
+// memoryNames is a registry of one process; the real one is tested beside it, in master.
+type memoryNames struct {
 	mu      sync.Mutex
 	records map[[3]string][]byte
 }
@@ -20,7 +20,7 @@ type names struct {
 // daemonsNames is the registry as one daemon reaches it: what that still wants to say when
 // it has crashed is never heard.
 type daemonsNames struct {
-	route.Registry
+	names.Registry
 	crashed atomic.Bool
 }
 
@@ -31,9 +31,9 @@ func (n *daemonsNames) Drop(ctx context.Context, tenant yr.Tenant, namespace, na
 	return n.Registry.Drop(ctx, tenant, namespace, name, record)
 }
 
-func newNames() *names { return &names{records: map[[3]string][]byte{}} }
+func newNames() *memoryNames { return &memoryNames{records: map[[3]string][]byte{}} }
 
-func (n *names) Claim(_ context.Context, tenant yr.Tenant, namespace, name string, record []byte) ([]byte, bool, error) {
+func (n *memoryNames) Claim(_ context.Context, tenant yr.Tenant, namespace, name string, record []byte) ([]byte, bool, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	key := [3]string{string(tenant), namespace, name}
@@ -44,7 +44,7 @@ func (n *names) Claim(_ context.Context, tenant yr.Tenant, namespace, name strin
 	return record, true, nil
 }
 
-func (n *names) Replace(_ context.Context, tenant yr.Tenant, namespace, name string, old, record []byte) (bool, error) {
+func (n *memoryNames) Replace(_ context.Context, tenant yr.Tenant, namespace, name string, old, record []byte) (bool, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	key := [3]string{string(tenant), namespace, name}
@@ -55,14 +55,14 @@ func (n *names) Replace(_ context.Context, tenant yr.Tenant, namespace, name str
 	return same, nil
 }
 
-func (n *names) Find(_ context.Context, tenant yr.Tenant, namespace, name string) ([]byte, bool, error) {
+func (n *memoryNames) Find(_ context.Context, tenant yr.Tenant, namespace, name string) ([]byte, bool, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	record, ok := n.records[[3]string{string(tenant), namespace, name}]
 	return record, ok, nil
 }
 
-func (n *names) Drop(_ context.Context, tenant yr.Tenant, namespace, name string, record []byte) error {
+func (n *memoryNames) Drop(_ context.Context, tenant yr.Tenant, namespace, name string, record []byte) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	key := [3]string{string(tenant), namespace, name}

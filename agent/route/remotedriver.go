@@ -12,7 +12,9 @@ import (
 // one piece that it writes or reads, and a queue up to session.HighWater.
 
 // isPiece reports whether a frame of this type is such a piece.
-func (s *Session) isPiece(t wire.Type) bool { return s.remote && (t == wire.Read || t == wire.Write) }
+func (s *Session) isPiece(t wire.Type) bool {
+	return s.caller.Remote && (t == wire.Read || t == wire.Write)
+}
 
 // move answers a READ or a WRITE. Its error is the peer's mistake.
 func (s *Session) move(h wire.Header, body []byte) error {
@@ -38,7 +40,7 @@ func (s *Session) move(h wire.Header, body []byte) error {
 
 // readPiece copies a piece of an object, which the session refers to: so it stays where it is.
 func (s *Session) readPiece(p yr.Place, piece []byte) error {
-	f, err := s.r.opt.Store.File(p.Segment, p.Generation, false, s.id)
+	f, err := s.r.opt.Store.File(p.Segment, p.Generation, false, s.ID())
 	if err != nil {
 		return err
 	}
@@ -49,7 +51,7 @@ func (s *Session) readPiece(p yr.Place, piece []byte) error {
 
 // writePiece writes into a slab that the session has leased. It cannot grow.
 func (s *Session) writePiece(p yr.Place, data []byte) error {
-	f, err := s.r.opt.Store.File(p.Segment, p.Generation, true, s.id)
+	f, err := s.r.opt.Store.File(p.Segment, p.Generation, true, s.ID())
 	if err != nil {
 		return err
 	}

@@ -5,350 +5,181 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
+	"yr/agent/capacity"
+	"yr/agent/jobs"
+	"yr/agent/objects"
+	"yr/pkg/quota"
 	"yr/pkg/yr"
-	"yr/store"
 )
 
 // Views for lists and `yr why`: plain copies, taken under the lock.
 
-func itoa(n int) string { return strconv.Itoa(n) }
+// noticeableWait keeps work that is merely starting out of a summary.
+const noticeableWait = 2 * time.Second
 
-// Capacity and Available are what the node offers, and what of it is free.
-func (r *Router) Capacity() (capacity, available yr.Resources) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.opt.Resources.Clone(), r.free.Clone()
+// Load is the node's report to the leader.
+type Load struct {
+	capacity.Report
+	Workers int
+	Pending int  // calls and instances that wait for resources
+	Empty   bool // it has no drain blockers
 }
+
+// Load returns the next report.
+func (r *Router) Load() Load {
+	lock := r.loop.View()
+	l := Load{r.capacity.Report(), r.workers.Len(), r.workers.Pools().Waiting() + r.instances.Waiting(), len(r.workBlockers(1)) == 0}
+	lock.Unlock()
+	l.Empty = l.Empty && len(r.DrainBlockers()) == 0 // a busy node does not take the data system's lock
+	return l
+}
+
+// Capacity returns what the node offers, and what of it is free.
+func (r *Router) Capacity() (total, available yr.Resources) {
+	defer r.loop.View().Unlock()
+	return r.opt.Resources.Clone(), r.capacity.Free().Clone()
+}
+
+// Running implements quota.Node.
+func (r *Router) Running() []quota.Worker { return read(r, r.capacity.QuotaUse) }
 
 // Store shows the node's shared memory.
-func (r *Router) Store() yr.StoreView {
-	v := r.opt.Store.Stats()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	stats := r.names.Stats()
-	v.Objects, v.Inline = stats.Names, stats.Inline
-	return v
-}
+func (r *Router) Store() yr.StoreView { return read(r, r.objects.Stats) }
 
 // Workers is the number of worker processes.
-func (r *Router) Workers() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.workers)
-}
+func (r *Router) Workers() int { return read(r, r.workers.Len) }
+
+// Groups lists the resource groups whose home is this node.
+func (r *Router) Groups() []yr.GroupView { return read(r, r.capacity.Groups().View) }
 
 // Instances lists instances and the workers of stateless pools.
 func (r *Router) Instances() []yr.InstanceView {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var list []yr.InstanceView
-	for _, in := range r.instances {
-		list = append(list, r.instanceView(in))
-	}
-	for _, w := range r.workers {
-		pooled := w.pool != nil && w.host == nil || w.relay != nil && w.relay.instance.IsZero()
-		if pooled { // a worker is listed by the node that runs it, an instance by its home
-			list = append(list, r.workerView(w))
-		}
-	}
+	list := append(read(r, r.instances.List), read(r, r.workers.List)...)
 	slices.SortFunc(list, func(a, b yr.InstanceView) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return list
 }
 
-func (r *Router) instanceView(in *instance) yr.InstanceView {
-	v := yr.InstanceView{
-		ID: in.id, Name: in.options.GetName(), Namespace: in.options.GetNamespace(), Class: in.class,
-		Job: in.job.id, Tenant: in.job.tenant, Node: r.opt.Node, State: in.state.String(), Detached: in.detached(),
-		Resources: in.need.Floats(), Pending: in.pending, Restarts: in.restarts, Since: in.since, Reason: in.reason,
-	}
-	if w := in.worker; w != nil {
-		v.PID, v.Worker = w.pid, w.id.String()
-		if w.host != nil {
-			v.Node = w.host.node
-		}
-		v.Pending += w.load.Len()
-		if !w.blockedAt.IsZero() && v.Reason == "" {
-			v.Reason = "it waits inside a method"
-		}
-	}
-	return v
-}
-
-func (r *Router) workerView(w *worker) yr.InstanceView {
-	v := yr.InstanceView{
-		ID: w.id, Worker: w.id.String(), Job: w.job.id, Tenant: w.job.tenant, Node: r.opt.Node, PID: w.pid,
-		Resources: w.plan.Take.Floats(), Pending: w.tasks(), Since: w.born,
-	}
-	switch {
-	case w.ending != "":
-		v.State, v.Reason = yr.StateExiting.String(), w.ending
-	case !w.connected():
-		v.State, v.Reason = yr.StateCreating.String(), cmp.Or(w.waitsFor, "its process is starting")
-	default:
-		v.State = yr.StateRunning.String()
-		if c := w.current(); c != nil {
-			v.Reason = "runs " + c.name()
-			if !w.blockedAt.IsZero() {
-				v.Reason += ", which waits"
-			}
-		} else {
-			v.Reason = "idle"
-		}
-	}
-	return v
-}
-
 // Calls lists the calls that have not ended.
 func (r *Router) Calls() []yr.CallView {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	list := make([]yr.CallView, 0, r.calls.Len())
-	for c := range r.calls.Values() {
-		list = append(list, r.callView(c))
-	}
+	list := read(r, r.calls.List)
 	slices.SortFunc(list, func(a, b yr.CallView) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return list
 }
 
-func (r *Router) callView(c *call) yr.CallView {
-	v := yr.CallView{
-		ID: c.id, Function: c.name(), Job: c.job.id, Node: r.opt.Node, State: c.state.String(),
-		Attempt: int(c.attempt), Since: c.since, Reason: r.reason(c),
-	}
-	if w := c.worker; w != nil {
-		v.Worker = w.id.String()
-		if w.host != nil {
-			v.Node = w.host.node
-		}
-	}
-	return v
-}
-
-// reason says what a call waits for.
-func (r *Router) reason(c *call) string {
-	switch {
-	case c.at != nil:
-		return "it was sent to node " + string(c.at.node) + ", where its instance is"
-	case c.state == callRunning && c.worker == nil:
-		return "the node of its instance is being looked for"
-	case c.state == callRunning:
-		w := c.worker
-		if cur := w.current(); cur != nil && cur != c && w.load.Room == 1 {
-			return "it was sent to worker " + w.id.String() + ", which runs " + cur.id.String() + " before it"
-		}
-		if !w.blockedAt.IsZero() {
-			return "it runs on worker " + w.id.String() + " and waits inside (see the calls it made)"
-		}
-		if w.host != nil {
-			return "it runs on worker " + w.id.String() + " (pid " + itoa(w.pid) + " on node " + string(w.host.node) + ")"
-		}
-		return "it runs on worker " + w.id.String() + " (pid " + itoa(w.pid) + ")"
-	case c.waiting > 0:
-		for i := range c.deps.Len() {
-			if n := r.names.Get(c.deps.At(i)); n != nil && n.State == store.Pending {
-				return fmt.Sprintf("it waits for %d of its arguments, first %s", c.waiting, n.ID)
-			}
-		}
-		return "it waits for its arguments"
-	case r.recovery != nil:
-		return "the node's daemon was restarted; workers are coming back"
-	case c.in != nil:
-		if c.in.state != yr.StateRunning {
-			return "its instance is " + c.in.state.String() + ": " + c.in.reason
-		}
-		if c.in.worker == nil {
-			return "its instance has no worker"
-		}
-		return fmt.Sprintf("its instance works on %d calls before it", c.in.pending+c.in.worker.load.Len()-1)
-	case r.preparing(c.fn.pool) != "":
-		return r.preparing(c.fn.pool)
-	case c.fn.pool.reason != "":
-		return c.fn.pool.reason
-	}
-	return "all workers are busy"
-}
-
-// maxListed bounds what one list of objects copies under the lock.
-const maxListed = 100_000
-
-// Objects lists the objects that somebody refers to, at most maxListed of them.
+// Objects lists the objects that somebody refers to.
 func (r *Router) Objects() []yr.ObjectView {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var list []yr.ObjectView
-	r.names.Each(func(n *store.Name[waiter]) bool {
-		list = append(list, objectView(n))
-		return len(list) < maxListed
-	})
+	list := read(r, r.objects.List)
 	slices.SortFunc(list, func(a, b yr.ObjectView) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return list
 }
 
-func objectView(n *store.Name[waiter]) yr.ObjectView {
-	v := yr.ObjectView{
-		ID: n.ID, Job: n.Job(), State: n.State.String(), Size: n.Size(),
-		Refs: n.References(), Contains: len(n.Contains),
-	}
-	if !n.Owner().IsZero() {
-		v.Owner = n.Owner().String()
-	}
-	switch {
-	case n.State != store.Ready:
-	case n.Value.Kind == store.Shared:
-		v.Where = "shm"
-	case n.Value.Kind != store.Away:
-		v.Where = "inline"
-	case n.Value.Source.Node == "":
-		v.Where = "disk"
-	default:
-		v.Where = "remote"
-	}
-	return v
+func read[T any](r *Router, view func() T) T {
+	defer r.loop.View().Unlock()
+	return view()
+}
+
+// Summary counts instances and calls without copying them, and names a few that wait or have failed.
+func (r *Router) Summary() yr.Summary {
+	defer r.loop.View().Unlock()
+	s, before := yr.Summary{Instances: map[string]int{}}, r.loop.Now().Add(-noticeableWait)
+	r.instances.Summarize(&s, before)
+	r.calls.Summarize(&s, before)
+	r.calls.History().Summarize(&s)
+	return s
 }
 
 // Why explains what a call, an instance, a worker or an object waits for, or why
 // it ended.
-func (r *Router) Why(id string) (yr.Explanation, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if e, ok := r.ended.find(id); ok {
+func (r *Router) Why(name string) (yr.Explanation, bool) {
+	defer r.loop.View().Unlock()
+	if e, ok := r.calls.History().Find(name); ok {
 		return e, true
 	}
-	if id == string(r.opt.Node) {
-		return yr.Explanation{ID: id, Kind: "node", State: "ready", Reason: fmt.Sprintf("it has %s free of %s", r.free, r.opt.Resources)}, true
+	switch id, _ := yr.ParseID(name); {
+	case name == string(r.opt.Node):
+		return yr.Explanation{ID: name, Kind: "node", State: "ready", Reason: fmt.Sprintf("it has %s free of %s", r.capacity.Free(), r.opt.Resources)}, true
+	case r.instances.Named(name) != nil:
+		return r.instances.Named(name).Explain(), true
+	case r.calls.Get(id) != nil:
+		return r.calls.Get(id).Explain(), true
+	case r.instances.Get(id) != nil:
+		return r.instances.Get(id).Explain(), true
+	case r.workers.Get(id) != nil:
+		return r.workers.Get(id).Explain(), true
+	case r.objects.Get(id) != nil:
+		return objects.Explain(r.objects.Get(id)), true
 	}
-	for key, in := range r.named {
-		if key.name == id {
-			id = in.id.String()
-		}
-	}
-	if e, ok := r.groups.Why(id); ok {
-		return e, true
-	}
-	parsed, err := yr.ParseID(id)
-	if err != nil {
-		return yr.Explanation{}, false
-	}
-	if c := r.calls.Get(parsed); c != nil {
-		return r.whyCall(c), true
-	}
-	if in := r.instances[parsed]; in != nil {
-		v := r.instanceView(in)
-		reason := v.Reason
-		if reason == "" {
-			reason = fmt.Sprintf("it runs on worker %s (pid %d)", v.Worker, v.PID)
-		}
-		return yr.Explanation{ID: id, Kind: "instance", State: v.State, Reason: reason, Trail: []string{fmt.Sprintf("%d calls pending", v.Pending)}}, true
-	}
-	if w := r.workers[parsed]; w != nil {
-		v := r.workerView(w)
-		return yr.Explanation{ID: id, Kind: "worker", State: v.State, Reason: v.Reason, Trail: []string{"job " + string(w.job.id)}}, true
-	}
-	if n := r.names.Get(parsed); n != nil {
-		o := objectView(n)
-		reason := fmt.Sprintf("%d bytes, %s, %d references, owned by session %s", o.Size, o.Where, o.Refs, o.Owner)
-		if n.State == store.Pending {
-			reason = "the call that makes it has not ended"
-		}
-		return yr.Explanation{ID: id, Kind: "object", State: o.State, Reason: reason}, true
-	}
-	return yr.Explanation{}, false
+	return r.capacity.Groups().Why(name)
 }
 
-// whyCall follows a call to what it waits for, and that to what it waits for.
-func (r *Router) whyCall(c *call) yr.Explanation {
-	e := yr.Explanation{ID: c.id.String(), Kind: "call", State: c.state.String(), Reason: r.reason(c)}
-	e.Trail = append(e.Trail, c.name()+" of job "+string(c.job.id)+", for "+r.opt.Now().Sub(c.since).Round(time.Millisecond).String())
-	seen := map[*call]bool{c: true}
-	for next := r.blocker(c); next != nil && !seen[next] && len(e.Trail) < 16; next = r.blocker(next) {
-		seen[next] = true
-		e.Trail = append(e.Trail, next.id.String()+" ("+next.name()+") is "+next.state.String()+": "+r.reason(next))
-		if next.state == callQueued && e.Queued == "" {
-			e.Queued = e.Trail[len(e.Trail)-1]
-		}
-	}
-	return e
-}
-
-// blocker is the call that c waits for, if it is one.
-func (r *Router) blocker(c *call) *call {
+// TenantOf returns the tenant of a call, instance, worker or object of this node, or "".
+func (r *Router) TenantOf(id yr.ID) yr.Tenant {
+	defer r.loop.View().Unlock()
 	switch {
-	case c.waiting > 0:
-		for i := range c.deps.Len() {
-			if n := r.names.Get(c.deps.At(i)); n != nil && n.State == store.Pending {
-				return r.calls.Get(n.ID)
-			}
-		}
-	case c.state == callRunning && c.worker == nil:
-	case c.state == callRunning && !c.worker.blockedAt.IsZero():
-		for child := range r.calls.Values() {
-			if child.parent == c.id {
-				return child
-			}
-		}
-	case c.state == callRunning:
-		if cur := c.worker.current(); cur != c {
-			return cur
-		}
+	case r.calls.Get(id) != nil:
+		return r.calls.Get(id).Job.Tenant
+	case r.instances.Get(id) != nil:
+		return r.instances.Get(id).Job().Tenant
+	case r.workers.Get(id) != nil:
+		return r.workers.Get(id).Tenant
+	case r.objects.Get(id) != nil:
+		return tenantOf(r.jobs.Get(r.objects.Get(id).Job()))
 	}
-	return nil
+	return ""
 }
+
+// TenantOfJob does the same for a job.
+func (r *Router) TenantOfJob(id yr.Job) yr.Tenant {
+	defer r.loop.View().Unlock()
+	return tenantOf(r.jobs.Get(id))
+}
+
+func tenantOf(j *jobs.Job) yr.Tenant {
+	if j == nil {
+		return ""
+	}
+	return j.Tenant
+}
+
+// JobWatch looks at one job, also when the router has forgotten it.
+type JobWatch struct {
+	r *Router
+	j *jobs.Job
+}
+
+// WatchJob finds a job that has a driver or workers here.
+func (r *Router) WatchJob(id yr.Job) (JobWatch, bool) {
+	defer r.loop.View().Unlock()
+	j := r.jobs.Get(id)
+	return JobWatch{r, j}, j != nil
+}
+
+// Nodes is jobs.Job.Nodes.
+func (w JobWatch) Nodes() []yr.Node { return read(w.r, w.j.Nodes) }
+
+// Over is jobs.Job.Over.
+func (w JobWatch) Over() bool { return read(w.r, w.j.Over) }
 
 // Counters are sizes and totals for metrics and for leak checks.
 func (r *Router) Counters() map[string]uint64 {
-	s, ofData := r.Store(), r.data.Counters()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	n := func(v int) uint64 { return uint64(v) } //nolint:gosec // lengths are not negative
-	list := map[string]uint64{
-		"sessions": n(len(r.sessions)), "jobs": n(len(r.jobs)), "calls": n(r.calls.Len()), "pools": n(len(r.pools)),
-		"workers": n(len(r.workers)), "instances": n(len(r.instances)), "objects": n(s.Objects),
-		"segments": n(s.Segments), "store_live_bytes": s.Live, "store_leased_bytes": s.Leased, "inline_bytes": s.Inline,
-		"calls_total": r.counters.calls.Load(), "puts_total": r.counters.puts.Load(),
-		"retries_total": r.counters.retries.Load(), "failures_total": r.counters.failures.Load(),
-		"fetched_bytes_total": r.counters.fetched.Load(), "neighbours": n(len(r.neighbours)), "loans": n(r.references.Len()),
-		"workers_started_total": r.counters.workersStarted.Load(), "workers_lost_total": r.counters.workersLost.Load(),
+	counters := r.data.Counters()
+	defer r.loop.View().Unlock()
+	maps.Copy(counters, r.objects.Counters())
+	maps.Copy(counters, r.workers.Counters())
+	counters["calls_total"], counters["retries_total"], counters["failures_total"] = r.calls.Totals()
+	counters["retries_total"] += r.instances.Restarts()
+	for name, n := range map[string]int{
+		"sessions": len(r.sessions), "jobs": r.jobs.Len(), "definitions": r.jobs.Codes(), "calls": r.calls.Len(),
+		"instances": r.instances.Len(), "neighbours": r.peers.Len(),
+	} {
+		counters[name] = uint64(n) //nolint:gosec // not negative
 	}
-	maps.Copy(list, r.spillCounters())
-	maps.Copy(list, ofData)
-	return list
+	return counters
 }
 
-// Check verifies what must hold between turns; tests and `yr debug` call it.
+// Check verifies the owners' invariants; tests and `yr debug` call it.
 func (r *Router) Check() error {
-	if err := r.data.Check(); err != nil {
-		return err
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err := r.names.Check(); err != nil {
-		return err
-	}
-	used := yr.Resources{}
-	for _, w := range r.workers {
-		used.Add(w.plan.Take)
-		used[w.cpu()] -= w.cpuLent
-	}
-	for _, take := range r.groups.Here() {
-		used.Add(take)
-	}
-	for k, v := range r.node.Capacity {
-		free := r.free[k]
-		if free+used[k] != v {
-			return fmt.Errorf("resource %s: %s free and %s used do not make %s", k, free, used[k], v)
-		}
-	}
-	if err := r.spill.Check(); err != nil {
-		return err
-	}
-	for c := range r.calls.Values() {
-		id := c.id
-		if r.calls.Get(id) != c || c.state == callEnded {
-			return fmt.Errorf("call %s is %s and still listed", id, c.state)
-		}
-	}
-	return nil
+	return cmp.Or(r.data.Check(), read(r, r.objects.Check), read(r, r.capacity.Check), read(r, r.calls.Check))
 }

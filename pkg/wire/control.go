@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"math"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,6 +21,14 @@ func AppendMessage(dst []byte, t Type, corr uint64, m proto.Message) []byte {
 		panic("wire: " + err.Error())
 	}
 	return finish(dst, at)
+}
+
+// Canonical encodes a message so that equal messages give equal strings.
+func Canonical(m proto.Message) string { return string(AppendMessage(nil, 0, 0, m)[HeaderLen:]) }
+
+// Milliseconds converts a duration in a message, and caps one that would overflow.
+func Milliseconds(ms int64) time.Duration {
+	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
 // DecodeMessage reads the body of a rare frame into m.

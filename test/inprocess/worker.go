@@ -38,7 +38,7 @@ type Worker struct {
 	conn io.ReadWriteCloser
 }
 
-// launcher implements route.Launcher.
+// launcher implements workers.Launcher.
 type launcher struct {
 	node    *Node
 	name    yr.Node

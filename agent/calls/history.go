@@ -1,0 +1,67 @@
+package calls
+
+import (
+	"slices"
+
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+)
+
+const (
+	maxHistory = 4096
+	maxReason  = 1024 // bytes
+)
+
+// History keeps the reasons why the last calls and instances have failed or ended, for `yr why`.
+type History struct {
+	byID  map[string]exit
+	order []string
+}
+
+type exit struct {
+	yr.Explanation
+	hidden bool
+}
+
+// Add records an end. A hidden one is left out of summaries.
+func (h *History) Add(e yr.Explanation, hidden bool) {
+	e.Reason = e.Reason[:min(len(e.Reason), maxReason)]
+	if h.byID == nil {
+		h.byID = make(map[string]exit)
+	}
+	if _, known := h.byID[e.ID]; !known {
+		h.order = append(h.order, e.ID)
+	}
+	h.byID[e.ID] = exit{e, hidden}
+	if len(h.order) > maxHistory {
+		delete(h.byID, h.order[0])
+		h.order = h.order[1:]
+	}
+}
+
+func (h *History) addCall(c *Call, failure *wire.Value) {
+	worker, _ := c.table.locate(c.worker)
+	h.Add(yr.Explanation{ID: c.ID.String(), Kind: "call", State: "failed", Reason: c.Name() + ": " + ErrorText(failure), Worker: worker}, false)
+}
+
+// Find returns the record of an ID.
+func (h *History) Find(id string) (yr.Explanation, bool) {
+	e, ok := h.byID[id]
+	return e.Explanation, ok
+}
+
+// Summarize adds the ended instances and the failures to a summary, the latest first.
+func (h *History) Summarize(s *yr.Summary) {
+	for _, id := range slices.Backward(h.order) {
+		e := h.byID[id]
+		if e.hidden {
+			continue
+		}
+		if e.Kind == "instance" {
+			s.Instances[e.State]++
+		}
+		if e.State != yr.StateExited.String() && e.State != yr.StateEvicted.String() {
+			s.AddFailed(yr.Issue{Kind: e.Kind, ID: e.ID, State: e.State, Reason: e.Reason})
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package calls
+
+import (
+	"yr/agent/lineage"
+	"yr/agent/objects"
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+// A result that is lost with another node is reconstructed by running its call again, if the call has retry_times.
+// Package lineage decides which ended calls are kept for that.
+
+type lineageObjects struct{ table *objects.Table }
+
+func (l lineageObjects) Exists(id yr.ID) bool { return l.table.Get(id) != nil }
+func (l lineageObjects) LetGo(id yr.ID)       { l.table.Unhold(l.table.Get(id)) }
+
+func (l lineageObjects) Shared(id yr.ID) bool {
+	o := l.table.Get(id)
+	return o != nil && (o.Value.Kind == store.Away || o.Value.Kind == store.Shared)
+}
+
+func (l lineageObjects) Hold(id yr.ID, limit uint64) (size uint64, ok bool) {
+	o := l.table.Get(id)
+	if o == nil || o.Size() > limit {
+		return 0, false
+	}
+	l.table.Hold(o)
+	return o.Size(), true
+}
+
+// recordLineage keeps a successful call, before it releases its arguments.
+//
+// hot: once per call.
+func (t *Table) recordLineage(c *Call) {
+	if c.maxRetries == 0 || c.origin != nil || c.items != nil || t.peers.Standalone() || c.Job.Ended() {
+		return
+	}
+	kept := t.lineage.Keep(lineage.Ended{ID: c.ID, Returns: int(c.returns), Arguments: c.deps, Runs: c.maxRetries, Size: len(c.args) + len(c.deps)})
+	if kept == nil {
+		return
+	}
+	if !c.code.Object.IsZero() {
+		c.code.Retain() // until the job ends
+	}
+	kept.Call = Call{
+		ID: c.ID, Job: c.Job, Target: c.Target, Method: c.Method, deps: c.deps, args: c.args, nvals: c.nvals,
+		returns: c.returns, flags: c.flags & passedFlags, depth: c.depth, trace: c.trace, origin: kept,
+	}
+}
+
+// ObjectFreed implements objects.Calls.
+func (t *Table) ObjectFreed(id yr.ID) { t.lineage.Freed(id) }
+
+// Reconstruct implements objects.Calls. The object is pending until the call has run again.
+func (t *Table) Reconstruct(o *objects.Object, cause error) bool {
+	kept := t.lineage.Maker(o.ID)
+	if kept == nil || o.State != store.Ready || o.Value.Kind != store.Away || kept.Call.Job.Ended() || t.loop.ShuttingDown() || !t.objects.Unset(o) {
+		return false
+	}
+	t.lineage.Again(kept, yr.Reason(cause))
+	return true
+}
+
+// reconstructArgument recreates a released argument of a call that itself runs again. It returns nil if it cannot.
+func (c *Call) reconstructArgument(id yr.ID) *objects.Object {
+	kept := c.table.lineage.Maker(id)
+	if c.origin == nil || kept == nil {
+		return nil
+	}
+	c.table.lineage.Again(kept, c.origin.Cause)
+	return c.table.objects.Expect(id)
+}
+
+// SubmitReruns submits the calls that reconstruct lost objects.
+func (t *Table) SubmitReruns() {
+	for kept := t.lineage.Due(); kept != nil; kept = t.lineage.Due() {
+		c := kept.Call
+		t.add(&c)
+		c.attempt, c.retries = c.maxRetries-kept.Left(), kept.Left()
+		t.retries++
+		t.loop.Log.Info().Stringer("call", c.ID).Str("function", c.Name()).Str("cause", kept.Cause).Msg("a call runs again, for its result is lost")
+		c.Submit()
+	}
+}

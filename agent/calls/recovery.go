@@ -1,0 +1,164 @@
+package calls
+
+import (
+	"yr/agent/objects"
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+)
+
+// The daemon logs no calls. After its restart, callers resend their unfinished calls, and workers report what they run
+// and repeat their last results. They come back in any order, so a report waits here for its call.
+
+// report is what is known about a call that was not resent yet.
+type report struct {
+	worker Worker
+	result *outcome
+	items  []outcome
+	taken  uint64
+}
+
+// outcome is a result or an item.
+type outcome struct {
+	index  uint64
+	values []wire.Value
+	maker  *objects.Client
+}
+
+func (c *Call) resent() bool { return c.flags&wire.Resent != 0 }
+
+func (t *Table) reportOf(id yr.ID) *report {
+	if t.reports[id] == nil {
+		t.reports[id] = &report{}
+	}
+	return t.reports[id]
+}
+
+// recover applies the reports about a resent call. It returns false if the call may never have started.
+func (t *Table) recover(c *Call) bool {
+	r := t.reports[c.ID]
+	if r == nil {
+		return false
+	}
+	delete(t.reports, c.ID)
+	if c.items != nil {
+		c.items.given = max(c.items.given, r.taken)
+		c.items.taken = max(c.items.taken, r.taken)
+		for _, item := range r.items {
+			c.yield(item.index, &item.values[0], item.maker)
+		}
+	}
+	if r.result != nil {
+		c.Complete(r.result.values, r.result.maker)
+	} else if r.worker != nil {
+		c.held = t.objects.HoldAll(c.deps)
+		c.adopt(r.worker)
+	}
+	return c.state >= Running
+}
+
+func (c *Call) adopt(w Worker) {
+	c.MarkRunning(w, 0)
+	w.Adopt(c)
+}
+
+// ReportRunning takes a call that a worker has run since before the restart.
+func (t *Table) ReportRunning(id yr.ID, w Worker) {
+	if c := t.Get(id); c != nil && c.state != Running {
+		c.Target.Withdraw(c)
+		c.adopt(w)
+	} else {
+		t.reportOf(id).worker = w
+	}
+}
+
+// ReportResult takes a result that a worker repeats after the restart.
+func (t *Table) ReportResult(id yr.ID, values []wire.Value, maker *objects.Client) {
+	t.reportOf(id).result = &outcome{values: objects.Clone(values...), maker: maker}
+	if c := t.Get(id); c != nil && c.state != Running {
+		t.recover(c)
+	}
+}
+
+// EndRecovery decides about the resent calls that no worker has reported. lost names, for each job, a worker that did
+// not come back. Any such call of that job may have run there, so it spends a retry or fails.
+func (t *Table) EndRecovery(lost map[yr.Job]yr.ID) {
+	clear(t.reports)
+	for c := range t.calls.Values() {
+		switch worker, unknown := lost[c.Job.ID]; {
+		case c.state == Running:
+		case c.hasYielded():
+			c.Failf(yr.WorkerLost, "its worker was lost after it had given %d items; a second run would repeat them", c.items.given)
+		case !unknown || !c.resent() || !c.stateless:
+		case c.retries > 0:
+			c.retries--
+			c.attempt++
+		default:
+			c.Failf(yr.Communication,
+				"it may or may not have run: the node's daemon was restarted, and worker %s was lost meanwhile; set retry_times if it may run twice", worker)
+		}
+	}
+}
+
+// reattach gives an unfinished call to the session that has resent it.
+func (c *Call) reattach(s *Caller) {
+	if c.caller != s {
+		c.caller = s
+		s.unfinished++
+	}
+	if c.items != nil {
+		s.replay(c.ID)
+	}
+	if c.peer != nil {
+		c.sendToPeer(wire.Resent)
+	}
+}
+
+// replay repeats the result and the items that a restarted peer was sent for a call.
+func (s *Caller) replay(call yr.ID) (found bool) {
+	for id, frame := range s.sent.All {
+		if id == call {
+			s.SendEncoded(frame)
+			found = true
+		}
+	}
+	return found
+}
+
+// The limits of a Replay are those of a worker's own buffer of results.
+const (
+	maxReplayFrames = 4096
+	maxReplayBytes  = 1 << 20
+)
+
+// Replay keeps the last results and items that were sent to a peer, in case its daemon crashes before it passes them on.
+type Replay struct {
+	frames []sentFrame
+	bytes  int
+}
+
+type sentFrame struct {
+	call  yr.ID
+	frame []byte
+}
+
+// Add keeps a frame, which must not change afterwards.
+//
+// hot: once per result that goes to another node.
+func (r *Replay) Add(call yr.ID, frame []byte) {
+	r.frames = append(r.frames, sentFrame{call, frame})
+	r.bytes += len(frame)
+	for len(r.frames) > maxReplayFrames || r.bytes > maxReplayBytes {
+		r.bytes -= len(r.frames[0].frame)
+		r.frames[0] = sentFrame{}
+		r.frames = r.frames[1:]
+	}
+}
+
+// All yields the calls and their frames in order.
+func (r *Replay) All(yield func(yr.ID, []byte) bool) {
+	for _, sent := range r.frames {
+		if !yield(sent.call, sent.frame) {
+			return
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package calls
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+// maxSummarized bounds the calls that a summary inspects under the lock.
+const maxSummarized = 10_000
+
+// List returns the unfinished calls.
+func (t *Table) List() []yr.CallView {
+	list := make([]yr.CallView, 0, t.Len())
+	for c := range t.calls.Values() {
+		v := yr.CallView{ID: c.ID, Function: c.Name(), Job: c.Job.ID, State: c.state.String(), Attempt: int(c.attempt), Since: c.since, Reason: c.reason()}
+		v.Worker, v.Node = t.locate(c.worker)
+		list = append(list, v)
+	}
+	return list
+}
+
+// locate returns the ID and the node of a worker, which may be nil.
+func (t *Table) locate(w Worker) (string, yr.Node) {
+	if w == nil {
+		return "", t.loop.Node
+	}
+	id, _, host := w.Identify()
+	if host != nil {
+		return id.String(), host.Node
+	}
+	return id.String(), t.loop.Node
+}
+
+// Summarize adds calls that have waited since before a time to a summary.
+func (t *Table) Summarize(s *yr.Summary, before time.Time) {
+	s.Calls = t.Len()
+	seen := 0
+	for c := range t.calls.Values() {
+		if c.state != Running && c.since.Before(before) && s.Admits(c.since) {
+			s.AddWaiting(yr.Issue{Kind: "call", ID: c.ID.String(), Name: c.Name(), State: c.state.String(), Reason: c.reason(), Since: c.since})
+		}
+		seen++
+		if seen == maxSummarized {
+			return
+		}
+	}
+}
+
+// Explain follows the chain of calls that a call waits for.
+func (c *Call) Explain() yr.Explanation {
+	e := yr.Explanation{ID: c.ID.String(), Kind: "call", State: c.state.String(), Reason: c.reason()}
+	e.Trail = append(e.Trail, fmt.Sprintf("%s of job %s, for %s", c.Name(), c.Job.ID, c.table.loop.Since(c.since).Round(time.Millisecond)))
+	seen := map[*Call]bool{c: true}
+	for next := c.blocker(); next != nil && !seen[next] && len(e.Trail) < 16; next = next.blocker() {
+		seen[next] = true
+		e.Trail = append(e.Trail, fmt.Sprintf("%s (%s) is %s: %s", next.ID, next.Name(), next.state, next.reason()))
+		if next.state == Queued && e.Queued == "" {
+			e.Queued = e.Trail[len(e.Trail)-1]
+		}
+	}
+	return e
+}
+
+func (c *Call) reason() string {
+	switch {
+	case c.peer != nil:
+		return "it was sent to node " + string(c.peer.Node) + ", where its instance is"
+	case c.state == Running && c.worker == nil:
+		return "the node of its instance is being looked for"
+	case c.state == Running:
+		return c.runningReason()
+	case c.missing > 0:
+		if id, ok := c.pendingArgument(); ok {
+			return fmt.Sprintf("it waits for %d of its arguments, first %s", c.missing, id)
+		}
+		return "it waits for its arguments"
+	case c.table.loop.Recovering():
+		return "the node's daemon was restarted; workers are coming back"
+	}
+	return c.Target.WaitReason()
+}
+
+func (c *Call) runningReason() string {
+	id, pid, host := c.worker.Identify()
+	switch current, serial := c.worker.Current(); {
+	case serial && current != nil && current != c:
+		return fmt.Sprintf("it was sent to worker %s, which runs %s before it", id, current.ID)
+	case c.worker.Blocked():
+		return fmt.Sprintf("it runs on worker %s and waits inside (see the calls it made)", id)
+	case host != nil:
+		return fmt.Sprintf("it runs on worker %s (pid %d on node %s)", id, pid, host.Node)
+	}
+	return fmt.Sprintf("it runs on worker %s (pid %d)", id, pid)
+}
+
+func (c *Call) pendingArgument() (yr.ID, bool) {
+	for i := range c.deps.Len() {
+		if o := c.table.objects.Get(c.deps.At(i)); o != nil && o.State == store.Pending {
+			return o.ID, true
+		}
+	}
+	return yr.ID{}, false
+}
+
+// blocker returns the call that c waits for, or nil.
+func (c *Call) blocker() *Call {
+	switch {
+	case c.missing > 0:
+		id, _ := c.pendingArgument()
+		return c.table.Get(id)
+	case c.state != Running || c.worker == nil:
+		return nil
+	case c.worker.Blocked():
+		return cmp.Or(c.table.children(c.ID)...)
+	}
+	current, _ := c.worker.Current()
+	return current
+}
+
+// BlocksDrain reports whether any call needs this node. A forwarded call whose caller is gone does not.
+func (t *Table) BlocksDrain() bool {
+	for c := range t.calls.Values() {
+		if c.peer == nil || c.Caller() != nil && !c.caller.Closed() {
+			return true
+		}
+	}
+	return false
+}
+
+// Totals returns the numbers of accepted calls, of retries and of failures.
+func (t *Table) Totals() (accepted, retries, failures uint64) {
+	return t.accepted, t.retries, t.failures
+}
+
+// Check verifies that no ended call is listed.
+func (t *Table) Check() error {
+	for c := range t.calls.Values() {
+		if t.Get(c.ID) != c || c.Ended() {
+			return fmt.Errorf("call %s is %s and still listed", c.ID, c.state)
+		}
+	}
+	return nil
+}

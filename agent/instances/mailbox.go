@@ -1,0 +1,190 @@
+package instances
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+
+	"yr/agent/calls"
+	"yr/agent/dispatch"
+	"yr/pkg/telemetry"
+	"yr/pkg/yr"
+)
+
+// maxIdleLanes bounds the lanes that an instance keeps for callers without calls.
+const maxIdleLanes = 256
+
+type lane = dispatch.Line[*calls.Call]
+
+// queue holds the calls of an instance. An ordered instance has a lane for each caller, and only the head of a lane is delivered.
+type queue struct {
+	all      calls.Set // unfinished calls, including those at the worker
+	pending  int       // calls that are not at the worker
+	lanes    map[yr.Prefix]*lane
+	ready    lane          // of an unordered instance: the calls that have their arguments
+	estimate time.Duration // the moving average of a call's duration; 0: unknown
+}
+
+// mailbox is an instance in its role as a calls.Target.
+type mailbox struct{ in *Instance }
+
+// Target returns the target for calls of the instance's methods.
+func (in *Instance) Target() calls.Target { return mailbox{in.resolve()} }
+
+func (m mailbox) Attach(c *calls.Call)          { m.in.queue.all.Add(c) }
+func (m mailbox) Detached() bool                { return m.in.options.GetDetached() }
+func (m mailbox) CallName(c *calls.Call) string { return m.in.class + "." + string(c.Method) }
+
+func (m mailbox) Submit(c *calls.Call) (remote bool) {
+	if m.in.proxy != nil {
+		return true
+	}
+	m.in.queue.enter(c)
+	if m.in.options.GetOrdered() {
+		m.in.laneOf(c).Push(c)
+	}
+	return false
+}
+
+// hot: once per call.
+func (m mailbox) Ready(c *calls.Call) {
+	switch in := m.in; {
+	case in.proxy != nil && !in.state.Ended():
+		in.proxy.forward(c)
+	case in.stopping():
+		in.failCall(c)
+	default:
+		c.MarkQueued()
+		if !in.options.GetOrdered() {
+			in.queue.ready.Push(c)
+		}
+		in.dispatchLane(in.laneOf(c))
+	}
+}
+
+func (m mailbox) Requeue(c *calls.Call) {
+	m.in.queue.enter(c)
+	m.in.laneOf(c).PutBack(c)
+}
+
+func (m mailbox) Withdraw(c *calls.Call) {
+	m.in.queue.leave(c)
+	m.in.laneOf(c).Remove(c)
+}
+
+func (m mailbox) Detach(c *calls.Call, _ calls.State) {
+	m.in.queue.all.Remove(c)
+	if c.InMailbox { // the calls behind it may have waited only for this one
+		m.in.queue.leave(c)
+		m.in.laneOf(c).Dropped()
+		m.in.dispatchLane(m.in.laneOf(c))
+	}
+}
+
+func (m mailbox) WaitReason() string {
+	switch in := m.in; {
+	case in.state != yr.StateRunning:
+		return "its instance is " + in.state.String() + ": " + in.reason
+	case in.worker == nil:
+		return "its instance has no worker"
+	default:
+		return fmt.Sprintf("its instance works on %d calls before it", in.queue.pending+in.worker.Tasks()-1)
+	}
+}
+
+func (m mailbox) DescribeSpan(c *calls.Call, s *telemetry.Span) {
+	s.Attributes = append(s.Attributes, attribute.String("yr.instance", m.in.id.String()))
+	if p := m.in.proxy; p != nil {
+		s.Name = "invoke " + cmp.Or(p.class, m.in.class) + "." + string(c.Method)
+		if p.home != nil {
+			s.Attributes = append(s.Attributes, attribute.String("yr.instance.node", string(p.home.Node)))
+		}
+	}
+}
+
+func (q *queue) enter(c *calls.Call) { c.InMailbox, q.pending = true, q.pending+1 }
+func (q *queue) leave(c *calls.Call) { c.InMailbox, q.pending = false, q.pending-1 }
+
+func (in *Instance) laneOf(c *calls.Call) *lane {
+	q := &in.queue
+	if !in.options.GetOrdered() {
+		return &q.ready
+	}
+	l := q.lanes[c.ID.Prefix()]
+	if l == nil {
+		if q.lanes == nil {
+			q.lanes = make(map[yr.Prefix]*lane)
+		} else if len(q.lanes) >= maxIdleLanes {
+			maps.DeleteFunc(q.lanes, func(_ yr.Prefix, l *lane) bool { return l.Peek() == nil })
+		}
+		l = &lane{}
+		q.lanes[c.ID.Prefix()] = l
+	}
+	return l
+}
+
+// dispatch delivers as many calls as the worker takes now.
+func (in *Instance) dispatch() {
+	if in.queue.pending == 0 {
+		return
+	}
+	in.dispatchLane(&in.queue.ready)
+	for _, l := range in.queue.lanes {
+		in.dispatchLane(l)
+	}
+}
+
+func (in *Instance) dispatchLane(l *lane) {
+	for c := l.Peek(); c != nil && c.HasArguments() && in.mayDeliver(); c = l.Peek() {
+		if in.worker.CanRead(c) {
+			l.Pop()
+			in.queue.leave(c)
+			in.worker.Deliver(c, in.queue.estimate)
+		} else if !in.options.GetOrdered() {
+			l.Pop() // Ready adds it again
+		}
+	}
+}
+
+func (in *Instance) mayDeliver() bool {
+	w, l := in.worker, in.table.loop
+	return w != nil && in.state == yr.StateRunning && in.move.next == nil && !l.Recovering() &&
+		w.Open() && w.Load().Takes(cmp.Or(in.queue.estimate, dispatch.Window), false, l.Now())
+}
+
+// transferCalls submits all calls to another instance, or again to this one, in their original order.
+func (in *Instance) transferCalls(to *Instance) {
+	list := slices.Collect(in.queue.all.InOrder)
+	in.queue = queue{}
+	for _, c := range list {
+		c.InMailbox, c.Target = false, mailbox{to}
+		c.Target.Attach(c)
+		c.Park() // until its turn, so that the failure of an earlier call does not wake it
+	}
+	for _, c := range list {
+		if !c.Ended() {
+			c.Resubmit()
+		}
+	}
+}
+
+// failCalls fails the calls of a stopping instance, except those that its worker or its home may still answer.
+func (in *Instance) failCalls() {
+	for c := range in.queue.all.InOrder {
+		if c.State() != calls.Running || in.worker == nil && c.ForwardedTo() == nil {
+			in.failCall(c)
+		}
+	}
+}
+
+func (in *Instance) failCall(c *calls.Call) {
+	if len(in.failure.Data) > 0 {
+		c.FailWith(in.failure)
+	} else {
+		c.Fail(yr.E("call "+in.class, in.exitCode, "instance %s has ended: %s", in.label(), in.reason).With(in.failure.Detail))
+	}
+}

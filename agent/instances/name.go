@@ -1,0 +1,195 @@
+package instances
+
+import (
+	"cmp"
+
+	"yr/agent/calls"
+	"yr/agent/names"
+	"yr/agent/workers"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// Named instances. The registry decides who has a name; a second instance with that name becomes an alias of the first.
+
+// maxTakeovers bounds how often an instance takes its name from holders that no longer exist.
+const maxTakeovers = 3
+
+// name is the state of an instance's name.
+type name struct {
+	record    []byte // in the registry
+	takeovers int
+	renewing  bool
+}
+
+func (in *Instance) nameKey() names.Key {
+	return names.Key{Tenant: in.job.Tenant, Namespace: in.options.GetNamespace(), Name: in.options.GetName()}
+}
+
+func (in *Instance) claimName() {
+	t, key := in.table, in.nameKey()
+	if first := t.named[key]; first != nil {
+		if in.checkClass(first.id, first.class, t.loop.Node) {
+			in.becomeAlias(first)
+		}
+		return
+	}
+	if err := t.opt.Capacity.Validate(in.job.Tenant, in.options); err != nil {
+		in.fail(yr.StateScheduleFailed, err)
+		return
+	}
+	t.named[key] = in
+	in.setState(yr.StateNew, "its name is being claimed")
+	unpin := in.constructor.Pin()
+	t.opt.Names.Claim(key, in.id, 0, func(record []byte, holder names.Record, err error) {
+		defer unpin()
+		switch {
+		case holder.Node != "":
+			in.releaseName()
+			if in.state == yr.StateNew {
+				in.followHolder(holder)
+			}
+		case in.state != yr.StateNew: // it was killed meanwhile
+			in.name.record = record
+			in.releaseName()
+		case err != nil:
+			in.fail(yr.StateFatal, yr.Wrap("create "+in.label(), yr.Internal, err))
+		default:
+			in.name.record = record
+			in.begin()
+		}
+	})
+}
+
+// checkClass fails the instance if the holder of its name has another class. The modules may differ, because each
+// program may define the class itself.
+func (in *Instance) checkClass(holder yr.ID, class string, node yr.Node) (same bool) {
+	if class == "" || workers.ShortName(class) == workers.ShortName(in.class) {
+		return true
+	}
+	name := in.options.GetName()
+	in.fail(yr.StateFatal, yr.E("create "+in.class, yr.InstanceDuplicated,
+		"the name %q is taken by instance %s of class %s on node %s; yr.get_instance(%q) gives that one; for one of class %s take another name, or end it first",
+		name, holder, class, node, name, in.class))
+	return false
+}
+
+// followHolder makes the instance an alias of the one on another node that has its name.
+func (in *Instance) followHolder(holder names.Record) {
+	t, unpin := in.table, in.constructor.Pin()
+	in.setState(yr.StateNew, "the instance that has its name is asked for, on node "+string(holder.Node))
+	t.lookUpOn(holder.Node, in.nameKey(), func(found *wirepb.Found, err error) {
+		defer unpin()
+		switch id, unknown := yr.ParseID(string(found.GetInstanceId())); {
+		case in.state != yr.StateNew:
+		case unknown != nil && err == nil && in.name.takeovers < maxTakeovers: // the record is stale
+			in.name.takeovers++
+			t.opt.Names.Release(in.nameKey(), holder.Encode())
+			in.claimName()
+		case unknown != nil:
+			in.fail(yr.StateFatal, yr.E("create "+in.label(), yr.InstanceDuplicated,
+				"the name is taken by instance %s on node %s, which does not answer for it; try again", holder.Instance, holder.Node))
+		case in.checkClass(id, found.GetClass(), holder.Node):
+			first := t.proxyByTag(id, in.job)
+			first.descriptor = found.GetDescriptor_()
+			in.becomeAlias(first)
+		}
+	})
+}
+
+func (in *Instance) becomeAlias(first *Instance) {
+	in.aliasOf = first
+	in.table.remove(in)
+	in.releaseConstructor()
+	in.transferCalls(first)
+	for s := range in.watchers {
+		first.watch(s)
+		s.Send(wire.Instance, 0, &wirepb.InstanceEvent{InstanceId: in.id[:], State: first.wireState(), BoundTo: first.id[:], Descriptor_: first.descriptor})
+	}
+	in.watchers = nil
+}
+
+// releaseName frees the name on this node at once, and then in the registry.
+func (in *Instance) releaseName() {
+	t, key := in.table, in.nameKey()
+	if t.named[key] == in {
+		delete(t.named, key)
+	}
+	if in.name.record != nil {
+		t.opt.Names.Release(key, in.name.record)
+		in.name.record = nil
+	}
+}
+
+// RenewNames claims all names again in a new incarnation of this node. An instance that has lost its name ends.
+func (t *Table) RenewNames() {
+	for _, in := range t.named {
+		in.name.renewing = true
+		in.renewName()
+	}
+}
+
+func (in *Instance) renewName() {
+	t, key := in.table, in.nameKey()
+	t.opt.Names.Renew(key, in.id, func(record []byte) {
+		in.name.record, in.name.renewing = record, false
+		switch {
+		case t.named[key] != in: // it has ended meanwhile
+			in.releaseName()
+		case record != nil:
+		case in.record != nil:
+			in.yieldToSuccessor()
+		default:
+			in.fail(yr.StateExited, in.errorf(yr.InstanceExited,
+				"its node, %s, was given up by the cluster for a while, in which others used its name; get or make it again by its name", t.loop.Node))
+		}
+	})
+}
+
+// HandleLookup finds an instance by its name. While the constructor runs, the response has the ID but is not "found".
+func (t *Table) HandleLookup(s *calls.Caller, corr uint64, m *wirepb.Lookup) {
+	key := names.Key{Tenant: yr.Tenant(m.GetTenant()), Namespace: m.GetNamespace(), Name: m.GetName()}
+	if s.Peer == nil {
+		key.Tenant, key.Namespace = s.Job.Tenant, cmp.Or(key.Namespace, s.Job.Namespace)
+	}
+	in, found := t.named[key], &wirepb.Found{}
+	if in != nil && !in.state.Ended() {
+		found = &wirepb.Found{
+			Found: in.state == yr.StateRunning, InstanceId: in.id[:], Descriptor_: in.descriptor, Language: in.job.LanguageOf(in.options),
+			State: in.wireState(), Ordered: in.options.GetOrdered(), Class: in.class,
+		}
+	}
+	respond := func(local bool) {
+		if local {
+			s.Send(wire.Found, corr, found)
+		} else {
+			t.lookUpOnPeers(key, func(found *wirepb.Found, _ error) { s.Send(wire.Found, corr, found) })
+		}
+	}
+	switch {
+	case in == nil && t.loop.Recovering():
+		t.loop.AfterRecovery(func() { t.HandleLookup(s, corr, m) })
+	case s.Peer != nil || t.opt.Peers.Standalone():
+		respond(true)
+	case in != nil && (in.name.renewing || t.opt.Names.LeaseExpired()):
+		t.opt.Names.Verify(key, in.id, respond)
+	default:
+		respond(in != nil)
+	}
+}
+
+func (t *Table) lookUpOnPeers(key names.Key, done func(*wirepb.Found, error)) {
+	t.opt.Names.FindPeer(key, func(node yr.Node) {
+		if node == "" {
+			done(&wirepb.Found{}, nil)
+		} else {
+			t.lookUpOn(node, key, done)
+		}
+	})
+}
+
+func (t *Table) lookUpOn(node yr.Node, key names.Key, done func(*wirepb.Found, error)) {
+	request, found := &wirepb.Lookup{Name: key.Name, Namespace: key.Namespace, Tenant: string(key.Tenant)}, &wirepb.Found{}
+	t.opt.Peers.Connect(node).Request(wire.Lookup, request, found, func(err error) { done(found, err) })
+}

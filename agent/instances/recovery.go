@@ -1,0 +1,110 @@
+package instances
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"yr/agent/jobs"
+	"yr/agent/workers"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// After a restart of the daemon, instances are rebuilt from what their workers report.
+
+// HasWorker implements workers.Instances.
+func (t *Table) HasWorker(id yr.ID) bool {
+	return t.instances[id] != nil && t.instances[id].worker != nil
+}
+
+// Recover implements workers.Instances. A BIND or a resent CREATE may have added the instance already.
+func (t *Table) Recover(w *workers.Worker, m *wirepb.Create, stage workers.Stage) workers.InstanceOwner {
+	in := cmp.Or(t.instances[w.Instance], t.newInstance(w.Instance, w.Job))
+	placeholder := in.options == nil
+	t.remove(in)
+	in.describe(w.Options, m)
+	in.job, in.worker, in.lastWorker, in.encoded, in.restarts = w.Job, w, w.ID, w.Create, w.Restarts
+	in.unconstructed, in.scheduleBy = stage == workers.Unconstructed, time.Time{}
+	t.add(in)
+	if in.constructor == nil && in.restartable() && (len(m.GetCode()) > 0 || m.GetSymbol() != nil) {
+		in.constructor, _ = t.opt.Calls.NewConstructor(nil, in.id, in.job, constructor{mailbox{in}}, jobs.ReadCode(m), m) // it has no dependencies
+	}
+	if in.options.GetName() != "" {
+		t.named[in.nameKey()] = in
+	}
+	if stage == workers.Constructed {
+		in.setState(yr.StateRunning, "")
+		if !in.restartable() {
+			in.releaseConstructor()
+		}
+	} else {
+		in.setState(yr.StateCreating, "its constructor is running")
+	}
+	if placeholder { // only now is it known whether its calls are ordered
+		in.transferCalls(in)
+	}
+	if in.durable() {
+		t.loop.Serial(in.recoverRecord)
+	}
+	in.notifyWatchers()
+	return owner{in}
+}
+
+func (in *Instance) recoverRecord(ctx context.Context) {
+	t := in.table
+	record, err := t.readRecord(ctx, in.id)
+	t.loop.Do(func() {
+		switch {
+		case err != nil || record == nil || in.state.Ended():
+		case yr.Node(record.GetNode()) == t.loop.Node:
+			in.record = record
+		default: // this node was declared dead before its daemon was back
+			in.yieldToSuccessor()
+		}
+	})
+}
+
+func (o owner) WorkerAnnounced() { o.in.resumeConstruction() }
+
+func (o owner) WorkerResumed(w *workers.Worker) {
+	if in := o.in; w.Host() != nil && in.state == yr.StateCreating && !w.Constructing() && in.constructor != nil {
+		in.construct() // the first one was lost with the host's daemon
+	} else {
+		in.dispatch()
+	}
+}
+
+// resumeConstruction sends the constructor to a recovered worker that never got it.
+func (in *Instance) resumeConstruction() {
+	switch {
+	case !in.unconstructed || in.state != yr.StateCreating:
+	case in.constructor == nil || !in.constructor.HasArguments():
+		in.failUnconstructed()
+	case in.worker.Connected(): // otherwise when it connects
+		in.construct()
+	}
+	in.unconstructed = false
+}
+
+func (in *Instance) failUnconstructed() {
+	in.fail(yr.StateFatal, yr.E("create "+in.class, yr.InstanceExited, "the node's daemon was restarted before its constructor had begun; create it again"))
+}
+
+// EndRecovery fails the instances whose worker has not come back, and resumes the others.
+func (t *Table) EndRecovery() {
+	for _, in := range t.instances {
+		if in.worker != nil && in.worker.Host() != nil {
+			in.resumeConstruction()
+		}
+		if in.state == yr.StateSuspend {
+			in.fail(yr.StateFatal, in.errorf(yr.InstanceExited, "it was lost when the node's daemon was restarted"))
+		}
+		in.dispatch()
+	}
+	for _, in := range t.named { // this node may have been declared dead meanwhile
+		if in.name.record == nil && in.state == yr.StateRunning {
+			in.renewName()
+		}
+	}
+}

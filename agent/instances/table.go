@@ -1,0 +1,260 @@
+// Package instances owns the instances whose home is this node, and proxies for those of other nodes.
+//
+// An instance is user code with state, on a worker of its own. Its home has its mailbox and its name, restarts it, and
+// moves it during a drain. All methods need the loop's lock.
+package instances
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+	"unique"
+
+	"google.golang.org/protobuf/proto"
+
+	"yr/agent/calls"
+	"yr/agent/capacity"
+	"yr/agent/groups"
+	"yr/agent/jobs"
+	"yr/agent/keys"
+	"yr/agent/loop"
+	"yr/agent/names"
+	"yr/agent/objects"
+	"yr/agent/peers"
+	"yr/agent/workers"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// maxRefusals is how many equal instances may find no resources in one pass before the rest are skipped.
+const maxRefusals = 64
+
+// Keys is the data system, in which instances save their state.
+type Keys interface {
+	Ask(what keys.What, tenant yr.Tenant, names [][]byte, ttl time.Duration, done func([]keys.Outcome, error))
+}
+
+// Options configure a Table.
+type Options struct {
+	Peers    *peers.Table
+	Objects  *objects.Table
+	Capacity *capacity.Ledger
+	Jobs     *jobs.Table
+	Calls    *calls.Table
+	Workers  *workers.Table
+	Names    *names.Client
+	Keys     Keys
+	Records  Records // nil: no instance outlives its home
+}
+
+// Table is the set of instances.
+type Table struct {
+	loop *loop.Loop
+	opt  Options
+
+	instances map[yr.ID]*Instance
+	named     map[names.Key]*Instance
+	proxies   map[yr.ID]*Instance
+	bound     peers.State[bindings]
+	waiting   []*Instance // for resources, in order
+	nextTick  time.Time
+	draining  bool
+	restarts  uint64
+}
+
+// New returns an empty table.
+func New(l *loop.Loop, opt Options) *Table {
+	return &Table{
+		loop: l, opt: opt, instances: make(map[yr.ID]*Instance), named: make(map[names.Key]*Instance), proxies: make(map[yr.ID]*Instance),
+		bound: peers.NewState(opt.Peers, func(*peers.Peer) *bindings { return &bindings{proxies: make(map[yr.ID]*Instance)} }),
+	}
+}
+
+// Len is the number of instances whose home is this node.
+func (t *Table) Len() int { return len(t.instances) }
+
+// Get returns an instance whose home is this node, or nil.
+func (t *Table) Get(id yr.ID) *Instance { return t.instances[id] }
+
+func (t *Table) add(in *Instance) {
+	t.instances[in.id] = in
+	in.job.Add(in.part(), 1)
+}
+
+// remove reports whether the instance was listed.
+func (t *Table) remove(in *Instance) bool {
+	if t.instances[in.id] != in {
+		return false
+	}
+	delete(t.instances, in.id)
+	in.job.Add(in.part(), -1)
+	return true
+}
+
+// Existing checks the ID in a CREATE. After a restart, a resent CREATE finds the instance that its worker has reported.
+func (t *Table) Existing(s *calls.Caller, id yr.ID) (*Instance, error) {
+	in := t.instances[id]
+	switch {
+	case in == nil:
+	case !t.loop.Recovering() || in.job != s.Job:
+		return nil, fmt.Errorf("there is an instance %s already", id)
+	case in.worker == nil || in.state.Ended():
+		t.remove(in)
+	case in.unconstructed:
+		in.setState(yr.StateExited, "it is made again")
+		in.worker.Stop(in.reason)
+		t.remove(in)
+	default:
+		return in, nil
+	}
+	return nil, nil
+}
+
+// Create adds an instance for a CREATE whose options are resolved. If invalid is not nil, it fails with that error.
+func (t *Table) Create(s *calls.Caller, id yr.ID, code *jobs.Code, m *wirepb.Create, invalid error) (*Instance, error) {
+	o := m.GetOptions()
+	m.CodeId, m.Name, m.Language = code.ID, cmp.Or(m.GetName(), code.Name), o.GetLanguage()
+	o.Namespace = cmp.Or(o.GetNamespace(), s.Job.Namespace)
+	in, err := t.create(s, id, s.Job, code, m)
+	if err != nil {
+		return nil, err
+	}
+	in.watch(s)
+	if ms := o.GetScheduleTimeoutMs(); ms >= 0 {
+		in.scheduleBy = t.loop.Now().Add(wire.Milliseconds(ms))
+	}
+	if invalid != nil {
+		in.fail(yr.StateScheduleFailed, invalid)
+		return in, nil
+	}
+	in.prepareRecord(m)
+	in.begin()
+	return in, nil
+}
+
+// maxKeptByWorker bounds the code and the arguments that a worker keeps of its instance.
+const maxKeptByWorker = 1 << 20
+
+func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, m *wirepb.Create) (in *Instance, err error) {
+	in = t.newInstance(id, j)
+	in.describe(m.GetOptions(), m)
+	kept := &wirepb.Create{
+		InstanceId: id[:], CodeId: m.GetCodeId(), Name: in.class, Language: m.GetLanguage(), Options: in.options, Descriptor_: in.descriptor,
+	}
+	if in.restartable() && selfContained(m) && len(code.Blob)+len(m.GetArgs()) <= maxKeptByWorker {
+		kept.Code, kept.Symbol, kept.Args = code.Blob, code.Symbol, m.GetArgs()
+	}
+	in.encoded, err = proto.Marshal(kept)
+	if err != nil {
+		return nil, yr.Wrap("create "+in.class, yr.ParamInvalid, err)
+	}
+	in.constructor, err = t.opt.Calls.NewConstructor(s, id, j, constructor{mailbox{in}}, code, m)
+	if err != nil {
+		return nil, err
+	}
+	t.add(in)
+	return in, nil
+}
+
+// selfContained reports whether an instance can be created again when all objects are gone.
+func selfContained(m *wirepb.Create) bool {
+	return len(m.GetDeps()) == 0 && len(m.GetCodeObject()) == 0
+}
+
+// Waiting implements capacity.Queue.
+func (t *Table) Waiting() int { return len(t.waiting) }
+
+// Schedule implements capacity.Queue. The order is first come, first served, but an instance that does not fit lets
+// smaller ones pass.
+func (t *Table) Schedule() {
+	if t.loop.Recovering() || len(t.waiting) == 0 {
+		return
+	}
+	waiting, ledger := t.waiting, t.opt.Capacity
+	t.waiting = nil
+	slices.SortStableFunc(waiting, func(a, b *Instance) int { return cmp.Compare(ledger.Priority(b.options), ledger.Priority(a.options)) })
+	refused := make(map[shape][]*Instance)
+	for _, in := range waiting {
+		switch equal := refused[in.shape]; {
+		case in.state != yr.StateScheduling, in.demand.BackingOff(t.loop.Now()) != nil:
+		case len(equal) == maxRefusals:
+			in.reason = equal[0].reason
+		case in.record != nil && t.opt.Peers.Isolated():
+			in.reason = "its node has lost touch with the cluster, which may make it anew elsewhere"
+		case !t.opt.Workers.Place(owner{in}, &in.demand):
+			refused[in.shape] = append(equal, in)
+		}
+		if in.state == yr.StateScheduling {
+			t.waiting = append(t.waiting, in)
+		}
+	}
+}
+
+// shape is equal for instances that fit in the same places.
+type shape struct {
+	job     *jobs.Job
+	caller  *calls.Caller
+	options unique.Handle[string]
+}
+
+// enqueue has a worker started for an instance whose constructor has its arguments.
+func (t *Table) enqueue(in *Instance) {
+	in.setState(yr.StateScheduling, capacity.WaitsFor(in.need))
+	in.shape = shape{in.job, in.constructor.Caller(), unique.Make(wire.Canonical(in.options))}
+	t.waiting = append(t.waiting, in)
+	if len(t.waiting) <= maxRefusals {
+		t.Schedule()
+	} else {
+		t.opt.Capacity.Changed() // one pass for the whole batch
+	}
+}
+
+// Tick applies the timeouts of instances. The more instances there are, the less often it looks.
+func (t *Table) Tick() {
+	if t.loop.Now().Before(t.nextTick) {
+		return
+	}
+	t.nextTick = t.loop.Now().Add(time.Duration(len(t.instances)/50) * time.Millisecond)
+	t.Schedule()
+	for _, in := range t.instances {
+		in.renewSavedState()
+		in.checkTimeouts()
+	}
+}
+
+// EndJob terminates the instances of a job that are not detached.
+func (t *Table) EndJob(j *jobs.Job, reason string) {
+	if j.Count(jobs.Instance) > 0 {
+		t.terminate(reason, func(in *Instance) bool { return in.job == j && !in.options.GetDetached() })
+	}
+}
+
+// EndGroup terminates the instances in a resource group.
+func (t *Table) EndGroup(group groups.Key, reason string) {
+	t.terminate(fmt.Sprintf("resource group %q: %s", group.Name, reason), func(in *Instance) bool {
+		return in.options.GetResourceGroup() == group.Name && in.job.Tenant == group.Tenant
+	})
+}
+
+// EndAll terminates every instance.
+func (t *Table) EndAll(reason string) { t.terminate(reason, func(*Instance) bool { return true }) }
+
+// EndOn terminates the instance on a worker, and reports whether there is a live one whose home is this node.
+func (t *Table) EndOn(w *workers.Worker, reason string) bool {
+	o, ok := w.Owner().(owner)
+	if !ok || o.in.state.Ended() {
+		return false
+	}
+	o.in.terminate(yr.InstanceExited, reason)
+	return true
+}
+
+func (t *Table) terminate(reason string, match func(*Instance) bool) {
+	for _, in := range t.instances {
+		if match(in) {
+			in.terminate(yr.InstanceExited, reason)
+		}
+	}
+}

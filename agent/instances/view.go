@@ -1,0 +1,82 @@
+package instances
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"yr/pkg/yr"
+)
+
+// List returns the instances whose home is this node.
+func (t *Table) List() (list []yr.InstanceView) {
+	for _, in := range t.instances {
+		list = append(list, in.view())
+	}
+	return list
+}
+
+func (in *Instance) view() yr.InstanceView {
+	v := yr.InstanceView{
+		ID: in.id, Name: in.options.GetName(), Namespace: in.options.GetNamespace(), Class: in.class,
+		Job: in.job.ID, Tenant: in.job.Tenant, Node: in.table.loop.Node, State: in.state.String(), Detached: in.options.GetDetached(),
+		Resources: in.need.Floats(), Pending: in.queue.pending, Restarts: int(in.restarts), Since: in.since, Reason: in.reason,
+	}
+	if w := in.worker; w != nil {
+		id, pid, host := w.Identify()
+		v.Worker, v.PID, v.Pending = id.String(), pid, v.Pending+w.Tasks()
+		if host != nil {
+			v.Node = host.Node
+		}
+		if w.Blocked() && v.Reason == "" {
+			v.Reason = "it waits inside a method"
+		}
+	}
+	return v
+}
+
+// Named returns an instance with this name, of any tenant and namespace, or nil.
+func (t *Table) Named(name string) *Instance {
+	for key, in := range t.named {
+		if key.Name == name {
+			return in
+		}
+	}
+	return nil
+}
+
+// Explain describes an instance for `yr why`.
+func (in *Instance) Explain() yr.Explanation {
+	v := in.view()
+	return yr.Explanation{
+		ID: in.id.String(), Kind: "instance", State: v.State, Trail: []string{fmt.Sprintf("%d calls pending", v.Pending)},
+		Reason: cmp.Or(v.Reason, fmt.Sprintf("it runs on worker %s (pid %d)", v.Worker, v.PID)),
+	}
+}
+
+// Summarize counts the instances, and adds those that have waited since before a time.
+func (t *Table) Summarize(s *yr.Summary, before time.Time) {
+	waiting := []yr.InstanceState{yr.StateNew, yr.StateScheduling, yr.StateCreating, yr.StateFailed, yr.StateSubHealth}
+	for _, in := range t.instances {
+		s.Instances[in.state.String()]++
+		if slices.Contains(waiting, in.state) && in.since.Before(before) && s.Admits(in.since) {
+			s.AddWaiting(yr.Issue{Kind: "instance", ID: in.id.String(), Name: in.class, State: in.state.String(), Reason: in.reason, Since: in.since})
+		}
+	}
+}
+
+// Restarts is the number of restarts after the loss of a worker.
+func (t *Table) Restarts() uint64 { return t.restarts }
+
+// recordEnd adds an ended instance to the history. A workload that finds no resources tries again, so that is no failure.
+func (in *Instance) recordEnd() {
+	e := yr.Explanation{
+		ID: in.id.String(), Kind: "instance", State: in.state.String(), Reason: in.reason,
+		Trail: []string{"class " + in.class, "since " + in.since.Format(time.RFC3339)},
+	}
+	if !in.lastWorker.IsZero() {
+		e.Worker = in.lastWorker.String()
+	}
+	in.table.opt.Calls.History().Add(e, in.state == yr.StateScheduleFailed && in.options.GetPlacement() != "")
+}

@@ -1,0 +1,157 @@
+package instances
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"yr/agent/calls"
+	"yr/agent/dispatch"
+	"yr/agent/objects"
+	"yr/agent/workers"
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+)
+
+// owner is an instance in its role as a workers.Requester and a workers.InstanceOwner.
+type owner struct{ in *Instance }
+
+func (o owner) SetWaitReason(reason string)     { o.in.reason = reason }
+func (o owner) WorkerConnected(*workers.Worker) { o.in.construct() }
+
+func (o owner) WantsWorker() (*calls.Caller, bool) {
+	return o.in.shape.caller, o.in.state == yr.StateScheduling
+}
+
+func (o owner) NewWorker() *workers.Worker {
+	in := o.in
+	w := in.table.opt.Workers.NewWorker(o, in.job, in.options, in.need)
+	w.Instance, w.Class, w.Create, w.Restarts = in.id, in.class, in.encoded, in.restarts
+	return w
+}
+
+func (o owner) WorkerPlaced(w *workers.Worker) {
+	in := o.in
+	in.worker, in.lastWorker, in.unconstructed, in.scheduleBy = w, w.ID, false, time.Time{}
+	in.setState(yr.StateCreating, "its worker is starting")
+}
+
+func (o owner) Unschedulable(cause error) {
+	o.in.fail(yr.StateScheduleFailed, yr.Wrap("create "+o.in.class, yr.CodeOf(cause), cause))
+}
+
+func (o owner) WorkerWaits(reason string) {
+	if o.in.state == yr.StateCreating {
+		o.in.reason = reason
+	}
+}
+
+func (o owner) Constructed(w *workers.Worker, values []wire.Value) bool {
+	in := o.in
+	if in.worker != w || in.state != yr.StateCreating {
+		return false
+	}
+	in.unconstructed = false
+	if calls.IsFailure(values) {
+		in.failWith(yr.StateFatal, objects.Clone(values...)[0])
+		return true
+	}
+	in.demand.Succeeded()
+	in.recoverBy = time.Time{}
+	in.endMove()
+	in.setState(yr.StateRunning, "")
+	in.writeRecord()
+	in.notifyWatchers()
+	if !in.restartable() {
+		in.releaseConstructor()
+	}
+	in.dispatch()
+	return true
+}
+
+// hot: once per batch of results.
+func (o owner) WorkerAnswered(_ *workers.Worker, each time.Duration) {
+	o.in.queue.estimate = dispatch.Average(o.in.queue.estimate, each)
+	o.in.saveIfPaused()
+	o.in.dispatch()
+}
+
+// WorkerTick lets blocked generators run on if other calls wait behind them, because their consumer may wait for one of those.
+func (o owner) WorkerTick(w *workers.Worker) {
+	if load := w.Load(); w.Blocked() && (o.in.queue.pending > 0 || load.Len() > load.Room) {
+		for _, task := range load.Tasks() {
+			if task.Call != nil {
+				task.Call.LiftBackpressure()
+			}
+		}
+	}
+}
+
+func (o owner) WorkerRefused(w *workers.Worker, cause error) {
+	in := o.in
+	if in.worker != w {
+		return
+	}
+	in.worker = nil
+	switch {
+	case in.stopping():
+		in.finish()
+	case yr.CodeOf(cause) == yr.ResourceNotEnough && in.constructor != nil:
+		in.table.enqueue(in)
+	default:
+		in.fail(yr.StateFatal, cause)
+	}
+}
+
+func (o owner) WorkerExited(w *workers.Worker, e workers.Exit) {
+	in := o.in
+	in.worker = nil
+	switch {
+	case in.stopping():
+		in.finish()
+	case !e.Connected:
+		cause := w.StartError("create "+in.class, "its worker", e)
+		if in.demand.Failed(in.table.loop.Now(), cause) || in.constructor == nil {
+			in.fail(yr.StateFatal, cause)
+		} else {
+			in.table.enqueue(in)
+		}
+	case in.move.stopped:
+		w.Requeue(e.Unanswered)
+		in.continueMove()
+	default:
+		in.restartOrFail(w, e)
+	}
+}
+
+func (in *Instance) restartOrFail(w *workers.Worker, e workers.Exit) {
+	if in.move.next != nil {
+		in.endMove()
+	}
+	if e.Evacuated {
+		in.moves++
+	}
+	hasRetries := uint64(in.restarts) < uint64(in.options.GetRecoverRetryTimes())+uint64(in.moves)
+	if in.restartable() && hasRetries && in.constructor != nil && (!in.job.Ended() || in.options.GetDetached()) {
+		in.countRestart()
+		in.table.restarts++
+		w.Requeue(e.Unanswered) // at least once: they may have run
+		in.setState(yr.StateFailed, fmt.Sprintf("its process ended (%s); restarting, attempt %d", e.Text, in.restarts))
+		in.notifyWatchers()
+		in.table.enqueue(in)
+		return
+	}
+	name, advice := in.label(), ", or set recover_retry_times to have it restarted"
+	if service := yr.ServiceOf(in.options.GetLabels()); service != "" { // the service replaces it
+		name, advice = name+" of the service "+service, ""
+	}
+	cause := yr.E("instance "+name, cmp.Or(e.Code, yr.InstanceExited), "its process ended (%s); see `yr logs %s`%s", e.Text, in.id, advice)
+	in.endWith(yr.StateFatal, objects.ErrorValue(cause.With(e.Detail)))
+}
+
+func (in *Instance) countRestart() {
+	in.restarts++
+	if ms := in.options.GetRecoverTimeoutMs(); ms > 0 && in.recoverBy.IsZero() {
+		in.recoverBy = in.table.loop.Now().Add(wire.Milliseconds(ms))
+	}
+}

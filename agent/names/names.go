@@ -1,0 +1,198 @@
+// Package names claims the cluster-wide names of instances and resource groups in the registry.
+//
+// While a node is declared dead, others may claim and release its names. So its next incarnation keeps a name only if
+// the record is unchanged, and replaces that record: a late attempt to remove the old record then has no effect.
+// Requests reach the registry in order. Methods need the loop's lock, and their callbacks run under it.
+package names
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"time"
+
+	"yr/agent/loop"
+	"yr/pkg/yr"
+)
+
+// retryInterval is the time before a request that the registry has not answered is repeated or given up.
+const retryInterval = time.Second
+
+// Registry stores one record for each name. Its methods may block.
+type Registry interface {
+	// Claim creates the record if the name is free, and otherwise returns the existing one.
+	Claim(ctx context.Context, tenant yr.Tenant, namespace, name string, record []byte) (existing []byte, claimed bool, err error)
+	// Replace swaps old for record, and reports whether old was still there.
+	Replace(ctx context.Context, tenant yr.Tenant, namespace, name string, old, record []byte) (bool, error)
+	Find(ctx context.Context, tenant yr.Tenant, namespace, name string) (record []byte, ok bool, err error)
+	// Drop removes the record if it is still this one.
+	Drop(ctx context.Context, tenant yr.Tenant, namespace, name string, record []byte) error
+}
+
+// Cluster is the leader's view of which nodes are alive.
+type Cluster interface {
+	// Locate returns the node with a tag. It may block.
+	Locate(ctx context.Context, tag yr.Tag) (yr.Node, error)
+	// Gone reports whether no live node has this name. It may block.
+	Gone(ctx context.Context, node yr.Node) bool
+	// Authority is the time before which the leader cannot declare this node dead.
+	Authority() time.Time
+}
+
+// Key is a name.
+type Key struct {
+	Tenant          yr.Tenant
+	Namespace, Name string
+}
+
+// Record is the stored holder of a name.
+type Record struct {
+	V        int     `json:"v"`
+	Instance yr.ID   `json:"instance"` // or a resource group
+	Node     yr.Node `json:"node"`
+	Bundles  int     `json:"bundles,omitempty"`
+	Claim    yr.ID   `json:"claim,omitzero"` // makes each record unique
+}
+
+// Encode returns the stored form.
+func (r Record) Encode() []byte {
+	b, _ := json.Marshal(r) // strings and numbers always encode
+	return b
+}
+
+// Client makes one node's requests to the registry.
+type Client struct {
+	loop     *loop.Loop
+	registry Registry
+	cluster  Cluster
+}
+
+// New returns a client. cluster is nil on a standalone node.
+func New(l *loop.Loop, registry Registry, cluster Cluster) *Client {
+	return &Client{l, registry, cluster}
+}
+
+func (c *Client) newRecord(id yr.ID, bundles int) []byte {
+	return Record{V: 1, Instance: id, Node: c.loop.Node, Bundles: bundles, Claim: c.loop.Tag.NewID()}.Encode()
+}
+
+// Claim takes a name for id. If another node has the name, holder.Node is set.
+func (c *Client) Claim(key Key, id yr.ID, bundles int, done func(record []byte, holder Record, err error)) {
+	record := c.newRecord(id, bundles)
+	c.loop.Serial(func(ctx context.Context) {
+		holder, err := c.claim(ctx, key, id, record)
+		c.loop.Do(func() { done(record, holder, err) })
+	})
+}
+
+// claim replaces a stale record: one that a crash of this node has left, one of a dead node, or one for the same ID.
+func (c *Client) claim(ctx context.Context, key Key, id yr.ID, record []byte) (Record, error) {
+	for range 3 {
+		old, claimed, err := c.registry.Claim(ctx, key.Tenant, key.Namespace, key.Name, record)
+		if err != nil || claimed {
+			return Record{}, err
+		}
+		var holder Record
+		if json.Unmarshal(old, &holder) == nil && holder.Node != c.loop.Node && holder.Instance != id && !c.holderDead(ctx, holder) {
+			if c.cluster == nil {
+				return Record{}, yr.E("claim", yr.InstanceDuplicated, "the name is taken by instance %s on node %s", holder.Instance, holder.Node)
+			}
+			return holder, nil
+		}
+		if err := c.registry.Drop(ctx, key.Tenant, key.Namespace, key.Name, old); err != nil {
+			return Record{}, err
+		}
+	}
+	return Record{}, yr.E("claim", yr.InstanceDuplicated, "others keep taking the name; try again")
+}
+
+// Release frees a name if it still has this record.
+func (c *Client) Release(key Key, record []byte) {
+	c.loop.Serial(func(ctx context.Context) {
+		if err := c.registry.Drop(ctx, key.Tenant, key.Namespace, key.Name, record); err != nil {
+			c.loop.Log.Warn().Err(err).Str("name", key.Name).Msg("a name could not be released; the next claim will replace it")
+		}
+	})
+}
+
+// Renew replaces the record of a name in a new incarnation of this node. record is nil if id has lost the name.
+func (c *Client) Renew(key Key, id yr.ID, done func(record []byte)) {
+	c.loop.Serial(func(ctx context.Context) {
+		holder, old, err := c.read(ctx, key)
+		record, replaced := c.newRecord(id, holder.Bundles), false
+		if holder.Instance == id && holder.Node == c.loop.Node {
+			replaced, err = c.registry.Replace(ctx, key.Tenant, key.Namespace, key.Name, old, record)
+		}
+		c.loop.Do(func() {
+			switch {
+			case err != nil:
+				c.loop.After(retryInterval, func() { c.Renew(key, id, done) })
+			case replaced:
+				done(record)
+			default:
+				done(nil)
+			}
+		})
+	})
+}
+
+// read returns a zero holder if the name is free or its record is unreadable.
+func (c *Client) read(ctx context.Context, key Key) (holder Record, raw []byte, err error) {
+	raw, found, err := c.registry.Find(ctx, key.Tenant, key.Namespace, key.Name)
+	if err != nil || !found || json.Unmarshal(raw, &holder) != nil {
+		return Record{}, nil, err
+	}
+	return holder, raw, nil
+}
+
+// Find returns the holder of a name, which is zero if the name is free or its node is dead.
+func (c *Client) Find(key Key, done func(Record, error)) {
+	c.loop.Serial(func(ctx context.Context) {
+		holder, _, err := c.read(ctx, key)
+		if holder.Node != "" && c.holderDead(ctx, holder) {
+			holder = Record{}
+		}
+		c.loop.Do(func() { done(holder, err) })
+	})
+}
+
+// FindPeer returns the other live node that has a name, or "".
+func (c *Client) FindPeer(key Key, done func(yr.Node)) {
+	c.loop.Serial(func(ctx context.Context) {
+		holder, _, _ := c.read(ctx, key)
+		// A node that died before this one joined would never respond, and its death is not announced again.
+		if holder.Node == c.loop.Node || holder.Node != "" && c.cluster.Gone(ctx, holder.Node) {
+			holder.Node = ""
+		}
+		c.loop.Do(func() { done(holder.Node) })
+	})
+}
+
+// LeaseExpired reports whether the leader may have declared this node dead, so that others may have its names.
+func (c *Client) LeaseExpired() bool {
+	return c.cluster != nil && !c.loop.Now().Before(c.cluster.Authority())
+}
+
+// Verify checks that id still has a name. If the registry does not respond, it is assumed to.
+func (c *Client) Verify(key Key, id yr.ID, done func(holds bool)) {
+	c.loop.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, retryInterval)
+		defer cancel()
+		holder, _, err := c.read(ctx, key)
+		c.loop.Do(func() { done(err != nil || holder.Instance == id) })
+	})
+}
+
+// holderDead prefers the claim's tag, because a recovered instance keeps the tag of the node that it has outlived.
+func (c *Client) holderDead(ctx context.Context, holder Record) bool {
+	return c.Gone(ctx, holder.Node, cmp.Or(holder.Claim, holder.Instance).Tag())
+}
+
+// Gone reports whether the leader knows that a node is dead. It blocks, and is called without the lock.
+func (c *Client) Gone(ctx context.Context, node yr.Node, tag yr.Tag) bool {
+	if c.cluster == nil || node == c.loop.Node {
+		return false
+	}
+	_, err := c.cluster.Locate(ctx, tag)
+	return yr.CodeOf(err) == yr.ObjectNotFound || yr.CodeOf(err) == yr.InstanceExited
+}

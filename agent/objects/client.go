@@ -1,0 +1,177 @@
+package objects
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"yr/agent/loop"
+	"yr/agent/peers"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+// recentWaiters bounds the search for a client among an object's waiters. A program that polls repeats its request.
+const recentWaiters = 64
+
+var errClientClosed = errors.New("the session has ended")
+
+// ClientOptions describe a process.
+type ClientOptions struct {
+	ID       yr.ID
+	Job      yr.Job
+	Evicts   bool // it answers EVICT, and knows that a value may be outside this node's memory
+	Remote   bool // it runs on another machine, and maps no shared memory
+	Resuming bool // it has not yet announced all that it held before the daemon's restart
+}
+
+// Client is a process or a peer that holds references to objects of this node.
+type Client struct {
+	*loop.Output
+	ClientOptions
+	Peer *peers.Peer // nil for a process
+
+	table    *Table
+	holder   *store.Holder[Waiter]
+	handover handover
+}
+
+// NewClient adds a process.
+func (t *Table) NewClient(out *loop.Output, opt ClientOptions) *Client {
+	c := &Client{Output: out, ClientOptions: opt, table: t, holder: t.names.Join(opt.ID, opt.Job)}
+	t.clients[opt.ID.Prefix()] = c
+	return c
+}
+
+// PeerClient returns the client for a peer.
+func (t *Table) PeerClient(p *peers.Peer) *Client { return t.peerClients.Of(p) }
+
+func (t *Table) newPeerClient(p *peers.Peer) *Client {
+	id := t.loop.Tag.NewID()
+	return &Client{Output: p.Output, ClientOptions: ClientOptions{ID: id}, Peer: p, table: t, holder: t.names.Join(id, "")}
+}
+
+// End releases the references and slabs of a client whose connection is closed.
+func (c *Client) End() {
+	t := c.table
+	if c.Peer != nil {
+		c.holder.End()
+		return
+	}
+	delete(t.clients, c.ID.Prefix())
+	t.spill.SessionEnded(c.ID)
+	c.holder.End()
+	t.opt.Store.EndHolder(c.ID)
+}
+
+// Claim makes the client the owner of an object that a call will produce.
+func (c *Client) Claim(id yr.ID) (*Object, error) { return c.holder.Claim(id) }
+
+// Retain adds a reference to an object that the node has.
+func (c *Client) Retain(id yr.ID) error {
+	if c.Closed() {
+		return errClientClosed
+	}
+	return c.holder.Retain(id, 1)
+}
+
+// Release drops a reference.
+func (c *Client) Release(id yr.ID) error { return c.holder.Release(id, 1) }
+
+// HandleReference takes one ID of a RETAIN or RELEASE frame. An unknown object is no error, because the end of its job
+// may have freed it. A restarted peer may also release what it does not have.
+//
+// hot: once per reference that is taken or dropped.
+func (c *Client) HandleReference(t wire.Type, id yr.ID) (err error) {
+	if t == wire.Release {
+		err = c.Release(id)
+	} else {
+		c.table.BorrowIfRemote(id)
+		err = c.holder.Retain(id, 1)
+	}
+	if err != nil && c.Peer == nil && yr.CodeOf(err) != yr.ObjectNotFound {
+		return err
+	}
+	return nil
+}
+
+// HandlePut stores an object that the client has made.
+//
+// hot: once per put.
+func (c *Client) HandlePut(id yr.ID, v *wire.Value) error {
+	switch {
+	case id.Prefix() != c.ID.Prefix():
+		return yr.E("put", yr.ParamInvalid, "object %s was not made by this session (%s)", id, c.ID.Prefix())
+	case v.Kind == wire.Failed:
+		return yr.E("put "+id.String(), yr.ParamInvalid, "an object cannot be put as an error")
+	case v.Kind == wire.Inline && len(v.Data) > wire.MaxInlinePut:
+		return yr.E("put "+id.String(), yr.ParamInvalid, "%d bytes are over the limit of %d for an object inside its message; write it to a slab", len(v.Data), wire.MaxInlinePut)
+	}
+	o, err := c.holder.Bind(id)
+	if err != nil {
+		return err
+	}
+	c.table.puts++
+	return c.table.Set(c, o, v)
+}
+
+// HandleGet sends an object when it has its value.
+func (c *Client) HandleGet(id yr.ID) {
+	switch o := c.table.Get(id); {
+	case c.Full():
+		c.WhenWritable(func() { c.HandleGet(id) })
+	case o == nil:
+		c.sendObject(id, ErrorValue(yr.E("get "+id.String(), yr.ObjectNotFound,
+			"no such object: it was released, its job has ended, or it was lost with the process that held it; keep a reference as long as it is needed")))
+	case o.State != store.Pending:
+		c.ObjectReady(o)
+	case !slices.Contains(o.Waiters[max(0, len(o.Waiters)-recentWaiters):], Waiter(c)):
+		o.Waiters = append(o.Waiters, c)
+	}
+}
+
+// ObjectReady implements Waiter. A process gets the value only when the bytes are in this node's memory.
+func (c *Client) ObjectReady(o *Object) {
+	switch {
+	case c.Full():
+		c.HandleGet(o.ID)
+	case c.Peer != nil || c.table.Fetch(o, c) == 0:
+		c.sendObject(o.ID, c.table.FullValue(o, c.Peer))
+	}
+}
+
+// FetchFailed implements Waiter.
+func (c *Client) FetchFailed(o *Object, cause error) {
+	c.sendObject(o.ID, ErrorValue(yr.Wrap("get "+o.ID.String(), yr.CodeOf(cause), cause)))
+}
+
+func (c *Client) sendObject(id yr.ID, v wire.Value) {
+	c.Queue(func(dst []byte) []byte { return wire.AppendObject(dst, wire.ObjectType, 0, id, &v) })
+}
+
+// HandleLease leases a slab. If the store is full, it refuses at once and frees memory for the SDK's next attempt.
+func (c *Client) HandleLease(corr uint64, m *wirepb.LeaseRequest) {
+	t := c.table
+	lease, err := t.opt.Store.Lease(c.ID, m.GetSize(), m.GetWish())
+	if err != nil {
+		t.ReclaimSlabs()
+		t.FreeMemory(m.GetSize())
+		err = t.spill.Explain(err)
+		lease.Size = t.opt.Store.Capacity() // a larger request need not be repeated
+		if t.opt.Disk == nil && m.GetSize() <= lease.Size && yr.CodeOf(err) == yr.StoreFull {
+			err = fmt.Errorf("%w; with values.ds_worker.spill=true, objects that nobody reads go to disk", err)
+		}
+	}
+	c.Send(wire.Leased, corr, &wirepb.Lease{Status: wire.StatusOf(err), Segment: lease.Segment, Generation: lease.Generation, Size: lease.Size})
+}
+
+// HandleEvicted takes the objects of an EVICT request that the process has unmapped.
+func (c *Client) HandleEvicted(round uint64, ids wire.IDs) {
+	unmapped := make(map[yr.ID]bool, ids.Len())
+	for i := range ids.Len() {
+		unmapped[ids.At(i)] = true
+	}
+	c.table.spill.Answered(c.ID, round, func(id yr.ID) bool { return unmapped[id] })
+}

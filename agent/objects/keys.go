@@ -1,0 +1,114 @@
+package objects
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"yr/agent/keys"
+	"yr/agent/values"
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+// The large values of keys are objects. This file is what packages values and data need for them.
+
+// KeyValues returns the objects of the data system's keys. The data system calls it once.
+func (t *Table) KeyValues(places keys.Table) *values.Objects[Waiter] {
+	t.values = values.NewObjects(values.ObjectOptions[Waiter]{
+		Host: valuesHost{t}, Names: t.names, Copies: t.cache, Places: places, Tag: t.loop.Tag, Log: t.loop.Log,
+	})
+	return t.values
+}
+
+type valuesHost struct{ t *Table }
+
+func (h valuesHost) Placed(o *Object)                   { h.t.spill.Placed(o) }
+func (h valuesHost) Free(p yr.Place)                    { h.t.freePlace(p) }
+func (h valuesHost) Value(o *Object) wire.Value         { return h.t.Value(o, nil) }
+func (h valuesHost) MakeRoom(size uint64)               { h.t.FreeMemory(size) }
+func (h valuesHost) Oldest(limit int) iter.Seq[*Object] { return h.t.spill.Oldest(limit) }
+func (h valuesHost) Spare(o *Object, d time.Duration)   { h.t.spill.Spare(o, d) }
+func (h valuesHost) Borrow(id yr.ID) *Object            { return h.t.Borrow(id) }
+func (h valuesHost) GiveBack(id yr.ID)                  { h.t.references.GiveBack(id) }
+
+func (h valuesHost) Find(id yr.ID, recorded yr.Place) (store.Value, bool) {
+	if recorded.Length > 0 && h.t.opt.Store.Announce(recorded) == nil {
+		return store.Value{Kind: store.Shared, Place: recorded}, true
+	}
+	if h.t.opt.Disk == nil {
+		return store.Value{}, false
+	}
+	spot, _, ok := h.t.opt.Disk.Find(id)
+	return spilledValue(spot), ok
+}
+
+func (h valuesHost) Borrowed(id yr.ID) (requested, granted bool) {
+	_, granted = h.t.references.From(id)
+	return h.t.references.Has(id), granted
+}
+
+func (h valuesHost) Fetch(o *Object, done func(error)) bool {
+	return h.t.Fetch(o, Callback(func(err error) { h.t.keys.Post(func() { done(err) }) })) > 0
+}
+
+func (h valuesHost) Copy(id yr.ID, done func(yr.Place, error)) {
+	h.t.loop.Go(func(ctx context.Context) {
+		place, err := h.copy(ctx, id)
+		if ctx.Err() == nil {
+			h.t.keys.Whole(func() { done(place, err) })
+		}
+	})
+}
+
+func (h valuesHost) copy(ctx context.Context, id yr.ID) (yr.Place, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	f, offset, size, release, err := h.t.open(ctx, id, h.t.Borrow)
+	if err != nil {
+		return yr.Place{}, err
+	}
+	defer release()
+	defer f.Close()
+	space, err := h.t.Reserve(ctx, uint64(size)) //nolint:gosec // not negative
+	if err == nil {
+		_, err = f.ReadAt(space.Bytes(), offset)
+	}
+	return publish(space, err)
+}
+
+// Publish implements data.Holder.
+//
+// hot: once per large value.
+func (c *Client) Publish(place yr.Place) (yr.Place, error) {
+	err := c.table.opt.Store.Publish(c.ID, place)
+	switch {
+	case c.Resuming && err != nil:
+		return c.duplicate(place)
+	case c.Resuming: // an earlier write of the same key, also repeated, may just have freed the place
+		c.CancelFreed(place)
+	}
+	return place, err
+}
+
+// duplicate copies a live value of the client, for a write that is repeated because a crash lost its response. The
+// original place belongs to the first write.
+func (c *Client) duplicate(p yr.Place) (yr.Place, error) {
+	memory := c.table.opt.Store
+	leased, err := memory.File(p.Segment, p.Generation, true, c.ID) // checks that the client is the lessee
+	if err != nil {
+		return yr.Place{}, err
+	}
+	defer leased.Close()
+	f, offset, err := memory.Section(p)
+	if err != nil {
+		return yr.Place{}, err
+	}
+	defer f.Close()
+	space, err := memory.Reserve(p.Length)
+	if err == nil {
+		_, err = f.ReadAt(space.Bytes(), offset)
+	}
+	return publish(space, err)
+}

@@ -1,0 +1,130 @@
+package objects
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"yr/agent/loop"
+	"yr/agent/spill"
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+// Freeing shared memory. Package spill chooses the objects; this file talks to their readers and to the disk.
+
+// reclaimInterval limits how often spilling asks processes for their unused slabs.
+const reclaimInterval = 20 * time.Millisecond
+
+// FreeMemory starts to evict or spill objects, so that size more bytes will fit.
+func (t *Table) FreeMemory(size uint64) { t.spill.MakeRoom(size) }
+
+// Spills reports whether the disk takes further objects.
+func (t *Table) Spills() bool { return t.spill.MayWrite() }
+
+// ReclaimSlabs asks the processes to return their unused slabs.
+func (t *Table) ReclaimSlabs() {
+	t.reclaimedAt = t.loop.Now()
+	t.keys.Trim()
+	for _, c := range t.clients {
+		if !c.Full() {
+			c.SendEmpty(wire.Reclaim, 0)
+		}
+	}
+}
+
+// Tick does the periodic work, and returns the time until the next tick.
+func (t *Table) Tick() time.Duration {
+	t.values.Tidy()
+	if t.spill.Tick() {
+		return loop.TickBusy
+	}
+	return loop.TickIdle
+}
+
+type spillHost struct{ t *Table }
+
+func (h spillHost) Now() time.Time             { return h.t.loop.Now() }
+func (h spillHost) Wake()                      { h.t.loop.Wake() }
+func (h spillHost) Capacity() uint64           { return h.t.opt.Store.Stats().Capacity }
+func (h spillHost) Excess() uint64             { return h.t.opt.Store.Excess() }
+func (h spillHost) EvictKeys(want uint64)      { h.t.keys.Evict(want) }
+func (h spillHost) Moved(o *Object)            { h.t.values.Moved(o) }
+func (h spillHost) Undelivered() map[yr.ID]int { return h.t.calls.Undelivered() }
+
+func (h spillHost) Reclaim() {
+	if h.t.loop.Since(h.t.reclaimedAt) >= reclaimInterval {
+		h.t.ReclaimSlabs()
+	}
+}
+
+func (h spillHost) Free(p yr.Place) (leased bool) {
+	leased = h.t.opt.Store.Leased(p)
+	h.t.freePlace(p)
+	return leased
+}
+
+func (h spillHost) Reader(id yr.ID) (maps, responds bool) {
+	c := h.t.clients[id.Prefix()]
+	return c != nil, c != nil && c.Evicts && !c.Full() && !c.Closed() && !c.Resuming
+}
+
+func (h spillHost) Ask(client yr.ID, round uint64, ids []yr.ID) {
+	h.t.clients[client.Prefix()].SendIDs(wire.Evict, round, ids...)
+}
+
+func (h spillHost) Call(w Waiter) spill.Call {
+	call, _ := w.(spill.Call)
+	return call
+}
+
+// spillDisk reads and writes in the background.
+type spillDisk struct {
+	*store.Disk
+	t *Table
+}
+
+func (d spillDisk) Write(id yr.ID, place yr.Place, nested []yr.ID, swap bool, done func(store.Spot, error)) {
+	d.t.loop.Go(func(ctx context.Context) {
+		spot, err := d.write(ctx, id, place, nested, swap)
+		d.t.loop.Do(func() {
+			if err != nil && ctx.Err() == nil && d.t.spill.Trouble() == "" {
+				d.t.loop.Log.Warn().Err(err).Msg("objects cannot be moved to disk; shared memory may run full")
+			}
+			done(spot, err)
+		})
+	})
+}
+
+func (d spillDisk) write(ctx context.Context, id yr.ID, place yr.Place, nested []yr.ID, swap bool) (store.Spot, error) {
+	f, offset, err := d.t.opt.Store.Section(place)
+	if err != nil {
+		return store.Spot{}, err
+	}
+	defer f.Close()
+	put := d.Put
+	if swap {
+		put = d.Swap
+	}
+	return put(ctx, id, nested, io.NewSectionReader(f, offset, int64(place.Length))) //nolint:gosec // below 2^46
+}
+
+func (d spillDisk) Read(_ yr.ID, spot store.Spot, last bool, done func(yr.Place, error)) bool {
+	space, err := d.t.opt.Store.Reserve(spot.Length)
+	if yr.CodeOf(err) == yr.StoreFull && !last {
+		return false
+	}
+	d.t.loop.Go(func(ctx context.Context) {
+		if err == nil {
+			err = d.Get(ctx, spot, space.Bytes())
+		}
+		place, err := publish(space, err)
+		d.t.loop.Do(func() { done(place, err) })
+	})
+	return true
+}
+
+func spilledValue(spot store.Spot) store.Value {
+	return store.Value{Kind: store.Away, Source: &store.Source{Spot: spot, Size: spot.Length}}
+}

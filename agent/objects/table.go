@@ -1,0 +1,311 @@
+// Package objects owns a node's objects: where each value is, who refers to it, and when it is freed.
+//
+// It connects the object table of package store with references between nodes, transfers and spilling, and it
+// exchanges the frames about objects with processes and peers. Methods need the loop's lock unless they say otherwise.
+package objects
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"yr/agent/fetch"
+	"yr/agent/loop"
+	"yr/agent/peers"
+	"yr/agent/references"
+	"yr/agent/spill"
+	"yr/agent/values"
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+// Object is an entry of the table.
+type Object = store.Name[Waiter]
+
+// Waiter waits for the value of an object, or for its bytes to be in this node's memory.
+type Waiter interface {
+	// ObjectReady is called when the object has a value or an error.
+	ObjectReady(o *store.Name[Waiter])
+	// FetchFailed is called when the object still exists but could not be brought into memory.
+	FetchFailed(o *store.Name[Waiter], cause error)
+}
+
+// Callback is a Waiter that is called with the cause of FetchFailed, or with nil.
+type Callback func(error)
+
+// ObjectReady implements Waiter.
+func (f Callback) ObjectReady(*Object) { f(nil) }
+
+// FetchFailed implements Waiter.
+func (f Callback) FetchFailed(_ *Object, cause error) { f(cause) }
+
+// Calls is what objects need to know of the calls that make and read them.
+type Calls interface {
+	ObjectFreed(id yr.ID)
+	// Reconstruct runs the call of a lost object again, and reports whether it can.
+	Reconstruct(o *Object, cause error) bool
+	// Undelivered counts, for each object, the calls that hold it and are not yet at a worker.
+	Undelivered() map[yr.ID]int
+}
+
+// Keys is the data system, which keeps its large values in objects and has a lock of its own.
+type Keys interface {
+	Evict(bytes uint64)
+	Trim()
+	Post(f func())
+	Whole(f func())
+}
+
+// Cluster copies objects from other nodes.
+type Cluster interface {
+	// Fetch reads an object into the buffer that allocate returns. It blocks.
+	Fetch(ctx context.Context, node yr.Node, id yr.ID, allocate func(size int64) ([]byte, error)) error
+}
+
+// Options configure a Table.
+type Options struct {
+	Store   *store.Store
+	Disk    *store.Disk // nil: objects are not spilled
+	Cluster Cluster     // nil on a standalone node
+}
+
+// Table is the objects of a node.
+type Table struct {
+	loop  *loop.Loop
+	peers *peers.Table
+	opt   Options
+	calls Calls
+	keys  Keys
+
+	names      *store.Names[Waiter]
+	references *references.Table[*peers.Peer]
+	transfers  *fetch.Transfers[Waiter]
+	spill      *spill.Memory[Waiter]
+	values     *values.Objects[Waiter]
+	cache      *store.Holder[Waiter] // holds the copies of other nodes' objects
+	recovered  *store.Holder[Waiter] // during recovery, holds what peers have reported until its users are back
+
+	clients     map[yr.Prefix]*Client
+	peerClients peers.State[Client]
+	successors  []string // as in wirepb.Heirs: the successors that this node is, or has borrowed from
+	reclaimedAt time.Time
+
+	puts, fetchedBytes uint64
+}
+
+// New returns an empty table. KeyValues and Attach complete it.
+func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
+	t := &Table{loop: l, peers: p, opt: opt, clients: make(map[yr.Prefix]*Client)}
+	t.peerClients = peers.NewState(p, t.newPeerClient)
+	t.references = references.New(referencesHost{t})
+	t.references.OnHeir = t.announceSuccessor
+	t.names = store.NewNames(t.freed)
+	t.names.OnLast = t.breakCycle
+	t.cache = t.names.Join(yr.NewID(), "")
+	var disk spill.Disk
+	if opt.Disk != nil {
+		disk = spillDisk{opt.Disk, t}
+	}
+	t.spill = spill.New(t.names, spillHost{t}, disk)
+	t.transfers = fetch.New(t.names, fetchHost{t})
+	return t
+}
+
+// Attach connects the two users that are built on top of the table.
+func (t *Table) Attach(calls Calls, keys Keys) { t.calls, t.keys = calls, keys }
+
+// Get returns an object, or nil.
+func (t *Table) Get(id yr.ID) *Object { return t.names.Get(id) }
+
+// Expect returns an object, which it creates without a value if necessary.
+func (t *Table) Expect(id yr.ID) *Object { return t.names.Expect(id) }
+
+// Hold keeps an object alive until Unhold.
+func (t *Table) Hold(o *Object) { t.names.Hold(o) }
+
+// Unhold undoes one Hold.
+func (t *Table) Unhold(o *Object) { t.names.Unhold(o) }
+
+// HoldAll holds those of the objects that exist, and returns them.
+func (t *Table) HoldAll(ids wire.IDs) (held wire.IDs) {
+	for i := range ids.Len() {
+		if o := t.Get(ids.At(i)); o != nil {
+			t.Hold(o)
+			held = append(held, o.ID[:]...)
+		}
+	}
+	return held
+}
+
+// UnholdAll undoes HoldAll.
+func (t *Table) UnholdAll(ids wire.IDs) {
+	for i := range ids.Len() {
+		if o := t.Get(ids.At(i)); o != nil {
+			t.Unhold(o)
+		}
+	}
+}
+
+// CollectCycles frees objects that only refer to each other.
+func (t *Table) CollectCycles() { t.names.Collect() }
+
+// Set gives an object the value that a client has made, and notifies the waiters. maker is nil for an error of the node.
+//
+// hot: once per object.
+func (t *Table) Set(maker *Client, o *Object, v *wire.Value) error {
+	if maker != nil && maker.Peer != nil {
+		return t.setFromPeer(maker.Peer, o, v)
+	}
+	if v.Kind == wire.Placed {
+		if err := t.opt.Store.Publish(maker.ID, v.Place); err != nil {
+			return err
+		}
+	}
+	return t.set(o, v)
+}
+
+// SetResult is like Set, but replaces a value that is refused by the error.
+func (t *Table) SetResult(maker *Client, o *Object, v *wire.Value) {
+	if err := t.Set(maker, o, v); err != nil {
+		*v = ErrorValue(err)
+		_ = t.set(o, v) // an error has no place that could be refused
+	}
+}
+
+func (t *Table) set(o *Object, v *wire.Value) error {
+	if err := t.names.Set(o, storedValue(v), v.Contains.List()); err != nil {
+		return err
+	}
+	t.spill.Placed(o)
+	t.notify(o)
+	return nil
+}
+
+func (t *Table) notify(o *Object) {
+	if len(o.Waiters) == 0 {
+		return
+	}
+	t.Hold(o) // a waiter may drop the last reference
+	waiters := o.Waiters
+	o.Waiters = nil
+	for _, w := range waiters {
+		w.ObjectReady(o)
+	}
+	t.Unhold(o)
+}
+
+// Value returns an object's value in the form for a peer, or for a process of this node if to is nil. It shares the
+// object's bytes.
+func (t *Table) Value(o *Object, to *peers.Peer) wire.Value {
+	v := &o.Value
+	if to != nil && (v.Kind == store.Shared || v.Kind == store.Away) {
+		t.references.Copied(to, o.ID)
+		return wire.AwayValue(t.sourceOf(o))
+	}
+	t.spill.Used(o)
+	switch v.Kind {
+	case store.Shared:
+		return wire.Value{Kind: wire.Placed, Place: v.Place}
+	case store.Away:
+		return wire.AwayValue(wire.Source{ID: o.ID, Size: v.Source.Size})
+	case store.Error:
+		return wire.Value{Kind: wire.Failed, Code: v.Code, Detail: v.Detail, Serialized: v.Serialized, Data: v.Bytes}
+	}
+	return wire.Value{Kind: wire.Inline, Data: v.Bytes}
+}
+
+// FullValue is Value with the list of nested references.
+func (t *Table) FullValue(o *Object, to *peers.Peer) wire.Value {
+	v := t.Value(o, to)
+	v.Contains = pack(o.Contains)
+	return v
+}
+
+// Discard frees results that were not published. id names the first of them.
+func (t *Table) Discard(maker *Client, id yr.ID, values ...wire.Value) {
+	if maker == nil {
+		return
+	}
+	for k := range values {
+		switch v := &values[k]; {
+		case maker.Peer == nil && v.Kind == wire.Placed:
+			maker.SendFreed(v.Place)
+		case maker.Peer != nil && StaysAtSender(v):
+			// A result that is repeated after a restart is held there only once, and is in use.
+			if from, _ := t.references.From(id.Return(k)); from != maker.Peer {
+				maker.Peer.Release(id.Return(k))
+			}
+		}
+	}
+}
+
+func (t *Table) freed(o *Object) {
+	t.spill.Freed(o)
+	t.calls.ObjectFreed(o.ID)
+	t.references.Freed(o.ID)
+	if o.Value.Kind == store.Shared && o.State == store.Ready {
+		t.freePlace(o.Value.Place)
+	}
+}
+
+func (t *Table) freePlace(p yr.Place) {
+	if lessee, ok := t.opt.Store.Free(p); ok {
+		t.SendFreed(lessee, p)
+	}
+}
+
+// SendFreed lets the lessee of a slab reuse a place in it.
+func (t *Table) SendFreed(lessee yr.ID, p yr.Place) {
+	if c := t.clients[lessee.Prefix()]; c != nil {
+		c.SendFreed(p)
+	}
+}
+
+// logError reports a violated invariant of the table.
+func (t *Table) logError(err error, id yr.ID, message string) {
+	if err != nil {
+		t.loop.Log.Error().Err(err).Stringer("object", id).Msg(message)
+	}
+}
+
+// ErrorValue returns an error of the node as a value.
+func ErrorValue(err error) wire.Value {
+	return wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Detail: yr.DetailOf(err), Data: []byte(err.Error())}
+}
+
+// StaysAtSender reports whether the node that sends a value holds it for the receiver, until the receiver releases it.
+func StaysAtSender(v *wire.Value) bool { return v.Kind == wire.Away || v.Contains.Len() > 0 }
+
+// Clone copies values out of a read buffer.
+func Clone(values ...wire.Value) []wire.Value {
+	cloned := make([]wire.Value, len(values))
+	for i, v := range values {
+		v.Data, v.Contains = bytes.Clone(v.Data), bytes.Clone(v.Contains)
+		cloned[i] = v
+	}
+	return cloned
+}
+
+// storedValue copies a value out of a read buffer, for the table.
+func storedValue(v *wire.Value) store.Value {
+	switch v.Kind {
+	case wire.Placed:
+		return store.Value{Kind: store.Shared, Place: v.Place}
+	case wire.Failed:
+		return store.Value{Kind: store.Error, Code: v.Code, Detail: v.Detail, Serialized: v.Serialized, Bytes: bytes.Clone(v.Data)}
+	}
+	return store.Value{Kind: store.Inline, Bytes: bytes.Clone(v.Data)}
+}
+
+func storedError(err error) store.Value {
+	v := ErrorValue(err)
+	return storedValue(&v)
+}
+
+func pack(ids []yr.ID) (packed wire.IDs) {
+	for i := range ids {
+		packed = append(packed, ids[i][:]...)
+	}
+	return packed
+}

@@ -1,0 +1,202 @@
+package objects
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"yr/agent/peers"
+	"yr/pkg/retry"
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+// Transfers of bytes between nodes, and the cache of copies. Package fetch decides; this file does the copying.
+
+// reserveTimeout is how long a transfer waits for free shared memory.
+const reserveTimeout = 10 * time.Second
+
+// Fetch brings an object into this node's memory. It returns 1 if w will be notified, and 0 if there is nothing to wait for.
+func (t *Table) Fetch(o *Object, w Waiter) int { return t.transfers.Want(o, w) }
+
+type fetchHost struct{ t *Table }
+
+func (h fetchHost) Restore(o *Object, done func(yr.Place, error)) { h.t.spill.Restore(o, done) }
+func (h fetchHost) Free(p yr.Place)                               { h.t.freePlace(p) }
+func (h fetchHost) Serve(o *Object)                               { h.t.notify(o) }
+func (h fetchHost) Fail(w Waiter, o *Object, cause error)         { w.FetchFailed(o, cause) }
+
+func (h fetchHost) Copy(id yr.ID, source store.Source, done func(yr.Place, error)) {
+	h.t.loop.Go(func(ctx context.Context) {
+		place, err := h.t.download(ctx, id, source)
+		h.t.loop.Do(func() { done(place, err) })
+	})
+}
+
+func (h fetchHost) Home(id yr.ID) yr.Node {
+	if home, granted := h.t.references.From(id); granted && h.t.peers.IsRemote(id) {
+		return home.Node
+	}
+	return ""
+}
+
+func (h fetchHost) Lost(id yr.ID, node yr.Node, cause error) {
+	h.t.lose(id, yr.E("get "+id.String(), yr.CodeOf(cause), "its bytes could not be read from node %s: %s", node, yr.Reason(cause)))
+}
+
+func (h fetchHost) Arrived(o *Object) {
+	h.t.fetchedBytes += o.Value.Place.Length
+	h.t.values.Moved(o)
+	h.t.spill.Placed(o)
+}
+
+func (t *Table) download(ctx context.Context, id yr.ID, source store.Source) (yr.Place, error) {
+	op := "fetch " + id.String()
+	var space *store.Reservation
+	err := t.opt.Cluster.Fetch(ctx, source.Node, id, func(size int64) (_ []byte, err error) {
+		if uint64(size) != source.Size { //nolint:gosec // not negative
+			return nil, yr.E(op, yr.FrameMalformed, "node %s has %d bytes of it, %d were announced", source.Node, size, source.Size)
+		}
+		if space == nil { // a second attempt uses the same space
+			space, err = t.Reserve(ctx, source.Size)
+			if err != nil {
+				return nil, err
+			}
+		}
+		return space.Bytes(), nil
+	})
+	if err == nil && space == nil {
+		err = yr.E(op, yr.Internal, "node %s sent nothing", source.Node)
+	}
+	return publish(space, err)
+}
+
+// publish makes a reservation live, or discards it if filling it has failed with err.
+func publish(space *store.Reservation, err error) (yr.Place, error) {
+	if err == nil {
+		err = space.Publish()
+	}
+	if err == nil {
+		return space.Place, nil
+	}
+	if space != nil {
+		space.Discard()
+	}
+	return yr.Place{}, err
+}
+
+// Reserve waits for space in shared memory, without the lock.
+func (t *Table) Reserve(ctx context.Context, size uint64) (*store.Reservation, error) {
+	ctx, cancel := context.WithTimeout(ctx, reserveTimeout)
+	defer cancel()
+	for {
+		space, err := t.opt.Store.Reserve(size)
+		if yr.CodeOf(err) != yr.StoreFull {
+			return space, err
+		}
+		t.loop.Do(func() { t.FreeMemory(size) })
+		if !retry.Sleep(ctx, 20*time.Millisecond) {
+			return nil, err
+		}
+	}
+}
+
+// Cached returns the local entry for an argument of a peer's call. A new entry stays in the cache until its home
+// frees the object.
+func (t *Table) Cached(source wire.Source) *Object {
+	if o := t.Get(source.ID); o != nil {
+		return o
+	}
+	o := t.Expect(source.ID)
+	t.logError(t.cache.Retain(source.ID, 1), source.ID, "a copy could not be kept")
+	t.Hold(o)
+	t.peers.Resolve(source.Tag, func(p *peers.Peer, err error) {
+		var v store.Value
+		if err == nil {
+			v = store.Value{Kind: store.Away, Source: &store.Source{Node: p.Node, Size: source.Size}}
+		} else {
+			v = storedError(err)
+		}
+		t.logError(t.names.Set(o, v, nil), source.ID, "a copy could not be named")
+		t.notify(o)
+		t.Unhold(o)
+	})
+	return o
+}
+
+// HandleForget drops the copies of objects that their home has freed.
+func (t *Table) HandleForget(ids wire.IDs) {
+	for _, id := range ids.List() {
+		t.uncache(id)
+	}
+}
+
+func (t *Table) uncache(id yr.ID) { _ = t.cache.Release(id, 1) } // it need not be cached
+
+// Bytes opens an object for a transfer, without the lock. The caller calls release when the transfer is over.
+func (t *Table) Bytes(ctx context.Context, id yr.ID) (f *os.File, offset, length int64, release func(), err error) {
+	recovered := make(chan struct{}) // before that, the object's holder may not have announced it
+	t.loop.Do(func() { t.loop.AfterRecovery(func() { close(recovered) }) })
+	if err := t.loop.Wait(ctx, recovered); err != nil {
+		return nil, 0, 0, nil, err
+	}
+	return t.open(ctx, id, t.Get)
+}
+
+// BytesOfCopy is Bytes for an object that is in memory or being fetched. It starts no transfer.
+func (t *Table) BytesOfCopy(ctx context.Context, id yr.ID) (f *os.File, offset, length int64, release func(), err error) {
+	return t.open(ctx, id, func(id yr.ID) *Object {
+		if o := t.Get(id); o != nil && (o.Value.Kind == store.Shared || t.transfers.Has(id)) {
+			return o
+		}
+		return nil
+	})
+}
+
+func (t *Table) open(ctx context.Context, id yr.ID, find func(yr.ID) *Object) (f *os.File, offset, length int64, release func(), err error) {
+	var o *Object
+	t.loop.Do(func() {
+		o = find(id)
+		if o != nil {
+			t.Hold(o)
+		}
+	})
+	if o == nil {
+		return nil, 0, 0, nil, yr.E("read object "+id.String(), yr.ObjectNotFound, "node %s does not have it (any more)", t.loop.Node)
+	}
+	release = func() { t.loop.Do(func() { t.Unhold(o) }) }
+	place, err := t.awaitPlace(ctx, o)
+	if err == nil {
+		f, offset, err = t.opt.Store.Section(place)
+	}
+	if err != nil {
+		release()
+		return nil, 0, 0, nil, err
+	}
+	return f, offset, int64(place.Length), release, nil //nolint:gosec // below 2^46
+}
+
+// awaitPlace waits until a held object is in shared memory.
+func (t *Table) awaitPlace(ctx context.Context, o *Object) (place yr.Place, err error) {
+	for range 2 { // a borrowed object gets its value first, and then its bytes
+		ready := make(chan struct{})
+		t.loop.Do(func() {
+			if t.Fetch(o, Callback(func(error) { close(ready) })) == 0 {
+				close(ready)
+			}
+		})
+		if err := t.loop.Wait(ctx, ready); err != nil {
+			return place, err
+		}
+	}
+	t.loop.Do(func() {
+		if o.State != store.Ready || o.Value.Kind != store.Shared {
+			err = yr.E("read object "+o.ID.String(), yr.ObjectNotFound, "its bytes are not on node %s (any more)", t.loop.Node)
+			return
+		}
+		t.spill.Used(o)
+		place = o.Value.Place
+	})
+	return place, err
+}

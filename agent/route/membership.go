@@ -1,0 +1,131 @@
+package route
+
+import (
+	"yr/agent/objects"
+	"yr/agent/peers"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// What all owners do, and in which order, when a peer connects, is restarted or is lost, and when this node is.
+
+// Met takes a new connection to a node. fresh means that its daemon has received none of the earlier frames.
+func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
+	r.data.Whole(func() {
+		r.peers.Connected(node, incarnation, fresh, &wirepb.Greet{
+			Tag: r.opt.Tag.String(), Version: r.opt.Version, Recovering: r.loop.Recovering(), Drains: true, Heirs: r.objects.Successors(),
+		})
+	})
+}
+
+func (r *Router) handleGreet(p *peers.Peer, m *wirepb.Greet) error {
+	if r.opt.Remember != nil {
+		r.opt.Remember(p.Node)
+	}
+	if err := r.peers.HandleGreet(p, m); err != nil {
+		return err
+	}
+	r.data.Greeted(p.Node, m.GetDrains())
+	objects.SendSuccessors(p, r.objects.Successors()...) // some may be newer than this node's handshake
+	return r.objects.HandleSuccessors(m.GetHeirs())
+}
+
+// Watches reports whether the link to a node must stay connected, because its silence would stop workers.
+func (r *Router) Watches(node yr.Node) bool {
+	defer r.loop.View().Unlock()
+	p := r.peers.Get(node)
+	return p != nil && r.workers.SharesWith(p)
+}
+
+func (r *Router) peerSuspended(p *peers.Peer) {
+	r.data.Restarted(p.Node)
+	r.workers.PeerSuspended(p)
+	r.objects.PeerSuspended(p)
+}
+
+// resync implements peers.Options.Resync.
+func (r *Router) resync(p *peers.Peer, suspended, recovered bool) {
+	r.jobs.ResyncMirrors(p)
+	if !suspended { // everything else that this daemon has sent went to the peer's new daemon
+		r.workers.Resync(p, suspended, recovered)
+		r.objects.ResyncLent(p)
+		return
+	}
+	r.capacity.Groups().Rejoin(p.Node)
+	r.workers.Resync(p, suspended, recovered)
+	r.objects.ResyncBorrowed(p) // first, so that the peer knows which bytes are in its own memory
+	r.objects.ResyncLent(p)
+	r.instances.Resync(p)
+	r.calls.Resync(p)
+	r.jobs.ResyncEnds(p)
+}
+
+// NodeDead takes the leader's decision that an incarnation of a node is dead.
+func (r *Router) NodeDead(node yr.Node, incarnation uint64) {
+	r.data.Whole(func() {
+		if r.peers.Remove(node, incarnation) {
+			r.data.Dead(node)
+		}
+	})
+}
+
+func (r *Router) peerLost(loss *peers.Loss) {
+	p, reason, s := loss.Peer, yr.Reason(loss.Cause), r.peerSessions.Before(loss)
+	r.data.Lost(p.Node, loss.Cause)
+	r.workers.PeerLost(loss)
+	loss.FailRequests()
+	r.instances.PeerLost(loss)
+	r.calls.PeerLost(loss)
+	r.capacity.Groups().Lost(p.Node, reason)
+	r.objects.PeerLost(loss)
+	s.caller.Close()
+	s.releaseTargets()
+	r.calls.CallerGone(&s.caller)
+	s.caller.End()
+	for j := range r.jobs.All() {
+		j.PeerDone(p)
+		if j.Home() == p {
+			r.endJob(j, reason)
+		} else {
+			j.TryFinish()
+		}
+	}
+	r.capacity.Changed()
+}
+
+// Isolated is called when the leader is about to declare this node dead. Before it returns, the work that other nodes
+// could restart is stopped.
+func (r *Router) Isolated() {
+	r.loop.Do(func() {
+		r.peers.SetIsolated(true)
+		r.fenceIfIsolated()
+	})
+}
+
+func (r *Router) fenceIfIsolated() {
+	if r.peers.Isolated() {
+		r.workers.StopOrphans()
+		r.instances.Fence()
+	}
+}
+
+// Regained is called when the leader gets this node's heartbeats again, without having declared it dead.
+func (r *Router) Regained() { r.loop.Do(func() { r.peers.SetIsolated(false) }) }
+
+// Reborn is called when this node was declared dead and has a new incarnation. No link connects before it returns.
+func (r *Router) Reborn(incarnation uint64) {
+	r.data.Whole(func() {
+		r.peers.SetIsolated(false)
+		r.instances.YieldDurable()
+		r.peers.LoseAll()
+		r.data.Reborn(incarnation)
+		r.instances.RenewNames()
+		r.capacity.Groups().Reborn()
+	})
+}
+
+// Slots takes the leader's slot map.
+func (r *Router) Slots(m *yr.SlotMap, incarnation uint64) {
+	r.data.Slots(m, incarnation)
+	r.loop.Do(func() { r.peers.SetMembers(m) })
+}

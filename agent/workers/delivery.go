@@ -1,0 +1,261 @@
+package workers
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"yr/agent/calls"
+	"yr/agent/dispatch"
+	"yr/agent/jobs"
+	"yr/agent/objects"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// Sending calls to a worker that this node owns, and taking its responses.
+
+// abortTimeout is how long a worker may take to answer the RECALL for an aborted call. User code can keep it from answering.
+const abortTimeout = time.Second
+
+// Load implements dispatch.Worker.
+func (w *Worker) Load() *dispatch.Load[*calls.Call] { return &w.load }
+
+// Open reports whether the worker may get further calls. The load does not count adopted calls, so a pool worker
+// finishes those first.
+//
+// hot: once per call.
+func (w *Worker) Open() bool {
+	return !w.retiring && w.ending == "" && !w.recalled && (!w.Blocked() || w.noYield) && (len(w.adopted) == 0 || !w.Instance.IsZero()) && w.Connected()
+}
+
+// Tasks is the number of calls that the worker has not answered.
+func (w *Worker) Tasks() int { return w.frames.tasks() }
+
+// Current implements calls.Worker.
+func (w *Worker) Current() (c *calls.Call, serial bool) { return w.frames.current(), w.load.Room == 1 }
+
+// Adopt implements calls.Worker.
+func (w *Worker) Adopt(c *calls.Call) { w.adopted = append(w.adopted, c) }
+
+// adoptedCalls returns the adopted calls in the order in which they were made.
+func (w *Worker) adoptedCalls() []*calls.Call {
+	return slices.SortedFunc(slices.Values(w.adopted), calls.Compare)
+}
+
+// SendTaken implements calls.Worker.
+func (w *Worker) SendTaken(call yr.ID, count uint64) {
+	if w.Connected() {
+		w.send(0, func(dst []byte) []byte { return wire.AppendTaken(dst, call, count) })
+	}
+}
+
+// CanRead reports whether the worker can be given a call's arguments now, and otherwise has them fetched. The node of a
+// remote worker fetches them itself.
+func (w *Worker) CanRead(c *calls.Call) bool { return w.Host() != nil || c.Fetch() }
+
+// Deliver sends a call to the worker. A call without an estimate fills the window, so that nothing queues behind it.
+//
+// hot: once per call.
+func (w *Worker) Deliver(c *calls.Call, estimate time.Duration) {
+	delivery := w.load.Send(c, cmp.Or(estimate, dispatch.Window), w.table.loop.Now())
+	c.MarkRunning(w, delivery)
+	var number uint32
+	if f, ok := c.Target.(*function); ok {
+		number = f.number
+		if !w.defined[number] {
+			w.defined[number] = true
+			w.define(number, f.code, f.initializer)
+		}
+	}
+	w.send(c.Depth(), func(dst []byte) []byte { return c.AppendTask(dst, 0, delivery, number, w.Host()) })
+}
+
+// Construct sends the constructor of the worker's instance.
+func (w *Worker) Construct(c *calls.Call) {
+	t := w.table
+	t.function++
+	w.constructor = w.load.Send(nil, 0, t.loop.Now())
+	w.define(t.function, c.Code(), nil)
+	w.send(0, func(dst []byte) []byte { return c.AppendTask(dst, wire.Construct, w.constructor, t.function, w.Host()) })
+}
+
+// Constructing reports whether the constructor is running.
+func (w *Worker) Constructing() bool { return w.constructor != 0 }
+
+func (w *Worker) define(number uint32, code *jobs.Code, initializer []byte) {
+	m := &wirepb.Function{Number: number, CodeId: code.ID, Name: code.Name, Code: code.Blob, Initializer: initializer, Symbol: code.Symbol}
+	if o := w.table.opt.Objects.Get(code.Object); o != nil && !code.Object.IsZero() {
+		v := w.table.opt.Objects.Value(o, w.Host())
+		m.CodeValue = &wirepb.Value{Inline: v.Data, Segment: v.Place.Segment, Generation: v.Place.Generation, Offset: v.Place.Offset, Length: v.Place.Length}
+		if v.Kind == wire.Away {
+			m.CodeValue = &wirepb.Value{Away: v.Data}
+		}
+	}
+	w.sendMessage(wire.Define, m)
+}
+
+// ownFrames handles the frames of a worker whose owner is on this node.
+type ownFrames struct{ w *Worker }
+
+func (f ownFrames) tasks() int           { return f.w.load.Len() + len(f.w.adopted) }
+func (f ownFrames) current() *calls.Call { return f.w.load.Current() }
+func (f ownFrames) Unblocked()           { f.w.unblock() }
+
+// hot: once per call.
+func (f ownFrames) Result(delivery uint64, id yr.ID, values []wire.Value, maker *objects.Client) {
+	w := f.w
+	c, delivered := w.load.Take(delivery)
+	if c != nil {
+		w.lastTarget = c.Target
+	}
+	switch {
+	case !delivered:
+		w.recoveredResult(id, values, maker)
+	case delivery == w.constructor:
+		w.constructed(values)
+	case !c.RunsOn(w):
+		w.table.opt.Objects.Discard(maker, id, values...)
+	case !calls.IsFailure(values) || !c.Retry():
+		c.Complete(values, maker)
+	}
+}
+
+func (w *Worker) constructed(values []wire.Value) (expected bool) {
+	w.constructor = 0
+	owner, ok := w.owner.(InstanceOwner)
+	return ok && owner.Constructed(w, values)
+}
+
+// recoveredResult takes a result of a call that an earlier daemon has delivered. Any other unexpected result is a
+// repetition, or belongs to a call that was taken back.
+func (w *Worker) recoveredResult(id yr.ID, values []wire.Value, maker *objects.Client) {
+	t := w.table
+	var c *calls.Call
+	if i := slices.IndexFunc(w.adopted, func(c *calls.Call) bool { return c.ID == id }); i >= 0 {
+		c = w.adopted[i]
+		w.adopted = slices.Delete(w.adopted, i, i+1)
+	}
+	switch {
+	case c.RunsOn(w):
+		c.Complete(values, maker)
+	case id == w.Instance && w.constructed(values):
+	case t.loop.Recovering():
+		t.opt.Calls.ReportResult(id, values, maker)
+	default:
+		t.opt.Objects.Discard(maker, id, values...)
+	}
+}
+
+func (f ownFrames) Item(_ uint64, id yr.ID, index uint64, v *wire.Value, maker *objects.Client) {
+	f.w.table.opt.Calls.HandleItem(f.w, id, index, v, maker)
+}
+
+func (f ownFrames) EndOfResults(count int) {
+	w, now := f.w, f.w.table.loop.Now()
+	if w.idleTimeout == 0 {
+		w.idleTimeout = w.chooseIdleTimeout()
+	}
+	if w.load.Len() == 0 {
+		w.idleSince = now
+	}
+	w.owner.WorkerAnswered(w, w.load.Answered(count, now))
+}
+
+func (f ownFrames) Blocked(after uint64) {
+	if f.w.block(after) {
+		f.w.takeBack(after)
+	}
+	f.w.table.wakeIfContended()
+}
+
+func (f ownFrames) Yielded(after uint64, reason uint8) {
+	w := f.w
+	if !w.Instance.IsZero() {
+		return
+	}
+	w.recalled = false
+	w.takeBack(after)
+	if reason == wire.YieldRetiring {
+		w.retiring = true
+		if w.load.Len() == 0 {
+			w.Stop("it ran a function that raised")
+		}
+	}
+}
+
+// recall asks a pool worker to return the calls that it has not started.
+func (w *Worker) recall() {
+	if !w.recalled && w.load.Room == 1 && w.Connected() {
+		w.recalled = true
+		w.sendEmpty(wire.Recall)
+	}
+}
+
+// takeBack requeues the calls after a delivery, which the worker has dropped.
+func (w *Worker) takeBack(after uint64) {
+	w.sendEmpty(wire.Yielded)
+	w.Requeue(w.takeAfter(after))
+	w.killIfAborted(after)
+}
+
+func (w *Worker) takeAfter(delivery uint64) (list []*calls.Call) {
+	for _, task := range w.load.After(delivery) {
+		list = append(list, task.Call)
+	}
+	return list
+}
+
+// Requeue returns unanswered calls to their targets, and keeps their order.
+func (w *Worker) Requeue(list []*calls.Call) {
+	for _, c := range slices.Backward(list) {
+		if c.RunsOn(w) {
+			c.Requeue()
+		}
+	}
+}
+
+// failLost retries or fails a call that may have started on a worker which will not answer.
+func (w *Worker) failLost(c *calls.Call, e Exit) {
+	if c.RunsOn(w) && !c.Retry() {
+		c.Fail(yr.E("call "+c.Name(), yr.WorkerLost,
+			"its worker ended while it ran (%s); see `yr logs %s`, or set retry_times if it may run twice", e.Text, w.ID).With(e.Detail))
+	}
+}
+
+// Abort implements calls.Worker. It kills a worker that runs nothing but this call; the calls behind it run elsewhere.
+func (w *Worker) Abort(c *calls.Call, cause error) {
+	if w.load.Room > 1 || !w.Instance.IsZero() {
+		c.StopGenerator()
+		return
+	}
+	switch started, known := w.process.progress(); {
+	case known && started > c.Delivery(): // its result is on the way
+	case known && started < c.Delivery():
+		w.recall()
+	case w.load.Len() > 1 && w.Connected():
+		// The worker could start the next call before the kill arrives. Its response to RECALL shows what it runs.
+		w.aborted, w.abortBy = append(w.aborted, c.Delivery()), w.table.loop.Now().Add(abortTimeout)
+		w.recall()
+	default:
+		w.Stop("its task was stopped: " + cause.Error())
+	}
+}
+
+// checkAborted lets the progress page decide if the worker has not answered RECALL in time.
+func (w *Worker) checkAborted() {
+	if len(w.aborted) == 0 || !w.table.loop.Now().After(w.abortBy) {
+		return
+	}
+	if started, known := w.process.progress(); known && slices.Contains(w.aborted, started) {
+		w.killIfAborted(started)
+	}
+}
+
+func (w *Worker) killIfAborted(running uint64) {
+	if slices.Contains(w.aborted, running) && w.load.Len() > 0 {
+		w.Stop("its task was stopped")
+	}
+	w.aborted = nil
+}

@@ -1,0 +1,324 @@
+package workers
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"yr/agent/calls"
+	"yr/agent/jobs"
+	"yr/agent/objects"
+	"yr/agent/peers"
+	"yr/agent/remote"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+// relayedProcess is a process that this node runs for a peer. It stands in for the worker's Owner and its Frames, and
+// passes events on to that peer. This node only fetches arguments, holds results and accounts for the resources.
+type relayedProcess struct {
+	localProcess
+	relay   *remote.Relay[*objects.Object]
+	peer    *peers.Peer // nil once it is lost
+	number  uint32
+	request *wirepb.Hire // kept for the peer's next daemon, like sent
+	sent    calls.Replay
+
+	claimed     bool // the peer knows that the worker is connected
+	constructed bool
+	wanted      bool // after this daemon's restart, the peer has asked for the worker and has no response yet
+}
+
+func (w *Worker) relayFor(peer *peers.Peer, m *wirepb.Hire) *relayedProcess {
+	p := &relayedProcess{localProcess: localProcess{w: w}, peer: peer, number: m.GetNumber(), request: m}
+	p.relay = remote.NewRelay(relayHost{w})
+	w.process, w.frames, w.owner, w.Assigned = p, p, p, true
+	return p
+}
+
+// requests is the requests of peers that wait briefly for resources.
+type requests struct {
+	table *Table
+	queue remote.Requests[request]
+}
+
+type request struct {
+	peer    *peers.Peer
+	message *wirepb.Hire
+}
+
+func (q *requests) Waiting() int { return q.queue.Len() }
+
+func (q *requests) Schedule() {
+	t := q.table
+	q.queue.Serve(t.loop.Now(), func(r request) bool {
+		waits, _ := t.startFor(r.peer, r.message) // HandleStart has validated it
+		return waits != ""
+	}, func(r request) {
+		t.refuse(r.peer, r.message.GetNumber(), yr.E("start worker", yr.ResourceNotEnough, "it has no room now"))
+	})
+}
+
+func (q *requests) withdraw(p *peers.Peer) {
+	q.queue.Withdraw(func(r request) bool { return r.peer == p })
+}
+
+// HandleStart takes a peer's request for a worker.
+func (t *Table) HandleStart(peer *peers.Peer, m *wirepb.Hire) error {
+	waits, err := t.startFor(peer, m)
+	if waits != "" {
+		t.requests.queue.Wait(request{peer, m}, t.loop.Now())
+		peer.Send(wire.Hired, 0, &wirepb.Hired{Number: m.GetNumber(), Waits: waits})
+	}
+	return yr.Wrap("start worker", yr.ParamInvalid, err)
+}
+
+// startFor starts or refuses a peer's worker, or returns what it waits for. An error means that the request is malformed.
+func (t *Table) startFor(peer *peers.Peer, m *wirepb.Hire) (waits string, err error) {
+	if t.shared.Of(peer).relayed[m.GetNumber()] != nil {
+		return "", fmt.Errorf("number %d is in use", m.GetNumber())
+	}
+	w, _, err := t.describedWorker(t.opt.Jobs.Mirror(peer, m.GetJob()), m.GetWorkerId(), m, yr.Thousandths(m.GetNeed()))
+	if err != nil {
+		return "", err
+	}
+	p := w.relayFor(peer, m)
+	refusal := yr.Wrap("start worker", yr.ScheduleCancelled, t.MayHost(w.Job))
+	switch {
+	case refusal != nil:
+	case w.InGroup() && !t.opt.Capacity.Groups().Reserved(w.Bundle):
+		refusal = yr.E("start worker", yr.ResourceNotEnough, "the bundle is not reserved there any more")
+	default:
+		refusal = t.start(w, nil)
+		if yr.CodeOf(refusal) == yr.ResourceNotEnough && t.opt.Capacity.FitsEmptyNode(&w.Claim) {
+			return yr.Reason(refusal), nil
+		}
+	}
+	t.opt.Capacity.Confirm(w.ID) // also after a refusal, which frees the leader's reservation
+	if refusal == nil {
+		t.shared.Of(peer).relayed[p.number] = p
+	} else {
+		p.WorkerRefused(w, refusal)
+		w.Job.TryFinish()
+	}
+	return "", nil
+}
+
+// MayHost returns why this node takes no work of a job from peers now, or nil.
+func (t *Table) MayHost(j *jobs.Job) error {
+	switch {
+	case j.Ended():
+		return yr.E("job "+string(j.ID), yr.ScheduleCancelled, "it has ended")
+	case t.loop.Recovering():
+		return yr.E("node", yr.ResourceNotEnough, "node %s recovers from a restart of its daemon", t.loop.Node)
+	case t.opt.Capacity.Cordoned():
+		return yr.E("node", yr.ResourceNotEnough, "node %s is cordoned", t.loop.Node)
+	}
+	return nil
+}
+
+func (t *Table) refuse(peer *peers.Peer, number uint32, cause error) {
+	code := yr.CodeOf(cause)
+	if code == yr.ResourceConfigError {
+		code = yr.ResourceNotEnough // another node may be large enough
+	}
+	peer.Send(wire.Hired, 0, &wirepb.Hired{
+		Number: number, Available: t.opt.Capacity.Free().Thousandths(),
+		Status: &wirepb.Status{Code: int32(code), Message: "node " + string(t.loop.Node) + ": " + yr.Reason(cause)},
+	})
+}
+
+// HandleStop stops a peer's worker, or withdraws the request for it.
+func (t *Table) HandleStop(peer *peers.Peer, m *wirepb.Dismiss) {
+	if t.requests.queue.Withdraw(func(r request) bool { return r.peer == peer && r.message.GetNumber() == m.GetNumber() }) > 0 {
+		t.refuse(peer, m.GetNumber(), yr.E("start worker", yr.ScheduleCancelled, "%s", m.GetReason()))
+	}
+	switch p := t.shared.Of(peer).relayed[m.GetNumber()]; {
+	case p == nil:
+	case p.w.ending != "" && p.w.killAt.IsZero() && !m.GetGraceful(): // the grace period that the peer has timed is over
+		p.stop(false)
+	default:
+		p.w.stop(m.GetReason(), m.GetGraceful() || p.w.idle())
+	}
+}
+
+// Relay passes a frame from a peer to its worker. depth is the nesting of the call in a TASK.
+//
+// hot: once per call from another node.
+func (t *Table) Relay(peer *peers.Peer, number uint32, h wire.Header, body []byte, depth int) error {
+	p := t.shared.Of(peer).relayed[number]
+	if p == nil || p.client == nil || p.w.ending != "" {
+		return nil // the peer will learn of its exit
+	}
+	return p.relay.Frame(h, body, depth)
+}
+
+// StopOrphans stops the workers of peers that an isolated node cannot reach, because those peers may restart the work.
+func (t *Table) StopOrphans() {
+	for _, w := range t.workers {
+		if p := w.relayed(); p != nil && (p.peer == nil || p.peer.Silent()) {
+			w.Stop("its node has lost touch with the cluster")
+		}
+	}
+}
+
+// notify sends the peer a message, in order with the worker's own frames.
+func (p *relayedProcess) notify(t wire.Type, m proto.Message) {
+	p.w.table.opt.Objects.AfterBorrows(func() {
+		if p.peer != nil {
+			p.peer.Send(t, 0, m)
+		}
+	})
+}
+
+// forward passes a frame of the worker on. It waits for pending borrows, because the frame may make the peer release objects.
+func (p *relayedProcess) forward(frame []byte) {
+	p.w.table.opt.Objects.AfterBorrows(func() { p.forwardNow(frame) })
+}
+
+func (p *relayedProcess) forwardNow(frame []byte) {
+	if p.peer != nil {
+		p.peer.Queue(func(dst []byte) []byte {
+			return wire.AppendRelay(dst, wire.FromWorker, p.number, 0, func(dst []byte) []byte { return append(dst, frame...) })
+		})
+	}
+}
+
+// A relayedProcess implements Frames.
+
+func (p *relayedProcess) tasks() int       { return p.relay.Len() }
+func (p *relayedProcess) EndOfResults(int) {}
+
+func (p *relayedProcess) current() *calls.Call {
+	for id, depth := range p.relay.Running() {
+		return calls.Foreign(id, depth)
+	}
+	return nil
+}
+
+// hot: once per call from another node.
+func (p *relayedProcess) Result(delivery uint64, id yr.ID, values []wire.Value, maker *objects.Client) {
+	t := p.w.table
+	arguments, known := p.relay.Answered(delivery, id)
+	defer p.relay.LetGo(arguments)
+	if !known || p.peer == nil {
+		t.opt.Objects.Discard(maker, id, values...)
+		return
+	}
+	p.constructed = p.constructed || id == p.w.Instance
+	if p.tasks() == 0 {
+		p.w.idleSince = t.loop.Now()
+		t.offerIdle()
+	}
+	for k := range values {
+		t.opt.Objects.KeepFor(p.peer, maker, id.Return(k), &values[k])
+	}
+	frame := wire.AppendResult(nil, delivery, id, values)
+	p.sent.Add(id, frame)
+	p.forward(frame)
+}
+
+func (p *relayedProcess) Item(delivery uint64, id yr.ID, index uint64, v *wire.Value, maker *objects.Client) {
+	if p.peer == nil || !p.relay.Has(delivery) {
+		p.w.table.opt.Objects.Discard(maker, calls.ItemID(id, index), *v)
+		return
+	}
+	p.w.table.opt.Objects.KeepFor(p.peer, maker, calls.ItemID(id, index), v)
+	frame := wire.AppendItem(nil, delivery, id, index, v)
+	p.sent.Add(id, frame)
+	p.forward(frame)
+}
+
+func (p *relayedProcess) Blocked(after uint64) {
+	if p.w.block(after) {
+		p.relay.Stopped(after)
+	}
+	p.forward(wire.AppendU64(nil, wire.Blocked, after, -1))
+	p.w.table.wakeIfContended()
+}
+
+func (p *relayedProcess) Unblocked() {
+	p.w.unblock()
+	p.forward(wire.AppendEmpty(nil, wire.Unblocked, 0))
+}
+
+func (p *relayedProcess) Yielded(after uint64, reason uint8) {
+	p.relay.Stopped(after)
+	p.forward(wire.AppendU64(nil, wire.Yield, after, int(reason)))
+}
+
+// A relayedProcess implements Owner.
+
+func (p *relayedProcess) WorkerResumed(*Worker)                 {}
+func (p *relayedProcess) WorkerAnswered(*Worker, time.Duration) {}
+func (p *relayedProcess) WorkerTick(*Worker)                    {}
+func (p *relayedProcess) WorkerRefused(w *Worker, cause error) {
+	w.table.refuse(p.peer, p.number, cause)
+}
+
+func (p *relayedProcess) WorkerWaits(reason string) {
+	if p.peer != nil {
+		p.peer.Send(wire.Hired, 0, &wirepb.Hired{Number: p.number, Waits: reason})
+	}
+}
+
+func (p *relayedProcess) WorkerConnected(w *Worker) {
+	p.claimed = true
+	if p.peer != nil {
+		p.peer.Send(wire.Hired, 0, &wirepb.Hired{Number: p.number, Pid: int64(w.pid), Status: wire.StatusOf(nil)})
+	}
+}
+
+func (p *relayedProcess) WorkerExited(w *Worker, e Exit) {
+	t := w.table
+	if !e.known { // without a progress page, it is still certain that later calls never reached the process
+		e.started = p.relay.Last()
+	}
+	p.relay.End()
+	if p.peer == nil {
+		return
+	}
+	delete(t.shared.Of(p.peer).relayed, p.number)
+	if !e.Connected {
+		p.WorkerRefused(w, yr.E("start worker", cmp.Or(e.Code, yr.WorkerLost),
+			"worker %s ended before it could connect: %s; see %s/runtime-%s.err on node %s", w.ID, e.Text, t.opt.LogDir, w.ID, t.loop.Node))
+		return
+	}
+	p.notify(wire.Gone, &wirepb.Gone{
+		Number: p.number, Text: e.Text + " (node " + string(t.loop.Node) + ")", Started: e.started, Known: true,
+		Code: int32(e.Code), Detail: uint32(e.Detail), Moves: e.Evacuated,
+	})
+}
+
+// relayHost implements remote.Process.
+type relayHost struct{ w *Worker }
+
+func (h relayHost) LetGo(o *objects.Object)             { h.w.table.opt.Objects.Unhold(o) }
+func (h relayHost) Ending()                             { h.w.markEnding("its instance was told to end") }
+func (h relayHost) Send(encode func(dst []byte) []byte) { h.w.send(0, encode) }
+
+func (h relayHost) Fetch(source wire.Source, frame *remote.Frame[*objects.Object]) (*objects.Object, int) {
+	table := h.w.table.opt.Objects
+	o := table.Cached(source)
+	table.Hold(o)
+	var arrived objects.Callback
+	arrived = func(err error) {
+		if err != nil {
+			frame.Arrived(0)
+		} else {
+			frame.Arrived(table.Fetch(o, arrived)) // the value comes first, and then the bytes
+		}
+	}
+	return o, table.Fetch(o, arrived)
+}
+
+func (h relayHost) Value(o *objects.Object) wire.Value {
+	if o.State == store.Pending || o.Value.Kind == store.Away {
+		return objects.ErrorValue(yr.E("argument "+o.ID.String(), yr.ObjectNotFound, "its bytes could not be brought to the node that runs the call"))
+	}
+	return h.w.table.opt.Objects.Value(o, nil)
+}

@@ -1,0 +1,363 @@
+package workers
+
+import (
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"yr/agent/calls"
+	"yr/agent/capacity"
+	"yr/agent/dispatch"
+	"yr/agent/jobs"
+	"yr/agent/loop"
+	"yr/agent/objects"
+	"yr/agent/peers"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// lendAfter is how long a worker must be blocked before its CPU may go to a new process.
+const lendAfter = time.Millisecond
+
+// process is where a worker runs: a localProcess, a remoteProcess or a relayedProcess.
+type process interface {
+	// local returns the process if it is on this node, and otherwise its node.
+	local() (*localProcess, *peers.Peer)
+	// output returns the connection for frames to the worker, or nil. A number other than 0 addresses it on a link.
+	output() (out *loop.Output, number uint32)
+	connected() bool
+	// stop ends the process, after its language's exit handlers if graceful is set.
+	stop(graceful bool)
+	// progress returns the last delivery that the process has started.
+	progress() (delivery uint64, known bool)
+	// watch gives the process up if it has been unreachable for too long.
+	watch()
+}
+
+// Frames takes the frames of a worker. Those of a relayed worker go to its owner's node; all others are handled here.
+type Frames interface {
+	// Result and Item take values that are in the memory of maker.
+	Result(delivery uint64, call yr.ID, values []wire.Value, maker *objects.Client)
+	Item(delivery uint64, call yr.ID, index uint64, v *wire.Value, maker *objects.Client)
+	// EndOfResults follows the results that have arrived together.
+	EndOfResults(count int)
+	// Blocked means that the worker waits inside a call, and returns the deliveries after the given one.
+	Blocked(after uint64)
+	Unblocked()
+	// Yielded is the response to RECALL, or announces that the worker retires.
+	Yielded(after uint64, reason uint8)
+
+	// tasks is the number of unanswered calls, and current is the first of them.
+	tasks() int
+	current() *calls.Call
+}
+
+// Owner gives a worker its calls.
+type Owner interface {
+	// WorkerWaits reports what delays the worker's start.
+	WorkerWaits(reason string)
+	WorkerConnected(w *Worker)
+	// WorkerResumed reports that the worker is reachable again after the restart of a daemon.
+	WorkerResumed(w *Worker)
+	// WorkerAnswered reports results, and the average duration of their calls.
+	WorkerAnswered(w *Worker, each time.Duration)
+	// WorkerTick is called periodically while the worker is connected.
+	WorkerTick(w *Worker)
+	// WorkerRefused reports that a peer will not start the worker.
+	WorkerRefused(w *Worker, cause error)
+	WorkerExited(w *Worker, e Exit)
+}
+
+// InstanceOwner is an Owner whose worker hosts an instance.
+type InstanceOwner interface {
+	Owner
+	// Constructed takes the constructor's result, and reports whether it was expected.
+	Constructed(w *Worker, values []wire.Value) bool
+	// WorkerAnnounced reports that a resumed worker has repeated its last results.
+	WorkerAnnounced()
+	// Evacuate starts to move the instance off its worker's node, or returns why it cannot.
+	Evacuate(w *Worker) (obstacle string)
+}
+
+// Exit describes the end of a worker.
+type Exit struct {
+	Text       string
+	Detail     yr.Detail // how the process ended, unless this node stopped it
+	Cause      error     // why the process could not be launched
+	Code       yr.Code   // for the calls of an evicted worker; otherwise OK
+	Connected  bool      // it had connected
+	Evacuated  bool      // it was stopped because its node is leaving
+	Unanswered []*calls.Call
+
+	started uint64 // the last delivery that it started
+	known   bool
+}
+
+// Worker is a process that runs user code.
+type Worker struct {
+	capacity.Claim
+	Job    *jobs.Job
+	Class  string // of its instance
+	Create []byte // the encoded CREATE of its instance, which the worker keeps for a restarted daemon
+
+	table    *Table
+	process  process
+	frames   Frames
+	owner    Owner
+	pid      int
+	launched time.Time
+	joined   bool   // it has connected at some time
+	waitsFor string // before it can start
+
+	load        dispatch.Load[*calls.Call]
+	adopted     []*calls.Call   // delivered by an earlier daemon
+	defined     map[uint32]bool // the functions that it was sent
+	constructor uint64          // the delivery of its running constructor
+	lastTarget  calls.Target    // of its last result
+	idleSince   time.Time
+	idleTimeout time.Duration // of a pool worker; 0 before its first result
+	blockedAt   time.Time     // zero: not blocked
+	noYield     bool          // it takes calls although it is blocked
+	recalled    bool          // a RECALL is unanswered
+	aborted     []uint64      // deliveries for which it is killed if it turns out to run them
+	abortBy     time.Time
+	retiring    bool // it takes no more calls, and is stopped when it has answered all
+
+	ending    string // why this node stops it
+	killAt    time.Time
+	endCode   yr.Code
+	evacuated bool
+}
+
+// NewWorker returns a worker that is not started.
+func (t *Table) NewWorker(owner Owner, j *jobs.Job, o *wirepb.Options, need yr.Resources) *Worker {
+	w := &Worker{Job: j, table: t, owner: owner}
+	w.Claim = capacity.Claim{Holder: w, Tenant: j.Tenant, Options: o, Need: need}
+	w.load.Room = max(1, int(o.GetConcurrency()))
+	w.process, w.frames = &localProcess{w: w}, ownFrames{w}
+	return w
+}
+
+// add lists a worker that is started or recovered.
+func (t *Table) add(w *Worker) {
+	t.workers[w.ID] = w
+	w.Born, w.idleSince, w.defined = t.loop.Now(), t.loop.Now(), make(map[uint32]bool)
+	if w.countsForJob() {
+		w.Job.Add(jobs.Worker, 1)
+	}
+}
+
+func (t *Table) remove(w *Worker) {
+	delete(t.workers, w.ID)
+	if w.countsForJob() {
+		w.Job.Add(jobs.Worker, -1)
+	}
+}
+
+// countsForJob is false for an instance that its job counts itself, or that outlives its job.
+func (w *Worker) countsForJob() bool {
+	if w.relayed() != nil {
+		return !w.Options.GetDetached()
+	}
+	return w.Instance.IsZero()
+}
+
+func (w *Worker) relayed() *relayedProcess {
+	p, _ := w.process.(*relayedProcess)
+	return p
+}
+
+// Owner returns the pool or the instance that gives the worker its calls.
+func (w *Worker) Owner() Owner { return w.owner }
+
+// Frames returns the handler of the worker's frames.
+func (w *Worker) Frames() Frames { return w.frames }
+
+// Host returns the peer that runs the worker, or nil if this node does.
+func (w *Worker) Host() *peers.Peer {
+	_, host := w.process.local()
+	return host
+}
+
+// Identify implements calls.Worker.
+func (w *Worker) Identify() (id yr.ID, pid int, host *peers.Peer) { return w.ID, w.pid, w.Host() }
+
+// Launched returns when the launcher reported the process, if that was before it connected.
+func (w *Worker) Launched() time.Time { return w.launched }
+
+// Connected reports whether the worker can receive frames.
+func (w *Worker) Connected() bool { return w.process.connected() }
+
+// HasConnected reports whether the worker has connected at some time.
+func (w *Worker) HasConnected() bool { return w.joined }
+
+// send queues a frame. depth is the nesting of the call in a TASK.
+//
+// hot: once per call.
+func (w *Worker) send(depth int, encode func(dst []byte) []byte) {
+	switch out, number := w.process.output(); {
+	case out == nil:
+	case number == 0:
+		out.Queue(encode)
+	default:
+		out.Queue(func(dst []byte) []byte { return wire.AppendRelay(dst, 0, number, uint32(depth), encode) }) //nolint:gosec // small
+	}
+}
+
+func (w *Worker) sendMessage(t wire.Type, m proto.Message) {
+	w.send(0, func(dst []byte) []byte { return wire.AppendMessage(dst, t, 0, m) })
+}
+
+func (w *Worker) sendEmpty(t wire.Type) {
+	w.send(0, func(dst []byte) []byte { return wire.AppendEmpty(dst, t, 0) })
+}
+
+// Waits records what delays the worker's start.
+func (w *Worker) Waits(reason string) {
+	w.waitsFor = reason
+	w.owner.WorkerWaits(reason)
+}
+
+func (w *Worker) connect() {
+	w.joined, w.idleSince = true, w.table.loop.Now()
+	w.owner.WorkerConnected(w)
+}
+
+// Blocked implements calls.Worker.
+func (w *Worker) Blocked() bool { return !w.blockedAt.IsZero() }
+
+// block reports whether the worker has returned its unstarted calls.
+func (w *Worker) block(after uint64) (yielded bool) {
+	w.blockedAt, w.noYield = w.table.loop.Now(), after == wire.NoYield
+	return !w.noYield
+}
+
+func (w *Worker) unblock() {
+	w.blockedAt, w.noYield = time.Time{}, false
+	w.load.Begins(w.table.loop.Now())
+	w.table.opt.Capacity.ReclaimCPU(&w.Claim)
+}
+
+// wakeIfContended has the next tick lend the CPU of a blocked worker without delay.
+func (t *Table) wakeIfContended() {
+	if t.opt.Capacity.Contended() {
+		t.loop.Wake()
+	}
+}
+
+// offerIdle lets waiting work take the resources of a worker that has become idle.
+func (t *Table) offerIdle() {
+	if t.opt.Capacity.Contended() {
+		t.opt.Capacity.Changed()
+	}
+}
+
+// idle reports whether w is a pool worker without calls.
+func (w *Worker) idle() bool { return w.Instance.IsZero() && w.frames.tasks() == 0 }
+
+// IdleSince implements capacity.Holder.
+func (w *Worker) IdleSince() (time.Time, bool) {
+	switch owner := w.owner.(type) {
+	case *pool:
+		return w.idleSince, w.idle() && w.Open() && owner.queue.Len() == 0
+	case *relayedProcess:
+		return w.idleSince, w.idle() && owner.claimed && w.Connected() && w.ending == ""
+	}
+	return w.idleSince, false
+}
+
+// IdleFor returns for how long the worker has had no call.
+func (w *Worker) IdleFor() time.Duration {
+	if w.Tasks() > 0 {
+		return 0
+	}
+	return w.table.loop.Since(w.idleSince)
+}
+
+// Evict implements capacity.Holder.
+func (w *Worker) Evict(code yr.Code, reason string) {
+	w.endCode = code
+	w.Stop(reason)
+}
+
+// Stop ends a worker. An idle pool worker exits as a program of its language does; any other worker is killed.
+func (w *Worker) Stop(reason string) { w.stop(reason, w.idle()) }
+
+func (w *Worker) stop(reason string, graceful bool) {
+	if w.ending != "" {
+		return
+	}
+	w.markEnding(reason)
+	if p, ok := w.owner.(*pool); ok {
+		p.remove(w)
+		if graceful {
+			p.unlog(w)
+		}
+	}
+	w.process.stop(graceful)
+}
+
+func (w *Worker) markEnding(reason string) {
+	w.ending = reason
+	w.table.opt.Capacity.MarkEnding(&w.Claim)
+}
+
+// Shutdown asks a worker to exit, and kills it after grace. If save is set, it first saves its instance.
+func (w *Worker) Shutdown(reason string, grace time.Duration, save bool) {
+	w.markEnding(reason)
+	w.killAt = w.table.loop.Now().Add(grace)
+	w.sendMessage(wire.Shutdown, &wirepb.Shutdown{GraceMs: grace.Milliseconds(), Reason: strings.ToValidUTF8(reason, "?"), Save: save})
+	w.table.loop.Wake()
+}
+
+// exited removes a worker whose process and connection are both gone, or that could not be launched.
+func (w *Worker) exited(e Exit) {
+	t := w.table
+	t.remove(w)
+	if w.ending == "" {
+		t.lost++
+	} else {
+		e.Text, e.Detail = w.ending, yr.NoDetail
+	}
+	e.Code, e.Connected, e.Evacuated = w.endCode, w.joined, w.evacuated
+	e.started, e.known = w.process.progress()
+	t.opt.Capacity.Release(&w.Claim)
+	e.Unanswered = append(w.adoptedCalls(), w.takeAfter(0)...)
+	w.owner.WorkerExited(w, e)
+	w.Job.TryFinish()
+}
+
+// StartError returns the error for a worker that has exited before it connected.
+func (w *Worker) StartError(op, subject string, e Exit) error {
+	if e.Cause != nil {
+		return e.Cause
+	}
+	return yr.E(op, yr.WorkerLost, "%s ended before it could connect: %s; see %s/runtime-%s.err", subject, e.Text, w.table.opt.LogDir, w.ID)
+}
+
+// tick returns the time until the worker needs the next tick.
+func (w *Worker) tick() time.Duration {
+	t := w.table
+	if !w.killAt.IsZero() && t.loop.Now().After(w.killAt) {
+		w.killAt = time.Time{}
+		w.process.stop(false)
+	}
+	w.checkAborted()
+	if !w.Connected() {
+		w.process.watch()
+		return loop.TickBusy
+	}
+	w.owner.WorkerTick(w)
+	switch {
+	case !w.Blocked() && w.load.Len() == 0:
+		return loop.TickIdle
+	case !w.Blocked():
+	case t.loop.Since(w.blockedAt) >= lendAfter:
+		t.opt.Capacity.LendCPU(&w.Claim)
+	case t.opt.Capacity.Contended():
+		return lendAfter
+	}
+	return loop.TickBusy
+}
