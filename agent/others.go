@@ -162,6 +162,9 @@ func (a *Agent) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) 
 // Offer is documented at Where.
 func (a *Agent) Offer(instance yr.ID, wanted func()) { a.router.Offer(instance, wanted) }
 
+// SetYielder is documented at Where.
+func (a *Agent) SetYielder(instance yr.ID, yield func()) { a.router.SetYielder(instance, yield) }
+
 // KeysHeld counts the keys whose home is this node, and the large values in its memory.
 func (a *Agent) KeysHeld() (keys, values int) { return a.router.KeysHeld() }
 

@@ -31,6 +31,9 @@ func (a *Agent) Node() yr.NodeView {
 // Instances lists instances and the workers of stateless pools.
 func (a *Agent) Instances() []yr.InstanceView { return a.router.Instances() }
 
+// Holders lists who holds the node's resources.
+func (a *Agent) Holders() []yr.Holding { return a.router.Holders() }
+
 // Calls lists the calls that have not ended.
 func (a *Agent) Calls() []yr.CallView { return a.router.Calls() }
 

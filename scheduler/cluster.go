@@ -74,6 +74,13 @@ func (c *Cluster) Place(local yr.Node, r Request) Plan {
 	return Place(&c.state, r)
 }
 
+// Contend returns another node than local on which a request would fit if that node were empty, or "".
+// The choice varies with the request's ID.
+func (c *Cluster) Contend(local yr.Node, r Request) yr.Node {
+	c.begin(local)
+	return Contend(&c.state, r)
+}
+
 // PlaceGroup is PlaceGroup with the node local tried first.
 func (c *Cluster) PlaceGroup(local yr.Node, g Group) GroupPlan {
 	c.begin(local)

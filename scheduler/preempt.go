@@ -86,3 +86,18 @@ func (s *State) evict(i int, r *Request, n *need, victims []Running) []Running {
 	slices.Reverse(needed)
 	return needed
 }
+
+// Contend is documented at Cluster.Contend.
+func Contend(s *State, r Request) yr.Node {
+	n, err := parse(&r)
+	if err != nil || r.Group != "" {
+		return ""
+	}
+	for i := range s.allowed(&r).from(s.start(r.ID)) {
+		node := &s.Nodes[i]
+		if _, fits := holds(node, &n, true); fits && !node.Cordoned && node.ID != s.Local {
+			return node.ID
+		}
+	}
+	return ""
+}

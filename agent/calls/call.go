@@ -101,6 +101,7 @@ type Call struct {
 	flags      uint8 // of the CALL frame
 	returns    uint8
 	stateless  bool
+	consumer   bool
 	nvals      int32 // how many of deps are passed by value
 	missing    int32 // arguments that are not available
 	depth      int32 // of nesting in other calls
@@ -109,6 +110,7 @@ type Call struct {
 	retries    uint32 // left
 	maxRetries uint32
 	parent     yr.ID
+	input      uint64 // its part of the job's backlog
 
 	table  *Table
 	caller *Caller
@@ -204,12 +206,10 @@ func (c *Call) Name() string {
 	return c.Target.CallName(c)
 }
 
-// MarkQueued records that the call waits only for a worker.
-func (c *Call) MarkQueued() { c.state = Queued }
-
 // MarkRunning records the delivery to a worker.
 func (c *Call) MarkRunning(w Worker, delivery uint64) {
 	c.state, c.worker, c.delivery = Running, w, delivery
+	c.leaveBacklog()
 }
 
 // AppendTask appends the call's TASK frame for a worker on host, or on this node if host is nil.

@@ -34,6 +34,7 @@ type Table struct {
 	calls      idmap.Map[Call]
 	generators map[yr.ID]*Call
 	deadlines  deadlines
+	backlogs   map[*jobs.Job]backlog
 	lineage    *lineage.Calls[Call]
 	forwarded  peers.State[forwarded]
 	reports    map[yr.ID]*report // during recovery
@@ -46,7 +47,7 @@ type Table struct {
 func New(l *loop.Loop, p *peers.Table, o *objects.Table, tracer *telemetry.Tracer) *Table {
 	return &Table{
 		loop: l, peers: p, objects: o, tracer: tracer,
-		generators: make(map[yr.ID]*Call), reports: make(map[yr.ID]*report),
+		generators: make(map[yr.ID]*Call), reports: make(map[yr.ID]*report), backlogs: make(map[*jobs.Job]backlog),
 		deadlines: deadlines{buckets: make(map[int64]*Call)},
 		lineage:   lineage.New[Call](lineageObjects{o}),
 		forwarded: peers.NewState(p, func(*peers.Peer) *forwarded { return &forwarded{make(map[yr.ID]*Call)} }),
@@ -162,6 +163,7 @@ func (c *Call) end() {
 		delete(t.generators, c.ID)
 	}
 	t.deadlines.remove(c)
+	c.leaveBacklog()
 	c.Release()
 	c.disown()
 	c.Target.Detach(c, last)

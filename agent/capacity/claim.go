@@ -2,28 +2,35 @@ package capacity
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"yr/agent/groups"
+	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/scheduler"
+	"yr/scheduler/fair"
 )
 
 // Holder is the worker that a claim is for.
 type Holder interface {
 	// IdleSince returns since when a pool worker has had no work. It returns false for busy workers and for instances.
 	IdleSince() (time.Time, bool)
+	// MayYield reports whether a pool worker may be stopped after its present call.
+	MayYield() bool
+	// SliceOver reports whether the worker has run for long enough to be worth its start.
+	SliceOver() bool
 	// Evict stops the worker. Unless code is OK, its instance's calls fail with that code.
 	Evict(code yr.Code, reason string)
 }
 
 // Claim is the resources that one worker needs, and later holds.
 type Claim struct {
+	fair.Owner
 	ID       yr.ID // of the worker
 	Holder   Holder
-	Tenant   yr.Tenant
 	Options  *wirepb.Options
 	Need     yr.Resources
 	Instance yr.ID         // zero for a pool worker
@@ -32,9 +39,38 @@ type Claim struct {
 	Assigned bool          // the leader or a peer has chosen this node, and has applied the affinity rules
 	Born     time.Time
 
-	plan   scheduler.Plan
-	lent   bool // the worker is blocked, and others may use its CPU
-	ending bool
+	Shape    string    // equal for claims that fit in the same places
+	First    bool      // it is for a pool that has no worker, and waits in line with other such pools
+	Distinct any       // if not nil, it waits in line only with claims that have the same value
+	Avoid    []yr.Node // nodes on which the worker has failed to start
+
+	plan      scheduler.Plan
+	lent      bool // the worker is blocked, and others may use its CPU
+	ending    bool
+	marked    bool // it may have to give way after its present call
+	yieldsTo  *class
+	yieldedAt time.Time // when its workload was asked to stop it
+}
+
+// NewClaim returns a claim that can be copied for each worker with these options.
+func NewClaim(owner fair.Owner, o *wirepb.Options) Claim {
+	return Claim{Owner: owner, Options: o, Need: NeedOf(o), Shape: wire.Canonical(placementOptions(o))}
+}
+
+// placementOptions returns the options that decide where a worker fits.
+func placementOptions(o *wirepb.Options) *wirepb.Options {
+	return &wirepb.Options{
+		Cpu: o.GetCpu(), Memory: o.GetMemory(), CustomResources: o.GetCustomResources(), Priority: o.GetPriority(), Account: o.GetAccount(),
+		ResourceGroup: o.GetResourceGroup(), Bundle: o.GetBundle(), Affinities: o.GetAffinities(), PreferredOrFail: o.GetPreferredOrFail(),
+	}
+}
+
+func (c *Claim) key() classKey {
+	key := classKey{c.Owner, c.Shape, c.Distinct}
+	if c.First {
+		key.owner.Queue = "first"
+	}
+	return key
 }
 
 // NeedOf returns the resources of a worker with these options.
@@ -85,7 +121,38 @@ func (c *Claim) Request() scheduler.Request {
 		}
 		q.Affinities = append(q.Affinities, rule)
 	}
+	if len(c.Avoid) > 0 {
+		q.Affinities = avoiding(q.Affinities, c.Avoid)
+	}
 	return q
+}
+
+// avoiding excludes nodes. Required rules are alternatives, so each of them gets the condition.
+func avoiding(rules []scheduler.Affinity, nodes []yr.Node) []scheduler.Affinity {
+	elsewhere := scheduler.Condition{Label: "NODE_ID", Op: scheduler.NotIn}
+	for _, node := range nodes {
+		elsewhere.Values = append(elsewhere.Values, string(node))
+	}
+	required := func(rule scheduler.Affinity) bool {
+		return rule.Kind == scheduler.OfNode && rule.Type == scheduler.Required
+	}
+	if !slices.ContainsFunc(rules, required) {
+		rules = append(rules, scheduler.Affinity{Kind: scheduler.OfNode, Type: scheduler.Required})
+	}
+	for i := range rules {
+		if required(rules[i]) {
+			rules[i].Conditions = append(rules[i].Conditions, elsewhere)
+		}
+	}
+	return rules
+}
+
+// localRequest is the request to this node.
+func (c *Claim) localRequest() scheduler.Request {
+	if c.Assigned {
+		return withoutAffinity(c.Request())
+	}
+	return c.Request()
 }
 
 func withoutAffinity(q scheduler.Request) scheduler.Request {
@@ -123,31 +190,33 @@ func (c *Claim) explain(reason string) string {
 }
 
 // Acquire takes the resources of a claim on this node. If they are short, it stops idle workers and fails with
-// ResourceNotEnough; the queues are served again when those workers have exited.
+// ResourceNotEnough; the queue is served again when those workers have exited.
 func (l *Ledger) Acquire(c *Claim) error {
 	if err := l.checkQuota(c); err != nil {
 		return err
 	}
-	q := c.Request()
-	if c.Assigned {
-		q = withoutAffinity(q)
-	}
-	plan := scheduler.Place(l.state(l.node), q)
-	switch plan.Verdict {
-	case scheduler.Placed:
-		if c.InGroup() {
-			c.Bundle.Index = plan.Bundle
+	var plan scheduler.Plan
+	l.withHeld(c, func() bool {
+		plan = scheduler.Place(l.state(l.node), c.localRequest())
+		if plan.Verdict == scheduler.Wait {
+			plan.Code = yr.ResourceNotEnough
+			l.reclaim(c, false)
 		}
-		l.take(c, plan)
-		l.ReportSoon()
-		return nil
-	case scheduler.Wait:
-		plan.Code = yr.ResourceNotEnough
-		for stopped := true; stopped && !l.fitsSoon(c); {
-			stopped = l.stopIdle(c.Bundle.Group)
-		}
+		return plan.Verdict == scheduler.Placed
+	})
+	if plan.Verdict != scheduler.Placed {
+		return yr.E("schedule", plan.Code, "%s", c.explain(plan.Reason))
 	}
-	return yr.E("schedule", plan.Code, "%s", c.explain(plan.Reason))
+	if c.InGroup() {
+		c.Bundle.Index = plan.Bundle
+	}
+	l.take(c, plan)
+	l.ReportSoon()
+	return nil
+}
+
+func (l *Ledger) fits(node scheduler.Node, q scheduler.Request) bool {
+	return scheduler.Place(l.state(node), q).Verdict == scheduler.Placed
 }
 
 func (l *Ledger) state(node scheduler.Node) *scheduler.State {
@@ -157,6 +226,8 @@ func (l *Ledger) state(node scheduler.Node) *scheduler.State {
 func (l *Ledger) take(c *Claim, plan scheduler.Plan) {
 	c.plan, l.claims[c.ID] = plan, c
 	l.node.Take(plan)
+	l.usage.Add(c.Owner, plan.Take)
+	clear(l.holderText)
 }
 
 // Overcommit takes CPU and memory that are not free, for work that everything else waits for. Accelerators and custom
@@ -188,7 +259,7 @@ func (l *Ledger) Restore(c *Claim) {
 // LendCPU lets others use the CPU of a blocked worker.
 func (l *Ledger) LendCPU(c *Claim) {
 	if !c.lent {
-		c.lent, l.changed = true, true
+		c.lent, l.queue.changed = true, true
 		l.node.Available.Add(c.cpu())
 	}
 }
@@ -201,24 +272,25 @@ func (l *Ledger) ReclaimCPU(c *Claim) {
 	}
 }
 
-// MarkEnding records that a worker is being stopped. An instance may take long to exit, so only the resources of a pool
-// worker count as free soon.
+// MarkEnding records that a worker is being stopped. It no longer counts towards its owner's share and quota.
 func (l *Ledger) MarkEnding(c *Claim) {
-	if !c.ending && c.Instance.IsZero() {
-		l.leaving.Add(c.plan.Take)
+	if !c.ending {
+		c.ending = true
+		l.usage.Remove(c.Owner, c.plan.Take)
+		clear(l.holderText)
 	}
-	c.ending = true
 }
 
 // Release frees the resources of a worker that has exited.
 func (l *Ledger) Release(c *Claim) {
+	l.MarkEnding(c)
 	l.ReclaimCPU(c)
 	l.node.Give(c.plan)
-	if c.ending && c.Instance.IsZero() {
-		l.leaving.Sub(c.plan.Take)
-	}
 	delete(l.claims, c.ID)
-	c.plan, l.changed = scheduler.Plan{}, true
+	if k := c.yieldsTo; k != nil && k.planned {
+		l.hold(k, c.plan)
+	}
+	c.plan, l.queue.changed = scheduler.Plan{}, true
 	l.ReportSoon()
 	l.groups.Vacated(c.Bundle)
 }

@@ -1,7 +1,7 @@
 // Package capacity owns a node's resources, and decides who gets the next worker.
 //
-// It tracks what is free, promised and about to be released, applies quotas, and reclaims resources from idle or less
-// important workers. The choice of a node is package scheduler's. Methods need the loop's lock unless they say otherwise.
+// It tracks what is free and who waits, applies quotas, and takes resources back from workers that are idle or over
+// their share. Packages scheduler and fair make the choices. Methods need the loop's lock unless they say otherwise.
 package capacity
 
 import (
@@ -18,6 +18,7 @@ import (
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/scheduler"
+	"yr/scheduler/fair"
 )
 
 // maxTaken bounds the placements that one report confirms to the leader.
@@ -31,14 +32,6 @@ type Cluster interface {
 	Schedule(ctx context.Context, r scheduler.Request) (scheduler.Plan, error)
 	// ScheduleGroup finds nodes for all bundles of a resource group, or for none.
 	ScheduleGroup(ctx context.Context, g scheduler.Group) (scheduler.GroupPlan, error)
-}
-
-// Queue is work that waits for resources.
-type Queue interface {
-	// Waiting is the number of calls, instances or requests in the queue.
-	Waiting() int
-	// Schedule starts workers for as much of the work as fits.
-	Schedule()
 }
 
 // Options configure a Ledger.
@@ -63,18 +56,23 @@ type Ledger struct {
 	node     scheduler.Node
 	groups   *groups.Table
 	claims   map[yr.ID]*Claim         // of the workers on this node
-	leaving  yr.Resources             // held by pool workers that are being stopped
+	usage    *fair.Usage              // of the claims that are not ending
 	offers   map[yr.ID]*offer         // by instance
+	yielders map[yr.ID]func()         // by instance
 	promised map[yr.ID]scheduler.Plan // by placement
 	taken    []yr.ID                  // placements of the leader that the next report confirms
-	queues   []Queue
-	changed  bool
+
+	queue      queue
+	handovers  []*class
+	responses  map[classKey]response
+	holderText map[yr.Tenant]string // a cache of describeHolders
 }
 
 // New returns the ledger of an empty node.
 func New(lp *loop.Loop, p *peers.Table, opt Options) *Ledger {
 	l := &Ledger{
-		loop: lp, peers: p, opt: opt, leaving: yr.Resources{},
+		loop: lp, peers: p, opt: opt, usage: fair.NewUsage(opt.Resources.Clone()), queue: queue{classes: make(map[classKey]*class)},
+		yielders: make(map[yr.ID]func()), responses: make(map[classKey]response), holderText: make(map[yr.Tenant]string),
 		node:   scheduler.Node{ID: lp.Node, Capacity: opt.Resources, Available: opt.Resources.Clone(), Labels: opt.Labels},
 		claims: make(map[yr.ID]*Claim), offers: make(map[yr.ID]*offer), promised: make(map[yr.ID]scheduler.Plan),
 	}
@@ -91,30 +89,8 @@ func New(lp *loop.Loop, p *peers.Table, opt Options) *Ledger {
 // Groups returns the resource groups, whose bundles are reserved in this ledger.
 func (l *Ledger) Groups() *groups.Table { return l.groups }
 
-// SetQueues names the waiting work, in the order in which it is served.
-func (l *Ledger) SetQueues(queues ...Queue) { l.queues = queues }
-
-// Changed has the queues served at the end of the critical section.
-func (l *Ledger) Changed() { l.changed = true }
-
-// Contended reports whether any work waits for resources.
-func (l *Ledger) Contended() bool {
-	return slices.ContainsFunc(l.queues, func(q Queue) bool { return q.Waiting() > 0 })
-}
-
-// Schedule serves the queues if anything has changed. A pass can free more resources, so there may be a few.
-func (l *Ledger) Schedule() {
-	for pass := 0; l.changed && pass < 4; pass++ {
-		l.changed = false
-		l.groups.Place()
-		for _, q := range l.queues {
-			q.Schedule()
-		}
-	}
-}
-
-// Priority is the priority of work with these options, or 0 if the cluster has no priorities.
-func (l *Ledger) Priority(o *wirepb.Options) int {
+// priority is the strict priority of work with these options, or 0 if the cluster has no priorities.
+func (l *Ledger) priority(o *wirepb.Options) int {
 	if l.opt.MaxPriority == 0 {
 		return 0
 	}
@@ -125,7 +101,7 @@ func (l *Ledger) Priority(o *wirepb.Options) int {
 func (l *Ledger) Free() yr.Resources { return l.node.Available }
 
 // SetCordoned keeps new workers off this node, or admits them again.
-func (l *Ledger) SetCordoned(cordoned bool) { l.node.Cordoned, l.changed = cordoned, true }
+func (l *Ledger) SetCordoned(cordoned bool) { l.node.Cordoned, l.queue.changed = cordoned, true }
 
 // Cordoned returns the value of SetCordoned.
 func (l *Ledger) Cordoned() bool { return l.node.Cordoned }
@@ -183,6 +159,11 @@ func (l *Ledger) Check() error {
 	}
 	for _, plan := range l.promised {
 		used.Add(plan.Take)
+	}
+	for _, k := range l.handovers {
+		for _, plan := range k.held {
+			used.Add(plan.Take)
+		}
 	}
 	for _, reserved := range l.groups.Here() {
 		used.Add(reserved)

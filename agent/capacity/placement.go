@@ -3,11 +3,13 @@ package capacity
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/scheduler"
+	"yr/scheduler/fair"
 )
 
 // Choosing a node, which takes the leader when this node is full or the work has affinity rules.
@@ -21,7 +23,7 @@ func (l *Ledger) Validate(tenant yr.Tenant, o *wirepb.Options) error {
 	if o.GetResourceGroup() != "" { // its bundles are known only when it is placed
 		return nil
 	}
-	c := Claim{Tenant: tenant, Options: o, Need: NeedOf(o)}
+	c := NewClaim(fair.Owner{Tenant: tenant}, o)
 	plan := scheduler.Place(l.state(l.node), c.Request())
 	if plan.Verdict == scheduler.Never && (l.peers.Standalone() || plan.Code == yr.ParamInvalid) {
 		return yr.E("schedule", plan.Code, "%s", plan.Reason)
@@ -31,7 +33,7 @@ func (l *Ledger) Validate(tenant yr.Tenant, o *wirepb.Options) error {
 
 // Admit checks that this node may place a claim of its own, and finds the claim's bundle.
 func (l *Ledger) Admit(c *Claim) error {
-	if l.Priority(c.Options) > l.opt.MaxPriority {
+	if l.priority(c.Options) > l.opt.MaxPriority {
 		return yr.E("schedule", yr.ParamInvalid, "priority %d is over the cluster's highest, %d", c.Options.GetPriority(), l.opt.MaxPriority)
 	}
 	if err := l.findBundle(c); err != nil {
@@ -103,13 +105,15 @@ func (l *Ledger) PlaceGroup(g scheduler.Group, done func(scheduler.GroupPlan, er
 // Place chooses the node on which a workload will create an instance, and prefers this node. The resources are held
 // for a moment for the instance that names the placement. Place is called without the lock.
 func (l *Ledger) Place(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) (p yr.Placement, err error) {
-	c := &Claim{Tenant: tenant, Options: o, Need: NeedOf(o)}
+	c := new(NewClaim(fair.Owner{Tenant: tenant, Account: o.GetAccount()}, o))
 	q, id := c.Request(), l.loop.Tag.NewID()
 	plan, mayWaitHere := scheduler.Plan{Verdict: scheduler.Wait}, false
 	l.loop.Do(func() {
 		plan = scheduler.Place(l.state(l.node), q)
 		mayWaitHere = plan.Verdict != scheduler.Never && !l.node.Cordoned
-		if l.needsLeader(c) {
+		if node := l.TakeGrant(c); node != "" {
+			plan = scheduler.Plan{Verdict: scheduler.Placed, Node: node}
+		} else if l.needsLeader(c) {
 			plan.Verdict = scheduler.Wait
 		} else if plan.Verdict == scheduler.Placed {
 			l.node.Take(plan)
@@ -130,7 +134,13 @@ func (l *Ledger) Place(ctx context.Context, tenant yr.Tenant, o *wirepb.Options)
 	case scheduler.Placed:
 		p.Node = plan.Node
 	case scheduler.Wait:
-		p.Waits = cmp.Or(plan.Reason, WaitsFor(q.Need))
+		l.loop.Do(func() {
+			p.Waits = l.describeHolders(tenant)
+			if c.Account != "" {
+				l.SendDemand(plan.Node, c)
+			}
+		})
+		p.Waits = strings.TrimRight(cmp.Or(plan.Reason, WaitsFor(q.Need)), ".\n") + p.Waits
 		if mayWaitHere {
 			p.Node = l.loop.Node
 		}

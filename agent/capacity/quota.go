@@ -1,30 +1,60 @@
 package capacity
 
 import (
+	"slices"
+
 	"yr/pkg/quota"
 	"yr/pkg/yr"
 )
 
-// checkQuota refuses a claim that exceeds its tenant's quota. A program's new instance fails. All other work waits.
+// checkQuota refuses a claim that exceeds its tenant's quota, unless stopping the tenant's idle workers helps.
+// A program's new instance fails. All other work waits.
 func (l *Ledger) checkQuota(c *Claim) error {
+	switch refusal := l.quotaRefusal(c, nil); {
+	case refusal == nil:
+		return nil
+	case !refusal.Never && (l.reclaimQuota(c) || c.Instance.IsZero() || c.Restarts > 0 || c.Options.GetPlacement() != ""):
+		return yr.E("schedule", yr.ResourceNotEnough, "%s", refusal.Reason)
+	default:
+		return yr.E("schedule", yr.RateLimited, "%s", refusal.Reason)
+	}
+}
+
+// quotaRefusal checks a claim as if some workers had exited.
+func (l *Ledger) quotaRefusal(c *Claim, exited []*Claim) *quota.Refusal {
 	if l.opt.Quotas == nil {
 		return nil
 	}
-	refusal := l.opt.Quotas.Admit(c.Tenant, useOf(c.Need), func() (used quota.Use) {
-		for _, w := range l.QuotaUse() {
-			if w.Tenant == c.Tenant {
-				used = used.Plus(w.Use)
+	return l.opt.Quotas.Admit(c.Tenant, useOf(c.Need), func() (used quota.Use) {
+		for _, other := range l.claims {
+			if other.Tenant == c.Tenant && !other.ending && !slices.Contains(exited, other) {
+				used = used.Plus(useOf(other.plan.Take))
 			}
 		}
 		return used
 	})
-	switch {
-	case refusal == nil:
-		return nil
-	case refusal.Never, !c.Instance.IsZero() && c.Restarts == 0 && c.Options.GetPlacement() == "":
-		return yr.E("schedule", yr.RateLimited, "%s", refusal.Reason)
+}
+
+// reclaimQuota stops the tenant's idle workers until a claim will be within the quota, if there are enough of them.
+func (l *Ledger) reclaimQuota(c *Claim) bool {
+	var leaving, idle []*Claim
+	for _, other := range l.claims {
+		if l.leavesSoon(other) {
+			leaving = append(leaving, other)
+		} else if other.Tenant == c.Tenant && l.mayReclaim(c, other) {
+			idle = append(idle, other)
+		}
 	}
-	return yr.E("schedule", yr.ResourceNotEnough, "%s", refusal.Reason)
+	l.sortByIdleTime(idle)
+	for n := range len(idle) + 1 {
+		if l.quotaRefusal(c, slices.Concat(leaving, idle[:n])) == nil {
+			for _, victim := range idle[:n] {
+				l.stop(victim)
+			}
+			return true
+		}
+	}
+	return false
 }
 
 func useOf(resources yr.Resources) quota.Use {

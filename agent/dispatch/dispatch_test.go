@@ -16,7 +16,7 @@ type call struct {
 }
 
 func (c *call) Ended() bool { return c.ended }
-func (c *call) Depth() int  { return c.depth }
+func (c *call) Rank() int   { return c.depth }
 
 // Whatever is answered, given back or lost, in any order, a worker's books agree with a plain list.
 func TestALoadIsWhatHasNoAnswer(t *testing.T) {

@@ -8,32 +8,32 @@ type Call interface {
 	comparable
 	// Ended reports whether the call needs no worker any more.
 	Ended() bool
-	// Depth is how many calls it is nested in.
-	Depth() int
+	// Rank is higher for calls that run first. It does not change while the call is queued.
+	Rank() int
 }
 
-// Queue holds calls by depth: deeper first, so that recursion runs depth first
-// and needs as few blocked workers as possible; in order within a depth.
+// Queue holds calls by rank. Nested calls rank higher, so that recursion runs depth first
+// and needs as few blocked workers as possible; in order within a rank.
 type Queue[C Call] struct {
 	levels []Line[C]
 	n      int
 }
 
-// maxDepth is the deepest level of its own; deeper calls share the last.
-const maxDepth = 255
+// maxRank is the highest level; higher ranks share the last.
+const maxRank = 511
 
 // Len is how many calls wait.
 func (q *Queue[C]) Len() int { return q.n }
 
 func (q *Queue[C]) level(c C) *Line[C] {
-	d := min(c.Depth(), maxDepth)
+	d := min(c.Rank(), maxRank)
 	for len(q.levels) <= d {
 		q.levels = append(q.levels, Line[C]{})
 	}
 	return &q.levels[d]
 }
 
-// Push adds a call behind those of its depth.
+// Push adds a call behind those of its rank.
 func (q *Queue[C]) Push(c C) { q.level(c).Push(c); q.n++ }
 
 // PutBack adds a call in front of them.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"yr/agent/calls"
-	"yr/agent/capacity"
 	"yr/agent/jobs"
 	"yr/agent/keys"
 	"yr/agent/objects"
@@ -22,7 +21,6 @@ type Instance struct {
 	id         yr.ID
 	job        *jobs.Job
 	options    *wirepb.Options
-	need       yr.Resources
 	class      string
 	descriptor []byte
 	encoded    []byte // the CREATE that its worker keeps
@@ -39,8 +37,8 @@ type Instance struct {
 	worker        *workers.Worker
 	lastWorker    yr.ID // names its log files after its end
 	unconstructed bool  // its recovered worker has not started the constructor
-	demand        workers.Demand
-	shape         shape
+	demand        *workers.Demand
+	enqueued      bool      // its constructor has had its arguments
 	scheduleBy    time.Time // zero: no limit
 	recoverBy     time.Time // zero: no limit
 	restarts      uint32
@@ -59,11 +57,13 @@ type Instance struct {
 }
 
 func (t *Table) newInstance(id yr.ID, j *jobs.Job) *Instance {
-	return &Instance{table: t, id: id, job: j, class: "instance", state: yr.StateNew, since: t.loop.Now(), exitCode: yr.InstanceExited}
+	in := &Instance{table: t, id: id, job: j, class: "instance", state: yr.StateNew, since: t.loop.Now(), exitCode: yr.InstanceExited}
+	in.demand = t.opt.Workers.NewDemand(owner{in})
+	return in
 }
 
 func (in *Instance) describe(o *wirepb.Options, m *wirepb.Create) {
-	in.options, in.need, in.class, in.descriptor = o, capacity.NeedOf(o), m.GetName(), m.GetDescriptor_()
+	in.options, in.class, in.descriptor = o, m.GetName(), m.GetDescriptor_()
 }
 
 // Job returns the job that has created the instance.
@@ -102,6 +102,9 @@ func (in *Instance) errorf(code yr.Code, format string, args ...any) error {
 
 func (in *Instance) setState(state yr.InstanceState, reason string) {
 	in.state, in.reason, in.since = state, reason, in.table.loop.Now()
+	if state != yr.StateScheduling {
+		in.demand.Cancel()
+	}
 	if in.constructor == nil || state != yr.StateRunning && !in.stopping() {
 		return
 	}
@@ -113,6 +116,19 @@ func (in *Instance) setState(state yr.InstanceState, reason string) {
 		result.Worker, result.Placed, result.Launched = w, w.Born, w.Launched()
 	}
 	in.constructor.RecordCreation(result)
+}
+
+// fenced reports whether the instance must not run, because another node may be recreating it.
+func (in *Instance) fenced() bool { return in.record != nil && in.table.opt.Peers.Isolated() }
+
+func (in *Instance) waitReason() string {
+	switch {
+	case in.state != yr.StateScheduling:
+		return in.reason
+	case in.fenced():
+		return "its node has lost touch with the cluster, which may make it anew elsewhere"
+	}
+	return cmp.Or(in.demand.Reason(), in.reason)
 }
 
 // begin starts a new instance: it claims the name, awaits the arguments, gets a worker and runs the constructor.
@@ -163,12 +179,12 @@ func (in *Instance) releaseConstructor() {
 func (in *Instance) checkTimeouts() {
 	now, o := in.table.loop.Now(), in.options
 	switch idle := o.GetIdleTimeoutS(); {
-	case in.state == yr.StateScheduling && in.shape.job != nil && !in.scheduleBy.IsZero() && now.After(in.scheduleBy) && !in.table.loop.Recovering():
+	case in.state == yr.StateScheduling && in.enqueued && !in.scheduleBy.IsZero() && now.After(in.scheduleBy) && !in.table.loop.Recovering():
 		in.fail(yr.StateScheduleFailed, yr.E("create "+in.class, yr.ResourceNotEnough,
-			"the instance cannot be scheduled within %d ms. The latest failure: %s", o.GetScheduleTimeoutMs(), in.reason))
+			"the instance cannot be scheduled within %d ms. The latest failure: %s", o.GetScheduleTimeoutMs(), in.waitReason()))
 	case !in.recoverBy.IsZero() && now.After(in.recoverBy):
 		in.fail(yr.StateFatal, in.errorf(yr.InstanceExited,
-			"its process ended, and it could not be restarted within %d ms (RECOVER_RETRY_TIMEOUT): %s", o.GetRecoverTimeoutMs(), in.reason))
+			"its process ended, and it could not be restarted within %d ms (RECOVER_RETRY_TIMEOUT): %s", o.GetRecoverTimeoutMs(), in.waitReason()))
 	case idle > 0 && in.state == yr.StateRunning && in.queue.pending == 0 && in.worker.IdleFor().Seconds() > float64(idle):
 		in.terminate(yr.InstanceEvicted, fmt.Sprintf("evicted after idle for more than %d seconds", idle))
 	}

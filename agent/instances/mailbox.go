@@ -88,7 +88,7 @@ func (m mailbox) Detach(c *calls.Call, _ calls.State) {
 func (m mailbox) WaitReason() string {
 	switch in := m.in; {
 	case in.state != yr.StateRunning:
-		return "its instance is " + in.state.String() + ": " + in.reason
+		return "its instance is " + in.state.String() + ": " + in.waitReason()
 	case in.worker == nil:
 		return "its instance has no worker"
 	default:

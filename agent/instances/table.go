@@ -7,9 +7,7 @@ package instances
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
-	"unique"
 
 	"google.golang.org/protobuf/proto"
 
@@ -27,9 +25,6 @@ import (
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
-
-// maxRefusals is how many equal instances may find no resources in one pass before the rest are skipped.
-const maxRefusals = 64
 
 // Keys is the data system, in which instances save their state.
 type Keys interface {
@@ -58,7 +53,6 @@ type Table struct {
 	named     map[names.Key]*Instance
 	proxies   map[yr.ID]*Instance
 	bound     peers.State[bindings]
-	waiting   []*Instance // for resources, in order
 	nextTick  time.Time
 	draining  bool
 	restarts  uint64
@@ -89,6 +83,7 @@ func (t *Table) remove(in *Instance) bool {
 		return false
 	}
 	delete(t.instances, in.id)
+	in.demand.Cancel()
 	in.job.Add(in.part(), -1)
 	return true
 }
@@ -163,52 +158,14 @@ func selfContained(m *wirepb.Create) bool {
 	return len(m.GetDeps()) == 0 && len(m.GetCodeObject()) == 0
 }
 
-// Waiting implements capacity.Queue.
-func (t *Table) Waiting() int { return len(t.waiting) }
-
-// Schedule implements capacity.Queue. The order is first come, first served, but an instance that does not fit lets
-// smaller ones pass.
-func (t *Table) Schedule() {
-	if t.loop.Recovering() || len(t.waiting) == 0 {
-		return
-	}
-	waiting, ledger := t.waiting, t.opt.Capacity
-	t.waiting = nil
-	slices.SortStableFunc(waiting, func(a, b *Instance) int { return cmp.Compare(ledger.Priority(b.options), ledger.Priority(a.options)) })
-	refused := make(map[shape][]*Instance)
-	for _, in := range waiting {
-		switch equal := refused[in.shape]; {
-		case in.state != yr.StateScheduling, in.demand.BackingOff(t.loop.Now()) != nil:
-		case len(equal) == maxRefusals:
-			in.reason = equal[0].reason
-		case in.record != nil && t.opt.Peers.Isolated():
-			in.reason = "its node has lost touch with the cluster, which may make it anew elsewhere"
-		case !t.opt.Workers.Place(owner{in}, &in.demand):
-			refused[in.shape] = append(equal, in)
-		}
-		if in.state == yr.StateScheduling {
-			t.waiting = append(t.waiting, in)
-		}
-	}
-}
-
-// shape is equal for instances that fit in the same places.
-type shape struct {
-	job     *jobs.Job
-	caller  *calls.Caller
-	options unique.Handle[string]
-}
-
 // enqueue has a worker started for an instance whose constructor has its arguments.
 func (t *Table) enqueue(in *Instance) {
-	in.setState(yr.StateScheduling, capacity.WaitsFor(in.need))
-	in.shape = shape{in.job, in.constructor.Caller(), unique.Make(wire.Canonical(in.options))}
-	t.waiting = append(t.waiting, in)
-	if len(t.waiting) <= maxRefusals {
-		t.Schedule()
-	} else {
-		t.opt.Capacity.Changed() // one pass for the whole batch
+	in.setState(yr.StateScheduling, "it waits for resources")
+	in.enqueued = true
+	if in.options.GetPlacement() != "" && !t.loop.Recovering() { // resources may be promised to it
+		in.demand.TryStart()
 	}
+	in.demand.Raise()
 }
 
 // Tick applies the timeouts of instances. The more instances there are, the less often it looks.
@@ -217,10 +174,12 @@ func (t *Table) Tick() {
 		return
 	}
 	t.nextTick = t.loop.Now().Add(time.Duration(len(t.instances)/50) * time.Millisecond)
-	t.Schedule()
 	for _, in := range t.instances {
 		in.renewSavedState()
 		in.checkTimeouts()
+		if in.record != nil { // it leaves the queue while the node is isolated
+			in.demand.Raise()
+		}
 	}
 }
 
@@ -243,7 +202,7 @@ func (t *Table) EndAll(reason string) { t.terminate(reason, func(*Instance) bool
 
 // EndOn terminates the instance on a worker, and reports whether there is a live one whose home is this node.
 func (t *Table) EndOn(w *workers.Worker, reason string) bool {
-	o, ok := w.Owner().(owner)
+	o, ok := w.OwnedBy().(owner)
 	if !ok || o.in.state.Ended() {
 		return false
 	}

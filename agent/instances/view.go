@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/agent/capacity"
 	"yr/pkg/yr"
 )
 
@@ -21,7 +22,7 @@ func (in *Instance) view() yr.InstanceView {
 	v := yr.InstanceView{
 		ID: in.id, Name: in.options.GetName(), Namespace: in.options.GetNamespace(), Class: in.class,
 		Job: in.job.ID, Tenant: in.job.Tenant, Node: in.table.loop.Node, State: in.state.String(), Detached: in.options.GetDetached(),
-		Resources: in.need.Floats(), Pending: in.queue.pending, Restarts: int(in.restarts), Since: in.since, Reason: in.reason,
+		Resources: capacity.NeedOf(in.options).Floats(), Pending: in.queue.pending, Restarts: int(in.restarts), Since: in.since, Reason: in.waitReason(),
 	}
 	if w := in.worker; w != nil {
 		id, pid, host := w.Identify()
@@ -61,7 +62,7 @@ func (t *Table) Summarize(s *yr.Summary, before time.Time) {
 	for _, in := range t.instances {
 		s.Instances[in.state.String()]++
 		if slices.Contains(waiting, in.state) && in.since.Before(before) && s.Admits(in.since) {
-			s.AddWaiting(yr.Issue{Kind: "instance", ID: in.id.String(), Name: in.class, State: in.state.String(), Reason: in.reason, Since: in.since})
+			s.AddWaiting(yr.Issue{Kind: "instance", ID: in.id.String(), Name: in.class, State: in.state.String(), Reason: in.waitReason(), Since: in.since})
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/agent/calls"
+	"yr/agent/capacity"
 	"yr/agent/dispatch"
 	"yr/agent/objects"
 	"yr/agent/workers"
@@ -16,16 +17,18 @@ import (
 // owner is an instance in its role as a workers.Requester and a workers.InstanceOwner.
 type owner struct{ in *Instance }
 
-func (o owner) SetWaitReason(reason string)     { o.in.reason = reason }
 func (o owner) WorkerConnected(*workers.Worker) { o.in.construct() }
 
-func (o owner) WantsWorker() (*calls.Caller, bool) {
-	return o.in.shape.caller, o.in.state == yr.StateScheduling
+func (o owner) WantsWorkers() (int, *calls.Caller) {
+	if in := o.in; in.state == yr.StateScheduling && in.enqueued && !in.fenced() {
+		return 1, in.constructor.Caller()
+	}
+	return 0, nil
 }
 
 func (o owner) NewWorker() *workers.Worker {
 	in := o.in
-	w := in.table.opt.Workers.NewWorker(o, in.job, in.options, in.need)
+	w := in.table.opt.Workers.NewWorker(o, in.job, capacity.NewClaim(in.job.Owner(in.options, ""), in.options))
 	w.Instance, w.Class, w.Create, w.Restarts = in.id, in.class, in.encoded, in.restarts
 	return w
 }
@@ -96,7 +99,7 @@ func (o owner) WorkerRefused(w *workers.Worker, cause error) {
 	switch {
 	case in.stopping():
 		in.finish()
-	case yr.CodeOf(cause) == yr.ResourceNotEnough && in.constructor != nil:
+	case in.constructor != nil && yr.CodeOf(cause) != yr.RateLimited && (yr.CodeOf(cause) == yr.ResourceNotEnough || !in.demand.Failed(w, cause)):
 		in.table.enqueue(in)
 	default:
 		in.fail(yr.StateFatal, cause)
@@ -111,7 +114,7 @@ func (o owner) WorkerExited(w *workers.Worker, e workers.Exit) {
 		in.finish()
 	case !e.Connected:
 		cause := w.StartError("create "+in.class, "its worker", e)
-		if in.demand.Failed(in.table.loop.Now(), cause) || in.constructor == nil {
+		if in.demand.Failed(w, cause) || in.constructor == nil {
 			in.fail(yr.StateFatal, cause)
 		} else {
 			in.table.enqueue(in)

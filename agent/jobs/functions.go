@@ -9,6 +9,7 @@ import (
 	"yr/agent/launch/language"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/scheduler/fair"
 )
 
 // A registered function is looked up once, when a driver or an option names it. From then on its code paths and its
@@ -21,6 +22,9 @@ type Functions interface {
 
 // ResolveHello adds the code paths and the environment of the registered function that a driver names.
 func (t *Table) ResolveHello(h *wirepb.Hello) error {
+	if p := h.GetPriority(); p < -fair.MaxPriority || p > fair.MaxPriority {
+		return yr.E("hello", yr.ParamInvalid, "the program's priority %d is outside %d to %d", p, -fair.MaxPriority, fair.MaxPriority)
+	}
 	own, err := launch.ParseRuntimeEnv(h.GetRuntimeEnv())
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/scheduler/fair"
 )
 
 // The default and the limit of Config.Recycle.
@@ -29,6 +30,7 @@ const (
 // Config is how a job's workers are started.
 type Config struct {
 	Namespace   string
+	Priority    int           // the weight of its share, as in package fair
 	Recycle     time.Duration // the idle time after which a pool worker exits
 	MaxWorkers  int           // of pools; 0: no limit
 	Language    string
@@ -100,6 +102,7 @@ type Description interface {
 	GetNamespace() string
 	GetRecycleMs() int64
 	GetMaxWorkers() int64
+	GetPriority() int64
 	GetLanguage() string
 	GetInterpreter() string
 	GetCodePaths() []string
@@ -118,7 +121,7 @@ func ConfigOf(m Description) Config {
 	return Config{
 		Namespace: m.GetNamespace(), Recycle: min(recycle, MaxRecycle), MaxWorkers: max(0, int(m.GetMaxWorkers())),
 		Language: m.GetLanguage(), Interpreter: m.GetInterpreter(), CodePaths: m.GetCodePaths(),
-		Dir: m.GetWorkingDir(), Env: m.GetEnvVars(), RuntimeEnv: env,
+		Dir: m.GetWorkingDir(), Env: m.GetEnvVars(), RuntimeEnv: env, Priority: int(m.GetPriority()),
 	}
 }
 
@@ -193,13 +196,18 @@ func (j *Job) Info() *wirepb.JobInfo {
 	}
 	return &wirepb.JobInfo{
 		Job: string(j.ID), Tenant: string(j.Tenant), Namespace: j.Namespace, Language: j.Language, Interpreter: j.Interpreter,
-		CodePaths: slices.Clone(j.CodePaths), WorkingDir: j.Dir, EnvVars: maps.Clone(j.Env),
+		CodePaths: slices.Clone(j.CodePaths), WorkingDir: j.Dir, EnvVars: maps.Clone(j.Env), Priority: int64(j.Priority),
 		RecycleMs: j.Recycle.Milliseconds(), MaxWorkers: int64(j.MaxWorkers), Home: home.String(), RuntimeEnv: j.RuntimeEnv.String(),
 	}
 }
 
 // LanguageOf returns the language of the job's workers with these options.
 func (j *Job) LanguageOf(o *wirepb.Options) string { return cmp.Or(o.GetLanguage(), j.Language) }
+
+// Owner returns whose share a worker with these options counts against. queue identifies a pool.
+func (j *Job) Owner(o *wirepb.Options, queue string) fair.Owner {
+	return fair.Owner{Tenant: j.Tenant, Account: cmp.Or(o.GetAccount(), string(j.ID)), Priority: j.Priority, Queue: queue}
+}
 
 // Home returns the driver's node, or nil if that is this node.
 func (j *Job) Home() *peers.Peer { return j.home }
@@ -219,6 +227,9 @@ func (j *Job) PeerDone(p *peers.Peer) { delete(j.active, p) }
 
 // Nodes returns the peers that have ever worked for the job.
 func (j *Job) Nodes() []yr.Node { return slices.Sorted(maps.Keys(j.nodes)) }
+
+// NodeCount is the number of nodes that work for the job, as far as this one knows.
+func (j *Job) NodeCount() int { return 1 + len(j.active) }
 
 // Add changes the number of the job's parts of one kind. After a removal, the caller calls TryFinish.
 func (j *Job) Add(part Part, delta int) { j.parts[part] += delta }

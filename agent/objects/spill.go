@@ -20,6 +20,9 @@ const reclaimInterval = 20 * time.Millisecond
 // FreeMemory starts to evict or spill objects, so that size more bytes will fit.
 func (t *Table) FreeMemory(size uint64) { t.spill.MakeRoom(size) }
 
+// Capacity is the size of shared memory.
+func (t *Table) Capacity() uint64 { return t.opt.Store.Capacity() }
+
 // Spills reports whether the disk takes further objects.
 func (t *Table) Spills() bool { return t.spill.MayWrite() }
 

@@ -10,6 +10,7 @@ import (
 
 	"yr/agent/loop"
 	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
 
@@ -35,10 +36,9 @@ type session struct {
 	requests map[uint64]func(h wire.Header, body []byte, err error)
 	state    []any // by State.index
 
-	suspended  bool // the peer's daemon was restarted, and has not yet said whether it recovers
-	owedResync bool // the peer waits for a resync, which this daemon can send only when its own processes are back
-	greeted    bool
-	handsOver  bool
+	suspended  bool          // the peer's daemon was restarted, and has not yet said whether it recovers
+	owedResync bool          // the peer waits for a resync, which this daemon can send only when its own processes are back
+	handshake  *wirepb.Greet // of its present daemon, or nil
 }
 
 func (p *Peer) newSession() {
@@ -57,10 +57,13 @@ func (p *Peer) Tag() yr.Tag { return p.tag }
 func (p *Peer) Active() bool { return p.link.established || p.suspended }
 
 // Greeted reports whether the peer's present daemon has sent its handshake.
-func (p *Peer) Greeted() bool { return p.greeted }
+func (p *Peer) Greeted() bool { return p.handshake != nil }
 
 // HandsOver reports whether the peer is known to understand the frames of a drain.
-func (p *Peer) HandsOver() bool { return p.handsOver }
+func (p *Peer) HandsOver() bool { return p.handshake.GetDrains() }
+
+// SharesFairly reports whether the peer is known to understand DEMAND.
+func (p *Peer) SharesFairly() bool { return p.handshake.GetDemands() }
 
 // TooOld is the reason why a peer that does not understand those frames blocks a drain.
 func (p *Peer) TooOld() string {

@@ -161,7 +161,7 @@ func (t *Table) establish(p *Peer) {
 }
 
 func (t *Table) suspend(p *Peer) {
-	p.suspended, p.owedResync, p.greeted, p.handsOver = true, false, false, false
+	p.suspended, p.owedResync, p.handshake = true, false, nil
 	p.link.established, p.link.buffered = false, nil
 	t.opt.Suspended(p)
 	p.failRequests(yr.E("node "+string(p.Node), yr.Communication, "the daemon of node %s was restarted; try again", p.Node))
@@ -186,7 +186,7 @@ func (t *Table) HandleGreet(p *Peer, m *wirepb.Greet) error {
 	case m.GetRecovering(): // nothing is shared
 		p.SendEmpty(wire.Reunited, 0)
 	}
-	p.greeted, p.handsOver = true, m.GetDrains()
+	p.handshake = m
 	return nil
 }
 

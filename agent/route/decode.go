@@ -46,7 +46,7 @@ var messages = map[wire.Type]proto.Message{
 	wire.Hire: &wirepb.Hire{}, wire.Hired: &wirepb.Hired{}, wire.Dismiss: &wirepb.Dismiss{}, wire.Gone: &wirepb.Gone{},
 	wire.Kept: &wirepb.KeptWorker{}, wire.Wanted: &wirepb.WantedWorker{}, wire.Resumed: &wirepb.ResumedWorker{},
 	wire.JobEnd: &wirepb.JobEnd{}, wire.JobEnded: &wirepb.JobEnd{}, wire.JobKept: &wirepb.JobInfo{},
-	wire.Reserve: &wirepb.Reserve{}, wire.Reserved: &wirepb.Reserved{}, wire.Unreserve: &wirepb.Unreserve{},
+	wire.Reserve: &wirepb.Reserve{}, wire.Reserved: &wirepb.Reserved{}, wire.Unreserve: &wirepb.Unreserve{}, wire.Demand: &wirepb.Demand{},
 }
 
 // batch is the frames that one critical section handles.

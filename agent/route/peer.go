@@ -121,6 +121,8 @@ func (s *Session) handlePeerMessage(f *frame) error {
 		return r.handleGreet(p, m)
 	case *wirepb.Hire:
 		return r.workers.HandleStart(p, m)
+	case *wirepb.Demand:
+		r.capacity.HandleDemand(p, m)
 	case *wirepb.Hired:
 		r.workers.HandleStarted(p, m)
 	case *wirepb.Dismiss:

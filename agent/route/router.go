@@ -117,7 +117,7 @@ func New(opt Options) *Router {
 		Node: opt.Node, Tag: opt.Tag, Log: opt.Log, Clock: opt.Now,
 		BeforeUnlock: func() {
 			r.calls.SubmitReruns()
-			r.capacity.Schedule()
+			r.capacity.Schedule(r.workers.Schedule)
 		},
 		AfterUnlock: func() { r.data.RunPosted() },
 	})
@@ -145,8 +145,6 @@ func New(opt Options) *Router {
 		Names: r.names, Keys: r.data, Records: opt.Keeper,
 	})
 	r.objects.Attach(r.calls, r.data)
-	// Peers come before this node's pools, which would take everything that becomes free.
-	r.capacity.SetQueues(r.instances, r.workers.PeerRequests(), r.workers.Pools())
 	return r
 }
 
@@ -229,11 +227,10 @@ func (r *Router) tick() time.Duration {
 	next := r.calls.Tick()
 	r.tickRecovery()
 	r.fenceIfIsolated()
-	if r.capacity.Contended() || r.loop.Recovering() {
+	if r.loop.Recovering() {
 		next = loop.TickBusy
 	}
-	next = min(next, r.workers.Tick())
-	r.capacity.Groups().Place()
+	next = min(next, r.workers.Tick(), r.capacity.Tick())
 	r.instances.Tick()
 	r.tickDrain()
 	return min(next, r.objects.Tick())
@@ -278,6 +275,11 @@ func (r *Router) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options)
 
 // Offer is capacity.Ledger.Offer.
 func (r *Router) Offer(id yr.ID, wanted func()) { r.loop.Do(func() { r.capacity.Offer(id, wanted) }) }
+
+// SetYielder is capacity.Ledger.SetYielder.
+func (r *Router) SetYielder(id yr.ID, yield func()) {
+	r.loop.Do(func() { r.capacity.SetYielder(id, yield) })
+}
 
 // EvictWorker implements quota.Node.
 func (r *Router) EvictWorker(id yr.ID, why string) { r.loop.Do(func() { r.capacity.Evict(id, why) }) }

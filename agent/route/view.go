@@ -23,14 +23,14 @@ const noticeableWait = 2 * time.Second
 type Load struct {
 	capacity.Report
 	Workers int
-	Pending int  // calls and instances that wait for resources
+	Pending int  // pools and instances that wait for resources
 	Empty   bool // it has no drain blockers
 }
 
 // Load returns the next report.
 func (r *Router) Load() Load {
 	lock := r.loop.View()
-	l := Load{r.capacity.Report(), r.workers.Len(), r.workers.Pools().Waiting() + r.instances.Waiting(), len(r.workBlockers(1)) == 0}
+	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), len(r.workBlockers(1)) == 0}
 	lock.Unlock()
 	l.Empty = l.Empty && len(r.DrainBlockers()) == 0 // a busy node does not take the data system's lock
 	return l
@@ -44,6 +44,9 @@ func (r *Router) Capacity() (total, available yr.Resources) {
 
 // Running implements quota.Node.
 func (r *Router) Running() []quota.Worker { return read(r, r.capacity.QuotaUse) }
+
+// Holders lists who holds the node's resources.
+func (r *Router) Holders() []yr.Holding { return read(r, r.capacity.Holders) }
 
 // Store shows the node's shared memory.
 func (r *Router) Store() yr.StoreView { return read(r, r.objects.Stats) }

@@ -8,6 +8,7 @@ import (
 	"yr/agent/calls"
 	"yr/agent/dispatch"
 	"yr/agent/jobs"
+	"yr/agent/loop"
 	"yr/agent/objects"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
@@ -19,6 +20,9 @@ import (
 // abortTimeout is how long a worker may take to answer the RECALL for an aborted call. User code can keep it from answering.
 const abortTimeout = time.Second
 
+// recallTimeout is how long a worker may take to answer RECALL before its waiting calls are taken without an answer.
+const recallTimeout = 100 * time.Millisecond
+
 // Load implements dispatch.Worker.
 func (w *Worker) Load() *dispatch.Load[*calls.Call] { return &w.load }
 
@@ -27,7 +31,7 @@ func (w *Worker) Load() *dispatch.Load[*calls.Call] { return &w.load }
 //
 // hot: once per call.
 func (w *Worker) Open() bool {
-	return !w.retiring && w.ending == "" && !w.recalled && (!w.Blocked() || w.noYield) && (len(w.adopted) == 0 || !w.Instance.IsZero()) && w.Connected()
+	return !w.retiring && w.ending == "" && w.recalledAt.IsZero() && (!w.Blocked() || w.noYield) && (len(w.adopted) == 0 || !w.Instance.IsZero()) && w.Connected()
 }
 
 // Tasks is the number of calls that the worker has not answered.
@@ -101,6 +105,7 @@ type ownFrames struct{ w *Worker }
 
 func (f ownFrames) tasks() int           { return f.w.load.Len() + len(f.w.adopted) }
 func (f ownFrames) current() *calls.Call { return f.w.load.Current() }
+func (f ownFrames) revoke(after uint64)  { f.w.Requeue(f.w.takeAfter(after)) }
 func (f ownFrames) Unblocked()           { f.w.unblock() }
 
 // hot: once per call.
@@ -108,7 +113,7 @@ func (f ownFrames) Result(delivery uint64, id yr.ID, values []wire.Value, maker 
 	w := f.w
 	c, delivered := w.load.Take(delivery)
 	if c != nil {
-		w.lastTarget = c.Target
+		w.lastTarget, w.lastLarge = c.Target, len(values) > 0 && (values[0].Kind == wire.Placed || values[0].Kind == wire.Away)
 	}
 	switch {
 	case !delivered:
@@ -175,21 +180,41 @@ func (f ownFrames) Yielded(after uint64, reason uint8) {
 	if !w.Instance.IsZero() {
 		return
 	}
-	w.recalled = false
+	w.recalledAt, w.fencedAt = time.Time{}, time.Time{}
 	w.takeBack(after)
 	if reason == wire.YieldRetiring {
 		w.retiring = true
-		if w.load.Len() == 0 {
-			w.Stop("it ran a function that raised")
-		}
 	}
+	if w.retiring && w.idle() {
+		w.Stop("it ran a function that raised, or other work gets its share")
+	}
+	w.owner.(*pool).wake()
 }
 
 // recall asks a pool worker to return the calls that it has not started.
 func (w *Worker) recall() {
-	if !w.recalled && w.load.Room == 1 && w.Connected() {
-		w.recalled = true
+	if w.recalledAt.IsZero() && w.load.Room == 1 && w.Connected() {
+		w.recalledAt = w.table.loop.Now()
 		w.sendEmpty(wire.Recall)
+	}
+}
+
+// checkRecall takes the waiting calls from a worker that cannot answer RECALL, as when native code holds Python's
+// interpreter lock. The worker records each start on its page and then checks the fence. So once the fence has been
+// visible for a moment, no call beyond the recorded one can start.
+func (w *Worker) checkRecall() {
+	l := w.table.loop
+	p, _ := w.process.local()
+	switch {
+	case p == nil || w.recalledAt.IsZero() || l.Since(w.recalledAt) < recallTimeout || w.Tasks() <= 1:
+	case w.fencedAt.IsZero():
+		if p.fence() {
+			w.fencedAt = l.Clock()
+		}
+	case l.Since(w.fencedAt) >= loop.TickBusy:
+		if started, known := p.progress(); known {
+			w.frames.revoke(started)
+		}
 	}
 }
 

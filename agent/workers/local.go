@@ -62,6 +62,17 @@ func (p *localProcess) progress() (uint64, bool) {
 	return binary.LittleEndian.Uint64(b[:]), n == len(b)
 }
 
+// fence makes the process return its next call unstarted. It reports false if the SDK does not check the fence.
+func (p *localProcess) fence() bool {
+	const fenceOffset, checksOffset = 8, 16
+	var checks [1]byte
+	if _, err := p.page.ReadAt(checks[:], checksOffset); err != nil || checks[0] == 0 {
+		return false
+	}
+	_, err := p.page.WriteAt([]byte{1}, fenceOffset)
+	return err == nil
+}
+
 func (p *localProcess) watch() {
 	if p.client == nil && p.w.joined && p.exit == nil && p.w.table.loop.Since(p.disconnectedAt) > disconnectTimeout {
 		p.w.Stop("it closed its connection")

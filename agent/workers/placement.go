@@ -1,113 +1,14 @@
 package workers
 
 import (
-	"time"
-
 	"yr/agent/calls"
-	"yr/agent/capacity"
 	"yr/agent/groups"
 	"yr/agent/remote"
-	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/scheduler"
 )
 
 // Finding a node for a new worker: this node, then a peer that is known to have resources, then the leader's choice.
-
-const (
-	// maxStartFailures is how many workers in a row may exit before they connect, until the work fails.
-	maxStartFailures = 3
-	startBackoff     = 50 * time.Millisecond
-	// leaderInterval is the least time between two requests to the leader for the same work.
-	leaderInterval = 250 * time.Millisecond
-)
-
-// Requester is a pool or an instance that needs a worker.
-type Requester interface {
-	// WantsWorker reports whether the need still exists, and which session waits for the work.
-	WantsWorker() (*calls.Caller, bool)
-	NewWorker() *Worker
-	WorkerPlaced(w *Worker)
-	SetWaitReason(reason string)
-	Unschedulable(cause error)
-}
-
-// Demand paces a requester's attempts to get a worker.
-type Demand struct {
-	inFlight bool      // a request to the leader
-	askAt    time.Time // the earliest next one
-	failures int
-	failure  error
-	startAt  time.Time
-}
-
-// Failed records a worker that did not connect, and reports whether the work should fail.
-func (d *Demand) Failed(now time.Time, cause error) (giveUp bool) {
-	d.failures++
-	d.failure, d.startAt = cause, now.Add(retry.Delay(startBackoff, time.Second, d.failures))
-	d.failures %= maxStartFailures
-	return d.failures == 0
-}
-
-// Succeeded resets the count of failures.
-func (d *Demand) Succeeded() { d.failures, d.failure = 0, nil }
-
-// BackingOff returns the last failure for as long as no worker should be started.
-func (d *Demand) BackingOff(now time.Time) error {
-	if now.Before(d.startAt) {
-		return d.failure
-	}
-	return nil
-}
-
-// Place tries to start one worker, and reports whether it has. Otherwise the leader may still find a node.
-func (t *Table) Place(r Requester, d *Demand) bool {
-	caller, _ := r.WantsWorker()
-	w := r.NewWorker()
-	err := t.start(w, caller)
-	switch code := yr.CodeOf(err); {
-	case err == nil:
-		r.WorkerPlaced(w)
-	case t.opt.Capacity.LeaderMayPlace(&w.Claim) && (code == yr.ResourceNotEnough || code == yr.ResourceConfigError):
-		if !t.loop.Now().Before(d.askAt) && !t.askLeader(r, d) {
-			r.SetWaitReason(err.Error())
-		}
-	case code == yr.ResourceNotEnough:
-		r.SetWaitReason(err.Error())
-	default:
-		r.Unschedulable(err)
-	}
-	return err == nil
-}
-
-func (t *Table) askLeader(r Requester, d *Demand) bool {
-	w := r.NewWorker()
-	if d.askAt.IsZero() {
-		r.SetWaitReason(capacity.WaitsFor(w.Need))
-	}
-	return t.opt.Capacity.RequestNode(&d.inFlight, &w.Claim, func(plan scheduler.Plan, err error) {
-		d.askAt = t.loop.Now().Add(leaderInterval)
-		switch caller, wanted := r.WantsWorker(); {
-		case !wanted:
-		case err != nil:
-			r.SetWaitReason(capacity.WaitsFor(w.Need) + "; the leader could not be asked for a node: " + yr.Reason(err))
-		case plan.Verdict == scheduler.Never:
-			r.Unschedulable(yr.E("schedule", plan.Code, "%s", plan.Reason))
-		case plan.Verdict == scheduler.Wait:
-			r.SetWaitReason(plan.Reason)
-			t.opt.Capacity.Preempt(&w.Claim)
-		default:
-			if err := t.StartAt(plan, w, caller); err != nil {
-				r.SetWaitReason(err.Error())
-				return
-			}
-			if w.Instance.IsZero() {
-				d.askAt = time.Time{} // the next worker may fit too
-			}
-			r.WorkerPlaced(w)
-		}
-	})
-}
 
 // StartAt starts a worker on the node that the leader has chosen.
 func (t *Table) StartAt(plan scheduler.Plan, w *Worker, caller *calls.Caller) error {
@@ -159,6 +60,9 @@ func (t *Table) findNode(w *Worker, caller *calls.Caller) (yr.Node, error) {
 		return t.loop.Node, t.acquirePlaced(w)
 	}
 	if own {
+		if node := ledger.TakeGrant(claim); node != "" {
+			return node, nil
+		}
 		if err := ledger.Admit(claim); err != nil {
 			return "", err
 		}
@@ -170,7 +74,7 @@ func (t *Table) findNode(w *Worker, caller *calls.Caller) (yr.Node, error) {
 	switch {
 	case err == nil:
 	case !t.opt.Peers.Standalone() || yr.CodeOf(err) == yr.ResourceNotEnough:
-		if caller.Blocked() && t.allBlocked() && ledger.Overcommit(claim) { // deeply nested calls would deadlock
+		if caller.Blocked() && len(w.Avoid) == 0 && t.allBlocked() && ledger.Overcommit(claim) { // deeply nested calls would deadlock
 			return t.loop.Node, nil
 		}
 		if !ledger.LeaderMayPlace(claim) { // otherwise only once the leader has found no node either

@@ -2,7 +2,9 @@ package workers
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -31,6 +33,7 @@ type function struct {
 	retries     uint32
 	invalid     error // why no call can run
 	pool        *pool
+	producer    bool          // its last result was large
 	estimate    time.Duration // the moving average of a call's duration; 0: unknown
 }
 
@@ -64,7 +67,7 @@ func (f *function) Requeue(c *calls.Call) {
 	f.pool = f.pool.activate()
 	c.MarkQueued()
 	f.pool.queue.PutBack(c)
-	f.pool.table.opt.Capacity.Changed()
+	f.pool.wake()
 }
 
 func (f *function) Withdraw(c *calls.Call) {
@@ -85,13 +88,21 @@ func (f *function) WaitReason() string {
 			return w.waitsFor
 		}
 	}
-	return cmp.Or(f.pool.reason, "all workers are busy")
+	switch left, option, value := f.pool.limit(); {
+	case f.pool.table.throttled[f.pool]:
+		return "it is held back until other calls have read the large results that wait for them"
+	case len(f.pool.starting) > 0:
+		return cmp.Or(f.pool.demand.Reason(), "a worker is starting")
+	case left <= 0:
+		return fmt.Sprintf("all %d workers that %s allows are busy", value, option)
+	}
+	return cmp.Or(f.pool.demand.Reason(), "all workers are busy")
 }
 
 // poolKey is equal for functions that may share workers.
 type poolKey struct {
 	job     *jobs.Job
-	options string
+	options string // a hash
 }
 
 // keyOf uses all options except those that cannot affect a pool worker, so a new option separates pools by default.
@@ -101,37 +112,14 @@ func keyOf(j *jobs.Job, o *wirepb.Options) poolKey {
 	// These apply only to instances.
 	o.Name, o.Namespace, o.Group, o.Ordered, o.GetIfExists = "", "", "", false, false
 	o.RecoverRetryTimes, o.RecoverTimeoutMs, o.ScheduleTimeoutMs, o.GraceMs, o.IdleTimeoutS = 0, 0, 0, 0, 0
-	return poolKey{j, wire.Canonical(o)}
-}
-
-// pools is the active pools: those that have workers or queued calls.
-type pools map[poolKey]*pool
-
-func (all pools) Waiting() (n int) {
-	for _, p := range all {
-		n += p.queue.Len()
-	}
-	return n
-}
-
-func (all pools) Schedule() {
-	var waiting []*pool
-	for _, p := range all {
-		p.stalled = false
-		if p.queue.Len() > 0 {
-			waiting = append(waiting, p)
-		}
-	}
-	slices.SortFunc(waiting, func(a, b *pool) int { return cmp.Compare(b.priority(), a.priority()) })
-	for _, p := range waiting {
-		p.dispatch()
-	}
+	hash := sha256.Sum256([]byte(wire.Canonical(o)))
+	return poolKey{j, string(hash[:])}
 }
 
 // FailGroup fails the calls that wait for workers in a resource group.
 func (t *Table) FailGroup(group groups.Key, cause error) {
 	for key, p := range t.pools {
-		if p.options.GetResourceGroup() == group.Name && key.job.Tenant == group.Tenant {
+		if p.claim.Options.GetResourceGroup() == group.Name && key.job.Tenant == group.Tenant {
 			p.failQueue(cause)
 		}
 	}
@@ -139,23 +127,22 @@ func (t *Table) FailGroup(group groups.Key, cause error) {
 
 // pool is the workers with one key, and the calls that wait for them.
 type pool struct {
-	table   *Table
-	key     poolKey
-	options *wirepb.Options
-	need    yr.Resources
+	table *Table
+	key   poolKey
+	claim capacity.Claim // of each worker
 
 	active   bool
 	queue    dispatch.Queue[*calls.Call]
 	starting []*Worker
 	workers  []*Worker // connected, and not being stopped
 	last     *Worker   // got the last call
-	demand   Demand
-	reason   string // why calls wait
-	stalled  bool   // it could not grow, and nothing has changed since
+	demand   *Demand
 }
 
 func (t *Table) newPool(j *jobs.Job, o *wirepb.Options) *pool {
-	return &pool{table: t, key: keyOf(j, o), options: o, need: capacity.NeedOf(o)}
+	p := &pool{table: t, key: keyOf(j, o)}
+	p.claim, p.demand = capacity.NewClaim(j.Owner(o, p.key.options), o), t.NewDemand(p)
+	return p
 }
 
 // activate returns the active pool with the key of p, which becomes that pool if there is none.
@@ -172,15 +159,14 @@ func (p *pool) activate() *pool {
 
 // retire deactivates an unused pool, and reports whether it did.
 func (p *pool) retire() bool {
-	if p.queue.Len()+len(p.starting)+len(p.workers) == 0 && p.demand.BackingOff(p.table.loop.Now()) == nil {
+	if p.queue.Len()+len(p.starting)+len(p.workers) == 0 && !p.demand.backingOff {
+		p.demand.Cancel()
 		p.active, p.queue = false, dispatch.Queue[*calls.Call]{}
 	}
 	return !p.active
 }
 
-func (p *pool) priority() int { return p.table.opt.Capacity.Priority(p.options) }
-
-func estimateOf(c *calls.Call) time.Duration { return c.Target.(*function).estimate }
+func functionOf(c *calls.Call) *function { return c.Target.(*function) }
 
 // dispatch gives queued calls to workers, and starts workers for the rest.
 //
@@ -190,50 +176,68 @@ func (p *pool) dispatch() {
 		return
 	}
 	for c := p.queue.Peek(); c != nil; c = p.queue.Peek() {
-		w := dispatch.Pick(p.workers, p.last, estimateOf(c), p.table.loop.Now())
+		f := functionOf(c)
+		if f.producer && c.Throttled() {
+			p.throttle()
+			return
+		}
+		w := dispatch.Pick(p.workers, p.last, f.estimate, p.table.loop.Now())
 		if w == nil {
-			p.grow(estimateOf(c))
+			p.demand.Raise()
 			return
 		}
 		p.last = w
 		p.queue.Pop(c)
 		if w.CanRead(c) {
-			w.Deliver(c, estimateOf(c))
+			w.Deliver(c, f.estimate)
 		}
 	}
 }
 
-func (p *pool) grow(estimate time.Duration) {
-	if p.stalled {
+// throttle holds the pool's calls back until the next tick. Meanwhile its workers count as idle.
+func (p *pool) throttle() {
+	if !p.table.throttled[p] {
+		p.table.throttled[p] = true
+		p.table.offerIdle()
+	}
+}
+
+// wake has the pool dispatch at the end of the critical section.
+func (p *pool) wake() {
+	p.table.woken[p] = true
+	p.table.opt.Capacity.Changed()
+}
+
+// limit returns how many more workers the pool may have, and the option that sets this limit.
+func (p *pool) limit() (left int, option string, value int) {
+	left = math.MaxInt
+	if most := int(p.claim.Options.GetMaxInstances()); most > 0 {
+		left, option, value = most-len(p.starting)-len(p.workers), "max_instances", most
+	}
+	if j := p.key.job; j.MaxWorkers > 0 && j.MaxWorkers-j.Count(jobs.Worker) < left {
+		left, option, value = j.MaxWorkers-j.Count(jobs.Worker), "max_task_instance_num", j.MaxWorkers
+	}
+	return left, option, value
+}
+
+// shrunk renews the demand after the loss of a worker, which changes the pool's rank and the job's number of workers.
+func (p *pool) shrunk() {
+	p.demand.Cancel()
+	p.wake()
+	if p.key.job.MaxWorkers == 0 {
 		return
 	}
-	p.stalled = true
-	if err := p.demand.BackingOff(p.table.loop.Now()); err != nil {
-		p.reason = "workers could not be started, trying again: " + err.Error()
-		return
-	}
-	j, wanted := p.key.job, dispatch.Wanted(p.queue.Len(), max(1, int(p.options.GetConcurrency())), estimate)
-	for len(p.starting) < wanted {
-		if limit := int(p.options.GetMaxInstances()); limit > 0 && len(p.starting)+len(p.workers) >= limit {
-			p.reason = fmt.Sprintf("all %d workers that max_instances allows are busy", limit)
-			return
-		}
-		if j.MaxWorkers > 0 && j.Count(jobs.Worker) >= j.MaxWorkers {
-			p.reason = fmt.Sprintf("all %d workers that max_task_instance_num allows are busy", j.MaxWorkers)
-			return
-		}
-		if !p.table.Place(p, &p.demand) {
-			return
+	for key, other := range p.table.pools {
+		if key.job == p.key.job {
+			other.wake()
 		}
 	}
-	p.stalled = false
 }
 
 func (p *pool) failQueue(cause error) {
 	for c := p.queue.Peek(); c != nil; c = p.queue.Peek() {
 		c.Fail(cause)
 	}
-	p.stalled = false
 }
 
 func (p *pool) remove(w *Worker) {
@@ -261,18 +265,22 @@ func (p *pool) unlog(w *Worker) {
 
 // A pool is a Requester.
 
-func (p *pool) NewWorker() *Worker       { return p.table.NewWorker(p, p.key.job, p.options, p.need) }
-func (p *pool) SetWaitReason(why string) { p.reason = why }
+func (p *pool) WorkerPlaced(w *Worker) { p.starting = append(p.starting, w) }
 
-func (p *pool) WantsWorker() (*calls.Caller, bool) {
-	if c := p.queue.Peek(); c != nil {
-		return c.Caller(), true
-	}
-	return nil, false
+func (p *pool) NewWorker() *Worker {
+	w := p.table.NewWorker(p, p.key.job, p.claim)
+	w.First = len(p.starting)+len(p.workers) == 0
+	return w
 }
 
-func (p *pool) WorkerPlaced(w *Worker) {
-	p.starting, p.reason = append(p.starting, w), "a worker is starting"
+func (p *pool) WantsWorkers() (int, *calls.Caller) {
+	c := p.queue.Peek()
+	if c == nil || p.table.throttled[p] {
+		return 0, nil
+	}
+	left, _, _ := p.limit()
+	wanted := dispatch.Wanted(p.queue.Len(), max(1, int(p.claim.Options.GetConcurrency())), functionOf(c).estimate)
+	return max(0, min(left, wanted-len(p.starting))), c.Caller()
 }
 
 func (p *pool) Unschedulable(cause error) {
@@ -300,11 +308,13 @@ func (p *pool) WorkerResumed(w *Worker) {
 
 func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
 	if f, ok := w.lastTarget.(*function); ok {
+		f.producer = w.lastLarge
 		f.estimate = dispatch.Average(f.estimate, each)
 	}
+	w.retiring = w.retiring || p.queue.Len()+w.Tasks() > 0 && p.table.opt.Capacity.Yield(&w.Claim)
 	switch {
 	case w.retiring && w.idle():
-		w.Stop("it ran a function that raised, or its node is being drained")
+		w.Stop("it ran a function that raised, its node is being drained, or other work gets its share")
 	case p.queue.Len() > 0:
 		p.dispatch()
 	case w.idle():
@@ -315,15 +325,18 @@ func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
 func (p *pool) WorkerTick(w *Worker) {
 	switch limit := max(w.idleTimeout, w.Job.Recycle); {
 	case w.Blocked():
-	case w.IdleFor() >= limit && w.Open() && len(p.workers) > int(p.options.GetMinInstances()):
+	case w.IdleFor() >= limit && w.Open() && len(p.workers) > int(p.claim.Options.GetMinInstances()):
 		w.Stop(fmt.Sprintf("it was idle for %s", limit.Round(time.Millisecond)))
 	case w.load.Stuck(p.table.loop.Now()):
 		w.recall()
+	case p.queue.Len() > 0:
+		p.dispatch()
 	}
 }
 
 func (p *pool) WorkerRefused(w *Worker, cause error) {
-	p.starting, p.reason = without(p.starting, w), yr.Reason(cause)
+	p.starting = without(p.starting, w)
+	p.shrunk()
 	if yr.CodeOf(cause) != yr.ResourceNotEnough {
 		p.startFailed(w, cause)
 	}
@@ -332,11 +345,12 @@ func (p *pool) WorkerRefused(w *Worker, cause error) {
 func (p *pool) WorkerExited(w *Worker, e Exit) {
 	p.unlog(w)
 	p.remove(w)
+	p.shrunk()
 	if !e.Connected {
 		p.starting = without(p.starting, w)
 		p.startFailed(w, w.StartError("start worker", "it", e))
 	}
-	preempted := e.Code == yr.InstanceEvicted && p.options.GetPreemptible()
+	preempted := e.Code == yr.InstanceEvicted && p.claim.Options.GetPreemptible()
 	for _, c := range slices.Backward(e.Unanswered) {
 		if c.RunsOn(w) && (preempted || e.known && c.Delivery() > e.started) {
 			c.Requeue()
@@ -347,7 +361,7 @@ func (p *pool) WorkerExited(w *Worker, e Exit) {
 }
 
 func (p *pool) startFailed(w *Worker, cause error) {
-	if w.ending == "" && p.demand.Failed(p.table.loop.Now(), cause) {
+	if w.ending == "" && p.demand.Failed(w, cause) && len(p.workers) == 0 {
 		p.failQueue(cause)
 	}
 }

@@ -57,7 +57,12 @@ type description interface {
 
 // describedWorker returns a worker without an owner, and the CREATE of its instance if it has one.
 func (t *Table) describedWorker(j *jobs.Job, id []byte, m description, need yr.Resources) (w *Worker, create *wirepb.Create, err error) {
-	w = t.NewWorker(nil, j, cmp.Or(m.GetOptions(), &wirepb.Options{}), need)
+	o, queue := cmp.Or(m.GetOptions(), &wirepb.Options{}), ""
+	if len(m.GetInstanceId()) == 0 {
+		queue = keyOf(j, o).options
+	}
+	w = t.NewWorker(nil, j, capacity.NewClaim(j.Owner(o, queue), o))
+	w.Need = need
 	var errs [4]error
 	w.ID, errs[0] = yr.ParseID(string(id))
 	w.Bundle, errs[1] = groups.ReadBundle(m.GetGroup(), m.GetBundle())
@@ -114,6 +119,9 @@ func (t *Table) EndRecovery() (lost map[yr.Job]yr.ID) {
 		t.opt.Log.Remove(worker, job)
 	}
 	t.unreported = nil
+	for _, p := range t.pools {
+		p.wake()
+	}
 	return lost
 }
 
@@ -330,7 +338,7 @@ func (t *Table) HandleResumed(host *peers.Peer, m *wirepb.ResumedWorker) {
 		p.up = true
 		w.connect()
 	default:
-		p.up, w.recalled, w.blockedAt = true, false, time.Time{}
+		p.up, w.recalledAt, w.blockedAt = true, time.Time{}, time.Time{}
 		clear(w.defined)
 		w.reconcile(parseIDs(m.GetRunning()), m.GetStarted())
 		w.owner.WorkerResumed(w)

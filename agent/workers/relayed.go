@@ -29,6 +29,7 @@ type relayedProcess struct {
 	sent    calls.Replay
 
 	claimed     bool // the peer knows that the worker is connected
+	answering   bool
 	constructed bool
 	wanted      bool // after this daemon's restart, the peer has asked for the worker and has no response yet
 }
@@ -51,9 +52,7 @@ type request struct {
 	message *wirepb.Hire
 }
 
-func (q *requests) Waiting() int { return q.queue.Len() }
-
-func (q *requests) Schedule() {
+func (q *requests) serve() {
 	t := q.table
 	q.queue.Serve(t.loop.Now(), func(r request) bool {
 		waits, _ := t.startFor(r.peer, r.message) // HandleStart has validated it
@@ -154,6 +153,12 @@ func (t *Table) Relay(peer *peers.Peer, number uint32, h wire.Header, body []byt
 	if p == nil || p.client == nil || p.w.ending != "" {
 		return nil // the peer will learn of its exit
 	}
+	switch {
+	case p.w.retiring && (h.Type == wire.TaskType || h.Type == wire.Yielded):
+		return nil
+	case h.Type == wire.Recall:
+		p.w.recalledAt = t.loop.Now()
+	}
 	return p.relay.Frame(h, body, depth)
 }
 
@@ -190,8 +195,19 @@ func (p *relayedProcess) forwardNow(frame []byte) {
 
 // A relayedProcess implements Frames.
 
-func (p *relayedProcess) tasks() int       { return p.relay.Len() }
-func (p *relayedProcess) EndOfResults(int) {}
+func (p *relayedProcess) tasks() int { return p.relay.Len() }
+
+func (p *relayedProcess) EndOfResults(int) {
+	if p.w.retiring && p.w.idle() {
+		p.w.Stop("other work gets its share")
+	}
+}
+
+// revoke retires the worker in its name. The process knows nothing of this, so it must never get another call.
+func (p *relayedProcess) revoke(after uint64) {
+	p.w.retiring = true
+	p.Yielded(after, wire.YieldRetiring)
+}
 
 func (p *relayedProcess) current() *calls.Call {
 	for id, depth := range p.relay.Running() {
@@ -210,6 +226,13 @@ func (p *relayedProcess) Result(delivery uint64, id yr.ID, values []wire.Value, 
 		return
 	}
 	p.constructed = p.constructed || id == p.w.Instance
+	if p.w.recalledAt.IsZero() && p.w.Instance.IsZero() {
+		p.answering = true // it is not idle: its owner probably has the next call
+		if t.opt.Capacity.Yield(&p.w.Claim) {
+			p.revoke(p.relay.Last())
+		}
+		p.answering = false
+	}
 	if p.tasks() == 0 {
 		p.w.idleSince = t.loop.Now()
 		t.offerIdle()
@@ -247,6 +270,7 @@ func (p *relayedProcess) Unblocked() {
 }
 
 func (p *relayedProcess) Yielded(after uint64, reason uint8) {
+	p.w.recalledAt, p.w.fencedAt = time.Time{}, time.Time{}
 	p.relay.Stopped(after)
 	p.forward(wire.AppendU64(nil, wire.Yield, after, int(reason)))
 }

@@ -7,6 +7,7 @@ package workers
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"yr/agent/calls"
@@ -83,11 +84,14 @@ type Table struct {
 	loop *loop.Loop
 	opt  Options
 
-	workers  map[yr.ID]*Worker
-	pools    pools
-	shared   peers.State[shared]
-	requests requests
-	function uint32 // the last number that a function got
+	workers   map[yr.ID]*Worker
+	pools     map[poolKey]*pool // those that have workers or queued calls
+	woken     map[*pool]bool
+	throttled map[*pool]bool
+	sweptAt   time.Time
+	shared    peers.State[shared]
+	requests  requests
+	function  uint32 // the last number that a function got
 
 	survivors  map[yr.ID]*survivor // during recovery: the processes that have not reconnected
 	unreported map[yr.ID]yr.Job    // during recovery: the logged workers that have not reported their calls
@@ -104,7 +108,7 @@ type shared struct {
 
 // New returns an empty table.
 func New(l *loop.Loop, opt Options) *Table {
-	t := &Table{loop: l, opt: opt, workers: make(map[yr.ID]*Worker), pools: make(pools)}
+	t := &Table{loop: l, opt: opt, workers: make(map[yr.ID]*Worker), pools: make(map[poolKey]*pool), woken: make(map[*pool]bool), throttled: make(map[*pool]bool)}
 	t.requests.table = t
 	t.shared = peers.NewState(opt.Peers, func(*peers.Peer) *shared { return &shared{relayed: make(map[uint32]*relayedProcess)} })
 	return t
@@ -116,11 +120,18 @@ func (t *Table) Len() int { return len(t.workers) }
 // Get returns a worker, or nil.
 func (t *Table) Get(id yr.ID) *Worker { return t.workers[id] }
 
-// Pools returns the calls that wait for pool workers.
-func (t *Table) Pools() capacity.Queue { return t.pools }
+// Schedule gives freed workers and resources to the pools that have changed, and to the requests of peers. Those come
+// before this node's queue, which would take everything.
+func (t *Table) Schedule() {
+	t.requests.serve()
+	for p := range t.woken {
+		delete(t.woken, p)
+		p.dispatch()
+	}
+}
 
-// PeerRequests returns the requests of peers that wait for resources.
-func (t *Table) PeerRequests() capacity.Queue { return &t.requests }
+// contended reports whether any work waits for resources.
+func (t *Table) contended() bool { return t.opt.Capacity.Waiting()+t.requests.queue.Len() > 0 }
 
 // Grace returns the time for the shutdown hook of an instance.
 func (t *Table) Grace(o *wirepb.Options) time.Duration {
@@ -133,12 +144,21 @@ func (t *Table) Grace(o *wirepb.Options) time.Duration {
 // Tick does the periodic work, and returns the time until the next tick.
 func (t *Table) Tick() time.Duration {
 	next := loop.TickIdle
-	t.requests.Schedule()
+	if len(t.throttled)+t.requests.queue.Len() > 0 {
+		next = loop.TickBusy
+	}
+	t.requests.serve()
+	for _, p := range slices.Collect(maps.Keys(t.throttled)) {
+		delete(t.throttled, p)
+		p.dispatch()
+	}
 	for _, w := range t.workers {
 		next = min(next, w.tick())
 	}
-	t.pools.Schedule()
-	maps.DeleteFunc(t.pools, func(_ poolKey, p *pool) bool { return p.retire() })
+	if t.loop.Since(t.sweptAt) >= time.Duration(len(t.pools))*time.Millisecond { // the more pools, the less often
+		t.sweptAt = t.loop.Now()
+		maps.DeleteFunc(t.pools, func(_ poolKey, p *pool) bool { return p.retire() })
+	}
 	return next
 }
 

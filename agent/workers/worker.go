@@ -18,8 +18,14 @@ import (
 	"yr/pkg/yr"
 )
 
-// lendAfter is how long a worker must be blocked before its CPU may go to a new process.
-const lendAfter = time.Millisecond
+const (
+	// lendAfter is how long a worker must be blocked before its CPU may go to a new process.
+	lendAfter = time.Millisecond
+	// minSlice is the least time for which a worker runs when accounts have to take turns.
+	minSlice = 2 * time.Second
+	// tickRunning is the interval of ticks for a worker that has no call waiting behind those that it runs.
+	tickRunning = 50 * time.Millisecond
+)
 
 // process is where a worker runs: a localProcess, a remoteProcess or a relayedProcess.
 type process interface {
@@ -49,6 +55,8 @@ type Frames interface {
 	// Yielded is the response to RECALL, or announces that the worker retires.
 	Yielded(after uint64, reason uint8)
 
+	// revoke takes back the deliveries after the given one, which the worker will not start.
+	revoke(after uint64)
 	// tasks is the number of unanswered calls, and current is the first of them.
 	tasks() int
 	current() *calls.Call
@@ -116,11 +124,13 @@ type Worker struct {
 	defined     map[uint32]bool // the functions that it was sent
 	constructor uint64          // the delivery of its running constructor
 	lastTarget  calls.Target    // of its last result
+	lastLarge   bool            // that result was in shared memory
 	idleSince   time.Time
 	idleTimeout time.Duration // of a pool worker; 0 before its first result
 	blockedAt   time.Time     // zero: not blocked
 	noYield     bool          // it takes calls although it is blocked
-	recalled    bool          // a RECALL is unanswered
+	recalledAt  time.Time     // of an unanswered RECALL, or zero
+	fencedAt    time.Time     // since when its progress page keeps it from starting calls, or zero
 	aborted     []uint64      // deliveries for which it is killed if it turns out to run them
 	abortBy     time.Time
 	retiring    bool // it takes no more calls, and is stopped when it has answered all
@@ -132,10 +142,9 @@ type Worker struct {
 }
 
 // NewWorker returns a worker that is not started.
-func (t *Table) NewWorker(owner Owner, j *jobs.Job, o *wirepb.Options, need yr.Resources) *Worker {
-	w := &Worker{Job: j, table: t, owner: owner}
-	w.Claim = capacity.Claim{Holder: w, Tenant: j.Tenant, Options: o, Need: need}
-	w.load.Room = max(1, int(o.GetConcurrency()))
+func (t *Table) NewWorker(owner Owner, j *jobs.Job, claim capacity.Claim) *Worker {
+	w := &Worker{Claim: claim, Job: j, table: t, owner: owner}
+	w.Holder, w.load.Room = w, max(1, int(w.Options.GetConcurrency()))
 	w.process, w.frames = &localProcess{w: w}, ownFrames{w}
 	return w
 }
@@ -169,8 +178,8 @@ func (w *Worker) relayed() *relayedProcess {
 	return p
 }
 
-// Owner returns the pool or the instance that gives the worker its calls.
-func (w *Worker) Owner() Owner { return w.owner }
+// OwnedBy returns the pool or the instance that gives the worker its calls.
+func (w *Worker) OwnedBy() Owner { return w.owner }
 
 // Frames returns the handler of the worker's frames.
 func (w *Worker) Frames() Frames { return w.frames }
@@ -242,14 +251,14 @@ func (w *Worker) unblock() {
 
 // wakeIfContended has the next tick lend the CPU of a blocked worker without delay.
 func (t *Table) wakeIfContended() {
-	if t.opt.Capacity.Contended() {
+	if t.contended() {
 		t.loop.Wake()
 	}
 }
 
 // offerIdle lets waiting work take the resources of a worker that has become idle.
 func (t *Table) offerIdle() {
-	if t.opt.Capacity.Contended() {
+	if t.contended() {
 		t.opt.Capacity.Changed()
 	}
 }
@@ -261,11 +270,24 @@ func (w *Worker) idle() bool { return w.Instance.IsZero() && w.frames.tasks() ==
 func (w *Worker) IdleSince() (time.Time, bool) {
 	switch owner := w.owner.(type) {
 	case *pool:
-		return w.idleSince, w.idle() && w.Open() && owner.queue.Len() == 0
+		return w.idleSince, w.idle() && w.Open() && (owner.queue.Len() == 0 || w.table.throttled[owner])
 	case *relayedProcess:
-		return w.idleSince, w.idle() && owner.claimed && w.Connected() && w.ending == ""
+		return w.idleSince, w.idle() && owner.claimed && !owner.answering && w.Connected() && w.ending == ""
 	}
 	return w.idleSince, false
+}
+
+// MayYield implements capacity.Holder.
+func (w *Worker) MayYield() bool {
+	if p, ok := w.owner.(*pool); ok && len(p.workers) <= int(w.Options.GetMinInstances()) {
+		return false
+	}
+	return w.joined && !w.retiring
+}
+
+// SliceOver implements capacity.Holder. A worker with a costly start gets ten times that cost.
+func (w *Worker) SliceOver() bool {
+	return w.table.loop.Since(w.Born) >= max(minSlice, w.idleTimeout*10/warmFactor)
 }
 
 // IdleFor returns for how long the worker has had no call.
@@ -345,18 +367,21 @@ func (w *Worker) tick() time.Duration {
 		w.process.stop(false)
 	}
 	w.checkAborted()
+	w.checkRecall()
 	if !w.Connected() {
 		w.process.watch()
 		return loop.TickBusy
 	}
 	w.owner.WorkerTick(w)
 	switch {
-	case !w.Blocked() && w.load.Len() == 0:
+	case !w.Blocked() && w.Tasks() == 0:
 		return loop.TickIdle
+	case !w.Blocked() && w.Tasks() <= w.load.Room:
+		return tickRunning
 	case !w.Blocked():
 	case t.loop.Since(w.blockedAt) >= lendAfter:
 		t.opt.Capacity.LendCPU(&w.Claim)
-	case t.opt.Capacity.Contended():
+	case t.contended():
 		return lendAfter
 	}
 	return loop.TickBusy

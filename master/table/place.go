@@ -25,6 +25,8 @@ func (t *Table) Place(now time.Time, local yr.Node, r scheduler.Request) (plan s
 	if plan.Verdict == scheduler.Wait && r.Group == "" {
 		if instead := scheduler.Place(t.withoutIdle(local), r); instead.Verdict == scheduler.Placed {
 			plan = instead
+		} else {
+			plan.Node = t.cluster.Contend(local, r) // it may hand workers over
 		}
 	}
 	if plan.Verdict == scheduler.Placed {

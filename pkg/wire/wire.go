@@ -142,6 +142,9 @@ const (
 	HandedOver Type = 132
 	Heirs      Type = 133
 	StreamMove Type = 134
+
+	// Between nodes whose GREET says that they know it.
+	Demand Type = 135
 )
 
 // Flags of CALL, TASK, RESULT and PUT.

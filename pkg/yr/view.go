@@ -26,6 +26,14 @@ type NodeView struct {
 	Started   time.Time          `json:"started"`
 }
 
+// Holding is what one program or workload holds of a node.
+type Holding struct {
+	Tenant    Tenant             `json:"tenant"`
+	Account   string             `json:"account"` // a job's ID, or the name of a service, task or actor class
+	Share     float64            `json:"share"`   // the largest fraction of any resource
+	Resources map[string]float64 `json:"resources"`
+}
+
 // StoreView shows a node's shared memory, in bytes.
 type StoreView struct {
 	Capacity uint64 `json:"capacity"`

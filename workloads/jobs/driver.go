@@ -58,6 +58,7 @@ func (js *Jobs) createDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	for _, key := range j.Labels {
 		o.Affinities = append(o.Affinities, yr.Affinity{Required: !j.LabelsPreferred, Tests: []yr.LabelTest{{Key: key}}})
 	}
+	o.Account = "job " + j.ID
 	spec := pool.Spec{Tenant: j.Tenant, Language: yr.Python, Module: driverModule, Class: driverClass, Args: []any{j.ID, j.Command, runtimeEnv}, Options: o}
 	_, err := js.opt.Workers.Launch(ctx, spec)
 	for errors.Is(err, core.ResourceNotEnough) && retry.Sleep(ctx, pollInterval) {

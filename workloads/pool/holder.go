@@ -18,13 +18,14 @@ const (
 // Status is the state of a worker that its node reports to the holder.
 type Status uint8
 
-// If several statuses apply, the greatest is reported.
+// If several statuses apply, the greatest is reported, except that OverShare comes last.
 const (
 	Healthy    Status = iota
 	Reclaiming        // the worker is idle, and other work needs its resources
 	Draining          // the worker's node is draining
 	Adopted           // a later owner holds the worker
 	Exited            // the process has exited
+	OverShare         // other work is entitled to the resources of the busy worker
 )
 
 // holderState is a node's view of who holds one of its workers.
@@ -34,6 +35,7 @@ type holderState struct {
 	lastHeartbeat time.Time
 	idle          bool          // the holder can spare the worker
 	reclaiming    bool          // the worker is idle, and other work needs its resources
+	overShareAt   time.Time     // when the node last asked for the busy worker
 	fence         durable.Lease // the node's lease, which the worker must not outlive; 0 if unfenced
 }
 
@@ -66,6 +68,8 @@ func (s *holderState) status(holder string, draining bool) Status {
 		return Draining
 	case s.reclaiming:
 		return Reclaiming
+	case s.lastHeartbeat.Before(s.overShareAt.Add(holderTimeout)):
+		return OverShare
 	}
 	return Healthy
 }

@@ -74,6 +74,7 @@ func plan(now time.Time, target Target, ready []*workerState, starting int, repl
 			actions[i] = retire
 			target.Stop--
 		case s.status == Draining && (!replace || spare && idle >= holderTimeout),
+			s.status == OverShare && left > max(1, target.Min),
 			spare && (s.status == Reclaiming || limit > 0 && idle >= limit):
 			actions[i] = retire
 		case s.status == Draining:

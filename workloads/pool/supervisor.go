@@ -166,6 +166,14 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 	w := &localWorker{holderState: holderState{holder: holder, term: s.Term, lastHeartbeat: time.Now()}, cancel: stop, exited: make(chan struct{})}
 	w.id, _ = core.ParseID(in.ID())
 	sv.workers[in.ID()] = w
+	sv.opt.Agent.SetYielder(w.id, func() {
+		go func() { // the agent calls this with its lock held
+			sv.mu.Lock()
+			defer sv.mu.Unlock()
+			w.overShareAt = time.Now()
+			sv.notify()
+		}()
+	})
 	sv.wg.Go(func() {
 		select {
 		case <-running.Done():
@@ -182,6 +190,7 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 
 func (sv *supervisor) reap(w *localWorker) {
 	w.cancel()
+	sv.opt.Agent.SetYielder(w.id, nil)
 	sv.mu.Lock()
 	delete(sv.workers, w.id.String())
 	w.idle = false

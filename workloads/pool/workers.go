@@ -37,11 +37,12 @@ const (
 	legacyScheduleTimeout = 3 * time.Second
 )
 
-// Agent is the local node. agent/route implements Where and Offer.
+// Agent is the local node. agent/route implements the last three methods.
 type Agent interface {
 	session.Node
 	Where(context.Context, core.Tenant, *wirepb.Options) (core.Placement, error)
 	Offer(instance core.ID, wanted func())
+	SetYielder(instance core.ID, yield func())
 }
 
 // Options configure Workers.

@@ -35,6 +35,7 @@ func (rev *revision) spec(key PoolKey, spread bool) (pool.Spec, error) {
 	f := rev.f
 	u, _ := core.ParseURN(f.URN)
 	o, err := rev.options(key, spread)
+	o.Account = "service " + core.ServiceOf(o.Labels)
 	s := pool.Spec{
 		Job: rev.jobName, Tenant: u.Tenant, CodePaths: f.CodePaths(), Package: f.Package, Env: environment(u, f),
 		Language: rev.class.language, Module: rev.class.module, Class: rev.class.name, Options: o,

@@ -76,7 +76,7 @@ func (x StreamMove_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StreamMove_Step.Descriptor instead.
 func (StreamMove_Step) EnumDescriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47, 0}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48, 0}
 }
 
 type Hello struct {
@@ -97,6 +97,7 @@ type Hello struct {
 	WorkingDir      string                 `protobuf:"bytes,14,opt,name=working_dir,json=workingDir,proto3" json:"working_dir,omitempty"`
 	Namespace       string                 `protobuf:"bytes,15,opt,name=namespace,proto3" json:"namespace,omitempty"`                                                                                      // of named instances that give none
 	RecycleMs       int64                  `protobuf:"varint,16,opt,name=recycle_ms,json=recycleMs,proto3" json:"recycle_ms,omitempty"`                                                                    // idle time before a stateless worker of this job ends
+	Priority        int64                  `protobuf:"varint,110,opt,name=priority,proto3" json:"priority,omitempty"`                                                                                      // of the job, -10 to 10; each step doubles its share
 	MaxWorkers      int64                  `protobuf:"varint,17,opt,name=max_workers,json=maxWorkers,proto3" json:"max_workers,omitempty"`                                                                 // stateless workers of this job; <= 0: no cap
 	Command         string                 `protobuf:"bytes,18,opt,name=command,proto3" json:"command,omitempty"`                                                                                          // what a person would call this program ("train.py"), for lists
 	HasProgressPage bool                   `protobuf:"varint,19,opt,name=has_progress_page,json=hasProgressPage,proto3" json:"has_progress_page,omitempty"`                                                // a descriptor came with this frame
@@ -251,6 +252,13 @@ func (x *Hello) GetNamespace() string {
 func (x *Hello) GetRecycleMs() int64 {
 	if x != nil {
 		return x.RecycleMs
+	}
+	return 0
+}
+
+func (x *Hello) GetPriority() int64 {
+	if x != nil {
+		return x.Priority
 	}
 	return 0
 }
@@ -806,6 +814,7 @@ type Options struct {
 	Language          string                 `protobuf:"bytes,35,opt,name=language,proto3" json:"language,omitempty"`                                            // of the workers; the agent's to set, from the function or class
 	Handler           string                 `protobuf:"bytes,36,opt,name=handler,proto3" json:"handler,omitempty"`                                              // what runs in the workers, as their language reads it: a command line; empty: as the registered function says
 	Runtime           string                 `protobuf:"bytes,37,opt,name=runtime,proto3" json:"runtime,omitempty"`                                              // such as "java17"; that of the registered function, if one is named
+	Account           string                 `protobuf:"bytes,110,opt,name=account,proto3" json:"account,omitempty"`                                             // whose share the worker counts against; empty: its job's
 	Placement         string                 `protobuf:"bytes,100,opt,name=placement,proto3" json:"placement,omitempty"`                                         // of an instance that was placed before it was made: it runs on this node or nowhere
 	Overcommit        bool                   `protobuf:"varint,101,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                                      // with placement: CPU and memory are taken although they are not free
 	Further           bool                   `protobuf:"varint,102,opt,name=further,proto3" json:"further,omitempty"`                                            // with placement: others of its kind are at work, so it takes only room that has long been idle
@@ -1098,6 +1107,13 @@ func (x *Options) GetHandler() string {
 func (x *Options) GetRuntime() string {
 	if x != nil {
 		return x.Runtime
+	}
+	return ""
+}
+
+func (x *Options) GetAccount() string {
+	if x != nil {
+		return x.Account
 	}
 	return ""
 }
@@ -4070,6 +4086,7 @@ type Greet struct {
 	Recovering    bool                   `protobuf:"varint,3,opt,name=recovering,proto3" json:"recovering,omitempty"` // its daemon crashed, and it can be told what it had to do with the other
 	Drains        bool                   `protobuf:"varint,4,opt,name=drains,proto3" json:"drains,omitempty"`         // it knows HAND_OVER, HANDED_OVER, HEIRS and STREAM_MOVE; no other node is sent them
 	Heirs         []string               `protobuf:"bytes,5,rep,name=heirs,proto3" json:"heirs,omitempty"`            // as in Heirs
+	Demands       bool                   `protobuf:"varint,110,opt,name=demands,proto3" json:"demands,omitempty"`     // it knows DEMAND
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4139,6 +4156,114 @@ func (x *Greet) GetHeirs() []string {
 	return nil
 }
 
+func (x *Greet) GetDemands() bool {
+	if x != nil {
+		return x.Demands
+	}
+	return false
+}
+
+// Demand asks a full node to hand workers over to work that is under its share. The response repeats the request.
+type Demand struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Account       string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
+	Priority      int64                  `protobuf:"varint,3,opt,name=priority,proto3" json:"priority,omitempty"`
+	Queue         []byte                 `protobuf:"bytes,4,opt,name=queue,proto3" json:"queue,omitempty"`     // identifies a pool; empty for an instance
+	Options       *Options               `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"` // those that decide where a worker fits
+	Response      bool                   `protobuf:"varint,6,opt,name=response,proto3" json:"response,omitempty"`
+	Granted       bool                   `protobuf:"varint,7,opt,name=granted,proto3" json:"granted,omitempty"` // the node holds the resources for a second
+	Holders       string                 `protobuf:"bytes,8,opt,name=holders,proto3" json:"holders,omitempty"`  // who has the node's resources, for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Demand) Reset() {
+	*x = Demand{}
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Demand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Demand) ProtoMessage() {}
+
+func (x *Demand) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Demand.ProtoReflect.Descriptor instead.
+func (*Demand) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *Demand) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *Demand) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Demand) GetPriority() int64 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
+}
+
+func (x *Demand) GetQueue() []byte {
+	if x != nil {
+		return x.Queue
+	}
+	return nil
+}
+
+func (x *Demand) GetOptions() *Options {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *Demand) GetResponse() bool {
+	if x != nil {
+		return x.Response
+	}
+	return false
+}
+
+func (x *Demand) GetGranted() bool {
+	if x != nil {
+		return x.Granted
+	}
+	return false
+}
+
+func (x *Demand) GetHolders() string {
+	if x != nil {
+		return x.Holders
+	}
+	return ""
+}
+
 // HandOver is what a node that is being drained asks of another one, again and again.
 type HandOver struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4151,7 +4276,7 @@ type HandOver struct {
 
 func (x *HandOver) Reset() {
 	*x = HandOver{}
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4163,7 +4288,7 @@ func (x *HandOver) String() string {
 func (*HandOver) ProtoMessage() {}
 
 func (x *HandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4176,7 +4301,7 @@ func (x *HandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOver.ProtoReflect.Descriptor instead.
 func (*HandOver) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *HandOver) GetObjects() []byte {
@@ -4211,7 +4336,7 @@ type HandedOver struct {
 
 func (x *HandedOver) Reset() {
 	*x = HandedOver{}
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4223,7 +4348,7 @@ func (x *HandedOver) String() string {
 func (*HandedOver) ProtoMessage() {}
 
 func (x *HandedOver) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4236,7 +4361,7 @@ func (x *HandedOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandedOver.ProtoReflect.Descriptor instead.
 func (*HandedOver) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *HandedOver) GetObjects() []byte {
@@ -4270,7 +4395,7 @@ type Heirs struct {
 
 func (x *Heirs) Reset() {
 	*x = Heirs{}
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4282,7 +4407,7 @@ func (x *Heirs) String() string {
 func (*Heirs) ProtoMessage() {}
 
 func (x *Heirs) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4295,7 +4420,7 @@ func (x *Heirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heirs.ProtoReflect.Descriptor instead.
 func (*Heirs) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Heirs) GetHeirs() []string {
@@ -4322,7 +4447,7 @@ type StreamMove struct {
 
 func (x *StreamMove) Reset() {
 	*x = StreamMove{}
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4459,7 @@ func (x *StreamMove) String() string {
 func (*StreamMove) ProtoMessage() {}
 
 func (x *StreamMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4472,7 @@ func (x *StreamMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamMove.ProtoReflect.Descriptor instead.
 func (*StreamMove) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StreamMove) GetStep() StreamMove_Step {
@@ -4419,6 +4544,7 @@ type JobInfo struct {
 	EnvVars       map[string]string      `protobuf:"bytes,8,rep,name=env_vars,json=envVars,proto3" json:"env_vars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	RecycleMs     int64                  `protobuf:"varint,9,opt,name=recycle_ms,json=recycleMs,proto3" json:"recycle_ms,omitempty"`
 	MaxWorkers    int64                  `protobuf:"varint,10,opt,name=max_workers,json=maxWorkers,proto3" json:"max_workers,omitempty"`
+	Priority      int64                  `protobuf:"varint,110,opt,name=priority,proto3" json:"priority,omitempty"`
 	Home          string                 `protobuf:"bytes,11,opt,name=home,proto3" json:"home,omitempty"`                               // tag of the node where its driver is
 	RuntimeEnv    string                 `protobuf:"bytes,12,opt,name=runtime_env,json=runtimeEnv,proto3" json:"runtime_env,omitempty"` // JSON
 	unknownFields protoimpl.UnknownFields
@@ -4427,7 +4553,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4439,7 +4565,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4452,7 +4578,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *JobInfo) GetJob() string {
@@ -4525,6 +4651,13 @@ func (x *JobInfo) GetMaxWorkers() int64 {
 	return 0
 }
 
+func (x *JobInfo) GetPriority() int64 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
+}
+
 func (x *JobInfo) GetHome() string {
 	if x != nil {
 		return x.Home
@@ -4560,7 +4693,7 @@ type Hire struct {
 
 func (x *Hire) Reset() {
 	*x = Hire{}
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4572,7 +4705,7 @@ func (x *Hire) String() string {
 func (*Hire) ProtoMessage() {}
 
 func (x *Hire) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4585,7 +4718,7 @@ func (x *Hire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hire.ProtoReflect.Descriptor instead.
 func (*Hire) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Hire) GetNumber() uint32 {
@@ -4685,7 +4818,7 @@ type Hired struct {
 
 func (x *Hired) Reset() {
 	*x = Hired{}
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4697,7 +4830,7 @@ func (x *Hired) String() string {
 func (*Hired) ProtoMessage() {}
 
 func (x *Hired) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4710,7 +4843,7 @@ func (x *Hired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hired.ProtoReflect.Descriptor instead.
 func (*Hired) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Hired) GetNumber() uint32 {
@@ -4759,7 +4892,7 @@ type Dismiss struct {
 
 func (x *Dismiss) Reset() {
 	*x = Dismiss{}
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4904,7 @@ func (x *Dismiss) String() string {
 func (*Dismiss) ProtoMessage() {}
 
 func (x *Dismiss) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4917,7 @@ func (x *Dismiss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dismiss.ProtoReflect.Descriptor instead.
 func (*Dismiss) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Dismiss) GetNumber() uint32 {
@@ -4825,7 +4958,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +4970,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +4983,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Gone) GetNumber() uint32 {
@@ -4924,7 +5057,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4936,7 +5069,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4949,7 +5082,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Reserve) GetGroup() []byte {
@@ -5006,7 +5139,7 @@ type Reserved struct {
 
 func (x *Reserved) Reset() {
 	*x = Reserved{}
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5018,7 +5151,7 @@ func (x *Reserved) String() string {
 func (*Reserved) ProtoMessage() {}
 
 func (x *Reserved) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5031,7 +5164,7 @@ func (x *Reserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserved.ProtoReflect.Descriptor instead.
 func (*Reserved) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Reserved) GetGroup() []byte {
@@ -5073,7 +5206,7 @@ type Unreserve struct {
 
 func (x *Unreserve) Reset() {
 	*x = Unreserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5085,7 +5218,7 @@ func (x *Unreserve) String() string {
 func (*Unreserve) ProtoMessage() {}
 
 func (x *Unreserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5098,7 +5231,7 @@ func (x *Unreserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreserve.ProtoReflect.Descriptor instead.
 func (*Unreserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Unreserve) GetGroup() []byte {
@@ -5132,7 +5265,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5144,7 +5277,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5157,7 +5290,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -5189,7 +5322,7 @@ type KeptWorker struct {
 
 func (x *KeptWorker) Reset() {
 	*x = KeptWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[57]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5334,7 @@ func (x *KeptWorker) String() string {
 func (*KeptWorker) ProtoMessage() {}
 
 func (x *KeptWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[57]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5347,7 @@ func (x *KeptWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptWorker.ProtoReflect.Descriptor instead.
 func (*KeptWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *KeptWorker) GetHire() *Hire {
@@ -5270,7 +5403,7 @@ type WantedWorker struct {
 
 func (x *WantedWorker) Reset() {
 	*x = WantedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[58]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5282,7 +5415,7 @@ func (x *WantedWorker) String() string {
 func (*WantedWorker) ProtoMessage() {}
 
 func (x *WantedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[58]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5295,7 +5428,7 @@ func (x *WantedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedWorker.ProtoReflect.Descriptor instead.
 func (*WantedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WantedWorker) GetNumber() uint32 {
@@ -5325,7 +5458,7 @@ type ResumedWorker struct {
 
 func (x *ResumedWorker) Reset() {
 	*x = ResumedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[59]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5337,7 +5470,7 @@ func (x *ResumedWorker) String() string {
 func (*ResumedWorker) ProtoMessage() {}
 
 func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[59]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5350,7 +5483,7 @@ func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumedWorker.ProtoReflect.Descriptor instead.
 func (*ResumedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ResumedWorker) GetNumber() uint32 {
@@ -5388,7 +5521,7 @@ type KeptInstance struct {
 
 func (x *KeptInstance) Reset() {
 	*x = KeptInstance{}
-	mi := &file_pkg_wire_control_proto_msgTypes[60]
+	mi := &file_pkg_wire_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5400,7 +5533,7 @@ func (x *KeptInstance) String() string {
 func (*KeptInstance) ProtoMessage() {}
 
 func (x *KeptInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[60]
+	mi := &file_pkg_wire_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5413,7 +5546,7 @@ func (x *KeptInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptInstance.ProtoReflect.Descriptor instead.
 func (*KeptInstance) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *KeptInstance) GetNode() string {
@@ -5448,7 +5581,7 @@ var File_pkg_wire_control_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/control.proto\x12\ayr.wire\"\xa6\a\n" +
+	"\x16pkg/wire/control.proto\x12\ayr.wire\"\xc2\a\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\rR\x04role\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1a\n" +
@@ -5470,7 +5603,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"workingDir\x12\x1c\n" +
 	"\tnamespace\x18\x0f \x01(\tR\tnamespace\x12\x1d\n" +
 	"\n" +
-	"recycle_ms\x18\x10 \x01(\x03R\trecycleMs\x12\x1f\n" +
+	"recycle_ms\x18\x10 \x01(\x03R\trecycleMs\x12\x1a\n" +
+	"\bpriority\x18n \x01(\x03R\bpriority\x12\x1f\n" +
 	"\vmax_workers\x18\x11 \x01(\x03R\n" +
 	"maxWorkers\x12\x18\n" +
 	"\acommand\x18\x12 \x01(\tR\acommand\x12*\n" +
@@ -5542,7 +5676,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\thirer_tag\x18\r \x01(\tR\bhirerTag\x12\x1a\n" +
 	"\brestarts\x18\x0e \x01(\rR\brestarts\x12\x14\n" +
 	"\x05group\x18\x0f \x01(\fR\x05group\x12\x16\n" +
-	"\x06bundle\x18\x10 \x01(\rR\x06bundle\"\xe9\f\n" +
+	"\x06bundle\x18\x10 \x01(\rR\x06bundle\"\x83\r\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -5586,7 +5720,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x12recover_timeout_ms\x18\" \x01(\x03R\x10recoverTimeoutMs\x12\x1a\n" +
 	"\blanguage\x18# \x01(\tR\blanguage\x12\x18\n" +
 	"\ahandler\x18$ \x01(\tR\ahandler\x12\x18\n" +
-	"\aruntime\x18% \x01(\tR\aruntime\x12\x1c\n" +
+	"\aruntime\x18% \x01(\tR\aruntime\x12\x18\n" +
+	"\aaccount\x18n \x01(\tR\aaccount\x12\x1c\n" +
 	"\tplacement\x18d \x01(\tR\tplacement\x12\x1e\n" +
 	"\n" +
 	"overcommit\x18e \x01(\bR\n" +
@@ -5855,7 +5990,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"references\x12\x12\n" +
 	"\x04home\x18\t \x01(\tR\x04home\x12\x16\n" +
 	"\x06keeper\x18\n" +
-	" \x01(\tR\x06keeper\"\x81\x01\n" +
+	" \x01(\tR\x06keeper\"\x9b\x01\n" +
 	"\x05Greet\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1e\n" +
@@ -5863,7 +5998,17 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"recovering\x18\x03 \x01(\bR\n" +
 	"recovering\x12\x16\n" +
 	"\x06drains\x18\x04 \x01(\bR\x06drains\x12\x14\n" +
-	"\x05heirs\x18\x05 \x03(\tR\x05heirs\"q\n" +
+	"\x05heirs\x18\x05 \x03(\tR\x05heirs\x12\x18\n" +
+	"\ademands\x18n \x01(\bR\ademands\"\xe8\x01\n" +
+	"\x06Demand\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1a\n" +
+	"\bpriority\x18\x03 \x01(\x03R\bpriority\x12\x14\n" +
+	"\x05queue\x18\x04 \x01(\fR\x05queue\x12*\n" +
+	"\aoptions\x18\x05 \x01(\v2\x10.yr.wire.OptionsR\aoptions\x12\x1a\n" +
+	"\bresponse\x18\x06 \x01(\bR\bresponse\x12\x18\n" +
+	"\agranted\x18\a \x01(\bR\agranted\x12\x18\n" +
+	"\aholders\x18\b \x01(\tR\aholders\"q\n" +
 	"\bHandOver\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x18\n" +
 	"\aworkers\x18\x02 \x01(\bR\aworkers\x121\n" +
@@ -5895,7 +6040,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
 	"\x06RESUME\x10\x03\x12\n" +
 	"\n" +
-	"\x06ATTACH\x10\x04\"\xba\x03\n" +
+	"\x06ATTACH\x10\x04\"\xd6\x03\n" +
 	"\aJobInfo\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
@@ -5911,7 +6056,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"recycle_ms\x18\t \x01(\x03R\trecycleMs\x12\x1f\n" +
 	"\vmax_workers\x18\n" +
 	" \x01(\x03R\n" +
-	"maxWorkers\x12\x12\n" +
+	"maxWorkers\x12\x1a\n" +
+	"\bpriority\x18n \x01(\x03R\bpriority\x12\x12\n" +
 	"\x04home\x18\v \x01(\tR\x04home\x12\x1f\n" +
 	"\vruntime_env\x18\f \x01(\tR\n" +
 	"runtimeEnv\x1a:\n" +
@@ -6014,7 +6160,7 @@ func file_pkg_wire_control_proto_rawDescGZIP() []byte {
 }
 
 var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_pkg_wire_control_proto_goTypes = []any{
 	(StreamMove_Step)(0),     // 0: yr.wire.StreamMove.Step
 	(*Hello)(nil),            // 1: yr.wire.Hello
@@ -6061,43 +6207,44 @@ var file_pkg_wire_control_proto_goTypes = []any{
 	(*KeyAnswer)(nil),        // 42: yr.wire.KeyAnswer
 	(*KeyStat)(nil),          // 43: yr.wire.KeyStat
 	(*Greet)(nil),            // 44: yr.wire.Greet
-	(*HandOver)(nil),         // 45: yr.wire.HandOver
-	(*HandedOver)(nil),       // 46: yr.wire.HandedOver
-	(*Heirs)(nil),            // 47: yr.wire.Heirs
-	(*StreamMove)(nil),       // 48: yr.wire.StreamMove
-	(*JobInfo)(nil),          // 49: yr.wire.JobInfo
-	(*Hire)(nil),             // 50: yr.wire.Hire
-	(*Hired)(nil),            // 51: yr.wire.Hired
-	(*Dismiss)(nil),          // 52: yr.wire.Dismiss
-	(*Gone)(nil),             // 53: yr.wire.Gone
-	(*Reserve)(nil),          // 54: yr.wire.Reserve
-	(*Reserved)(nil),         // 55: yr.wire.Reserved
-	(*Unreserve)(nil),        // 56: yr.wire.Unreserve
-	(*JobEnd)(nil),           // 57: yr.wire.JobEnd
-	(*KeptWorker)(nil),       // 58: yr.wire.KeptWorker
-	(*WantedWorker)(nil),     // 59: yr.wire.WantedWorker
-	(*ResumedWorker)(nil),    // 60: yr.wire.ResumedWorker
-	(*KeptInstance)(nil),     // 61: yr.wire.KeptInstance
-	nil,                      // 62: yr.wire.Hello.EnvVarsEntry
-	nil,                      // 63: yr.wire.Options.CustomResourcesEntry
-	nil,                      // 64: yr.wire.Options.EnvVarsEntry
-	nil,                      // 65: yr.wire.Options.CustomExtensionsEntry
-	nil,                      // 66: yr.wire.Bundle.ResourcesEntry
-	nil,                      // 67: yr.wire.Measure.LabelsEntry
-	nil,                      // 68: yr.wire.HandedOver.WorkersEntry
-	nil,                      // 69: yr.wire.JobInfo.EnvVarsEntry
-	nil,                      // 70: yr.wire.Hire.NeedEntry
-	nil,                      // 71: yr.wire.Hired.AvailableEntry
-	nil,                      // 72: yr.wire.Reserve.NeedEntry
+	(*Demand)(nil),           // 45: yr.wire.Demand
+	(*HandOver)(nil),         // 46: yr.wire.HandOver
+	(*HandedOver)(nil),       // 47: yr.wire.HandedOver
+	(*Heirs)(nil),            // 48: yr.wire.Heirs
+	(*StreamMove)(nil),       // 49: yr.wire.StreamMove
+	(*JobInfo)(nil),          // 50: yr.wire.JobInfo
+	(*Hire)(nil),             // 51: yr.wire.Hire
+	(*Hired)(nil),            // 52: yr.wire.Hired
+	(*Dismiss)(nil),          // 53: yr.wire.Dismiss
+	(*Gone)(nil),             // 54: yr.wire.Gone
+	(*Reserve)(nil),          // 55: yr.wire.Reserve
+	(*Reserved)(nil),         // 56: yr.wire.Reserved
+	(*Unreserve)(nil),        // 57: yr.wire.Unreserve
+	(*JobEnd)(nil),           // 58: yr.wire.JobEnd
+	(*KeptWorker)(nil),       // 59: yr.wire.KeptWorker
+	(*WantedWorker)(nil),     // 60: yr.wire.WantedWorker
+	(*ResumedWorker)(nil),    // 61: yr.wire.ResumedWorker
+	(*KeptInstance)(nil),     // 62: yr.wire.KeptInstance
+	nil,                      // 63: yr.wire.Hello.EnvVarsEntry
+	nil,                      // 64: yr.wire.Options.CustomResourcesEntry
+	nil,                      // 65: yr.wire.Options.EnvVarsEntry
+	nil,                      // 66: yr.wire.Options.CustomExtensionsEntry
+	nil,                      // 67: yr.wire.Bundle.ResourcesEntry
+	nil,                      // 68: yr.wire.Measure.LabelsEntry
+	nil,                      // 69: yr.wire.HandedOver.WorkersEntry
+	nil,                      // 70: yr.wire.JobInfo.EnvVarsEntry
+	nil,                      // 71: yr.wire.Hire.NeedEntry
+	nil,                      // 72: yr.wire.Hired.AvailableEntry
+	nil,                      // 73: yr.wire.Reserve.NeedEntry
 }
 var file_pkg_wire_control_proto_depIdxs = []int32{
 	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
-	62, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
+	63, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
 	28, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
 	5,  // 3: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
-	63, // 4: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
-	64, // 5: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
-	65, // 6: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
+	64, // 4: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
+	65, // 5: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
+	66, // 6: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
 	6,  // 7: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
 	8,  // 8: yr.wire.Options.ports:type_name -> yr.wire.Port
 	7,  // 9: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
@@ -6106,9 +6253,9 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	11, // 12: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
 	12, // 13: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
 	24, // 14: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
-	66, // 15: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
+	67, // 15: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
 	14, // 16: yr.wire.Measures.measures:type_name -> yr.wire.Measure
-	67, // 17: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
+	68, // 17: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
 	15, // 18: yr.wire.Function.code_value:type_name -> yr.wire.Value
 	5,  // 19: yr.wire.Function.options:type_name -> yr.wire.Options
 	16, // 20: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
@@ -6128,26 +6275,27 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	41, // 34: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
 	24, // 35: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
 	43, // 36: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	61, // 37: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	68, // 38: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 39: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	69, // 40: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	49, // 41: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 42: yr.wire.Hire.options:type_name -> yr.wire.Options
-	70, // 43: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	24, // 44: yr.wire.Hired.status:type_name -> yr.wire.Status
-	71, // 45: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	72, // 46: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	49, // 47: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	24, // 48: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	50, // 49: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 50: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	49, // 51: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	5,  // 37: yr.wire.Demand.options:type_name -> yr.wire.Options
+	62, // 38: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	69, // 39: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 40: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	70, // 41: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	50, // 42: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 43: yr.wire.Hire.options:type_name -> yr.wire.Options
+	71, // 44: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	24, // 45: yr.wire.Hired.status:type_name -> yr.wire.Status
+	72, // 46: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	73, // 47: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	50, // 48: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	24, // 49: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	51, // 50: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 51: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	50, // 52: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -6182,7 +6330,7 @@ func file_pkg_wire_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_control_proto_rawDesc), len(file_pkg_wire_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   72,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

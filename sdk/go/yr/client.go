@@ -81,6 +81,8 @@ type Options struct {
 	IdleTime time.Duration
 	// MaxWorkers that this program has for calls of functions. 0: no limit but the cluster's.
 	MaxWorkers int
+	// Priority of this program in a full cluster, from -10 to 10. Each step doubles its share.
+	Priority int
 
 	// Node is another way to a daemon than its socket; it wins over Address and Socket.
 	Node session.Node
@@ -117,7 +119,7 @@ func absolutePaths(paths []string) []string {
 func Open(ctx context.Context, o Options) (*Client, error) {
 	hello := session.Hello(core.RoleDriver, o.Tenant, o.Token)
 	hello.Namespace, hello.CodePaths, hello.EnvVars = o.Namespace, absolutePaths(o.CodePaths), o.Env
-	hello.RecycleMs, hello.MaxWorkers = o.IdleTime.Milliseconds(), int64(o.MaxWorkers)
+	hello.RecycleMs, hello.MaxWorkers, hello.Priority = o.IdleTime.Milliseconds(), int64(o.MaxWorkers), int64(o.Priority)
 	if o.Python != "" {
 		hello.Language, hello.Interpreter = string(Python), o.Python
 	}

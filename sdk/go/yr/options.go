@@ -54,6 +54,7 @@ type InvokeOptions struct {
 
 	Placement  string // what has found room for it on the client's node, where it runs or nowhere
 	Overcommit bool   // with Placement: it starts also if CPU and memory are not free
+	Account    string // whose fair share the worker counts against; empty: the program's
 	Further    bool   // with Placement: others of its kind are at work, so it takes only room that has long been idle
 }
 
@@ -106,7 +107,7 @@ func (o *InvokeOptions) Message() (*wirepb.Options, error) {
 	}
 	w.Name, w.Namespace, w.GetIfExists, w.Detached = o.Name, o.Namespace, o.GetIfExists, o.Detached
 	w.RecoverRetryTimes, w.RecoverTimeoutMs = uint32(o.RecoverRetryTimes), recoverTimeout.Milliseconds() //nolint:gosec // as above
-	w.Placement, w.Overcommit, w.Further = o.Placement, o.Overcommit, o.Further
+	w.Placement, w.Overcommit, w.Further, w.Account = o.Placement, o.Overcommit, o.Further, o.Account
 	w.IsAsync, w.Ordered = o.Async, !o.Unordered && !o.Async && w.Concurrency == 1
 	w.IdleTimeoutS = int64((o.IdleTimeout + time.Second - 1) / time.Second)
 	if w.GraceMs = o.Grace.Milliseconds(); o.Grace == 0 {

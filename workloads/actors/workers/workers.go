@@ -242,6 +242,7 @@ func (p *process) Start(ctx context.Context) (pool.Process, error) {
 		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Language: yr.Python, Module: hostModule, Class: hostClass, Args: []any{c.Pickle},
 		Options: yr.InvokeOptions{
 			CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second,
+			Account: "actors",
 			EnvVars: map[string]string{"YR_LAZY_THREADS": "1"}, // starting all threads would delay an actor that moves here
 		},
 	})

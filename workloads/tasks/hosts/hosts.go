@@ -102,7 +102,7 @@ func (in Instances) create(ctx context.Context, l controller.Launch) (*pool.Work
 	}
 	o := yr.InvokeOptions{
 		CPU: max(e.CPU, pool.MinCPU), Memory: max(e.Memory, pool.MinMemory), CustomResources: e.Resources,
-		Runtime: e.Runtime, RuntimeEnv: map[string]any{}, Grace: time.Second,
+		Runtime: e.Runtime, RuntimeEnv: map[string]any{}, Grace: time.Second, Account: "task " + l.Function.Name,
 	}
 	if e.WorkingDir != "" {
 		o.RuntimeEnv["working_dir"] = e.WorkingDir

@@ -12,7 +12,7 @@ HELLO: dict = {1: ("role", "u"), 2: ("prefix", "s"), 3: ("language", "s"), 4: ("
     14: ("working_dir", "s"), 15: ("namespace", "s"), 16: ("recycle_ms", "i"), 17: ("max_workers", "i"),
     18: ("command", "s"), 19: ("has_progress_page", "b"), 20: ("worker", WORKER_STATE), 21: ("env_vars", ("map", "s")),
     22: ("leases", [LEASE]), 23: ("evicts", "b"), 24: ("function", "s"), 25: ("runtime_env", "s"), 26: ("apart", "b"),
-    27: ("access_key", "s"), 28: ("secret_key", "y")}
+    27: ("access_key", "s"), 28: ("secret_key", "y"), 110: ("priority", "i")}
 WELCOME: dict = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"), 4: ("node_ip", "s"), 5: ("resume_token", "s"),
     6: ("credit", "u"), 7: ("inline_put_budget", "u"), 8: ("inline_put_max", "u"), 9: ("inline_result_max", "u"),
     10: ("server_version", "s"), 11: ("resumed", "b"), 12: ("log_dir", "s"), 13: ("assignment", "y"),
@@ -31,7 +31,8 @@ OPTIONS: dict = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("cpu", "d"), 4: ("
     25: ("required_in_order", "b"), 26: ("preferred_or_fail", "b"), 27: ("resource_group", "s"), 28: ("bundle", "u"),
     29: ("group", "s"), 30: ("preemptible", "b"), 31: ("ports", [PORT]), 32: ("function", "s"),
     33: ("code_paths", ["s"]), 34: ("recover_timeout_ms", "i"), 35: ("language", "s"), 36: ("handler", "s"),
-    37: ("runtime", "s"), 100: ("placement", "s"), 101: ("overcommit", "b"), 102: ("further", "b")}
+    37: ("runtime", "s"), 100: ("placement", "s"), 101: ("overcommit", "b"), 102: ("further", "b"),
+    110: ("account", "s")}
 WORKER_ASSIGNMENT: dict = {1: ("job", "s"), 2: ("tenant", "s"), 3: ("instance_id", "y"), 4: ("concurrency", "u"),
     5: ("namespace", "s"), 6: ("create", "y"), 7: ("node", "s"), 8: ("code_paths", ["s"]), 9: ("pool", "u"),
     10: ("options", OPTIONS), 11: ("hirer", "s"), 12: ("hire", "u"), 13: ("hirer_tag", "s"), 14: ("restarts", "u"),

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("yr.worker")
 FLUSH_AFTER = 0.0001  # seconds an unsent result may wait while other tasks run
+FENCE, CHECKS_FENCE = 1, 2  # words of the progress page
 
 
 class Serial:
@@ -42,6 +43,7 @@ class Serial:
         self._lock = RLock()
         self._waiting = 0  # threads that wait
         tasks.serial = True
+        page[CHECKS_FENCE] = 1
         self._session.busy = lambda: self._running
         runtime.blocking = self._blocked
 
@@ -65,6 +67,9 @@ class Serial:
                 continue
 
             page[0] = task[0]
+            if page[FENCE]:
+                self._give_back(task)
+                return
             if out:
                 now = time.monotonic()
                 if not since:
@@ -80,6 +85,14 @@ class Serial:
                 tasks.retire()
             if tasks.fatal:
                 return
+
+    def _give_back(self, task: tuple) -> None:
+        """Return a task unstarted: the agent got no answer to RECALL, and may have sent it to another worker."""
+        self._page[0] = task[0] - 1
+        self._session.tasks.appendleft(task)
+        self._running = None
+        self._page[FENCE] = 0
+        self._tasks.give_back(wire.YIELD_RECALLED)
 
     def running(self) -> list:
         """Return the identifiers of tasks that were started and have not ended."""

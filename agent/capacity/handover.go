@@ -1,0 +1,241 @@
+package capacity
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"yr/pkg/yr"
+	"yr/scheduler"
+)
+
+// Handing busy workers over to work that is under its share. All workers that package fair allows are marked, and the
+// first of them to finish a call exits. Its resources are held for the waiting class, so that the old owner cannot take
+// them back while a large claim waits for several workers.
+
+const (
+	// maxHandovers bounds the classes for which workers are marked.
+	maxHandovers = 32
+	// demandTTL is how long the node remembers the need of a peer or a workload, and holds resources for it.
+	demandTTL = time.Second
+	// yieldTimeout is how long a workload may take to stop an instance before another is asked for.
+	yieldTimeout = 5 * time.Second
+)
+
+// handover is the state of a class that takes busy workers.
+type handover struct {
+	planned       bool // it is in Ledger.handovers
+	held          []scheduler.Plan
+	expectedUntil time.Time
+	grant         func() // informs the peer whose demand this is
+}
+
+// victims returns the busy workers that may give way to a class. enough is false if even all of them would not help.
+func (l *Ledger) victims(k *class) (victims []*Claim, enough bool) {
+	c, node := k.claim, l.snapshot()
+	if c.Options.GetResourceGroup() != "" || slices.Contains(c.Avoid, node.ID) || l.quotaRefusal(c, nil) != nil {
+		return nil, false
+	}
+	for _, plan := range k.held {
+		node.Give(plan)
+	}
+	var busy []*Claim
+	for _, other := range l.claims {
+		switch {
+		case other.yieldsTo == k && (other.ending || l.loop.Since(other.yieldedAt) < yieldTimeout), l.leavesSoon(other), l.mayReclaim(c, other):
+			node.Give(other.plan)
+		case other.Owner != c.Owner && l.mayYield(other, c):
+			busy = append(busy, other)
+		}
+	}
+	q := c.localRequest()
+	if len(busy) == 0 || l.fits(node, q) {
+		return nil, l.fits(node, q)
+	}
+	need := l.resolve(node, q, busy)
+	slices.SortFunc(busy, func(a, b *Claim) int { return cmp.Or(l.usage.Compare(b.Owner, a.Owner), a.Born.Compare(b.Born)) })
+	for _, takeTurns := range []bool{false, true} {
+		allowed := func(other *Claim) bool {
+			return l.usage.MayTake(c.Owner, need, other.Owner, other.plan.Take, takeTurns && other.Holder.SliceOver())
+		}
+		if chosen := l.choose(node, q, l.allowedInSequence(busy, allowed)); len(chosen) > 0 {
+			return slices.DeleteFunc(busy, func(other *Claim) bool { // a worker of the same size does as well
+				return !allowed(other) || !slices.ContainsFunc(chosen, func(c *Claim) bool { return maps.Equal(c.plan.Take, other.plan.Take) })
+			}), true
+		}
+	}
+	return nil, false
+}
+
+// mayYield reports whether a worker can be stopped between two calls. The workloads of one tenant share their busy
+// instances among themselves.
+func (l *Ledger) mayYield(c, to *Claim) bool {
+	if c.ending || c.InGroup() || c.lent || l.priority(c.Options) > l.priority(to.Options) {
+		return false
+	}
+	if c.Instance.IsZero() {
+		return c.Holder.MayYield()
+	}
+	return l.yielders[c.Instance] != nil && l.loop.Since(c.yieldedAt) >= 2*yieldTimeout && (to.Options.GetAccount() == "" || to.Tenant != c.Tenant)
+}
+
+// resolve returns a request's resources under their names on this node, which differ for accelerators.
+func (l *Ledger) resolve(node scheduler.Node, q scheduler.Request, busy []*Claim) yr.Resources {
+	for _, c := range busy {
+		node.Give(c.plan)
+		defer node.Take(c.plan)
+	}
+	return scheduler.Place(l.state(node), q).Take
+}
+
+// allowedInSequence returns the workers that may all give way together.
+func (l *Ledger) allowedInSequence(busy []*Claim, allowed func(*Claim) bool) (list []*Claim) {
+	for _, c := range busy {
+		if allowed(c) {
+			list = append(list, c)
+			l.usage.Remove(c.Owner, c.plan.Take)
+			defer l.usage.Add(c.Owner, c.plan.Take)
+		}
+	}
+	return list
+}
+
+// planHandover marks the workers that should give way to a class, or ends a handover that cannot succeed.
+func (l *Ledger) planHandover(k *class) {
+	victims, enough := l.victims(k)
+	if !enough || !k.planned && (len(victims) == 0 || !l.admitHandover(k)) {
+		l.cancelHandover(k)
+		l.dropIfUnused(k)
+		return
+	}
+	for _, c := range victims {
+		c.marked = true
+	}
+	if len(victims) > 0 && !victims[0].Instance.IsZero() { // only its workload knows when it is between two requests
+		victims[0].yieldsTo, victims[0].yieldedAt = k, l.loop.Now()
+		l.yielders[victims[0].Instance]()
+	}
+}
+
+// admitHandover keeps one account from using up the list of handovers.
+func (l *Ledger) admitHandover(k *class) bool {
+	own := 0
+	for _, other := range l.handovers {
+		if other.account == k.account {
+			own++
+		}
+	}
+	if own < maxHandovers/8 && len(l.handovers) < maxHandovers {
+		k.planned, l.handovers = true, append(l.handovers, k)
+		l.loop.Wake()
+	}
+	return k.planned
+}
+
+func (l *Ledger) cancelHandover(k *class) {
+	for _, plan := range k.held {
+		l.node.Give(plan)
+		l.Changed()
+	}
+	k.planned, k.held, l.handovers = false, nil, without(l.handovers, k)
+}
+
+// Yield reports whether a pool worker that has just finished a call must take no further one, and exit.
+//
+// hot: once per batch of results.
+func (l *Ledger) Yield(c *Claim) bool {
+	if !c.marked {
+		return false
+	}
+	c.marked = false
+	slices.SortStableFunc(l.handovers, l.compare)
+	for _, k := range l.handovers {
+		if k.wanted() == 0 && !l.loop.Now().Before(k.expectedUntil) {
+			continue
+		}
+		if victims, _ := l.victims(k); slices.Contains(victims, c) {
+			c.yieldsTo = k
+			l.MarkEnding(c)
+			return true
+		}
+	}
+	return false
+}
+
+// hold keeps the resources of an exited worker for the class to which it has given way.
+func (l *Ledger) hold(k *class, plan scheduler.Plan) {
+	plan.Labels = nil
+	l.node.Take(plan)
+	k.held = append(k.held, plan)
+	if k.tickets.Len() == 0 {
+		k.expectedUntil = l.loop.Now().Add(demandTTL)
+	}
+	l.retry(k)
+	l.grantIfReady(k)
+}
+
+// withHeld runs acquire with the resources that are held for a claim's class. If it succeeds, the rest of them are free.
+func (l *Ledger) withHeld(c *Claim, acquire func() bool) {
+	k := l.queue.classes[c.key()]
+	if k == nil {
+		acquire()
+		return
+	}
+	for _, plan := range k.held {
+		l.node.Give(plan)
+	}
+	if !acquire() {
+		for _, plan := range k.held {
+			l.node.Take(plan)
+		}
+		return
+	}
+	if len(k.held) > 0 {
+		l.Changed()
+	}
+	k.held, k.expectedUntil = nil, time.Time{}
+	l.cancelHandover(k)
+	l.queue.accounts = append(without(l.queue.accounts, k.account), k.account)
+	l.dropIfUnused(k)
+}
+
+// SetYielder lets the node ask a workload to stop a busy instance that is over its share. nil withdraws that.
+// yield is called under the lock, and the workload may ignore it.
+func (l *Ledger) SetYielder(instance yr.ID, yield func()) {
+	delete(l.yielders, instance)
+	if yield != nil {
+		l.yielders[instance] = yield
+	}
+}
+
+// Holders lists who holds this node's resources.
+func (l *Ledger) Holders() []yr.Holding { return l.usage.Holders() }
+
+// describeHolders names the three largest holders for a tenant, which does not learn the names of other tenants' work.
+func (l *Ledger) describeHolders(tenant yr.Tenant) string {
+	if text, ok := l.holderText[tenant]; ok {
+		return text
+	}
+	var parts []string
+	holders := l.Holders()
+	for _, h := range holders[:min(3, len(holders))] {
+		if h.Tenant != tenant {
+			h.Account = "another tenant"
+		}
+		parts = append(parts, fmt.Sprintf("%s holds %.0f%%", h.Account, 100*h.Share))
+		l.holderText[tenant] = fmt.Sprintf("; on node %s, %s", l.node.ID, strings.Join(parts, ", "))
+	}
+	return l.holderText[tenant]
+}
+
+// Explain returns why a ticket waits and who holds the resources, or "" if it is not queued.
+func (l *Ledger) Explain(t *Ticket) string {
+	if t.class == nil {
+		return ""
+	}
+	c := t.class.claim
+	return strings.TrimRight(t.Reason(), ".\n") + l.describeHolders(c.Tenant) + l.responses[c.demandKey()].holders
+}

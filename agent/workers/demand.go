@@ -1,0 +1,200 @@
+package workers
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"yr/agent/calls"
+	"yr/agent/capacity"
+	"yr/pkg/retry"
+	"yr/pkg/yr"
+	"yr/scheduler"
+)
+
+const (
+	// maxStartFailures is how many workers in a row may exit before they connect, once no other node is left to try.
+	maxStartFailures = 3
+	startBackoff     = 50 * time.Millisecond
+	// A node on which a start has failed is avoided for avoidFor. After maxAvoided failures in a row, the fault is the work's.
+	avoidFor, maxAvoided = 10 * time.Second, 8
+	// leaderInterval is the least time between two requests to the leader for the same worker.
+	leaderInterval = 250 * time.Millisecond
+)
+
+// Requester is a pool or an instance that needs workers.
+type Requester interface {
+	// WantsWorkers returns how many it needs now, and the session that waits for the work.
+	WantsWorkers() (int, *calls.Caller)
+	NewWorker() *Worker
+	WorkerPlaced(w *Worker)
+	Unschedulable(cause error)
+}
+
+// Demand gets the workers for a requester: it waits for resources, asks the leader, and avoids nodes that fail.
+type Demand struct {
+	table     *Table
+	requester Requester
+	ticket    capacity.Ticket
+	nestedIn  *calls.Caller // the worker whose call waits, as of the ticket
+	inFlight  bool          // a request to the leader
+	askAt     time.Time     // the earliest next one
+
+	failures   int // in a row
+	failure    error
+	failedAt   time.Time
+	backingOff bool
+	avoid      []yr.Node
+	exhausted  bool // avoiding nodes has not helped
+}
+
+// NewDemand returns a demand that is not queued.
+func (t *Table) NewDemand(r Requester) *Demand { return &Demand{table: t, requester: r} }
+
+// Raise queues the demand if the requester wants workers.
+//
+// hot: once per call that finds all workers busy.
+func (d *Demand) Raise() {
+	wanted, caller := d.requester.WantsWorkers()
+	if caller != nil && caller.Worker == nil {
+		caller = nil
+	}
+	if wanted > 0 && !d.backingOff && (!d.ticket.Queued() || d.nestedIn != caller) {
+		d.nestedIn = caller
+		d.table.opt.Capacity.Wait(&d.ticket, d, new(d.newWorker().Claim))
+	}
+}
+
+// Cancel removes the demand from the queue.
+func (d *Demand) Cancel() { d.table.opt.Capacity.Cancel(&d.ticket) }
+
+func (d *Demand) requeue() {
+	d.Cancel()
+	d.Raise()
+}
+
+// Reason returns what the demand waits for, or "".
+func (d *Demand) Reason() string {
+	if d.backingOff {
+		return "workers could not be started, trying again: " + d.failure.Error()
+	}
+	reason := d.table.opt.Capacity.Explain(&d.ticket)
+	if reason != "" && len(d.avoid) > 0 {
+		reason += fmt.Sprintf("; it avoids the nodes %s: %s", d.avoid, d.failure)
+	}
+	return reason
+}
+
+func (d *Demand) newWorker() *Worker {
+	w := d.requester.NewWorker()
+	w.Avoid = d.avoid
+	if len(d.avoid) > 0 {
+		w.Distinct = d
+	} else if d.nestedIn != nil { // it may be overcommitted when others may not
+		w.Distinct = d.nestedIn
+	}
+	return w
+}
+
+// Wanted implements capacity.Waiter.
+func (d *Demand) Wanted() int {
+	wanted, _ := d.requester.WantsWorkers()
+	return wanted
+}
+
+// TryStart implements capacity.Waiter.
+func (d *Demand) TryStart() {
+	t := d.table
+	if len(d.avoid) > 0 && t.loop.Since(d.failedAt) > avoidFor {
+		d.avoid = nil
+		d.requeue()
+		return
+	}
+	_, caller := d.requester.WantsWorkers()
+	w := d.newWorker()
+	err := t.start(w, caller)
+	switch code := yr.CodeOf(err); {
+	case err == nil:
+		d.placed(w)
+	case t.opt.Capacity.LeaderMayPlace(&w.Claim) && (code == yr.ResourceNotEnough || code == yr.ResourceConfigError):
+		if !d.inFlight && !t.loop.Now().Before(d.askAt) && !d.askLeader() {
+			d.ticket.SetReason(err.Error())
+		}
+	case code == yr.ResourceNotEnough:
+		d.ticket.SetReason(err.Error())
+	default:
+		d.Cancel()
+		d.requester.Unschedulable(err)
+	}
+}
+
+func (d *Demand) placed(w *Worker) {
+	d.requester.WorkerPlaced(w)
+	d.requeue()
+}
+
+func (d *Demand) askLeader() bool {
+	t, w := d.table, d.newWorker()
+	return t.opt.Capacity.RequestNode(&d.inFlight, &w.Claim, func(plan scheduler.Plan, err error) {
+		d.askAt = t.loop.Now().Add(leaderInterval)
+		switch wanted, caller := d.requester.WantsWorkers(); {
+		case wanted == 0:
+			d.askAt = time.Time{}
+			if plan.Verdict == scheduler.Placed && plan.Node == t.loop.Node {
+				t.opt.Capacity.Confirm(w.ID)
+			}
+		case err != nil:
+			d.ticket.SetReason(capacity.WaitsFor(w.Need) + "; the leader could not be asked for a node: " + yr.Reason(err))
+		case plan.Verdict == scheduler.Never && len(w.Avoid) > 0:
+			d.avoid, d.exhausted, d.askAt = nil, true, time.Time{}
+			d.requeue()
+		case plan.Verdict == scheduler.Never:
+			d.Cancel()
+			d.requester.Unschedulable(yr.E("schedule", plan.Code, "%s", plan.Reason))
+		case plan.Verdict == scheduler.Wait:
+			d.ticket.SetReason(plan.Reason)
+			t.opt.Capacity.Preempt(&w.Claim)
+			t.opt.Capacity.SendDemand(plan.Node, &w.Claim)
+		default:
+			if err := t.StartAt(plan, w, caller); err != nil {
+				d.ticket.SetReason(err.Error())
+				return
+			}
+			if w.Instance.IsZero() {
+				d.askAt = time.Time{} // the next worker may fit too
+			}
+			d.placed(w)
+		}
+	})
+}
+
+// Failed records a worker that did not connect, and reports whether the work should fail.
+func (d *Demand) Failed(w *Worker, cause error) (giveUp bool) {
+	t, node := d.table, d.table.loop.Node
+	if host := w.Host(); host != nil {
+		node = host.Node
+	}
+	if slices.Contains(d.avoid, node) { // it was started together with the one that failed first
+		return false
+	}
+	d.Cancel()
+	d.failures, d.failure, d.failedAt = d.failures+1, cause, t.loop.Now()
+	if !d.exhausted && d.failures < maxAvoided && len(t.opt.Peers.Staying()) > 0 && !w.InGroup() && w.Options.GetPlacement() == "" {
+		t.loop.Log.Warn().Err(cause).Str("node", string(node)).Str("job", string(w.Job.ID)).Msg("a worker could not be started; other nodes are tried")
+		d.avoid, d.askAt = append(d.avoid, node), time.Time{}
+		return false
+	}
+	d.avoid, d.backingOff = nil, true
+	t.loop.After(retry.Delay(startBackoff, time.Second, d.failures), func() {
+		d.backingOff = false
+		d.Raise()
+	})
+	if d.failures < maxStartFailures {
+		return false
+	}
+	d.Succeeded()
+	return true
+}
+
+// Succeeded resets the count of failures.
+func (d *Demand) Succeeded() { d.failures, d.exhausted = 0, false }
