@@ -434,8 +434,15 @@ func TestWhySaysWhatACallWaitsFor(t *testing.T) {
 		require.Contains(t, e.Reason, running.String())
 		require.Greater(t, len(e.Trail), 1, "the trail leads to the running call: %v", e.Trail)
 		n.untilHeld()
+		behind := d.call(f, "first", queued)
+		require.Eventually(t, func() bool {
+			e, ok = n.router.Why(behind.String())
+			return ok
+		}, 5*time.Second, time.Millisecond)
+		require.Contains(t, e.Queued, queued.String())
 		n.release("x")
 		d.result(queued)
+		d.result(behind)
 		d.result(dependent)
 		require.Empty(t, n.router.Calls())
 	})
