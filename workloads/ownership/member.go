@@ -233,9 +233,6 @@ func (m *Member) DrainBlockers() (left []yr.Remainder) {
 	return left
 }
 
-// Drained reports whether the node is draining and has no drain blockers.
-func (m *Member) Drained() bool { return m.Draining() && len(m.DrainBlockers()) == 0 }
-
 // successors returns the other ready nodes in random order.
 func (m *Member) successors(ctx context.Context, mastersOnly bool) ([]yr.NodeView, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -184,7 +184,7 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 				case 3:
 					m.SetDraining(true)
 					time.Sleep(2 * time.Second)
-					require.True(t, m.Drained())
+					require.Empty(t, m.DrainBlockers())
 					h.requireProgress(m.Node)
 					m.SetDraining(false)
 				}
@@ -207,7 +207,7 @@ func TestTheOnlyMasterKeepsItsKeysAndDelaysNoDrain(t *testing.T) {
 			m.SetDraining(true)
 			synctest.Wait()
 			require.NoError(t, term.Err())
-			require.True(t, m.Drained())
+			require.Empty(t, m.DrainBlockers())
 		}))
 		owner, err := m.Owner(t.Context(), Key{Name: "k"})
 		require.NoError(t, err)
