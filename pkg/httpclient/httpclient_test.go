@@ -23,7 +23,7 @@ func TestConnectionsAreReusedOnlyOnRequest(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			response.Body.Close()
+			_ = response.Body.Close()
 			peers[response.Header.Get("Peer")] = true
 		}
 		if len(peers) != want {

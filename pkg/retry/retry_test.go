@@ -9,9 +9,9 @@ import (
 )
 
 func TestDelayDoublesUpToTheLimit(t *testing.T) {
-	for failures, seconds := range map[int]time.Duration{0: 1, 1: 1, 2: 2, 4: 8, 5: 10, 64: 10, math.MaxInt: 10} {
-		if got := Delay(time.Second, 10*time.Second, failures); got != seconds*time.Second {
-			t.Errorf("after %d failures: got %v, want %v", failures, got, seconds*time.Second)
+	for failures, want := range map[int]time.Duration{0: 1, 1: 1, 2: 2, 4: 8, 5: 10, 64: 10, math.MaxInt: 10} {
+		if got := Delay(1, 10, failures); got != want {
+			t.Errorf("after %d failures: got %v, want %v", failures, got, want)
 		}
 	}
 }

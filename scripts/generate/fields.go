@@ -59,9 +59,9 @@ func cppFields() string {
 }
 
 func pythonFields() string {
-	text := "# " + banner + "\n\"\"\"The fields of each protobuf message, in the form that control.py describes.\"\"\"\n\n# fmt: off\n"
+	text := "# " + banner + "\n\"\"\"The fields of each protobuf message, in the form that control.py describes.\"\"\"\n\nfrom __future__ import annotations\n\nfrom typing import Any\n\n# fmt: off\n"
 	for _, m := range controlMessages() {
-		text += declaration(m, pythonName(m)+": dict = {", "}", func(f protoreflect.FieldDescriptor) string {
+		text += declaration(m, pythonName(m)+": dict[int, Any] = {", "}", func(f protoreflect.FieldDescriptor) string {
 			kind := pythonKind(f)
 			if f.IsList() {
 				kind = "[" + kind + "]"

@@ -146,7 +146,7 @@ class Remote:
         key = hmac.digest(secret, b"yr driver proof 1\x01", "sha256")
         return hmac.digest(key, side + ours + theirs + hashlib.sha256(certificate).digest(), "sha256")
 
-    def _refusal(self, status: int, headers: dict, body: bytes) -> Refused:
+    def _refusal(self, status: int, headers: dict[str, str], body: bytes) -> Refused:
         # Nodes up to 7e3a5e4 send no Upgrade header.
         if status == 400 and (headers.get("upgrade", "").startswith("TLS/") or b"speaks TLS" in body):
             return Refused(
