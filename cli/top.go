@@ -77,6 +77,8 @@ type nodeRates struct {
 	Capacity    uint64  `json:"store_capacity_bytes"`
 	Fetched     float64 `json:"fetched_bytes_per_s"` // from other nodes
 	Spilled     float64 `json:"spilled_bytes_per_s"`
+
+	Holders []yr.Holding `json:"holders,omitempty"`
 }
 
 // ratesOf compares two looks. A node that was restarted in between, or was not
@@ -97,7 +99,7 @@ func ratesOf(before, now httpapi.Page[yr.LoadView]) []nodeRates {
 		}
 		r := nodeRates{
 			Node: v.Node, Calls: rate("calls_total"), KeysWritten: rate("keys_written_total"),
-			Keys: v.Counters["keys"], Streams: v.Counters["streams"], Workers: v.Counters["workers"],
+			Keys: v.Counters["keys"], Streams: v.Counters["streams"], Workers: v.Counters["workers"], Holders: v.Holders,
 			Live: v.Store.Live, Capacity: v.Store.Capacity, Fetched: rate("fetched_bytes_total"), Spilled: rate("spilled_bytes_total"),
 		}
 		hits := rate("keys_hits_total")
@@ -128,8 +130,23 @@ func topTable(rates []nodeRates, now httpapi.Page[yr.LoadView], out *Output) {
 		rows = append(rows, topRow(sum))
 	}
 	out.Table([]any{"NODE", "CALLS/s", "READ/s", "HITS", "WRITTEN/s", "KEYS", "STREAMS", "WORKERS", "STORE", "FETCHED/s", "SPILLED/s"}, rows)
+	holdersTable(rates, out)
 	for _, u := range now.Unreachable {
 		out.Printf("%s\n", missing(u))
+	}
+}
+
+// holdersTable shows the five largest holders of each node's resources.
+func holdersTable(nodes []nodeRates, out *Output) {
+	var rows [][]any
+	for _, node := range nodes {
+		for _, h := range node.Holders[:min(5, len(node.Holders))] {
+			rows = append(rows, []any{node.Node, h.Tenant, h.Account, fmt.Sprintf("%.0f%%", 100*h.Share), pairs(h.Resources)})
+		}
+	}
+	if len(rows) > 0 {
+		out.Printf("\n")
+		out.Table([]any{"NODE", "TENANT", "HOLDER", "SHARE", "RESOURCES"}, rows)
 	}
 }
 

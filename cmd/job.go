@@ -3,12 +3,14 @@ package cmd
 import (
 	"context"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"yr/cli"
 	"yr/gateway/client"
+	"yr/scheduler/fair"
 )
 
 func (a *app) job() *cobra.Command {
@@ -54,6 +56,7 @@ func (a *app) aboutJob(use, short string, do func(context.Context, *client.Clien
 func (a *app) jobSubmit() *cobra.Command {
 	var t target
 	var opt cli.SubmitOptions
+	var priority int
 	c := &cobra.Command{
 		Use:   "submit [flags] [--] COMMAND [ARG...]",
 		Short: "Run a command in the cluster, show its output and end with its exit status",
@@ -62,6 +65,14 @@ func (a *app) jobSubmit() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usagef("yr job submit wants a command, as in `yr job submit --working-dir . -- python main.py`")
+			}
+			if priority < -fair.MaxPriority || priority > fair.MaxPriority {
+				return usagef("--priority %d is outside %d to %d", priority, -fair.MaxPriority, fair.MaxPriority)
+			}
+			if priority != 0 {
+				if err := c.Flags().Set("env", "YR_PRIORITY="+strconv.Itoa(priority)); err != nil {
+					return err
+				}
 			}
 			opt.Command = shellCommand(args)
 			return a.ask(&t, func(at *client.Client) error { return exitStatus(cli.SubmitJob(c.Context(), at, opt, a.out)) })
@@ -79,6 +90,7 @@ func (a *app) jobSubmit() *cobra.Command {
 	flags.Var(numberPairs(&opt.Resources), "resource", "another resource for the command itself; may be repeated")
 	flags.StringArrayVar(&opt.Labels, "label", nil, "run on a node that has a label with this `key`; if repeated, with one of them")
 	flags.Var(textPairs(&opt.Metadata), "metadata", "a note to keep with the job; may be repeated")
+	flags.IntVar(&priority, "priority", 0, "a `number` from -10 to 10; each step doubles the job's share of a full cluster")
 	flags.BoolVar(&opt.NoWait, "no-wait", false, "print the job's ID and return")
 	return a.formatFlag(t.longFlags(c))
 }

@@ -241,7 +241,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir),
-		Store:     objects, Disk: disk, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
+		Store:     objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,

@@ -62,6 +62,7 @@ func (n *node) DeleteStream(_ context.Context, tenant yr.Tenant, name string) er
 func (n *node) KeyLatencies() map[string]yr.Latency {
 	return map[string]yr.Latency{"get": {}}
 }
+func (*node) Holders() []yr.Holding { return nil }
 func (n *node) Counters() map[string]uint64 {
 	return map[string]uint64{"calls_total": 3, "sessions": 1}
 }

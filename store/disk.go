@@ -32,6 +32,8 @@ type DiskOptions struct {
 	// Capacity bounds the space taken, in bytes. 0: what leaves a twentieth of the
 	// file system free.
 	Capacity uint64
+	// KeepFree leaves that twentieth free with a Capacity too.
+	KeepFree bool
 	// FileSize is where a file of small blobs ends. 0: DefaultFileSize.
 	FileSize uint64
 
@@ -251,7 +253,7 @@ func (d *Disk) freeSpace(last bool) (free, keep uint64, err error) {
 		return 0, 0, os.NewSyscallError("fstatfs", err)
 	}
 	block := uint64(fs.Bsize) //nolint:gosec // positive
-	if d.opt.Capacity == 0 {
+	if d.opt.Capacity == 0 || d.opt.KeepFree {
 		keep = fs.Blocks * block / 20
 		if !last {
 			keep += keep / spareShare

@@ -18,7 +18,7 @@ var aSmallStore = []string{"-s", "values.shared_memory_num=64"}
 
 func TestStoreFull(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, aSmallStore...)
+	c := harness.Start(t, append([]string{"-s", "values.ds_worker.spill_objects=false"}, aSmallStore...)...)
 	c.Run(warmUp)
 	before := c.Settled()
 	c.Run(`

@@ -10,6 +10,7 @@ import (
 
 	"yr/pkg/yr"
 	"yr/scheduler"
+	"yr/scheduler/fair"
 )
 
 // Handing busy workers over to work that is under its share. All workers that package fair allows are marked, and the
@@ -23,6 +24,8 @@ const (
 	demandTTL = time.Second
 	// yieldTimeout is how long a workload may take to stop an instance before another is asked for.
 	yieldTimeout = 5 * time.Second
+	// overdueAfter is how long a program may go without any worker before shares no longer count.
+	overdueAfter = 10 * time.Second
 )
 
 // handover is the state of a class that takes busy workers.
@@ -57,9 +60,12 @@ func (l *Ledger) victims(k *class) (victims []*Claim, enough bool) {
 	}
 	need := l.resolve(node, q, busy)
 	slices.SortFunc(busy, func(a, b *Claim) int { return cmp.Or(l.usage.Compare(b.Owner, a.Owner), a.Born.Compare(b.Born)) })
-	for _, takeTurns := range []bool{false, true} {
+	for turn := fair.Running; turn < fair.Overdue || turn == fair.Overdue && l.overdue(k); turn++ {
 		allowed := func(other *Claim) bool {
-			return l.usage.MayTake(c.Owner, need, other.Owner, other.plan.Take, takeTurns && other.Holder.SliceOver())
+			if turn == fair.Over && !other.Holder.SliceOver() {
+				return l.usage.MayTake(c.Owner, need, other.Owner, other.plan.Take, fair.Running)
+			}
+			return l.usage.MayTake(c.Owner, need, other.Owner, other.plan.Take, turn)
 		}
 		if chosen := l.choose(node, q, l.allowedInSequence(busy, allowed)); len(chosen) > 0 {
 			return slices.DeleteFunc(busy, func(other *Claim) bool { // a worker of the same size does as well
@@ -68,6 +74,10 @@ func (l *Ledger) victims(k *class) (victims []*Claim, enough bool) {
 		}
 	}
 	return nil, false
+}
+
+func (l *Ledger) overdue(k *class) bool {
+	return k.claim.First && l.loop.Since(k.since) >= overdueAfter
 }
 
 // mayYield reports whether a worker can be stopped between two calls. The workloads of one tenant share their busy
@@ -151,12 +161,21 @@ func (l *Ledger) Yield(c *Claim) bool {
 		return false
 	}
 	c.marked = false
-	slices.SortStableFunc(l.handovers, l.compare)
+	slices.SortStableFunc(l.handovers, func(a, b *class) int {
+		if l.overdue(a) || l.overdue(b) {
+			return a.since.Compare(b.since)
+		}
+		return l.compare(a, b)
+	})
 	for _, k := range l.handovers {
 		if k.wanted() == 0 && !l.loop.Now().Before(k.expectedUntil) {
 			continue
 		}
 		if victims, _ := l.victims(k); slices.Contains(victims, c) {
+			if l.overdue(k) && !c.Holder.SliceOver() {
+				c.marked = true
+				return false
+			}
 			c.yieldsTo = k
 			l.MarkEnding(c)
 			return true
@@ -196,7 +215,7 @@ func (l *Ledger) withHeld(c *Claim, acquire func() bool) {
 	if len(k.held) > 0 {
 		l.Changed()
 	}
-	k.held, k.expectedUntil = nil, time.Time{}
+	k.held, k.expectedUntil, k.since = nil, time.Time{}, l.loop.Now()
 	l.cancelHandover(k)
 	l.queue.accounts = append(without(l.queue.accounts, k.account), k.account)
 	l.dropIfUnused(k)

@@ -53,7 +53,8 @@ type class struct {
 	account *account
 	tickets list.List
 	reason  string
-	fresh   bool // it must be tried, whatever is free on this node
+	since   time.Time // when it last got a worker on this node, or began to wait
+	fresh   bool      // it must be tried, whatever is free on this node
 	handover
 }
 
@@ -140,7 +141,7 @@ func (l *Ledger) classOf(c *Claim) *class {
 		i, q.accounts = len(q.accounts), append(q.accounts, &account{owner: owner})
 	}
 	a := q.accounts[i]
-	k := &class{key: key, claim: c, account: a}
+	k := &class{key: key, claim: c, account: a, since: l.loop.Now()}
 	at := sort.Search(len(a.classes), func(i int) bool { return l.rank(a.classes[i]) > l.rank(k) })
 	q.classes[key], a.classes = k, slices.Insert(a.classes, at, k)
 	return k

@@ -6,6 +6,7 @@ import (
 
 	"yr/pkg/yr"
 	"yr/scheduler"
+	"yr/scheduler/fair"
 )
 
 // Taking resources back: from idle pool workers, from instances that their workload has offered, and by preemption.
@@ -81,7 +82,7 @@ func (l *Ledger) mayReclaim(c, other *Claim) bool {
 	case !idle || other.Bundle.Group != c.Bundle.Group:
 		return false
 	case other.Instance.IsZero():
-		return c.First || c.Queue == "" || l.loop.Since(since) >= reportIdleAfter || l.usage.MayTake(c.Owner, c.Need, other.Owner, other.plan.Take, true)
+		return c.First || c.Queue == "" || l.loop.Since(since) >= reportIdleAfter || l.usage.MayTake(c.Owner, c.Need, other.Owner, other.plan.Take, fair.Over)
 	case c.Options.GetFurther(), c.Queue != "" && l.usage.Compare(c.Owner, other.Owner) >= 0:
 		return l.loop.Since(since) >= scaleUpAfter
 	}

@@ -160,8 +160,8 @@ func (c *Client) HandleLease(corr uint64, m *wirepb.LeaseRequest) {
 		t.FreeMemory(m.GetSize())
 		err = t.spill.Explain(err)
 		lease.Size = t.opt.Store.Capacity() // a larger request need not be repeated
-		if t.opt.Disk == nil && m.GetSize() <= lease.Size && yr.CodeOf(err) == yr.StoreFull {
-			err = fmt.Errorf("%w; with values.ds_worker.spill=true, objects that nobody reads go to disk", err)
+		if (t.opt.Disk == nil || t.opt.KeysInMemory) && m.GetSize() <= lease.Size && yr.CodeOf(err) == yr.StoreFull {
+			err = fmt.Errorf("%w; with values.ds_worker.spill=true, objects and values of keys that nobody reads go to disk", err)
 		}
 	}
 	c.Send(wire.Leased, corr, &wirepb.Lease{Status: wire.StatusOf(err), Segment: lease.Segment, Generation: lease.Generation, Size: lease.Size})

@@ -23,8 +23,8 @@ func (t *Table) FreeMemory(size uint64) { t.spill.MakeRoom(size) }
 // Capacity is the size of shared memory.
 func (t *Table) Capacity() uint64 { return t.opt.Store.Capacity() }
 
-// Spills reports whether the disk takes further objects.
-func (t *Table) Spills() bool { return t.spill.MayWrite() }
+// Spills reports whether the disk takes further values of keys.
+func (t *Table) Spills() bool { return !t.opt.KeysInMemory && t.spill.MayWrite() }
 
 // ReclaimSlabs asks the processes to return their unused slabs.
 func (t *Table) ReclaimSlabs() {

@@ -65,9 +65,10 @@ type Cluster interface {
 
 // Options configure a Table.
 type Options struct {
-	Store   *store.Store
-	Disk    *store.Disk // nil: objects are not spilled
-	Cluster Cluster     // nil on a standalone node
+	Store        *store.Store
+	Disk         *store.Disk // nil: objects are not spilled
+	KeysInMemory bool        // the values of keys are not spilled
+	Cluster      Cluster     // nil on a standalone node
 }
 
 // Table is the objects of a node.

@@ -196,7 +196,11 @@ func (p *place) Gone(_ context.Context, node yr.Node) bool {
 }
 
 func (p *place) Schedule(_ context.Context, request scheduler.Request) (scheduler.Plan, error) {
-	return scheduler.Place(p.state(), request), nil
+	plan := scheduler.Place(p.state(), request)
+	if plan.Verdict == scheduler.Wait {
+		plan.Node = scheduler.Contend(p.state(), request)
+	}
+	return plan, nil
 }
 
 func (p *place) ScheduleGroup(_ context.Context, g scheduler.Group) (scheduler.GroupPlan, error) {

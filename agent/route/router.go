@@ -74,6 +74,8 @@ type Options struct {
 	Grace      time.Duration // for shutdown hooks that name no time of their own
 	MaxWorkers int           // 0: DefaultMaxWorkers
 
+	KeysInMemory bool // the values of keys are not spilled to Disk
+
 	// Records opens those of a tenant for a session; nil: there are none.
 	Records func(yr.Tenant) Records
 
@@ -127,7 +129,7 @@ func New(opt Options) *Router {
 	})
 	r.peerSessions = peers.NewState(r.peers, r.newPeerSession)
 	r.names = names.New(r.loop, opt.Registry, opt.Cluster)
-	r.objects = objects.New(r.loop, r.peers, objects.Options{Store: opt.Store, Disk: opt.Disk, Cluster: opt.Cluster})
+	r.objects = objects.New(r.loop, r.peers, objects.Options{Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Cluster: opt.Cluster})
 	r.data = r.newData()
 	r.capacity = capacity.New(r.loop, r.peers, capacity.Options{
 		NodeIP: opt.NodeIP, Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices, Cluster: opt.Cluster,

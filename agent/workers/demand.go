@@ -7,6 +7,7 @@ import (
 
 	"yr/agent/calls"
 	"yr/agent/capacity"
+	"yr/agent/loop"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/scheduler"
@@ -167,6 +168,9 @@ func (d *Demand) askLeader() bool {
 		}
 	})
 }
+
+// refused delays the next request to the leader, which would name the same node again.
+func (d *Demand) refused() { d.askAt = d.table.loop.Now().Add(loop.TickBusy) }
 
 // Failed records a worker that did not connect, and reports whether the work should fail.
 func (d *Demand) Failed(w *Worker, cause error) (giveUp bool) {

@@ -1,6 +1,8 @@
 package workers
 
 import (
+	"slices"
+
 	"yr/agent/calls"
 	"yr/agent/groups"
 	"yr/agent/remote"
@@ -87,6 +89,9 @@ func (t *Table) findNode(w *Worker, caller *calls.Caller) (yr.Node, error) {
 }
 
 func (t *Table) acquire(w *Worker) error {
+	if slices.Contains(w.Avoid, t.loop.Node) {
+		return yr.E("start worker", yr.ResourceNotEnough, "another node is being looked for")
+	}
 	if len(t.workers) >= t.opt.MaxWorkers {
 		return yr.E("start worker", yr.ResourceNotEnough, "this node runs %d worker processes, the most it may", t.opt.MaxWorkers)
 	}

@@ -336,6 +336,7 @@ func (p *pool) WorkerTick(w *Worker) {
 
 func (p *pool) WorkerRefused(w *Worker, cause error) {
 	p.starting = without(p.starting, w)
+	p.demand.refused()
 	p.shrunk()
 	if yr.CodeOf(cause) != yr.ResourceNotEnough {
 		p.startFailed(w, cause)

@@ -27,6 +27,7 @@ type Source interface {
 	Streams() []yr.StreamView   // those that live here
 	Remainders() []yr.Remainder // what keeps this node from being empty
 	Why(id string) (yr.Explanation, bool)
+	Holders() []yr.Holding
 	Counters() map[string]uint64
 	DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error
 }

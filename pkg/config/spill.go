@@ -5,6 +5,7 @@ import "path/filepath"
 // Spill says whether and where objects that memory has no room for are kept on disk.
 type Spill struct {
 	On       bool
+	Objects  bool   // without On, the objects of programs are still spilled, but not the values of keys
 	Dir      string // absolute; empty: in the data directory
 	Limit    uint64 // bytes; 0: as much as leaves a twentieth of the file system free
 	FileSize uint64 // bytes
@@ -15,6 +16,7 @@ type Spill struct {
 func (r *reader) spill() Spill {
 	s := Spill{
 		On:       r.truth("values", "ds_worker", "spill"),
+		Objects:  r.truth("values", "ds_worker", "spill_objects"),
 		Dir:      r.text("ds_worker", "args", "spill_directory"),
 		Limit:    uint64(r.atLeast(0, "ds_worker", "args", "spill_size_limit")),
 		FileSize: uint64(r.atLeast(1, "ds_worker", "args", "spill_file_max_size_mb")) << 20,

@@ -51,6 +51,7 @@ type LoadView struct {
 	At       time.Time         `json:"at"`
 	Store    StoreView         `json:"store"`
 	Counters map[string]uint64 `json:"counters"`
+	Holders  []Holding         `json:"holders,omitempty"`
 }
 
 // DataView shows the data system's ring of keys.

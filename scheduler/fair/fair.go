@@ -104,18 +104,32 @@ func (u *Usage) Compare(a, b Owner) int {
 	return cmp.Compare(u.share(a, l, nil, nil), u.share(b, l, nil, nil))
 }
 
+// Turn is the state of a worker's time slice.
+type Turn int
+
+// The states of a time slice.
+const (
+	Running Turn = iota
+	Over
+	Overdue // the taker has waited for long, and gets the worker when its slice is over
+)
+
 // MayTake reports whether a busy worker of holder, which holds held, should give way to one of taker that needs need.
 //
 // A handover must leave the taker below the share that the holder had, so handovers end when the shares are even. A taker
 // that has nothing may take from any holder that keeps something. If there are too few workers for that, accounts take
-// turns: sliceOver says that the worker has had its turn.
-func (u *Usage) MayTake(taker Owner, need yr.Resources, holder Owner, held yr.Resources, sliceOver bool) bool {
+// turns, and the shares decide who waits. An overdue account gets its turn whatever the shares are, so none starves.
+func (u *Usage) MayTake(taker Owner, need yr.Resources, holder Owner, held yr.Resources, turn Turn) bool {
 	l := competeAt(taker, holder)
 	takerHas, holderHas := u.share(taker, l, nil, nil), u.share(holder, l, nil, nil)
 	if u.share(holder, l, nil, held) > 0 && (takerHas == 0 || u.share(taker, l, need, nil) < holderHas) {
 		return true
 	}
-	return sliceOver && l != queues && takerHas < holderHas && u.share(taker, queues, nil, nil) == 0
+	if turn == Running || l == queues || u.share(taker, queues, nil, nil) > 0 {
+		return false
+	}
+	// An instance would never give the resources back.
+	return takerHas < holderHas || turn == Overdue && taker.Queue != "" && u.share(taker, accounts, nil, nil) == 0
 }
 
 // Holders lists the accounts, the largest share first.

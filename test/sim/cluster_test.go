@@ -183,6 +183,14 @@ func (s *simulation) health() error {
 		if m := run.Membership().Slots(); m == nil || slices.ContainsFunc(m.Sync[:], func(state yr.SlotSync) bool { return state != yr.SlotInSync }) {
 			return fmt.Errorf("node %s knows slots whose replica is not in sync", n.name)
 		}
+		// A node that has just rejoined gets its slots with a later map, and each has only one copy while it moves.
+		m := run.Membership().Slots()
+		own := slices.IndexFunc(m.Nodes, func(at yr.SlotNode) bool {
+			return at.ID == yr.Node(n.name) && at.Incarnation == run.Membership().Incarnation()
+		})
+		if own < 0 || !slices.Contains(m.Home[:], uint16(own)) { //nolint:gosec // a few nodes
+			return fmt.Errorf("node %s has no slots yet", n.name)
+		}
 	}
 	leader, err := s.leader()
 	if err != nil {

@@ -130,6 +130,7 @@ def _connect(conf: Config, endpoint: Endpoint | Remote) -> Runtime:
             namespace=conf.ns,
             recycle_ms=int(conf.recycle_time * 1000),
             max_workers=conf.max_task_instance_num,
+            priority=conf.priority or 0,
             code_paths=_job.code_paths(_settings.code_paths(conf)),
             interpreter=_job.interpreter(),
             env_vars=_settings.worker_environment(conf),

@@ -95,6 +95,7 @@ class Config:
         logger: used instead of the SDK's own logger.
         runtime_id: ``driver`` in a driver.
         max_task_instance_num: most stateless workers of this job; -1 is no cap.
+        priority: -10 to 10; each step doubles the program's share of a full cluster. ``YR_PRIORITY``, else 0.
         load_paths: where workers look for modules, first first.
         rpc_timeout: seconds.
         enable_mtls: ``YR_ENABLE_MTLS``, else False.
@@ -174,6 +175,7 @@ class Config:
     log_to_driver: bool = False
     dedup_logs: bool = True
     auth_token: str = ""
+    priority: int | None = None
 
 
 class ConsistencyType(Enum):

@@ -186,7 +186,7 @@ func (h *Hosts) acquire(t *actors.Type) (least *process) {
 	defer h.mu.Unlock()
 	p := h.pools[t.CodeID]
 	if p == nil {
-		c := new(code)
+		c := &code{class: t.Name}
 		_ = json.Unmarshal(t.Code, c) // Classes.Types encoded it
 		p = pool.NewPool(&h.workload, func() *process { return &process{workers: h.workers, code: c, ready: make(chan struct{})} })
 		h.pools[t.CodeID] = p
@@ -242,7 +242,7 @@ func (p *process) Start(ctx context.Context) (pool.Process, error) {
 		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Language: yr.Python, Module: hostModule, Class: hostClass, Args: []any{c.Pickle},
 		Options: yr.InvokeOptions{
 			CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second,
-			Account: "actors",
+			Account: "actor " + c.class,
 			EnvVars: map[string]string{"YR_LAZY_THREADS": "1"}, // starting all threads would delay an actor that moves here
 		},
 	})

@@ -40,6 +40,11 @@ class Codes:
         self._objects: dict[bytes, ObjectRef] = {}  # code id -> the object that holds the code, if it is large
         self._captured: dict[bytes, list[ObjectRef]] = {}  # code id -> references inside it
 
+    def forget(self, code_ids: set[bytes]) -> None:
+        """Release the objects that hold large functions which the session no longer defines."""
+        for code_id in code_ids:
+            self._objects.pop(code_id, None)
+
     def fields(self, code: Code | Symbol) -> dict[str, Any]:
         """Return the fields of DEFINE and CREATE that say what the code is."""
         if isinstance(code, Symbol):

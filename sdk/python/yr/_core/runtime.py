@@ -22,6 +22,7 @@ from .code import LANGUAGE, Code, Codes, Symbol
 from .connection import ConnectError, SessionLost
 from .current import current as current, require as require, set_current as set_current
 from .durable import Durable
+from .function_table import Definitions
 from .groups import Groups
 from .ids import Sequence, new_prefix
 from .inbox import Inbox
@@ -55,7 +56,6 @@ class Runtime(Values):
         self.assignment: dict | None = None
         self.pid = os.getpid()
         self._calls = session.calls
-        self._defined: dict = {}  # (code id, options, initializer) -> (number, DEFINE frame)
         self._streams: Streams | None = None
         self._measures: Measures | None = None
         self._groups: Groups | None = None
@@ -68,7 +68,8 @@ class Runtime(Values):
         self.state: Any = None  # of the instance that this process hosts: yr._worker.state.State
         self.result_max = INLINE_ARGS_MAX  # bytes of a result that travels inline
         session.housekeeping = self._memory.housekeeping
-        self._inbox = Inbox(session, self._memory, self._instances, self._defined)
+        self._definitions = Definitions(session, self._codes, self._numbers)
+        self._inbox = Inbox(session, self._memory, self._instances, self._definitions.frames)
         session.resume_state = lambda: {"leases": self.leases()}
 
     # ---- life
@@ -87,6 +88,7 @@ class Runtime(Values):
         namespace: str = "",
         recycle_ms: int = 2000,
         max_workers: int = -1,
+        priority: int = 0,
         code_paths: Any = (),
         env_vars: dict | None = None,
         function: str = "",
@@ -121,6 +123,7 @@ class Runtime(Values):
             "namespace": namespace,
             "recycle_ms": recycle_ms,
             "max_workers": max_workers,
+            "priority": priority,
             "command": command,
             "has_progress_page": progress_fd >= 0,
             "env_vars": dict(env_vars or {}),
@@ -256,25 +259,7 @@ class Runtime(Values):
 
     def define(self, code: Code | Symbol, options: dict) -> int:
         """Give a function a number in this session; the same function and options give the same number."""
-        options = dict(options)
-        initializer = options.pop("initializer", b"")
-        encoded = control.encode(control.OPTIONS, options)
-        key = (code.code_id, encoded, initializer)
-        with self._define_lock:
-            known = self._defined.get(key)
-            if known:
-                return known[0]
-            number = self._numbers()
-            message = {
-                "number": number,
-                "options": options,
-                "initializer": initializer,
-                **self._codes.fields(code),
-            }
-            frame = wire.frame(wire.DEFINE, control.encode(control.FUNCTION, message))
-            self._defined[key] = (number, frame)
-            self.session.out.append(frame)
-            return number
+        return self._definitions.define(code, options)
 
     def invoke(
         self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", deadline_us: int = 0
