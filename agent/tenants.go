@@ -72,8 +72,7 @@ func (l *tenantLauncher) Start(spec launch.Spec) {
 	if l.recent == nil || len(l.recent) >= maxRemembered {
 		l.older, l.recent = l.recent, map[string]yr.Tenant{}
 	}
-	tenant := yr.Tenant(spec.Env["YR_TENANT_ID"])
-	l.recent[spec.Worker.String()], l.recent[spec.Env["INSTANCE_ID"]] = tenant, tenant
+	l.recent[spec.Worker.String()], l.recent[spec.Env["INSTANCE_ID"]] = spec.Tenant, spec.Tenant
 	l.mu.Unlock()
 	l.Launcher.Start(spec)
 }

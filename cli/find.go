@@ -18,6 +18,7 @@ import (
 	"yr/pkg/discovery"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
@@ -41,6 +42,9 @@ func (w Where) Ask() (*client.Client, error) {
 		f, err := w.FindAlive()
 		if err != nil {
 			return nil, err
+		}
+		if token := cmp.Or(w.Token, os.Getenv("YR_TOKEN")); tokens.Is(token) { // it reduces the local user's rights
+			return client.Unix(f.APISocket).As(token), nil
 		}
 		return client.Unix(f.APISocket), nil
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
 )
@@ -16,6 +17,9 @@ import (
 // one of this machine. The caller closes it.
 func (w Where) Keys(ctx context.Context, tenant string) (*datasystem.Client, error) {
 	o := datasystem.Options{Tenant: tenant}
+	if token := os.Getenv("YR_TOKEN"); tokens.Is(token) {
+		o.Token = token
+	}
 	if w.Address != "" {
 		address, err := nodeAddress(w.Address)
 		if err != nil {

@@ -44,6 +44,13 @@ func RevokeToken(ctx context.Context, c *client.Client, idOrText string, out *Ou
 	revoke := c.RevokeToken
 	if tokens.Is(idOrText) {
 		revoke = c.AbandonToken
+		if self, err := c.WhoAmI(ctx); err == nil && self.Tenant == "" { // so that the audit log names the administrator
+			holder, err := c.CheckToken(ctx, idOrText)
+			if err != nil {
+				return err
+			}
+			revoke, idOrText = c.RevokeToken, holder.ID
+		}
 	}
 	t, err := revoke(ctx, idOrText)
 	if err != nil {

@@ -72,7 +72,7 @@ func (t *target) remoteFlags(c *cobra.Command) *cobra.Command {
 
 // defaultTenant makes a command mean the tenant of its token, unless --tenant names one.
 func (t *target) defaultTenant(flag *pflag.Flag) {
-	if flag == nil || flag.Changed || t.Address == "" {
+	if flag == nil || flag.Changed {
 		return
 	}
 	token, _ := t.token.read() // resolve reports the error
@@ -86,9 +86,6 @@ func (a *app) resolve(t *target) (cli.Where, error) {
 	var err error
 	if t.Token, err = t.token.read(); err != nil {
 		return t.Where, err
-	}
-	if t.Address == "" && tokens.Is(t.Token) { // the socket would ignore it, and let the command do everything
-		return t.Where, usagef("a tenant's token needs --address HOST:PORT; without it the command runs as the local user")
 	}
 	if t.Address == "" {
 		return t.Where, nil

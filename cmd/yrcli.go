@@ -78,7 +78,7 @@ func (y *yrcliApp) command() *cobra.Command {
 			*into = cmp.Or(*into, os.Getenv(variable))
 		}
 		y.server.Token = cmp.Or(y.server.Token, os.Getenv("YR_TOKEN"))
-		if !flags.Changed("user") && y.server.Address != "" {
+		if !flags.Changed("user") {
 			y.tenant = cmp.Or(tokens.TenantOf(y.server.Token), y.tenant)
 		}
 		y.server.AuthType, y.out.Verbose = cmp.Or(y.server.AuthType, "mutual"), strings.EqualFold(*level, "DEBUG")

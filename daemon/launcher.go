@@ -18,11 +18,13 @@ func (d *Daemon) openLauncher(ctx context.Context, logs *telemetry.Logs) (Launch
 		Socket: p.Dir.Socket(), LogDir: p.Dir.Logs(), RunDir: p.Dir.Workers(),
 		Env: workerEnv(os.Environ(), s), Log: logs.For("function_agent"), Logs: s.WorkerLogs,
 		SharedDirs: filepath.Join(s.DataDir, "shared"),
-		Unpack:     func(ctx context.Context, uri, job string) (string, error) { return d.packages.Dir(ctx, uri, job) },
-		Memory:     memoryLeft(s),
-		OnStarted:  func(worker yr.ID, pid int, err error) { d.agent.WorkerStarted(worker, pid, err) },
-		OnWaiting:  func(worker yr.ID, why string) { d.agent.WorkerWaits(worker, why) },
-		OnExit:     func(e launch.Exit) { d.agent.WorkerExited(e) },
+		Unpack: func(ctx context.Context, t yr.Tenant, uri, job string) (string, error) {
+			return d.packages.DirFor(ctx, t, uri, job)
+		},
+		Memory:    memoryLeft(s),
+		OnStarted: func(worker yr.ID, pid int, err error) { d.agent.WorkerStarted(worker, pid, err) },
+		OnWaiting: func(worker yr.ID, why string) { d.agent.WorkerWaits(worker, why) },
+		OnExit:    func(e launch.Exit) { d.agent.WorkerExited(e) },
 	})
 	if err != nil {
 		return nil, err

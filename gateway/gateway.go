@@ -295,7 +295,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	own.Register(mux)
 	g.registerOwn(mux)
 	iam.Handler{Tokens: o.Tokens, Audit: o.Audit}.Register(mux)
-	packagesapi.Register(mux, o.Packages, o.Records)
+	packagesapi.Register(mux, o.Packages)
 	jobsapi.Register(mux, o.Submitted)
 	if o.Services != nil { // else the node runs nobody's code
 		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances}.Register(mux)

@@ -166,7 +166,7 @@ func TestTenants(t *testing.T) {
 			{"POST /yr/v1/tasks", `{"queue": {queue}, "inputs": [""], "delay": 600}`}, {"POST /yr/v1/tasks/values", `{"queue": {queue}, "value": "eA=="}`},
 			{"GET /yr/v1/tasks/functions?project=project-{name}&name=task-{name}"}, {"PATCH /yr/v1/tasks/projects", `{"name": "project-{name}", "retention": 999}`},
 			{"GET /actors/Counter-{name}"}, {"GET /actors/Counter-{name}/one"}, {"POST /actors/Counter-{name}/one/add", "1"}, {"GET /actors/Counter-{name}/one/history"},
-			{"POST /actors?topic=topic-{name}", "1"}, {"GET /yr/v1/actors/dead-letters?system=Counter-{name}"},
+			{"GET /yr/v1/actors/dead-letters?system=Counter-{name}"},
 		} {
 			for _, of := range []*tenant{shop, bank} {
 				names := []string{"{name}", of.name, "{urn}", of.urn()}
@@ -175,7 +175,11 @@ func TestTenants(t *testing.T) {
 				}
 				fill := strings.NewReplacer(names...).Replace
 				a := d.Ask(fill(row[0]), fill(row[1]), as)
-				require.Equal(t, map[*tenant]int{shop: http.StatusOK, bank: http.StatusForbidden}[of], a.Status, "%s: %s", fill(row[0]), a.Body)
+				want := map[*tenant]int{shop: http.StatusOK, bank: http.StatusForbidden}[of]
+				if of == bank && strings.Contains(row[0], "Counter") { // the name means a class of the shop
+					want = http.StatusNotFound
+				}
+				require.Equal(t, want, a.Status, "%s: %s", fill(row[0]), a.Body)
 			}
 		}
 		for request, body := range map[string]string{
@@ -185,12 +189,8 @@ func TestTenants(t *testing.T) {
 			"DELETE " + harness.FunctionsPath + "/" + bank.urn():                            "",
 			"POST /yr/v1/tasks/" + bank.ids["task"] + "/cancel":                             "",
 			"DELETE /yr/v1/tasks/projects?name=project-bank":                                "",
-			"POST /yr/v1/tasks/functions":                                                   `{"function": {"project": "project-bank", "name": "mine"}}`,
 			"POST /yr/v1/tasks/functions?":                                                  `{"function": {"project": "new", "name": "mine", "environment": {"tenant": "bank"}}}`,
-			"PUT /actors":                                                                   `{"classes": [{"name": "Counter-bank"}]}`,
-			"PUT /actors?":                                                                  `{"classes": [{"name": "Ear", "topics": {"topic-bank": ["hear"]}}]}`,
 			"PUT /actors?&":                                                                 `{"code": {"tenant": "bank"}}`,
-			"PUT /api/packages/ds/code-bank":                                                harness.Zip(map[string]string{"a": "other"}),
 		} {
 			d.Ask(request, body, as).Fails(http.StatusForbidden, int(yr.Unauthorized), "the token is for tenant shop")
 		}
@@ -203,7 +203,7 @@ func TestTenants(t *testing.T) {
 		require.Contains(t, d.Ask("GET /yr/v1/actors/dead-letters", nil, d.Token()).Body, "Counter-bank")
 
 		d.Ask("DELETE /actors/Counter-bank", nil, harness.As(bank.developer)).OK()
-		require.Equal(t, http.StatusForbidden, d.Ask("PUT /actors", `{"classes": [{"name": "Counter-bank"}]}`, as).Status, "its states are still the bank's")
+		require.Equal(t, http.StatusForbidden, d.Ask("GET /actors/Counter-bank/one", nil, as).Status, "its states are still the bank's")
 		d.Ask("GET /actors/Counter-bank", nil, harness.As(bank.viewer)).OK()
 	})
 
@@ -234,6 +234,20 @@ func TestTenants(t *testing.T) {
 		d.Ask("DELETE "+path, nil, as).OK()
 		d.Ask("GET "+path, nil, harness.As(bank.developer)).OK()
 		require.Equal(t, http.StatusNotFound, d.Ask("GET "+path, nil, as).Status)
+	})
+
+	step("each tenant has its own package of a name", func(t *testing.T, c *harness.Cluster, d described) {
+		const uri, missing = "ds://code-bank", "tenant shop has not uploaded it"
+		job := yr.Submission{ID: "reader", Command: "cat a", WorkingDir: uri}
+		require.Contains(t, d.Ask("POST /yr/v1/jobs", job, as).Body, missing)
+		require.Contains(t, d.Ask("POST "+harness.FunctionsPath, d.Describe("g", harness.JSON{"codePath": uri}), as).Body, missing)
+		d.Ask("PUT /api/packages/ds/code-bank", harness.Zip(map[string]string{"a": "shop"}), as).OK()
+		for _, of := range []*tenant{shop, bank} {
+			d.Ask("POST /yr/v1/jobs", job, harness.As(of.developer)).OK()
+			require.Equal(t, of.name, strings.TrimSpace(c.MustYr("job", "logs", "reader", "--follow", "--token", of.viewer.Text)))
+		}
+		d.Ask("DELETE /api/packages/ds/code-bank", nil, as).OK()
+		d.Ask("GET /api/packages/ds/code-bank", nil, harness.As(bank.developer)).OK()
 	})
 
 	step("calls", func(t *testing.T, c *harness.Cluster, d described) {
@@ -283,7 +297,8 @@ func TestTenants(t *testing.T) {
 			require.Contains(t, r.Out, row.says)
 		}
 		require.Contains(t, withToken(c, shop.viewer, bin, "undeploy", "demo/echo", at).Err, "the role viewer may not")
-		require.Contains(t, c.Yr("token", "list", "--token", shop.viewer.Text).Err, "needs --address")
+		require.Contains(t, c.Yr("token", "list", "--token", shop.viewer.Text).Err, "the role viewer may not")
+		require.Contains(t, withToken(c, shop.viewer, bin, "undeploy", "demo/echo", "--log-dir-prefix", c.Prefix).Err, "the role viewer may not")
 		c.Run(`
 from yr.datasystem import KVClient
 developer, user, address = sys.argv[1:]
@@ -331,6 +346,7 @@ with fails(Exception, "role user may not open a session"):
 			_, err = io.ReadAll(lines)
 			require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 			c.MustYr("token", "revoke", of.developer.Text)
+			require.Equal(t, fmt.Sprint("uid ", os.Getuid()), d.Ask("GET /yr/v1/audit", nil, d.Token()).Field("items", 0, "who"))
 			of.program.Says("ended")
 			of.program.MustEnd()
 		}

@@ -60,7 +60,7 @@ type Options struct {
 	SharedDirs string
 	// Unpack returns the directory with the files of a package, which may take its time; nil: there are no packages.
 	// Workers with the same copyFor share one.
-	Unpack func(ctx context.Context, uri, copyFor string) (string, error)
+	Unpack func(ctx context.Context, tenant yr.Tenant, uri, copyFor string) (string, error)
 	// Memory says how much real memory the node has left; nil: no worker is ended for lack of it.
 	Memory func() memory.Node
 

@@ -139,9 +139,9 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 func (l *Launcher) workingDir(ctx context.Context, w *worker, want *RuntimeEnv) (_ string, err error) {
 	named := want.WorkingDir
 	if packages.IsURI(named) && l.opt.Unpack != nil {
-		w.unpacked, err = l.opt.Unpack(ctx, named, want.CopyFor)
+		w.unpacked, err = l.opt.Unpack(ctx, w.spec.Tenant, named, want.CopyFor)
 		if err == nil && want.CopyFor != "" && !want.None() { // an environment serves every job with this package
-			w.source, err = l.opt.Unpack(ctx, named, "")
+			w.source, err = l.opt.Unpack(ctx, w.spec.Tenant, named, "")
 		}
 		return w.unpacked, err
 	}

@@ -72,7 +72,7 @@ func (p *localProcess) launch() {
 	w, j, o := p.w, p.w.Job, p.w.Options
 	p.token = yr.NewID().String() + yr.NewID().String()
 	spec := launch.Spec{
-		Worker: w.ID, Token: p.token, Job: j.ID, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
+		Worker: w.ID, Token: p.token, Job: j.ID, Tenant: j.Tenant, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
 		Env: w.environment(), Dir: j.Dir, Note: w.note(), Class: ShortName(w.Class), Need: capacity.NeedOf(o),
 		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(),
 	}
@@ -106,6 +106,9 @@ func (w *Worker) environment() map[string]string {
 	env["YR_RUNTIME_ID"] = "runtime-" + w.ID.String()
 	env["YR_JOB_ID"] = string(j.ID)
 	env["YR_TENANT_ID"] = string(j.Tenant)
+	if j.Tenant != yr.DefaultTenant { // the data clients of all SDKs read it
+		env["DATASYSTEM_TENANT_ID"] = cmp.Or(env["DATASYSTEM_TENANT_ID"], string(j.Tenant))
+	}
 	env["NODE_ID"] = string(t.loop.Node)
 	env["HOST_IP"] = t.opt.NodeIP
 	if !w.Instance.IsZero() {

@@ -34,7 +34,7 @@ const connecting = "connect"
 func (s Server) Connect() (*client.Client, error) {
 	if s.Address == "" {
 		info := cmp.Or(os.Getenv("YR_MASTER_INFO_PATH"), filepath.Join(discovery.CurrentPrefix(), session.MasterInfo))
-		c, err := cli.Where{Prefix: filepath.Dir(info)}.Ask()
+		c, err := cli.Where{Prefix: filepath.Dir(info), Token: s.Token}.Ask()
 		if err != nil {
 			return nil, yr.E(connecting, yr.InitConnection, "no cluster runs under %s; name one with --server-address HOST:PORT", filepath.Dir(info))
 		}

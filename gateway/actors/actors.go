@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -53,12 +52,9 @@ func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, actors.MaxValue)
-			id := yr.Actor{System: r.PathValue("system"), Name: r.PathValue("name")}
+			system, err := h.system(r, r.PathValue("system"))
+			id := yr.Actor{System: system, Name: r.PathValue("name")}
 			var v any
-			var err error
-			if id.System != "" {
-				err = h.owners.check(r.Context(), id.System, false)
-			}
 			if err == nil {
 				v, err = route(r, id)
 			}
@@ -72,6 +68,15 @@ func Register(mux *http.ServeMux, a *actors.Actors, records durable.Store) {
 			}
 		})
 	}
+}
+
+// system returns the stored name of a system that a request names, if the request may use it.
+func (h handler) system(r *http.Request, name string) (string, error) {
+	stored, err := h.actors.Systems.Stored(r.Context(), httpapi.NamedTenant(r), name)
+	if err == nil && stored != "" {
+		err = h.owners.check(r.Context(), stored)
+	}
+	return stored, err
 }
 
 func invalid(format string, args ...any) error {
@@ -94,19 +99,22 @@ func (h handler) register(r *http.Request, _ yr.Actor) (any, error) {
 		return nil, yr.Wrap("read the classes", yr.ParamInvalid, err)
 	}
 	ctx, own := r.Context(), httpapi.CallerTenant(r.Context())
-	classes.Code.Tenant = cmp.Or(classes.Code.Tenant, string(own))
+	classes.Code.Tenant = cmp.Or(classes.Code.Tenant, string(httpapi.NamedTenant(r)))
 	if own != "" && classes.Code.Tenant != string(own) {
 		return nil, httpapi.WrongTenant(own, "the code's tenant", classes.Code.Tenant)
 	}
 	var names []string
-	for _, class := range classes.Classes {
-		names = append(names, class.Name)
-		if err := cmp.Or(h.owners.check(ctx, class.Name, true), h.owners.checkTopics(ctx, slices.Collect(maps.Keys(class.Topics))...)); err != nil {
-			return nil, err
+	types := classes.Types()
+	for _, t := range types {
+		if tenant := httpapi.NamedTenant(r); tenant != "" {
+			if err := h.owners.claim(ctx, tenant, t); err != nil {
+				return nil, err
+			}
 		}
+		names = append(names, t.Name)
 	}
 	httpapi.SetAuditSubject(ctx, strings.Join(names, ", "))
-	return nil, h.actors.Register(classes.Types(), nil)
+	return nil, h.actors.Register(types, nil)
 }
 
 func (h handler) unregister(r *http.Request, id yr.Actor) (any, error) {
@@ -179,6 +187,13 @@ func (h handler) call(r *http.Request, id yr.Actor) (any, error) {
 	if q.Has("callers") && json.Unmarshal([]byte(q.Get("callers")), &m.Callers) != nil {
 		return nil, invalid("?callers=%.80q is no JSON list of actors", q.Get("callers"))
 	}
+	for i, caller := range m.Callers {
+		system, name, _ := strings.Cut(caller, "/")
+		if system, err = h.actors.Systems.Stored(r.Context(), httpapi.NamedTenant(r), system); err != nil {
+			return nil, err
+		}
+		m.Callers[i] = system + "/" + name
+	}
 	result, err := h.actors.Call(r.Context(), m)
 	value := h.schema.json(r.Context(), result.Value)
 	if withNotes {
@@ -197,7 +212,10 @@ func (h handler) publish(r *http.Request, _ yr.Actor) (any, error) {
 	if m.Topic == "" {
 		return nil, invalid("POST /actors publishes, and needs ?topic=; a call goes to /actors/SYSTEM/NAME/ACTION")
 	}
-	if err := h.owners.checkTopics(r.Context(), m.Topic); err != nil {
+	if m.Topic, err = h.actors.Topics.Stored(r.Context(), httpapi.NamedTenant(r), m.Topic); err != nil {
+		return nil, err
+	}
+	if err := h.owners.checkTopic(r.Context(), m.Topic); err != nil {
 		return nil, err
 	}
 	return nil, h.actors.Send(r.Context(), m)

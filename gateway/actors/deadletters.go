@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"net/http"
-	"net/url"
 	"slices"
 
 	"yr/gateway/httpapi"
@@ -17,21 +16,17 @@ import (
 
 const deadPath = "/yr/v1/actors/dead-letters"
 
-func selection(q url.Values) actors.Selection {
-	return actors.Selection{Actor: yr.Actor{System: q.Get("system"), Name: q.Get("name")}, ID: q.Get("id")}
-}
-
-// allowedSystems returns the systems whose dead letters a request may access, or nil if there is no restriction.
-func (h handler) allowedSystems(ctx context.Context, of actors.Selection) ([]string, error) {
-	tenant := httpapi.CallerTenant(ctx)
-	switch {
-	case tenant == "":
-		return nil, nil
-	case of.System != "":
-		return nil, h.owners.check(ctx, of.System, false)
+// selection returns the dead letters that a request names, and the systems that it may access; nil means no restriction.
+func (h handler) selection(r *http.Request) (of actors.Selection, only []string, err error) {
+	q, tenant := r.URL.Query(), httpapi.NamedTenant(r)
+	of.Name, of.ID = q.Get("name"), q.Get("id")
+	of.System, err = h.system(r, q.Get("system"))
+	seesAll := tenant == "" || tenant == yr.DefaultTenant && httpapi.CallerTenant(r.Context()) == ""
+	if err != nil || of.System != "" || seesAll {
+		return of, nil, err
 	}
-	own, err := h.owners.systemsOf(tenant)
-	return append([]string{}, own...), err
+	only, err = h.owners.systemsOf(tenant)
+	return of, append([]string{}, only...), err
 }
 
 func (h handler) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
@@ -41,12 +36,12 @@ func (h handler) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 	if err != nil {
 		err = invalid("?after=%.40q is not the \"next\" of a page", q.Get("after"))
 	}
-	only, denial := h.allowedSystems(r.Context(), selection(q))
+	of, only, denial := h.selection(r)
 	if err = errors.Join(badLimit, err, denial); err != nil {
 		return nil, err
 	}
 	page, size, last := yr.ActorPage[yr.DeadLetter]{Items: []yr.DeadLetter{}}, 0, ""
-	for l, err := range h.actors.DeadLetters(selection(q), string(after)) {
+	for l, err := range h.actors.DeadLetters(of, string(after)) {
 		if err == nil && only != nil && !slices.Contains(only, l.System) {
 			continue
 		}
@@ -66,14 +61,13 @@ func (h handler) deadLetters(r *http.Request, _ yr.Actor) (any, error) {
 // deadLetterAction returns the route that retries or discards dead letters.
 func (h handler) deadLetterAction(action func(context.Context, actors.Selection) (int, error)) func(*http.Request, yr.Actor) (any, error) {
 	return func(r *http.Request, _ yr.Actor) (any, error) {
-		of := selection(r.URL.Query())
+		of, only, err := h.selection(r)
+		if err != nil {
+			return nil, err
+		}
 		all, err := httpapi.Flag(r.URL.Query(), "all")
 		if err != nil || all == (of.ID != "") {
 			return nil, errors.Join(err, invalid("name the dead letters with either ?id=ID or ?all"))
-		}
-		only, err := h.allowedSystems(r.Context(), of)
-		if err != nil {
-			return nil, err
 		}
 		if only == nil {
 			count, err := action(r.Context(), of)

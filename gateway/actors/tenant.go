@@ -3,17 +3,16 @@ package actors
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
-	"sync"
 
 	"yr/gateway/httpapi"
 	"yr/pkg/durable"
+	"yr/pkg/tenancy"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
 )
 
-// Systems and topics have one namespace in the cluster. A system belongs to the tenant that registered its class; those of
+// The names here are stored names. A system belongs to the tenant that registered its class; those of
 // Spawn's SDKs belong to the default tenant. States outlive a registration, so the owner is noted when it ends.
 
 const formerOwners = "access/actors/" // SYSTEM: its tenant when it was unregistered
@@ -21,26 +20,6 @@ const formerOwners = "access/actors/" // SYSTEM: its tenant when it was unregist
 type owners struct {
 	actors  *actors.Actors
 	records durable.Store
-	parsed  sync.Map // system: parsedCode. Code holds a pickle, which is too long to read for each call.
-}
-
-type parsedCode struct {
-	id     string
-	tenant yr.Tenant
-}
-
-func (o *owners) ofType(t *actors.Type) yr.Tenant {
-	if t.Code == nil {
-		return yr.DefaultTenant
-	}
-	if known, ok := o.parsed.Load(t.System); ok && known.(parsedCode).id == t.CodeID {
-		return known.(parsedCode).tenant
-	}
-	var code struct{ Tenant yr.Tenant }
-	_ = json.Unmarshal(t.Code, &code) // it was written as JSON
-	tenant := cmp.Or(code.Tenant, yr.DefaultTenant)
-	o.parsed.Store(t.System, parsedCode{t.CodeID, tenant})
-	return tenant
 }
 
 // ofSystem returns the tenant that owns a system, or "" if the name is unused.
@@ -50,7 +29,7 @@ func (o *owners) ofSystem(ctx context.Context, system string) (yr.Tenant, error)
 		return "", err
 	}
 	if at := slices.IndexFunc(types, func(t *actors.Type) bool { return t.System == system }); at >= 0 {
-		return o.ofType(types[at]), nil
+		return types[at].Tenant(), nil
 	}
 	stored, _, err := o.actors.List(system, "", 1)
 	if err != nil || len(stored) == 0 {
@@ -60,18 +39,18 @@ func (o *owners) ofSystem(ctx context.Context, system string) (yr.Tenant, error)
 	return cmp.Or(yr.Tenant(former.Value), yr.DefaultTenant), yr.Wrap("actors", yr.Communication, err)
 }
 
-// check rejects a tenant's token that names another tenant's system. Only a registration may name an unused system, because a
+// check rejects a tenant's token that names another tenant's system. It also rejects an unused system, because a
 // message to it would be delivered to whichever tenant registers it later.
-func (o *owners) check(ctx context.Context, system string, mayBeFree bool) error {
+func (o *owners) check(ctx context.Context, system string) error {
 	own := httpapi.CallerTenant(ctx)
 	if own == "" {
 		return nil
 	}
-	if t := o.actors.KnownClass(system); t != nil && !mayBeFree && o.ofType(t) == own {
+	if o.actors.Systems.UseOf(own, system) == tenancy.Own {
 		return nil
 	}
 	switch owner, err := o.ofSystem(ctx, system); {
-	case err != nil, owner == own, owner == "" && mayBeFree:
+	case err != nil, owner == own:
 		return err
 	case owner == "":
 		return yr.E("actors", yr.InstanceNotFound, "tenant %s has no system %.40q; see `yr actors types`", own, system)
@@ -79,18 +58,43 @@ func (o *owners) check(ctx context.Context, system string, mayBeFree bool) error
 	return httpapi.WrongTenant(own, "system", system)
 }
 
-// checkTopics refuses topics that actors of another tenant subscribe to.
-func (o *owners) checkTopics(ctx context.Context, topics ...string) error {
+// claim gives a type the stored names of its system and topics.
+func (o *owners) claim(ctx context.Context, tenant yr.Tenant, t *actors.Type) (err error) {
+	t.System, err = o.actors.Systems.Claim(ctx, tenant, t.System, func(stored string) (tenancy.Use, error) {
+		switch owner, err := o.ofSystem(ctx, stored); owner {
+		case "":
+			return tenancy.Unused, err
+		case tenant:
+			return tenancy.Own, err
+		default:
+			return tenancy.Foreign, err
+		}
+	})
+	if err != nil {
+		return err
+	}
+	topics := map[string][]string{}
+	for topic, actions := range t.Topics {
+		topic, err = o.actors.Topics.Claim(ctx, tenant, topic, func(stored string) (tenancy.Use, error) { return o.actors.Topics.UseOf(tenant, stored), nil })
+		if err != nil {
+			return err
+		}
+		topics[topic] = actions
+	}
+	t.Name, t.Topics = t.System, topics
+	return nil
+}
+
+// checkTopic rejects a tenant's token that names a topic to which actors of another tenant subscribe.
+func (o *owners) checkTopic(ctx context.Context, topic string) error {
 	own := httpapi.CallerTenant(ctx)
-	if own == "" || len(topics) == 0 {
+	if own == "" {
 		return nil
 	}
 	types, err := o.actors.Registered()
 	for _, t := range types {
-		for _, topic := range topics {
-			if _, subscribes := t.Topics[topic]; subscribes && o.ofType(t) != own {
-				return httpapi.WrongTenant(own, "topic", topic)
-			}
+		if _, subscribes := t.Topics[topic]; subscribes && t.Tenant() != own {
+			return httpapi.WrongTenant(own, "topic", topic)
 		}
 	}
 	return err
@@ -100,7 +104,7 @@ func (o *owners) checkTopics(ctx context.Context, topics ...string) error {
 func (o *owners) systemsOf(tenant yr.Tenant) (systems []string, _ error) {
 	types, err := o.actors.Registered()
 	for _, t := range types {
-		if o.ofType(t) == tenant {
+		if t.Tenant() == tenant {
 			systems = append(systems, t.System)
 		}
 	}

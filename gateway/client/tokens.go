@@ -50,3 +50,8 @@ func (c *Client) Audit(ctx context.Context, tenant yr.Tenant, from string, limit
 	q.Set("from", from)
 	return page, c.at.Get(ctx, "/yr/v1/audit", q, &page)
 }
+
+// As returns a client that sends a tenant's token with every request.
+func (c *Client) As(token string) *Client {
+	return &Client{c.at.With(http.Header{"Authorization": {"Bearer " + token}})}
+}

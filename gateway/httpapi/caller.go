@@ -33,6 +33,9 @@ func Caller(ctx context.Context) tokens.Token {
 // CallerTenant returns the tenant that a request is confined to, or "" for an administrator.
 func CallerTenant(ctx context.Context) yr.Tenant { return Caller(ctx).Tenant }
 
+// NamedTenant returns the tenant in which the names of a request are meant: that of its token, or of its program. It may be empty.
+func NamedTenant(r *http.Request) yr.Tenant { return yr.Tenant(r.Header.Get("X-Tenant-Id")) }
+
 // SeesSecrets reports whether the response may hold the values of environment variables.
 func SeesSecrets(ctx context.Context) bool {
 	role := Caller(ctx).Role

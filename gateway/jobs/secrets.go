@@ -31,6 +31,11 @@ func (d redacted) List(ctx context.Context, tenant yr.Tenant) ([]yr.SubmissionVi
 }
 
 func (d redacted) Submit(ctx context.Context, s yr.Submission) (yr.SubmissionView, error) {
+	if tenant := httpapi.CallerTenant(ctx); tenant != "" {
+		if err := d.ResolvePackage(ctx, tenant, &s); err != nil {
+			return yr.SubmissionView{}, err
+		}
+	}
 	v, err := d.Jobs.Submit(ctx, s)
 	httpapi.SetAuditSubject(ctx, v.ID)
 	return v, err

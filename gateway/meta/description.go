@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
@@ -161,8 +162,13 @@ func (h Handler) locate(r *http.Request, b *description, f *yr.Function) (err er
 		return functions.Invalid.Errorf("storageType is %.40q; local, copy, working_dir and s3 are possible, and `yr deploy` uploads code from any machine", storage)
 	case b.CodePath == "":
 	case packages.IsStored(b.CodePath):
-		f.CodePath, f.Package = "", b.CodePath
-		_, err = h.Packages.Find(r.Context(), b.CodePath)
+		uploader := httpapi.CallerTenant(r.Context())
+		if b.CodePath == f.Package { // an update may keep a package that an administrator has deployed
+			uploader = ""
+		}
+		var p packages.Package
+		p, err = h.Packages.FindFor(r.Context(), uploader, b.CodePath)
+		f.CodePath, f.Package = "", p.URI
 	case packages.IsURI(b.CodePath):
 		f.CodePath, f.Package, err = "", b.CodePath, packages.CheckURI(b.CodePath)
 	case storage == "copy" && filepath.IsAbs(b.CodePath):

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
-	"yr/pkg/durable"
 	"yr/pkg/packages"
 )
 
@@ -16,16 +15,15 @@ import (
 const uploadIdleTimeout = 30 * time.Second
 
 type handler struct {
-	store   *packages.Store
-	records durable.Store
+	store *packages.Store
 }
 
 // Register adds the routes; without a store there are none.
-func Register(mux *http.ServeMux, store *packages.Store, records durable.Store) {
+func Register(mux *http.ServeMux, store *packages.Store) {
 	if store == nil {
 		return
 	}
-	h := handler{store, records}
+	h := handler{store}
 	mux.HandleFunc("GET /api/packages/{protocol}/{name}", h.get)
 	mux.HandleFunc("PUT /api/packages/{protocol}/{name}", h.put)
 	mux.HandleFunc("DELETE /api/packages/{protocol}/{name}", httpapi.JSONHandler(h.delete))
@@ -40,7 +38,7 @@ func (h handler) get(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	p, _, err := h.find(r.Context(), uriOf(r))
+	p, err := h.store.FindFor(r.Context(), httpapi.CallerTenant(r.Context()), uriOf(r))
 	switch {
 	case err != nil:
 		httpapi.Fail(w, err)
@@ -54,7 +52,7 @@ func (h handler) get(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h handler) put(w http.ResponseWriter, r *http.Request) {
-	p, err := h.save(r.Context(), uriOf(r), upload{r.Body, http.NewResponseController(w)})
+	p, err := h.store.PutFor(r.Context(), httpapi.CallerTenant(r.Context()), uriOf(r), upload{r.Body, http.NewResponseController(w)})
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -63,7 +61,7 @@ func (h handler) put(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h handler) delete(r *http.Request) (any, error) {
-	return struct{}{}, h.remove(r.Context(), uriOf(r))
+	return struct{}{}, h.store.DeleteFor(r.Context(), httpapi.CallerTenant(r.Context()), uriOf(r))
 }
 
 // upload is a request body with a timeout for each read.

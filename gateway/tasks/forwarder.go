@@ -80,6 +80,8 @@ type Route struct {
 	Serve func(http.ResponseWriter, Request) error
 	// Merge is set for lists. It combines the JSON responses of all shards, unless the key names one project.
 	Merge func(w http.ResponseWriter, r Request, parts [][]byte) error
+
+	translate translation // may be nil
 }
 
 // Serve handles a request locally or forwards it. If it returns an error, no response was written.
@@ -91,6 +93,11 @@ func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, maxBody int64,
 	ctx, cancel := context.WithTimeout(r.Context(), controller.RequestTimeout)
 	defer cancel()
 	local := Request{Request: r.WithContext(ctx), Body: body}
+	if tenant := httpapi.NamedTenant(r); tenant != "" && route.translate != nil {
+		if err := route.translate(&local, tenant); err != nil { // r shares the URL
+			return err
+		}
+	}
 	term, lastHop := strings.CutPrefix(r.Header.Get(forwardedHeader), termPrefix)
 	backoff := retry.Backoff{Min: time.Millisecond, Max: 100 * time.Millisecond}
 	for {
@@ -108,7 +115,7 @@ func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, maxBody int64,
 				return nil
 			}
 			if owner := f.remoteOwner(ctx, shard); owner != nil {
-				err := f.forward(w, r, body, shard, *owner)
+				err := f.forward(w, r, local.Body, shard, *owner)
 				if err == nil {
 					f.owners[shard].Store(owner)
 					return nil

@@ -12,8 +12,6 @@ import (
 
 // Finds the shard key of each kind of request, and merges the lists of all shards. Validation is left to the owner.
 
-func byNothing(Request) ShardKey { return ShardKey{} }
-
 func byPath(r Request) ShardKey { return byID(idOf(r)) }
 
 func byID(id tasks.ID) (s ShardKey) {

@@ -100,3 +100,26 @@ func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 	handler.ServeHTTP(httptest.NewRecorder(), late)
 	require.Len(t, request[httpapi.TaskPage](t, handler, 200, "GET", "", nil).Items, 1)
 }
+
+func TestAProjectWithoutAClaimStaysItsTenants(t *testing.T) {
+	elector := controllertest.New(t).Sharded()
+	nodeOf := func(tenant string) http.Handler { // each has an empty cache, as after a restart
+		mux := http.NewServeMux()
+		Register(mux, NewForwarder(elector, nil))
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Header.Set("X-Tenant-Id", tenant)
+			mux.ServeHTTP(w, r)
+		})
+	}
+	declare := func(node http.Handler, tenant yr.Tenant) httpapi.TaskQueue {
+		f := tasks.Function{Project: "p", Name: "f", Policy: tasks.Policy{Concurrency: 1, Grace: 9}, Environment: tasks.Environment{Tenant: tenant}}
+		return request[httpapi.TaskQueue](t, node, 200, "POST", "/functions", controller.Declaration{Function: f, Code: []byte("code")})
+	}
+	queues := map[string]httpapi.TaskQueue{"shop": declare(nodeOf(""), "shop")} // older SDKs send no tenant
+	queues["lab"], queues["default"] = declare(nodeOf("lab"), "lab"), declare(nodeOf("default"), "default")
+	require.Equal(t, queues["shop"], declare(nodeOf("shop"), "shop"))
+	for tenant, want := range queues {
+		require.Equal(t, want, request[httpapi.TaskQueue](t, nodeOf(tenant), 200, "GET", "/functions?project=p&name=f", nil), tenant)
+	}
+	require.Equal(t, "p@lab", request[tasks.Project](t, nodeOf("lab"), 200, "DELETE", "/projects?name=p", nil).Name)
+}

@@ -9,6 +9,7 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/portable"
+	"yr/pkg/tenancy"
 	"yr/workloads/tasks"
 )
 
@@ -25,6 +26,7 @@ func Register(mux *http.ServeMux, to *Forwarder) {
 	mux.HandleFunc("GET "+prefix+"/pulse", func(w http.ResponseWriter, r *http.Request) {
 		_ = write(w, Request{Request: r}, to.HeartbeatTimeout().Seconds())
 	})
+	translations := projectNames{tenancy.New(to.Records, "project"), mux}.translations()
 	for pattern, one := range map[string]valueRoute{
 		"GET " + prefix:                        {list, byParameter("project"), mergePages},
 		"POST " + prefix:                       {withBody(start), byQueueInBody, nil},
@@ -48,11 +50,12 @@ func Register(mux *http.ServeMux, to *Forwarder) {
 		"GET " + prefix + "/values":            {getValue, byQueue, nil},
 		"POST " + prefix + "/values":           {withBody(putValue), byQueueInBody, nil},
 		"POST " + prefix + "/news":             {withBody(report), byUpdates, nil},
-		"GET " + prefix + "/projects":          {projects, byNothing, mergeProjects},
+		"GET " + prefix + "/projects":          {projects, byParameter("project"), mergeProjects},
 		"PATCH " + prefix + "/projects":        {withBody(setRetention), byProject, nil},
 		"DELETE " + prefix + "/projects":       {deleteProject, byParameter("name"), nil},
 	} {
 		route := one.route()
+		route.translate = translations[pattern]
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			markPlain(r)
 			if err := to.Serve(w, r, maxBody, route); err != nil {

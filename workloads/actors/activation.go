@@ -21,7 +21,6 @@ type activation struct {
 	mu           ioMutex
 	head         head
 	subscribed   *Type
-	traced       typeTenant
 	state        State
 	loaded       bool
 	initialized  bool // the init action has run

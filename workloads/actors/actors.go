@@ -53,6 +53,8 @@ type Options struct {
 
 // Actors is the actor runtime of one node.
 type Actors struct {
+	Systems, Topics Namespace
+
 	opt    Options
 	store  store
 	outbox *outbox
@@ -90,6 +92,7 @@ func New(opt Options) *Actors {
 	a.running, a.stopRunning = context.WithCancel(a.store.ctx) //nolint:gosec,nolintlint // Close calls it
 	a.accepting, a.stopAccepting = context.WithCancel(a.running)
 	a.catalog.Store(&catalog{})
+	a.initNamespaces()
 	opt.AddDrainBlocker(yr.Remainder{What: "an actor"}, func() bool { return len(a.movable()) > 0 })
 	a.outbox, a.peers = newOutbox(a), newPeers(a)
 	return a

@@ -23,6 +23,8 @@ type catalog struct {
 	members  map[durable.Lease]*member
 	nodes    map[yr.Node]*member
 	hosts    map[yr.Actor][]*program // by type
+
+	systemTenants, topicTenants map[string][]yr.Tenant
 }
 
 func (a *Actors) watchCatalog() {
@@ -56,6 +58,7 @@ func (a *Actors) refresh() (*catalog, error) {
 	c := &catalog{
 		written: map[string]durable.Revision{}, types: map[yr.Actor]*Type{}, programs: map[string]*program{},
 		members: map[durable.Lease]*member{}, nodes: map[yr.Node]*member{}, hosts: map[yr.Actor][]*program{},
+		systemTenants: map[string][]yr.Tenant{}, topicTenants: map[string][]yr.Tenant{},
 	}
 	var records []durable.Record
 	for page, err := range a.store.pages(catalogPrefix, "") {
@@ -103,8 +106,15 @@ func (a *Actors) addToCatalog(c, old *catalog, r durable.Record) (err error) {
 		if changed {
 			t = new(Type)
 			err = json.Unmarshal(r.Value, t)
+			var code struct{ Tenant yr.Tenant }
+			_ = json.Unmarshal(t.Code, &code) // a type may have no code
+			t.tenant = code.Tenant
 		}
 		c.types[t.id()] = t
+		c.systemTenants[t.System] = append(c.systemTenants[t.System], t.Tenant())
+		for topic := range t.Topics {
+			c.topicTenants[topic] = append(c.topicTenants[topic], t.Tenant())
+		}
 	case strings.HasPrefix(r.Key, programsPrefix):
 		p := old.programs[r.Key]
 		if changed {

@@ -2,7 +2,6 @@ package actors
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 
 	"yr/pkg/telemetry"
 	"yr/pkg/telemetry/tracectx"
-	"yr/pkg/yr"
 )
 
 // WithTrace returns the message with the span of ctx, unless the message already has a span.
@@ -47,7 +45,7 @@ func (act *activation) serveTraced(r *request) (reply, error) {
 	}
 	s.Name = "actor " + r.To.System + "." + r.Action
 	if t := act.a.catalog.Load().typeOf(act.Actor, act.typeName, r.Spawn); t != nil {
-		s.Name, s.Tenant = "actor "+t.Name+"."+r.Action, act.tenantOf(t)
+		s.Name, s.Tenant = "actor "+t.Name+"."+r.Action, t.tenant
 	}
 	if r.Ack != nil || r.OneWay {
 		s.Kind = trace.SpanKindConsumer
@@ -58,20 +56,6 @@ func (act *activation) serveTraced(r *request) (reply, error) {
 	}
 	tracer.Record(s)
 	return resp, err
-}
-
-// typeTenant caches the tenant of an activation's type, because parsing a large Code is slow.
-type typeTenant struct {
-	of     *Type
-	Tenant yr.Tenant `json:"tenant"`
-}
-
-func (act *activation) tenantOf(t *Type) yr.Tenant {
-	if act.traced.of != t {
-		act.traced = typeTenant{of: t}
-		_ = json.Unmarshal(t.Code, &act.traced) // a type without code has the default tenant
-	}
-	return act.traced.Tenant
 }
 
 // continueTrace adds an action's outgoing messages to its trace. Delayed messages are excluded, because an actor that keeps scheduling

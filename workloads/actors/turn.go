@@ -72,6 +72,9 @@ func (act *activation) serve(r *request) (reply, error) {
 			return reply{}, err
 		}
 	}
+	if err := act.a.translateEffects(t, out.Effects); err != nil {
+		return reply{}, err
+	}
 	return act.commitRequest(t, r, &out)
 }
 

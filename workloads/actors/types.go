@@ -90,6 +90,8 @@ type Type struct {
 
 	Code   json.RawMessage `json:"code,omitempty"` // for Options.Workers; nil if hosts register themselves
 	CodeID string          `json:"code_id,omitempty"`
+
+	tenant yr.Tenant // from Code, which is slow to parse
 }
 
 func (t *Type) id() yr.Actor { return yr.Actor{System: t.System, Name: t.Name} }

@@ -110,13 +110,19 @@ func (js *Jobs) admit(ctx context.Context, s *core.Submission) error {
 	if active := js.owned.Load(); active >= MaxActive {
 		return core.E(opSubmit, core.RateLimited, "node %s has taken %d jobs that have not ended; wait, stop some, or submit to another node", js.opt.Node, active)
 	}
+	return js.ResolvePackage(ctx, "", s)
+}
+
+// ResolvePackage replaces a job's working_dir with the stored URI. It fails if the tenant has not uploaded the package.
+func (js *Jobs) ResolvePackage(ctx context.Context, uploader core.Tenant, s *core.Submission) error {
 	if !packages.IsStored(s.WorkingDir) {
 		return nil
 	}
-	_, err := js.opt.Packages.Find(ctx, s.WorkingDir)
+	p, err := js.opt.Packages.FindFor(ctx, uploader, s.WorkingDir)
 	if errors.Is(err, core.ObjectNotFound) {
 		return invalid("%v", err)
 	}
+	s.WorkingDir = p.URI
 	return err
 }
 

@@ -55,7 +55,7 @@ type Options struct {
 	Address string
 	// Socket is the path of the daemon's Unix socket; it wins over Address.
 	Socket string
-	// Tenant is whose keys are meant: the same key of two tenants is two keys. Empty: the default one.
+	// Tenant is whose keys are meant: the same key of two tenants is two keys. Empty: $DATASYSTEM_TENANT_ID, else the default one.
 	Tenant string
 	// Token of the cluster. The daemon knows its own user without one; it is there to
 	// notice a wrong cluster.
@@ -76,7 +76,7 @@ type Client struct {
 
 // Dial opens a session. ctx bounds the opening only.
 func Dial(ctx context.Context, o Options) (*Client, error) {
-	hello := session.Hello(yr.RoleData, o.Tenant, o.Token)
+	hello := session.Hello(yr.RoleData, cmp.Or(o.Tenant, os.Getenv("DATASYSTEM_TENANT_ID")), o.Token)
 	hello.AccessKey = cmp.Or(o.AccessKey, os.Getenv(yr.AccessKeyVariable))
 	hello.SecretKey = []byte(cmp.Or(o.SecretKey, os.Getenv(yr.SecretKeyVariable)))
 	s := session.New(session.Options{Node: &session.Local{Address: o.Address, Socket: o.Socket}, Hello: hello})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"yr/pkg/retry"
+	"yr/pkg/tenancy"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/actors"
@@ -150,9 +151,15 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 
 // call runs a turn. The outcome is valid until release is called. withOrigin also sends the message's identity and callers.
 func (p *process) call(ctx context.Context, t *actors.Turn, withOrigin bool) (_ outcome, release func(), _ error) {
-	args := []any{t.Type.Name, t.To.Name, t.Action, t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != ""}
+	suffix := tenancy.Qualified(t.Type.Tenant(), "") // the host knows classes by their declared names
+	args := []any{strings.TrimSuffix(t.Type.Name, suffix), t.To.Name, t.Action, t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != ""}
 	if withOrigin {
-		args = append(args, cmp.Or(t.Identity, t.Key), append([]string{}, t.Callers...))
+		callers := make([]string, len(t.Callers))
+		for i, caller := range t.Callers {
+			system, name, _ := strings.Cut(caller, "/")
+			callers[i] = strings.TrimSuffix(system, suffix) + "/" + name
+		}
+		args = append(args, cmp.Or(t.Identity, t.Key), callers)
 	}
 	ref := p.worker.Call(t.Trace.Into(context.WithoutCancel(ctx)), "run", args...)
 	o, err := yr.Get[outcome](ctx, ref)

@@ -35,7 +35,7 @@ func (c *Controller) gcLoop() {
 					c.walk(f.Queue, (*queue).indexPage)
 					c.walk(f.Queue, c.sweepPage)
 					if uri := f.Environment.WorkingDir; renew && packages.IsStored(uri) {
-						_, _ = c.opt.Packages.Find(c.ctx, uri) // a lookup extends the package's retention by days
+						_, _ = c.opt.Packages.FindFor(c.ctx, f.Environment.Tenant, uri) // a lookup extends the package's retention by days
 					}
 				}
 			}

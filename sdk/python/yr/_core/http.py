@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import http.client
 import io
 import json
@@ -12,6 +13,12 @@ from typing import Any
 from urllib.parse import urlencode
 
 PAGE = 1000
+
+
+@functools.lru_cache(maxsize=8)
+def tenant_header(tenant: str) -> str:
+    """Return the header line that says in which tenant the names of a request are meant."""
+    return f"X-Tenant-Id: {tenant}\r\n" if tenant.isprintable() else ""
 
 
 class DaemonSilent(Exception):

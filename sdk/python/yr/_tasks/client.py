@@ -13,7 +13,7 @@ import msgpack
 
 from yr._core.backoff import Backoff
 from yr._core.current import current, require
-from yr._core.http import KeptConnection
+from yr._core.http import KeptConnection, tenant_header
 from yr.exception import YRError, YRRuntimeError, YRValueError
 from yr.runtime_holder import global_runtime
 
@@ -105,10 +105,10 @@ def _request(method: str, path: str, body: dict[str, Any] | None, timeout: float
 
 
 def _exchange(where: Any, method: str, path: str, body: bytes | None, timeout: float) -> tuple[int, bytes]:
-    key = (os.getpid(), where)
+    key, headers = (os.getpid(), where), _HEADERS + tenant_header(tenant())
     connection = _take_idle(key) or KeptConnection(where)
     try:
-        response = connection.exchange(method, "/yr/v1/tasks" + path, _HEADERS, body or b"", timeout)
+        response = connection.exchange(method, "/yr/v1/tasks" + path, headers, body or b"", timeout)
     except BaseException:
         connection.close()
         raise

@@ -95,6 +95,7 @@ def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
     if connection is None or not connection.serves(where):
         connection = _Connection(where)
     headers = f"Traceparent: {traceparent}\r\n" if (traceparent := tracing.traceparent()) else ""
+    headers += http.tenant_header(own.tenant)
     try:
         with own.blocked():
             status, text = connection.exchange(method, f"{target}?{urlencode(query)}", headers, body or b"", _TIMEOUT)

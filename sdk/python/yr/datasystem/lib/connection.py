@@ -15,13 +15,13 @@ from typing import Any
 from yr import _discovery
 from yr._core.ending import at_exit
 from yr._core.keys import Keys
-from yr._core.runtime import Runtime, finish_leaving
+from yr._core.runtime import Runtime, current, finish_leaving
 from yr._core.session import ROLE_DATA, SessionLost
 from yr._core.streams import Streams
 from yr._core.switching import RLock
 from yr._core.warn import USE_TLS, no_effect
 from yr._core.wire import Place
-from yr._settings import check_address
+from yr._settings import _tenant_of, check_address
 from yr.exception import YRError, info_of
 
 from . import status
@@ -58,7 +58,7 @@ class Options:
         self.connect_ms = int(os.environ.get("DATASYSTEM_CONNECT_TIME_MS") or connect_timeout_ms)
         self.request_ms = min(req_timeout_ms if req_timeout_ms > 0 else self.connect_ms, MAX_INT32)
         self.token = token
-        self.tenant = tenant_id or os.environ.get("DATASYSTEM_TENANT_ID", "")
+        self.tenant = tenant_id or _tenant_of(token) or os.environ.get("DATASYSTEM_TENANT_ID") or _program_tenant()
         self.access_key = access[0] or os.environ.get("DATASYSTEM_ACCESS_KEY", "")
         self.secret_key = access[1] or os.environ.get("DATASYSTEM_SECRET_KEY", "")
         for name, key in zip(("client_public_key", "client_private_key", "server_public_key"), curve):
@@ -189,6 +189,13 @@ class Connection:
             text = "no address: give host and port, set DATASYSTEM_HOST and DATASYSTEM_PORT, or start a node here"
             raise Failed(status.INVALID, text)
         return _discovery.ask(known.server)
+
+
+def _program_tenant() -> str:
+    """Return the tenant that this program has, or would get from ``yr.init()``: its workers have the same."""
+    if isinstance(runtime := current(), Runtime):
+        return runtime.tenant
+    return os.environ.get("YR_TENANT_ID") or _tenant_of(os.environ.get("YR_JWT_TOKEN", ""))
 
 
 def program() -> str:
