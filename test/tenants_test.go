@@ -297,7 +297,7 @@ func TestTenants(t *testing.T) {
 			require.Contains(t, r.Out, row.says)
 		}
 		require.Contains(t, withToken(c, shop.viewer, bin, "undeploy", "demo/echo", at).Err, "the role viewer may not")
-		require.Contains(t, c.Yr("token", "list", "--token", shop.viewer.Text).Err, "the role viewer may not")
+		require.Contains(t, c.Yr("token", "list", "--token", shop.viewer.Text).Err, "token may not use")
 		require.Contains(t, withToken(c, shop.viewer, bin, "undeploy", "demo/echo", "--log-dir-prefix", c.Prefix).Err, "the role viewer may not")
 		c.Run(`
 from yr.datasystem import KVClient
