@@ -3,10 +3,14 @@ package store
 // Who writes where: leases given, returned, claimed again after a restart.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math/bits"
 	"os"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -376,6 +380,21 @@ func (s *Store) Crowded() uint64 {
 	return s.live - room/4*3
 }
 
+// SetUsers takes the bytes that each user of the store holds. The error of a full store names the largest users.
+func (s *Store) SetUsers(users map[string]uint64) {
+	const named = 3
+	names := slices.SortedFunc(maps.Keys(users), func(a, b string) int { return cmp.Compare(users[b], users[a]) })
+	var text strings.Builder
+	for _, name := range names[:min(named, len(names))] {
+		if users[name] >= s.opt.Capacity/100 {
+			fmt.Fprintf(&text, "; %s: %s", name, bytes(users[name]))
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.users = text.String()
+}
+
 // full is the error of who found no room.
 func (s *Store) full(op string, size uint64) error {
 	bound := ""
@@ -386,8 +405,8 @@ func (s *Store) full(op string, size uint64) error {
 		return yr.E(op, yr.StoreFull, "the capacity is %s, it can never fit; start with a larger values.shared_memory_num", bytes(s.opt.Capacity))
 	}
 	return yr.E(op, yr.StoreFull,
-		"the capacity is %s%s, %s are in use by %d objects (%s) in %d segments; release references, or start with a larger values.shared_memory_num",
-		bytes(s.limit()), bound, bytes(s.used()), s.objects, bytes(s.live), len(s.segments)-len(s.free))
+		"the capacity is %s%s, %s are in use by %d objects (%s) in %d segments%s; release references, or start with a larger values.shared_memory_num",
+		bytes(s.limit()), bound, bytes(s.used()), s.objects, bytes(s.live), len(s.segments)-len(s.free), s.users)
 }
 
 func leaseError(op string, number, generation uint32, code yr.Code, wrong string) error {

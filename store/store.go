@@ -77,6 +77,7 @@ type Store struct {
 	leased    uint64     // bytes of leased segments
 	live      uint64     // bytes of live blobs
 	tables    uint64     // bytes of Pages
+	users     string     // the largest, for errors
 	objects   int
 	warm      uint64 // sum of charge over free
 	idle      uint64 // least warm since the last tick: nobody needed that much

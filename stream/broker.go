@@ -99,6 +99,7 @@ type Broker struct {
 	spares  []spare              // pages that nobody needs now, longest unused first
 	aging   bool                 // somebody will look at spares
 	flow    yr.StreamFlow        // of all streams that ever were
+	used    uint64               // the sum of Stream.used
 	closed  bool
 }
 

@@ -486,3 +486,43 @@ func TestPagesAreWrittenAgainRatherThanMadeAnew(t *testing.T) {
 	h.pass(spareTime)
 	require.Empty(t, h.n.memory)
 }
+
+// open returns both ends of a new stream with default settings.
+func (h *bench) open(name int) (*Producer, *Consumer) {
+	k := Key{Name: fmt.Sprint(name)}
+	p, err := h.b.Produce(k, h.p, &wire.Endpoint{Number: 1, Page: 1 << 20, Max: DefaultMax})
+	require.NoError(h, err)
+	c, _, err := h.b.Consume(k, h.p, &wire.Endpoint{Number: 100, Consumer: true, Name: []byte("c")})
+	require.NoError(h, err)
+	return p, c
+}
+
+func TestStalledStreamsLeaveMemoryForOthers(t *testing.T) {
+	h, element := newBench(t), string(make([]byte, 10_000))
+	h.n.total, h.n.room = 64<<20, 64<<20
+	for name := range 10 {
+		p, _ := h.open(name)
+		for h.sent[p]+10_004 <= h.p.limits[1] {
+			h.send(p, element)
+		}
+		require.Positive(t, h.sent[p])
+	}
+	require.Greater(t, h.n.room, h.n.total/6)
+	_, largest, size := h.b.Usage()
+	require.Equal(t, "0", largest.Name)
+	require.InEpsilon(t, h.n.total/2, size, 0.05)
+}
+
+func TestQuietStreamsTakeLittleMemoryAndEmptyOnesGiveItBack(t *testing.T) {
+	h := newBench(t)
+	for name := range 3000 {
+		p, c := h.open(name)
+		h.send(p, "x")
+		require.Len(t, h.receive(c, 1, 0), 1)
+		c.Ack(1)
+	}
+	require.EqualValues(t, 3000*MinPage, h.n.total-h.n.room)
+	h.b.Trim()
+	require.Empty(t, h.n.memory)
+	require.NoError(t, h.b.Check())
+}

@@ -184,7 +184,7 @@ func (s *Stream) keep(r Record) bool {
 	}
 	p.blocks = append(p.blocks, mark{first: r.First, offset: p.used, count: r.Count})
 	p.used += uint32(copy(p.Bytes[p.used:], block)) //nolint:gosec // pages are below 4 GiB
-	s.used += block.Weight()
+	s.setUsed(s.used + block.Weight())
 	return true
 }
 

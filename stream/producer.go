@@ -18,8 +18,7 @@ const (
 	MaxPage = 16 << 20
 	// MinPage is the smallest one; all are multiples of it.
 	MinPage = 4 << 10
-	// DefaultMax is the size of a stream whose producers chose none. On a node with less
-	// shared memory, all of that is how much such a stream holds.
+	// DefaultMax is the size of a stream whose producers chose none. Such a stream holds less if shared memory is short.
 	DefaultMax = 1 << 30
 	// MaxRetain is the largest number of consumers that a stream waits for.
 	MaxRetain = 16
@@ -168,8 +167,16 @@ func (p *Producer) took(weight uint64) {
 	}
 }
 
-// most is how much the stream may hold.
-func (s *Stream) most() uint64 { return min(s.config.Max, s.b.host.Capacity()) }
+// most is how much the stream may hold. Streams of the default size share three quarters of the memory, and each
+// takes at most two thirds of what the others leave. Stalled streams thus leave room for objects and for further streams.
+func (s *Stream) most() uint64 {
+	room := s.b.host.Capacity()
+	if s.config.Max == DefaultMax {
+		room = room / 4 * 3
+		room = max(MinMax, (room-min(room, s.b.used-s.used))/3*2)
+	}
+	return min(s.config.Max, room)
+}
 
 // free is how much more the stream may hold.
 func (s *Stream) free() uint64 {

@@ -38,7 +38,7 @@ func (b *Broker) page(size uint64) (Page, error) {
 
 // free keeps a page, or gives it back.
 func (b *Broker) free(p *page) {
-	if p.single || p.Place.Length > spareBytes {
+	if p.single || p.small || p.Place.Length > spareBytes {
 		b.host.Free(p.Place)
 		return
 	}
@@ -69,7 +69,15 @@ func (b *Broker) age() {
 }
 
 // Trim gives back all memory that no stream needs.
-func (b *Broker) Trim() { b.drop(len(b.spares)) }
+func (b *Broker) Trim() {
+	for _, s := range b.streams {
+		s.freeEmptyPage()
+		if len(s.pages) == 0 {
+			s.pageSize = 0
+		}
+	}
+	b.drop(len(b.spares))
+}
 
 func (b *Broker) drop(n int) {
 	for _, p := range b.spares[:n] {

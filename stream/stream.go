@@ -45,6 +45,8 @@ type Stream struct {
 	last  uint64  // id of the newest element
 	used  uint64  // weight of the elements that somebody needs
 
+	pageSize uint64 // of the newest page; it grows to Config.Page, so that quiet streams take little memory
+
 	waiting []*wait // producers that wait for room, first come first served
 	backlog []taken // blocks that memory had no room for, in order
 	gone    bool
@@ -65,6 +67,7 @@ type page struct {
 	blocks []mark
 	used   uint32 // bytes
 	single bool
+	small  bool   // below Config.Page, and not worth keeping as a spare
 	weight uint64 // single
 }
 
@@ -169,7 +172,7 @@ func (s *Stream) store(t *taken) bool {
 		p.blocks = append(p.blocks, m)
 	}
 	s.last += uint64(count)
-	s.used += t.weight
+	s.setUsed(s.used + t.weight)
 	s.count(yr.StreamFlow{In: elements(count, t.weight)})
 	if s.journal != nil {
 		s.journal.Append(s.key, Record{First: m.first, Count: count, Body: t.block})
@@ -179,6 +182,11 @@ func (s *Stream) store(t *taken) bool {
 	s.shown = s.last
 	t.from.took(t.weight)
 	return true
+}
+
+func (s *Stream) setUsed(used uint64) {
+	s.b.used += used - s.used
+	s.used = used
 }
 
 // count adds to what went through the stream, and through all of them.
@@ -199,13 +207,24 @@ func (s *Stream) room(size uint64) *page {
 			return p
 		}
 	}
-	m, err := s.b.page(max(size, s.config.Page))
+	s.freeEmptyPage()
+	pageSize := min(s.config.Page, max(MinPage, 4*s.pageSize, size))
+	m, err := s.b.page(max(size, pageSize))
 	if err != nil {
 		return nil
 	}
-	p := &page{Page: m}
+	s.pageSize = pageSize
+	p := &page{Page: m, small: pageSize < s.config.Page}
 	s.add(p)
 	return p
+}
+
+// freeEmptyPage frees the page that the stream keeps for its next elements, if there is one.
+func (s *Stream) freeEmptyPage() {
+	if n := len(s.pages) - 1; n >= 0 && len(s.pages[n].blocks) == 0 {
+		s.b.free(s.pages[n])
+		s.pages = s.pages[:n]
+	}
 }
 
 // add puts a page behind those that hold something; an empty one stays the last.
@@ -244,7 +263,7 @@ func (s *Stream) reclaim() {
 		p := s.pages[0]
 		k := 0
 		for k < len(p.blocks) && p.blocks[k].first+uint64(p.blocks[k].count)-1 <= done {
-			s.used -= p.weigh(k)
+			s.setUsed(s.used - p.weigh(k))
 			k++
 		}
 		p.blocks = p.blocks[k:]
@@ -374,6 +393,7 @@ func (s *Stream) release() {
 		}
 	}
 	s.pages, s.backlog = nil, nil
+	s.setUsed(0)
 }
 
 // end has nobody find the stream any more.

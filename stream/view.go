@@ -18,6 +18,16 @@ func (b *Broker) Views(node yr.Node) []yr.StreamView {
 	return list
 }
 
+// Usage returns the bytes that all streams hold, and the stream that holds the most.
+func (b *Broker) Usage() (total uint64, largest Key, size uint64) {
+	for k, s := range b.streams {
+		if s.used > size {
+			largest, size = k, s.used
+		}
+	}
+	return b.used, largest, size
+}
+
 func (s *Stream) view() yr.StreamView {
 	v := yr.StreamView{
 		Name: s.key.Name, Tenant: s.key.Tenant, State: "ready", Producers: len(s.producers), Consumers: s.b.Consumers(s.key),

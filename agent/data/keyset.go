@@ -55,15 +55,18 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	if large && h.Mode == yr.WriteThrough && d.opt.Second != nil && slices.ContainsFunc(writes, needsStaging) {
 		s.stageSet(corr, set)
 	} else {
-		now, held := true, d.holdUnsaved(set)
+		done, held := false, d.holdUnsaved(set)
 		k.Set(set, func(failed []keys.Outcome, err error) {
+			done = true
 			d.releaseAll(held)
-			if len(failed) > 0 && now && s.retryWhenFull(corr, set, failed) {
+			if len(failed) > 0 && s.retryWhenFull(corr, set, failed) {
 				return
 			}
 			s.keyDone(corr, failed, err)
 		})
-		now = false
+		if !done { // a retry needs the request after its frame is gone
+			set = cloneSet(set)
+		}
 	}
 	if large && !d.opt.Router.Spills() { // keyBinding took the router's lock
 		k.Evict(d.opt.Store.Crowded()) // evict early, before a writer has to wait

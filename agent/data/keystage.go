@@ -55,9 +55,21 @@ func (d *System[W]) markStaging(set *keys.Set, staging bool) {
 func cloneSet(request *keys.Set) *keys.Set {
 	set := *request
 	set.Writes = slices.Clone(set.Writes)
+	size := 0
+	for i := range set.Writes {
+		size += len(set.Writes[i].Key) + len(set.Writes[i].Value)
+	}
+	all := make([]byte, 0, size) // one allocation, because every write to another node is cloned
+	clone := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		all = append(all, b...)
+		return slices.Clip(all[len(all)-len(b):])
+	}
 	for i := range set.Writes {
 		w := &set.Writes[i]
-		w.Key, w.Value = bytes.Clone(w.Key), bytes.Clone(w.Value)
+		w.Key, w.Value = clone(w.Key), clone(w.Value)
 		for j := range w.Nested {
 			w.Nested[j] = bytes.Clone(w.Nested[j])
 		}

@@ -70,6 +70,16 @@ func (d *System[W]) Evict(want uint64) { d.Post(func() { d.keyState.Evict(want) 
 // Trim releases the unused pages of streams.
 func (d *System[W]) Trim() { d.Post(d.streams.Trim) }
 
+// ReportUsers adds keys and streams to the bytes of shared memory by user, and passes them to the store.
+func (d *System[W]) ReportUsers(users map[string]uint64) {
+	d.Post(func() {
+		total, largest, size := d.streams.Usage()
+		users["stream "+largest.Name], users["other streams"] = size, total-size
+		users["keys with small values"] = d.keyState.table.Stats().Live
+		d.opt.Store.SetUsers(users)
+	})
+}
+
 // Drain sets whether this node is draining.
 func (d *System[W]) Drain(draining bool) {
 	d.Post(func() {

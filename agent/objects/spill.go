@@ -27,6 +27,7 @@ func (t *Table) Spills() bool { return t.spill.MayWrite() }
 func (t *Table) ReclaimSlabs() {
 	t.reclaimedAt = t.loop.Now()
 	t.keys.Trim()
+	t.reportUsers()
 	for _, c := range t.clients {
 		if !c.Full() {
 			c.SendEmpty(wire.Reclaim, 0)

@@ -53,6 +53,7 @@ type Calls interface {
 type Keys interface {
 	Evict(bytes uint64)
 	Trim()
+	ReportUsers(objects map[string]uint64)
 	Post(f func())
 	Whole(f func())
 }
@@ -90,6 +91,7 @@ type Table struct {
 	peerClients peers.State[Client]
 	successors  []string // as in wirepb.Heirs: the successors that this node is, or has borrowed from
 	reclaimedAt time.Time
+	reportedAt  time.Time
 
 	puts, fetchedBytes uint64
 }

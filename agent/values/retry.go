@@ -59,17 +59,24 @@ func (w *writeRetry[W]) wait() {
 }
 
 func (w *writeRetry[W]) attempt() {
-	w.n.Set(&w.set, func(failed []keys.Outcome, err error) {
-		short := slices.ContainsFunc(failed, func(o keys.Outcome) bool { return o.Code == yr.StoreFull })
-		if short && len(failed) == len(w.index) && w.n.host.Now().Before(w.set.Deadline) && !w.gone() {
+	set := w.set
+	w.n.Set(&set, func(failed []keys.Outcome, err error) {
+		mayWait := w.n.host.Now().Before(w.set.Deadline) && !w.gone()
+		writes, index := w.set.Writes, w.index
+		w.set.Writes, w.index = nil, nil
+		for _, o := range failed {
+			if mayWait && o.Code == yr.StoreFull {
+				w.set.Writes, w.index = append(w.set.Writes, writes[o.Index]), append(w.index, index[o.Index])
+				continue
+			}
+			o.Index = index[o.Index]
+			w.others = append(w.others, o)
+		}
+		if len(w.index) > 0 {
 			w.wait()
 			return
 		}
 		outcomes := w.others
-		for _, o := range failed {
-			o.Index = w.index[o.Index]
-			outcomes = append(outcomes, o)
-		}
 		if len(outcomes) < w.total {
 			err = nil
 		}
