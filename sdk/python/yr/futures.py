@@ -22,6 +22,7 @@ from typing import Any, Callable, NamedTuple
 from yr import apis
 from yr._core.runtime import Runtime
 from yr._core.serialization import Faithful
+from yr._core.shared_buffers import SharedBuffers, WithSharedBuffers
 from yr.config import InvokeOptions
 from yr.decorator.function_proxy import FunctionProxy
 from yr.exception import YRError
@@ -69,6 +70,8 @@ class Executor(concurrent.futures.Executor):
             if not apis.is_initialized():
                 apis.init()
         self._runtime = global_runtime.get_runtime()
+        self._buffers = SharedBuffers(self._runtime.put, apis.get)
+        self._held: dict[ObjectRef, list[ObjectRef]] = {}  # the shared buffers of each call that was sent
         self._max_workers = max_workers or _AHEAD * self.capacity  # Dask reads this name
         self._events: queue.SimpleQueue[ObjectRef | None] = queue.SimpleQueue()  # a call has ended; None: look again
         self._lock = threading.Lock()  # protects what follows
@@ -140,12 +143,13 @@ class Executor(concurrent.futures.Executor):
         try:
             if global_runtime.get_runtime() is not self._runtime:
                 raise RuntimeError("yr.finalize was called since this executor was made; make another one")
-            ref = self._function.invoke(Faithful(call.work))
+            work = WithSharedBuffers(call.work, self._buffers)
+            ref = self._function.invoke(work)
             self._runtime.when_ready(ref._id, functools.partial(self._events.put, ref))
         except BaseException as e:
             call.future.set_exception(e)
         else:
-            sent[ref] = call.future
+            sent[ref], self._held[ref] = call.future, work.held
 
     def _ended(self, sent: dict[ObjectRef, Future[Any]]) -> list[ObjectRef]:
         """Wait for something to happen, and return the calls whose outcome is known then."""
@@ -161,6 +165,7 @@ class Executor(concurrent.futures.Executor):
 
     def _settle(self, ref: ObjectRef, sent: dict[ObjectRef, Future[Any]]) -> None:
         future = sent.pop(ref)
+        del self._held[ref]
         try:
             [value] = self._runtime.get([ref], None)
         except BaseException as e:
