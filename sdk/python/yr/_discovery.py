@@ -174,6 +174,12 @@ def again(known: Endpoint) -> Endpoint:
     return known
 
 
+def speaks_tls(server: Address, timeout: float) -> bool:
+    """Return whether the daemon at this address refuses plain HTTP."""
+    status, _, body = _request(server, False, timeout)
+    return status == 400 and b"TLS" in body
+
+
 def _get(server: Address, timeout: float) -> Any:
     status, reason, body = _request(server, False, timeout)
     if status == 400 and b"TLS" in body:  # a daemon with values.fs.tls says so to plain HTTP

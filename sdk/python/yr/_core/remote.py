@@ -53,6 +53,7 @@ class Remote:
     password: str = ""  # of the key
     server_name: str = ""  # that the node's certificate must carry
     proxy: tuple | None = None  # (host, port) of an HTTP proxy
+    timeout: float = 0  # seconds without an acknowledgment after which a connection fails; 0: the defaults
 
     def __str__(self) -> str:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
@@ -64,6 +65,7 @@ class Remote:
             sock.settimeout(CONNECT_SECONDS)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(self.timeout * 1000))
             for option, value in _KEEP_ALIVE:
                 sock.setsockopt(socket.IPPROTO_TCP, option, value)
             carrier = self._secure(sock) if self.tls else Plain(sock)
@@ -75,7 +77,7 @@ class Remote:
 
     def _dial(self) -> socket.socket:
         if self.proxy is None:
-            return socket.create_connection((self.host, self.port), CONNECT_SECONDS)
+            return socket.create_connection((self.host, self.port), self.timeout or CONNECT_SECONDS)
         sock = socket.create_connection(self.proxy, CONNECT_SECONDS)
         status, _, _ = _exchange(Plain(sock), f"CONNECT {self} HTTP/1.1\r\nHost: {self}\r\n\r\n", bodies=False)
         if status != 200:

@@ -99,7 +99,7 @@ class RemoteSession(Session):
             line.shutdown(socket.SHUT_RDWR)  # wakes a thread that reads what does not come any more
         except OSError:
             pass
-        end = time.monotonic() + LINE_SECONDS
+        end = time.monotonic() + min(LINE_SECONDS, self.resume_limit)
         backoff = Backoff(0.02, 0.5)
         while not self.closed and time.monotonic() < end:
             try:

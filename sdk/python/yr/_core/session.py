@@ -86,6 +86,7 @@ class Session(Incoming):
         self.on_resumed: Callable[[], None] = lambda: None  # called by the background thread
         self.gather: Callable[[], None] = lambda: None  # puts what others hold back into out
         self.housekeeping: Callable[[], bool] = lambda: False  # true: call again at once
+        self.resume_limit = _FOREVER  # seconds; a client that can use another node gives up early
         self.leave: Callable[[], None] | None = None  # the background thread calls it and ends
         self.is_worker = False
         self.busy: Callable[[], Any] = lambda: None  # workers: what runs now; the same twice is slow
@@ -553,7 +554,7 @@ class Session(Incoming):
     def resume(self) -> None:
         """Reconnect with the resume token and say again what we hold; the background thread calls it."""
         hello = dict(self.hello, resume_token=self.welcome["resume_token"], job=self.welcome["job"])
-        end = time.monotonic() + RESUME_SECONDS
+        began = time.monotonic()
         backoff = Backoff(0.02, 0.5)
         while not self.closed:
             try:
@@ -564,7 +565,7 @@ class Session(Incoming):
                 return self.give_up(f"the yr daemon refused to resume the session: {e}")
             except (OSError, FrameError) as e:
                 gone = isinstance(e, (FileNotFoundError, ConnectionRefusedError))
-                if time.monotonic() > (end - RESUME_SECONDS + GONE_SECONDS if gone else end):
+                if time.monotonic() - began > min(self.resume_limit, GONE_SECONDS if gone else RESUME_SECONDS):
                     return self.give_up(
                         f"lost the yr daemon at {self.path} and it did not come back ({e}); "
                         "see `yr status` and its logs, then yr.finalize() and yr.init() again"

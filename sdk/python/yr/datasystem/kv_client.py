@@ -104,7 +104,7 @@ class KVClient:
         access_key: for a node that has access keys; empty is ``DATASYSTEM_ACCESS_KEY``.
         secret_key: its secret; empty is ``DATASYSTEM_SECRET_KEY``.
         tenant_id: whose keys these are; the same key of two tenants is two keys.
-        enable_cross_node_connection: with ``service_discovery``: another worker may be chosen when this one is lost.
+        enable_cross_node_connection: continue with another node when this one is lost.
         req_timeout_ms: how long other calls may take; 0 is ``connect_timeout_ms``.
         fast_transport_mem_size: accepted.
         service_discovery: chooses the node instead of ``host`` and ``port``.

@@ -298,7 +298,7 @@ else:  # only classes written in C can be given to memoryview()
         """Return a value as something that ``memoryview()`` takes."""
         if type(value) is not Place:
             return _Copy(value)
-        if value.length < MAPPED_FROM or value.offset % mmap.ALLOCATIONGRANULARITY:
+        if value.length < MAPPED_FROM or value.offset % mmap.ALLOCATIONGRANULARITY or connection.is_remote():
             return _Copy(connection.view(id, value))
         mapped = _Mapped(-1, value.length, mmap.MAP_PRIVATE, mmap.PROT_READ)  # one of a file would keep a descriptor
         mapped.held = connection.ready().show(id, value, memoryview(mapped)), connection

@@ -2,15 +2,16 @@
 
 Every client has a session of its own: references, latches and shared memory belong to a client and end
 with it. The session outlives a restart of the daemon. If it was lost for good, or belongs to the process
-that this one was forked from, the next call opens another.
+that this one was forked from, the next call opens another. A node on another machine is reached over TCP.
 """
 
 from __future__ import annotations
 
 import os
+import random
 import time
 import weakref
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from yr import _discovery
 from yr._core.ending import at_exit
@@ -21,15 +22,19 @@ from yr._core.streams import Streams
 from yr._core.switching import RLock
 from yr._core.warn import USE_TLS, no_effect
 from yr._core.wire import Place
-from yr._settings import _tenant_of, check_address
+from yr._settings import Address, _flag, _tenant_of, check_address
 from yr.exception import YRError, info_of
 
 from . import status
 from .status import Failed, Status, of_code
 
+if TYPE_CHECKING:
+    from yr._core.remote import Remote
+
 CONNECT_MS = 9000
 RESTART_SECONDS = 3.0  # a refused connection is tried again for so long: a daemon that restarts is back by then
 RETRY_SECONDS = 0.05
+MAX_STANDBYS = 8
 MAX_INT32 = (1 << 31) - 1
 
 
@@ -48,6 +53,7 @@ class Options:
         *,
         access: tuple[str, str] = ("", ""),
         curve: tuple[str, str, str] = ("", "", ""),
+        failover: bool = False,
     ) -> None:
         if not port and discovery is None:
             host = os.environ.get("DATASYSTEM_HOST", host)
@@ -55,6 +61,7 @@ class Options:
         self.host = host
         self.port = port
         self.discovery = discovery
+        self.failover = failover  # another node may replace one that is lost
         self.connect_ms = int(os.environ.get("DATASYSTEM_CONNECT_TIME_MS") or connect_timeout_ms)
         self.request_ms = min(req_timeout_ms if req_timeout_ms > 0 else self.connect_ms, MAX_INT32)
         self.token = token
@@ -74,6 +81,7 @@ class Connection:
         self.keys: Keys | None = None  # None: not open (yet, or any more)
         self._runtime: Runtime | None = None
         self._wanted = False  # open() was called
+        self._standbys: list[str] = []  # the addresses of the other nodes, as of the last connection
         self.lock = RLock()  # the child of a fork has a new one
 
     def open(self) -> None:
@@ -107,7 +115,13 @@ class Connection:
         """Return the path of the daemon's socket, opening the connection again if it was lost."""
         self.ready()
         assert self._runtime is not None
+        if self.is_remote():
+            raise Failed(status.INVALID, "device objects need a node on this machine; start one with `yr start --join`")
         return self._runtime.session.path
+
+    def is_remote(self) -> bool:
+        """Return whether the node is reached over TCP, so that its memory cannot be mapped."""
+        return self._runtime is not None and self._runtime.session.hello["apart"]
 
     def status_of(self, e: Exception) -> Status:
         """Say what a call came to that raised ``e``; what is no failure of the data system is raised again."""
@@ -140,26 +154,67 @@ class Connection:
     # ---- finding the daemon
 
     def _connect(self) -> Runtime:
+        """Connect to the client's own node, or else to a standby."""
+        failures = []
+        for standby in ["", *self._standbys]:
+            try:
+                runtime = self._open_session(standby)
+            except Failed as e:
+                failures.append(e)
+                continue
+            if self.options.failover:
+                runtime.session.resume_limit = RESTART_SECONDS
+                self._standbys = _other_nodes(runtime) or self._standbys
+            return runtime
+        raise failures[0]
+
+    def _open_session(self, standby: str) -> Runtime:
         options = self.options
-        deadline = time.monotonic() + options.connect_ms / 1000
+        timeout = min(options.connect_ms / 1000, RESTART_SECONDS) if self._standbys else options.connect_ms / 1000
         try:
-            endpoint = self._endpoint(deadline)
+            where = self._locate(check_address(standby), timeout) if standby else self._own_node(timeout)
+            credentials: dict[str, Any] = {}  # over TCP the token is proved, and no secret is sent
+            if isinstance(where, str):
+                credentials.update(token=options.token, access_key=options.access_key, secret_key=options.secret_key)
             return Runtime.connect(
-                endpoint.socket,
+                where,
                 role=ROLE_DATA,
                 tenant=options.tenant,
-                token=options.token,
-                access_key=options.access_key,
-                secret_key=options.secret_key,
                 command=program(),
                 patience=options.request_ms / 1000,
+                **credentials,
             )
         except YRError as e:
             raise Failed(of_code(int(e.code)), info_of(e).msg) from None
         except ValueError as e:
             raise Failed(status.INVALID, str(e)) from None
 
-    def _endpoint(self, deadline: float) -> _discovery.Endpoint:
+    def _locate(self, server: Address, timeout: float) -> str | Remote:
+        """Return the Unix socket of a node on this machine, or the settings for a TCP connection."""
+        env = os.environ
+        token = self.options.token or env.get("YR_JWT_TOKEN") or env.get("YR_TOKEN", "")
+        try:
+            return _discovery.ask(server, timeout=timeout).socket
+        except _discovery.AnotherMachine as e:
+            if isinstance(e, _discovery.NotAdmitted) and not token:
+                raise
+        from yr._core.remote import Remote  # it needs TLS, which takes time to import
+
+        return Remote(
+            server.host,
+            server.port,
+            token=token,
+            tls=_flag("YR_ENABLE_TLS") or _discovery.speaks_tls(server, timeout),
+            authorities=env.get("YR_VERIFY_FILE", ""),
+            certificate=env.get("YR_CERT_FILE", ""),
+            key=env.get("YR_PRIVATE_KEY_FILE", ""),
+            server_name=env.get("YR_SERVER_NAME", ""),
+            proxy=_discovery.proxy(),
+            timeout=RESTART_SECONDS if self.options.failover else 0,
+        )
+
+    def _own_node(self, timeout: float) -> str | Remote:
+        deadline = time.monotonic() + timeout
         options = self.options
         if options.discovery is not None:
             chosen, host, port, _ = options.discovery.select_worker()
@@ -169,13 +224,13 @@ class Connection:
         elif options.host and options.port:
             server = check_address(f"{options.host}:{options.port}")
         else:
-            return self._neighbour()
+            return self._neighbour().socket
         patience = min(deadline, time.monotonic() + RESTART_SECONDS)
         while True:
             try:
-                return _discovery.ask(server, timeout=max(deadline - time.monotonic(), RETRY_SECONDS))
+                return self._locate(server, max(deadline - time.monotonic(), RETRY_SECONDS))
             except _discovery.NobodyListens:
-                if time.monotonic() > patience:
+                if self._standbys or time.monotonic() > patience:
                     raise
                 time.sleep(RETRY_SECONDS)
 
@@ -189,6 +244,19 @@ class Connection:
             text = "no address: give host and port, set DATASYSTEM_HOST and DATASYSTEM_PORT, or start a node here"
             raise Failed(status.INVALID, text)
         return _discovery.ask(known.server)
+
+
+def _other_nodes(runtime: Runtime) -> list[str]:
+    """Return the addresses of some other ready nodes, in random order so that the clients of a lost node spread out."""
+    from yr._core import http
+
+    try:
+        nodes = http.items(runtime.session.path, "/yr/v1/nodes", RESTART_SECONDS)
+    except (TimeoutError, http.DaemonSilent) as e:
+        no_effect("enable_cross_node_connection", f"the other nodes could not be listed: {e}")
+        return []
+    others = [node["address"] for node in nodes if node["state"] == "ready" and node["id"] != runtime.node]
+    return random.sample(others, min(len(others), MAX_STANDBYS))
 
 
 def _program_tenant() -> str:

@@ -138,11 +138,8 @@ class KVClient(Client):
         discovery: Any = None,
     ) -> None:
         access, curve = (access_key, secret_key), (client_public_key, client_private_key, server_public_key)
-        super().__init__(
-            Options(
-                host, port, connect_timeout_ms, token, tenant_id, req_timeout_ms, discovery, access=access, curve=curve
-            )
-        )
+        common = host, port, connect_timeout_ms, token, tenant_id, req_timeout_ms, discovery
+        super().__init__(Options(*common, access=access, curve=curve, failover=enable_cross_node_connection))
 
     def Init(self) -> Status:
         """Connect."""
@@ -199,7 +196,7 @@ class KVClient(Client):
             for k, key in enumerate(keys):
                 first.setdefault(key, k)
             asked, given = list(first), [values[k] for k in first.values()]
-        names, options = encoded(asked), (self._timeout, write_mode, ttl_second, existence)
+        names, options = encoded(asked, len(asked)), (self._timeout, write_mode, ttl_second, existence)
         client = self._connection.ready()
         answer = client.set_small(names, given, *options)
         if answer is None:
