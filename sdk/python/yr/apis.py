@@ -22,6 +22,7 @@ from yr._foreign import (
     java_instance_class,
 )
 from yr._nodes import resources
+from yr._core.values import Values
 from yr.config import MAX_INT32, ClientInfo, Config, CreateParam
 from yr.decorator.function_proxy import invoke
 from yr.decorator.instance_proxy import InstanceProxy, handle_of, instance, method
@@ -250,8 +251,9 @@ def wait(
         ready, unready = yr.wait(refs, wait_num=1)
     """
     runtime = global_runtime.get_runtime()
-    refs = [obj_refs] if isinstance(obj_refs, ObjectRef) else _checked_refs(obj_refs)
-    if len(set(map(_id_of, refs))) != len(refs):
+    last = runtime.take_wait_list(obj_refs) if isinstance(runtime, Values) else None
+    refs = obj_refs if last else [obj_refs] if isinstance(obj_refs, ObjectRef) else _checked_refs(obj_refs)
+    if not last and len(set(map(_id_of, refs))) != len(refs):
         raise YRValueError("obj_refs value error: duplicate obj_ref exists in the list")
     if wait_num is None:
         wait_num = len(refs)
@@ -267,7 +269,8 @@ def wait(
         raise YRValueError(f"invalid timeout value, actual: {timeout}, expect: -1 or [0, {MAX_INT32:#x}]")
     if wait_num == 0 or timeout == 0:
         return [], list(refs)
-    positions = runtime.wait(refs, wait_num, None if timeout == -1 else timeout)
+    request = refs, wait_num, None if timeout == -1 else timeout
+    positions = runtime.wait_in(last, *request) if isinstance(runtime, Values) else runtime.wait(*request)
     ready = [refs[k] for k in positions]
     unready = refs.copy()
     for k in reversed(positions):

@@ -261,11 +261,14 @@ def many_references(target: Target, size: Size) -> Iterator[Round]:
         if len(values) != count:
             raise AssertionError(f"{count} objects were made, {len(values)} came")
         del refs, values, holder
-        began = time.perf_counter()
-        rest = [call() for _ in range(calls)]
-        while rest:
-            _, rest = target.wait_one(rest)
-        yield {"get": fetched * 1e3, "inside": inside * 1e3, "wait": (time.perf_counter() - began) * 1e3}
+        figures = {"get": fetched * 1e3, "inside": inside * 1e3}
+        for key, length in ("wait", calls), ("wait-many", count):
+            began = time.perf_counter()
+            rest = [call() for _ in range(length)]
+            while rest:
+                _, rest = target.wait_one(rest)
+            figures[key] = (time.perf_counter() - began) * 1e3
+        yield figures
 
 
 def create_one(target: Target, size: Size) -> Iterator[Round]:
@@ -400,6 +403,7 @@ WORKLOADS = (
             Figure("get", "get 10 000", "ms", peer_bar=1),
             Figure("inside", "get an object that holds 10 000", "ms", peer_bar=1),
             Figure("wait", "wait for each of 1000", "ms", peer_bar=1),
+            Figure("wait-many", "wait for each of 10 000", "ms", peer_bar=1),
         ),
         "many references",
     ),

@@ -25,6 +25,8 @@ from .wire import Failure, Place
 PARAM_INVALID, NOT_FOUND, KEY_EXISTS, TIMEOUT, COMMUNICATION = 1001, 4299, 4206, 9010, 3002
 _SECOND_LEVEL = {1: "WRITE_THROUGH_L2_CACHE", 2: "WRITE_BACK_L2_CACHE", 4: "WRITE_BACK_L2_CACHE_EVICT"}  # write modes
 BATCH_BYTES = 4 << 20  # a longer list of keys and values travels in several frames
+BATCH_KEYS = 10_000  # in one frame, and nested in one value
+MAX_KEY = 1024
 GRACE = 7.0  # seconds that an answer may come later: a node that dies with what was asked is given up after 5
 WRITE_THROUGH = 1
 SLOWEST_RATE = 10_000_000  # bytes a second: the time that writing through takes at this rate is added to a timeout
@@ -99,6 +101,9 @@ class Keys:
         """Bind many keys, each :class:`Write` by itself; the answer names those that failed."""
         if mode:
             self._check_mode(mode)
+        for names in (write.nested for write in writes if write.nested):
+            if len(names) > BATCH_KEYS or max(map(len, names)) > MAX_KEY:
+                return Answer(PARAM_INVALID, f"a value may nest up to {BATCH_KEYS} keys of up to {MAX_KEY} bytes", [])
         frames = []
         batch: list = []
         first = size = 0
@@ -112,7 +117,7 @@ class Keys:
             size += len(write.key) + (48 if type(value) is Place else 16 + len(value))
             size += sum(len(name) + 2 for name in write.nested or ())
             batch.append(write)
-            if size > BATCH_BYTES or k + 1 == len(writes):
+            if size > BATCH_BYTES or len(batch) == BATCH_KEYS or k + 1 == len(writes):
                 corr = self._number()
                 options = (ttl, timeout, mode, existence, consistency, flags)
                 frames.append((first, len(batch), corr, keyframes.key_set(corr, batch, *options)))
@@ -124,7 +129,7 @@ class Keys:
     ) -> Answer | None:
         """hot: bind many keys to bytes in one frame; ``None`` if they do not all fit into one."""
         size = sum(map(len, values)) + sum(map(len, keys)) + 16 * len(keys)
-        if size > BATCH_BYTES or max(map(len, values)) > self.inline_max:
+        if size > BATCH_BYTES or len(keys) > BATCH_KEYS or max(map(len, values)) > self.inline_max:
             return None
         if mode:
             self._check_mode(mode)
@@ -310,6 +315,7 @@ def _longer(timeout: int, place: Place) -> int:
 
 def _batches(keys: list) -> list:
     """Split a list of keys so that each part fits a frame: ``(index of its first, keys)``."""
-    if len(keys) * 1026 <= BATCH_BYTES or sum(map(len, keys)) + 18 * len(keys) <= BATCH_BYTES:
+    n = len(keys)
+    if n * 1026 <= BATCH_BYTES or (n <= BATCH_KEYS and sum(map(len, keys)) + 18 * n <= BATCH_BYTES):
         return [(0, keys)]
     return [(k, keys[k : k + 4000]) for k in range(0, len(keys), 4000)]

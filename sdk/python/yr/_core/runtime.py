@@ -67,7 +67,7 @@ class Runtime(Values):
         self._durable: Durable | None = None
         self.state: Any = None  # of the instance that this process hosts: yr._worker.state.State
         self.result_max = INLINE_ARGS_MAX  # bytes of a result that travels inline
-        session.housekeeping = self._memory.housekeeping
+        session.housekeeping = self.housekeeping
         self._inbox = Inbox(session, self._memory, self._instances, self._defined)
         session.resume_state = lambda: {"leases": self.leases()}
 
@@ -230,7 +230,7 @@ class Runtime(Values):
         """What user code of this process reports."""
         with self._define_lock:
             if self._measures is None:
-                self._measures = Measures(self.session, self._memory.housekeeping)
+                self._measures = Measures(self.session, self.housekeeping)
             return self._measures
 
     @property
@@ -527,6 +527,8 @@ class Runtime(Values):
     def kill(self, instance_id: str, wait: bool, timeout: float = 30) -> None:
         """End an instance; with ``wait`` return when its process is gone."""
         body = control.encode(control.KILL, {"instance_id": instance_id.encode(), "wait": wait})
+        if wait:  # the node bounds it by the grace period, which may be longer than any timeout here
+            timeout = float("inf")
         reply = self._ask(wire.KILL, body, timeout, "failed to kill instance")
         status = control.decode(control.STATUS, reply)
         if status["code"]:
@@ -536,8 +538,9 @@ class Runtime(Values):
         """Cancel the calls behind ``refs``; those that ended are left alone."""
         self._check_open("failed to cancel")
         ids = [ref._id for ref in refs]
-        message = {"ids": ids, "force": force, "recursive": recursive}
-        self.session.out.append(wire.frame(wire.CANCEL, control.encode(control.CANCEL, message)))
+        for at in range(0, len(ids), wire.MAX_IDS):
+            message = {"ids": ids[at : at + wire.MAX_IDS], "force": force, "recursive": recursive}
+            self.session.out.append(wire.frame(wire.CANCEL, control.encode(control.CANCEL, message)))
         self.session.flush()
 
     def _ask(self, kind: int, body: bytes, timeout: float, prefix: str) -> bytes:

@@ -24,6 +24,7 @@ from .references import AWAY, FOREIGN, Callback, Ending, Local, nested
 from .serialization import Serialized
 from .session import Session
 from .switching import SWITCHES_ANYWHERE
+from .wait_list import MIN_LENGTH, WaitList
 from .wire import Failure, Place
 
 FINALIZED = "already finalized"
@@ -60,6 +61,7 @@ class Values:
         self._silent_until = 0.0
         self._put_max = 0
         self._put_budget = 0
+        self._wait_lists: list[WaitList] = []  # at most one; the thread that pops it owns it
 
     def put(self, value: Any) -> ObjectRef:
         """hot: make an object; small ones travel inline, others are written to shared memory here.
@@ -171,6 +173,56 @@ class Values:
             self._settle(ids, num, _FOREVER if timeout is None else time.monotonic() + timeout)
             found = self._ready_among(ids, num)
         return found
+
+    def take_wait_list(self, refs: Any) -> WaitList | None:
+        """Return the last wait's list if it equals ``refs``, which then need no checks. Otherwise drop the list."""
+        try:
+            last = self._wait_lists.pop()
+        except IndexError:
+            return None
+        if type(refs) is list and last.refs == refs:
+            return last
+        self._objects.remove_watch(last)  # type: ignore[arg-type]
+        return None
+
+    def wait_in(self, last: WaitList | None, refs: list, num: int, timeout: float | None) -> list:
+        """hot: wait like :meth:`wait`, and remember the unready references. ``last`` is from :meth:`take_wait_list`."""
+        if last is None:
+            found = self.wait(refs, num, timeout)
+            if len(refs) - len(found) < MIN_LENGTH:
+                return found
+            last = WaitList(refs)
+        else:
+            found = [] if last.ranks else self._ready_among(map(_id_of, refs[: num + MIN_LENGTH]), num)
+            if len(found) < num:
+                found = self._wait_indexed(last, num, _FOREVER if timeout is None else time.monotonic() + timeout)
+        last.remove(found)
+        self._wait_lists[:] = [last]
+        return found
+
+    def _wait_indexed(self, last: WaitList, num: int, deadline: float) -> list:
+        session = self.session
+        if not last.ranks:
+            ids = last.index()
+            self._ask_for(ids)
+            for id in filter(self._objects.is_ready, ids):  # a watch on these would never be removed
+                last.notify(id)
+            last.count_ready()
+            self._objects.add_watch(last.pending, last)
+        while last.count_ready() < num and time.monotonic() < deadline:
+            self._check_open("failed to get object")
+            session.flush()
+            with self.blocked():
+                ready = session.wait(lambda: last.may_have(num), min(deadline, time.monotonic() + SILENCE))
+            if not ready and self.blocking is None and not session.dead and time.monotonic() < deadline:
+                self._explain(next(iter(last.pending)))
+        return last.take_ready(num)
+
+    def housekeeping(self) -> bool:
+        """Drop what is unused; true while there is more to do at once. For the background thread."""
+        if self._wait_lists and any(last.expires < time.monotonic() for last in self._wait_lists):
+            self.take_wait_list(None)
+        return self._memory.housekeeping()
 
     def _ready_among(self, ids: Iterable[bytes], num: int) -> list:
         values, found = self._values, []

@@ -16,6 +16,7 @@ VERSION_NEWEST = 1
 
 MAX_BODY = 16 << 20
 MAX_DEPS = 65535
+MAX_IDS = 500_000  # in one list of a frame
 MAX_METHOD = 1024
 MAX_RETURNS = 100
 MAX_CONTAINS = 65535
@@ -159,7 +160,12 @@ class Task(NamedTuple):
 
 
 def frame(kind: int, body: bytes = b"", corr: int = 0, flags: int = 0) -> bytes:
-    """Return a whole frame."""
+    """Return a whole frame. Raises ``ValueError`` for one that would end the session."""
+    if len(body) > MAX_BODY:
+        raise ValueError(
+            f"a {NAMES.get(kind, kind)} request has {len(body)} bytes, and at most {MAX_BODY} are possible; "
+            "pass large data as an argument or with yr.put, not in options, names or an initializer"
+        )
     return HEADER.pack(len(body), kind, flags, 0, corr) + body
 
 
@@ -185,7 +191,9 @@ def hello(body: bytes) -> bytes:
 
 
 def ids_frame(kind: int, ids: list, corr: int = 0) -> bytes:
-    """Return a RETAIN, RELEASE, GET, EVICT or EVICTED frame. Callers keep ``ids`` below ``MAX_BODY / 20``."""
+    """Return a RETAIN, RELEASE, GET, EVICT or EVICTED frame, or several if the ``ids`` do not fit into one."""
+    if len(ids) > MAX_IDS:
+        return ids_frame(kind, ids[:MAX_IDS], corr) + ids_frame(kind, ids[MAX_IDS:], corr)
     return HEADER.pack(4 + 20 * len(ids), kind, 0, 0, corr) + U32.pack(len(ids)) + b"".join(ids)
 
 

@@ -28,6 +28,7 @@ from yr._core import runtime as core
 from yr._core.code import Code
 from yr._core.runtime import Runtime
 from yr._reads import Reads
+from yr._core.wire import MAX_METHOD
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator._class_name import ClassName, accept_in_super, own_names
 from yr.decorator._descriptor import RETURN_NUMS, ClassDescriptor, Method
@@ -51,6 +52,8 @@ class MethodProxy:
         self._handle = handle
         self._method = method
         self._name = method.name.encode()
+        if len(self._name) > MAX_METHOD:
+            raise ValueError(f"the name of method {method.name:.40}... has more than {MAX_METHOD} bytes; shorten it")
         self._arguments = method.arguments
         self._return_nums = method.return_nums
         self._direct = direct
@@ -188,7 +191,7 @@ class InstanceProxy(Snapshots):
             is_sync: return only when the process is gone, so that a name is free again.
 
         Raises:
-            RuntimeError: the cluster did not answer within 30 s, or refused.
+            RuntimeError: the cluster refused, or without ``is_sync`` did not answer within 30 s.
         """
         if not self._active:
             return
