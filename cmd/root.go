@@ -121,7 +121,7 @@ It needs no database or broker. Programs are in Python, C++, Java or Go.`,
 	addGroup(root, "Manage nodes", a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.configCommand())
 	addGroup(root, "Backup and recovery", a.backup(), a.restore(), a.recover(), a.resetNode())
 	addGroup(root, "Security", a.token(), a.cert(), a.audit())
-	root.AddCommand(a.versionCommand(), superviseCommand(), daemonCommand())
+	root.AddCommand(a.versionCommand(), superviseCommand(), daemonCommand(), packCommand())
 	for _, c := range root.Commands() {
 		c.DisableFlagsInUseLine = true
 	}

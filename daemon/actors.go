@@ -26,7 +26,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*ac
 	}
 	hosts, clients, peers := workers.New(d.workers), gateway.NewClients(d.agent), d.network("actors")
 	d.closers = append(d.closers, closer{"hosts of actors", hosts.Close}, closer{"sessions of actors", clients.Close})
-	return actors.New(actors.Options{
+	a := actors.New(actors.Options{
 		Member: d.owner, Cipher: cipher,
 		Revisions: s.Actors.Revisions, HistoryBytes: s.Actors.HistoryBytes, HistoryAge: s.Actors.HistoryAge,
 		Attempts: s.Actors.Attempts, Timeout: s.Actors.Timeout,
@@ -36,7 +36,9 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*ac
 		Connect: spawn.Connect, Workers: hosts, Published: workers.StreamPublisher(clients.ForTenant),
 		Peers: peers.Listener, Dial: peers.Dial,
 		Tracer: d.tracer, Log: logs.For("frontend"),
-	}), nil
+	})
+	d.actors.Store(a)
+	return a, nil
 }
 
 // listenSpawn opens the ports of Spawn's SDKs. One that is busy is left out: `yr actors run` needs none of them.

@@ -35,6 +35,7 @@ import (
 	sdksession "yr/sdk/go/session"
 	"yr/store"
 	"yr/store/secondlevel"
+	"yr/workloads/actors"
 	"yr/workloads/jobs"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
@@ -73,6 +74,7 @@ type Daemon struct {
 	client    *client.Client
 	records   durable.Store // nil: nothing outlives this node
 	packages  *packages.Store
+	actors    atomic.Pointer[actors.Actors] // set after packages, which read it, were opened
 	second    *secondlevel.Configured
 	owner     *ownership.Member // nil: this node has no workloads
 	workers   *pool.Workers

@@ -14,8 +14,19 @@ import (
 func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher Launcher) error {
 	d.packages = packages.New(packages.Options{
 		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, datadir.CodeDir), Boot: bootID(),
-		Needed:      registered.Packages,
+		Needed:      func() []string { return append(registered.Packages(), d.actorPackages()...) },
 		RenewNeeded: d.plan.Master, InUse: launcher.Unpacked, Log: logs.For("function_agent"),
 	})
 	return d.open(ctx, "packages", d.packages)
+}
+
+// actorPackages returns the packages that registered classes of actors need.
+func (d *Daemon) actorPackages() (uris []string) {
+	if a := d.actors.Load(); a != nil {
+		types, _ := a.Registered() // the next renewal is in an hour
+		for _, t := range types {
+			uris = append(uris, packages.NamedIn(string(t.Code))...)
+		}
+	}
+	return uris
 }

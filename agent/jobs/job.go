@@ -33,6 +33,7 @@ type Config struct {
 	MaxWorkers  int           // of pools; 0: no limit
 	Language    string
 	Interpreter string
+	Version     string // of the driver's language
 	CodePaths   []string
 	Dir         string
 	Env         map[string]string
@@ -102,6 +103,7 @@ type Description interface {
 	GetMaxWorkers() int64
 	GetLanguage() string
 	GetInterpreter() string
+	GetLanguageVersion() string
 	GetCodePaths() []string
 	GetWorkingDir() string
 	GetEnvVars() map[string]string
@@ -117,7 +119,7 @@ func ConfigOf(m Description) Config {
 	env, _ := launch.ParseRuntimeEnv(m.GetRuntimeEnv()) // ResolveHello has checked it
 	return Config{
 		Namespace: m.GetNamespace(), Recycle: min(recycle, MaxRecycle), MaxWorkers: max(0, int(m.GetMaxWorkers())),
-		Language: m.GetLanguage(), Interpreter: m.GetInterpreter(), CodePaths: m.GetCodePaths(),
+		Language: m.GetLanguage(), Interpreter: m.GetInterpreter(), Version: m.GetLanguageVersion(), CodePaths: m.GetCodePaths(),
 		Dir: m.GetWorkingDir(), Env: m.GetEnvVars(), RuntimeEnv: env,
 	}
 }
@@ -193,7 +195,7 @@ func (j *Job) Info() *wirepb.JobInfo {
 	}
 	return &wirepb.JobInfo{
 		Job: string(j.ID), Tenant: string(j.Tenant), Namespace: j.Namespace, Language: j.Language, Interpreter: j.Interpreter,
-		CodePaths: slices.Clone(j.CodePaths), WorkingDir: j.Dir, EnvVars: maps.Clone(j.Env),
+		CodePaths: slices.Clone(j.CodePaths), WorkingDir: j.Dir, EnvVars: maps.Clone(j.Env), LanguageVersion: j.Version,
 		RecycleMs: j.Recycle.Milliseconds(), MaxWorkers: int64(j.MaxWorkers), Home: home.String(), RuntimeEnv: j.RuntimeEnv.String(),
 	}
 }

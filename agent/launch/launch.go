@@ -205,7 +205,7 @@ func (l *Launcher) Start(spec Spec) {
 		l.refuse(w, yr.E("start worker", yr.ParamInvalid, "worker %s is already there", spec.Worker))
 		return
 	}
-	if spec.RuntimeEnv != "" && !l.closed && l.ctx != nil {
+	if (spec.RuntimeEnv != "" || spec.DriverElsewhere) && !l.closed && l.ctx != nil {
 		ctx, cancel := context.WithCancel(l.ctx)
 		w.cancel = cancel
 		l.workers[spec.Worker] = w

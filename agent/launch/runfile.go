@@ -24,10 +24,11 @@ type runFile struct {
 	Note           string  `json:"note"`
 	Memory         float64 `json:"memory,omitempty"` // MB that are reserved for it
 
-	OwnDir    *OwnDir `json:"own_dir,omitempty"`
-	SharedDir string  `json:"shared_dir,omitempty"` // its name
-	Unpacked  string  `json:"unpacked,omitempty"`   // the directory of its package
-	Source    string  `json:"source,omitempty"`     // the one that pip installed from
+	OwnDir    *OwnDir  `json:"own_dir,omitempty"`
+	SharedDir string   `json:"shared_dir,omitempty"` // its name
+	Unpacked  string   `json:"unpacked,omitempty"`   // the directory of its package
+	Source    string   `json:"source,omitempty"`     // the one that pip installed from
+	Uploads   []string `json:"uploads,omitempty"`
 }
 
 func (l *Launcher) runPath(id yr.ID) string { return filepath.Join(l.opt.RunDir, id.String()+".json") }
@@ -40,7 +41,7 @@ func (l *Launcher) writeRunFile(w *worker) error {
 	if err != nil {
 		return err
 	}
-	f := runFile{Worker: w.spec.Worker, PID: w.pid, StartTimeTicks: st.startTicks, Job: w.spec.Job, Note: w.spec.Note, Unpacked: w.unpacked}
+	f := runFile{Worker: w.spec.Worker, PID: w.pid, StartTimeTicks: st.startTicks, Job: w.spec.Job, Note: w.spec.Note, Unpacked: w.unpacked, Uploads: w.uploads}
 	f.Memory, f.Source = w.spec.Need[yr.Memory].Float(), w.source
 	f.OwnDir, f.SharedDir = l.dirs.given(w.spec.Worker)
 	return l.putRunFile(f)
@@ -86,7 +87,9 @@ func (l *Launcher) Survivors() []Survivor {
 func (l *Launcher) Unpacked() (dirs []string) {
 	paths, _ := filepath.Glob(filepath.Join(l.opt.RunDir, "*.json"))
 	for _, path := range paths {
-		if f, err := readRunFile(path); err == nil && f.Unpacked != "" {
+		f, err := readRunFile(path)
+		dirs = append(dirs, f.Uploads...)
+		if err == nil && f.Unpacked != "" {
 			dirs = append(dirs, f.Unpacked)
 			if f.Source != "" {
 				dirs = append(dirs, f.Source)

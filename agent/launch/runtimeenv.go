@@ -22,6 +22,10 @@ type RuntimeEnv struct {
 	EnvVars    map[string]string `json:"env_vars,omitempty"`
 	SharedDir  *SharedDir        `json:"shared_dir,omitempty"`
 	OwnDir     *OwnDir           `json:"own_dir,omitempty"`
+
+	PyModules []string          `json:"py_modules,omitempty"` // paths of modules on the program's machine, or URIs of packages
+	Uploads   map[string]string `json:"uploads,omitempty"`    // the packages for paths in the other fields
+	Program   *Program          `json:"program,omitempty"`
 }
 
 // ParseRuntimeEnv reads the JSON; an empty text asks for nothing.
@@ -51,6 +55,9 @@ func (e RuntimeEnv) Over(base RuntimeEnv) RuntimeEnv {
 	}
 	if e.WorkingDir == "" {
 		e.WorkingDir = base.WorkingDir
+	}
+	if e.PyModules == nil {
+		e.PyModules = base.PyModules
 	}
 	if e.CopyFor == "" {
 		e.CopyFor = base.CopyFor
@@ -88,7 +95,7 @@ func (l *Launcher) prepare(ctx context.Context, w *worker) {
 	}
 	l.removeRunFile(w.spec.Worker)
 	l.dirs.release(w.spec.Worker)
-	l.opt.OnStarted(w.spec.Worker, 0, err)
+	l.opt.OnStarted(w.spec.Worker, 0, w.onNode(err))
 }
 
 // environment changes the spec of w to what it asks for, which is there then. The packages,
@@ -100,6 +107,9 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 		return nil, err
 	}
 	s.Env = language.Overlay(want.EnvVars, s.Env)
+	if err := l.followProgram(ctx, w, &want); err != nil {
+		return nil, err
+	}
 	dir, err := l.workingDir(ctx, w, &want)
 	if err != nil {
 		return nil, err

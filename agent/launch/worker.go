@@ -24,11 +24,14 @@ type Exit struct {
 	Unknown bool           // an adopted worker: its status went to another process
 	Text    string         // "exit code 3", "killed by SIGKILL"
 	Detail  yr.Detail      // none if the status is unknown, or if the launcher ended the worker for exceeding a limit
+
+	StartError error // why the worker cannot run on this node; valid only if it never connected
 }
 
 // A worker is a process that hosts user code, or will. Launcher.mu guards it;
 // pidfd is closed by the goroutine that watches it.
 type worker struct {
+	uploads  []string // the unpacked uploads that it uses
 	spec     Spec
 	order    language.Order
 	template *template          // nil if it is a program of its own, adopted, or while what it needs is being made
@@ -140,7 +143,7 @@ func (l *Launcher) announce(w *worker, err error) {
 		killGroup(w.pid)
 		err = yr.E("watch worker", yr.ResourceNotEnough, "%v; raise the limit of open files (ulimit -n)", err)
 	}
-	l.opt.OnStarted(w.spec.Worker, 0, err)
+	l.opt.OnStarted(w.spec.Worker, 0, w.onNode(err))
 }
 
 // watch waits for the end of w, kills what it left behind in its group, and tells.
@@ -161,6 +164,7 @@ func (l *Launcher) watch(w *worker) {
 	if moved := l.oom.moved(); moved && exit.Signal == unix.SIGKILL && !killed {
 		exit.Text += " (possibly the kernel's out-of-memory killer)"
 	}
+	exit.StartError = w.importError(exit.Code)
 	if w.order.QuoteOutput && !killed {
 		exit.Text += lastOutput(&w.order)
 	}

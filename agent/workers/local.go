@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/capacity"
+	"yr/agent/jobs"
 	"yr/agent/launch"
 	"yr/agent/loop"
 	"yr/agent/objects"
@@ -72,12 +73,13 @@ func (p *localProcess) launch() {
 	w, j, o := p.w, p.w.Job, p.w.Options
 	p.token = yr.NewID().String() + yr.NewID().String()
 	spec := launch.Spec{
-		Worker: w.ID, Token: p.token, Job: j.ID, Tenant: j.Tenant, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
+		Worker: w.ID, Token: p.token, Job: j.ID, Tenant: j.Tenant, Node: w.table.loop.Node, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
 		Env: w.environment(), Dir: j.Dir, Note: w.note(), Class: ShortName(w.Class), Need: capacity.NeedOf(o),
 		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(),
 	}
 	if spec.Language == j.Language {
-		spec.Interpreter = j.Interpreter
+		spec.Interpreter, spec.Version = j.Interpreter, j.Version
+		spec.DriverElsewhere = j.Count(jobs.Driver) == 0
 	}
 	for _, other := range w.table.workers {
 		if other != w && other.Host() == nil && other.ending == "" && !other.Connected() {
@@ -164,6 +166,10 @@ func (t *Table) Launched(id yr.ID, pid int, err error) {
 func (t *Table) Exited(e launch.Exit) {
 	t.abandonSurvivor(e.Worker)
 	if p := t.localProcess(e.Worker); p != nil {
+		if e.StartError != nil && !p.w.joined {
+			t.Launched(e.Worker, 0, e.StartError)
+			return
+		}
 		p.exit = &Exit{Text: e.Text, Detail: e.Detail}
 		if p.client == nil {
 			p.exited(*p.exit)

@@ -27,8 +27,9 @@ var (
 	storedURI = regexp.MustCompile(`^(ds|gcs)://[A-Za-z0-9_][A-Za-z0-9._+-]*$`)
 
 	// URIOf and Ray's client derive these URIs from the content, so each always names the same zip.
-	digestURI = regexp.MustCompile(`^ds://code-[0-9a-f]{32}\.zip$`)
-	rayURI    = regexp.MustCompile(`^gcs://_ray_pkg_[0-9a-f]+\.zip$`)
+	digestURI    = regexp.MustCompile(`^ds://code-[0-9a-f]{32}\.zip$`)
+	digestInText = regexp.MustCompile(`ds://code-[0-9a-f]{32}\.zip`)
+	rayURI       = regexp.MustCompile(`^gcs://_ray_pkg_[0-9a-f]+\.zip$`)
 )
 
 // IsURI reports whether a working directory names a package instead of a path.
@@ -42,6 +43,9 @@ func IsStored(uri string) bool {
 	_, name, _ := strings.Cut(uri, "://")
 	return len(name) <= 200 && storedURI.MatchString(uri)
 }
+
+// NamedIn returns the content-addressed URIs in a text, such as a stored runtime_env.
+func NamedIn(text string) []string { return digestInText.FindAllString(text, -1) }
 
 // URIOf returns the content-addressed URI of a zip.
 func URIOf(zip []byte) string {

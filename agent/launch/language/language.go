@@ -90,6 +90,10 @@ type Spec struct {
 	Class       string       // of the instance that it hosts; for people who read what it prints
 	Need        yr.Resources // what it takes of the node: a heap that has to be given a size fits into its memory
 	Connecting  int          // other workers that have yet to connect, and so to take their descriptors
+
+	Node            yr.Node // this node
+	Version         string  // of the driver's language, such as "3.12.1"; may be empty
+	DriverElsewhere bool    // Interpreter is a path of another machine
 }
 
 // ThreadsVariable is read by OpenMP, and by every BLAS for which no variable of its own is set.
@@ -148,10 +152,11 @@ type Failure struct {
 type Packages struct {
 	Pip   []string `json:"pip,omitempty"` // requirements and options of `pip install`
 	Conda *Conda   `json:"conda,omitempty"`
+	UV    string   `json:"uv,omitempty"` // the path of a pyproject.toml
 }
 
 // None reports whether nothing is asked for.
-func (p *Packages) None() bool { return len(p.Pip) == 0 && p.Conda == nil }
+func (p *Packages) None() bool { return len(p.Pip) == 0 && p.Conda == nil && p.UV == "" }
 
 // Conda names an environment, or has the text of the file that describes one.
 type Conda struct {

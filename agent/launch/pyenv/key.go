@@ -31,9 +31,15 @@ func (w *Want) key() (string, error) {
 		}
 	}
 	say(layout)
-	if w.Conda != nil {
+	switch {
+	case w.Conda != nil:
 		say("conda", w.Conda.Home, w.Conda.File)
-	} else {
+	case w.UV != "":
+		version, _ := filepath.EvalSymlinks(w.Interpreter)
+		say("uv", w.Interpreter, version)
+		digest(h, w.UV)
+		digest(h, w.lockFile())
+	default:
 		program, err := exec.LookPath(w.Interpreter)
 		if err != nil {
 			return "", yr.E("make an environment", yr.ParamInvalid, "interpreter %s: %v", w.Interpreter, err)

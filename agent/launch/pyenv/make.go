@@ -31,21 +31,12 @@ for d in site.getsitepackages() + ([site.getusersitepackages()] if site.ENABLE_U
 func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(string)) (a about, err error) {
 	c := command{s: s, want: want, what: "pip install " + hashes.ReplaceAllString(strings.Join(want.Pip, " "), ""), tell: tell}
 	tell(c.what)
-	parent, err := c.ask(ctx, want.Interpreter, "-c", siteDirs)
-	if err != nil {
-		return a, err
-	}
 	if err := c.run(ctx, want.Interpreter, "-m", "venv", "--without-pip", dir); err != nil {
 		return a, err
 	}
 	python := filepath.Join(dir, "bin", "python")
-	own, err := c.ask(ctx, python, "-c", `import sysconfig; print(sysconfig.get_path("purelib"))`)
-	if err != nil {
+	if err := c.inherit(ctx, python); err != nil {
 		return a, err
-	}
-	err = os.WriteFile(filepath.Join(strings.TrimSpace(own), parentFile), []byte(parent), 0o644) //nolint:gosec // workers read it
-	if err != nil {
-		return a, yr.Wrap("make an environment", yr.DiskFailed, err)
 	}
 	if _, err := c.ask(ctx, python, "-c", "import pip"); err != nil { // the interpreter came without
 		if err := c.run(ctx, python, "-m", "ensurepip"); err != nil {
@@ -62,6 +53,20 @@ func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(s
 		return a, err
 	}
 	return about{What: c.what, Interpreter: python, Vars: map[string]string{"VIRTUAL_ENV": dir, "PATH": filepath.Join(dir, "bin")}}, nil
+}
+
+// inherit writes parentFile into the environment of python.
+func (c *command) inherit(ctx context.Context, python string) error {
+	parent, err := c.ask(ctx, c.want.Interpreter, "-c", siteDirs)
+	if err != nil {
+		return err
+	}
+	own, err := c.ask(ctx, python, "-c", `import sysconfig; print(sysconfig.get_path("purelib"))`)
+	if err != nil {
+		return err
+	}
+	err = os.WriteFile(filepath.Join(strings.TrimSpace(own), parentFile), []byte(parent), 0o644) //nolint:gosec // workers read it
+	return yr.Wrap("make an environment", yr.DiskFailed, err)
 }
 
 // makeConda has conda make an environment in dir.

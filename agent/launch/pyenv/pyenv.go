@@ -53,11 +53,12 @@ type Options struct {
 	Run func(ctx context.Context, cmd *exec.Cmd) error
 }
 
-// Want describes an environment. It has either Pip or Conda.
+// Want describes an environment. It has one of Pip, Conda and UV.
 type Want struct {
 	Interpreter string            // path or name; what it can import, the environment can too
 	Pip         []string          // requirements and options: arguments of `pip install`, or lines of its files
 	Conda       *Conda            //
+	UV          string            // the path of a pyproject.toml, which may have a uv.lock beside it
 	Dir         string            // relative paths in Pip begin here
 	Env         map[string]string // variables for pip and conda, beside Options.Env
 }
@@ -343,9 +344,12 @@ func (s *Store) fill(ctx context.Context, dir string, want Want, tell func(strin
 	env := filepath.Join(dir, envDir)
 	var a about
 	var err error
-	if want.Conda != nil {
+	switch {
+	case want.Conda != nil:
 		a, err = s.makeConda(ctx, env, want, tell)
-	} else {
+	case want.UV != "":
+		a, err = s.makeUV(ctx, env, want, tell)
+	default:
 		a, err = s.makeVenv(ctx, env, want, tell)
 	}
 	if err != nil {

@@ -20,18 +20,14 @@ const whoAmI = `import sys, importlib.util as u; print("%d.%d" % sys.version_inf
 // the same path if it is such a version, else one of this node's own. If there is none it returns
 // the name of what is missing ("python3.11"), and starting a worker with it says so.
 func (p *Python) Match(ctx context.Context, interpreter, version string) string {
-	major, rest, _ := strings.Cut(version, ".")
-	minor, _, _ := strings.Cut(rest, ".")
-	want := major + "." + minor
+	want := minorVersion(version)
 	name := "python" + want
 	var candidates []string
 	if filepath.IsAbs(interpreter) {
 		candidates = append(candidates, interpreter)
 	}
 	candidates = append(candidates, p.fallback...)
-	if path, err := exec.LookPath(name); err == nil {
-		candidates = append(candidates, path)
-	}
+	candidates = append(candidates, p.onPath(name)...)
 	i := slices.IndexFunc(candidates, func(path string) bool { return p.versionOf(ctx, path) == want })
 	if i < 0 {
 		return name
@@ -39,9 +35,17 @@ func (p *Python) Match(ctx context.Context, interpreter, version string) string 
 	return candidates[i]
 }
 
+// minorVersion turns "3.12.1" into "3.12".
+func minorVersion(version string) string {
+	major, rest, _ := strings.Cut(version, ".")
+	minor, _, _ := strings.Cut(rest, ".")
+	return major + "." + minor
+}
+
 // versionOf asks an interpreter once; "" is no answer, and asked for again.
 func (p *Python) versionOf(ctx context.Context, path string) string {
-	if known, ok := p.versions.Load(path); ok {
+	key := [2]string{path, resolved(path)} // a virtual environment may be deleted, or made again with another Python
+	if known, ok := p.versions.Load(key); ok {
 		return known.(string)
 	}
 	ctx, cancel := context.WithTimeout(ctx, matchTimeout)
@@ -49,7 +53,7 @@ func (p *Python) versionOf(ctx context.Context, path string) string {
 	out, err := exec.CommandContext(ctx, path, "-c", whoAmI).Output()
 	version := strings.TrimSpace(string(out))
 	if err == nil && version != "" {
-		p.versions.Store(path, version)
+		p.versions.Store(key, version)
 	}
 	return version
 }

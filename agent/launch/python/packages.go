@@ -11,7 +11,7 @@ import (
 
 // Install implements language.Installer: an environment with packages is another interpreter.
 func (p *Python) Install(ctx context.Context, spec *language.Spec, want language.Packages, tell func(line string)) (*os.File, error) {
-	w := pyenv.Want{Interpreter: spec.Interpreter, Pip: want.Pip, Dir: spec.Dir, Env: map[string]string{}}
+	w := pyenv.Want{Interpreter: spec.Interpreter, Pip: want.Pip, UV: want.UV, Dir: spec.Dir, Env: map[string]string{}}
 	if c := want.Conda; c != nil {
 		w.Conda = &pyenv.Conda{Home: c.Home, Name: c.Name, File: c.File}
 	}
@@ -21,7 +21,7 @@ func (p *Python) Install(ctx context.Context, spec *language.Spec, want language
 	lines := strings.Join(want.Pip, "\n")
 	for name, value := range spec.Env { // a private index, say
 		if strings.Contains(lines, "${"+name+"}") ||
-			strings.HasPrefix(name, "PIP_") || strings.HasPrefix(name, "CONDA_") || strings.HasSuffix(strings.ToLower(name), "_proxy") {
+			strings.HasPrefix(name, "PIP_") || strings.HasPrefix(name, "UV_") || strings.HasPrefix(name, "CONDA_") || strings.HasSuffix(strings.ToLower(name), "_proxy") {
 			w.Env[name] = value
 		}
 	}

@@ -4408,21 +4408,22 @@ func (x *StreamMove) GetHome() string {
 
 // JobInfo is what a node needs to know of a job that lives on another one.
 type JobInfo struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace     string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Language      string                 `protobuf:"bytes,4,opt,name=language,proto3" json:"language,omitempty"`
-	Interpreter   string                 `protobuf:"bytes,5,opt,name=interpreter,proto3" json:"interpreter,omitempty"`
-	CodePaths     []string               `protobuf:"bytes,6,rep,name=code_paths,json=codePaths,proto3" json:"code_paths,omitempty"`
-	WorkingDir    string                 `protobuf:"bytes,7,opt,name=working_dir,json=workingDir,proto3" json:"working_dir,omitempty"`
-	EnvVars       map[string]string      `protobuf:"bytes,8,rep,name=env_vars,json=envVars,proto3" json:"env_vars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	RecycleMs     int64                  `protobuf:"varint,9,opt,name=recycle_ms,json=recycleMs,proto3" json:"recycle_ms,omitempty"`
-	MaxWorkers    int64                  `protobuf:"varint,10,opt,name=max_workers,json=maxWorkers,proto3" json:"max_workers,omitempty"`
-	Home          string                 `protobuf:"bytes,11,opt,name=home,proto3" json:"home,omitempty"`                               // tag of the node where its driver is
-	RuntimeEnv    string                 `protobuf:"bytes,12,opt,name=runtime_env,json=runtimeEnv,proto3" json:"runtime_env,omitempty"` // JSON
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Job             string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Tenant          string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace       string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Language        string                 `protobuf:"bytes,4,opt,name=language,proto3" json:"language,omitempty"`
+	Interpreter     string                 `protobuf:"bytes,5,opt,name=interpreter,proto3" json:"interpreter,omitempty"`
+	CodePaths       []string               `protobuf:"bytes,6,rep,name=code_paths,json=codePaths,proto3" json:"code_paths,omitempty"`
+	WorkingDir      string                 `protobuf:"bytes,7,opt,name=working_dir,json=workingDir,proto3" json:"working_dir,omitempty"`
+	EnvVars         map[string]string      `protobuf:"bytes,8,rep,name=env_vars,json=envVars,proto3" json:"env_vars,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	RecycleMs       int64                  `protobuf:"varint,9,opt,name=recycle_ms,json=recycleMs,proto3" json:"recycle_ms,omitempty"`
+	MaxWorkers      int64                  `protobuf:"varint,10,opt,name=max_workers,json=maxWorkers,proto3" json:"max_workers,omitempty"`
+	Home            string                 `protobuf:"bytes,11,opt,name=home,proto3" json:"home,omitempty"`                                               // tag of the node where its driver is
+	RuntimeEnv      string                 `protobuf:"bytes,12,opt,name=runtime_env,json=runtimeEnv,proto3" json:"runtime_env,omitempty"`                 // JSON
+	LanguageVersion string                 `protobuf:"bytes,140,opt,name=language_version,json=languageVersion,proto3" json:"language_version,omitempty"` // of the driver
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobInfo) Reset() {
@@ -4535,6 +4536,13 @@ func (x *JobInfo) GetHome() string {
 func (x *JobInfo) GetRuntimeEnv() string {
 	if x != nil {
 		return x.RuntimeEnv
+	}
+	return ""
+}
+
+func (x *JobInfo) GetLanguageVersion() string {
+	if x != nil {
+		return x.LanguageVersion
 	}
 	return ""
 }
@@ -5895,7 +5903,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
 	"\x06RESUME\x10\x03\x12\n" +
 	"\n" +
-	"\x06ATTACH\x10\x04\"\xba\x03\n" +
+	"\x06ATTACH\x10\x04\"\xe6\x03\n" +
 	"\aJobInfo\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
@@ -5914,7 +5922,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"maxWorkers\x12\x12\n" +
 	"\x04home\x18\v \x01(\tR\x04home\x12\x1f\n" +
 	"\vruntime_env\x18\f \x01(\tR\n" +
-	"runtimeEnv\x1a:\n" +
+	"runtimeEnv\x12*\n" +
+	"\x10language_version\x18\x8c\x01 \x01(\tR\x0flanguageVersion\x1a:\n" +
 	"\fEnvVarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\x03\n" +

@@ -47,17 +47,18 @@ def encode(target: Any, by_name: bool = False) -> Code:
     if known is not None and known[0] is target:
         return known[1]
     captured: tuple[bytes, ...] = ()
+    imports: set[str] = set()
     if by_name:
         blob = import_of(target.__module__, target.__qualname__)
     else:
         try:
-            blob, captured = _dumps(target)
+            blob, captured = _dumps(target, imports)
         except Exception as e:
             add_location(e, [(target.__qualname__, target)], _dumps)
             raise
     if reloads:
         blob = pickle.dumps(_AfterReloads(blob), protocol=5)
-    return Code(hashlib.sha256(blob).digest()[:_ID_BYTES], name_of(target), blob, captured)
+    return Code(hashlib.sha256(blob).digest()[:_ID_BYTES], name_of(target), blob, captured, frozenset(imports))
 
 
 class _AfterReloads:
@@ -86,11 +87,13 @@ def reads(target: Any) -> Reads | None:
     return None if runtime is None or runtime.role == ROLE_WORKER else Reads(target)
 
 
-def _dumps(target: Any) -> tuple[bytes, tuple[bytes, ...]]:
-    """The bytes of ``target`` and the references that its closure or globals hold."""
+def _dumps(target: Any, imports: set[str] | None = None) -> tuple[bytes, tuple[bytes, ...]]:
+    """The bytes of ``target`` and the references that its closure or globals hold. Adds to ``imports``."""
     file = io.BytesIO()
     with noted() as ids:
-        _pickler()(file, protocol=5).dump(target)
+        pickler = _pickler()(file, protocol=5)
+        pickler.imports = set() if imports is None else imports
+        pickler.dump(target)
     return file.getvalue(), tuple(dict.fromkeys(ids))
 
 
@@ -110,7 +113,13 @@ def _pickler() -> type:
         dispatch_table = table.new_child({types.CodeType: with_file, **TABLE, **OF_A_PROCESS})
 
         def reducer_override(self, obj: Any) -> Any:
-            return reducer_override(self, obj)
+            reduced = reducer_override(self, obj)
+            if reduced is NotImplemented:
+                if isinstance(obj, (type, types.FunctionType)):
+                    self.imports.add(str(obj.__module__))
+                elif isinstance(obj, types.ModuleType):
+                    self.imports.add(getattr(obj, "__name__", ""))
+            return reduced
 
     return Pickler
 

@@ -11,7 +11,7 @@ import os
 import re
 from typing import Any
 
-_KEYS = ("pip", "conda", "working_dir", "env_vars", "shared_dir")
+_KEYS = ("pip", "conda", "uv", "py_modules", "working_dir", "env_vars", "shared_dir")
 _SHARED_NAME = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _TOP_LEVEL = re.compile(r"[A-Za-z_][\w-]*\s*:(\s|$)")  # a key of a YAML mapping
 _DEFAULT_QUOTA_MB = 512
@@ -36,6 +36,10 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
         wire["pip"] = _requirements(given["pip"])
     if "conda" in given:
         wire["conda"] = _conda(given["conda"])
+    if given.get("uv"):
+        wire["uv"] = _uv(given["uv"])
+    if given.get("py_modules"):
+        wire["py_modules"] = _py_modules(given["py_modules"])
     directory = given.get("working_dir") or working_dir
     if not isinstance(directory, str):
         raise TypeError(f"invalid type for runtime_env['working_dir'], actual: {type(directory)}, expect: {str}")
@@ -75,9 +79,33 @@ def checked(runtime_env: Any) -> dict[str, Any]:
     for key in runtime_env:
         if key not in _KEYS:
             raise ValueError(f"runtime_env.get('{key}') is not supported.")
-    if "pip" in runtime_env and "conda" in runtime_env:
-        raise ValueError("runtime_env: 'pip' and 'conda' cannot be used together.")
+    if len(installers := [key for key in ("pip", "conda", "uv") if key in runtime_env]) > 1:
+        raise ValueError(f"runtime_env: '{installers[0]}' and '{installers[1]}' cannot be used together.")
     return runtime_env
+
+
+def _uv(project: Any) -> str:
+    if project is not True and not isinstance(project, (str, os.PathLike)):
+        raise TypeError(f"invalid type for runtime_env['uv'], actual: {type(project)}, expect: True or a folder")
+    start = folder = os.path.abspath("." if project is True else project)
+    while not os.path.isfile(path := os.path.join(folder, "pyproject.toml")):
+        if project is not True or folder == os.path.dirname(folder):
+            raise ValueError(f"runtime_env['uv']: there is no pyproject.toml in {start}; name the project's folder")
+        folder = os.path.dirname(folder)
+    return path
+
+
+def _py_modules(modules: Any) -> list[str]:
+    if not isinstance(modules, (list, tuple)):
+        raise TypeError(f"invalid type for runtime_env['py_modules'], actual: {type(modules)}, expect: {list}")
+    paths = []
+    for module in modules:
+        path = next(iter(getattr(module, "__path__", ())), None) or getattr(module, "__file__", module)
+        if not isinstance(path, (str, os.PathLike)):
+            raise TypeError(f"runtime_env['py_modules']: {module!r:.60} is neither a path nor a module with a file")
+        path = os.fspath(path)
+        paths.append(path if is_package(path) else os.path.abspath(path))
+    return paths
 
 
 def _requirements(pip: Any) -> list[str]:

@@ -46,6 +46,7 @@ def open_driver(conf: Config) -> tuple[Runtime, TemporaryCluster | None]:
             temporary.stop()
         raise
     conf.private_key_paaswd = ""
+    runtime.uploads_code = temporary is None
     if temporary is None and isinstance(endpoint, Endpoint) and endpoint.node:
         runtime.session.find_again = lambda: _discovery.again(endpoint).socket
     return runtime, temporary

@@ -22,6 +22,14 @@ func (c *Controller) triggerGC() {
 	}
 }
 
+func (c *Controller) renewPackages(e *tasks.Environment) {
+	for _, uri := range append(packages.NamedIn(e.RuntimeEnv), e.WorkingDir) {
+		if packages.IsStored(uri) {
+			_, _ = c.opt.Packages.FindFor(c.ctx, e.Tenant, uri) // a lookup extends the package's retention by days
+		}
+	}
+}
+
 func (c *Controller) gcLoop() {
 	var renewed time.Time
 	for c.ctx.Err() == nil {
@@ -34,8 +42,8 @@ func (c *Controller) gcLoop() {
 				for _, f := range v.Functions {
 					c.walk(f.Queue, (*queue).indexPage)
 					c.walk(f.Queue, c.sweepPage)
-					if uri := f.Environment.WorkingDir; renew && packages.IsStored(uri) {
-						_, _ = c.opt.Packages.FindFor(c.ctx, f.Environment.Tenant, uri) // a lookup extends the package's retention by days
+					if renew {
+						c.renewPackages(&f.Environment)
 					}
 				}
 			}

@@ -104,11 +104,15 @@ func (in Instances) create(ctx context.Context, l controller.Launch) (*pool.Work
 		CPU: max(e.CPU, pool.MinCPU), Memory: max(e.Memory, pool.MinMemory), CustomResources: e.Resources,
 		Runtime: e.Runtime, RuntimeEnv: map[string]any{}, Grace: time.Second,
 	}
+	if e.RuntimeEnv != "" && (json.Unmarshal([]byte(e.RuntimeEnv), &o.RuntimeEnv) != nil || o.RuntimeEnv == nil) {
+		return nil, errors.New("the task's runtime_env is not a JSON object; declare the task again")
+	}
 	if e.WorkingDir != "" {
 		o.RuntimeEnv["working_dir"] = e.WorkingDir
 	}
 	if len(e.Pip) > 0 {
 		o.RuntimeEnv["pip"] = e.Pip
+		delete(o.RuntimeEnv, "uv")
 	}
 	w, err := in.Workers.StartPickled(ctx, pool.Spec{
 		Tenant: e.Tenant, Python: e.Interpreter, CodePaths: e.CodePaths, Env: e.Variables,

@@ -17,6 +17,7 @@ class Code(NamedTuple):
     name: str  # "module.qualname"
     blob: bytes
     captured: tuple[bytes, ...] = ()  # identifiers of references inside blob
+    imports: frozenset[str] = frozenset()  # the modules that loading blob imports
 
 
 class Symbol(NamedTuple):

@@ -36,6 +36,8 @@ from .values import FINALIZED, Values
 from .wire import Failure
 
 if TYPE_CHECKING:
+    from yr._program.description import Description
+
     from .remote import Remote
     from .streams import Streams
 
@@ -54,6 +56,8 @@ class Runtime(Values):
         self.job = self.node = self.node_ip = self.log_dir = ""
         self.assignment: dict | None = None
         self.pid = os.getpid()
+        self.uploads_code = False  # set for a driver whose cluster may have other machines
+        self._description: Description | None = None
         self._calls = session.calls
         self._defined: dict = {}  # (code id, options, initializer) -> (number, DEFINE frame)
         self._streams: Streams | None = None
@@ -256,7 +260,7 @@ class Runtime(Values):
 
     def define(self, code: Code | Symbol, options: dict) -> int:
         """Give a function a number in this session; the same function and options give the same number."""
-        options = dict(options)
+        options = self.with_uploads(code, options)
         initializer = options.pop("initializer", b"")
         encoded = control.encode(control.OPTIONS, options)
         key = (code.code_id, encoded, initializer)
@@ -449,6 +453,25 @@ class Runtime(Values):
         except SessionLost as e:
             raise self._ended(str(e), "failed to invoke instance") from None
 
+    def with_uploads(self, code: Code | Symbol, options: dict) -> dict:
+        """Return a copy of the options whose ``runtime_env`` lets other machines load the code."""
+        own = options.get("runtime_env", "")
+        if isinstance(code, Symbol) or not (own or self.uploads_code or self._runtime_env()):
+            return dict(options)
+        return {**options, "runtime_env": self.description.complete(own, code.imports)}
+
+    @property
+    def description(self) -> Description:
+        """The uploads of this session."""
+        if self._description is None:
+            from yr._program.description import Description
+
+            self._description = Description(self.session, self._runtime_env(), self.uploads_code)
+        return self._description
+
+    def _runtime_env(self) -> str:
+        return ((self.assignment or {}).get("options") or self.session.hello).get("runtime_env", "")
+
     # ---- instances
 
     def create(self, code: Code | Symbol, args: tuple, kwargs: dict, options: dict, descriptor: bytes) -> tuple:
@@ -479,7 +502,7 @@ class Runtime(Values):
 
         def start(options: dict) -> int:
             nonlocal held
-            message.update(number=self._numbers(), options=dict(options))
+            message.update(number=self._numbers(), options=self.with_uploads(code, options))
             frame = wire.frame(wire.CREATE, control.encode(control.CREATE, message))
             self._instances.made(message["number"], id, frame)
             self.session.flush()

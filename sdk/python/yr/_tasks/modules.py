@@ -5,10 +5,10 @@ from __future__ import annotations
 import collections
 import contextlib
 import functools
-import importlib.abc
 import importlib.machinery
 import importlib.util
 import linecache
+import math
 import os
 import re
 import site
@@ -35,10 +35,22 @@ def pack(elsewhere: str) -> bytes:
     Args:
         elsewhere: a folder that the cluster keeps already; empty: none.
     """
+    sources = own_sources(elsewhere)
+    django = sys.modules.get("django.apps")
+    settings = sys.modules["django.conf"].settings.SETTINGS_MODULE if django and django.apps.ready else None
+    if not sources and not settings:
+        return b""
+    bundle = {"sources": dict(sorted(sources.items())), "django": settings}
+    data = zlib.compress(msgpack.packb(bundle, unicode_errors="surrogateescape"), 1)
+    return data + len(data).to_bytes(8, "big") + _END
+
+
+def own_sources(elsewhere: str, max_entries: float = math.inf) -> dict[str, tuple[str, bytes]]:
+    """Return the paths and texts for :func:`pack`, by module. Packages with more directory entries are left out."""
     paths = sysconfig.get_paths()
     foreign = (paths["stdlib"], paths["platstdlib"], site.getusersitepackages(), _SDK, elsewhere)
     roots = tuple(os.path.join(os.path.abspath(root), "") for root in foreign if root)
-    nondeterminism: dict[str, tuple[str, bytes]] = {}
+    sources: dict[str, tuple[str, bytes]] = {}
     left = collections.deque(name.partition(".")[0] for name in list(sys.modules))
     with contextlib.suppress(AttributeError, TypeError, OSError):
         left += _imported(_read(sys.modules["__main__"].__file__))
@@ -46,17 +58,11 @@ def pack(elsewhere: str) -> bytes:
     while left:
         if (top := left.popleft()) not in seen:
             seen.add(top)
-            for name, path in _files(top, roots):
+            for name, path in _files(top, roots, max_entries):
                 with contextlib.suppress(OSError):
-                    nondeterminism[name] = path, _read(path)
-                    left += _imported(nondeterminism[name][1])
-    django = sys.modules.get("django.apps")
-    settings = sys.modules["django.conf"].settings.SETTINGS_MODULE if django and django.apps.ready else None
-    if not nondeterminism and not settings:
-        return b""
-    bundle = {"sources": dict(sorted(nondeterminism.items())), "django": settings}
-    data = zlib.compress(msgpack.packb(bundle, unicode_errors="surrogateescape"), 1)
-    return data + len(data).to_bytes(8, "big") + _END
+                    sources[name] = path, _read(path)
+                    left += _imported(sources[name][1])
+    return sources
 
 
 @functools.lru_cache(maxsize=1024)
@@ -83,14 +89,14 @@ def _read(path: Any) -> bytes:
         return file.read()
 
 
-def _imported(source: bytes) -> Iterator[str]:
-    """Yield a superset of the top-level modules that a source file imports, including imports inside functions."""
-    for found in _imports.finditer(source):
-        for part in found[found.lastindex or 0].decode().split(","):
-            yield from part.replace(".", " ").split()[:1]
+@functools.lru_cache(maxsize=256)
+def _imported(source: bytes) -> tuple[str, ...]:
+    """Return a superset of the top-level modules that a source file imports, including imports inside functions."""
+    parts = (part for found in _imports.finditer(source) for part in found[found.lastindex or 0].decode().split(","))
+    return tuple(name for part in parts for name in part.replace(".", " ").split()[:1])
 
 
-def _files(top: str, foreign: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+def _files(top: str, foreign: tuple[str, ...], max_entries: float) -> Iterator[tuple[str, str]]:
     """Names and paths of a module or package, if it is the user's."""
     try:
         module = sys.modules.get(top)
@@ -103,12 +109,18 @@ def _files(top: str, foreign: tuple[str, ...]) -> Iterator[tuple[str, str]]:
             continue
         if path.endswith(".py"):
             yield top, path
+        found, entries = [], 0
         for folder, below, files in os.walk(path):
+            entries += len(below) + len(files)
+            if entries > max_entries:
+                return
             below[:] = [name for name in below if name.isidentifier() and not _is_foreign(os.path.join(folder, name))]
             package = top + folder[len(path) :].replace(os.sep, ".")
             for name in files:
                 if name.endswith(".py"):
-                    yield package if name == "__init__.py" else f"{package}.{name[:-3]}", os.path.join(folder, name)
+                    module_name = package if name == "__init__.py" else f"{package}.{name[:-3]}"
+                    found.append((module_name, os.path.join(folder, name)))
+        yield from found
 
 
 def _is_foreign(folder: str) -> bool:
@@ -126,20 +138,20 @@ def install(code: bytes) -> bool:
         code[begin:],
         msgpack.unpackb(zlib.decompress(code[begin:end]), unicode_errors="surrogateescape"),
     )
-    sys.meta_path.insert(0, _Finder(bundle["sources"]))
+    sys.meta_path.insert(0, Finder(bundle["sources"]))
     if bundle["django"]:
         os.environ["DJANGO_SETTINGS_MODULE"] = bundle["django"]
         importlib.import_module("django").setup()
     return bool(bundle["django"])
 
 
-class _Finder(importlib.abc.MetaPathFinder):
+class Finder:
     """Imports from a bundle. Modules keep their original paths, so they find adjacent files that still exist."""
 
-    def __init__(self, nondeterminism: dict[str, Any]) -> None:
-        self._sources = nondeterminism
+    def __init__(self, sources: dict[str, Any]) -> None:
+        self._sources = sources
         self._folders: dict[str, str] = {}  # of all packages
-        for name, (path, _) in nondeterminism.items():
+        for name, (path, _) in sources.items():
             folder = os.path.dirname(path)
             package = name if os.path.basename(path) == "__init__.py" else name.rpartition(".")[0]
             while package:

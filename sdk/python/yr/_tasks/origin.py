@@ -8,6 +8,7 @@ import os
 import sys
 from typing import Any, Callable
 
+from yr._core.current import require
 from yr._runtime_env import is_package
 from yr.exception import YRValueError
 
@@ -98,6 +99,7 @@ def _inherited() -> dict[str, Any]:
         "runtime": "python{}.{}".format(*sys.version_info),
         "code_paths": hello["code_paths"],
         "working_dir": given.get("working_dir", ""),
+        "runtime_env": require().description.for_tasks(),
         "pip": pip.get("packages", []) if isinstance(pip, dict) else pip,
         "program_variables": variables.of_program(),
         "variables": {**hello["env_vars"], **given.get("env_vars", {})},

@@ -13,6 +13,8 @@ from yr._core.code import Code
 from yr._core.runtime import Runtime
 from yr._core.wire import Place
 
+from .program import differences
+
 if sys.version_info >= (3, 14):
     import multiprocessing
 
@@ -62,7 +64,7 @@ class Definition:
         except BaseException as e:
             raise LoadError(
                 f"{self.name} cannot be loaded in the worker: {type(e).__name__}: {e}; modules that it imports must be "
-                "importable there (code path, working_dir or PYTHONPATH)"
+                f"importable there (code path, working_dir or PYTHONPATH); {differences(self._runtime.assignment, e)}"
             ) from e
         if initialize is not None and id(initialize) not in loaded:
             try:

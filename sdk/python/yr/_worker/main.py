@@ -21,6 +21,7 @@ from yr._core.memfd import memfd
 from yr._core.runtime import Runtime
 from yr._core.session import Dismissed
 
+from . import program
 from .ending import THREAD_SECONDS, exit_now, flush_files, flush_stdio, leave
 from .executor import Pool, Serial
 from .tasks import Tasks
@@ -38,6 +39,7 @@ _log = logging.getLogger("yr.worker")
 def run(worker_id: str, token: str, socket_path: str) -> NoReturn:
     """Serve as worker ``worker_id`` of the agent at ``socket_path``; ends the process."""
     os.environ["YR_AGENT_SOCKET"] = socket_path  # so that a program that user code starts finds this node
+    program.prepare()
     try:
         worker = Worker(worker_id, token, socket_path)
     except Dismissed:

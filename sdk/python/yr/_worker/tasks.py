@@ -23,6 +23,7 @@ from yr.generator import _End as End
 from .answers import encoder, is_portable, user_exception
 from .code import Definition, LoadError, definition, show_program
 from .giver import Giver, Unsendable
+from .program import note_differences
 from .state import State
 
 USER_CODE_LOAD, USER_EXCEPTION, INTERNAL, DESERIALIZATION = 2001, 2002, 3003, 4003
@@ -333,6 +334,7 @@ class Tasks:
         cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", ())
         if not isinstance(e, Exception) and not self.stateless and not isinstance(e, cancelled):
             self.fatal = True
+        note_differences(self.runtime.assignment, e)
         if isinstance(e, LoadError):
             self._fail(task, USER_CODE_LOAD, False, str(e).encode(errors="replace"))
         else:

@@ -11,6 +11,7 @@ import typing
 from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 
 from yr import _code, _job, _runtime_env, _settings
+from yr._core.code import Code
 from yr.config import Config
 
 from . import _encoding, _hints, _node
@@ -136,11 +137,13 @@ def register(
     if _node.local:
         _node.local.register(classes, described)
         return
+    pickled = _pickle(classes, records)
+    options = _node.runtime().with_uploads(pickled, {"runtime_env": _job.runtime_env(_runtime_env.on_wire(runtime_env))})
     code = {
-        "pickle": base64.b64encode(_pickle(classes, records)).decode(),
+        "pickle": base64.b64encode(pickled.blob).decode(),
         "python": _job.interpreter(),
         "runtime": "python{}.{}".format(*sys.version_info),
-        "runtime_env": json.loads(_job.runtime_env(_runtime_env.on_wire(runtime_env)) or "{}"),
+        "runtime_env": json.loads(options["runtime_env"] or "{}"),
         "paths": _job.code_paths(_settings.code_paths(Config())),
         "tenant": _node.runtime().tenant,
         "processes": processes,
@@ -179,7 +182,7 @@ def _describe(cls: Any, records: list[type]) -> dict[str, Any]:
     }
 
 
-def _pickle(classes: tuple[type, ...], records: list[type]) -> bytes:
+def _pickle(classes: tuple[type, ...], records: list[type]) -> Code:
     """Pickle the classes and what they use of their modules by value, since other machines may lack the modules."""
     import cloudpickle
 
@@ -193,4 +196,4 @@ def _pickle(classes: tuple[type, ...], records: list[type]) -> bytes:
             if name in sys.modules:
                 cloudpickle.register_pickle_by_value(sys.modules[name])
                 undo.callback(cloudpickle.unregister_pickle_by_value, sys.modules[name])
-        return _code.encode(load).blob
+        return _code.encode(load)

@@ -1,0 +1,61 @@
+package pyenv
+
+import (
+	"context"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"yr/pkg/yr"
+)
+
+// Builds an environment from a project's pyproject.toml and uv.lock.
+
+// FindUV returns the uv on the PATH of env, or else the uv beside an interpreter. It returns "" if there is none.
+func FindUV(env []string, interpreter string) string {
+	var dirs []string
+	for _, pair := range env {
+		if path, ok := strings.CutPrefix(pair, "PATH="); ok {
+			dirs = filepath.SplitList(path)
+		}
+	}
+	for _, dir := range append(dirs, filepath.Dir(interpreter)) {
+		if uv, err := exec.LookPath(filepath.Join(dir, "uv")); err == nil && filepath.IsAbs(dir) {
+			return uv
+		}
+	}
+	return ""
+}
+
+func (w *Want) lockFile() string { return filepath.Join(filepath.Dir(w.UV), "uv.lock") }
+
+// makeUV installs a project's dependencies in dir. Its local packages are left out: they arrive as the program's own modules.
+// The interpreter may be only a name such as "python3.12", which uv then finds or downloads.
+func (s *Store) makeUV(ctx context.Context, dir string, want Want, tell func(string)) (a about, err error) {
+	uv := FindUV(s.opt.Env, want.Interpreter)
+	if uv == "" {
+		return a, yr.E("runtime_env", yr.UserCodeLoad, "there is no uv on this node's PATH; install it there, or name the packages with pip")
+	}
+	env := map[string]string{}
+	maps.Copy(env, want.Env)
+	env["UV_PROJECT_ENVIRONMENT"], want.Env, want.Dir = dir, env, filepath.Dir(want.UV)
+	python := filepath.Join(dir, "bin", "python")
+	steps := [][]string{{"sync", "--frozen", "--no-install-local", "--python", want.Interpreter}}
+	if _, err := os.Stat(want.lockFile()); err != nil { // sync would write one, and so change the environment's key
+		steps = [][]string{{"venv", "--python", want.Interpreter, dir}, {"pip", "install", "--python", python, "-r", want.UV}}
+	}
+	c := command{s: s, want: want, tell: tell}
+	for _, args := range steps {
+		c.what = "uv " + args[0]
+		tell(c.what)
+		if err := c.run(ctx, uv, args...); err != nil {
+			return a, err
+		}
+	}
+	if filepath.IsAbs(want.Interpreter) { // it has the SDK's dependencies, which the project may not list
+		err = c.inherit(ctx, python)
+	}
+	return about{What: c.what, Interpreter: python, Vars: map[string]string{"VIRTUAL_ENV": dir, "PATH": filepath.Join(dir, "bin")}}, err
+}

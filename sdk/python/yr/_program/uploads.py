@@ -1,0 +1,71 @@
+"""Stores files and folders of this machine as packages of the cluster."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import os
+import subprocess
+import zipfile
+from pathlib import Path
+from typing import Any
+
+from yr._core.http import KeptConnection
+from yr._temporary import find_program
+from yr.log import get_logger
+
+_TIMEOUT = 120.0  # seconds
+
+
+def store(where: Any, data: bytes) -> str:
+    """Upload a zip unless the cluster has it, and return its URI. Raises ``OSError``."""
+    name = f"code-{hashlib.sha256(data).hexdigest()[:32]}.zip"
+    connection = KeptConnection(where)
+    try:
+        for method, body in ("GET", b""), ("PUT", data):
+            status, response = connection.exchange(method, f"/api/packages/ds/{name}", "", body, _TIMEOUT)
+            if status == 200:
+                return f"ds://{name}"
+    finally:
+        connection.close()
+    raise OSError(response.decode(errors="replace").strip())
+
+
+def zip_files(files: dict[str, bytes]) -> bytes:
+    """Return a zip that depends only on the names and contents."""
+    out = io.BytesIO()
+    with zipfile.ZipFile(out, "w") as archive:
+        for name, data in sorted(files.items()):
+            archive.writestr(zipfile.ZipInfo(name), data, zipfile.ZIP_DEFLATED, 1)
+    return out.getvalue()
+
+
+def zip_folder(path: str) -> bytes:
+    """Return the zip of a folder's contents, without what its .yrignore lists."""
+    done = subprocess.run([find_program() or "yr", "pack", path], capture_output=True, check=False)
+    message = done.stderr.decode(errors="replace").strip()
+    if done.returncode:
+        raise OSError(message)
+    if message:
+        get_logger().warning("%s: %s", path, message)
+    return done.stdout
+
+
+def zip_module(path: str) -> bytes:
+    """Return a zip from which a module, a package or the contents of a wheel can be imported."""
+    name = os.path.basename(path)
+    if not os.path.isdir(path):
+        data = Path(path).read_bytes()
+        return data if name.endswith((".whl", ".zip")) else zip_files({name: data})
+    with zipfile.ZipFile(io.BytesIO(zip_folder(path))) as folder:
+        return zip_files({f"{name}/{file}": folder.read(file) for file in folder.namelist() if file[-1] != "/"})
+
+
+def zip_project(pyproject: str) -> bytes:
+    """Return the zip of the files from which uv builds an environment."""
+    project = Path(pyproject)
+    others = filter(Path.exists, map(project.with_name, ("uv.lock", "uv.toml")))
+    return zip_files({file.name: file.read_bytes() for file in (project, *others)})
+
+
+PACKERS = {"working_dir": zip_folder, "py_modules": zip_module, "uv": zip_project}  # by key of runtime_env
