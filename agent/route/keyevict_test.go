@@ -85,7 +85,22 @@ func TestSmallValuesThatMayEndMakeRoom(t *testing.T) {
 		a.set("stays", "value")
 		head := a.fill(yr.MemoryEvict, "cache", 40) // 160 MB
 		require.Zero(t, head.Code, "%s", head.Text)
+		require.Empty(t, a.dones[a.corr], "no key of a batch fails")
 		require.Equal(t, "value", string(a.read("stays").v.Data))
+	})
+}
+
+func TestAFullCacheOfSeveralNodesTakesEveryBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, nodes := newLab(t, cores(1), cores(1))
+		l.withKeys()
+		a := nodes[0].keyClient()
+		for i := range 25 { // 100 MB
+			head := a.fill(yr.MemoryEvict, fmt.Sprint("cache", i), 1)
+			require.Zero(t, head.Code, "%s", head.Text)
+			require.Empty(t, a.dones[a.corr])
+			time.Sleep(20 * time.Millisecond) // writes take no virtual time, and rounds of eviction do
+		}
 	})
 }
 
@@ -97,5 +112,7 @@ func TestSmallValuesThatMustStayAreRefusedInTheEnd(t *testing.T) {
 		require.NotEmpty(t, refused, "160 MB do not fit")
 		require.Equal(t, yr.StoreFull, refused[len(refused)-1].Code)
 		require.Len(t, a.read("data-0-0").v.Data, 4000)
+		_, full := a.lease(32*mib, 2*time.Second)
+		require.Contains(t, full.GetMessage(), "keys with small values: ")
 	})
 }

@@ -104,7 +104,7 @@ func (n *Node[W]) scanNextSlot(delay time.Duration) {
 // move gives a key a copy of its value on this node.
 func (n *Node[W]) move(s *keys.Stray) {
 	if s.Saved { // the next read reloads it from the second level
-		n.evict(s.Key, func() {})
+		n.evict(s.Key)
 		return
 	}
 	n.drain.moving++

@@ -14,8 +14,8 @@ import (
 // decides. All other values stay, and writers wait.
 
 const (
-	// evictInterval separates rounds, so that the primaries can respond and memory is freed.
-	evictInterval = 10 * time.Millisecond
+	// EvictInterval separates rounds, so that the primaries can respond and memory is freed.
+	EvictInterval = 10 * time.Millisecond
 	// evictCooldown is how long a candidate is skipped after a request, which its primary may have declined.
 	evictCooldown = 5 * time.Second
 	// evictScanLimit limits the keys examined in one round.
@@ -29,7 +29,7 @@ func (n *Node[W]) Evict(want uint64) {
 	if want == 0 || n.host.Now().Before(n.evictNext) {
 		return
 	}
-	n.evictNext = n.host.Now().Add(evictInterval)
+	n.evictNext = n.host.Now().Add(EvictInterval)
 	n.bound.Step(evictCompactBytes)
 	var list [][]byte
 	o := n.Objects()
@@ -46,8 +46,17 @@ func (n *Node[W]) Evict(want uint64) {
 			list = append(list, bytes.Clone(full))
 		}
 	}
+	byTenant := map[yr.Tenant][][]byte{}
 	for _, full := range n.cold(list, want) {
-		n.evict(full, func() { n.stats.Evicted++ })
+		tenant, key := cutName(full)
+		byTenant[tenant] = append(byTenant[tenant], key)
+	}
+	for tenant, names := range byTenant {
+		n.Names(&keys.Names{What: keys.Evict, Tenant: tenant, Keys: names}, func(declined []keys.Outcome, err error) {
+			if err == nil {
+				n.stats.Evicted += uint64(max(0, len(names)-len(declined)))
+			}
+		})
 	}
 }
 
@@ -70,12 +79,8 @@ func (n *Node[W]) cold(list [][]byte, want uint64) [][]byte {
 	return list
 }
 
-// evict requests a key's eviction from its primary, and calls done on success.
-func (n *Node[W]) evict(full []byte, done func()) {
+// evict requests a key's eviction from its primary.
+func (n *Node[W]) evict(full []byte) {
 	tenant, key := cutName(full)
-	n.Names(&keys.Names{What: keys.Evict, Tenant: tenant, Keys: [][]byte{key}}, func(_ []keys.Outcome, err error) {
-		if err == nil {
-			done()
-		}
-	})
+	n.Names(&keys.Names{What: keys.Evict, Tenant: tenant, Keys: [][]byte{key}}, func([]keys.Outcome, error) {})
 }

@@ -138,7 +138,9 @@ def register(
         _node.local.register(classes, described)
         return
     pickled = _pickle(classes, records)
-    options = _node.runtime().with_uploads(pickled, {"runtime_env": _job.runtime_env(_runtime_env.on_wire(runtime_env))})
+    options = _node.runtime().with_uploads(
+        pickled, {"runtime_env": _job.runtime_env(_runtime_env.on_wire(runtime_env))}
+    )
     code = {
         "pickle": base64.b64encode(pickled.blob).decode(),
         "python": _job.interpreter(),

@@ -27,8 +27,8 @@ from yr import _checkpoints, _code, _members, _named, _signature, group
 from yr._core import runtime as core
 from yr._core.code import Code
 from yr._core.runtime import Runtime
-from yr._reads import Reads
 from yr._core.wire import MAX_METHOD
+from yr._reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator._class_name import ClassName, accept_in_super, own_names
 from yr.decorator._descriptor import RETURN_NUMS, ClassDescriptor, Method
