@@ -144,7 +144,10 @@ func (t *Table) Mirror(sender *peers.Peer, m *wirepb.JobInfo) *Job {
 		j = t.Ensure(m)
 		j.home = cmp.Or(t.homeOf(m), sender)
 	} else if j.home != nil {
-		j.ended, j.over = false, false // its home was unreachable for a while
+		j.ended, j.over = false, false                       // its home was unreachable for a while
+		if j.Version == "" && m.GetLanguageVersion() != "" { // after a restart, only a worker has described the job
+			j.Config = ConfigOf(m)
+		}
 	}
 	return j
 }

@@ -292,7 +292,7 @@ def test_a_size_that_no_node_has_is_refused_and_the_client_goes_on(client, objec
     assert client.get(["after"]) == [b"it"]
 
 
-def test_mset_takes_more_keys_than_one_frame(connect, name):
-    client, keys = connect(KVClient), [f"{name}-{n}" for n in range(10_001)]
+def test_mset_takes_more_keys_than_one_frame(connect):
+    client, keys = connect(KVClient), [f"many-{n}" for n in range(10_001)]
     assert client.mset(keys, [b"v"] * len(keys)) == []
     assert all(client.exist(keys))

@@ -76,7 +76,10 @@ class Description:
         named = {"uv": env.get("program", {}).get("uv"), **self._inherited, **env}
         paths = [(key, named.get(key)) for key in ("working_dir", "uv")]
         paths += [("py_modules", path) for path in named.get("py_modules", ())]
-        if uploads := {path: uri for key, path in paths if path and (uri := self._upload(key, path))}:
+        stored = env.get("uploads", {})  # the options of a checkpoint name the paths of an earlier program
+        if uploads := {
+            path: uri for key, path in paths if path and (uri := stored.get(path) or self._upload(key, path))
+        }:
             env["uploads"] = uploads
         return json.dumps(env, sort_keys=True) if env else ""
 

@@ -87,7 +87,7 @@ class State:
         # These options describe where and how this worker was started, and do not apply to a restored instance.
         of_worker = dict(code_paths=[], language="", handler="", placement="", overcommit=False, further=False)
         options = control.encode(control.OPTIONS, {**self._assignment["options"], **of_worker})
-        data = pickle.dumps((tuple(code), _dumps(instance)), protocol=5)
+        data = pickle.dumps((code[:4], _dumps(instance)), protocol=5)
         namespace = self._assignment["options"]["namespace"] or self._assignment["namespace"]
         note = pickle.dumps((time.time(), code.name, namespace, options, create["descriptor"]))
         self._runtime.durable.write(f"checkpoint/{id}", data, note=note, ttl=max(0, ttl))
