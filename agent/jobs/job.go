@@ -35,6 +35,7 @@ type Config struct {
 	MaxWorkers  int           // of pools; 0: no limit
 	Language    string
 	Interpreter string
+	Version     string // of the driver's language
 	CodePaths   []string
 	Dir         string
 	Env         map[string]string
@@ -105,6 +106,7 @@ type Description interface {
 	GetPriority() int64
 	GetLanguage() string
 	GetInterpreter() string
+	GetLanguageVersion() string
 	GetCodePaths() []string
 	GetWorkingDir() string
 	GetEnvVars() map[string]string
@@ -120,7 +122,7 @@ func ConfigOf(m Description) Config {
 	env, _ := launch.ParseRuntimeEnv(m.GetRuntimeEnv()) // ResolveHello has checked it
 	return Config{
 		Namespace: m.GetNamespace(), Recycle: min(recycle, MaxRecycle), MaxWorkers: max(0, int(m.GetMaxWorkers())),
-		Language: m.GetLanguage(), Interpreter: m.GetInterpreter(), CodePaths: m.GetCodePaths(),
+		Language: m.GetLanguage(), Interpreter: m.GetInterpreter(), Version: m.GetLanguageVersion(), CodePaths: m.GetCodePaths(),
 		Dir: m.GetWorkingDir(), Env: m.GetEnvVars(), RuntimeEnv: env, Priority: int(m.GetPriority()),
 	}
 }
@@ -145,7 +147,10 @@ func (t *Table) Mirror(sender *peers.Peer, m *wirepb.JobInfo) *Job {
 		j = t.Ensure(m)
 		j.home = cmp.Or(t.homeOf(m), sender)
 	} else if j.home != nil {
-		j.ended, j.over = false, false // its home was unreachable for a while
+		j.ended, j.over = false, false                       // its home was unreachable for a while
+		if j.Version == "" && m.GetLanguageVersion() != "" { // after a restart, only a worker has described the job
+			j.Config = ConfigOf(m)
+		}
 	}
 	return j
 }
@@ -196,7 +201,8 @@ func (j *Job) Info() *wirepb.JobInfo {
 	}
 	return &wirepb.JobInfo{
 		Job: string(j.ID), Tenant: string(j.Tenant), Namespace: j.Namespace, Language: j.Language, Interpreter: j.Interpreter,
-		CodePaths: slices.Clone(j.CodePaths), WorkingDir: j.Dir, EnvVars: maps.Clone(j.Env), Priority: int64(j.Priority),
+		CodePaths: slices.Clone(j.CodePaths), WorkingDir: j.Dir, EnvVars: maps.Clone(j.Env), LanguageVersion: j.Version,
+		Priority:  int64(j.Priority),
 		RecycleMs: j.Recycle.Milliseconds(), MaxWorkers: int64(j.MaxWorkers), Home: home.String(), RuntimeEnv: j.RuntimeEnv.String(),
 	}
 }

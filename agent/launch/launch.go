@@ -60,7 +60,7 @@ type Options struct {
 	SharedDirs string
 	// Unpack returns the directory with the files of a package, which may take its time; nil: there are no packages.
 	// Workers with the same copyFor share one.
-	Unpack func(ctx context.Context, uri, copyFor string) (string, error)
+	Unpack func(ctx context.Context, tenant yr.Tenant, uri, copyFor string) (string, error)
 	// Memory says how much real memory the node has left; nil: no worker is ended for lack of it.
 	Memory func() memory.Node
 
@@ -205,7 +205,7 @@ func (l *Launcher) Start(spec Spec) {
 		l.refuse(w, yr.E("start worker", yr.ParamInvalid, "worker %s is already there", spec.Worker))
 		return
 	}
-	if spec.RuntimeEnv != "" && !l.closed && l.ctx != nil {
+	if (spec.RuntimeEnv != "" || spec.DriverElsewhere) && !l.closed && l.ctx != nil {
 		ctx, cancel := context.WithCancel(l.ctx)
 		w.cancel = cancel
 		l.workers[spec.Worker] = w

@@ -30,6 +30,7 @@ func (t *Table) Spills() bool { return !t.opt.KeysInMemory && t.spill.MayWrite()
 func (t *Table) ReclaimSlabs() {
 	t.reclaimedAt = t.loop.Now()
 	t.keys.Trim()
+	t.reportUsers()
 	for _, c := range t.clients {
 		if !c.Full() {
 			c.SendEmpty(wire.Reclaim, 0)

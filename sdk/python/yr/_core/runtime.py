@@ -37,6 +37,8 @@ from .values import FINALIZED, Values
 from .wire import Failure
 
 if TYPE_CHECKING:
+    from yr._program.description import Description
+
     from .remote import Remote
     from .streams import Streams
 
@@ -55,6 +57,8 @@ class Runtime(Values):
         self.job = self.node = self.node_ip = self.log_dir = ""
         self.assignment: dict | None = None
         self.pid = os.getpid()
+        self.uploads_code = False  # set for a driver whose cluster may have other machines
+        self._description: Description | None = None
         self._calls = session.calls
         self._streams: Streams | None = None
         self._measures: Measures | None = None
@@ -67,7 +71,7 @@ class Runtime(Values):
         self._durable: Durable | None = None
         self.state: Any = None  # of the instance that this process hosts: yr._worker.state.State
         self.result_max = INLINE_ARGS_MAX  # bytes of a result that travels inline
-        session.housekeeping = self._memory.housekeeping
+        session.housekeeping = self.housekeeping
         self._definitions = Definitions(session, self._codes, self._numbers)
         self._inbox = Inbox(session, self._memory, self._instances, self._definitions.frames)
         session.resume_state = lambda: {"leases": self.leases()}
@@ -233,7 +237,7 @@ class Runtime(Values):
         """What user code of this process reports."""
         with self._define_lock:
             if self._measures is None:
-                self._measures = Measures(self.session, self._memory.housekeeping)
+                self._measures = Measures(self.session, self.housekeeping)
             return self._measures
 
     @property
@@ -259,7 +263,7 @@ class Runtime(Values):
 
     def define(self, code: Code | Symbol, options: dict) -> int:
         """Give a function a number in this session; the same function and options give the same number."""
-        return self._definitions.define(code, options)
+        return self._definitions.define(code, self.with_uploads(code, options))
 
     def invoke(
         self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", deadline_us: int = 0
@@ -434,6 +438,25 @@ class Runtime(Values):
         except SessionLost as e:
             raise self._ended(str(e), "failed to invoke instance") from None
 
+    def with_uploads(self, code: Code | Symbol, options: dict) -> dict:
+        """Return a copy of the options whose ``runtime_env`` lets other machines load the code."""
+        own = options.get("runtime_env", "")
+        if isinstance(code, Symbol) or not (own or self.uploads_code or self._runtime_env()):
+            return dict(options)
+        return {**options, "runtime_env": self.description.complete(own, code.imports)}
+
+    @property
+    def description(self) -> Description:
+        """The uploads of this session."""
+        if self._description is None:
+            from yr._program.description import Description
+
+            self._description = Description(self.session, self._runtime_env(), self.uploads_code)
+        return self._description
+
+    def _runtime_env(self) -> str:
+        return ((self.assignment or {}).get("options") or self.session.hello).get("runtime_env", "")
+
     # ---- instances
 
     def create(self, code: Code | Symbol, args: tuple, kwargs: dict, options: dict, descriptor: bytes) -> tuple:
@@ -464,7 +487,7 @@ class Runtime(Values):
 
         def start(options: dict) -> int:
             nonlocal held
-            message.update(number=self._numbers(), options=dict(options))
+            message.update(number=self._numbers(), options=self.with_uploads(code, options))
             frame = wire.frame(wire.CREATE, control.encode(control.CREATE, message))
             self._instances.made(message["number"], id, frame)
             self.session.flush()
@@ -512,6 +535,8 @@ class Runtime(Values):
     def kill(self, instance_id: str, wait: bool, timeout: float = 30) -> None:
         """End an instance; with ``wait`` return when its process is gone."""
         body = control.encode(control.KILL, {"instance_id": instance_id.encode(), "wait": wait})
+        if wait:  # the node bounds it by the grace period, which may be longer than any timeout here
+            timeout = float("inf")
         reply = self._ask(wire.KILL, body, timeout, "failed to kill instance")
         status = control.decode(control.STATUS, reply)
         if status["code"]:
@@ -521,8 +546,9 @@ class Runtime(Values):
         """Cancel the calls behind ``refs``; those that ended are left alone."""
         self._check_open("failed to cancel")
         ids = [ref._id for ref in refs]
-        message = {"ids": ids, "force": force, "recursive": recursive}
-        self.session.out.append(wire.frame(wire.CANCEL, control.encode(control.CANCEL, message)))
+        for at in range(0, len(ids), wire.MAX_IDS):
+            message = {"ids": ids[at : at + wire.MAX_IDS], "force": force, "recursive": recursive}
+            self.session.out.append(wire.frame(wire.CANCEL, control.encode(control.CANCEL, message)))
         self.session.flush()
 
     def _ask(self, kind: int, body: bytes, timeout: float, prefix: str) -> bytes:
