@@ -9,13 +9,12 @@ import (
 	"yr/pkg/yr"
 )
 
-// Access says which sessions must show one of the data system's access keys. The zero value asks nobody.
+// Access says which sessions need an access key of the data system. The zero value requires none.
 type Access struct {
 	Keys []yr.AccessKey
-	// Drivers are asked too, not only data clients. That is for a node that runs no functions:
-	// on any other, a driver's code runs as the daemon's user and can read the keys.
+	// Drivers requires a key from drivers too. It only helps on a node that runs no functions, because functions can read the keys.
 	Drivers bool
-	// Token is the cluster's, which does instead of keys. Empty: it is no secret, and does not.
+	// Token is the cluster token, which is accepted instead of a key. It is empty if the token is not secret.
 	Token string
 }
 
@@ -27,14 +26,14 @@ func (a Access) check(c *session.Conn, h *wirepb.Hello) error {
 	}
 	if h.GetAccessKey() == "" && len(h.GetSecretKey()) == 0 {
 		// A session from another machine has proved the token, or shown a certificate, to the gateway.
-		if a.Token != "" && (!c.Local() || same(h.GetToken(), a.Token)) {
+		if a.Token != "" && (!c.Local() || equalSecrets(h.GetToken(), a.Token)) {
 			return nil
 		}
 		return yr.E("hello", yr.Unauthorized, "this node asks for access keys and the client sent none; give it access_key and secret_key, "+
 			"or set %s and %s (an older SDK does not send them: upgrade it)", yr.AccessKeyVariable, yr.SecretKeyVariable)
 	}
 	for _, key := range a.Keys {
-		if name, secret := same(h.GetAccessKey(), key.Name), same(string(h.GetSecretKey()), key.Secret); name && secret {
+		if name, secret := equalSecrets(h.GetAccessKey(), key.Name), equalSecrets(string(h.GetSecretKey()), key.Secret); name && secret {
 			return nil
 		}
 	}
@@ -42,8 +41,8 @@ func (a Access) check(c *session.Conn, h *wirepb.Hello) error {
 		"use the node's tenant_access_key and tenant_secret_key, or its system_access_key and system_secret_key")
 }
 
-// same compares in constant time, whatever the lengths.
-func same(a, b string) bool {
+// equalSecrets compares in constant time, whatever the lengths.
+func equalSecrets(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }

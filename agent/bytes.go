@@ -14,73 +14,73 @@ import (
 	"yr/pkg/yr"
 )
 
-// Bytes of objects between nodes, both ends. A request is the object's ID, which asks for the bytes, and may go on with
-// one of these. Nodes of d82a33a refuse those as ParamInvalid, and are asked again without.
+// Both sides of object transfers between nodes. A request is an object ID with one of these optional suffixes. Older nodes reject a
+// suffix with ParamInvalid, and the request is repeated without it.
 const (
-	askOrRefer = "r" // and the reader's name: the bytes, or a referral to a node that has asked before
-	askCopy    = "c" // of that node: the bytes of its copy, or a referral to itself while that is on its way
+	askOrRefer = "r" // followed by the reader's name; allows a referral to an earlier reader
+	askCopy    = "c" // follows a referral; the node refers to itself until its copy is complete
 )
 
 const (
-	// restartPatience is how long a transfer waits for a daemon that is being restarted: the bytes
+	// restartTimeout is how long a transfer waits for a daemon that is being restarted: the bytes
 	// are still in its node's memory.
-	restartPatience = 15 * time.Second
-	// bytesPatience bounds how long another node's read waits for a disk here.
-	bytesPatience = 30 * time.Second
-	// copyEvery is how often a node whose copy is on its way says so. After copySilence without a word it is given up,
-	// and after copyPatience in any case.
-	copyEvery    = 500 * time.Millisecond
-	copySilence  = 2 * time.Second
-	copyPatience = 5 * time.Minute
+	restartTimeout = 15 * time.Second
+	// restoreTimeout bounds how long another node's read waits for a disk here.
+	restoreTimeout = 30 * time.Second
+	// copyEvery is the keep-alive interval of a node that is still fetching its copy. The reader gives up after copySilence without a
+	// keep-alive, or after copyTimeout in total.
+	copyEvery   = 500 * time.Millisecond
+	copySilence = 2 * time.Second
+	copyTimeout = 5 * time.Minute
 )
 
-type roomFor = func(size int64) ([]byte, error)
+type allocator = func(size int64) ([]byte, error)
 
-// Fetch follows a referral. Whatever goes wrong there, the node that has the object is asked again, and sends it itself.
-func (o *others) Fetch(ctx context.Context, node yr.Node, id yr.ID, room roomFor) error {
-	err := o.fetchPatiently(ctx, node, id.String()+askOrRefer+string(o.own), room)
+// Fetch reads an object from a node and follows a referral. If the referral fails, it reads from the original node.
+func (o *others) Fetch(ctx context.Context, node yr.Node, id yr.ID, alloc allocator) error {
+	err := o.fetchWithRetry(ctx, node, id.String()+askOrRefer+string(o.own), alloc)
 	if to, referred := errors.AsType[peer.Referral](err); referred {
-		if err = o.fetchCopy(ctx, to.Node, id, room); err == nil || yr.CodeOf(err) == yr.StoreFull { // this node's store
+		if err = o.fetchCopy(ctx, to.Node, id, alloc); err == nil || yr.CodeOf(err) == yr.StoreFull { // this node's store
 			return err
 		}
 	} else if yr.CodeOf(err) != yr.ParamInvalid {
 		return err
 	}
-	return o.fetchPatiently(ctx, node, id.String(), room)
+	return o.fetchWithRetry(ctx, node, id.String(), alloc)
 }
 
-func (o *others) fetchPatiently(ctx context.Context, node yr.Node, request string, room roomFor) error {
-	for until := time.Now().Add(restartPatience); ; {
-		err := o.fetchOnce(ctx, node, request, room) // it pauses between its own attempts
+func (o *others) fetchWithRetry(ctx context.Context, node yr.Node, request string, alloc allocator) error {
+	for until := time.Now().Add(restartTimeout); ; {
+		err := o.fetchOnce(ctx, node, request, alloc) // it pauses between its own attempts
 		if !errors.Is(err, peer.ErrNotReady) || time.Now().After(until) {
 			return err
 		}
 	}
 }
 
-func (o *others) fetchOnce(ctx context.Context, node yr.Node, request string, room roomFor) error {
+func (o *others) fetchOnce(ctx context.Context, node yr.Node, request string, alloc allocator) error {
 	n, err := o.client.LocateNode(ctx, node)
 	if errors.Is(err, client.ErrGone) {
 		return yr.E("fetch "+request[:yr.IDLen], yr.Communication, "node %s was lost", node)
 	}
 	if err == nil {
-		_, err = o.peers.Fetch(ctx, node, n.Address, []byte(request), room)
+		_, err = o.peers.Fetch(ctx, node, n.Address, []byte(request), alloc)
 	}
 	return err
 }
 
-// fetchCopy reads another reader's copy, as soon as that has it.
-func (o *others) fetchCopy(ctx context.Context, node yr.Node, id yr.ID, room roomFor) error {
-	for until := time.Now().Add(copyPatience); ; {
-		err := o.fetchCopyOnce(ctx, node, id, room)
+// fetchCopy reads another reader's copy once the copy is complete.
+func (o *others) fetchCopy(ctx context.Context, node yr.Node, id yr.ID, alloc allocator) error {
+	for until := time.Now().Add(copyTimeout); ; {
+		err := o.fetchCopyOnce(ctx, node, id, alloc)
 		if _, coming := errors.AsType[peer.Referral](err); !coming || time.Now().After(until) {
 			return err
 		}
 	}
 }
 
-// fetchCopyOnce has little patience with a node that is silent or dead, since the object can be had elsewhere.
-func (o *others) fetchCopyOnce(ctx context.Context, node yr.Node, id yr.ID, room roomFor) error {
+// fetchCopyOnce uses a short timeout, because the original node also has the object.
+func (o *others) fetchCopyOnce(ctx context.Context, node yr.Node, id yr.ID, alloc allocator) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var begun atomic.Bool
@@ -96,7 +96,7 @@ func (o *others) fetchCopyOnce(ctx context.Context, node yr.Node, id yr.ID, room
 	}).Stop()
 	return o.fetchOnce(ctx, node, id.String()+askCopy, func(size int64) ([]byte, error) {
 		begun.Store(true)
-		return room(size)
+		return alloc(size)
 	})
 }
 
@@ -115,7 +115,7 @@ func (a *Agent) Source(request []byte) (f *os.File, offset, length int64, releas
 	if how != "" && !mayRefer {
 		return nil, 0, 0, nil, yr.E("read object", yr.ParamInvalid, "node %s does not know the request %q", a.opt.Node, request)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), bytesPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
 	f, offset, length, letGo, err := closing(a.router.Bytes(ctx, id))
 	if err != nil || !mayRefer || length < fetch.SharedFrom {
@@ -138,7 +138,7 @@ func (a *Agent) sourceOfCopy(id yr.ID) (f *os.File, offset, length int64, releas
 	return f, offset, length, release, err
 }
 
-// closing has release close the file too, which pkg/peer leaves to its Source.
+// closing makes release close the file, which pkg/peer does not do.
 func closing(f *os.File, offset, length int64, release func(), err error) (*os.File, int64, int64, func(), error) {
 	return f, offset, length, func() { _ = f.Close(); release() }, err
 }

@@ -5,7 +5,7 @@ import (
 	"yr/pkg/config"
 )
 
-// access is what the agent asks of clients of the data system.
+// access returns the credentials that the agent requires from data system clients.
 func access(s *config.Settings) agent.Access {
 	a := agent.Access{Keys: s.AccessKeys, Drivers: s.Data != nil}
 	if !s.Insecure {

@@ -389,7 +389,7 @@ type listeners struct {
 	data     net.Listener   // the same for clients of the data system; nil: it is the same port
 	local    net.Listener   // that port of this machine's 127.0.0.1; nil: data has it, or somebody else
 
-	frontend, meta, public, dashboard door
+	frontend, meta, public, dashboard httpPort
 	multinode                         net.Listener // for its workers; nil: they use the bus port
 }
 

@@ -14,15 +14,15 @@ import (
 )
 
 // listenDashboard opens the dashboard's port on a master. A busy port or a missing certificate does not stop the node.
-func (b *binder) listenDashboard() (door, error) {
+func (b *binder) listenDashboard() (httpPort, error) {
 	s := &b.plan.Settings.Dashboard
 	if !s.Enabled || !b.plan.Master || !b.plan.ServesFunctions() {
-		return door{}, nil
+		return httpPort{}, nil
 	}
-	return b.listenDoor(port{"dashboard", "values.dashboard.port", &s.Port}, s.HTTPS, false)
+	return b.listenHTTP(port{"dashboard", "values.dashboard.port", &s.Port}, s.HTTPS, false)
 }
 
-func (d *Daemon) dashboardOptions(at door) gateway.Dashboard {
+func (d *Daemon) dashboardOptions(at httpPort) gateway.Dashboard {
 	s := d.plan.Settings.Dashboard
 	o := gateway.Dashboard{Listeners: at.listeners, URL: at.url, Summary: d.agent.Summary, Prometheus: rest.Prometheus{Address: s.Prometheus}}
 	if s.PrometheusTLS.Enabled {

@@ -9,7 +9,7 @@ import (
 	"yr/pkg/session"
 )
 
-// openSockets listens, and lets the users in whom the node admits.
+// openSockets opens the listeners and grants access to the admitted users.
 func (b *binder) openSockets() (l listeners, err error) {
 	s, dir := &b.plan.Settings, b.plan.Dir
 	if _, err := os.Stat(dir.File()); err == nil && b.child.Restarts() > 0 { // all is in place, and in use

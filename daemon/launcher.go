@@ -30,7 +30,7 @@ func (d *Daemon) openLauncher(ctx context.Context, logs *telemetry.Logs) (Launch
 	if err := d.open(ctx, "launcher", launcher); err != nil {
 		return nil, err
 	}
-	if program := os.Getenv("YR_PYTHON"); program != "" && s.Data == nil { // said to be used, so there is no doubt what to warm
+	if program := os.Getenv("YR_PYTHON"); program != "" && s.Data == nil { // the interpreter is known, so it can be started early
 		launcher.Warm("python", program, nil)
 	}
 	return launcher, nil

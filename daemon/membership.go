@@ -20,7 +20,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// probeTimeout bounds a look at what runs at an address.
+// probeTimeout bounds the check of which daemon runs at an address.
 const probeTimeout = time.Second
 
 // loadMembership reads what the data directory says of this node and its cluster.
@@ -47,7 +47,7 @@ func (d *Daemon) loadMembership(ctx context.Context) (err error) {
 	return yr.Wrap("read the node's identity", yr.DiskFailed, err)
 }
 
-// rememberSelf notes with what this node has joined, so that a later start notices a change or damage.
+// rememberSelf stores the identity with which this node joined, so that a later start detects a change or damage.
 func (d *Daemon) rememberSelf() {
 	s := &d.plan.Settings
 	token := fmt.Sprintf("%x", sha256.Sum256([]byte(d.identity+s.Token)))

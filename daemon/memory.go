@@ -6,7 +6,7 @@ import (
 	"yr/store"
 )
 
-// memoryLeft is what the launcher watches; nil if it is not to.
+// memoryLeft returns the launcher's probe of free memory, or nil if monitoring is off.
 func memoryLeft(s *config.Settings) func() memory.Node {
 	if !s.WatchMemory {
 		return nil

@@ -20,7 +20,7 @@ func (d *Daemon) openSecondLevel(ctx context.Context) (secondlevel.Level, error)
 		ID:      hex.EncodeToString(id[:4]), // too short to give the token away
 		Veteran: !strings.HasPrefix(d.identity, datadir.IdentityPrefix), Tidies: d.plan.Master, Resumed: d.child.Restarts() > 0,
 		Warn: func(format string, args ...any) {
-			if d.child.Restarts() > 0 { // it may come from the background then, and no start command listens
+			if d.child.Restarts() > 0 { // the daemon may have restarted in the background, with no start command to read an error
 				logf(format, args...)
 				return
 			}

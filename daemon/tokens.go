@@ -10,7 +10,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// tenancy is what keeps tenants apart and within bounds. Its parts are nil on a node without records.
+// tenancy isolates and limits tenants. Its fields are nil on a node without records.
 type tenancy struct {
 	tokens *tokens.Store
 	audit  *audit.Log
@@ -24,18 +24,18 @@ func (d *Daemon) openTenancy(ctx context.Context, logs *telemetry.Logs) (t tenan
 	}
 	t.tokens = tokens.New(tokens.Options{Records: d.records, Secret: s.Token})
 	t.audit = audit.New(audit.Options{Records: d.records, Node: s.NodeID, Log: logs.For("frontend")})
-	t.quotas = quota.New(quota.Options{Self: s.NodeID, Limits: s.Tenants.Quotas, Records: d.records, Node: counted{d}})
+	t.quotas = quota.New(quota.Options{Self: s.NodeID, Limits: s.Tenants.Quotas, Records: d.records, Node: quotaNode{d}})
 	if err := d.open(ctx, "tokens", t.tokens); err != nil {
 		return t, err
 	}
 	return t, d.open(ctx, "audit log", t.audit)
 }
 
-// counted is the agent, which is made after the quotas that it asks.
-type counted struct{ d *Daemon }
+// quotaNode adapts the agent to quota.Node. The agent is created after the quotas, so it is looked up on each call.
+type quotaNode struct{ d *Daemon }
 
 // Running implements quota.Node.
-func (c counted) Running() []quota.Worker { return c.d.agent.Running() }
+func (c quotaNode) Running() []quota.Worker { return c.d.agent.Running() }
 
 // EvictWorker implements quota.Node.
-func (c counted) EvictWorker(id yr.ID, why string) { c.d.agent.EvictWorker(id, why) }
+func (c quotaNode) EvictWorker(id yr.ID, why string) { c.d.agent.EvictWorker(id, why) }

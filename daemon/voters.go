@@ -64,7 +64,7 @@ func (d *Daemon) reconcileAsLeader(ctx context.Context, known []cluster.Master) 
 	for _, n := range nodes {
 		if n.State == cluster.NodeLeft && m.revived[n.ID] < n.Incarnation {
 			m.revived[n.ID] = n.Incarnation
-			d.recover(ctx, n) // what outlives it goes on here
+			d.recover(ctx, n) // takes over the work that outlives the node
 		}
 	}
 	return err

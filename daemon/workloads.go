@@ -27,7 +27,7 @@ func (d *Daemon) openWorkloads(ctx context.Context) error {
 	return d.open(ctx, "workers", d.workers)
 }
 
-// newOwner makes this daemon as an owner; nil on a node that has no workloads.
+// newOwner returns this daemon's member for ownership, or nil on a node without workloads.
 func (d *Daemon) newOwner() *ownership.Member {
 	s := &d.plan.Settings
 	if d.records == nil || s.Data != nil {

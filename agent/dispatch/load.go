@@ -1,8 +1,7 @@
 // Package dispatch says how work is spread over the workers of a pool.
 //
-// Each worker has a Load: the tasks that it was sent and has not answered. It is sent ahead of what
-// it runs, as much as hides the way there and back and no more, because what lies at one worker is
-// kept from the others. Calls that no worker takes wait in a Queue, the most deeply nested first.
+// Each worker has a Load of outstanding tasks. Tasks are pipelined just enough to hide the round trip, because no other worker can
+// run a task that was sent. Remaining calls wait in a Queue, the most deeply nested first.
 //
 // It is called under the router's lock and does no I/O.
 package dispatch
@@ -24,14 +23,14 @@ const (
 
 // Load is the tasks at one worker, by the number of their delivery.
 type Load[C any] struct {
-	Room int    // tasks that it runs at once
+	Room int    // the worker's concurrency
 	Last uint64 // number of the last delivery
 
 	first   uint64 // number of tasks[0]
 	tasks   []task[C]
-	n       int           // not answered
-	backlog time.Duration // estimated time of those
-	since   time.Time     // when the first of them began, as far as we know
+	n       int           // the number of outstanding tasks
+	backlog time.Duration // their estimated total duration
+	since   time.Time     // the estimated start of the oldest task
 }
 
 type task[C any] struct {
@@ -46,7 +45,7 @@ type Task[C any] struct {
 	Call   C
 }
 
-// Len is how many tasks have no answer.
+// Len returns the number of outstanding tasks.
 func (l *Load[C]) Len() int { return l.n }
 
 // Send adds a task, and returns the number of its delivery.
@@ -108,7 +107,7 @@ func (l *Load[C]) After(number uint64) (list []Task[C]) {
 	return list
 }
 
-// Tasks are those without an answer, in order.
+// Tasks returns the outstanding tasks in order.
 func (l *Load[C]) Tasks() (list []Task[C]) {
 	for i := range l.tasks {
 		if t := &l.tasks[i]; !t.done {
@@ -118,20 +117,20 @@ func (l *Load[C]) Tasks() (list []Task[C]) {
 	return list
 }
 
-// Current is the task that the worker runs, as far as order tells.
+// Current returns the oldest outstanding task, which the worker is presumably running.
 //
 // hot: once per call that a worker makes.
 func (l *Load[C]) Current() (call C) {
-	if len(l.tasks) > 0 { // the first one has no answer, or it would be gone
+	if len(l.tasks) > 0 { // completed tasks are removed from the front
 		return l.tasks[0].call
 	}
 	return call
 }
 
-// Begins is told that the worker goes on with its first task now.
+// Begins records that the worker starts or resumes its oldest task.
 func (l *Load[C]) Begins(now time.Time) { l.since = now }
 
-// Answered is told that so many tasks were answered together, and returns how long each took.
+// Answered records a batch of results and returns the average duration of its tasks.
 //
 // hot: once per chunk of results.
 func (l *Load[C]) Answered(tasks int, now time.Time) (each time.Duration) {
@@ -140,8 +139,8 @@ func (l *Load[C]) Answered(tasks int, now time.Time) (each time.Duration) {
 	return each
 }
 
-// Takes reports whether one more task of this estimate may be sent now; an estimate of 0 is none. If
-// others can run it as well, nothing is queued behind a task that has run for long.
+// Takes reports whether the worker may get another task. An estimate of 0 means unknown. If other workers exist, no task is queued
+// behind a long-running task.
 //
 // hot: once per call.
 func (l *Load[C]) Takes(estimate time.Duration, others bool, now time.Time) bool {

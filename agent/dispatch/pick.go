@@ -10,9 +10,8 @@ type Worker[C any] interface {
 	Load() *Load[C]
 }
 
-// Pick chooses the worker for a call of that estimate: the one that had the last call while its
-// backlog is too short to be worth a second wake, else an idle one, else the one with the least
-// backlog that may still be sent more; zero if none may.
+// Pick chooses the worker for a call, or returns zero. It prefers the previous worker while its backlog is short, which saves a
+// wakeup. Next comes an idle worker, and then the available worker with the least backlog.
 //
 // hot: once per call.
 func Pick[C any, W Worker[C]](workers []W, last W, estimate time.Duration, now time.Time) (best W) {
@@ -36,9 +35,7 @@ func Pick[C any, W Worker[C]](workers []W, last W, estimate time.Duration, now t
 // maxStarting is how many workers of one pool may be starting at once.
 const maxStarting = 100
 
-// Wanted is how many workers should be on their way for so many queued calls. Short ones are
-// queued only because workers have a window's work ahead: one more worker at a time until that
-// is no longer so.
+// Wanted returns how many workers should be starting for the queued calls. For short calls, the pool grows by one worker at a time.
 func Wanted(queued, room int, estimate time.Duration) int {
 	if estimate > 0 && estimate < Window {
 		return 1

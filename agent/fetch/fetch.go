@@ -1,9 +1,7 @@
-// Package fetch brings the bytes of objects into this node's memory that are elsewhere,
-// when somebody wants to read them: from another node, or from this node's disk.
+// Package fetch loads objects into this node's memory on demand, from another node or from disk.
 //
-// Whoever wants the same object meanwhile waits for the same transfer, so bytes come once
-// to a node however many read them there. Transfers are called under the router's lock.
-// Readers is the other end: who sends to whom. Neither does I/O.
+// Concurrent readers of an object share one transfer. Transfers is called under the agent's lock. Readers is the sending side, and
+// chooses the source for each reader. Neither does I/O.
 package fetch
 
 import (
@@ -11,8 +9,8 @@ import (
 	"yr/store"
 )
 
-// Host is what transfers need of their node. W is what the node attaches to a name that
-// somebody waits for. done is called in a later turn, with a live place or with an error.
+// Host is what transfers need from their node. W is a waiter for an object. done runs later under the lock, with a live place or an
+// error.
 type Host[W any] interface {
 	// Copy copies an object from another node into memory.
 	Copy(object yr.ID, source store.Source, done func(place yr.Place, err error))
@@ -22,26 +20,25 @@ type Host[W any] interface {
 
 	// Home is another node that knows where an object is now; "" if there is none.
 	Home(object yr.ID) yr.Node
-	// Lost is told of an object whose bytes a node did not have. It gives it an error, or has
-	// it made again.
+	// Lost fails or reconstructs an object that its source node did not have.
 	Lost(object yr.ID, at yr.Node, cause error)
 
-	// Arrived is told of an object that is in memory now.
+	// Arrived is called when an object is in memory.
 	Arrived(n *store.Name[W])
-	// Serve tells those who wait for an object what became of it.
+	// Serve notifies an object's waiters.
 	Serve(n *store.Name[W])
-	// Fail tells one of them that the object stays where it is.
+	// Fail notifies one waiter that the transfer failed.
 	Fail(w W, n *store.Name[W], cause error)
 }
 
-// Transfers are those that are under way.
+// Transfers tracks the transfers in progress.
 type Transfers[W any] struct {
 	host  Host[W]
 	names *store.Names[W]
 	open  map[yr.ID]bool
 }
 
-// New returns no transfers, of the objects of names.
+// New returns an empty Transfers for the objects in names.
 func New[W any](names *store.Names[W], host Host[W]) *Transfers[W] {
 	return &Transfers[W]{host: host, names: names, open: make(map[yr.ID]bool)}
 }
@@ -49,8 +46,7 @@ func New[W any](names *store.Names[W], host Host[W]) *Transfers[W] {
 // Has reports whether an object is on its way.
 func (t *Transfers[W]) Has(object yr.ID) bool { return t.open[object] }
 
-// Want has an object brought in if it is not here, and says how many times (0 or 1) w will
-// be told: when it is here, or lost.
+// Want fetches an object unless it is in memory. It returns the number of notifications (0 or 1) that w will get.
 //
 // hot: once per object that is read.
 func (t *Transfers[W]) Want(n *store.Name[W], w W) int {
@@ -93,8 +89,8 @@ func (t *Transfers[W]) ended(n *store.Name[W], source store.Source, place yr.Pla
 		}
 	case err == nil: // it was lost meanwhile
 		t.host.Free(place)
-	case away && source.Node != "" && t.elsewhere(n, source, err):
-		return // those who wait do so for that
+	case away && source.Node != "" && t.retryAtOwner(n, source, err):
+		return // the waiters stay for the retry
 	}
 	if n.State != store.Ready || n.Value.Kind != store.Away {
 		t.host.Serve(n)
@@ -107,19 +103,18 @@ func (t *Transfers[W]) ended(n *store.Name[W], source store.Source, place yr.Pla
 	}
 }
 
-// elsewhere looks for an object again that was not where it was said to be. Its home knows
-// better, or says that it is gone.
-func (t *Transfers[W]) elsewhere(n *store.Name[W], source store.Source, cause error) bool {
+// retryAtOwner retries a transfer whose source lacked the object. The object's owner has the new location, or reports the loss.
+func (t *Transfers[W]) retryAtOwner(n *store.Name[W], source store.Source, cause error) bool {
 	code := yr.CodeOf(cause)
 	if code == yr.StoreFull {
 		return false
 	}
-	if n.Value.Source.Node != source.Node { // told meanwhile
+	if n.Value.Source.Node != source.Node { // the location was updated meanwhile
 		t.begin(n)
 		return true
 	}
 	if home := t.host.Home(n.ID); home != "" && home != source.Node {
-		// Until it says where the object is now, it is asked for the bytes.
+		// The owner is the source until it reports the new location.
 		if t.names.Move(n, store.Value{Kind: store.Away, Source: &store.Source{Node: home, Size: source.Size}}) == nil {
 			t.begin(n)
 			return true

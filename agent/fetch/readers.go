@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// Fanout is to how many nodes one node sends an object at a time, while others have it or are getting it.
+	// Fanout limits concurrent sends of one object from one node, if other nodes can serve it.
 	Fanout = 2
-	// SharedFrom is the size from which an object is worth another round trip, and the wait for another node's copy.
+	// SharedFrom is the smallest object size for which readers are redirected to other readers.
 	SharedFrom = 1 << 20
 )
 
@@ -25,7 +25,7 @@ type Readers struct {
 type tree struct {
 	sending  int
 	nodes    []yr.Node // in the order in which they asked
-	referred int       // how many of them were sent to another one
+	referred int       // the number of redirected readers
 }
 
 // Ask names the node from which reader is to read an object. If it is "", this node sends it, and calls Sent afterwards.

@@ -11,33 +11,33 @@ import (
 	"yr/scheduler"
 )
 
-// group is one that is at home here.
+// group is a resource group that this node owns.
 type group struct {
-	id       yr.ID // stands for the group in the names of its resources; its own name may be used again
-	key      Key
-	job      Job
-	strategy scheduler.Strategy
-	bundles  []part
-	state    state
-	reason   string // what a pending one waits for
-	failure  error  // of a failed one
-	since    time.Time
-	expires  time.Time // all must be reserved by then; zero: any time
-	askers   []reply   // are told when it is there, or cannot be
-	record   []byte    // what the registry holds for its name; nil: it is being claimed
-	asking   bool      // where its bundles may go
-	askAt    time.Time // not before
-	whole    bool      // all bundles were reserved at one time: what runs in them stays when one is lost
+	id          yr.ID // stands for the group in the names of its resources; its own name may be used again
+	key         Key
+	job         Job
+	strategy    scheduler.Strategy
+	bundles     []bundleState
+	state       state
+	reason      string // what a pending group waits for
+	failure     error  // set if the group has failed
+	since       time.Time
+	expires     time.Time // the deadline for reserving all bundles; zero if there is none
+	waiters     []reply   // requests that wait for the creation
+	record      []byte    // what the registry holds for its name; nil: it is being claimed
+	placing     bool      // a placement request is in flight
+	retryAt     time.Time // the earliest time of the next placement request
+	wasComplete bool      // all bundles were reserved once, so losing one does not release the others
 }
 
-// part is a bundle as its group's home knows it.
-type part struct {
+// bundleState is the owner's state of a bundle.
+type bundleState struct {
 	need yr.Resources
 	node yr.Node // where it is, or is being reserved; "": nowhere yet
 	ip   string
-	held bool // the node has said that it is reserved
+	held bool // the node has confirmed the reservation
 
-	askAt time.Time // not before: it refused a worker
+	retryAt time.Time // set when the node refuses a worker
 }
 
 type state uint32
@@ -57,7 +57,7 @@ func (t *Table) create(from reply, j Job, m *wirepb.ResourceGroup, timeout time.
 	if j == nil {
 		return yr.E("create resource group", yr.ParamInvalid, "a node makes no groups for another one")
 	}
-	g, err := read(j, m)
+	g, err := parseGroup(j, m)
 	if err != nil {
 		return err
 	}
@@ -69,15 +69,15 @@ func (t *Table) create(from reply, j Job, m *wirepb.ResourceGroup, timeout time.
 		if len(m.GetId()) == 0 || string(m.GetId()) != string(old.id[:]) {
 			return yr.E(op, yr.InstanceDuplicated, "there is one of that name already; remove it, or choose another name")
 		}
-		old.askers = append(old.askers, from) // the connection broke, and the question is asked again
-		t.tellAskers(old)
+		old.waiters = append(old.waiters, from) // a retry after a broken connection
+		t.notifyWaiters(old)
 		return nil
 	}
 	made := slices.ContainsFunc(m.GetBundles(), func(b *wirepb.Bundle) bool { return b.GetNode() != "" })
 	if made && !t.host.Recovering() {
 		return yr.E(op, yr.ScheduleCancelled, "it has ended while the connection was broken")
 	}
-	g.since, g.askers = t.host.Now(), []reply{from}
+	g.since, g.waiters = t.host.Now(), []reply{from}
 	if timeout > 0 {
 		g.expires = g.since.Add(timeout)
 	}
@@ -86,14 +86,14 @@ func (t *Table) create(from reply, j Job, m *wirepb.ResourceGroup, timeout time.
 		g.id = t.opt.Tag.NewID()
 	}
 	if made {
-		t.regain(g, m)
+		t.restore(g, m)
 	}
 	t.claim(g)
 	return nil
 }
 
-// read reads what a session asks for.
-func read(j Job, m *wirepb.ResourceGroup) (*group, error) {
+// parseGroup validates a creation request and returns the new group.
+func parseGroup(j Job, m *wirepb.ResourceGroup) (*group, error) {
 	name := m.GetName()
 	if err := checkName("create resource group", name); err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func read(j Job, m *wirepb.ResourceGroup) (*group, error) {
 				need[k] = yr.Amount(v)
 			}
 		}
-		g.bundles = append(g.bundles, part{need: need})
+		g.bundles = append(g.bundles, bundleState{need: need})
 	}
 	if len(m.GetId()) > 0 {
 		id, err := yr.ParseID(string(m.GetId()))
@@ -129,10 +129,9 @@ func checkName(op, name string) error {
 	return nil
 }
 
-// regain has the bundles of a group of before a restart reserved where they were. Workers
-// that run in them come back by themselves.
-func (t *Table) regain(g *group, m *wirepb.ResourceGroup) {
-	g.whole = true
+// restore reserves a group's bundles on the nodes that had them before a restart. Their workers reconnect by themselves.
+func (t *Table) restore(g *group, m *wirepb.ResourceGroup) {
+	g.wasComplete = true
 	for i, b := range m.GetBundles() {
 		g.bundles[i].node = yr.Node(b.GetNode())
 	}
@@ -143,7 +142,7 @@ func (t *Table) regain(g *group, m *wirepb.ResourceGroup) {
 	}
 }
 
-// claim has the name of a group registered, so that there is one in the cluster.
+// claim registers the group's name, which is unique in the cluster.
 func (t *Table) claim(g *group) {
 	g.reason = "its name is being claimed"
 	t.host.Claim(g.key, g.id, len(g.bundles), func(record []byte, holder yr.Node, err error) {
@@ -151,7 +150,7 @@ func (t *Table) claim(g *group) {
 		switch {
 		case err == nil && holder != "":
 			t.fail(g, yr.E(op, yr.InstanceDuplicated, "there is one of that name already, made on node %s; remove it, or choose another name", holder))
-			delete(t.groups, g.key) // the name stands for the other one
+			delete(t.groups, g.key) // another group has the name
 		case err != nil:
 			t.fail(g, yr.Wrap(op, yr.Internal, err))
 		case t.groups[g.key] != g: // it was removed meanwhile
@@ -163,7 +162,7 @@ func (t *Table) claim(g *group) {
 	})
 }
 
-// Place goes on with groups that wait for room, and gives up those whose time is over.
+// Place retries the placement of pending groups, and fails those whose deadline has passed.
 func (t *Table) Place() {
 	if len(t.groups) == 0 || t.host.Recovering() {
 		return
@@ -181,24 +180,24 @@ func (t *Table) Place() {
 	}
 }
 
-// place finds out where the bundles may go that are nowhere yet.
+// place requests a placement for the bundles that have no node.
 func (t *Table) place(g *group) {
-	if g.record == nil || g.asking || t.host.Recovering() || t.host.Now().Before(g.askAt) || g.state != pending {
+	if g.record == nil || g.placing || t.host.Recovering() || t.host.Now().Before(g.retryAt) || g.state != pending {
 		return
 	}
 	missing := g.missing()
 	if len(missing) == 0 {
 		return // they are being reserved
 	}
-	question := t.question(g, missing)
-	g.asking = true
+	question := t.placementRequest(g, missing)
+	g.placing = true
 	t.host.Plan(question, func(plan scheduler.GroupPlan, err error) {
-		g.asking = false
+		g.placing = false
 		if err != nil {
 			plan = scheduler.GroupPlan{Verdict: scheduler.Wait, Reason: "the leader could not be asked for room: " + yr.Reason(err)}
 		}
 		if t.groups[g.key] == g && g.state == pending {
-			t.carryOut(g, missing, question, plan)
+			t.applyPlan(g, missing, question, plan)
 		}
 	})
 }
@@ -213,9 +212,8 @@ func (g *group) missing() (list []int) {
 	return list
 }
 
-// question asks for room for some of the bundles. The others have their nodes already if
-// one of those was lost; then STRICT_SPREAD keeps the new ones away from them.
-func (t *Table) question(g *group, missing []int) scheduler.Group {
+// placementRequest builds the placement request for the missing bundles. STRICT_SPREAD excludes the nodes of the other bundles.
+func (t *Table) placementRequest(g *group, missing []int) scheduler.Group {
 	q := scheduler.Group{Strategy: g.strategy}
 	var rules []scheduler.Affinity
 	if g.strategy == scheduler.StrictSpread && len(missing) < len(g.bundles) {
@@ -235,16 +233,16 @@ func (t *Table) question(g *group, missing []int) scheduler.Group {
 	return q
 }
 
-// carryOut asks every node of a plan to reserve its part.
-func (t *Table) carryOut(g *group, missing []int, question scheduler.Group, plan scheduler.GroupPlan) {
+// applyPlan asks every node of a plan to reserve its part.
+func (t *Table) applyPlan(g *group, missing []int, question scheduler.Group, plan scheduler.GroupPlan) {
 	switch plan.Verdict {
 	case scheduler.Never:
 		t.fail(g, yr.E("create resource group "+g.label(), plan.Code, "%s", plan.Reason))
 		return
 	case scheduler.Wait:
-		g.reason, g.askAt = plan.Reason, t.host.Now().Add(askAgain)
-		if t.host.EndIdle() { // what it holds comes back when its process is gone
-			g.askAt = time.Time{}
+		g.reason, g.retryAt = plan.Reason, t.host.Now().Add(retryInterval)
+		if t.host.EndIdle() { // the worker's resources are freed when its process exits
+			g.retryAt = time.Time{}
 		}
 		return
 	case scheduler.Placed:
@@ -255,20 +253,20 @@ func (t *Table) carryOut(g *group, missing []int, question scheduler.Group, plan
 	}
 	for k, i := range missing {
 		if t.groups[g.key] != g || g.bundles[i].node == "" {
-			return // one of them was refused at once, and all are given back
+			return // a node refused at once, and all bundles were released
 		}
 		t.reserveAt(g, i, question.Bundles[k].ID)
 	}
 }
 
-// reserveAt asks a node for the room of one bundle.
+// reserveAt asks a node to reserve one bundle.
 func (t *Table) reserveAt(g *group, i int, request yr.ID) {
 	b := &g.bundles[i]
 	node := b.node
 	if node == t.opt.Node {
 		err := t.reserve(&reservation{key: Bundle{g.id, i}, name: g.key.Name, job: g.job}, b.need)
 		t.host.Took(request)
-		t.settled(g, i, node, t.opt.NodeIP, err)
+		t.onReserved(g, i, node, t.opt.NodeIP, err)
 		return
 	}
 	m := &wirepb.Reserve{Group: g.id[:], Name: g.key.Name, Bundle: uint32(i), Need: b.need.Thousandths(), Request: request[:]} //nolint:gosec // below maxBundles
@@ -276,45 +274,44 @@ func (t *Table) reserveAt(g *group, i int, request yr.ID) {
 		if code := yr.Code(answer.GetStatus().GetCode()); err == nil && code != yr.OK {
 			err = yr.E("reserve", code, "%s", answer.GetStatus().GetMessage())
 		}
-		t.settled(g, i, node, answer.GetNodeIp(), err)
+		t.onReserved(g, i, node, answer.GetNodeIp(), err)
 	})
 }
 
-// settled is told what became of a bundle.
-func (t *Table) settled(g *group, i int, node yr.Node, ip string, err error) {
+// onReserved handles the result of a reservation.
+func (t *Table) onReserved(g *group, i int, node yr.Node, ip string, err error) {
 	b := &g.bundles[i]
 	if t.groups[g.key] != g || b.node != node || b.held {
 		return
 	}
 	if err != nil {
-		g.askAt = t.host.Now().Add(askAgain)
-		if g.whole { // what runs in the others stays
+		g.retryAt = t.host.Now().Add(retryInterval)
+		if g.wasComplete { // work in the other bundles continues
 			t.unreserve(g, i, "its group looks for room elsewhere")
 			t.lost(g, i, yr.Reason(err))
 			return
 		}
-		t.withhold(g, yr.Reason(err))
+		t.rollBack(g, yr.Reason(err))
 		return
 	}
 	b.ip, b.held = ip, true
-	if slices.ContainsFunc(g.bundles, func(b part) bool { return !b.held }) {
+	if slices.ContainsFunc(g.bundles, func(b bundleState) bool { return !b.held }) {
 		return
 	}
-	g.state, g.whole, g.reason, g.expires = created, true, "", time.Time{}
-	t.tellAskers(g)
-	t.host.Changed() // for those who wait to run in it
+	g.state, g.wasComplete, g.reason, g.expires = created, true, "", time.Time{}
+	t.notifyWaiters(g)
+	t.host.Changed() // wakes the work that waits for the group
 }
 
-// withhold gives back what a group has while it does not have all: others may be
-// waiting for the same room with the other half.
-func (t *Table) withhold(g *group, why string) {
+// rollBack releases the bundles of an incomplete group. Otherwise two groups could each hold what the other needs.
+func (t *Table) rollBack(g *group, why string) {
 	g.reason = why
 	for i := range g.bundles {
 		t.unreserve(g, i, "not all bundles of its group found room")
 	}
 }
 
-// unreserve gives back the room of one bundle, or the question for it.
+// unreserve releases a bundle, or cancels its pending reservation.
 func (t *Table) unreserve(g *group, i int, why string) {
 	b := &g.bundles[i]
 	node := b.node
@@ -330,8 +327,7 @@ func (t *Table) unreserve(g *group, i int, why string) {
 	}
 }
 
-// lost is told that a bundle is not reserved any more: its node is gone, or is being
-// emptied. It is reserved anew, on another node if need be.
+// lost places a bundle again after its node has died or begun to drain.
 func (t *Table) lost(g *group, i int, why string) {
 	b := &g.bundles[i]
 	b.node, b.ip, b.held = "", "", false
@@ -342,15 +338,14 @@ func (t *Table) lost(g *group, i int, why string) {
 	t.host.Changed()
 }
 
-// fail gives up a group that cannot be made. Its reason stays, for those who want to run
-// something in it, until its job ends or its name is used again.
+// fail marks a group as failed. Work that names the group gets the cause, until the job ends or the name is reused.
 func (t *Table) fail(g *group, cause error) {
 	if g.state == failed {
 		return
 	}
 	t.clear(g, yr.Reason(cause))
 	g.state, g.failure, g.reason = failed, cause, yr.Reason(cause)
-	t.tellAskers(g)
+	t.notifyWaiters(g)
 	t.host.Changed()
 }
 
@@ -364,12 +359,12 @@ func (t *Table) remove(g *group, why string) {
 	if g.state != failed {
 		g.state, g.failure = failed, cause
 	}
-	t.tellAskers(g)
+	t.notifyWaiters(g)
 	t.host.EndGroup(g.key, why)
 	t.clear(g, why)
 }
 
-// clear gives back a group's bundles and its name.
+// clear releases a group's bundles and its name.
 func (t *Table) clear(g *group, why string) {
 	for i := range g.bundles {
 		t.unreserve(g, i, why)

@@ -1,11 +1,8 @@
-// Package groups keeps resource groups: room that is reserved before there is work for
-// it, in bundles that may lie on several nodes.
+// Package groups manages resource groups: bundles of resources that are reserved in advance, on one node or several.
 //
-// A group is at home on the node where it was asked for. That node claims its name, has
-// the leader say where the bundles go, has all of them reserved or none, and gives them
-// back when the group ends: it is removed, its job has ended, or its home is lost. Like
-// agent/keys the package is called within the router's turn: it does no I/O, takes no
-// lock and never waits.
+// The node that receives the creation request owns the group. The owner claims the name, gets a placement from the leader, and
+// reserves all bundles or none. Bundles are released when the group is removed, its job ends, or its owner dies. The package is
+// called under the agent's lock. It does no I/O and never blocks.
 package groups
 
 import (
@@ -19,15 +16,14 @@ import (
 	"yr/scheduler"
 )
 
-// Namespace is where the registry keeps the names of resource groups, which are none of
-// instances.
+// Namespace separates the names of resource groups from the names of instances in the registry.
 const Namespace = "\x00resource groups"
 
 const (
 	// maxBundles bounds one group. A gang has 256 members at most.
 	maxBundles = 1024
-	// askAgain is how long it is believed that there is no room.
-	askAgain = 250 * time.Millisecond
+	// retryInterval is the delay before a failed placement is retried.
+	retryInterval = 250 * time.Millisecond
 )
 
 // Key is the name of a group, unique in a cluster.
@@ -62,72 +58,70 @@ func ReadBundle(group []byte, index uint32) (Bundle, error) {
 	return Bundle{id, int(index)}, err
 }
 
-// Job is who made a group. Two values of one job are equal.
+// Job is the job that created a group. Values for the same job compare equal.
 type Job interface {
 	ID() yr.Job
 	Tenant() yr.Tenant
 	Ended() bool
 }
 
-// Host is what the groups of a node need of it.
+// Host is what a Table needs from its node.
 type Host interface {
 	Now() time.Time
-	// Recovering reports whether those are still on their way back who were here before a
-	// restart. Recovered runs f when they had the time to; at once if nobody is awaited.
+	// Recovering reports whether sessions are still reconnecting after a restart. Recovered runs f once recovery is over.
 	Recovering() bool
 	Recovered(f func())
-	// Plan finds room for bundles in the whole cluster. then runs in a turn, perhaps now.
+	// Plan places bundles in the cluster. The callback runs under the lock, possibly before Plan returns.
 	Plan(q scheduler.Group, then func(plan scheduler.GroupPlan, err error))
-	// Changed has those looked at who wait for room.
+	// Changed triggers scheduling of the work that waits for resources.
 	Changed()
-	// EndGroup ends what runs in a group, and what waits to.
+	// EndGroup ends the running and queued work of a group.
 	EndGroup(k Key, why string)
 	Names
-	Others
+	Peers
 	Room
 }
 
-// Names are the registry. What is asked takes effect in order, and then runs in a turn.
+// Names is the registry of group names. Requests take effect in order, and callbacks run under the lock.
 type Names interface {
 	// Claim takes a name. holder is the node that has it already.
 	Claim(k Key, group yr.ID, bundles int, then func(record []byte, holder yr.Node, err error))
-	// Renew finds out, in a new life of this node, whether the name still stands for the
-	// group: record is nil if others have had it meanwhile.
+	// Renew claims a name again in a new incarnation of this node. record is nil if another group has used the name meanwhile.
 	Renew(k Key, group yr.ID, then func(record []byte))
 	Drop(k Key, record []byte)
 	// Find looks for the group of a name; node is "" if there is none, or none any more.
-	Find(k Key, then func(at Sight, err error))
-	// Settled runs f when all of that was done which was asked before.
+	Find(k Key, then func(at Registration, err error))
+	// Settled runs f after all earlier requests have completed.
 	Settled(f func())
 }
 
-// Sight is what the registry knows of a group.
-type Sight struct {
+// Registration is a group's entry in the registry.
+type Registration struct {
 	Node    yr.Node
 	Group   yr.ID
 	Bundles int
 }
 
-// Others are the other nodes.
-type Others interface {
+// Peers sends requests to other nodes.
+type Peers interface {
 	Tell(node yr.Node, t wire.Type, m proto.Message)
-	// Reserve asks a node for the room of a bundle.
+	// Reserve asks a node to reserve a bundle.
 	Reserve(node yr.Node, j Job, m *wirepb.Reserve, then func(m *wirepb.Reserved, err error))
-	// Ask passes a question on.
+	// Ask forwards a request.
 	Ask(node yr.Node, m *wirepb.GroupAsk, then func(*wirepb.GroupAnswer, error))
 }
 
-// Room is what runs on this node.
+// Room gives access to this node's workers and resources.
 type Room interface {
 	// Occupied reports whether a worker of this node runs in a bundle.
 	Occupied(b Bundle) bool
 	// Vacate ends what runs in a bundle.
 	Vacate(b Bundle, why string)
-	// EndIdle ends a worker that has nothing to do. What it holds comes back when it is gone.
+	// EndIdle stops an idle worker. Its resources are freed when it exits.
 	EndIdle() bool
-	// Took says that the room of the leader's placement is accounted for.
+	// Took records that the leader's placement is now counted in this node's usage.
 	Took(request yr.ID)
-	// Freed has others hear soon of what is free here.
+	// Freed schedules an early report of this node's free resources.
 	Freed()
 }
 
@@ -141,20 +135,19 @@ type Options struct {
 	Alone  bool            // there are no other nodes, and never will be
 }
 
-// Table has the resource groups of one node: those that are at home here, the bundles
-// that lie here, and what is known of groups that are at home elsewhere.
+// Table holds the groups that a node owns, the bundles reserved on the node, and a cache of other nodes' groups.
 type Table struct {
 	opt      Options
 	host     Host
 	groups   map[Key]*group
 	reserved map[Bundle]*reservation
-	sights   map[Key]*sight
+	sights   map[Key]*cachedGroup
 }
 
 // New returns a table without groups.
 func New(o Options) *Table {
 	return &Table{
 		opt: o, host: o.Host,
-		groups: make(map[Key]*group), reserved: make(map[Bundle]*reservation), sights: make(map[Key]*sight),
+		groups: make(map[Key]*group), reserved: make(map[Bundle]*reservation), sights: make(map[Key]*cachedGroup),
 	}
 }

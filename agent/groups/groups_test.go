@@ -140,9 +140,9 @@ func TestAGroupEndsWhenOthersHadItsName(t *testing.T) {
 		a.create("g", "", 1)
 		l.settle()
 		if taken {
-			l.names[groups.Key{Tenant: "t", Name: "g"}] = groups.Sight{Node: "b"}
+			l.names[groups.Key{Tenant: "t", Name: "g"}] = groups.Registration{Node: "b"}
 		}
-		a.groups.Reborn()
+		a.groups.Reincarnated()
 		l.settle()
 		require.Equal(t, !taken, a.groups.AtHome(groups.Key{Tenant: "t", Name: "g"}))
 		require.Equal(t, taken, a.ended["g"], "what runs in it")

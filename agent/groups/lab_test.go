@@ -17,7 +17,7 @@ import (
 type lab struct {
 	now    time.Time
 	nodes  map[yr.Node]*node
-	names  map[groups.Key]groups.Sight
+	names  map[groups.Key]groups.Registration
 	flight []func()
 }
 
@@ -37,7 +37,7 @@ func (job) Tenant() yr.Tenant { return "t" }
 func (job) Ended() bool       { return false }
 
 func newLab(cores ...float64) *lab {
-	l := &lab{now: time.Unix(1, 0), nodes: map[yr.Node]*node{}, names: map[groups.Key]groups.Sight{}}
+	l := &lab{now: time.Unix(1, 0), nodes: map[yr.Node]*node{}, names: map[groups.Key]groups.Registration{}}
 	for i, n := range cores {
 		l.join(yr.Node('a'+rune(i)), n)
 	}
@@ -133,7 +133,7 @@ func (n *node) Claim(k groups.Key, group yr.ID, bundles int, then func([]byte, y
 			then(nil, at.Node, nil)
 			return
 		}
-		n.names[k] = groups.Sight{Node: n.name, Group: group, Bundles: bundles}
+		n.names[k] = groups.Registration{Node: n.name, Group: group, Bundles: bundles}
 		then(group[:], "", nil)
 	})
 }
@@ -156,11 +156,11 @@ func (n *node) Drop(k groups.Key, record []byte) {
 	})
 }
 
-func (n *node) Find(k groups.Key, then func(groups.Sight, error)) {
+func (n *node) Find(k groups.Key, then func(groups.Registration, error)) {
 	n.later(func() {
 		at := n.names[k]
 		if n.nodes[at.Node] == nil {
-			at = groups.Sight{}
+			at = groups.Registration{}
 		}
 		then(at, nil)
 	})
@@ -172,7 +172,7 @@ func (n *node) Tell(name yr.Node, t wire.Type, m proto.Message) {
 		case *wirepb.Unreserve:
 			_ = other.groups.Unreserve(n.name, m)
 		case *wirepb.Reserved:
-			_ = other.groups.Told(n.name, m)
+			_ = other.groups.HandleReserved(n.name, m)
 		default:
 			panic(t)
 		}

@@ -8,9 +8,8 @@ import (
 
 // What becomes of groups when another node is lost, or its daemon was restarted.
 
-// Told takes a RESERVED frame that answers nothing: a bundle is given back, or the node
-// says after a restart of this one that it still has it.
-func (t *Table) Told(from yr.Node, m *wirepb.Reserved) error {
+// HandleReserved handles an unsolicited RESERVED frame. The sender has released a bundle, or reports one after this node's restart.
+func (t *Table) HandleReserved(from yr.Node, m *wirepb.Reserved) error {
 	b, err := ReadBundle(m.GetGroup(), m.GetBundle())
 	if err != nil {
 		return yr.Wrap("reserved", yr.ParamInvalid, err)
@@ -19,7 +18,7 @@ func (t *Table) Told(from yr.Node, m *wirepb.Reserved) error {
 		t.gone(b, from, m.GetStatus().GetMessage())
 		return nil
 	}
-	t.host.Recovered(func() { // whoever made the group may be on his way back
+	t.host.Recovered(func() { // the group's creator may still reconnect
 		for _, g := range t.groups {
 			if g.id == b.Group {
 				return
@@ -32,8 +31,7 @@ func (t *Table) Told(from yr.Node, m *wirepb.Reserved) error {
 	return nil
 }
 
-// Rejoin tells a restarted daemon which bundles it has here, and which it had to have for
-// groups of this node.
+// Rejoin resynchronizes reservations in both directions with a restarted daemon.
 func (t *Table) Rejoin(node yr.Node) {
 	for _, v := range t.reserved {
 		if v.from == node && v.ending == "" {
@@ -52,9 +50,8 @@ func (t *Table) Rejoin(node yr.Node) {
 	}
 }
 
-// Reborn is told that this node was given up and has another life: its groups go on if
-// nobody has had their names meanwhile.
-func (t *Table) Reborn() {
+// Reincarnated handles a new incarnation of this node after it was declared dead. A group survives unless its name was reused.
+func (t *Table) Reincarnated() {
 	for _, g := range t.groups {
 		if g.state == failed {
 			continue
@@ -75,8 +72,7 @@ func (t *Table) Reborn() {
 	}
 }
 
-// Lost is told that a node is gone: groups have their bundles reserved anew, and bundles of
-// groups that were at home there end.
+// Lost handles a node's death. Bundles on that node are placed again, and bundles of its groups are released.
 func (t *Table) Lost(node yr.Node, why string) {
 	for _, v := range t.reserved {
 		if v.from == node {
@@ -93,7 +89,7 @@ func (t *Table) Lost(node yr.Node, why string) {
 	}
 }
 
-// gone finds the group whose bundle was on a node that has given it up.
+// gone handles a bundle that its node has released.
 func (t *Table) gone(b Bundle, node yr.Node, why string) {
 	for _, g := range t.groups {
 		if g.id == b.Group && b.Index < len(g.bundles) && g.bundles[b.Index].node == node {

@@ -10,36 +10,35 @@ import (
 	"yr/scheduler"
 )
 
-// Bundles where they lie. What is reserved is taken out of what the node has and offered
-// under the bundle's name (scheduler.Node.Reserve), so that workers of the group are
+// Bundles on this node. Reserved resources are offered under the bundle's name (scheduler.Node.Reserve), so the group's workers are
 // placed and counted like all others.
 
-// reservation is room on this node for one bundle of a group, wherever that is at home.
+// reservation holds this node's resources for one bundle.
 type reservation struct {
 	key    Bundle
 	name   string  // of the group, for people and for RG_NAME
-	job    Job     // it ends with it
-	from   yr.Node // the group's home; "": this node
+	job    Job     // the reservation ends with this job
+	from   yr.Node // the group's owner; empty for this node
 	plan   scheduler.Plan
-	ending string // why it is given back, once nothing runs in it
+	ending string // if set, the reason to release the bundle once it has no workers
 }
 
-// reserve takes the room for a bundle out of what this node has.
+// reserve subtracts a bundle from this node's free resources.
 func (t *Table) reserve(v *reservation, need yr.Resources) error {
 	if old := t.reserved[v.key]; old != nil {
 		if old.ending != "" {
 			return yr.E("reserve", yr.ResourceNotEnough, "node %s still ends what ran in the bundle before", t.opt.Node)
 		}
-		old.from, old.job = v.from, v.job // its home was restarted, and asks again
+		old.from, old.job = v.from, v.job // the owner has restarted and repeats its request
 		return nil
 	}
 	plan := scheduler.Place(&scheduler.State{Nodes: []scheduler.Node{*t.opt.Room}}, scheduler.Request{Need: need})
 	switch {
 	case plan.Verdict == scheduler.Placed:
-	case t.host.Recovering(): // it had the room before the restart, and has it still
+	case t.host.Recovering(): // the bundle was reserved before the restart
 		plan = scheduler.Plan{Node: t.opt.Node, Take: need}
 	default:
-		for t.host.EndIdle() { // the home asks again in a moment
+		for t.host.EndIdle() { // the owner retries shortly
 		}
 		return yr.E("reserve", yr.ResourceNotEnough, "%s", plan.Reason)
 	}
@@ -50,15 +49,14 @@ func (t *Table) reserve(v *reservation, need yr.Resources) error {
 	return nil
 }
 
-// Reserve takes a RESERVE frame of another node and returns the answer. refused: this
-// node takes nothing on now.
+// Reserve handles a RESERVE frame and returns the response. refused is set if this node accepts no new work.
 func (t *Table) Reserve(from yr.Node, j Job, m *wirepb.Reserve, refused error) (*wirepb.Reserved, error) {
 	key, err := ReadBundle(m.GetGroup(), m.GetBundle())
 	if err != nil {
 		return nil, yr.Wrap("reserve", yr.ParamInvalid, err)
 	}
 	err = refused
-	if t.host.Recovering() { // it was here before, perhaps
+	if t.host.Recovering() { // the bundle may predate the restart
 		err = nil
 	}
 	if err == nil {
@@ -82,7 +80,7 @@ func (t *Table) Unreserve(from yr.Node, m *wirepb.Unreserve) error {
 	return nil
 }
 
-// end ends what runs in a bundle, and then gives its room back.
+// end stops a bundle's workers and then releases its resources.
 func (t *Table) end(v *reservation, why string) {
 	if v.ending != "" {
 		return
@@ -92,7 +90,7 @@ func (t *Table) end(v *reservation, why string) {
 	t.Vacated(v.key)
 }
 
-// Vacated gives the room of a bundle back if it has ended, and nothing runs there any more.
+// Vacated releases an ended bundle once it has no workers.
 func (t *Table) Vacated(b Bundle) {
 	v := t.reserved[b]
 	if v == nil || v.ending == "" || t.host.Occupied(b) {
@@ -104,8 +102,7 @@ func (t *Table) Vacated(b Bundle) {
 	t.host.Freed()
 }
 
-// Empty gives bundles back before their groups end, because this node is being emptied:
-// those in which nothing runs, or all of them. Their homes are told, and find other places.
+// Empty releases the idle bundles of a draining node, or all bundles. Their owners place them elsewhere.
 func (t *Table) Empty(all bool) {
 	why := "node " + string(t.opt.Node) + " is being drained"
 	for _, v := range t.reserved {
@@ -123,8 +120,8 @@ func (t *Table) Empty(all bool) {
 	}
 }
 
-// GiveBack gives back the room that a job had reserved here.
-func (t *Table) GiveBack(j Job, why string) {
+// ReleaseJob releases a job's bundles on this node.
+func (t *Table) ReleaseJob(j Job, why string) {
 	var list []*reservation
 	for _, v := range t.reserved {
 		if v.job == j {
@@ -137,19 +134,19 @@ func (t *Table) GiveBack(j Job, why string) {
 	}
 }
 
-// Reserved reports whether a bundle lies here, and is not being given back.
+// Reserved reports whether a bundle is on this node and is not being released.
 func (t *Table) Reserved(b Bundle) bool {
 	v := t.reserved[b]
 	return v != nil && v.ending == ""
 }
 
-// Has reports whether any bundle lies here.
+// Has reports whether this node has any bundle.
 func (t *Table) Has() bool { return len(t.reserved) > 0 }
 
-// Known reports whether a bundle lies here, be it to the end of what runs in it.
+// Known reports whether a bundle is on this node, even if it is being released.
 func (t *Table) Known(b Bundle) bool { return t.reserved[b] != nil }
 
-// NameOf is the name of the group whose bundle lies here; "" if it does not.
+// NameOf returns the group name of a local bundle, or "" for any other bundle.
 func (t *Table) NameOf(b Bundle) string {
 	if v := t.reserved[b]; v != nil {
 		return v.name
@@ -157,7 +154,7 @@ func (t *Table) NameOf(b Bundle) string {
 	return ""
 }
 
-// Here are the bundles that lie here, with what they take of the node.
+// Here lists this node's bundles and their resources.
 func (t *Table) Here() iter.Seq2[Bundle, yr.Resources] {
 	return func(yield func(Bundle, yr.Resources) bool) {
 		for b, v := range t.reserved {

@@ -209,7 +209,7 @@ func (k *takeover) take(o *Object) {
 //
 // hot: once per reference that a client takes.
 func (t *Table) handedOver(id yr.ID) bool {
-	if !t.references.HasHeirs(t.loop.Tag) || id.Tag() != t.loop.Tag || t.loop.Recovering() {
+	if !t.references.HasSuccessors(t.loop.Tag) || id.Tag() != t.loop.Tag || t.loop.Recovering() {
 		return false
 	}
 	o := t.Get(id)
@@ -246,7 +246,7 @@ func (t *Table) HandleSuccessors(pairs []string) error {
 		}
 		home, successor := yr.Tag([]byte(pair[:yr.TagLen])), yr.Tag([]byte(pair[yr.TagLen:]))
 		if successor != t.loop.Tag {
-			t.references.Heir(home, successor)
+			t.references.AddSuccessor(home, successor)
 		}
 	}
 	return nil

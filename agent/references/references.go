@@ -167,7 +167,7 @@ func (t *Table[P]) refused(object yr.ID, b *borrow[P], cause error) {
 	if b.lost == nil {
 		b.lost = func() { t.host.Lost(object, cause) }
 	}
-	if t.askHeir(object, b) {
+	if t.trySuccessor(object, b) {
 		return
 	}
 	delete(t.borrowed, object)
@@ -264,7 +264,7 @@ func (t *Table[P]) NodeLost(p P, lost func(object yr.ID)) {
 			continue // what was lost before has led to that
 		}
 		b.lost = func() { lost(id) }
-		if t.askHeir(id, b) {
+		if t.trySuccessor(id, b) {
 			continue
 		}
 		delete(t.borrowed, id)

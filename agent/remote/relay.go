@@ -9,8 +9,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Process is what a relay needs of a process of this node. V is what holds an object as long as
-// the process may read it.
+// Process is the local process behind a relay. V is a reference that keeps an object readable.
 type Process[V comparable] interface {
 	// Fetch holds an object and has its bytes brought here, if they are not. It returns how many
 	// times (0 or 1) f.Arrived will be called for it.
@@ -18,25 +17,24 @@ type Process[V comparable] interface {
 	// Value is what the process is given for an object: an error if it could not be brought here.
 	Value(held V) wire.Value
 	LetGo(held V)
-	// Send calls add at once, with what the process will be sent.
+	// Send calls add synchronously with the process's output buffer.
 	Send(add func(dst []byte) []byte)
-	// Ending is told that the owner ends the process.
+	// Ending is called when the owner stops the process.
 	Ending()
 }
 
-// Relay gives a process of this node what its owner sends: in order, and a task only when the
-// values that it needs are in this node's memory.
+// Relay delivers an owner's frames to a local process in order. A task waits until its arguments are in this node's memory.
 type Relay[V comparable] struct {
 	process Process[V]
 	queue   []*Frame[V] // the first one waits for values
 	tasks   []task[V]   // that the process has, oldest first
 	kept    []V         // objects that are read as long as the process lives
 	last    uint64      // number of the last task
-	deaf    bool        // the process has stopped, and drops tasks until it is told that this is known
-	resumed bool        // since before a restart of this node's daemon
+	stopped bool        // the process drops tasks until the owner acknowledges its stop
+	resumed bool        // the process survived a restart of this daemon
 }
 
-// Frame is one that waits for values, or behind one that does.
+// Frame is a queued frame. It waits for its values or for an earlier frame.
 type Frame[V comparable] struct {
 	relay  *Relay[V]
 	header wire.Header
@@ -52,11 +50,11 @@ type Frame[V comparable] struct {
 	function *wirepb.Function // of a definition whose code is an object: held[0]
 }
 
-// task is one that the process has.
+// task is a delivered task without a result.
 type task[V comparable] struct {
 	number uint64 // 0: not known any more after a restart
 	id     yr.ID
-	depth  int // in so many calls
+	depth  int // the nesting depth of the call
 	held   []V
 }
 
@@ -77,9 +75,9 @@ func ResumeRelay[V comparable](process Process[V], running []yr.ID, last uint64)
 //
 // hot: once per task that comes from another node.
 func (r *Relay[V]) Frame(h wire.Header, body []byte, depth int) error {
-	if len(r.queue) == 0 && !speaksOfValues(h, body) { // nothing to wait for: no copy
+	if len(r.queue) == 0 && !mayNeedObjects(h, body) { // nothing to wait for: no copy
 		if h.Type == wire.TaskType {
-			r.give(h, body, depth)
+			r.deliver(h, body, depth)
 		} else {
 			r.pass(h, body)
 		}
@@ -94,8 +92,8 @@ func (r *Relay[V]) Frame(h wire.Header, body []byte, depth int) error {
 	return nil
 }
 
-// speaksOfValues reports whether a frame may name objects that are not here.
-func speaksOfValues(h wire.Header, body []byte) bool {
+// mayNeedObjects reports whether a frame may name objects that are not here.
+func mayNeedObjects(h wire.Header, body []byte) bool {
 	switch h.Type {
 	case wire.TaskType:
 		return wire.TaskValues(body) > 0
@@ -137,14 +135,13 @@ func (f *Frame[V]) need(source wire.Source) V {
 	return held
 }
 
-// Arrived is told that an object which the frame waited for is here or will not come. again: it
-// has left once more, and Arrived will be called so many times more.
+// Arrived is called when a fetch for the frame ends. again is the number of further calls, if the object must be fetched again.
 func (f *Frame[V]) Arrived(again int) {
 	f.waits += again - 1
 	f.relay.advance()
 }
 
-// advance gives the process what waits for nothing any more.
+// advance delivers the frames that are ready.
 func (r *Relay[V]) advance() {
 	for len(r.queue) > 0 && r.queue[0].waits == 0 {
 		f := r.queue[0]
@@ -155,9 +152,9 @@ func (r *Relay[V]) advance() {
 			r.process.Send(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.Define, 0, f.function) })
 			r.kept = append(r.kept, f.held[0])
 		case len(f.held) > 0:
-			r.giveWith(f)
+			r.deliverWithValues(f)
 		case f.header.Type == wire.TaskType:
-			r.give(f.header, f.body, f.depth)
+			r.deliver(f.header, f.body, f.depth)
 		default:
 			r.pass(f.header, f.body)
 		}
@@ -171,9 +168,9 @@ func messageOf(v wire.Value) *wirepb.Value {
 	return &wirepb.Value{Segment: v.Place.Segment, Generation: v.Place.Generation, Offset: v.Place.Offset, Length: v.Place.Length}
 }
 
-// give gives the process a task that needs no values.
-func (r *Relay[V]) give(h wire.Header, body []byte, depth int) {
-	if r.deaf { // the process would drop it, and the owner has it back already
+// deliver gives the process a task that needs no values.
+func (r *Relay[V]) deliver(h wire.Header, body []byte, depth int) {
+	if r.stopped { // the process would drop it, and the owner has it back already
 		return
 	}
 	r.tasks = append(r.tasks, task[V]{number: h.Corr, id: wire.TaskID(body), depth: depth})
@@ -181,9 +178,9 @@ func (r *Relay[V]) give(h wire.Header, body []byte, depth int) {
 	r.pass(h, body)
 }
 
-// giveWith gives the process a task with its values.
-func (r *Relay[V]) giveWith(f *Frame[V]) {
-	if r.deaf {
+// deliverWithValues gives the process a task with its values.
+func (r *Relay[V]) deliverWithValues(f *Frame[V]) {
+	if r.stopped {
 		r.LetGo(f.held)
 		return
 	}
@@ -206,17 +203,16 @@ func (r *Relay[V]) giveWith(f *Frame[V]) {
 func (r *Relay[V]) pass(h wire.Header, body []byte) {
 	switch h.Type {
 	case wire.Yielded:
-		r.deaf = false
+		r.stopped = false
 	case wire.Shutdown:
 		r.process.Ending()
 	}
 	r.process.Send(func(dst []byte) []byte { return wire.AppendBytes(dst, h.Type, h.Flags, h.Corr, body) })
 }
 
-// Stopped is told that the process has said up to which task it goes on: the owner has the
-// others again.
+// Stopped records the last task that the process will run. The owner takes the later tasks back.
 func (r *Relay[V]) Stopped(after uint64) {
-	r.deaf = true
+	r.stopped = true
 	r.tasks = slices.DeleteFunc(r.tasks, func(t task[V]) bool {
 		if t.number <= after {
 			return false
@@ -226,14 +222,13 @@ func (r *Relay[V]) Stopped(after uint64) {
 	})
 }
 
-// Answered is told of a task's result. known is false if the process does not have the task:
-// then its owner does not want the result. held is what the task was given; it goes to LetGo
-// once the result has been taken, which may be part of it.
+// Answered records a task's result. If known is false, the result must be dropped. held references the task's arguments; the caller
+// releases them after storing the result, which may point into them.
 //
 // hot: once per result that goes to another node.
 func (r *Relay[V]) Answered(number uint64, id yr.ID) (held []V, known bool) {
 	i := r.find(number)
-	if i < 0 && r.resumed { // its number is not known, or the result is said again
+	if i < 0 && r.resumed { // the number was lost in the restart, or the result is a duplicate
 		i, known = slices.IndexFunc(r.tasks, func(t task[V]) bool { return t.number == 0 && t.id == id }), true
 	}
 	if i < 0 {
@@ -244,7 +239,7 @@ func (r *Relay[V]) Answered(number uint64, id yr.ID) (held []V, known bool) {
 	return held, true
 }
 
-// Has reports whether the process may have a task, so that its owner wants what it makes.
+// Has reports whether a task may be outstanding, so that its output must be forwarded.
 func (r *Relay[V]) Has(number uint64) bool { return r.resumed || r.find(number) >= 0 }
 
 func (r *Relay[V]) find(number uint64) int {
@@ -257,8 +252,7 @@ func (r *Relay[V]) Len() int { return len(r.tasks) }
 // Last is the number of the last task that the process was given.
 func (r *Relay[V]) Last() uint64 { return r.last }
 
-// Running are the tasks that the process has, the oldest first, and in how many calls each is
-// nested.
+// Running lists the outstanding tasks with their nesting depths, oldest first.
 func (r *Relay[V]) Running() iter.Seq2[yr.ID, int] {
 	return func(yield func(yr.ID, int) bool) {
 		for i := range r.tasks {
@@ -269,7 +263,7 @@ func (r *Relay[V]) Running() iter.Seq2[yr.ID, int] {
 	}
 }
 
-// Left is told that the process has closed its connection: nobody will take what waits.
+// Left drops the queued frames after the process has closed its connection.
 func (r *Relay[V]) Left() {
 	queue := r.queue
 	r.queue = nil
@@ -278,17 +272,16 @@ func (r *Relay[V]) Left() {
 	}
 }
 
-// OwnerRestarted is told that the owner's daemon crashed. The next one hears of the tasks that the
-// process has, and numbers its own from Last on, so those that wait here must never be given. Nor
-// does it know that the process has stopped.
+// OwnerRestarted drops the queued frames, because the owner's new daemon reuses the task numbers after Last. The new daemon also
+// does not know that the process has stopped.
 func (r *Relay[V]) OwnerRestarted() {
 	r.Left()
-	if r.deaf {
+	if r.stopped {
 		r.pass(wire.Header{Type: wire.Yielded}, nil)
 	}
 }
 
-// End lets go of everything: the process is gone.
+// End releases all references after the process has exited.
 func (r *Relay[V]) End() {
 	r.Left()
 	for _, t := range r.tasks {
@@ -298,7 +291,7 @@ func (r *Relay[V]) End() {
 	r.tasks, r.kept = nil, nil
 }
 
-// LetGo ends the holds of values; zero ones are none.
+// LetGo releases references and skips zero values.
 func (r *Relay[V]) LetGo(held []V) {
 	var none V
 	for _, v := range held {

@@ -1,13 +1,10 @@
-// Package remote is about workers that run on another node than the one that gives them work.
+// Package remote tracks workers that one node leases from another.
 //
-// A node that is full does not send its calls away: it asks another one for a worker. That node,
-// the worker's host, finds the room and starts the process. What the process does is decided by
-// the node that asked, the worker's owner, as for any worker of its own; between them the host
-// relays frames. So there is one queue for a pool and one mailbox for an instance, wherever their
-// workers are.
+// A full node keeps its calls and leases a worker. The worker's host reserves resources, starts the process and relays frames. The
+// worker's owner dispatches to it as to a local worker. So a pool has one queue and an instance has one mailbox, wherever their
+// workers run.
 //
-// Workers and Choose are for owners: their workers on another node, and which node has room.
-// Requests and Relay are for hosts: who waits for room, and what each process was given.
+// Owners use Workers and Choose. Hosts use Requests and Relay.
 //
 // It is called under the router's lock and does no I/O.
 package remote
@@ -21,12 +18,10 @@ import (
 	"yr/scheduler"
 )
 
-// patience is how long a node that refused a worker is believed to be full if nothing is
-// heard of it.
-const patience = 2 * time.Second
+// refusalTTL is how long a node counts as full after refusing a worker, unless a newer report arrives.
+const refusalTTL = 2 * time.Second
 
-// Workers are those that one other node runs for this one, under the numbers that both know
-// them by, and what is known of the room that is left there. The zero Workers are none.
+// Workers tracks the workers leased from one node, by number, and that node's free resources. The zero value is empty.
 type Workers[W any] struct {
 	list map[uint32]entry[W]
 	last uint32
@@ -42,7 +37,7 @@ type entry[W any] struct {
 	since  time.Time
 }
 
-// Len is how many there are.
+// Len returns the number of workers.
 func (s *Workers[W]) Len() int { return len(s.list) }
 
 // Add notes that a worker is being asked for, and returns its number.
@@ -79,15 +74,14 @@ func (s *Workers[W]) All() iter.Seq2[uint32, W] {
 	}
 }
 
-// Refused is told that the node had no room for a worker after all, and what it had left.
+// Refused records that the node refused a worker, and the free resources that it reported.
 func (s *Workers[W]) Refused(left yr.Resources, now time.Time) { s.left, s.leftAt = left, now }
 
-// Room corrects what the node was last heard to have by what happened since: workers were
-// asked for, or it refused one. false: it has none.
+// Room adjusts the node's last reported free resources for later leases and refusals. It returns false if the node is full.
 func (s *Workers[W]) Room(available yr.Resources, heard, now time.Time) (yr.Resources, bool) {
 	if s.leftAt.After(heard) {
 		switch {
-		case now.Sub(s.leftAt) > patience:
+		case now.Sub(s.leftAt) > refusalTTL:
 			return available, true
 		case s.left == nil:
 			return nil, false
@@ -103,8 +97,8 @@ func (s *Workers[W]) Room(available yr.Resources, heard, now time.Time) (yr.Reso
 	return available, true
 }
 
-// Choose places a request on one of the nodes. It takes the better one of the first two that
-// have room: who asks all of them sends everybody to the same one.
+// Choose places a request on the better of the first two nodes that fit. Comparing all nodes would send every owner to the same
+// node.
 func Choose(request scheduler.Request, nodes iter.Seq[scheduler.Node]) (plan scheduler.Plan, ok bool) {
 	var state scheduler.State
 	for n := range nodes {
@@ -123,8 +117,7 @@ func Choose(request scheduler.Request, nodes iter.Seq[scheduler.Node]) (plan sch
 	return plan, plan.Verdict == scheduler.Placed
 }
 
-// Requests are those of other nodes for workers that wait a moment for room: idle workers are
-// leaving, or somebody is about to be done. R is what this node knows of a request.
+// Requests queues other nodes' lease requests briefly, while resources are about to be freed. R is a request.
 type Requests[R any] struct {
 	list []pending[R]
 }
@@ -134,15 +127,15 @@ type pending[R any] struct {
 	until   time.Time
 }
 
-// requestPatience is short: the owner may find room on another node.
-const requestPatience = 300 * time.Millisecond
+// requestTimeout is short, because the owner can try another node.
+const requestTimeout = 300 * time.Millisecond
 
-// Len is how many wait.
+// Len returns the number of queued requests.
 func (q *Requests[R]) Len() int { return len(q.list) }
 
-// Wait has a request wait for room.
+// Wait queues a request.
 func (q *Requests[R]) Wait(request R, now time.Time) {
-	q.list = append(q.list, pending[R]{request, now.Add(requestPatience)})
+	q.list = append(q.list, pending[R]{request, now.Add(requestTimeout)})
 }
 
 // Serve tries each request again, in the order in which they came. try reports whether it still

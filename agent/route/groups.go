@@ -108,8 +108,8 @@ func (h groupHost) Renew(key groups.Key, group yr.ID, done func(record []byte)) 
 	h.names.Renew(groupName(key), group, done)
 }
 
-func (h groupHost) Find(key groups.Key, done func(groups.Sight, error)) {
+func (h groupHost) Find(key groups.Key, done func(groups.Registration, error)) {
 	h.names.Find(groupName(key), func(holder names.Record, err error) {
-		done(groups.Sight{Node: holder.Node, Group: holder.Instance, Bundles: holder.Bundles}, err)
+		done(groups.Registration{Node: holder.Node, Group: holder.Instance, Bundles: holder.Bundles}, err)
 	})
 }

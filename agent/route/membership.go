@@ -120,7 +120,7 @@ func (r *Router) Reborn(incarnation uint64) {
 		r.peers.LoseAll()
 		r.data.Reborn(incarnation)
 		r.instances.RenewNames()
-		r.capacity.Groups().Reborn()
+		r.capacity.Groups().Reincarnated()
 	})
 }
 

@@ -145,7 +145,7 @@ func (s *Session) handlePeerMessage(f *frame) error {
 		return r.reserveBundle(p, f.Corr, m)
 	case *wirepb.Reserved:
 		if !p.HandleResponse(f.Header, f.body) {
-			return r.capacity.Groups().Told(p.Node, m)
+			return r.capacity.Groups().HandleReserved(p.Node, m)
 		}
 	case *wirepb.Unreserve:
 		return r.capacity.Groups().Unreserve(p.Node, m)

@@ -249,7 +249,7 @@ func (r *Router) endJob(j *jobs.Job, why string) {
 		r.workers.EndJob(j, reason)
 		j.EndOnPeers(why)
 		r.instances.EndJob(j, reason)
-		r.capacity.Groups().GiveBack(groupJob{j}, reason)
+		r.capacity.Groups().ReleaseJob(groupJob{j}, reason)
 	}
 	j.TryFinish()
 }

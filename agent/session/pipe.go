@@ -8,12 +8,12 @@ import (
 
 // Pipe is a connection inside this process: what is written to one end is read from the other.
 func Pipe() (*End, *End) {
-	a, b := newLane(), newLane()
+	a, b := newPipeBuffer(), newPipeBuffer()
 	return &End{in: a, out: b}, &End{in: b, out: a}
 }
 
 // End is one of the two ends of a Pipe. One goroutine reads it, and one at a time writes it.
-type End struct{ in, out *lane }
+type End struct{ in, out *pipeBuffer }
 
 // Read implements io.Reader. When the other end is closed, what it wrote before is read first.
 func (e *End) Read(b []byte) (int, error) { return e.in.read(b) }
@@ -31,14 +31,14 @@ func (e *End) Close() error {
 	return nil
 }
 
-// SetWriteDeadline closes the end at t, unless somebody did before. It is for last words.
+// SetWriteDeadline closes the end at t. It bounds the final write before a close.
 func (e *End) SetWriteDeadline(t time.Time) error {
 	time.AfterFunc(time.Until(t), func() { _ = e.Close() })
 	return nil
 }
 
-// lane is one direction.
-type lane struct {
+// pipeBuffer buffers one direction of a pipe.
+type pipeBuffer struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	bytes   []byte // written and not read, from at on
@@ -46,14 +46,14 @@ type lane struct {
 	closed  bool
 }
 
-func newLane() *lane {
-	l := &lane{}
+func newPipeBuffer() *pipeBuffer {
+	l := &pipeBuffer{}
 	l.changed.L = &l.mu
 	return l
 }
 
 // hot: once per read.
-func (l *lane) read(b []byte) (int, error) {
+func (l *pipeBuffer) read(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.at == len(l.bytes) {
@@ -74,7 +74,7 @@ func (l *lane) read(b []byte) (int, error) {
 }
 
 // hot: once per write.
-func (l *lane) write(b []byte, wait bool) (n int, err error) {
+func (l *pipeBuffer) write(b []byte, wait bool) (n int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for len(b) > 0 {
@@ -97,7 +97,7 @@ func (l *lane) write(b []byte, wait bool) (n int, err error) {
 	return n, nil
 }
 
-func (l *lane) close() {
+func (l *pipeBuffer) close() {
 	l.mu.Lock()
 	l.closed = true
 	l.changed.Broadcast()

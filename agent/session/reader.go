@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// busyReads is after how many reads a session counts as busy.
+	// busyReads is the number of reads after which a session counts as busy.
 	busyReads = 256
 	// maxGates bounds the sessions that have a gate, which is one more open file.
 	maxGates = 256
-	// longRead is from how many bytes on a read keeps its reader busy for longer than it takes to wake a thread.
+	// longRead is the read size above which handling takes longer than waking a thread.
 	longRead = 16 << 10
 )
 
@@ -36,17 +36,17 @@ func (g *gated) Close() error {
 	return g.Socket.Close()
 }
 
-// reader turns the bytes of a connection into calls of its handler. It belongs to the goroutine of Serve, or to the round that it is in.
+// reader passes a connection's frames to its handler. It is owned by the goroutine of Serve, or by its poll group.
 type reader struct {
 	conn       *Conn
 	handler    Handler
 	buf        []byte
-	start, end int   // of what the handler has not had
+	start, end int   // the unhandled part of buf
 	err        error // why it reads no more
 	sock       *gated
-	relieved   bool // since it slept last
-	long       bool // its last read was
-	place
+	relieved   bool // relieve was called since the last blocking read
+	long       bool // the last read reached longRead
+	pollState
 }
 
 // Throttle has Serve read nothing while the queue is above HighWater. It is called before Serve.
@@ -133,7 +133,7 @@ func (r *reader) relieve() {
 //
 // hot: once per read.
 func (r *reader) handle() {
-	used, err := whole(r.buf[r.start:r.end])
+	used, err := completeFrames(r.buf[r.start:r.end])
 	if used > 0 {
 		if refused := r.handler.Frames(r.buf[r.start : r.start+used]); refused != nil {
 			r.err, r.end = refused, r.start
@@ -150,14 +150,14 @@ func (r *reader) handle() {
 			r.buf = make([]byte, readBuffer)
 		}
 	case len(r.buf)-r.end < readBuffer/2:
-		r.makeRoom()
+		r.growBuffer()
 	}
 }
 
-// whole measures the frames at the front of b that are complete.
+// completeFrames measures the frames at the front of b that are complete.
 //
 // hot: once per frame.
-func whole(b []byte) (int, error) {
+func completeFrames(b []byte) (int, error) {
 	used := 0
 	for {
 		_, _, rest, err := wire.Next(b[used:])
@@ -171,8 +171,8 @@ func whole(b []byte) (int, error) {
 	}
 }
 
-// makeRoom moves the unfinished frame to the front of a buffer that can hold it.
-func (r *reader) makeRoom() {
+// growBuffer moves the unfinished frame to the front of a buffer that can hold it.
+func (r *reader) growBuffer() {
 	begun := r.buf[r.start:r.end]
 	if len(begun) >= wire.HeaderLen {
 		// Next refused lengths above MaxBody already.

@@ -8,18 +8,15 @@ import (
 	"yr/store"
 )
 
-// Which restores come first, when more is wanted than memory holds. Arguments are
-// brought in for some calls at a time, all that each of them needs, and stay until
-// it is delivered. Otherwise the arguments of many calls would push each other out
-// for ever, and no call would ever have all of its own.
+// Admission of restores when memory is short. All arguments of a few calls are restored and pinned until delivery. Otherwise the
+// arguments of many calls would evict each other, and no call would become ready.
 
 const (
-	// pinShare: one part in so many of memory is for the arguments of such calls. Those that
-	// run need room too, for their arguments and their results.
+	// pinShare limits pinned arguments to 1/pinShare of memory. Running calls need the rest.
 	pinShare = 4
 	// pinFor bounds how long arguments wait for a worker that does not come.
 	pinFor = 10 * time.Second
-	// yieldFor is how long pins give way after a writer found nothing else that could leave.
+	// yieldFor is how long pins are suspended after a writer has found nothing else to evict.
 	yieldFor = 200 * time.Millisecond
 	// restEach is some twenty times what admit spends on a restore or a call.
 	restEach = 2 * time.Microsecond
@@ -31,7 +28,7 @@ type pins struct {
 	objects map[yr.ID]int // arguments of these calls
 	bytes   uint64
 	refused map[Call]uint64 // with the bytes of their arguments, when admit looked last
-	// Until then a writer lacks room. It may be the very worker that pinned calls wait for.
+	// A writer is short of memory until this time. It may be the worker that the pinned calls wait for.
 	yields time.Time
 }
 
@@ -41,9 +38,7 @@ type pinnedCall struct {
 	arguments []yr.ID
 }
 
-// pin has the arguments of a call stay in memory until it is delivered, if there
-// is room for that. At least one call always has its arguments here. If not,
-// the call is added to refused.
+// pin keeps a call's arguments in memory until delivery, or adds the call to refused if they do not fit. One call always fits.
 func (m *Memory[W]) pin(c Call, refused map[Call]uint64) bool {
 	f := &m.pins
 	if _, ok := f.calls[c]; ok {
@@ -71,8 +66,8 @@ func (m *Memory[W]) pin(c Call, refused map[Call]uint64) bool {
 	return true
 }
 
-// unpin lets go of the arguments of calls that were delivered, or have ended. Those that
-// only wait for a worker keep theirs for some time, unless a writer needs the room.
+// unpin releases the arguments of delivered and ended calls. A call that waits for a worker keeps its pins for pinFor, unless a
+// writer needs the memory.
 func (m *Memory[W]) unpin() {
 	f, now := &m.pins, m.host.Now()
 	for c, v := range f.calls {
@@ -98,9 +93,8 @@ func (m *Memory[W]) eachArgument(c Call, f func(*store.Name[W])) {
 	})
 }
 
-// admit lets those restores begin that may: what sessions and other nodes wait for, and
-// arguments that can be pinned. It looks at all of them, so the more there are, the
-// longer it rests afterwards.
+// admit starts the restores that sessions or nodes wait for, and those of arguments that can be pinned. It scans all pending
+// restores, so the delay before the next scan grows with their number.
 func (m *Memory[W]) admit() {
 	q, now := &m.restores, m.host.Now()
 	if len(q.wanted)+len(m.pins.calls) == 0 || now.Before(q.rested) {

@@ -42,7 +42,7 @@ type Schedule struct {
 	Leads    func() bool
 	Write    func(context.Context, io.Writer) error
 	Now      func() time.Time
-	Failed   func(error) // is told of each failure
+	Failed   func(error) // is called for each failure
 
 	prefix string // of the names; set by Run
 

@@ -1,6 +1,6 @@
 package client
 
-// What a node knows about its own place in the cluster, and how it gives that place up when it stops.
+// A node's view of its contact with the masters, and the drain that it requests when it stops.
 
 import (
 	"context"

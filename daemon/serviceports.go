@@ -9,35 +9,34 @@ import (
 	"yr/pkg/yr"
 )
 
-// A door is a port for services, at the node's address and at 127.0.0.1. The zero value is closed.
-type door struct {
+// httpPort holds the listeners of one port, at the node's address and at 127.0.0.1. The zero value is closed.
+type httpPort struct {
 	listeners    []net.Listener
 	address, url string
 }
 
-// listenServices opens the ports of function services. Every other port has their routes too, so
-// one that is busy, or has no certificate, never keeps the node from starting. The public port
-// is different: something is pointed at exactly that one.
+// listenServices opens the ports of services. A busy port or a missing certificate does not stop the node, because other ports serve
+// the same routes. Only the public port is required, since clients are configured with it.
 func (b *binder) listenServices(l *listeners) (err error) {
 	if !b.plan.ServesFunctions() {
 		return nil
 	}
 	s := &b.plan.Settings
 	if s.Ports.Public.Chosen {
-		if l.public, err = b.listenDoor(port{"public", "values.frontend.public_port", &s.Ports.Public}, s.FrontendTLS, true); err != nil {
+		if l.public, err = b.listenHTTP(port{"public", "values.frontend.public_port", &s.Ports.Public}, s.FrontendTLS, true); err != nil {
 			return err
 		}
 	}
-	if l.frontend, err = b.listenDoor(port{"frontend", "values.frontend.port", &s.Ports.Frontend}, s.FrontendTLS, false); err != nil {
+	if l.frontend, err = b.listenHTTP(port{"frontend", "values.frontend.port", &s.Ports.Frontend}, s.FrontendTLS, false); err != nil {
 		return err
 	}
 	if b.plan.Master {
-		l.meta, err = b.listenDoor(port{"meta", "values.meta_service.port", &s.Ports.Meta}, s.MetaTLS, false)
+		l.meta, err = b.listenHTTP(port{"meta", "values.meta_service.port", &s.Ports.Meta}, s.MetaTLS, false)
 	}
 	return err
 }
 
-func (b *binder) listenDoor(p port, https config.HTTPS, needed bool) (door, error) {
+func (b *binder) listenHTTP(p port, https config.HTTPS, needed bool) (httpPort, error) {
 	secure := func(ln net.Listener) net.Listener { return ln }
 	if https.Enabled {
 		tls, err := certs.HTTPS(certs.Files{CA: https.CAFile, Cert: https.CertFile, Key: https.KeyFile}, https.Clients)
@@ -45,19 +44,19 @@ func (b *binder) listenDoor(p port, https config.HTTPS, needed bool) (door, erro
 			const text = "%s stays closed, because ssl_enable asks for HTTPS and there is no certificate (%v); " +
 				"`yr cert init` and `yr cert issue` make the files, values.fs.tls.base_path says where they are"
 			if needed {
-				return door{}, yr.E("listen", yr.ParamInvalid, text, p.key, err)
+				return httpPort{}, yr.E("listen", yr.ParamInvalid, text, p.key, err)
 			}
 			b.warn(text, p.key, err)
-			return door{}, nil
+			return httpPort{}, nil
 		}
 		secure = func(ln net.Listener) net.Listener { return peer.Secure(ln, tls) }
 	}
 	ln, err := b.listenOrMove(p, needed)
 	if err != nil {
-		return door{}, err
+		return httpPort{}, err
 	}
 	at := address(b.plan.Settings.HostIP, *p.want)
-	opened := door{[]net.Listener{secure(ln)}, at, https.URL(at)}
+	opened := httpPort{[]net.Listener{secure(ln)}, at, https.URL(at)}
 	if local := b.listenLocal(p.name+"-local", p.want.Number); local != nil {
 		opened.listeners = append(opened.listeners, secure(local))
 	} else if host := b.plan.Settings.HostIP; needed && host != "127.0.0.1" && !net.ParseIP(host).IsUnspecified() {

@@ -8,12 +8,11 @@ import (
 	"yr/scheduler"
 )
 
-// How work finds the group that its options name, and room in it. The group's home knows
-// where its bundles are; other nodes know the group from the registry and ask the leader
-// for room.
+// Looking up the group and the bundle for a piece of work. The owner knows where the bundles are. Other nodes read the group from
+// the registry and ask the leader for a placement.
 
-// sight is what this node knows of a group that is at home on another one.
-type sight struct {
+// cachedGroup caches the registry entry of a group that another node owns.
+type cachedGroup struct {
 	id      yr.ID // zero: not known yet
 	bundles int
 	missing bool // there is none of this name
@@ -22,14 +21,13 @@ type sight struct {
 }
 
 const (
-	// sightFor is how long the registry's answer about a group is believed.
-	sightFor = time.Second
-	// forgetAfter bounds how long a group is known here that nobody asks for.
+	// cacheTTL is how long a cached entry is valid.
+	cacheTTL = time.Second
+	// forgetAfter is how long an unused entry stays in the cache.
 	forgetAfter = time.Minute
 )
 
-// AtHome reports whether a group is at home here, so that this node knows more of it than
-// the leader.
+// AtHome reports whether this node owns the group, and so has newer state than the leader.
 func (t *Table) AtHome(k Key) bool { return t.groups[k] != nil }
 
 // Find returns the bundle of a group that work is to run in; index may be
@@ -42,12 +40,12 @@ func (t *Table) Find(k Key, index int) (Bundle, error) {
 		switch {
 		case g.state == failed:
 			return Bundle{}, yr.E("schedule", yr.CodeOf(g.failure), "resource group %s could not be made: %s", g.label(), yr.Reason(g.failure))
-		case !g.whole:
+		case !g.wasComplete:
 			return Bundle{}, yr.E("schedule", yr.ResourceNotEnough, "resource group %s is not there yet: %s", g.label(), g.reason)
 		}
 		id, bundles = g.id, len(g.bundles)
 	} else {
-		s, err := t.sight(k)
+		s, err := t.cached(k)
 		if err != nil {
 			return Bundle{}, err
 		}
@@ -59,8 +57,8 @@ func (t *Table) Find(k Key, index int) (Bundle, error) {
 	return Bundle{id, index}, nil
 }
 
-// sight is what is known of a group elsewhere, having it looked up if need be.
-func (t *Table) sight(k Key) (*sight, error) {
+// cached returns the cached entry of a group, and starts a lookup if necessary.
+func (t *Table) cached(k Key) (*cachedGroup, error) {
 	unknown := yr.E("schedule", yr.ParamInvalid, "there is no resource group %q; make it with create_resource_group first", k.Name)
 	if t.opt.Alone {
 		return nil, unknown
@@ -72,12 +70,12 @@ func (t *Table) sight(k Key) (*sight, error) {
 				delete(t.sights, k)
 			}
 		}
-		s = &sight{}
+		s = &cachedGroup{}
 		t.sights[k] = s
 	}
-	fresh := now.Sub(s.heard) <= sightFor
+	fresh := now.Sub(s.heard) <= cacheTTL
 	if !fresh && !s.asking {
-		t.lookFor(k, s)
+		t.lookUp(k, s)
 	}
 	switch {
 	case s.missing && fresh:
@@ -88,14 +86,14 @@ func (t *Table) sight(k Key) (*sight, error) {
 	return s, nil
 }
 
-// lookFor asks the registry for a group.
-func (t *Table) lookFor(k Key, s *sight) {
+// lookUp asks the registry for a group.
+func (t *Table) lookUp(k Key, s *cachedGroup) {
 	s.asking = true
-	t.host.Find(k, func(at Sight, err error) {
+	t.host.Find(k, func(at Registration, err error) {
 		s.asking = false
 		t.host.Changed()
 		if err != nil {
-			return // it is asked again
+			return // the lookup is retried
 		}
 		s.heard = t.host.Now()
 		s.missing = at.Node == "" || at.Node == t.opt.Node // this node would know it
@@ -106,8 +104,8 @@ func (t *Table) lookFor(k Key, s *sight) {
 	})
 }
 
-// Offer finds a bundle on another node where a group that is at home here has room for a
-// worker. used is what this node's own workers there take of a bundle.
+// Offer finds a bundle of an owned group on another node that can fit a worker. used returns what this node's workers use of a
+// bundle.
 func (t *Table) Offer(k Key, want Bundle, need yr.Resources, used func(b Bundle) yr.Resources) (yr.Node, Bundle, error) {
 	g := t.groups[k]
 	possible := false
@@ -117,7 +115,7 @@ func (t *Table) Offer(k Key, want Bundle, need yr.Resources, used func(b Bundle)
 			continue
 		}
 		possible = true
-		if !p.held || p.node == t.opt.Node || !t.host.Now().After(p.askAt) {
+		if !p.held || p.node == t.opt.Node || !t.host.Now().After(p.retryAt) {
 			continue
 		}
 		b, left := Bundle{g.id, i}, p.need.Clone()
@@ -132,8 +130,7 @@ func (t *Table) Offer(k Key, want Bundle, need yr.Resources, used func(b Bundle)
 	return "", want, yr.E("schedule", yr.ResourceNotEnough, "resource group %s has no room now for %s", g.label(), need)
 }
 
-// covers reports whether a bundle has the amounts of a need. Cards are asked for by
-// expressions, and the bundle's node knows which they are.
+// covers reports whether a bundle has the needed amounts. Accelerators are requested by patterns, which the bundle's node checks.
 func covers(have, need yr.Resources) bool {
 	for name, amount := range need {
 		if !strings.Contains(name, "/") && have[name] < amount {
@@ -143,8 +140,7 @@ func covers(have, need yr.Resources) bool {
 	return true
 }
 
-// Full has a bundle left alone for a moment whose node has just refused a worker. If its
-// group is at home elsewhere, that may be gone.
+// Full briefly skips a bundle whose node has refused a worker. If another node owns the group, the group may have ended.
 func (t *Table) Full(b Bundle) {
 	for _, s := range t.sights {
 		if s.id == b.Group {
@@ -153,7 +149,7 @@ func (t *Table) Full(b Bundle) {
 	}
 	for _, g := range t.groups {
 		if g.id == b.Group && b.Index < len(g.bundles) {
-			g.bundles[b.Index].askAt = t.host.Now().Add(askAgain)
+			g.bundles[b.Index].retryAt = t.host.Now().Add(retryInterval)
 		}
 	}
 }

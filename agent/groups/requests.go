@@ -10,21 +10,20 @@ import (
 	"yr/pkg/yr"
 )
 
-// Questions about groups, and what people see of them. A session asks its own node, and
-// that asks the group's home if need be.
+// Requests about groups, and their views. A session sends a request to its own node, which forwards it to the group's owner.
 
-// Asker is a session, or another node that asks for one of its own.
-type Asker interface {
+// Requester is the sender of a request: a session, or a node that forwards the request.
+type Requester interface {
 	Answer(corr uint64, m *wirepb.GroupAnswer)
 }
 
-// reply is who waits for an answer, and its number.
+// reply identifies a request that waits for its response.
 type reply struct {
-	to   Asker
+	to   Requester
 	corr uint64
 }
 
-func (r reply) answer(err error, groups ...*group) {
+func (r reply) respond(err error, groups ...*group) {
 	m := &wirepb.GroupAnswer{Status: wire.StatusOf(err)}
 	for _, g := range groups {
 		m.Groups = append(m.Groups, g.message())
@@ -32,8 +31,8 @@ func (r reply) answer(err error, groups ...*group) {
 	r.to.Answer(r.corr, m)
 }
 
-// Ask takes a GROUP_ASK frame. j is the session's job; nil: another node asks.
-func (t *Table) Ask(from Asker, j Job, corr uint64, m *wirepb.GroupAsk) {
+// Ask handles a GROUP_ASK frame. j is the session's job, or nil for a forwarded request.
+func (t *Table) Ask(from Requester, j Job, corr uint64, m *wirepb.GroupAsk) {
 	r, tenant := reply{from, corr}, yr.Tenant(m.GetTenant())
 	if j != nil {
 		tenant = j.Tenant()
@@ -42,7 +41,7 @@ func (t *Table) Ask(from Asker, j Job, corr uint64, m *wirepb.GroupAsk) {
 	case *wirepb.GroupAsk_Create:
 		timeout := time.Duration(min(m.GetTimeoutMs(), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 		if err := t.create(r, j, ask.Create, timeout); err != nil {
-			r.answer(err)
+			r.respond(err)
 		}
 	case *wirepb.GroupAsk_Remove:
 		t.removeNamed(r, Key{tenant, ask.Remove}, j != nil)
@@ -51,23 +50,22 @@ func (t *Table) Ask(from Asker, j Job, corr uint64, m *wirepb.GroupAsk) {
 	}
 }
 
-// removeNamed ends a group and what runs in it, wherever it is at home. That it has ended
-// already is what was asked for.
+// removeNamed ends a group of any owner, and its work. Removing a missing group succeeds.
 func (t *Table) removeNamed(from reply, k Key, further bool) {
 	if err := checkName("remove resource group", k.Name); err != nil {
-		from.answer(err)
+		from.respond(err)
 		return
 	}
 	delete(t.sights, k)
 	if g := t.groups[k]; g != nil {
 		t.remove(g, "it was removed")
-		t.host.Settled(func() { from.answer(nil) }) // whoever hears of it can use the name again
+		t.host.Settled(func() { from.respond(nil) }) // the caller can reuse the name at once
 		return
 	}
-	t.askHome(from, k, further, &wirepb.GroupAsk{Tenant: string(k.Tenant), Ask: &wirepb.GroupAsk_Remove{Remove: k.Name}})
+	t.forwardToOwner(from, k, further, &wirepb.GroupAsk{Tenant: string(k.Tenant), Ask: &wirepb.GroupAsk_Remove{Remove: k.Name}})
 }
 
-// show tells about one group, or about all of the tenant that are at home here.
+// show responds with one group, or with all groups of the tenant that this node owns.
 func (t *Table) show(from reply, k Key, further bool) {
 	if k.Name == "" {
 		var list []*group
@@ -76,30 +74,30 @@ func (t *Table) show(from reply, k Key, further bool) {
 				list = append(list, g)
 			}
 		}
-		from.answer(nil, list...)
+		from.respond(nil, list...)
 		return
 	}
 	if g := t.groups[k]; g != nil {
-		from.answer(nil, g)
+		from.respond(nil, g)
 		return
 	}
-	t.askHome(from, k, further, &wirepb.GroupAsk{Tenant: string(k.Tenant), Ask: &wirepb.GroupAsk_List{List: k.Name}})
+	t.forwardToOwner(from, k, further, &wirepb.GroupAsk{Tenant: string(k.Tenant), Ask: &wirepb.GroupAsk_List{List: k.Name}})
 }
 
-// askHome passes a question on to the home of a group, if there is one.
-func (t *Table) askHome(from reply, k Key, further bool, m *wirepb.GroupAsk) {
+// forwardToOwner forwards a request to the group's owner, if the group exists.
+func (t *Table) forwardToOwner(from reply, k Key, further bool, m *wirepb.GroupAsk) {
 	if !further || t.opt.Alone {
-		from.answer(nil)
+		from.respond(nil)
 		return
 	}
-	t.host.Find(k, func(at Sight, err error) {
+	t.host.Find(k, func(at Registration, err error) {
 		if err != nil || at.Node == "" || at.Node == t.opt.Node {
-			from.answer(yr.Wrap("ask for resource group "+k.Name, yr.Internal, err))
+			from.respond(yr.Wrap("ask for resource group "+k.Name, yr.Internal, err))
 			return
 		}
 		t.host.Ask(at.Node, m, func(m *wirepb.GroupAnswer, err error) {
 			if err != nil {
-				from.answer(err)
+				from.respond(err)
 				return
 			}
 			from.to.Answer(from.corr, m)
@@ -107,19 +105,19 @@ func (t *Table) askHome(from reply, k Key, further bool, m *wirepb.GroupAsk) {
 	})
 }
 
-// tellAskers answers those who wait for a group that is settled.
-func (t *Table) tellAskers(g *group) {
+// notifyWaiters responds to the requests that wait for the group's creation.
+func (t *Table) notifyWaiters(g *group) {
 	if g.state == pending {
 		return
 	}
-	askers := g.askers
-	g.askers = nil
+	askers := g.waiters
+	g.waiters = nil
 	for _, a := range askers {
-		a.answer(g.failure, g)
+		a.respond(g.failure, g)
 	}
 }
 
-// message is what others are told of a group.
+// message returns the group's wire form.
 func (g *group) message() *wirepb.ResourceGroup {
 	m := &wirepb.ResourceGroup{
 		Name: g.key.Name, Strategy: string(g.strategy), State: uint32(g.state), Job: string(g.job.ID()), Id: g.id[:],
@@ -135,7 +133,7 @@ func (g *group) message() *wirepb.ResourceGroup {
 	return m
 }
 
-// View shows the groups that are at home here.
+// View lists the groups that this node owns.
 func (t *Table) View() []yr.GroupView {
 	list := make([]yr.GroupView, 0, len(t.groups))
 	for _, g := range t.groups {
