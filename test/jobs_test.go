@@ -67,6 +67,7 @@ func TestJobsFromTheCommandLine(t *testing.T) {
 			require.Equal(t, row.status, r.Code, "%s", r)
 			require.Equal(t, row.out, r.Out)
 			require.Contains(t, r.Err, row.err)
+			require.NotContains(t, r.Err, "_job_driver", "the class of the driver is internal")
 		})
 	}
 

@@ -98,7 +98,7 @@ func (in *Instance) notifyWatchers() {
 func (in *Instance) wireState() uint32 { return uint32(in.state) } //nolint:gosec // 0 to 13
 
 func (in *Instance) sendState(s *calls.Caller) {
-	e := &wirepb.InstanceEvent{InstanceId: in.id[:], State: in.wireState(), Kept: in.record != nil}
+	e := &wirepb.InstanceEvent{InstanceId: in.id[:], State: in.wireState(), Kept: in.record != nil, Cause: strings.ToValidUTF8(in.cause, "?")}
 	if s.Peer != nil {
 		e.Class = in.class
 	}

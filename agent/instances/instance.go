@@ -2,6 +2,7 @@ package instances
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,6 +31,7 @@ type Instance struct {
 	state    yr.InstanceState
 	since    time.Time
 	reason   string     // why it waits, or why it has ended
+	cause    string     // why its creation failed, without the operation; may be empty
 	failure  wire.Value // the error of its calls, if it has failed
 	exitCode yr.Code    // the code of that error, if it was terminated
 	watchers map[*calls.Caller]bool
@@ -175,6 +177,12 @@ func (in *Instance) checkTimeouts() {
 }
 
 func (in *Instance) fail(state yr.InstanceState, cause error) {
+	if e, ok := errors.AsType[*yr.Error](cause); ok && e.Op == "create "+in.class && !in.state.Ended() {
+		in.cause = e.Msg
+		if e.Err != nil {
+			in.cause = e.Err.Error()
+		}
+	}
 	in.failWith(state, objects.ErrorValue(cause))
 }
 

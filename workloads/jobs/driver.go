@@ -69,7 +69,11 @@ func (js *Jobs) createDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return nil, core.E("start the job", core.DeadlineExceeded, "it had no room, or no environment, within %v; `yr list nodes` shows what is free", startTimeout)
 	}
-	why := strings.ReplaceAll(err.Error(), "create "+driverModule+"."+driverClass+": ", "") // the class is internal
+	why := core.Reason(err)
+	if raised, ok := errors.AsType[*yr.Exception](err); ok {
+		why = raised.Error()
+	}
+	why = strings.TrimPrefix(why, "create "+driverModule+"."+driverClass+": ") // older nodes name the internal class in the reason
 	return nil, core.E("start the job", core.CodeOf(err), "%s", why)
 }
 

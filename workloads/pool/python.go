@@ -2,12 +2,13 @@ package pool
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	core "yr/pkg/yr"
+	"yr/sdk/go/yr"
 )
 
 // ErrWrongPython means that a node lacks the Python version that stored code needs. Its code makes tasks wait instead of failing.
@@ -27,7 +28,7 @@ func (ws *Workers) StartPickled(ctx context.Context, s Spec) (*Worker, error) {
 		switch {
 		case err == nil:
 			return w, nil
-		case strings.Contains(err.Error(), "WrongPython"): // an exception reaches other nodes as text
+		case isWrongPython(err):
 			wrong = err
 		case wrong == nil, core.CodeOf(err) == core.ResourceNotEnough, ctx.Err() != nil:
 			return nil, err
@@ -35,4 +36,9 @@ func (ws *Workers) StartPickled(ctx context.Context, s Spec) (*Worker, error) {
 	}
 	return nil, fmt.Errorf("%w: the code was stored by %s, and neither %q nor the node has that version with cloudpickle; install it as %s on the node's PATH",
 		ErrWrongPython, runtime, first, runtime)
+}
+
+func isWrongPython(err error) bool {
+	raised, ok := errors.AsType[*yr.Exception](err)
+	return ok && raised.Class == "WrongPython"
 }

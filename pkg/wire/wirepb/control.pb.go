@@ -2565,6 +2565,7 @@ type InstanceEvent struct {
 	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"`                              // between nodes: it comes back if its node is lost
 	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`                            // between nodes: it is not here; its unanswered calls have not run, and the records know where it is
 	Class         string                 `protobuf:"bytes,9,opt,name=class,proto3" json:"class,omitempty"`                             // between nodes: what its class is called
+	Cause         string                 `protobuf:"bytes,150,opt,name=cause,proto3" json:"cause,omitempty"`                           // of a failed creation: the status message without the operation and the class
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2658,6 +2659,13 @@ func (x *InstanceEvent) GetMoved() bool {
 func (x *InstanceEvent) GetClass() string {
 	if x != nil {
 		return x.Class
+	}
+	return ""
+}
+
+func (x *InstanceEvent) GetCause() string {
+	if x != nil {
+		return x.Cause
 	}
 	return ""
 }
@@ -5730,7 +5738,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\rR\x06detail\"\x80\x02\n" +
+	"\x06detail\x18\x03 \x01(\rR\x06detail\"\x97\x02\n" +
 	"\rInstanceEvent\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\fR\n" +
 	"instanceId\x12\x14\n" +
@@ -5743,7 +5751,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"descriptor\x12\x12\n" +
 	"\x04kept\x18\a \x01(\bR\x04kept\x12\x14\n" +
 	"\x05moved\x18\b \x01(\bR\x05moved\x12\x14\n" +
-	"\x05class\x18\t \x01(\tR\x05class\"Q\n" +
+	"\x05class\x18\t \x01(\tR\x05class\x12\x15\n" +
+	"\x05cause\x18\x96\x01 \x01(\tR\x05cause\"Q\n" +
 	"\bShutdown\x12\x19\n" +
 	"\bgrace_ms\x18\x01 \x01(\x03R\agraceMs\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +

@@ -44,7 +44,7 @@ namespace Found { enum { kFound = 1, kInstanceId = 2, kDescriptor = 3, kLanguage
 namespace Kill { enum { kInstanceId = 1, kWait = 2 }; }
 namespace Cancel { enum { kIds = 1, kForce = 2, kRecursive = 3 }; }
 namespace InstanceEvent { enum { kInstanceId = 1, kState = 2, kBoundTo = 3, kStatus = 4, kError = 5,
-    kDescriptor = 6, kKept = 7, kMoved = 8, kClass = 9 }; }
+    kDescriptor = 6, kKept = 7, kMoved = 8, kClass = 9, kCause = 150 }; }
 namespace Shutdown { enum { kGraceMs = 1, kReason = 2, kSave = 3 }; }
 namespace LeaseRequest { enum { kSize = 1, kWish = 2 }; }
 namespace MapRequest { enum { kResumeToken = 1, kSegment = 2, kGeneration = 3, kWritable = 4 }; }

@@ -124,6 +124,8 @@ func eventError(op string, e *wirepb.InstanceEvent) error {
 	o := object{name: op, value: wire.Value{Kind: wire.Failed, Code: core.Code(e.GetStatus().GetCode()), Data: []byte(e.GetStatus().GetMessage())}}
 	if len(e.GetError()) > 0 {
 		o.value.Data = e.GetError()
+	} else if e.GetCause() != "" {
+		o.value.Data = []byte(e.GetCause())
 	}
 	if o.value.Code == core.OK {
 		o.value.Code = core.InstanceExited

@@ -58,7 +58,7 @@ KILL: dict[int, Any] = {1: ("instance_id", "y"), 2: ("wait", "b")}
 CANCEL: dict[int, Any] = {1: ("ids", ["y"]), 2: ("force", "b"), 3: ("recursive", "b")}
 INSTANCE_EVENT: dict[int, Any] = {1: ("instance_id", "y"), 2: ("state", "u"), 3: ("bound_to", "y"),
     4: ("status", STATUS), 5: ("error", "y"), 6: ("descriptor", "y"), 7: ("kept", "b"), 8: ("moved", "b"),
-    9: ("class", "s")}
+    9: ("class", "s"), 150: ("cause", "s")}
 SHUTDOWN: dict[int, Any] = {1: ("grace_ms", "i"), 2: ("reason", "s"), 3: ("save", "b")}
 LEASE_REQUEST: dict[int, Any] = {1: ("size", "u"), 2: ("wish", "u")}
 MAP_REQUEST: dict[int, Any] = {1: ("resume_token", "s"), 2: ("segment", "u"), 3: ("generation", "u"),
