@@ -198,6 +198,11 @@ bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with
 	@scripts/setup.sh http
 	bench/http.sh
 
+.PHONY: bench-serving
+bench-serving: build ## FastAPI on yr beside uvicorn, and the delay of yr deploy --watch (YR_ROUNDS=5)
+	@scripts/setup.sh uvicorn
+	bench/http.sh 'FastAPI|Watch'
+
 .PHONY: bench-batching
 bench-batching: build ## MiniLM behind a URL with and without yr.batch, beside Ray Serve with its batching (YR_ROUNDS=5)
 	@command -v wrk >/dev/null || scripts/setup.sh http

@@ -24,7 +24,8 @@
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh apps`: those, Ray, transformers, and a model of 90 MB from Hugging Face, into build/tools
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
-#   - with `scripts/setup.sh http`: Debian's wrk; vegeta, Ray Serve and uvicorn, into build/tools
+#   - with `scripts/setup.sh uvicorn`: Debian's wrk; FastAPI and uvicorn, into build/tools
+#   - with `scripts/setup.sh http`: those, vegeta and Ray Serve, into build/tools
 # What conda-forge cannot deliver is skipped with a message. Its packages are cached in ~/.cache/rattler,
 # and compiled C++ in ~/.cache/ccache.
 # Nothing else is changed, and pip never installs outside of .venv and build/tools.
@@ -266,16 +267,20 @@ case ${1:-} in
       echo "serve $ray $model" >"$tools/apps/specs"
     fi
     ;;
-  http)
+  uvicorn)
     command -v wrk >/dev/null || apt_install wrk
-    go_tool vegeta github.com/tsenart/vegeta/v12 "$vegeta"
     [ -x "$tools/http/bin/python" ] || python3 -m venv "$tools/http"
-    "$tools/http/bin/python" -m pip install -q --disable-pip-version-check "ray[serve]==$ray" "uvicorn[standard]" cloudpickle
+    "$tools/http/bin/python" -m pip install -q --disable-pip-version-check fastapi "uvicorn[standard]" cloudpickle msgpack
+    ;;
+  http)
+    scripts/setup.sh uvicorn
+    go_tool vegeta github.com/tsenart/vegeta/v12 "$vegeta"
+    "$tools/http/bin/python" -m pip install -q --disable-pip-version-check "ray[serve]==$ray"
     ;;
   generate)
     command -v protoc >/dev/null || apt_install protobuf-compiler
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|uvicorn|http|generate]" ;;
 esac

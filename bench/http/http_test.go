@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -113,14 +112,11 @@ func BenchmarkWarm(b *testing.B) {
 		_, _ = io.WriteString(w, `"hello yuanrong"`)
 	}))
 	defer floor.Close()
-	uvicorn := c.Command(harness.Python(b), "-m", "uvicorn", "--app-dir", here, "--port", uvicornPort, "--workers", "2", "--log-level", "critical", "--no-access-log", "peers:app")
-	defer uvicorn.Wait()
-	defer uvicorn.Signal(syscall.SIGTERM)
-	f.Register("app", harness.JSON{"handler": "peers.app", "minInstance": 2})
+	onUvicorn, onYr := serveFastAPI(b, c, f)
 	f.Register("pair", harness.JSON{"handler": "hello.handler", "minInstance": 2})
 	sides := []struct{ name, url string }{
 		{"floor", floor.URL}, {"handler", handler},
-		{"uvicorn", answers(b, "http://127.0.0.1:"+uvicornPort+"/")}, {"FastAPI on yr", answers(b, "http://"+f.Address+"/apps/demo/app/")},
+		{"uvicorn", onUvicorn}, {"FastAPI on yr", onYr},
 	}
 	client, err := yr.Open(b.Context(), yr.Options{Socket: c.Session.Socket})
 	require.NoError(b, err)

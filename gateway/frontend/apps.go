@@ -52,7 +52,7 @@ func (h *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
 	err = h.Services.WithApp(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
 		return h.proxyToApp(r, c, app, prefix, func(ctx context.Context, to upstream) error {
-			if small && app.Local() && !app.Command {
+			if small && app.TakesFrames() {
 				if err := h.proxySmall(ctx, w, r, to, app, body); !errors.Is(err, errStale) {
 					return err
 				}

@@ -19,11 +19,14 @@ import (
 	"yr/workloads/services"
 )
 
-// A fast path for small requests to local applications: one write, and no extra goroutine. httputil.ReverseProxy, which handles
-// all other requests, writes headers and body separately and needs two more goroutines.
+// A fast path for small requests to local applications. It sends the parsed request as a frame (frames.go), with one write and no
+// extra goroutine. All other requests are proxied as HTTP.
 
 // smallBody is the largest body on the fast path, in bytes.
 const smallBody = 16 << 10
+
+// addedHeaders is how many headers rewriteForApp adds. Reserving them keeps the map from growing.
+const addedHeaders = 5
 
 // hopHeaders concern one connection, and are not passed on.
 var hopHeaders = [...]string{"Connection", "Proxy-Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
@@ -59,7 +62,7 @@ func (h *Handler) proxySmall(ctx context.Context, w http.ResponseWriter, r *http
 	old := c != nil
 	if !old {
 		dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
-		conn, err := app.Dial(dialCtx)
+		conn, err := app.DialFrames(dialCtx)
 		cancel()
 		if err != nil {
 			return &httpclient.DialError{Err: err}
@@ -83,8 +86,8 @@ func (h *Handler) proxySmall(ctx context.Context, w http.ResponseWriter, r *http
 		return errStale
 	}
 	var resp *http.Response
-	for err == nil && (resp == nil || resp.StatusCode < http.StatusOK) {
-		resp, err = http.ReadResponse(c.in, r) //nolint:bodyclose // its connection is closed, or has nothing left of it
+	if err == nil {
+		resp, err = readResponse(c.in) //nolint:bodyclose // its connection is closed, or has nothing left of it
 	}
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
@@ -96,31 +99,26 @@ func (h *Handler) proxySmall(ctx context.Context, w http.ResponseWriter, r *http
 	if err := relay(w, resp); err != nil {
 		panic(http.ErrAbortHandler) // so that the client sees that the response is incomplete
 	}
-	reusable = !resp.Close && c.in.Buffered() == 0
+	reusable = c.in.Buffered() == 0
 	return nil
 }
 
-var requestBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+var requestBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func sendSmall(c *appConn, r *http.Request, to upstream, body []byte) error {
 	at := *r.URL
-	out := &http.Request{URL: &at, Header: maps.Clone(r.Header)}
+	out := &http.Request{Method: r.Method, URL: &at, Host: cmp.Or(r.Host, to.host), Header: make(http.Header, len(r.Header)+addedHeaders)}
+	maps.Copy(out.Header, r.Header)
 	dropHopHeaders(out.Header)
 	delete(out.Header, "Content-Length")
 	if len(body) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
 		out.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
 	}
 	to.rewrite(out)
-	b := requestBuffers.Get().(*bytes.Buffer)
+	b := requestBuffers.Get().(*[]byte)
 	defer requestBuffers.Put(b)
-	b.Reset()
-	for _, part := range [...]string{r.Method, " ", at.RequestURI(), " HTTP/1.1\r\nHost: ", cmp.Or(r.Host, to.host), "\r\n"} {
-		b.WriteString(part)
-	}
-	_ = out.Header.Write(b) // writes to a Buffer cannot fail
-	b.WriteString("\r\n")
-	b.Write(body)
-	_, err := c.Write(b.Bytes())
+	*b = encodeRequest(*b, out, body)
+	_, err := c.Write(*b)
 	return err
 }
 
@@ -151,7 +149,7 @@ func relay(w http.ResponseWriter, resp *http.Response) error {
 		h[name] = values
 	}
 	w.WriteHeader(resp.StatusCode)
-	streams := resp.ContentLength < 0 || strings.HasPrefix(headerValue(resp.Header, "Content-Type"), "text/event-stream")
+	streams := resp.Header["Content-Length"] == nil || strings.HasPrefix(headerValue(resp.Header, "Content-Type"), "text/event-stream")
 	buf := copyPool.Get().(*copyBuffer)
 	defer copyPool.Put(buf)
 	for {

@@ -92,12 +92,17 @@ func (a *App) Finish(request string, limit time.Duration) bool {
 // Discard replaces an unresponsive instance.
 func (a *App) Discard() { a.s.discard(a.in, nil) }
 
-// Local reports whether the application runs on this node.
-func (a *App) Local() bool { return a.in.Node == a.s.opt.Member.Node }
+func (a *App) local() bool { return a.in.Node == a.s.opt.Member.Node }
+
+// TakesFrames reports whether the application runs on this node and has a socket for parsed requests.
+func (a *App) TakesFrames() bool { return a.in.Frames != "" && a.local() }
+
+// DialFrames connects to the socket for parsed requests.
+func (a *App) DialFrames(ctx context.Context) (net.Conn, error) { return dialApp(ctx, a.in.Frames) }
 
 // Dial connects to the application, on whichever node it runs.
 func (a *App) Dial(ctx context.Context) (net.Conn, error) {
-	if a.Local() {
+	if a.local() {
 		return dialApp(ctx, a.Socket)
 	}
 	conn, err := a.s.opt.Dial(ctx, a.in.address)

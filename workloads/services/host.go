@@ -43,6 +43,7 @@ type loadResult struct {
 	Node      core.Node `json:"node"`
 	Missing   []string  `json:"missing"` // server packages that a web application lacks
 	Socket    string    `json:"socket"`  // where a web application listens
+	Frames    string    `json:"frames"`  // where it takes parsed requests; empty for commands and older hosts
 	Secret    string    `json:"secret"`  // must accompany every request to a web application
 	Sticky    bool      `json:"sticky"`  // the web application keeps state for each client
 	Tracks    bool      `json:"tracks"`  // the host has the method finish

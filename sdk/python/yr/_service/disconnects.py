@@ -21,10 +21,14 @@ class ClientDisconnected(BrokenPipeError):
 
 
 def is_disconnected(send: Any) -> bool:
-    """Read uvicorn's disconnect flag. ASGI reports a disconnect only through ``receive``, which the application
+    """Read the server's disconnect flag. ASGI reports a disconnect only through ``receive``, which the application
     owns.
     """
     return bool(getattr(getattr(send, "__self__", None), "disconnected", False))
+
+
+def _has_length(headers: Any) -> bool:
+    return any(name.lower() == b"content-length" for name, _ in headers)
 
 
 def wrap_asgi(app: App) -> App:
@@ -33,20 +37,20 @@ def wrap_asgi(app: App) -> App:
     A response with a content length is left alone: it ends by itself, and background work may follow it.
     """
 
-    async def serve(scope: dict[str, Any], receive: Any, send: Any) -> None:
-        sized, since = False, 0.0
+    def serve(scope: dict[str, Any], receive: Any, send: Any) -> Any:
+        headers, since = (), 0.0
 
         async def send_or_raise(message: dict[str, Any]) -> None:
-            nonlocal sized, since
-            if isinstance(headers := message.get("headers"), (list, tuple)):
-                sized = any(name.lower() == b"content-length" for name, _ in headers)
-            elif not sized and message.get("more_body") and is_disconnected(send):
+            nonlocal headers, since
+            if "headers" in message:
+                headers = message["headers"]
+            elif message.get("more_body") and is_disconnected(send) and not _has_length(headers):
                 since = since or time.monotonic()
                 if time.monotonic() - since > LINGER:
                     raise ClientDisconnected
             await send(message)
 
-        await app(scope, receive, send_or_raise if scope["type"] == "http" else send)
+        return app(scope, receive, send_or_raise if scope["type"] == "http" else send)
 
     return serve
 

@@ -89,6 +89,7 @@ class Host:
                 self._server = web.Server(self._handler, found["interface"], self._concurrency, self._main)
                 self._server.caller_left = self._caller_left
                 found.update(socket=self._server.name, secret=self._server.secret, tracks=True)
+                found["frames"] = self._server.frames_name
         except Failure as failure:
             return {"failure": failure.report()}
         self._started = True

@@ -1,4 +1,4 @@
-"""A web application behind uvicorn, on a socket that only the daemon can use."""
+"""A web application behind uvicorn, on sockets that only the daemon can use."""
 
 from __future__ import annotations
 
@@ -9,14 +9,13 @@ import importlib.util
 import os
 import socket
 from concurrent.futures import wait
-from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
 from typing import Any, Callable
 
 from yr._core import tracing
 
-from . import disconnects, djangostatic
+from . import disconnects, djangostatic, frames
 from .entries import WSGI
 from .failure import Failure, describe_with_location
 from .mainthread import MainThread
@@ -35,6 +34,12 @@ def missing(interface: str) -> list[str]:
     needed = ["uvicorn", "a2wsgi" if interface == WSGI else "websockets"]
     lacking = [name for name in needed if importlib.util.find_spec(name) is None]
     return [*lacking, "httptools", "uvloop"] if "uvicorn" in lacking else lacking
+
+
+def _bind(name: str) -> socket.socket:
+    listener = socket.socket(socket.AF_UNIX)
+    listener.bind(f"\0yr-app-{name}")
+    return listener
 
 
 class Server:
@@ -58,9 +63,7 @@ class Server:
             raise Failure(
                 "load", f"Django's settings for static files cannot be used: {describe_with_location(e)}"
             ) from e
-        self.name, self.secret = os.urandom(16).hex(), os.urandom(16).hex()
-        listener = socket.socket(socket.AF_UNIX)
-        listener.bind(f"\0yr-app-{self.name}")
+        self.name, self.frames_name, self.secret = (os.urandom(16).hex() for _ in range(3))
         config = uvicorn.Config(
             self._serve,
             interface="asgi3",
@@ -75,11 +78,12 @@ class Server:
         )
         self._server = uvicorn.Server(config)
         self._stopped, self._why = False, ""
-        self._serving = main.start(self._server.serve([listener]))
+        self._serving = main.start(self._server.serve([_bind(self.name)]))
         while not self._server.started:
             if wait([self._serving], STARTED_EVERY).done:
                 logs = f"yr logs {os.environ.get('INSTANCE_ID')}"
                 raise Failure("initializer", f"the startup of the application failed{self._why}; `{logs}` shows why")
+        main.start(frames.listen(_bind(self.frames_name), self._call, self._server)).result()
         self._serving.add_done_callback(lambda _: None if self._stopped else main.shut_down())
 
     def stop(self, seconds: int) -> None:
@@ -101,23 +105,30 @@ class Server:
             await self._lifespan(scope, receive, send)
             return
         headers = dict(scope["headers"])
-        secret, _, rest = headers.get(HEADER, b"").partition(b" ")
+        scope["headers"] = [pair for pair in scope["headers"] if pair[0] not in (HEADER, REQUEST_HEADER)]
+        await self._call(scope, receive, send, headers.get(HEADER, b""), headers.get(REQUEST_HEADER, b""))
+
+    async def _call(self, scope: dict[str, Any], receive: Any, send: Any, origin: bytes, request: bytes) -> None:
+        """hot: run a request. ``origin`` and ``request`` are the values of HEADER and REQUEST_HEADER."""
+        secret, _, rest = origin.partition(b" ")
         if not hmac.compare_digest(secret, self.secret.encode()):
             raise PermissionError("a request did not come through the daemon")
-        prefix, _, client = rest.decode().partition(" ")
-        scope["headers"].remove((HEADER, headers[HEADER]))
-        scope.update(root_path=prefix, client=(client, 0), server=None)
-        if headers.get(b"x-forwarded-proto") == b"https":
+        scope["root_path"], _, client = rest.decode().partition(" ")
+        scope["client"], scope["server"] = (client, 0), None
+        if (b"x-forwarded-proto", b"https") in scope["headers"]:
             scope["scheme"] += "s"
-        span = tracing.of_traceparent(headers.get(b"traceparent", b"")) if tracing.on else b""
-        if request := headers.get(REQUEST_HEADER, b""):
-            scope["headers"].remove((REQUEST_HEADER, request))
+        if request:
             self._running[request] = None
         if self.caller_left is not None:
             self.caller_left.set(partial(disconnects.is_disconnected, send))
         try:
-            with suppress(disconnects.ClientDisconnected), tracing.Scope(span):
+            if tracing.on:
+                with tracing.Scope(tracing.of_traceparent(dict(scope["headers"]).get(b"traceparent", b""))):
+                    await self._app(scope, receive, send)
+            else:
                 await self._app(scope, receive, send)
+        except disconnects.ClientDisconnected:
+            pass
         finally:
             if ended := self._running.pop(request, None):
                 ended.set()

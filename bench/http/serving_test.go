@@ -1,0 +1,70 @@
+package http
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/bench/figures"
+	"yr/test/harness"
+)
+
+// serveFastAPI runs the same application in two processes of uvicorn and in two instances, and returns their URLs.
+func serveFastAPI(b *testing.B, c *harness.Cluster, f *harness.Frontend) (onUvicorn, onYr string) {
+	uvicorn := c.Command(harness.Python(b), "-m", "uvicorn", "--app-dir", here, "--port", uvicornPort, "--workers", "2", "--log-level", "critical", "--no-access-log", "peers:app")
+	b.Cleanup(func() {
+		uvicorn.Signal(syscall.SIGTERM)
+		uvicorn.Wait()
+	})
+	f.Register("app", harness.JSON{"handler": "peers.app", "minInstance": 2})
+	return answers(b, "http://127.0.0.1:"+uvicornPort+"/"), answers(b, "http://"+f.Address+"/apps/demo/app/")
+}
+
+func BenchmarkFastAPI(b *testing.B) {
+	c, f, _ := deploy(b)
+	onUvicorn, onYr := serveFastAPI(b, c, f)
+	r := rounds{}
+	for round := range 1 + figures.Rounds() {
+		for _, url := range []string{onUvicorn, onYr} {
+			if rate, _ := wrk(b, url, clients, 0, "-d2s"); round > 0 { // the first round warms up
+				r.add(url, rate)
+			}
+		}
+	}
+	table := figures.NewTable(os.Stdout)
+	table.Row("uvicorn, 64 clients", "/s", r[onUvicorn], nil, "")
+	table.Row("FastAPI on yr to uvicorn", "/s", r[onYr], r.ratio(onYr, onUvicorn), ">= 0.9")
+	table.Print()
+}
+
+// BenchmarkWatch measures the time from saving a handler to its new response under `yr deploy --watch`.
+func BenchmarkWatch(b *testing.B) {
+	c := harness.Start(b)
+	f, file := c.Frontend(), filepath.Join(b.TempDir(), "watched.py")
+	save := func(result int) {
+		require.NoError(b, os.WriteFile(file, fmt.Appendf(nil, "def handler(event, context):\n    return %d\n", result), 0o600))
+	}
+	save(0)
+	watch := c.Command("sh", "-c", `exec "$@" 2>&1`, "sh", harness.Binary(b), "--log-dir-prefix", c.Prefix, "deploy", file, "--name", "demo/watched", "--watch")
+	defer watch.Kill()
+	var took []float64
+	for n := 1; n <= figures.Rounds(); n++ {
+		watch.Lines("demo/watched is deployed", n)
+		begun := time.Now()
+		save(n)
+		harness.Eventually(b, "the new response", func() (bool, string) {
+			got := f.Ask(harness.Invocation("watched"), "{}").OK()
+			return got == strconv.Itoa(n), got
+		})
+		took = append(took, time.Since(begun).Seconds()*1e3)
+	}
+	table := figures.NewTable(os.Stdout)
+	table.Row("from saving a handler to its new response", "ms", took, nil, "< 1000")
+	table.Print()
+}
