@@ -49,6 +49,7 @@ type Config struct {
 	chosen    map[string]any // what somebody set: file, environment, -s, flags
 	addresses []string       // of this machine
 	asked     lookedUpKeys   // grows while settings are read
+	locations keyLocations   // of the keys that the file sets
 	dscli     bool           // it is read as that of a service of the data system
 }
 
@@ -60,7 +61,7 @@ func Load(s Sources) (*Config, error) {
 		return nil, fmt.Errorf("built-in configuration: %w", err)
 	}
 	merge(defaults, s.Host.tree(), nil)
-	file, err := readFile(s.File)
+	file, locations, err := readFile(s.File)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +77,9 @@ func Load(s Sources) (*Config, error) {
 	for _, layer := range []map[string]any{file, fromEnvironment(getenv), set, s.Flags} {
 		merge(chosen, layer, defaults)
 	}
-	return assemble(defaults, chosen, s.Host.Addresses), nil
+	c := assemble(defaults, chosen, s.Host.Addresses)
+	c.locations = locations
+	return c, nil
 }
 
 // assemble makes both views of what is built in and what somebody chose.
@@ -116,7 +119,7 @@ func (c *Config) With(value any, key ...string) *Config {
 	chosen := copied(c.chosen)
 	Put(chosen, key, value)
 	twin := assemble(c.defaults, chosen, c.addresses)
-	twin.asked = c.asked
+	twin.asked, twin.locations = c.asked, c.locations
 	return twin
 }
 

@@ -29,7 +29,8 @@ func (c *Config) misspelled(at []string, chosen, known map[string]any) (found []
 			found = append(found, c.misspelled(path, below, t)...)
 		case !ok && !explained(strings.Join(path, "."), chosen[name]):
 			if near, ok := suggest.Nearest(strings.ToLower(name), maps.Keys(names)); ok {
-				found = append(found, fmt.Sprintf("%s means nothing; did you mean %s?", strings.Join(path, "."), strings.Join(append(at[:len(at):len(at)], near), ".")))
+				key := strings.Join(path, ".")
+				found = append(found, fmt.Sprintf("%s%s means nothing; did you mean %s?", c.locations.prefix(key), key, strings.Join(append(at[:len(at):len(at)], near), ".")))
 			}
 		}
 	}

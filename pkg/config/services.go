@@ -25,6 +25,16 @@ type serviceEntry struct {
 	Service   string                     `yaml:"service"`
 	Kind      string                     `yaml:"kind"`
 	Functions map[string]serviceFunction `yaml:"functions"`
+
+	Others map[string]any `yaml:",inline"`
+	node   *yaml.Node
+}
+
+// UnmarshalYAML keeps the entry's node, which has the line numbers.
+func (s *serviceEntry) UnmarshalYAML(node *yaml.Node) error {
+	type service serviceEntry // without this method
+	s.node = node
+	return node.Decode((*service)(s))
 }
 
 // serviceFunction has the keys that mean something here; others are reported and ignored.
@@ -66,22 +76,29 @@ func ReadServices(path string) (functions []yr.Function, ignored []string, err e
 	for _, s := range services {
 		kind, urn, err := s.names()
 		if err != nil {
-			return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: %v", path, err)
+			return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: line %d: %v", path, s.node.Line, err)
+		}
+		for key := range s.Others {
+			if key != "description" {
+				ignored = append(ignored, fmt.Sprintf("%s.%s (line %d)", s.Service, key, lineOf(s.node, key)))
+			}
 		}
 		for name, f := range s.Functions {
+			line := lineOf(s.node, "functions", name)
 			if err := f.check(name); err != nil {
-				return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: function %s of service %s: %v", path, name, s.Service, err)
+				return nil, nil, yr.E("read services", yr.ParamInvalid, "%s: line %d: function %s of service %s: %v", path, line, name, s.Service, err)
 			}
 			if earlier := slices.IndexFunc(functions, func(f yr.Function) bool { return f.URN == urn(name) }); earlier >= 0 {
 				functions = slices.Delete(functions, earlier, earlier+1)
-				ignored = append(ignored, s.Service+"."+name+" twice; the later definition replaces the earlier one")
+				ignored = append(ignored, fmt.Sprintf("%s.%s twice; the later definition (line %d) replaces the earlier one", s.Service, name, line))
 			}
 			var service yr.Service
 			if kind == yr.KindService {
 				service = f.service()
 			}
 			for key := range f.Others {
-				ignored = append(ignored, s.Service+"."+name+"."+key)
+				bare, _, _ := strings.Cut(key, ": ") // an invalid value follows its key
+				ignored = append(ignored, fmt.Sprintf("%s.%s.%s (line %d)", s.Service, name, key, lineOf(s.node, "functions", name, bare)))
 			}
 			functions = append(functions, yr.Function{
 				URN: urn(name), Kind: kind, Runtime: strings.ToLower(f.Runtime), Description: f.Description, Handler: f.Handler,

@@ -28,7 +28,7 @@ func TestServicesFile(t *testing.T) {
     page: {runtime: python3.9, handler: app.handler}
 `))
 	require.NoError(t, err)
-	require.Equal(t, []string{"shop.cart.timeout"}, ignored)
+	require.Equal(t, []string{"shop.cart.timeout (line 5)"}, ignored)
 	require.Equal(t, []yr.Function{
 		{
 			URN: "sn:cn:yrk:default:function:0-shop-cart:$latest", Kind: "yrlib", Runtime: "python3.11", CPU: 1000, Memory: 500,
@@ -81,7 +81,7 @@ func TestAServiceWithAnImpossibleValueHasTheDefault(t *testing.T) {
 		`[{service: web, kind: faas, functions: {page: {runtime: python3, timeout: "30", maxInstance: 5000, initializer: app.init, public: true}}}]`))
 	require.NoError(t, err)
 	require.Equal(t, yr.Service{Timeout: 30, Initializer: "app.init", Public: true}, functions[0].Service)
-	require.Equal(t, []string{`web.page.maxInstance: "5000" (possible: 1 to 1000)`}, ignored)
+	require.Equal(t, []string{`web.page.maxInstance: "5000" (possible: 1 to 1000) (line 1)`}, ignored)
 }
 
 func TestEveryDocumentOfAServicesFileCounts(t *testing.T) {
@@ -99,5 +99,5 @@ func TestAFunctionThatIsDefinedTwiceIsReported(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, functions, 1)
 	require.EqualValues(t, 2, functions[0].CPU)
-	require.Equal(t, []string{"shop.cart twice; the later definition replaces the earlier one"}, ignored)
+	require.Equal(t, []string{"shop.cart twice; the later definition (line 2) replaces the earlier one"}, ignored)
 }

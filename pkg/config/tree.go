@@ -24,7 +24,7 @@ func IsSecret(name string) bool { return secret.MatchString(name) }
 
 // ReadPublic reads the tree of a configuration that Save has written, without its secrets.
 func ReadPublic(path string) (map[string]any, error) {
-	t, err := readFile(path)
+	t, _, err := readFile(path)
 	hide(t)
 	return t, err
 }
@@ -39,7 +39,7 @@ func hide(t map[string]any) {
 	}
 }
 
-func readFile(path string) (map[string]any, error) {
+func readFile(path string) (map[string]any, keyLocations, error) {
 	named := path != ""
 	if !named {
 		path = DefaultFile
@@ -47,15 +47,15 @@ func readFile(path string) (map[string]any, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		if !named && os.IsNotExist(err) {
-			return nil, nil
+			return nil, nil, nil
 		}
-		return nil, yr.E("read configuration", yr.ParamInvalid, "%v", err)
+		return nil, nil, yr.E("read configuration", yr.ParamInvalid, "%v", err)
 	}
 	t, err := parse(string(text))
 	if err != nil {
-		return nil, yr.E("read configuration", yr.ParamInvalid, "%s: %v", path, err)
+		return nil, nil, yr.E("read configuration", yr.ParamInvalid, "%s: %v", path, err)
 	}
-	return t, nil
+	return t, locateKeys(path, text), nil
 }
 
 // parse reads TOML; its errors say line and column.

@@ -22,7 +22,7 @@ func (r *reader) noEffect(key, instead string) {
 	if r.c.dscli {
 		key = strings.Replace(key, dataArgs, "--", 1)
 	}
-	r.warn("%s has no effect: %s", key, instead)
+	r.warn("%s%s has no effect: %s", r.c.locations.prefix(key), key, instead)
 }
 
 // unused warns about the given keys of a table if they are enabled.
