@@ -30,7 +30,7 @@ endforeach()
 
 include(CMakePackageConfigHelpers)
 write_basic_package_version_file(${YR_SDK}/lib/cmake/yr/yr-config-version.cmake
-  VERSION ${YR_VERSION} COMPATIBILITY SameMinorVersion)
+  VERSION ${YR_VERSION} COMPATIBILITY SameMajorVersion)
 configure_file(cmake/yr-config.cmake ${YR_SDK}/lib/cmake/yr/yr-config.cmake COPYONLY)
 configure_file(cmake/yr.pc.in ${YR_SDK}/lib/pkgconfig/yr.pc @ONLY)
 configure_file(${YR_ROOT}/VERSION ${YR_SDK}/VERSION COPYONLY)
