@@ -191,7 +191,7 @@ func prepare(opt *StartOptions, settings *config.Settings, out *Output) (dir ses
 		settings.HostIP, settings.LocalIP = "127.0.0.1", "127.0.0.1"
 		settings.DataDir = dir.TemporaryData()
 	}
-	// The daemon runs in the session's directory, where d82a33a kept data with a relative path.
+	// The daemon runs in the session's directory, where early 0.1.0 kept data with a relative path.
 	if abs, err := filepath.Abs(settings.DataDir); err == nil && !exists(filepath.Join(dir.Path, settings.DataDir)) {
 		settings.DataDir = abs
 	}

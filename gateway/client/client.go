@@ -180,7 +180,7 @@ func (c *Client) Healthy(ctx context.Context) error {
 	return c.at.Get(ctx, "/global-scheduler/healthy", nil, nil)
 }
 
-// Health asks the node what is wrong with its cluster or certificates. Released versions up to 7e3a5e4 lack the route.
+// Health asks the node what is wrong with its cluster or certificates. Released versions up to 0.1.0 lack the route.
 func (c *Client) Health(ctx context.Context) (h yr.Health, err error) {
 	return h, c.at.Get(ctx, "/yr/v1/health", nil, &h)
 }

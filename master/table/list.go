@@ -129,7 +129,7 @@ func (t *Table) Record(id yr.Node) (cluster.NodeRecord, bool) {
 }
 
 // Drained reports whether a node is dead, or has reported since its drain began that it has no drain blockers.
-// It checks the key slots again, because a node's map may be stale and nodes up to 7e3a5e4 do not count slots.
+// It checks the key slots again, because a node's map may be stale and nodes up to 0.1.0 do not count slots.
 func (t *Table) Drained(id yr.Node, m *yr.SlotMap) bool {
 	n := t.nodes[id]
 	return (n == nil || !n.alive || n.drain.empty) && slots.Released(m, id)

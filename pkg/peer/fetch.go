@@ -33,7 +33,7 @@ const (
 	answerReferral = 2 // the text is a node's name
 )
 
-// A Referral is a Source's answer that another node is to be asked. Nodes of d82a33a do not understand it.
+// A Referral is a Source's answer that another node is to be asked. Nodes of early 0.1.0 do not understand it.
 type Referral struct{ Node yr.Node }
 
 func (r Referral) Error() string { return "ask node " + string(r.Node) }

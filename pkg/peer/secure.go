@@ -7,7 +7,7 @@ import (
 	"net"
 )
 
-// useHTTPS answers plain HTTP at a port with TLS. SDKs up to 7e3a5e4 match this text; later ones read the Upgrade header.
+// useHTTPS answers plain HTTP at a port with TLS. SDKs up to 0.1.0 match this text; later ones read the Upgrade header.
 const useHTTPS = "This port speaks TLS: use https."
 
 // Secured is a TLS connection from a client that is not a node.

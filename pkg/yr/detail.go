@@ -8,7 +8,7 @@ type Detail uint8
 
 // The details of failures.
 const (
-	NoDetail      Detail = 0 // also sent by nodes up to 7e3a5e4
+	NoDetail      Detail = 0 // also sent by nodes up to 0.1.0
 	ProcessKilled Detail = 1 // a signal that the node did not send ended the worker
 	ProcessExited Detail = 2 // the worker exited by itself
 	GroupEnded    Detail = 3 // the instance ended with its group

@@ -21,7 +21,7 @@ yr() {{
     case $1 in
     new) "$binary" "$@" ;;
     start) "$binary" "$@" --log-dir-prefix "$prefix" -s {ANY_PORT} ;;
-    *) "$binary" "$@" --log-dir-prefix "$prefix" ;;
+    *) "$binary" --log-dir-prefix "$prefix" "$@" ;;
     esac
 }}
 {commands}"""

@@ -18,7 +18,7 @@ type Step struct {
 	Value   []byte `json:"value,omitempty"` // a small result, or the exception
 	Mark    []byte `json:"mark,omitempty"`  // opaque data with which the worker recognizes the call
 
-	// The fields below are not sent to workers, because release 7e3a5e4 rejects unknown fields. Workers read them from Mark.
+	// The fields below are not sent to workers, because release 0.1.0 rejects unknown fields. Workers read them from Mark.
 	Began    Time   `json:"began,omitempty"`
 	Finished Time   `json:"finished,omitempty"`
 	Round    int    `json:"round,omitempty"`

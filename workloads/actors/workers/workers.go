@@ -119,7 +119,7 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	ctx, cancel := context.WithTimeout(ctx, limit) // the process's startup does not count against the action's timeout
 	defer cancel()
 	o, release, err := p.call(ctx, t, t.Identity != "" || t.Key != "" || len(t.Callers) > 0)
-	if raised, ok := errors.AsType[*yr.Exception](err); ok && strings.HasSuffix(raised.Class, "TypeError") { // a host of release 7e3a5e4 rejected the extra arguments
+	if raised, ok := errors.AsType[*yr.Exception](err); ok && strings.HasSuffix(raised.Class, "TypeError") { // a host of release 0.1.0 rejected the extra arguments
 		release()
 		o, release, err = p.call(ctx, t, false)
 	}

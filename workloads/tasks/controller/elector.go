@@ -20,7 +20,7 @@ import (
 )
 
 // Election of shard owners. No controller runs until tasks are first used. Then the master that holds lockKey runs all projects. Once there
-// are several masters and all of them campaign for shards, tasks are sharded permanently. A master of release d82a33a never campaigns.
+// are several masters and all of them campaign for shards, tasks are sharded permanently. A master of early 0.1.0 never campaigns.
 
 const (
 	claimDelay = 500 * time.Millisecond // before claiming the lock again after a term or an error
@@ -32,7 +32,7 @@ const (
 
 var errSharded = errors.New("tasks are spread over the masters")
 
-// shardedLockValue includes a master's address because nodes of release d82a33a send all their requests there.
+// shardedLockValue includes a master's address because nodes of early 0.1.0 send all their requests there.
 func shardedLockValue(address string) []byte {
 	return encode(ownership.Owner{Node: shardedMark, Address: address})
 }

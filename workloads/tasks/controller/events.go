@@ -10,7 +10,7 @@ import (
 	"yr/workloads/tasks"
 )
 
-// Until a wait consumes an event, the event has two records: its value and a description. Release 7e3a5e4 stored only the value.
+// Until a wait consumes an event, the event has two records: its value and a description. Release 0.1.0 stored only the value.
 
 // Message is a request to send an event to an invocation.
 type Message struct {

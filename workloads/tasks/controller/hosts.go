@@ -77,7 +77,7 @@ func workOf(v *tasks.Invocation, p *tasks.Policy, term durable.Revision) Work {
 		ID: v.ID, Attempt: len(v.Attempts), Wakes: a.Wakes, Stop: a.StopReason, Input: v.Input, Deadline: v.Deadline, Term: term, Span: attemptSpan(v).Append(nil),
 		Round: v.Round, Strict: v.Strict || p.Strict, Warnings: v.Warnings, Moved: v.Moved != 0, Undo: v.Undoing != "",
 	}
-	if w.Undo { // makes a worker of release 7e3a5e4 fail instead of running the function again
+	if w.Undo { // makes a worker of release 0.1.0 fail instead of running the function again
 		w.Input = []byte("undo")
 	}
 	return w

@@ -36,7 +36,7 @@ type queue struct {
 type queueStats struct {
 	Open     int        `json:"open"`  // invocations that have not ended
 	Sequence tasks.Time `json:"place"` // of the newest invocation
-	// Indexed is set once the state index covers the queue. Release d82a33a does not maintain the index, and drops this field.
+	// Indexed is set once the state index covers the queue. Early 0.1.0 does not maintain the index, and drops this field.
 	Indexed bool `json:"indexed"`
 }
 

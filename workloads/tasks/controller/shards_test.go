@@ -105,7 +105,7 @@ func TestTasksAreShardedOnlyWhenAllMastersCanHaveShards(t *testing.T) {
 		c.stop(elector)
 		require.NoError(t, elector.Member.Close(t.Context()))
 	}
-	require.Len(t, s.keys("tasks/seat"), 1, "a master of d82a33a would take a free lock")
+	require.Len(t, s.keys("tasks/seat"), 1, "a master of early 0.1.0 would take a free lock")
 }
 
 func TestShardsOfStoredProjectsNeverChange(t *testing.T) {

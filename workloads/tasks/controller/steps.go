@@ -8,7 +8,7 @@ import (
 	"yr/workloads/tasks"
 )
 
-// A step has two records: its result, under the key that release d82a33a uses, and its description.
+// A step has two records: its result, under the key that early 0.1.0 uses, and its description.
 
 const smallResult = 1 << 10 // results up to this many bytes are copied into the description
 

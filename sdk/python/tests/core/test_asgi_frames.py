@@ -9,7 +9,6 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-
 from yr._service import frames
 
 FAILED = [b"500\ncontent-type\ntext/plain; charset=utf-8\ncontent-length\n21", b"Internal Server Error", b""]

@@ -646,7 +646,7 @@ def test_a_circle_of_calls_is_named():
         Wallet.named("a").ask(["b", "c", "b"])
 
 
-# Journals of 7e3a5e4.
+# Journals of 0.1.0.
 
 
 def test_a_journal_without_times_and_without_awaited_runs_continues(sim):

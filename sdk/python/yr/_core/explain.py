@@ -28,7 +28,7 @@ def why(where: Any, id: str) -> str:
             return ""
         if "queued" in explanation:  # a call whose result it needs
             held = [explanation["queued"]]
-        else:  # nodes up to 7e3a5e4 lack that field
+        else:  # nodes up to 0.1.0 lack that field
             held = [line for line in explanation.get("trail") or () if " is queued: " in line]
         if explanation["state"] in _HELD:
             held.insert(0, f"{explanation['kind']} {id} is {explanation['state']}: {explanation['reason']}")

@@ -147,7 +147,7 @@ class Remote:
         return hmac.digest(key, side + ours + theirs + hashlib.sha256(certificate).digest(), "sha256")
 
     def _refusal(self, status: int, headers: dict[str, str], body: bytes) -> Refused:
-        # Nodes up to 7e3a5e4 send no Upgrade header.
+        # Nodes up to 0.1.0 send no Upgrade header.
         if status == 400 and (headers.get("upgrade", "").startswith("TLS/") or b"speaks TLS" in body):
             return Refused(
                 INIT_CONNECTION,

@@ -47,7 +47,7 @@ class Steps:
         self.dry_run: bool = attempt._work.get("dry_run", False)
         stored = []
         if attempt._resumed:
-            with contextlib.suppress(errors.NotFound):  # a master of d82a33a stores results, but no records
+            with contextlib.suppress(errors.NotFound):  # a master of early 0.1.0 stores results, but no records
                 stored = client.get(f"/{attempt.id}/steps")
         records = (one for one in map(Record.unpack, stored) if one.round == self.round)
         self.journal = Journal(records, attempt.number, attempt._work.get("wakes", 0))
@@ -366,7 +366,7 @@ class Call:
         return client.get(f"/{self.attempt.id}/step", name=name) or b""
 
     def use_legacy_result(self) -> None:
-        """Use the result that d82a33a stored under a new call's name. That version wrote no records."""
+        """Use the result that early 0.1.0 stored under a new call's name. That version wrote no records."""
         if self.is_new and self.attempt.number > 1 and not self.steps.round and self._stored(self.record.name):
             self.replayed, self.record.result = True, "stored by an earlier version"
             self.end(SUCCEEDED)

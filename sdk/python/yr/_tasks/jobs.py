@@ -100,7 +100,7 @@ def _is_ending(attempt: Attempt) -> bool:
 
 
 def _is_replaying(attempt: Attempt) -> bool:
-    """Return whether recorded decisions remain. Journals of 7e3a5e4 do not count, as they omit cancelled jobs."""
+    """Return whether recorded decisions remain. Journals of 0.1.0 do not count, as they omit cancelled jobs."""
     if not attempt._resumed or _is_ending(attempt):
         return False
     steps = steps_of(attempt)

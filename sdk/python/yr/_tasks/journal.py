@@ -22,7 +22,7 @@ RACE = "race"  # the moment at which a timer or a thread came between other deci
 FUTURES = "futures"  # the function of a value that says which jobs of a thread pool had finished
 
 _SHOWN = ("name", "order", "attempt", "call", "outcome", "result", "again", "value")
-# A worker of 7e3a5e4 rejects a mark with other fields than these. It preserves extra items of `span`, so newer fields
+# A worker of 0.1.0 rejects a mark with other fields than these. It preserves extra items of `span`, so newer fields
 # are stored there.
 _MARKED = ("function", "branch", "keyed", "number", "ended", "read", "aside", "until", "revive")
 
@@ -45,7 +45,7 @@ class Record:
     kind: str = STEP
     round: int = 0  # how often the task had restarted
     wakes: int = 0  # how often its attempt had been woken when it began, or ended
-    began: float = 0.0  # seconds since 1970; 0: the record is of 7e3a5e4
+    began: float = 0.0  # seconds since 1970; 0: the record is of 0.1.0
     finished: float = 0.0
     started: bool = False  # the code of the step has run
     site: str = ""  # where a sleep is called

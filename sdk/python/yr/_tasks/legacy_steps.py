@@ -1,4 +1,4 @@
-"""Steps of task code that d82a33a has pickled. That version identifies a step by its name and ordinal."""
+"""Steps of task code that early 0.1.0 has pickled. That version identifies a step by its name and ordinal."""
 
 from __future__ import annotations
 

@@ -185,7 +185,7 @@ class Run(Generic[R]):
         _idempotency.note_change()
         key = key or _idempotency.next_key("send", self.id, event, value)
         data, shown = values.dumps(value, f"event {event}", _MAX_EVENT), fingerprint.show(value)
-        key_digest = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # 7e3a5e4 ignores "key"
+        key_digest = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # 0.1.0 ignores "key"
 
         def post(step_key: str | None) -> tuple[None, bool]:
             body = {"name": event, "value": data, "shown": shown, "key": key or ""}

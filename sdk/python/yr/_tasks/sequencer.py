@@ -366,7 +366,7 @@ class Sequencer:
             self._last_timer = head if head.function == "timer" else None
             release()
             return True
-        # Timers and jobs have no record if they raced with nothing, or ran under 7e3a5e4.
+        # Timers and jobs have no record if they raced with nothing, or ran under 0.1.0.
         timers_count = not self._held or not head.began
         if not self._recorded_jobs and (self._done_jobs or (self._due and timers_count)):
             release = self._done_jobs.popleft()[1] if self._done_jobs else self._due.popleft().fire

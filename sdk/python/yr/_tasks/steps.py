@@ -29,7 +29,7 @@ _system_random = SystemRandom()
 
 
 def _bare(cls: type[Exception], text: str) -> Exception:
-    """Rebuild an exception. Pickles in the journals of 7e3a5e4 refer to this function."""
+    """Rebuild an exception. Pickles in the journals of 0.1.0 refer to this function."""
     error = cls.__new__(cls)
     error.args = (text,)
     return error

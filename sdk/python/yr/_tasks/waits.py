@@ -257,7 +257,7 @@ class _EventSource:
     def _fetch(self) -> Any:
         with contextlib.suppress(errors.NotFound):
             return client.get(f"/{self._id}/next-event", name=self._name, number=self._number)
-        found = client.get(f"/{self._id}/events", name=self._name, number=self._number)  # a master of 7e3a5e4
+        found = client.get(f"/{self._id}/events", name=self._name, number=self._number)  # a master of 0.1.0
         return {"number": self._number, "sent": bool(found), "at": 0, "value": found[0] if found else b""}
 
     def describe(self, sleep: dict[str, Any]) -> None:
@@ -310,11 +310,11 @@ class _Event(_SourceWait):
         self.sources = [self._source]
 
     def _note_waiting(self) -> None:
-        self.call.record.number = self._source.next_number()  # a worker of 7e3a5e4 waits for this one
+        self.call.record.number = self._source.next_number()  # a worker of 0.1.0 waits for this one
         super()._note_waiting()
 
     def finish(self, value: Any) -> Any:
-        self.call.record.event = self._name  # which a record of 7e3a5e4 lacks
+        self.call.record.event = self._name  # which a record of 0.1.0 lacks
         return value
 
     def conclude(self, arrival: _Arrival | None) -> Any:
@@ -362,7 +362,7 @@ async def result_of(branch: Branch, run: Run[Any]) -> Any:
     wait = _Join(branch, [run], "await")
     wait.suspends, wait.call.record.read = False, True
     journal = wait.steps.journal
-    with wait.steps.lock:  # 7e3a5e4 has not recorded this wait
+    with wait.steps.lock:  # 0.1.0 has not recorded this wait
         unrecorded = not journal.find_in_branch(wait.call.record) and not all(
             record.began for record in journal.history
         )
@@ -458,7 +458,7 @@ def restart(*args: Any, **kwargs: Any) -> NoReturn:
     call.admit()
     steps.check_path("restarts", None)
     call.go_live()
-    for record in steps.journal.stored:  # a master or a worker of 7e3a5e4 has left these events pending
+    for record in steps.journal.stored:  # a master or a worker of 0.1.0 has left these events pending
         if record.event:
             steps.enqueue(record)
     raise steps.end_attempt({"restart": {"input": data, "call": fingerprint.show_arguments(args, kwargs)}})

@@ -174,7 +174,7 @@ class Call:
         )
         if isinstance(response, dict) and response.get("@type") == "yr.Noted":
             return Reply(response["value"], response.get("notes", {}), response["changed"])
-        return Reply(response, {}, True)  # a node of d82a33a sends only the value
+        return Reply(response, {}, True)  # a node of early 0.1.0 sends only the value
 
     async def send_async(self, key: str | None) -> Reply:
         """Run ``send`` in a thread."""

@@ -55,7 +55,7 @@ public final class Errors {
 
   private static ModuleCode moduleOf(int code, int detail, String message) {
     if (code == ErrorCode.ERR_USER_FUNCTION_EXCEPTION.getValue()) {
-      // Nodes up to 7e3a5e4 send no detail.
+      // Nodes up to 0.1.0 send no detail.
       boolean creation = detail == 0 ? message.startsWith(CREATION) : detail == CREATE_FAILED;
       return creation ? ModuleCode.RUNTIME_CREATE : ModuleCode.RUNTIME_INVOKE;
     }
