@@ -1,6 +1,7 @@
 // Stands in for libcuda.so.1 and libascendcl.so, with two devices, and forgives less than they do: the host faults on
 // a device address, an asynchronous copy happens only when its stream is synchronised, and every call needs the right
-// context. Misuse ends the process.
+// context. Copies must not use a stream that waits for the program's, and no call may disturb a graph capture. Misuse
+// ends the process.
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -29,6 +30,7 @@ struct Allocation {
     size_t size;
     int device, file;  // file -1: another process's
     char *bytes;
+    unsigned long long id;
 };
 
 struct Queued {
@@ -54,12 +56,15 @@ struct State {
     std::map<void *, size_t> registered;
     std::map<std::string, long> calls;
     std::map<std::string, Fault> faults;
-    bool initialized = false;
+    std::map<cuda::Stream, int> streams;  // the non-blocking ones, with their devices
+    unsigned long long last_id = 0;
+    bool initialized = false, capturing = false;
     int contexts[kDevices] = {0, 1};
 } &state = *new State;
 
 thread_local std::vector<int> current;  // a stack of devices
 thread_local std::vector<Queued> stream;
+thread_local int capture_mode = 0;
 
 void Require(bool holds, const char *what) {
     if (holds) return;
@@ -68,6 +73,8 @@ void Require(bool holds, const char *what) {
 }
 
 int Count(const char *name) {
+    const bool harmless = capture_mode == cuda::kRelaxedCapture || std::string(name) == "cuInit";
+    Require(!state.capturing || harmless, "a call invalidates a graph capture");
     const long calls = ++state.calls[name];
     const auto fault = state.faults.find(name);
     if (fault == state.faults.end() || calls <= fault->second.after) return 0;
@@ -108,7 +115,7 @@ Pointer Map(int file, size_t size, bool own) {
     auto *bytes = static_cast<char *>(mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0));
     auto address = reinterpret_cast<Pointer>(mmap(nullptr, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0));
     Require(bytes != MAP_FAILED, "no memory");
-    state.allocations[address] = {size, current.back(), own ? file : -1, bytes};
+    state.allocations[address] = {size, current.back(), own ? file : -1, bytes, ++state.last_id};
     return address;
 }
 
@@ -119,7 +126,8 @@ Pointer Allocate(size_t size) {
 }
 
 int Queue(char *to, const char *from, size_t size, cuda::Stream on) {
-    Require(on == reinterpret_cast<cuda::Stream>(cuda::kStreamOfThread), "an unknown stream");
+    Require(state.streams.count(on), "a copy on a stream that waits for the default stream");
+    Require(state.streams[on] == current.back(), "a stream of another device");
     if (!to || !from) return kInvalid;
     stream.push_back({to, from, size});
     return 0;
@@ -141,6 +149,23 @@ extern "C" {
 void strict_fault(const char *name, long after, int result) {
     std::lock_guard lock(state.mutex);
     state.faults[name] = {state.calls[name] + after, result};
+}
+
+// Begins or ends a graph capture in the global mode. Returns the capture mode of the calling thread.
+int strict_capture(int on) {
+    std::lock_guard lock(state.mutex);
+    state.capturing = on;
+    return capture_mode;
+}
+
+// Frees the allocation at an address and makes another one there, with the same IPC handle. Mappings keep the old
+// bytes.
+void strict_reallocate(Pointer address) {
+    std::lock_guard lock(state.mutex);
+    Allocation &old = Find(address)->second;
+    Allocation fresh = state.allocations.extract(Allocate(old.size)).mapped();
+    fresh.file = dup2(fresh.file, old.file);
+    old = fresh;
 }
 
 long strict_calls(const char *name) {
@@ -206,6 +231,19 @@ int cuCtxPopCurrent_v2(cuda::Context *context) {
     return 0;
 }
 
+int cuThreadExchangeStreamCaptureMode(int *mode) {
+    std::swap(*mode, capture_mode);
+    return 0;
+}
+
+int cuStreamCreate(cuda::Stream *created, unsigned flags) {
+    ENTER;
+    Require(!current.empty(), "a stream without a context");
+    *created = new char;
+    if (flags & cuda::kNonBlocking) state.streams[*created] = current.back();
+    return 0;
+}
+
 int cuMemAlloc_v2(Pointer *address, size_t size) {
     ENTER;
     *address = Allocate(size);
@@ -215,6 +253,10 @@ int cuMemAlloc_v2(Pointer *address, size_t size) {
 int cuPointerGetAttribute(void *value, int attribute, Pointer pointer) {
     ENTER;
     const auto at = Find(pointer);
+    if (attribute == cuda::kBufferId && at != state.allocations.end()) {
+        *static_cast<unsigned long long *>(value) = at->second.id;
+        return 0;
+    }
     if (attribute != cuda::kDeviceOrdinal || at == state.allocations.end()) return kInvalid;
     *static_cast<int *>(value) = at->second.device;
     return 0;
@@ -306,6 +348,8 @@ int cuIpcCloseMemHandle(Pointer base) {
 }
 
 int aclInit(const char *) { return cuInit(0); }
+
+int aclmdlRICaptureThreadExchangeMode(int *mode) { return cuThreadExchangeStreamCaptureMode(mode); }
 
 int aclrtSetDevice(int32_t device) {
     ENTER;

@@ -207,17 +207,46 @@ def test_cuda_takes_the_fast_ways_and_does_without_them(nodes, start, key):
     )
     get = "client.dev_local_delete([k]); make(k, [72 << 10] * 61); get(k), has(k, 1), calls('cuMemcpyHtoDAsync_v2') > 0"
     assert receiver(get, k=key) == ([], True, False)
-    assert receiver("calls('cuIpcOpenMemHandle_v2'), calls('cuIpcCloseMemHandle')") == (1, 1)
+    until(lambda: receiver("calls('cuIpcOpenMemHandle_v2'), calls('cuIpcCloseMemHandle')") == (1, 1))
     receiver("fault('cuIpcOpenMemHandle_v2', 217); fault('cuMemHostRegister_v2', 801)")
     assert receiver(get) == ([], True, True)
-    sender("fault('cuIpcGetMemHandle', 1)")
     assert receiver(get) == ([], True, True)
+    assert receiver("calls('cuIpcOpenMemHandle_v2')") == 2, "a failed open is not repeated"
+    receiver("client.dev_local_delete([k])")
+    sender("fault('cuIpcGetMemHandle', 1)")
+    assert start(nodes[0], "cuda")(get, k=key) == ([], True, True)
 
 
 @strict
-def test_ascend_does_without_batches(nodes, start, key):
-    process = start(nodes[0], "ascend")
+@pytest.mark.parametrize("cache_ms, opened_and_closed", [("600000", (2, 1)), ("0", (6, 6))])
+def test_transfers_share_a_mapping_until_its_memory_is_reallocated(nodes, start, key, cache_ms, opened_and_closed):
+    sender, receiver = start(nodes[0], "cuda"), start(nodes[0], "cuda", env={"YR_DEVICE_IPC_CACHE_MS": cache_ms})
+    for process in sender, receiver:
+        process("make(k, [99])", k=key)
+    for seed in range(6):
+        if seed == 3:
+            sender("memory.library.strict_reallocate(Pointer(blobs[k][0].dev_ptr))")
+        sender("fill(k, seed); call('dev_mset', [k])", seed=seed)
+        assert receiver("get(k), has(k, seed)", seed=seed) == ([], True)
+        sender("client.dev_delete([k])")
+    assert receiver("calls('cuIpcOpenMemHandle_v2'), calls('cuIpcCloseMemHandle')") == opened_and_closed
+
+
+@strict
+@pytest.mark.parametrize("driver, node", [("cuda", 0), ("cuda", 1), ("ascend", 0)])
+def test_a_transfer_does_not_disturb_a_graph_capture(nodes, start, key, driver, node):
+    sender, receiver = start(nodes[0], driver), start(nodes[node], driver)
+    sender("make(k, [9, 9], 1); memory.library.strict_capture(1); call('dev_mset', [k])", k=key)
+    assert receiver("make(k, [9, 9]); memory.library.strict_capture(1); get(k)", k=key) == []
+    assert receiver("memory.library.strict_capture(0)") == 0, "the thread has its own mode again"
+    assert receiver("has(k, 1), calls('aclrtMemcpyBatch')") == (True, 0)
+
+
+@strict
+def test_ascend_uses_batches_on_request_and_does_without_them(nodes, start, key):
+    process = start(nodes[0], "ascend", env={"YR_DEVICE_ACL_BATCH": "1"})
     process("make(k, [9, 9], 1); fault('aclrtMemcpyBatch', 207000); call('mset_d2h', [k])", k=key)
+    assert process("fault('aclrtMemcpyBatch', 0); calls('aclrtMemcpyBatch')") == 1
     assert process("make(k, [9, 9]); call('mget_h2d', [k], 0), has(k, 1)") == ([], True)
 
 

@@ -37,6 +37,8 @@ static_assert(kOutOfMemory == CUDA_ERROR_OUT_OF_MEMORY && kNoContext == CUDA_ERR
 static_assert(kDeviceOrdinal == CU_POINTER_ATTRIBUTE_DEVICE_ORDINAL);
 static_assert(kPortable == CU_MEMHOSTREGISTER_PORTABLE && kReadOnly == CU_MEMHOSTREGISTER_READ_ONLY);
 static_assert(kLazyPeerAccess == CU_IPC_MEM_LAZY_ENABLE_PEER_ACCESS);
+static_assert(kBufferId == CU_POINTER_ATTRIBUTE_BUFFER_ID && kNonBlocking == CU_STREAM_NON_BLOCKING);
+static_assert(kRelaxedCapture == CU_STREAM_CAPTURE_MODE_RELAXED);
 }  // namespace yr::devices::cuda
 
 namespace yr::devices::acl {
@@ -46,9 +48,10 @@ YR_ACL_CALLS(ACL)
 static_assert(kNoContext == ACL_ERROR_RT_CONTEXT_NULL && kOutOfMemory == ACL_ERROR_RT_MEMORY_ALLOCATION);
 static_assert(kHostToDevice == ACL_MEMCPY_HOST_TO_DEVICE && kDeviceToHost == ACL_MEMCPY_DEVICE_TO_HOST);
 static_assert(kOnHost == ACL_MEM_LOCATION_TYPE_HOST && kOnDevice == ACL_MEM_LOCATION_TYPE_DEVICE);
+static_assert(kRelaxedCapture == ACL_MODEL_RI_CAPTURE_MODE_RELAXED);
 static_assert(offsetof(Location, type) == offsetof(aclrtMemLocation, type));
 static_assert(offsetof(Attributes, location) == offsetof(aclrtPtrAttributes, location));
 static_assert(offsetof(BatchAttributes, from) == offsetof(aclrtMemcpyBatchAttr, srcLoc));
 }  // namespace yr::devices::acl
 
-int main() { return CU_STREAM_PER_THREAD != reinterpret_cast<CUstream>(cuda::kStreamOfThread); }
+int main() {}

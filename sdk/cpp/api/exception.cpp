@@ -52,7 +52,7 @@ std::string WithOurOptions(std::string text) {
 // Programs look for these words at the start of the message of a canceled call.
 constexpr char kCanceled[] = "invalid get obj, the obj has been cancelled.";
 
-// Nodes up to 7e3a5e4 send no detail, and drop it from the errors that they pass on.
+// Nodes up to 0.1.0 send no detail, and drop it from the errors that they pass on.
 yr_detail DetailFromText(yr_code code, const std::string &text) {
     if (code == YR_INTERNAL && Contains(text, kCanceled)) return YR_DETAIL_CANCELED;
     if (Contains(text, "of its group has ended")) return YR_DETAIL_GROUP_ENDED;

@@ -19,7 +19,7 @@ struct HttpResponse {
     std::map<std::string, std::string> headers;  // names in lower case
     std::string body;
 
-    // Whether the port refused plain HTTP. Nodes up to 7e3a5e4 send no Upgrade header.
+    // Whether the port refused plain HTTP. Nodes up to 0.1.0 send no Upgrade header.
     bool RequiresTls() const {
         const auto upgrade = headers.find("upgrade");
         return status == 400 && (upgrade != headers.end() ? upgrade->second.rfind("TLS/", 0) == 0

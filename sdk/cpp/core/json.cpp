@@ -67,7 +67,7 @@ std::string Hindrance(Bytes json) {
     Json answer = ParseObject(json);
     if (TextOf(answer["state"]) == "queued") return TextOf(answer["reason"]);
     if (answer.contains("queued")) return TextOf(answer["queued"]);
-    for (const Json &step : answer["trail"]) {  // nodes up to 7e3a5e4 lack that field
+    for (const Json &step : answer["trail"]) {  // nodes up to 0.1.0 lack that field
         std::string line = TextOf(step);
         if (line.find(" is queued: ") != line.npos) return std::string(Trim(line));
     }

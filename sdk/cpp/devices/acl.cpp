@@ -17,6 +17,7 @@ public:
 #define YR_BIND(symbol, required, parameters) Bind(symbol, library, #symbol, required);
         YR_ACL_CALLS(YR_BIND)
 #undef YR_BIND
+        if (Env("YR_DEVICE_ACL_BATCH") != "1") aclrtMemcpyBatch = nullptr;  // CANN calls it experimental
     }
 
     const char *name() const override { return "ascend"; }
@@ -53,7 +54,7 @@ private:
     // Makes a device the thread's own, and gives it back the one that it had.
     class Entered {
     public:
-        Entered(Ascend &acl, int device) : acl_(acl) {
+        Entered(Ascend &acl, int device) : acl_(acl), mode_(acl.aclmdlRICaptureThreadExchangeMode, kRelaxedCapture) {
             if (acl.aclrtGetCurrentContext(&before_)) before_ = nullptr;
             acl.Must(acl.aclrtSetCurrentContext(acl.ContextOf(device)), "aclrtSetCurrentContext");
         }
@@ -64,6 +65,7 @@ private:
 
     private:
         Ascend &acl_;
+        CaptureMode mode_;
         Context before_ = nullptr;
     };
 

@@ -26,6 +26,7 @@ struct BatchAttributes {
 constexpr int kNoContext = 107002, kOutOfMemory = 207001;  // results
 constexpr int kHostToDevice = 1, kDeviceToHost = 2;        // kinds of copies
 constexpr int kOnHost = 0, kOnDevice = 1;                  // types of locations
+constexpr int kRelaxedCapture = 2;                         // a capture mode
 
 // X(symbol, whether every release has it, parameters); each returns an int.
 #define YR_ACL_CALLS(X)                                                                                 \
@@ -34,6 +35,7 @@ constexpr int kOnHost = 0, kOnDevice = 1;                  // types of locations
     X(aclrtGetCurrentContext, true, (Context * context))                                                \
     X(aclrtSetCurrentContext, true, (Context context))                                                  \
     X(aclrtMemcpy, true, (void *to, size_t room, const void *from, size_t size, int kind))              \
+    X(aclmdlRICaptureThreadExchangeMode, false, (int *mode))                                            \
     X(aclrtPointerGetAttributes, false, (const void *pointer, Attributes *attributes))                  \
     X(aclrtMemcpyBatch, false,                                                                          \
       (void **to, size_t *rooms, void **from, size_t *sizes, size_t count, BatchAttributes *attributes, \

@@ -14,10 +14,11 @@ struct IpcHandle {
 };
 
 constexpr int kOutOfMemory = 2, kNoContext = 201;  // results
-constexpr int kDeviceOrdinal = 9;                  // an attribute of a pointer
+constexpr int kBufferId = 7, kDeviceOrdinal = 9;   // attributes of a pointer
 constexpr unsigned kPortable = 1, kReadOnly = 8;   // flags of host memory
 constexpr unsigned kLazyPeerAccess = 1;            // of a handle
-constexpr unsigned long long kStreamOfThread = 2;
+constexpr unsigned kNonBlocking = 1;               // of a stream
+constexpr int kRelaxedCapture = 2;                 // a capture mode
 
 // X(symbol, parameters); each returns an int.
 #define YR_CUDA_CALLS(X)                                                    \
@@ -35,6 +36,8 @@ constexpr unsigned long long kStreamOfThread = 2;
     X(cuMemcpyHtoDAsync_v2, (Pointer to, const void *from, size_t, Stream)) \
     X(cuMemcpyDtoHAsync_v2, (void *to, Pointer from, size_t, Stream))       \
     X(cuMemcpyDtoDAsync_v2, (Pointer to, Pointer from, size_t, Stream))     \
+    X(cuThreadExchangeStreamCaptureMode, (int *mode))                       \
+    X(cuStreamCreate, (Stream * stream, unsigned flags))                    \
     X(cuStreamSynchronize, (Stream stream))                                 \
     X(cuIpcGetMemHandle, (IpcHandle * handle, Pointer base))                \
     X(cuIpcOpenMemHandle_v2, (Pointer * base, IpcHandle handle, unsigned))  \

@@ -53,6 +53,15 @@ void *Symbol(void *library, const char *name, bool required) {
     return symbol;
 }
 
+int64_t EnvMs(const char *name, int64_t otherwise) {
+    const std::string text = Env(name);
+    if (text.empty()) return otherwise;
+    if (text.size() > 9 || text.find_first_not_of("0123456789") != text.npos) {
+        throw Error(YR_INVALID, std::string(name) + " is \"" + text + "\"; give a number of milliseconds");
+    }
+    return std::stoll(text);
+}
+
 void NotOnDevice(Range blob, int device) {
     char text[128];
     std::snprintf(text, sizeof text, "the %llu bytes at %p are not memory of device %d; check address and device index",

@@ -82,6 +82,26 @@ void Bind(Function &function, void *library, const char *name, bool required = t
     function = reinterpret_cast<Function>(Symbol(library, name, required));
 }
 
+// While any thread captures a graph, many driver calls fail and invalidate the graph, unless the calling thread is in
+// the relaxed capture mode. This sets a mode for a scope. `exchange` is null if the driver has no graphs.
+class CaptureMode {
+public:
+    CaptureMode(int (*exchange)(int *), int mode) : exchange_(exchange), mode_(mode) {
+        if (exchange_ && exchange_(&mode_)) exchange_ = nullptr;
+    }
+    CaptureMode(const CaptureMode &) = delete;
+    ~CaptureMode() {
+        if (exchange_) exchange_(&mode_);
+    }
+
+private:
+    int (*exchange_)(int *);
+    int mode_;
+};
+
+// Reads milliseconds from an environment variable; throws YR_INVALID if it is not a number.
+int64_t EnvMs(const char *name, int64_t otherwise);
+
 [[noreturn]] void NotOnDevice(Range blob, int device);
 
 }  // namespace yr::devices

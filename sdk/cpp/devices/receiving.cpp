@@ -9,15 +9,6 @@ namespace {
 
 constexpr size_t kAttempts = 8;
 
-int64_t LeastWaitMs() {
-    const std::string text = Env("YR_DEVICE_WAIT_MS");
-    if (text.empty()) return 60'000;
-    if (text.size() > 9 || text.find_first_not_of("0123456789") != text.npos) {
-        throw Error(YR_INVALID, "YR_DEVICE_WAIT_MS is \"" + text + "\"; give a number of milliseconds");
-    }
-    return std::stoll(text);
-}
-
 }  // namespace
 
 class Client::Receiving {
@@ -27,7 +18,7 @@ public:
           table_(client.member()),
           batch_(std::move(batch)),
           once_(once),
-          wait_ms_(wait_ms < 0 ? wait_ms : std::max(wait_ms, LeastWaitMs())),
+          wait_ms_(wait_ms < 0 ? wait_ms : std::max(wait_ms, EnvMs("YR_DEVICE_WAIT_MS", 60'000))),
           deadline_(After(wait_ms_)),
           outcomes_(outcomes) {
         std::vector<Key> keys(batch_.keys.size());

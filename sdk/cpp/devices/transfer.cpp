@@ -284,7 +284,7 @@ void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool
         if (step.flag) break;
     }
     if (!pieces.empty()) Malformed("a holder sent less than it was asked for");
-    window.reset();  // before the holder may free its memory
+    window.reset();  // closes the mappings that are not cached, before the holder may free its memory
     channel_.Send(Message(Message::kDone), patience_ms_);
     while (step.kind != Message::kVerdict) step = receive();
     TakeCodes(step, pulls);
