@@ -116,7 +116,7 @@ async def mirror(scope, receive, send):
     await send({"type": "http.response.body", "body": text})
     if scope["query_string"] == b"afterwards":
         asyncio.get_running_loop().call_later(0.01, mark, "hung up")
-        raise RuntimeError("uvicorn closes the connection for this")
+        raise RuntimeError("this must not affect the next request")
 
 
 def demanding():

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from yr._service import frames
+from yr._service import disconnects, frames
 
 FAILED = [b"500\ncontent-type\ntext/plain; charset=utf-8\ncontent-length\n21", b"Internal Server Error", b""]
 SIZED = b"200\ncontent-length\n2"
@@ -88,3 +88,24 @@ def test_a_slow_client_holds_the_application_back_until_it_leaves() -> None:
 
     asyncio.run(main())
     assert seen == [("/a b", [(b"x-empty", b"")], {"model": 1}, b"hi"), {"type": "http.disconnect"}]
+
+
+def test_a_stream_that_never_yields_notices_a_broken_connection() -> None:
+    async def main() -> None:
+        connected, noticed = asyncio.Event(), []
+
+        async def app(scope: Any, receive: Any, send: Any, *_: bytes) -> None:
+            await connected.wait()
+            await send(start())
+            writer.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
+            await send(body(b"a", True))
+            await send(body(b"b", True))
+            noticed.append(disconnects.is_disconnected(send))
+
+        connection, _, writer = await call(app)
+        connected.set()
+        await asyncio.wait(connection.tasks)
+        writer.close()
+        assert noticed == [True]
+
+    asyncio.run(main())

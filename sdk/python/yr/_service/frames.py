@@ -201,7 +201,9 @@ class Exchange:
             if self._remaining < 0 or (last and self._remaining):
                 raise RuntimeError("the size of the response differs from its Content-Length")
             last = not self._remaining
-        if connection.exchange is self and not connection.transport.is_closing():
+        if connection.exchange is self and connection.transport.is_closing():
+            self.disconnect()  # a stream that never yields to the loop would keep connection_lost from running
+        elif connection.exchange is self:
             size = _size(len(body)) if body else b""
             connection.transport.write(b"".join((self._head, size, body, _END if last else b"")))
             self._head = b""
