@@ -20,7 +20,8 @@ pytestmark = pytest.mark.long
 
 PLUGIN = "yr._pytest_plugin"  # an installed yr registers it with pytest
 GUIDES = ["process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
-OTHER_SYSTEMS = re.compile(r"^(import|from) (ray|celery|modal|temporalio|multinode)\b", re.M)
+# Programs with these imports need another system, its client or an image.
+OTHER_SYSTEMS = re.compile(r"^(import|from) (ray|celery|modal|temporalio|multinode|yr_sandbox)\b", re.M)
 
 
 def blocks(page: Path, language: str) -> list[str]:
