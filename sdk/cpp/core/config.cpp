@@ -161,7 +161,9 @@ void Config::FillDefaults() {
     Default(token, Env("YR_JWT_TOKEN"));
     Default(access_key, Env("DATASYSTEM_ACCESS_KEY"));
     Default(secret_key, Env("DATASYSTEM_SECRET_KEY"));
-    if (auto text = Env("YR_PRIORITY"); !text.empty()) priority = Setting{"YR_PRIORITY", text}.Integer();
+    if (const std::string text{Env("YR_PRIORITY")}; !text.empty()) {
+        priority = Setting(yr_setting{"YR_PRIORITY", text.c_str()}).Integer(-10, 10);
+    }
     if (role == kDriver) Default(job, "job-" + Hex(RandomBytes(4)));
 }
 
