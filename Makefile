@@ -145,6 +145,7 @@ RELEASE = build/releases/$(shell git rev-parse --short=7 $(REF))
 .PHONY: bench-against
 bench-against: build ## the workloads of bench on this checkout and on another commit, in turns (REF=d82a33a; ARGS as for bench)
 	$(MAKE) -s $(RELEASE)/build/yr
+	cp sdk/python/yr/_bench/*.py $(RELEASE)/sdk/python/yr/_bench/ # both sides run today's workloads
 	PYTHONPATH=$(CURDIR)/sdk/python YR_BINARY=$(CURDIR)/build/yr $(PYTHON) bench/peers/compare.py --against $(CURDIR)/$(RELEASE) $(ARGS)
 
 .PHONY: bench-keys
@@ -162,6 +163,10 @@ bench-backup: build ## backup and restore, beside a plain copy with fsync (ARGS=
 .PHONY: bench-room
 bench-room: build ## the wait for room that an idle worker of another kind holds, beside an empty node (ARGS=5 rounds)
 	PYTHONPATH=sdk/python $(PYTHON) bench/room.py $(ARGS)
+
+.PHONY: bench-sharing
+bench-sharing: build ## two programs, a service beside a batch, and the cost of waiting calls (ARGS=3 rounds)
+	PYTHONPATH=sdk/python $(PYTHON) bench/sharing.py $(ARGS)
 
 .PHONY: bench-streams
 bench-streams: build ## streams beside NATS

@@ -300,6 +300,21 @@ def create_many(target: Target, size: Size) -> Iterator[Round]:
         yield {"rate": count / elapsed}
 
 
+def create_after_calls(target: Target, size: Size) -> Iterator[Round]:
+    """20 instances right after 60 000 short calls, whose idle workers may hold the node's resources."""
+    call, calls = target.function(bodies.small, 0.5), size.of(60_000)
+    while True:
+        began = time.perf_counter()
+        target.get([call() for _ in range(calls)])
+        called = time.perf_counter()
+        handles = [target.instance(bodies.Echo) for _ in range(20)]
+        target.get([target.method(handle, "ping")() for handle in handles])
+        elapsed = time.perf_counter() - called
+        for handle in handles:
+            target.retire(handle)
+        yield {"instances": len(handles) / elapsed, "calls": calls / (called - began)}
+
+
 def start(target: Target, size: Size) -> Iterator[Round]:
     """A node from nothing to ready, and a fresh program from its first line to its first value."""
     while True:
@@ -416,6 +431,13 @@ WORKLOADS = (
         "one instance",
     ),
     Workload("create-many", WIDE, create_many, (_rate(at_least(100), "", 5),), "100 instances at once"),
+    Workload(
+        "create-after-calls",
+        32,
+        create_after_calls,
+        tuple(Figure(key, key, "/s", higher_is_better=True) for key in ("instances", "calls")),
+        "20 instances after 60 000 calls",
+    ),
     Workload(
         "start",
         None,
