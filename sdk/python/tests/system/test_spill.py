@@ -47,12 +47,12 @@ def node(binary, tmp_path, monkeypatch):
     """A function that starts a node with little memory and a disk, and connects to it."""
     started = []
 
-    def start(*settings):
+    def start(*settings, spill=("values.ds_worker.spill=true",)):
         command = [binary, "start", "--master", "-o", "json", "-s", "values.function_master.global_scheduler_port=0"]
         command += ["-s", "values.function_proxy.grpc_listen_port=0"]
         command += ["--log-dir-prefix", tmp_path, "--cpu_num", "16000", "--memory_num", "32000"]
         command += ["-s", 'values.host_ip="127.0.0.1"']
-        for setting in (f"values.shared_memory_num={MEMORY}", "values.ds_worker.spill=true", *settings):
+        for setting in (f"values.shared_memory_num={MEMORY}", *spill, *settings):
             command += ["-s", setting]
         done = subprocess.run(command, capture_output=True, text=True, timeout=30)
         assert done.returncode == 0, done.stderr
@@ -212,3 +212,25 @@ def test_a_daemon_that_is_killed_finds_them_again(node):
     for k, box in enumerate(boxes, 500):
         assert (yr.get(yr.get(box, TIMEOUT)["ref"], TIMEOUT) == k).all()
     check(more, 1000)
+
+
+def test_a_shuffle_of_ten_times_the_store_needs_no_setting(node, tmp_path):
+    if subprocess.check_output(["stat", "-f", "-c", "%T", tmp_path], text=True).strip() == "tmpfs":
+        pytest.skip("a node does not spill to memory by default")
+    node(spill=())
+    parts = 10 * MEMORY // 8  # each mapper and each reducer has 8 MiB
+    length = 8 * ITEMS // parts
+    four_at_once = yr.InvokeOptions(cpu=4000)  # the data of running calls cannot be spilled
+
+    @yr.invoke(return_nums=parts, invoke_options=four_at_once)
+    def split(mapper):
+        return tuple(np.full(length, mapper * reducer) for reducer in range(parts))
+
+    @yr.invoke(invoke_options=four_at_once)
+    def merge(*blocks):
+        return sum(int(block.sum()) for block in blocks)
+
+    rows = [split.invoke(mapper) for mapper in range(parts)]
+    sums = [merge.invoke(*column) for column in zip(*rows)]
+    del rows
+    assert yr.get(sums, 2 * TIMEOUT) == [length * sum(range(parts)) * reducer for reducer in range(parts)]
