@@ -61,6 +61,7 @@ demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
 test: build sdks ## the everyday tests: Go, Python, C++, Java, clusters, the dashboard, the examples (ONLY="go python" JOBS=1)
 	@scripts/setup.sh multinode
 	@scripts/setup.sh browser
+	@scripts/setup.sh containers
 	@$(TEST)
 
 .PHONY: test-long
@@ -68,6 +69,7 @@ test-long: build sdks ## what `make test` leaves out: the race detector, sanitiz
 	@scripts/setup.sh browser
 	@scripts/setup.sh frameworks
 	@scripts/setup.sh pythons 3.9 3.14
+	@scripts/setup.sh containers
 	@$(TEST) --long
 
 .PHONY: test-pythons
@@ -84,6 +86,17 @@ test-packages: build sdks ## as root: the deb under systemd in a clean Debian, t
 test-kubernetes: build ## as root, with cgroup v1: the Helm chart under load on a real Kubernetes, in private namespaces
 	@scripts/setup.sh kubernetes
 	test/kubernetes/run.sh $(PYTHON) -m pytest -v -x --timeout 900 test/kubernetes
+
+.PHONY: test-containers
+test-containers: build ## as root: limits, images, isolation and sandboxes, under runc and gVisor
+	@scripts/setup.sh containers
+	YR_LONG=1 test/containers/run.sh $(PYTHON) -m pytest -q test/containers
+
+.PHONY: test-cgroup2
+test-cgroup2: build ## limits and containers on cgroup v2, in qemu with Debian's kernel (ACCEL=kvm; ONLY selects tests)
+	@scripts/setup.sh containers
+	@scripts/setup.sh qemu
+	test/containers/qemu.sh -k '$(or $(ONLY),limit or own_session or outbound or exhaustion and runc)'
 
 .PHONY: test-ray
 test-ray: build ## jobs submitted by Ray's own client, which it installs
@@ -162,6 +175,11 @@ bench-backup: build ## backup and restore, beside a plain copy with fsync (ARGS=
 .PHONY: bench-room
 bench-room: build ## the wait for room that an idle worker of another kind holds, beside an empty node (ARGS=5 rounds)
 	PYTHONPATH=sdk/python $(PYTHON) bench/room.py $(ARGS)
+
+.PHONY: bench-containers
+bench-containers: build ## as root: a sandbox's start beside `runc run`, its idle memory, and workers with and without containers and cgroups
+	@scripts/setup.sh containers
+	test/containers/run.sh $(PYTHON) bench/containers.py
 
 .PHONY: bench-streams
 bench-streams: build ## streams beside NATS

@@ -106,6 +106,9 @@ type Options struct {
 	Tokens        *tokens.Store    // of tenants; nil: there are none
 	Quotas        *quota.Ledger    // likewise
 
+	Limiter        Limiter // nil: workers have no limits
+	IsolateTenants bool    // sessions with a tenant's token are not trusted
+
 	Grace       time.Duration // 0: DefaultGrace
 	MaxPriority int           // 0: priorities mean nothing
 	Preemption  bool          // see route.Options
@@ -123,6 +126,7 @@ type Agent struct {
 	router   *route.Router
 	launched *tenantLauncher
 	sessions sessionFiles
+	prefixes *prefixes   // nil unless tenants are isolated
 	lines    *line.Lines // of drivers on other machines
 	started  time.Time
 	end      context.CancelFunc // of what Open began in the background; nil: nothing
@@ -162,7 +166,14 @@ func New(opt Options) *Agent {
 	if opt.Functions != nil {
 		registered = opt.Functions
 	}
+	var owners route.Prefixes
+	if opt.IsolateTenants {
+		a.prefixes = &prefixes{tag: tag, log: opt.Log}
+		a.prefixes.others, _ = cluster.(*others)
+		owners = a.prefixes
+	}
 	a.router = route.New(route.Options{
+		Prefixes:  owners,
 		Functions: registered, Measures: opt.Measures, Tracer: opt.Tracer, Quotas: opt.Quotas,
 		Keeper:  kept,
 		Records: ofTenant,
@@ -183,6 +194,9 @@ func (a *Agent) Open(ctx context.Context) error {
 	if err := a.sessions.open(a.opt.RunDir); err != nil {
 		return err
 	}
+	if a.prefixes != nil {
+		a.prefixes.load(a.opt.RunDir)
+	}
 	survivors := a.opt.Launcher.Survivors()
 	if a.opt.Restarted {
 		for _, s := range survivors {
@@ -195,8 +209,7 @@ func (a *Agent) Open(ctx context.Context) error {
 	if err := a.router.Open(ctx); err != nil {
 		return err
 	}
-	a.wg.Add(1)
-	go a.accept()
+	a.wg.Go(func() { a.accept(a.opt.Listener, func(c *session.Conn) { a.host(c, origin{}) }) })
 	if a.opt.Records != nil && !a.opt.Restarted {
 		life, end := context.WithCancel(context.Background())
 		a.end = end
@@ -245,10 +258,9 @@ func (a *Agent) sign(text string) string {
 	return hex.EncodeToString(m.Sum(nil)[:16])
 }
 
-func (a *Agent) accept() {
-	defer a.wg.Done()
+func (a *Agent) accept(l net.Listener, host func(*session.Conn)) {
 	for {
-		nc, err := a.opt.Listener.Accept()
+		nc, err := l.Accept()
 		if err != nil {
 			a.mu.Lock()
 			closed := a.closed
@@ -266,7 +278,7 @@ func (a *Agent) accept() {
 			_ = nc.Close()
 			continue
 		}
-		a.host(c, nil)
+		host(c)
 	}
 }
 
@@ -287,7 +299,7 @@ func (a *Agent) AcceptAs(conn net.Conn, grant *tokens.Grant) {
 		if err != nil {
 			a.opt.Log.Debug().Err(err).Msg("a line was not opened")
 		} else if fresh != nil {
-			a.host(session.Remote(fresh), grant)
+			a.host(session.Remote(fresh), origin{grant: grant})
 		}
 	})
 }
@@ -296,7 +308,7 @@ func (a *Agent) AcceptAs(conn net.Conn, grant *tokens.Grant) {
 // it makes the agent a Node of yr/sdk/go/session.
 func (a *Agent) Connect(context.Context) (io.ReadWriteCloser, error) {
 	ours, theirs := session.Pipe()
-	a.host(session.Within(ours), nil)
+	a.host(session.Within(ours), origin{})
 	return theirs, nil
 }
 
@@ -311,19 +323,31 @@ func (a *Agent) Map(_ context.Context, m *wirepb.MapRequest) (int, error) {
 	return fd, yr.Wrap("map", yr.Internal, err)
 }
 
+// origin is what is known of a connection before its first frame. All fields may be nil.
+type origin struct {
+	grant     *tokens.Grant
+	container *launch.Confinement
+	closed    func() // is called when the connection has ended
+}
+
 // host serves a connection until it ends.
-func (a *Agent) host(c *session.Conn, grant *tokens.Grant) {
+func (a *Agent) host(c *session.Conn, from origin) {
+	if from.closed == nil {
+		from.closed = func() {}
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
 		c.Close()
+		from.closed()
 		return
 	}
 	a.conns[c] = struct{}{}
 	full := len(a.conns) > a.opt.MaxSessions
 	a.wg.Go(func() {
+		defer from.closed()
 		dawdler := time.AfterFunc(a.opt.HelloTimeout, c.Close)
-		a.serve(c, grant, full, func() { dawdler.Stop() })
+		a.serve(c, from, full, func() { dawdler.Stop() })
 		c.Wait()
 		dawdler.Stop()
 		a.mu.Lock()
@@ -340,7 +364,8 @@ func (a *Agent) refuse(c *session.Conn, err error) {
 
 // serve takes one connection from its first frame to its end. A node that is full
 // reads that frame too: a peer that is cut off while it writes would miss the reason.
-func (a *Agent) serve(c *session.Conn, grant *tokens.Grant, full bool, opened func()) {
+func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
+	grant := from.grant
 	h, body, fd, err := c.ReadFirst()
 	if err != nil {
 		closeFD(fd)
@@ -352,7 +377,9 @@ func (a *Agent) serve(c *session.Conn, grant *tokens.Grant, full bool, opened fu
 		return
 	}
 	pid := 0
-	if c.Local() {
+	if from.container != nil {
+		pid, err = admitContained(c, h.Type, from.container)
+	} else if c.Local() {
 		pid, err = a.admit(c)
 	}
 	if err == nil && full {
@@ -365,7 +392,7 @@ func (a *Agent) serve(c *session.Conn, grant *tokens.Grant, full bool, opened fu
 	}
 	if h.Type == wire.Map && c.Local() {
 		closeFD(fd)
-		a.mapSegment(c, body)
+		a.mapSegment(c, body, pid)
 		return
 	}
 	if h.Type == wire.Devices && c.Local() && a.opt.DeviceObjects != nil {
@@ -379,7 +406,9 @@ func (a *Agent) serve(c *session.Conn, grant *tokens.Grant, full bool, opened fu
 		return
 	}
 	version, hello, err := wire.DecodeHello(body)
-	if err == nil {
+	if err == nil && from.container != nil {
+		err = bindContained(hello, from.container)
+	} else if err == nil {
 		grant, err = a.bind(hello, grant)
 	}
 	if err == nil {
@@ -398,7 +427,14 @@ func (a *Agent) serve(c *session.Conn, grant *tokens.Grant, full bool, opened fu
 	}
 	a.awaitFunction(hello.GetFunction())
 	opened()
-	s, err := a.router.Join(route.Peer{Conn: c, Version: version, PID: pid, Page: fd, ChecksKeys: len(a.opt.Access.Keys) > 0, TLS: a.opt.TLS}, hello)
+	p := route.Peer{Conn: c, Version: version, PID: pid, Page: fd, ChecksKeys: len(a.opt.Access.Keys) > 0, TLS: a.opt.TLS, Limits: a.opt.Limiter != nil}
+	if from.container != nil || grant != nil && a.opt.IsolateTenants {
+		p.Tenant, p.Confinement = yr.Tenant(hello.GetTenant()), from.container
+	}
+	if id := hello.GetWorkerId(); p.Limits && len(id) == yr.IDLen {
+		a.opt.Limiter.AwaitLimits(yr.ID(id))
+	}
+	s, err := a.router.Join(p, hello)
 	if err != nil {
 		a.refuse(c, err)
 		return
@@ -472,7 +508,7 @@ func (a *Agent) receive(h *wirepb.Hello) error {
 }
 
 // mapSegment answers a MAP frame with a descriptor.
-func (a *Agent) mapSegment(c *session.Conn, body []byte) {
+func (a *Agent) mapSegment(c *session.Conn, body []byte, pid int) {
 	defer c.Close()
 	m := &wirepb.MapRequest{}
 	err := wire.DecodeMessage(wire.Map, body, m)
@@ -486,6 +522,9 @@ func (a *Agent) mapSegment(c *session.Conn, body []byte) {
 		return
 	}
 	defer f.Close()
+	if m.GetWritable() {
+		a.chargeToNode(f, pid)
+	}
 	if err := c.SendDescriptor(answer, int(f.Fd())); err != nil {
 		a.opt.Log.Debug().Err(err).Msg("a segment's descriptor was not taken")
 	}

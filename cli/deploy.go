@@ -19,6 +19,7 @@ import (
 
 // DeployOptions say all that a function is: what is zero has the cluster's default, also in an update.
 type DeployOptions struct {
+	Image   string
 	Entry   string // FILE.py:OBJECT, MODULE:OBJECT, FILE.jar:CLASS::METHOD, or the path of a program
 	Runtime string // empty: as the entry says
 	Name    string // empty: that of the module
@@ -250,8 +251,8 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Des
 	return client.Description{
 		"kind": yr.KindService, "runtime": cmp.Or(opt.Runtime, e.runtime), "handler": e.handler, "description": opt.Description,
 		"storageType": "working_dir", "codePath": uri, "pip": append([]string{}, pip...), "environment": env,
-		"hosts": append([]string{}, opt.Hosts...),
-		"cpu":   opt.CPU, "memory": opt.Memory, "customResources": resources,
+		"hosts": append([]string{}, opt.Hosts...), "image": opt.Image,
+		"cpu": opt.CPU, "memory": opt.Memory, "customResources": resources,
 		"minInstance": opt.Instances.Min, "maxInstance": opt.Instances.Max, "concurrentNum": opt.Concurrency,
 		"timeout": opt.Timeout, "idleTime": opt.IdleTime,
 		"queueTimeout": opt.QueueTimeout, "queueLength": opt.QueueLength, "affinity": opt.Affinity,

@@ -71,6 +71,7 @@ func (a *app) jobSubmit() *cobra.Command {
 	flags.SetInterspersed(false) // options behind the command are its own
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "a `folder` or zip to upload and run in, or the URI of a package")
 	codeFlags(flags, &opt.Code)
+	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`, which has python3")
 	envFlag(c, &opt.Env, "a variable of the job's environment")
 	flags.StringVar(&opt.ID, "id", "", "the job's `ID` (default: app- and a UUID)")
 	flags.StringVar((*string)(&opt.Tenant), "tenant", "", "the `tenant` whose job it is")

@@ -19,6 +19,7 @@ import (
 	"yr/cli/dsbench"
 	"yr/pkg/discovery"
 	"yr/pkg/yr"
+	"yr/workloads/sandboxes/guest"
 )
 
 // Exit statuses.
@@ -48,6 +49,9 @@ type app struct {
 
 // Main runs the program that name stands for and returns its exit status.
 func Main(name string, args []string, version string) int {
+	if name == yr.SandboxProgram {
+		return report(guest.Main(args))
+	}
 	if s := serviceOf(name); s != nil {
 		return s.Serve(args, version, &cli.Output{Out: os.Stdout, Err: os.Stderr})
 	}

@@ -35,8 +35,8 @@ func (y *yrcliApp) createSandbox() *cobra.Command {
 	flags.StringVar(&w.Runtime, "runtime", "", "its Python, such as `python3.12` (default: the node's)")
 	flags.StringArrayVar(&w.Ports, "port", nil, "a `[PROTOCOL:]PORT` that others reach at the node's address; may be repeated")
 	flags.Int32Var(&w.CreateTimeout, "create-timeout-seconds", 60, "wait so many `seconds` for room")
-	flags.StringVar(&w.Image, "image", "", "is refused: an `image` needs a container")
-	flags.StringVar(&w.Image, "rootfs", "", "is refused: a root `directory` needs a container")
+	flags.StringVar(&w.Image, "image", "", "run it in a container of this `image`")
+	flags.StringVar(&w.Image, "rootfs", "", "the same as --image, for an `image`")
 	upstream := flags.String("upstream", "", "is refused: a tunnel to this `address` needs a gateway")
 	flags.Int("proxy-port", 8766, "has no effect: the `port` of that tunnel")
 	return y.connected(c, func(ctx context.Context, u yrcli.User) error {

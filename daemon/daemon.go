@@ -56,6 +56,10 @@ type Daemon struct {
 	child Parent // of host
 	born  time.Time
 
+	hasCgroups  bool
+	gateway     *gateway.Gateway
+	gatewayOpen chan struct{} // closed when gateway serves
+
 	identity   string // of the data directory
 	membership membershipFile
 	waiting    startWait
@@ -108,7 +112,7 @@ func New(o Options) *Daemon {
 	if o.Notify == nil {
 		o.Notify = func(string) {}
 	}
-	d := &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), failed: make(chan struct{})}
+	d := &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), gatewayOpen: make(chan struct{}), failed: make(chan struct{})}
 	d.membership = membershipFile{plan: o.Plan}
 	d.waiting = startWait{plan: o.Plan, notify: o.Notify}
 	d.binder = binder{plan: o.Plan, child: d.child, warn: d.warn, onClose: func(c closer) { d.closers = append(d.closers, c) }}
@@ -213,7 +217,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		s.StoreCapacity = store.DefaultCapacity(uint64(s.Resources[yr.Memory].Float()))
 	}
 	objects := store.New(store.Options{
-		Capacity: s.StoreCapacity, Keep: d.child.Keep, Drop: d.drop, Log: logs.For("ds_worker"),
+		Capacity: s.StoreCapacity, Private: s.Containers.IsolateTenants, Keep: d.child.Keep, Drop: d.drop, Log: logs.For("ds_worker"),
 	})
 	if err := d.open(ctx, "store", objects); err != nil {
 		return err
@@ -237,7 +241,12 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		return err
 	}
 	measures := telemetry.NewMeasures(time.Now)
+	var limiter agent.Limiter
+	if d.hasCgroups {
+		limiter, _ = launcher.(agent.Limiter)
+	}
 	d.agent = agent.New(agent.Options{
+		Limiter: limiter, IsolateTenants: s.Containers.IsolateTenants,
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir),
@@ -314,6 +323,8 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err := d.open(ctx, "gateway", front); err != nil {
 		return err
 	}
+	d.gateway = front
+	close(d.gatewayOpen)
 	if virtual != nil { // closed before the gateway too, and after the services that call them
 		if err := d.open(ctx, "actors", virtual); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"yr/agent/launch/program"
 	"yr/agent/launch/pyenv"
 	"yr/agent/launch/python"
+	"yr/agent/launch/sandbox"
 	"yr/pkg/config"
 )
 
@@ -23,6 +24,7 @@ func languages(s *config.Settings, pythonSDK string) []language.Language {
 		}),
 		cpp.New(cpp.Options{}),
 		java.New(java.Options{CacheDir: filepath.Join(s.DataDir, "java")}),
+		sandbox.Sandbox{Binary: binary},
 		program.New("program"),
 		program.New("go"),
 	}

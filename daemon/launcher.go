@@ -45,6 +45,9 @@ func (d *Daemon) newLauncher(o launch.Options) (_ Launcher, err error) {
 		if sdk, err = pythonsdk.Extract(filepath.Join(s.DataDir, "sdk")); err != nil {
 			return nil, yr.Wrap("unpack the Python SDK", yr.DiskFailed, err)
 		}
+		if err := d.openContainment(&o); err != nil {
+			return nil, err
+		}
 	}
 	o.Languages = languages(s, sdk)
 	return launch.New(o), nil

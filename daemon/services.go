@@ -14,7 +14,7 @@ func (d *Daemon) newServices(logs *telemetry.Logs, registered *functions.Registr
 	}
 	tunnels := d.network("apps")
 	return services.New(services.Options{
-		Member: d.owner, Owners: d.network("owners"), Workers: d.workers,
+		Member: d.owner, Owners: d.network("owners"), Workers: d.workers, AllContained: d.plan.Settings.Containers.IsolateTenants,
 		Registry: registered, Records: d.records, Scale: scheduler.Scale,
 		Tunnels: tunnels.Listener, Dial: tunnels.Dial, Tracer: d.tracer, Log: logs.For("frontend"),
 	})

@@ -143,6 +143,7 @@ type Cluster = api.Cluster
 
 // Gateway serves the front doors.
 type Gateway struct {
+	handler  http.Handler // all routes, behind authentication
 	options  Options
 	fan      *fanout.Fan
 	clients  *Clients // of the front doors
@@ -183,6 +184,7 @@ func (g *Gateway) Open(context.Context) error {
 	g.mux = g.routes()
 	g.openActors(life, g.mux)
 	routes := g.withTrace(g.frontend.Wrap(g.withTenantLists(jsonErrors(g.mux))))
+	g.handler = routes
 	if o.Unix != nil {
 		local := http.NewServeMux()
 		local.Handle("/", g.withPeer(routes))
@@ -298,7 +300,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	packagesapi.Register(mux, o.Packages, o.Records)
 	jobsapi.Register(mux, o.Submitted)
 	if o.Services != nil { // else the node runs nobody's code
-		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances}.Register(mux)
+		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances, Secret: o.Token}.Register(mux)
 	}
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
@@ -357,11 +359,12 @@ func (g *Gateway) serveOnly(life context.Context, l net.Listener, h http.Handler
 	})
 }
 
-// withBodyLimit bounds what a request brings. Calls, tasks, actors and packages have larger limits of their own.
+// withBodyLimit bounds what a request brings. Calls, tasks, actors, sandboxes and packages have larger limits of their own.
 func withBodyLimit(next http.Handler) http.Handler {
 	limited := http.MaxBytesHandler(next, maxBodyBytes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if frontend.IsCall(r) || forTasks(r) || forActors(r) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
+		sandboxes.Normalize(r)
+		if frontend.IsCall(r) || forTasks(r) || forActors(r) || strings.HasPrefix(r.URL.Path, sandboxes.DirectPrefix) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
 			next.ServeHTTP(w, r)
 			return
 		}

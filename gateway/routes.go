@@ -10,12 +10,14 @@ import (
 	"yr/gateway/iam"
 	"yr/gateway/logs"
 	"yr/gateway/openapi"
+	"yr/gateway/sandboxes"
 	"yr/gateway/scheduler"
 	"yr/pkg/audit"
 	"yr/pkg/packages"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/workloads/actors/workers"
+	contained "yr/workloads/sandboxes"
 	"yr/workloads/services/results"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
@@ -282,8 +284,32 @@ func actorRows() []rule {
 
 func sandboxRows() []rule {
 	const one, command = httpapi.SandboxesPath + "/{id}", httpapi.SandboxesPath + "/{id}/commands/{n}"
-	bySandbox := scope{byID.name, func(g *Gateway, r tenantRequest) error { return g.checkOwner(r, "ID", r.wildcard()) }}
-	return []rule{
+	bySandbox := scope{byID.name, func(g *Gateway, r tenantRequest) error {
+		if contained.IsID(r.wildcard()) { // a name within the tenant
+			return nil
+		}
+		return g.checkOwner(r, "ID", r.wildcard())
+	}}
+	var passedOn []rule
+	for _, pattern := range sandboxes.GuestPatterns {
+		passedOn = append(passedOn, row(pattern, develop, filtered, "Run an action in a sandbox, or transfer a file.").unaudited().returns(openapi.Any))
+	}
+	for _, method := range sandboxes.PortMethods {
+		passedOn = append(passedOn, row(method+" "+sandboxes.PortPattern, call, filtered, "Reach a published port of a sandbox.").unaudited().returns(openapi.Any))
+	}
+	envelope := httpapi.SandboxEnvelope{}
+	return append(passedOn,
+		row("GET "+sandboxes.TerminalPath, develop, filtered, "Open a terminal in a sandbox, as a WebSocket.").query("instance command rows cols").returns(openapi.Any),
+		row("GET "+sandboxes.WatchPath, develop, filtered, "Wait for commands in sandboxes, as a WebSocket.").returns(openapi.Any),
+		row("POST "+one+"/invoke", develop, filtered, "Run an action in a sandbox.").unaudited().takes(object{}).returns(envelope),
+		row("POST "+one+"/pause", develop, filtered, "Store a sandbox's files, and end its processes.").takes(object{}).returns(envelope),
+		row("POST "+one+"/resume", develop, filtered, "Start a paused sandbox.").returns(envelope),
+		row("POST "+one+"/snapshots", develop, filtered, "Take a snapshot of a sandbox's files.").takes(object{}).returns(envelope),
+		row("POST "+one+"/reload", develop, filtered, "Not offered.").returns(envelope),
+		row("PUT "+one+"/network", develop, filtered, "Not offered.").returns(envelope),
+		row("GET "+httpapi.SnapshotsPath, view, filtered, "List snapshots of sandboxes.").query("name pageToken pageSize").returns(envelope),
+		row("GET "+httpapi.SnapshotsPath+"/{id}", view, filtered, "Show a snapshot.").returns(envelope),
+		row("DELETE "+httpapi.SnapshotsPath+"/{id}", develop, filtered, "Delete a snapshot.").returns(envelope),
 		row("POST "+httpapi.SandboxesPath, develop, filtered, "Create a sandbox.").takes(httpapi.SandboxSpec{}).returns(httpapi.SandboxEnvelope{}),
 		row("GET "+httpapi.SandboxesPath, view, filtered, "List sandboxes.").query("namespace").returns(httpapi.Page[yr.InstanceView]{}),
 		row("GET "+one, view, filtered, "Show a sandbox.").returns(yr.InstanceView{}),
@@ -291,7 +317,7 @@ func sandboxRows() []rule {
 		row("POST "+one+"/commands", develop, filtered, "Start a command, for yrcli exec.").takes(httpapi.SandboxCommand{}).returns(httpapi.CommandRef{}),
 		row("POST "+command+"/input", develop, bySandbox, "Send input to a command.").unaudited().takes(httpapi.CommandInput{}).returns(0),
 		row("POST "+command+"/output", develop, bySandbox, "Fetch a command's output.").unaudited().returns(httpapi.CommandOutput{}),
-	}
+	)
 }
 
 // schedulerRows are the routes of openYuanrong's function master.

@@ -36,6 +36,10 @@ func (g *Gateway) serveTenant(w http.ResponseWriter, r *http.Request, token stri
 		g.serveAnonymous(w, r, err, next)
 		return
 	}
+	g.serveGrant(w, r, grant, next)
+}
+
+func (g *Gateway) serveGrant(w http.ResponseWriter, r *http.Request, grant *tokens.Grant, next http.Handler) {
 	ctx, cancel := context.WithCancel(httpapi.WithCaller(r.Context(), &grant.Token))
 	defer cancel()
 	defer context.AfterFunc(grant.Life, cancel)()

@@ -10,6 +10,8 @@
 #     libraries in ~/.m2; conda-forge's GCC 8 and glibc 2.17, into build/tools
 #   - with `scripts/setup.sh pythons VERSION...`: conda-forge's Pythons, into build/tools
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
+#   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns and busybox; the sandbox client, into build
+#   - with `scripts/setup.sh qemu`: Debian's qemu; the files of its kernel, into build
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh packages`: nfpm, into build/tools; with `image`: Debian's mmdebstrap and umoci; with
@@ -59,6 +61,7 @@ nfpm=v2.48.0
 playwright=1.66.1
 ray=2.61.0
 model=sentence-transformers/all-MiniLM-L6-v2
+sandbox_client=0.10.3
 vegeta=v12.13.0
 protoc_gen_go=v1.36.12
 protoc_gen_go_grpc=v1.6.2
@@ -191,6 +194,19 @@ case ${1:-} in
     need "${cpp[@]}" "${java[@]}"
     portable_compiler
     ;;
+  containers)
+    [ "$(id -u)" != 0 ] || need runc:runc runsc:runsc slirp4netns:slirp4netns /bin/busybox:busybox-static
+    [ -d "build/sandbox-client/openyuanrong_sandbox-$sandbox_client.dist-info" ] ||
+      .venv/bin/python -m pip install -q --disable-pip-version-check --upgrade --target build/sandbox-client "openyuanrong-sandbox==$sandbox_client"
+    ;;
+  qemu)
+    need qemu-system-x86_64:qemu-system-x86 /usr/share/doc/busybox-static/copyright:busybox-static
+    if [ ! -d build/kernel/boot ]; then
+      say "unpacking Debian's kernel into build/kernel"
+      mkdir -p build/kernel
+      (cd build/kernel && apt-get download -qq "$(apt-cache depends linux-image-amd64 | awk '/Depends/ {print $2}')" && dpkg -x ./*.deb . && rm ./*.deb)
+    fi
+    ;;
   pythons) pythons "${@:2}" ;;
   redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
   multinode | frameworks)
@@ -277,5 +293,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|redis|lint|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|containers|qemu|redis|lint|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|http|generate]" ;;
 esac

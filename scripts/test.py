@@ -59,6 +59,13 @@ def pytest(name: str, *arguments: str) -> Step:
     return Step(name, command, read_pytest)
 
 
+def containers(name: str, *arguments: str) -> list[Step]:
+    """Returns a step of test/containers, if this machine lets nodes run containers without further set-up."""
+    usable = os.geteuid() == 0 and (os.access("/sys/fs/cgroup/pids", os.W_OK) or "YR_TEST_CGROUP" in os.environ)
+    command = ["test/containers/run.sh", *pytest(name, "test/containers", *arguments).command]
+    return [Step(name, command, read_pytest)] if usable else []
+
+
 def go_packages() -> list[str]:
     """Returns the Go packages outside test/ that have tests."""
     template = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"
@@ -82,6 +89,7 @@ def daily_steps(packages: Sequence[str]) -> list[Step]:
         pytest("java", "test/java"),
         pytest("languages", "test/languages"),
         pytest("devices", "test/devices"),
+        *containers("containers"),
         pytest("examples", "examples/python"),
     ]
 
@@ -106,6 +114,7 @@ def long_steps(packages: Sequence[str]) -> list[Step]:
         go_test("race-virtual", "-race", "-short", "-cpu=1", "-parallel=2", *virtual, "./test/sim/..."),
         go_test("faults", "-tags=long", "-run=^TestLong", "./test/..."),
         pytest("python-long", "-m", "long", "--ignore=test/installs"),
+        *containers("containers-long", "-m", "long"),
         pytest("installs", "-m", "long", "test/installs"),
         Step("sanitizers", ["scripts/cpp.sh", "sanitize"], read_gtest),
     ]

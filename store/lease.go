@@ -86,11 +86,8 @@ func (s *Store) segment(h *holder, size uint64) (*segment, error) {
 }
 
 func (s *Store) create(size uint64, purpose string) (*segment, error) {
-	number := s.last + 1
-	for number == 0 || s.segments[number] != nil {
-		number++ // numbers wrap around after 2^32 leases
-	}
-	g := &segment{number: number, generation: s.epoch, size: size, charge: size, purpose: purpose}
+	number, generation := s.nextName()
+	g := &segment{number: number, generation: generation, size: size, charge: size, purpose: purpose}
 	f, err := newMemfd(g.name(), size)
 	if err != nil {
 		if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) {
@@ -283,7 +280,7 @@ func (s *Store) settle(g *segment) {
 		if g.freed {
 			signal(s.kick)
 		}
-	case g.foreign || g.purpose != "" || g.charge < g.size || g.size > s.opt.WarmHigh:
+	case s.opt.Private || g.foreign || g.purpose != "" || g.charge < g.size || g.size > s.opt.WarmHigh:
 		s.doom(g)
 	default:
 		s.free = append(s.free, g)

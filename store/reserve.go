@@ -129,6 +129,10 @@ func (s *Store) Section(p yr.Place) (f *os.File, offset int64, err error) {
 // gap finds room in a segment of the daemon's, leasing one if need be; nil if
 // there is none.
 func (s *Store) gap(size uint64) (*segment, uint64, error) {
+	if s.opt.Private {
+		g, err := s.take([]uint64{roundUp(size, 64*kib)})
+		return g, 0, err
+	}
 	if size >= ownFrom {
 		g, err := s.take(wants(s.own, size, size))
 		return g, 0, err

@@ -29,6 +29,9 @@ type Options struct {
 	// small store.
 	WarmLow, WarmHigh uint64
 
+	// Private keeps sessions from reading blobs that they were not sent; see private.go.
+	Private bool
+
 	// Keep hands a segment to the parent process, so that it survives this one,
 	// and Drop lets go of it. They are called with the store's lock held, Keep from
 	// Lease: they must return in microseconds and not call the store. Both may be nil.

@@ -20,7 +20,6 @@ func TestSandboxesWithYrcli(t *testing.T) {
 	yrcli := commandLine(t, func(args ...string) harness.Result { return shell(`"$@" ` + strings.Join(args, " ")) })
 	id := strings.Fields(yrcli("sandbox create --namespace shop --name box --port 8080", 0, `instance_id=\S+\nport 8080: http://`))[0]
 	id = strings.TrimPrefix(id, "instance_id=")
-	yrcli("sandbox create --image ubuntu", 1, "need a container")
 	yrcli("sandbox list --namespace shop", 0, id+" +shop +box")
 	yrcli("--user other exec "+id+" true", 1, "has no sandbox")
 

@@ -237,7 +237,7 @@ assert kv.get(["k"]) == [b"v"]
 func TestPromisesWithoutEffectWarn(t *testing.T) {
 	t.Parallel()
 	c := harness.New(t)
-	r := c.Yr("start", "--master", "--quota_config_file", "absent.json", "-s", `ds_worker.args.l2_cache_type="none"`)
+	r := c.Yr("start", "--master", "--quota_config_file", "absent.json", "-s", "values.limits.cgroups=false", "-s", `ds_worker.args.l2_cache_type="none"`)
 	require.Zero(t, r.Code, r)
 	c.Attach()
 	require.Contains(t, r.Err, "warning: function_master.args.quota_config_file has no effect")

@@ -129,6 +129,9 @@ type Call struct {
 	expiry expiry
 }
 
+// Dependencies returns the objects that the call waits for.
+func (c *Call) Dependencies() wire.IDs { return c.deps }
+
 // passedFlags are the flags of a CALL that a worker or a peer gets.
 const passedFlags = wire.ArgsBlob | wire.Direct | wire.Items
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/agent/launch"
 	"yr/pkg/yr"
 )
 
@@ -22,6 +23,9 @@ func (in *Instance) view() yr.InstanceView {
 		ID: in.id, Name: in.options.GetName(), Namespace: in.options.GetNamespace(), Class: in.class,
 		Job: in.job.ID, Tenant: in.job.Tenant, Node: in.table.loop.Node, State: in.state.String(), Detached: in.options.GetDetached(),
 		Resources: in.need.Floats(), Pending: in.queue.pending, Restarts: int(in.restarts), Since: in.since, Reason: in.reason,
+	}
+	if env, err := launch.ParseRuntimeEnv(in.options.GetRuntimeEnv()); err == nil {
+		v.Image = env.Image
 	}
 	if w := in.worker; w != nil {
 		id, pid, host := w.Identify()

@@ -43,7 +43,7 @@ func (t *Table) ResolveHello(h *wirepb.Hello) error {
 
 // runtimeEnvOf returns the code and the packages that a registered function needs on every node.
 func runtimeEnvOf(f *yr.Function) launch.RuntimeEnv {
-	return launch.RuntimeEnv{WorkingDir: f.Package, Packages: language.Packages{Pip: f.Pip}}
+	return launch.RuntimeEnv{Image: f.Image, WorkingDir: f.Package, Packages: language.Packages{Pip: f.Pip}}
 }
 
 // ResolveOptions merges the job's runtime_env, and the registered function that o names, into o.
@@ -76,6 +76,9 @@ func (t *Table) ResolveOptions(j *Job, o *wirepb.Options, c *Code) error {
 	}
 	if len(env) > 0 {
 		o.EnvVars = env
+	}
+	if want.Contained() && !t.peers.Standalone() {
+		requireRuntime(o, cmp.Or(want.Container, &yr.Container{}).Runtime)
 	}
 	o.RuntimeEnv = want.String()
 	return nil

@@ -20,6 +20,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
+	"yr/agent/launch/cgroup"
 	"yr/agent/launch/language"
 	"yr/agent/launch/memory"
 	"yr/pkg/config"
@@ -63,6 +64,10 @@ type Options struct {
 	Unpack func(ctx context.Context, uri, copyFor string) (string, error)
 	// Memory says how much real memory the node has left; nil: no worker is ended for lack of it.
 	Memory func() memory.Node
+
+	Cgroups    *cgroup.Tree // opened; nil: workers have no limits, and there are no containers
+	Limits     config.Limits
+	Containers Containers
 
 	// OnStarted is called once for each Start (before Close): with the pid, or with an *yr.Error.
 	// OnExit is called once for each worker that OnStarted gave a pid, or that was
@@ -157,6 +162,7 @@ func (l *Launcher) Open(context.Context) error {
 	l.oom = newOOMCounter()
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.dirs.inherit()
+	l.removeLeftovers()
 	l.running.Go(l.sweep)
 	l.running.Go(l.patrol)
 	l.running.Go(l.tendLogs)
@@ -198,18 +204,27 @@ func (l *Launcher) Close(ctx context.Context) error {
 
 // Start asks for a worker. It never blocks; OnStarted tells how it went.
 func (l *Launcher) Start(spec Spec) {
-	w := &worker{spec: spec}
+	want, _ := ParseRuntimeEnv(spec.RuntimeEnv) // prepare reports the error
+	w := &worker{spec: spec, limits: l.limitsOf(&spec, &want), grouped: make(chan struct{})}
+	contained := want.Contained() || l.opt.Containers.IsolateTenants
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, twice := l.workers[spec.Worker]; twice {
 		l.refuse(w, yr.E("start worker", yr.ParamInvalid, "worker %s is already there", spec.Worker))
 		return
 	}
-	if spec.RuntimeEnv != "" && !l.closed && l.ctx != nil {
+	if (spec.RuntimeEnv != "" || contained) && !l.closed && l.ctx != nil {
 		ctx, cancel := context.WithCancel(l.ctx)
 		w.cancel = cancel
 		l.workers[spec.Worker] = w
-		l.running.Go(func() { defer cancel(); l.prepare(ctx, w) })
+		l.running.Go(func() {
+			defer cancel()
+			if contained {
+				l.startContained(ctx, w, &want)
+			} else {
+				l.prepare(ctx, w)
+			}
+		})
 		return
 	}
 	l.workers[spec.Worker] = w
@@ -261,7 +276,7 @@ func (l *Launcher) Warm(name, interpreter string, env map[string]string) {
 	defer l.mu.Unlock()
 	speaks, err := l.language(name)
 	forked, ok := speaks.(language.Forked)
-	if err != nil || !ok || l.closed || l.ctx == nil {
+	if err != nil || !ok || l.closed || l.ctx == nil || l.opt.Containers.IsolateTenants {
 		return
 	}
 	spec := Spec{Language: name, Interpreter: interpreter, Env: maps.Clone(env)}
@@ -310,6 +325,14 @@ func (l *Launcher) Adopt(id yr.ID, pid int) error {
 	if f, err := readRunFile(l.runPath(id)); err == nil {
 		l.dirs.adopt(id, f.OwnDir, f.SharedDir)
 		w.spec.Need = yr.Resources{yr.Memory: yr.Amount(f.Memory)}
+		w.limits, w.confinement = f.Limits, f.Confinement
+	}
+	if w.confinement != nil && l.opt.Cgroups != nil {
+		l.opt.Containers.Images.Retain(w.confinement.Digest)
+		if err := l.serveContainer(w); err != nil {
+			w.why = "its container's socket could not be opened again: " + err.Error()
+			w.kill()
+		}
 	}
 	l.workers[id] = w
 	l.admit(w)
@@ -341,7 +364,7 @@ func (l *Launcher) Knows(name string) error {
 // language has code that only travels between equal versions. It may take seconds.
 func (l *Launcher) Match(ctx context.Context, name, interpreter, version string) string {
 	if speaks, err := l.language(name); err == nil {
-		if m, ok := speaks.(language.Matcher); ok {
+		if m, ok := speaks.(language.Matcher); ok && !l.opt.Containers.IsolateTenants { // matching runs the program that a tenant names
 			return m.Match(ctx, interpreter, version)
 		}
 	}

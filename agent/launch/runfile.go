@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"yr/agent/launch/cgroup"
 	"yr/pkg/yr"
 )
 
@@ -28,6 +29,9 @@ type runFile struct {
 	SharedDir string  `json:"shared_dir,omitempty"` // its name
 	Unpacked  string  `json:"unpacked,omitempty"`   // the directory of its package
 	Source    string  `json:"source,omitempty"`     // the one that pip installed from
+
+	Limits      cgroup.Limits `json:"limits,omitzero"`
+	Confinement *Confinement  `json:"confinement,omitempty"`
 }
 
 func (l *Launcher) runPath(id yr.ID) string { return filepath.Join(l.opt.RunDir, id.String()+".json") }
@@ -42,6 +46,7 @@ func (l *Launcher) writeRunFile(w *worker) error {
 	}
 	f := runFile{Worker: w.spec.Worker, PID: w.pid, StartTimeTicks: st.startTicks, Job: w.spec.Job, Note: w.spec.Note, Unpacked: w.unpacked}
 	f.Memory, f.Source = w.spec.Need[yr.Memory].Float(), w.source
+	f.Limits, f.Confinement = w.limits, w.confinement
 	f.OwnDir, f.SharedDir = l.dirs.given(w.spec.Worker)
 	return l.putRunFile(f)
 }

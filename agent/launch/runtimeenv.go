@@ -22,7 +22,18 @@ type RuntimeEnv struct {
 	EnvVars    map[string]string `json:"env_vars,omitempty"`
 	SharedDir  *SharedDir        `json:"shared_dir,omitempty"`
 	OwnDir     *OwnDir           `json:"own_dir,omitempty"`
+
+	CPULimit    float64       `json:"cpu_limit,omitempty"` // millicores
+	MemoryLimit float64       `json:"mem_limit,omitempty"` // MB
+	Image       string        `json:"image,omitempty"`
+	Container   *yr.Container `json:"container,omitempty"`
+	// RejectedByOldNodes is set in the JSON of a contained worker. A release without containers would ignore the image
+	// and run a plain process. It takes this key for "conda" instead, and fails on the value's type.
+	RejectedByOldNodes bool `json:"CONDA,omitempty"`
 }
+
+// Contained reports whether the worker runs in a container.
+func (e RuntimeEnv) Contained() bool { return e.Image != "" || e.Container != nil }
 
 // ParseRuntimeEnv reads the JSON; an empty text asks for nothing.
 func ParseRuntimeEnv(text string) (e RuntimeEnv, err error) {
@@ -37,6 +48,7 @@ func ParseRuntimeEnv(text string) (e RuntimeEnv, err error) {
 
 // String is the JSON of e, empty if it asks for nothing.
 func (e RuntimeEnv) String() string {
+	e.RejectedByOldNodes = e.Contained()
 	text, err := json.Marshal(e)
 	if err != nil || string(text) == "{}" {
 		return ""
@@ -61,6 +73,7 @@ func (e RuntimeEnv) Over(base RuntimeEnv) RuntimeEnv {
 	if e.OwnDir == nil {
 		e.OwnDir = base.OwnDir
 	}
+	e.Image, e.Container = cmp.Or(e.Image, base.Image), cmp.Or(e.Container, base.Container)
 	e.EnvVars = language.Overlay(base.EnvVars, e.EnvVars)
 	return e
 }
@@ -98,6 +111,9 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 	want, err := ParseRuntimeEnv(s.RuntimeEnv)
 	if err != nil {
 		return nil, err
+	}
+	if w.isLimited() && l.opt.Cgroups == nil {
+		l.tellWaiting(w, "cpu_limit and mem_limit have no effect on this node, which cannot manage cgroups; see `yr doctor`")
 	}
 	s.Env = language.Overlay(want.EnvVars, s.Env)
 	dir, err := l.workingDir(ctx, w, &want)

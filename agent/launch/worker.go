@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/agent/launch/cgroup"
 	"yr/agent/launch/language"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -41,6 +42,11 @@ type worker struct {
 	unpacked string    // the directory of its package, if it has one
 	source   string    // the directory of it that pip installed from, if that is another
 	again    bool      // a template died with its order unread
+
+	limits      cgroup.Limits
+	grouped     chan struct{} // closed when it is in its cgroup, or will never be; nil if adopted
+	confinement *Confinement  // nil for a plain process
+	stopServing func()        // closes its container's sockets
 }
 
 // open gets hold of the process: the descriptor stays true when the pid is used again.
@@ -132,12 +138,17 @@ func (l *Launcher) announce(w *worker, err error) {
 			l.opt.Log.Warn().Err(err).Msg("drivers will not see what this worker prints")
 		}
 		l.opt.OnStarted(w.spec.Worker, w.pid, nil)
-		l.running.Go(func() { l.watch(w) })
+		l.running.Go(func() {
+			l.enterGroup(w)
+			l.watch(w)
+		})
 		return
 	}
+	close(w.grouped)
 	l.removeRunFile(w.spec.Worker)
 	if w.pid != 0 { // forked, but no descriptor left to watch it with; the sweep reaps it
 		killGroup(w.pid)
+		l.cleanUp(w)
 		err = yr.E("watch worker", yr.ResourceNotEnough, "%v; raise the limit of open files (ulimit -n)", err)
 	}
 	l.opt.OnStarted(w.spec.Worker, 0, err)
@@ -164,12 +175,17 @@ func (l *Launcher) watch(w *worker) {
 	if w.order.QuoteOutput && !killed {
 		exit.Text += lastOutput(&w.order)
 	}
-	if w.why != "" {
-		exit.Text, exit.Detail = w.why, yr.NoDetail
+	why := w.why
+	if why == "" && !killed {
+		why = l.exceededLimit(w, &exit)
+	}
+	if why != "" {
+		exit.Text, exit.Detail = why, yr.NoDetail
 	}
 	l.removeRunFile(w.spec.Worker)
 	l.opt.OnExit(exit)
 	l.dirs.release(w.spec.Worker)
+	l.cleanUp(w)
 }
 
 // reap collects the status of an ended process; it is unknown if pid is not our child.

@@ -7,6 +7,7 @@ import (
 
 	"yr/agent/calls"
 	"yr/agent/jobs"
+	"yr/agent/launch"
 	"yr/agent/objects"
 	"yr/agent/session"
 	"yr/agent/workers"
@@ -28,13 +29,20 @@ type Peer struct {
 	PID     int // as the kernel says
 	Page    int // descriptor that came with HELLO, -1 if none; the router closes it
 
-	ChecksKeys, TLS bool // for its WELCOME
+	ChecksKeys, TLS, Limits bool // for its WELCOME
+
+	Tenant      yr.Tenant           // to which an untrusted session is bound; empty: the session is trusted
+	Confinement *launch.Confinement // nil unless it comes from a container
 }
 
 // Join makes a session of a HELLO and queues the WELCOME. The caller then serves
 // the connection and calls Leave at its end.
 func (r *Router) Join(p Peer, h *wirepb.Hello) (s *Session, err error) {
 	page := workers.OpenPage(p.Page)
+	if err := r.checkHello(&p, h); err != nil {
+		_ = page.Close()
+		return nil, err
+	}
 	err = yr.E("hello", yr.Communication, "the node is shutting down")
 	r.loop.Do(func() {
 		if !r.loop.ShuttingDown() {
@@ -72,6 +80,10 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 		old.leave()
 	}
 	s = &Session{r: r, sock: p.Conn, pid: p.PID, command: h.GetCommand(), role: yr.Role(h.GetRole())} //nolint:gosec // checked below
+	s.tenant, s.confinement = p.Tenant, p.Confinement
+	if j := r.jobs.Get(yr.Job(h.GetJob())); j != nil && s.tenant != "" && j.Tenant != s.tenant {
+		return nil, errConfined("job %s belongs to another tenant", j.ID)
+	}
 	switch s.role {
 	case yr.RoleDriver, yr.RoleData:
 		err = s.joinDriver(id, h)
@@ -84,6 +96,9 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 		return nil, err
 	}
 	j := s.caller.Job
+	if r.opt.Prefixes != nil {
+		r.opt.Prefixes.Record(prefix, j.Tenant)
+	}
 	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{ID: id, Job: j.ID, Evicts: h.GetEvicts(), Remote: h.GetApart(), Resuming: resumed})
 	s.caller.Client, s.caller.Internal = client, p.Conn.IsWithin()
 	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client)
@@ -113,7 +128,7 @@ func (s *Session) joinDriver(id yr.ID, h *wirepb.Hello) error {
 	j.Config = jobs.ConfigOf(h) // after a restart, its workers may have reported a part of this first
 	j.Add(jobs.Driver, 1)
 	s.caller.Job = j
-	if s.role == yr.RoleDriver {
+	if s.role == yr.RoleDriver && s.confinement == nil {
 		r.opt.Launcher.Warm(j.Language, j.Interpreter, j.Env) // its first call need not wait for an interpreter
 	}
 	return nil
@@ -143,12 +158,15 @@ func (s *Session) welcome(p Peer, resumed bool) {
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
-		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(),
+		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,
 	}
 	if s.worker != nil {
 		m.Credit = calls.WorkerCredit
 		if !resumed {
 			m.Assignment = []byte(wire.Canonical(s.worker.Assignment()))
+			if s.confinement != nil {
+				m.Assignment = r.signAssignment(s.worker.ID[:], m.GetAssignment())
+			}
 		}
 	}
 	s.caller.Send(wire.Welcome, 0, m)

@@ -47,6 +47,8 @@ type Cluster interface {
 
 // Options configure a Router.
 type Options struct {
+	Prefixes Prefixes // nil unless the node isolates tenants
+
 	Node       yr.Node
 	Tag        yr.Tag // of this node, in the IDs that are made here
 	NodeIP     string

@@ -7,6 +7,7 @@ import (
 	"yr/agent/data"
 	"yr/agent/instances"
 	"yr/agent/jobs"
+	"yr/agent/launch"
 	"yr/agent/objects"
 	"yr/agent/session"
 	"yr/agent/workers"
@@ -33,6 +34,9 @@ type Session struct {
 	data    *data.Session[objects.Waiter]
 	records Records // nil until it uses some
 	piece   []byte  // of shared memory on its way to a remote driver; of the goroutine that reads the connection
+
+	tenant      yr.Tenant // as in Peer
+	confinement *launch.Confinement
 }
 
 // target is what the number in a CALL stands for.
@@ -49,6 +53,9 @@ func (s *Session) ID() yr.ID { return s.caller.ID }
 //
 // hot: once per read.
 func (s *Session) Frames(frames []byte) (err error) {
+	if s.confinement != nil && s.confinement.Sandbox {
+		err = checkSandboxFrames(frames)
+	}
 	for len(frames) > 0 && err == nil {
 		switch t := wire.TypeOf(frames); {
 		case data.FromSession(t):
@@ -69,6 +76,9 @@ func (s *Session) Frames(frames []byte) (err error) {
 func (s *Session) handleBatch(frames []byte) (rest []byte, err error) {
 	b, next := decodeBatch(frames, func(t wire.Type) bool { return !data.FromSession(t) && !s.isPiece(t) })
 	defer b.release()
+	if err := s.checkFrames(b.frames); err != nil {
+		return nil, err
+	}
 	s.r.loop.Do(func() {
 		results := 0
 		for i := 0; i < len(b.frames) && err == nil && !s.caller.Closed(); i++ {

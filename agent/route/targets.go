@@ -72,7 +72,7 @@ func (s *Session) resolveOptions(m jobs.CodeMessage, code *jobs.Code) error {
 	if s.worker != nil {
 		j.InheritFunction(o, s.worker.Options)
 	}
-	return cmp.Or(s.r.opt.Launcher.Knows(o.GetLanguage()), s.r.jobs.ResolveOptions(j, o, code))
+	return cmp.Or(s.r.opt.Launcher.Knows(o.GetLanguage()), jobs.NormalizeContainer(o), s.confineOptions(o), s.r.jobs.ResolveOptions(j, o, code))
 }
 
 func (s *Session) slot(number uint32) (*target, error) {

@@ -72,9 +72,14 @@ func (p *localProcess) launch() {
 	w, j, o := p.w, p.w.Job, p.w.Options
 	p.token = yr.NewID().String() + yr.NewID().String()
 	spec := launch.Spec{
-		Worker: w.ID, Token: p.token, Job: j.ID, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
+		Worker: w.ID, Token: p.token, Job: j.ID, Tenant: j.Tenant, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
 		Env: w.environment(), Dir: j.Dir, Note: w.note(), Class: ShortName(w.Class), Need: capacity.NeedOf(o),
 		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(),
+	}
+	if len(o.GetPorts()) > 0 {
+		spec.NeedsHost = "port forwardings"
+	} else if len(w.Plan().Devices) > 0 {
+		spec.NeedsHost = "GPUs and NPUs"
 	}
 	if spec.Language == j.Language {
 		spec.Interpreter = j.Interpreter

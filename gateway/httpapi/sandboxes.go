@@ -5,6 +5,9 @@ package httpapi
 // SandboxesPath is the prefix of the routes of sandboxes.
 const SandboxesPath = "/api/sandbox/v1/sandboxes"
 
+// SnapshotsPath is the prefix of the routes of their snapshots.
+const SnapshotsPath = "/api/sandbox/v1/snapshots"
+
 // SandboxSpec describes a new sandbox.
 type SandboxSpec struct {
 	Name          string            `json:"name,omitempty"`
@@ -17,13 +20,49 @@ type SandboxSpec struct {
 	IdleTimeout   int32             `json:"idleTimeoutSeconds,omitempty"`
 	CreateTimeout int32             `json:"createTimeoutSeconds,omitempty"`
 
-	// These need a container or a tunnel gateway, and are rejected.
-	Image  string `json:"image,omitempty"`
-	Rootfs any    `json:"rootfs,omitempty"`
-	Mounts []any  `json:"mounts,omitempty"`
-	Tunnel struct {
+	// Each of these asks for a container.
+	Image      string         `json:"image,omitempty"`
+	Rootfs     *SandboxRootfs `json:"rootfs,omitempty"`
+	SnapshotID string         `json:"snapshotId,omitempty"`
+	Network    map[string]any `json:"network,omitempty"` // only blockNetwork is offered
+
+	// These apply to a container.
+	CPULimit          float64           `json:"cpu_limit,omitempty"`
+	MemoryLimit       float64           `json:"mem_limit,omitempty"`
+	StorageMB         int64             `json:"storageMb,omitempty"`
+	StorageLimitMB    int64             `json:"storage_limit_mb,omitempty"`
+	InheritEntrypoint bool              `json:"inheritEntrypoint,omitempty"`
+	ScheduleTimeout   int32             `json:"scheduleTimeoutSeconds,omitempty"`
+	Affinities        []SandboxAffinity `json:"scheduleAffinities,omitempty"`
+
+	// These are rejected.
+	Mounts      []any          `json:"mounts,omitempty"`
+	XPU         string         `json:"xpu,omitempty"`
+	Failover    bool           `json:"failover,omitempty"`
+	DataPlane   map[string]any `json:"dataPlane,omitempty"`
+	ExtraConfig map[string]any `json:"extra_config,omitempty"`
+	Tunnel      struct {
 		Enabled bool `json:"enabled"`
 	} `json:"tunnel,omitzero"`
+}
+
+// SandboxRootfs names the image and the runtime of a sandbox.
+type SandboxRootfs struct {
+	Type     string `json:"type,omitempty"`
+	ImageURL string `json:"imageurl,omitempty"`
+	Runtime  string `json:"runtime,omitempty"`
+	ReadOnly bool   `json:"readonly,omitempty"`
+}
+
+// SandboxAffinity is a rule about the labels of a sandbox's node.
+type SandboxAffinity struct {
+	Kind     int `json:"kind"`
+	Affinity int `json:"affinity"`
+	LabelOps []struct {
+		Type   int      `json:"type"`
+		Key    string   `json:"labelKey"`
+		Values []string `json:"labelValues"`
+	} `json:"labelOps"`
 }
 
 // SandboxCreated is a new sandbox.

@@ -94,11 +94,13 @@ func readRuntimeEnv(env map[string]json.RawMessage, s *yr.Submission) (err error
 			err = json.Unmarshal(value, &s.WorkingDir)
 		case "env_vars":
 			err = json.Unmarshal(value, &s.Env)
+		case "image":
+			err = json.Unmarshal(value, &s.Image)
 		case "pip":
 			s.Pip, err = readPip(value)
 		case "excludes", "config", "_ray_commit": // the client has applied excludes; the others do not change what runs
 		default:
-			return invalid("runtime_env has %.80q, which is not supported; there are working_dir, pip and env_vars", key)
+			return invalid("runtime_env has %.80q, which is not supported; there are image, working_dir, pip and env_vars", key)
 		}
 		if err != nil {
 			return invalid("runtime_env.%s has the wrong type (%v); docs/jobs.md has the fields", key, err)

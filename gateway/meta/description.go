@@ -26,7 +26,8 @@ type description struct {
 	StorageType, CodePath           string
 	S3CodePath                      s3Object
 
-	Description, Handler         *string
+	Rootfs                       map[string]any
+	Description, Handler, Image  *string
 	Command, ReadyPath, Affinity *string
 	QueueTimeout, QueueLength    *number
 	NoPort                       *bool
@@ -87,6 +88,14 @@ func (b *description) applyTo(f *yr.Function) error {
 	set(&f.Environment, b.Environment)
 	set(&f.Layers, b.Layers)
 	set(&f.Pip, b.Pip)
+	for key, value := range b.Rootfs {
+		if text, _ := value.(string); key == "imageurl" {
+			f.Image = text
+		} else if value != nil && value != "" && value != false && (key != "type" || text != "image") {
+			return yr.E("function", yr.ParamInvalid, "rootfs.%.40s is not offered with this value; give only the type image and an imageurl", key)
+		}
+	}
+	set(&f.Image, b.Image)
 	if b.Hosts != nil {
 		f.Hosts = nil
 		for _, host := range *b.Hosts {
@@ -199,7 +208,7 @@ func show(f *yr.Function) fields {
 		"environment": orEmpty(f.Environment), "customResources": orEmpty(f.Resources), "layers": append([]string{}, f.Layers...),
 		"minInstance": s.Instances.Min, "maxInstance": s.Instances.Max, "concurrentNum": s.Concurrency,
 
-		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "pip": append([]string{}, f.Pip...),
+		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "image": f.Image, "pip": append([]string{}, f.Pip...),
 		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
 		"queueTimeout": s.QueueTimeout, "queueLength": s.QueueLength, "affinity": s.Affinity, "command": s.Command, "readyPath": s.ReadyPath, "noPort": s.NoPort,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},

@@ -1,5 +1,5 @@
-// Package sandboxes serves `yrcli sandbox` and `yrcli exec`. A sandbox is an instance of SandboxInstance, in
-// sdk/python/yr/sandbox.
+// Package sandboxes serves the client openyuanrong-sandbox, `yrcli sandbox` and `yrcli exec`. A sandbox in a container belongs
+// to workloads/sandboxes. One without is an instance of SandboxInstance, in sdk/python/yr/sandbox.
 package sandboxes
 
 import (
@@ -14,6 +14,7 @@ import (
 	"yr/gateway/httpapi"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
+	"yr/workloads/sandboxes"
 )
 
 const (
@@ -28,18 +29,30 @@ const (
 type Handler struct {
 	Client    func(context.Context, core.Tenant) (*yr.Client, error)               // the tenant's shared client; not to be closed
 	Instances func(ctx context.Context, limit int) httpapi.Page[core.InstanceView] // of the whole cluster
+	Secret    string                                                               // see sandboxes.Service
 }
 
 // Register adds the routes.
 func (h Handler) Register(mux *http.ServeMux) {
+	h.registerProxies(mux)
+	mux.HandleFunc("GET "+WatchPath, h.watch)
 	for pattern, serve := range map[string]func(*http.Request, *yr.Client) (any, error){
-		"POST " + httpapi.SandboxesPath:                               create,
+		"POST " + httpapi.SandboxesPath:                               h.create,
+		"POST " + httpapi.SandboxesPath + "/{id}/invoke":              h.invoke,
+		"POST " + httpapi.SandboxesPath + "/{id}/pause":               h.pause,
+		"POST " + httpapi.SandboxesPath + "/{id}/resume":              h.resume,
+		"POST " + httpapi.SandboxesPath + "/{id}/snapshots":           h.takeSnapshot,
+		"POST " + httpapi.SandboxesPath + "/{id}/reload":              notOffered("reload, which restores memory,"),
+		"PUT " + httpapi.SandboxesPath + "/{id}/network":              notOffered("changing the network policy"),
+		"GET " + httpapi.SnapshotsPath:                                h.listSnapshots,
+		"GET " + httpapi.SnapshotsPath + "/{id}":                      h.getSnapshot,
+		"DELETE " + httpapi.SnapshotsPath + "/{id}":                   h.deleteSnapshot,
 		"GET " + httpapi.SandboxesPath:                                h.list,
 		"GET " + httpapi.SandboxesPath + "/{id}":                      func(r *http.Request, _ *yr.Client) (any, error) { return h.find(r) },
 		"DELETE " + httpapi.SandboxesPath + "/{id}":                   h.delete,
 		"POST " + httpapi.SandboxesPath + "/{id}/commands":            h.start,
-		"POST " + httpapi.SandboxesPath + "/{id}/commands/{n}/input":  input,
-		"POST " + httpapi.SandboxesPath + "/{id}/commands/{n}/output": output,
+		"POST " + httpapi.SandboxesPath + "/{id}/commands/{n}/input":  h.input,
+		"POST " + httpapi.SandboxesPath + "/{id}/commands/{n}/output": h.output,
 	} {
 		mux.Handle(pattern, httpapi.JSONHandler(func(r *http.Request) (any, error) {
 			client, err := h.Client(r.Context(), httpapi.HeaderTenant(r))
@@ -67,17 +80,20 @@ func enveloped(v any) (any, error) {
 	return httpapi.SandboxEnvelope{Code: http.StatusOK, Data: text}, err
 }
 
-func create(r *http.Request, client *yr.Client) (any, error) {
+func (h Handler) create(r *http.Request, client *yr.Client) (any, error) {
 	var w httpapi.SandboxSpec
 	if err := readBody(r, &w); err != nil {
 		return nil, err
 	}
 	o, err := optionsOf(&w)
-	if err != nil {
+	if err := cmp.Or(err, refuseUnsupported(&w)); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), o.ScheduleTimeout+time.Second) // let the scheduler time out first, since its error has the reason
 	defer cancel()
+	if w.Image != "" || w.Rootfs != nil || w.SnapshotID != "" || len(w.Network) > 0 {
+		return h.createContained(ctx, r, client, &w, &o)
+	}
 	box, err := client.Class(module, class).With(o).Create(ctx, nil, w.Env)
 	if err != nil {
 		return nil, err
@@ -94,8 +110,6 @@ func create(r *http.Request, client *yr.Client) (any, error) {
 
 func optionsOf(w *httpapi.SandboxSpec) (o yr.InvokeOptions, _ error) {
 	switch {
-	case w.Image != "" || w.Rootfs != nil || len(w.Mounts) > 0:
-		return o, invalid("an image, a rootfs and mounts need a container, and commands are plain processes here; leave them out")
 	case w.Tunnel.Enabled:
 		return o, invalid("a tunnel to an upstream needs a gateway, and yr has none; use an address that the node reaches")
 	case w.CreateTimeout < 0 || w.IdleTimeout < 0:
@@ -106,6 +120,9 @@ func optionsOf(w *httpapi.SandboxSpec) (o yr.InvokeOptions, _ error) {
 		Runtime: w.Runtime, CPU: w.CPU, Memory: w.Memory, Concurrency: maxConcurrency, Unordered: true,
 		IdleTimeout:     time.Duration(w.IdleTimeout) * time.Second,
 		ScheduleTimeout: time.Duration(cmp.Or(w.CreateTimeout, createTimeout)) * time.Second,
+	}
+	if w.CPULimit > 0 || w.MemoryLimit > 0 {
+		o.RuntimeEnv = map[string]any{"cpu_limit": w.CPULimit, "mem_limit": w.MemoryLimit}
 	}
 	for _, text := range w.Ports {
 		protocol, number, ok := strings.Cut(strings.ToLower(text), ":")
@@ -126,7 +143,7 @@ func (h Handler) sandboxes(r *http.Request) httpapi.Page[core.InstanceView] {
 	all, namespace := h.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
 	page := httpapi.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
 	for _, v := range all.Items {
-		if v.Class == module+"."+class && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {
+		if (v.Class == module+"."+class || v.Class == sandboxes.Class) && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {
 			page.Items = append(page.Items, v)
 		}
 	}
@@ -141,7 +158,7 @@ func (h Handler) find(r *http.Request) (none core.InstanceView, _ error) {
 	id, page := r.PathValue("id"), h.sandboxes(r)
 	var found []core.InstanceView
 	for _, v := range page.Items {
-		if v.ID.String() == id || v.Name == id {
+		if v.ID.String() == id || v.Name == id || v.Name == sandboxes.NewID("", id, "") {
 			found = append(found, v)
 		}
 	}
@@ -157,6 +174,12 @@ func (h Handler) find(r *http.Request) (none core.InstanceView, _ error) {
 }
 
 func (h Handler) delete(r *http.Request, client *yr.Client) (any, error) {
+	if id := r.PathValue("id"); sandboxes.IsID(id) {
+		if err := h.service(client).Delete(r.Context(), id); err != nil {
+			return nil, err
+		}
+		return enveloped(httpapi.SandboxCreated{SandboxID: id, InstanceID: id, Status: "deleted"})
+	}
 	v, err := h.find(r)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,8 @@ type Settings struct {
 	LogLevel      string // debug, info, warn, error
 	Log           Log
 	WorkerLogs    WorkerLogs
+	Limits        Limits
+	Containers    Containers
 	Resources     yr.Resources        // CPU, Memory and custom resources
 	Labels        map[string][]string // INIT_LABELS, NODE_ID and HOST_IP
 	StoreCapacity uint64              // bytes of shared memory for objects; 0: the store's choice
@@ -178,6 +180,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.WatchMemory = r.truth("values", "watch_memory")
 	s.WorkerEnv = r.workerEnv()
 	s.Services = r.services()
+	s.Limits, s.Containers = r.limits(), r.containers()
 	s.Packages = r.packages()
 	s.Registry = r.registry()
 	s.AllowedUsers, s.AllowedGroups = r.texts("values", "allowed_users"), r.texts("values", "allowed_groups")

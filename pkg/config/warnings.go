@@ -44,7 +44,7 @@ var promises = []struct {
 		"values.token, values.frontend.enable_function_token_auth, values.frontend.public_port and values.allowed_users say who may do what"},
 	{regexp.MustCompile(`(?i)(\b|_|f)sync|durab|persist|replica|backup|snapshot|recover|data.dir|wal.dir`),
 		"values.data_dir, several masters (--masters) and `yr backup` keep data"},
-	{regexp.MustCompile(`(?i)quota|isolat|sandbox|oom`), "workers are plain processes; limit the node's cgroup or container"},
+	{regexp.MustCompile(`(?i)quota|isolat|sandbox|oom`), "use values.limits and values.containers"},
 }
 
 func promised(key string) (instead string) {

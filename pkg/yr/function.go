@@ -76,6 +76,7 @@ type Function struct {
 
 	Package string   `json:"package,omitempty"` // ds://NAME: code that the cluster keeps, in place of CodePath
 	Pip     []string `json:"pip,omitempty"`
+	Image   string   `json:"image,omitempty"` // with its digest
 	Service Service  `json:"service,omitzero"`
 	Hosts   []string `json:"hosts,omitempty"` // under which the draft, a web application, is at / of the public port
 

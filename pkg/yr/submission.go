@@ -27,6 +27,7 @@ type Submission struct {
 	// The functions and instances of the command's programs inherit these three fields.
 	WorkingDir string            `json:"working_dir,omitempty"` // the URI of a package, or a directory of every node
 	Pip        []string          `json:"pip,omitempty"`
+	Image      string            `json:"image,omitempty"`
 	Env        map[string]string `json:"env,omitempty"`
 
 	CPU             float64            `json:"cpu,omitempty"`    // millicores

@@ -91,6 +91,7 @@ type InstanceView struct {
 	Restarts  int                `json:"restarts"`
 	Since     time.Time          `json:"since"`
 	Reason    string             `json:"reason,omitempty"`
+	Image     string             `json:"image,omitempty"` // as it was asked for
 
 	// MemoryUsed is the MB that its processes have for themselves, beside the Memory of Resources; 0: not known.
 	MemoryUsed float64 `json:"memory_used,omitempty"`

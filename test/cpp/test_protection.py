@@ -47,4 +47,4 @@ def test_collectives_behave_the_same_with_tls(start_node, tls, tmp_path):
 
 def test_options_without_effect_are_named_once(node, tmp_path):
     warned = re.findall(r"yr: (\S+) has no effect: \w", passes(node.test("Scenario.AsksForProtection", tmp_path)))
-    assert warned == ["enableDsEncrypt", "enableDsAuth", "memoryLimit", "CreateParam.writeMode", "encryptStream"]
+    assert warned == ["enableDsEncrypt", "enableDsAuth", "CreateParam.writeMode", "encryptStream"]

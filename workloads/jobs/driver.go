@@ -79,6 +79,9 @@ func RuntimeEnv(s *core.Submission) map[string]any {
 	if s.WorkingDir != "" {
 		env["working_dir"] = s.WorkingDir
 	}
+	if s.Image != "" {
+		env["image"] = s.Image
+	}
 	if len(s.Pip) > 0 {
 		env["pip"] = s.Pip
 	}

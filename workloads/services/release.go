@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/images"
 	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
@@ -75,6 +76,11 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
+	pinned, err := images.Pin(ctx, f.Image)
+	if err != nil {
+		return "", err
+	}
+	f.Image = pinned
 	found, warning, err := s.startTrial(ctx, *f)
 	if missing, ok := errors.AsType[*missingPackages](err); ok {
 		f.Pip = slices.Concat(f.Pip, missing.names)

@@ -96,6 +96,9 @@ func (rev *revision) options(key PoolKey, spread bool) (o yr.InvokeOptions, err 
 	if f.Package != "" {
 		o.RuntimeEnv["working_dir"] = f.Package
 	}
+	if f.Image != "" {
+		o.RuntimeEnv["image"] = f.Image
+	}
 	if len(f.Pip) > 0 {
 		o.RuntimeEnv["pip"] = f.Pip
 	}

@@ -26,6 +26,8 @@ const (
 
 // Options configure Services.
 type Options struct {
+	AllContained bool // every instance runs in a container
+
 	Member  *ownership.Member // masters start the minimum instances of functions that receive no requests
 	Owners  ownership.Network
 	Workers *pool.Workers

@@ -100,6 +100,7 @@ type Environment struct {
 	CodePaths   []string           `json:"code_paths,omitempty"`
 	WorkingDir  string             `json:"working_dir,omitempty"`
 	Pip         []string           `json:"pip,omitempty"`
+	Image       string             `json:"image,omitempty"`
 	Variables   map[string]string  `json:"variables,omitempty"`
 	// ProgramVariables names the environment variables of the declaring program. A worker warns when a task reads one that the worker
 	// lacks.

@@ -76,6 +76,8 @@ type Spec struct {
 	Worker      yr.ID
 	Token       string // proves to the agent that this process is the worker it asked for
 	Job         yr.Job
+	Tenant      yr.Tenant
+	NeedsHost   string // options that only a plain process can have, such as "ports"; empty: none
 	Language    string // empty: the launcher's first
 	Interpreter string // path or name of the program that runs the language; empty: the language's default
 	Runtime     string // what the registered function says that it runs, "java17" for one; empty: nothing

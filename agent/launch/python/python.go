@@ -63,6 +63,8 @@ type Python struct {
 	fallback []string          // interpreters for workers that name none, best first
 	packages *pyenv.Store
 	versions sync.Map // of interpreters that Match has asked, by path
+
+	exporting sync.Mutex // held by exportSDK
 }
 
 // New returns Python as those options have it.

@@ -429,6 +429,8 @@ type Welcome struct {
 	MemoryOnly      bool                   `protobuf:"varint,18,opt,name=memory_only,json=memoryOnly,proto3" json:"memory_only,omitempty"`          // the node has no second level: write modes that ask for one have no effect
 	Traces          bool                   `protobuf:"varint,19,opt,name=traces,proto3" json:"traces,omitempty"`                                    // the node records traces, and takes SPANS
 	SampleRatio     float64                `protobuf:"fixed64,20,opt,name=sample_ratio,json=sampleRatio,proto3" json:"sample_ratio,omitempty"`      // the share of new traces that it records
+	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                   // the node enforces cpu_limit and mem_limit of a runtime_env
+	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`      // it runs a worker with an image in a container, or refuses it
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -603,6 +605,20 @@ func (x *Welcome) GetSampleRatio() float64 {
 	return 0
 }
 
+func (x *Welcome) GetLimits() bool {
+	if x != nil {
+		return x.Limits
+	}
+	return false
+}
+
+func (x *Welcome) GetKnowsImages() bool {
+	if x != nil {
+		return x.KnowsImages
+	}
+	return false
+}
+
 type WorkerAssignment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -621,6 +637,7 @@ type WorkerAssignment struct {
 	Restarts      uint32                 `protobuf:"varint,14,opt,name=restarts,proto3" json:"restarts,omitempty"` // of an instance: how many processes it had before this one
 	Group         []byte                 `protobuf:"bytes,15,opt,name=group,proto3" json:"group,omitempty"`        // as in Hire
 	Bundle        uint32                 `protobuf:"varint,16,opt,name=bundle,proto3" json:"bundle,omitempty"`
+	Signature     string                 `protobuf:"bytes,120,opt,name=signature,proto3" json:"signature,omitempty"` // for a contained worker: of the bytes before this field, which is the last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -765,6 +782,13 @@ func (x *WorkerAssignment) GetBundle() uint32 {
 		return x.Bundle
 	}
 	return 0
+}
+
+func (x *WorkerAssignment) GetSignature() string {
+	if x != nil {
+		return x.Signature
+	}
+	return ""
 }
 
 type Options struct {
@@ -5496,7 +5520,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"assignment\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
-	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\xe3\x04\n" +
+	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\x9e\x05\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -5522,7 +5546,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\vmemory_only\x18\x12 \x01(\bR\n" +
 	"memoryOnly\x12\x16\n" +
 	"\x06traces\x18\x13 \x01(\bR\x06traces\x12!\n" +
-	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\"\xb9\x03\n" +
+	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x16\n" +
+	"\x06limits\x18x \x01(\bR\x06limits\x12!\n" +
+	"\fknows_images\x18y \x01(\bR\vknowsImages\"\xd7\x03\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1f\n" +
@@ -5542,7 +5568,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\thirer_tag\x18\r \x01(\tR\bhirerTag\x12\x1a\n" +
 	"\brestarts\x18\x0e \x01(\rR\brestarts\x12\x14\n" +
 	"\x05group\x18\x0f \x01(\fR\x05group\x12\x16\n" +
-	"\x06bundle\x18\x10 \x01(\rR\x06bundle\"\xe9\f\n" +
+	"\x06bundle\x18\x10 \x01(\rR\x06bundle\x12\x1c\n" +
+	"\tsignature\x18x \x01(\tR\tsignature\"\xe9\f\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +

@@ -1,7 +1,6 @@
 #include "api/options.h"
 
 #include "api/errors.h"
-#include "core/warn.h"
 #include "yr/core/calls.h"
 
 namespace YR {
@@ -37,9 +36,6 @@ void InvokeOptions::CheckOptionsValid() {
     }
     CheckLimit("cpu", cpuLimit, cpu);
     CheckLimit("memory", memoryLimit, memory);
-    constexpr char kUseCgroup[] = "nothing limits a worker; limit the node's cgroup";
-    if (cpuLimit > 0) yr::core::NoEffect("cpuLimit", kUseCgroup);
-    if (memoryLimit > 0) yr::core::NoEffect("memoryLimit", kUseCgroup);
 }
 
 InvokeOptions &InvokeOptions::AddAffinity(std::list<Affinity> affinities) {
@@ -126,6 +122,8 @@ SettingList CommonSettings(const Config &config, const FuncMeta &meta, const Inv
     s.Text("module", meta.language == FUNC_LANG_PYTHON ? meta.moduleName : meta.className);
     s.Text("function", UrnOf(config, meta));
     s.Each("extension.", o.customExtensions);
+    if (o.cpuLimit > 0) s.Add("extension.cpu_limit", std::to_string(o.cpuLimit));
+    if (o.memoryLimit > 0) s.Add("extension.mem_limit", std::to_string(o.memoryLimit));
     s.Each("env.", o.envVars);
     if (o.debug.enable) s.Add("env.YR_DEBUG", "1");
     if (!o.runtimeEnv.Empty()) s.Add("runtime_env", RuntimeEnvJson(o.runtimeEnv, meta.language));

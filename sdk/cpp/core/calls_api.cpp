@@ -3,6 +3,7 @@
 
 #include "core/fields.h"
 #include "core/groups.h"
+#include "core/warn.h"
 
 using namespace yr::core;
 
@@ -19,6 +20,11 @@ Visit EnterCaller(yr_session *session) {
     if (From(session).config().role == Config::kData)
         throw Error(YR_MISUSE, "a session of the role \"data\" makes no calls");
     return Visit(From(session));
+}
+
+void WarnOfLimits(Session &session, const Options &options) {
+    if (options.limited && !session.welcome().limits)
+        NoEffect("cpuLimit/memoryLimit", "the node cannot manage cgroups; see `yr doctor`");
 }
 
 // Asks until an instance of this name runs, and returns the Found.
@@ -47,6 +53,7 @@ yr_code yr_define(yr_session *session, const yr_setting *options, size_t count, 
     return Guard([&] {
         const Options parsed(Options::kFunction, options, count);
         Visit lock = EnterCaller(session);
+        WarnOfLimits(From(session), parsed);
         Required(target, "target") = From(session).calls().Define(parsed);
     });
 }
@@ -75,6 +82,7 @@ yr_code yr_create(yr_session *handle, const yr_setting *options, size_t count, c
         Visit lock = EnterCaller(handle);
         Session &session = From(handle);
         Calls &calls = session.calls();
+        WarnOfLimits(session, parsed);
         Blueprint blueprint = calls.Prepare(lock, std::move(parsed), arguments ? *arguments : yr_arguments{});
         Defer unpin([&] { calls.Unpin(blueprint.deps); });
         session.Check();

@@ -15,7 +15,7 @@ namespace Hello { enum { kRole = 1, kPrefix = 2, kLanguage = 3, kLanguageVersion
 namespace Welcome { enum { kVersion = 1, kJob = 2, kNode = 3, kNodeIp = 4, kResumeToken = 5, kCredit = 6,
     kInlinePutBudget = 7, kInlinePutMax = 8, kInlineResultMax = 9, kServerVersion = 10, kResumed = 11, kLogDir = 12,
     kAssignment = 13, kStoreCapacity = 14, kPrefix = 15, kChecksKeys = 16, kTls = 17, kMemoryOnly = 18,
-    kTraces = 19, kSampleRatio = 20 }; }
+    kTraces = 19, kSampleRatio = 20, kLimits = 120, kKnowsImages = 121 }; }
 namespace LabelTest { enum { kOp = 1, kKey = 2, kValues = 3 }; }
 namespace Affinity { enum { kKind = 1, kType = 2, kScope = 3, kTests = 4 }; }
 namespace Port { enum { kNumber = 1, kProtocol = 2 }; }
@@ -29,7 +29,7 @@ namespace Options { enum { kName = 1, kNamespace = 2, kCpu = 3, kMemory = 4, kCu
     kFurther = 102 }; }
 namespace WorkerAssignment { enum { kJob = 1, kTenant = 2, kInstanceId = 3, kConcurrency = 4, kNamespace = 5,
     kCreate = 6, kNode = 7, kCodePaths = 8, kPool = 9, kOptions = 10, kHirer = 11, kHire = 12, kHirerTag = 13,
-    kRestarts = 14, kGroup = 15, kBundle = 16 }; }
+    kRestarts = 14, kGroup = 15, kBundle = 16, kSignature = 120 }; }
 namespace Value { enum { kInline = 1, kSegment = 2, kGeneration = 3, kOffset = 4, kLength = 5, kAway = 6 }; }
 namespace Symbol { enum { kModule = 1, kName = 2 }; }
 namespace Function { enum { kNumber = 1, kCodeId = 2, kName = 3, kLanguage = 4, kCode = 5, kCodeObject = 6,

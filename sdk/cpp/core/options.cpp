@@ -145,6 +145,8 @@ private:
         if (key == "Concurrency") {
             setting.name = "opts concurrency";  // programs look for these words in the error
             Set({F::kConcurrency, kBoth}, setting.Integer(1, kMaxConcurrency));
+        } else if (key == "cpu_limit" || key == "mem_limit") {
+            options_.limited = true;
         } else if (key == "lifecycle") {
             Set({F::kDetached, kInstances}, setting.value == "detached");
         } else if (key == "idle_timeout") {

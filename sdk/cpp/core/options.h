@@ -18,6 +18,7 @@ struct Options {
     std::map<std::string, double> resources;  // with CPU and Memory
     int64_t concurrency = 1;
     bool ordered = false, detached = false;
+    bool limited = false;  // in CPU or memory
 };
 
 }  // namespace yr::core

@@ -17,7 +17,7 @@ type InvokeOptions struct {
 	Concurrency     int                // calls at once in one worker, up to 1000; 0: 1, or 1000 with Async
 
 	EnvVars    map[string]string // of the worker
-	RuntimeEnv map[string]any    // "pip": packages, "working_dir", "env_vars", "shared_dir"
+	RuntimeEnv map[string]any    // "pip": packages, "working_dir", "env_vars", "shared_dir", "image", "container", "cpu_limit", "mem_limit"
 	Registered string            // URN of the registered function whose code path and environment the worker has
 	Runtime    string            // such as "python3.12", unless Registered says it; empty: the node's Python
 	Handler    string            // the command line of workers that are a program of their own

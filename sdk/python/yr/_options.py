@@ -6,12 +6,14 @@ Here is decided what a call may ask for: ranges, and defaults that depend on the
 from __future__ import annotations
 
 import copy
+import json
 import math
 import operator
 import re
 from typing import Any
 
 from yr import _placement, _runtime_env, port_forwarding
+from yr._core.current import current
 from yr._core.warn import no_effect
 from yr.config import InvokeOptions
 from yr.exception import refusal
@@ -149,10 +151,6 @@ def _common(options: InvokeOptions, prefix: str) -> Wire:
         value = getattr(options, limit)
         if value and value < getattr(options, request):
             raise refusal(prefix, f"invalid {limit}: {value}, please set it to 0 or to at least {request}.")
-        if value:
-            no_effect(f"InvokeOptions.{limit}", "nothing limits a worker; limit the node's cgroup or container")
-    if "rootfs" in (options.custom_extensions or ()):
-        no_effect('custom_extensions["rootfs"]', "workers are plain processes; run the node in a container")
     if options.schedule_timeout_ms < -1:
         raise refusal(
             prefix, f"invalid schedule_timeout_ms: {options.schedule_timeout_ms}, please set it to -1 or more."
@@ -160,6 +158,7 @@ def _common(options: InvokeOptions, prefix: str) -> Wire:
     _check_pod_labels(options.pod_labels or {}, prefix)
     _strings(options.alias_params, "alias_params")
     runtime_env = _runtime_env.on_wire(options.runtime_env, options.custom_extensions)
+    runtime_env = _runtime_env.over(runtime_env, _containment(options))
     return {
         **inherited,
         "cpu": float(options.cpu),
@@ -176,6 +175,21 @@ def _common(options: InvokeOptions, prefix: str) -> Wire:
         **_placement.rules(options, prefix),
         **_placement.bundle(options, prefix),
     }
+
+
+def _containment(options: InvokeOptions) -> dict[str, Any]:
+    """Return the limits and the image as keys of a ``runtime_env``."""
+    keys = {name: value for name in ("cpu_limit", "mem_limit", "image") if (value := getattr(options, name))}
+    runtime = current()
+    welcome = runtime.session.welcome if runtime else {}
+    for name in keys:
+        if name != "image" and not welcome.get("limits"):
+            no_effect(f"InvokeOptions.{name}", "the node cannot manage cgroups; see `yr doctor`")
+    if runtime and not welcome.get("knows_images"):
+        asked = {*keys, *(options.runtime_env or ()), *(options.custom_extensions or ())}
+        if asked.union(json.loads(runtime.session.hello["runtime_env"] or "{}")) & {"image", "container", "rootfs"}:
+            raise refusal(CREATE, "the node's version of yr has no containers, please upgrade it.")
+    return keys
 
 
 def _debugging(options: InvokeOptions) -> dict[str, str]:

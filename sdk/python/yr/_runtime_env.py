@@ -11,7 +11,8 @@ import os
 import re
 from typing import Any
 
-_KEYS = ("pip", "conda", "working_dir", "env_vars", "shared_dir")
+_KEYS = ("pip", "conda", "working_dir", "env_vars", "shared_dir", "image", "container")
+_CONTAINER_KEYS = ("runtime", "readonly", "workdir", "mounts", "block_network", "disk_mb")
 _SHARED_NAME = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _TOP_LEVEL = re.compile(r"[A-Za-z_][\w-]*\s*:(\s|$)")  # a key of a YAML mapping
 _DEFAULT_QUOTA_MB = 512
@@ -45,6 +46,7 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
         wire["env_vars"] = _variables(given["env_vars"])
     if "shared_dir" in given:
         wire["shared_dir"] = _shared_dir(given["shared_dir"])
+    wire.update({key: given[key] for key in ("image", "container") if given.get(key)})
     if extensions and "DELEGATE_DIRECTORY_INFO" in extensions:
         wire["own_dir"] = _own_dir(extensions)
     return json.dumps(wire, sort_keys=True) if wire else ""
@@ -75,6 +77,9 @@ def checked(runtime_env: Any) -> dict[str, Any]:
     for key in runtime_env:
         if key not in _KEYS:
             raise ValueError(f"runtime_env.get('{key}') is not supported.")
+    for key in runtime_env.get("container") or ():
+        if key not in _CONTAINER_KEYS:
+            raise ValueError(f"runtime_env['container'] has {key!r}; the keys are {', '.join(_CONTAINER_KEYS)}")
     if "pip" in runtime_env and "conda" in runtime_env:
         raise ValueError("runtime_env: 'pip' and 'conda' cannot be used together.")
     return runtime_env

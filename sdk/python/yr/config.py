@@ -345,9 +345,9 @@ class InvokeOptions:
 
     Attributes:
         cpu: 0 reserves none; what no node has is refused when the result is read.
-        cpu_limit: 0, or at least ``cpu``; no effect, with a warning.
+        cpu_limit: 0, or at least ``cpu``: the most millicores that the worker gets.
         memory: 0 reserves none.
-        mem_limit: 0, or at least ``memory``; no effect, with a warning.
+        mem_limit: 0, or at least ``memory``: the MB at which the worker is killed.
         concurrency: 1 to 1000 requests at once in one worker; None is 1, or 1000 for a class
             with coroutine methods.
         custom_resources: name to amount, ``{"ssd": 1}``.
@@ -395,6 +395,7 @@ class InvokeOptions:
         port_forwardings: ports of the instance that others may reach, under the address of its node.
         get_if_exists: with ``name``: return the existing instance if there is one.
         gpu: GPUs of any model; a fraction shares one. Short for ``custom_resources={"GPU/.+/count": gpu}``.
+        image: run the worker in a container of this image. Short for ``runtime_env={"image": image}``.
     """
 
     cpu: int = 500
@@ -436,6 +437,7 @@ class InvokeOptions:
     port_forwardings: list[PortForwarding] = field(default_factory=list)
     get_if_exists: bool = False
     gpu: float = 0
+    image: str = ""
 
     # Not constructor arguments, because they have no annotation: assign them afterwards.
     preferred_priority = True

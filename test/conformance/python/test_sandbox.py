@@ -139,9 +139,6 @@ def test_a_checkpoint_keeps_the_files(sandbox):
 
 
 def test_what_needs_more_says_so(sandbox, capsys):
-    for arguments in ({"image": "python:3.12"}, {"rootfs": "{}"}, {"sandbox_type": "docker"}):
-        with pytest.raises(yr.YRRuntimeError, match="needs a container executor"):
-            yr.sandbox.Sandbox(**arguments)
     for call in (
         lambda: yr.sandbox.Sandbox(upstream="127.0.0.1:80"),
         sandbox.get_tunnel_url,
@@ -151,5 +148,5 @@ def test_what_needs_more_says_so(sandbox, capsys):
             call()
     with pytest.raises(ValueError, match="invalid port: 'udp:1'"):
         yr.sandbox.Sandbox(ports=["udp:1"])
-    assert yr.sandbox.create(image="python:3.12") is None
-    assert "failed to create sandbox: image needs" in capsys.readouterr().out
+    assert yr.sandbox.create(extra_config={"a": 1}) is None
+    assert "failed to create sandbox: extra_config needs" in capsys.readouterr().out

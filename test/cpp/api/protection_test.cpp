@@ -16,10 +16,6 @@ TEST(Scenario, AsksForProtection) {
     YR::Config config;
     config.enableDsEncrypt = config.enableDsAuth = true;
     YR::Init(config);
-    YR::InvokeOptions options;
-    options.memoryLimit = 1000;
-    options.CheckOptionsValid();
-    options.CheckOptionsValid();
     EXPECT_EQ(*YR::Get(YR::Put(7, {YR::WriteMode::WRITE_THROUGH_L2_CACHE})), 7);
     YR::ProducerConf stream;
     stream.encryptStream = true;

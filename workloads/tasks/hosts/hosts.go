@@ -107,6 +107,9 @@ func (in Instances) create(ctx context.Context, l controller.Launch) (*pool.Work
 	if e.WorkingDir != "" {
 		o.RuntimeEnv["working_dir"] = e.WorkingDir
 	}
+	if e.Image != "" {
+		o.RuntimeEnv["image"] = e.Image
+	}
 	if len(e.Pip) > 0 {
 		o.RuntimeEnv["pip"] = e.Pip
 	}

@@ -21,7 +21,8 @@ WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"
     5: ("resume_token", "s"), 6: ("credit", "u"), 7: ("inline_put_budget", "u"), 8: ("inline_put_max", "u"),
     9: ("inline_result_max", "u"), 10: ("server_version", "s"), 11: ("resumed", "b"), 12: ("log_dir", "s"),
     13: ("assignment", "y"), 14: ("store_capacity", "u"), 15: ("prefix", "s"), 16: ("checks_keys", "b"),
-    17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d")}
+    17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 120: ("limits", "b"),
+    121: ("knows_images", "b")}
 LABEL_TEST: dict[int, Any] = {1: ("op", "u"), 2: ("key", "s"), 3: ("values", ["s"])}
 AFFINITY: dict[int, Any] = {1: ("kind", "u"), 2: ("type", "u"), 3: ("scope", "u"), 4: ("tests", [LABEL_TEST])}
 PORT: dict[int, Any] = {1: ("number", "u"), 2: ("protocol", "s")}
@@ -39,7 +40,7 @@ OPTIONS: dict[int, Any] = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("cpu", "
 WORKER_ASSIGNMENT: dict[int, Any] = {1: ("job", "s"), 2: ("tenant", "s"), 3: ("instance_id", "y"),
     4: ("concurrency", "u"), 5: ("namespace", "s"), 6: ("create", "y"), 7: ("node", "s"), 8: ("code_paths", ["s"]),
     9: ("pool", "u"), 10: ("options", OPTIONS), 11: ("hirer", "s"), 12: ("hire", "u"), 13: ("hirer_tag", "s"),
-    14: ("restarts", "u"), 15: ("group", "y"), 16: ("bundle", "u")}
+    14: ("restarts", "u"), 15: ("group", "y"), 16: ("bundle", "u"), 120: ("signature", "s")}
 VALUE: dict[int, Any] = {1: ("inline", "y"), 2: ("segment", "u"), 3: ("generation", "u"), 4: ("offset", "u"),
     5: ("length", "u"), 6: ("away", "y")}
 SYMBOL: dict[int, Any] = {1: ("module", "s"), 2: ("name", "s")}

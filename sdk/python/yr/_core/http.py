@@ -34,7 +34,10 @@ class Connection(http.client.HTTPConnection):
         if isinstance(self._where, str):
             self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             self.sock.settimeout(self.timeout)
-            self.sock.connect(os.path.join(os.path.dirname(self._where), "api.sock"))
+            path = os.path.join(os.path.dirname(self._where), "api.sock")
+            if "YR_CONTAINER_RUNTIME" in os.environ and not os.path.exists(path):
+                raise RuntimeError("a container reaches tasks and actors only with values.containers.isolate_tenants")
+            self.sock.connect(path)
             return
         from .remote import HTTP, Refused
 

@@ -91,6 +91,8 @@ def _inherited() -> dict[str, Any]:
     given = json.loads(hello["runtime_env"] or "{}")
     if "conda" in given:
         raise YRValueError(errors.INVALID, message="tasks cannot have the conda of runtime_env; name packages with pip")
+    if "container" in given:
+        raise YRValueError(errors.INVALID, message="tasks cannot have the container of runtime_env; name only an image")
     pip = given.get("pip", [])
     return {
         "tenant": client.tenant(),
@@ -99,6 +101,7 @@ def _inherited() -> dict[str, Any]:
         "code_paths": hello["code_paths"],
         "working_dir": given.get("working_dir", ""),
         "pip": pip.get("packages", []) if isinstance(pip, dict) else pip,
+        **({"image": given["image"]} if "image" in given else {}),
         "program_variables": variables.of_program(),
         "variables": {**hello["env_vars"], **given.get("env_vars", {})},
     }

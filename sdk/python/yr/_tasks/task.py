@@ -217,6 +217,7 @@ def task(
     memory: float = ...,
     resources: Mapping[str, float] | None = ...,
     pip: Sequence[str] | None = ...,
+    image: str | None = ...,
     env: Sequence[str] = ...,
     strict: bool = ...,
     no_retry: Exceptions = ...,
@@ -244,6 +245,7 @@ def task(
     memory: float = 128,
     resources: Mapping[str, float] | None = None,
     pip: Sequence[str] | None = None,
+    image: str | None = None,
     env: Sequence[str] = (),
     strict: bool = False,
     no_retry: Exceptions = (),
@@ -271,6 +273,7 @@ def task(
         memory: MB of each worker.
         resources: others that each worker needs.
         pip: packages to install for it.
+        image: the image of the container in which it runs.
         env: names of this program's environment variables that its workers get. They are stored encrypted.
         strict: it fails where it would otherwise warn that it may not replay correctly.
         no_retry: exceptions that end it without a retry, as ``yr.tasks.Fatal`` does.
@@ -295,6 +298,8 @@ def task(
         "no_overlap": not overlap,
     }
     needs: dict[str, Any] = {"cpu": cpu, "memory": memory, "resources": dict(resources or {})}
+    if image:
+        needs["image"] = image
     if pip is not None:
         needs["pip"] = [pip] if isinstance(pip, str) else list(pip)
 

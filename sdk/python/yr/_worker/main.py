@@ -63,7 +63,7 @@ class Worker:
             token=token,
             worker_id=worker_id.encode(),
             code_paths=sys.path,
-            progress_fd=fd,
+            progress_fd=-1 if os.environ.get("YR_CONTAINER_RUNTIME") == "runsc" else fd,  # gVisor exports no memory
         )
         core.set_current(self.runtime)
         self.session = self.runtime.session

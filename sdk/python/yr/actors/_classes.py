@@ -114,6 +114,7 @@ def register(
     processes: int = 1,
     cpu: int = 300,
     memory: int = 128,
+    image: str | None = None,
 ) -> None:
     """Register classes with the cluster, replacing classes of the same names. Existing states are kept.
 
@@ -123,6 +124,7 @@ def register(
         processes: on each node, at most. Each runs many actors, in threads.
         cpu: millicores of each.
         memory: MB of each.
+        image: the image of the containers in which they run.
 
     Raises:
         TypeError: a class cannot be one of actors.
@@ -136,6 +138,8 @@ def register(
     if _node.local:
         _node.local.register(classes, described)
         return
+    if image:
+        runtime_env = {**(runtime_env or {}), "image": image}
     code = {
         "pickle": base64.b64encode(_pickle(classes, records)).decode(),
         "python": _job.interpreter(),

@@ -44,12 +44,15 @@ class Sandbox:
         ports: ``"8080"`` or ``"tcp:8080"``; see :meth:`get_internal_urls`.
         before_checkpoint_func, after_restore_func: called in the sandbox.
         graceful_shutdown_time: seconds that it has to end.
-        rootfs, image, host_dir, workdir, extra_config, sandbox_type="docker": need a container.
+        image, rootfs: run in a container of this image, which has python3; ``cpu`` and ``memory`` are its limits.
+        sandbox_type: ``"docker"`` asks for a container of the node's default image.
+        host_dir, workdir: a directory of the node, which is mounted read-only at ``workdir`` or ``/mnt/host``.
+        extra_config: is refused.
         upstream, proxy_port: need a gateway.
 
     Raises:
         ValueError: a port is malformed.
-        YRRuntimeError: something needs a container or a gateway; or there is no room for it.
+        YRRuntimeError: something is not offered; or there is no room for it.
     """
 
     def __init__(
@@ -76,13 +79,13 @@ class Sandbox:
         graceful_shutdown_time: int | None = None,
     ) -> None:
         self._instance: Any = None
-        container = {"rootfs": rootfs, "image": image, "host_dir": host_dir, "workdir": workdir}
-        container |= {"extra_config": extra_config, "sandbox_type": sandbox_type not in ("", "supervisor")}
-        for what, wanted in container.items():
-            if wanted:
-                raise _missing(what, "a container executor; commands run as plain processes here")
-        if sandbox_type:
-            no_effect("sandbox_type", "commands are plain processes of the node's user; run the node in a container")
+        if extra_config:
+            raise _missing("extra_config", "openYuanrong's executor; leave it out")
+        contained = bool(image or rootfs or host_dir or workdir) or sandbox_type not in ("", "supervisor")
+        if sandbox_type and not contained:
+            no_effect("sandbox_type", "commands are plain processes of the node's user; name an image")
+        if contained and checkpoint_id:
+            raise _missing("a container", "a new sandbox; a checkpoint brings its own options")
         if upstream:
             raise _missing("upstream", "a gateway for its reverse tunnel")
         options = InvokeOptions(name=name or "", idle_timeout=idle_timeout, concurrency=_COMMANDS, skip_serialize=True)
@@ -91,6 +94,12 @@ class Sandbox:
             options.cpu = cpu
         if memory is not None:
             options.memory = memory
+        if contained:
+            mounts = [{"source": host_dir, "target": workdir or "/mnt/host"}] if host_dir else []
+            options.runtime_env = {"image": image, "container": {"mounts": mounts}}
+            options.cpu_limit, options.mem_limit, working_dir = options.cpu, options.memory, working_dir or workdir
+            if rootfs:
+                options.custom_extensions["rootfs"] = rootfs
         if graceful_shutdown_time is not None:
             options.custom_extensions["GRACEFUL_SHUTDOWN_TIME"] = str(graceful_shutdown_time)
         if checkpoint_id is None:

@@ -46,7 +46,7 @@ struct DebugConfig {
 struct InvokeOptions {
     int cpu = 500;        // millicores
     int memory = 500;     // MiB
-    int cpuLimit = 0;     // only checked: 0, or at least cpu
+    int cpuLimit = 0;     // the most that the worker gets: 0, or at least cpu
     int memoryLimit = 0;  // likewise
     std::unordered_map<std::string, float> customResources{};
     bool bypassDatasystem = false;                                    // limits arguments and result to 100 MiB each

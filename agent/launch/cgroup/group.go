@@ -1,0 +1,158 @@
+package cgroup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/cgroups"
+	"github.com/opencontainers/cgroups/fscommon"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	dirMode       = 0o755   // programs such as the JVM read their own limits
+	period        = 100_000 // of CPU quotas, in microseconds; the kernel's default
+	minMillicores = 100     // the weight of a worker that reserves less
+	maxShares     = 1 << 18
+	killTimeout   = 10 * time.Second
+)
+
+// Limits bound the processes of a group together. Zero means no limit.
+type Limits struct {
+	Weight    int64 `json:"weight,omitempty"` // reserved millicores, which decide the share of a busy CPU
+	CPU       int64 `json:"cpu,omitempty"`    // millicores
+	MemoryMB  int64 `json:"memory_mb,omitempty"`
+	Processes int64 `json:"processes,omitempty"` // threads count too
+}
+
+// Group is the cgroup of one worker.
+type Group struct {
+	tree *Tree
+	name string
+	dirs []string
+}
+
+func (g *Group) dir(controller string) string { return filepath.Join(g.tree.dirs[controller], g.name) }
+
+// RuntimePath is the group's cgroupsPath in the configuration of an OCI runtime.
+func (g *Group) RuntimePath() string {
+	if g.tree.v2 {
+		return strings.TrimPrefix(g.dirs[0], mountPoint)
+	}
+	return g.name // relative to the runtime's own group in each hierarchy
+}
+
+// Create makes the group.
+func (g *Group) Create(l Limits) (err error) {
+	for _, dir := range g.dirs {
+		if err := os.Mkdir(dir, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+	set := func(file string, value any) {
+		controller, _, _ := strings.Cut(file, ".")
+		failure := cgroups.WriteFile(g.dir(controller), file, fmt.Sprint(value))
+		switch {
+		case strings.Contains(file, "sw") && errors.Is(failure, fs.ErrNotExist): // the kernel does not account for swap
+		case file == "cpu.cfs_quota_us" && errors.Is(failure, unix.EINVAL): // the node's own quota is lower
+		default:
+			err = errors.Join(err, failure)
+		}
+	}
+	shares, quota := uint64(min(max(l.Weight, minMillicores)*1024/1000, maxShares)), max(l.CPU*period/1000, 1000) //nolint:gosec,nolintlint // positive
+	if l.Processes > 0 {
+		set("pids.max", l.Processes)
+	}
+	if g.tree.v2 {
+		set("cpu.weight", min(shares*100/1024, 10_000))
+		if l.CPU > 0 {
+			set("cpu.max", quota)
+		}
+		if l.MemoryMB > 0 {
+			set("memory.max", l.MemoryMB<<20)
+			set("memory.swap.max", 0)
+		}
+		return err
+	}
+	set("cpu.shares", shares)
+	if l.CPU > 0 {
+		set("cpu.cfs_quota_us", quota)
+	}
+	if l.MemoryMB > 0 {
+		set("memory.limit_in_bytes", l.MemoryMB<<20)
+		set("memory.memsw.limit_in_bytes", l.MemoryMB<<20)
+	}
+	return err
+}
+
+// Add moves a process and its descendants into the group. The kernel may take tens of milliseconds for that.
+func (g *Group) Add(pid int) error {
+	for _, dir := range g.dirs {
+		if err := move(dir, pid); err != nil {
+			return err
+		}
+	}
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for field := range strings.FieldsSeq(string(children)) {
+			if child, err := strconv.Atoi(field); err == nil {
+				_ = g.Add(child) // a setuid program may not be moved
+			}
+		}
+	}
+	return nil
+}
+
+func move(dir string, pid int) error {
+	if err := cgroups.WriteFile(dir, cgroups.CgroupProcesses, strconv.Itoa(pid)); !errors.Is(err, unix.ESRCH) {
+		return err
+	}
+	return nil
+}
+
+// OOMKilled reports whether the kernel has killed a process of the group for lack of memory.
+func (g *Group) OOMKilled() bool {
+	file := "memory.oom_control"
+	if g.tree.v2 {
+		file = "memory.events"
+	}
+	kills, _ := fscommon.GetValueByKey(g.dir("memory"), file, "oom_kill")
+	return kills > 0
+}
+
+// HitProcessLimit reports whether the group was refused a process or a thread.
+func (g *Group) HitProcessLimit() bool {
+	refusals, _ := fscommon.GetValueByKey(g.dir("pids"), "pids.events", "max")
+	return refusals > 0
+}
+
+// Processes lists the processes of the group and of the groups below it.
+func (g *Group) Processes() []int {
+	pids, _ := cgroups.GetAllPids(g.dir("pids"))
+	return pids
+}
+
+// Remove kills the group's processes and removes it. A group that does not exist is no error.
+func (g *Group) Remove() (err error) {
+	deadline := time.Now().Add(killTimeout)
+	for pids := g.Processes(); len(pids) > 0 && time.Now().Before(deadline); pids = g.Processes() {
+		_ = cgroups.WriteFile(g.dir("pids"), "pids.max", "0") // or a fork bomb would replace its processes
+		for _, pid := range pids {
+			if pid > 0 { // 0 stands for a process of another pid namespace
+				_ = unix.Kill(pid, unix.SIGKILL)
+			}
+		}
+		time.Sleep(time.Millisecond)
+	}
+	for _, dir := range g.tree.all {
+		err = errors.Join(err, cgroups.RemovePath(filepath.Join(dir, g.name)))
+	}
+	return err
+}

@@ -1,0 +1,202 @@
+// Package cgroup gives each worker a cgroup, v1 or v2, directly below the cgroup that the node was started in.
+//
+// The kernel holds all state: a group's name is made of the node's and the worker's, so a restarted daemon finds it.
+package cgroup
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/cgroups"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	mountPoint = "/sys/fs/cgroup"
+	// nodeLeaf holds the node's own processes on v2, where a group with controllers for its children has no processes.
+	nodeLeaf = "yr-node"
+	// staleAge is the age from which an empty group must be one that a killed node has left behind.
+	staleAge = 10 * time.Minute
+)
+
+var (
+	controllers = []string{"memory", "cpu", "pids"}
+	groupName   = regexp.MustCompile(`^yr-[0-9a-f]{12}-[\w-]{20}$`)
+)
+
+// Tree is the cgroup that the node was started in. It is immutable.
+type Tree struct {
+	v2     bool
+	prefix string            // of the names of this node's groups
+	dirs   map[string]string // by controller
+	all    []string          // the directory in every hierarchy, since OCI runtimes use them all
+}
+
+// Find returns the tree of this process, or why it cannot be managed. It changes nothing.
+// The data directory distinguishes the nodes of a machine. Its path alone would not, across mount namespaces.
+func Find(dataDir string) (*Tree, error) {
+	var stat unix.Stat_t
+	_ = unix.Stat(dataDir, &stat) // it need not exist unless the tree is opened
+	node := fmt.Sprintf("%s %d %d", dataDir, stat.Dev, stat.Ino)
+	if _, err := os.Stat(mountPoint); err != nil {
+		return nil, err
+	}
+	own, err := cgroups.ParseCgroupFile("/proc/self/cgroup")
+	if err != nil {
+		return nil, err
+	}
+	t := &Tree{v2: cgroups.IsCgroup2UnifiedMode(), prefix: fmt.Sprintf("yr-%.6x-", sha256.Sum256([]byte(node))), dirs: map[string]string{}}
+	if t.v2 {
+		err = t.findV2(own[""])
+	} else {
+		err = t.findV1(own)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range controllers {
+		if t.dirs[name] == "" {
+			return nil, fmt.Errorf("the node's cgroup has no %s controller", name)
+		}
+		if err := unix.Access(t.dirs[name], unix.W_OK); err != nil {
+			return nil, fmt.Errorf("cannot write to %s: %w", t.dirs[name], err)
+		}
+	}
+	return t, nil
+}
+
+func (t *Tree) findV1(own map[string]string) error {
+	mounts, err := cgroups.GetCgroupMounts(false)
+	for _, m := range mounts {
+		path, err := m.GetOwnCgroup(own)
+		relative, _ := filepath.Rel(m.Root, path)
+		if err != nil || !filepath.IsLocal(relative) {
+			continue
+		}
+		dir := filepath.Join(m.Mountpoint, relative)
+		t.all = append(t.all, dir)
+		for _, name := range m.Subsystems {
+			t.dirs[name] = dir
+		}
+	}
+	if cgroups.IsCgroup2HybridMode() {
+		t.all = append(t.all, filepath.Join(mountPoint, "unified", own[""]))
+	}
+	return err
+}
+
+func (t *Tree) findV2(own string) error {
+	dir := filepath.Join(mountPoint, strings.TrimSuffix(own, "/"+nodeLeaf))
+	t.all = []string{dir}
+	available, err := cgroups.ReadFile(dir, "cgroup.controllers")
+	for name := range strings.FieldsSeq(available) {
+		t.dirs[name] = dir
+	}
+	if err != nil || t.isRoot() {
+		return err
+	}
+	pids, err := cgroups.GetPids(dir)
+	self, _ := os.Readlink("/proc/self/exe")
+	for _, pid := range pids {
+		if program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); program != self {
+			return fmt.Errorf("the node shares the cgroup %s with other programs", dir)
+		}
+	}
+	return err
+}
+
+// isRoot reports whether a v2 tree is the machine's root, which may have both processes and children.
+func (t *Tree) isRoot() bool { return !cgroups.PathExists(filepath.Join(t.all[0], "cgroup.type")) }
+
+// Open enables the controllers for workers, and removes the empty groups that killed nodes have left.
+func (t *Tree) Open() error {
+	for _, name := range t.names() {
+		if info, err := os.Stat(filepath.Join(t.dirs["pids"], name)); err == nil && time.Since(info.ModTime()) > staleAge {
+			for _, dir := range t.all {
+				_ = unix.Rmdir(filepath.Join(dir, name)) // fails if the group has processes
+			}
+		}
+	}
+	if !t.v2 {
+		return nil
+	}
+	dir := t.all[0]
+	if leaf := filepath.Join(dir, nodeLeaf); !t.isRoot() {
+		if err := errors.Join(os.MkdirAll(leaf, dirMode), moveAll(dir, leaf)); err != nil {
+			return err
+		}
+	}
+	return cgroups.WriteFile(dir, "cgroup.subtree_control", "+"+strings.Join(controllers, " +"))
+}
+
+// Close undoes Open, unless a group is left.
+func (t *Tree) Close() error {
+	if !t.v2 || t.isRoot() || len(t.names()) > 0 {
+		return nil
+	}
+	dir, leaf := t.all[0], filepath.Join(t.all[0], nodeLeaf)
+	return errors.Join(cgroups.WriteFile(dir, "cgroup.subtree_control", "-"+strings.Join(controllers, " -")), moveAll(leaf, dir), cgroups.RemovePath(leaf))
+}
+
+func moveAll(from, to string) error {
+	pids, err := cgroups.GetPids(from)
+	for _, pid := range pids {
+		err = errors.Join(err, move(to, pid))
+	}
+	return err
+}
+
+// names lists the groups of all nodes in the tree.
+func (t *Tree) names() (names []string) {
+	entries, _ := os.ReadDir(t.dirs["pids"])
+	for _, e := range entries {
+		if groupName.MatchString(e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	return names
+}
+
+// Workers lists the workers of this node that have a group.
+func (t *Tree) Workers() (workers []string) {
+	for _, name := range t.names() {
+		if worker, ok := strings.CutPrefix(name, t.prefix); ok {
+			workers = append(workers, worker)
+		}
+	}
+	return workers
+}
+
+// WorkerOf returns the worker whose group has the process, or "".
+func (t *Tree) WorkerOf(pid int) string {
+	paths, _ := cgroups.ParseCgroupFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	path := paths["memory"]
+	if t.v2 {
+		path = paths[""]
+	}
+	_, worker, _ := strings.Cut(filepath.Base(path), t.prefix)
+	return worker
+}
+
+// Group returns a worker's group, which need not exist.
+func (t *Tree) Group(worker string) *Group {
+	g := &Group{tree: t, name: t.prefix + worker}
+	for _, name := range controllers {
+		g.dirs = append(g.dirs, g.dir(name))
+	}
+	g.dirs = slices.Compact(g.dirs)
+	return g
+}
+
+// IsManaged reports whether a process belongs to a node that has opened a delegated v2 tree.
+func IsManaged(pid int) bool {
+	paths, _ := cgroups.ParseCgroupFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	return filepath.Base(paths[""]) == nodeLeaf
+}

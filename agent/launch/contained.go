@@ -1,0 +1,250 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"yr/agent/launch/container"
+	"yr/agent/launch/language"
+	"yr/pkg/config"
+	"yr/pkg/images"
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+)
+
+// Workers in containers. A request is not trusted here: it must not make the node run or reveal anything outside the container.
+
+const (
+	socketDir   = language.ContainerDir + "/run"
+	codeDir     = language.ContainerDir + "/code"
+	defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+	minDiskMB   = 8
+)
+
+// Containers configure workers in images. Runtimes has only the usable ones.
+type Containers struct {
+	config.Containers
+	Unavailable error  // why Runtimes is empty
+	Dir         string // has a directory for each container
+	Images      *images.Cache
+
+	// Serve listens on a container's sockets in dir, until stop is called.
+	Serve func(dir string, c *Confinement) (stop func(), err error)
+}
+
+// Confinement is what the node knows of every connection from a container, whatever the connection claims.
+type Confinement struct {
+	Worker    yr.ID        `json:"worker"`
+	Tenant    yr.Tenant    `json:"tenant"`
+	Sandbox   bool         `json:"sandbox,omitempty"` // it may only respond to calls
+	Image     string       `json:"image"`
+	Digest    string       `json:"digest"`
+	Container yr.Container `json:"container"`
+}
+
+func refuseContainer(format string, args ...any) error {
+	return yr.E("container", yr.ParamInvalid, format, args...)
+}
+
+// startContained pulls the image of a worker and starts its container.
+func (l *Launcher) startContained(ctx context.Context, w *worker, want *RuntimeEnv) {
+	spec, err := l.prepareContainer(ctx, w, want)
+	l.mu.Lock()
+	l.unnamed++ // until enter, the sweep leaves every dead child alone
+	l.mu.Unlock()
+	pid := 0
+	if err == nil {
+		pid, err = l.runContainer(ctx, w, spec)
+	}
+	if err != nil {
+		l.cleanUp(w)
+		l.enter([]*worker{w}, nil, err)
+		return
+	}
+	l.enter([]*worker{w}, []int{pid}, nil)
+}
+
+// confine checks a request against what the node offers, and fills in the node's defaults.
+func (o *Containers) confine(spec *Spec, want *RuntimeEnv) (*Confinement, error) {
+	if len(o.Runtimes) == 0 {
+		return nil, refuseContainer("this node cannot run containers: %v; see `yr doctor`", o.Unavailable)
+	}
+	c := *cmp.Or(want.Container, &yr.Container{})
+	c.Runtime, c.DiskMB = cmp.Or(c.Runtime, o.Runtimes[0]), cmp.Or(c.DiskMB, o.DiskMB)
+	image := cmp.Or(want.Image, o.DefaultImage)
+	if strings.HasPrefix(image, "@") { // a snapshot has pinned the default image
+		name, _, _ := strings.Cut(o.DefaultImage, "@")
+		image = name + image
+	}
+	switch {
+	case image == "":
+		return nil, refuseContainer("no image is named, and the node has no values.containers.default_image; name an image")
+	case !slices.Contains(o.Runtimes, c.Runtime):
+		return nil, refuseContainer("this node does not offer the runtime %.40q; install it, or ask for %s", c.Runtime, strings.Join(o.Runtimes, " or "))
+	case !want.None():
+		return nil, refuseContainer("pip and conda are not offered in a container; install the packages in the image")
+	case want.SharedDir != nil, want.OwnDir != nil:
+		return nil, refuseContainer("shared_dir and DELEGATE_DIRECTORY_INFO are not offered in a container; write to its own file system")
+	case spec.NeedsHost != "":
+		return nil, refuseContainer("%s are not offered in a container; leave them out, or use a plain worker", spec.NeedsHost)
+	case c.DiskMB != 0 && (c.DiskMB < minDiskMB || c.DiskMB > cmp.Or(o.DiskMB, 1<<30)):
+		return nil, refuseContainer("a disk of %d MB is not offered; ask for at least %d and at most values.containers.disk_mb (%d)", c.DiskMB, minDiskMB, o.DiskMB)
+	}
+	name, _, _ := strings.Cut(image, "@")
+	if path, ok := strings.CutPrefix(name, images.ArchivePrefix); ok && name != o.DefaultImage {
+		if _, err := o.hostPath(path); err != nil {
+			return nil, err
+		}
+	}
+	return &Confinement{Worker: spec.Worker, Tenant: spec.Tenant, Sandbox: spec.Language == yr.SandboxLanguage, Image: image, Container: c}, nil
+}
+
+// hostPath resolves a path of the node that containers may read.
+func (o *Containers) hostPath(path string) (string, error) {
+	resolved, _ := filepath.EvalSymlinks(path)
+	for _, dir := range o.HostDirs {
+		dir, _ = filepath.EvalSymlinks(dir)
+		if relative, _ := filepath.Rel(dir, resolved); filepath.IsAbs(resolved) && filepath.IsLocal(relative) {
+			return resolved, nil
+		}
+	}
+	return "", refuseContainer("%.200q does not exist below the node's values.containers.host_dirs; add its directory to that setting", path)
+}
+
+func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *RuntimeEnv) (*container.Spec, error) {
+	speaks, err := l.language(w.spec.Language)
+	if err != nil {
+		return nil, err
+	}
+	contained, ok := speaks.(language.Contained)
+	if !ok {
+		return nil, refuseContainer("workers in %s cannot run in a container; only Python workers and sandboxes can", speaks.Name())
+	}
+	c, err := l.opt.Containers.confine(&w.spec, want)
+	if err != nil {
+		return nil, err
+	}
+	image, err := l.opt.Containers.Images.Get(ctx, c.Image, func(line string) { l.tellWaiting(w, line) })
+	if err != nil {
+		return nil, err
+	}
+	c.Digest, w.confinement = image.Digest, c
+	s := &container.Spec{Container: c.Container, Dir: l.containerDir(w), ImageRoot: image.Root(), Group: l.opt.Cgroups.Group(c.Worker.String())}
+	w.spec.Env = language.Overlay(language.ParseEnv(append([]string{"PATH=" + defaultPath, "HOME=/root"}, image.Config.Env...)), language.Overlay(want.EnvVars, w.spec.Env))
+	w.order = l.order(&w.spec)
+	o := &w.order
+	o.Socket, o.QuoteOutput = socketDir+"/yr.sock", true
+	o.Env["YR_CONTAINER_RUNTIME"] = s.Runtime
+	if err := l.mountCode(ctx, w, want, s); err != nil {
+		return nil, err
+	}
+	own, err := contained.OrderContained(ctx, image, o)
+	s.Mounts = append(append(s.Mounts, own...), yr.Mount{Source: filepath.Join(s.Dir, "run"), Target: socketDir})
+	s.Args, s.Env, s.WorkDir = o.Command, language.FormatEnv(variables(o)), filepath.Join("/", cmp.Or(s.WorkDir, image.Config.WorkingDir))
+	if !c.Sandbox { // a sandbox raises the score of its commands, so that it outlives them
+		s.OOMScore = new(1000)
+	}
+	return s, err
+}
+
+// mountCode sets the mounts that the request names, and adds those of the worker's code.
+func (l *Launcher) mountCode(ctx context.Context, w *worker, want *RuntimeEnv, s *container.Spec) (err error) {
+	o, requested := &l.opt.Containers, s.Mounts
+	s.Mounts = nil
+	for _, path := range w.order.Paths {
+		if source, err := o.hostPath(path); err == nil && !w.confinement.Sandbox { // other paths may be in the image
+			s.Mounts = append(s.Mounts, yr.Mount{Source: source, Target: filepath.Join("/", path)})
+		}
+	}
+	for _, m := range requested {
+		source, err := o.hostPath(m.Source)
+		if err != nil {
+			return err
+		}
+		s.Mounts = append(s.Mounts, yr.Mount{Source: source, Target: filepath.Join("/", m.Target)})
+	}
+	if want.WorkingDir == "" {
+		return nil
+	}
+	dir, isFile := strings.CutPrefix(want.WorkingDir, "file://")
+	isPackage := packages.IsURI(want.WorkingDir)
+	if isFile || !isPackage {
+		dir, err = o.hostPath(dir)
+	}
+	if isPackage && err == nil {
+		dir, err = l.workingDir(ctx, w, want)
+		_ = os.Chmod(dir, 0o755) //nolint:gosec // for the container's user; its parent is private
+	}
+	s.Mounts, s.WorkDir = append(s.Mounts, yr.Mount{Source: dir, Target: codeDir}), cmp.Or(s.WorkDir, codeDir)
+	w.order.Paths, w.order.Env["ENV_DELEGATE_DOWNLOAD"] = append([]string{codeDir}, w.order.Paths...), codeDir
+	return err
+}
+
+func (l *Launcher) runContainer(ctx context.Context, w *worker, s *container.Spec) (int, error) {
+	const op = "start container"
+	if err := cmp.Or(l.serveContainer(w), s.Group.Create(w.limits)); err != nil {
+		return 0, yr.Wrap(op, yr.UserCodeLoad, err)
+	}
+	s.Stdout, s.Stderr = openLog(w.order.Out), openLog(w.order.Err)
+	defer s.Stdout.Close()
+	defer s.Stderr.Close()
+	ctx, cancel := context.WithTimeout(ctx, l.opt.StartTimeout)
+	defer cancel()
+	pid, err := container.Start(s, func(cmd *exec.Cmd) error { return l.run(ctx, cmd) })
+	if err != nil {
+		output := lastOutput(&w.order)
+		if strings.Contains(output, "in root network namespace") {
+			output += "This runsc is too old to set up a network on this kernel; upgrade it, or block the container's network."
+		}
+		return 0, yr.E(op, yr.UserCodeLoad, "image %s: %s%s", w.confinement.Image, cmp.Or(l.exceededLimit(w, &Exit{}), err.Error()), output)
+	}
+	if inGroup := l.opt.Cgroups.WorkerOf(pid) == w.spec.Worker.String(); !inGroup && isRunning(pid) {
+		killGroup(pid)
+		return 0, yr.E(op, yr.UserCodeLoad, "%s did not put the container into its cgroup, so no limit would apply; use another runtime", s.Runtime)
+	}
+	return pid, nil
+}
+
+// isRunning reports whether a process has not begun to exit.
+func isRunning(pid int) bool {
+	_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+	return err == nil
+}
+
+func (l *Launcher) containerDir(w *worker) string {
+	return filepath.Join(l.opt.Containers.Dir, w.spec.Worker.String())
+}
+
+func (l *Launcher) containerNames() (names []string) {
+	entries, _ := os.ReadDir(l.opt.Containers.Dir)
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names
+}
+
+// serveContainer opens the sockets of a new or adopted container.
+func (l *Launcher) serveContainer(w *worker) (err error) {
+	dir := filepath.Join(l.containerDir(w), "run")
+	if err := cmp.Or(os.MkdirAll(dir, 0o700), os.Chmod(dir, 0o755)); err != nil { //nolint:gosec // its parent is private
+		return err
+	}
+	w.stopServing, err = l.opt.Containers.Serve(dir, w.confinement)
+	return err
+}
+
+func (l *Launcher) removeContainer(w *worker) {
+	if w.stopServing != nil {
+		w.stopServing()
+	}
+	l.opt.Containers.Images.Release(w.confinement.Digest)
+	if err := os.RemoveAll(l.containerDir(w)); err != nil {
+		l.opt.Log.Warn().Err(err).Msg("the files of a container could not be removed")
+	}
+}

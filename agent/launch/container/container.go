@@ -1,0 +1,116 @@
+// Package container starts a process in an image, with an OCI runtime from the PATH.
+//
+// A container's mounts exist only in private namespaces, and all its processes are in one cgroup. Removing that cgroup
+// and one directory therefore removes the container, whichever daemon has started it. DESIGN.md has the reasons.
+package container
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"yr/agent/launch/cgroup"
+	"yr/pkg/yr"
+)
+
+// FirstID is the node's user and group ID for root in a container. It is far above the IDs of accounts.
+const FirstID = 0x7100_0000
+
+// GVisor is the runtime that has a kernel of its own.
+const GVisor = "runsc"
+
+// Spec describes a container. Runtime and WorkDir are set, and a DiskMB of 0 means no limit.
+type Spec struct {
+	yr.Container
+	Dir            string // of the node, for the container's files; it exists
+	ImageRoot      string
+	Args, Env      []string
+	OOMScore       *int // nil: that of the daemon
+	Group          *cgroup.Group
+	Stdout, Stderr *os.File
+}
+
+// Runtimes returns those of the allowed runtimes that this process can use, or why there is none.
+func Runtimes(allowed []string) ([]string, error) {
+	if ids, _ := os.ReadFile("/proc/self/uid_map"); os.Geteuid() != 0 || !bytes.Contains(ids, []byte("4294967295")) {
+		return nil, errors.New("containers need a node that runs as the machine's root")
+	}
+	found := slices.DeleteFunc(slices.Clone(allowed), func(name string) bool {
+		_, err := exec.LookPath(name)
+		return err != nil
+	})
+	if len(found) == 0 {
+		return nil, fmt.Errorf("none of values.containers.runtimes (%s) is on the node's PATH", strings.Join(allowed, ", "))
+	}
+	return found, nil
+}
+
+// Start runs a container, and returns the process whose end is the container's. That process passes to the nearest
+// subreaper. run runs a command to its end on the calling thread.
+func Start(s *Spec, run func(*exec.Cmd) error) (pid int, err error) {
+	onDisposableThread(func() {
+		err = s.mountAll(run)
+		if err == nil {
+			err = s.enterNetwork()
+		}
+		if err == nil {
+			pid, err = s.run(run)
+		}
+	})
+	return pid, err
+}
+
+// onDisposableThread calls f on a thread that ends afterward, so f may change the thread's namespaces.
+func onDisposableThread(f func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		runtime.LockOSThread()
+		if unix.Gettid() != os.Getpid() {
+			f()
+			return
+		}
+		defer runtime.UnlockOSThread() // the main thread never ends
+		onDisposableThread(f)
+	}()
+	<-done
+}
+
+func (s *Spec) run(run func(*exec.Cmd) error) (int, error) {
+	config, err := s.config()
+	if err != nil {
+		return 0, err
+	}
+	text, err := json.Marshal(config)
+	if err := errors.Join(err, os.WriteFile(filepath.Join(bundle, "config.json"), text, 0o600)); err != nil {
+		return 0, err
+	}
+	pidFile := filepath.Join(bundle, "pid")
+	cmd := exec.Command(s.Runtime, "--root", filepath.Join(bundle, "state"))
+	if s.Runtime == GVisor {
+		cmd.Args = append(cmd.Args, "--host-uds=open", "--overlay2=none")
+		if s.BlockNetwork {
+			cmd.Args = append(cmd.Args, "--network=none")
+		}
+	}
+	cmd.Args = append(cmd.Args, "run", "--detach", "--bundle", bundle, "--pid-file", pidFile, "yr-"+filepath.Base(s.Dir))
+	cmd.Env, cmd.Dir = []string{"PATH=" + os.Getenv("PATH")}, "/"
+	cmd.Stdout, cmd.Stderr = s.Stdout, s.Stderr
+	if err := run(cmd); err != nil {
+		return 0, fmt.Errorf("%s: %w", s.Runtime, err)
+	}
+	if text, err = os.ReadFile(pidFile); err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(string(bytes.TrimSpace(text)))
+}

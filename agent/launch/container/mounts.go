@@ -1,0 +1,91 @@
+package container
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// bundle is an empty directory of the machine. Each container has a tmpfs there, in a mount namespace of its own. The
+// data directory would not do, because the container's user cannot enter it.
+const bundle = "/run/yr-container"
+
+// mountAll gives the calling thread a mount namespace with the container's bundle.
+func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return os.NewSyscallError("unshare", err)
+	}
+	unix.Umask(0o022) // only this thread's, since the unshare
+	if err := mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+		return err
+	}
+	if err := mount("tmpfs", bundle, "tmpfs", 0, "mode=755"); err != nil {
+		return err
+	}
+	disk, lower := filepath.Join(bundle, "disk"), filepath.Join(bundle, "image")
+	if err := cmp.Or(s.mountDisk(disk, run), mount(s.ImageRoot, lower, "", unix.MS_BIND, "")); err != nil {
+		return err
+	}
+	upper, work := filepath.Join(disk, "upper"), filepath.Join(disk, "work")
+	err := cmp.Or(mkdir(upper), mkdir(work), os.Chown(upper, FirstID, FirstID),
+		// Without "volatile", the end of each container would sync the whole disk.
+		mount("overlay", filepath.Join(bundle, "rootfs"), "overlay", unix.MS_NODEV, fmt.Sprintf("volatile,lowerdir=%s,upperdir=%s,workdir=%s", lower, upper, work)))
+	for i, m := range s.Mounts {
+		err = cmp.Or(err, bindReadOnly(m.Source, mountSource(i)))
+	}
+	for name, content := range etcFiles {
+		err = cmp.Or(err, writeReadable(filepath.Join(bundle, name), content))
+	}
+	return err
+}
+
+func mountSource(i int) string { return filepath.Join(bundle, "mount"+strconv.Itoa(i)) }
+
+// mountDisk mounts the file system of the writable layer. With a limit, that is an ext4 in a sparse file.
+func (s *Spec) mountDisk(target string, run func(*exec.Cmd) error) error {
+	if s.DiskMB == 0 {
+		return mount(s.Dir, target, "", unix.MS_BIND, "")
+	}
+	file := filepath.Join(s.Dir, "disk")
+	if err := cmp.Or(mkdir(target), os.WriteFile(file, nil, 0o600), os.Truncate(file, s.DiskMB<<20)); err != nil {
+		return err
+	}
+	for _, cmd := range []*exec.Cmd{
+		exec.Command("mkfs.ext4", "-q", "-m0", "-O", "^has_journal,^resize_inode,sparse_super2", "-E", "nodiscard,lazy_itable_init,num_backup_sb=0", file),
+		exec.Command("mount", "-n", "-t", "ext4", "-o", "loop,noinit_itable,nobarrier", file, target),
+	} {
+		var output bytes.Buffer
+		cmd.Stderr = &output
+		if err := run(cmd); err != nil {
+			return fmt.Errorf("%s: %w: %s; a disk limit needs e2fsprogs and loop devices, and values.containers.disk_mb=0 turns it off",
+				cmd.Args[0], err, bytes.TrimSpace(output.Bytes()))
+		}
+	}
+	return nil
+}
+
+func bindReadOnly(source, target string) error {
+	info, err := os.Stat(source)
+	if err == nil && !info.IsDir() {
+		err = writeReadable(target, "")
+	}
+	return cmp.Or(err, mount(source, target, "", unix.MS_BIND, ""), mount("", target, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY|unix.MS_NOSUID|unix.MS_NODEV, ""))
+}
+
+// mount creates a missing target as a directory.
+func mount(source, target, kind string, flags uintptr, options string) error {
+	_ = mkdir(target)
+	return os.NewSyscallError("mount "+target, unix.Mount(source, target, kind, flags, options))
+}
+
+func mkdir(path string) error { return os.Mkdir(path, 0o755) } //nolint:gosec // for the container's user
+
+func writeReadable(path, content string) error {
+	return os.WriteFile(path, []byte(content), 0o644) //nolint:gosec // for the container's user
+}

@@ -1,0 +1,45 @@
+package python
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"strings"
+
+	"yr/agent/launch/language"
+	"yr/pkg/images"
+	"yr/pkg/yr"
+)
+
+const containedSDK = language.ContainerDir + "/python"
+
+// OrderContained implements language.Contained. The image brings python3, and yr mounts its SDK.
+func (p *Python) OrderContained(ctx context.Context, _ *images.Image, o *language.Order) ([]yr.Mount, error) {
+	dir, err := p.exportSDK(ctx)
+	o.Env["PYTHONPATH"], o.Env["PYTHONUNBUFFERED"] = language.JoinPaths(containedSDK, o.Env["PYTHONPATH"]), "1"
+	o.Command = append([]string{"python3", "-c", strings.Replace(bootstrap, "template", "contained", 1)}, o.Paths...)
+	return []yr.Mount{{Source: dir, Target: containedSDK}}, err
+}
+
+// exportSDK returns a directory with the SDK and its dependencies, which the first call copies from the node's Python.
+func (p *Python) exportSDK(ctx context.Context) (string, error) {
+	p.exporting.Lock()
+	defer p.exporting.Unlock()
+	dir := p.opt.SDKDir + "-contained"
+	if _, err := os.Stat(dir); err == nil {
+		return dir, nil
+	}
+	var failure language.Failure
+	for _, program := range p.fallback {
+		var output strings.Builder
+		cmd := exec.Command(program, "-c", "import sys; from yr._worker.contained import export; export(sys.argv[1])", dir)
+		cmd.Env = append(language.FormatEnv(p.env), "PYTHONPATH="+language.JoinPaths(p.opt.SDKDir, p.env["PYTHONPATH"]))
+		cmd.Dir, cmd.Stderr = "/", &output
+		err := p.opt.Packages.Run(ctx, cmd)
+		if err == nil {
+			return dir, nil
+		}
+		failure = language.Failure{Program: program, Why: err.Error(), Words: output.String()}
+	}
+	return "", p.Explain(failure)
+}

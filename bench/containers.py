@@ -1,0 +1,128 @@
+"""The costs of containers and cgroups, each beside the same work without them. `make bench-containers` runs this."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+import statistics
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from typing import Any, Callable
+
+import yr
+from container_lab import TOKEN, Node, Registry, busybox_layer, output, python_layer
+from yr_sandbox import ConnectionConfig, NetworkPolicy, Sandbox
+
+ROUNDS, CALLS, IDLE = 15, 2000, 100
+
+
+@yr.instance
+class Echo:
+    """An instance that does nothing."""
+
+    def ping(self) -> None:
+        """Return at once."""
+
+
+def compare(title: str, cases: dict[str, Callable[[], float]]) -> None:
+    """Run the cases in turns, and print each median with its ratio to the first."""
+    rounds = [[case() for case in cases.values()] for _ in range(ROUNDS)]
+    medians = [statistics.median(column) for column in zip(*rounds)]
+    print(title)
+    for name, median in zip(cases, medians):
+        print(f"  {name:44}{median:10.1f}{median / medians[0]:8.2f} x", flush=True)
+
+
+def milliseconds(work: Callable[[], Any]) -> float:
+    """Time some work on a quiet node. Its result is dropped afterward."""
+    time.sleep(0.1)
+    begun = time.perf_counter()
+    _result = work()
+    return (time.perf_counter() - begun) * 1000
+
+
+def sandbox(node: Node, **options: Any) -> Any:
+    """Create a sandbox, and run its first command."""
+    connection = ConnectionConfig(server_address=f"{node.ip}:8888", token=TOKEN, use_tls=False)
+    box = Sandbox(runtime="runc", cpu=300, memory=128, connection=connection, **options)
+    assert box.commands.run("true", timeout=30).exit_code == 0
+    return box
+
+
+def bare_runc(bundle: Path) -> Callable[[], Any]:
+    """Return what runs `true` with runc's default configuration."""
+    (bundle / "rootfs").mkdir(parents=True)
+    subprocess.run(["tar", "-xC", bundle / "rootfs"], input=busybox_layer(), check=True)
+    output("runc", "spec", cwd=bundle)
+    config = json.loads((bundle / "config.json").read_text())
+    config["process"].update(terminal=False, args=["true"])
+    (bundle / "config.json").write_text(json.dumps(config))
+    return partial(output, "runc", "--root", bundle / "state", "run", f"yr-bench-{os.getpid()}", cwd=bundle)
+
+
+@contextlib.contextmanager
+def driver(node: Node) -> Iterator[None]:
+    """Be a driver on a node."""
+    os.environ["YR_AGENT_SOCKET"] = node.socket
+    yr.init()
+    yield
+    yr.finalize()
+
+
+def call_rate(node: Node, image: str = "") -> float:
+    """Return the calls a second, one at a time."""
+    with driver(node):
+        echo = Echo.options(yr.InvokeOptions(image=image)).invoke()
+        yr.get(echo.ping.invoke())
+        return CALLS * 1000 / milliseconds(lambda: [yr.get(echo.ping.invoke()) for _ in range(CALLS)])
+
+
+def start_time(node: Node, count: int) -> float:
+    """Return the milliseconds until new instances have responded."""
+    options = yr.InvokeOptions(memory=128)
+    with driver(node):
+        return milliseconds(lambda: yr.get([Echo.options(options).invoke().ping.invoke() for _ in range(count)]))
+
+
+def idle_megabytes(node: Node) -> float:
+    """Return the proportional memory of the processes of an idle sandbox."""
+    boxes = [sandbox(node) for _ in range(IDLE)]
+    pids = {pid for group in node.cgroups() for pid in (group / "cgroup.procs").read_text().split()}
+    text = "".join(Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in pids)
+    return sum(map(int, re.findall(r"\nPss: +(\d+)", text))) / 1024 / len(boxes)
+
+
+def main() -> None:
+    """Print all figures."""
+    with tempfile.TemporaryDirectory(prefix="yrc") as home, contextlib.ExitStack() as stack:
+        registry = Registry()
+        python = registry.push("python", python_layer())
+        common = {"containers.default_image": registry.push("busybox", busybox_layer()), "memory_num": 64000}
+        variants: list[dict[str, Any]] = [{}, {"containers.disk_mb": 0}, {"limits.cgroups": False}]
+        nodes = []
+        for i, settings in enumerate(variants):
+            nodes.append(Node(Path(home, str(i)), f"127.0.0.{i + 2}", {**common, **settings}))
+            stack.callback(nodes[-1].stop)
+        node, no_quota, plain = nodes
+        starts = {
+            "runc run": bare_runc(Path(home, "bundle")),
+            "sandbox": partial(sandbox, node),
+            "sandbox without network and disk limit": partial(sandbox, no_quota, network=NetworkPolicy.block()),
+        }
+        compare("ms to the first command's result", {name: partial(milliseconds, f) for name, f in starts.items()})
+        both = {"without cgroups": plain, "with cgroups": node}
+        rates: dict[str, Callable[[], float]] = {name: partial(call_rate, n) for name, n in both.items()}
+        compare("calls a second", {**rates, "in a container": partial(call_rate, node, python)})
+        for count in (1, 30):
+            compare(f"ms to start {count} plain", {name: partial(start_time, n, count) for name, n in both.items()})
+        print(f"{idle_megabytes(node):.1f} MB for each of {IDLE} idle sandboxes")
+
+
+if __name__ == "__main__":
+    main()

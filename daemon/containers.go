@@ -1,0 +1,103 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"yr/agent/launch"
+	"yr/agent/launch/cgroup"
+	"yr/agent/launch/container"
+	"yr/pkg/images"
+	"yr/pkg/yr"
+)
+
+// openContainment adds the machine's cgroups and container runtimes to the launcher's options. They are closed after the launcher.
+func (d *Daemon) openContainment(o *launch.Options) error {
+	s := &d.plan.Settings
+	c := &o.Containers
+	o.Limits, *c = s.Limits, launch.Containers{Containers: s.Containers, Dir: filepath.Join(s.DataDir, "containers"), Serve: d.serveContainer}
+	c.Runtimes, c.Unavailable = container.Runtimes(c.Runtimes)
+	tree, err := cgroup.Find(s.DataDir)
+	if !s.Limits.Cgroups {
+		err = errors.New("values.limits.cgroups is false")
+	}
+	if err == nil {
+		err = tree.Open()
+	}
+	if err == nil {
+		o.Cgroups, d.hasCgroups = tree, true
+		c.Images = images.Open(images.Options{Dir: filepath.Join(s.DataDir, "images"), MaxBytes: c.CacheBytes, MaxImageBytes: c.MaxImageBytes, FirstID: container.FirstID})
+		d.closers = append(d.closers, closer{"cgroups", func(context.Context) error {
+			c.Images.Close()
+			return tree.Close()
+		}})
+	} else {
+		c.Runtimes, c.Unavailable = nil, fmt.Errorf("workers get no cgroups: %w", err)
+	}
+	o.Log.Info().Bool("cgroups", d.hasCgroups).Strs("runtimes", c.Runtimes).AnErr("missing", c.Unavailable).Msg("support for limits and containers")
+	switch {
+	case s.Limits.EnforceReservations && err != nil:
+		return yr.E("values.limits.enforce_reservations", yr.ParamInvalid, "%v; see `yr doctor`, or turn the setting off", c.Unavailable)
+	case c.IsolateTenants && c.Unavailable != nil:
+		return yr.E("values.containers.isolate_tenants", yr.ParamInvalid, "%v; see `yr doctor`, or turn the setting off", c.Unavailable)
+	case c.Unavailable == nil:
+		s.Labels[yr.RuntimeLabel] = c.Runtimes
+	}
+	return nil
+}
+
+// serveContainer implements launch.Containers.Serve. A worker gets the HTTP API only if tenants are isolated: otherwise
+// it could submit a job that runs outside any container.
+func (d *Daemon) serveContainer(dir string, c *launch.Confinement) (stop func(), err error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var serving sync.WaitGroup
+	stop = func() {
+		cancel()
+		serving.Wait()
+	}
+	listen := func(name string, open <-chan struct{}, serve func(net.Listener)) error {
+		l, err := listenIn(dir, name)
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { _ = l.Close() })
+		serving.Go(func() {
+			select {
+			case <-open:
+				serve(l)
+			case <-ctx.Done():
+			}
+		})
+		return nil
+	}
+	err = listen("yr.sock", d.agentOpen, func(l net.Listener) { d.agent.ServeContainer(l, c) })
+	if err == nil && d.plan.Settings.Containers.IsolateTenants && !c.Sandbox {
+		err = listen("api.sock", d.gatewayOpen, func(l net.Listener) { d.gateway.ServeContainer(ctx, l, c.Tenant, c.Worker) })
+	}
+	return stop, err
+}
+
+// listenIn listens on a socket for all users, in a directory whose path may be too long for a socket's address.
+func listenIn(dir, name string) (net.Listener, error) {
+	handle, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer handle.Close()
+	path := fmt.Sprintf("/proc/self/fd/%d/%s", handle.Fd(), name)
+	_ = os.Remove(path + ".new")
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path + ".new"})
+	if err != nil {
+		return nil, err
+	}
+	l.SetUnlinkOnClose(false)
+	if err := errors.Join(os.Chmod(path+".new", 0o666), os.Rename(path+".new", path)); err != nil { //nolint:gosec // only one container sees it
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}

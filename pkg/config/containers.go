@@ -1,0 +1,59 @@
+package config
+
+import (
+	"path/filepath"
+	"slices"
+)
+
+// Limits says how cgroups limit workers.
+type Limits struct {
+	Cgroups             bool
+	EnforceReservations bool
+	MaxProcesses        int64
+}
+
+// Containers says how workers run in images.
+type Containers struct {
+	Runtimes       []string // that workers may use; the first that is installed is the default
+	DefaultImage   string
+	IsolateTenants bool
+	HostDirs       []string // that containers may mount, and that may hold OCI archives
+	DiskMB         int64
+	CacheBytes     int64
+	MaxImageBytes  int64
+}
+
+func (r *reader) limits() Limits {
+	return Limits{
+		Cgroups:             r.truth("values", "limits", "cgroups"),
+		EnforceReservations: r.truth("values", "limits", "enforce_reservations"),
+		MaxProcesses:        int64(r.atLeast(0, "values", "limits", "max_processes")),
+	}
+}
+
+func (r *reader) containers() Containers {
+	key := func(name string) []string { return []string{"values", "containers", name} }
+	c := Containers{
+		Runtimes:       r.texts(key("runtimes")...),
+		DefaultImage:   r.text(key("default_image")...),
+		IsolateTenants: r.truth(key("isolate_tenants")...),
+		HostDirs:       r.texts(key("host_dirs")...),
+		DiskMB:         int64(r.atLeast(0, key("disk_mb")...)),
+		CacheBytes:     int64(r.atLeast(0, key("cache_mb")...)) << 20,
+		MaxImageBytes:  int64(r.atLeast(1, key("max_image_mb")...)) << 20,
+	}
+	for _, name := range c.Runtimes {
+		if !slices.Contains([]string{"runc", "crun", "runsc"}, name) {
+			r.fail(wrong(key("runtimes"), name, "runc, crun or runsc"))
+		}
+	}
+	for _, dir := range c.HostDirs {
+		if !filepath.IsAbs(dir) {
+			r.fail(wrong(key("host_dirs"), dir, "an absolute path"))
+		}
+	}
+	if c.IsolateTenants && r.truth("values", "insecure") {
+		r.fail(wrong(key("isolate_tenants"), "true", "false, because values.insecure lets everybody act as any tenant"))
+	}
+	return c
+}

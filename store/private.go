@@ -1,0 +1,24 @@
+package store
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+)
+
+// With Options.Private, only a session that was sent a place can map its segment. The number and the generation of a
+// segment are then 64 random bits. It is never used again, and holds either the blobs of one session or a single blob
+// that the daemon wrote.
+
+// nextName returns the number and the generation of a new segment.
+func (s *Store) nextName() (number, generation uint32) {
+	number, generation = s.last+1, s.epoch
+	if s.opt.Private {
+		var b [8]byte
+		_, _ = rand.Read(b[:]) // never fails
+		number, generation = binary.LittleEndian.Uint32(b[:]), max(1, binary.LittleEndian.Uint32(b[4:]))
+	}
+	for number == 0 || s.segments[number] != nil {
+		number++ // numbers wrap around after 2^32 leases
+	}
+	return number, generation
+}

@@ -1,0 +1,35 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/yr"
+)
+
+func TestPrivateSegmentsAreNeitherSharedNorPredictable(t *testing.T) {
+	s := New(Options{Capacity: 64 * mib, Private: true})
+	require.NoError(t, s.Open(t.Context()))
+	defer s.Close(t.Context())
+	seen := map[uint32]bool{}
+	fresh := func(numbers ...uint32) {
+		for _, n := range numbers {
+			require.False(t, seen[n] || seen[n-1], "%d repeats or follows an earlier number", n)
+			seen[n] = true
+		}
+	}
+	for range 3 {
+		session := yr.NewID()
+		lease, err := s.Lease(session, 100, 0)
+		require.NoError(t, err)
+		s.EndHolder(session)
+		blob, err := s.Reserve(100)
+		require.NoError(t, err)
+		require.NoError(t, blob.Publish())
+		fresh(lease.Segment, lease.Generation, blob.Place.Segment, blob.Place.Generation)
+		_, err = s.File(blob.Place.Segment, lease.Generation, false, session)
+		require.Error(t, err)
+	}
+	require.NoError(t, s.Check())
+}

@@ -1,0 +1,162 @@
+"""Images from this machine's packages, a registry on loopback, and nodes, for the tests and the benchmark."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import os
+import platform
+import re
+import signal
+import subprocess
+import sys
+import sysconfig
+import tarfile
+import threading
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any, Callable
+
+BINARY = os.environ.get("YR_BIN") or str(Path(__file__).parents[2] / "build" / "yr")
+HOST = "192.0.2.1"  # run.sh gives the namespace this address
+TOKEN = "the-token-of-the-test-cluster"
+_OCI = "application/vnd.oci.image."
+_UNUSED = re.compile(r"/(site-packages|test|idlelib|ensurepip|lib2to3|tkinter|config-3[^/]*)$|\.opt-\d\.pyc$")
+
+
+def output(*command: Any, **options: Any) -> str:
+    """Run a command that must succeed."""
+    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=120, check=False, **options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return str(done.stdout)
+
+
+def until(condition: Callable[[], Any]) -> Any:
+    """Wait for a true value."""
+    deadline = time.monotonic() + 60
+    while not (value := condition()):
+        assert time.monotonic() < deadline, "the condition never held"
+        time.sleep(0.05)
+    return value
+
+
+def _layer(paths: list[str], programs: list[str], links: dict[str, str]) -> bytes:
+    linked = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=False).stdout
+    content = io.BytesIO()
+    with tarfile.open(fileobj=content, mode="w", dereference=True) as tar:
+        tar.add("/tmp", recursive=False)
+        for path in sorted({*paths, *map(os.path.normpath, re.findall(r"(/\S+) \(0x", linked))}):
+            tar.add(path, filter=lambda entry: None if _UNUSED.search(entry.name) else entry)
+        for name, target in links.items():
+            link = tarfile.TarInfo(name)
+            link.type, link.linkname = tarfile.SYMTYPE, target
+            tar.addfile(link)
+    return content.getvalue()
+
+
+def busybox_layer() -> bytes:
+    """Return a layer with Debian's busybox."""
+    names = set(output("/bin/busybox", "--list").split()) - {"busybox"}
+    return _layer(["/bin/busybox"], ["/bin/busybox"], {f"bin/{name}": "busybox" for name in names})
+
+
+def python_layer() -> bytes:
+    """Return a layer with this Python and only its standard library."""
+    python, library = os.path.realpath(sys.executable), sysconfig.get_path("stdlib")
+    modules = map(str, Path(library).glob("lib-dynload/*.so"))
+    return _layer([python, library], [python, *modules], {"bin/python3": python})
+
+
+class Registry(ThreadingHTTPServer):
+    """Serves images by the pull routes of the OCI distribution API."""
+
+    def __init__(self) -> None:
+        files: dict[str, bytes] = {"": b"{}"}
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                body = files.get(self.path.rpartition("/")[2])
+                self.send_response(200 if body else 404)
+                self.send_header("Content-Type", _OCI + "manifest.v1+json")
+                self.end_headers()
+                self.wfile.write(body or b"")
+
+            def log_message(self, *_: Any) -> None:
+                pass
+
+        super().__init__(("127.0.0.1", 0), Handler)
+        self._files = files
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def _blob(self, kind: str, content: Any) -> dict[str, Any]:
+        data = content if isinstance(content, bytes) else json.dumps(content).encode()
+        digest = "sha256:" + hashlib.sha256(data).hexdigest()
+        self._files[digest] = data
+        return {"mediaType": _OCI + kind, "digest": digest, "size": len(data)}
+
+    def push(self, tag: str, *contents: bytes) -> str:
+        """Add an image, and return its reference."""
+        layers = [self._blob("layer.v1.tar", content) for content in contents]
+        config = {
+            "os": "linux",
+            "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()],
+            "config": {"Env": [f"IMAGE={tag}"], "Cmd": ["sh", "-c", "exit 7"]},
+            "rootfs": {"type": "layers", "diff_ids": [layer["digest"] for layer in layers]},
+        }
+        manifest = {"schemaVersion": 2, "config": self._blob("config.v1+json", config), "layers": layers}
+        self._files[tag] = self._files[self._blob("manifest.v1+json", manifest)["digest"]]
+        return f"127.0.0.1:{self.server_port}/test:{tag}"
+
+
+class Node:
+    """A running node. The settings are below ``values``."""
+
+    def __init__(self, home: Path, ip: str, settings: dict[str, Any], join: Node | None = None) -> None:
+        self.home, self.ip, self.data = home, ip, home / "data"
+        values = {"host_ip": ip, "node_id": ip, "data_dir": str(self.data), "cpu_num": 64000, **settings}
+        options = [f"-svalues.{key}={json.dumps(value)}" for key, value in values.items()]
+        options += ["--token", TOKEN, *(["--join", join.ip] if join else ["--master"])]
+        command = [BINARY, "--log-dir-prefix", str(home), "start", *options]
+        if parent := os.environ.get("YR_TEST_CGROUP"):  # a cgroup v2 of the node's own, as systemd would delegate
+            enter = 'mkdir "$0" && echo 0 >"$0/cgroup.procs" && exec "$@"'
+            command = ["sh", "-c", enter, f"{parent}/{home.name}", *command]
+        output(*command)
+        self.socket = str(next(home.rglob("yr.sock")))
+
+    def yr(self, *args: Any) -> str:
+        """Run a command of yr."""
+        end = args.index("--") if "--" in args else len(args)
+        return output(BINARY, *args[:end], "--log-dir-prefix", self.home, *args[end:])
+
+    def token(self, tenant: str) -> str:
+        """Create a developer's token."""
+        return self.yr("token", "create", "--tenant", tenant, "--role", "developer").strip()
+
+    def cgroups(self) -> list[Path]:
+        """List the cgroups of the node's workers."""
+        node = f"{self.data} {self.data.stat().st_dev} {self.data.stat().st_ino}".encode()
+        return list(Path("/sys/fs/cgroup").rglob(f"yr-{hashlib.sha256(node).hexdigest()[:12]}-*"))
+
+    def daemon(self) -> int:
+        """Return the pid of the daemon, as the parent of a running worker."""
+        worker = json.loads(next(self.home.rglob("workers/*.json")).read_text())["pid"]
+        return int(output("ps", "-o", "ppid=", "-p", worker))
+
+    def crash(self) -> None:
+        """Kill the daemon, which must have started all running workers, and wait for the next one."""
+        daemon = self.daemon()
+        assert os.path.samefile(f"/proc/{daemon}/exe", BINARY)
+        os.kill(daemon, signal.SIGKILL)
+        until(lambda: not os.path.exists(f"/proc/{daemon}"))
+        self.yr("list", "instances")
+
+    def stop(self) -> None:
+        """Stop the node, which must leave nothing behind. A cgroup cannot be removed while it has a process."""
+        self.yr("stop")
+        assert not self.cgroups()
+        assert not Path("/sys/fs/cgroup", self.home.name, "yr-node").exists()
+        assert not list(self.data.glob("containers/*"))
+        assert "yr-container" not in Path("/proc/self/mountinfo").read_text()
+        until(lambda: str(self.data) not in output("losetup", "--list"))

@@ -1,0 +1,135 @@
+"""Limits of plain workers, and workers in images."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import time
+from pathlib import Path
+from typing import Any, Callable
+
+import pytest
+import yr
+from container_lab import HOST, Node, until
+from yr import actors
+
+pytestmark = pytest.mark.usefixtures("driver")
+RUNTIMES = ["runc", pytest.param("runsc", marks=pytest.mark.long)]
+
+
+def run(function: Callable[..., Any], *args: Any, **options: Any) -> Any:
+    return yr.get(yr.invoke(function).options(yr.InvokeOptions(**options)).invoke(*args), 60)
+
+
+def test_memory_limit_is_named_and_leaves_out_shared_memory() -> None:
+    def put_much() -> int:
+        return len([yr.put(b"x" * (16 << 20)) for _ in range(12)])
+
+    assert run(put_much, memory=128, mem_limit=128) == 12
+    with pytest.raises(Exception, match="out of memory at its limit of 128 MB"):
+        run(lambda: len(b"x" * (256 << 20)), memory=128, mem_limit=128)
+
+
+def test_cpu_weight_follows_the_reservation(node: Node) -> None:
+    @yr.instance
+    class Idle:
+        def worker(self) -> str:
+            return os.environ["YR_RUNTIME_ID"].removeprefix("runtime-")
+
+    idle = Idle.options(yr.InvokeOptions(cpu=2000, cpu_limit=2000)).invoke()
+    worker = yr.get(idle.worker.invoke())
+    files = [g / name for g in node.cgroups() if g.name.endswith(worker) for name in ("cpu.shares", "cpu.weight")]
+    assert [int(file.read_text()) for file in files if file.exists()] in ([2048], [200])
+
+
+def test_cpu_limit() -> None:
+    def spin() -> float:
+        begun, used = time.monotonic(), time.process_time()
+        while time.process_time() < used + 0.1:
+            pass
+        return time.monotonic() - begun
+
+    assert run(spin, cpu=100, custom_extensions={"cpu_limit": "100"}) > 0.6
+
+
+@pytest.mark.long
+def test_child_in_its_own_session_ends_with_the_worker() -> None:
+    pid = run(lambda: subprocess.Popen(["sleep", "600"], start_new_session=True).pid)
+    until(lambda: not os.path.exists(f"/proc/{pid}"))
+
+
+@pytest.mark.parametrize("runtime", RUNTIMES)
+def test_worker_in_an_image(node: Node, python: str, runtime: str) -> None:
+    hidden = [str(node.data), node.socket, f"/proc/{os.getpid()}/cmdline", "/.yr/run/api.sock"]
+
+    def look(view: memoryview) -> Any:
+        nested = yr.get(yr.invoke(lambda: os.environ["IMAGE"] + os.environ["YR_CONTAINER_RUNTIME"]).invoke())
+        maps = Path("/proc/self/maps").read_text()  # gVisor does not name the files of the node
+        visible = [path for path in hidden if os.path.exists(path)]
+        return nested, visible, "YR_TEST_OFFLINE" in os.environ, "memfd:seg-" in maps or runtime == "runsc", bytes(view)
+
+    data = os.urandom(1 << 20)
+    container = {"runtime": runtime, "block_network": True}
+    found = run(look, yr.put(memoryview(data)), image=python, runtime_env={"container": container})
+    assert found == ("python" + runtime, [], False, True, data)
+
+
+@pytest.mark.long
+def test_contained_worker_is_no_local_user(python: str) -> None:
+    def fetch() -> str:
+        return subprocess.getoutput(f"wget -O- http://{HOST}:8888/api/jobs/")
+
+    assert "401" in run(fetch, image=python)
+
+
+@pytest.mark.long
+def test_rootfs_with_a_mount(python: str, home: Path) -> None:
+    (home / "public" / "note").write_text("hello")
+    mount = {"source": str(home / "public"), "target": "/in", "readonly": True}
+    rootfs = json.dumps({"type": "image", "imageurl": python, "workdir": "/in", "mounts": [mount]})
+    text = run(lambda: subprocess.getoutput("cat note; touch new"), custom_extensions={"rootfs": rootfs})
+    assert text == "hellotouch: new: Read-only file system"
+
+
+def test_refusals(node: Node, busybox: str, home: Path) -> None:
+    (home / "public" / "link").symlink_to(node.data)
+    refused: list[tuple[dict[str, Any], str]] = [
+        ({"image": busybox + "-missing"}, "no such image"),
+        ({}, "python3.*not found"),
+        ({"pip": ["polars"]}, "pip and conda are not offered"),
+        ({"container": {"runtime": "kata"}}, "kata"),
+        ({"container": {"disk_mb": 1 << 20}}, "disk_mb"),
+        ({"container": {"mounts": [{"source": str(home / "public" / "link"), "target": "/in"}]}}, "host_dirs"),
+        ({"working_dir": str(node.data)}, "host_dirs"),
+        ({"image": f"oci-archive:{node.data}/token"}, "host_dirs"),
+    ]
+    for env, message in refused:
+        with pytest.raises(Exception, match=message):
+            run(lambda: 1, runtime_env={"image": busybox, **env}, schedule_timeout_ms=3000)
+
+
+@pytest.mark.long
+def test_task_actor_and_sandbox(python: str) -> None:
+    @yr.task(image=python)
+    def where() -> str:
+        return os.environ["IMAGE"]
+
+    class Where(actors.Actor[dict]):
+        def image(self) -> str:
+            return os.environ["IMAGE"]
+
+    assert where.start().result(60) == "python"
+    actors.register(Where, image=python)
+    assert Where.named("one").image() == "python"
+    assert yr.sandbox.Sandbox(image=python).exec("echo $IMAGE")["stdout"] == "python\n"
+
+
+@pytest.mark.long
+def test_service_and_job(node: Node, python: str, tmp_path: Path) -> None:
+    (tmp_path / "app.py").write_text("import os\ndef handler(event, context): return os.environ['IMAGE']")
+    node.yr("deploy", f"{tmp_path}/app.py:handler", "--name", "demo/where", "--image", python)
+    assert "python" in node.yr("invoke", "demo/where")
+    assert python + "@sha256:" in node.yr("list", "instances", "-o", "json")
+    program = "import yr, os; yr.init(); print('in', yr.get(yr.invoke(lambda: os.environ['IMAGE']).invoke()))"
+    assert "in python" in node.yr("job", "submit", "--image", python, "--", "python3", "-c", program)

@@ -1,0 +1,217 @@
+// Package guest is process 1 of a sandbox. It serves commands, files and terminals over HTTP, on connections that travel
+// in the calls of its instance.
+//
+// The guest has no right that the sandbox's commands lack, and nothing outside the sandbox trusts it.
+package guest
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// The variables with which a sandbox's creator configures the guest. Commands do not inherit them.
+const (
+	TicketVariable = "YR_SANDBOX_TICKET" // is returned by the action "describe"
+	MemoryVariable = "YR_SANDBOX_MEMORY" // the limit in MB, for messages
+)
+
+const (
+	maxResponses = 64 // that are kept for repeated requests
+	spareThreads = 8
+)
+
+// Request asks for an action.
+type Request struct {
+	Action    string `json:"action"`
+	Args      any    `json:"args"`
+	RequestID string `json:"requestId,omitempty"`
+}
+
+// arguments are those of all actions.
+type arguments struct {
+	CommandID   string  `json:"command_id"`
+	SessionID   string  `json:"session_id"`
+	WantStdin   bool    `json:"want_stdin"`
+	WaitTimeout float64 `json:"wait_timeout"`
+	OldPath     string  `json:"old_path"`
+	NewPath     string  `json:"new_path"`
+
+	Cmd, Command, Cwd, Shell, Path, Data, Terminal string
+	Argv                                           []string
+	Envs                                           map[string]string
+	Timeout                                        float64 // seconds; 0: none
+	PID, Depth                                     int
+	Rows, Columns                                  uint16
+	EOF, Close, Kill                               bool
+}
+
+type result = map[string]any
+
+// codedError has a code that the client turns into an exception.
+type codedError struct{ code, text string }
+
+func (e *codedError) Error() string { return e.text }
+
+type guest struct {
+	imageDir, digest, ticket, memoryMB string
+	entrypoint                         []string
+	children                           children
+	actions                            map[string]func(*arguments) (result, error)
+	shells, attached                   sync.Map    // *shell and *attachment, by ID
+	restored                           atomic.Bool // a snapshot has been applied
+
+	mu        sync.Mutex
+	commands  []*command // oldest first
+	responses []response // likewise
+}
+
+type response struct {
+	requestID string
+	get       func() result
+}
+
+// Main serves a sandbox until its node ends it. The arguments are the directory of the unchanged image, the image's
+// digest, and its entrypoint as JSON.
+func Main(args []string) error {
+	if len(args) != 3 || os.Getpid() != 1 {
+		return errors.New("this program runs only as the first process of a sandbox")
+	}
+	g := &guest{imageDir: args[0], digest: args[1], ticket: takeVariable(TicketVariable), memoryMB: takeVariable(MemoryVariable)}
+	if err := json.Unmarshal([]byte(args[2]), &g.entrypoint); err != nil {
+		return err
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT) // survive `kill 1`
+	reserveThreads()
+	g.children.reap()
+	t := &tunnels{accepted: make(chan net.Conn)}
+	go func() { _ = (&http.Server{Handler: g.routes(), ReadHeaderTimeout: time.Minute}).Serve(t) }()
+	return serveNode(t)
+}
+
+func takeVariable(name string) string {
+	value := os.Getenv(name)
+	_ = os.Unsetenv(name)
+	return value
+}
+
+// reserveThreads starts idle threads. Go aborts if it needs a new one while commands have filled the process table.
+func reserveThreads() {
+	runtime.GOMAXPROCS(1)
+	var locked sync.WaitGroup
+	locked.Add(spareThreads)
+	for range spareThreads {
+		go func() {
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			locked.Done()
+			locked.Wait()
+		}()
+	}
+	locked.Wait()
+}
+
+func (g *guest) routes() http.Handler {
+	g.actions = map[string]func(*arguments) (result, error){
+		"describe": func(*arguments) (result, error) {
+			return result{"ticket": g.ticket, "digest": g.digest, "node": os.Getenv("NODE_ID"), "restored": g.restored.Load()}, nil
+		},
+		"process.capabilities": func(*arguments) (result, error) {
+			return result{"protocol_version": 1, "capabilities": []string{"stable-command-id", "recoverable-command-result", "multiplexed-command-watch"}}, nil
+		},
+		"process.exec": g.execCommand, "process.start": g.startCommand, "process.get": g.getCommand, "process.list": g.listCommands,
+		"process.kill": g.killCommand, "process.send_stdin": g.sendStdin,
+		"entrypoint.start": g.startEntrypoint, "entrypoint.poll": g.pollEntrypoint,
+		"shell.create": g.createShell, "shell.run": g.inShell((*shell).run), "shell.poll": g.inShell((*shell).poll), "shell.close": g.closeShell,
+		"attach.start": g.attach, "attach.input": g.attachedInput, "attach.output": g.attachedOutput,
+		"file.list": listFiles, "file.stat": statFile, "file.exists": fileExists, "file.make_dir": makeDir, "file.remove": removeFile, "file.rename": renameFile,
+	}
+	mux := http.NewServeMux()
+	mux.Handle("POST /invoke", jsonHandler(g.invoke))
+	mux.Handle("POST /upload", jsonHandler(upload))
+	mux.Handle("GET /upload/status", jsonHandler(uploadStatus))
+	mux.Handle("POST /upload/commit", jsonHandler(commitUpload))
+	mux.Handle("POST /changes", jsonHandler(g.applyChanges))
+	mux.HandleFunc("GET /changes", g.exportChanges)
+	mux.HandleFunc("GET /download", download)
+	mux.HandleFunc("GET /terminal", g.terminal)
+	return mux
+}
+
+func jsonHandler(f func(*http.Request) (result, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		v, err := f(r)
+		if err != nil {
+			fail(w, err)
+			return
+		}
+		_ = json.NewEncoder(w).Encode(v)
+	}
+}
+
+func fail(w http.ResponseWriter, err error) {
+	status := http.StatusBadRequest
+	if errors.Is(err, os.ErrNotExist) {
+		status = http.StatusNotFound
+	}
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(result{"error": err.Error()})
+}
+
+// invoke runs an action. The action's own failure is part of its result.
+func (g *guest) invoke(r *http.Request) (result, error) {
+	var args arguments
+	request := Request{Args: &args}
+	if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
+		return nil, err
+	}
+	action := g.actions[request.Action]
+	if action == nil {
+		return nil, fmt.Errorf("the action %.80q is not offered; docs/sandboxes.md lists what is", request.Action)
+	}
+	return g.once(request.RequestID, func() result {
+		v, err := action(&args)
+		if v == nil {
+			v = result{}
+		}
+		if err != nil {
+			v["error"] = err.Error()
+		}
+		if coded, ok := errors.AsType[*codedError](err); ok {
+			v["error_code"] = coded.code
+		}
+		return v
+	})(), nil
+}
+
+// once returns a function that gives the first result for a request's ID.
+func (g *guest) once(requestID string, run func() result) func() result {
+	if requestID == "" {
+		return run
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, r := range g.responses {
+		if r.requestID == requestID {
+			return r.get
+		}
+	}
+	get := sync.OnceValue(run)
+	g.responses = append(g.responses[max(0, len(g.responses)+1-maxResponses):], response{requestID, get})
+	return get
+}
+
+func seconds(n float64) time.Duration { return time.Duration(min(n, 1e9) * float64(time.Second)) }
+
+// timeout is the time that a command may take.
+func (a *arguments) timeout() time.Duration { return seconds(cmp.Or(max(a.Timeout, 0), 1e9)) }
