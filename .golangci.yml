@@ -118,6 +118,8 @@ linters:
         linters: [errcheck, bodyclose]
       - path: _test\.go
         text: G(301|404|602|703) # permissions, seeded randomness, indices and paths of test data
+      - path: workloads/sandboxes/guest/files\.go
+        text: G703 # a sandbox's owner may name any path in it
 
 formatters:
   enable: [gofmt]

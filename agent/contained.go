@@ -70,7 +70,7 @@ func (a *Agent) chargeToNode(slab *os.File, writer int) {
 		return
 	}
 	if info, err := slab.Stat(); err == nil {
-		for unix.Fallocate(int(slab.Fd()), 0, 0, info.Size()) == unix.EINTR { //nolint:errorlint // a bare errno
+		for unix.Fallocate(int(slab.Fd()), 0, 0, info.Size()) == unix.EINTR {
 			continue
 		}
 	}

@@ -295,7 +295,7 @@ func sandboxRows() []rule {
 		passedOn = append(passedOn, row(pattern, develop, filtered, "Run an action in a sandbox, or transfer a file.").unaudited().returns(openapi.Any))
 	}
 	for _, method := range sandboxes.PortMethods {
-		passedOn = append(passedOn, row(method+" "+sandboxes.PortPattern, call, filtered, "Reach a published port of a sandbox.").unaudited().returns(openapi.Any))
+		passedOn = append(passedOn, row(method+" "+sandboxes.PortPattern, develop, filtered, "Reach a published port of a sandbox.").unaudited().returns(openapi.Any))
 	}
 	envelope := httpapi.SandboxEnvelope{}
 	return append(passedOn,

@@ -82,7 +82,7 @@ var (
 	userRoutes = regexp.MustCompile(`/invocations|async-results|/sessions/|/subscribe|/whoami|/dashboard|/token/(auth|abandon)|^POST /actors|` +
 		`^POST /yr/v1/tasks($|/wait|/\{id\}/(cancel|events))|^GET /yr/v1/tasks/(\{id\}|functions)$`)
 	viewerRoutes = regexp.MustCompile(`^GET |/dashboard|/token/(auth|abandon)|/global-scheduler/resources`)
-	notViewers   = regexp.MustCompile(`/yr/v1/(audit|session|tasks/values)|/api/packages/|async-results|/subscribe`)
+	notViewers   = regexp.MustCompile(`/yr/v1/(audit|session|tasks/values)|/api/packages/|async-results|/subscribe|/direct/|/terminal/|/commands/watch`)
 )
 
 func mayUse(role tokens.Role, route string) bool {

@@ -89,6 +89,11 @@ func (h Handler) proxy(w http.ResponseWriter, r *http.Request, id, path string) 
 		Rewrite: func(p *httputil.ProxyRequest) {
 			u := p.Out.URL
 			u.Scheme, u.Host, u.Path, u.RawPath = "http", "sandbox", path, ""
+			if query := u.Query(); query.Has("tenant_id") { // authorization has added these
+				query.Del("tenant")
+				query.Del("tenant_id")
+				u.RawQuery = query.Encode()
+			}
 			for _, name := range []string{"Authorization", "X-Auth", "Cookie"} {
 				p.Out.Header.Del(name)
 			}

@@ -35,7 +35,8 @@ func (h Handler) watch(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	socket, err := new(websocket.Upgrader).Upgrade(hijacker{w, http.NewResponseController(w)}, r, nil)
+	upgrader := websocket.Upgrader{Error: func(w http.ResponseWriter, _ *http.Request, _ int, err error) { httpapi.Fail(w, invalid("%v", err)) }}
+	socket, err := upgrader.Upgrade(hijacker{w, http.NewResponseController(w)}, r, nil)
 	if err != nil {
 		return
 	}

@@ -8,6 +8,7 @@ std::string EnvWith(const YR::InvokeOptions &options, const std::string &name = 
 
 TEST_F(Cluster, ResourcesAreAskedFor) {
     EXPECT_EQ(EnvWith({1, 1}), "yes");
+    EXPECT_EQ(EnvWith({.cpuLimit = 1000, .memoryLimit = 1000}), "yes");
     EXPECT_EQ(EnvWith({.cpu = 333,
                        .customResources = {{"nvidia.com/gpu", 0}, {"ssd", 1}},
                        .customExtensions = {{"any", "thing"}}}),
