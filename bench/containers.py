@@ -110,12 +110,14 @@ def main() -> None:
             nodes.append(Node(Path(home, str(i)), f"127.0.0.{i + 2}", {**common, **settings}))
             stack.callback(nodes[-1].stop)
         node, no_quota, plain = nodes
+        warm = sandbox(node), sandbox(no_quota)  # the image is cached, and the client keeps its connections
         starts = {
             "runc run": bare_runc(Path(home, "bundle")),
             "sandbox": partial(sandbox, node),
             "sandbox without network and disk limit": partial(sandbox, no_quota, network=NetworkPolicy.block()),
         }
         compare("ms to the first command's result", {name: partial(milliseconds, f) for name, f in starts.items()})
+        del warm
         both = {"without cgroups": plain, "with cgroups": node}
         rates: dict[str, Callable[[], float]] = {name: partial(call_rate, n) for name, n in both.items()}
         compare("calls a second", {**rates, "in a container": partial(call_rate, node, python)})

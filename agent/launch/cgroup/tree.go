@@ -142,7 +142,8 @@ func (t *Tree) Close() error {
 		return nil
 	}
 	dir, leaf := t.all[0], filepath.Join(t.all[0], nodeLeaf)
-	return errors.Join(cgroups.WriteFile(dir, "cgroup.subtree_control", "-"+strings.Join(controllers, " -")), moveAll(leaf, dir), cgroups.RemovePath(leaf))
+	enabled, err := cgroups.ReadFile(dir, "cgroup.subtree_control") // an OCI runtime enables more than Open
+	return errors.Join(err, cgroups.WriteFile(dir, "cgroup.subtree_control", "-"+strings.Join(strings.Fields(enabled), " -")), moveAll(leaf, dir), cgroups.RemovePath(leaf))
 }
 
 func moveAll(from, to string) error {
