@@ -54,5 +54,8 @@ func (s *Spec) config() (_ *specs.Spec, err error) {
 	if s.Runtime != GVisor {
 		c.Linux.Seccomp, err = seccomp.GetDefaultProfile(c)
 	}
+	if c.Linux.Seccomp != nil {
+		c.Linux.Seccomp.Architectures = nil // only the native one: filters for 32-bit programs make each start 15 ms slower
+	}
 	return c, err
 }
