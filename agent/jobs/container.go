@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"yr/agent/launch"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -70,6 +72,15 @@ func NormalizeContainer(o *wirepb.Options) error {
 	}
 	o.RuntimeEnv = env.String()
 	return nil
+}
+
+// ForPlacement returns unresolved options with the rule for their container, if they have one. It needs no lock.
+func ForPlacement(o *wirepb.Options) *wirepb.Options {
+	if env, _ := launch.ParseRuntimeEnv(o.GetRuntimeEnv()); env.Contained() { // ResolveOptions reports the error
+		o = proto.CloneOf(o)
+		requireRuntime(o, cmp.Or(env.Container, &yr.Container{}).Runtime)
+	}
+	return o
 }
 
 // requireRuntime restricts o to nodes with a runtime, or with any if it is empty. A node needs to meet only one of the

@@ -275,7 +275,7 @@ func (r *Router) WorkerExited(e launch.Exit) { r.loop.Do(func() { r.workers.Exit
 
 // Where is capacity.Ledger.Place.
 func (r *Router) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) (yr.Placement, error) {
-	return r.capacity.Place(ctx, tenant, o)
+	return r.capacity.Place(ctx, tenant, jobs.ForPlacement(o))
 }
 
 // Offer is capacity.Ledger.Offer.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import subprocess
@@ -90,6 +91,7 @@ def test_rootfs_with_a_mount(python: str, home: Path) -> None:
     rootfs = json.dumps({"type": "image", "imageurl": python, "workdir": "/in", "mounts": [mount]})
     text = run(lambda: subprocess.getoutput("cat note; touch new"), custom_extensions={"rootfs": rootfs})
     assert text == "hellotouch: new: Read-only file system"
+    assert yr.sandbox.Sandbox(image=python, host_dir=mount["source"]).read_file("/mnt/host/note") == b"hello"
 
 
 def test_refusals(node: Node, busybox: str, home: Path) -> None:
@@ -126,10 +128,38 @@ def test_task_actor_and_sandbox(python: str) -> None:
 
 
 @pytest.mark.long
-def test_service_and_job(node: Node, python: str, tmp_path: Path) -> None:
+def test_service_and_job(node: Node, python: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
     (tmp_path / "app.py").write_text("import os\ndef handler(event, context): return os.environ['IMAGE']")
     node.yr("deploy", f"{tmp_path}/app.py:handler", "--name", "demo/where", "--image", python)
     assert "python" in node.yr("invoke", "demo/where")
     assert python + "@sha256:" in node.yr("list", "instances", "-o", "json")
+    (tmp_path / "web.py").write_text("async def app(scope, receive, send): pass")
+    for web in ([f"{tmp_path}/web.py:app"], ["--command", "httpd -f -p $PORT"]):
+        with pytest.raises(AssertionError, match="web applications are not offered"):
+            node.yr("deploy", *web, "--name", "demo/web", "--image", python)
     program = "import yr, os; yr.init(); print('in', yr.get(yr.invoke(lambda: os.environ['IMAGE']).invoke()))"
     assert "in python" in node.yr("job", "submit", "--image", python, "--", "python3", "-c", program)
+
+
+@pytest.mark.long
+def test_work_with_an_image_finds_a_node_with_a_runtime(
+    home: Path, python: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def where() -> str:
+        return os.environ["NODE_ID"]
+
+    yr.finalize()
+    with pytest.raises(AssertionError, match="workers get no cgroups"):
+        Node(home / "unable", "127.0.0.4", {"limits.cgroups": False, "containers.isolate_tenants": True})
+    with contextlib.ExitStack() as stack:
+        plain = Node(home / "plain", "127.0.0.4", {"limits.cgroups": False})
+        stack.callback(plain.stop)
+        monkeypatch.setenv("YR_AGENT_SOCKET", plain.socket)
+        yr.init()
+        with pytest.raises(Exception, match=r"sandbox\.runtime"):
+            run(where, image=python, schedule_timeout_ms=1000)
+        able = Node(home / "able", "127.0.0.5", {}, join=plain)
+        stack.callback(able.stop)
+        stack.callback(yr.finalize)
+        assert run(where, image=python) == yr.task(image=python)(where).start().result(60) == able.ip

@@ -130,7 +130,7 @@ def test_keys_of_another_tenant_are_not_found(nodes: list[Node]) -> None:
     assert worker(nodes[0])(lambda: yr.kv_read("secret", 1)) == b"of shop"
     yr.finalize()
     yr.init(yr.Config(auth_token=nodes[0].token("bank")))
-    with pytest.raises(Exception, match="4299"):
+    with pytest.raises(Exception, match=r"Failed objects: \[ secret"):
         worker(nodes[0])(lambda: yr.kv_read("secret", 1))
 
 
