@@ -113,6 +113,7 @@ type Options struct {
 	MaxPriority int           // 0: priorities mean nothing
 	Preemption  bool          // see route.Options
 
+	KeysInMemory bool                  // see route.Options
 	HandOverKeys func(context.Context) // see route.Options
 	HelloTimeout time.Duration         // 0: DefaultHelloTimeout
 	MaxSessions  int                   // 0: DefaultMaxSessions
@@ -179,7 +180,7 @@ func New(opt Options) *Agent {
 		Records: ofTenant,
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,
 		Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices,
-		Store: opt.Store, Disk: opt.Disk, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
+		Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
 		WorkerLog: workerLog{&a.sessions, opt.Log},
 		Remember:  func(node yr.Node) { a.sessions.remember(node) },
 		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,

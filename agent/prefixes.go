@@ -69,11 +69,11 @@ func (p *prefixes) Check(id yr.ID, tenant yr.Tenant) error {
 }
 
 func (p *prefixes) homeConfirms(id yr.ID, tenant yr.Tenant) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), bytesPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
 	home, err := p.others.Locate(ctx, id.Tag())
 	if err == nil {
-		err = p.others.fetchPatiently(ctx, home, id.String()+askTenant+string(tenant), func(int64) ([]byte, error) { return nil, errors.ErrUnsupported })
+		err = p.others.fetchWithRetry(ctx, home, id.String()+askTenant+string(tenant), func(int64) ([]byte, error) { return nil, errors.ErrUnsupported })
 	}
 	_, confirmed := errors.AsType[peer.Referral](err)
 	return confirmed

@@ -30,6 +30,7 @@ func (*alone) Calls() []yr.CallView                                  { return ni
 func (*alone) Objects() []yr.ObjectView                              { return nil }
 func (*alone) Groups() []yr.GroupView                                { return nil }
 func (*alone) DeleteStream(context.Context, yr.Tenant, string) error { return nil }
+func (*alone) Holders() []yr.Holding                                 { return nil }
 func (*alone) Counters() map[string]uint64                           { return nil }
 func (*alone) Why(string) (yr.Explanation, bool)                     { return yr.Explanation{}, false }
 

@@ -35,6 +35,7 @@ import (
 	sdksession "yr/sdk/go/session"
 	"yr/store"
 	"yr/store/secondlevel"
+	"yr/workloads/actors"
 	"yr/workloads/jobs"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
@@ -77,6 +78,7 @@ type Daemon struct {
 	client    *client.Client
 	records   durable.Store // nil: nothing outlives this node
 	packages  *packages.Store
+	actors    atomic.Pointer[actors.Actors] // set after packages, which read it, were opened
 	second    *secondlevel.Configured
 	owner     *ownership.Member // nil: this node has no workloads
 	workers   *pool.Workers
@@ -250,7 +252,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir),
-		Store:     objects, Disk: disk, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
+		Store:     objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
@@ -400,7 +402,7 @@ type listeners struct {
 	data     net.Listener   // the same for clients of the data system; nil: it is the same port
 	local    net.Listener   // that port of this machine's 127.0.0.1; nil: data has it, or somebody else
 
-	frontend, meta, public, dashboard door
+	frontend, meta, public, dashboard httpPort
 	multinode                         net.Listener // for its workers; nil: they use the bus port
 }
 

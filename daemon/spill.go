@@ -1,9 +1,11 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 
+	"yr/pkg/disk"
 	"yr/pkg/telemetry"
 	"yr/store"
 )
@@ -12,16 +14,23 @@ import (
 // it is not wanted.
 func (d *Daemon) openSpill(ctx context.Context, logs *telemetry.Logs) (*store.Disk, error) {
 	s := &d.plan.Settings
-	if !s.Spill.On {
+	options := store.DiskOptions{
+		Dir:      filepath.Join(cmp.Or(s.Spill.Dir, s.DataDir), "datasystem_spill_data", string(s.NodeID)), // nodes of one machine may share the directory
+		Capacity: s.Spill.Limit, FileSize: s.Spill.FileSize, Log: logs.For("ds_worker"),
+	}
+	if s.Spill.On {
+		spill := store.NewDisk(options)
+		return spill, d.open(ctx, "spill directory", spill)
+	}
+	free, _ := disk.Free(s.DataDir)
+	if !s.Spill.Objects || free == 0 || disk.KindOf(s.DataDir) == disk.Memory {
 		return nil, nil //nolint:nilnil // no disk is no error
 	}
-	dir := s.Spill.Dir
-	if dir == "" {
-		dir = s.DataDir
+	options.Capacity, options.KeepFree = cmp.Or(s.Spill.Limit, free/4), true
+	spill := store.NewDisk(options)
+	if err := d.open(ctx, "spill directory", spill); err != nil {
+		d.warn("objects cannot be spilled to disk: %v", err)
+		return nil, nil //nolint:nilnil // nobody has asked for it, so the node starts without
 	}
-	disk := store.NewDisk(store.DiskOptions{
-		Dir:      filepath.Join(dir, "datasystem_spill_data", string(s.NodeID)), // nodes of one machine may share dir
-		Capacity: s.Spill.Limit, FileSize: s.Spill.FileSize, Log: logs.For("ds_worker"),
-	})
-	return disk, d.open(ctx, "spill directory", disk)
+	return spill, nil
 }

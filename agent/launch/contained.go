@@ -23,6 +23,7 @@ import (
 const (
 	socketDir   = language.ContainerDir + "/run"
 	codeDir     = language.ContainerDir + "/code"
+	programDir  = language.ContainerDir + "/program"
 	defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 	minDiskMB   = 8
 )
@@ -88,7 +89,7 @@ func (o *Containers) confine(spec *Spec, want *RuntimeEnv) (*Confinement, error)
 	case !slices.Contains(o.Runtimes, c.Runtime):
 		return nil, refuseContainer("this node does not offer the runtime %.40q; install it, or ask for %s", c.Runtime, strings.Join(o.Runtimes, " or "))
 	case !want.None():
-		return nil, refuseContainer("pip and conda are not offered in a container; install the packages in the image")
+		return nil, refuseContainer("uv, pip and conda are not offered in a container; install the packages in the image")
 	case want.SharedDir != nil, want.OwnDir != nil:
 		return nil, refuseContainer("shared_dir and DELEGATE_DIRECTORY_INFO are not offered in a container; write to its own file system")
 	case spec.NeedsHost != "":
@@ -169,21 +170,46 @@ func (l *Launcher) mountCode(ctx context.Context, w *worker, want *RuntimeEnv, s
 		}
 		s.Mounts = append(s.Mounts, yr.Mount{Source: source, Target: filepath.Join("/", m.Target)})
 	}
-	if want.WorkingDir == "" {
-		return nil
+	mount := func(named, target string) {
+		source, failure := l.codeSource(ctx, w, cmp.Or(want.Uploads[named], named))
+		s.Mounts, err = append(s.Mounts, yr.Mount{Source: source, Target: target}), cmp.Or(err, failure)
 	}
-	dir, isFile := strings.CutPrefix(want.WorkingDir, "file://")
-	isPackage := packages.IsURI(want.WorkingDir)
-	if isFile || !isPackage {
-		dir, err = o.hostPath(dir)
+	if p := want.Program; p != nil && p.Modules != "" {
+		mount(p.Modules, programDir)
+		w.order.Env[modulesVariable], w.order.Paths = programDir, append(w.order.Paths, programDir)
 	}
-	if isPackage && err == nil {
-		dir, err = l.workingDir(ctx, w, want)
-		_ = os.Chmod(dir, 0o755) //nolint:gosec // for the container's user; its parent is private
+	for i, module := range slices.Backward(want.PyModules) {
+		dir := fmt.Sprint(codeDir, i)
+		if packages.IsURI(cmp.Or(want.Uploads[module], module)) {
+			mount(module, dir)
+		} else {
+			mount(module, filepath.Join(dir, filepath.Base(module)))
+		}
+		w.order.Paths = append([]string{dir}, w.order.Paths...)
 	}
-	s.Mounts, s.WorkDir = append(s.Mounts, yr.Mount{Source: dir, Target: codeDir}), cmp.Or(s.WorkDir, codeDir)
-	w.order.Paths, w.order.Env["ENV_DELEGATE_DOWNLOAD"] = append([]string{codeDir}, w.order.Paths...), codeDir
+	if want.WorkingDir != "" {
+		mount(want.WorkingDir, codeDir)
+		s.WorkDir = cmp.Or(s.WorkDir, codeDir)
+		w.order.Paths, w.order.Env["ENV_DELEGATE_DOWNLOAD"] = append([]string{codeDir}, w.order.Paths...), codeDir
+	}
 	return err
+}
+
+// codeSource returns what to mount for a package, or for a path that containers may read.
+func (l *Launcher) codeSource(ctx context.Context, w *worker, named string) (string, error) {
+	if !packages.IsURI(named) {
+		return l.opt.Containers.hostPath(named)
+	}
+	if path, ok := strings.CutPrefix(named, "file://"); ok {
+		if _, err := l.opt.Containers.hostPath(path); err != nil {
+			return "", err
+		}
+	}
+	dir, err := l.unpack(ctx, w, named)
+	if err != nil {
+		return "", err
+	}
+	return dir, os.Chmod(dir, 0o755) //nolint:gosec // for the container's user; its parent is private
 }
 
 func (l *Launcher) runContainer(ctx context.Context, w *worker, s *container.Spec) (int, error) {

@@ -24,7 +24,6 @@ func (t *Table) KeyValues(places keys.Table) *values.Objects[Waiter] {
 
 type valuesHost struct{ t *Table }
 
-func (h valuesHost) Placed(o *Object)                   { h.t.spill.Placed(o) }
 func (h valuesHost) Free(p yr.Place)                    { h.t.freePlace(p) }
 func (h valuesHost) Value(o *Object) wire.Value         { return h.t.Value(o, nil) }
 func (h valuesHost) MakeRoom(size uint64)               { h.t.FreeMemory(size) }
@@ -32,6 +31,13 @@ func (h valuesHost) Oldest(limit int) iter.Seq[*Object] { return h.t.spill.Oldes
 func (h valuesHost) Spare(o *Object, d time.Duration)   { h.t.spill.Spare(o, d) }
 func (h valuesHost) Borrow(id yr.ID) *Object            { return h.t.Borrow(id) }
 func (h valuesHost) GiveBack(id yr.ID)                  { h.t.references.GiveBack(id) }
+
+func (h valuesHost) Placed(o *Object) {
+	h.t.spill.Placed(o)
+	if h.t.opt.KeysInMemory {
+		h.t.spill.KeepInMemory(o)
+	}
+}
 
 func (h valuesHost) Find(id yr.ID, recorded yr.Place) (store.Value, bool) {
 	if recorded.Length > 0 && h.t.opt.Store.Announce(recorded) == nil {

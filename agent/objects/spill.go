@@ -20,13 +20,17 @@ const reclaimInterval = 20 * time.Millisecond
 // FreeMemory starts to evict or spill objects, so that size more bytes will fit.
 func (t *Table) FreeMemory(size uint64) { t.spill.MakeRoom(size) }
 
-// Spills reports whether the disk takes further objects.
-func (t *Table) Spills() bool { return t.spill.MayWrite() }
+// Capacity is the size of shared memory.
+func (t *Table) Capacity() uint64 { return t.opt.Store.Capacity() }
+
+// Spills reports whether the disk takes further values of keys.
+func (t *Table) Spills() bool { return !t.opt.KeysInMemory && t.spill.MayWrite() }
 
 // ReclaimSlabs asks the processes to return their unused slabs.
 func (t *Table) ReclaimSlabs() {
 	t.reclaimedAt = t.loop.Now()
 	t.keys.Trim()
+	t.reportUsers()
 	for _, c := range t.clients {
 		if !c.Full() {
 			c.SendEmpty(wire.Reclaim, 0)

@@ -53,6 +53,7 @@ type Calls interface {
 type Keys interface {
 	Evict(bytes uint64)
 	Trim()
+	ReportUsers(objects map[string]uint64)
 	Post(f func())
 	Whole(f func())
 }
@@ -65,9 +66,10 @@ type Cluster interface {
 
 // Options configure a Table.
 type Options struct {
-	Store   *store.Store
-	Disk    *store.Disk // nil: objects are not spilled
-	Cluster Cluster     // nil on a standalone node
+	Store        *store.Store
+	Disk         *store.Disk // nil: objects are not spilled
+	KeysInMemory bool        // the values of keys are not spilled
+	Cluster      Cluster     // nil on a standalone node
 }
 
 // Table is the objects of a node.
@@ -90,6 +92,7 @@ type Table struct {
 	peerClients peers.State[Client]
 	successors  []string // as in wirepb.Heirs: the successors that this node is, or has borrowed from
 	reclaimedAt time.Time
+	reportedAt  time.Time
 
 	puts, fetchedBytes uint64
 }

@@ -1,6 +1,7 @@
 package route_test
 
 import (
+	"fmt"
 	"testing"
 
 	"yr/pkg/wire"
@@ -51,5 +52,25 @@ func BenchmarkPuts(b *testing.B) {
 		}
 		d.send(wire.AppendIDs(frames, wire.Release, 0, ids))
 		d.settle()
+	}
+}
+
+// BenchmarkEndInstance creates and ends an instance while other calls wait. Their number must not matter.
+func BenchmarkEndInstance(b *testing.B) {
+	for _, waiting := range []int{0, 30_000} {
+		b.Run(fmt.Sprint("waiting=", waiting), func(b *testing.B) {
+			d := newNode(b, cores(1)).driver(&wirepb.Hello{})
+			busy, _ := d.create("", &wirepb.Options{}, "")
+			for range waiting {
+				d.call(busy, "hold")
+			}
+			d.settle()
+			for b.Loop() {
+				_, id := d.create("", &wirepb.Options{}, "")
+				d.event(id, yr.StateRunning)
+				d.send(wire.AppendMessage(nil, wire.Kill, 0, &wirepb.Kill{InstanceId: id[:]}))
+				d.event(id, yr.StateExited)
+			}
+		})
 	}
 }

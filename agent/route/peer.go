@@ -121,6 +121,8 @@ func (s *Session) handlePeerMessage(f *frame) error {
 		return r.handleGreet(p, m)
 	case *wirepb.Hire:
 		return r.workers.HandleStart(p, m)
+	case *wirepb.Demand:
+		r.capacity.HandleDemand(p, m)
 	case *wirepb.Hired:
 		r.workers.HandleStarted(p, m)
 	case *wirepb.Dismiss:
@@ -145,7 +147,7 @@ func (s *Session) handlePeerMessage(f *frame) error {
 		return r.reserveBundle(p, f.Corr, m)
 	case *wirepb.Reserved:
 		if !p.HandleResponse(f.Header, f.body) {
-			return r.capacity.Groups().Told(p.Node, m)
+			return r.capacity.Groups().HandleReserved(p.Node, m)
 		}
 	case *wirepb.Unreserve:
 		return r.capacity.Groups().Unreserve(p.Node, m)

@@ -76,6 +76,8 @@ type Options struct {
 	Grace      time.Duration // for shutdown hooks that name no time of their own
 	MaxWorkers int           // 0: DefaultMaxWorkers
 
+	KeysInMemory bool // the values of keys are not spilled to Disk
+
 	// Records opens those of a tenant for a session; nil: there are none.
 	Records func(yr.Tenant) Records
 
@@ -119,7 +121,7 @@ func New(opt Options) *Router {
 		Node: opt.Node, Tag: opt.Tag, Log: opt.Log, Clock: opt.Now,
 		BeforeUnlock: func() {
 			r.calls.SubmitReruns()
-			r.capacity.Schedule()
+			r.capacity.Schedule(r.workers.Schedule)
 		},
 		AfterUnlock: func() { r.data.RunPosted() },
 	})
@@ -129,7 +131,7 @@ func New(opt Options) *Router {
 	})
 	r.peerSessions = peers.NewState(r.peers, r.newPeerSession)
 	r.names = names.New(r.loop, opt.Registry, opt.Cluster)
-	r.objects = objects.New(r.loop, r.peers, objects.Options{Store: opt.Store, Disk: opt.Disk, Cluster: opt.Cluster})
+	r.objects = objects.New(r.loop, r.peers, objects.Options{Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Cluster: opt.Cluster})
 	r.data = r.newData()
 	r.capacity = capacity.New(r.loop, r.peers, capacity.Options{
 		NodeIP: opt.NodeIP, Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices, Cluster: opt.Cluster,
@@ -147,8 +149,6 @@ func New(opt Options) *Router {
 		Names: r.names, Keys: r.data, Records: opt.Keeper,
 	})
 	r.objects.Attach(r.calls, r.data)
-	// Peers come before this node's pools, which would take everything that becomes free.
-	r.capacity.SetQueues(r.instances, r.workers.PeerRequests(), r.workers.Pools())
 	return r
 }
 
@@ -231,11 +231,10 @@ func (r *Router) tick() time.Duration {
 	next := r.calls.Tick()
 	r.tickRecovery()
 	r.fenceIfIsolated()
-	if r.capacity.Contended() || r.loop.Recovering() {
+	if r.loop.Recovering() {
 		next = loop.TickBusy
 	}
-	next = min(next, r.workers.Tick())
-	r.capacity.Groups().Place()
+	next = min(next, r.workers.Tick(), r.capacity.Tick())
 	r.instances.Tick()
 	r.tickDrain()
 	return min(next, r.objects.Tick())
@@ -251,7 +250,7 @@ func (r *Router) endJob(j *jobs.Job, why string) {
 		r.workers.EndJob(j, reason)
 		j.EndOnPeers(why)
 		r.instances.EndJob(j, reason)
-		r.capacity.Groups().GiveBack(groupJob{j}, reason)
+		r.capacity.Groups().ReleaseJob(groupJob{j}, reason)
 	}
 	j.TryFinish()
 }
@@ -280,6 +279,11 @@ func (r *Router) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options)
 
 // Offer is capacity.Ledger.Offer.
 func (r *Router) Offer(id yr.ID, wanted func()) { r.loop.Do(func() { r.capacity.Offer(id, wanted) }) }
+
+// SetYielder is capacity.Ledger.SetYielder.
+func (r *Router) SetYielder(id yr.ID, yield func()) {
+	r.loop.Do(func() { r.capacity.SetYielder(id, yield) })
+}
 
 // EvictWorker implements quota.Node.
 func (r *Router) EvictWorker(id yr.ID, why string) { r.loop.Do(func() { r.capacity.Evict(id, why) }) }

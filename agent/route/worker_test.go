@@ -16,6 +16,7 @@ import (
 // what the function does:
 //
 //	echo X       returns X
+//	sleep D      takes the duration D
 //	first        returns the value of its first dependency
 //	size         returns how long its first dependency is
 //	large N      returns N bytes in shared memory
@@ -176,6 +177,10 @@ func (w *worker) work() {
 		w.running = true
 		command, arg, _ := strings.Cut(string(t.Args), " ")
 		switch command {
+		case "sleep":
+			d, _ := time.ParseDuration(arg)
+			time.Sleep(d)
+			w.finish("")
 		case "first":
 			w.finish(string(t.values[0].Data))
 		case "size":

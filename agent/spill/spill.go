@@ -12,6 +12,7 @@
 package spill
 
 import (
+	"cmp"
 	"container/list"
 	"fmt"
 	"iter"
@@ -95,7 +96,8 @@ type Memory[W any] struct {
 	in map[*store.Name[W]]*resident[W]
 	// Least recently used last. What is also elsewhere goes first: it costs nothing.
 	elsewhere, onlyHere list.List
-	uses                uint64 // counts placements and uses
+	memoryOnly          list.List // values of keys, where those are not spilled
+	uses                uint64    // counts placements and uses
 
 	evictions evictions[W]
 	writes    writes[W]
@@ -136,6 +138,14 @@ func New[W any](names *store.Names[W], host Host[W], disk Disk) *Memory[W] {
 func (m *Memory[W]) Placed(n *store.Name[W]) {
 	if n.Value.Kind == store.Shared && n.Value.Place.Length >= MinSize {
 		m.placed(n)
+	}
+}
+
+// KeepInMemory excludes a placed object from spilling. Oldest then names only such objects.
+func (m *Memory[W]) KeepInMemory(n *store.Name[W]) {
+	if e := m.in[n]; e != nil && e.list == &m.onlyHere {
+		e.list.Remove(e.at)
+		e.list, e.at = &m.memoryOnly, m.memoryOnly.PushFront(e)
 	}
 }
 
@@ -211,7 +221,7 @@ func (m *Memory[W]) drop(e *resident[W]) {
 func (m *Memory[W]) Oldest(look int) iter.Seq[*store.Name[W]] {
 	return func(yield func(*store.Name[W]) bool) {
 		now := m.host.Now()
-		for at, left := m.onlyHere.Back(), look; at != nil && left > 0; at, left = at.Prev(), left-1 {
+		for at, left := cmp.Or(m.memoryOnly.Back(), m.onlyHere.Back()), look; at != nil && left > 0; at, left = at.Prev(), left-1 {
 			e := residentAt[W](at)
 			if e.move == nil && !now.Before(e.spared) && e.n.State == store.Ready && !yield(e.n) {
 				return
@@ -264,7 +274,7 @@ func (m *Memory[W]) Check() error {
 	if leaving != m.evictions.bytes {
 		return fmt.Errorf("%d bytes count as leaving, %d do", m.evictions.bytes, leaving)
 	}
-	if n := m.elsewhere.Len() + m.onlyHere.Len(); n != len(m.in) {
+	if n := m.elsewhere.Len() + m.onlyHere.Len() + m.memoryOnly.Len(); n != len(m.in) {
 		return fmt.Errorf("%d objects in lists, %d tracked", n, len(m.in))
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/capacity"
+	"yr/agent/jobs"
 	"yr/agent/launch"
 	"yr/agent/loop"
 	"yr/agent/objects"
@@ -62,6 +63,17 @@ func (p *localProcess) progress() (uint64, bool) {
 	return binary.LittleEndian.Uint64(b[:]), n == len(b)
 }
 
+// fence makes the process return its next call unstarted. It reports false if the SDK does not check the fence.
+func (p *localProcess) fence() bool {
+	const fenceOffset, checksOffset = 8, 16
+	var checks [1]byte
+	if _, err := p.page.ReadAt(checks[:], checksOffset); err != nil || checks[0] == 0 {
+		return false
+	}
+	_, err := p.page.WriteAt([]byte{1}, fenceOffset)
+	return err == nil
+}
+
 func (p *localProcess) watch() {
 	if p.client == nil && p.w.joined && p.exit == nil && p.w.table.loop.Since(p.disconnectedAt) > disconnectTimeout {
 		p.w.Stop("it closed its connection")
@@ -72,7 +84,7 @@ func (p *localProcess) launch() {
 	w, j, o := p.w, p.w.Job, p.w.Options
 	p.token = yr.NewID().String() + yr.NewID().String()
 	spec := launch.Spec{
-		Worker: w.ID, Token: p.token, Job: j.ID, Tenant: j.Tenant, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
+		Worker: w.ID, Token: p.token, Job: j.ID, Tenant: j.Tenant, Node: w.table.loop.Node, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
 		Env: w.environment(), Dir: j.Dir, Note: w.note(), Class: ShortName(w.Class), Need: capacity.NeedOf(o),
 		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(),
 	}
@@ -82,7 +94,8 @@ func (p *localProcess) launch() {
 		spec.NeedsHost = "GPUs and NPUs"
 	}
 	if spec.Language == j.Language {
-		spec.Interpreter = j.Interpreter
+		spec.Interpreter, spec.Version = j.Interpreter, j.Version
+		spec.DriverElsewhere = j.Count(jobs.Driver) == 0
 	}
 	for _, other := range w.table.workers {
 		if other != w && other.Host() == nil && other.ending == "" && !other.Connected() {
@@ -111,6 +124,9 @@ func (w *Worker) environment() map[string]string {
 	env["YR_RUNTIME_ID"] = "runtime-" + w.ID.String()
 	env["YR_JOB_ID"] = string(j.ID)
 	env["YR_TENANT_ID"] = string(j.Tenant)
+	if j.Tenant != yr.DefaultTenant { // the data clients of all SDKs read it
+		env["DATASYSTEM_TENANT_ID"] = cmp.Or(env["DATASYSTEM_TENANT_ID"], string(j.Tenant))
+	}
 	env["NODE_ID"] = string(t.loop.Node)
 	env["HOST_IP"] = t.opt.NodeIP
 	if !w.Instance.IsZero() {
@@ -166,6 +182,10 @@ func (t *Table) Launched(id yr.ID, pid int, err error) {
 func (t *Table) Exited(e launch.Exit) {
 	t.abandonSurvivor(e.Worker)
 	if p := t.localProcess(e.Worker); p != nil {
+		if e.StartError != nil && !p.w.joined {
+			t.Launched(e.Worker, 0, e.StartError)
+			return
+		}
 		p.exit = &Exit{Text: e.Text, Detail: e.Detail}
 		if p.client == nil {
 			p.exited(*p.exit)

@@ -41,7 +41,7 @@ def test_cpu_weight_follows_the_reservation(node: Node) -> None:
     idle = Idle.options(yr.InvokeOptions(cpu=2000, cpu_limit=2000)).invoke()
     worker = yr.get(idle.worker.invoke())
     files = [g / name for g in node.cgroups() if g.name.endswith(worker) for name in ("cpu.shares", "cpu.weight")]
-    assert [int(file.read_text()) for file in files if file.exists()] in ([2048], [200])
+    assert [int(file.read_text()) for file in files if file.exists()] in ([4096], [400])
 
 
 def test_cpu_limit() -> None:
@@ -94,6 +94,15 @@ def test_rootfs_with_a_mount(python: str, home: Path) -> None:
     assert yr.sandbox.Sandbox(image=python, host_dir=mount["source"]).read_file("/mnt/host/note") == b"hello"
 
 
+@pytest.mark.long
+def test_uploaded_code(python: str, tmp_path: Path) -> None:
+    (tmp_path / "extra.py").write_text("NAME = 'extra'")
+    (tmp_path / "work").mkdir()
+    (tmp_path / "work" / "note").write_text(" note")
+    env = {"image": python, "py_modules": [str(tmp_path / "extra.py")], "working_dir": str(tmp_path / "work")}
+    assert run(lambda: __import__("extra").NAME + Path("note").read_text(), runtime_env=env) == "extra note"
+
+
 def test_refusals(node: Node, busybox: str, home: Path) -> None:
     (home / "public" / "link").symlink_to(node.data)
     refused: list[tuple[dict[str, Any], str]] = [
@@ -103,7 +112,7 @@ def test_refusals(node: Node, busybox: str, home: Path) -> None:
         ({"container": {"runtime": "kata"}}, "kata"),
         ({"container": {"disk_mb": 1 << 20}}, "disk_mb"),
         ({"container": {"mounts": [{"source": str(home / "public" / "link"), "target": "/in"}]}}, "host_dirs"),
-        ({"working_dir": str(node.data)}, "host_dirs"),
+        ({"working_dir": f"file://{node.data}/code.zip"}, "host_dirs"),
         ({"image": f"oci-archive:{node.data}/token"}, "host_dirs"),
     ]
     for env, message in refused:

@@ -58,6 +58,7 @@ func (js *Jobs) createDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	for _, key := range j.Labels {
 		o.Affinities = append(o.Affinities, yr.Affinity{Required: !j.LabelsPreferred, Tests: []yr.LabelTest{{Key: key}}})
 	}
+	o.Account = "job " + j.ID
 	spec := pool.Spec{Tenant: j.Tenant, Language: yr.Python, Module: driverModule, Class: driverClass, Args: []any{j.ID, j.Command, runtimeEnv}, Options: o}
 	_, err := js.opt.Workers.Launch(ctx, spec)
 	for errors.Is(err, core.ResourceNotEnough) && retry.Sleep(ctx, pollInterval) {
@@ -69,7 +70,11 @@ func (js *Jobs) createDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return nil, core.E("start the job", core.DeadlineExceeded, "it had no room, or no environment, within %v; `yr list nodes` shows what is free", startTimeout)
 	}
-	why := strings.ReplaceAll(err.Error(), "create "+driverModule+"."+driverClass+": ", "") // the class is internal
+	why := core.Reason(err)
+	if raised, ok := errors.AsType[*yr.Exception](err); ok {
+		why = raised.Error()
+	}
+	why = strings.TrimPrefix(why, "create "+driverModule+"."+driverClass+": ") // older nodes name the internal class in the reason
 	return nil, core.E("start the job", core.CodeOf(err), "%s", why)
 }
 

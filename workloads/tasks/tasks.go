@@ -101,6 +101,7 @@ type Environment struct {
 	WorkingDir  string             `json:"working_dir,omitempty"`
 	Pip         []string           `json:"pip,omitempty"`
 	Image       string             `json:"image,omitempty"`
+	RuntimeEnv  string             `json:"runtime_env,omitempty"` // JSON with further keys of a runtime_env
 	Variables   map[string]string  `json:"variables,omitempty"`
 	// ProgramVariables names the environment variables of the declaring program. A worker warns when a task reads one that the worker
 	// lacks.

@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	dirMode       = 0o755   // programs such as the JVM read their own limits
-	period        = 100_000 // of CPU quotas, in microseconds; the kernel's default
-	minMillicores = 100     // the weight of a worker that reserves less
-	maxShares     = 1 << 18
-	killTimeout   = 10 * time.Second
+	dirMode          = 0o755   // programs such as the JVM read their own limits
+	period           = 100_000 // of CPU quotas, in microseconds; the kernel's default
+	minMillicores    = 100     // the weight of a worker that reserves less
+	normalMillicores = 500     // the default reservation, which has the weight of an ordinary process
+	maxShares        = 1 << 18
+	killTimeout      = 10 * time.Second
 )
 
 // Limits bound the processes of a group together. Zero means no limit.
@@ -65,7 +66,7 @@ func (g *Group) Create(l Limits) (err error) {
 			err = errors.Join(err, failure)
 		}
 	}
-	shares, quota := uint64(min(max(l.Weight, minMillicores)*1024/1000, maxShares)), max(l.CPU*period/1000, 1000) //nolint:gosec,nolintlint // positive
+	shares, quota := uint64(min(max(l.Weight, minMillicores)*1024/normalMillicores, maxShares)), max(l.CPU*period/1000, 1000) //nolint:gosec,nolintlint // positive
 	if l.Processes > 0 {
 		set("pids.max", l.Processes)
 	}

@@ -161,6 +161,7 @@ void Config::FillDefaults() {
     Default(token, Env("YR_JWT_TOKEN"));
     Default(access_key, Env("DATASYSTEM_ACCESS_KEY"));
     Default(secret_key, Env("DATASYSTEM_SECRET_KEY"));
+    if (auto text = Env("YR_PRIORITY"); !text.empty()) priority = Setting{"YR_PRIORITY", text}.Integer();
     if (role == kDriver) Default(job, "job-" + Hex(RandomBytes(4)));
 }
 

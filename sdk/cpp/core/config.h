@@ -56,6 +56,7 @@ struct Config {
     std::string access_key, secret_key;  // guarded by the lock of the session
     bool remote = false, temporary = true;
     int64_t connect_timeout_ms = 10'000, memory_timeout_ms = 60'000, recycle_ms = 2000, max_workers = 0;
+    int64_t priority = 0;
     TlsConfig tls;
     std::vector<std::string> code_paths;
     std::map<std::string, std::string> env;

@@ -122,6 +122,7 @@ std::string Session::Hello() {
     hello.Text(F::kInterpreter, config.interpreter).Text(F::kWorkingDir, config.working_dir);
     hello.Text(F::kFunction, config.function).Text(F::kRuntimeEnv, config.runtime_env);
     hello.Int(F::kRecycleMs, config.recycle_ms).Int(F::kMaxWorkers, config.max_workers);
+    hello.Int(F::kPriority, config.priority);
     if (!node_->remote()) {  // over the network the token is proved, and no secret is sent
         hello.Text(F::kToken, config.token);
         hello.Text(F::kAccessKey, config.access_key).Text(F::kSecretKey, config.secret_key);

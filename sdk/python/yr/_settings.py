@@ -197,6 +197,10 @@ def _inside(path: str, roots: tuple[str, ...]) -> bool:
 
 
 def _check_numbers(conf: Config) -> None:
+    priority = os.environ.get("YR_PRIORITY") or 0 if conf.priority is None else conf.priority
+    if str(priority) not in map(str, range(-10, 11)):
+        raise ValueError(f"invalid priority (or YR_PRIORITY), actual: {priority!r}, expect: an integer from -10 to 10")
+    conf.priority = int(priority)
     if isinstance(conf.connection_nums, bool) or not isinstance(conf.connection_nums, int):
         raise TypeError(f"invalid type for 'connection_nums', actual: {type(conf.connection_nums)}, expect: {int}")
     if conf.connection_nums < 1:

@@ -12,6 +12,7 @@ from typing import Any
 from yr import _forked, _named, _options
 from yr._core import runtime as core
 from yr._core.ending import at_exit
+from yr._core.values import Values
 from yr._foreign import (
     cpp_function,
     cpp_instance_class,
@@ -250,8 +251,9 @@ def wait(
         ready, unready = yr.wait(refs, wait_num=1)
     """
     runtime = global_runtime.get_runtime()
-    refs = [obj_refs] if isinstance(obj_refs, ObjectRef) else _checked_refs(obj_refs)
-    if len(set(map(_id_of, refs))) != len(refs):
+    last = runtime.take_wait_list(obj_refs) if isinstance(runtime, Values) else None
+    refs = obj_refs if last else [obj_refs] if isinstance(obj_refs, ObjectRef) else _checked_refs(obj_refs)
+    if not last and len(set(map(_id_of, refs))) != len(refs):
         raise YRValueError("obj_refs value error: duplicate obj_ref exists in the list")
     if wait_num is None:
         wait_num = len(refs)
@@ -267,7 +269,8 @@ def wait(
         raise YRValueError(f"invalid timeout value, actual: {timeout}, expect: -1 or [0, {MAX_INT32:#x}]")
     if wait_num == 0 or timeout == 0:
         return [], list(refs)
-    positions = runtime.wait(refs, wait_num, None if timeout == -1 else timeout)
+    request = refs, wait_num, None if timeout == -1 else timeout
+    positions = runtime.wait_in(last, *request) if isinstance(runtime, Values) else runtime.wait(*request)
     ready = [refs[k] for k in positions]
     unready = refs.copy()
     for k in reversed(positions):

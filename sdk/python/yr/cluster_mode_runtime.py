@@ -46,6 +46,7 @@ def open_driver(conf: Config) -> tuple[Runtime, TemporaryCluster | None]:
             temporary.stop()
         raise
     conf.private_key_paaswd = ""
+    runtime.uploads_code = temporary is None
     if temporary is None and isinstance(endpoint, Endpoint) and endpoint.node:
         runtime.session.find_again = lambda: _discovery.again(endpoint).socket
     return runtime, temporary
@@ -130,6 +131,7 @@ def _connect(conf: Config, endpoint: Endpoint | Remote) -> Runtime:
             namespace=conf.ns,
             recycle_ms=int(conf.recycle_time * 1000),
             max_workers=conf.max_task_instance_num,
+            priority=conf.priority or 0,
             code_paths=_job.code_paths(_settings.code_paths(conf)),
             interpreter=_job.interpreter(),
             env_vars=_settings.worker_environment(conf),

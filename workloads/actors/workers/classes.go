@@ -34,6 +34,8 @@ type code struct {
 	CPU        float64        `json:"cpu"`
 	Memory     float64        `json:"memory"`
 	Processes  int            `json:"processes"` // the maximum per node
+
+	class string // the first class that was called; it names the share of the processes
 }
 
 func seconds(n float64) time.Duration {

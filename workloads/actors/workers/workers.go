@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"yr/pkg/retry"
+	"yr/pkg/tenancy"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/actors"
@@ -119,7 +120,7 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	ctx, cancel := context.WithTimeout(ctx, limit) // the process's startup does not count against the action's timeout
 	defer cancel()
 	o, release, err := p.call(ctx, t, t.Identity != "" || t.Key != "" || len(t.Callers) > 0)
-	if raised, ok := errors.AsType[*yr.Exception](err); ok && strings.HasSuffix(raised.Class, "TypeError") { // a host of release 7e3a5e4 rejected the extra arguments
+	if raised, ok := errors.AsType[*yr.Exception](err); ok && strings.HasSuffix(raised.Class, "TypeError") { // a host of release 0.1.0 rejected the extra arguments
 		release()
 		o, release, err = p.call(ctx, t, false)
 	}
@@ -150,9 +151,15 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 
 // call runs a turn. The outcome is valid until release is called. withOrigin also sends the message's identity and callers.
 func (p *process) call(ctx context.Context, t *actors.Turn, withOrigin bool) (_ outcome, release func(), _ error) {
-	args := []any{t.Type.Name, t.To.Name, t.Action, t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != ""}
+	suffix := tenancy.Qualified(t.Type.Tenant(), "") // the host knows classes by their declared names
+	args := []any{strings.TrimSuffix(t.Type.Name, suffix), t.To.Name, t.Action, t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != ""}
 	if withOrigin {
-		args = append(args, cmp.Or(t.Identity, t.Key), append([]string{}, t.Callers...))
+		callers := make([]string, len(t.Callers))
+		for i, caller := range t.Callers {
+			system, name, _ := strings.Cut(caller, "/")
+			callers[i] = strings.TrimSuffix(system, suffix) + "/" + name
+		}
+		args = append(args, cmp.Or(t.Identity, t.Key), callers)
 	}
 	ref := p.worker.Call(t.Trace.Into(context.WithoutCancel(ctx)), "run", args...)
 	o, err := yr.Get[outcome](ctx, ref)
@@ -186,7 +193,7 @@ func (h *Hosts) acquire(t *actors.Type) (least *process) {
 	defer h.mu.Unlock()
 	p := h.pools[t.CodeID]
 	if p == nil {
-		c := new(code)
+		c := &code{class: t.Name}
 		_ = json.Unmarshal(t.Code, c) // Classes.Types encoded it
 		p = pool.NewPool(&h.workload, func() *process { return &process{workers: h.workers, code: c, ready: make(chan struct{})} })
 		h.pools[t.CodeID] = p
@@ -242,6 +249,7 @@ func (p *process) Start(ctx context.Context) (pool.Process, error) {
 		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Language: yr.Python, Module: hostModule, Class: hostClass, Args: []any{c.Pickle},
 		Options: yr.InvokeOptions{
 			CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second,
+			Account: "actor " + c.class,
 			EnvVars: map[string]string{"YR_LAZY_THREADS": "1"}, // starting all threads would delay an actor that moves here
 		},
 	})
