@@ -47,6 +47,8 @@ type Cluster interface {
 
 // Options configure a Router.
 type Options struct {
+	Prefixes Prefixes // nil unless the node isolates tenants
+
 	Node       yr.Node
 	Tag        yr.Tag // of this node, in the IDs that are made here
 	NodeIP     string
@@ -272,7 +274,7 @@ func (r *Router) WorkerExited(e launch.Exit) { r.loop.Do(func() { r.workers.Exit
 
 // Where is capacity.Ledger.Place.
 func (r *Router) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) (yr.Placement, error) {
-	return r.capacity.Place(ctx, tenant, o)
+	return r.capacity.Place(ctx, tenant, jobs.ForPlacement(o))
 }
 
 // Offer is capacity.Ledger.Offer.

@@ -88,6 +88,11 @@ func (p *localProcess) launch() {
 		Env: w.environment(), Dir: j.Dir, Note: w.note(), Class: ShortName(w.Class), Need: capacity.NeedOf(o),
 		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(),
 	}
+	if len(o.GetPorts()) > 0 {
+		spec.NeedsHost = "port forwardings"
+	} else if len(w.Plan().Devices) > 0 {
+		spec.NeedsHost = "GPUs and NPUs"
+	}
 	if spec.Language == j.Language {
 		spec.Interpreter, spec.Version = j.Interpreter, j.Version
 		spec.DriverElsewhere = j.Count(jobs.Driver) == 0

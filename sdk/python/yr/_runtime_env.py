@@ -11,7 +11,8 @@ import os
 import re
 from typing import Any
 
-_KEYS = ("pip", "conda", "uv", "py_modules", "working_dir", "env_vars", "shared_dir")
+_KEYS = ("pip", "conda", "uv", "py_modules", "working_dir", "env_vars", "shared_dir", "image", "container")
+_CONTAINER_KEYS = ("runtime", "readonly", "workdir", "mounts", "block_network", "disk_mb")
 _SHARED_NAME = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _TOP_LEVEL = re.compile(r"[A-Za-z_][\w-]*\s*:(\s|$)")  # a key of a YAML mapping
 _DEFAULT_QUOTA_MB = 512
@@ -49,6 +50,7 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
         wire["env_vars"] = _variables(given["env_vars"])
     if "shared_dir" in given:
         wire["shared_dir"] = _shared_dir(given["shared_dir"])
+    wire.update({key: given[key] for key in ("image", "container") if given.get(key)})
     if extensions and "DELEGATE_DIRECTORY_INFO" in extensions:
         wire["own_dir"] = _own_dir(extensions)
     return json.dumps(wire, sort_keys=True) if wire else ""
@@ -79,6 +81,9 @@ def checked(runtime_env: Any) -> dict[str, Any]:
     for key in runtime_env:
         if key not in _KEYS:
             raise ValueError(f"runtime_env.get('{key}') is not supported.")
+    for key in runtime_env.get("container") or ():
+        if key not in _CONTAINER_KEYS:
+            raise ValueError(f"runtime_env['container'] has {key!r}; the keys are {', '.join(_CONTAINER_KEYS)}")
     if len(installers := [key for key in ("pip", "conda", "uv") if key in runtime_env]) > 1:
         raise ValueError(f"runtime_env: '{installers[0]}' and '{installers[1]}' cannot be used together.")
     return runtime_env
