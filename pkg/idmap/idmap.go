@@ -13,11 +13,14 @@ import (
 
 const pageLen = 16
 
-// Map is ready to use when zero. It is not safe for concurrent use.
+// Map is ready to use when zero. It is not safe for concurrent use, not even for reads.
 type Map[V any] struct {
 	pages   map[yr.ID]*page[V]
 	len     int
 	emptied yr.ID // the most recently emptied page, which is kept because the next ID probably needs it
+
+	last    *page[V] // the page of the last lookup, which saves most lookups the hash
+	lastKey yr.ID
 }
 
 type page[V any] struct {
@@ -39,13 +42,20 @@ func locate(id yr.ID) (key yr.ID, at byte) {
 	return id, last % pageLen
 }
 
+func (m *Map[V]) find(key yr.ID) *page[V] {
+	if m.last == nil || m.lastKey != key {
+		m.last, m.lastKey = m.pages[key], key
+	}
+	return m.last
+}
+
 // Len is the number of entries.
 func (m *Map[V]) Len() int { return m.len }
 
 // Get returns nil if there is no such entry.
 func (m *Map[V]) Get(id yr.ID) *V {
 	key, at := locate(id)
-	if p := m.pages[key]; p != nil {
+	if p := m.find(key); p != nil {
 		return p.values[at]
 	}
 	return nil
@@ -54,7 +64,7 @@ func (m *Map[V]) Get(id yr.ID) *V {
 // Set adds or replaces an entry; v is not nil.
 func (m *Map[V]) Set(id yr.ID, v *V) {
 	key, at := locate(id)
-	p := m.pages[key]
+	p := m.find(key)
 	if p == nil {
 		if m.pages == nil {
 			m.pages = make(map[yr.ID]*page[V])
@@ -72,7 +82,7 @@ func (m *Map[V]) Set(id yr.ID, v *V) {
 // Delete removes an entry, if there is one.
 func (m *Map[V]) Delete(id yr.ID) {
 	key, at := locate(id)
-	p := m.pages[key]
+	p := m.find(key)
 	if p == nil || p.values[at] == nil {
 		return
 	}
@@ -83,7 +93,7 @@ func (m *Map[V]) Delete(id yr.ID) {
 		return
 	}
 	if before := m.pages[m.emptied]; before != nil && before.len == 0 {
-		delete(m.pages, m.emptied)
+		delete(m.pages, m.emptied) // never the cached page, which is p
 	}
 	m.emptied = key
 }
