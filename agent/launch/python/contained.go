@@ -11,7 +11,8 @@ import (
 	"yr/pkg/yr"
 )
 
-const containedSDK = language.ContainerDir + "/python"
+// containedSDK has a name by which the SDK tells installed packages from the user's modules.
+const containedSDK = language.ContainerDir + "/site-packages"
 
 // OrderContained implements language.Contained. The image brings python3, and yr mounts its SDK.
 func (p *Python) OrderContained(ctx context.Context, _ *images.Image, o *language.Order) ([]yr.Mount, error) {

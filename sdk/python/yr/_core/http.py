@@ -43,7 +43,9 @@ class Connection(http.client.HTTPConnection):
             self.sock.settimeout(self.timeout)
             path = os.path.join(os.path.dirname(self._where), "api.sock")
             if "YR_CONTAINER_RUNTIME" in os.environ and not os.path.exists(path):
-                raise RuntimeError("a container reaches tasks and actors only with values.containers.isolate_tenants")
+                raise NotImplementedError(
+                    "tasks, actors and uploads in a container need values.containers.isolate_tenants"
+                )
             self.sock.connect(path)
             return
         from .remote import HTTP, Refused

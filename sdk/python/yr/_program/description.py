@@ -113,7 +113,7 @@ class Description:
         bundle = msgpack.packb(dict(sorted(sources.items())), unicode_errors="surrogateescape")
         try:
             return uploads.store(self._session.node_path(), uploads.zip_files({"sources": bundle}))
-        except OSError as e:
+        except (OSError, NotImplementedError) as e:  # a container may lack the HTTP API
             get_logger().warning("the program's modules were not uploaded, so other nodes need its folders: %s", e)
             return ""
 
