@@ -161,10 +161,12 @@ func (c *Client) HandleLease(corr uint64, m *wirepb.LeaseRequest) {
 		err = t.spill.Explain(err)
 		lease.Size = t.opt.Store.Capacity() // a larger request need not be repeated
 		if (t.opt.Disk == nil || t.opt.KeysInMemory) && m.GetSize() <= lease.Size && yr.CodeOf(err) == yr.StoreFull {
-			err = fmt.Errorf("%w; with values.ds_worker.spill=true, objects and values of keys that nobody reads go to disk", err)
+			err = fmt.Errorf("%w; with values.ds_worker.spill=true, values of keys that nobody reads go to disk, as well as objects", err)
 		}
 	}
-	c.Send(wire.Leased, corr, &wirepb.Lease{Status: wire.StatusOf(err), Segment: lease.Segment, Generation: lease.Generation, Size: lease.Size})
+	c.Send(wire.Leased, corr, &wirepb.Lease{
+		Status: wire.StatusOf(err), Segment: lease.Segment, Generation: lease.Generation, Size: lease.Size, Spilling: err != nil && t.spill.Busy(),
+	})
 }
 
 // HandleEvicted takes the objects of an EVICT request that the process has unmapped.

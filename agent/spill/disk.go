@@ -29,6 +29,7 @@ type writes[W any] struct {
 	paused  time.Time  // nothing is written before, but swaps if the disk is only full
 	full    bool       // that is the trouble
 	trouble string     // why not
+	lastAt  time.Time  // of the last successful write
 }
 
 type restores[W any] struct {
@@ -52,6 +53,12 @@ type restore[W any] struct {
 func (m *Memory[W]) MayWrite() bool {
 	w := &m.writes
 	return m.disk != nil && (!m.host.Now().Before(w.paused) || w.full && m.restores.pumping)
+}
+
+// Busy reports whether objects are being written to a disk that takes them.
+func (m *Memory[W]) Busy() bool {
+	w := &m.writes
+	return w.trouble == "" && (w.running > 0 || m.host.Now().Sub(w.lastAt) < pause)
 }
 
 // toDisk has the bytes of an object written.
@@ -110,6 +117,7 @@ func (m *Memory[W]) written(v *move[W], spot store.Spot, err error) {
 	if !m.host.Now().Before(w.paused) {
 		w.trouble = ""
 	}
+	w.lastAt = m.host.Now()
 	m.stats.Spilled += spot.Length
 	if e.gone || e.n.Value.Kind != store.Shared || e.n.Value.Place != v.place || e.n.Value.Source != nil {
 		m.stay(v)

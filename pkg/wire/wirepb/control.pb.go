@@ -2828,6 +2828,7 @@ type Lease struct {
 	Segment       uint32                 `protobuf:"varint,2,opt,name=segment,proto3" json:"segment,omitempty"`
 	Generation    uint32                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	Size          uint64                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Spilling      bool                   `protobuf:"varint,110,opt,name=spilling,proto3" json:"spilling,omitempty"` // of a refusal: objects are being moved to disk, so waiting helps
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2888,6 +2889,13 @@ func (x *Lease) GetSize() uint64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *Lease) GetSpilling() bool {
+	if x != nil {
+		return x.Spilling
+	}
+	return false
 }
 
 type MapRequest struct {
@@ -5929,14 +5937,15 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x04save\x18\x03 \x01(\bR\x04save\"6\n" +
 	"\fLeaseRequest\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04wish\x18\x02 \x01(\x04R\x04wish\"~\n" +
+	"\x04wish\x18\x02 \x01(\x04R\x04wish\"\x9a\x01\n" +
 	"\x05Lease\x12'\n" +
 	"\x06status\x18\x01 \x01(\v2\x0f.yr.wire.StatusR\x06status\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\rR\asegment\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\rR\n" +
 	"generation\x12\x12\n" +
-	"\x04size\x18\x04 \x01(\x04R\x04size\"\x85\x01\n" +
+	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x1a\n" +
+	"\bspilling\x18n \x01(\bR\bspilling\"\x85\x01\n" +
 	"\n" +
 	"MapRequest\x12!\n" +
 	"\fresume_token\x18\x01 \x01(\tR\vresumeToken\x12\x18\n" +

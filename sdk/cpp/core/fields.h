@@ -6,7 +6,7 @@ namespace yr::core::pb {
 // clang-format off
 namespace WorkerState { enum { kAssignment = 1, kRunning = 2, kLastDelivery = 3, kInstanceState = 4 }; }
 namespace Status { enum { kCode = 1, kMessage = 2, kDetail = 3 }; }
-namespace Lease { enum { kStatus = 1, kSegment = 2, kGeneration = 3, kSize = 4 }; }
+namespace Lease { enum { kStatus = 1, kSegment = 2, kGeneration = 3, kSize = 4, kSpilling = 110 }; }
 namespace Hello { enum { kRole = 1, kPrefix = 2, kLanguage = 3, kLanguageVersion = 4, kSdkVersion = 5, kPid = 6,
     kTenant = 7, kJob = 8, kToken = 9, kResumeToken = 10, kWorkerId = 11, kInterpreter = 12, kCodePaths = 13,
     kWorkingDir = 14, kNamespace = 15, kRecycleMs = 16, kMaxWorkers = 17, kCommand = 18, kHasProgressPage = 19,

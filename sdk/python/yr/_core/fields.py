@@ -9,7 +9,8 @@ from typing import Any
 WORKER_STATE: dict[int, Any] = {1: ("assignment", "y"), 2: ("running", ["y"]), 3: ("last_delivery", "u"),
     4: ("instance_state", "u")}
 STATUS: dict[int, Any] = {1: ("code", "i"), 2: ("message", "s"), 3: ("detail", "u")}
-LEASE: dict[int, Any] = {1: ("status", STATUS), 2: ("segment", "u"), 3: ("generation", "u"), 4: ("size", "u")}
+LEASE: dict[int, Any] = {1: ("status", STATUS), 2: ("segment", "u"), 3: ("generation", "u"), 4: ("size", "u"),
+    110: ("spilling", "b")}
 HELLO: dict[int, Any] = {1: ("role", "u"), 2: ("prefix", "s"), 3: ("language", "s"), 4: ("language_version", "s"),
     5: ("sdk_version", "s"), 6: ("pid", "i"), 7: ("tenant", "s"), 8: ("job", "s"), 9: ("token", "s"),
     10: ("resume_token", "s"), 11: ("worker_id", "y"), 12: ("interpreter", "s"), 13: ("code_paths", ["s"]),

@@ -231,6 +231,8 @@ class Memory:
             if now - self._full_seen > SHORT_SECONDS:
                 self._full_since = now
             self._full_seen = now
+            if lease["spilling"]:
+                self._eased = now
             if now - max(self._full_since, self._eased) <= FULL_PATIENCE and now - self._full_since <= self.patience:
                 self._arena.trim(everything=True)
                 session.wait(lambda: False, now + FULL_STEP)
