@@ -168,7 +168,7 @@ func TestSmallMemoryGroup(t *testing.T) {
 		return append([]string{"sh", "-c", `echo $$ > "$0" && exec "$@"`, procs}, argv...)
 	}
 	c := harness.New(t)
-	r := c.Command(inside(harness.Binary(t), "--log-dir-prefix", c.Prefix, "start", "--master")...).Wait()
+	r := c.Command(inside(harness.Binary(t), "--log-dir-prefix", c.Prefix, "start", "--master", "-s", "ds_worker.args.spill_size_limit=67108864")...).Wait()
 	require.Zero(t, r.Code, r)
 	c.Attach()
 	was := c.Child()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -18,6 +19,7 @@ class RecordingRuntime:
     node = "node-1"
     node_ip = "127.0.0.1"
     assignment: dict[str, Any] | None = None
+    session = SimpleNamespace(welcome={"knows_images": True})
 
     def __init__(self) -> None:
         self.defined: list[tuple[core.Code, dict]] = []

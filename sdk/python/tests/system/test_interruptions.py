@@ -86,6 +86,7 @@ def test_a_time_limit_ends_a_step_and_nothing_else(connected, cluster, seed):
         raised.append(chance.choice((TimeoutError, KeyboardInterrupt, OSError, BrokenPipeError))("the limit"))
         raise raised[-1]
 
+    gc.collect()  # the weak reference callbacks of earlier tests' garbage would swallow the exception
     before = signal.signal(signal.SIGALRM, limit)
     try:
         for _ in range(300):

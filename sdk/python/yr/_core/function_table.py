@@ -36,7 +36,8 @@ class Definitions:
         self.frames: dict[_Key, tuple[int, bytes]] = {}
         self._session, self._codes, self._next_number = session, codes, next_number
         self._lock = RLock()
-        self._uses: weakref.WeakValueDictionary[_Key, _Use] = weakref.WeakValueDictionary()
+        # Not a WeakValueDictionary: its callbacks would swallow the exception of a signal handler.
+        self._uses: dict[_Key, weakref.ref[_Use]] = {}
         self._free: list[int] = []
         self._sweep_at = SWEEP_AT
 
@@ -46,7 +47,8 @@ class Definitions:
         initializer = options.pop("initializer", b"")
         key = (code.code_id, control.encode(control.OPTIONS, options), initializer)
         with self._lock:
-            use = self._uses.setdefault(key, _Use())
+            use = (self._uses[key]() if key in self._uses else None) or _Use()
+            self._uses[key] = weakref.ref(use)
             if key not in self.frames:
                 if len(self.frames) >= self._sweep_at:
                     self._sweep()
@@ -61,6 +63,7 @@ class Definitions:
 
     def _sweep(self) -> None:
         """Free the numbers that the program does not hold, and that no unfinished call would be resent with."""
+        self._uses = {key: use for key, use in self._uses.items() if use()}
         unused = [key for key in self.frames if key not in self._uses]
         called = {_TARGET.unpack_from(frame)[0] for frame in list(self._session.calls.values())}
         for key in unused:
