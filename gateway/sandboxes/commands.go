@@ -22,7 +22,7 @@ func (h Handler) start(r *http.Request, client *yr.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.Class == sandboxes.Class {
+	if v.Class == yr.SandboxClass {
 		started := &httpapi.CommandRef{}
 		err := h.invokeGuest(r, client, v.Name, "attach.start", c, started)
 		return httpapi.CommandRef{Sandbox: v.Name, Number: started.Number}, err

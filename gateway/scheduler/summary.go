@@ -9,7 +9,6 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
-	"yr/workloads/sandboxes"
 )
 
 // summaries lists a tenant's instances as the frontend shows them: a plain array, unless ?page= or
@@ -24,7 +23,7 @@ func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 	}
 	tenant, id := cmp.Or(query.Get("tenant_id"), r.Header.Get("X-Tenant-Id"), string(yr.DefaultTenant)), query.Get("instance_id")
 	views, _ := s.sorted(r.Context(), func(v yr.InstanceView) bool {
-		return string(v.Tenant) == tenant && (id == "" || v.ID.String() == id || v.Class == sandboxes.Class && v.Name == id)
+		return string(v.Tenant) == tenant && (id == "" || v.ID.String() == id || v.Class == yr.SandboxClass && v.Name == id)
 	})
 	all := []map[string]any{}
 	for _, v := range views {
@@ -33,7 +32,7 @@ func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 			"required_cpu": v.Resources[yr.CPU], "required_mem": v.Resources[yr.Memory], "limit_cpu": 0, "limit_mem": 0,
 			"runtime_seconds": int(s.options.Now().Sub(v.Since).Seconds()),
 		}
-		if v.Class == sandboxes.Class {
+		if v.Class == yr.SandboxClass {
 			entry["id"], entry["status"] = v.Name, strings.ToLower(v.State)
 		}
 		if fields := query.Get("fields"); fields != "" {

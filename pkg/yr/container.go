@@ -6,6 +6,13 @@ const RuntimeLabel = "sandbox.runtime"
 // SandboxLanguage is the language of the worker that serves a sandbox from inside its container.
 const SandboxLanguage = "sandbox"
 
+// The code that a sandbox's instance names, and its class in lists.
+const (
+	SandboxModule    = "yr.sandbox"
+	SandboxClassName = "Container"
+	SandboxClass     = SandboxModule + "." + SandboxClassName
+)
+
 // SandboxProgram is the name under which the yr binary is that worker.
 const SandboxProgram = "yr-sandbox"
 

@@ -21,11 +21,8 @@ import (
 	"yr/workloads/sandboxes/guest"
 )
 
-// Class is the class of a sandbox's instance in lists.
-const Class = module + "." + class
-
 const (
-	module, class = "yr.sandbox", "Container"
+	module, class = yr.SandboxModule, yr.SandboxClassName
 	namespace     = "default"
 	maxCalls      = 1000 // at once; a connection takes up to two
 )
