@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"yr/gateway/httpapi"
+	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/sandboxes"
 )
@@ -22,7 +23,7 @@ func (h Handler) start(r *http.Request, client *yr.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.Class == yr.SandboxClass {
+	if v.Class == core.SandboxClass {
 		started := &httpapi.CommandRef{}
 		err := h.invokeGuest(r, client, v.Name, "attach.start", c, started)
 		return httpapi.CommandRef{Sandbox: v.Name, Number: started.Number}, err

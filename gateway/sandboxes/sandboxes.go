@@ -143,7 +143,7 @@ func (h Handler) sandboxes(r *http.Request) httpapi.Page[core.InstanceView] {
 	all, namespace := h.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
 	page := httpapi.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
 	for _, v := range all.Items {
-		if (v.Class == module+"."+class || v.Class == yr.SandboxClass) && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {
+		if (v.Class == module+"."+class || v.Class == core.SandboxClass) && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {
 			page.Items = append(page.Items, v)
 		}
 	}

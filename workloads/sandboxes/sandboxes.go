@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	module, class = yr.SandboxModule, yr.SandboxClassName
+	module, class = core.SandboxModule, core.SandboxClassName
 	namespace     = "default"
 	maxCalls      = 1000 // at once; a connection takes up to two
 )
