@@ -17,14 +17,17 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ProcessPoolExecutor
+from multiprocessing.synchronize import Barrier
 from pathlib import Path
 
 import yr
 from write_through import BINARY, timed
 
-WARM_UP, SECONDS = 1, 3
+WARM_UP, SECONDS = 3, 3  # the warm-up covers the start of a program, and the reclaiming of an idle service
 CALL_SECONDS = 0.002
 WAITING, SHAPES = 100_000, 10_000
+PROGRAMS = 4  # submit the waiting calls, which are more than one session may have
+SPAWN = multiprocessing.get_context("spawn")
 
 
 def batch(begin: float) -> int:
@@ -92,17 +95,29 @@ class Holder:
         pass
 
 
+def submit_waiting(shapes: range, submitted: Barrier) -> None:
+    """Submits calls that cannot run, and stays until it is terminated."""
+    yr.init()
+    function, waiting = yr.invoke(lambda: None), []
+    for shape in shapes:
+        shaped = function.options(memory=128 + shape)
+        waiting += [shaped.invoke() for _ in range(WAITING // SHAPES)]
+    submitted.wait()
+    yr.get(waiting)
+
+
 def measure_waiting(daemon: int) -> None:
     yr.init()
     holder = Holder.options(yr.InvokeOptions(cpu=2000)).invoke()
     yr.get(holder.ping.invoke())
-    floor, function, waiting = cores_used(daemon), yr.invoke(lambda: None), []
-    for shape in range(SHAPES):
-        shaped = function.options(yr.InvokeOptions(memory=128 + shape))
-        waiting += [shaped.invoke() for _ in range(WAITING // SHAPES)]
-    yr.get(holder.ping.invoke())
+    floor, submitted = cores_used(daemon), SPAWN.Barrier(PROGRAMS + 1)
+    for first in range(PROGRAMS):
+        SPAWN.Process(target=submit_waiting, args=(range(first, SHAPES, PROGRAMS), submitted), daemon=True).start()
+    submitted.wait(60)
     time.sleep(SECONDS)
     print(f"daemon: {floor:.1%} of a core idle, {cores_used(daemon):.1%} with {WAITING} calls of {SHAPES} shapes")
+    for program in multiprocessing.active_children():
+        program.terminate()
     yr.finalize()
 
 
@@ -118,7 +133,7 @@ def main() -> None:
         try:
             Path(code, "app.py").write_text("def handler(event, context):\n    return 1\n")
             command("deploy", f"{code}/app.py:handler", "--name", "bench/one")
-            with ProcessPoolExecutor(2, multiprocessing.get_context("spawn")) as programs:
+            with ProcessPoolExecutor(2, SPAWN) as programs:
                 for _ in range(int(sys.argv[1]) if sys.argv[1:] else 3):
                     measure_shares(programs)
             measure_waiting(int(subprocess.check_output(["pgrep", "-fP", str(node["pid"]), "daemon"])))
