@@ -202,6 +202,13 @@ func (p *pool) throttle() {
 	}
 }
 
+// offerIdle does nothing if only the pool itself waits. A stream of short calls would leave and enter the queue in every gap.
+func (p *pool) offerIdle() {
+	if t := p.table; !p.demand.ticket.Queued() || t.opt.Capacity.Waiting()+t.requests.queue.Len() > 1 {
+		t.offerIdle()
+	}
+}
+
 // wake has the pool dispatch at the end of the critical section.
 func (p *pool) wake() {
 	p.table.woken[p] = true
@@ -318,7 +325,7 @@ func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
 	case p.queue.Len() > 0:
 		p.dispatch()
 	case w.idle():
-		p.table.offerIdle()
+		p.offerIdle()
 	}
 }
 
