@@ -37,7 +37,7 @@ func (c *Call) MarkQueued() {
 	for i := range int(c.nvals) {
 		// Only results count: a call's own pickled arguments are no output of a producer.
 		if o := c.table.objects.Get(c.deps.At(i)); o != nil && (c.flags&wire.ArgsBlob == 0 || i < int(c.nvals)-1) {
-			input += o.Size() / uint64(max(1, o.Holds())) //nolint:gosec // positive
+			input += o.Size() / uint64(max(1, o.Holds())) //nolint:gosec,nolintlint // positive
 		}
 	}
 	c.consumer = input >= minInput

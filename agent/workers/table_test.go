@@ -56,7 +56,7 @@ func TestCallsBehindAWorkerThatCannotAnswerAreTakenOnlyIfItChecksTheFence(t *tes
 	for checksFence, want := range []calls.State{calls.Running, calls.Queued} {
 		synctest.Test(t, func(t *testing.T) {
 			n := ownertest.New(t)
-			w, _, list := stuckWorker(t, n, byte(checksFence))
+			w, _, list := stuckWorker(t, n, byte(checksFence)) //nolint:gosec,nolintlint // 0 or 1
 			for range 20 {
 				time.Sleep(loop.TickBusy)
 				n.Do(func() { n.Workers.Tick() })

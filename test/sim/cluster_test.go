@@ -186,7 +186,7 @@ func (s *simulation) health() error {
 		// A node that has just rejoined gets its slots with a later map, and each has only one copy while it moves.
 		m := run.Membership().Slots()
 		own := slices.IndexFunc(m.Nodes, func(at yr.SlotNode) bool {
-			return at.ID == yr.Node(n.name) && at.Incarnation == run.Membership().Incarnation()
+			return at.ID == n.name && at.Incarnation == run.Membership().Incarnation()
 		})
 		if own < 0 || !slices.Contains(m.Home[:], uint16(own)) { //nolint:gosec // a few nodes
 			return fmt.Errorf("node %s has no slots yet", n.name)
