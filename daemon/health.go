@@ -25,7 +25,7 @@ func (d *Daemon) clusterFinding() *yr.Finding {
 		f.Advice = "check that the masters run and that this machine reaches them; the node rejoins by itself"
 	case d.masters == nil:
 		return nil
-	case !d.masterHasLeader():
+	case !leadership{d.masters}.hasLeader():
 		f.Found = "this master gets no heartbeats from a leader"
 		f.Advice = "if this lasts, check that the other masters run and reach " + address(d.plan.Settings.HostIP, d.plan.Settings.Ports.Bus)
 	case !d.masters.votes(d.plan.Settings.NodeID):
@@ -37,8 +37,8 @@ func (d *Daemon) clusterFinding() *yr.Finding {
 	return f
 }
 
-func (d *Daemon) masterHasLeader() bool {
-	_, known := leadership{d.masters}.Leader()
+func (l leadership) hasLeader() bool {
+	_, known := l.Leader()
 	return known
 }
 
@@ -80,7 +80,7 @@ func (d *Daemon) healthMetrics() prometheus.Gatherer {
 	}
 	flag("yr_node_joined", "1 while the leader acknowledges this node's heartbeats.", d.client.Joined)
 	if d.masters != nil {
-		flag("yr_master_has_leader", "1 while this master leads, or hears from the leader.", d.masterHasLeader)
+		flag("yr_master_has_leader", "1 while this master leads, or hears from the leader.", func() bool { return leadership{d.masters}.hasLeader() })
 		flag("yr_master_votes", "1 if this master counts toward the majority.", func() bool { return d.masters.votes(d.plan.Settings.NodeID) })
 	}
 	seen := map[string]bool{} // a self-signed certificate may be its own authority
