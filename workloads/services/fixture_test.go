@@ -31,6 +31,8 @@ type fixture struct {
 	t       *testing.T
 	cluster *servicetest.Cluster
 
+	requests sync.WaitGroup
+
 	mu      sync.Mutex
 	started []string // events, in the order in which the handler got them
 }
@@ -39,8 +41,11 @@ type fixture struct {
 func onNode(t *testing.T, test func(t *testing.T, f *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		cluster := servicetest.New(t)
-		test(t, &fixture{Node: cluster.Node("a"), t: t, cluster: cluster})
+		f := &fixture{t: t}
+		t.Cleanup(f.requests.Wait) // after the node has stopped: virtual time ends with the test
+		f.cluster = servicetest.New(t)
+		f.Node = f.cluster.Node("a")
+		test(t, f)
 	})
 }
 
@@ -101,13 +106,13 @@ func (f *fixture) begin(ctx context.Context, event string, options ...option) fu
 	}
 	r.Function = f.Registry.Get(r.URN)
 	ended := make(chan outcome, 1)
-	go func() {
+	f.requests.Go(func() {
 		var reply services.Reply
 		defer reply.Release()
 		began := time.Now()
 		err := f.Call(ctx, r, &reply)
 		ended <- outcome{string(reply.Body), reply.Instance, time.Since(began), err}
-	}()
+	})
 	synctest.Wait()
 	return sync.OnceValue(func() outcome { return <-ended })
 }
