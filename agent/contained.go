@@ -27,6 +27,9 @@ type Limiter interface {
 
 // ServeContainer serves the connections to a container's socket, until the listener is closed.
 func (a *Agent) ServeContainer(l net.Listener, from *launch.Confinement) {
+	if !from.Sandbox {
+		a.opt.Store.MakePrivate()
+	}
 	slots := make(chan struct{}, maxContainerConnections)
 	a.accept(l, func(c *session.Conn) {
 		slots <- struct{}{}

@@ -250,7 +250,7 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Des
 	maps.Copy(resources, opt.Resources)
 	return client.Description{
 		"kind": yr.KindService, "runtime": cmp.Or(opt.Runtime, e.runtime), "handler": e.handler, "description": opt.Description,
-		"storageType": "working_dir", "codePath": uri, "pip": append([]string{}, pip...), "environment": env,
+		"storageType": "working_dir", "codePath": uri, "pip": append([]string{}, yr.WithImageGuard(pip, opt.Image)...), "environment": env,
 		"hosts": append([]string{}, opt.Hosts...), "image": opt.Image,
 		"cpu": opt.CPU, "memory": opt.Memory, "customResources": resources,
 		"minInstance": opt.Instances.Min, "maxInstance": opt.Instances.Max, "concurrentNum": opt.Concurrency,

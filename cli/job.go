@@ -26,6 +26,7 @@ func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Ou
 	if opt.WorkingDir, opt.Pip, err = opt.Code.Upload(ctx, c, out); err != nil {
 		return 0, err
 	}
+	opt.Pip = yr.WithImageGuard(opt.Pip, opt.Image)
 	v, err := c.SubmitJob(ctx, opt.Submission)
 	if err != nil {
 		return 0, err

@@ -32,7 +32,7 @@ func (d *Daemon) openPeers(ctx context.Context, logs *telemetry.Logs) error {
 	s := &d.plan.Settings
 	o := peer.Options{
 		Node: s.NodeID, Address: address(s.HostIP, s.Ports.Bus), Version: d.plan.Version, Token: s.Token,
-		Dial: d.host.Dial, Handler: hearer{d}, Source: source{d}, Log: logs.For("function_proxy"),
+		Dial: d.host.Dial, Handler: hearer{d}, Source: source{d}, Log: logs.For("function_proxy"), IsolateTenants: s.Containers.IsolateTenants,
 		Watched: func(node yr.Node) bool { return d.agent.Watches(node) },
 	}
 	if s.TLS.Enabled {

@@ -12,6 +12,7 @@ import (
 	"yr/agent/launch"
 	"yr/agent/launch/cgroup"
 	"yr/agent/launch/container"
+	"yr/gateway/httpapi"
 	"yr/pkg/images"
 	"yr/pkg/yr"
 )
@@ -51,8 +52,7 @@ func (d *Daemon) openContainment(o *launch.Options) error {
 	return nil
 }
 
-// serveContainer implements launch.Containers.Serve. A worker gets the HTTP API only if tenants are isolated: otherwise
-// it could submit a job that runs outside any container.
+// serveContainer implements launch.Containers.Serve. A sandbox gets no HTTP API.
 func (d *Daemon) serveContainer(dir string, c *launch.Confinement) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
@@ -76,8 +76,10 @@ func (d *Daemon) serveContainer(dir string, c *launch.Confinement) (stop func(),
 		return nil
 	}
 	err = listen("yr.sock", d.agentOpen, func(l net.Listener) { d.agent.ServeContainer(l, c) })
-	if err == nil && d.plan.Settings.Containers.IsolateTenants && !c.Sandbox {
-		err = listen("api.sock", d.gatewayOpen, func(l net.Listener) { d.gateway.ServeContainer(ctx, l, c.Tenant, c.Worker) })
+	if err == nil && !c.Sandbox {
+		from := httpapi.Container{Worker: c.Worker, Tenant: c.Tenant, Image: c.PinnedImage(), Options: c.Container}
+		isolated := d.plan.Settings.Containers.IsolateTenants
+		err = listen("api.sock", d.gatewayOpen, func(l net.Listener) { d.gateway.ServeContainer(ctx, l, from, isolated) })
 	}
 	return stop, err
 }

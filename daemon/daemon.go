@@ -220,6 +220,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	objects := store.New(store.Options{
 		Capacity: s.StoreCapacity, Private: s.Containers.IsolateTenants, Keep: d.child.Keep, Drop: d.drop, Log: logs.For("ds_worker"),
+		RandomNames: len(s.Labels[yr.RuntimeLabel]) > 0,
 	})
 	if err := d.open(ctx, "store", objects); err != nil {
 		return err
@@ -288,7 +289,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 
 	// The front doors.
-	served := d.newServices(logs, registered)
+	served := d.newServices(logs, registered, launcher)
 	virtual, err := d.newActors(logs, seat)
 	if err != nil {
 		return err

@@ -9,10 +9,21 @@ import (
 // segment are then 64 random bits. It is never used again, and holds either the blobs of one session or a single blob
 // that the daemon wrote.
 
+// MakePrivate turns Options.Private on. Segments that are in use keep their contents, so the store needs
+// Options.RandomNames from its start.
+func (s *Store) MakePrivate() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.opt.Private = true
+	for len(s.free) > 0 {
+		s.doom(s.unfree(0))
+	}
+}
+
 // nextName returns the number and the generation of a new segment.
 func (s *Store) nextName() (number, generation uint32) {
 	number, generation = s.last+1, s.epoch
-	if s.opt.Private {
+	if s.opt.Private || s.opt.RandomNames {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails
 		number, generation = binary.LittleEndian.Uint32(b[:]), max(1, binary.LittleEndian.Uint32(b[4:]))

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPrivateSegmentsAreNeitherSharedNorPredictable(t *testing.T) {
-	s := New(Options{Capacity: 64 * mib, Private: true})
+	s := New(Options{Capacity: 64 * mib, RandomNames: true})
 	require.NoError(t, s.Open(t.Context()))
 	defer s.Close(t.Context())
 	seen := map[uint32]bool{}
@@ -19,6 +19,12 @@ func TestPrivateSegmentsAreNeitherSharedNorPredictable(t *testing.T) {
 			seen[n] = true
 		}
 	}
+	earlier := yr.NewID()
+	used, err := s.Lease(earlier, 100, 0)
+	require.NoError(t, err)
+	s.EndHolder(earlier)
+	fresh(0, used.Segment)
+	s.MakePrivate()
 	for range 3 {
 		session := yr.NewID()
 		lease, err := s.Lease(session, 100, 0)

@@ -31,6 +31,8 @@ type Options struct {
 
 	// Private keeps sessions from reading blobs that they were not sent; see private.go.
 	Private bool
+	// RandomNames makes the names of segments unguessable, as Private does.
+	RandomNames bool
 
 	// Keep hands a segment to the parent process, so that it survives this one,
 	// and Drop lets go of it. They are called with the store's lock held, Keep from

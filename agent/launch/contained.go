@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -47,6 +48,14 @@ type Confinement struct {
 	Image     string       `json:"image"`
 	Digest    string       `json:"digest"`
 	Container yr.Container `json:"container"`
+	Instance  string       `json:"instance"`
+	Packages  string       `json:"packages,omitempty"` // the file whose lock keeps the worker's pip environment
+}
+
+// PinnedImage returns the image with its digest.
+func (c *Confinement) PinnedImage() string {
+	name, _, _ := strings.Cut(c.Image, "@")
+	return name + "@" + c.Digest
 }
 
 func refuseContainer(format string, args ...any) error {
@@ -88,8 +97,8 @@ func (o *Containers) confine(spec *Spec, want *RuntimeEnv) (*Confinement, error)
 		return nil, refuseContainer("no image is named, and the node has no values.containers.default_image; name an image")
 	case !slices.Contains(o.Runtimes, c.Runtime):
 		return nil, refuseContainer("this node does not offer the runtime %.40q; install it, or ask for %s", c.Runtime, strings.Join(o.Runtimes, " or "))
-	case !want.None():
-		return nil, refuseContainer("uv, pip and conda are not offered in a container; install the packages in the image")
+	case want.UV != "", want.Conda != nil:
+		return nil, refuseContainer("uv and conda are not offered in a container; use pip, or install the packages in the image")
 	case want.SharedDir != nil, want.OwnDir != nil:
 		return nil, refuseContainer("shared_dir and DELEGATE_DIRECTORY_INFO are not offered in a container; write to its own file system")
 	case spec.NeedsHost != "":
@@ -135,9 +144,10 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	if err != nil {
 		return nil, err
 	}
-	c.Digest, w.confinement = image.Digest, c
+	c.Digest, c.Instance, w.confinement = image.Digest, w.spec.Env["INSTANCE_ID"], c
 	s := &container.Spec{Container: c.Container, Dir: l.containerDir(w), ImageRoot: image.Root(), Group: l.opt.Cgroups.Group(c.Worker.String())}
-	w.spec.Env = language.Overlay(language.ParseEnv(append([]string{"PATH=" + defaultPath, "HOME=/root"}, image.Config.Env...)), language.Overlay(want.EnvVars, w.spec.Env))
+	s.Env = append([]string{"PATH=" + defaultPath, "HOME=/root"}, image.Config.Env...)
+	w.spec.Env = language.Overlay(language.ParseEnv(s.Env), language.Overlay(want.EnvVars, w.spec.Env))
 	w.order = l.order(&w.spec)
 	o := &w.order
 	o.Socket, o.QuoteOutput = socketDir+"/yr.sock", true
@@ -145,9 +155,15 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	if err := l.mountCode(ctx, w, want, s); err != nil {
 		return nil, err
 	}
+	s.WorkDir = filepath.Join("/", cmp.Or(s.WorkDir, image.Config.WorkingDir))
+	if len(want.Pip) > 0 {
+		if err := l.mountPackages(ctx, w, speaks, want.Pip, s); err != nil {
+			return nil, err
+		}
+	}
 	own, err := contained.OrderContained(ctx, image, o)
 	s.Mounts = append(append(s.Mounts, own...), yr.Mount{Source: filepath.Join(s.Dir, "run"), Target: socketDir})
-	s.Args, s.Env, s.WorkDir = o.Command, language.FormatEnv(variables(o)), filepath.Join("/", cmp.Or(s.WorkDir, image.Config.WorkingDir))
+	s.Args, s.Env = o.Command, language.FormatEnv(variables(o))
 	if !c.Sandbox { // a sandbox raises the score of its commands, so that it outlives them
 		s.OOMScore = new(1000)
 	}
@@ -237,6 +253,22 @@ func (l *Launcher) runContainer(ctx context.Context, w *worker, s *container.Spe
 	return pid, nil
 }
 
+// DialContainer connects to an address inside the container of an instance.
+func (l *Launcher) DialContainer(ctx context.Context, instance, network, address string) (net.Conn, error) {
+	found := 0
+	l.mu.Lock()
+	for pid, w := range l.byPID {
+		if w.confinement != nil && w.confinement.Instance == instance {
+			found = pid
+		}
+	}
+	l.mu.Unlock()
+	if found == 0 {
+		return nil, yr.E("container", yr.InstanceNotFound, "instance %s does not run on this node", instance)
+	}
+	return container.Dial(ctx, found, network, address)
+}
+
 // isRunning reports whether a process has not begun to exit.
 func isRunning(pid int) bool {
 	_, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
@@ -269,6 +301,7 @@ func (l *Launcher) removeContainer(w *worker) {
 	if w.stopServing != nil {
 		w.stopServing()
 	}
+	_ = w.packages.Close() // it may be nil
 	l.opt.Containers.Images.Release(w.confinement.Digest)
 	if err := os.RemoveAll(l.containerDir(w)); err != nil {
 		l.opt.Log.Warn().Err(err).Msg("the files of a container could not be removed")

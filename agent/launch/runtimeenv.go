@@ -47,6 +47,9 @@ func ParseRuntimeEnv(text string) (e RuntimeEnv, err error) {
 	if err := json.Unmarshal([]byte(text), &e); err != nil {
 		return e, yr.E("runtime_env", yr.ParamInvalid, "%v", err)
 	}
+	if e.Contained() {
+		e.Pip = yr.WithoutImageGuard(e.Pip)
+	}
 	return e, nil
 }
 

@@ -49,6 +49,7 @@ type worker struct {
 	limits      cgroup.Limits
 	grouped     chan struct{} // closed when it is in its cgroup, or will never be; nil if adopted
 	confinement *Confinement  // nil for a plain process
+	packages    *os.File      // Confinement.Packages, locked
 	stopServing func()        // closes its container's sockets
 }
 

@@ -116,24 +116,24 @@ func (r *Router) checkIDs(tenant yr.Tenant, lists ...[]byte) error {
 	return nil
 }
 
-// confineOptions keeps an untrusted session from using another tenant's function, and from starting workers outside of
-// its own kind of container.
+// confineOptions keeps an untrusted session from using another tenant's function, from bypassing fair shares, and from
+// starting workers outside of its own kind of container.
 func (s *Session) confineOptions(o *wirepb.Options) error {
 	if s.tenant == "" {
 		return nil
+	}
+	if o.GetAccount() != "" || o.GetPriority() > 0 {
+		return errConfined("code in a container or of an isolated tenant cannot choose an account or an instance priority; leave them out")
 	}
 	if err := CheckFunction(o.GetFunction(), s.tenant); err != nil || s.confinement == nil {
 		return err
 	}
 	env, err := launch.ParseRuntimeEnv(o.GetRuntimeEnv())
-	env.Image = cmp.Or(env.Image, s.confinement.Image)
-	own := s.confinement.Container
-	env.Container = cmp.Or(env.Container, &own)
-	env.Container.Runtime = cmp.Or(env.Container.Runtime, own.Runtime)
-	env.Container.BlockNetwork = env.Container.BlockNetwork || own.BlockNetwork
-	if env.Container.Runtime != own.Runtime {
-		return errConfined("a worker under %s starts workers only under the same runtime; leave the runtime out", own.Runtime)
+	if err != nil {
+		return err
 	}
+	env.Image = cmp.Or(env.Image, s.confinement.PinnedImage())
+	env.Container, err = s.confinement.Container.ForChild(env.Container)
 	o.RuntimeEnv = env.String()
 	return err
 }

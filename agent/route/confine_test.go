@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
 
@@ -14,5 +15,14 @@ func TestASandboxOnlyResponds(t *testing.T) {
 	require.NoError(t, checkSandboxFrames(result))
 	for _, kind := range []wire.Type{wire.CallType, wire.Create, wire.Get, wire.Read, wire.Lease, wire.KeyGetType, wire.StreamOpen, wire.RecordAsk} {
 		require.Equal(t, yr.Unauthorized, yr.CodeOf(checkSandboxFrames(wire.AppendEmpty(result, kind, 0))))
+	}
+}
+
+func TestAnUntrustedSessionCannotBypassFairShares(t *testing.T) {
+	trusted, untrusted := &Session{}, &Session{tenant: "shop"}
+	require.NoError(t, untrusted.confineOptions(&wirepb.Options{}))
+	for _, o := range []*wirepb.Options{{Account: "service price"}, {Priority: 1}} {
+		require.NoError(t, trusted.confineOptions(o))
+		require.Equal(t, yr.Unauthorized, yr.CodeOf(untrusted.confineOptions(o)))
 	}
 }

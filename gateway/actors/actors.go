@@ -3,9 +3,11 @@ package actors
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -16,6 +18,7 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/durable"
+	"yr/pkg/images"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
@@ -103,6 +106,9 @@ func (h handler) register(r *http.Request, _ yr.Actor) (any, error) {
 	if own != "" && classes.Code.Tenant != string(own) {
 		return nil, httpapi.WrongTenant(own, "the code's tenant", classes.Code.Tenant)
 	}
+	if err := pinImage(ctx, &classes); err != nil {
+		return nil, err
+	}
 	var names []string
 	types := classes.Types()
 	for _, t := range types {
@@ -115,6 +121,20 @@ func (h handler) register(r *http.Request, _ yr.Actor) (any, error) {
 	}
 	httpapi.SetAuditSubject(ctx, strings.Join(names, ", "))
 	return nil, h.actors.Register(types, nil)
+}
+
+// pinImage gives the classes their caller's container, and pins the image.
+func pinImage(ctx context.Context, classes *workers.Classes) error {
+	env := map[string]any{}
+	maps.Copy(env, classes.Code.RuntimeEnv)
+	image, err := httpapi.InheritContainer(ctx, env)
+	if err != nil || image == "" && env["container"] == nil {
+		return err
+	}
+	env["image"], err = images.Pin(ctx, image)
+	env["CONDA"] = true // see launch.RuntimeEnv.RejectedByOldNodes
+	classes.Code.RuntimeEnv = env
+	return err
 }
 
 func (h handler) unregister(r *http.Request, id yr.Actor) (any, error) {

@@ -97,6 +97,9 @@ func (b *description) applyTo(f *yr.Function) error {
 		}
 	}
 	set(&f.Image, b.Image)
+	if f.Image != "" || b.Image != nil || b.Rootfs != nil {
+		f.Pip = yr.WithImageGuard(f.Pip, f.Image)
+	}
 	if b.Hosts != nil {
 		f.Hosts = nil
 		for _, host := range *b.Hosts {
@@ -214,7 +217,7 @@ func show(f *yr.Function) fields {
 		"environment": orEmpty(f.Environment), "customResources": orEmpty(f.Resources), "layers": append([]string{}, f.Layers...),
 		"minInstance": s.Instances.Min, "maxInstance": s.Instances.Max, "concurrentNum": s.Concurrency,
 
-		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "image": f.Image, "pip": append([]string{}, f.Pip...),
+		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "image": f.Image, "pip": append([]string{}, yr.WithoutImageGuard(f.Pip)...),
 		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
 		"queueTimeout": s.QueueTimeout, "queueLength": s.QueueLength, "affinity": s.Affinity, "command": s.Command, "readyPath": s.ReadyPath, "noPort": s.NoPort,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},

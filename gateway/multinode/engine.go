@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/images"
 	"yr/pkg/packages"
 	"yr/workloads/tasks/controller"
 )
@@ -24,6 +25,9 @@ const (
 	permitTime    = time.Hour
 	uploadTimeout = 10 * time.Minute
 )
+
+// imageVariable names the image of a project in its .env file, because the client has no such option.
+const imageVariable = "YR_IMAGE"
 
 var permitPattern = regexp.MustCompile(`^yr-([0-9]+)-[0-9a-f]{32}/src`)
 
@@ -119,6 +123,11 @@ func (h *Handler) prepare(w http.ResponseWriter, r *http.Request, image string) 
 	if stored, err = h.Forwarder.Packages.Put(ctx, "", bytes.NewReader(packed.Zip)); err != nil {
 		return stored, err
 	}
+	pinned, err := images.Pin(ctx, e.Variables[imageVariable])
+	if err != nil {
+		return stored, err
+	}
+	e.SetImage(pinned)
 	e.Source, e.WorkingDir = image, stored.URI
 	return stored, h.Forwarder.Prepare(r.Context(), e)
 }

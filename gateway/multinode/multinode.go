@@ -118,7 +118,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[stri
 		Key: func(r tasksapi.Request) tasksapi.ShardKey { return tasksapi.ShardKey{Project: r.PathValue("project")} },
 		Serve: func(w http.ResponseWriter, r tasksapi.Request) error {
 			if worker != "" {
-				if known, err := r.Controller.HasWorker(r.Context(), worker); !known {
+				if known, err := r.Controller.HasWorker(r.Context(), worker, runner); !known {
 					return cmp.Or(err, error(errKey))
 				}
 			}

@@ -154,7 +154,7 @@ func (h *Handler) function(c *call, s functionSpec, image string) (*tasks.Functi
 	e, found, err := h.Forwarder.Prepared(c.Context(), image)
 	if !found {
 		e.Runner, e.Source = runner, image
-		e.Missing = fmt.Sprintf("image %q was not built by this cluster, which runs no containers; deploy with `yr multinode -- multinode upgrade ...`", image)
+		e.Missing = fmt.Sprintf("image %q was not built by this cluster; deploy with `yr multinode -- multinode upgrade ...`", image)
 	}
 	e.CPU, e.Memory = s.Resources.CPUs*1000, s.Resources.Memory*1024
 	return &tasks.Function{Name: *s.Name, Environment: e, Policy: tasks.Policy{

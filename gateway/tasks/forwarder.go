@@ -82,6 +82,7 @@ type Route struct {
 	Merge func(w http.ResponseWriter, r Request, parts [][]byte) error
 
 	translate translation // may be nil
+	declares  bool        // the body is a controller.Declaration
 }
 
 // Serve handles a request locally or forwards it. If it returns an error, no response was written.
@@ -95,6 +96,11 @@ func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, maxBody int64,
 	local := Request{Request: r.WithContext(ctx), Body: body}
 	if tenant := httpapi.NamedTenant(r); tenant != "" && route.translate != nil {
 		if err := route.translate(&local, tenant); err != nil { // r shares the URL
+			return err
+		}
+	}
+	if route.declares {
+		if err := pinImage(&local); err != nil {
 			return err
 		}
 	}

@@ -86,6 +86,10 @@ func rewriteProject[T any](r *Request, field func(*T) *string, translate func(st
 		return err
 	}
 	*project = stored
+	return setBody(r, body)
+}
+
+func setBody(r *Request, body any) (err error) {
 	if packed(*r) {
 		r.Body, err = portable.Append(nil, body, nil)
 	} else {

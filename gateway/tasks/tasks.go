@@ -56,6 +56,7 @@ func Register(mux *http.ServeMux, to *Forwarder) {
 	} {
 		route := one.route()
 		route.translate = translations[pattern]
+		route.declares = pattern == "POST "+prefix+"/functions"
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			markPlain(r)
 			if err := to.Serve(w, r, maxBody, route); err != nil {

@@ -33,8 +33,12 @@ func (p *Peers) versions(own yr.ClusterID) speaks {
 	return v
 }
 
-// checkCluster refuses a node of another cluster. mu is held.
+// checkCluster refuses a node of another cluster, or with another setting for the isolation of tenants. mu is held.
 func (p *Peers) checkCluster(other identity) error {
+	if other.isolates != p.opt.IsolateTenants { // released nodes would retry after a reason that they do not know
+		return refuse(refusedVersion, "values.containers.isolate_tenants is %t on node %q and %t on node %q, so tenants' code could run outside of "+
+			"containers; give all nodes the same value, and upgrade nodes that lack the setting", p.opt.IsolateTenants, p.opt.Node, other.isolates, other.node)
+	}
 	if p.cluster == "" || other.cluster == "" || other.cluster == p.cluster {
 		return nil
 	}

@@ -13,12 +13,15 @@ import (
 func TestOnlyNodesOfOneClusterConnect(t *testing.T) {
 	restored := yr.NewRestoredClusterID()
 	for _, row := range []struct {
-		name     string
-		a, b     yr.ClusterID
-		released bool // b speaks the protocol without cluster IDs
-		err      error
+		name      string
+		a, b      yr.ClusterID
+		released  bool // b speaks the protocol without cluster IDs
+		isolating int  // how many of the two isolate tenants
+		err       error
 	}{
 		{name: "the same cluster", a: "one", b: "one"},
+		{name: "both isolate tenants", isolating: 2},
+		{name: "only one isolates tenants", isolating: 1, err: ErrVersion},
 		{name: "a new node", a: restored},
 		{name: "a rolling upgrade", a: "one", released: true},
 		{name: "a restored cluster and its original", a: restored, b: "one", err: ErrOtherCluster},
@@ -29,6 +32,7 @@ func TestOnlyNodesOfOneClusterConnect(t *testing.T) {
 			if row.released {
 				b.speaks = speaks{1, 1}
 			}
+			a.opt.IsolateTenants, b.opt.IsolateTenants = row.isolating > 0, row.isolating > 1
 			a.SetCluster(row.a)
 			b.SetCluster(row.b)
 			a.open()

@@ -86,6 +86,7 @@ func binding(conn net.Conn) ([]byte, error) {
 type identity struct {
 	node        yr.Node
 	cluster     yr.ClusterID
+	isolates    bool
 	address     string
 	software    string
 	incarnation uint64
@@ -99,7 +100,7 @@ func (id *identity) fill(m *message) {
 }
 
 func identityOf(m *message) identity {
-	return identity{node: m.node, cluster: m.cluster, address: m.address, software: m.software,
+	return identity{node: m.node, cluster: m.cluster, isolates: m.isolates, address: m.address, software: m.software,
 		incarnation: m.incarnation, generation: m.generation, boot: m.boot}
 }
 
@@ -123,7 +124,7 @@ func (p *Peers) greet(conn net.Conn, own identity, protocol string, expect yr.No
 	}
 	own.cluster = p.Cluster()
 	ours := p.versions(own.cluster)
-	hello := message{kind: kindHello, oldest: ours.oldest, newest: ours.newest, protocol: protocol, expect: expect}
+	hello := message{kind: kindHello, oldest: ours.oldest, newest: ours.newest, protocol: protocol, expect: expect, isolates: p.opt.IsolateTenants}
 	own.fill(&hello)
 	_, _ = rand.Read(hello.nonce[:]) // never fails on Linux
 	t := transcript{key: p.secret, said: bound}
@@ -254,7 +255,7 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 // answer completes the handshake, with a welcome or a refusal that proves where it
 // comes from.
 func (p *Peers) answer(conn net.Conn, t *transcript, own identity, received uint64, refused error) error {
-	m := message{kind: kindWelcome, received: received}
+	m := message{kind: kindWelcome, received: received, isolates: p.opt.IsolateTenants}
 	own.cluster = p.Cluster()
 	own.fill(&m)
 	if refused != nil {

@@ -56,6 +56,7 @@ const (
 	tagText        tag = 14
 	tagReceived    tag = 15
 	tagCluster     tag = 16
+	tagIsolates    tag = 17
 )
 
 // message is any of the four; each kind uses some of the fields.
@@ -66,6 +67,7 @@ type message struct {
 	software       string // version of the build, for people
 	node           yr.Node
 	cluster        yr.ClusterID
+	isolates       bool
 	address        string // where others reach the node
 	incarnation    uint64
 	generation     uint64 // of the link, within the incarnation
@@ -106,6 +108,9 @@ func (m *message) encode() []byte {
 	text(tagSoftware, m.software)
 	text(tagNode, string(m.node))
 	text(tagCluster, string(m.cluster))
+	if m.isolates {
+		octets(tagIsolates, nil)
+	}
 	text(tagAddress, m.address)
 	number(tagIncarnation, m.incarnation)
 	number(tagGeneration, m.generation)
@@ -185,6 +190,8 @@ func (m *message) set(t tag, v []byte) error {
 		}
 		m.setNumber(t, le.Uint64(v))
 		return nil
+	case tagIsolates:
+		m.isolates = true
 	case tagBoot:
 		return fixed(m.boot[:], t, v)
 	case tagNonce:

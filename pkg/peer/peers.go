@@ -31,6 +31,9 @@ type Options struct {
 	// node has that ID from then on. nil: only SetCluster gives this node an ID.
 	AdoptCluster func(yr.ClusterID) error
 
+	// IsolateTenants must be the same on both ends of a connection.
+	IsolateTenants bool
+
 	Token string // the cluster's; never sent
 	TLS   TLS    // nil: plain TCP
 

@@ -1,5 +1,10 @@
 package yr
 
+import (
+	"cmp"
+	"slices"
+)
+
 // RuntimeLabel is the label whose values are the OCI runtimes that a node can use.
 const RuntimeLabel = "sandbox.runtime"
 
@@ -30,4 +35,32 @@ type Container struct {
 type Mount struct {
 	Source string `json:"source"`
 	Target string `json:"target"`
+}
+
+// ForChild returns the options of a container that code in c starts. The child has the same runtime, and no network if
+// c has none. requested may be nil.
+func (c Container) ForChild(requested *Container) (*Container, error) {
+	child := *cmp.Or(requested, &c)
+	child.Runtime, child.BlockNetwork = cmp.Or(child.Runtime, c.Runtime), child.BlockNetwork || c.BlockNetwork
+	if child.Runtime != c.Runtime {
+		return nil, E("container", Unauthorized, "a worker under %s starts workers only under the same runtime; leave the runtime out", c.Runtime)
+	}
+	return &child, nil
+}
+
+// imageGuard is stored among the requirements of a service or job with an image. A release without containers ignores
+// the image, and drops it when it rewrites the record. pip then rejects this option, so the code does not run.
+const imageGuard = "--image-needs-all-nodes-upgraded-and-a-new-deployment"
+
+// WithImageGuard returns requirements that fail on a node that ignores the image. An empty image removes the guard.
+func WithImageGuard(pip []string, image string) []string {
+	if image == "" {
+		return WithoutImageGuard(pip)
+	}
+	return append([]string{imageGuard}, WithoutImageGuard(pip)...)
+}
+
+// WithoutImageGuard returns the user's own requirements.
+func WithoutImageGuard(pip []string) []string {
+	return slices.DeleteFunc(slices.Clone(pip), func(line string) bool { return line == imageGuard })
 }

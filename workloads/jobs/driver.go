@@ -84,11 +84,12 @@ func RuntimeEnv(s *core.Submission) map[string]any {
 	if s.WorkingDir != "" {
 		env["working_dir"] = s.WorkingDir
 	}
+	pip := s.Pip
 	if s.Image != "" {
-		env["image"] = s.Image
+		env["image"], pip = s.Image, core.WithoutImageGuard(pip)
 	}
-	if len(s.Pip) > 0 {
-		env["pip"] = s.Pip
+	if len(pip) > 0 {
+		env["pip"] = pip
 	}
 	if len(s.Env) > 0 {
 		env["env_vars"] = s.Env

@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/durable"
+	"yr/pkg/images"
 	"yr/pkg/packages"
 	"yr/pkg/retry"
 	core "yr/pkg/yr"
@@ -110,6 +111,11 @@ func (js *Jobs) admit(ctx context.Context, s *core.Submission) error {
 	if active := js.owned.Load(); active >= MaxActive {
 		return core.E(opSubmit, core.RateLimited, "node %s has taken %d jobs that have not ended; wait, stop some, or submit to another node", js.opt.Node, active)
 	}
+	pinned, err := images.Pin(ctx, s.Image)
+	if err != nil {
+		return err
+	}
+	s.Image, s.Pip = pinned, core.WithImageGuard(s.Pip, pinned)
 	return js.ResolvePackage(ctx, "", s)
 }
 

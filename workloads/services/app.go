@@ -20,6 +20,11 @@ const (
 
 	// A command listens on a loopback TCP port instead. Its socket name starts with portPrefix and the port in five digits.
 	portPrefix = "port"
+	portLen    = 5
+
+	// The socket name of a contained application is containerPrefix, the instance's ID, and the name inside the container.
+	containerPrefix = "ctr"
+	innerNameLen    = socketNameLen - len(containerPrefix) - core.IDLen
 )
 
 // exitDelay is the longest wait for the report that a process has exited.
@@ -98,12 +103,12 @@ func (a *App) local() bool { return a.in.Node == a.s.opt.Member.Node }
 func (a *App) TakesFrames() bool { return a.in.Frames != "" && a.local() }
 
 // DialFrames connects to the socket for parsed requests.
-func (a *App) DialFrames(ctx context.Context) (net.Conn, error) { return dialApp(ctx, a.in.Frames) }
+func (a *App) DialFrames(ctx context.Context) (net.Conn, error) { return a.s.dialApp(ctx, a.in.Frames) }
 
 // Dial connects to the application, on whichever node it runs.
 func (a *App) Dial(ctx context.Context) (net.Conn, error) {
 	if a.local() {
-		return dialApp(ctx, a.Socket)
+		return a.s.dialApp(ctx, a.Socket)
 	}
 	conn, err := a.s.opt.Dial(ctx, a.in.address)
 	if err != nil {
@@ -134,11 +139,28 @@ func (s *Services) locate(ctx context.Context, h *host) error {
 	return err
 }
 
-func dialApp(ctx context.Context, socket string) (net.Conn, error) {
-	if rest, ok := strings.CutPrefix(socket, portPrefix); ok && len(socket) == socketNameLen {
-		return new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+rest[:5])
+// confineSockets makes the daemon dial only inside the host's container, whichever sockets the host has named.
+func (h *host) confineSockets() {
+	h.Frames = ""
+	if h.Socket != "" {
+		h.Socket = (containerPrefix + h.ID() + h.Socket + strings.Repeat("0", innerNameLen))[:socketNameLen]
 	}
-	return new(net.Dialer).DialContext(ctx, "unix", socketPrefix+socket)
+}
+
+func (s *Services) dialApp(ctx context.Context, socket string) (net.Conn, error) {
+	if rest, ok := strings.CutPrefix(socket, containerPrefix); ok && len(socket) == socketNameLen && s.opt.DialContainer != nil {
+		network, address := appAddress(rest[core.IDLen:])
+		return s.opt.DialContainer(ctx, rest[:core.IDLen], network, address)
+	}
+	network, address := appAddress(socket)
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+func appAddress(socket string) (network, address string) {
+	if rest, ok := strings.CutPrefix(socket, portPrefix); ok && len(rest) >= portLen {
+		return "tcp", "127.0.0.1:" + rest[:portLen]
+	}
+	return "unix", socketPrefix + socket
 }
 
 func (s *Services) acceptTunnels() {
@@ -160,7 +182,7 @@ func (s *Services) tunnel(node net.Conn) {
 		return
 	}
 	_ = node.SetReadDeadline(time.Time{})
-	app, err := dialApp(s.ctx, string(name))
+	app, err := s.dialApp(s.ctx, string(name))
 	if err != nil {
 		return
 	}

@@ -72,6 +72,9 @@ func (rev *revision) load(ctx context.Context, spec pool.Spec, methods ...string
 		ref := h.Call(context.WithoutCancel(ctx), method)
 		h.loadResult, err = yr.Get[loadResult](ctx, ref)
 		ref.Release()
+		if rev.f.Image != "" || rev.s.opt.AllContained {
+			h.confineSockets()
+		}
 		switch {
 		case err != nil && ctx.Err() != nil:
 			err = InitTimeout.Errorf("loading and initializing %s took longer than %v; raise the initializer's timeout, or see `yr logs %s`", rev.f.URN, limit, h.ID())
@@ -79,8 +82,6 @@ func (rev *revision) load(ctx context.Context, spec pool.Spec, methods ...string
 			err = Lost.Errorf("an instance of %s ended while it started: %s", rev.f.URN, core.Reason(err))
 		case h.Failure != nil:
 			err = h.Failure
-		case (h.Socket != "" || len(h.Missing) > 0) && (rev.f.Image != "" || rev.s.opt.AllContained): // the daemon must not dial what a container names
-			err = LoadFailed.failure("web applications are not offered in a container; deploy a handler, or publish the port of a sandbox")
 		case method == "inspect" && len(h.Missing) > 0:
 			err = &missingPackages{LoadFailed.failure("a web application needs the packages %v; add them to pip", h.Missing), h.Missing}
 		default:

@@ -27,6 +27,8 @@ const (
 // Options configure Services.
 type Options struct {
 	AllContained bool // every instance runs in a container
+	// DialContainer connects to an address inside the container of an instance on this node. nil: there are no containers.
+	DialContainer func(ctx context.Context, instance, network, address string) (net.Conn, error)
 
 	Member  *ownership.Member // masters start the minimum instances of functions that receive no requests
 	Owners  ownership.Network

@@ -90,7 +90,7 @@ type Policy struct {
 type Environment struct {
 	Runner      string             `json:"runner"`            // a module of yr/_tasks/runners
 	Source      string             `json:"source,omitempty"`  // the deployer's name for the code
-	Missing     string             `json:"missing,omitempty"` // if set, the reason why no worker can start
+	Missing     string             `json:"missing,omitempty"` // if set without Image, the reason why no worker can start
 	Tenant      yr.Tenant          `json:"tenant,omitempty"`
 	CPU         float64            `json:"cpu"`    // millicores
 	Memory      float64            `json:"memory"` // MB
@@ -106,6 +106,16 @@ type Environment struct {
 	// ProgramVariables names the environment variables of the declaring program. A worker warns when a task reads one that the worker
 	// lacks.
 	ProgramVariables []string `json:"program_variables,omitempty"`
+}
+
+// imageGuard is in Missing if there is an image. A release without containers ignores the image, and reports this instead.
+const imageGuard = "the task has an image, and a master's version of yr has no containers; upgrade all nodes, and deploy the task again"
+
+// SetImage makes the workers run in an image, unless it is empty.
+func (e *Environment) SetImage(image string) {
+	if image != "" {
+		e.Image, e.Missing = image, imageGuard
+	}
 }
 
 // State is the state of an invocation, or the outcome of an attempt.

@@ -51,6 +51,9 @@ func (s *Spec) config() (_ *specs.Spec, err error) {
 	for i, m := range s.Mounts {
 		bind(mountSource(i), m.Target)
 	}
+	if s.Output != nil {
+		c.Mounts = append(c.Mounts, specs.Mount{Destination: s.Output.Target, Type: "bind", Source: outputSource, Options: []string{"bind", "nosuid", "nodev"}})
+	}
 	if s.Runtime != GVisor {
 		c.Linux.Seccomp, err = seccomp.GetDefaultProfile(c)
 	}

@@ -34,6 +34,7 @@ type Spec struct {
 	yr.Container
 	Dir            string // of the node, for the container's files; it exists
 	ImageRoot      string
+	Output         *yr.Mount // the only writable directory of the node; may be nil
 	Args, Env      []string
 	OOMScore       *int // nil: that of the daemon
 	Group          *cgroup.Group

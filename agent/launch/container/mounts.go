@@ -16,6 +16,8 @@ import (
 // data directory would not do, because the container's user cannot enter it.
 const bundle = "/run/yr-container"
 
+const outputSource = bundle + "/output"
+
 // mountAll gives the calling thread a mount namespace with the container's bundle.
 func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
@@ -38,6 +40,9 @@ func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
 		mount("overlay", filepath.Join(bundle, "rootfs"), "overlay", unix.MS_NODEV, fmt.Sprintf("volatile,lowerdir=%s,upperdir=%s,workdir=%s", lower, upper, work)))
 	for i, m := range s.Mounts {
 		err = cmp.Or(err, bindReadOnly(m.Source, mountSource(i)))
+	}
+	if s.Output != nil {
+		err = cmp.Or(err, os.Chown(s.Output.Source, FirstID, FirstID), mount(s.Output.Source, outputSource, "", unix.MS_BIND, ""))
 	}
 	for name, content := range etcFiles {
 		err = cmp.Or(err, writeReadable(filepath.Join(bundle, name), content))

@@ -3,8 +3,10 @@ package container
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -125,4 +127,19 @@ func (s *Spec) startNetworkTool(holder int, namespace *os.File) error {
 		return fmt.Errorf("it did not start (%w): %s", err, bytes.TrimSpace(output))
 	}
 	return nil
+}
+
+// Dial connects to an address in the network namespace of a container's process. The address must need no lookup.
+func Dial(ctx context.Context, pid int, network, address string) (conn net.Conn, err error) {
+	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
+	if err != nil {
+		return nil, err
+	}
+	defer namespace.Close()
+	onDisposableThread(func() {
+		if err = os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET)); err == nil {
+			conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address) // without a fallback, on this thread
+		}
+	})
+	return conn, err
 }

@@ -32,6 +32,12 @@ func (w *Want) key() (string, error) {
 	}
 	say(layout)
 	switch {
+	case w.Builder != nil:
+		say("image", w.Builder.Key)
+		say(w.Pip...)
+		if slices.ContainsFunc(w.Pip, mayNameFile.MatchString) {
+			say(w.Builder.Code)
+		}
 	case w.Conda != nil:
 		say("conda", w.Conda.Home, w.Conda.File)
 	case w.UV != "":

@@ -24,6 +24,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/agent/launch/language"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -61,6 +62,9 @@ type Want struct {
 	UV          string            // the path of a pyproject.toml, which may have a uv.lock beside it
 	Dir         string            // relative paths in Pip begin here
 	Env         map[string]string // variables for pip and conda, beside Options.Env
+
+	// Builder installs Pip in an image. Interpreter, Dir and Options.Env are unused then.
+	Builder *language.Builder
 }
 
 // Conda names an environment of a conda installation, or says what a new one has.
@@ -345,6 +349,8 @@ func (s *Store) fill(ctx context.Context, dir string, want Want, tell func(strin
 	var a about
 	var err error
 	switch {
+	case want.Builder != nil:
+		a, err = makeContained(ctx, env, want, tell)
 	case want.Conda != nil:
 		a, err = s.makeConda(ctx, env, want, tell)
 	case want.UV != "":

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"yr/agent/launch/language"
+	"yr/agent/launch/pyenv"
 	"yr/pkg/images"
 	"yr/pkg/yr"
 )
@@ -20,6 +21,16 @@ func (p *Python) OrderContained(ctx context.Context, _ *images.Image, o *languag
 	o.Env["PYTHONPATH"], o.Env["PYTHONUNBUFFERED"] = language.JoinPaths(containedSDK, o.Env["PYTHONPATH"]), "1"
 	o.Command = append([]string{"python3", "-c", strings.Replace(bootstrap, "template", "contained", 1)}, o.Paths...)
 	return []yr.Mount{{Source: dir, Target: containedSDK}}, err
+}
+
+// InstallContained implements language.ContainedInstaller.
+func (p *Python) InstallContained(ctx context.Context, b language.Builder, pip []string, o *language.Order, report func(string)) (string, *os.File, error) {
+	found, err := p.packages.Get(ctx, pyenv.Want{Builder: &b, Pip: pip, Env: installerEnv(pip, o.Env)}, report)
+	if err != nil {
+		return "", nil, err
+	}
+	o.Env["VIRTUAL_ENV"], o.Env["PATH"] = language.PackagesDir, language.JoinPaths(language.PackagesDir+"/bin", o.Env["PATH"])
+	return found.ContainedDir(), found.Use, nil
 }
 
 // exportSDK returns a directory with the SDK and its dependencies, which the first call copies from the node's Python.

@@ -185,11 +185,17 @@ def _containment(options: InvokeOptions) -> dict[str, Any]:
     for name in keys:
         if name != "image" and not welcome.get("limits"):
             no_effect(f"InvokeOptions.{name}", "the node cannot manage cgroups; see `yr doctor`")
-    if runtime and not welcome.get("knows_images"):
-        asked = {*keys, *(options.runtime_env or ()), *(options.custom_extensions or ())}
-        if asked.union(json.loads(runtime.session.hello["runtime_env"] or "{}")) & {"image", "container", "rootfs"}:
-            raise refusal(CREATE, "the node's version of yr has no containers, please upgrade it.")
+    check_containers({*keys, *(options.runtime_env or ()), *(options.custom_extensions or ())})
     return keys
+
+
+def check_containers(asked: set[str]) -> None:
+    """Refuse the names of options that ask for a container, if the node would ignore them."""
+    runtime = current()
+    if runtime and not runtime.session.welcome.get("knows_images"):
+        asked = asked.union(json.loads(runtime.session.hello["runtime_env"] or "{}"))
+        if asked & {"image", "container", "rootfs"}:
+            raise refusal(CREATE, "the node's version of yr has no containers, please upgrade it.")
 
 
 def _debugging(options: InvokeOptions) -> dict[str, str]:

@@ -8,10 +8,11 @@ import (
 	"yr/workloads/tasks"
 )
 
-// HasWorker reports whether a key belongs to a live worker of any shard.
-func (c *Controller) HasWorker(ctx context.Context, key string) (bool, error) {
+// HasWorker reports whether a key belongs to a live worker of this runner, in any shard.
+func (c *Controller) HasWorker(ctx context.Context, key, runner string) (bool, error) {
 	c.mu.RLock()
-	own := c.workers[key] != nil
+	w := c.workers[key]
+	own := w != nil && w.q != nil && w.q.function.Environment.Runner == runner
 	c.mu.RUnlock()
 	if own || c.shard == Unsharded {
 		return own, nil
@@ -22,7 +23,7 @@ func (c *Controller) HasWorker(ctx context.Context, key string) (bool, error) {
 		return false, err
 	}
 	f, err := c.locator.remoteFunction(ctx, found[at].Queue)
-	return f != nil, err
+	return f != nil && f.Environment.Runner == runner, err
 }
 
 // Report applies the updates of a busy host, and returns a directive for each attempt that the host still has.

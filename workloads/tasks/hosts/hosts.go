@@ -97,7 +97,7 @@ func (in Instances) Terminate(ctx context.Context, f *tasks.Function, id string)
 
 func (in Instances) create(ctx context.Context, l controller.Launch) (*pool.Worker, error) {
 	e := &l.Function.Environment
-	if e.Missing != "" {
+	if e.Missing != "" && e.Image == "" {
 		return nil, errors.New(e.Missing)
 	}
 	o := yr.InvokeOptions{

@@ -41,12 +41,7 @@ class Connection(http.client.HTTPConnection):
         if isinstance(self._where, str):
             self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             self.sock.settimeout(self.timeout)
-            path = os.path.join(os.path.dirname(self._where), "api.sock")
-            if "YR_CONTAINER_RUNTIME" in os.environ and not os.path.exists(path):
-                raise NotImplementedError(
-                    "tasks, actors and uploads in a container need values.containers.isolate_tenants"
-                )
-            self.sock.connect(path)
+            self.sock.connect(os.path.join(os.path.dirname(self._where), "api.sock"))
             return
         from .remote import HTTP, Refused
 

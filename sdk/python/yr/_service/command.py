@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from . import files
-from .failure import Failure
+from .failure import Failure, check_reachable
 
 LOOPBACK = "127.0.0.1"
 PROBE_EVERY = 0.02
@@ -56,6 +56,8 @@ class Host:
         return found
 
     def _await_ready(self, process: subprocess.Popen[bytes], port: int) -> None:
+        if self._listens:
+            check_reachable()
         began = time.monotonic()
         limit = int(os.environ["RUNTIME_INITIALIZER_TIMEOUT"])
         deadline = began + limit - min(0.5, limit / 4)  # before the daemon gives up, with a better message
@@ -120,10 +122,11 @@ def _ending(status: int) -> str:
 def _others_in_group() -> list[int]:
     """Return the living processes of the command: the shell does not pass signals on to its children."""
     found = []
+    leader = 1 if "YR_CONTAINER_RUNTIME" in os.environ else os.getpid()
     for stat in Path("/proc").glob("[0-9]*/stat"):
         with suppress(OSError):
             state, _, group = stat.read_bytes().rpartition(b")")[2].split()[:3]
-            if int(group) == os.getpid() and state != b"Z" and int(stat.parent.name) != os.getpid():
+            if int(group) == leader and state != b"Z" and int(stat.parent.name) not in (leader, os.getpid()):
                 found.append(int(stat.parent.name))
     return found
 

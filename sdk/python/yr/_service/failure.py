@@ -55,3 +55,9 @@ def describe_with_location(e: BaseException) -> str:
 
 def _short(file: str) -> str:
     return file.removeprefix(os.getcwd() + os.sep)
+
+
+def check_reachable() -> None:
+    """Fail if the daemon cannot connect to this process. gVisor keeps its sockets out of the node's kernel."""
+    if os.environ.get("YR_CONTAINER_RUNTIME") == "runsc":
+        raise Failure("load", "web applications are not offered under runsc; deploy a handler, or use runc")

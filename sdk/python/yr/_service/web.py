@@ -17,7 +17,7 @@ from yr._core import tracing
 
 from . import disconnects, djangostatic, frames
 from .entries import WSGI
-from .failure import Failure, describe_with_location
+from .failure import Failure, check_reachable, describe_with_location
 from .mainthread import MainThread
 
 HEADER = b"x-yr-app"  # "SECRET PREFIX CLIENT"
@@ -26,6 +26,7 @@ ARRIVAL = 0.01  # seconds in which the event loop begins a request that has alre
 KEEP_ALIVE = 300  # seconds; longer than the daemon keeps a connection, so that none is closed under a request
 BACKLOG = 2048
 STARTED_EVERY = 0.002
+CONTAINED_NAME = 9  # characters; innerNameLen in workloads/services/app.go
 RESERVED_SECONDS = 2  # of the grace period are reserved for the lifespan shutdown and pre_stop
 
 
@@ -46,6 +47,7 @@ class Server:
     """Runs uvicorn on the main thread's loop. If uvicorn stops by itself, as on SIGTERM, the process exits."""
 
     def __init__(self, app: Callable[..., Any], interface: str, concurrency: int, main: MainThread) -> None:
+        check_reachable()
         self.caller_left: ContextVar[Callable[[], bool] | None] | None = None  # see yr.batching
         self._running: dict[bytes, asyncio.Event | None] = {}  # by request ID; the event exists once there is a waiter
         try:
@@ -64,6 +66,8 @@ class Server:
                 "load", f"Django's settings for static files cannot be used: {describe_with_location(e)}"
             ) from e
         self.name, self.frames_name, self.secret = (os.urandom(16).hex() for _ in range(3))
+        if "YR_CONTAINER_RUNTIME" in os.environ:
+            self.name = self.name[:CONTAINED_NAME]
         config = uvicorn.Config(
             self._serve,
             interface="asgi3",

@@ -9,6 +9,7 @@ import sys
 from typing import Any, Callable
 
 from yr._core.current import require
+from yr._options import check_containers
 from yr._runtime_env import is_package
 from yr.exception import YRValueError
 
@@ -55,6 +56,8 @@ class Origin:
             self.found = client.node(), client.post("/functions", {"origin": self, "deploy": deploy})
             return self.found[1]
         environment = {**_inherited(), **self.needs}
+        if environment.get("image"):
+            check_containers({"image"})
         environment["variables"] = {**environment.get("variables", {}), **variables.named(self.name, self.env)}
         policy = {**self.policy, "strict": True} if variables.is_strict() else self.policy
         stored = execution.WithOptions(self.function, self.no_retry) if self.no_retry else self.function

@@ -10,7 +10,7 @@ import sys
 import typing
 from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 
-from yr import _code, _job, _runtime_env, _settings
+from yr import _code, _job, _options, _runtime_env, _settings
 from yr._core.code import Code
 from yr.config import Config
 
@@ -145,6 +145,7 @@ def register(
     options = _node.runtime().with_uploads(
         pickled, {"runtime_env": _job.runtime_env(_runtime_env.on_wire(runtime_env))}
     )
+    _options.check_containers(set(runtime_env or ()))
     code = {
         "pickle": base64.b64encode(pickled.blob).decode(),
         "python": _job.interpreter(),

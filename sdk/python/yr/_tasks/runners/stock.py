@@ -20,6 +20,7 @@ from typing import Any, NoReturn
 
 from yr._tasks import attempt as attempts, client
 from yr._tasks.attempt import Attempt
+from yr._worker import api_port
 from yr._worker.ending import leave
 from yr.sandbox import _guard
 
@@ -36,7 +37,10 @@ class Runner:
             importlib.import_module(f"multinode.{name}")
             for name in ("worker.runner", "config", "utils.api", "utils.dynamic_imports")
         )
-        node = os.environ.get("YR_MULTINODE_ADDR") or os.environ["POSIX_LISTEN_ADDR"]
+        if "YR_CONTAINER_RUNTIME" in os.environ:
+            node = api_port.listen()
+        else:
+            node = os.environ.get("YR_MULTINODE_ADDR") or os.environ["POSIX_LISTEN_ADDR"]
         os.environ.update(
             MULTINODE_API_URL=f"http://{node}/multinode",
             MULTINODE_API_KEY=key,
