@@ -70,6 +70,7 @@ test-long: build sdks ## what `make test` leaves out: the race detector, sanitiz
 	@scripts/setup.sh frameworks
 	@scripts/setup.sh pythons 3.9 3.14
 	@scripts/setup.sh containers
+	@scripts/setup.sh multinode
 	@$(TEST) --long
 
 .PHONY: test-pythons
@@ -90,6 +91,7 @@ test-kubernetes: build ## as root, with cgroup v1: the Helm chart under load on 
 .PHONY: test-containers
 test-containers: build ## as root: limits, images, isolation and sandboxes, under runc and gVisor
 	@scripts/setup.sh containers
+	@scripts/setup.sh multinode
 	YR_LONG=1 test/containers/run.sh $(PYTHON) -m pytest -q test/containers
 
 .PHONY: test-cgroup2

@@ -61,6 +61,10 @@ var listings = []listing{
 	}},
 	{"services", listServices},
 	{"jobs", listJobs},
+	{"sandboxes", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
+		page, err := c.SandboxInstances(ctx, f)
+		return show(out, page, err, sandboxRow, "ID", "NAME", "TENANT", "IMAGE", "NODE", "STATE", "RESOURCES", "AGE", "REASON")
+	}},
 }
 
 // Listings names what List can show.
@@ -146,6 +150,10 @@ func nodeRow(n yr.NodeView) []any {
 
 func instanceRow(v yr.InstanceView) []any {
 	return []any{v.ID, v.Name, v.Class, v.Job, v.Node, v.State, v.PID, pairs(v.Resources), memoryUsed(v), v.Pending, v.Restarts, age(v.Since), v.Reason}
+}
+
+func sandboxRow(v yr.InstanceView) []any {
+	return []any{v.ID, v.Name, v.Tenant, v.Image, v.Node, v.State, pairs(v.Resources), age(v.Since), v.Reason}
 }
 
 func functionRow(f yr.Function) []any {

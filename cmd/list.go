@@ -42,7 +42,7 @@ func (a *app) listOne(name string) *cobra.Command {
 	var job, node string
 	c := &cobra.Command{
 		Use:     name,
-		Aliases: []string{strings.TrimSuffix(name, "s")},
+		Aliases: []string{strings.TrimSuffix(strings.Replace(name, "xes", "x", 1), "s")},
 		Short:   "List " + name,
 		Args:    noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -89,6 +89,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	a.registerCluster(mux)
 	mux.HandleFunc("GET /yr/v1/instances", a.instances)
 	mux.HandleFunc("GET /yr/v1/workers", a.workers)
+	mux.HandleFunc("GET /yr/v1/sandboxes", a.sandboxes)
 	mux.HandleFunc("GET "+memoryPath, a.memory)
 	mux.HandleFunc("GET /yr/v1/calls", a.calls)
 	mux.HandleFunc("GET /yr/v1/objects", a.objects)

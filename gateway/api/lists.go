@@ -35,6 +35,13 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
+// sandboxes lists the instances that are sandboxes.
+func (a *API) sandboxes(w http.ResponseWriter, r *http.Request) {
+	a.serveMeasured(w, r, list[yr.InstanceView]{
+		"/yr/v1/sandboxes", a.selected(r.URL.Query(), func(v yr.InstanceView) bool { return yr.IsSandboxClass(v.Class) }), byInstance,
+	})
+}
+
 // workers lists everything that has a process: instances and stateless workers.
 func (a *API) workers(w http.ResponseWriter, r *http.Request) {
 	a.serveMeasured(w, r, list[yr.InstanceView]{

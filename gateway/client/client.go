@@ -84,6 +84,11 @@ func (c *Client) Instances(ctx context.Context, f Filter) (page httpapi.Page[yr.
 	return page, c.at.Get(ctx, "/yr/v1/instances", f.query(), &page)
 }
 
+// SandboxInstances lists the instances that are sandboxes.
+func (c *Client) SandboxInstances(ctx context.Context, f Filter) (page httpapi.Page[yr.InstanceView], err error) {
+	return page, c.at.Get(ctx, "/yr/v1/sandboxes", f.query(), &page)
+}
+
 // Workers lists everything that has a process.
 func (c *Client) Workers(ctx context.Context, f Filter) (page httpapi.Page[yr.InstanceView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/workers", f.query(), &page)

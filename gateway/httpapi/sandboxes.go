@@ -1,5 +1,7 @@
 package httpapi
 
+import "yr/pkg/yr"
+
 // The requests and responses of sandboxes.
 
 // SandboxesPath is the prefix of the routes of sandboxes.
@@ -31,6 +33,7 @@ type SandboxSpec struct {
 	MemoryLimit       float64           `json:"mem_limit,omitempty"`
 	StorageMB         int64             `json:"storageMb,omitempty"`
 	StorageLimitMB    int64             `json:"storage_limit_mb,omitempty"`
+	HostDirs          []yr.Mount        `json:"hostDirs,omitempty"` // from below values.containers.host_dirs
 	InheritEntrypoint bool              `json:"inheritEntrypoint,omitempty"`
 	ScheduleTimeout   int32             `json:"scheduleTimeoutSeconds,omitempty"`
 	Affinities        []SandboxAffinity `json:"scheduleAffinities,omitempty"`

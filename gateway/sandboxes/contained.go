@@ -57,6 +57,7 @@ func specOf(w *httpapi.SandboxSpec, o *yr.InvokeOptions, s sandboxes.Spec) (sand
 	s.Image, s.Entrypoint = cmp.Or(w.Image, rootfs.ImageURL, s.Image), w.InheritEntrypoint
 	c.Runtime, c.DiskMB = cmp.Or(rootfs.Runtime, c.Runtime), cmp.Or(w.StorageLimitMB, w.StorageMB, c.DiskMB)
 	c.ReadOnly, c.BlockNetwork = c.ReadOnly || rootfs.ReadOnly, c.BlockNetwork || w.Network["blockNetwork"] == true
+	c.Mounts = append(c.Mounts, w.HostDirs...)
 	s.CPU, s.Memory = cmp.Or(w.CPU, s.CPU, defaultCPU), cmp.Or(w.Memory, s.Memory, defaultMemory)
 	s.CPULimit, s.MemoryLimit = cmp.Or(w.CPULimit, s.CPULimit), cmp.Or(w.MemoryLimit, s.MemoryLimit)
 	if cmp.Or(s.CPULimit, s.CPU) < s.CPU || cmp.Or(s.MemoryLimit, s.Memory) < s.Memory {
@@ -88,6 +89,13 @@ func (h Handler) createContained(ctx context.Context, r *http.Request, client *y
 	spec, err := specOf(w, o, cmp.Or(from, &sandboxes.Snapshot{}).Spec)
 	if err != nil {
 		return nil, err
+	}
+	if caller, ok := httpapi.CallerContainer(ctx); ok {
+		child, err := caller.Options.ForChild(&spec.Container)
+		if err != nil {
+			return nil, err
+		}
+		spec.Container = *child
 	}
 	box, err := h.service(client).Create(ctx, sandboxes.NewID(w.Namespace, w.Name, r.Header.Get("X-Request-Id")), spec, from)
 	if err != nil {

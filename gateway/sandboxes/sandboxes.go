@@ -91,7 +91,8 @@ func (h Handler) create(r *http.Request, client *yr.Client) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), o.ScheduleTimeout+time.Second) // let the scheduler time out first, since its error has the reason
 	defer cancel()
-	if w.Image != "" || w.Rootfs != nil || w.SnapshotID != "" || len(w.Network) > 0 {
+	_, fromContainer := httpapi.CallerContainer(ctx)
+	if fromContainer || w.Image != "" || w.Rootfs != nil || w.SnapshotID != "" || len(w.Network) > 0 {
 		return h.createContained(ctx, r, client, &w, &o)
 	}
 	box, err := client.Class(module, class).With(o).Create(ctx, nil, w.Env)
@@ -143,7 +144,7 @@ func (h Handler) sandboxes(r *http.Request) httpapi.Page[core.InstanceView] {
 	all, namespace := h.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
 	page := httpapi.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
 	for _, v := range all.Items {
-		if (v.Class == module+"."+class || v.Class == core.SandboxClass) && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {
+		if core.IsSandboxClass(v.Class) && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {
 			page.Items = append(page.Items, v)
 		}
 	}

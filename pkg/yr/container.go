@@ -18,6 +18,11 @@ const (
 	SandboxClass     = SandboxModule + "." + SandboxClassName
 )
 
+// IsSandboxClass reports whether instances of a class are sandboxes, with or without a container.
+func IsSandboxClass(class string) bool {
+	return class == SandboxClass || class == SandboxModule+".instance.SandboxInstance"
+}
+
 // SandboxProgram is the name under which the yr binary is that worker.
 const SandboxProgram = "yr-sandbox"
 

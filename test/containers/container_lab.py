@@ -69,6 +69,15 @@ def python_layer() -> bytes:
     return _layer([python, library], [python, *modules], {"bin/python3": python})
 
 
+def packages_layer(*sources: Path) -> bytes:
+    """Return a layer that installs these entries of a site-packages directory."""
+    content = io.BytesIO()
+    with tarfile.open(fileobj=content, mode="w") as tar:
+        for source in sources:
+            tar.add(source, f"{sysconfig.get_path('stdlib')}/{source.name}")
+    return content.getvalue()
+
+
 class Registry(ThreadingHTTPServer):
     """Serves images by the pull routes of the OCI distribution API."""
 
@@ -113,12 +122,15 @@ class Registry(ThreadingHTTPServer):
 class Node:
     """A running node. The settings are below ``values``."""
 
-    def __init__(self, home: Path, ip: str, settings: dict[str, Any], join: Node | None = None) -> None:
+    def __init__(
+        self, home: Path, ip: str, settings: dict[str, Any], join: Node | None = None, binary: str = BINARY
+    ) -> None:
         self.home, self.ip, self.data = home, ip, home / "data"
         values = {"host_ip": ip, "node_id": ip, "data_dir": str(self.data), "cpu_num": 64000, **settings}
+        values["packages.dir"] = str(home / "packages")
         options = [f"-svalues.{key}={json.dumps(value)}" for key, value in values.items()]
         options += ["--token", TOKEN, *(["--join", join.ip] if join else ["--master"])]
-        command = [BINARY, "--log-dir-prefix", str(home), "start", *options]
+        command = [binary, "--log-dir-prefix", str(home), "start", *options]
         if parent := os.environ.get("YR_TEST_CGROUP"):  # a cgroup v2 of the node's own, as systemd would delegate
             enter = 'mkdir "$0" && echo 0 >"$0/cgroup.procs" && exec "$@"'
             command = ["sh", "-c", enter, f"{parent}/{home.name}", *command]

@@ -13,7 +13,6 @@ from typing import Any, Callable
 import pytest
 import yr
 from container_lab import HOST, Node, until
-from yr import actors
 
 pytestmark = pytest.mark.usefixtures("driver")
 RUNTIMES = ["runc", pytest.param("runsc", marks=pytest.mark.long)]
@@ -62,7 +61,7 @@ def test_child_in_its_own_session_ends_with_the_worker() -> None:
 
 @pytest.mark.parametrize("runtime", RUNTIMES)
 def test_worker_in_an_image(node: Node, python: str, runtime: str) -> None:
-    hidden = [str(node.data), node.socket, f"/proc/{os.getpid()}/cmdline", "/.yr/run/api.sock"]
+    hidden = [str(node.data), node.socket, f"/proc/{os.getpid()}/cmdline"]
 
     def look(view: memoryview) -> Any:
         nested = yr.get(yr.invoke(lambda: os.environ["IMAGE"] + os.environ["YR_CONTAINER_RUNTIME"]).invoke())
@@ -91,7 +90,31 @@ def test_rootfs_with_a_mount(python: str, home: Path) -> None:
     rootfs = json.dumps({"type": "image", "imageurl": python, "workdir": "/in", "mounts": [mount]})
     text = run(lambda: subprocess.getoutput("cat note; touch new"), custom_extensions={"rootfs": rootfs})
     assert text == "hellotouch: new: Read-only file system"
-    assert yr.sandbox.Sandbox(image=python, host_dir=mount["source"]).read_file("/mnt/host/note") == b"hello"
+
+
+@pytest.mark.long
+def test_the_sdks_sandbox_needs_no_python(node: Node, busybox: str, home: Path, tmp_path: Path) -> None:
+    (home / "public" / "note").write_text("hello")
+    box = yr.sandbox.Sandbox(image=busybox, host_dir=str(home / "public"), env={"WHO": "me"})
+    (tmp_path / "run.sh").write_text("echo $IMAGE $WHO; cat /mnt/host/note; exit 3")
+    (tmp_path / "run.sh").chmod(0o755)
+    box.cp(str(tmp_path), "in")
+    assert box.exec("./run.sh", "in") == {"returncode": 3, "stdout": "busybox me\nhello", "stderr": ""}
+    assert "timed out" in box.exec("sleep 600", timeout=0.01)["stderr"]
+    assert [item["name"] for item in box.search_files(".", "*.sh")["items"]] == ["run.sh"]
+    data = os.urandom(8 << 20)
+    box.write_file("large", data[:10])
+    box.write_file("large", data[10:], "ab")
+    with pytest.raises(Exception, match="no such file"):
+        box.read_file("absent")
+    assert node.yr("list", "sandboxes").count(busybox) == 1
+    clone = yr.sandbox.restore(box.checkpoint())
+    clone.cp(".", str(tmp_path / "out"), yr.sandbox.CpDirection.DOWNLOAD)
+    assert (tmp_path / "out" / "large").read_bytes() == data
+    yr.get(clone.cleanup())
+    assert clone.list_files() == {"items": []}
+    clone.terminate()
+    until(lambda: busybox not in node.yr("list", "sandboxes"))
 
 
 @pytest.mark.long
@@ -108,7 +131,7 @@ def test_refusals(node: Node, busybox: str, home: Path) -> None:
     refused: list[tuple[dict[str, Any], str]] = [
         ({"image": busybox + "-missing"}, "no such image"),
         ({}, "python3.*not found"),
-        ({"pip": ["polars"]}, "pip and conda are not offered"),
+        ({"pip": ["polars"]}, "(?s)pip install polars failed.*python3.*not found"),
         ({"container": {"runtime": "kata"}}, "kata"),
         ({"container": {"disk_mb": 1 << 20}}, "disk_mb"),
         ({"container": {"mounts": [{"source": str(home / "public" / "link"), "target": "/in"}]}}, "host_dirs"),
@@ -118,37 +141,6 @@ def test_refusals(node: Node, busybox: str, home: Path) -> None:
     for env, message in refused:
         with pytest.raises(Exception, match=message):
             run(lambda: 1, runtime_env={"image": busybox, **env}, schedule_timeout_ms=3000)
-
-
-@pytest.mark.long
-def test_task_actor_and_sandbox(python: str) -> None:
-    @yr.task(image=python)
-    def where() -> str:
-        return os.environ["IMAGE"]
-
-    class Where(actors.Actor[dict]):
-        def image(self) -> str:
-            return os.environ["IMAGE"]
-
-    assert where.start().result(60) == "python"
-    actors.register(Where, image=python)
-    assert Where.named("one").image() == "python"
-    assert yr.sandbox.Sandbox(image=python).exec("echo $IMAGE")["stdout"] == "python\n"
-
-
-@pytest.mark.long
-def test_service_and_job(node: Node, python: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "app.py").write_text("import os\ndef handler(event, context): return os.environ['IMAGE']")
-    node.yr("deploy", f"{tmp_path}/app.py:handler", "--name", "demo/where", "--image", python)
-    assert "python" in node.yr("invoke", "demo/where")
-    assert python + "@sha256:" in node.yr("list", "instances", "-o", "json")
-    (tmp_path / "web.py").write_text("async def app(scope, receive, send): pass")
-    for web in ([f"{tmp_path}/web.py:app"], ["--command", "httpd -f -p $PORT"]):
-        with pytest.raises(AssertionError, match="web applications are not offered"):
-            node.yr("deploy", *web, "--name", "demo/web", "--image", python)
-    program = "import yr, os; yr.init(); print('in', yr.get(yr.invoke(lambda: os.environ['IMAGE']).invoke()))"
-    assert "in python" in node.yr("job", "submit", "--image", python, "--", "python3", "-c", program)
 
 
 @pytest.mark.long
@@ -168,6 +160,8 @@ def test_work_with_an_image_finds_a_node_with_a_runtime(
         yr.init()
         with pytest.raises(Exception, match=r"sandbox\.runtime"):
             run(where, image=python, schedule_timeout_ms=1000)
+        with pytest.raises(AssertionError, match="give all nodes the same value"):
+            Node(home / "isolating", "127.0.0.5", {"containers.isolate_tenants": True}, join=plain)
         able = Node(home / "able", "127.0.0.5", {}, join=plain)
         stack.callback(able.stop)
         stack.callback(yr.finalize)

@@ -6,6 +6,7 @@ package container
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -59,16 +60,34 @@ func Runtimes(allowed []string) ([]string, error) {
 // Start runs a container, and returns the process whose end is the container's. That process passes to the nearest
 // subreaper. run runs a command to its end on the calling thread.
 func Start(s *Spec, run func(*exec.Cmd) error) (pid int, err error) {
-	onDisposableThread(func() {
-		err = s.mountAll(run)
-		if err == nil {
-			err = s.enterNetwork()
-		}
-		if err == nil {
-			pid, err = s.run(run)
-		}
-	})
+	onDisposableThread(func() { pid, err = s.start(run) })
 	return pid, err
+}
+
+// start formats the disk and starts the network tool at the same time. Both are ready before the runtime runs.
+func (s *Spec) start(run func(*exec.Cmd) error) (int, error) {
+	formatted := background(func() error { return s.formatDisk(run) })
+	err := enterBundle()
+	var tool networkTool
+	defer tool.release()
+	if err == nil {
+		err = s.enterNetwork(&tool)
+	}
+	grouped := background(func() error { return tool.joinGroup(s.Group) })
+	if err = cmp.Or(err, formatted()); err == nil {
+		err = cmp.Or(s.mountAll(run), tool.awaitReady())
+	}
+	if err := cmp.Or(err, grouped()); err != nil {
+		return 0, err
+	}
+	return s.run(run)
+}
+
+// background calls f in the node's own namespaces. wait must be called once.
+func background(f func() error) (wait func() error) {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	return func() error { return <-done }
 }
 
 // onDisposableThread calls f on a thread that ends afterward, so f may change the thread's namespaces.

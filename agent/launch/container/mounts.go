@@ -18,8 +18,8 @@ const bundle = "/run/yr-container"
 
 const outputSource = bundle + "/output"
 
-// mountAll gives the calling thread a mount namespace with the container's bundle.
-func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
+// enterBundle gives the calling thread a mount namespace with an empty bundle.
+func enterBundle() error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return os.NewSyscallError("unshare", err)
 	}
@@ -27,9 +27,11 @@ func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
 	if err := mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return err
 	}
-	if err := mount("tmpfs", bundle, "tmpfs", 0, "mode=755"); err != nil {
-		return err
-	}
+	return mount("tmpfs", bundle, "tmpfs", 0, "mode=755")
+}
+
+// mountAll adds the container's root and mounts to the bundle.
+func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
 	disk, lower := filepath.Join(bundle, "disk"), filepath.Join(bundle, "image")
 	if err := cmp.Or(s.mountDisk(disk, run), mount(s.ImageRoot, lower, "", unix.MS_BIND, "")); err != nil {
 		return err
@@ -57,20 +59,28 @@ func (s *Spec) mountDisk(target string, run func(*exec.Cmd) error) error {
 	if s.DiskMB == 0 {
 		return mount(s.Dir, target, "", unix.MS_BIND, "")
 	}
-	file := filepath.Join(s.Dir, "disk")
-	if err := cmp.Or(mkdir(target), os.WriteFile(file, nil, 0o600), os.Truncate(file, s.DiskMB<<20)); err != nil {
+	return cmp.Or(mkdir(target), runDiskTool(run, "mount", "-n", "-t", "ext4", "-o", "loop,noinit_itable,nobarrier", s.diskFile(), target))
+}
+
+func (s *Spec) diskFile() string { return filepath.Join(s.Dir, "disk") }
+
+func (s *Spec) formatDisk(run func(*exec.Cmd) error) error {
+	if s.DiskMB == 0 {
+		return nil
+	}
+	if err := cmp.Or(os.WriteFile(s.diskFile(), nil, 0o600), os.Truncate(s.diskFile(), s.DiskMB<<20)); err != nil {
 		return err
 	}
-	for _, cmd := range []*exec.Cmd{
-		exec.Command("mkfs.ext4", "-q", "-m0", "-O", "^has_journal,^resize_inode,sparse_super2", "-E", "nodiscard,lazy_itable_init,num_backup_sb=0", file),
-		exec.Command("mount", "-n", "-t", "ext4", "-o", "loop,noinit_itable,nobarrier", file, target),
-	} {
-		var output bytes.Buffer
-		cmd.Stderr = &output
-		if err := run(cmd); err != nil {
-			return fmt.Errorf("%s: %w: %s; a disk limit needs e2fsprogs and loop devices, and values.containers.disk_mb=0 turns it off",
-				cmd.Args[0], err, bytes.TrimSpace(output.Bytes()))
-		}
+	return runDiskTool(run, "mkfs.ext4", "-q", "-m0", "-O", "^has_journal,^resize_inode,sparse_super2", "-E", "nodiscard,lazy_itable_init,num_backup_sb=0", s.diskFile())
+}
+
+func runDiskTool(run func(*exec.Cmd) error, name string, args ...string) error {
+	var output bytes.Buffer
+	cmd := exec.Command(name, args...)
+	cmd.Stderr = &output
+	if err := run(cmd); err != nil {
+		return fmt.Errorf("%s: %w: %s; a disk limit needs e2fsprogs and loop devices, and values.containers.disk_mb=0 turns it off",
+			name, err, bytes.TrimSpace(output.Bytes()))
 	}
 	return nil
 }

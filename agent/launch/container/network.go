@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"yr/agent/launch/cgroup"
 )
 
 // NetworkTool gives containers outbound access.
@@ -24,6 +26,7 @@ const (
 	// networkID is the user of NetworkTool. It must not be root, whose connections the node's ports trust.
 	networkID      = FirstID - 1
 	networkTimeout = 30 * time.Second
+	networkLog     = bundle + "/network.log"
 	hostname       = "yr"
 )
 
@@ -32,12 +35,19 @@ var etcFiles = map[string]string{
 	"hosts":       "127.0.0.1 localhost " + hostname + "\n::1 localhost\n",
 }
 
+// networkTool is a NetworkTool that is starting. The zero value stands for a blocked network.
+type networkTool struct {
+	holder  *exec.Cmd // keeps the user namespace until the tool has entered it
+	process *os.Process
+	ready   *os.File
+}
+
 // enterNetwork moves the calling thread into a new network namespace.
-func (s *Spec) enterNetwork() (err error) {
+func (s *Spec) enterNetwork(tool *networkTool) (err error) {
 	if s.BlockNetwork {
 		err = enterLoopbackOnly()
 	} else {
-		err = s.enterWithOutbound()
+		err = tool.enterWithOutbound()
 	}
 	if err != nil {
 		return err
@@ -62,7 +72,7 @@ func enterLoopbackOnly() error {
 
 // enterWithOutbound has a short-lived process create the network namespace together with a user namespace. In that user
 // namespace, NetworkTool can configure the network without any right on the node.
-func (s *Spec) enterWithOutbound() error {
+func (t *networkTool) enterWithOutbound() error {
 	if _, err := exec.LookPath(NetworkTool); err != nil {
 		return errors.New("outbound network access needs " + NetworkTool + " on the node; install it, or block the container's network")
 	}
@@ -76,22 +86,19 @@ func (s *Spec) enterWithOutbound() error {
 	if err := holder.Start(); err != nil {
 		return err
 	}
-	defer func() {
-		_ = holder.Process.Kill()
-		_ = holder.Wait()
-	}()
+	t.holder = holder
 	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", holder.Process.Pid))
 	if err != nil {
 		return err
 	}
 	defer namespace.Close()
-	if err := s.startNetworkTool(holder.Process.Pid, namespace); err != nil {
+	if err := t.start(holder.Process.Pid, namespace); err != nil {
 		return fmt.Errorf("%s: %w", NetworkTool, err)
 	}
 	return os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET))
 }
 
-func (s *Spec) startNetworkTool(holder int, namespace *os.File) error {
+func (t *networkTool) start(holder int, namespace *os.File) error {
 	// The machine's device file may be for root only, so this mount namespace gets one for the tool's user.
 	const tun, tunDevice = "/dev/net/tun", 10<<8 | 200
 	if err := mount("tmpfs", filepath.Dir(tun), "tmpfs", 0, "mode=755"); err != nil {
@@ -100,7 +107,7 @@ func (s *Spec) startNetworkTool(holder int, namespace *os.File) error {
 	if err := cmp.Or(unix.Mknod(tun, unix.S_IFCHR|0o600, tunDevice), os.Chown(tun, networkID, networkID)); err != nil {
 		return err
 	}
-	log, err := os.Create(filepath.Join(bundle, "network.log"))
+	log, err := os.Create(networkLog)
 	if err != nil {
 		return err
 	}
@@ -109,24 +116,49 @@ func (s *Spec) startNetworkTool(holder int, namespace *os.File) error {
 	if err != nil {
 		return err
 	}
-	defer ready.Close()
+	t.ready = ready
 	cmd := exec.Command("nsenter", "--user", "--target", strconv.Itoa(holder), NetworkTool, "--configure", "--mtu=65520",
 		"--disable-host-loopback", "--enable-sandbox", "--enable-seccomp", "--ready-fd=3", "--netns-type=path", "/proc/self/fd/4", "tap0")
 	cmd.Env, cmd.Dir, cmd.Stderr, cmd.ExtraFiles = []string{"PATH=" + os.Getenv("PATH")}, "/", log, []*os.File{signal, namespace}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // the launcher reaps children in other sessions
-	if err := cmp.Or(cmd.Start(), signal.Close()); err != nil {
-		return err
+	err = cmp.Or(cmd.Start(), signal.Close())
+	t.process = cmd.Process
+	return err
+}
+
+// joinGroup makes the tool end with its container.
+func (t *networkTool) joinGroup(g *cgroup.Group) error {
+	if t.process == nil {
+		return nil
 	}
-	defer func() { _ = cmd.Process.Release() }()
-	if err := s.Group.Add(cmd.Process.Pid); err != nil {
-		return errors.Join(err, cmd.Process.Kill())
-	}
-	_ = ready.SetReadDeadline(time.Now().Add(networkTimeout))
-	if _, err := ready.Read(make([]byte, 1)); err != nil {
-		output, _ := os.ReadFile(log.Name())
-		return fmt.Errorf("it did not start (%w): %s", err, bytes.TrimSpace(output))
+	if err := g.Add(t.process.Pid); err != nil {
+		return errors.Join(err, t.process.Kill())
 	}
 	return nil
+}
+
+func (t *networkTool) awaitReady() error {
+	if t.process == nil {
+		return nil
+	}
+	_ = t.ready.SetReadDeadline(time.Now().Add(networkTimeout))
+	if _, err := t.ready.Read(make([]byte, 1)); err != nil {
+		output, _ := os.ReadFile(networkLog)
+		return fmt.Errorf("%s did not start (%w): %s", NetworkTool, err, bytes.TrimSpace(output))
+	}
+	return nil
+}
+
+// release frees what the start has needed. The tool keeps running.
+func (t *networkTool) release() {
+	if t.holder != nil {
+		_ = t.holder.Process.Kill()
+		_ = t.holder.Wait()
+	}
+	if t.process != nil {
+		_ = t.process.Release()
+	}
+	_ = t.ready.Close() // it may be nil
 }
 
 // Dial connects to an address in the network namespace of a container's process. The address must need no lookup.

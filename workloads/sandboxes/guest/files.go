@@ -89,6 +89,9 @@ func upload(r *http.Request) (result, error) {
 	if query.Get("type") == "tar" {
 		return result{"path": path}, cmp.Or(os.MkdirAll(path, dirMode), archive.Untar(r.Body, path, &archive.TarOptions{NoLchown: true}))
 	}
+	if query.Has("append") {
+		flags = os.O_APPEND
+	}
 	if query.Has("uploadId") {
 		partial, size := partialFile(r)
 		if query.Get("offset") != strconv.FormatInt(size, 10) {
@@ -104,6 +107,9 @@ func upload(r *http.Request) (result, error) {
 		return nil, err
 	}
 	_, err = io.Copy(file, r.Body)
+	if mode, absent := strconv.ParseUint(query.Get("permissions"), 8, 9); absent == nil {
+		err = cmp.Or(err, file.Chmod(fs.FileMode(mode)))
+	}
 	if err := errors.Join(err, file.Close()); err != nil {
 		return nil, err
 	}

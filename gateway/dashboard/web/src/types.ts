@@ -130,6 +130,7 @@ export type Instance = {
   id: string;
   name?: string;
   class?: string;
+  image?: string;
   job: string;
   tenant: string;
   node: string;

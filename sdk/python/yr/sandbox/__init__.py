@@ -6,7 +6,7 @@
     sandbox.terminate()
 
 A sandbox is an instance, and its commands are plain processes of its node. They end with it, whatever they have
-started. What needs a container or a gateway raises ``YRRuntimeError`` and says so.
+started. With an image they run in a container. What needs a gateway raises ``YRRuntimeError`` and says so.
 """
 
 from yr.sandbox.instance import SandboxInstance

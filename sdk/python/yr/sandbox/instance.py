@@ -201,14 +201,8 @@ class SandboxInstance:
     def search_files(self, path: str, pattern: str, exclude_patterns: list[str] | None = None) -> dict[str, Any]:
         """See ``Sandbox.search_files``."""
         top = self._at(path)
-        items = []
-        for found in _walk(top, None):
-            names = found.name, str(found.relative_to(top))
-            if any(fnmatch.fnmatch(name, e) for name in names for e in exclude_patterns or ()):
-                continue
-            if any(fnmatch.fnmatch(name, pattern) for name in names):
-                items.append(_describe(found))
-        return {"items": items}
+        found = (p for p in _walk(top, None) if matches(str(p.relative_to(top)), pattern, exclude_patterns))
+        return {"items": [_describe(p) for p in found]}
 
     def _at(self, path: str) -> Path:
         return Path(self.working_dir, path)
@@ -253,6 +247,12 @@ class SandboxInstance:
         self._open(None)
         with tarfile.open(fileobj=io.BytesIO(state["files"])) as tar:
             tar.extractall(self.working_dir)
+
+
+def matches(path: str, pattern: str, excluded: list[str] | None) -> bool:
+    """Return whether a relative path, or its last part, fits the pattern and none of the excluded ones."""
+    names = [os.path.basename(path), path]
+    return bool(fnmatch.filter(names, pattern)) and not any(fnmatch.filter(names, e) for e in excluded or ())
 
 
 def _walk(top: Path, depth: int | None) -> Iterator[Path]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import queue
 import threading
 from enum import Enum
@@ -10,17 +11,20 @@ from typing import Any, Callable
 
 from yr import apis
 from yr._core.warn import no_effect
+from yr._options import check_containers
 from yr.checkpoint import restore_from_checkpoint
 from yr.config import InvokeOptions, PortForwarding
 from yr.err_type import ErrorCode
 from yr.exception import YRRuntimeError
 from yr.object_ref import ObjectRef
+from yr.sandbox._container import ContainerProxy
 from yr.sandbox.instance import CHUNK, SandboxInstance
 
 __all__ = ["CpDirection", "Sandbox", "SandboxInstance", "create", "restore"]
 
 _COMMANDS = 32  # that run at once
 _FOREVER = -1
+_PROXY_CPU, _PROXY_MEMORY = 300, 128
 _MAX_PORT = 65535
 
 
@@ -44,7 +48,7 @@ class Sandbox:
         ports: ``"8080"`` or ``"tcp:8080"``; see :meth:`get_internal_urls`.
         before_checkpoint_func, after_restore_func: called in the sandbox.
         graceful_shutdown_time: seconds that it has to end.
-        image, rootfs: run in a container of this image, which has python3; ``cpu`` and ``memory`` are its limits.
+        image, rootfs: run in a container of this image; ``cpu`` and ``memory`` are its limits.
         sandbox_type: ``"docker"`` asks for a container of the node's default image.
         host_dir, workdir: a directory of the node, which is mounted read-only at ``workdir`` or ``/mnt/host``.
         extra_config: is refused.
@@ -86,6 +90,8 @@ class Sandbox:
             no_effect("sandbox_type", "commands are plain processes of the node's user; name an image")
         if contained and checkpoint_id:
             raise _missing("a container", "a new sandbox; a checkpoint brings its own options")
+        if contained and (ports or before_checkpoint_func or after_restore_func):
+            raise _missing("a port or a checkpoint function", "a sandbox without an image")
         if upstream:
             raise _missing("upstream", "a gateway for its reverse tunnel")
         options = InvokeOptions(name=name or "", idle_timeout=idle_timeout, concurrency=_COMMANDS, skip_serialize=True)
@@ -94,15 +100,16 @@ class Sandbox:
             options.cpu = cpu
         if memory is not None:
             options.memory = memory
-        if contained:
-            mounts = [{"source": host_dir, "target": workdir or "/mnt/host"}] if host_dir else []
-            options.runtime_env = {"image": image, "container": {"mounts": mounts}}
-            options.cpu_limit, options.mem_limit, working_dir = options.cpu, options.memory, working_dir or workdir
-            if rootfs:
-                options.custom_extensions["rootfs"] = rootfs
         if graceful_shutdown_time is not None:
             options.custom_extensions["GRACEFUL_SHUTDOWN_TIME"] = str(graceful_shutdown_time)
-        if checkpoint_id is None:
+        if contained:
+            check_containers({"image"})
+            spec = {**_container(rootfs, host_dir, workdir), "image": image, "env": env}
+            spec.update(cpu=options.cpu, memory=options.memory)
+            options.cpu, options.memory = _PROXY_CPU, _PROXY_MEMORY
+            directory = working_dir or workdir or spec["rootfs"].get("workdir")
+            self._instance = ContainerProxy.options(options).invoke(spec, directory)
+        elif checkpoint_id is None:
             self._instance = SandboxInstance.options(options).invoke(
                 working_dir, env, before_checkpoint_func, after_restore_func
             )
@@ -332,6 +339,17 @@ def create(*args: Any, **kwargs: Any) -> Sandbox | None:
 def restore(checkpoint_id: str, **kwargs: Any) -> Sandbox:
     """A new sandbox with the files of a checkpoint; further arguments are those of ``Sandbox``."""
     return Sandbox(checkpoint_id, **kwargs)
+
+
+def _container(rootfs: str | None, host_dir: str | None, workdir: str | None) -> dict[str, Any]:
+    """Return the root and the mounts of a container, in the form of the sandbox API."""
+    root = json.loads(rootfs) if rootfs and rootfs.lstrip().startswith("{") else {"imageurl": rootfs}
+    mounts = root.pop("mounts", None) or []
+    if root.get("user") or not all(mount.get("readonly") for mount in mounts):
+        raise _missing("rootfs", "read-only mounts and no user")
+    if host_dir:
+        mounts.append({"source": host_dir, "target": workdir or "/mnt/host"})
+    return {"rootfs": root, "hostDirs": mounts}
 
 
 def _port(text: str) -> PortForwarding:

@@ -37,8 +37,9 @@ function Tools({ calls, states }: { calls: boolean; states: string[] }) {
       <Choice name="state" values={states} />
       <Tabs
         tabs={[
-          ["instances", "#/instances", !calls && !param("all")],
+          ["instances", "#/instances", !calls && !param("all") && !param("sandboxes")],
           ["with workers", "#/instances?all=1", !calls && param("all") !== ""],
+          ["sandboxes", "#/instances?sandboxes=1", !calls && param("sandboxes") !== ""],
           ["calls", "#/calls", calls],
         ]}
       />
@@ -51,13 +52,17 @@ const HOSTS = new Map([
   ["yr._service.host.Host", "service worker"],
   ["yr.actors._host.Host", "actor worker"],
   ["yr._tasks.host.Host", "task worker"],
+  ["yr.sandbox.Container", "sandbox"],
+  ["yr.sandbox.instance.SandboxInstance", "sandbox"],
+  ["yr.sandbox._container.ContainerProxy", "sandbox proxy"],
   ["", "stateless worker"],
 ]);
 
 export const describe = (v: Instance) => [HOSTS.get(v.class ?? "") ?? v.class, v.name && `“${v.name}”`].filter(Boolean).join(" ");
 
 export function Instances() {
-  const instances = useQuery<List<Instance>>(listURL("/yr/v1/instances", [...FILTERS, "all"]));
+  const kind = param("sandboxes") ? "sandboxes" : "instances";
+  const instances = useQuery<List<Instance>>(listURL(`/yr/v1/${kind}`, [...FILTERS, "all"]));
   return (
     <Page title="Instances" tools={<Tools calls={false} states={["scheduling", "creating", "running"]} />}>
       <Listing
@@ -65,7 +70,7 @@ export function Instances() {
         id={(v) => v.id + v.node}
         columns={[
           ["Instance", (v) => <WhyLink id={v.id} />],
-          ["Class", describe],
+          ["Class", (v) => describe(v) + (v.image ? ` in ${v.image.split("@")[0] || "the default image"}` : "")],
           ["State", (v) => <State state={v.state} />],
           ["Why", (v) => v.reason, "text"],
           ["Node", (v) => <NodeLink id={v.node} />],
@@ -75,7 +80,7 @@ export function Instances() {
           ["Since", (v) => <Ago time={v.since} />, "number"],
         ]}
         empty={
-          <Begin filters={FILTERS} title="No instances" code={EXAMPLE}>
+          <Begin filters={FILTERS} title={`No ${kind}`} code={kind === "sandboxes" ? 'yr.sandbox.create(image="busybox")' : EXAMPLE}>
             An instance is an object that lives in a worker process. Services, tasks and actors run in instances too.
           </Begin>
         }
