@@ -58,7 +58,7 @@ left out has its default again. Published versions do not change.`,
 	flags.StringVar(&opt.Description, "description", "", "a `text` to keep with it")
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "the `folder` or zip to upload, or the URI of a package (default: the file's folder)")
 	codeFlags(flags, &opt.Code)
-	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`, which has python3")
+	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`")
 	envFlag(c, &opt.Env, "a variable of its environment")
 	flags.IntVar(&opt.CPU, "cpu", 0, "`millicores` of an instance (default 300)")
 	flags.IntVar(&opt.Memory, "memory", 0, "`MB` of an instance (default 128)")

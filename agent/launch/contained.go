@@ -128,17 +128,20 @@ func (o *Containers) hostPath(path string) (string, error) {
 }
 
 func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *RuntimeEnv) (*container.Spec, error) {
-	speaks, err := l.language(w.spec.Language)
+	lang, err := l.language(w.spec.Language)
 	if err != nil {
 		return nil, err
 	}
-	contained, ok := speaks.(language.Contained)
+	contained, ok := lang.(language.Contained)
 	if !ok {
-		return nil, refuseContainer("workers in %s cannot run in a container; only Python workers and sandboxes can", speaks.Name())
+		return nil, refuseContainer("workers in %s cannot run in a container; leave the image out", lang.Name())
 	}
 	c, err := l.opt.Containers.confine(&w.spec, want)
 	if err != nil {
 		return nil, err
+	}
+	if name := lang.Name(); c.Container.Runtime == container.GVisor && (name == "cpp" || name == "java") { // they share a page with the daemon
+		return nil, refuseContainer("workers in %s are not offered under runsc; use runc", name)
 	}
 	image, err := l.opt.Containers.Images.Get(ctx, c.Image, func(line string) { l.tellWaiting(w, line) })
 	if err != nil {
@@ -157,13 +160,16 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	}
 	s.WorkDir = filepath.Join("/", cmp.Or(s.WorkDir, image.Config.WorkingDir))
 	if len(want.Pip) > 0 {
-		if err := l.mountPackages(ctx, w, speaks, want.Pip, s); err != nil {
+		if err := l.mountPackages(ctx, w, lang, want.Pip, s); err != nil {
 			return nil, err
 		}
 	}
-	own, err := contained.OrderContained(ctx, image, o)
+	own, err := contained.OrderContained(ctx, &language.Container{Spec: &w.spec, Image: image, Mounts: s.Mounts}, o)
 	s.Mounts = append(append(s.Mounts, own...), yr.Mount{Source: filepath.Join(s.Dir, "run"), Target: socketDir})
 	s.Args, s.Env = o.Command, language.FormatEnv(variables(o))
+	if _, readsOrder := lang.(language.Ahead); readsOrder {
+		s.Input = strings.Join(s.Env, "\x00")
+	}
 	if !c.Sandbox { // a sandbox raises the score of its commands, so that it outlives them
 		s.OOMScore = new(1000)
 	}
@@ -205,7 +211,7 @@ func (l *Launcher) mountCode(ctx context.Context, w *worker, want *RuntimeEnv, s
 	}
 	if want.WorkingDir != "" {
 		mount(want.WorkingDir, codeDir)
-		s.WorkDir = cmp.Or(s.WorkDir, codeDir)
+		s.WorkDir, w.spec.CodePaths = cmp.Or(s.WorkDir, codeDir), append([]string{codeDir}, w.spec.CodePaths...)
 		w.order.Paths, w.order.Env["ENV_DELEGATE_DOWNLOAD"] = append([]string{codeDir}, w.order.Paths...), codeDir
 	}
 	return err

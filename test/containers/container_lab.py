@@ -69,10 +69,17 @@ def python_layer() -> bytes:
     return _layer([python, library], [python, *modules], {"bin/python3": python})
 
 
+def java_layer(home: Path, *programs: Path) -> bytes:
+    """Return a layer with a small Java runtime, which is made in ``home``. It has the programs' libraries too."""
+    output("jlink", "--add-modules=java.sql,java.management,jdk.unsupported", "--output", home)
+    linked = map(str, [*home.rglob("*.so"), *programs])
+    return _layer([str(home)], list(linked), {"bin/java": str(home / "bin" / "java")})
+
+
 def packages_layer(*sources: Path) -> bytes:
     """Return a layer that installs these entries of a site-packages directory."""
-    content = io.BytesIO()
-    with tarfile.open(fileobj=content, mode="w") as tar:
+    content = io.BytesIO(_layer([], [str(module) for source in sources for module in source.rglob("*.so")], {}))
+    with tarfile.open(fileobj=content, mode="a") as tar:
         for source in sources:
             tar.add(source, f"{sysconfig.get_path('stdlib')}/{source.name}")
     return content.getvalue()

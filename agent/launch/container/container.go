@@ -39,6 +39,7 @@ type Spec struct {
 	Args, Env      []string
 	OOMScore       *int // nil: that of the daemon
 	Group          *cgroup.Group
+	Input          string
 	Stdout, Stderr *os.File
 }
 
@@ -126,6 +127,16 @@ func (s *Spec) run(run func(*exec.Cmd) error) (int, error) {
 	cmd.Args = append(cmd.Args, "run", "--detach", "--bundle", bundle, "--pid-file", pidFile, "yr-"+filepath.Base(s.Dir))
 	cmd.Env, cmd.Dir = []string{"PATH=" + os.Getenv("PATH")}, "/"
 	cmd.Stdout, cmd.Stderr = s.Stdout, s.Stderr
+	if s.Input != "" {
+		path := filepath.Join(bundle, "input")
+		unwritten := os.WriteFile(path, []byte(s.Input), 0o600)
+		input, err := os.Open(path)
+		if err := cmp.Or(unwritten, err); err != nil {
+			return 0, errors.Join(err, input.Close())
+		}
+		defer input.Close()
+		cmd.Stdin = input
+	}
 	if err := run(cmd); err != nil {
 		return 0, fmt.Errorf("%s: %w", s.Runtime, err)
 	}

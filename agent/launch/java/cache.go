@@ -98,12 +98,15 @@ func (c *cache) unpack(parent string) error {
 
 // command starts a worker on any JVM from 8 on: each skips the options that it does not know.
 func (c *cache) command(options ...string) []string {
-	command := []string{c.jvm, "-XX:+IgnoreUnrecognizedVMOptions", "-XX:+PerfDisableSharedMem", "--enable-native-access=ALL-UNNAMED"}
+	return workerCommand(c.jvm, c.jars, append(slices.Clone(options), "-Dyr.library="+filepath.Join(c.dir, libraryName)))
+}
+
+func workerCommand(jvm string, jars, options []string) []string {
+	command := []string{jvm, "-XX:+IgnoreUnrecognizedVMOptions", "-XX:+PerfDisableSharedMem", "--enable-native-access=ALL-UNNAMED"}
 	for _, name := range opened {
 		command = append(command, "--add-opens=java.base/java."+name+"=ALL-UNNAMED")
 	}
-	return slices.Concat(command, options,
-		[]string{"-Dyr.library=" + filepath.Join(c.dir, libraryName), "-cp", strings.Join(c.jars, ":"), mainClass})
+	return slices.Concat(command, options, []string{"-cp", strings.Join(jars, ":"), mainClass})
 }
 
 // sharing are the options with which a JVM uses the archive, if there is one.

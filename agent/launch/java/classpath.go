@@ -18,11 +18,15 @@ const runtimeJar = "yr-runtime-1.0.0.jar"
 
 // userClassPath has, for each code path, the jars below it and then the path itself.
 // Those of a program in another language may be as large as site-packages: only their top is read.
-func userClassPath(spec *language.Spec, paths []string) (entries []string) {
+func userClassPath(spec *language.Spec, paths []string) []string {
+	return classPathIn(os.DirFS, spec, paths)
+}
+
+func classPathIn(dirFS func(path string) fs.FS, spec *language.Spec, paths []string) (entries []string) {
 	_, javaDriver := spec.Env[sdkVariable]
 	for _, path := range paths {
 		deep := javaDriver || slices.Contains(spec.CodePaths, path) || !slices.Contains(spec.JobPaths, path)
-		_ = fs.WalkDir(os.DirFS(path), ".", func(name string, d fs.DirEntry, _ error) error {
+		_ = fs.WalkDir(dirFS(path), ".", func(name string, d fs.DirEntry, _ error) error {
 			switch {
 			case d == nil: // a jar, or nothing: a class that is not found names all entries
 			case d.IsDir() && name != "." && !deep:

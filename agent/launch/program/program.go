@@ -6,6 +6,7 @@
 package program
 
 import (
+	"context"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -52,4 +53,13 @@ func (p *Program) Order(spec *language.Spec, o *language.Order) error {
 	words[0] = path
 	o.Command = words
 	return nil
+}
+
+// OrderContained implements language.Contained.
+func (p *Program) OrderContained(_ context.Context, c *language.Container, o *language.Order) ([]yr.Mount, error) {
+	c.SetHandler(o)
+	if len(o.Command) == 0 {
+		return nil, p.Order(c.Spec, o) // reports the missing handler
+	}
+	return nil, nil
 }

@@ -8,7 +8,6 @@ import (
 
 	"yr/agent/launch/language"
 	"yr/agent/launch/pyenv"
-	"yr/pkg/images"
 	"yr/pkg/yr"
 )
 
@@ -16,7 +15,7 @@ import (
 const containedSDK = language.ContainerDir + "/site-packages"
 
 // OrderContained implements language.Contained. The image brings python3, and yr mounts its SDK.
-func (p *Python) OrderContained(ctx context.Context, _ *images.Image, o *language.Order) ([]yr.Mount, error) {
+func (p *Python) OrderContained(ctx context.Context, _ *language.Container, o *language.Order) ([]yr.Mount, error) {
 	dir, err := p.exportSDK(ctx)
 	o.Env["PYTHONPATH"], o.Env["PYTHONUNBUFFERED"] = language.JoinPaths(containedSDK, o.Env["PYTHONPATH"]), "1"
 	o.Command = append([]string{"python3", "-c", strings.Replace(bootstrap, "template", "contained", 1)}, o.Paths...)

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"yr/agent/launch/language"
-	"yr/pkg/images"
 	"yr/pkg/yr"
 )
 
@@ -28,8 +27,9 @@ func (Sandbox) Order(*language.Spec, *language.Order) error {
 }
 
 // OrderContained implements language.Contained. The unchanged image is mounted too, for snapshots to compare with.
-func (s Sandbox) OrderContained(_ context.Context, image *images.Image, o *language.Order) ([]yr.Mount, error) {
+func (s Sandbox) OrderContained(_ context.Context, c *language.Container, o *language.Order) ([]yr.Mount, error) {
 	const program, original = language.ContainerDir + "/" + yr.SandboxProgram, language.ContainerDir + "/image"
+	image := c.Image
 	entrypoint, err := json.Marshal(slices.Concat(image.Config.Entrypoint, image.Config.Cmd))
 	o.Command = []string{program, original, image.Digest, string(entrypoint)}
 	return []yr.Mount{{Source: s.Binary, Target: program}, {Source: image.Root(), Target: original}}, err

@@ -112,7 +112,9 @@ void Session::Reconnect(Lock &lock) {
             Notify();
             return PassReading();
         } catch (const Disconnected &e) {
-            if (Clock::now() - began > (e.absent && !node_->remote() ? kAbsentFor : kResumeFor)) throw;
+            // Nobody listens on a container's socket while the daemon restarts.
+            const bool gone = e.absent && !node_->remote() && Env("YR_CONTAINER_RUNTIME").empty();
+            if (Clock::now() - began > (gone ? kAbsentFor : kResumeFor)) throw;
         }
         Unlocked unlocked(lock);
         AwaitEvent(0, wake_background_, backoff.Next());
