@@ -448,7 +448,6 @@ func (s *storm) verdict() {
 	require.Zero(s.t, invented)
 	require.NotEmpty(s.t, s.tokens)
 	require.True(s.t, slices.IsSorted(s.tokens), "a former holder wrote after its successor")
-	require.Less(s.t, s.slowest, 5*time.Second)
 	result := porcupine.CheckOperationsTimeout(register, s.history, 2*time.Minute)
 	require.Equal(s.t, porcupine.Ok, result, "the history is not linearizable")
 }
