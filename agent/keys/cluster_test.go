@@ -46,10 +46,13 @@ func repeat(t *testing.T, more func() bool, f func(t *testing.T, seed uint64)) {
 }
 
 // clients begin to use a few keys at all nodes, two at each.
-func (h *history) clients(stop *bool) {
+func (h *history) clients(stop *bool, names ...string) {
+	if names == nil {
+		names = []string{"a", "b", "c", "d", "e"}
+	}
 	for i := range 2 * len(h.w.nodes) {
 		m := h.w.nodes[i%len(h.w.nodes)]
-		c := &client{history: h, id: i, at: m, session: m.tag.NewID(), keys: []string{"a", "b", "c", "d", "e"}, stop: stop}
+		c := &client{history: h, id: i, at: m, session: m.tag.NewID(), keys: names, stop: stop}
 		h.w.after(time.Duration(i)*time.Millisecond, c.act)
 	}
 }
@@ -85,6 +88,52 @@ func TestKeysAreLinearizable(t *testing.T) {
 		t.Logf("%d operations answered, %d unknown; %d faults, %d events", h.answered, h.unknown, w.faults, w.count)
 		h.check()
 		return w.faults
+	})
+}
+
+// Nodes join or leave, and at a random moment of the rebalancing one node fails.
+func TestOneFailureDuringRebalancingLosesNothing(t *testing.T) {
+	storm(t, func(t *testing.T, seed uint64) int {
+		w := newWorld(seed, 4)
+		w.log = t.Logf
+		h := &history{w: w, t: t, model: register}
+		stop := false
+		settle := func() {
+			if !w.until(60*time.Second, w.settled) {
+				t.Fatal("not settled ", w.describe())
+			}
+		}
+		settle()
+		names := make([]string, 40)
+		for i := range names {
+			names[i] = fmt.Sprint(seed, "-", i)
+		}
+		h.clients(&stop, names...)
+		w.run(time.Second)
+		for i := range 1 + w.rand.IntN(2) {
+			m := w.nodes[0]
+			if m.leaving || w.rand.IntN(3) > 0 {
+				m = w.add(fmt.Sprint("j", i))
+			} else {
+				m.leave()
+			}
+			for _, o := range w.nodes[:4] { // the copies take long enough for writes to come between
+				o.link(m).cut = w.now.Add(time.Duration(w.rand.IntN(600)) * time.Millisecond)
+			}
+			w.run(time.Duration(w.rand.IntN(400)) * time.Millisecond)
+		}
+		if m := w.nodes[1+w.rand.IntN(len(w.nodes)-1)]; w.rand.IntN(3) > 0 {
+			w.log("%s dies", m.id)
+			m.kill()
+		} else {
+			w.trouble()
+		}
+		settle()
+		w.run(time.Second)
+		stop = true
+		w.until(2*patience, func() bool { return h.open == 0 })
+		h.check()
+		return 50 // a seed costs about as much as 50 faults of the other tests
 	})
 }
 

@@ -213,9 +213,7 @@ func (ls *lessor) settled(r *recall) {
 //
 // hot: every key that is read.
 func (ls *lessor) look(slot yr.Slot, key []byte) {
-	if s := &ls.slots[slot]; s.copying == copyWaiting && s.changed > s.replica.acked {
-		ls.replicas.promise.owe(s)
-	}
+	ls.replicas.promise.oweChanges(&ls.slots[slot])
 	if len(ls.recalls) > 0 {
 		if r := ls.recalls[string(key)]; r != nil {
 			ls.replicas.promise.recalls = append(ls.replicas.promise.recalls, r)

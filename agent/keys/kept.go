@@ -45,13 +45,17 @@ func (rs *records) release(object yr.ID, key []byte) {
 // hot: every write.
 func (rp *replicator) releaseReplaced(at yr.Slot, object yr.ID, key []byte) {
 	s := &rp.slots[at]
-	if !inMemory(object) || s.copying != copyWaiting {
+	if !inMemory(object) || s.copying != copyWaiting && s.standby.copying != copyWaiting {
 		rp.records.release(object, key)
 		return
 	}
 	request, name := rp.promise, bytes.Clone(key)
 	rp.promise = promises{}
-	rp.promise.owe(s)
+	for _, r := range s.replications() {
+		if r.copying == copyWaiting {
+			rp.promise.owe(r)
+		}
+	}
 	rp.whenKnown(func(replicated bool) {
 		if replicated { // otherwise the object's node finds out by itself
 			rp.records.release(object, name)

@@ -69,7 +69,7 @@ func (rp *replicator) tellEffects(s *slot, at yr.Slot) {
 		}
 		for _, d := range e.done {
 			if d.slot == at && d.order >= e.settled {
-				rp.copy(s, &wire.KeyItem{Code: copyDone, Index: uint32(at), Number: uint64(d.index), Asked: true, Tag: p.tag, Order: d.order})
+				rp.copy(&s.replication, &wire.KeyItem{Code: copyDone, Index: uint32(at), Number: uint64(d.index), Asked: true, Tag: p.tag, Order: d.order})
 			}
 		}
 	}

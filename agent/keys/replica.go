@@ -36,6 +36,28 @@ const (
 	copyWaiting                // it has everything, and answers wait for it
 )
 
+// replication is the state of one other node's copy of a slot.
+type replication struct {
+	replica *peer // of a home: who gets copies. Of a home that does not decide yet: who decides
+	copying copying
+	changed uint64 // number of the last copy that concerns the slot
+}
+
+func (s *slot) replications() [2]*replication { return [2]*replication{&s.replication, &s.standby} }
+
+// replicated reports whether changes of the slot are sent to any node.
+func (s *slot) replicated() bool { return s.copying != copyNone || s.standby.copying != copyNone }
+
+// awaiting returns the replication to a node if the slot's answers wait for that node, and otherwise nil.
+func (s *slot) awaiting(p *peer) *replication {
+	for _, r := range s.replications() {
+		if r.copying == copyWaiting && r.replica == p {
+			return r
+		}
+	}
+	return nil
+}
+
 // replicator sends changes to the replicas of slots, holds back responses until they have arrived, and applies the changes of other homes.
 type replicator struct {
 	*env
@@ -89,7 +111,7 @@ const never = math.MaxUint64
 
 // owe makes the present answer wait until the replica of a slot has all that it was told
 // until now.
-func (p *promises) owe(s *slot) {
+func (p *promises) owe(s *replication) {
 	to, number := s.replica, s.replica.sent
 	if len(to.copies) > 0 {
 		number++
@@ -104,6 +126,17 @@ func (p *promises) owe(s *slot) {
 		}
 	}
 	p.owed = append(p.owed, owed{to, number})
+}
+
+// oweChanges makes the present answer wait for the changes of a slot that are not acknowledged yet.
+//
+// hot: every key that is read.
+func (p *promises) oweChanges(s *slot) {
+	for _, r := range s.replications() {
+		if r.copying == copyWaiting && r.changed > r.replica.acked {
+			p.owe(r)
+		}
+	}
 }
 
 // whenKnown calls then when everybody knows who has to, before the present request is
@@ -142,7 +175,7 @@ func (rp *replicator) whenKnown(then func(ok bool)) {
 // hot: every key that is written.
 func (rp *replicator) tell(slot yr.Slot, code int32, key []byte, r *Record) {
 	s := &rp.slots[slot]
-	if s.copying == copyNone {
+	if !s.replicated() {
 		return
 	}
 	i := rp.by
@@ -150,7 +183,7 @@ func (rp *replicator) tell(slot yr.Slot, code int32, key []byte, r *Record) {
 	if r != nil {
 		fill(&i, r)
 	}
-	rp.copy(s, &i)
+	rp.copyChange(s, &i)
 }
 
 func fill(i *wire.KeyItem, r *Record) {
@@ -164,18 +197,26 @@ func fill(i *wire.KeyItem, r *Record) {
 }
 
 func (rp *replicator) tellHolder(slot yr.Slot, code int32, key []byte, holder string) {
-	if s := &rp.slots[slot]; s.copying != copyNone {
-		rp.copy(s, &wire.KeyItem{Code: code, Key: key, Value: []byte(holder)})
+	if s := &rp.slots[slot]; s.replicated() {
+		rp.copyChange(s, &wire.KeyItem{Code: code, Key: key, Value: []byte(holder)})
 	}
 }
 
 func (rp *replicator) tellGrant(slot yr.Slot, code int32, key []byte, g *grant) {
-	if s := &rp.slots[slot]; s.copying != copyNone {
-		rp.copy(s, &wire.KeyItem{Code: code, Key: key, Value: g.append(nil)})
+	if s := &rp.slots[slot]; s.replicated() {
+		rp.copyChange(s, &wire.KeyItem{Code: code, Key: key, Value: g.append(nil)})
 	}
 }
 
-func (rp *replicator) copy(s *slot, i *wire.KeyItem) {
+func (rp *replicator) copyChange(s *slot, i *wire.KeyItem) {
+	for _, r := range s.replications() {
+		if r.copying != copyNone {
+			rp.copy(r, i)
+		}
+	}
+}
+
+func (rp *replicator) copy(s *replication, i *wire.KeyItem) {
 	p := s.replica
 	if len(p.copies) == 0 {
 		rp.telling = append(rp.telling, p)
@@ -256,7 +297,7 @@ func (rp *replicator) goAlone(p *peer) {
 	p.stalled = true
 	var alone []yr.Slot
 	for i := range rp.slots {
-		if s := &rp.slots[i]; s.copying == copyWaiting && s.replica == p {
+		if rp.slots[i].awaiting(p) != nil {
 			alone = append(alone, yr.Slot(i))
 		}
 	}
@@ -342,18 +383,18 @@ func (rp *replicator) introduce(p *peer) {
 		}
 		if s.copying == copyNone {
 			s.copying, s.cursor = copySending, 0
-			rp.copy(s, &wire.KeyItem{Code: copyBegin, Index: uint32(at)})
+			rp.copy(&s.replication, &wire.KeyItem{Code: copyBegin, Index: uint32(at)})
 			rp.introduceLinks(s, at)
 		}
 		cursor, more := rp.records.table.Range(at, s.cursor, introduceRecords, func(key []byte, r Record) {
 			if key[0] != 0 { // else it is the slot's mark
 				i := wire.KeyItem{Code: copyPut, Key: key}
 				fill(&i, &r)
-				rp.copy(s, &i)
+				rp.copy(&s.replication, &i)
 			}
 		})
 		if s.cursor = cursor; !more {
-			rp.copy(s, &wire.KeyItem{Code: copyEnd, Index: uint32(at), Number: s.born})
+			rp.copy(&s.replication, &wire.KeyItem{Code: copyEnd, Index: uint32(at), Number: s.born})
 			s.copying = copyTold
 			p.whole = append(p.whole, whole{at, p.sent + 1, s.since})
 			p.strange = p.strange[1:]
@@ -378,10 +419,10 @@ func (rp *replicator) introduceAgain(p *peer) {
 	believed := false
 	for i := range rp.slots {
 		switch s := &rp.slots[i]; {
-		case !s.open || s.replica != p:
-		case s.copying == copyWaiting:
-			s.changed, believed = never, true
-		default:
+		case !s.open:
+		case s.awaiting(p) != nil:
+			s.awaiting(p).changed, believed = never, true
+		case s.replica == p:
 			s.copying = copyNone
 			p.strange = append(p.strange, yr.Slot(i))
 		}

@@ -61,10 +61,9 @@ type slot struct {
 	stopped     uint64 // map with which the former home has stopped
 	first       uint64 // lower versions of its keys were given out before this daemon opened it
 
-	replica *peer // of a home: who gets copies. Of a home that does not decide yet: who decides
-	copying copying
-	changed uint64 // number of the last copy that concerns the slot
-	cursor  uint64 // of copySending
+	replication             // to the map's replica
+	standby     replication // to the previous replica until the new one is in sync: copyWaiting or copyNone
+	cursor      uint64      // of copySending
 
 	unconfirmed map[string]bool // of a replica during a copy: keys of objects that it keeps, which the home has not sent yet
 
@@ -249,7 +248,7 @@ func (n *Node) takeSeats(members []*peer) {
 		switch n.self {
 		case home:
 			n.takeHome(s, at, replica)
-		case replica:
+		case replica, seated(members, m.Standby(i)):
 			n.stop(at)
 			s.role = roleReplica
 			if m.Sync[i] == yr.SlotHandingOver && home != nil && s.since != m.Since[i] {
@@ -350,8 +349,18 @@ func (n *Node) join(s *slot, at yr.Slot, former *peer) {
 
 // accompany gives a slot that is at home here another replica, which has nothing yet.
 func (n *Node) accompany(s *slot, at yr.Slot, replica *peer) {
-	if replica != nil && replica == s.replica && s.copying == copyWaiting && n.seats.slots.Sync[at] != yr.SlotCopying {
-		return // this is the leader's answer to what was reported
+	m, before := n.seats.slots, s.awaiting(replica)
+	if before != nil && m.Sync[at] != yr.SlotCopying { // the leader has heard the report, or has canceled the copy
+		s.replication, s.standby = *before, replication{}
+		return
+	}
+	switch standby := seated(n.seats.members, m.Standby(int(at))); {
+	case standby == nil:
+		s.standby = replication{}
+	case s.awaiting(standby) != nil:
+		s.standby = *s.awaiting(standby)
+	default: // the leader relies on a copy that this node has not kept up to date, so answers wait for another map
+		s.standby = replication{standby, copyWaiting, never}
 	}
 	s.replica, s.copying, s.changed = replica, copyNone, 0
 	if replica != nil {
@@ -394,10 +403,13 @@ func (n *Node) stop(at yr.Slot) {
 	if !s.open {
 		return
 	}
-	if p := s.replica; s.copying == copyWaiting {
-		p.handed = p.handed || len(p.waits)+len(p.stuck) > 0
+	for _, r := range s.replications() {
+		if p := r.replica; r.copying == copyWaiting {
+			p.handed = p.handed || len(p.waits)+len(p.stuck) > 0
+		}
+		*r = replication{}
 	}
-	s.open, s.replica, s.copying = false, nil, copyNone
+	s.open = false
 	for _, key := range inOrder(s.waiting) {
 		for _, r := range s.waiting[key] {
 			if r.missing > 0 {
@@ -450,8 +462,10 @@ func (n *Node) reborn() {
 func (n *Node) relieveSeconds() {
 	needed := make(map[*peer]bool)
 	for i := range n.slots {
-		if s := &n.slots[i]; s.copying == copyWaiting {
-			needed[s.replica] = true
+		for _, r := range n.slots[i].replications() {
+			if r.copying == copyWaiting {
+				needed[r.replica] = true
+			}
 		}
 	}
 	for _, p := range n.seats.known {

@@ -2791,10 +2791,11 @@ type SlotsResponse struct {
 	Slots         []uint32               `protobuf:"varint,5,rep,packed,name=slots,proto3" json:"slots,omitempty"` // each less the one before, less one; none if this is all
 	Home          []uint32               `protobuf:"varint,6,rep,packed,name=home,proto3" json:"home,omitempty"`   // place in the list of nodes and one, 0: none
 	Second        []uint32               `protobuf:"varint,7,rep,packed,name=second,proto3" json:"second,omitempty"`
-	Sync          []uint32               `protobuf:"varint,8,rep,packed,name=sync,proto3" json:"sync,omitempty"`   // yr.SlotSync
-	Since         []uint64               `protobuf:"varint,9,rep,packed,name=since,proto3" json:"since,omitempty"` // how long ago in versions
-	Born          []uint64               `protobuf:"varint,10,rep,packed,name=born,proto3" json:"born,omitempty"`  // the same, before since
-	Sum           uint32                 `protobuf:"fixed32,11,opt,name=sum,proto3" json:"sum,omitempty"`          // of the whole map
+	Sync          []uint32               `protobuf:"varint,8,rep,packed,name=sync,proto3" json:"sync,omitempty"`        // yr.SlotSync
+	Since         []uint64               `protobuf:"varint,9,rep,packed,name=since,proto3" json:"since,omitempty"`      // how long ago in versions
+	Born          []uint64               `protobuf:"varint,10,rep,packed,name=born,proto3" json:"born,omitempty"`       // the same, before since
+	Sum           uint32                 `protobuf:"fixed32,11,opt,name=sum,proto3" json:"sum,omitempty"`               // of the whole map without standby, which version 0.1 does not know
+	Standby       []uint32               `protobuf:"varint,12,rep,packed,name=standby,proto3" json:"standby,omitempty"` // like home; empty if no slot has one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2904,6 +2905,13 @@ func (x *SlotsResponse) GetSum() uint32 {
 		return x.Sum
 	}
 	return 0
+}
+
+func (x *SlotsResponse) GetStandby() []uint32 {
+	if x != nil {
+		return x.Standby
+	}
+	return nil
 }
 
 type SlotNode struct {
@@ -3551,7 +3559,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\fSlotsRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04have\x18\x02 \x01(\x04R\x04have\x12\x14\n" +
-	"\x05whole\x18\x03 \x01(\bR\x05whole\"\x92\x02\n" +
+	"\x05whole\x18\x03 \x01(\bR\x05whole\"\xac\x02\n" +
 	"\rSlotsResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x04R\x04base\x12\x16\n" +
@@ -3564,7 +3572,8 @@ const file_master_master_proto_rawDesc = "" +
 	"\x05since\x18\t \x03(\x04R\x05since\x12\x12\n" +
 	"\x04born\x18\n" +
 	" \x03(\x04R\x04born\x12\x10\n" +
-	"\x03sum\x18\v \x01(\aR\x03sum\"\xc3\x01\n" +
+	"\x03sum\x18\v \x01(\aR\x03sum\x12\x18\n" +
+	"\astandby\x18\f \x03(\rR\astandby\"\xc3\x01\n" +
 	"\bSlotNode\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\rR\x05place\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +

@@ -53,8 +53,6 @@ type reign struct {
 	// Protected by Server.mu:
 	doubted bool           // the table may lack what the registry has
 	reports []slots.Report // the next slot map considers them
-	// unconfirmed are the nodes that have sent no heartbeat since the members last changed.
-	unconfirmed map[yr.Node]bool
 }
 
 // run waits for leadership and leads.

@@ -158,8 +158,7 @@ func (s *Server) Report(ctx context.Context, q *masterpb.ReportRequest) (*master
 		s.mu.Lock()
 		heard := s.table.Heard(id)
 		standing := s.table.Report(now, id, q.GetIncarnation(), load)
-		if heard != s.table.Heard(id) || r.unconfirmed[id] {
-			delete(r.unconfirmed, id)
+		if heard != s.table.Heard(id) {
 			r.replanSlots(false)
 		}
 		var answer table.Answer

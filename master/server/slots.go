@@ -6,7 +6,6 @@ package server
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -92,18 +91,11 @@ func (s *Server) keepSlots(r *reign, last *yr.SlotMap) {
 		wait(r.life, nil, s.options.Overlap)
 	}
 	var planner slots.Planner
-	var planned []yr.SlotNode
 	for {
 		s.mu.Lock()
 		living, reports := s.table.Members(), r.reports
 		r.reports = nil
-		if !slices.Equal(living, planned) { // a node often joins because another one has just died
-			planned, r.unconfirmed = living, make(map[yr.Node]bool, len(living))
-			for _, n := range living {
-				r.unconfirmed[n.ID] = true
-			}
-		}
-		planner.Unconfirmed = maps.Clone(r.unconfirmed)
+		planner.NoStandby = s.table.HasVersion("0.1")
 		s.mu.Unlock()
 		version := r.epoch << slotEpoch
 		if last != nil {

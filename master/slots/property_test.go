@@ -53,13 +53,17 @@ func (k *keepers) write() {
 	seats := k.seats()
 	for slot := range k.m.Home {
 		home, replica := seats(k.m.Home[slot]), seats(k.m.Replica[slot])
-		if !home.alive || k.waits[slot] && !replica.alive {
+		standby := seats(k.m.Standby(slot))
+		if !home.alive || k.waits[slot] && !replica.alive || standby.id != "" && !standby.alive {
 			continue // it is not answered
 		}
 		t := &home.tables[slot]
 		t.writes++
 		if k.waits[slot] {
 			replica.tables[slot] = *t
+		}
+		if standby.alive {
+			standby.tables[slot] = *t
 		}
 		k.acked[slot] = t.writes
 	}

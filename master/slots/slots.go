@@ -22,7 +22,7 @@ const (
 // yields reports whether a node in that state has slots only while nobody else can.
 func yields(state string) bool { return state == Draining || state == Keyless }
 
-// Moving bounds the slots that lack a replica, or change their home, for no better
+// Moving bounds the slots that change their replica, or change their home, for no better
 // reason than that others would be the right ones: so many, or MovingEach for each
 // node if that is more. Copies that are missing altogether are made all at once.
 const (
@@ -43,9 +43,8 @@ type Report struct {
 // Planner makes maps. The zero value is ready to use; what it remembers only saves
 // the work of ranking the same nodes again.
 type Planner struct {
-	// Unconfirmed are nodes that may have died unnoticed. Their slots keep the replicas that are in sync,
-	// because a new replica would never get its copy, and the keys would be lost.
-	Unconfirmed map[yr.Node]bool
+	// NoStandby is set while the cluster has a node of version 0.1, which would not keep a standby up to date.
+	NoStandby bool
 
 	ranked  []contender
 	home    [yr.Slots]uint16 // index in the map's Nodes, or yr.NoNode
@@ -56,7 +55,7 @@ type Planner struct {
 // are all nodes that have not been declared dead. changed is false if the next map
 // says nothing new.
 func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, reports []Report) (next *yr.SlotMap, changed bool) {
-	s := &step{SlotMap: begin(m), unconfirmed: p.Unconfirmed}
+	s := &step{SlotMap: begin(m), noStandby: p.NoStandby}
 	s.Version = version
 	for _, r := range reports {
 		s.hear(r)
@@ -93,7 +92,7 @@ type step struct {
 	left    int    // slots that may be set in motion yet
 	changed bool
 
-	unconfirmed map[yr.Node]bool
+	noStandby bool
 }
 
 // fate is what became of a node since the map before.
@@ -127,8 +126,12 @@ func (s *step) hear(r Report) {
 // line changes a slot.
 func (s *step) line(slot int, home, replica uint16, sync yr.SlotSync) {
 	s.Home[slot], s.Replica[slot], s.Sync[slot], s.Since[slot] = home, replica, sync, s.Version
+	s.SetStandby(slot, yr.NoNode)
 	s.changed = true
 }
+
+// cancelCopy makes the standby of a slot its replica again.
+func (s *step) cancelCopy(slot int) { s.line(slot, s.Home[slot], s.Standby(slot), yr.SlotInSync) }
 
 // seat brings Nodes up to date. A node keeps its place as long as it lives.
 func (s *step) seat(living []yr.SlotNode) {
@@ -191,6 +194,9 @@ func (s *step) fate(i uint16) fate {
 
 // mourn replaces a home that is dead, and lets go of a replica that is.
 func (s *step) mourn(slot int) {
+	if standby := s.Standby(slot); standby != yr.NoNode && min(s.fate(s.Home[slot]), s.fate(s.Replica[slot]), s.fate(standby)) != same {
+		s.cancelCopy(slot)
+	}
 	home, replica, sync := s.Home[slot], s.Replica[slot], s.Sync[slot]
 	one, other := s.fate(home), s.fate(replica)
 	if one == same && (other == same || replica == yr.NoNode) {
@@ -247,10 +253,15 @@ func (s *step) move(slot int, home, replica uint16) {
 			s.line(slot, next, now, yr.SlotHandingOver)
 		}
 	case next == to:
+	case s.Standby(slot) != yr.NoNode:
+		s.cancelCopy(slot) // the next map begins the right one
 	case sync == yr.SlotInSync:
-		if s.left > 0 && !s.unconfirmed[s.Nodes[now].ID] {
+		if s.left > 0 {
 			s.left--
 			s.line(slot, now, to, yr.SlotCopying)
+			if to != yr.NoNode && !s.noStandby {
+				s.SetStandby(slot, next)
+			}
 		}
 	default:
 		s.line(slot, now, to, yr.SlotCopying)
@@ -268,14 +279,14 @@ func Released(m *yr.SlotMap, node yr.Node) bool {
 	return !HasSuccessor(m, node) || !Has(m, node)
 }
 
-// Has reports whether a node is home or replica of any slot.
+// Has reports whether a node is home, replica or standby of any slot.
 func Has(m *yr.SlotMap, node yr.Node) bool { return Count(m, node) > 0 }
 
-// Count returns the number of slots of which a node is home or replica.
+// Count returns the number of slots of which a node is home, replica or standby.
 func Count(m *yr.SlotMap, node yr.Node) (count int) {
 	at := slices.IndexFunc(m.Nodes, func(n yr.SlotNode) bool { return n.ID == node })
 	for slot := range m.Home {
-		if int(m.Home[slot]) == at || int(m.Replica[slot]) == at {
+		if int(m.Home[slot]) == at || int(m.Replica[slot]) == at || int(m.Standby(slot)) == at {
 			count++
 		}
 	}

@@ -304,15 +304,26 @@ func TestARingAsToolsShowIt(t *testing.T) {
 	require.Len(t, covered, yr.Slots)
 }
 
-func TestAHomeThatMayBeDeadKeepsItsReplicas(t *testing.T) {
+func TestAHomeMayDieWhileANewReplicaIsFilled(t *testing.T) {
 	h := &history{t: t}
 	h.join("a", "b", "c")
 	h.settle()
 	born := h.m.Born
 	h.join("d")
-	h.Unconfirmed = map[yr.Node]bool{"a": true}
 	h.step()
 	h.die("a")
 	h.settle()
 	require.True(t, born == h.m.Born, "a slot began from nothing")
+}
+
+func TestNodesOfTheFirstVersionGetNoStandby(t *testing.T) {
+	h := &history{t: t}
+	h.NoStandby = true
+	h.join("a", "b", "c")
+	h.settle()
+	h.join("d")
+	require.True(t, h.step())
+	for slot := range yr.Slots {
+		require.Nil(t, h.m.At(h.m.Standby(slot)))
+	}
 }

@@ -100,6 +100,16 @@ func (t *Table) Members() []yr.SlotNode {
 	return members
 }
 
+// HasVersion reports whether a member runs a minor version, such as "0.1".
+func (t *Table) HasVersion(minor string) bool {
+	for _, n := range t.nodes {
+		if n.State == cluster.NodeAlive && strings.HasPrefix(strings.TrimPrefix(n.Version, "v"), minor+".") {
+			return true
+		}
+	}
+	return false
+}
+
 // Addresses are where up to limit living nodes are reached, others each time.
 func (t *Table) Addresses(limit int) []string {
 	some := make([]string, 0, limit+1)

@@ -59,7 +59,16 @@ type SlotMap struct {
 	// who lived had all of it. A copy of the slot that began in another version is
 	// worthless, however complete it is.
 	Born [Slots]uint64
+
+	standby [Slots]uint16 // index in Nodes plus one
 }
+
+// Standby returns the index of the previous replica of a slot, or NoNode. While a new replica is being filled,
+// the previous one still gets every write, and becomes the home if the home dies.
+func (m *SlotMap) Standby(slot int) uint16 { return m.standby[slot] - 1 }
+
+// SetStandby is for those who make or decode a map.
+func (m *SlotMap) SetStandby(slot int, node uint16) { m.standby[slot] = node + 1 }
 
 // SlotSync says what the replica of a slot has.
 type SlotSync uint8

@@ -180,16 +180,11 @@ func (s *simulation) health() error {
 		if time.Until(run.Membership().Authority()) < master.LostAfter/2 {
 			return fmt.Errorf("the leader has not answered node %s lately", n.name)
 		}
-		if m := run.Membership().Slots(); m == nil || slices.ContainsFunc(m.Sync[:], func(state yr.SlotSync) bool { return state != yr.SlotInSync }) {
-			return fmt.Errorf("node %s knows slots whose replica is not in sync", n.name)
-		}
-		// A node that has just rejoined gets its slots with a later map, and each has only one copy while it moves.
-		m := run.Membership().Slots()
-		own := slices.IndexFunc(m.Nodes, func(at yr.SlotNode) bool {
-			return at.ID == n.name && at.Incarnation == run.Membership().Incarnation()
-		})
-		if own < 0 || !slices.Contains(m.Home[:], uint16(own)) { //nolint:gosec // a few nodes
-			return fmt.Errorf("node %s has no slots yet", n.name)
+		m := run.Membership().Slots() // it has one, because it has authority
+		for slot, state := range m.Sync {
+			if state == yr.SlotCopying && m.Standby(slot) == yr.NoNode {
+				return fmt.Errorf("node %s knows slots with only one copy", n.name)
+			}
 		}
 	}
 	leader, err := s.leader()

@@ -49,6 +49,10 @@ func Slots(m *yr.SlotMap, base uint64) *masterpb.SlotsResponse {
 		p.Home, p.Second = append(p.Home, placeOf(m.Home[slot])), append(p.Second, placeOf(m.Replica[slot]))
 		p.Sync = append(p.Sync, uint32(m.Sync[slot]))
 		p.Since, p.Born = append(p.Since, m.Version-since), append(p.Born, since-m.Born[slot])
+		p.Standby = append(p.Standby, placeOf(m.Standby(slot)))
+	}
+	if !slices.ContainsFunc(p.GetStandby(), func(place uint32) bool { return place != 0 }) {
+		p.Standby = nil
 	}
 	return p
 }
@@ -111,7 +115,11 @@ func slotLines(m *yr.SlotMap, p *masterpb.SlotsResponse) error {
 	if p.GetBase() == 0 {
 		count = yr.Slots
 	}
-	for _, column := range []int{len(p.GetHome()), len(p.GetSecond()), len(p.GetSync()), len(p.GetSince()), len(p.GetBorn())} {
+	standby := p.GetStandby()
+	if len(standby) == 0 {
+		standby = make([]uint32, count)
+	}
+	for _, column := range []int{len(standby), len(p.GetHome()), len(p.GetSecond()), len(p.GetSync()), len(p.GetSince()), len(p.GetBorn())} {
 		if column != count {
 			return malformed("a column of a slot map has %d entries, not %d", column, count)
 		}
@@ -122,12 +130,13 @@ func slotLines(m *yr.SlotMap, p *masterpb.SlotsResponse) error {
 			slot += uint64(p.GetSlots()[i])
 		}
 		home, replica, since := p.GetHome()[i], p.GetSecond()[i], p.GetVersion()-p.GetSince()[i]
-		if slot >= yr.Slots || home > uint32(len(m.Nodes)) || replica > uint32(len(m.Nodes)) || p.GetSync()[i] > uint32(yr.SlotHandingOver) { //nolint:gosec // at most maxPlaces
+		if slot >= yr.Slots || max(home, replica, standby[i]) > uint32(len(m.Nodes)) || p.GetSync()[i] > uint32(yr.SlotHandingOver) { //nolint:gosec // at most maxPlaces
 			return malformed("slot %d of a slot map cannot be right", slot)
 		}
 		m.Home[slot], m.Replica[slot] = uint16(home-1), uint16(replica-1) //nolint:gosec // 0 becomes NoNode
 		m.Sync[slot] = yr.SlotSync(p.GetSync()[i])                        //nolint:gosec // checked above
 		m.Since[slot], m.Born[slot] = since, since-p.GetBorn()[i]
+		m.SetStandby(int(slot), uint16(standby[i]-1)) //nolint:gosec // checked above
 		slot++
 	}
 	return nil
