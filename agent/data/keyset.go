@@ -47,7 +47,9 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 		}
 		return err
 	}
-	set := &keys.Set{
+	request := &setRequest[W]{session: s, corr: corr}
+	set := &request.first
+	*set = keys.Set{
 		Tenant: tenant, Session: s.id, Mode: h.Mode, Existence: h.Existence, Consistency: h.Consistency,
 		Disk: h.Flags&wire.SetDisk != 0, Seal: h.Flags&wire.SetSeals != 0, TTL: time.Duration(h.TTL) * time.Second,
 		Deadline: d.now.Add(time.Duration(h.Timeout) * time.Millisecond), Writes: writes,
@@ -55,17 +57,10 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	if large && h.Mode == yr.WriteThrough && d.opt.Second != nil && slices.ContainsFunc(writes, needsStaging) {
 		s.stageSet(corr, set)
 	} else {
-		done, held := false, d.holdUnsaved(set)
-		k.Set(set, func(failed []keys.Outcome, err error) {
-			done = true
-			d.releaseAll(held)
-			if len(failed) > 0 && s.retryWhenFull(corr, set, failed) {
-				return
-			}
-			s.keyDone(corr, failed, err)
-		})
-		if !done { // a retry needs the request after its frame is gone
-			set = cloneSet(set)
+		request.set, request.held = set, d.holdUnsaved(set)
+		k.Set(set, request.respond)
+		if !request.done { // a retry needs the request after its frame is gone
+			request.set = cloneSet(set)
 		}
 	}
 	if large && !d.opt.Router.Spills() { // keyBinding took the router's lock
@@ -77,6 +72,24 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	clear(writes)
 	k.writes = writes
 	return nil
+}
+
+// setRequest is the state of a write until its response, in one allocation.
+type setRequest[W any] struct {
+	session *Session[W]
+	corr    uint64
+	first   keys.Set  // refers to the frame
+	set     *keys.Set // first, or a copy that outlives the frame
+	held    []func()
+	done    bool
+}
+
+func (r *setRequest[W]) respond(failed []keys.Outcome, err error) {
+	r.done = true
+	r.session.d.releaseAll(r.held)
+	if len(failed) == 0 || !r.session.retryWhenFull(r.corr, r.set, failed) {
+		r.session.keyDone(r.corr, failed, err)
+	}
 }
 
 // retryWhenFull retries the writes that failed for lack of memory, and responds later. It returns false if there is nothing to retry.

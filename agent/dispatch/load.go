@@ -28,6 +28,7 @@ type Load[C any] struct {
 
 	first   uint64 // number of tasks[0]
 	tasks   []task[C]
+	array   []task[C]     // of which tasks is a part
 	n       int           // the number of outstanding tasks
 	backlog time.Duration // their estimated total duration
 	since   time.Time     // the estimated start of the oldest task
@@ -58,6 +59,14 @@ func (l *Load[C]) Send(call C, estimate time.Duration, now time.Time) uint64 {
 	}
 	if len(l.tasks) == 0 {
 		l.first = l.Last
+	}
+	if n := len(l.tasks); n == cap(l.tasks) { // reuse the room that completed tasks have left at the front
+		if 2*n >= len(l.array) {
+			l.array = make([]task[C], 2*n+8)
+		}
+		moved := append(l.array[:0], l.tasks...)
+		clear(l.tasks)
+		l.tasks = moved
 	}
 	l.tasks = append(l.tasks, task[C]{call: call, estimate: estimate})
 	l.n++

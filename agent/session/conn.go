@@ -207,7 +207,9 @@ func (c *Conn) Queue(add func(dst []byte) []byte) (queued int) {
 	if !c.closed {
 		// append grows a large slice by a quarter: an answer of some MB would be copied a dozen times.
 		if n := len(c.out); n >= WriteAt && cap(c.out)-n < readBuffer+wire.HeaderLen {
-			c.out = slices.Grow(c.out, n)
+			small := c.out
+			c.out = grow(small)
+			c.give(small)
 		}
 		c.out = add(c.out)
 	}
@@ -313,9 +315,26 @@ func (c *Conn) take() []byte {
 }
 
 func (c *Conn) give(batch []byte) {
-	if cap(batch) <= keepBuffer && c.spare == nil {
+	switch {
+	case cap(batch) > HighWater:
+	case cap(batch) > keepBuffer:
+		large := batch[:0]
+		largeBuffers.Put(&large)
+	case c.spare == nil:
 		c.spare = batch[:0]
 	}
+}
+
+// largeBuffers has the write buffers that are too large for a connection to keep. A driver that reads its results
+// only after many calls needs one for each batch.
+var largeBuffers sync.Pool
+
+// grow returns a buffer with the same content and room for as much again.
+func grow(b []byte) []byte {
+	if large, ok := largeBuffers.Get().(*[]byte); ok && cap(*large) >= 2*len(b) {
+		return append(*large, b...)
+	}
+	return slices.Grow(b, len(b))
 }
 
 // tryWrite writes without waiting and says how much the socket took.

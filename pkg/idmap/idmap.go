@@ -19,7 +19,7 @@ type Map[V any] struct {
 	len     int
 	emptied yr.ID // the most recently emptied page, which is kept because the next ID probably needs it
 
-	last    *page[V] // the page of the last lookup, which saves most lookups the hash
+	last    *page[V] // always pages[lastKey], even if that is nil. It saves most lookups the hash
 	lastKey yr.ID
 }
 
@@ -43,7 +43,7 @@ func locate(id yr.ID) (key yr.ID, at byte) {
 }
 
 func (m *Map[V]) find(key yr.ID) *page[V] {
-	if m.last == nil || m.lastKey != key {
+	if m.lastKey != key {
 		m.last, m.lastKey = m.pages[key], key
 	}
 	return m.last
@@ -70,7 +70,7 @@ func (m *Map[V]) Set(id yr.ID, v *V) {
 			m.pages = make(map[yr.ID]*page[V])
 		}
 		p = new(page[V])
-		m.pages[key] = p
+		m.pages[key], m.last = p, p
 	}
 	if p.values[at] == nil {
 		p.len++

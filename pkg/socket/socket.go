@@ -80,8 +80,7 @@ func (s *Socket) readable() bool {
 }
 
 func (s *Socket) receive(b []byte, flags uintptr) (n int, err error) {
-	var errno syscall.Errno
-	err = s.raw.Control(func(fd uintptr) { n, errno = transfer(unix.SYS_RECVFROM, fd, b, flags) })
+	n, errno, err := transfer(s.raw, unix.SYS_RECVFROM, b, flags)
 	switch {
 	case err != nil || n > 0 || errno == unix.EAGAIN:
 		return n, err
@@ -119,13 +118,34 @@ func (s *Socket) watch(op uintptr, events uint32) {
 	}
 }
 
-// transfer receives or sends without blocking. It uses a raw system call, because an ordinary call wakes the runtime's monitor thread.
-func transfer(call, fd uintptr, b []byte, flags uintptr) (int, syscall.Errno) {
-	n, _, errno := unix.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), flags|unix.MSG_DONTWAIT, 0, 0)
-	if errno != 0 {
-		return 0, errno
+// systemCall has the arguments and results of a transfer. It is pooled, because a closure for RawConn.Control would be
+// allocated on every poll, together with the variables that it sets.
+type systemCall struct {
+	number, flags, n uintptr
+	b                []byte
+	errno            syscall.Errno
+	run              func(fd uintptr)
+}
+
+var systemCalls = sync.Pool{New: func() any {
+	c := &systemCall{}
+	c.run = func(fd uintptr) {
+		c.n, _, c.errno = unix.RawSyscall6(c.number, fd, uintptr(unsafe.Pointer(unsafe.SliceData(c.b))), uintptr(len(c.b)), c.flags, 0, 0)
 	}
-	return int(n), 0
+	return c
+}}
+
+// transfer receives or sends without blocking. It uses a raw system call, because an ordinary call wakes the runtime's monitor thread.
+func transfer(conn syscall.RawConn, number uintptr, b []byte, flags uintptr) (n int, errno syscall.Errno, closed error) {
+	c := systemCalls.Get().(*systemCall)
+	defer systemCalls.Put(c)
+	c.number, c.b, c.flags, c.errno = number, b, flags|unix.MSG_DONTWAIT, 0
+	closed = conn.Control(c.run)
+	c.b = nil
+	if closed != nil || c.errno != 0 {
+		return 0, c.errno, closed
+	}
+	return int(c.n), 0, nil
 }
 
 // Write blocks until all data is written. It waits on a temporary duplicate descriptor that the poller watches.
@@ -158,13 +178,11 @@ func (s *Socket) TryWrite(b []byte) (int, error) { return TryWrite(s.raw, b) }
 // hot: once per write.
 func TryWrite(conn syscall.RawConn, b []byte) (n int, err error) {
 	var errno syscall.Errno
-	err = conn.Control(func(fd uintptr) {
-		for n < len(b) && errno == 0 {
-			var k int
-			k, errno = transfer(unix.SYS_SENDTO, fd, b[n:], unix.MSG_NOSIGNAL)
-			n += k
-		}
-	})
+	for n < len(b) && errno == 0 && err == nil {
+		var k int
+		k, errno, err = transfer(conn, unix.SYS_SENDTO, b[n:], unix.MSG_NOSIGNAL)
+		n += k
+	}
 	if errno != 0 && errno != unix.EAGAIN {
 		err = errno
 	}
