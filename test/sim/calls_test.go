@@ -4,7 +4,10 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"testing"
+	"time"
 
 	sdk "yr/sdk/go/yr"
 )
@@ -26,8 +29,10 @@ func (l callLoad) operate(ctx context.Context, number int) error {
 		}
 		defer instance.Terminate(ctx)
 		var counts []*sdk.Ref
-		for range 3 {
-			counts = append(counts, instance.Call(ctx, "increment"))
+		for i := range 8 {
+			counts = append(counts, instance.Call(ctx, "increment", number, i+1))
+			// A fault can come between two calls.
+			time.Sleep(l.random.between(0, pick(l.random, []time.Duration{0, 0, 5 * time.Millisecond, 150 * time.Millisecond})))
 		}
 		for i, count := range counts {
 			if failure := l.expect(ctx, count, i+1); err == nil {
@@ -68,9 +73,32 @@ type counter struct {
 	count int
 }
 
-func (c *counter) call(string, arguments) any {
+func (c *counter) call(_ string, args arguments) any {
 	c.count++
-	c.node.cluster.tracef("call %d of the counter runs in %s on %s", c.count, c.spec.Worker, c.node.name)
+	c.node.cluster.ledger.once(c.worker, "increment %d of counter %d", argument[int](args, 1), argument[int](args, 0))
 	c.work()
 	return c.count
+}
+
+// If the worker resumes before the program, the instance gets the calls in the order in which the program resends them.
+func TestCallsKeepTheirOrderThroughCrashesOfTheDaemon(t *testing.T) {
+	scenario(t, 1, 1, func(t *testing.T, l *load) {
+		check(l.founder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+			instance, err := c.Class("work", "Counter").Create(ctx)
+			const rounds, each = 5, 20
+			for round := 0; round < rounds && err == nil; round++ {
+				var counts []*sdk.Ref
+				for i := range each {
+					counts = append(counts, instance.Call(ctx, "increment", round, i))
+				}
+				err = counts[0].Wait(ctx)
+				l.founder.crashDaemon()
+				for i, count := range counts {
+					err = errors.Join(err, callLoad{l.simulation}.expect(ctx, count, round*each+i+1))
+				}
+				l.awaitHealthy()
+			}
+			return err
+		}))
+	})
 }

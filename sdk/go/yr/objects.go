@@ -1,6 +1,7 @@
 package yr
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -323,10 +324,13 @@ func (os *objects) joined(resumed bool) {
 
 // sayAgain says values before the calls that need them; mu is held.
 func (os *objects) sayAgain(dst []byte) []byte {
-	var wanted []core.ID
+	var wanted, calls []core.ID
 	for id, o := range os.held {
 		switch {
-		case o.call != nil || o.refs == 0:
+		case o.call != nil:
+			calls = append(calls, id)
+			continue
+		case o.refs == 0:
 			continue
 		case isClosed(o.ready):
 			dst = wire.AppendObject(dst, wire.PutType, wire.Announce, id, &o.value)
@@ -339,10 +343,9 @@ func (os *objects) sayAgain(dst []byte) []byte {
 	if len(wanted) > 0 {
 		dst = wire.AppendIDs(dst, wire.Get, 0, wanted)
 	}
-	for id, o := range os.held {
-		if o.call == nil {
-			continue
-		}
+	slices.SortFunc(calls, func(a, b core.ID) int { return bytes.Compare(a[:], b[:]) }) // the order in which they were made
+	for _, id := range calls {
+		o := os.held[id]
 		if o.items != nil {
 			dst = wire.AppendTaken(dst, id, o.items.received)
 		}
