@@ -69,7 +69,7 @@ func (l *load) inject(seed uint64, count int) {
 		running.Wait()
 		l.awaitHealthy()
 		l.losses.end()
-		for _, n := range taken {
+		for _, n := range append(l.all(), taken...) {
 			n.losses.end()
 		}
 		time.Sleep(r.between(0, time.Second))
@@ -161,6 +161,7 @@ func partition(outgoing, incoming bool) func(*load, *node, *random) func() {
 func cutLink(l *load, n *node, r *random) func() {
 	other := pick(r, l.others(n))
 	l.printf("  to %s", other.name)
+	other.losses.allow(largeValues) // it is declared dead if n is the leader
 	return l.net.drop([][2]*machine{{n.machine, other.machine}, {other.machine, n.machine}})
 }
 
