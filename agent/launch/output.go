@@ -7,9 +7,9 @@ import (
 	"yr/agent/launch/language"
 )
 
-// What a worker wrote last, for the error that its death gives its callers.
+// The end of a worker's output, which the error of its exit quotes.
 
-// So much is quoted of each stream: room for a short stack trace and what came before it.
+// The limits for each stream, which are enough for a short stack trace and what came before it.
 const (
 	quotedLines = 30
 	quotedBytes = 4096

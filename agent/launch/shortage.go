@@ -12,12 +12,12 @@ import (
 	"yr/pkg/yr"
 )
 
-// What workers use of the node's real memory, and the end of one when that runs short.
+// Measures the workers' memory, and kills a worker when the node is low on memory.
 
 const (
-	blameless = 250 * time.Millisecond // between two searches on a node that is short while no worker is over
-	giveBack  = 2 * time.Second        // how long the memory of an ended worker is waited for
-	warnEvery = time.Minute            // between two warnings of a shortage that no worker is to blame for
+	rescanInterval = 250 * time.Millisecond // while memory is low and no worker exceeds its reservation
+	reclaimTimeout = 2 * time.Second        // the longest wait for a killed worker to free its memory
+	warnInterval   = time.Minute            // between two warnings of a shortage that no worker has caused
 )
 
 // MemoryUsed measures the workers that run, in MB. It takes about a millisecond for each.
@@ -37,7 +37,7 @@ func (l *Launcher) families() (map[int]*worker, map[int]memory.Family) {
 	return workers, memory.Families(slices.Collect(maps.Keys(workers)))
 }
 
-// watchMemory looks at the node as long as it has workers, and at them only when it is short.
+// watchMemory polls the node's memory while there are workers, and measures the workers only when it is low.
 func (l *Launcher) watchMemory() {
 	var pace memory.Pace
 	for {
@@ -49,7 +49,7 @@ func (l *Launcher) watchMemory() {
 		if none {
 			first = l.entered
 		} else {
-			again = time.After(l.relieve(&pace))
+			again = time.After(l.checkMemory(&pace))
 		}
 		select {
 		case <-l.ctx.Done():
@@ -60,7 +60,7 @@ func (l *Launcher) watchMemory() {
 	}
 }
 
-// admit makes a worker one of those that run. l.mu is held.
+// admit registers a running worker. l.mu is held.
 func (l *Launcher) admit(w *worker) {
 	l.byPID[w.pid] = w
 	select {
@@ -69,8 +69,8 @@ func (l *Launcher) admit(w *worker) {
 	}
 }
 
-// relieve ends a worker if it must, and returns when to look again.
-func (l *Launcher) relieve(pace *memory.Pace) time.Duration {
+// checkMemory kills a worker if necessary, and returns the time until the next check.
+func (l *Launcher) checkMemory(pace *memory.Pace) time.Duration {
 	if node := l.opt.Memory(); !node.Short() {
 		return pace.Next(node)
 	}
@@ -83,22 +83,22 @@ func (l *Launcher) relieve(pace *memory.Pace) time.Duration {
 			suspects = append(suspects, s)
 		}
 	}
-	node := l.opt.Memory() // measuring took its time
+	node := l.opt.Memory() // it may have changed during the measurement
 	chosen, ok := memory.Choose(node, suspects)
 	if !ok {
-		if node.Short() && time.Since(l.warnedOfShortage) >= warnEvery {
+		if node.Short() && time.Since(l.warnedOfShortage) >= warnInterval {
 			l.warnedOfShortage = time.Now()
 			l.opt.Log.Warn().Uint64("free_mb", node.Free/memory.MB).Uint64("total_mb", node.Total/memory.MB).
 				Msg("memory is short although no worker exceeds its reservation, so the kernel may kill a process; shared memory counts too, so lower values.memory_num")
 		}
-		return blameless
+		return rescanInterval
 	}
-	l.endForMemory(workers[chosen.PID], families[chosen.PID], memory.Why(node, chosen))
+	l.killForMemory(workers[chosen.PID], families[chosen.PID], memory.Why(node, chosen))
 	return 0
 }
 
-// endForMemory returns when the memory is back, so that no second worker ends for the same shortage.
-func (l *Launcher) endForMemory(w *worker, family memory.Family, why string) {
+// killForMemory returns when the memory is back, so that no second worker ends for the same shortage.
+func (l *Launcher) killForMemory(w *worker, family memory.Family, why string) {
 	l.mu.Lock()
 	runs := l.byPID[w.pid] == w
 	if runs {
@@ -113,7 +113,7 @@ func (l *Launcher) endForMemory(w *worker, family memory.Family, why string) {
 		return
 	}
 	l.opt.Log.Warn().Stringer("worker", w.spec.Worker).Str("why", why).Msg("a worker was ended")
-	for end := time.Now().Add(giveBack); l.opt.Memory().Short() && !family.Gone() && time.Now().Before(end); {
+	for end := time.Now().Add(reclaimTimeout); l.opt.Memory().Short() && !family.Gone() && time.Now().Before(end); {
 		time.Sleep(5 * time.Millisecond)
 	}
 }

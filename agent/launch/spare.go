@@ -21,9 +21,9 @@ import (
 
 const (
 	sparesOfAKind = 2
-	maxSpares     = 4 // the oldest makes room
+	maxSpares     = 4 // the oldest spare is evicted
 	idleSpare     = 2 * time.Minute
-	refillDelay   = 20 * time.Millisecond // the worker that took one has the cores first
+	refillDelay   = 20 * time.Millisecond // lets the new worker start first
 )
 
 // spareKind is what interchangeable spares have in common.
@@ -34,18 +34,18 @@ type spareKind struct {
 
 func (k *spareKind) key() string { return fmt.Sprintf("%q %q %q", k.Command, k.Env, k.dir) }
 
-// A spare waits for its order. It belongs to whoever takes it out of Launcher.spares.
+// A spare waits for its order. The goroutine that removes it from Launcher.spares owns it.
 type spare struct {
 	key    string
 	cmd    *exec.Cmd
 	orders *os.File      // its standard input
-	log    string        // name of its output without .out and .err, until that is a worker's
+	log    string        // path of its logs without .out and .err, until it becomes a worker
 	taken  chan struct{} // closed when it leaves the list
 }
 
-// startAhead makes a spare the worker w, or a new process if there is none, and then replaces it.
-func (l *Launcher) startAhead(speaks language.Ahead, w *worker) {
-	program, err := speaks.Program(l.ctx, &w.spec, &w.order)
+// startAhead starts w from a spare, or from a new process, and then refills the spares.
+func (l *Launcher) startAhead(lang language.Ahead, w *worker) {
+	program, err := lang.Program(l.ctx, &w.spec, &w.order)
 	kind := &spareKind{program, workingDir(&w.order)}
 	var s *spare
 	refill := sparesOfAKind
@@ -74,18 +74,18 @@ func (l *Launcher) startAhead(speaks language.Ahead, w *worker) {
 	}
 }
 
-// assignSpare gives the order to the oldest spare of a kind that still lives; nil: there is none.
+// assignSpare gives the order to the oldest live spare of a kind. It returns nil if there is none.
 func (l *Launcher) assignSpare(key string, o *language.Order) *spare {
 	for {
 		s := l.takeSpare(func(s *spare) bool { return s.key == key })
-		if s == nil || s.inPlace() && s.assign(o, l.opt.StartTimeout) == nil {
+		if s == nil || s.isUsable() && s.assign(o, l.opt.StartTimeout) == nil {
 			return s
 		}
-		l.endSpare(s)
+		l.stopSpare(s)
 	}
 }
 
-// takeSpare removes the oldest that fits; fits is called with l.mu held.
+// takeSpare removes the oldest matching spare; fits is called with l.mu held.
 func (l *Launcher) takeSpare(fits func(*spare) bool) *spare {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,7 +99,7 @@ func (l *Launcher) takeSpare(fits func(*spare) bool) *spare {
 	return s
 }
 
-// keepSpare starts one unless there are enough, and ends it if nobody takes it.
+// keepSpare starts a spare unless there are enough, and stops it if it stays unused.
 func (l *Launcher) keepSpare(kind *spareKind) {
 	if !retry.Sleep(l.ctx, refillDelay) {
 		return
@@ -108,13 +108,13 @@ func (l *Launcher) keepSpare(kind *spareKind) {
 	if s == nil {
 		return
 	}
-	l.endSpare(l.takeSpare(func(*spare) bool { return len(l.spares) > maxSpares }))
+	l.stopSpare(l.takeSpare(func(*spare) bool { return len(l.spares) > maxSpares }))
 	select {
 	case <-s.taken:
 	case <-time.After(idleSpare):
 	case <-l.ctx.Done():
 	}
-	l.endSpare(l.takeSpare(func(other *spare) bool { return other == s }))
+	l.stopSpare(l.takeSpare(func(other *spare) bool { return other == s }))
 }
 
 func (l *Launcher) addSpare(kind *spareKind) *spare {
@@ -133,7 +133,7 @@ func (l *Launcher) addSpare(kind *spareKind) *spare {
 	}
 	s, err := l.newSpare(kind)
 	if err != nil {
-		return nil // the next worker meets the same error, and has callers to tell
+		return nil // the next worker reports the same error to its callers
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,8 +167,8 @@ func (l *Launcher) newSpare(kind *spareKind) (*spare, error) {
 	return s, nil
 }
 
-// endSpare kills and reaps one that was taken; nil is ignored.
-func (l *Launcher) endSpare(s *spare) {
+// stopSpare kills and reaps a spare that has left the list; nil is ignored.
+func (l *Launcher) stopSpare(s *spare) {
 	if s == nil {
 		return
 	}
@@ -180,14 +180,14 @@ func (l *Launcher) endSpare(s *spare) {
 	delete(l.pids, s.cmd.Process.Pid)
 }
 
-// inPlace reports whether it lives, in a directory that was not removed and made anew meanwhile.
-func (s *spare) inPlace() bool {
+// isUsable reports whether the spare is alive and its working directory has not been replaced.
+func (s *spare) isUsable() bool {
 	has, _ := os.Stat(filepath.Join("/proc", strconv.Itoa(s.cmd.Process.Pid), "cwd"))
 	wants, _ := os.Stat(s.cmd.Dir)
 	return os.SameFile(has, wants)
 }
 
-// assign makes it a worker. Its output is renamed, so the worker's log has what it said while it started.
+// assign turns the spare into a worker. Its logs are renamed, so the worker's logs include the startup output.
 func (s *spare) assign(o *language.Order, limit time.Duration) error {
 	defer s.orders.Close()
 	_ = os.Rename(s.log+".out", o.Out)

@@ -85,7 +85,7 @@ func TestASpareThatIsOfNoUseIsPassedOver(t *testing.T) {
 
 	dead := f.awaitSpares("a")
 	killGroup(dead.cmd.Process.Pid)
-	require.Eventually(t, func() bool { return !dead.inPlace() }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return !dead.isUsable() }, patience, time.Millisecond)
 	f.runWaiter("a", dir)
 
 	homeless := f.awaitSpares("a").cmd.Process.Pid

@@ -48,7 +48,9 @@ def test_cpp_and_java_in_an_image(registry: Registry, code: Path, tmp_path: Path
         direct.open(f"http://{HOST}:8888/serverless/v1/functions", json.dumps(body).encode(), 60).close()
         return f"sn:cn:yrk:default:function:{body['name']}:$latest"
 
-    options = yr.InvokeOptions(image=registry.push("native", java_layer(tmp_path / "jre", SDK / "lib" / "libyr-core.so")))
+    options = yr.InvokeOptions(
+        image=registry.push("native", java_layer(tmp_path / "jre", SDK / "lib" / "libyr-core.so"))
+    )
     for function in yr.cpp_function("image", register("cpp11")), yr.java_function("Where", "image", register("java17")):
         assert yr.get(function.options(options).invoke(), 60) == "native"
 

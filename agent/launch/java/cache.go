@@ -18,13 +18,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// What is made once for a JVM and the worker's jars, so that each worker starts quickly.
+// Files that are built once for a JVM and the worker's jars, so that workers start quickly.
 
 const (
 	libraryName = "libyr-jni.so"
 	archiveName = "classes.jsa"
 
-	archiveDelay   = 200 * time.Millisecond // the first worker has the cores first
+	archiveDelay   = 200 * time.Millisecond // lets the first worker start first
 	archiveTimeout = 2 * time.Minute
 )
 
@@ -118,8 +118,8 @@ func (c *cache) sharing() []string {
 	return []string{"-XX:SharedArchiveFile=" + path, "-Xlog:cds*=off"}
 }
 
-// archive has the JVM write the classes that workers load. One before Java 13 writes none, and
-// then as after any failure workers merely start more slowly.
+// archive has the JVM write the classes that workers load. A JVM before Java 13 writes none.
+// Without an archive, workers only start more slowly.
 func (c *cache) archive(ctx context.Context, host language.Host) {
 	if !retry.Sleep(ctx, archiveDelay) {
 		return

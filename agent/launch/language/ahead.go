@@ -10,12 +10,12 @@ import "context"
 type Ahead interface {
 	Language
 
-	// Program says what the worker of spec is before it has read that, and may add to o.Env. It
+	// Program returns the program that the worker of spec runs, and may add to o.Env. It
 	// may take seconds. ctx lasts as long as the launcher.
 	Program(ctx context.Context, spec *Spec, o *Order) (Program, error)
 }
 
-// Program is what a spare is made from. Spares of equal ones, in one directory, are interchangeable.
+// Program is what a spare is made from. Spares with equal programs and directories are interchangeable.
 type Program struct {
 	Command []string
 	Env     map[string]string // variables that would come too late on standard input

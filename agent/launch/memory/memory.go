@@ -1,4 +1,4 @@
-// Package memory measures what workers use, and chooses the one that ends when their node runs short.
+// Package memory measures what workers use, and chooses the worker to kill when the node is low on memory.
 package memory
 
 import (
@@ -10,30 +10,30 @@ import (
 const MB = 1 << 20
 
 const (
-	// fillRate is how fast programs are taken to fill memory at most, in bytes a second.
+	// fillRate is the assumed maximum rate of allocation, in bytes a second.
 	fillRate = 4 << 30
-	// The bounds of the time between two looks at a node.
+	// The bounds of the time between two checks.
 	soonest, latest = 10 * time.Millisecond, 2 * time.Second
-	// A node whose free memory has not fallen for calmAfter is left alone for calmPause at least, however full it is.
+	// A node whose free memory has not fallen for calmAfter is checked at most once per calmPause, however full it is.
 	calmAfter, calmPause = 2 * time.Second, 100 * time.Millisecond
 )
 
-// Node is the memory of the machine or of a cgroup, whichever is nearest to being short. In bytes.
+// Node is the memory of the machine or of a cgroup, whichever is closest to its floor. In bytes.
 type Node struct {
 	Free, Total uint64
-	Floor       uint64 // with less free than this it is short
+	Floor       uint64 // memory is low if Free is below this
 }
 
 // Short reports whether the kernel is about to end a process.
 func (n Node) Short() bool { return n.Free < n.Floor }
 
-// Pace says when to look at a node again. The zero value is ready.
+// Pace computes the interval between checks. The zero value is ready.
 type Pace struct {
 	free uint64        // the most since it last fell
 	calm time.Duration // since then
 }
 
-// Next takes a look, and returns the time in which the node cannot become short.
+// Next records a sample, and returns the time within which memory cannot become low.
 func (p *Pace) Next(n Node) time.Duration {
 	if n.Free+MB < p.free {
 		p.free, p.calm = n.Free, 0
@@ -47,13 +47,13 @@ func (p *Pace) Next(n Node) time.Duration {
 	return pause
 }
 
-// Worker is what one uses and what was reserved for it, in bytes.
+// Worker is a worker's memory use and reservation, in bytes.
 type Worker struct {
 	PID            int
 	Used, Reserved uint64 // Reserved is 0 if that is not known
 }
 
-// Over is by how much it exceeds its reservation.
+// Over returns the bytes by which the worker exceeds its reservation.
 func (w Worker) Over() uint64 {
 	if w.Reserved == 0 || w.Used < w.Reserved {
 		return 0
@@ -61,7 +61,7 @@ func (w Worker) Over() uint64 {
 	return w.Used - w.Reserved
 }
 
-// Choose returns the worker that is to end: on a node that is short, the one furthest over its reservation.
+// Choose returns the worker to kill if memory is low: the worker furthest over its reservation.
 func Choose(n Node, workers []Worker) (chosen Worker, ok bool) {
 	if !n.Short() {
 		return chosen, false
@@ -74,7 +74,7 @@ func Choose(n Node, workers []Worker) (chosen Worker, ok bool) {
 	return chosen, ok
 }
 
-// Why is what the callers of the chosen worker are told.
+// Why returns the error message for the callers of the chosen worker.
 func Why(n Node, w Worker) string {
 	return fmt.Sprintf("out of memory: its node had %d of %d MB left, and it used %d MB with %d MB reserved; reserve more memory for it, or use less",
 		n.Free/MB, n.Total/MB, w.Used/MB, w.Reserved/MB)

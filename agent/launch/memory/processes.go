@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// What the kernel says of processes; see proc(5).
+// Reads the memory use of processes; see proc(5).
 
-// Process is a worker, or one that it has started.
+// Process is a worker, or one of its descendants.
 type Process struct {
 	PID      int
 	Resident uint64 // bytes, shared ones too: cheap to know, and never less than what it uses
@@ -18,10 +18,10 @@ type Process struct {
 	parent, session int
 }
 
-// Family is a worker and all that it has started.
+// Family is a worker and its descendants.
 type Family []Process
 
-// Families finds those of workers, by their pids. A worker leads a session, so its orphans are found too.
+// Families returns the families of workers, by the workers' pids. A worker leads a session, so its orphans are found too.
 func Families(workers []int) map[int]Family {
 	families := make(map[int]Family, len(workers))
 	for _, pid := range workers {
@@ -37,7 +37,7 @@ func Families(workers []int) map[int]Family {
 		}
 	}
 	for _, p := range all {
-		// Processes were not read at one moment, so parents may form a circle.
+		// Processes were not read at one moment, so parents may form a cycle.
 		for above, steps := p, 0; above.PID != 0 && steps < len(all); above, steps = all[above.parent], steps+1 {
 			if family, ok := families[above.session]; ok {
 				families[above.session] = append(family, p)
@@ -77,7 +77,7 @@ func (f Family) Used() (sum uint64) {
 		rollup := file(p.PID, "smaps_rollup")
 		share, ok := field(rollup, "Pss_Anon")
 		switch private, _ := field(rollup, "Private_Dirty"); {
-		case !ok: // it forbids being looked at
+		case !ok: // the process denies access
 			share, _ = field(file(p.PID, "status"), "RssAnon")
 		case len(f) == 1: // so whatever it shares is the template's
 			share = min(share, private)
@@ -87,7 +87,7 @@ func (f Family) Used() (sum uint64) {
 	return sum
 }
 
-// Gone reports whether all have been reaped. One that is ending shows no memory long before it has given it back.
+// Gone reports whether all processes have been reaped. An exiting process shows no memory long before it has freed it.
 func (f Family) Gone() bool {
 	return !slices.ContainsFunc(f, func(p Process) bool { return len(file(p.PID, "stat")) > 0 })
 }

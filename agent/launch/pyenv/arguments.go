@@ -10,12 +10,12 @@ import (
 	"yr/pkg/yr"
 )
 
-// How the lines of Want.Pip reach pip: as arguments, or in files where its command line has no way to say them.
+// Passes the lines of Want.Pip to pip: as arguments, or in files if the command line cannot express them.
 
 var (
 	// onlyInFiles matches a requirement with options of its own, such as hashes; an option with quotes; a variable.
 	onlyInFiles = regexp.MustCompile(`^[^-].*\s(--hash|--config-settings|-C)|^-.*["']|\$\{\w+\}`)
-	hashes      = regexp.MustCompile(`\s+--hash[= ]\S+`) // which people need not read
+	hashes      = regexp.MustCompile(`\s+--hash[= ]\S+`) // left out of messages
 	including   = regexp.MustCompile(`^(-[rc]|--requirement|--constraint)($|=)`)
 )
 
