@@ -42,7 +42,7 @@ func open(t *testing.T) *stage {
 	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
 	seat := s.Master("a")
 	s.handler = New(Options{Forwarder: tasksapi.NewForwarder(seat, nil), Token: "secret"})
-	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
+	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Runner: runner, Source: "built"}))
 	s.must("PUT /projects/p", "")
 	s.must("POST /projects/p/versions", version()) // in the same second
 	s.must("POST /projects/p/versions", version(spec("plain", 100, 0), spec("single", 1, 0), spec("again", 100, 5),
@@ -79,7 +79,7 @@ func TestProjectsOfDifferentHomesAreListedAndMayBeParents(t *testing.T) {
 	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
 	seat := s.Sharded()
 	s.handler = New(Options{Forwarder: tasksapi.NewForwarder(seat, nil), Token: "secret"})
-	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
+	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Runner: runner, Source: "built"}))
 	require.NotEqual(t, controller.ShardOf("p"), controller.ShardOf("q"))
 	for _, name := range []string{"p", "q"} {
 		s.Advance(time.Second)

@@ -343,7 +343,7 @@ def restore(checkpoint_id: str, **kwargs: Any) -> Sandbox:
 
 def _container(rootfs: str | None, host_dir: str | None, workdir: str | None) -> dict[str, Any]:
     """Return the root and the mounts of a container, in the form of the sandbox API."""
-    root = json.loads(rootfs) if rootfs and rootfs.lstrip().startswith("{") else {"imageurl": rootfs}
+    root: Any = json.loads(rootfs) if rootfs and rootfs.lstrip().startswith("{") else {"imageurl": rootfs}
     mounts = root.pop("mounts", None) or []
     if root.get("user") or not all(mount.get("readonly") for mount in mounts):
         raise _missing("rootfs", "read-only mounts and no user")
