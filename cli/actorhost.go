@@ -18,13 +18,13 @@ import (
 // hostGrace is how long a program has between SIGTERM and SIGKILL.
 const hostGrace = 30 * time.Second
 
-// ActorHost is a program with one of Spawn's SDKs. Ports that are 0 are chosen.
+// ActorHost is a program that uses one of Spawn's SDKs. A port of 0 selects a free port.
 type ActorHost struct {
 	Command         []string
 	Port, ProxyPort int
 }
 
-// Run runs the program with a port of the node that is paired with its own, and returns its exit status.
+// Run pairs a port of the node with the program's port, runs the program, and returns its exit status.
 func (h ActorHost) Run(ctx context.Context, where Where) (int, error) {
 	holding, release := context.WithCancel(context.WithoutCancel(ctx)) // the program may call while it ends
 	defer release()
@@ -77,7 +77,7 @@ func (h ActorHost) openPort(ctx context.Context, where Where) (int, io.ReadClose
 	return c.SpawnPort(ctx, h.ProxyPort, h.Port)
 }
 
-// keepPort asks each daemon that follows for the same port.
+// keepPort requests the same port again after each restart of the daemon.
 func (h ActorHost) keepPort(ctx context.Context, where Where, held io.ReadCloser) {
 	for ctx.Err() == nil {
 		if held != nil {

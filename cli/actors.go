@@ -13,7 +13,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// What `yr actors` shows.
+// The output of `yr actors`.
 
 func actorSystems(ctx context.Context, c *client.Client) (systems []string, _ error) {
 	types, err := c.ActorTypes(ctx)
@@ -23,7 +23,7 @@ func actorSystems(ctx context.Context, c *client.Client) (systems []string, _ er
 	return slices.Compact(systems), err
 }
 
-// FindActor reads SYSTEM/NAME, or a NAME that leaves no doubt about its system.
+// FindActor parses SYSTEM/NAME, or a NAME whose system is unambiguous.
 func FindActor(ctx context.Context, c *client.Client, text string) (yr.Actor, error) {
 	system, name, both := strings.Cut(text, "/")
 	if system == "" || both && name == "" || slices.Contains([]string{".", ".."}, name) || strings.Trim(system, ".") == "" {
@@ -66,7 +66,7 @@ func actorTable[T any](out *Output, page yr.ActorPage[T], err error, more string
 	})
 }
 
-// ActorTypes shows what is registered, and who hosts it.
+// ActorTypes shows the registered actor types and their hosts.
 func ActorTypes(ctx context.Context, c *client.Client, out *Output) error {
 	page, err := c.ActorTypes(ctx)
 	return actorTable(out, page, err, "", func(v yr.ActorTypeView) []any {
@@ -74,7 +74,7 @@ func ActorTypes(ctx context.Context, c *client.Client, out *Output) error {
 	}, "SYSTEM", "TYPE", "KIND", "HOSTS", "ACTIONS")
 }
 
-// ListActors shows up to limit actors of each system; without systems, of all.
+// ListActors shows up to limit actors of each system. An empty list selects all systems.
 func ListActors(ctx context.Context, c *client.Client, systems []string, after string, limit int, out *Output) (err error) {
 	if len(systems) == 0 {
 		systems, err = actorSystems(ctx, c)

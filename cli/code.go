@@ -11,14 +11,14 @@ import (
 	"yr/pkg/yr"
 )
 
-// Code is what a job or a function takes along from this machine.
+// Code is the local code and the dependencies of a job or a function.
 type Code struct {
 	Source       string   // a folder or a zip, or the URI of a package; empty: none
-	Exclude      []string // patterns of what is left out, as in .gitignore
+	Exclude      []string // patterns of files to leave out, as in .gitignore
 	Pip          []string // requirements
-	Requirements []string // files with more of them
+	Requirements []string // paths of requirements files
 
-	packed func(zip []byte) // is shown what is uploaded; may be nil
+	packed func(zip []byte) // receives the uploaded zip; may be nil
 }
 
 // Upload brings the code to the cluster, and returns working_dir and pip for its workers.
@@ -64,7 +64,7 @@ func (code Code) pack() (none packages.Packed, _ error) {
 	return packages.Filter(zip, code.Exclude...)
 }
 
-// inside is the path of a file from a folder, if it lies in there.
+// inside returns the path of a file relative to a folder, if the folder contains the file.
 func inside(folder, file string) (string, bool) {
 	top, _ := filepath.Abs(folder)
 	full, _ := filepath.Abs(file)

@@ -9,8 +9,8 @@ import (
 	"yr/pkg/session"
 )
 
-// placeData returns the data directory of a node without values.data_dir, given --log-dir-prefix and --state-dir.
-// If that is outside of the prefix, it moves there what lies inside.
+// placeData returns the data directory of a node without values.data_dir, given --log-dir-prefix and --state-dir. If the directory is
+// outside the prefix, data under the prefix is moved into it.
 func placeData(prefix, stateDir string, out *Output) (string, error) {
 	chosen := prefix != ""
 	if !chosen {

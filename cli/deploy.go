@@ -17,12 +17,12 @@ import (
 	"yr/pkg/yr"
 )
 
-// DeployOptions say all that a function is: what is zero has the cluster's default, also in an update.
+// DeployOptions describe a function completely. A zero field selects the cluster's default, also in an update.
 type DeployOptions struct {
 	Image   string
 	Entry   string // FILE.py:OBJECT, MODULE:OBJECT, FILE.jar:CLASS::METHOD, or the path of a program
-	Runtime string // empty: as the entry says
-	Name    string // empty: that of the module
+	Runtime string // empty: derived from Entry
+	Name    string // empty: the module's name
 	Tenant  yr.Tenant
 	Code    Code // without a Source, the folder of the entry
 
@@ -34,7 +34,7 @@ type DeployOptions struct {
 	Hosts       []string
 }
 
-// Deploy uploads a function or a web application, registers or updates it, and says where it answers.
+// Deploy uploads a function or a web application, registers or updates it, and prints its URL.
 func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error {
 	e, u, err := opt.target()
 	if err != nil {
@@ -50,7 +50,7 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	if err != nil {
 		return err
 	}
-	if opt.Public || len(opt.Hosts) > 0 { // whoever is shown an address here publishes it
+	if opt.Public || len(opt.Hosts) > 0 { // the user will publish the printed address
 		info, err := c.MasterInfo(ctx)
 		if err != nil {
 			return err
@@ -117,7 +117,7 @@ func (opt *DeployOptions) target() (e entry, u yr.URN, err error) {
 	return e, u, err
 }
 
-// Rollback brings back the release before the present one.
+// Rollback restores the previous release.
 func Rollback(ctx context.Context, c *client.Client, u yr.URN, out *Output) error {
 	if u.Version != "" && u != u.Draft() {
 		return yr.E("rollback", yr.ParamInvalid, "%s is a version or an alias, which has no releases; name the function alone, or use `yr alias`", shortName(u))
@@ -132,7 +132,7 @@ func Rollback(ctx context.Context, c *client.Client, u yr.URN, out *Output) erro
 	})
 }
 
-// isRuntime reports whether what runs is what was asked for, as far as both are known.
+// isRuntime reports whether the runtime in use matches the requested runtime, as far as both are known.
 func isRuntime(used, asked string) bool {
 	asked = strings.Replace(asked, "java1.8", "java8", 1)
 	return used == "" || asked == "" || strings.HasPrefix(used+".", asked+".")
@@ -151,7 +151,7 @@ func callers(d client.Description) string {
 	return "callers on other machines need the cluster's token"
 }
 
-// appURL is where a web application is: under its first host, if it has one.
+// appURL returns the URL of a web application, under its first host if it has hosts.
 func appURL(base string, u yr.URN, hosts []string) string {
 	at, err := url.Parse(base)
 	switch {
@@ -176,7 +176,7 @@ type entry struct {
 	runtime, handler string
 }
 
-// readEntry tells the language by the file. given is the folder to upload, if the user has named one.
+// readEntry derives the language from the file. given is the folder to upload, if the user has named one.
 func readEntry(text, given string) (entry, error) {
 	file, object, _ := strings.Cut(text, ":")
 	jar := strings.HasSuffix(file, ".jar")
@@ -207,8 +207,8 @@ func isProgram(file string) bool {
 	return err == nil && f.Close() == nil
 }
 
-// locate finds the folder to upload, unless it is given, and the name by which a file is imported from there.
-// A file in a Python package takes the package along, but nothing above the current directory.
+// locate finds the folder to upload, unless it is given, and the name by which a file is imported from there. For a file in a Python
+// package, the folder includes the package, but nothing above the current directory.
 func locate(file, given string) (folder, module string, err error) {
 	if !strings.HasSuffix(file, ".py") {
 		if file == "" || strings.Contains(file, "/") || strings.HasPrefix(file, ".") {
@@ -237,7 +237,7 @@ func isPackageBelow(folder string) bool {
 	return below && name != "." && err == nil
 }
 
-// describe has every field, and none as null: what an update leaves out would stay as it was.
+// describe sets every field to a value other than null, because an update keeps the old value of an omitted field.
 func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Description {
 	named := func(function string) string {
 		if function == "" || strings.ContainsAny(function, ".:") {
@@ -263,7 +263,7 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Des
 	}
 }
 
-// frontendURL is where this machine reaches functions: at the address that it asks, or at its own node.
+// frontendURL returns the base URL of functions: at the given cluster address, or else at the local node.
 func frontendURL(ctx context.Context, w Where, c *client.Client) (string, error) {
 	if asked := c.URL(); asked != "" {
 		return asked, nil

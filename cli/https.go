@@ -18,25 +18,25 @@ import (
 	"yr/pkg/yr"
 )
 
-// ownFiles are the certificates that this machine has for the cluster: those of the node that is
-// asked, or for an address those that the configuration names. They may be absent.
+// ownFiles returns this machine's certificate files for the cluster: the local node's files, or the configured files if an address was
+// given. The files may not exist.
 func (w Where) ownFiles() config.TLS {
 	var s config.Settings
 	if w.Address != "" && w.Config != nil {
-		s, _ = w.Config.Settings() // Ask reports what is wrong with them
+		s, _ = w.Config.Settings() // Ask reports invalid settings
 	} else if f, err := w.Find(); err == nil {
 		if plan, err := session.ReadPlan(f.Dir.Plan()); err == nil {
 			s = plan.Settings
 		}
 	}
 	if !s.TLS.Enabled && !s.TLS.Named {
-		return config.TLS{} // a ca.crt that happens to lie in the working directory is not believed
+		return config.TLS{} // a stray ca.crt in the working directory is not trusted
 	}
 	return s.TLS
 }
 
-// webTLS is for an address that begins with https://. It checks the host as a browser does, believes
-// the cluster's authority besides the system's, and shows this machine's certificate if there is one.
+// webTLS returns the TLS configuration for an https:// address. It verifies the host name, trusts the cluster's CA and the system's CAs,
+// and presents this machine's certificate if there is one.
 func webTLS(own config.TLS) *tls.Config {
 	roots, err := x509.SystemCertPool()
 	if err != nil {
@@ -60,15 +60,15 @@ func multinodeURL(info scheduler.MasterInfo) string {
 	return cmp.Or(info.FrontendURL, "http://"+info.Frontend) + multinode.Path + " (log in with `yr multinode login`)"
 }
 
-// systemBundles are where Debian's, Red Hat's, SUSE's and Alpine's families keep their authorities.
+// systemBundles are the paths of the CA bundles on Debian, Red Hat, SUSE and Alpine.
 var systemBundles = []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}
 
 func multinodeBundle(login string) string { return filepath.Join(filepath.Dir(login), "ca.crt") }
 
-// keepAuthorities writes the cluster's authority beside multinode's login. The system's go with it,
-// since SSL_CERT_FILE, the only way to tell that client, replaces them for the whole program.
+// keepAuthorities writes a CA bundle beside multinode's login file. The bundle has the system's CAs as well as the cluster's, because the
+// client only accepts SSL_CERT_FILE, which replaces the CAs of the whole program.
 func keepAuthorities(w Where, login string, out *Output) error {
-	all, _ := textfile.Read(w.ownFiles().CAFile) // a public authority's certificate needs none
+	all, _ := textfile.Read(w.ownFiles().CAFile) // a certificate from a public CA needs no CA file
 	for _, path := range append([]string{os.Getenv("SSL_CERT_FILE")}, systemBundles...) {
 		if more, err := textfile.Read(path); err == nil && !bytes.Contains(all, more) {
 			all = append(append(all, '\n'), more...)
@@ -81,7 +81,7 @@ func keepAuthorities(w Where, login string, out *Output) error {
 	return nil
 }
 
-// engineAt is DOCKER_HOST for multinode's URL. For HTTPS it has both clients believe what keepAuthorities wrote.
+// engineAt returns DOCKER_HOST for multinode's URL. For HTTPS, it makes both clients trust the bundle from writeCABundle.
 func engineAt(u *url.URL) (string, error) {
 	scheme, port := "tcp://", ":80"
 	login, err := multinodeFile()

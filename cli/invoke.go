@@ -23,13 +23,13 @@ import (
 type InvokeOptions struct {
 	Event   string
 	Headers []string      // NAME:VALUE
-	Timeout time.Duration // 0: only the function's own
+	Timeout time.Duration // 0: only the function's timeout applies
 	Stream  bool
 	Async   bool
-	Webhook string // makes it asynchronous
+	Webhook string // makes the call asynchronous
 }
 
-// Invoke calls a function and shows its answer.
+// Invoke calls a function and shows its response.
 func Invoke(ctx context.Context, c *client.Client, u yr.URN, opt InvokeOptions, out *Output) error {
 	op := "invoke " + shortName(u)
 	header, err := opt.header()
@@ -108,7 +108,7 @@ func copyEvents(to io.Writer, from io.Reader) error {
 	}
 }
 
-// refusalIn is the error that a body has, or else one with a text.
+// refusalIn returns the error in a response body, or else an error with the given text.
 func refusalIn(body []byte, otherwise string) error {
 	r := &client.ServiceError{Code: int(yr.Communication), Message: otherwise}
 	_ = json.Unmarshal(body, r)
@@ -126,10 +126,10 @@ func showJSON(body []byte, out *Output) error {
 	})
 }
 
-// askAgain is how often an asynchronous call is asked for.
+// askAgain is the interval at which an asynchronous call is polled.
 const askAgain = 200 * time.Millisecond
 
-// Result waits for an asynchronous call and shows its answer. Without wait it shows the call as it is now.
+// Result waits for an asynchronous call and shows its response. Without wait, it shows the call's current state.
 func Result(ctx context.Context, c *client.Client, id string, wait bool, out *Output) error {
 	for {
 		raw, err := c.AsyncResult(ctx, id)
@@ -151,7 +151,7 @@ func Result(ctx context.Context, c *client.Client, id string, wait bool, out *Ou
 			return refusalIn(r.Body, r.Error)
 		}
 		select {
-		case <-ctx.Done(): // the next question says so
+		case <-ctx.Done(): // the next request returns the error
 		case <-time.After(askAgain):
 		}
 	}

@@ -68,7 +68,7 @@ func JobLog(ctx context.Context, c *client.Client, name client.JobName, follow b
 	return out.Relay(func(w io.Writer) error { return c.JobLog(ctx, name, follow, w) })
 }
 
-// JobStatus shows how far a job is.
+// JobStatus shows the state of a job.
 func JobStatus(ctx context.Context, c *client.Client, name client.JobName, out *Output) error {
 	v, err := c.Job(ctx, name)
 	if err != nil {
@@ -94,7 +94,7 @@ func StopJob(ctx context.Context, c *client.Client, name client.JobName, out *Ou
 	return out.Value(v, func() { out.Printf("%s\n", jobSentence(v)) })
 }
 
-// DeleteJob forgets a job that has ended.
+// DeleteJob deletes a job that has ended.
 func DeleteJob(ctx context.Context, c *client.Client, name client.JobName, out *Output) error {
 	v, err := c.DeleteJob(ctx, name)
 	if err != nil {
@@ -117,7 +117,7 @@ func listJobs(ctx context.Context, c *client.Client, f client.Filter, out *Outpu
 	}, "ID", "TENANT", "STATE", "NODE", "AGE", "RAN", "COMMAND", "REASON")
 }
 
-// ran is for how long the command of a job has run.
+// ran formats the running time of a job's command.
 func ran(v yr.SubmissionView) string {
 	if v.Started.IsZero() || v.Ended.IsZero() {
 		return age(v.Started)

@@ -32,7 +32,7 @@ func (c *LogCopy) begin(dir session.Dir) {
 	c.stop = stop
 	log, err := logfile.Open(dir.DaemonLog())
 	if err != nil {
-		return // the daemon has just been started with it
+		return // unexpected: the daemon has just been started with this file
 	}
 	c.copying.Go(func() {
 		defer log.Close()

@@ -30,7 +30,7 @@ func multinodeFile() (string, error) {
 	return filepath.Join(home, ".multinode", "config.json"), err
 }
 
-// MultinodeLogin makes a cluster that of this user's multinode commands and programs.
+// MultinodeLogin points this user's multinode commands and programs at a cluster.
 func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 	c, err := w.Ask()
 	if err != nil {
@@ -79,8 +79,8 @@ func readMultinodeLogin() (login multinodeLogin, err error) {
 	return login, nil
 }
 
-// RunMultinode becomes a command whose Docker engine is the cluster that multinode is logged in to.
-// It logs in first if there is no such cluster, or if one was named.
+// RunMultinode replaces this process with a command whose Docker engine is the cluster that multinode is logged in to. It logs in first if
+// there is no such cluster, or if one was named.
 func RunMultinode(ctx context.Context, w Where, named bool, argv []string, out *Output) error {
 	program, err := exec.LookPath(argv[0])
 	if err != nil {

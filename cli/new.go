@@ -21,8 +21,8 @@ var projectFiles embed.FS
 type project struct {
 	sdk       func() (string, error) // nil for Python, which has no build file
 	buildFile string                 // has @SDK@ and @VERSION@ for the SDK's path and version
-	escape    func(string) string    // that path for that file
-	commands  []string               // build and run it
+	escape    func(string) string    // escapes the SDK's path for buildFile
+	commands  []string               // build and run the project
 }
 
 var projects = map[string]project{

@@ -32,7 +32,7 @@ func (p DataPlace) lock(out *Output) (dir string, lock *os.File, err error) {
 	return dir, lock, err
 }
 
-// Recover makes a stopped master the only master of a new cluster, and says what may be missing there.
+// Recover makes a stopped master the only master of a new cluster, and prints which data may be missing.
 func Recover(place DataPlace, out *Output) error {
 	dir, lock, err := place.lock(out)
 	if err != nil {
@@ -68,7 +68,7 @@ func Recover(place DataPlace, out *Output) error {
 	return nil
 }
 
-// ResetNode makes the data directory of a stopped node that of a new node.
+// ResetNode resets the data directory of a stopped node, so that it starts as a new node.
 func ResetNode(place DataPlace, out *Output) error {
 	dir, lock, err := place.lock(out)
 	if err != nil {

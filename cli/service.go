@@ -13,11 +13,11 @@ import (
 
 // Functions that are deployed: their names, versions and aliases.
 
-// defaultService has the functions whose names say no other.
+// defaultService is the service of a function whose name includes no service.
 const defaultService = "default"
 
-// FunctionName reads NAME, SERVICE/NAME, SERVICE@NAME, 0@SERVICE@NAME or 0-SERVICE-NAME, each with or without
-// :VERSION, or a URN. Which letters a name may have is the cluster's to say.
+// FunctionName parses NAME, SERVICE/NAME, SERVICE@NAME, 0@SERVICE@NAME or 0-SERVICE-NAME, each with or without :VERSION, or a URN. The
+// cluster validates the characters of the name.
 func FunctionName(text string, tenant yr.Tenant) (yr.URN, error) {
 	if u, err := yr.ParseURN(text); err == nil {
 		return u, nil
@@ -37,12 +37,12 @@ func FunctionName(text string, tenant yr.Tenant) (yr.URN, error) {
 	return u, nil
 }
 
-// shortName is what FunctionName reads.
+// shortName formats a URN in the short form that FunctionName parses.
 func shortName(u yr.URN) string {
 	return strings.TrimSuffix(strings.ReplaceAll(strings.TrimPrefix(u.Name, "0@"), "@", "/")+":"+u.Version, ":")
 }
 
-// Publish makes a version of what is deployed.
+// Publish creates a version from the deployed code.
 func Publish(ctx context.Context, c *client.Client, u yr.URN, note string, out *Output) error {
 	d, err := c.Publish(ctx, u, note)
 	if err != nil {
@@ -61,7 +61,7 @@ func Undeploy(ctx context.Context, c *client.Client, u yr.URN, out *Output) erro
 	return err
 }
 
-// SetAlias has an alias stand for one VERSION, or for several as VERSION=PERCENT.
+// SetAlias points an alias at one VERSION, or at several given as VERSION=PERCENT.
 func SetAlias(ctx context.Context, c *client.Client, u yr.URN, a client.Alias, targets []string, out *Output) error {
 	for _, target := range targets {
 		version, share, weighted := strings.Cut(target, "=")
@@ -91,7 +91,7 @@ func DeleteAlias(ctx context.Context, c *client.Client, u yr.URN, name string, o
 	return err
 }
 
-// Aliases lists those of a function.
+// Aliases lists the aliases of a function.
 func Aliases(ctx context.Context, c *client.Client, u yr.URN, out *Output) error {
 	all, err := c.Aliases(ctx, u)
 	if err != nil {

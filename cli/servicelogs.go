@@ -15,12 +15,12 @@ import (
 	"yr/pkg/yr"
 )
 
-// What all instances of a deployed function print, as one log.
+// Merges the output of all instances of a deployed function into one log.
 
-// newInstancesEvery is how often a followed function is asked for its instances.
+// newInstancesEvery is the interval at which a followed function's instances are listed.
 const newInstancesEvery = time.Second
 
-// deployed finds the function that a name means, or else the service. Its Name is empty if there is neither.
+// deployed resolves a name to a function, or else to a service. The result's Name is empty if neither exists.
 func deployed(ctx context.Context, c *client.Client, name string, tenant yr.Tenant) (none yr.URN) {
 	function, err := FunctionName(name, tenant)
 	if err != nil {
@@ -43,13 +43,13 @@ func deployed(ctx context.Context, c *client.Client, name string, tenant yr.Tena
 	}
 }
 
-// serviceLogs prints the logs of instances, the one that printed last at the end, each line behind its worker's ID.
+// serviceLogs prints the logs of instances, the most recently written log last. Each line starts with its worker's ID.
 func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.LogOptions, out *Output) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var following sync.WaitGroup
 	defer following.Wait()
 	defer cancel()
-	var mu sync.Mutex // of out
+	var mu sync.Mutex // guards out
 	show := func(worker string, opt client.LogOptions) {
 		lines := &labelled{to: out.Out, mu: &mu, label: worker + " | "}
 		err := c.Logs(ctx, worker, opt, lines)
@@ -87,14 +87,14 @@ func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.Log
 			}
 			return nil
 		}
-		opt.Tail = -1 // all that later instances print is new
+		opt.Tail = -1 // all output of later instances is new
 		if !retry.Sleep(ctx, newInstancesEvery) {
 			return nil
 		}
 	}
 }
 
-// labelled writes whole lines, each behind a label.
+// labelled writes complete lines, each prefixed with a label.
 type labelled struct {
 	to    io.Writer
 	mu    *sync.Mutex

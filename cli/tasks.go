@@ -37,7 +37,7 @@ func ListTasks(ctx context.Context, c *client.Client, f client.TaskFilter, out *
 	})
 }
 
-// ShowTask shows one with its attempts and steps.
+// ShowTask shows a task with its attempts and steps.
 func ShowTask(t tasks.View, out *Output) error {
 	return out.Value(t, func() {
 		var b strings.Builder
@@ -96,7 +96,7 @@ func span(from, to tasks.Time) string {
 	return d.Round(time.Millisecond).String()
 }
 
-// MoveTasks moves the tasks of m.IDs, or all of a version that wait or have failed, and fails if any stays.
+// MoveTasks moves the tasks of m.IDs, or all waiting and failed tasks of a version. It fails if any task cannot be moved.
 func MoveTasks(ctx context.Context, c *client.Client, version string, m tasks.Move, out *Output) error {
 	ids := m.IDs
 	for _, state := range []tasks.State{tasks.Waiting, tasks.Running, tasks.Failed, tasks.TimedOut} {
@@ -140,7 +140,7 @@ func MoveTasks(ctx context.Context, c *client.Client, version string, m tasks.Mo
 	return err
 }
 
-// explain answers `yr why`. Tasks are known to their home, all else to the agents.
+// explain implements `yr why`. It queries the owning master for a task, and the agents for any other ID.
 func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, error) {
 	if !tasks.ID(id).Valid() {
 		return c.Why(ctx, id)
@@ -152,7 +152,7 @@ func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, 
 	return yr.Explanation{ID: id, Kind: "task", Node: t.Home, State: string(t.Invocation.State), Reason: Plain(t.Reason), Worker: t.Invocation.Last().Worker}, nil
 }
 
-// TaskLog shows what the attempts of a task have printed; with follow until it has ended.
+// TaskLog shows the output of a task's attempts. With follow, it continues until the task ends.
 func TaskLog(ctx context.Context, c *client.Client, id string, follow bool, out *Output) error {
 	const lookEvery = 200 * time.Millisecond
 	return out.Relay(func(w io.Writer) (err error) {

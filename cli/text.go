@@ -11,9 +11,9 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// What others wrote is shown, and not obeyed by the terminal.
+// Sanitizes untrusted text, so that the terminal does not interpret its control sequences.
 
-// Plain replaces the control characters of a text, but for those that lay it out.
+// Plain replaces the control characters of a text, except for white space.
 func Plain(text string) string { return strings.Map(plainRune, text) }
 
 func plainRune(r rune) rune {
@@ -23,13 +23,13 @@ func plainRune(r rune) rune {
 	return r
 }
 
-// Relay has write send its bytes to Out: to a file or a pipe as they are, to a terminal as Plain text.
+// Relay passes the output of write to Out. A terminal gets Plain text, and a file or a pipe gets the bytes unchanged.
 func (o *Output) Relay(write func(io.Writer) error) error {
 	if !o.terminal() {
 		return write(o.Out)
 	}
 	w := transform.NewWriter(o.Out, runes.Map(func(r rune) rune {
-		if r == '\r' { // of a progress bar
+		if r == '\r' { // progress bars need it
 			return r
 		}
 		return plainRune(r)
@@ -47,7 +47,7 @@ func (o *Output) terminal() bool {
 	return err == nil
 }
 
-// brief is the beginning of a text, on one line, for a cell of a table.
+// brief shortens a text to one line for a table cell.
 func brief(text string, most int) string {
 	letters := []rune(strings.Join(strings.Fields(text), " "))
 	if len(letters) > most {

@@ -59,7 +59,7 @@ func RevokeToken(ctx context.Context, c *client.Client, idOrText string, out *Ou
 	return out.Value(t, func() { out.Printf("token %s of tenant %s is revoked\n", t.ID, t.Tenant) })
 }
 
-// WhoAmI shows the tenant and role of a token; if that is empty, those that the command has.
+// WhoAmI shows the tenant and role of a token, or of the command's own credentials if token is empty.
 func WhoAmI(ctx context.Context, c *client.Client, token string, out *Output) error {
 	id, err := c.WhoAmI(ctx)
 	if token != "" {

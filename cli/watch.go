@@ -15,11 +15,11 @@ import (
 	"yr/pkg/yr"
 )
 
-// watchInterval is the least time between two looks at the files. A large folder gets five times as long as a look takes.
+// watchInterval is the minimum time between two scans of the files. For a large folder, the interval is five times a scan's duration.
 const watchInterval = 50 * time.Millisecond
 
-// Watch deploys whenever a file changes, and prints the logs of the instances, until ctx ends. A deployment that fails
-// is reported, and leaves the release before it serving.
+// Watch deploys whenever a file changes, and prints the logs of the instances, until ctx ends. A deployment that fails is reported, and the
+// previous release keeps serving.
 func Watch(ctx context.Context, w Where, opt DeployOptions, out *Output) error {
 	e, u, err := opt.target()
 	if err != nil {

@@ -55,7 +55,7 @@ func (a *app) actors() *cobra.Command {
 	return c
 }
 
-// aboutActors makes a command with least to most arguments.
+// aboutActors builds a subcommand of `yr actors` that takes between minArgs and maxArgs arguments.
 func (a *app) aboutActors(use, short string, least, most int, do func(context.Context, *client.Client, []string) error) *cobra.Command {
 	var t target
 	return a.formatFlag(t.longFlags(&cobra.Command{
@@ -69,7 +69,7 @@ func (a *app) aboutActors(use, short string, least, most int, do func(context.Co
 	}))
 }
 
-// aboutActor makes one whose first argument is an actor.
+// aboutActor builds a subcommand whose first argument is an actor.
 func (a *app) aboutActor(use, short string, least, most int, do func(context.Context, *client.Client, yr.Actor, []string) error) *cobra.Command {
 	return a.aboutActors(use, short, least, most, func(ctx context.Context, at *client.Client, args []string) error {
 		id, err := cli.FindActor(ctx, at, args[0])

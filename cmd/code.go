@@ -10,7 +10,7 @@ import (
 	"yr/cli"
 )
 
-// Options that jobs and functions have alike.
+// Flags that jobs and functions share.
 
 func codeFlags(flags *pflag.FlagSet, code *cli.Code) {
 	flags.StringArrayVar(&code.Exclude, "exclude", nil, "leave what matches this `pattern` of gitignore out of the upload, such as '*.csv' or /.env; may be repeated")
@@ -24,7 +24,7 @@ type pairsFlag[V any] struct {
 	parse func(string) (V, error)
 }
 
-// envFlag adds --env. What is wrong with it is said after parsing, since pflag would quote the argument.
+// envFlag adds --env. Errors are reported after parsing, because pflag's message would quote the argument.
 func envFlag(c *cobra.Command, into *map[string]string, usage string) {
 	pairs := c.Flags().StringArrayP("env", "e", nil, usage+", as `NAME=VALUE`; may be repeated")
 	c.PreRunE = func(*cobra.Command, []string) error {

@@ -79,7 +79,7 @@ func (a *app) jobSubmit() *cobra.Command {
 		},
 	}
 	flags := c.Flags()
-	flags.SetInterspersed(false) // options behind the command are its own
+	flags.SetInterspersed(false) // options after the command belong to the command
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "a `folder` or zip to upload and run in, or the URI of a package")
 	codeFlags(flags, &opt.Code)
 	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`, which has python3")
@@ -98,7 +98,7 @@ func (a *app) jobSubmit() *cobra.Command {
 
 var shellWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// shellCommand takes one argument for a line of the shell, and several for the words of a command.
+// shellCommand treats a single argument as a shell command line, and several arguments as the words of a command.
 func shellCommand(args []string) string {
 	if len(args) == 1 {
 		return args[0]

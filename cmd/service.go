@@ -16,7 +16,7 @@ import (
 
 // The commands about a function that is deployed.
 
-// aboutFunction completes a command whose first argument names a function, and which takes so many more.
+// aboutFunction completes a command whose first argument names a function, and which takes the given number of further arguments.
 func (a *app) aboutFunction(c *cobra.Command, more int, do func(ctx context.Context, at *client.Client, u yr.URN, args []string) error) *cobra.Command {
 	var t target
 	tenant := c.Flags().String("tenant", "", "the `tenant` whose function it is")
@@ -33,7 +33,7 @@ func (a *app) aboutFunction(c *cobra.Command, more int, do func(ctx context.Cont
 	return t.longFlags(c)
 }
 
-// maxEvent is more than a node takes, which says what its limit is.
+// maxEvent exceeds the node's limit, so that the user gets the node's error, which names the limit.
 const maxEvent = 128 << 20
 
 func (a *app) invoke() *cobra.Command {

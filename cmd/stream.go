@@ -10,7 +10,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// stream looks at one stream, or deletes it.
+// stream shows one stream, or deletes it.
 func (a *app) stream() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "stream",

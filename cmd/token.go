@@ -76,7 +76,7 @@ func (a *app) audit() *cobra.Command {
 	return c
 }
 
-// asking completes a command that asks a node and can print JSON.
+// asking completes a command that queries a node and can print JSON.
 func (a *app) asking(c *cobra.Command, do func(ctx context.Context, at *client.Client, args []string) error) *cobra.Command {
 	var t target
 	c.DisableFlagsInUseLine = true
@@ -86,7 +86,7 @@ func (a *app) asking(c *cobra.Command, do func(ctx context.Context, at *client.C
 	return a.formatFlag(targetFlags(c, &t))
 }
 
-// lifetime is that of a token in seconds. It may be 0, and be written in days.
+// lifetime is a token's lifetime in seconds. The flag also accepts 0 and a number of days.
 type lifetime int64
 
 func (l *lifetime) Set(text string) error {

@@ -18,7 +18,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// yrcliApp is what every command of yrcli gets: the binary, called as openYuanrong's client of function services.
+// yrcliApp is the state that the commands share when the binary runs as yrcli, openYuanrong's client for function services.
 type yrcliApp struct {
 	*app
 	server yrcli.Server
@@ -59,7 +59,7 @@ func (y *yrcliApp) command() *cobra.Command {
 	flags := root.PersistentFlags()
 	variables := map[*string]string{}
 	text := func(into *string, name, variable, usage string) {
-		flags.StringVar(into, name, "", usage+" (default $"+variable+")") // not its value, which help would show
+		flags.StringVar(into, name, "", usage+" (default $"+variable+")") // the default is empty, or the help would print the variable's value
 		variables[into] = variable
 	}
 	text(&y.server.Address, "server-address", "YR_SERVER_ADDRESS", "`HOST:PORT` of any node; without it, the cluster of this machine")
@@ -98,7 +98,7 @@ func (y *yrcliApp) command() *cobra.Command {
 	return root
 }
 
-// connected completes a command that asks the cluster.
+// connected completes a command that connects to the cluster.
 func (y *yrcliApp) connected(c *cobra.Command, do func(context.Context, yrcli.User) error) *cobra.Command {
 	if c.Args == nil {
 		c.Args = noArgs
@@ -114,7 +114,7 @@ func (y *yrcliApp) connected(c *cobra.Command, do func(context.Context, yrcli.Us
 	return c
 }
 
-// functionFlag adds -f, and returns what reads it.
+// functionFlag adds -f, and returns a function that parses its value.
 func (y *yrcliApp) functionFlag(c *cobra.Command) func() (yr.URN, error) {
 	name := c.Flags().StringP("function-name", "f", "", "the function, `SERVICE@NAME[:VERSION]`")
 	return func() (yr.URN, error) {
@@ -137,7 +137,7 @@ func (y *yrcliApp) withFunction(c *cobra.Command, do func(context.Context, yrcli
 	})
 }
 
-// about is a command with one argument.
+// about builds a command with one argument.
 func (y *yrcliApp) about(use, short, argument string, do func(yrcli.User, context.Context, string) error) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: oneArg(argument)}
 	return y.connected(c, func(ctx context.Context, u yrcli.User) error { return do(u, ctx, c.Flags().Arg(0)) })

@@ -52,7 +52,7 @@ func (y *yrcliApp) exec() *cobra.Command {
 		Example: `  yrcli exec box 'ls | wc -l'
   yrcli exec -it box bash`,
 	}
-	c.Flags().SetInterspersed(false) // options behind the sandbox are the command's
+	c.Flags().SetInterspersed(false) // options after the sandbox belong to the command
 	input := c.Flags().BoolP("stdin", "i", false, "pass standard input on")
 	c.Flags().BoolVarP(&opt.Terminal, "tty", "t", false, "give it a terminal")
 	return y.connected(c, func(ctx context.Context, u yrcli.User) error {

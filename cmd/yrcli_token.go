@@ -31,7 +31,7 @@ func (y *yrcliApp) requireToken() *cobra.Command {
 	})
 }
 
-// aboutToken is a command about the token that --token gives.
+// aboutToken builds a command that acts on the value of --token.
 func (y *yrcliApp) aboutToken(use, short string, do func(context.Context, yrcli.User, string) error) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short}
 	token, address := c.Flags().String("token", "", "a tenant's `token`"), c.Flags().String("iam-address", "", "`HOST:PORT` of any node")

@@ -14,7 +14,7 @@ import (
 	"yr/workloads/tasks/controller"
 )
 
-// newActors makes virtual actors, on a node that runs code and has records; elsewhere nil.
+// newActors creates the virtual actor system. It returns nil unless the node runs code and has records.
 func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*actors.Actors, error) {
 	s := &d.plan.Settings
 	if d.owner == nil {
@@ -41,7 +41,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*ac
 	return a, nil
 }
 
-// listenSpawn opens the ports of Spawn's SDKs. One that is busy is left out: `yr actors run` needs none of them.
+// listenSpawn opens the ports of Spawn's SDKs. A busy port is skipped, because `yr actors run` needs none of them.
 func (b *binder) listenSpawn(hasRecords bool) (ports []spawn.Port) {
 	if !hasRecords || !b.plan.ServesFunctions() {
 		return nil

@@ -1,8 +1,8 @@
 package daemon
 
-// A master that finds its registry or its records damaged. One of several has its daemon restarted, because neither
-// etcd nor Pebble can be opened again after a failure. The next daemon sets the damaged part aside, and copies it from
-// the other masters as after the loss of a disk. An only master refuses to start.
+// Repairs a master whose registry or records are damaged. If there are other masters, the daemon restarts, because neither etcd nor Pebble
+// can be opened again after a failure. The next daemon sets the damaged part aside, and copies it from the other masters as after the loss
+// of a disk. A single master refuses to start.
 
 import (
 	"context"
@@ -19,10 +19,10 @@ import (
 // maxSetAside keeps a disk that fails again and again from filling up with damaged copies.
 const maxSetAside = 3
 
-// errRestart is inside the error of a start that the next daemon continues.
+// errRestart marks a failed start that the next daemon continues.
 var errRestart = errors.New("the daemon restarts to repair it")
 
-// planRepair returns the error with which a start ends that has failed with cause.
+// planRepair decides whether a restart can repair cause, and returns the error that ends this start.
 func (d *Daemon) planRepair(cause error) error {
 	var damage *disk.DamageError
 	if !errors.As(cause, &damage) || d.masters == nil {
@@ -76,7 +76,7 @@ func (d *Daemon) anotherMasterLeads(ctx context.Context) error {
 	return yr.E("repair", yr.Communication, "no other master leads; %s", yr.RecoveryAdvice)
 }
 
-// checkRecordsNotLost keeps an only master from beginning empty records in a cluster that has run.
+// checkRecordsNotLost keeps a single master from starting with empty records in a cluster that has run.
 func (d *Daemon) checkRecordsNotLost(ctx context.Context) error {
 	if !d.masters.wasEmpty || d.membership.get().NewCluster {
 		return nil

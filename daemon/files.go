@@ -12,7 +12,7 @@ import (
 // openSockets opens the listeners and grants access to the admitted users.
 func (b *binder) openSockets() (l listeners, err error) {
 	s, dir := &b.plan.Settings, b.plan.Dir
-	if _, err := os.Stat(dir.File()); err == nil && b.child.Restarts() > 0 { // all is in place, and in use
+	if _, err := os.Stat(dir.File()); err == nil && b.child.Restarts() > 0 { // the files exist and are in use
 		return b.listen()
 	}
 	guests, err := session.FindGuests(s.AllowedUsers, s.AllowedGroups)
@@ -34,8 +34,7 @@ func (b *binder) openSockets() (l listeners, err error) {
 	return l, err
 }
 
-// holdDirectories keeps systemd-tmpfiles from deleting a living node's files for their age: it passes over
-// a directory that is locked.
+// holdDirectories keeps systemd-tmpfiles from deleting a living node's files for their age: it skips locked directories.
 func (d *Daemon) holdDirectories() {
 	for _, path := range []string{d.plan.Dir.Prefix, d.plan.Settings.DataDir} {
 		if dir, err := os.Open(path); err == nil {

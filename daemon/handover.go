@@ -97,7 +97,7 @@ func (d *Daemon) drainKeys(ctx context.Context) error {
 		if errors.Is(err, errLastNode) || errors.Is(err, errOthersStop) {
 			return err
 		}
-		// Masters that answer may be electing a leader. They get a tenth of the time.
+		// Reachable masters may be electing a leader, so wait for a tenth of the timeout.
 		if _, anyAnswers := d.client.MasterStates(); !d.client.Joined() && (!anyAnswers || time.Since(answered) >= s.Handover/10) {
 			return errors.New("no leader answers")
 		}

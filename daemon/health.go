@@ -1,7 +1,7 @@
 package daemon
 
-// The node's health, for the readiness probe, `yr health`, `yr doctor` and the alert rules. It is made of what the node
-// already knows, so it is also there when no other node answers.
+// The node's health, for the readiness probe, `yr health`, `yr doctor` and the alert rules. It uses only local state, so it is available
+// when no other node responds.
 
 import (
 	"time"
@@ -12,7 +12,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// clusterFinding says what is wrong with this node's place in the cluster; nil if nothing is.
+// clusterFinding returns the problem with this node's cluster membership, or nil.
 func (d *Daemon) clusterFinding() *yr.Finding {
 	f := &yr.Finding{Check: "cluster", Problem: true}
 	states, anyAnswers := d.client.MasterStates()
@@ -42,7 +42,7 @@ func (l leadership) hasLeader() bool {
 	return known
 }
 
-// notReady is why the readiness probe fails; empty if it passes.
+// notReady returns the reason why the readiness probe fails; empty if it passes.
 func (d *Daemon) notReady() string {
 	if d.stopping.Load() {
 		return "this node is stopping"
@@ -64,7 +64,7 @@ func (d *Daemon) health() yr.Health {
 	return h
 }
 
-// healthMetrics has the same facts for Prometheus.
+// healthMetrics exports the same facts for Prometheus.
 func (d *Daemon) healthMetrics() prometheus.Gatherer {
 	r := prometheus.NewRegistry()
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {

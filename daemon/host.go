@@ -14,8 +14,8 @@ import (
 	"yr/pkg/durable"
 )
 
-// Host is what a daemon uses of the world outside its process. Main passes the parent process and leaves the other
-// fields zero, which selects the real network, disk, etcd, processes and clock. The simulation in test/sim replaces them all.
+// Host holds a daemon's dependencies outside its process. Main passes the parent process and leaves the other fields zero, which selects
+// the real network, disk, etcd, processes and clock. The simulation in test/sim replaces them all.
 type Host struct {
 	Parent Parent
 

@@ -14,7 +14,7 @@ import (
 	"yr/pkg/config"
 )
 
-// languages are those whose workers this node can make; the first is for functions that name none.
+// languages returns the languages whose workers this node can start. The first is the default.
 func languages(s *config.Settings, pythonSDK string) []language.Language {
 	binary, _ := os.Executable() // without it, only PATH is searched
 	return []language.Language{

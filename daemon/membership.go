@@ -1,7 +1,7 @@
 package daemon
 
-// Which node and which cluster a daemon is. A master takes the cluster's ID from the registry, and an agent from the
-// first master that it reaches. pkg/peer then refuses the nodes of other clusters.
+// The identity of the node and its cluster. A master takes the cluster's ID from the registry, and an agent from the first master that it
+// reaches. pkg/peer then refuses the nodes of other clusters.
 
 import (
 	"context"
@@ -40,7 +40,7 @@ func (d *Daemon) loadMembership(ctx context.Context) (err error) {
 	case m.NewCluster && !d.plan.Master:
 		return yr.E("start", yr.ParamInvalid, "%s holds a restored cluster; start it with --master", dir)
 	case m.NewCluster:
-		m.Cluster = "" // of an interrupted start
+		m.Cluster = "" // left by an interrupted start
 	}
 	d.membership.stored.Store(&m)
 	d.identity, err = datadir.Identity(dir)
@@ -83,8 +83,8 @@ func (f *membershipFile) update(change func(*datadir.Membership)) error {
 	return nil
 }
 
-// identifyCluster reads the cluster's ID from a master's registry. A new cluster gets its ID here, and so does one of a
-// released version when its first master is upgraded.
+// identifyCluster reads the cluster's ID from a master's registry. A new cluster gets its ID here, and so does a cluster of a released
+// version when its first master is upgraded.
 func (d *Daemon) identifyCluster(ctx context.Context) error {
 	proposed := d.membership.get().Cluster
 	if proposed == "" {
@@ -111,7 +111,7 @@ func (d *Daemon) adoptCluster(id yr.ClusterID) error {
 	}
 	err := d.membership.update(func(m *datadir.Membership) { m.Cluster, m.Address, m.Masters = id, "", nil })
 	if err != nil && !d.hasRun() {
-		d.fail(err) // or the start would wait for a master
+		d.fail(err) // otherwise the start would wait for a master
 	}
 	return err
 }
@@ -126,7 +126,7 @@ func (d *Daemon) hasRun() bool {
 	}
 }
 
-// leaveReplacedCluster lets a starting agent forget its cluster if only masters of another one answer at its addresses.
+// leaveReplacedCluster lets a starting agent forget its cluster if only masters of another cluster respond at its addresses.
 func (d *Daemon) leaveReplacedCluster(joining context.Context) {
 	if d.peers.Cluster() == "" || d.hasRun() {
 		return

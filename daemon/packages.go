@@ -10,7 +10,7 @@ import (
 	"yr/pkg/telemetry"
 )
 
-// openPackages opens the zips of code, which stay while a registered function names them or a worker runs in them.
+// openPackages opens the store of code packages. A package is kept while a registered function or a worker uses it.
 func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher Launcher) error {
 	d.packages = packages.New(packages.Options{
 		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, datadir.CodeDir), Boot: bootID(),

@@ -10,7 +10,7 @@ import (
 	"yr/store/secondlevel"
 )
 
-// openSecondLevel opens the place where values of keys outlive memory; nil if there is none.
+// openSecondLevel opens the persistent storage for the values of keys. It returns nil if none is configured.
 func (d *Daemon) openSecondLevel(ctx context.Context) (secondlevel.Level, error) {
 	s := &d.plan.Settings
 	var err error

@@ -65,8 +65,8 @@ func (b *binder) listenHTTP(p port, https config.HTTPS, needed bool) (httpPort, 
 	return opened, nil
 }
 
-// listenMultinode gives multinode's workers a plain port of 127.0.0.1 in a cluster with TLS: their
-// client checks host names, which a node's certificate need not have. nil: they use the bus port.
+// listenMultinode gives multinode's workers a plain port of 127.0.0.1 in a cluster with TLS: their client checks host names, which a node's
+// certificate need not have. If the result is nil, the workers use the bus port.
 func (b *binder) listenMultinode() (net.Listener, error) {
 	s := &b.plan.Settings
 	if !s.TLS.Enabled || s.Data != nil {

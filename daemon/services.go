@@ -7,7 +7,7 @@ import (
 	"yr/workloads/services"
 )
 
-// newServices makes function services, on a node that runs code and has records; elsewhere nil.
+// newServices creates function services. It returns nil unless the node runs code and has records.
 func (d *Daemon) newServices(logs *telemetry.Logs, registered *functions.Registry) *services.Services {
 	if d.owner == nil {
 		return nil

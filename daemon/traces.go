@@ -6,7 +6,7 @@ import (
 	"yr/pkg/telemetry"
 )
 
-// openTraces sets d.tracer, if tracing is on. It is opened early and so closed late: it has the spans of the shutdown too.
+// openTraces sets d.tracer, if tracing is on. The tracer opens early and closes late, so it also records the shutdown.
 func (d *Daemon) openTraces(ctx context.Context, logs *telemetry.Logs) error {
 	s := &d.plan.Settings
 	if !s.Tracing.Enabled {

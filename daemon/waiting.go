@@ -17,7 +17,7 @@ import (
 
 const (
 	firstNotice = 5 * time.Second
-	noticeEvery = time.Minute // less than the start command waits for a line
+	noticeEvery = time.Minute // shorter than the start command's timeout for a line
 )
 
 // startWait records what a starting node waits for.
@@ -27,7 +27,7 @@ type startWait struct {
 	waitingFor atomic.Pointer[func() string]
 }
 
-// waitFor sets what the next notice says.
+// waitFor sets the text of the next progress message.
 func (w *startWait) waitFor(format string, args ...any) {
 	w.waitingFor.Store(new(func() string { return fmt.Sprintf(format, args...) }))
 }

@@ -38,7 +38,7 @@ func (d *Daemon) newOwner() *ownership.Member {
 	})
 }
 
-// network is the connections between nodes for one protocol.
+// network returns the connections between nodes for one protocol.
 func (d *Daemon) network(protocol string) ownership.Network {
 	return ownership.Network{
 		Listener: d.peers.Listen(protocol),

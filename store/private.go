@@ -5,9 +5,8 @@ import (
 	"encoding/binary"
 )
 
-// With Options.Private, only a session that was sent a place can map its segment. The number and the generation of a
-// segment are then 64 random bits. It is never used again, and holds either the blobs of one session or a single blob
-// that the daemon wrote.
+// With Options.Private, only a session that was sent a blob's location can map its segment. The number and the generation of a segment are
+// then 64 random bits. A segment is never reused, and holds either the blobs of one session or a single blob that the daemon wrote.
 
 // nextName returns the number and the generation of a new segment.
 func (s *Store) nextName() (number, generation uint32) {

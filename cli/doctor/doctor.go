@@ -11,14 +11,14 @@ import (
 	"yr/pkg/config"
 )
 
-// patience bounds each question to the node.
+// patience bounds each request to the node.
 const patience = 10 * time.Second
 
 // Options say what to check.
 type Options struct {
 	Where        cli.Where
 	PrefixChosen bool                           // by --log-dir-prefix
-	Config       func() (*config.Config, error) // what a start would read; used if no node runs
+	Config       func() (*config.Config, error) // loads the configuration of `yr start`; used if no node runs
 	Version      string
 }
 

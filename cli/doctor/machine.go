@@ -17,7 +17,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Below these a node of some size runs short.
+// A large node needs at least these limits.
 const (
 	leastFiles     = 8192
 	leastProcesses = 4096
@@ -47,7 +47,7 @@ func kernel(c check) {
 	c.ok("%s", release)
 }
 
-// openFiles looks at the limits of the daemon with that pid; with 0, at those that one would get.
+// openFiles checks the limits of the daemon with that pid. With pid 0, it checks the limits that a new daemon would get.
 func openFiles(c check, pid int) {
 	const raise = "start the node with a higher hard limit: ulimit -Hn 65536 as root, or LimitNOFILE in its unit"
 	var files, processes unix.Rlimit

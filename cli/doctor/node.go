@@ -18,13 +18,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// node is the one that runs, or the one that `yr start` would make.
+// node describes the running node, or the node that `yr start` would create.
 type node struct {
-	pid      int              // of its daemon; 0: none runs, or it cannot be looked into
+	pid      int              // the daemon's; 0 if no daemon runs or it cannot be inspected
 	settings *config.Settings // nil: unknown
 	second   yr.SecondLevelView
-	health   *yr.Health // nil: the node does not run, or does not tell
-	foreign  bool       // it is another user's
+	health   *yr.Health // nil if the node does not run or does not report its health
+	foreign  bool       // the node belongs to another user
 }
 
 func findNode(ctx context.Context, c check, o Options) node {
@@ -66,7 +66,7 @@ func planned(c check, o Options) node {
 	return node{settings: &s}
 }
 
-// linked returns where a start takes its data from: dir, unless link leads to another place.
+// linked returns the data directory that a start would use: dir, unless link points elsewhere.
 func linked(c check, link, dir string) string {
 	target, err := os.Readlink(link)
 	if err != nil || target == dir {

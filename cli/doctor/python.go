@@ -16,19 +16,20 @@ import (
 //go:embed probe.py
 var probe string
 
-// interpreter is what probe.py says.
+// interpreter is the output of probe.py.
 type interpreter struct {
 	Path      string
 	Version   string
 	TooOld    bool     `json:"too_old"`
 	Missing   []string // packages that workers need
 	Imported  string   // the file that `import yr` reads
-	Installed string   // the one that our package has installed
-	Changed   []string // its files that are not as installed
-	Rivals    []string // other packages that have installed some of them
+	Installed string   // the file that our package installed for that import
+	Changed   []string // files of our package that changed after installation
+	Rivals    []string // other packages that installed some of the same files
 }
 
-// startTimeout is how long a node waits for an interpreter. With less, the doctor would pass over one that the node uses.
+// startTimeout is how long a node waits for an interpreter. With a shorter timeout, the doctor could reject an interpreter that the node
+// uses.
 const startTimeout = 30 * time.Second
 
 func ask(ctx context.Context, program, modules string) (i interpreter, err error) {
@@ -48,7 +49,7 @@ func ask(ctx context.Context, program, modules string) (i interpreter, err error
 	return i, nil
 }
 
-// python checks the interpreter that the node takes for services and jobs, and our package in the user's.
+// python checks the interpreter that the node uses for services and jobs, and our package in the user's interpreter.
 func python(ctx context.Context, r *report, n node) {
 	self, _ := os.Executable()
 	switch c, chosen := r.on("python"), n.getenv("YR_PYTHON"); {
@@ -75,7 +76,7 @@ func onPath(path string) (found []string) {
 	return found
 }
 
-// workers looks for the first interpreter that will do, as the node does. If none will, it says why the first does not.
+// workers looks for the first usable interpreter, as the node does. If there is none, it reports the first candidate's problem.
 func workers(ctx context.Context, c check, programs []string, modules string) {
 	const another = "install Python 3.9 or newer, and put it on PATH or into YR_PYTHON before `yr start`"
 	var failures [][2]string

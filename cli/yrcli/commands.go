@@ -16,14 +16,14 @@ import (
 	"yr/pkg/yr"
 )
 
-// User is a tenant at a cluster: its methods are the commands.
+// User is a tenant's connection to a cluster. Its methods are the commands.
 type User struct {
 	At     *client.Client
 	Tenant yr.Tenant
 	Out    *cli.Output
 }
 
-// Deploy uploads code, if there is some, and registers the function that a file describes, if there is one.
+// Deploy uploads code and registers the function that a file describes. Both steps are optional.
 func (u User) Deploy(ctx context.Context, code cli.Code, file string, update bool) (err error) {
 	d := client.Description{}
 	if file != "" {
@@ -73,8 +73,8 @@ func (u User) register(ctx context.Context, d client.Description, update bool) e
 	return err
 }
 
-// DeployRuntime registers the function of a file, or the one that programs of a Python version run under,
-// with fields that are set as PATH.TO.FIELD=VALUE. Without either there is nothing to do: that one is built in.
+// DeployRuntime registers the function that a file describes, or the default function of a Python version, with fields set as
+// PATH.TO.FIELD=VALUE. Without a file or fields it does nothing, because the default function is built in.
 func (u User) DeployRuntime(ctx context.Context, runtime, file string, fields []string) (err error) {
 	d := client.Description{"name": "0-defaultservice-py" + strings.NewReplacer("python", "", ".", "").Replace(runtime), "runtime": runtime}
 	if file != "" {
@@ -101,7 +101,7 @@ func (u User) DeployRuntime(ctx context.Context, runtime, file string, fields []
 	return err
 }
 
-// setField takes a value for JSON if it is that, and a variable's always for text.
+// setField parses text as JSON if possible. The value of an environment variable is always a string.
 func setField(fields map[string]any, name, text string) {
 	var value any = text
 	if !strings.HasPrefix(name, "environment.") {
@@ -119,8 +119,8 @@ func setField(fields map[string]any, name, text string) {
 	fields[steps[len(steps)-1]] = value
 }
 
-// Delete removes a version, or a function if none is named. With clearPackage its code goes too, unless
-// another function has it.
+// Delete removes a version, or a function if none is named. With clearPackage it also deletes the code, unless another function uses that
+// code.
 func (u User) Delete(ctx context.Context, name yr.URN, clearPackage bool) error {
 	d, err := u.At.Describe(ctx, name)
 	if err == nil {
@@ -165,7 +165,7 @@ func (u User) QueryInstance(ctx context.Context, id string) error {
 
 func (u User) show(v any) error { return (&cli.Output{Out: u.Out.Out, JSON: true}).Value(v, nil) }
 
-// ListFunctions shows a page of them; the first one is 1.
+// ListFunctions shows a page of functions. Pages start at 1.
 func (u User) ListFunctions(ctx context.Context, page, size int) error {
 	some, total, err := u.At.DescribeAll(ctx, u.Tenant, page, size)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package yrcli is what openYuanrong's client of function services does, and `yr` does in other words.
+// Package yrcli implements the commands of openYuanrong's client for function services. `yr` has equivalent commands.
 package yrcli
 
 import (
@@ -19,13 +19,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// Server says which node is asked, and how.
+// Server holds the address and the connection options of a node.
 type Server struct {
 	Address       string // HOST:PORT; empty: the cluster of this machine
 	Token         string
 	CA, Cert, Key string // files
-	Insecure      bool   // TLS, and any certificate is believed
-	AuthType      string // "mutual", or "one-way": Cert is not shown
+	Insecure      bool   // use TLS without verifying the certificate
+	AuthType      string // "mutual", or "one-way": Cert is not presented
 }
 
 const connecting = "connect"

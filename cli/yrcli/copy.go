@@ -11,10 +11,10 @@ import (
 	"yr/pkg/yr"
 )
 
-// A copy is tar on both sides. Each script has a path as $0.
+// A copy runs tar on both sides. Each script gets a path as $0.
 const (
 	pack = `exec tar -C "$(dirname -- "$0")" -cf - "./$(basename -- "$0")"`
-	// unpack puts what is called $1 into a directory that exists or ends with a slash, and else renames it.
+	// unpack extracts the entry $1 into $0 if $0 is a directory or ends with a slash. Otherwise it renames the entry to $0.
 	unpack = `set -e
 case $0 in */) mkdir -p -- "$0";; esac
 if [ -d "$0" ]; then exec tar -C "$0" -xof -; fi
@@ -26,7 +26,7 @@ tar -C "$new" -xof -
 mv -- "$new/$1" "$0"`
 )
 
-// Copy brings a file or a directory into a sandbox or out of it. One of the two is SANDBOX:PATH.
+// Copy copies a file or a directory into or out of a sandbox. Either from or to is SANDBOX:PATH.
 func (u User) Copy(ctx context.Context, from, to string) error {
 	source, target := placeOf(from), placeOf(to)
 	if (source.sandbox == "") == (target.sandbox == "") {
@@ -43,7 +43,7 @@ func (u User) Copy(ctx context.Context, from, to string) error {
 		_, _ = io.Copy(io.Discard, read) // tar need not read the zeros at the end
 	}
 	select {
-	case err := <-packed: // its failure is why the other failed
+	case err := <-packed: // a packing error explains the unpacking error
 		return cmp.Or(err, unpacked)
 	default:
 		_ = read.Close()
@@ -51,7 +51,7 @@ func (u User) Copy(ctx context.Context, from, to string) error {
 	}
 }
 
-// A place is a path in a sandbox, or without one on this machine.
+// location is a path in a sandbox, or on this machine if sandbox is empty.
 type place struct{ sandbox, path string }
 
 func placeOf(text string) place {

@@ -18,15 +18,15 @@ import (
 type ExecOptions struct {
 	Sandbox  string
 	Argv     []string
-	In       io.Reader // nil: it has no input
+	In       io.Reader // nil: no input
 	Out, Err io.Writer
-	Terminal bool // it has one, as large as that of this process
+	Terminal bool // allocate a terminal of the same size as this process's terminal
 }
 
 // exitInterrupted is the exit status after Ctrl-C.
 const exitInterrupted = 130
 
-// Exec runs a command, shows its output as it comes, and returns its exit status. If this is interrupted, it is killed.
+// Exec runs a command, shows its output as it comes, and returns its exit status. An interrupt kills the command.
 func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error) {
 	want := httpapi.SandboxCommand{Argv: opt.Argv}
 	if opt.Terminal {
@@ -39,7 +39,7 @@ func (u User) Exec(ctx context.Context, opt ExecOptions) (status int, err error)
 	if opt.Terminal && opt.In != nil {
 		defer rawTerminal()()
 	}
-	go c.feed(ctx, opt) // a read of standard input cannot be called off: it ends with the process
+	go c.feed(ctx, opt) // a read of standard input cannot be canceled, so this goroutine ends with the process
 	resized := make(chan os.Signal, 1)
 	signal.Notify(resized, unix.SIGWINCH)
 	signal.Ignore(unix.SIGPIPE) // so that the command is killed when our reader leaves
@@ -72,7 +72,7 @@ type command struct {
 	name httpapi.CommandRef
 }
 
-// feed passes the input on. If that fails, the command has ended, or whoever asks for its output fails too.
+// feed forwards the input. It ignores errors: either the command has ended, or reading its output fails too.
 func (c command) feed(ctx context.Context, opt ExecOptions) {
 	buffer := make([]byte, 64<<10)
 	for more := opt.In != nil; more; {
@@ -99,7 +99,7 @@ func terminalSize() httpapi.TerminalSize {
 	return httpapi.TerminalSize{Rows: size.Row, Columns: size.Col}
 }
 
-// rawTerminal leaves every key, Ctrl-C too, to the command's terminal.
+// rawTerminal passes every key, including Ctrl-C, to the command's terminal.
 func rawTerminal() (restore func()) {
 	was, err := unix.IoctlGetTermios(unix.Stdin, unix.TCGETS)
 	if err != nil {

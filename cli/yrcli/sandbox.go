@@ -8,7 +8,7 @@ import (
 	"yr/gateway/httpapi"
 )
 
-// CreateSandbox makes one that stays until it is deleted.
+// CreateSandbox creates a sandbox that lives until it is deleted.
 func (u User) CreateSandbox(ctx context.Context, w httpapi.SandboxSpec) error {
 	made, err := u.At.Sandboxes(u.Tenant).Create(ctx, w)
 	if err != nil {
@@ -21,7 +21,7 @@ func (u User) CreateSandbox(ctx context.Context, w httpapi.SandboxSpec) error {
 	return nil
 }
 
-// ListSandboxes shows those of a namespace; empty: of all.
+// ListSandboxes shows the sandboxes of a namespace, or all sandboxes if namespace is empty.
 func (u User) ListSandboxes(ctx context.Context, namespace string) error {
 	some, err := u.At.Sandboxes(u.Tenant).List(ctx, namespace)
 	if err != nil {
@@ -38,7 +38,7 @@ func (u User) ListSandboxes(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// QuerySandbox shows one.
+// QuerySandbox shows a sandbox.
 func (u User) QuerySandbox(ctx context.Context, id string) error {
 	v, err := u.At.Sandboxes(u.Tenant).Find(ctx, id)
 	if err != nil {
@@ -47,7 +47,7 @@ func (u User) QuerySandbox(ctx context.Context, id string) error {
 	return u.show(v)
 }
 
-// DeleteSandbox ends one.
+// DeleteSandbox deletes a sandbox.
 func (u User) DeleteSandbox(ctx context.Context, id string) error {
 	err := u.At.Sandboxes(u.Tenant).Delete(ctx, id)
 	if err == nil {

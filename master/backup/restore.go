@@ -54,8 +54,8 @@ func Restore(ctx context.Context, r io.Reader, dir string) error {
 // recoveredRegistry holds the new registry until it replaces the old one.
 const recoveredRegistry = datadir.RegistryDir + ".recovered"
 
-// Recover makes the data directory of a stopped master that of the only master of a new cluster. voter may name the
-// file system of the log. After an interruption no node starts there until Recover is repeated.
+// Recover prepares the data directory of a stopped master to start as the only master of a new cluster. voter may name the file system of
+// the log. After an interruption no node starts there until Recover is repeated.
 func Recover(dir string, voter durable.Options) (r durable.Recovered, err error) {
 	const op = "recover"
 	voter.Dir, voter.Node = filepath.Join(dir, datadir.RecordsDir), "recovering" // the next start sets the name

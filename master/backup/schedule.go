@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	checkEvery = time.Second // whether this master leads, and a backup is due
-	retryAfter = time.Minute // a failed backup, unless the interval is shorter
+	checkEvery = time.Second // how often to check whether this master leads and a backup is due
+	retryAfter = time.Minute // the delay after a failed backup, unless the interval is shorter
 	// attemptTimeout ends a backup to a storage that hangs, unless the interval is longer.
 	attemptTimeout = time.Hour
 
@@ -25,7 +25,7 @@ const (
 
 // Storage is a directory or a bucket.
 type Storage interface {
-	// Put stores what write writes. The name appears only when the contents are complete.
+	// Put stores the output of write. The name appears only when the contents are complete.
 	Put(ctx context.Context, name string, write func(io.Writer) error) error
 	List(ctx context.Context, prefix string) (names []string, err error)
 	Remove(ctx context.Context, name string) error
@@ -38,7 +38,7 @@ type Storage interface {
 type Schedule struct {
 	Storage  Storage
 	Interval time.Duration
-	Keep     int // the newest backups
+	Keep     int // how many backups to retain
 	Leads    func() bool
 	Write    func(context.Context, io.Writer) error
 	Now      func() time.Time
@@ -47,7 +47,7 @@ type Schedule struct {
 	prefix string // of the names; set by Run
 
 	mu      sync.Mutex
-	active  bool      // this master leads, and has looked into the storage
+	active  bool      // this master leads, and has listed the storage
 	newest  time.Time // zero: there is no backup
 	failure error     // of the last attempt
 }
@@ -58,7 +58,7 @@ type Status struct {
 	Failure    error   // of the last attempt
 }
 
-// Status is not ok on a master that does not lead.
+// Status returns the state of the backups. ok is false on a master that does not lead.
 func (s *Schedule) Status() (status Status, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,8 +133,8 @@ func (s *Schedule) name(taken time.Time) string {
 	return s.prefix + taken.Format(timeLayout) + nameSuffix
 }
 
-// list returns the times of the stored backups, oldest first. It leaves out those of a clock that was ahead, which
-// would otherwise delay new backups and displace them.
+// list returns the times of the stored backups, oldest first. It skips times in the future, which would otherwise delay new backups and
+// displace them.
 func (s *Schedule) list(ctx context.Context, now time.Time) (taken []time.Time, err error) {
 	names, err := s.Storage.List(ctx, s.prefix)
 	for _, name := range names {

@@ -15,7 +15,7 @@ import (
 	"yr/master/masterpb"
 )
 
-// candidate is a master that leads from some time on. Without such a time it never answers.
+// candidate is a master that becomes leader at a given time. Without that time, it never responds.
 type candidate struct {
 	masterpb.UnimplementedMasterServer
 	elected time.Time

@@ -11,7 +11,7 @@ func HasSuccessor(m *yr.SlotMap, node yr.Node) bool {
 	return m != nil && slices.ContainsFunc(m.Nodes, func(n yr.SlotNode) bool { return n.ID != "" && n.ID != node && !yields(n.State) })
 }
 
-// Replicated reports whether every slot whose home is the node has a replica in sync.
+// Replicated reports whether every slot whose primary is the node has a replica in sync.
 func Replicated(m *yr.SlotMap, node yr.Node) bool {
 	for slot, place := range m.Home {
 		if home := m.At(place); home != nil && home.ID == node && m.Sync[slot] != yr.SlotInSync {

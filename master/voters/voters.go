@@ -157,7 +157,7 @@ func (r *Reconciler) Remove(ctx context.Context, node yr.Node, views []View) (er
 		return err
 	}
 	self := node == r.self
-	if self { // it can write nothing afterwards
+	if self { // a removed master can no longer write
 		if err := r.cluster.Facts().DropMaster(ctx, node); err != nil {
 			return err
 		}

@@ -22,9 +22,9 @@ const (
 	firstArea = "datasystem"
 	ownerFile = "owner"
 
-	// lookEvery is how often a node reads the owner file. It shows that the storage works, and finds challenges.
+	// lookEvery is how often a node reads the owner file. The read shows that the storage works, and finds challenges.
 	lookEvery = 2 * time.Second
-	// challengeLooks of them pass before an owner that has not answered counts as stopped.
+	// challengeLooks is the number of checks after which an owner that has not responded counts as stopped.
 	challengeLooks = 3
 	// lookPatience bounds one request for the owner file.
 	lookPatience = 5 * time.Second
@@ -35,7 +35,7 @@ type storage interface {
 	fmt.Stringer
 	// readOwner returns an area's owner file. The error is fs.ErrNotExist only if the storage itself is there.
 	readOwner(ctx context.Context, area string) ([]byte, error)
-	// writeOwner makes the area if need be. With first, the error is fs.ErrExist if there is such a file.
+	// writeOwner makes the area if necessary. With first, the error is fs.ErrExist if the file exists.
 	writeOwner(ctx context.Context, area string, text []byte, first bool) error
 	shelf(area string) shelf
 }
@@ -43,25 +43,25 @@ type storage interface {
 // owner is the content of an owner file.
 type owner struct {
 	ID string `json:"id"`
-	// Name is what a cluster with another ID must be called to succeed this one.
+	// Name is the name that a cluster with another ID must have to take over the area.
 	Name string `json:"name"`
-	// Challenger is the ID of such a cluster. An owner that runs removes it.
+	// Challenger is the ID of a cluster that wants to take over. A running owner clears the field.
 	Challenger string `json:"challenger,omitempty"`
 	// Copying is set until the area has the values that the cluster kept in firstArea.
 	Copying bool `json:"copying,omitempty"`
 }
 
-// tenancy is one cluster's dealings with a storage.
+// tenancy claims and keeps one cluster's area in a storage.
 type tenancy struct {
 	storage
 	self    owner
-	areas   []string // where the cluster may be: firstArea, the one that it would make, any others
-	veteran bool     // it may have kept values before there were areas
+	areas   []string // the candidates in order: firstArea, the area that the cluster would create, any others
+	veteran bool     // the cluster may have stored values before areas existed
 	period  time.Duration
 	warn    func(format string, args ...any)
 }
 
-// owner reads who has an area; nobody has an empty ID.
+// owner reads the owner of an area. The ID is empty if the area has no owner.
 func (t *tenancy) owner(ctx context.Context, area string) (o owner, err error) {
 	ctx, stop := context.WithTimeout(ctx, lookPatience)
 	defer stop()
@@ -112,7 +112,7 @@ func (t *tenancy) claim(ctx context.Context) (string, error) {
 	return "", ctx.Err()
 }
 
-// take makes an area this cluster's, if it has no owner or one that does not run.
+// take claims an area whose owner is missing or stopped.
 func (t *tenancy) take(ctx context.Context, area string, o owner) (err error) {
 	next := t.self
 	if o.ID == "" {
@@ -141,7 +141,7 @@ func (t *tenancy) take(ctx context.Context, area string, o owner) (err error) {
 
 const rename = "give this one another ds_worker.args.cluster_name, or another directory or bucket"
 
-// settle finishes moving into an area.
+// settle finishes the migration of values into an area.
 func (t *tenancy) settle(ctx context.Context, area string, o owner) error {
 	if o == t.self {
 		return nil
@@ -154,7 +154,7 @@ func (t *tenancy) settle(ctx context.Context, area string, o owner) error {
 	return t.setOwner(ctx, area, t.self, false)
 }
 
-// defend answers a challenge. It fails if the storage does, or the area is no longer this cluster's.
+// defend clears a challenge. It fails if the storage fails, or the area is no longer this cluster's.
 func (t *tenancy) defend(ctx context.Context, area string) error {
 	o, err := t.owner(ctx, area)
 	switch {
@@ -170,8 +170,7 @@ func (t *tenancy) defend(ctx context.Context, area string) error {
 	return nil
 }
 
-// copyUnowned copies the values that were written before there were areas, since nothing tells whose they are.
-// It goes on where it was interrupted.
+// copyUnowned copies the values that were written before there were areas, since their owner is unknown. It resumes after an interruption.
 func copyUnowned(ctx context.Context, from, to shelf) error {
 	group, inner := errgroup.WithContext(ctx)
 	group.SetLimit(loaders)

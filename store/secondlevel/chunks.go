@@ -17,8 +17,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// Without a directory or bucket, a large value lies in the records in chunks. They belong to an
-// upload, which has a random ID and becomes the key's value when the key's head names that ID.
+// Without a directory or bucket, a large value is stored in the records in chunks. The chunks belong to an upload, which has a random ID
+// and becomes the key's value when the key's head names that ID.
 const (
 	uploadsPrefix = "keys/uploads/" // ID: a manifest as JSON, written first and removed last
 	activePrefix  = "keys/active/"  // ID: empty; it expires when the writer has died
@@ -26,7 +26,7 @@ const (
 
 	// chunkBytes is part of the format.
 	chunkBytes = 2 << 20
-	// chunksAtOnce bounds a node's memory for all values together, and what other records queue behind.
+	// chunksAtOnce bounds a node's memory for all values together, and the delay for other writes to the records.
 	chunksAtOnce = 4
 	// dropAtOnce chunks are removed in one transaction, during which the masters apply no other.
 	dropAtOnce = 8
@@ -40,7 +40,7 @@ var errAbandoned = errors.New("the write stood still for so long that its parts 
 
 // manifest says what an upload is for.
 type manifest struct {
-	Head string `json:"head"` // the record that may name it
+	Head string `json:"head"` // the record that may refer to the upload
 	Size uint64 `json:"size"`
 }
 
@@ -50,7 +50,7 @@ type upload struct {
 	key Key
 	id  string
 	sum uint32
-	// intact holds until somebody begins to remove the upload. Every write for it has this condition.
+	// intact holds until the removal of the upload begins. Every write of the upload has this condition.
 	intact durable.Condition
 }
 
@@ -58,14 +58,14 @@ func chunkKey(id string, offset uint64) string {
 	return fmt.Sprintf("%s%s/%d", chunksPrefix, id, offset/chunkBytes)
 }
 
-// transact applies a transaction, with a bound on the wait.
+// transact applies a transaction, with a timeout.
 func (r *records) transact(ctx context.Context, t durable.Txn) (durable.Result, error) {
 	ctx, stop := context.WithTimeout(ctx, chunkPatience)
 	defer stop()
 	return r.store.Apply(ctx, t)
 }
 
-// fetch reads a record, with a bound on the wait. One that is absent has revision 0.
+// fetch reads a record, with a timeout. A missing record has revision 0.
 func (r *records) fetch(ctx context.Context, key string) (durable.Record, error) {
 	ctx, stop := context.WithTimeout(ctx, chunkPatience)
 	defer stop()
@@ -113,8 +113,8 @@ func (u *upload) write(ctx context.Context, size uint64, value io.Reader) error 
 	})
 }
 
-// eachChunk calls prepare for the chunks of a value in order, and runs the transfers that it returns side by side.
-// After a failure no more begin, and those under way end first: no chunk arrives after its upload was collected.
+// eachChunk calls prepare for the chunks of a value in order, and runs the transfers that it returns concurrently. After a failure it
+// starts no more transfers and waits for the running ones, so no chunk arrives after its upload was collected.
 func (r *records) eachChunk(ctx context.Context, size uint64, prepare func(ctx context.Context, from, to uint64) func() error) error {
 	group, inner := errgroup.WithContext(ctx)
 	for from := uint64(0); from < size && r.moving.Acquire(inner, 1) == nil; from += chunkBytes {
@@ -162,7 +162,7 @@ func (r *records) readChunks(ctx context.Context, h *head, id string, room func(
 	return err
 }
 
-// dropUpload collects an upload in the background. What fails is left to tidy.
+// dropUpload collects an upload in the background. After a failure, collectOrphans removes the upload later.
 func (r *records) dropUpload(id string) {
 	r.collecting.Go(func() { _ = r.collect(r.life, id) })
 }
@@ -186,7 +186,7 @@ func (r *records) collect(ctx context.Context, id string) error {
 	return err
 }
 
-// doom makes sure that an upload which no head names is never named or added to: it gives the manifest a new revision.
+// doom gives the manifest of an unreferenced upload a new revision, so that the upload can no longer be committed or extended.
 func (r *records) doom(ctx context.Context, id string) (m manifest, doomed bool, err error) {
 	about, err := r.fetch(ctx, uploadsPrefix+id)
 	if err != nil || about.Revision == 0 {

@@ -25,7 +25,7 @@ type Options struct {
 
 	ID      string // of a cluster without Records
 	Veteran bool   // the node has run with a version that had no areas
-	Tidies  bool   // this node removes what crashes leave in the records; some node must
+	Tidies  bool   // this node removes orphaned uploads from the records; at least one node must
 	// Cluster is the ID of the node's cluster. A restored cluster gets the area of its original only while that is stopped.
 	Cluster yr.ClusterID
 	// Resumed says that programs already depend on the node, so Open does not wait for the storage.
@@ -33,13 +33,13 @@ type Options struct {
 	Warn    func(format string, args ...any)
 }
 
-// Configured is the Level of a node. It knows how well it works.
+// Configured is the Level of a node. It also tracks the health of the storage.
 type Configured struct {
 	Level
 	opt     Options
 	records *records // nil: every value is in the directory or bucket
 	tenancy tenancy  // without a storage, every value is in the records
-	area    string   // empty until it is claimed; Open's, then the watcher's
+	area    string   // empty until claimed; owned by Open, then by the monitoring goroutine
 	gate    gate
 
 	stop    context.CancelFunc
@@ -50,7 +50,7 @@ type Configured struct {
 	unsaved             int
 }
 
-// New returns the closed Level that was configured; nil if there is to be none.
+// New returns the configured Level, not yet opened, or nil if none is configured.
 func New(o Options) (c *Configured, err error) {
 	c = &Configured{opt: o, tenancy: tenancy{veteran: o.Veteran, period: lookEvery, warn: o.Warn}, stop: func() {}}
 	switch {
@@ -80,7 +80,7 @@ func (c *Configured) Open(ctx context.Context) error {
 	if c.records != nil && c.opt.Tidies {
 		c.running.Go(func() {
 			for again := true; again; again = retry.Sleep(life, tidyEvery) {
-				_ = c.records.tidy(life) // or the next time
+				_ = c.records.tidy(life) // the next round retries
 			}
 		})
 	}
@@ -100,7 +100,7 @@ func (c *Configured) Open(ctx context.Context) error {
 	}
 	c.running.Go(func() {
 		for retry.Sleep(life, c.tenancy.period) {
-			_ = c.look(life) // View tells
+			_ = c.look(life) // View reports the error
 		}
 	})
 	return nil
@@ -117,7 +117,7 @@ func (c *Configured) Close(ctx context.Context) error {
 	return err
 }
 
-// look claims the area, or defends it.
+// look claims the area, or confirms that this cluster still owns it.
 func (c *Configured) look(ctx context.Context) (err error) {
 	if c.area == "" {
 		err = c.claim(ctx)
@@ -144,7 +144,7 @@ func (c *Configured) claim(ctx context.Context) error {
 		return err
 	}
 	name, other := cmp.Or(c.opt.Config.Cluster, "default"), id
-	if c.records != nil { // without the heads in these records the values are of no use, so nobody succeeds this cluster
+	if c.records != nil { // the values are useless without the heads in these records, so no other cluster may take over
 		name, other = other, name
 	}
 	if c.opt.Cluster.Restored() {
@@ -159,7 +159,7 @@ func (c *Configured) claim(ctx context.Context) error {
 	return err
 }
 
-// identify returns the cluster's ID, which the first node that asks makes up.
+// identify returns the cluster's ID. The first node to call it generates the ID.
 func (c *Configured) identify(ctx context.Context) (string, error) {
 	store := c.opt.Records
 	if store == nil {
@@ -167,7 +167,7 @@ func (c *Configured) identify(ctx context.Context) (string, error) {
 	}
 	ctx, stop := context.WithTimeout(ctx, chunkPatience)
 	defer stop()
-	if c.records != nil { // they know better than this node, which may be new or restored
+	if c.records != nil { // the records are authoritative, because this node may be new or restored
 		heads, err := store.Range(ctx, headsPrefix, durable.PrefixEnd(headsPrefix), 1)
 		if err != nil {
 			return "", err
@@ -201,7 +201,7 @@ func (c *Configured) Stage(ctx context.Context, k Key, size uint64, value io.Rea
 	return staged, c.wrote(ctx, err)
 }
 
-// wrote notes how a write has ended, unless its writer gave up.
+// wrote records the outcome of a write, unless the write was canceled.
 func (c *Configured) wrote(ctx context.Context, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -218,7 +218,7 @@ func (c *Configured) GaveUp() {
 	c.unsaved++
 }
 
-// View says where large values go, and what is wrong there. c may be nil.
+// View describes the storage for large values and its current error. c may be nil.
 func (c *Configured) View() yr.SecondLevelView {
 	if c == nil {
 		return yr.SecondLevelView{Kind: "none"}

@@ -21,7 +21,7 @@ func memoryStore(t *testing.T) durable.Store {
 	return store
 }
 
-// tryOpen opens a level that looks at its storage every period.
+// tryOpen opens a level that checks its storage every period.
 func tryOpen(t *testing.T, o Options, period time.Duration) (*Configured, error) {
 	o.Warn = t.Logf
 	c, err := New(o)
@@ -37,7 +37,7 @@ func mustOpen(t *testing.T, o Options) *Configured {
 	return c
 }
 
-// onStorage runs a test on a directory and on a bucket. cluster gives the options of one that keeps everything there.
+// onStorage runs a test on a directory and on a bucket. cluster gives the options of a cluster that keeps everything there.
 func onStorage(t *testing.T, test func(t *testing.T, cluster func(name, id string) Options)) {
 	for kind, place := range map[string]config.SecondLevel{"directory": {Dir: t.TempDir()}, "bucket": {Bucket: bucketOptions(newS3(t))}} {
 		t.Run(kind, func(t *testing.T) {
@@ -119,7 +119,7 @@ func TestANamesakeSucceedsOnlyAClusterThatHasStopped(t *testing.T) {
 		_, err := tryOpen(t, cluster("", "2"), lookEvery)
 		require.ErrorContains(t, err, "cluster_name")
 
-		first.stop() // it stands still
+		first.stop() // the first cluster stalls
 		first.running.Wait()
 		reads(t, mustOpen(t, cluster("", "2")), key("k"), 0, "value")
 		require.ErrorContains(t, first.look(t.Context()), "taken over")

@@ -8,12 +8,11 @@ import (
 	"yr/pkg/yr"
 )
 
-// gate is the shelf of a cluster's area. It lets nothing through before the area is known,
-// or after another cluster has taken it.
+// gate is the shelf of a cluster's area. It rejects all operations before the area is known, or after another cluster has taken it.
 type gate struct {
 	mu     sync.Mutex
 	behind shelf
-	closed error // why there is none
+	closed error // why the area is unavailable
 }
 
 func (g *gate) set(behind shelf, closed error) {

@@ -11,8 +11,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// share is the storage at a path that all nodes have mounted. It has to be there: a share that is
-// not mounted must not be mistaken for an empty one.
+// share is the storage at a path that all nodes have mounted. The path must exist, because a share that is not mounted must not be mistaken
+// for an empty one.
 type share string
 
 func (s share) String() string { return "directory " + string(s) }

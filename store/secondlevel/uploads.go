@@ -43,7 +43,7 @@ func (b *bucket) countParts(ctx context.Context, upload minio.ObjectMultipartInf
 	return count, err
 }
 
-// sweepUploads runs until life ends.
+// sweepUploads runs until ctx ends.
 func (c *Configured) sweepUploads(life context.Context) {
 	var parts map[string]int
 	for again := true; again; again = retry.Sleep(life, sweepUploadsEvery) {

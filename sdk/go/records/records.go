@@ -1,8 +1,7 @@
-// Package records keeps small values that outlive everything but the cluster's disks.
+// Package records stores small values durably on the masters' disks.
 //
-// A record is on the disks of a majority of the masters when a write returns. It has a revision, which
-// grows with every write, so that programs can change what they have read and nobody else has
-// changed meanwhile. Use keys (package datasystem) for what may be lost, or is large.
+// A record is on the disks of a majority of the masters when a write returns. It has a revision, which grows with every write, so that
+// programs can compare and swap. Use keys (package datasystem) for data that is large or may be lost.
 //
 //	rs := client.Records()
 //	r, err := rs.Get(ctx, "orders/7")
@@ -32,11 +31,10 @@ var (
 	ErrNotFound = errors.New("there is no such record")
 	// ErrChanged is the cause of an error about a condition that did not hold.
 	ErrChanged = errors.New("the record has another revision")
-	// ErrUnknown is the cause of an error after which a write may have happened, or still happen,
-	// or not: no answer came in time. Read to find out.
+	// ErrUnknown means that no response arrived in time, so the write may have been applied or may be applied later. Read the record to find
+	// out.
 	ErrUnknown = errors.New("it is unknown whether this was written")
-	// ErrCompacted is the cause of an error of a watch whose revision is too old: read the records
-	// again, and watch from there.
+	// ErrCompacted means that the revision of a watch is too old: read the records again, and watch from there.
 	ErrCompacted = errors.New("what happened since that revision is not known any more")
 	// ErrLeaseGone is the cause of an error about a lease that has ended.
 	ErrLeaseGone = errors.New("the lease has ended")
@@ -45,29 +43,29 @@ var (
 // MaxValue is the size in bytes of the largest value.
 const MaxValue = 8 << 20
 
-// Revision counts the transactions of a cluster. All writes of one have the same.
+// Revision counts the transactions of a cluster. All writes of a transaction have the same revision.
 type Revision uint64
 
-// Lease names a time that ends unless it is renewed. Records written under it end with it.
+// Lease identifies a lease, which expires unless it is renewed. Records attached to a lease are deleted when it expires.
 type Lease uint64
 
 // Record is a value as it was read.
 type Record struct {
 	Key      string
 	Value    []byte
-	Size     int      // of the value, which a [Change] may not have
+	Size     int      // of the value, even if a [Change] omits the value
 	Revision Revision // of the last write; 0: there is no such record
-	Created  Revision // of the write that made the key exist: a number that fences the holder of a lock
+	Created  Revision // of the write that created the key; usable as a lock's fencing token
 	Lease    Lease
 }
 
 // Client uses the records of one tenant. Its methods may be called by many goroutines.
 type Client struct {
 	session *session.Session
-	watches atomic.Uint32 // number of the last one
+	watches atomic.Uint32 // the number of the last watch
 }
 
-// Over makes the client of a session, which belongs to somebody else: [yr/sdk/go/yr.Client.Records] is one.
+// Over returns a client that uses an existing session and does not own it. See [yr/sdk/go/yr.Client.Records].
 func Over(s *session.Session) *Client { return &Client{session: s} }
 
 // Get reads a record.
@@ -82,15 +80,15 @@ func (c *Client) Get(ctx context.Context, key string) (Record, error) {
 	return record(a.GetRecords()[0]), nil
 }
 
-// Page is a part of a range, as of Revision. To follow the range, watch after that.
+// Page is a part of a range, as of Revision. To follow the range, watch after that revision.
 type Page struct {
 	Records  []Record
-	More     bool // there are others behind them
+	More     bool // more records follow
 	Revision Revision
 }
 
-// Range reads the records with from <= key < to, in order; to "" is no end. There are at most limit
-// of them (0: 1000), and about 4 MiB of values.
+// Range reads the records with from <= key < to, in order. An empty to means no upper bound. A page has at most limit records (0: 1000),
+// and about 4 MiB of values.
 func (c *Client) Range(ctx context.Context, from, to string, limit int) (Page, error) {
 	q := &wirepb.RecordRange{From: []byte(from), To: []byte(to), Limit: uint32(max(0, limit))} //nolint:gosec // the daemon has a limit of its own
 	a, err := c.ask(ctx, "read records", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Range{Range: q}})
@@ -104,7 +102,7 @@ func (c *Client) Range(ctx context.Context, from, to string, limit int) (Page, e
 	return p, nil
 }
 
-// List goes through the records whose keys begin with a prefix, in order. Those that are written meanwhile may be missing.
+// List iterates over the records whose keys begin with a prefix, in order. Records that are written meanwhile may be missing.
 func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		for from, end := prefix, after(prefix); ; {
@@ -126,7 +124,7 @@ func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Record, erro
 	}
 }
 
-// after is the first key behind all that begin with a prefix; "" if there is none.
+// after returns the first key after all keys with a prefix, or "" if there is none.
 func after(prefix string) string {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {
@@ -142,19 +140,19 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (Lease, error) {
 	return Lease(a.GetLease()), err
 }
 
-// Renew begins the time of a lease again. [ErrLeaseGone]: it is too late.
+// Renew restarts the TTL of a lease. It returns [ErrLeaseGone] if the lease has ended.
 func (c *Client) Renew(ctx context.Context, lease Lease) error {
 	_, err := c.ask(ctx, "renew a lease", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Renew{Renew: uint64(lease)}})
 	return because(err, yr.ObjectNotFound, ErrLeaseGone)
 }
 
-// Revoke ends a lease now, and what was written under it.
+// Revoke ends a lease now, and deletes its records.
 func (c *Client) Revoke(ctx context.Context, lease Lease) error {
 	_, err := c.ask(ctx, "revoke a lease", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Revoke{Revoke: uint64(lease)}})
 	return err
 }
 
-// ask asks what may be asked again.
+// ask sends an idempotent request.
 func (c *Client) ask(ctx context.Context, op string, m *wirepb.RecordAsk) (*wirepb.RecordAnswer, error) {
 	for {
 		a, err := c.once(ctx, op, m)
@@ -164,7 +162,7 @@ func (c *Client) ask(ctx context.Context, op string, m *wirepb.RecordAsk) (*wire
 	}
 }
 
-// patience bounds a question whose context has no deadline.
+// patience bounds a request whose context has no deadline.
 const patience = time.Minute
 
 func (c *Client) once(ctx context.Context, op string, m *wirepb.RecordAsk) (*wirepb.RecordAnswer, error) {
@@ -190,7 +188,7 @@ func (c *Client) once(ctx context.Context, op string, m *wirepb.RecordAsk) (*wir
 	return answer, nil
 }
 
-// because gives an error with a code its cause.
+// because attaches cause to err if err has the given code.
 func because(err error, code yr.Code, cause error) error {
 	if known := (*yr.Error)(nil); errors.As(err, &known) && known.Code == code && known.Err == nil {
 		known.Msg, known.Err = "", cause

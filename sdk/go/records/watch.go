@@ -9,16 +9,15 @@ import (
 	"yr/pkg/yr"
 )
 
-// Change is one write. Of a deleted record there are only Key and Revision. A value over 256 KiB is left out, though
-// its Size is there: Get reads it.
+// Change is one write. For a deletion, only Key and Revision are set. A value over 256 KiB is omitted, but Size is set; use Get to read the
+// value.
 type Change struct {
 	Record
 	Deleted bool
 }
 
-// Watch tells of every write under a prefix after a revision, which is usually that of a [Page]. It goes on until ctx
-// ends, over crashes of daemons and changes of the leader, and ends with the error that ended it:
-// [ErrCompacted] if the revision is too old.
+// Watch yields every write under a prefix after a revision, usually the revision of a [Page]. It continues across daemon crashes and leader
+// changes until ctx ends. It yields an error last, which is [ErrCompacted] if the revision is too old.
 func (c *Client) Watch(ctx context.Context, prefix string, after Revision) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		number := c.watches.Add(1)

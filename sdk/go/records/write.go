@@ -10,14 +10,14 @@ import (
 	"yr/sdk/go/session"
 )
 
-// Txn is a transaction: all writes happen if all conditions hold, and none otherwise. A key is written once in it.
+// Txn is a transaction: all writes happen if all conditions hold, and none otherwise. A transaction may write each key only once.
 type Txn struct {
 	If []Condition
 	Do []Write
 }
 
-// Condition is what must hold: the record has that revision, where 0 means that there is none. With a
-// Lease that must not have ended instead, and if there is a Key too, the record must be under it.
+// Condition requires that a record has a revision; 0 means that the record does not exist. If Lease is set, it requires instead that the
+// lease is alive and, if Key is also set, that the record is attached to the lease.
 type Condition struct {
 	Key      string
 	Revision Revision
@@ -29,21 +29,20 @@ type Write struct {
 	Key    string
 	Value  []byte
 	Delete bool
-	Lease  Lease         // the record ends with it
-	TTL    time.Duration // the record ends that long after the write; 0: never
+	Lease  Lease         // the record is deleted when the lease ends
+	TTL    time.Duration // the record expires that long after the write; 0: never
 }
 
-// Result is what became of a transaction.
+// Result is the outcome of a transaction.
 type Result struct {
-	// Held says whether all conditions held, so that it was done.
+	// Held reports whether all conditions held, so that the writes were applied.
 	Held     bool
 	Revision Revision // of its writes
-	// Met has the record of each condition's key as the transaction saw it, if it was not done. Large
-	// ones may lack their values.
+	// Met holds the record of each condition's key as the transaction saw it, if Held is false. Large values may be omitted.
 	Met []Record
 }
 
-// Apply does a transaction. After [ErrUnknown] it may have happened; after every other error it has not.
+// Apply runs a transaction. After [ErrUnknown], the transaction may have been applied. After any other error, it was not.
 func (c *Client) Apply(ctx context.Context, t Txn) (Result, error) {
 	return c.apply(ctx, "write records", t)
 }
@@ -78,18 +77,18 @@ func (c *Client) apply(ctx context.Context, op string, t Txn) (Result, error) {
 	return r, nil
 }
 
-// WriteOption says how a write differs from the usual one.
+// WriteOption modifies a write.
 type WriteOption func(*Txn)
 
-// At writes only if the record still has that revision; 0: if there is none. Else the error is [ErrChanged].
+// At writes only if the record still has that revision, or for 0 if the record does not exist. Otherwise the error is [ErrChanged].
 func At(r Revision) WriteOption {
 	return func(t *Txn) { t.If = append(t.If, Condition{Key: t.Do[0].Key, Revision: r}) }
 }
 
-// Under has the record end with a lease.
+// Under attaches the record to a lease.
 func Under(l Lease) WriteOption { return func(t *Txn) { t.Do[0].Lease = l } }
 
-// TTL has the record end after a time.
+// TTL makes the record expire after d.
 func TTL(d time.Duration) WriteOption { return func(t *Txn) { t.Do[0].TTL = d } }
 
 // Put writes a record and returns its revision.

@@ -12,16 +12,15 @@ import (
 	"yr/pkg/yr"
 )
 
-// How values get into their rooms. Pages cost more than bytes: the kernel finds or makes
-// each one for the core that writes, so several cores fill a large batch faster than one.
+// Copies values into shared memory. Page faults cost more than the copy, and the kernel handles each fault on the writing core, so several
+// cores fill a large batch faster than one.
 
 const (
-	// coldWrite is from which size on pages that nobody has touched are written by a
-	// system call, which costs a fraction of as many page faults.
+	// coldWrite is the minimum size at which untouched pages are written by a system call, which is much cheaper than page faults.
 	coldWrite = 16 << 10
-	// fillShare is how many bytes are worth a goroutine.
+	// fillShare is the minimum number of bytes for each goroutine.
 	fillShare = 1 << 20
-	// maxFillers use up what memory can take.
+	// maxFillers goroutines saturate the memory bandwidth.
 	maxFillers = 4
 )
 
@@ -52,7 +51,7 @@ func FillAll(rooms []Room, values [][]byte) error {
 	return cmp.Or(failed[:]...)
 }
 
-// Fill writes a value into its room: its parts, one behind the other.
+// Fill writes the concatenated parts of a value into r.
 func (r *Room) Fill(parts ...[]byte) error {
 	at := uint64(0)
 	for _, part := range parts {
@@ -66,8 +65,8 @@ func (r *Room) Fill(parts ...[]byte) error {
 	return nil
 }
 
-// write fills pages that are not mapped yet. The kernel admits one writer to a file at a
-// time; who would wait for it maps the pages instead.
+// write fills pages that are not mapped yet. The kernel admits one writer to a file at a time, so a goroutine that would have to wait maps
+// the pages instead.
 func (s *slab) write(part []byte, at uint64) error {
 	if s.writing.TryLock() {
 		defer s.writing.Unlock()
@@ -86,8 +85,8 @@ func (s *slab) write(part []byte, at uint64) error {
 	return nil
 }
 
-// populate maps the pages of a range, which Linux can since 5.14. Asked for reading it maps
-// sixteen at a time, and those of shared memory can be written all the same.
+// populate prefaults the pages of a range, which needs Linux 5.14. A read prefault maps sixteen pages at a time, and pages of shared memory
+// are still writable afterward.
 func (s *slab) populate(at, n uint64) bool {
 	page := uint64(os.Getpagesize()) //nolint:gosec // positive
 	return unix.Madvise(s.bytes[at-at%page:at+n], unix.MADV_POPULATE_READ) == nil

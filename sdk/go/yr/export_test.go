@@ -1,6 +1,6 @@
 package yr
 
-// Numbers is how many functions and instances the daemon was told of by a client.
+// Numbers returns how many functions and instances a client has registered with the daemon.
 func Numbers(c *Client) uint32 {
 	c.numbers.mu.Lock()
 	defer c.numbers.mu.Unlock()

@@ -13,41 +13,41 @@ import (
 	core "yr/pkg/yr"
 )
 
-// ResourceGroup is room that is set apart before there is work for it. Functions and instances run
-// in it whose options name it; they take from its bundles and from nothing else.
+// ResourceGroup is capacity that is reserved in advance. Functions and instances whose options name the group take their resources only
+// from its bundles.
 type ResourceGroup struct {
-	Name     string // one of the tenant's
+	Name     string // unique within the tenant
 	Strategy Strategy
 	Bundles  []Bundle
 }
 
-// Bundle is a part of a group that lies on one node.
+// Bundle is a part of a group that is reserved on one node.
 type Bundle struct {
 	CPU             float64 // millicores; 0: 300
 	Memory          float64 // MB; 0: 128
 	CustomResources map[string]float64
 }
 
-// Strategy says on which nodes the bundles of a group lie.
+// Strategy selects the nodes for the bundles of a group.
 type Strategy string
 
-// The zero Strategy does not care.
+// The zero Strategy allows any placement.
 const (
-	Pack         Strategy = "PACK"          // on few nodes, as far as there is room
-	Spread       Strategy = "SPREAD"        // on many, as far as there is room
-	StrictPack   Strategy = "STRICT_PACK"   // on one, or the group cannot be made
-	StrictSpread Strategy = "STRICT_SPREAD" // each on another one, or the group cannot be made
+	Pack         Strategy = "PACK"          // on as few nodes as capacity allows
+	Spread       Strategy = "SPREAD"        // on as many nodes as capacity allows
+	StrictPack   Strategy = "STRICT_PACK"   // on a single node, or creation fails
+	StrictSpread Strategy = "STRICT_SPREAD" // each bundle on a different node, or creation fails
 )
 
-// groups are those that a client has made. A restarted daemon learns of them from here.
+// groups holds the resource groups that a client has created, to register them again after a daemon restart.
 type groups struct {
 	c   *Client
 	mu  sync.Mutex
 	all map[string]*wirepb.ResourceGroup // by name
 }
 
-// CreateResourceGroup reserves the bundles of a group, all or none, and returns when they are. When ctx ends
-// before, there is no group. It ends with the client, or when it is removed.
+// CreateResourceGroup reserves all bundles of a group atomically, and waits until they are reserved. If ctx ends first, no group is
+// created. The group lasts until it is removed or the client closes.
 func (c *Client) CreateResourceGroup(ctx context.Context, g ResourceGroup) error {
 	c.objects.mu.Lock()
 	id := c.objects.fresh().id
@@ -80,7 +80,7 @@ func (c *Client) CreateResourceGroup(ctx context.Context, g ResourceGroup) error
 	return nil
 }
 
-// RemoveResourceGroup ends a group, whoever made it, and what runs in it. There need not be one.
+// RemoveResourceGroup removes a group of any client, and stops the work in it. A missing group is not an error.
 func (c *Client) RemoveResourceGroup(ctx context.Context, name string) error {
 	c.groups.mu.Lock()
 	delete(c.groups.all, name)
@@ -104,13 +104,13 @@ func (gs *groups) ask(ctx context.Context, op string, m *wirepb.GroupAsk) (*wire
 	return answer, nil
 }
 
-// abandon removes a group that nobody waits for any more; not one of somebody else that has its name.
+// abandon removes a group whose creation was canceled. It leaves another client's group of the same name alone.
 func (gs *groups) abandon(m *wirepb.ResourceGroup) {
 	ctx, cancel := context.WithTimeout(context.Background(), farewell)
 	defer cancel()
 	is, err := gs.ask(ctx, "find resource group "+m.GetName(), &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_List{List: m.GetName()}})
 	if err == nil && len(is.GetGroups()) == 1 && string(is.GetGroups()[0].GetId()) == string(m.GetId()) {
-		_ = gs.c.RemoveResourceGroup(ctx, m.GetName()) // else it ends with the client
+		_ = gs.c.RemoveResourceGroup(ctx, m.GetName()) // on failure, the group ends with the client
 	}
 }
 

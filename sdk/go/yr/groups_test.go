@@ -40,7 +40,7 @@ func TestResourceGroups(t *testing.T) {
 	require.ErrorIs(t, cart.Call(ctx, "all").Wait(ctx), yr.InstanceExited)
 	harness.Eventually(t, "the group that nobody waited for is gone", func() (bool, string) {
 		err := client.CreateResourceGroup(ctx, more)
-		return err == nil, "" // else there is one of that name
+		return err == nil, "" // an error means that the name is still taken
 	})
 }
 

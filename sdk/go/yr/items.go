@@ -11,21 +11,21 @@ import (
 	"yr/sdk/go/session"
 )
 
-// The producer of items may be so far ahead of this program, as in every SDK.
+// A generator may run this far ahead of its consumer, as in every SDK.
 const (
 	window      = 64
 	windowBytes = 16 << 20
 )
 
-// Items are what a generator yields: each is an object of its own, and comes while the function
-// still runs. The function waits when 64 of them, or 16 MiB, were not taken yet.
+// Items are the values that a generator yields. Each item is a separate object, and arrives while the function still runs. The function
+// blocks when 64 items or 16 MiB are unconsumed.
 type Items struct {
 	c       *Client
 	o       *object // the call
 	cleanup runtime.Cleanup
 }
 
-// Items calls a generator; [Each] goes through what it yields. See [Function.Call].
+// Items calls a generator; [Each] iterates over its items. See [Function.Call].
 func (f *Function) Items(ctx context.Context, args ...any) *Items {
 	t, err := f.target()
 	if err != nil {
@@ -42,15 +42,15 @@ func (i *Instance) Items(ctx context.Context, method string, args ...any) *Items
 
 func newItems(c *Client, o *object) *Items {
 	if o.items == nil {
-		o.items = new(given) // of a call that never was one
+		o.items = new(given) // the call failed before it was sent
 	}
 	it := &Items{c: c, o: o}
 	it.cleanup = runtime.AddCleanup(it, c.objects.abandon, o)
 	return it
 }
 
-// Each goes through the values of a generator as they come, as Ts. An error, which is that of the generator
-// if it raised one, is the last of them. The loop's end is the generator's, too: it is closed.
+// Each iterates over the values of a generator as they arrive, decoded as T. An error, including the generator's own, ends the sequence.
+// Leaving the loop closes the generator.
 func Each[T any](ctx context.Context, items *Items) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		defer items.Close()
@@ -71,13 +71,13 @@ func Each[T any](ctx context.Context, items *Items) iter.Seq2[T, error] {
 	}
 }
 
-// Next waits for the next item. Behind the last one it returns io.EOF, or what the generator raised.
+// Next waits for the next item. After the last item it returns io.EOF, or the generator's error.
 func (it *Items) Next(ctx context.Context) (*Ref, error) {
 	defer runtime.KeepAlive(it)
 	os := it.c.objects
 	for {
 		os.mu.Lock()
-		over := isClosed(it.o.ready) // before items are looked for: they come first
+		over := isClosed(it.o.ready) // read before the queue, because all items arrive before the result
 		o, told := os.take(it.o)
 		var more chan struct{}
 		if o == nil && !over {
@@ -111,13 +111,13 @@ func (it *Items) Close() {
 	it.c.objects.abandon(it.o)
 }
 
-// given is what has come of a generator; objects.mu guards it.
+// given holds the items received from a generator. objects.mu guards it.
 type given struct {
 	queue    []*object // not taken yet, each with a reference of this program
 	received uint64
 	taken    uint64
-	told     uint64        // how many the producer knows to be taken
-	bytes    int           // of those that it does not
+	told     uint64        // how many consumed items were acknowledged to the producer
+	bytes    int           // size of the consumed items that are not acknowledged yet
 	more     chan struct{} // closed and removed when an item comes; nil: nobody waits
 	closed   bool
 }
@@ -129,7 +129,7 @@ func (g *given) awaited() chan struct{} {
 	return g.more
 }
 
-// take takes the next item of a call. told is not 0 when the producer is to be told of it; mu is held.
+// take removes the next item of a call. If acked is not 0, the caller must send it to the producer. mu is held.
 func (os *objects) take(call *object) (o *object, told uint64) {
 	g := call.items
 	if len(g.queue) == 0 {
@@ -146,7 +146,7 @@ func (os *objects) take(call *object) (o *object, told uint64) {
 	return o, 0
 }
 
-// item takes an item of a call.
+// item handles a received item of a call.
 //
 // hot: once per item.
 func (os *objects) item(body []byte) {
@@ -164,7 +164,7 @@ func (os *objects) item(body []byte) {
 	}
 	g := call.items
 	if index < g.received {
-		return // a restarted daemon says it again
+		return // a duplicate from a restarted daemon
 	}
 	g.received = index + 1
 	o := &object{id: id.Return(int(index) + 1), name: call.name, epoch: os.epoch, ready: make(chan struct{}), refs: 1} //nolint:gosec // as above
@@ -184,7 +184,7 @@ func (os *objects) item(body []byte) {
 	}
 }
 
-// abandon lets go of a generator, and of its items that nobody has taken.
+// abandon releases a generator and its unconsumed items.
 func (os *objects) abandon(call *object) {
 	os.mu.Lock()
 	defer os.mu.Unlock()
@@ -200,21 +200,21 @@ func (os *objects) abandon(call *object) {
 	os.unref(call)
 }
 
-// rooms are the numbers of calls that give items. Nobody knows how many there will be, so each
-// call has numbers for the most that are possible, and leaves the rest to the next one.
+// rooms allocates the ID numbers of generator calls. The number of items is not known in advance, so each call reserves a range for the
+// maximum, and a later call reuses the rest of that range.
 type rooms struct {
-	next uint64   // number of the next fresh room
-	left []uint64 // where others go on
+	next uint64   // the next unused range
+	left []uint64 // the first free number of each released range
 }
 
 const (
 	firstRoom = 3 << 42 // the last quarter of all numbers
-	roomSize  = 1 << 27 // there are more rooms than unfinished calls
-	// roomGap is left out behind a call whose items may still have been on their way.
+	roomSize  = 1 << 27 // there are more ranges than unfinished calls
+	// roomGap numbers are skipped after a call whose items may still be in flight.
 	roomGap = 1 << 16
 )
 
-// enter returns the number of a call, behind which there is room for its items.
+// enter returns the number of a call. The numbers after it are reserved for the call's items.
 func (r *rooms) enter() uint64 {
 	if n := len(r.left); n > 0 {
 		first := r.left[n-1]
@@ -225,7 +225,7 @@ func (r *rooms) enter() uint64 {
 	return firstRoom + (r.next-1)*roomSize
 }
 
-// leave gives back what a call has not used.
+// leave releases the numbers that a call has not used.
 func (r *rooms) leave(call core.ID, g *given) {
 	end := (call.Seq()/roomSize + 1) * roomSize
 	first := call.Seq() + g.received + 1
