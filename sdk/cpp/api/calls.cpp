@@ -6,7 +6,7 @@
 namespace YR::internal {
 namespace {
 
-// Failures that another attempt may not have.
+// Whether a retry can succeed after this failure.
 bool MayRetry(int code) {
     switch (code) {
         case ERR_USER_FUNCTION_EXCEPTION:
@@ -23,7 +23,7 @@ bool MayRetry(int code) {
     }
 }
 
-int AskChecker(void *checker, yr_code code, const char *text) {
+int CallRetryChecker(void *checker, yr_code code, const char *text) {
     return MayRetry(code) && reinterpret_cast<decltype(InvokeOptions::retryChecker)>(checker)(Translate(code, text));
 }
 
@@ -38,7 +38,7 @@ Ref Start(std::shared_ptr<Runtime> runtime, yr_invocation &call, const std::stri
         call.direct = options->bypassDatasystem;
         if (options->retryChecker) {
             call.retries = static_cast<uint32_t>(options->retryTimes);
-            call.retry = AskChecker;
+            call.retry = CallRetryChecker;
             call.retry_context = reinterpret_cast<void *>(options->retryChecker);
         }
     }

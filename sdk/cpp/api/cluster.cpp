@@ -27,7 +27,7 @@ yr_session *OpenSession(const Config &config) {
 Runtime::Runtime(const Config &resolved)
     : session_(OpenSession(resolved), yr_free), config_(resolved), log_(resolved, Info("job")) {
     yr::core::Wipe(config_.privateKeyPaaswd, sizeof config_.privateKeyPaaswd);
-    // What a worker calls is in the same code as what it runs.
+    // By default, a worker's calls go to the registered function that the worker itself runs.
     if (!config_.isDriver) config_.functionUrn = Info("function");
 }
 
@@ -105,10 +105,10 @@ std::vector<std::string> Runtime::TakeRecorded(const std::string &group) {
 }
 
 std::vector<Node> Nodes() {
-    yr_view answer{};
-    internal::Require(yr_nodes(internal::GetRuntime()->session(), kNodesTimeoutMs, &answer));
-    const std::string text(static_cast<const char *>(answer.data), answer.size);
-    yr_view_release(&answer);
+    yr_view response{};
+    internal::Require(yr_nodes(internal::GetRuntime()->session(), kNodesTimeoutMs, &response));
+    const std::string text(static_cast<const char *>(response.data), response.size);
+    yr_view_release(&response);
     std::vector<Node> nodes;
     for (const auto &entry : nlohmann::json::parse(text)) {
         Node &node = nodes.emplace_back();

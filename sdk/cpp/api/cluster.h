@@ -1,4 +1,4 @@
-// A session with the cluster, and the little that this layer keeps beside it.
+// A session with the cluster, and the state that the C++ API adds to it.
 #pragma once
 
 #include <map>
@@ -13,7 +13,7 @@
 
 namespace YR {
 
-/// Finalize closes it; it is freed with the last reference or call that has it. Safe for concurrent use.
+/// Finalize closes the runtime. The last reference or call that uses it frees it. Safe for concurrent use.
 class Runtime {
 public:
     explicit Runtime(const Config &resolved);
@@ -30,7 +30,7 @@ public:
 
     yr_target Define(const internal::FuncMeta &meta, const internal::SharedOptions &options);
 
-    /// The node's id for what a program calls an instance: that id, or "<namespace>-<name>". Throws 1003.
+    /// Resolves an instance's ID or its "<namespace>-<name>" to the node's ID. Throws 1003.
     yr_id InstanceId(const std::string &text);
 
     // Instances that wait for their Group::Invoke.
@@ -44,7 +44,7 @@ private:
     internal::Log log_;
 
     std::mutex mutex_;
-    // By name: the options of its last call, which a FunctionHandler that is kept passes again, and its number.
+    // By function name: the options of the last call and their target. A reused FunctionHandler hits this cache.
     std::unordered_map<std::string, std::pair<internal::SharedOptions, yr_target>> functions_;
     std::map<std::string, std::string> recorded_;  // instance -> group
     std::shared_ptr<yr_devices> devices_;
@@ -52,7 +52,7 @@ private:
 
 namespace internal {
 
-/// One of the references that a session counts.
+/// A reference that a session counts.
 struct ClusterReference : Reference {
     ClusterReference(std::shared_ptr<Runtime> counter, std::string text);
     ~ClusterReference();
@@ -72,7 +72,7 @@ std::vector<yr_id> IdsOf(const std::vector<Ref> &refs);
 
 inline int64_t ToMilliseconds(int seconds) { return seconds < 0 ? YR_FOREVER : int64_t{seconds} * S_TO_MS; }
 
-/// Whether the end of the process has finalised the library. Static destructors that tidy up then have nothing to do.
+/// Whether process exit has finalized the library. Static destructors then have nothing to clean up.
 bool ProcessIsEnding();
 
 }  // namespace internal

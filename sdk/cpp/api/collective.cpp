@@ -1,4 +1,4 @@
-// Who belongs to which collective group. collective_group.cpp has the algorithms, collective_mesh.cpp the connections.
+// Membership of collective groups. collective_group.cpp has the algorithms, collective_mesh.cpp the connections.
 #include "yr/collective/collective.h"
 
 #include <algorithm>

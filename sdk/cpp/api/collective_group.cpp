@@ -1,4 +1,4 @@
-// Binomial trees where there is a root or little data, rings where every rank needs much.
+// Operations with a root or little data use binomial trees. Large operations among all ranks use rings.
 #include "collective_group.h"
 
 #include <algorithm>
@@ -9,12 +9,12 @@
 namespace YR::Collective {
 namespace {
 
-constexpr int kLeastJoinMs = 30'000;    // members may still be starting, however quick their operations are
+constexpr int kLeastJoinMs = 30'000;    // members may still be starting, even if the group's timeout is short
 constexpr size_t kRingFrom = 64 << 10;  // bytes from which the bandwidth of a ring beats the few steps of a tree
 
 enum Operation : uint64_t { kAllReduce = 1, kReduce, kAllGather, kBarrier, kScatter, kBroadcast };
 
-// Has what all ranks must agree on, so that the mesh notices when they do not.
+// Encodes the parameters that all ranks must agree on, so that the mesh detects a mismatch.
 uint64_t TagOf(Operation operation, int count = 0, DataType dtype = INT, ReduceOp op = SUM) {
     return operation << 48 | uint64_t{dtype} << 40 | uint64_t{op} << 32 | count;
 }
@@ -77,7 +77,7 @@ public:
         CheckRank(rank);
         auto turn = mesh_.Begin(TagOf(kBarrier), std::max(timeout_, kLeastJoinMs));
         mesh_.Connect(prefix);
-        Meet();
+        Synchronize();
     }
 
     void AllReduce(const void *sendbuf, void *recvbuf, int count, DataType dtype, const ReduceOp &op) override {
@@ -120,7 +120,7 @@ public:
 
     void Barrier() override {
         auto turn = mesh_.Begin(TagOf(kBarrier), timeout_);
-        Meet();
+        Synchronize();
     }
 
     void Scatter(const std::vector<void *> sendbuf, void *recvbuf, int count, DataType dtype, int srcRank) override {
@@ -178,13 +178,13 @@ private:
 
     int Ahead(int steps) const { return (rank_ + steps + worldSize_) % worldSize_; }
 
-    // The part of a buffer that a rank looks after, in whole elements.
+    // The part of a buffer that a rank is responsible for, in whole elements.
     Span Share(Span all, size_t width, int rank) const {
         auto edge = [&](int k) { return all.size / width * k / worldSize_ * width; };
         return {all.data + edge(rank), edge(rank + 1) - edge(rank)};
     }
 
-    void Meet() {
+    void Synchronize() {
         for (int step = 1; step < worldSize_; step *= 2) {
             mesh_.Exchange(Ahead(step), {}, Ahead(-step), {});
         }

@@ -20,12 +20,12 @@ namespace {
 using namespace std::chrono_literals;
 using Clock = Mesh::Clock;
 
-constexpr auto kGreetingTimeout = 2s;  // after which an address may be that of an earlier group, and is read again
-constexpr auto kHelloTimeout = 10s;    // after which a silent caller is taken for a stranger
+constexpr auto kGreetingTimeout = 2s;  // then the address is read again, because it may be stale
+constexpr auto kHelloTimeout = 10s;    // then a connection that has not authenticated is dropped
 constexpr auto kRedialPause = 20ms;
 constexpr int kSocketFlags = SOCK_NONBLOCK | SOCK_CLOEXEC;
 
-// With the greeting in place of the secret it asks for TLS, in which the real one follows.
+// A Hello with the greeting in place of the secret requests TLS. The real Hello follows inside TLS.
 struct Hello {
     uint64_t secret;
     int32_t rank, size;
@@ -82,8 +82,8 @@ uint64_t Random() {
     return std::uniform_int_distribution<uint64_t>()(device);
 }
 
-// The value of a rank's key while it listens. The listener speaks first, so nothing is sent to whoever has its port
-// later.
+// The value of a rank's key while it listens. The listener sends first, so a process that reuses the port receives
+// nothing.
 struct Mesh::Address {
     sockaddr_storage where;
     uint64_t greeting, secret;
@@ -92,7 +92,7 @@ struct Mesh::Address {
     bool OffersTls() const { return key != yr::core::SharedKey{}; }
 };
 
-// A message under way.
+// A message in flight.
 struct Mesh::Transfer {
     int peer;
     struct {
@@ -124,7 +124,7 @@ std::unique_lock<std::mutex> Mesh::Begin(uint64_t tag, int timeoutMs) {
     return lock;
 }
 
-// Each rank dials those below it, then accepts those above.
+// Each rank dials the lower ranks, then accepts the higher ranks.
 void Mesh::Connect(const std::string &prefix) {
     auto key = [&](int rank) { return "collective-rank/" + prefix + "/" + name_ + "/" + std::to_string(rank); };
     Address own{{}, Random(), Random()};
@@ -181,7 +181,7 @@ Socket Mesh::Listen(Address &own) {
     return listener;
 }
 
-// Returns no socket if the rank is not there yet.
+// Returns no socket if the rank is not listening yet.
 Socket Mesh::Dial(const std::string &key) {
     Address other{};
     try {
@@ -207,7 +207,7 @@ Socket Mesh::Dial(const std::string &key) {
     return met ? std::move(peer) : Socket();
 }
 
-// Takes one caller, if one comes.
+// Accepts at most one connection.
 void Mesh::Accept(const Socket &listener, const Address &own, int awaited) {
     CheckTime(awaited);
     AwaitInput(listener, deadline_);
@@ -273,13 +273,13 @@ bool Mesh::TakeEarly(int from, Span in) {
     return true;
 }
 
-// Push and Pull move what they can without waiting, and say whether that was all.
+// Push and Pull transfer bytes without blocking, and return whether the message is complete.
 bool Mesh::Push(Transfer &message) {
     Socket &socket = peers_[message.peer].socket;
     for (;;) {
         iovec body{message.body, message.InHeader() ? message.header.size : 0};
         if (!Advance(message, socket.Send(message.Rest(), body)) || message.Complete()) {
-            return message.Complete() && !socket.Owes();
+            return message.Complete() && !socket.HasPendingOutput();
         }
     }
 }

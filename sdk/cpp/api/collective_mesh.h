@@ -1,5 +1,5 @@
-// A TCP connection from one rank to each other, and tagged messages on them. Keys serve only to find each other:
-// connections give back-pressure, and tell at once that a rank has died.
+// TCP connections between all ranks, and tagged messages on them. Keys are used only for discovery, because connections
+// give back-pressure and detect the death of a rank at once.
 //
 // In a cluster with TLS each rank publishes a random key with its address, which thus travels over the nodes' encrypted
 // links, and its connections are TLS with that key.
@@ -20,7 +20,7 @@
 
 namespace YR::Collective {
 
-// Throws 1001 unless it holds.
+// Throws 1001 unless the condition holds.
 void Require(bool holds, std::string_view message);
 
 // 64 bits from the system's generator.
@@ -37,8 +37,8 @@ public:
 
     Mesh(std::string name, int rank, int size) : name_(std::move(name)), rank_(rank), peers_(size) {}
 
-    // Begins an operation; every other method needs the lock that this returns. Tags below 2^32 are users' and may
-    // overtake each other. The others must come in the order in which they are asked for.
+    // Begins an operation; every other method needs the lock that this returns. Tags below 2^32 belong to users and may
+    // arrive in any order. Other tags must arrive in the expected order.
     std::unique_lock<std::mutex> Begin(uint64_t tag, int timeoutMs);
 
     void Connect(const std::string &prefix);
@@ -53,7 +53,7 @@ private:
 
     struct Peer {
         Socket socket;
-        std::multimap<uint64_t, std::string> early;  // by tag: messages that came before they were asked for
+        std::multimap<uint64_t, std::string> early;  // by tag: messages that arrived before their receive call
     };
     struct Address;
     struct Transfer;

@@ -17,12 +17,12 @@ public:
     explicit operator bool() const { return fd() >= 0; }
     bool encrypted() const { return tls_ != nullptr; }
 
-    // Throws as core::Secure, and is closed then.
+    // Throws as core::Secure does, and closes the socket on failure.
     void Encrypt(const yr::core::SharedKey &key, yr::core::Side side, yr::core::Time deadline) {
         tls_ = yr::core::Secure(yr::core::Adopt(std::move(plain_)), key, side, deadline);
     }
 
-    // These return how many bytes they took or gave, or kBroken. After 0 the descriptor can be polled.
+    // These return the number of bytes transferred, or kBroken. After 0 the descriptor can be polled.
     ssize_t Send(iovec first, iovec second = {}) {
         if (tls_) {
             if (second.iov_len == 0) return tls_->Send(View(first));
@@ -41,8 +41,8 @@ public:
         return n == 0 ? kBroken : Outcome(n);
     }
 
-    // Bytes that Send took have not left yet. Any Send, also of nothing, goes on with them.
-    bool Owes() { return tls_ && tls_->Owes(); }
+    // Whether bytes that Send accepted are still buffered. Any Send, even an empty one, flushes them.
+    bool HasPendingOutput() { return tls_ && tls_->HasPendingOutput(); }
 
 private:
     static constexpr size_t kJoined = 8 << 10;  // copied, so that a small message is one record

@@ -22,7 +22,7 @@ constexpr int kMaxRecycleTime = 3000;
 constexpr size_t kUrnParts = 7;
 constexpr size_t kUrnTenant = 3;
 
-// How workers get these of their driver's settings.
+// Environment variables that pass the driver's settings to its workers.
 constexpr char kPoolVariable[] = "YR_CPP_THREAD_POOL_SIZE";
 constexpr char kLocalPoolVariable[] = "YR_CPP_LOCAL_THREAD_POOL_SIZE";
 
@@ -201,7 +201,7 @@ void AddConnection(SettingList &s, const Config &c) {
 
 void AddJob(SettingList &s, const Config &c) {
     s.Text("tenant", c.tenantId.empty() && !c.functionUrn.empty() ? Split(c.functionUrn, ':')[kUrnTenant] : c.tenantId);
-    s.Text("namespace", c.ns.empty() ? "yr_defalut_namespace" : c.ns);  // the spelling is the interface's
+    s.Text("namespace", c.ns.empty() ? "yr_defalut_namespace" : c.ns);  // the API has this typo
     s.Text("function", c.functionUrn);
     s.Text("interpreter", StockWorker());
     s.Number("recycle_ms", c.recycleTime * S_TO_MS);

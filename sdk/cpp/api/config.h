@@ -1,4 +1,4 @@
-// A Config with the environment and the command line worked in, and what the session is told of it.
+// Merges the environment and the command line into a Config, and converts it to session settings.
 #pragma once
 
 #include <string>
@@ -17,7 +17,7 @@ constexpr char kLoadPathsVariable[] = "YR_CPP_LOAD_PATHS";
 class SettingList {
 public:
     void Add(std::string name, std::string value) { pairs_.emplace_back(std::move(name), std::move(value)); }
-    /// Leaves out an empty value, so that the default counts.
+    /// Leaves out an empty value, so that the default applies.
     void Text(const char *name, const std::string &value);
     void Number(const char *name, int64_t value);
     void Switch(const char *name, bool value);
@@ -30,7 +30,7 @@ private:
     std::vector<std::pair<std::string, std::string>> pairs_;
 };
 
-/// Throws 1001 or 4001 for what cannot be, and warns on standard error of what it corrects.
+/// Throws 1001 or 4001 for an invalid value, and warns on standard error about each corrected value.
 Config Resolve(Config config, int argc, char **argv);
 
 SettingList SessionSettings(const Config &config);

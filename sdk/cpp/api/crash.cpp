@@ -10,7 +10,7 @@ namespace YR::internal {
 namespace {
 
 constexpr int kTraceFrames = 12;
-constexpr int kHandlerFrames = 2;  // this handler, and the kernel's way back from it
+constexpr int kHandlerFrames = 2;  // this handler and the signal trampoline
 
 void OnCrash(int number) {
     alarm(5);  // in case the crash has left a lock held that unwinding needs
@@ -29,7 +29,7 @@ void TraceCrashes() {
     void *frame = nullptr;
     backtrace(&frame, 1);  // its first call allocates
 
-    static char stack[64 << 10];  // for when this thread's own has overflowed
+    static char stack[64 << 10];  // used after a stack overflow
     const stack_t alternate{stack, 0, sizeof stack};
     stack_t present{};
     if (sigaltstack(nullptr, &present) == 0 && (present.ss_flags & SS_DISABLE)) sigaltstack(&alternate, nullptr);

@@ -22,7 +22,7 @@ constexpr char kCreationFailed[] = "dependency instance create failed, ";
 /// Makes the exception for the last failure of the C interface in this thread.
 Exception Translate(yr_code code, const std::string &text);
 
-/// Throws unless the last call of the C interface in this thread went well.
+/// Throws unless the last call of the C interface in this thread succeeded.
 inline void Require(yr_code code) {
     if (code != YR_OK) throw Translate(code, yr_error());
 }

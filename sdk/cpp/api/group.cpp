@@ -26,9 +26,9 @@ void Group::Wait() {
     const auto runtime = internal::GetRuntime();
     const yr_code code =
         yr_group_wait(runtime->session(), name_.c_str(), internal::ToMilliseconds(options_.timeout), nullptr, nullptr);
-    const bool noRoom = code == YR_TIMEOUT || code == internal::kGroupFailed || code == ERR_RESOURCE_NOT_ENOUGH;
-    // Nothing is made in no time, however late the program comes to ask.
-    const bool late = code == YR_OK ? options_.timeout == 0 : noRoom && options_.timeout != NO_TIMEOUT;
+    const bool noCapacity = code == YR_TIMEOUT || code == internal::kGroupFailed || code == ERR_RESOURCE_NOT_ENOUGH;
+    // A timeout of 0 always expires, even if the group already runs when Wait is called.
+    const bool late = code == YR_OK ? options_.timeout == 0 : noCapacity && options_.timeout != NO_TIMEOUT;
     if (!late) return internal::Require(code);
     throw Exception(ERR_USER_FUNCTION_EXCEPTION, CORE_,
                     "group create timeout, unready obj ids is [" + internal::Join(members_, ", ") + "] " +

@@ -21,8 +21,8 @@ public:
         : transfers_(std::move(transfers)), index_(index), key_(std::move(key)) {}
 
     void Get() override {
-        constexpr int64_t kPatienceMs = 60'000;
-        if (yr_code code = yr_transfers_wait(transfers_.get(), index_, kPatienceMs)) throw DeviceFailure(code, {key_});
+        constexpr int64_t kTimeoutMs = 60'000;
+        if (yr_code code = yr_transfers_wait(transfers_.get(), index_, kTimeoutMs)) throw DeviceFailure(code, {key_});
     }
 
 private:

@@ -12,7 +12,7 @@
 namespace YR::internal {
 namespace {
 
-// Programs read small values as C strings, so those are copies with a NUL behind them.
+// Programs read small values as C strings, so small values are copied and NUL-terminated.
 std::shared_ptr<Buffer> TerminatedBuffer(std::string_view bytes) {
     auto copy = std::make_shared<std::string>(bytes);
     return std::make_shared<Buffer>(copy->c_str(), copy->size(), copy);

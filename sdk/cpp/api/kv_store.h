@@ -16,7 +16,7 @@ using Buffers = std::vector<std::shared_ptr<Buffer>>;
 
 class KeyStore {
 public:
-    // Several writes are of new keys, and succeed or fail together.
+    // A batch of several writes creates new keys, and succeeds or fails as a whole.
     virtual void Set(const yr_key_write *writes, size_t count, const yr_key_options &options) = 0;
     // Null for a key that is still missing after waitMs, or ends before its range begins.
     virtual Buffers Get(const Keys &keys, const yr_range *ranges, int64_t waitMs) = 0;
@@ -31,7 +31,7 @@ protected:
 KeyStore &ClusterKeys();
 KeyStore &LocalKeys();
 
-// Throws the failure of a call of the core about keys or streams, if it is one.
+// Throws if a key or stream operation of the core has failed.
 void CheckStore(yr_code code, const char *prefix = "");
 // Throws unless it is made of the characters of a key.
 void CheckTraceId(const std::string &traceId);

@@ -1,4 +1,4 @@
-// Which of users' libraries a worker loads. agent/launch/cpp sets the variables that say where to look.
+// Loads users' libraries in a worker. agent/launch/cpp sets the variables that say where to look.
 #include <dlfcn.h>
 #include <elf.h>
 

@@ -1,4 +1,4 @@
-// Calls begin in the order in which they were made, so what a call depends on has always begun before it: waiting for
+// Calls begin in the order in which they were made, so a call's dependencies have always begun before it: waiting for
 // arguments on a pool thread cannot deadlock. No user code runs under the lock, not even a destructor.
 #include "api/local.h"
 
@@ -19,10 +19,10 @@ namespace YR::internal {
 
 struct LocalObject : Reference {
     LocalObject(std::string name, std::shared_ptr<LocalModeRuntime::State> owner)
-        : Reference{std::move(name), true}, home(std::move(owner)) {}
+        : Reference{std::move(name), true}, owner(std::move(owner)) {}
     ~LocalObject();
 
-    const std::shared_ptr<LocalModeRuntime::State> home;
+    const std::shared_ptr<LocalModeRuntime::State> owner;
     std::atomic<uint8_t> state{YR_PENDING};  // the next two are written before it changes
     std::shared_ptr<void> value;
     std::exception_ptr error;
@@ -48,7 +48,7 @@ struct LocalModeRuntime::State : std::enable_shared_from_this<State> {
     const size_t maxThreads;
 
     std::mutex mutex;
-    std::condition_variable work;       // there is a task, or it is stopped
+    std::condition_variable work;       // signals a new task or a stop
     yr::core::SteadyCondition settled;  // an object has its value, or a thread has ended
     std::deque<Task> queue;
     size_t threads = 0;
@@ -66,7 +66,7 @@ thread_local bool onPoolThread = false;
 
 LocalObject &AsLocal(const Ref &ref) { return static_cast<LocalObject &>(*ref); }
 
-// Takes the call and the instance, so that both are let go before anybody sees the result.
+// Takes ownership of the call and the instance, so that both are released before the result is visible.
 std::shared_ptr<void> Execute(LocalCall call, Ref instance) {
     const std::shared_ptr<void> self = instance ? LocalValue(instance) : nullptr;
     if (instance && !self)
@@ -80,9 +80,9 @@ std::shared_ptr<void> Execute(LocalCall call, Ref instance) {
 }  // namespace
 
 LocalObject::~LocalObject() {
-    std::lock_guard lock(home->mutex);
-    if (auto entry = home->objects.find(id); entry != home->objects.end() && entry->second.expired())
-        home->objects.erase(entry);
+    std::lock_guard lock(owner->mutex);
+    if (auto entry = owner->objects.find(id); entry != owner->objects.end() && entry->second.expired())
+        owner->objects.erase(entry);
 }
 
 std::shared_ptr<LocalObject> LocalModeRuntime::State::NewObject() {
@@ -168,7 +168,7 @@ void LocalModeRuntime::Init() {
     state_->stopped = false;
 }
 
-void LocalModeRuntime::Stop(std::chrono::milliseconds patience) {
+void LocalModeRuntime::Stop(std::chrono::milliseconds timeout) {
     State &s = *state_;
     std::deque<State::Task> dropped;
     std::unordered_map<std::string, Ref> instances;
@@ -181,7 +181,7 @@ void LocalModeRuntime::Stop(std::chrono::milliseconds patience) {
     }
     for (auto &task : dropped) s.Fail(*task.result, Exception(YR_CLOSED, "already finalized"));
     std::unique_lock lock(s.mutex);
-    s.settled.wait_for(lock, patience, [&] { return s.threads <= (onPoolThread ? 1 : 0); });
+    s.settled.wait_for(lock, timeout, [&] { return s.threads <= (onPoolThread ? 1 : 0); });
 }
 
 Ref LocalModeRuntime::Put(std::shared_ptr<void> value) {
@@ -251,24 +251,24 @@ void LocalModeRuntime::Terminate(const std::string &instance) {
 
 std::vector<uint8_t> AwaitLocal(const std::vector<Ref> &refs, size_t least, uint32_t flags, int64_t timeoutMs) {
     std::vector<uint8_t> states(refs.size(), YR_PENDING);
-    LocalModeRuntime::State *home = nullptr;  // of those that are pending
+    LocalModeRuntime::State *owner = nullptr;  // the owner of the pending objects
     const auto enough = [&] {
         size_t ended = 0;
         bool failed = false;
         for (size_t i = 0; i < refs.size(); ++i) {
             if (states[i] == YR_PENDING) states[i] = AsLocal(refs[i]).state;
-            if (states[i] == YR_PENDING && !home) home = AsLocal(refs[i]).home.get();
+            if (states[i] == YR_PENDING && !owner) owner = AsLocal(refs[i]).owner.get();
             ended += states[i] != YR_PENDING;
             failed |= states[i] == YR_FAILED;
         }
         return ended >= least || (failed && (flags & YR_WAIT_UNTIL_FAILURE));
     };
     if (enough()) return states;
-    std::unique_lock lock(home->mutex);
+    std::unique_lock lock(owner->mutex);
     if (timeoutMs < 0) {
-        home->settled.wait(lock, enough);
+        owner->settled.wait(lock, enough);
     } else {
-        home->settled.wait_for(lock, std::chrono::milliseconds(timeoutMs), enough);
+        owner->settled.wait_for(lock, std::chrono::milliseconds(timeoutMs), enough);
     }
     return states;
 }

@@ -14,7 +14,7 @@ namespace {
 
 constexpr const char *kLevelNames[] = {"DEBUG", "INFO", "WARN", "ERROR"};
 
-// By the program, so that libyr-api needs no zlib. Without it the file stays as it is.
+// Runs the gzip program, so that libyr-api needs no zlib. If gzip is missing, the file stays uncompressed.
 void Gzip(const std::string &path) {
     const char *argv[] = {"gzip", "-1f", path.c_str(), nullptr};
     pid_t pid = 0;

@@ -17,8 +17,8 @@ namespace {
 
 constexpr size_t kIdsInMessage = 10;
 
-// Wait lists objects in the order in which they became ready. It looks again after each if there are no more than
-// this many, and otherwise after half of those that it still needs.
+// Wait lists objects in the order in which they became ready. Up to this many objects, it rescans after each becomes
+// ready. With more, it rescans when half of the needed objects are ready.
 constexpr size_t kExactOrder = 64;
 
 // Owns the view of an object.
@@ -29,7 +29,7 @@ public:
         if (!shared_) yr_view_release(&owned_);
     }
 
-    // Of what is no array, a Buffer is the serialised form.
+    // For a value other than an array, the Buffer is the serialized form.
     Buffer Bytes() override {
         const void *bytes = nullptr;
         size_t size = 0;
@@ -45,7 +45,7 @@ private:
     std::shared_ptr<const yr_view> shared_;
 };
 
-// One Get, for its messages.
+// The parameters of one Get, for error messages.
 struct Reading {
     int timeoutSec;
     bool allowPartial = false;
@@ -56,7 +56,7 @@ struct Reading {
         return {YR_TIMEOUT, "Get object timeout. allowPartial = " + std::to_string(allowPartial) + " " + Listed(refs)};
     }
 
-    // The node knows that these will never be there, so nobody has waited for the timeout.
+    // The error for objects that the node knows will never exist. It comes before the timeout.
     Exception Missing(const std::vector<Ref> &refs, const std::string &why) const {
         return {YR_TIMEOUT, DATASYSTEM_,
                 "Get timeout " + std::to_string(ToMilliseconds(timeoutSec)) + "ms. " +
@@ -85,7 +85,7 @@ Exception DependencyFailed(yr_session *session, const std::string &text) {
                                    ", internal code: " + std::to_string(inner) + ", internal msg: " + text};
 }
 
-// hot. Without a decoder it only throws what the object has failed with. `failed` are those that share its fate.
+// hot. Without a decoder, it only throws the object's error. `failed` lists the objects that failed with it.
 std::shared_ptr<void> Fetch(const Ref &ref, int64_t timeoutMs, Decoder decode, const Reading &reading,
                             const std::vector<Ref> *failed = nullptr) {
     if (ref && ref->local) {
@@ -167,7 +167,7 @@ std::vector<std::shared_ptr<void>> GetObjects(const std::vector<Ref> &refs, int 
     }
     std::vector<std::shared_ptr<void>> values(refs.size());
     for (size_t i = 0; i < refs.size(); ++i) {
-        // What is ready may have gone to disk meanwhile.
+        // A ready object may have been spilled to disk meanwhile.
         if (states[i] == YR_READY) values[i] = Fetch(refs[i], YR_FOREVER, decode, reading);
     }
     return values;

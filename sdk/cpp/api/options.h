@@ -1,4 +1,4 @@
-// From InvokeOptions to the options of the C interface. All of these throw 1001 for what cannot be asked for.
+// From InvokeOptions to the options of the C interface. All of these throw 1001 for an invalid option.
 #pragma once
 
 #include "api/config.h"

@@ -30,7 +30,7 @@ struct Loop {
 
     std::atomic<uint64_t> next{0};
     std::atomic<bool> failed{false};
-    std::exception_ptr error{};  // written by whoever sets `failed`
+    std::exception_ptr error{};  // written by the thread that sets `failed`
 
     // Guarded by the pool's mutex.
     size_t joined = 1, helping = 0;
@@ -50,7 +50,7 @@ struct Loop {
     }
 };
 
-// Its threads are detached and own it, so that exit() from a handler or during a loop waits for nobody.
+// The threads are detached and own the pool, so that exit() from a handler or during a loop does not block.
 class Pool {
 public:
     explicit Pool(int size) : size_(size) {}

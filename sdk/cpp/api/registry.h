@@ -5,7 +5,7 @@
 
 namespace YR::internal {
 
-/// `object`, a `from`, as a `to`; null if the classes are not related.
+/// Casts `object` from class `from` to class `to`. Returns null if the classes are not related.
 void *CastObject(void *object, const ClassType &from, const ClassType &to);
 
 /// While this is set, a name that this thread registers twice is reported here rather than thrown: an exception

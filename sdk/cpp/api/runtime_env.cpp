@@ -1,4 +1,4 @@
-// RuntimeEnv, and its fields in the words of the node (RuntimeEnv in agent/launch).
+// RuntimeEnv, and its conversion to the node's format (RuntimeEnv in agent/launch).
 #include "yr/api/runtime_env.h"
 
 #include <algorithm>

@@ -38,7 +38,7 @@ void ClearList() {
     if (std::exchange(listed, false)) localNestedObjList.clear();
 }
 
-// In the words that all languages use.
+// Returns the type name that all SDKs use in messages.
 const char *KindName(const msgpack::object &value) {
     switch (value.type) {
         case msgpack::type::NIL:

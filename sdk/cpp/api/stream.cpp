@@ -21,18 +21,18 @@ public:
     explicit CoreProducer(yr_producer *producer) : producer_(producer) {}
     ~CoreProducer() override { yr_producer_free(producer_); }
 
-    void Send(const Element &element) override { Send(element, element.size >= YR_LARGE_ELEMENT ? kPatienceMs : 0); }
+    void Send(const Element &element) override { Send(element, element.size >= YR_LARGE_ELEMENT ? kTimeoutMs : 0); }
 
     void Send(const Element &element, int64_t timeoutMs) override {
         if (timeoutMs < 0) RefuseStreamArgument("a timeout is at least 0 ms, not " + std::to_string(timeoutMs));
         CheckStore(yr_producer_send(producer_, {element.ptr, element.size}, timeoutMs));
     }
 
-    void Flush() override { CheckStore(yr_producer_flush(producer_, kPatienceMs)); }
+    void Flush() override { CheckStore(yr_producer_flush(producer_, kTimeoutMs)); }
     void Close() override { CheckStore(yr_producer_close(producer_)); }
 
 private:
-    static constexpr int64_t kPatienceMs = 60'000;
+    static constexpr int64_t kTimeoutMs = 60'000;
 
     yr_producer *producer_;
 };

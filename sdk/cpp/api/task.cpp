@@ -29,7 +29,7 @@ void Task::Run(HostedInstance &instance) {
 void Task::Construct(const RegisteredFunction &factory, HostedInstance &instance) {
     if (!factory.product) throw Exception::UserCodeException(factory.name + " is no factory: it returns no pointer");
     std::future<void> watchdog;
-    std::promise<void> running;  // its end wakes the watchdog, which is then joined
+    std::promise<void> running;  // its destruction wakes the watchdog, which is then joined
     if (const int limit = std::atoi(runtime_.Info("extension.init_call_timeout").c_str()); limit > 0) {
         watchdog = std::async(std::launch::async, [&, limit, done = running.get_future()] {
             if (!yr::core::ReadyWithin(done, std::chrono::seconds(limit))) {
@@ -80,7 +80,7 @@ Input &Task::Argument(size_t index, bool reference) {
     if (position >= task_.nvalues) return *this;
     const yr_view &value = task_.values[position];
     Dependency &dependency = dependencies_.emplace_front(*this, value);
-    // A parameter that is an ObjectRef gets the reference itself, unless its value is another one.
+    // A parameter that is an ObjectRef gets the reference itself, unless its value is another reference.
     if (reference &&
         !(value.kind == YR_KIND_MSGPACK && value.size < 2 * YR_ID_SIZE && IsReference(dependency.Object())))
         return *this;

@@ -1,4 +1,4 @@
-// One task of a worker: its arguments, the function that runs it, and its answer.
+// One task of a worker: its arguments, the function that runs it, and its result.
 #pragma once
 
 #include <atomic>
@@ -10,12 +10,12 @@
 
 namespace YR::internal {
 
-/// As an Input it is the argument that was asked for last.
+/// As an Input, a Task represents the argument that was last requested.
 class Task final : private Call, private Input {
 public:
     Task(Runtime &runtime, const yr_task &task);
 
-    /// Ends the task with its result, or throws what it is to fail with.
+    /// Ends the task with its result, or throws the task's error.
     void Run(HostedInstance &instance);
     /// Does nothing if the task has ended. Any thread may call it.
     void Fail(int code, const std::string &text);
@@ -54,7 +54,7 @@ private:
     PackedInput packed_;
     msgpack::object_array arguments_{};
     size_t index_ = 0;
-    std::forward_list<Dependency> dependencies_;  // a std::string_view parameter points into its own
+    std::forward_list<Dependency> dependencies_;  // std::string_view parameters point into these
     void *made_ = nullptr;
 };
 

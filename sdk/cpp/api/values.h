@@ -1,4 +1,4 @@
-// Between the templates' Input, Output and Arguments, and the structures of the C interface.
+// Converts between the templates' Input, Output and Arguments, and the structures of the C interface.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
-// The life of a worker. Its main thread runs tasks, further ones join in as far as its concurrency allows and the load
-// asks, and one waits for the order to stop.
+// The lifecycle of a worker. The main thread runs tasks, and more threads start under load, up to the concurrency.
+// Another thread waits for the stop request.
 #include "api/worker.h"
 
 #include <unistd.h>
@@ -31,7 +31,7 @@ public:
 
     void Serve() {
         if (const std::string id = runtime_->Info(kNamedIdOption); !id.empty()) setenv("INSTANCE_ID", id.c_str(), 1);
-        std::thread stopper(&Worker::StopWhenTold, this);
+        std::thread stopper(&Worker::StopOnRequest, this);
         TakeTasks();
         if (getpid() != pid_) Leave(0);  // user code has forked, and the child has returned from it
         stopper.join();
@@ -44,7 +44,7 @@ public:
     }
 
     [[noreturn]] void Exit() {
-        // The node is told first, lest it recover the instance.
+        // Notify the node first, so that it does not recover the instance.
         if (const auto id = ParseId(runtime_->Info("instance")); id && !ending_.exchange(true)) {
             yr_kill(runtime_->session(), &*id, false, kExitTimeoutMs);
         }
@@ -92,16 +92,16 @@ private:
             }
         });
         if (!loadError_) return;
-        yr_worker_retire(runtime_->session());  // the next one may find the library mended
+        yr_worker_retire(runtime_->session());  // the next worker may find a fixed library
         throw *loadError_;
     }
 
-    void StopWhenTold() {
+    void StopOnRequest() {
         yr_stop stop{};
         yr_worker_wait(runtime_->session(), &stop);
         if (ending_.exchange(true)) return;
-        // Running calls have had a second. Only an instance that names a grace period gives them more, so that one
-        // which hangs does not hold up the end of every job.
+        // Running calls have had a second. Only an instance that names a grace period gives them more, so that a
+        // hanging call does not delay the end of every job.
         if (!runtime_->Info("extension.GRACEFUL_SHUTDOWN_TIME").empty()) {
             const auto deadline =
                 std::chrono::steady_clock::now() + std::chrono::milliseconds(stop.grace_ms) - kHookReserve;
@@ -111,7 +111,7 @@ private:
         instance_.ShutDown(static_cast<int>(stop.grace_ms / S_TO_MS), stop.save && !busy);
         std::fflush(stdout);
         runtime_->Close();
-        if (signalled_) DieOf(SIGTERM);  // so that callers are told of it
+        if (signalled_) DieOf(SIGTERM);  // so that callers see the signal
         if (busy || stop.lost) Leave(stop.lost);
     }
 

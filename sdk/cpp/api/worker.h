@@ -30,7 +30,7 @@ public:
 
     /// Restores the object that an earlier process of the instance has saved; false if there is none.
     bool Recover(const ClassType &type);
-    /// Takes what the factory made, and saves it if the instance is to be recovered.
+    /// Takes ownership of the factory's object, and saves it if the instance is to be recovered.
     void Adopt(void *object, const ClassType &type);
     /// Throws 2002 if the object has no such member.
     Method Find(const std::string &name);
@@ -47,7 +47,7 @@ private:
     };
 
     Object Current();
-    /// Throws 4006 if there is none.
+    /// Throws 4006 if there is no object.
     Object Existing(const char *operation);
     void Replace(Object object);
     bool Restore(const ClassType &type, int timeoutSec);
@@ -60,7 +60,7 @@ private:
     std::vector<Ref> savedRefs_;                       // kept alive for LoadState
 };
 
-/// What a call of an unknown name fails with.
+/// The error for a call of an unknown name.
 Exception NotRegistered(const std::string &name);
 
 }  // namespace YR::internal

@@ -9,7 +9,7 @@ size_t Arena::SizeClass(size_t size) {
     return std::max(step, (size + step - 1) & ~(step - 1));
 }
 
-size_t Arena::Wish(size_t size) const {
+size_t Arena::NextSlabSize(size_t size) const {
     constexpr size_t kDoublings = 6;  // up to 64 MiB
     return size >= kLarge ? SizeClass(size) : kLarge << std::min(shared_.size(), kDoublings);
 }

@@ -14,8 +14,8 @@ using SegmentKey = std::pair<uint32_t, uint32_t>;  // segment and generation
 
 inline SegmentKey SegmentOf(const Place &place) { return {place.segment, place.generation}; }
 
-// A large blob has a slab to itself, so that its memory goes back exactly. Small ones share slabs, with a free list
-// for each size class; a slab that becomes empty starts afresh.
+// A large blob has a slab to itself, so that its memory can be returned exactly. Small blobs share slabs, with a free
+// list for each size class; a slab that becomes empty is reset.
 class Arena {
 public:
     static constexpr size_t kLarge = 1 << 20;
@@ -26,7 +26,7 @@ public:
         int holders;
     };
     struct Slab {
-        Place place;  // all of it
+        Place place;  // the whole slab
         std::shared_ptr<Mapping> mapping;
         bool single = false;
         size_t top = 0;                                          // where unused space begins
@@ -36,20 +36,20 @@ public:
         Time empty_since;
     };
     struct Block {
-        Slab *slab = nullptr;  // null: there is no room
+        Slab *slab = nullptr;  // null: no slab has space
         Place place;
         bool cold = false;  // never written before
     };
 
     // The space that a blob takes: a multiple of 64, at most an eighth more than a size above 512.
     static size_t SizeClass(size_t size);
-    // The size of slab to ask for when there is no room for this blob.
-    size_t Wish(size_t size) const;
+    // The size of the slab to request when no slab has space for this blob.
+    size_t NextSlabSize(size_t size) const;
     // Adds a slab that was leased for a blob of this size.
     void Add(const Place &whole, std::shared_ptr<Mapping> mapping, size_t size);
 
-    // A block is its writer's, after Share also the node's, and free when they have dropped it. Drop says whether that
-    // emptied its slab, and ignores a place that is not taken.
+    // The writer holds a block, and after Share the node does too. The block is free when both have dropped it. Drop
+    // returns whether the slab became empty, and ignores a place that is not allocated.
     Block Take(size_t size);
     void Share(const Place &place);
     bool Drop(const Place &place, Holder holder);

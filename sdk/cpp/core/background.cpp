@@ -1,4 +1,5 @@
-// The session's own thread. It writes what lingers, reads when nobody else does, keeps the parts' time and reconnects.
+// The session's background thread. It flushes queued frames, reads when no other thread does, runs timers and
+// reconnects.
 #include <poll.h>
 
 #include <csignal>
@@ -9,10 +10,10 @@
 namespace yr::core {
 namespace {
 
-constexpr auto kLinger = 1ms;       // of a queued frame
-constexpr auto kUnattended = 10ms;  // without a read, before this thread listens
+constexpr auto kLinger = 1ms;       // the longest that a frame stays queued
+constexpr auto kUnattended = 10ms;  // this thread reads after so long without a reader
 constexpr auto kResumeFor = 30s;
-constexpr auto kAbsentFor = 5s;  // when nobody even listens: the daemon's parent is dead too
+constexpr auto kAbsentFor = 5s;  // no listener for so long means that the daemon's parent is dead too
 
 }  // namespace
 
@@ -98,14 +99,14 @@ void Session::AwaitIdle(Lock &lock) {
 
 void Session::Reconnect(Lock &lock) {
     AwaitIdle(lock);
-    while (!ended() && Read(lock, {}, nullptr)) continue;  // the node's last words may say why
+    while (!ended() && Read(lock, {}, nullptr)) continue;  // the last frames may give the reason
     const Time began = Clock::now();
     bool mendable = true;
     for (Backoff backoff(10ms, 250ms); !ended();) {
         try {
             if (mendable) {
                 Unlocked unlocked(lock);
-                mendable = connection_->Mend();
+                mendable = connection_->Reconnect();
             }
             if (!mendable) Resume(lock);
             broken_ = stalled_ = false;
@@ -119,7 +120,7 @@ void Session::Reconnect(Lock &lock) {
     }
 }
 
-// Tells a daemon that may have forgotten this session all that it holds and waits for.
+// Sends the session's references and open requests to a daemon that may have lost them.
 void Session::Resume(Lock &lock) {
     epoch_++;
     Greet(lock);

@@ -1,4 +1,4 @@
-// What all of the core uses: errors and their way across the C interface, time, descriptors.
+// The core's basic utilities: errors and their conversion for the C interface, time, descriptors.
 #pragma once
 
 #include <unistd.h>
@@ -23,7 +23,7 @@ using Time = Clock::time_point;
 
 constexpr Time kNever = Time::max();
 
-// The end of a timeout of the C interface.
+// Converts a timeout of the C interface to a deadline.
 inline Time After(int64_t ms) {
     constexpr int64_t kLongest = int64_t{1} << 41;  // 70 years; much more would overflow
     return ms < 0 || ms > kLongest ? kNever : Clock::now() + std::chrono::milliseconds(ms);
@@ -54,7 +54,7 @@ struct Error : std::runtime_error {
 // "what: the text of errno".
 Error SystemError(yr_code code, const std::string &what);
 
-// What a caller of the C interface must not leave NULL.
+// Checks that an argument of the C interface is not NULL.
 template <typename T>
 T &Required(T *pointer, const char *name) {
     if (!pointer) throw Error(YR_INVALID, std::string(name) + " is NULL");
@@ -92,7 +92,7 @@ private:
     F f_;
 };
 
-// Lets go of a lock until the end of the scope.
+// Releases a lock until the end of the scope.
 class Unlocked {
 public:
     explicit Unlocked(Lock &lock) : lock_(lock) { lock_.unlock(); }

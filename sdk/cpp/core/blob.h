@@ -1,4 +1,4 @@
-// Immutable bytes with a count of their owners, in one allocation: a small value that the table and views share.
+// Immutable, reference-counted bytes in one allocation. The object table and views share small values this way.
 #pragma once
 
 #include <atomic>

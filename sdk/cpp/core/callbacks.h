@@ -1,4 +1,4 @@
-// Functions that wait for objects, and the thread that runs them.
+// Callbacks that wait for objects, and the thread that runs them.
 #pragma once
 
 #include <list>

@@ -158,7 +158,7 @@ void Calls::Start(const Id &id, Objects::Entry &call, const Instance *instance) 
     unfinished_++;
 }
 
-// One pass does, since a call depends on earlier ones only. The calls of an instance keep their order.
+// One pass is enough, since a call depends only on earlier calls. The calls of an instance keep their order.
 void Calls::StartDeferred() {
     std::set<const Instance *> behind;
     for (auto it = deferred_.begin(); it != deferred_.end();) {
@@ -254,7 +254,7 @@ void Calls::Cancel(const Id *ids, size_t count, uint32_t flags) {
                 id = retry->second.attempt;
             }
             message.Item(pb::Cancel::kIds, Of(id));
-            // The node does not know a deferred call, and lets one that runs end unless it is forced.
+            // The node does not know a deferred call, and stops a running call only with force.
             Objects::Entry *call = objects_.Find(id);
             if (call && (call->state == Objects::kPromised || (call->state == Objects::kCalled && !force))) {
                 Finish(id, *call, Value::Failure(YR_INTERNAL, kCancelled, YR_DETAIL_CANCELED));

@@ -1,4 +1,4 @@
-// What a session calls, and its calls until they have a result. All of it is called locked.
+// A session's call targets and unfinished calls. All methods need the session's lock.
 #pragma once
 
 #include <deque>
@@ -11,7 +11,7 @@
 
 namespace yr::core {
 
-// Arguments as they travel. Whoever has them holds a reference to each dependency.
+// Encoded arguments. Their owner holds a reference to each dependency.
 struct Arguments {
     Bytes bytes;  // valid while the lock is kept
     std::vector<Id> deps;
@@ -19,8 +19,8 @@ struct Arguments {
     bool blob = false;
 };
 
-// All that CREATE says but who it is.
-struct Blueprint {
+// The contents of a CREATE message, without the instance's identity.
+struct InstanceSpec {
     Options options;
     ProtoWriter create;
     std::vector<Id> deps;
@@ -36,9 +36,9 @@ struct Instance {
     bool refuses = false;  // its calls fail here, with `failure`
     std::optional<Error> failure;
     std::string create;    // the message, while kCreating
-    std::vector<Id> pins;  // what that depends on
+    std::vector<Id> pins;  // the dependencies of `create`
     std::vector<Instance *> aliases;
-    size_t deferred = 0;  // of its calls
+    size_t deferred = 0;  // number of its deferred calls
     std::function<void()> on_end;
 };
 
@@ -56,12 +56,11 @@ public:
     // Frees the tables, when no thread can be using them.
     void Clear();
 
-    // instances.cpp
-    // The caller unpins the blueprint's dependencies when it has made what it wants of it.
-    Blueprint Prepare(Lock &lock, Options options, const yr_arguments &arguments);
+    // In instances.cpp. The caller unpins the spec's dependencies after it has created the instances.
+    InstanceSpec Prepare(Lock &lock, Options options, const yr_arguments &arguments);
     // An instance that the node does not know yet. Its calls wait here for Create or Refuse.
     Instance &Reserve();
-    void Create(Instance &instance, const Blueprint &blueprint, Bytes more_options = {});
+    void Create(Instance &instance, const InstanceSpec &spec, Bytes more_options = {});
     void Refuse(Instance &instance, const Error &why);
     Instance &Bind(const Id &id);
     // Waits until the instance has run, or throws.

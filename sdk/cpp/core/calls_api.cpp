@@ -15,11 +15,11 @@ struct Descriptions : Part {
     std::set<std::string> texts;
 };
 
-// The node would end a data session that calls.
-Visit EnterCaller(yr_session *session) {
+// The node would close a data-only session that makes a call.
+TableLock EnterCaller(yr_session *session) {
     if (From(session).config().role == Config::kData)
         throw Error(YR_MISUSE, "a session of the role \"data\" makes no calls");
-    return Visit(From(session));
+    return TableLock(From(session));
 }
 
 void WarnOfLimits(Session &session, const Options &options) {
@@ -27,18 +27,18 @@ void WarnOfLimits(Session &session, const Options &options) {
         NoEffect("cpuLimit/memoryLimit", "the node cannot manage cgroups; see `yr doctor`");
 }
 
-// Asks until an instance of this name runs, and returns the Found.
+// Polls until an instance of this name runs, and returns the Found message.
 std::string Find(Session &session, Lock &lock, Bytes name, Bytes name_space, Time deadline) {
     ProtoWriter lookup;
     lookup.Text(pb::Lookup::kName, Utf8(name, "the name"))
         .Text(pb::Lookup::kNamespace, Utf8(name_space, "the namespace"));
     Blocked blocked(session);
     for (Backoff backoff(2ms, 500ms);;) {
-        std::string answer = session.Ask(lock, kLookup, lookup.bytes(), After(kAnswerMs));
-        ProtoReader found(answer);
+        std::string response = session.RoundTrip(lock, kLookup, lookup.bytes(), After(kRequestTimeoutMs));
+        ProtoReader found(response);
         const std::string id(found.Text(pb::Found::kInstanceId));
         if (!id.empty() && id == session.Fact("instance")) throw Error(YR_INVALID, "an instance cannot look itself up");
-        if (!id.empty() && found.Int(pb::Found::kState) == kStateRunning) return answer;
+        if (!id.empty() && found.Int(pb::Found::kState) == kStateRunning) return response;
         if (Clock::now() >= deadline) {
             std::string hint = id.empty() ? "`yr list instances` shows what there is" : "see `yr why " + id + "`";
             throw Error(YR_NO_INSTANCE, "no instance named \"" + std::string(name) + "\" runs; " + hint);
@@ -52,7 +52,7 @@ std::string Find(Session &session, Lock &lock, Bytes name, Bytes name_space, Tim
 yr_code yr_define(yr_session *session, const yr_setting *options, size_t count, yr_target *target) {
     return Guard([&] {
         const Options parsed(Options::kFunction, options, count);
-        Visit lock = EnterCaller(session);
+        TableLock lock = EnterCaller(session);
         WarnOfLimits(From(session), parsed);
         Required(target, "target") = From(session).calls().Define(parsed);
     });
@@ -61,14 +61,14 @@ yr_code yr_define(yr_session *session, const yr_setting *options, size_t count, 
 yr_code yr_call(yr_session *session, const yr_invocation *call, yr_id *result) {
     return Guard([&] {
         Required(result, "result");
-        Visit lock(From(session));
+        TableLock lock(From(session));
         *result = From(session).calls().Call(lock, Required(call, "call"));
     });
 }
 
 yr_code yr_cancel(yr_session *session, const yr_id *ids, size_t count, uint32_t flags) {
     return Guard([&] {
-        Visit lock = EnterCaller(session);
+        TableLock lock = EnterCaller(session);
         From(session).calls().Cancel(ids, count, flags);
         From(session).Flush(lock);
     });
@@ -79,16 +79,16 @@ yr_code yr_create(yr_session *handle, const yr_setting *options, size_t count, c
     return Guard([&] {
         Required(instance, "instance");
         Options parsed(Options::kInstance, options, count);
-        Visit lock = EnterCaller(handle);
+        TableLock lock = EnterCaller(handle);
         Session &session = From(handle);
         Calls &calls = session.calls();
         WarnOfLimits(session, parsed);
-        Blueprint blueprint = calls.Prepare(lock, std::move(parsed), arguments ? *arguments : yr_arguments{});
-        Defer unpin([&] { calls.Unpin(blueprint.deps); });
+        InstanceSpec spec = calls.Prepare(lock, std::move(parsed), arguments ? *arguments : yr_arguments{});
+        Defer unpin([&] { calls.Unpin(spec.deps); });
         session.Check();
-        const bool alone = blueprint.options.group.empty();
-        Instance &made = alone ? calls.Reserve() : session.Get<Groups>().Add(blueprint);
-        if (alone) calls.Create(made, blueprint);
+        const bool alone = spec.options.group.empty();
+        Instance &made = alone ? calls.Reserve() : session.Get<Groups>().Add(spec);
+        if (alone) calls.Create(made, spec);
         *instance = made.id;
         if (target) *target = made.target;
         session.Flush(lock);
@@ -97,14 +97,14 @@ yr_code yr_create(yr_session *handle, const yr_setting *options, size_t count, c
 
 yr_code yr_bind(yr_session *session, const yr_id *instance, yr_target *target) {
     return Guard([&] {
-        Visit lock = EnterCaller(session);
+        TableLock lock = EnterCaller(session);
         Required(target, "target") = From(session).calls().Bind(Required(instance, "instance")).target;
     });
 }
 
 yr_code yr_instance_wait(yr_session *session, const yr_id *instance, int64_t timeout_ms, yr_id *real) {
     return Guard([&] {
-        Visit lock = EnterCaller(session);
+        TableLock lock = EnterCaller(session);
         const Instance &bound = From(session).calls().Bind(Required(instance, "instance"));
         From(session).calls().Await(lock, bound, After(timeout_ms));
         if (real) *real = bound.real;
@@ -116,10 +116,10 @@ yr_code yr_lookup(yr_session *session, const char *name, const char *name_space,
         namespace F = pb::Found;
         Required(found, "found");
         if (Of(name).empty()) throw Error(YR_INVALID, "name should not be empty");
-        Visit lock = EnterCaller(session);
-        const std::string answer = Find(From(session), lock, name, Of(name_space), After(timeout_ms));
+        TableLock lock = EnterCaller(session);
+        const std::string response = Find(From(session), lock, name, Of(name_space), After(timeout_ms));
         From(session).Check();
-        const ProtoReader message(answer);
+        const ProtoReader message(response);
         auto keep = [&](uint32_t field) {
             return From(session).Get<Descriptions>().texts.emplace(message.Text(field)).first->c_str();
         };
@@ -133,14 +133,14 @@ yr_code yr_lookup(yr_session *session, const char *name, const char *name_space,
 
 yr_code yr_kill(yr_session *session, const yr_id *instance, int wait, int64_t timeout_ms) {
     return Guard([&] {
-        Visit lock = EnterCaller(session);
+        TableLock lock = EnterCaller(session);
         From(session).calls().Kill(lock, Required(instance, "instance"), wait, After(timeout_ms));
     });
 }
 
 yr_code yr_group_start(yr_session *session, const char *group, const yr_setting *settings, size_t count) {
     return Guard([&] {
-        Visit lock = EnterCaller(session);
+        TableLock lock = EnterCaller(session);
         From(session).Get<Groups>().Start(std::string(Of(group)), GroupOptions(settings, count));
         From(session).Flush(lock);
     });
@@ -148,7 +148,7 @@ yr_code yr_group_start(yr_session *session, const char *group, const yr_setting 
 
 yr_code yr_group_wait(yr_session *session, const char *group, int64_t timeout_ms, yr_id *members, size_t *count) {
     return Guard([&] {
-        Visit lock = EnterCaller(session);
+        TableLock lock = EnterCaller(session);
         std::vector<Id> ids = From(session).Get<Groups>().Wait(lock, std::string(Of(group)), After(timeout_ms));
         if (members) std::copy(ids.begin(), ids.end(), members);
         if (count) *count = ids.size();
@@ -157,7 +157,7 @@ yr_code yr_group_wait(yr_session *session, const char *group, int64_t timeout_ms
 
 yr_code yr_group_end(yr_session *session, const char *group) {
     return Guard([&] {
-        Visit lock = EnterCaller(session);
+        TableLock lock = EnterCaller(session);
         From(session).Get<Groups>().Terminate(lock, std::string(Of(group)));
     });
 }

@@ -33,7 +33,7 @@ private:
     Fd socket_;
 };
 
-// A message, of one byte unless told otherwise, that carries a descriptor.
+// A socket message that carries a descriptor. Its payload is one byte by default.
 struct Rights {
     Rights() {
         message.msg_iov = &data;
@@ -90,7 +90,7 @@ void Connection::SendAll(Bytes bytes, Time deadline) {
         ssize_t n = Send(bytes);
         if (n == kBroken) throw HungUp();
         bytes.remove_prefix(n);
-        if (bytes.empty() && !Owes()) return;
+        if (bytes.empty() && !HasPendingOutput()) return;
     }
 }
 
@@ -119,8 +119,8 @@ std::unique_ptr<Connection> DialUnix(const std::string &path, Time deadline) {
     path.copy(to.sun_path, path.size());
     Fd fd(socket(AF_UNIX, kStream, 0));
     if (!fd) throw SystemError(YR_UNREACHABLE, "cannot make a socket");
-    const int room = 256 << 10;  // the kernel doubles it; a batch that does not fit needs the background thread
-    setsockopt(fd.get(), SOL_SOCKET, SO_SNDBUF, &room, sizeof room);
+    const int capacity = 256 << 10;  // the kernel doubles it; a batch that does not fit needs the background thread
+    setsockopt(fd.get(), SOL_SOCKET, SO_SNDBUF, &capacity, sizeof capacity);
     while (connect(fd.get(), reinterpret_cast<sockaddr *>(&to), sizeof to) != 0) {
         if (errno != EAGAIN || Clock::now() > deadline) throw Unanswered(path, errno);
         poll(nullptr, 0, 1);  // its backlog is full, which cannot be polled for
@@ -140,7 +140,7 @@ std::unique_ptr<Connection> DialTcp(const Address &address, Time deadline) {
         Fd fd(socket(to->ai_family, kStream, 0));
         if ((error = Connect(fd, *to, deadline))) continue;
         SetOption(fd, IPPROTO_TCP, TCP_NODELAY, 1);
-        SetOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);  // with the node's own times
+        SetOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);  // with the same intervals as the node
         SetOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, 5);
         SetOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, 3);
         SetOption(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
@@ -149,7 +149,7 @@ std::unique_ptr<Connection> DialTcp(const Address &address, Time deadline) {
     throw Unanswered(address.Text(), error);
 }
 
-std::string ReceiveAnswer(Connection &connection, std::string bytes, uint8_t type, Time deadline) {
+std::string ReceiveResponse(Connection &connection, std::string bytes, uint8_t type, Time deadline) {
     while (size_t missing = FrameSize(bytes) - bytes.size()) bytes += connection.ReceiveAll(missing, deadline);
     Bytes rest = bytes;
     Frame frame;
@@ -175,7 +175,7 @@ std::string Handshake(Connection &connection, Bytes hello, int descriptor, Time 
         frame.remove_prefix(n);
     }
     if (!frame.empty()) connection.SendAll(frame, deadline);
-    return ReceiveAnswer(connection, {}, kWelcome, deadline);
+    return ReceiveResponse(connection, {}, kWelcome, deadline);
 }
 
 Fd FetchSegment(const std::string &socket, Bytes request, Time deadline) {
@@ -188,7 +188,7 @@ Fd FetchSegment(const std::string &socket, Bytes request, Time deadline) {
     cmsghdr *header = CMSG_FIRSTHDR(&rights.message);
     if (header && header->cmsg_type == SCM_RIGHTS) std::memcpy(&descriptor, CMSG_DATA(header), sizeof descriptor);
     Fd segment(descriptor);
-    CheckStatus(ReceiveAnswer(*connection, {rights.byte}, kMapped, deadline));
+    CheckStatus(ReceiveResponse(*connection, {rights.byte}, kMapped, deadline));
     if (!segment) throw Error(YR_STORE_ERROR, "cannot map shared memory: too many files are open; raise `ulimit -n`");
     return segment;
 }

@@ -1,4 +1,4 @@
-// Streams of bytes to a node: a socket, TLS over one, or a line over either.
+// Streams of bytes to a node: a socket, TLS over one, or a resumable connection over either.
 #pragma once
 
 #include <atomic>
@@ -10,10 +10,10 @@ namespace yr::core {
 
 struct Config;
 
-// The other end could not be reached, or hung up. Unlike a refusal, this may pass.
+// The other end could not be reached, or hung up. Unlike a refusal, this error may be transient.
 struct Disconnected : Error {
     explicit Disconnected(const std::string &text, bool absent = false) : Error(YR_UNREACHABLE, text), absent(absent) {}
-    bool absent;  // nobody even listens
+    bool absent;  // no process listens there
 };
 
 // One thread may send while another receives.
@@ -23,17 +23,17 @@ public:
 
     virtual ~Connection() = default;
 
-    // These never wait. They return how many bytes they took or gave, which may be none, or kBroken.
+    // These never block. They return the number of bytes transferred, which may be 0, or kBroken.
     virtual ssize_t Send(Bytes bytes) = 0;
     virtual ssize_t Receive(char *to, size_t size) = 0;
-    // It has something to write of its own, which any Send does.
-    virtual bool Owes() { return false; }
-    // It may have received something that a poll does not tell of.
+    // Whether the connection has buffered output, which any Send flushes.
+    virtual bool HasPendingOutput() { return false; }
+    // Whether the connection may have buffered input, which poll does not report.
     virtual bool Buffered() { return false; }
-    // Goes on where it broke; false if it cannot. Throws Disconnected: try again.
-    virtual bool Mend() { return false; }
-    // Nobody will come back to it.
-    virtual void Farewell() {}
+    // Resumes a broken connection, or returns false if that is impossible. After Disconnected, try again.
+    virtual bool Reconnect() { return false; }
+    // Tells the node that the connection will not be resumed.
+    virtual void SendClose() {}
     // The DER of the other end's certificate.
     virtual std::string Certificate() { return {}; }
 
@@ -64,7 +64,7 @@ std::unique_ptr<Connection> DialUnix(const std::string &path, Time deadline);
 std::unique_ptr<Connection> DialTcp(const Address &address, Time deadline);
 
 // The body of the frame that begins with `bytes`, which is of this type or REJECT.
-std::string ReceiveAnswer(Connection &connection, std::string bytes, uint8_t type, Time deadline);
+std::string ReceiveResponse(Connection &connection, std::string bytes, uint8_t type, Time deadline);
 
 // Sends HELLO, with a descriptor unless that is -1. Returns the body of WELCOME, or throws the refusal.
 std::string Handshake(Connection &connection, Bytes hello, int descriptor, Time deadline);

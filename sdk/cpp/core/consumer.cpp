@@ -1,9 +1,9 @@
-// A consumer is told where elements lie, thousands with one answer, and hands out pointers to them.
+// A consumer receives the locations of elements, thousands in one response, and returns pointers to them.
 #include <deque>
 
 #include "core/memory.h"
-#include "core/patience.h"
 #include "core/streams.h"
+#include "core/timeout.h"
 
 struct yr_consumer {};
 
@@ -76,7 +76,7 @@ private:
 
         uint64_t end() const { return first + count; }
     };
-    // Elements of a durable stream that the disk has lost; told when those before them have been received.
+    // Elements of a durable stream that the disk has lost; reported when the earlier elements have been received.
     struct Gap {
         uint64_t last;
         Error why;
@@ -87,16 +87,16 @@ private:
         if (gap_) return;
         Request request(*session_);
         request.Begin(kStreamReceive).U32(number_).U32(least).U32(most).U32(WireMs(timeout_ms));
-        streams_->Ask(lock, request);
+        streams_->RoundTrip(lock, request);
         Check();
-        if (request.answer_type == kStreamDone) {
-            StreamDone done = ReadStreamDone(request.answer);
+        if (request.response_type == kStreamDone) {
+            StreamDone done = ReadStreamDone(request.response);
             Error why(done.code, std::string(done.text));
             if (done.number <= fetched_) throw why;
             gap_ = Gap{done.number, why};
             return;
         }
-        Reader in(request.answer);
+        Reader in(request.response);
         uint64_t next = in.U64();
         newest_ = in.U64();
         for (uint32_t left = in.U32(); left > 0; left--) {
@@ -145,7 +145,7 @@ private:
     void Pack(Writer &out) override { out.Begin(kStreamAck).U32(number_).U64(acked_).End(); }
 
     const bool auto_ack_;
-    // Ids, in rising order: of the last element that is acknowledged, handed out, known by its place, in the stream.
+    // In ascending order, the IDs of the last element that was acknowledged, returned, fetched, and appended.
     uint64_t acked_ = 0, given_ = 0, fetched_ = 0, newest_ = 0;
     std::deque<Run> given_runs_;  // stay mapped until they are acknowledged
     std::deque<Run> runs_;        // not wholly handed out

@@ -38,7 +38,7 @@ void Draft::Write(size_t offset, Bytes bytes) {
     }
 }
 
-char *Draft::Room(size_t size) {
+char *Draft::Writable(size_t size) {
     CheckWritable(0, size);
     return InSlab() ? space_.data() : Data();
 }
@@ -85,8 +85,8 @@ yr_code yr_draft_write(yr_draft *draft, size_t offset, yr_bytes bytes) {
     return Guard([&] { static_cast<Draft *>(draft)->Write(offset, Of(bytes)); });
 }
 
-yr_code yr_draft_room(yr_draft *draft, size_t size, void **room) {
-    return Guard([&] { *room = static_cast<Draft *>(draft)->Room(size); });
+yr_code yr_draft_room(yr_draft *draft, size_t size, void **target) {
+    return Guard([&] { *target = static_cast<Draft *>(draft)->Writable(size); });
 }
 
 yr_code yr_draft_data(yr_draft *draft, void **data) {

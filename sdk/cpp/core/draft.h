@@ -1,6 +1,6 @@
 // A value that the program writes itself. Used and destroyed without the session's lock.
 //
-// A large one lies in a slab, which readers map too, so the program's pointer must stop reaching the slab when the
+// A large draft is in a slab, which readers map too, so the program's pointer must stop reaching the slab when the
 // value is published. It points into a mapping of its own, which is then replaced by a copy-on-write one.
 #pragma once
 
@@ -20,8 +20,8 @@ public:
     char *Data();
     void Write(size_t offset, Bytes bytes);
     // Data() for one write, which needs no mapping of its own.
-    char *Room(size_t size);
-    // Makes the bytes final where they lie. Nothing if they have to be copied from Data() instead.
+    char *Writable(size_t size);
+    // Publishes the bytes in place. Returns nothing if they have to be copied from Data() instead.
     std::optional<Place> Publish(const Session &publisher);
 
 private:

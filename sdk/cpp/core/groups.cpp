@@ -7,8 +7,8 @@
 namespace yr::core {
 namespace {
 
-// What "room that is there now" may take: idle workers have to end for it.
-constexpr int64_t kGlanceMs = 500;
+// How long an immediate reservation may take, because idle workers have to stop first.
+constexpr int64_t kImmediateReserveMs = 500;
 
 Error NoGroup(const std::string &name) {
     return {YR_INVALID,
@@ -38,14 +38,14 @@ GroupOptions::GroupOptions(const yr_setting *settings, size_t count) {
 }
 
 Groups::Groups(Session &session) : session_(session), calls_(session.calls()) {
-    session.On(kGroupAnswer, [this](const Frame &frame) { OnAnswer(frame); });
+    session.On(kGroupAnswer, [this](const Frame &frame) { OnResponse(frame); });
 }
 
-Instance &Groups::Add(Blueprint blueprint) {
-    if (blueprint.options.detached) throw Error(YR_INVALID, "a member of a group cannot be detached");
-    Group &group = forming_[blueprint.options.group];
+Instance &Groups::Add(InstanceSpec spec) {
+    if (spec.options.detached) throw Error(YR_INVALID, "a member of a group cannot be detached");
+    Group &group = forming_[spec.options.group];
     if (group.members.size() == YR_GROUP_MAX) throw Error(YR_INVALID, "a group has at most 256 instances");
-    calls_.Pin(group.blueprints.emplace_back(std::move(blueprint)).deps);
+    calls_.Pin(group.specs.emplace_back(std::move(spec)).deps);
     return *group.members.emplace_back(&calls_.Reserve());
 }
 
@@ -64,49 +64,52 @@ void Groups::Start(const std::string &name, const GroupOptions &options) {
         calls_.Refuse(*group.members[0], {YR_MISUSE, "this instance stands for a range; call its members"});
         group.members.clear();
     }
-    AskForRoom(group);
+    RequestBundles(group);
 }
 
-void Groups::AskForRoom(Group &group) {
+void Groups::RequestBundles(Group &group) {
     namespace F = pb::ResourceGroup;
     const Id id = session_.NewId();
-    group.room = "group-" + Text(id);
-    ProtoWriter room;
-    room.Text(F::kName, group.room).Text(F::kStrategy, group.options.strategy).Text(F::kId, Of(id));
+    group.reservation = "group-" + Text(id);
+    ProtoWriter reservation;
+    reservation.Text(F::kName, group.reservation).Text(F::kStrategy, group.options.strategy).Text(F::kId, Of(id));
     for (size_t i = 0; i < group.size; i++) {
         ProtoWriter bundle;
-        for (const auto &[name, amount] : group.blueprints[group.options.max ? 0 : i].options.resources) {
+        for (const auto &[name, amount] : group.specs[group.options.max ? 0 : i].options.resources) {
             bundle.Entry(pb::Bundle::kResources, name, amount);
         }
-        room.Item(F::kBundles, bundle.bytes());
+        reservation.Item(F::kBundles, bundle.bytes());
     }
-    int64_t timeout_ms = group.deadline == kNever ? 0 : std::max(kGlanceMs, (group.deadline - Clock::now()) / 1ms);
-    if (group.CanShrink()) timeout_ms = kGlanceMs;
-    group.ask =
-        ProtoWriter().Item(pb::GroupAsk::kCreate, room.bytes()).Int(pb::GroupAsk::kTimeoutMs, timeout_ms).bytes();
+    int64_t timeout_ms =
+        group.deadline == kNever ? 0 : std::max(kImmediateReserveMs, (group.deadline - Clock::now()) / 1ms);
+    if (group.CanShrink()) timeout_ms = kImmediateReserveMs;
+    group.create_request = ProtoWriter()
+                               .Item(pb::GroupAsk::kCreate, reservation.bytes())
+                               .Int(pb::GroupAsk::kTimeoutMs, timeout_ms)
+                               .bytes();
     group.corr = session_.NewCorr();
-    session_.out().Begin(kGroupAsk, 0, group.corr).Append(group.ask).End();
+    session_.out().Begin(kGroupAsk, 0, group.corr).Append(group.create_request).End();
     session_.Listen(1);
 }
 
-void Groups::OnAnswer(const Frame &frame) {
-    auto asked =
+void Groups::OnResponse(const Frame &frame) {
+    auto requested =
         std::find_if(started_.begin(), started_.end(), [&](auto &one) { return one.second->corr == frame.corr; });
-    if (asked == started_.end() || frame.corr == 0) return;
-    Group &group = *asked->second;
-    StopAsking(group);
-    ProtoReader answer(frame.body);
+    if (requested == started_.end() || frame.corr == 0) return;
+    Group &group = *requested->second;
+    CancelRequest(group);
+    ProtoReader response(frame.body);
     try {
-        CheckStatus(answer.Text(pb::GroupAnswer::kStatus));
+        CheckStatus(response.Text(pb::GroupAnswer::kStatus));
     } catch (const Error &refusal) {
         if (!group.CanShrink()) return Dissolve(group, refusal);
-        GiveRoomBack(group);
+        ReleaseBundles(group);
         int64_t fewer = Clock::now() < group.deadline ? static_cast<int64_t>(group.size) - group.options.step : 0;
         group.size = std::max(group.options.min, fewer);
-        return AskForRoom(group);
+        return RequestBundles(group);
     }
-    group.ask = ProtoWriter().Item(pb::GroupAsk::kCreate, answer.Text(pb::GroupAnswer::kGroups)).bytes();
-    Populate(asked->second);
+    group.create_request = ProtoWriter().Item(pb::GroupAsk::kCreate, response.Text(pb::GroupAnswer::kGroups)).bytes();
+    Populate(requested->second);
 }
 
 void Groups::Populate(const std::shared_ptr<Group> &group) {
@@ -114,18 +117,18 @@ void Groups::Populate(const std::shared_ptr<Group> &group) {
     while (group->members.size() < group->size) group->members.push_back(&calls_.Reserve());
     for (size_t i = 0; i < group->size; i++) {
         ProtoWriter where;
-        where.Text(F::kResourceGroup, group->room).Int(F::kBundle, i + 1).Int(F::kScheduleTimeoutMs, -1);
-        if (group->options.same_lifecycle) where.Text(F::kGroup, group->room);
+        where.Text(F::kResourceGroup, group->reservation).Int(F::kBundle, i + 1).Int(F::kScheduleTimeoutMs, -1);
+        if (group->options.same_lifecycle) where.Text(F::kGroup, group->reservation);
         Instance &member = *group->members[i];
-        calls_.Create(member, group->blueprints[group->options.max ? 0 : i], where.bytes());
+        calls_.Create(member, group->specs[group->options.max ? 0 : i], where.bytes());
         if (member.state == Instance::kEnded) continue;
         group->alive++;
         member.on_end = [this, group] {
-            if (--group->alive == 0) GiveRoomBack(*group);
+            if (--group->alive == 0) ReleaseBundles(*group);
         };
     }
-    for (Blueprint &blueprint : std::exchange(group->blueprints, {})) calls_.Unpin(blueprint.deps);
-    if (group->alive == 0) GiveRoomBack(*group);
+    for (InstanceSpec &spec : std::exchange(group->specs, {})) calls_.Unpin(spec.deps);
+    if (group->alive == 0) ReleaseBundles(*group);
 }
 
 std::vector<Id> Groups::Wait(Lock &lock, const std::string &name, Time deadline) {
@@ -162,7 +165,7 @@ void Groups::Terminate(Lock &lock, const std::string &name) {
     }
     Dissolve(*started.mapped(), why);
     session_.Flush(lock);
-    const Time deadline = After(kAnswerMs);
+    const Time deadline = After(kRequestTimeoutMs);
     for (Request &kill : kills) {
         if (!kill.Wait(lock, deadline))
             throw Error(YR_TIMEOUT, "the yr daemon gave no answer in time; see `yr status`");
@@ -171,28 +174,28 @@ void Groups::Terminate(Lock &lock, const std::string &name) {
 
 void Groups::Dissolve(Group &group, const Error &why) {
     group.failure = why;
-    StopAsking(group);
-    GiveRoomBack(group);
+    CancelRequest(group);
+    ReleaseBundles(group);
     for (Instance *member : group.members) calls_.Refuse(*member, why);
-    for (Blueprint &blueprint : std::exchange(group.blueprints, {})) calls_.Unpin(blueprint.deps);
+    for (InstanceSpec &spec : std::exchange(group.specs, {})) calls_.Unpin(spec.deps);
     session_.Notify();
 }
 
-void Groups::StopAsking(Group &group) {
+void Groups::CancelRequest(Group &group) {
     if (std::exchange(group.corr, 0)) session_.Listen(-1);
 }
 
-void Groups::GiveRoomBack(Group &group) {
-    if (group.room.empty()) return;
-    ProtoWriter ask;
-    ask.Item(pb::GroupAsk::kRemove, std::exchange(group.room, {}));
-    session_.out().Begin(kGroupAsk, 0, session_.NewCorr()).Append(ask.bytes()).End();
+void Groups::ReleaseBundles(Group &group) {
+    if (group.reservation.empty()) return;
+    ProtoWriter create_request;
+    create_request.Item(pb::GroupAsk::kRemove, std::exchange(group.reservation, {}));
+    session_.out().Begin(kGroupAsk, 0, session_.NewCorr()).Append(create_request.bytes()).End();
 }
 
 void Groups::Resume(Writer &out) {
     for (const auto &[name, group] : started_) {
-        if (!group->room.empty())
-            out.Begin(kGroupAsk, 0, group->corr ? group->corr : session_.NewCorr()).Append(group->ask).End();
+        if (!group->reservation.empty())
+            out.Begin(kGroupAsk, 0, group->corr ? group->corr : session_.NewCorr()).Append(group->create_request).End();
     }
 }
 

@@ -1,5 +1,5 @@
 // Instances that are made together. A group is a resource group with a bundle for each member; the members are created
-// when all bundles are reserved. All of it is called locked.
+// when all bundles are reserved. All methods need the session's lock.
 #pragma once
 
 #include "core/calls.h"
@@ -20,7 +20,7 @@ class Groups : public Part {
 public:
     explicit Groups(Session &session);
 
-    Instance &Add(Blueprint blueprint);
+    Instance &Add(InstanceSpec spec);
     void Start(const std::string &name, const GroupOptions &options);
     std::vector<Id> Wait(Lock &lock, const std::string &name, Time deadline);
     void Terminate(Lock &lock, const std::string &name);
@@ -29,26 +29,26 @@ public:
 
 private:
     struct Group {
-        std::vector<Blueprint> blueprints;  // of each member; a range has one
+        std::vector<InstanceSpec> specs;  // of each member; a range has one
         std::vector<Instance *> members;
         GroupOptions options;
         Time deadline;
-        size_t size = 0;    // of the resource group
-        std::string room;   // its name, while the node has it
-        std::string ask;    // the GroupAsk that makes it, or makes it again
-        uint64_t corr = 0;  // of that, until it is answered
+        size_t size = 0;             // of the resource group
+        std::string reservation;     // the resource group's name, while the node has the group
+        std::string create_request;  // the GroupAsk that creates or recreates the group
+        uint64_t corr = 0;           // of that request, until its response arrives
         size_t alive = 0;
         std::optional<Error> failure;
 
         bool CanShrink() const { return options.max && static_cast<int64_t>(size) > options.min; }
     };
 
-    void AskForRoom(Group &group);
-    void OnAnswer(const Frame &frame);
+    void RequestBundles(Group &group);
+    void OnResponse(const Frame &frame);
     void Populate(const std::shared_ptr<Group> &group);
     void Dissolve(Group &group, const Error &why);
-    void StopAsking(Group &group);
-    void GiveRoomBack(Group &group);
+    void CancelRequest(Group &group);
+    void ReleaseBundles(Group &group);
 
     Session &session_;
     Calls &calls_;

@@ -7,7 +7,7 @@
 namespace yr::core {
 namespace {
 
-constexpr size_t kMaxHead = 32 << 10, kMaxAnswer = 1 << 30;
+constexpr size_t kMaxHead = 32 << 10, kMaxResponse = 1 << 30;
 
 HttpResponse ParseHead(Bytes head) {
     HttpResponse response;
@@ -34,7 +34,7 @@ void CheckWord(Bytes word) {
 HttpResponse Exchange(Connection &connection, const std::string &host, const HttpRequest &request, Time deadline) {
     CheckWord(request.method);
     CheckWord(request.path);
-    // To version 1.0 a server sends no chunks.
+    // With HTTP/1.0, the server does not use chunked encoding.
     std::string text =
         std::string(request.method) + " " + std::string(request.path) + " HTTP/1." + (request.upgrade ? "1" : "0");
     text += "\r\nHost: " + host + "\r\nContent-Length: " + std::to_string(request.body.size()) + "\r\n";
@@ -44,7 +44,7 @@ HttpResponse Exchange(Connection &connection, const std::string &host, const Htt
     auto more = [&] {
         char chunk[16 << 10];
         size_t n = connection.ReceiveSome(chunk, sizeof chunk, deadline);
-        if (text.append(chunk, n).size() > kMaxAnswer) throw Error(YR_NO_MEMORY, "the answer is larger than 1 GiB");
+        if (text.append(chunk, n).size() > kMaxResponse) throw Error(YR_NO_MEMORY, "the answer is larger than 1 GiB");
         return n > 0;
     };
     size_t end;

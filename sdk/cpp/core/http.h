@@ -1,4 +1,4 @@
-// As much of HTTP as it takes to talk to a node.
+// A minimal HTTP client for talking to a node.
 #pragma once
 
 #include <map>

@@ -40,11 +40,11 @@ void CheckName(const Options &options, Bytes job_namespace) {
 
 }  // namespace
 
-Blueprint Calls::Prepare(Lock &lock, Options options, const yr_arguments &given) {
+InstanceSpec Calls::Prepare(Lock &lock, Options options, const yr_arguments &given) {
     namespace F = pb::Create;
     CheckName(options, session_.Fact("namespace"));
-    objects_.Introduce(lock, given.by_value, given.nby_value);
-    objects_.Introduce(lock, given.value.contains, given.value.ncontains);
+    objects_.ResolveIds(lock, given.by_value, given.nby_value);
+    objects_.ResolveIds(lock, given.value.contains, given.value.ncontains);
     ProtoWriter create;
     create.Text(F::kLanguage, options.language.empty() ? session_.config().language : options.language);
     create.Text(F::kName, options.title).Text(F::kDescriptor, options.descriptor).Item(F::kSymbol, options.symbol);
@@ -68,18 +68,18 @@ Instance &Calls::AddInstance(const Id &id, Instance::State state) {
 
 Instance &Calls::Reserve() { return AddInstance(session_.NewId(), Instance::kHeld); }
 
-void Calls::Create(Instance &instance, const Blueprint &blueprint, Bytes more_options) {
+void Calls::Create(Instance &instance, const InstanceSpec &spec, Bytes more_options) {
     if (instance.state != Instance::kHeld) return;  // it was killed
-    if (blueprint.options.ordered && blueprint.options.concurrency > 1) {
+    if (spec.options.ordered && spec.options.concurrency > 1) {
         return Refuse(instance, {YR_INVALID, "Cannot set need order and concurrency > 1 at same time!"});
     }
-    ProtoWriter create = blueprint.create;
+    ProtoWriter create = spec.create;
     create.Int(pb::Create::kNumber, instance.target).Text(pb::Create::kInstanceId, Of(instance.id));
-    create.Item(pb::Create::kOptions, blueprint.options.wire.bytes() + std::string(more_options));
+    create.Item(pb::Create::kOptions, spec.options.wire.bytes() + std::string(more_options));
     if (const Worker *worker = session_.worker()) create.Text(pb::Create::kSpan, worker->Span());
     session_.out().Begin(kCreate).Append(instance.create = create.bytes()).End();
     instance.state = Instance::kCreating;
-    Pin(instance.pins = blueprint.deps);
+    Pin(instance.pins = spec.deps);
     StartDeferred();
 }
 
@@ -122,8 +122,8 @@ void Calls::Kill(Lock &lock, const Id &id, bool wait, Time deadline) {
         const Id real = instance ? instance->real : id;
         ProtoWriter kill;
         kill.Text(pb::Kill::kInstanceId, Of(real)).Int(pb::Kill::kWait, wait);
-        std::string status = session_.Ask(lock, kKill, kill.bytes(), deadline);
-        // It may have turned out meanwhile to be one that had its name already.
+        std::string status = session_.RoundTrip(lock, kKill, kill.bytes(), deadline);
+        // Meanwhile the ID may have turned out to be an alias of an existing instance with that name.
         if (!instance || instance->real == real) return CheckStatus(status);
     }
 }

@@ -49,25 +49,25 @@ Error ApiError(int status, Bytes body) {
 std::string ListNodes(const std::function<std::string(size_t)> &page) {
     Json nodes = Json::array();
     for (;;) {
-        Json answer = ParseObject(page(nodes.size()));
-        for (Json &view : answer["items"]) nodes.push_back(Describe(view));
-        if (answer["items"].empty() || nodes.size() >= answer["total"].get<size_t>()) return nodes.dump();
+        Json response = ParseObject(page(nodes.size()));
+        for (Json &view : response["items"]) nodes.push_back(Describe(view));
+        if (response["items"].empty() || nodes.size() >= response["total"].get<size_t>()) return nodes.dump();
     }
 }
 
 std::string NodeAddress(Bytes page, const std::string &id) {
-    Json answer = ParseObject(page);
-    for (Json &view : answer["items"]) {
+    Json response = ParseObject(page);
+    for (Json &view : response["items"]) {
         if (TextOf(view["id"]) == id) return TextOf(view["address"]);
     }
     return {};
 }
 
-std::string Hindrance(Bytes json) {
-    Json answer = ParseObject(json);
-    if (TextOf(answer["state"]) == "queued") return TextOf(answer["reason"]);
-    if (answer.contains("queued")) return TextOf(answer["queued"]);
-    for (const Json &step : answer["trail"]) {  // nodes up to 0.1.0 lack that field
+std::string PendingReason(Bytes json) {
+    Json response = ParseObject(json);
+    if (TextOf(response["state"]) == "queued") return TextOf(response["reason"]);
+    if (response.contains("queued")) return TextOf(response["queued"]);
+    for (const Json &step : response["trail"]) {  // nodes up to 0.1.0 lack that field
         std::string line = TextOf(step);
         if (line.find(" is queued: ") != line.npos) return std::string(Trim(line));
     }

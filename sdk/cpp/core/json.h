@@ -10,7 +10,7 @@ namespace yr::core {
 // A string member of an object; empty if this is no object or has none.
 std::string JsonText(Bytes json, const char *member);
 
-// The error in an answer of the HTTP API.
+// The error in a response of the HTTP API.
 Error ApiError(int status, Bytes body);
 
 // The result of yr_nodes, from the pages of /yr/v1/nodes.
@@ -19,8 +19,8 @@ std::string ListNodes(const std::function<std::string(size_t offset)> &page);
 // The address of a node in such a page.
 std::string NodeAddress(Bytes page, const std::string &id);
 
-// From an answer of /yr/v1/why: what keeps a call from running; empty if nothing does.
-std::string Hindrance(Bytes json);
+// Extracts from a /yr/v1/why response the reason why a call is pending; empty if there is none.
+std::string PendingReason(Bytes json);
 
 // A runtime_env, which may be empty, that also asks for a directory of the worker's own.
 std::string WithOwnDirectory(Bytes runtime_env, const std::string &parent, int64_t quota_mib);

@@ -9,14 +9,14 @@ namespace yr::core {
 constexpr uint8_t kKeySet = 96, kKeyGet = 97, kKeyValues = 98, kKeyNames = 99, kKeyDone = 100, kKeyAsk = 101;
 constexpr uint8_t kFlagParts = 1;      // KEY_GET
 constexpr uint8_t kFlagMore = 1;       // KEY_VALUES
-constexpr uint8_t kFlagHidden = 0x80;  // any question
+constexpr uint8_t kFlagHidden = 0x80;  // any request
 constexpr size_t kMaxKey = 1024;
 constexpr size_t kMaxKeys = 10'000;
 
-// What KEY_NAMES asks.
+// The operation of KEY_NAMES.
 enum class KeyVerb : uint8_t { kDelete = 1, kExist, kExpire, kRefer, kUnrefer, kReferences };
 
-// How KEY_DONE and KEY_VALUES begin. The code is 0 if any key succeeded.
+// The header of KEY_DONE and KEY_VALUES. The code is 0 if any key succeeded.
 struct KeyHead {
     yr_code code;
     Bytes text;

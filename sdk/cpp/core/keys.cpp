@@ -1,4 +1,4 @@
-// A question about keys is one frame and its answer; a batch that is too large for a frame takes several in turn.
+// A key operation is one request frame and its response. A batch that exceeds a frame is sent as several requests.
 #include "core/keys.h"
 
 #include <unordered_set>
@@ -6,16 +6,16 @@
 #include "core/draft.h"
 #include "core/fields.h"
 #include "core/objects.h"
-#include "core/patience.h"
+#include "core/timeout.h"
 #include "core/warn.h"
 
 namespace yr::core {
 namespace {
 
 constexpr size_t kFrameBytes = 4 << 20;
-// Values are published before more room than this is taken, so that a batch can make room by eviction.
+// A batch publishes its values after this many bytes, so that the node can evict them to free memory.
 constexpr size_t kPlacedBytes = 16 << 20;
-// An answer may be so much later than its timeout: a node that dies with the question is given up after 5 s.
+// A response may be this much later than its timeout, because detecting a dead node takes 5 s.
 constexpr int64_t kGraceMs = 7000;
 // The time that writing through takes at this rate is added to a timeout.
 constexpr int64_t kSlowestBytesPerMs = 10'000;
@@ -46,7 +46,7 @@ std::string Explain(yr_code code, yr_bytes key) {
     }
 }
 
-// What became of the keys of one call.
+// The results for the keys of one call.
 class Outcomes {
 public:
     Outcomes(size_t count, yr_code *codes) : count_(count), codes_(codes), first_(count) {
@@ -61,13 +61,13 @@ public:
         text_ = text.empty() ? Explain(code, key) : std::string(text);
     }
 
-    // Calls ask(first), which returns how many keys it has dealt with, until none is left. If it throws, all that are
-    // left have failed.
-    template <typename Ask>
-    yr_code Run(Ask ask) noexcept {
+    // Calls send(first), which returns how many keys it handled, until no key is left. If it throws, the remaining keys
+    // fail.
+    template <typename RoundTrip>
+    yr_code Run(RoundTrip send) noexcept {
         size_t done = 0;
         yr_code stopped = Guard([&] {
-            while (done < count_) done += ask(done);
+            while (done < count_) done += send(done);
         });
         if (codes_) std::fill(codes_ + done, codes_ + count_, stopped);
         return first_ < done ? Fail(code_, text_) : stopped;
@@ -76,7 +76,7 @@ public:
 private:
     size_t count_;
     yr_code *codes_;
-    size_t first_;  // that failed
+    size_t first_;  // the first key that failed
     yr_code code_ = YR_OK;
     std::string text_;
 };
@@ -97,8 +97,8 @@ class KeysPart : public Part {
 public:
     explicit KeysPart(Session &session) : session_(session) {
         session.On(kKeyValues, [&session](const Frame &frame) {
-            if (session.Answer(frame)) return;
-            ForPlaces(frame.body, [&](const Id &id, const Place &place) {  // who asked has given up
+            if (session.HandleResponse(frame)) return;
+            ForPlaces(frame.body, [&](const Id &id, const Place &place) {  // the request was abandoned
                 session.objects().Lend(id, place);
                 session.objects().Unlend(id);
             });
@@ -133,7 +133,7 @@ public:
     std::vector<Blob::Ptr> frames;
 
 private:
-    bool OnAnswer(const Frame &frame) override {
+    bool OnResponse(const Frame &frame) override {
         frames.push_back(Blob::Copy(frame.body));
         ForPlaces(frame.body, [&](const Id &id, const Place &place) {
             objects_.Lend(id, place);
@@ -157,8 +157,8 @@ void Exchange(Session &session, Lock &lock, Request &request, int64_t timeout_ms
     request.Send();
     Time deadline = After(WireMs(timeout_ms) + kGraceMs);
     size_t seen = 0;
-    while (!(waits_for_others ? WaitGivingWay(session, lock, request, deadline) : request.Wait(lock, deadline))) {
-        if (parts && parts->size() != seen) {  // empty parts of the answer say that large values are on their way
+    while (!(waits_for_others ? WaitYielding(session, lock, request, deadline) : request.Wait(lock, deadline))) {
+        if (parts && parts->size() != seen) {  // empty parts mean that large values are in transit
             seen = parts->size();
             deadline = After(kGraceMs);
             continue;
@@ -192,7 +192,7 @@ public:
                 Add(writes[count]);
             } catch (const std::exception &) {
                 if (count == 0) throw;
-                break;  // those before it are published, and have to be sent
+                break;  // the earlier values are published and must be sent
             }
         }
     }
@@ -251,16 +251,16 @@ void CheckWrite(const yr_key_write &write) {
     std::for_each(write.nested, write.nested + write.nnested, CheckKey);
 }
 
-// Asks a KeyAsk whose oneof has this field, and returns the KeyAnswer.
-std::string AskAbout(yr_session *handle, uint32_t field, Bytes question, int64_t timeout_ms, bool waits = false) {
+// Sends a KeyAsk whose oneof has this field, and returns the KeyAnswer.
+std::string QueryKey(yr_session *handle, uint32_t field, Bytes query, int64_t timeout_ms, bool waits = false) {
     Session &session = From(handle);
     Lock lock = session.Enter();
     Request request(session);
     request.Begin(kKeyAsk).Append(
-        ProtoWriter().Int(pb::KeyAsk::kTimeoutMs, WireMs(timeout_ms)).Item(field, question).bytes());
+        ProtoWriter().Int(pb::KeyAsk::kTimeoutMs, WireMs(timeout_ms)).Item(field, query).bytes());
     Exchange(session, lock, request, timeout_ms, waits);
-    CheckStatus(ProtoReader(request.answer).Text(pb::KeyAnswer::kStatus));
-    return request.answer;
+    CheckStatus(ProtoReader(request.response).Text(pb::KeyAnswer::kStatus));
+    return request.response;
 }
 
 yr_code Latch(yr_session *session, yr_bytes key, uint64_t owner, bool write, bool release, int64_t timeout_ms) {
@@ -268,7 +268,7 @@ yr_code Latch(yr_session *session, yr_bytes key, uint64_t owner, bool write, boo
         ProtoWriter latch;
         namespace F = pb::KeyLatch;
         latch.Text(F::kKey, Of(key)).Int(F::kWrite, write).Int(F::kRelease, release).Int(F::kOwner, owner);
-        AskAbout(session, pb::KeyAsk::kLatch, latch.bytes(), timeout_ms, !release);
+        QueryKey(session, pb::KeyAsk::kLatch, latch.bytes(), timeout_ms, !release);
     });
 }
 
@@ -287,15 +287,15 @@ yr_code Keys::Set(const yr_key_write *writes, size_t count, const yr_key_options
             NoEffect("writeMode", "the node keeps values in memory only; give it an l2_cache_type such as sfs");
         }
         Staged staged(session, writes + first, count - first);
-        int64_t patience_ms = WireMs(timeout_ms);
-        if (options.write_mode == YR_WRITE_THROUGH && patience_ms > 0)
-            patience_ms += staged.LargeBytes() / kSlowestBytesPerMs;
+        int64_t batch_ms = WireMs(timeout_ms);
+        if (options.write_mode == YR_WRITE_THROUGH && batch_ms > 0)
+            batch_ms += staged.LargeBytes() / kSlowestBytesPerMs;
         Lock lock = session.Enter();
         Request request(session);
-        WriteKeySet(request.Begin(kKeySet, flags_), writes + first, staged.count, options, WireMs(patience_ms),
+        WriteKeySet(request.Begin(kKeySet, flags_), writes + first, staged.count, options, WireMs(batch_ms),
                     [&](size_t i) { return staged[i]; });
-        Exchange(session, lock, request, patience_ms);
-        ForOutcomes(request.answer, staged.count, [&](const KeyOutcome &outcome, Bytes text) {
+        Exchange(session, lock, request, batch_ms);
+        ForOutcomes(request.response, staged.count, [&](const KeyOutcome &outcome, Bytes text) {
             size_t i = first + outcome.index;
             if (outcome.code) outcomes.Failed(i, writes[i].key, outcome.code, text);
         });
@@ -351,7 +351,7 @@ yr_code Keys::Names(KeyVerb verb, uint32_t argument, const yr_bytes *keys, size_
         Session &session = From(session_);
         Lock lock = session.Enter();
         auto &referred = session.Get<KeysPart>().referred;
-        for (size_t i = first; i < first + batch; i++) {  // before the answer: a restart may come right behind it
+        for (size_t i = first; i < first + batch; i++) {  // before the response: a restart may follow it
             if (verb == KeyVerb::kRefer) referred.emplace(Of(keys[i]));
         }
         Request request(session);
@@ -360,7 +360,7 @@ yr_code Keys::Names(KeyVerb verb, uint32_t argument, const yr_bytes *keys, size_
         for (size_t i = first; i < first + batch; i++) {
             if (verb == KeyVerb::kUnrefer) referred.erase(std::string(Of(keys[i])));
         }
-        ForOutcomes(request.answer, batch, [&](const KeyOutcome &outcome, Bytes text) {
+        ForOutcomes(request.response, batch, [&](const KeyOutcome &outcome, Bytes text) {
             size_t i = first + outcome.index;
             if (outcome.code) {
                 outcomes.Failed(i, keys[i], outcome.code, text);
@@ -435,9 +435,9 @@ yr_code yr_keys_references(yr_session *session, const yr_bytes *keys, size_t cou
 yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_key_facts *facts) {
     using namespace pb::KeyStat;
     return Guard([&] {
-        std::string answer =
-            AskAbout(session, pb::KeyAsk::kStat, ProtoWriter().Item(pb::KeyStats::kKeys, Of(key)).bytes(), timeout_ms);
-        ProtoReader stat(ProtoReader(answer).Text(pb::KeyAnswer::kKeys));
+        std::string response =
+            QueryKey(session, pb::KeyAsk::kStat, ProtoWriter().Item(pb::KeyStats::kKeys, Of(key)).bytes(), timeout_ms);
+        ProtoReader stat(ProtoReader(response).Text(pb::KeyAnswer::kKeys));
         if (stat.Int(kVersion) == 0) throw Error(YR_NO_KEY, Explain(YR_NO_KEY, key));
         *facts = {};
         facts->size = stat.Int(kSize);
@@ -449,7 +449,7 @@ yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_ke
 }
 
 yr_code yr_key_invalidate(yr_session *session, yr_bytes key, int64_t timeout_ms) {
-    return Guard([&] { AskAbout(session, pb::KeyAsk::kInvalidate, Of(key), timeout_ms); });
+    return Guard([&] { QueryKey(session, pb::KeyAsk::kInvalidate, Of(key), timeout_ms); });
 }
 
 yr_code yr_key_latch(yr_session *session, yr_bytes key, uint64_t owner, int write, int64_t timeout_ms) {

@@ -1,4 +1,4 @@
-// Questions about keys. Everything here is called without the session's lock, and does as yr/core/keys.h says.
+// Key operations, as specified in yr/core/keys.h. Call them without the session's lock.
 #pragma once
 
 #include "core/key_frames.h"

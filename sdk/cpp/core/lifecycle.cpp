@@ -1,4 +1,4 @@
-// Opening and closing a session, what it knows about itself, and what fork does to it.
+// Opening and closing a session, its properties, and its handling of fork.
 #include <sys/eventfd.h>
 
 #include <set>
@@ -136,15 +136,15 @@ std::string Session::Hello() {
 }
 
 void Session::Greet(Lock &lock) {
-    std::string hello = Hello(), answer;
+    std::string hello = Hello(), response;
     std::unique_ptr<Connection> connection;
     {
         Unlocked unlocked(lock);
         connection = node_->Dial();
-        answer =
+        response =
             Handshake(*connection, hello, worker_ ? worker_->progress_fd() : -1, After(config_->connect_timeout_ms));
     }
-    ProtoReader welcome(answer);
+    ProtoReader welcome(response);
     if (!epoch_) welcome_ = ReadWelcome(welcome);
     resume_token_ = welcome.Text(pb::Welcome::kResumeToken);
     credit_ = std::max<uint32_t>(1, welcome.Int(pb::Welcome::kCredit));
@@ -195,7 +195,7 @@ const char *Session::Info(Bytes name, size_t index) {
     if (name == "address" && !info_.count(name) && !ended()) {
         lock.unlock();
         std::string address =
-            NodeAddress(node_->Api({"GET", "/yr/v1/nodes?limit=1000"}, After(kAnswerMs)), welcome_.node);
+            NodeAddress(node_->Api({"GET", "/yr/v1/nodes?limit=1000"}, After(kRequestTimeoutMs)), welcome_.node);
         lock.lock();
         info_.emplace(name, std::vector{address});
     }
@@ -208,12 +208,12 @@ Bytes Session::Fact(Bytes name) const {
     return found == info_.end() ? Bytes() : found->second[0];
 }
 
-void Session::SayGoodbye(Lock &lock) {
+void Session::SendGoodbye(Lock &lock) {
     for (auto &part : parts_) part.second->Gather(out_);
     if (worker_) {
         Drain(lock, After(kLastWordsMs));
     } else {
-        Ask(lock, kGoodbye, {}, After(kGoodbyeMs));
+        RoundTrip(lock, kGoodbye, {}, After(kGoodbyeMs));
     }
 }
 
@@ -223,7 +223,7 @@ void Session::Close() noexcept {
     if (!background_.joinable()) return;
     Lock lock(mutex_);
     try {
-        if (!ended()) SayGoodbye(lock);
+        if (!ended()) SendGoodbye(lock);
     } catch (const std::exception &) {
         // The node cleans up after a session that just disappears, too.
     }
@@ -234,13 +234,13 @@ void Session::Close() noexcept {
         for (auto &part : parts_) part.second->Join();
     }
     AwaitIdle(lock);
-    connection_->Farewell();
+    connection_->SendClose();
     Shrink(lock);
     lock.unlock();
     node_->temporary.Stop();
 }
 
-// Gives back all that is large or scarce: a language with a garbage collector may never know when to call Free.
+// Releases large and scarce resources, because a language with a garbage collector may never know when to call Free.
 void Session::Shrink(Lock &lock) {
     connection_.reset();
     wake_reader_ = Fd();
@@ -265,7 +265,7 @@ void Session::Free() noexcept {
     Sessions().all.erase(this);
 }
 
-// A child gets every session unlocked and ended. It lets go of the sockets, or the node would not see the parent die.
+// A child gets every session unlocked and ended. It closes the sockets, or the node would not see the parent die.
 void Session::WatchForks() {
     auto before = [] {
         Sessions().mutex.lock();
@@ -325,19 +325,19 @@ const char *yr_info(yr_session *session, const char *name, size_t index) {
 yr_code yr_flush(yr_session *session) {
     return Guard([&] {
         Lock lock = From(session).Enter();
-        if (!From(session).Drain(lock, After(kAnswerMs)))
+        if (!From(session).Drain(lock, After(kRequestTimeoutMs)))
             throw Error(YR_TIMEOUT, "the yr daemon does not read; see `yr status`");
     });
 }
 
 yr_code yr_http(yr_session *session, const char *method, const char *path, const char *headers, const char *json,
-                int64_t timeout_ms, yr_view *answer) {
+                int64_t timeout_ms, yr_view *response) {
     return Guard([&] {
         From(session).Enter();
         HttpRequest request{Of(method), Of(path), std::string(Of(headers)) + "Content-Type: application/json\r\n",
                             Of(json)};
-        Required(answer, "answer");
-        *answer = CopiedView(From(session).node().Api(request, After(timeout_ms)));
+        Required(response, "answer");
+        *response = CopiedView(From(session).node().Api(request, After(timeout_ms)));
     });
 }
 

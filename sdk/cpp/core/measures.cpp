@@ -1,4 +1,4 @@
-// The numbers that user code reports. Only what a series has become is sent, so a loop may count as fast as it likes.
+// The metrics that user code reports. Only the latest state of a series is sent, so frequent updates are cheap.
 #include "core/config.h"
 #include "core/fields.h"
 #include "core/session.h"

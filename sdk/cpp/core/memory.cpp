@@ -36,9 +36,9 @@ private:
 
 namespace {
 
-constexpr auto kSpareFor = 2s;      // empty slabs and unused mappings are kept so long
-constexpr auto kFullPatience = 5s;  // for a full store in which nothing is freed
-constexpr auto kMapPatience = 10s;  // for a daemon that is being restarted
+constexpr auto kSpareFor = 2s;          // empty slabs and unused mappings are kept so long
+constexpr auto kStoreFullTimeout = 5s;  // how long to wait for a full store that frees nothing
+constexpr auto kMapTimeout = 10s;       // for a daemon that is being restarted
 constexpr auto kRetryPause = 20ms;
 constexpr size_t kPiecesAhead = 16;
 constexpr size_t kBytesPerThread = 8 << 20;
@@ -92,19 +92,19 @@ Place SlabOf(const ProtoReader &lease) {
 
 yr_code CodeOf(const ProtoReader &lease) { return ProtoReader(lease.Text(pb::Lease::kStatus)).Int(pb::Status::kCode); }
 
-// Asks about a place piece by piece, several ahead. Both functions also get the piece's offset within the place.
-template <typename Ask, typename Take>
-void InPieces(Session &session, Lock &lock, const Place &place, const Ask &ask, const Take &take) {
+// Transfers a blob in pieces, with pipelined requests. Both functions also get the piece's offset within the blob.
+template <typename RoundTrip, typename Take>
+void InPieces(Session &session, Lock &lock, const Place &place, const RoundTrip &send, const Take &take) {
     std::deque<Request> ahead;
-    for (size_t asked = 0, taken = 0; taken < place.length; taken += kMaxPiece) {
-        for (; asked < place.length && ahead.size() < kPiecesAhead; asked += kMaxPiece) {
-            Place piece{place.segment, place.generation, place.offset + asked,
-                        std::min(kMaxPiece, place.length - asked)};
-            ask(ahead.emplace_back(session), piece, asked);
+    for (size_t requested = 0, taken = 0; taken < place.length; taken += kMaxPiece) {
+        for (; requested < place.length && ahead.size() < kPiecesAhead; requested += kMaxPiece) {
+            Place piece{place.segment, place.generation, place.offset + requested,
+                        std::min(kMaxPiece, place.length - requested)};
+            send(ahead.emplace_back(session), piece, requested);
             ahead.back().Send();
         }
         ahead.front().Wait(lock, kNever);
-        take(ahead.front().answer, taken);
+        take(ahead.front().response, taken);
         ahead.pop_front();
     }
 }
@@ -155,7 +155,7 @@ Memory::Memory(Session &session) : session_(session), remote_(session.node().rem
     session.On(kReclaim, [this](const Frame &) { Shortage(); });
     session.On(kLeased, [this](const Frame &frame) {
         ProtoReader lease(frame.body);
-        if (session_.Answer(frame)) {
+        if (session_.HandleResponse(frame)) {
             lease_epoch_ = session_.epoch();
         } else if (CodeOf(lease) == YR_OK) {
             WriteReturn(session_.out(), SlabOf(lease));
@@ -182,13 +182,13 @@ Arena::Block Memory::Grow(Lock &lock, size_t size) {
     // Learn what our releases have freed: a round trip costs less than pages that were never touched.
     if (!arena_.slabs().empty()) {
         session_.objects().WriteGathered(session_.out());
-        session_.Ask(lock, kPing, {}, After(kAnswerMs));
+        session_.RoundTrip(lock, kPing, {}, After(kRequestTimeoutMs));
     }
     for (;;) {
         session_.Wait(lock, kNever, [this] { return !leasing_; });
         if (Arena::Block block = arena_.Take(size); block.slab) return block;
-        Time patience = std::min(limit, std::max(began, last_freed_) + kFullPatience);
-        if (!Lease(lock, size, Clock::now() < patience)) {
+        Time timeout = std::min(limit, std::max(began, last_freed_) + kStoreFullTimeout);
+        if (!Lease(lock, size, Clock::now() < timeout)) {
             ReturnEmpty(kNever);
             Pause(session_, lock);
         } else if (Arena::Block block = arena_.Take(size); block.slab) {
@@ -197,8 +197,8 @@ Arena::Block Memory::Grow(Lock &lock, size_t size) {
     }
 }
 
-// False if it is worth asking again.
-bool Memory::Lease(Lock &lock, size_t size, bool patient) {
+// Returns false if the caller should retry.
+bool Memory::Lease(Lock &lock, size_t size, bool may_wait) {
     leasing_ = true;
     Defer done([this] {
         leasing_ = false;
@@ -206,12 +206,12 @@ bool Memory::Lease(Lock &lock, size_t size, bool patient) {
     });
     size_t least = size >= Arena::kLarge ? size : Arena::SizeClass(size);
     ProtoWriter request;
-    request.Int(pb::LeaseRequest::kSize, least).Int(pb::LeaseRequest::kWish, arena_.Wish(size));
-    std::string answer = session_.Ask(lock, kLease, request.bytes(), After(kAnswerMs));
-    ProtoReader lease(answer);
+    request.Int(pb::LeaseRequest::kSize, least).Int(pb::LeaseRequest::kWish, arena_.NextSlabSize(size));
+    std::string response = session_.RoundTrip(lock, kLease, request.bytes(), After(kRequestTimeoutMs));
+    ProtoReader lease(response);
     Place slab = SlabOf(lease);
-    bool never = slab.length > 0 && slab.length < least;  // a refusal says how much there could ever be
-    if (CodeOf(lease) == YR_NO_MEMORY && patient && !never) return false;
+    bool never = slab.length > 0 && slab.length < least;  // a refusal carries the largest possible size
+    if (CodeOf(lease) == YR_NO_MEMORY && may_wait && !never) return false;
     CheckStatus(lease.Text(pb::Lease::kStatus));
     if (slab.length < least) Malformed("a slab is smaller than was asked for");
 
@@ -250,7 +250,7 @@ Mapped Memory::Map(Lock &lock, const Place &place) {
 }
 
 Fd Memory::OpenSegment(Lock &lock, const Place &place, bool writable) {
-    for (const Time limit = Clock::now() + kMapPatience;; Pause(session_, lock)) {
+    for (const Time limit = Clock::now() + kMapTimeout;; Pause(session_, lock)) {
         namespace F = pb::MapRequest;
         const uint64_t epoch = session_.epoch();
         ProtoWriter request;
@@ -258,30 +258,30 @@ Fd Memory::OpenSegment(Lock &lock, const Place &place, bool writable) {
         request.Int(F::kSegment, place.segment).Int(F::kGeneration, place.generation);
         try {
             Unlocked unlocked(lock);
-            return FetchSegment(session_.node().socket, request.bytes(), After(kAnswerMs));
+            return FetchSegment(session_.node().socket, request.bytes(), After(kRequestTimeoutMs));
         } catch (const Disconnected &e) {
             if (Clock::now() > limit) throw Error(YR_STORE_ERROR, std::string("cannot map shared memory: ") + e.what());
         } catch (const Error &) {
             // A restarted daemon refuses until this session is back. A round trip tells whether that was the reason.
             bool resuming = session_.broken();
-            session_.Ask(lock, kPing, {}, After(kAnswerMs));
+            session_.RoundTrip(lock, kPing, {}, After(kRequestTimeoutMs));
             if (!resuming && epoch == session_.epoch()) throw;
         }
     }
 }
 
 void Memory::Upload(Lock &lock, const Place &place, const char *data) {
-    auto ask = [&](Request &request, const Place &piece, size_t at) {
+    auto send = [&](Request &request, const Place &piece, size_t at) {
         request.Begin(kWrite).Write(piece).Append({data + at, piece.length});
     };
-    InPieces(session_, lock, place, ask, [](Bytes answer, size_t) { CheckStatus(answer); });
+    InPieces(session_, lock, place, send, [](Bytes response, size_t) { CheckStatus(response); });
 }
 
 Mapped Memory::Download(Lock &lock, const Place &place) {
     auto copy = std::make_shared<Mapping>(Fd(), place.length, true);
-    auto ask = [](Request &request, const Place &piece, size_t) { request.Begin(kRead).Write(piece); };
-    InPieces(session_, lock, place, ask, [&](Bytes answer, size_t at) {
-        Reader in(answer);
+    auto send = [](Request &request, const Place &piece, size_t) { request.Begin(kRead).Write(piece); };
+    InPieces(session_, lock, place, send, [&](Bytes response, size_t at) {
+        Reader in(response);
         if (auto code = in.Read<yr_code>()) throw Error(code, std::string(in.rest()));
         Copy(copy->data() + at, in.Take(std::min(kMaxPiece, place.length - at)), true);
     });

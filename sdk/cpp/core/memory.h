@@ -13,7 +13,7 @@ struct Mapped {
     std::shared_ptr<const void> keep;
 };
 
-// Room for one blob. It is used again when this is gone and, if it was published, the node has said FREED.
+// Memory for one blob. It is reused when this object is destroyed and, if it was published, the node has sent FREED.
 // Used and destroyed WITHOUT the lock, so declare it before the Lock.
 class Space {
 public:
@@ -54,7 +54,7 @@ public:
 
     // Locked.
     bool Owns(const Place &place) const { return arena_.Find(place) != nullptr; }
-    // Locked: adds a function that is told, like a handler, of each place in FREED.
+    // Locked: adds a callback for each place in FREED. The rules for handlers apply.
     void OnFreed(std::function<void(const Place &)> freed) { on_freed_.push_back(std::move(freed)); }
     // Locked: the node is short of memory, so for a while slabs go back as soon as they are empty.
     void Shortage();
@@ -72,7 +72,7 @@ private:
     };
 
     Arena::Block Grow(Lock &lock, size_t size);
-    bool Lease(Lock &lock, size_t size, bool patient);
+    bool Lease(Lock &lock, size_t size, bool may_wait);
     void Drop(const Place &place, Arena::Holder holder);
     void ReturnEmpty(Time idle_since);
     void Upload(Lock &lock, const Place &place, const char *data);
@@ -82,7 +82,7 @@ private:
     const bool remote_;
     Arena arena_;
     bool leasing_ = false;      // one thread at a time
-    uint64_t lease_epoch_ = 0;  // of the session, when that thread was answered
+    uint64_t lease_epoch_ = 0;  // the session's epoch when that thread got its response
     std::map<SegmentKey, Segment> segments_;
     std::vector<std::function<void(const Place &)>> on_freed_;
     Time short_until_, last_freed_, next_trim_;

@@ -5,7 +5,7 @@
 #include <fstream>
 
 #include "core/json.h"
-#include "core/line.h"
+#include "core/resumable.h"
 #include "core/tls.h"
 
 namespace yr::core {
@@ -90,7 +90,7 @@ bool Node::LocateCurrent() {
     }
 }
 
-// Asks the node for its socket. Nothing is proved here: the answer is public, and the socket has permissions.
+// Asks the node for its socket. This needs no authentication: the response is public, and the socket has permissions.
 void Node::Locate(Bytes where) {
     address = ParseAddress(where);
     if (config.remote) return;
@@ -116,7 +116,7 @@ void Node::Locate(Bytes where) {
 std::unique_ptr<Connection> Node::Dial() const {
     if (!remote()) return DialUnix(socket, After(config.connect_timeout_ms));
     try {
-        return OpenLine(address, config);
+        return OpenResumable(address, config);
     } catch (const Disconnected &) {
         throw;
     } catch (const Error &refusal) {

@@ -1,11 +1,11 @@
-// Finding the node of a session, and the ways to it.
+// Finds the node of a session and connects to it.
 #pragma once
 
 #include "core/http.h"
 
 namespace yr::core {
 
-// `yr start --temporary`. It ends with this object or, since it watches it, with the process.
+// A cluster from `yr start --temporary`. It stops when this object is destroyed or this process exits.
 class TemporaryCluster {
 public:
     TemporaryCluster() = default;
@@ -30,7 +30,7 @@ struct Node {
     std::string Name() const { return remote() ? address.Text() : socket; }
     // A connection for frames.
     std::unique_ptr<Connection> Dial() const;
-    // Asks the HTTP API. Api returns the body, and throws what is no success.
+    // Sends a request to the HTTP API. Api returns the body, and throws for an error status.
     HttpResponse Http(const HttpRequest &request, Time deadline) const;
     std::string Api(const HttpRequest &request, Time deadline) const;
 

@@ -9,8 +9,8 @@
 namespace yr::core {
 namespace {
 
-constexpr auto kSilence = 5s;  // of waiting, after which a program is told what holds it up
-constexpr auto kSilenceAgain = 60s;
+constexpr auto kExplainAfter = 5s;  // a wait this long prints the reason for the delay
+constexpr auto kExplainAgainAfter = 60s;
 
 uint8_t StateOf(const Objects::Entry &entry, bool fetch) {
     if (entry.state == Objects::kFailed) return YR_FAILED;
@@ -18,10 +18,10 @@ uint8_t StateOf(const Objects::Entry &entry, bool fetch) {
 }
 
 void Explain(const Node &node, const Id &id) try {
-    std::string why = Hindrance(node.Api({"GET", "/yr/v1/why/" + Text(id)}, Clock::now() + 1s));
+    std::string why = PendingReason(node.Api({"GET", "/yr/v1/why/" + Text(id)}, Clock::now() + 1s));
     if (!why.empty()) std::fprintf(stderr, "yr still waits for %s: %s\n", Text(id).c_str(), why.c_str());
 } catch (const Error &) {
-    // It was only a courtesy.
+    // The explanation is optional.
 }
 
 }  // namespace
@@ -67,7 +67,7 @@ Objects::Entry &Objects::Retain(const Id &id) {
     CheckIds(&id, 1);
     WriteIds(session_.out(), kRetain, &id, 1);
     session_.FlushSoon();
-    return Add(id, kUnasked);
+    return Add(id, kUnrequested);
 }
 
 void Objects::Release(const Id &id) {
@@ -156,7 +156,7 @@ void Objects::Publish(const Id &id, const Value &value) {
     if (entry.budgeted) inline_bytes_ += value.data.size();
 }
 
-void Objects::Introduce(Lock &lock, const Id *ids, size_t count) {
+void Objects::ResolveIds(Lock &lock, const Id *ids, size_t count) {
     CheckIds(ids, count);
     for (size_t i = 0; i < count; i++) {
         if (Promised(ids[i])) Await(lock, kNever, ids[i], [&] { return !Promised(ids[i]); });
@@ -169,8 +169,8 @@ bool Objects::Promised(const Id &id) {
 }
 
 void Objects::Want(const Id &id, Entry &entry, bool fetch) {
-    if (entry.state != kUnasked && !(fetch && entry.state == kAway)) return;
-    entry.state = entry.state == kAway ? kFetching : kAsked;
+    if (entry.state != kUnrequested && !(fetch && entry.state == kAway)) return;
+    entry.state = entry.state == kAway ? kFetching : kRequested;
     wanted_.push_back(id);
 }
 
@@ -185,17 +185,17 @@ template <typename Done>
 bool Objects::Await(Lock &lock, Time deadline, const Id &id, const Done &done) {
     const Time now = Clock::now();
     if (deadline <= now) {
-        // "Look once" includes what the node has and was not asked for yet.
+        // A wait with a timeout of 0 must also see objects that the node has but that were not requested yet.
         if (!wanted_.empty()) {
             WriteGathered(session_.out());
-            Guard([&] { session_.Ask(lock, kPing, {}, now + 1s); });
+            Guard([&] { session_.RoundTrip(lock, kPing, {}, now + 1s); });
         }
         return session_.Wait(lock, deadline, done);
     }
-    if (!session_.worker() && deadline > now + 2 * kSilence) {
-        if (session_.Wait(lock, now + kSilence, done)) return true;
+    if (!session_.worker() && deadline > now + 2 * kExplainAfter) {
+        if (session_.Wait(lock, now + kExplainAfter, done)) return true;
         if (now >= silent_until_) {
-            silent_until_ = now + kSilenceAgain;
+            silent_until_ = now + kExplainAgainAfter;
             Unlocked unlocked(lock);
             Explain(session_.node(), id);
         }
@@ -219,7 +219,7 @@ yr_code Objects::Get(Lock &lock, const Id &id, int64_t timeout_ms, yr_view &view
     }
     if (entry.state == kFailed) {
         Bytes error = entry.bytes->bytes();
-        // There may have been no room to bring it here; the next one to ask may be luckier.
+        // The node may have lacked the memory to fetch the object, so a later Get tries again.
         if (entry.extra->code == YR_NO_MEMORY) entry.state = kAway;
         return Fail(entry.extra->code, entry.extra->serialized ? PythonException(error) : error, entry.extra->detail);
     }
@@ -252,7 +252,7 @@ void Objects::Wait(Lock &lock, const Id *ids, size_t count, size_t least, uint32
         if (std::pair one{i, &Retain(ids[i])}; !settled(one)) pending.push_back(one);
     }
 
-    // A look at all of them pays only when as many objects have settled as are still needed.
+    // Rescan only when at least as many objects have settled as are still needed.
     const size_t spare = count - std::min(least, count);
     for (bool in_time = true; in_time && pending.size() > spare && !(failure && until_failure);) {
         uint64_t distinct = 0;
@@ -270,7 +270,7 @@ void Objects::Wait(Lock &lock, const Id *ids, size_t count, size_t least, uint32
 yr_view Objects::View(Lock &lock, const Id &id, Place place) {
     Entry &entry = Retain(id);
     entry.More().views++;
-    if (entry.state == kUnasked || entry.state == kAway) Settle(id, entry, Value::At(place));
+    if (entry.state == kUnrequested || entry.state == kAway) Settle(id, entry, Value::At(place));
     try {
         Mapped mapped = session_.memory().Map(lock, place);
         yr_view view = OpenEnvelope(mapped.bytes);
@@ -314,10 +314,10 @@ void Objects::OnObject(const Frame &frame) {
     Reader in(frame.body);
     const Id id = in.Read<Id>();
     Entry *entry = Find(id);
-    if (entry && (entry->state == kAsked || entry->state == kFetching)) Settle(id, *entry, in.ReadValue());
+    if (entry && (entry->state == kRequested || entry->state == kFetching)) Settle(id, *entry, in.ReadValue());
 }
 
-// Lets go of what nobody here has a view of.
+// Drops the evicted objects that have no view in this process.
 void Objects::OnEvict(const Frame &frame) {
     std::vector<Id> agreed;
     for (const Id &id : ReadIds(frame.body)) {
@@ -327,7 +327,7 @@ void Objects::OnEvict(const Frame &frame) {
         if (!entry || entry->state != kPlaced) continue;
         entry->state = kAway;
         if (Place &place = entry->extra->place; session_.memory().Owns(place)) {
-            leaving_[place] = id;  // a daemon that dies before it has moved it will want to know
+            leaving_[place] = id;  // reported to the next daemon if this one dies before the move
         } else {
             place = {};
         }
@@ -359,7 +359,7 @@ void Objects::Resume(Writer &out) {
     const Extra none;
     for (auto &[id, entry] : table_) {
         if (entry.state == kCalled || entry.state == kPromised) continue;
-        if (entry.state == kAsked || entry.state == kFetching) wanted_.push_back(id);
+        if (entry.state == kRequested || entry.state == kFetching) wanted_.push_back(id);
         const Extra &extra = entry.extra ? *entry.extra : none;
         if (entry.state < kInline && extra.place.length == 0) {
             retained.push_back(id);

@@ -1,4 +1,4 @@
-// The table of what a session refers to: counts, values, views, and who waits for them. All of it is called locked.
+// A session's object table: reference counts, values, views and waiters. All methods need the session's lock.
 #pragma once
 
 #include <unordered_map>
@@ -9,7 +9,7 @@
 
 namespace yr::core {
 
-// Is told, locked, when an object is in the node's memory or has failed.
+// Is notified, under the lock, when an object is in the node's memory or has failed.
 struct Watcher {
     virtual void Settled() = 0;
 
@@ -19,19 +19,19 @@ protected:
 
 class Objects : public Part {
 public:
-    // In the order of how far an object has come.
+    // Ordered by progress.
     enum State : uint8_t {
-        kUnasked,   // somebody else's; nothing comes without GET
-        kAsked,     // OBJECT will come
-        kCalled,    // RESULT will come
-        kPromised,  // this process will make it; the node does not know it yet
-        kAway,      // ready, but not in the node's memory
-        kFetching,  // the same, and OBJECT will come
+        kUnrequested,  // created elsewhere; needs a GET
+        kRequested,    // OBJECT will come
+        kCalled,       // RESULT will come
+        kPromised,     // this process will make it; the node does not know it yet
+        kAway,         // ready, but not in the node's memory
+        kFetching,     // the same, and OBJECT will come
         kInline,
         kPlaced,
         kFailed,
     };
-    // What few objects need.
+    // Rarely needed fields.
     struct Extra {
         Place place;  // also while it is leaving one of our slabs
         uint32_t views = 0;
@@ -39,12 +39,12 @@ public:
         bool serialized = false;
         yr_detail detail = YR_DETAIL_NONE;
         std::string contains;
-        std::vector<Id> pins;  // what its call depends on: a restarted daemon learns of them from us
+        std::vector<Id> pins;  // the call's dependencies, which are resent to a restarted daemon
         std::vector<Watcher *> watchers;
     };
     struct Entry {
         uint32_t count = 0;  // references, views and pins; an unfinished call is one more
-        State state = kUnasked;
+        State state = kUnrequested;
         bool budgeted = false;  // counts against the budget of inline puts
         bool marked = false;    // for a moment, to count distinct entries
         Blob::Ptr bytes;        // the value, the error, or while kCalled the CALL
@@ -56,7 +56,7 @@ public:
     explicit Objects(Session &session);
 
     // Values of keys. The node counts a reference for each place in an answer. The handler notes it with Lend, before
-    // an EVICT can be read; it goes back with Unlend, or with the view that ViewLent makes of it (also if that throws).
+    // an EVICT can be read; the reference is released by Unlend, or with the view from ViewLent (also if that throws).
     void Lend(const Id &id, const Place &place);
     void Unlend(const Id &id);
     yr_view ViewLent(Lock &lock, const Id &id, const Place &place);
@@ -72,26 +72,26 @@ public:
     }
     bool Promised(const Id &id);
     Entry *Find(const Id &id);
-    // Adds an object of this session's making, with one reference.
+    // Adds an object that this session creates, with one reference.
     Entry &Add(const Id &id, State state);
-    // Gives an object its value, and tells those who wait.
+    // Gives an object its value, and notifies its waiters.
     void Settle(const Id &id, Entry &entry, const Value &value);
 
     // These make the object `id`, which is new or promised.
     void Put(Lock &lock, const Id &id, const Envelope &envelope, Bytes contains);
     void Publish(const Id &id, const Value &value);
     void PutCopy(Lock &lock, const Id &id, Bytes serialised, Bytes contains);
-    // Before ids are named to the node: checks them, and waits for those that are promised.
-    void Introduce(Lock &lock, const Id *ids, size_t count);
+    // Call this before sending IDs to the node. It validates them and waits for promised objects.
+    void ResolveIds(Lock &lock, const Id *ids, size_t count);
 
     yr_code Get(Lock &lock, const Id &id, int64_t timeout_ms, yr_view &view);
     void Wait(Lock &lock, const Id *ids, size_t count, size_t least, uint32_t flags, Time deadline, uint8_t *states);
-    // Has the watcher told once; false, and it is not, if the object is settled already.
+    // Registers a watcher for one notification. Returns false instead if the object is already settled.
     bool Watch(const Id &id, Entry &entry, Watcher &watcher);
     // A view that counts as a reference, and keeps the object at its place.
     yr_view View(Lock &lock, const Id &id, Place place);
 
-    // GET and RELEASE are gathered, and written behind all else: a RELEASE never overtakes a frame that names its id.
+    // GET and RELEASE are batched and written last, so a RELEASE never overtakes a frame that names its id.
     bool gathered() const { return !wanted_.empty() || !released_.empty(); }
     void WriteGathered(Writer &out);
     // The CALLs that have no result yet, oldest first.
@@ -126,7 +126,7 @@ private:
     std::vector<Id> wanted_, released_;
     Writer scratch_;
     size_t inline_bytes_ = 0;
-    uint64_t settled_ = 0, failed_ = 0;  // so far; they tell a waiter when a look is worth while
+    uint64_t settled_ = 0, failed_ = 0;  // totals, from which a waiter decides when to rescan
     Time silent_until_;
 };
 

@@ -21,7 +21,7 @@ yr_code yr_put(yr_session *handle, const yr_value *value, yr_id *id) {
         Envelope envelope(Required(value, "value"));
         Required(id, "id");
         Lock lock = session.Enter();
-        session.objects().Introduce(lock, value->contains, value->ncontains);
+        session.objects().ResolveIds(lock, value->contains, value->ncontains);
         const Id made = session.NewId();
         session.objects().Put(lock, made, envelope, Of(value->contains, value->ncontains));
         session.Send(lock);
@@ -45,7 +45,7 @@ void yr_release(yr_session *handle, const yr_id *ids, size_t count) {
 
 yr_code yr_get(yr_session *session, const yr_id *id, int64_t timeout_ms, yr_view *view) {
     return Guard([&] {
-        Visit lock(From(session));
+        TableLock lock(From(session));
         return From(session).objects().Get(lock, Required(id, "id"), timeout_ms, Required(view, "view"));
     });
 }
@@ -53,7 +53,7 @@ yr_code yr_get(yr_session *session, const yr_id *id, int64_t timeout_ms, yr_view
 yr_code yr_wait(yr_session *session, const yr_id *ids, size_t count, size_t least, uint32_t flags, int64_t timeout_ms,
                 uint8_t *states) {
     return Guard([&] {
-        Visit lock(From(session));
+        TableLock lock(From(session));
         if (count == 0) return;
         From(session).objects().Wait(lock, &Required(ids, "ids"), count, least, flags, After(timeout_ms),
                                      &Required(states, "states"));
@@ -63,7 +63,7 @@ yr_code yr_wait(yr_session *session, const yr_id *ids, size_t count, size_t leas
 yr_code yr_when_ready(yr_session *session, const yr_id *id, void (*ready)(void *), void *context) {
     return Guard([&] {
         Required(ready, "ready");
-        Visit lock(From(session));
+        TableLock lock(From(session));
         From(session).Get<Callbacks>().WhenReady(Required(id, "id"), [=] { ready(context); });
     });
 }
@@ -90,7 +90,7 @@ yr_code yr_publish(const yr_buffer *buffer, const yr_id *contains, size_t nconta
         Value value = Value::At(draft.space.Publish());
         value.contains = Of(contains, ncontains);
         Lock lock = draft.session.Enter();
-        draft.session.objects().Introduce(lock, contains, ncontains);
+        draft.session.objects().ResolveIds(lock, contains, ncontains);
         const Id made = draft.session.NewId();
         draft.session.objects().Publish(made, value);
         draft.session.Send(lock);

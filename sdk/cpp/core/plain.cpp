@@ -16,7 +16,7 @@ constexpr int32_t kDeserializationFailed = 4003;
 constexpr int kMaxDepth = 511;
 constexpr size_t kIdSize = 20;
 constexpr size_t kRawAlignedFrom = 2048, kRawPadding = 48;
-// MessagePack repeats what a pickle shares, so a small pickle can stand for any amount of it.
+// MessagePack repeats the values that a pickle shares, so a small pickle can expand without bound.
 constexpr size_t kMaxGrowth = size_t{1} << 30;
 
 constexpr std::string_view kNumbers[] = {"b1", "i1", "i2", "i4", "i8", "u1", "u2", "u4", "u8", "f4", "f8"};

@@ -1,7 +1,7 @@
-// A producer gathers small elements into blocks, and sends as far as the node has granted without asking.
+// A producer batches small elements into blocks, and sends without a round trip up to the node's granted limit.
 #include "core/memory.h"
-#include "core/patience.h"
 #include "core/streams.h"
+#include "core/timeout.h"
 #include "core/warn.h"
 
 struct yr_producer {};
@@ -28,7 +28,7 @@ public:
                                         " bytes never fits into a stream of " + std::to_string(max_size_));
         }
         uint64_t end = position_ + 4 + element.size();
-        if (end > limit_) MakeRoom(use.lock, end, timeout_ms);
+        if (end > limit_) AwaitCapacity(use.lock, end, timeout_ms);
         if (element.size() >= YR_LARGE_ELEMENT) {
             large_ = Store(use.lock, element);
         } else {
@@ -47,17 +47,17 @@ public:
 private:
     static constexpr size_t kBlockBytes = YR_LARGE_ELEMENT;  // so a large element leaves at once
 
-    void MakeRoom(Lock &lock, uint64_t end, int64_t timeout_ms) {
+    void AwaitCapacity(Lock &lock, uint64_t end, int64_t timeout_ms) {
         session_->Poll(lock);
         if (end > limit_) streams_->SettleOthers(lock);
         Check();
-        if (end > limit_) Await(lock, StreamGoal::kRoom, end, timeout_ms);
+        if (end > limit_) Await(lock, StreamGoal::kCapacity, end, timeout_ms);
     }
 
     void Await(Lock &lock, StreamGoal goal, uint64_t position, int64_t timeout_ms) {
         Request request(*session_);
         request.Begin(kStreamWait).U32(number_).U32(static_cast<uint8_t>(goal)).U32(WireMs(timeout_ms)).U64(position);
-        streams_->AskNumber(lock, request);
+        streams_->QueryNumber(lock, request);
         Check();
     }
 
@@ -69,7 +69,7 @@ private:
             space.Write(0, element);
             {
                 Lock again = session_->Enter();
-                Check();  // what is published comes back only if it is sent
+                Check();  // published memory is only freed if it is sent
             }
             place = space.Publish();
         }
@@ -93,7 +93,8 @@ private:
     void Granted(uint64_t limit) override { limit_ = std::max(limit_, limit); }
 
     uint64_t max_size_ = 0;
-    // Positions count each element's size and 4 more: behind the last frame, behind the last element, and granted.
+    // The positions after the last frame, after the last element, and of the grant. Each element counts its size plus
+    // 4.
     uint64_t packed_ = 0, position_ = 0, limit_ = 0;
     Writer sizes_, data_;         // the block that is held back
     std::optional<Place> large_;  // follows it

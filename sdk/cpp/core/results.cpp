@@ -4,7 +4,7 @@
 
 namespace yr::core {
 
-void KeptResults::Keep(Bytes frame, const Value *values, size_t count) {
+void RecentResults::Keep(Bytes frame, const Value *values, size_t count) {
     constexpr size_t kEnough = 4096, kEnoughBytes = 1 << 20;
     for (size_t i = 0; i < count; i++) {
         if (values[i].kind != Value::kPlace) continue;
@@ -18,7 +18,7 @@ void KeptResults::Keep(Bytes frame, const Value *values, size_t count) {
     count_ = 0;
 }
 
-void KeptResults::WriteTo(Writer &out) const {
+void RecentResults::WriteTo(Writer &out) const {
     std::multimap<uint64_t, Frame> frames;  // the items of a call in their order, and before its end
     auto add = [&](Bytes bytes) {
         for (Frame frame; NextFrame(bytes, frame);) {

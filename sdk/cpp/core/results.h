@@ -1,4 +1,4 @@
-// A worker's last results, to be said again to a daemon that died before it had passed them on.
+// A worker's recent results, which are resent if the daemon dies before it has forwarded them.
 #pragma once
 
 #include <map>
@@ -7,17 +7,17 @@
 
 namespace yr::core {
 
-class KeptResults {
+class RecentResults {
 public:
     // Keeps a RESULT with these values.
     void Keep(Bytes frame, const Value *values, size_t count);
-    // Something else may lie at this place from now on.
+    // Drops the result at this place, because the memory may be reused.
     void Forget(const Place &place) { placed_.erase(place); }
     void WriteTo(Writer &out) const;
 
 private:
-    Writer older_, newer_;  // when the newer are enough, the older go
-    size_t count_ = 0;      // of the newer
+    Writer older_, newer_;  // older_ is dropped when newer_ is full
+    size_t count_ = 0;      // frames in newer_
     std::map<Place, std::string> placed_;
 };
 

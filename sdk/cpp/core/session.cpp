@@ -1,5 +1,5 @@
-// Reading, writing and waiting. The thread that waits reads, for everybody; others sleep until what they wait for has
-// come or the reading is theirs.
+// Reading, writing and waiting. One waiting thread reads for all threads. The others sleep until their condition holds
+// or they become the reader.
 #include "core/session.h"
 
 #include <poll.h>
@@ -14,7 +14,7 @@ namespace yr::core {
 namespace {
 
 constexpr size_t kBatch = 32 << 10;   // queued bytes that are written at once
-constexpr auto kQuiet = 200us;        // after which a frame does not wait for others
+constexpr auto kQuiet = 200us;        // after this idle time, a frame is written immediately
 constexpr size_t kBacklog = 4 << 20;  // queued bytes at which senders wait
 constexpr size_t kReadSize = 64 << 10;
 
@@ -30,12 +30,12 @@ void Request::Send() {
 }
 
 bool Request::Wait(Lock &lock, Time deadline) {
-    return session_.Wait(lock, deadline, [this] { return answered_; });
+    return session_.Wait(lock, deadline, [this] { return completed_; });
 }
 
-bool Request::OnAnswer(const Frame &frame) {
-    answer_type = frame.type;
-    answer = frame.body;
+bool Request::OnResponse(const Frame &frame) {
+    response_type = frame.type;
+    response = frame.body;
     return true;
 }
 
@@ -51,19 +51,19 @@ void Session::Check() const {
                 forked_ ? "the session belongs to the parent process; initialise yr in this one" : end_text_);
 }
 
-std::string Session::Ask(Lock &lock, uint8_t type, Bytes body, Time deadline, uint8_t flags) {
+std::string Session::RoundTrip(Lock &lock, uint8_t type, Bytes body, Time deadline, uint8_t flags) {
     Request request(*this);
     request.Begin(type, flags).Append(body);
     request.Send();
     if (!request.Wait(lock, deadline)) throw Error(YR_TIMEOUT, "the yr daemon gave no answer in time; see `yr status`");
-    return std::move(request.answer);
+    return std::move(request.response);
 }
 
-bool Session::Answer(const Frame &frame) {
+bool Session::HandleResponse(const Frame &frame) {
     auto found = requests_.find(frame.corr);
     if (found == requests_.end()) return false;
-    if (found->second->OnAnswer(frame)) {
-        found->second->answered_ = true;
+    if (found->second->OnResponse(frame)) {
+        found->second->completed_ = true;
         requests_.erase(found);
     }
     return true;
@@ -102,7 +102,7 @@ void Session::Flush(Lock &lock) {
         sent_ += n;
         waited_ = false;
         last_write_ = Clock::now();
-        if (n == 0 && (sent_ < sending_.size() || connection_->Owes())) {
+        if (n == 0 && (sent_ < sending_.size() || connection_->HasPendingOutput())) {
             if (!std::exchange(stalled_, true)) Signal(wake_background_);
             return;
         }
@@ -113,7 +113,7 @@ void Session::Flush(Lock &lock) {
 bool Session::NextBatch() {
     for (auto &part : parts_) part.second->Gather(out_);
     objects_->WriteGathered(out_);
-    if (out_.empty()) return connection_->Owes();
+    if (out_.empty()) return connection_->HasPendingOutput();
     if (sending_.size() > 2 * kBacklog) sending_ = Writer();
     sending_.Clear();
     sent_ = 0;
@@ -122,7 +122,8 @@ bool Session::NextBatch() {
 }
 
 bool Session::Unsent() const {
-    return !out_.empty() || objects_->gathered() || sent_ < sending_.size() || (connection_ && connection_->Owes());
+    return !out_.empty() || objects_->gathered() || sent_ < sending_.size() ||
+           (connection_ && connection_->HasPendingOutput());
 }
 
 bool Session::Drain(Lock &lock, Time deadline) {
@@ -162,7 +163,7 @@ void Session::Poll(Lock &lock) {
     PassReading();
 }
 
-// Reads once and handles what came; false if nothing did. It waits only on behalf of a condition.
+// Reads once and handles the frames; false if nothing arrived. It blocks only if it has a condition.
 bool Session::Read(Lock &lock, Time deadline, const Condition *done) {
     if (in_.empty()) in_.resize(kReadSize);
     reading_ = true;
@@ -200,7 +201,7 @@ void Session::Dispatch() {
         if (const Handler &handler = handlers_[frame.type]) {
             handler(frame);
         } else {
-            Answer(frame);
+            HandleResponse(frame);
         }
     }
     size_t needed = FrameSize(rest);

@@ -1,7 +1,7 @@
 // One session: its frames, which thread reads and writes them, and what happens when the connection breaks.
 //
 // One mutex guards a session and all its parts; it is never held over a system call that can wait. A function that
-// takes a Lock needs it held and may let go of it meanwhile. "Locked" marks those that need it and keep it.
+// takes a Lock needs it held and may release it meanwhile. "Locked" marks functions that need it and keep it.
 #pragma once
 
 #include <array>
@@ -30,27 +30,27 @@ class Worker;
 struct Config;
 struct Node;
 
-// How long the node may take to answer what it need not wait for; longer than a restart of its daemon.
-constexpr int64_t kAnswerMs = 30'000;
+// The timeout of a request that the node can serve immediately. It is longer than a restart of the daemon.
+constexpr int64_t kRequestTimeoutMs = 30'000;
 
-// Something that keeps state in a session and lives as long. Its constructor and these are called locked.
+// A component with state that lives as long as its session. Its constructor and these methods run under the lock.
 class Part {
 public:
     virtual ~Part() = default;
-    // The daemon was restarted, and what was queued is dropped: write what it has to know. Parts do so in the order
-    // in which they were made; open requests follow.
+    // The daemon has restarted and the queued frames were dropped: write the state that the daemon needs. Parts resume
+    // in order of creation, and open requests follow.
     virtual void Resume(Writer &) {}
     // Called by the background thread after Session::TickAt, maybe early. Returns when to be called next.
     virtual Time Tick(Time /*now*/) { return kNever; }
     // The session has ended.
     virtual void End() {}
-    // Something is about to be written, or the session closes: add what was held back.
+    // Called before a write and when the session closes: append any buffered frames.
     virtual void Gather(Writer &) {}
     // Called without the lock when the session is closed: wait for the part's threads.
     virtual void Join() {}
 };
 
-// A question to the node. A restarted daemon is asked again. Made, used and destroyed locked.
+// A request to the node, which is resent after a daemon restart. Create, use and destroy it under the lock.
 class Request {
 public:
     explicit Request(Session &session);
@@ -63,14 +63,14 @@ public:
     // As Session::Wait.
     bool Wait(Lock &lock, Time deadline);
 
-    bool answered() const { return answered_; }
-    uint8_t answer_type = 0;
-    std::string answer;
+    bool completed() const { return completed_; }
+    uint8_t response_type = 0;
+    std::string response;
 
 protected:
-    // Takes a frame of the answer, like a handler; false if more are to come. This one fills `answer`.
-    virtual bool OnAnswer(const Frame &frame);
-    // The whole answer will come again.
+    // Handles a frame of the response, and returns false if more will follow. The default stores the frame's body.
+    virtual bool OnResponse(const Frame &frame);
+    // Called when the request is resent, so the whole response will arrive again.
     virtual void OnResume() {}
 
 private:
@@ -78,10 +78,10 @@ private:
     Session &session_;
     uint64_t corr_;
     Writer frame_;
-    bool answered_ = false;
+    bool completed_ = false;
 };
 
-// Around a wait that may be long: a worker lends its CPU share and its queue to others. Made and destroyed locked.
+// Scopes a long wait, during which a worker lends its CPU share and its queue to others. Made and destroyed locked.
 class Blocked {
 public:
     explicit Blocked(Session &session);
@@ -94,17 +94,17 @@ private:
 
 // Session::Enter for a thread that points into the tables of objects or instances while it waits. Closing frees them
 // when such threads have left.
-class Visit : public Lock {
+class TableLock : public Lock {
 public:
-    explicit Visit(Session &session);
-    Visit(const Visit &) = delete;
-    ~Visit();
+    explicit TableLock(Session &session);
+    TableLock(const TableLock &) = delete;
+    ~TableLock();
 
 private:
     Session &session_;
 };
 
-// What WELCOME said at first.
+// The contents of the first WELCOME.
 struct Welcome {
     std::string job, node, node_ip, prefix, server_version, log_dir, assignment;
     uint64_t inline_put_budget = 0, inline_put_max = 0, inline_result_max = 0, store_capacity = 0;
@@ -115,7 +115,7 @@ class Session : public yr_session, public std::enable_shared_from_this<Session> 
 public:
     using Handler = std::function<void(const Frame &)>;
 
-    // The session keeps itself until Free; what must outlive that holds shared_from_this().
+    // The session owns itself until Free. Objects that must outlive Free hold shared_from_this().
     static Session *Open(Config config);
     void Close() noexcept;
     void Free() noexcept;
@@ -124,7 +124,7 @@ public:
 
     // Takes the lock. Throws YR_CLOSED or YR_LOST if the session has ended.
     Lock Enter();
-    // Takes the lock whatever became of the session, for those who clean up.
+    // Takes the lock even if the session has ended, for cleanup.
     Lock EnterAnyway() { return Lock(mutex_); }
     // Locked.
     bool ended() const { return end_code_ != YR_OK; }
@@ -133,11 +133,11 @@ public:
 
     // Locked: where frames are queued. Follow it with Send, Flush, FlushSoon or a wait.
     Writer &out() { return out_; }
-    // Writes now if the connection has been quiet or much is queued, else with what follows. Waits while the node is
-    // megabytes behind. Never throws because the session ends.
+    // Writes now if the connection has been quiet or much is queued, and otherwise batches with later frames. Waits
+    // while the node is megabytes behind. Never throws because the session ends.
     void Send(Lock &lock);
-    // Writes now, unless another thread is writing, which then takes it along. What the connection has no room for
-    // is left to the background thread.
+    // Writes now, unless another thread is writing and will include these frames. The background thread writes the
+    // bytes that the connection does not accept.
     void Flush(Lock &lock);
     // Waits until all is written, as Wait does.
     bool Drain(Lock &lock, Time deadline);
@@ -156,17 +156,17 @@ public:
     void Notify();
     // Handles what has arrived, without waiting.
     void Poll(Lock &lock);
-    // A whole Request. Returns the body of the answer; throws YR_TIMEOUT.
-    std::string Ask(Lock &lock, uint8_t type, Bytes body, Time deadline, uint8_t flags = 0);
+    // Sends a request and returns the body of its response. Throws YR_TIMEOUT.
+    std::string RoundTrip(Lock &lock, uint8_t type, Bytes body, Time deadline, uint8_t flags = 0);
 
     // Locked: sets the handler of a type of frame. It is called locked by the thread that reads, may write to out(),
-    // and must not wait. If it throws, the session ends. Frames without a handler go to Answer.
+    // and must not wait. If it throws, the session ends. Frames without a handler go to HandleResponse.
     void On(uint8_t type, Handler handler) { handlers_[type] = std::move(handler); }
     // Locked: gives a frame to the request that has its corr; false if nobody waits for it any more.
-    bool Answer(const Frame &frame);
-    // Locked: has Part::Tick called by then.
+    bool HandleResponse(const Frame &frame);
+    // Locked: schedules Part::Tick for that time at the latest.
     void TickAt(Time time);
-    // Locked: counts those who wait for frames without a thread; the background thread reads for them.
+    // Locked: counts the waiters that have no thread; the background thread reads for them.
     void Listen(int change);
 
     // Locked: the part of this type, made as T(session) at first use.
@@ -203,12 +203,12 @@ public:
     const char *Info(Bytes name, size_t index);
     // Locked: the same, or empty.
     Bytes Fact(Bytes name) const;
-    // Has Part::Tick called now. Safe in a signal handler.
+    // Schedules Part::Tick for now. Safe in a signal handler.
     void Interrupt() noexcept;
 
 private:
     friend class Request;
-    friend class Visit;
+    friend class TableLock;
 
     struct Condition {
         const void *context;
@@ -254,7 +254,7 @@ private:
     std::string Hello();
     void Greet(Lock &lock);
     void Describe();
-    void SayGoodbye(Lock &lock);
+    void SendGoodbye(Lock &lock);
     void Shrink(Lock &lock);
     static void WatchForks();
 
@@ -287,9 +287,9 @@ private:
     Writer sending_;  // belongs to the thread that writes
     size_t sent_ = 0;
     bool writing_ = false;
-    bool stalled_ = false;  // the connection had no room
+    bool stalled_ = false;  // the send buffer was full
     int draining_ = 0;
-    bool waited_ = true;  // somebody has waited since the last write
+    bool waited_ = true;  // a thread has waited since the last write
     Time last_write_;
 
     std::vector<char> in_;  // belongs to the thread that reads
@@ -301,18 +301,18 @@ private:
     std::vector<Sleeper *> sleepers_;
 
     bool armed_ = false;   // the background thread looks at out_ every millisecond
-    bool parked_ = false;  // it sleeps until the thread that reads stops doing so
+    bool parked_ = false;  // the background thread sleeps until the reader stops
     int listeners_ = 0;
     Time next_tick_ = kNever;
 
     std::array<Handler, 256> handlers_;
-    std::map<uint64_t, Request *> requests_;  // without an answer
+    std::map<uint64_t, Request *> requests_;  // awaiting a response
     std::vector<std::pair<const void *, std::unique_ptr<Part>>> parts_;
 };
 
-inline Visit::Visit(Session &session) : Lock(session.Enter()), session_(session) { session.visitors_++; }
+inline TableLock::TableLock(Session &session) : Lock(session.Enter()), session_(session) { session.visitors_++; }
 
-inline Visit::~Visit() { session_.visitors_--; }
+inline TableLock::~TableLock() { session_.visitors_--; }
 
 inline Session &From(yr_session *session) {
     if (!session) throw Error(YR_INVALID, "the session is NULL; open one with yr_open");

@@ -1,4 +1,4 @@
-// Looks for an answer for a moment before a thread goes to sleep for it: waking a core takes longer than most answers.
+// Polls briefly for a response before a thread sleeps, because waking a core takes longer than most responses.
 #pragma once
 
 #include <sched.h>
@@ -9,22 +9,21 @@
 
 namespace yr::core {
 
-// It spins only while that pays. Each miss, from slow answers or a busy machine, makes it sit out more of the next
-// waits.
+// Spinning is adaptive. After each miss, from a slow response or a busy machine, more waits skip the spin.
 class Spinner {
 public:
-    // Calls look() until that is true, for a moment at most.
-    template <typename Look>
-    bool Spin(const Look &look) {
+    // Calls poll() until it returns true, for kMaxSpin at most.
+    template <typename Poll>
+    bool Spin(const Poll &poll) {
         if (skip_ > 0) {
             skip_--;
             return false;
         }
-        const Time limit = Clock::now() + kMoment;
+        const Time limit = Clock::now() + kMaxSpin;
         for (;;) {
-            sched_yield();  // whoever is to answer may need this core
+            sched_yield();  // the responder may need this core
             if (Clock::now() > limit) break;
-            if (!look()) continue;
+            if (!poll()) continue;
             penalty_ -= (penalty_ + 15) / 16;
             return true;
         }
@@ -33,7 +32,7 @@ public:
     }
 
 private:
-    static constexpr auto kMoment = 200us;  // a batch of keys takes that long
+    static constexpr auto kMaxSpin = 200us;  // a batch of keys takes that long
     static constexpr int kMaxPenalty = 4096;
 
     int skip_ = 0, penalty_ = 0;

@@ -1,14 +1,14 @@
 // Saved state: hidden keys that are written through to the records, laid out as in sdk/python/yr/_core/durable.py.
 //
-// A state has a head, which is replaced in one write. What does not fit there lies in pieces, nested in one of two
-// holders. A new state takes the other holder, so the old one is whole until the head changes.
+// A state has a head, which is replaced in one write. A larger state is stored in pieces, nested in one of two holders.
+// A new state takes the other holder, so the old state stays complete until the head changes.
 #include "yr/core/state.h"
 
 #include <optional>
 
 #include "core/blob.h"
 #include "core/keys.h"
-#include "core/patience.h"
+#include "core/timeout.h"
 
 namespace yr::core {
 namespace {
@@ -21,7 +21,7 @@ constexpr size_t kSlowestRate = 10'000'000;  // bytes a second
 constexpr size_t kHeadSize = 20;
 constexpr uint8_t kHeadVersion = 1;
 constexpr uint8_t kInHead = 255;               // instead of a holder
-constexpr uint32_t kLifeSeconds = 30 * 86400;  // the node renews it while the instance lives
+constexpr uint32_t kTtlSeconds = 30 * 86400;   // the node renews it while the instance lives
 constexpr uint32_t kUnfinishedSeconds = 3600;  // of pieces whose writer ended before it wrote the head
 constexpr int kReadAttempts = 5;               // of a state that is replaced meanwhile
 
@@ -75,7 +75,7 @@ public:
         }
         Writer out;
         out.U8(kHeadVersion).U8(head.holder).U16(head.pieces).U32(head.checksum).U64(head.size).U32(0);
-        Set({Write(name_, out.Append(head.rest).bytes())}, kLifeSeconds);
+        Set({Write(name_, out.Append(head.rest).bytes())}, kTtlSeconds);
         if (old && old->holder != kInHead) Delete(Holder(*old));
     }
 
@@ -115,7 +115,7 @@ private:
         std::vector<std::string> pieces = Pieces(head);
         std::vector<yr_bytes> nested;
         for (const std::string &piece : pieces) nested.push_back(Borrow(piece));
-        Delete(holder);  // with what a writer left that ended too early
+        Delete(holder);  // also deletes the pieces of an interrupted writer
         Set({{Borrow(holder), Borrow(head.rest), nullptr, nested.data(), nested.size()}},
             kUnfinishedSeconds + state.size() / kSlowestRate);
         size_t size = PieceSize(state.size());
@@ -124,7 +124,7 @@ private:
             batch.push_back(Write(pieces[i], state.substr(i * size, size)));
             if (batch.size() * size >= kBytesAtOnce || i + 1 == pieces.size()) Set(std::exchange(batch, {}), 0);
         }
-        Set({Write(holder, head.rest)}, kLifeSeconds);
+        Set({Write(holder, head.rest)}, kTtlSeconds);
     }
 
     std::optional<Head> ReadHead() {

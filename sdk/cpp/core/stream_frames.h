@@ -1,4 +1,4 @@
-// The bodies of the frames of streams, and the blocks in which elements lie (docs/wire.md). No I/O.
+// The bodies of the frames of streams, and the blocks that hold elements (docs/wire.md). No I/O.
 #pragma once
 
 #include "core/wire.h"
@@ -25,7 +25,7 @@ constexpr uint8_t kFlagForgotten = 1;  // STREAM_CLOSE
 constexpr size_t kMaxStreamName = 1024;
 
 enum class StreamVerb : uint8_t { kDelete = 1, kProducers, kConsumers };
-enum class StreamGoal : uint8_t { kRoom = 1, kTaken };
+enum class StreamGoal : uint8_t { kCapacity = 1, kTaken };
 
 struct StreamDone {
     yr_code code;
@@ -61,7 +61,7 @@ inline void WriteBlock(Writer &out, Bytes sizes, Bytes data) {
     out.U32(sizes.size() / 4).U32(data.size()).Append(sizes).Append(data);
 }
 
-// Walks over the elements of blocks that lie one behind the other.
+// Iterates over the elements of consecutive blocks.
 class BlockReader {
 public:
     explicit BlockReader(Bytes blocks = {}) : blocks_(blocks) {}

@@ -4,7 +4,7 @@
 
 #include <cstdlib>
 
-#include "core/patience.h"
+#include "core/timeout.h"
 
 namespace yr::core {
 namespace {
@@ -30,7 +30,7 @@ void CheckStreamName(const std::string &what, Bytes name) {
     }
 }
 
-yr_code AskAboutStream(yr_session *handle, StreamVerb verb, yr_bytes stream, uint64_t *number) {
+yr_code QueryStream(yr_session *handle, StreamVerb verb, yr_bytes stream, uint64_t *number) {
     return Guard([&] {
         CheckStreamName("stream", Of(stream));
         Session &session = From(handle);
@@ -39,7 +39,7 @@ yr_code AskAboutStream(yr_session *handle, StreamVerb verb, yr_bytes stream, uin
         streams.SettleOthers(lock);
         Request request(session);
         request.Begin(kStreamAsk).U16(static_cast<uint8_t>(verb)).U16(stream.size).Append(Of(stream));
-        *number = streams.AskNumber(lock, request);
+        *number = streams.QueryNumber(lock, request);
     });
 }
 
@@ -49,7 +49,7 @@ Streams::Streams(Session &session) : session_(session) {
     session.On(kStreamGrant, [this](const Frame &frame) {
         Reader in(frame.body);
         Endpoint *endpoint = Find(in.U32());
-        in.U64();  // what was taken: nothing is sent twice, so nothing is kept until then
+        in.U64();  // the acknowledged position; unused, since nothing is resent
         if (endpoint) endpoint->Granted(in.U64());
     });
     session.On(kStreamLost, [this](const Frame &frame) {
@@ -79,15 +79,15 @@ Streams &Streams::Of(Session &session, Lock &lock) {
     return streams;
 }
 
-void Streams::Ask(Lock &lock, Request &request) {
+void Streams::RoundTrip(Lock &lock, Request &request) {
     Gather(session_.out());
     request.Send();
-    WaitGivingWay(session_, lock, request, kNever);
+    WaitYielding(session_, lock, request, kNever);
 }
 
-uint64_t Streams::AskNumber(Lock &lock, Request &request) {
-    Ask(lock, request);
-    StreamDone done = ReadStreamDone(request.answer);
+uint64_t Streams::QueryNumber(Lock &lock, Request &request) {
+    RoundTrip(lock, request);
+    StreamDone done = ReadStreamDone(request.response);
     if (done.code) throw Error(done.code, std::string(done.text));
     return done.number;
 }
@@ -110,7 +110,7 @@ void Streams::SettleAllBut(const Session *own) noexcept {
             if (session->ended() || streams.settled_ == streams.written_) return;
             streams.Gather(session->out());
             Defer settled([&, written = streams.written_] { streams.settled_ = std::max(streams.settled_, written); });
-            session->Ask(lock, kPing, {}, After(kSettleMs));
+            session->RoundTrip(lock, kPing, {}, After(kSettleMs));
         });
     }
 }
@@ -145,12 +145,12 @@ Endpoint::Endpoint(Session &session, const char *kind, Bytes stream)
     : session_(session.shared_from_this()), kind_(kind), stream_(stream) {}
 
 uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription) {
-    // A restart before the answer loses nothing, since the new daemon is asked again.
+    // A restart before the response loses nothing, because the request is resent.
     struct OpenRequest : Request {
         explicit OpenRequest(Endpoint &endpoint) : Request(*endpoint.session_), endpoint(endpoint) {}
-        bool OnAnswer(const Frame &frame) override {
+        bool OnResponse(const Frame &frame) override {
             endpoint.lost_.reset();
-            return Request::OnAnswer(frame);
+            return Request::OnResponse(frame);
         }
         Endpoint &endpoint;
     };
@@ -163,7 +163,7 @@ uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription) {
     streams_->endpoints_[number_] = this;
     OpenRequest request(*this);
     WriteStreamOpen(request.Begin(kStreamOpen), number_, options, stream_, subscription);
-    uint64_t position = streams_->AskNumber(lock, request);
+    uint64_t position = streams_->QueryNumber(lock, request);
     open_ = true;
     return position;
 }
@@ -197,8 +197,8 @@ void Endpoint::Close() {
     if (!std::exchange(open_, false) || session_->ended()) return;
     Request request(*session_);
     request.Begin(kStreamClose).U32(number_);
-    streams_->Ask(lock, request);  // also if it is lost: the node may still keep elements for it
-    StreamDone done = ReadStreamDone(request.answer);
+    streams_->RoundTrip(lock, request);  // also if it is lost: the node may still keep elements for it
+    StreamDone done = ReadStreamDone(request.response);
     if (done.code && !lost_) throw Error(done.code, std::string(done.text));
 }
 
@@ -222,13 +222,13 @@ using namespace yr::core;
 
 yr_code yr_stream_delete(yr_session *session, yr_bytes stream) {
     uint64_t nothing;
-    return AskAboutStream(session, StreamVerb::kDelete, stream, &nothing);
+    return QueryStream(session, StreamVerb::kDelete, stream, &nothing);
 }
 
 yr_code yr_stream_producers(yr_session *session, yr_bytes stream, uint64_t *nodes) {
-    return AskAboutStream(session, StreamVerb::kProducers, stream, nodes);
+    return QueryStream(session, StreamVerb::kProducers, stream, nodes);
 }
 
 yr_code yr_stream_consumers(yr_session *session, yr_bytes stream, uint64_t *consumers) {
-    return AskAboutStream(session, StreamVerb::kConsumers, stream, consumers);
+    return QueryStream(session, StreamVerb::kConsumers, stream, consumers);
 }

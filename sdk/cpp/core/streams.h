@@ -1,4 +1,4 @@
-// What the producers and consumers of one session share. All their state is guarded by the session's lock.
+// The state that the producers and consumers of one session share. It is guarded by the session's lock.
 #pragma once
 
 #include <optional>
@@ -17,12 +17,12 @@ public:
 
     // Locked: the part, which is also made known to the other sessions of the process.
     static Streams &Of(Session &session, Lock &lock);
-    // Sends the request behind all that is held back, and waits: the node always answers.
-    void Ask(Lock &lock, Request &request);
-    // The same for an answer that is STREAM_DONE; returns its number or throws its error.
-    uint64_t AskNumber(Lock &lock, Request &request);
-    // Has the node take what other sessions of this process have sent and acknowledged. A program that sends with one
-    // client and polls with another expects to find its elements.
+    // Sends the request after all buffered frames, and waits for the response, which the node always sends.
+    void RoundTrip(Lock &lock, Request &request);
+    // The same for a STREAM_DONE response; returns its number or throws its error.
+    uint64_t QueryNumber(Lock &lock, Request &request);
+    // Waits until the node has processed what other sessions of this process have sent and acknowledged. A program that
+    // sends with one client and polls with another expects to find its elements.
     void SettleOthers(Lock &lock);
 
     void Gather(Writer &out) override;
@@ -37,8 +37,8 @@ private:
     Session &session_;
     uint32_t last_number_ = 0;
     std::unordered_map<uint32_t, Endpoint *> endpoints_;
-    std::vector<Endpoint *> holding_;     // have something that is in no frame yet
-    uint64_t written_ = 0, settled_ = 0;  // count frames without an answer, and those that the node is known to have
+    std::vector<Endpoint *> holding_;     // endpoints with data that is not in a frame yet
+    uint64_t written_ = 0, settled_ = 0;  // one-way frames written, and known to have arrived
     bool listed_ = false;
 };
 
@@ -52,7 +52,7 @@ public:
     void Free() noexcept;
 
 protected:
-    // Holds the lock, and keeps other threads off while it is let go.
+    // Holds the lock, and excludes other threads from the endpoint even while the lock is released.
     class Use {
     public:
         explicit Use(Endpoint &endpoint);
@@ -66,13 +66,13 @@ protected:
     Endpoint(Session &session, const char *kind, Bytes stream);
     virtual ~Endpoint() = default;
 
-    // Returns the number in the answer. After a failure only Free may follow.
+    // Returns the number in the response. After a failure only Free may follow.
     uint64_t Open(const yr_stream_options *options, Bytes subscription);
     // Locked: throws unless it is open.
     void Check() const;
-    // There is something for Pack. It leaves now if `now` or after a pause, else within a millisecond.
+    // Notes that Pack has data. The data is sent at once if `now` or after idle time, else within a millisecond.
     void HoldBack(Lock &lock, bool now = false);
-    // Locked: writes the frames of what was held back.
+    // Locked: writes the frames for the buffered data.
     virtual void Pack(Writer &out) = 0;
     // Locked: STREAM_GRANT has come.
     virtual void Granted(uint64_t /*limit*/) {}

@@ -37,7 +37,7 @@ std::string FindCommand() {
                 "install yr, or name a cluster in YR_SERVER_ADDRESS");
 }
 
-// In a session of its own: Ctrl-C is for the program.
+// Starts the command in its own session, so that Ctrl-C reaches only the program.
 pid_t Spawn(const std::string &command, const Fd &output, const Fd &errors) {
     const std::string owner = std::to_string(getpid());
     const char *arguments[] = {command.c_str(), "start",       "--master", "--block", "true", "--temporary",
@@ -77,19 +77,19 @@ std::string TemporaryCluster::Start() {
     pid_ = Spawn(command, Fd(ends[1]), errors);
 
     const Time deadline = Clock::now() + kStartTimeout;
-    std::string said;
+    std::string message;
     char chunk[4096];
-    while (said.find('\n') == said.npos && AwaitReady(output_.get(), POLLIN, deadline)) {
+    while (message.find('\n') == message.npos && AwaitReady(output_.get(), POLLIN, deadline)) {
         ssize_t n = read(output_.get(), chunk, sizeof chunk);
         if (n <= 0) break;
-        said.append(chunk, n);
+        message.append(chunk, n);
     }
-    if (JsonText(said, "socket").empty()) {
-        said.append(chunk, std::max<ssize_t>(0, pread(errors.get(), chunk, sizeof chunk, 0)));
-        throw Error(YR_UNREACHABLE, "the temporary cluster did not start; `" + command + " start` said:\n" + said);
+    if (JsonText(message, "socket").empty()) {
+        message.append(chunk, std::max<ssize_t>(0, pread(errors.get(), chunk, sizeof chunk, 0)));
+        throw Error(YR_UNREACHABLE, "the temporary cluster did not start; `" + command + " start` said:\n" + message);
     }
-    directory_ = JsonText(said, "deploy");
-    return said;
+    directory_ = JsonText(message, "deploy");
+    return message;
 }
 
 void TemporaryCluster::Stop() noexcept {

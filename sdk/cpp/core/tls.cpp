@@ -74,7 +74,7 @@ struct OpenSsl {
     std::string Reason() const { return std::string(Of(ERR_reason_error_string(ERR_peek_last_error()))); }
 };
 
-// Apart, because these need OpenSSL 1.1.1.
+// Loaded separately, because these need OpenSSL 1.1.1.
 struct OpenSslSharedKeys {
     YR_IMPORT(void *, TLS_method, void);
     YR_IMPORT(int, SSL_accept, void *);
@@ -100,14 +100,15 @@ const OpenSslSharedKeys &KeyApi() {
 }
 
 // OpenSSL's callbacks, which copy the key and return its size.
-unsigned ServerKey(void *ssl, const char * /*identity*/, char *to, unsigned room) {
+unsigned ServerKey(void *ssl, const char * /*identity*/, char *to, unsigned capacity) {
     const auto *key = static_cast<const SharedKey *>(KeyApi().SSL_get_ex_data(ssl, 0));
-    return key && room >= key->size() ? Bytes(key->data(), key->size()).copy(to, room) : 0;
+    return key && capacity >= key->size() ? Bytes(key->data(), key->size()).copy(to, capacity) : 0;
 }
 
-unsigned ClientKey(void *ssl, const char * /*hint*/, char *identity, unsigned identity_room, char *to, unsigned room) {
-    std::snprintf(identity, identity_room, "yr");
-    return ServerKey(ssl, identity, to, room);
+unsigned ClientKey(void *ssl, const char * /*hint*/, char *identity, unsigned identity_capacity, char *to,
+                   unsigned capacity) {
+    std::snprintf(identity, identity_capacity, "yr");
+    return ServerKey(ssl, identity, to, capacity);
 }
 
 using Owned = std::unique_ptr<void, void (*)(void *)>;
@@ -195,7 +196,7 @@ public:
         }
     }
 
-    bool Owes() override {
+    bool HasPendingOutput() override {
         Lock lock(mutex_);
         return !unsent_.empty();
     }

@@ -13,7 +13,7 @@ inline bool operator==(const yr_id &a, const yr_id &b) { return std::memcmp(&a, 
 
 namespace yr::core {
 
-// Those of keys and streams are with their codecs.
+// The frame types of keys and streams are defined with their codecs.
 enum FrameType : uint8_t {
     kHello = 1,
     kWelcome = 2,
@@ -89,10 +89,10 @@ inline std::string Text(const Id &id) { return std::string(Of(id)); }
 Id MakeId(Bytes prefix, uint64_t sequence);
 Id ParseId(Bytes bytes);
 bool IsId(const Id &id);
-// Throws YR_INVALID for what a program gave that is no id.
+// Throws YR_INVALID if a program passed a malformed ID.
 void CheckIds(const Id *ids, size_t count);
 
-// Ids that were made one after the other hash to neighbours, which keeps a table of a million in the cache.
+// Consecutive IDs hash to adjacent buckets, which keeps a table of a million entries cache-friendly.
 struct IdHash {
     size_t operator()(const Id &id) const noexcept {
         uint64_t head, digits;
@@ -195,8 +195,8 @@ public:
     Writer &U64(uint64_t n) { return Write(n); }
     Writer &WriteValue(const Value &value);
 
-    // A frame is what is written between Begin and End. End returns it, valid until the next write; one that is too
-    // large is taken back, and YR_INVALID thrown.
+    // A frame is what is written between Begin and End. End returns it, valid until the next write; it discards an
+    // oversized frame and throws YR_INVALID.
     Writer &Begin(uint8_t type, uint8_t flags = 0, uint64_t corr = 0) {
         begun_ = size_;
         return U64(uint64_t{type} << 32 | uint64_t{flags} << 40).U64(corr);
@@ -215,7 +215,7 @@ private:
     size_t size_ = 0, capacity_ = 0, begun_ = 0;
 };
 
-// Bytes of the frame that these begin, or of a header while that is incomplete.
+// The size of the frame at the start of `bytes`, or of a header if the header is incomplete.
 size_t FrameSize(Bytes bytes);
 
 // Takes the first frame off `bytes`; false if it is not whole yet.

@@ -89,7 +89,7 @@ Task *Worker::Next(Lock &lock) {
         task.thread = std::this_thread::get_id();
         traced_ |= !task.frame.tail.span.empty();
         constructing_ = task.flags & kFlagConstruct;
-        TellBlocked();
+        ReportBlocked();
         try {
             Open(lock, task);
             return &task;
@@ -168,7 +168,7 @@ void Worker::Encode(Task &task, const yr_value *values, size_t count, size_t inl
         if (size <= inline_max) inline_total += size;
         if (values[i].ncontains == 0) continue;
         Lock lock = session_.Enter();
-        session_.objects().Introduce(lock, values[i].contains, values[i].ncontains);
+        session_.objects().ResolveIds(lock, values[i].contains, values[i].ncontains);
     }
     if ((task.flags & kFlagDirect) && total > kMaxDirect) {
         throw Error(YR_INVALID,
@@ -205,7 +205,7 @@ void Worker::Finish(Lock &lock, Task &task, const Value *values, size_t count) {
     task.given = task.taken = 0;
     spare_.splice(spare_.begin(), running_, task.position);
     if (task.body.size() + task.encoded.size() > kSpareBytes) spare_.pop_front();
-    TellBlocked();
+    ReportBlocked();
     if (stop_) stopping_.notify_all();
 
     if (!queued_.empty()) {
@@ -264,7 +264,7 @@ void Worker::Retire() {
     if (stateless_ && !std::exchange(retired_, true)) Yield(kRetiring);
 }
 
-// Another thread than the task's own belongs to it only where one task runs at a time.
+// A thread that runs no task is attributed to the running task only if the concurrency is 1.
 Bytes Worker::Span() const {
     if (!traced_) return {};
     for (const Task &task : running_) {
@@ -275,11 +275,11 @@ Bytes Worker::Span() const {
 
 void Worker::Waiting(int change) {
     waiting_ += change;
-    TellBlocked();
+    ReportBlocked();
 }
 
 // Threads that a task has started count too: it will wait for them sooner or later.
-void Worker::TellBlocked() {
+void Worker::ReportBlocked() {
     const bool blocked = !running_.empty() && waiting_ >= running_.size();
     if (std::exchange(blocked_, blocked) == blocked) return;
     if (blocked) {
@@ -337,7 +337,7 @@ void Worker::End() try { session_.Check(); } catch (const Error &why) {
     Stop(kLostGraceMs, why.what(), false);
     stop_->lost = why.code == YR_LOST;
     if (!stop_->lost) return;
-    // No daemon is left that would kill a process which does not end.
+    // No daemon is left to kill this process if it hangs.
     watchdog_ = StartThread("yr.watchdog", [this] {
         Lock lock = session_.EnterAnyway();
         if (!stopping_.wait_until(lock, After(stop_->grace_ms), [this] { return closed_; })) _exit(1);

@@ -1,4 +1,4 @@
-// The tasks of a worker, from their delivery to their result. All of it is called locked, unless it says otherwise.
+// The tasks of a worker, from their delivery to their result. Methods need the session's lock unless noted.
 #pragma once
 
 #include <deque>
@@ -13,7 +13,7 @@
 
 namespace yr::core {
 
-// Tasks are used again with their buffers, so that a small one allocates nothing.
+// Tasks are reused with their buffers, so that a small task allocates nothing.
 struct Task : yr_task {
     std::list<Task>::iterator position;
     uint64_t delivery = 0;
@@ -28,7 +28,7 @@ struct Task : yr_task {
     std::vector<Value> results;
 
     uint64_t given = 0, taken = 0;  // items
-    std::vector<size_t> ahead;      // sizes of the last ones given
+    std::vector<size_t> ahead;      // sizes of the most recently sent items
 };
 
 // The page that tells the node, after the worker's death, which tasks it had started.
@@ -68,7 +68,7 @@ public:
     // The trace context for a call that this thread makes; empty if its task is not traced.
     Bytes Span() const;
 
-    // A thread begins or ends to wait.
+    // A thread starts or stops waiting.
     void Waiting(int change);
     void Retire();
     // Without the lock, also from a signal handler.
@@ -90,7 +90,7 @@ private:
     void Open(Lock &lock, Task &task);
     uint64_t DropQueued();
     void Yield(uint8_t reason);
-    void TellBlocked();
+    void ReportBlocked();
     void Stop(int64_t grace_ms, Bytes reason, bool save);
     void OnDefine(const Frame &frame);
     void OnTask(const Frame &frame);
@@ -114,9 +114,9 @@ private:
     size_t waiting_ = 0;
     bool blocked_ = false;  // as the node knows it
     Time flush_by_ = kNever;
-    KeptResults kept_;
+    RecentResults kept_;
 
-    // One idle thread waits in the session, where it may read. The others wait for its place.
+    // One idle thread waits in the session, where it may read. The others wait to replace it.
     bool leader_ = false;
     std::condition_variable followers_;
 

@@ -5,7 +5,7 @@ using namespace yr::core;
 
 namespace {
 
-constexpr size_t kMaxInlineItem = 4 << 10;  // those not taken must fit into the kept results
+constexpr size_t kMaxInlineItem = 4 << 10;  // unconsumed items must fit into the retained results
 constexpr size_t kMaxErrorText = 1 << 20;
 
 Worker &WorkerOf(yr_session *handle) {

@@ -68,13 +68,13 @@ Status Value::Copy(const void *data, uint64_t length) {
     return Outcome(yr_draft_write(draft_, 0, {data, length}));
 }
 
-Status Value::Fill(Buffer &buffer, uint64_t length, const std::function<void(void *room)> &copy) {
+Status Value::Fill(Buffer &buffer, uint64_t length, const std::function<void(void *target)> &copy) {
     Value &value = *buffer.value_;
     std::lock_guard lock(value.mutex_);
     DS_TRY(value.MakeDraft());
-    void *room;
-    DS_TRY(value.Outcome(yr_draft_room(value.draft_, length, &room)));
-    copy(room);
+    void *target;
+    DS_TRY(value.Outcome(yr_draft_room(value.draft_, length, &target)));
+    copy(target);
     return Status::OK();
 }
 
@@ -180,17 +180,17 @@ Status Found::Get(Client &client, const std::string &key, int32_t waitMs) {
     DS_TRY(CheckKey(key));
     keys_ = &key;
     yr_bytes name = Borrow(key);
-    return Ask(client, &name, nullptr, 1, waitMs);
+    return Fetch(client, &name, nullptr, 1, waitMs);
 }
 
 Status Found::Get(Client &client, const Keys &keys, int32_t waitMs, const yr_range *ranges) {
     std::vector<yr_bytes> names;
     DS_TRY(Names(keys, names));
     keys_ = keys.data();
-    return Ask(client, names.data(), ranges, names.size(), waitMs);
+    return Fetch(client, names.data(), ranges, names.size(), waitMs);
 }
 
-Status Found::Ask(Client &client, const yr_bytes *names, const yr_range *ranges, size_t count, int32_t waitMs) {
+Status Found::Fetch(Client &client, const yr_bytes *names, const yr_range *ranges, size_t count, int32_t waitMs) {
     if (waitMs < 0) return {K_INVALID, "a timeout is at least 0 ms, not " + std::to_string(waitMs)};
     DS_TRY(client.Connect(link_));
     views_.resize(count);

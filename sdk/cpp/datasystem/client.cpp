@@ -37,7 +37,7 @@ std::string Variable(const char *name, const std::string &otherwise) {
     return value && *value ? value : otherwise;
 }
 
-// A number that is not one counts as -1.
+// An invalid number counts as -1.
 int NumberVariable(const char *name, int otherwise) {
     std::string text = Variable(name, std::to_string(otherwise));
     char *end;

@@ -34,7 +34,7 @@ struct Link {
     yr_session *session = nullptr;
     int32_t timeoutMs = 0;
 
-    std::mutex referring;                                // held while the node is told, so that it hears in order
+    std::mutex referring;                                // held during requests, so that they arrive in order
     std::unordered_map<std::string, size_t> references;  // the node counts a session once
     std::shared_ptr<yr_devices> devices;                 // made by the first call that needs it; under `referring` too
 };
@@ -50,7 +50,7 @@ protected:
     ~Closable() = default;
 };
 
-// The node tells tenants, and holders of references, apart by their sessions, so a client has one for each.
+// The node identifies tenants and holders of references by their sessions, so a client has a session for each.
 class Client {
 public:
     explicit Client(ConnectOptions options) : options_(std::move(options)) {}
@@ -78,7 +78,7 @@ private:
 
     void DropLinks();
 
-    std::mutex mutex_;  // guards all below; never held while the node is asked
+    std::mutex mutex_;  // guards all below; never held during a request
     ConnectOptions options_;
     bool initialized_ = false;
     std::map<Identity, LinkPtr> links_;

@@ -1,4 +1,4 @@
-// Which of a cluster's workers a client talks to.
+// Selects the worker that a client connects to.
 #include <netdb.h>
 #include <unistd.h>
 
@@ -40,7 +40,7 @@ Status Discovery::Init() {
     return Status::OK();
 }
 
-// A worker that has no host id is told by its address.
+// A worker that has no host id is identified by its address.
 Status Discovery::Partition(Keys &here, Keys &others) const {
     std::vector<Member> members;
     DS_TRY(Members(members));

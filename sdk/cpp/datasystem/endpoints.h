@@ -8,10 +8,10 @@
 
 namespace datasystem::detail {
 
-// What ties an endpoint to its client; empty for one on a session that belongs to somebody else.
+// Links an endpoint to its client. Empty for an endpoint on a borrowed session.
 struct Origin {
     LinkPtr link;
-    std::shared_ptr<std::atomic<bool>> workerLost;  // null: the loss of the daemon is told as a closed endpoint
+    std::shared_ptr<std::atomic<bool>> workerLost;  // null: the loss of the daemon is reported as a closed endpoint
 
     Status Outcome(yr_code code, bool closed) const;
 };

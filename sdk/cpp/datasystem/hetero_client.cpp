@@ -16,7 +16,7 @@ Status detail::NoDevice() {
 
 namespace {
 
-// A call with all that it needs, also after its client has gone.
+// A call that owns its state, so it can outlive its client.
 class Call {
 public:
     Call(KVClient &client, Keys keys) : keys_(std::move(keys)), lists_(keys_) { status_ = Open(ClientOf(client)); }

@@ -71,7 +71,7 @@ Status Sizes(Client &client, const Keys &keys, size_t limit, std::vector<uint64_
     return StatusOf(yr_keys_sizes(link->session, names.data(), names.size(), link->timeoutMs, sizes.data()));
 }
 
-// hot: tells the keys of a batch that came before, without an allocation for each.
+// hot: detects duplicate keys in a batch, without an allocation for each.
 class SeenKeys {
 public:
     explicit SeenKeys(size_t count) : slots_(size_t{2} << (64 - __builtin_clzl(count | 1))) {}
@@ -135,9 +135,9 @@ Status KVClient::MSet(const Keys &keys, const std::vector<StringView> &vals, Key
     std::vector<yr_code> answers(writes.size());
     yr_key_options options = KeyOptions(param);
     yr_code code = yr_keys_set(link->session, writes.data(), writes.size(), &options, link->timeoutMs, answers.data());
-    auto answer = answers.begin();
+    auto response = answers.begin();
     for (yr_code &each : codes) {
-        if (each == YR_OK) each = *answer++;
+        if (each == YR_OK) each = *response++;
         if (each == YR_KEY_EXISTS) each = YR_OK;
     }
     return Partly(code, codes, keys, outFailedKeys);

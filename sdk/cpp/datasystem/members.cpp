@@ -14,7 +14,7 @@ namespace {
 namespace core = yr::core;
 using nlohmann::json;
 
-constexpr int64_t kAskMs = 5000;  // for each address
+constexpr int64_t kQueryTimeoutMs = 5000;  // for each address
 constexpr std::string_view kBase64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 std::string ToBase64(std::string_view bytes) {
@@ -55,12 +55,12 @@ struct PemFile {
     std::string path;
 };
 
-json AskJson(std::string url, const core::TlsConfig &tls, const core::HttpRequest &request) {
+json QueryJson(std::string url, const core::TlsConfig &tls, const core::HttpRequest &request) {
     bool secure = tls.enabled || url.rfind("https://", 0) == 0;
     if (size_t scheme = url.find("://"); scheme != url.npos) url.erase(0, scheme + 3);
     if (PortOf(url) <= 0) throw core::Error(YR_INVALID, "an address is host:port");
     core::Address address{HostOf(url), std::to_string(PortOf(url))};
-    core::Time deadline = core::After(kAskMs);
+    core::Time deadline = core::After(kQueryTimeoutMs);
     auto connection = core::DialTcp(address, deadline);
     if (secure) connection = core::Secure(std::move(connection), address, tls, true, deadline);
     core::HttpResponse response = core::Exchange(*connection, address.Text(), request, deadline);
@@ -71,14 +71,15 @@ json AskJson(std::string url, const core::TlsConfig &tls, const core::HttpReques
     return json::parse(response.body);
 }
 
-// Calls ask(address) until it does not throw.
-Status AskAny(const char *setting, std::string_view addresses, const std::function<void(const std::string &)> &ask) {
+// Calls query(address) for each address until one call does not throw.
+Status QueryAny(const char *setting, std::string_view addresses,
+                const std::function<void(const std::string &)> &query) {
     if (addresses.empty()) return {K_INVALID, std::string(setting) + " is empty; give host:port"};
     std::string reasons;
     yr_code code;
     do {
         std::string address(core::Trim(core::Cut(addresses, ',')));
-        code = core::Guard([&] { ask(address); });
+        code = core::Guard([&] { query(address); });
         if (code == YR_OK) return Status::OK();
         reasons += "; " + address + ": " + yr_error();
     } while (!addresses.empty());
@@ -90,23 +91,24 @@ Status AskAny(const char *setting, std::string_view addresses, const std::functi
 Status EtcdMembers(const ServiceDiscoveryOptions &options, std::vector<Member> &members) {
     std::string folder = (options.clusterName.empty() ? "" : "/" + options.clusterName) + "/datasystem/cluster";
     std::string range = json{{"key", ToBase64(folder + "/")}, {"range_end", ToBase64(folder + char('/' + 1))}}.dump();
-    return AskAny("etcdAddress", options.etcdAddress, [&](const std::string &address) {
+    return QueryAny("etcdAddress", options.etcdAddress, [&](const std::string &address) {
         PemFile ca(options.etcdCa), cert(options.etcdCert), key(options.etcdKey);
         core::TlsConfig tls{
             !ca.path.empty() || !cert.path.empty(), ca.path, cert.path, key.path, "", options.etcdDNSName};
         std::string headers = "Content-Type: application/json\r\n";
         if (!options.username.empty()) {
             std::string account = json{{"name", options.username}, {"password", options.password.GetData()}}.dump();
-            std::string token = AskJson(address, tls, {"POST", "/v3/auth/authenticate", headers, account}).at("token");
+            std::string token =
+                QueryJson(address, tls, {"POST", "/v3/auth/authenticate", headers, account}).at("token");
             headers += "Authorization: " + token + "\r\n";
         }
-        json answer = AskJson(address, tls, {"POST", "/v3/kv/range", headers, range});
+        json response = QueryJson(address, tls, {"POST", "/v3/kv/range", headers, range});
         members.clear();
-        for (const json &entry : answer["kvs"]) {
-            json said = json::parse(FromBase64(entry.value("value", "")), nullptr, false);
-            if (!said.is_object() || said["state"] != "ready") continue;
-            members.push_back({FromBase64(entry.at("key")).substr(folder.size() + 1), said.value("host_id", ""),
-                               said.value("node", "")});
+        for (const json &entry : response["kvs"]) {
+            json message = json::parse(FromBase64(entry.value("value", "")), nullptr, false);
+            if (!message.is_object() || message["state"] != "ready") continue;
+            members.push_back({FromBase64(entry.at("key")).substr(folder.size() + 1), message.value("host_id", ""),
+                               message.value("node", "")});
         }
     });
 }
@@ -114,10 +116,10 @@ Status EtcdMembers(const ServiceDiscoveryOptions &options, std::vector<Member> &
 Status NodeMembers(const std::string &addresses, std::vector<Member> &members) {
     std::string token = core::Env("YR_TOKEN");
     std::string headers = token.empty() ? "" : "Authorization: Bearer " + token + "\r\n";
-    Status status = AskAny("serviceAddress", addresses, [&](const std::string &address) {
-        json answer = AskJson(address, {}, {"GET", "/yr/v1/slots", headers});
+    Status status = QueryAny("serviceAddress", addresses, [&](const std::string &address) {
+        json response = QueryJson(address, {}, {"GET", "/yr/v1/slots", headers});
         members.clear();
-        for (const json &worker : answer.at("workers")) {
+        for (const json &worker : response.at("workers")) {
             if (worker.at("lifecycle") != "ready") continue;
             members.push_back({worker.at("worker_address"), worker.value("host_id", ""), worker.value("node", "")});
         }

@@ -1,4 +1,4 @@
-// The ready workers of a cluster, as its etcd or one of its nodes tells them over HTTP.
+// The ready workers of a cluster, as its etcd or one of its nodes lists them over HTTP.
 #pragma once
 
 #include "datasystem/client.h"
@@ -12,9 +12,9 @@ struct Member {
 };
 
 Status EtcdMembers(const ServiceDiscoveryOptions &options, std::vector<Member> &members);
-// `addresses` has commas between them; the first that answers is believed.
+// `addresses` is comma-separated. The first response is used.
 Status NodeMembers(const std::string &addresses, std::vector<Member> &members);
-// What a program's own discovery gives, with commas.
+// The comma-separated addresses from a program's own discovery.
 Status Coordinators(ICoordinatorDiscovery &discovery, std::string &addresses);
 
 // Of host:port, without the brackets of IPv6.

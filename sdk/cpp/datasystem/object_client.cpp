@@ -24,22 +24,22 @@ Status Refer(Client &client, const Keys &keys, bool increase, const std::string 
     DS_TRY(Names(keys, names));
     DS_TRY(client.Connect(link, remoteClientId));
     std::lock_guard lock(link->referring);
-    std::vector<size_t> told;
+    std::vector<size_t> notified;
     names.clear();
     for (size_t i = 0; i < keys.size(); i++) {
         size_t &count = link->references[keys[i]];
         bool referred = count > 0;
         count = !remoteClientId.empty() ? increase : increase ? count + 1 : count - referred;
         if (referred == (count > 0)) continue;
-        told.push_back(i);
+        notified.push_back(i);
         names.push_back(Borrow(keys[i]));
     }
-    std::vector<yr_code> answers(told.size()), codes(keys.size());
-    auto tell = increase ? yr_keys_refer : yr_keys_unrefer;
-    yr_code code = tell(link->session, names.data(), names.size(), link->timeoutMs, answers.data());
-    for (size_t k = 0; k < told.size(); k++) {
-        codes[told[k]] = answers[k];
-        if (answers[k] != YR_OK) link->references[keys[told[k]]] = !increase;
+    std::vector<yr_code> answers(notified.size()), codes(keys.size());
+    auto notify = increase ? yr_keys_refer : yr_keys_unrefer;
+    yr_code code = notify(link->session, names.data(), names.size(), link->timeoutMs, answers.data());
+    for (size_t k = 0; k < notified.size(); k++) {
+        codes[notified[k]] = answers[k];
+        if (answers[k] != YR_OK) link->references[keys[notified[k]]] = !increase;
     }
     for (const std::string &key : keys) {
         if (link->references[key] == 0) link->references.erase(key);

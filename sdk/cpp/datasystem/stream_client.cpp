@@ -8,7 +8,7 @@ using namespace detail;
 
 namespace {
 
-constexpr int64_t kPatienceMs = 60'000;
+constexpr int64_t kTimeoutMs = 60'000;
 
 StreamConsumer::Take Replace(std::vector<Element> &out) {
     out.clear();
@@ -35,7 +35,7 @@ Status Origin::Outcome(yr_code code, bool closed) const {
 }
 
 Status StreamProducer::Send(const Element &element) {
-    return Send(element, element.size >= YR_LARGE_ELEMENT ? kPatienceMs : 0);
+    return Send(element, element.size >= YR_LARGE_ELEMENT ? kTimeoutMs : 0);
 }
 
 Status StreamProducer::Send(const Element &element, int64_t timeoutMs) {
@@ -45,7 +45,7 @@ Status StreamProducer::Send(const Element &element, int64_t timeoutMs) {
 }
 
 Status StreamProducer::Flush() {
-    yr_code code = yr_producer_flush(producer_, kPatienceMs);
+    yr_code code = yr_producer_flush(producer_, kTimeoutMs);
     return origin_.Outcome(code, closed_);
 }
 

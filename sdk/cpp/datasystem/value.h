@@ -1,4 +1,4 @@
-// What is behind a Buffer, and the reading and writing that KVClient and ObjectClient share.
+// The implementation of a Buffer, and the reading and writing that KVClient and ObjectClient share.
 #pragma once
 
 #include <functional>
@@ -17,19 +17,19 @@ using Nested = std::unordered_set<std::string>;
 
 class Value {
 public:
-    // One that was read. It takes the view over.
+    // A value that was read. It takes ownership of the view.
     Value(LinkPtr link, std::string key, yr_view &view);
-    // One to be filled.
+    // A value to be filled.
     Value(LinkPtr link, std::string key, const yr_key_options &options, yr_draft *draft, size_t size);
     Value(const Value &) = delete;
     ~Value();
 
     static Status Create(const LinkPtr &link, const std::string &key, uint64_t size, const yr_key_options &options,
                          std::shared_ptr<Value> &value);
-    // Publishes neighbours that have the same options in one batch.
+    // Publishes adjacent values that have the same options in one batch.
     static Status PublishAll(const std::vector<Value *> &values);
-    // MemoryCopy for who copies the bytes itself.
-    static Status Fill(Buffer &buffer, uint64_t length, const std::function<void(void *room)> &copy);
+    // MemoryCopy for a caller that copies the bytes itself.
+    static Status Fill(Buffer &buffer, uint64_t length, const std::function<void(void *target)> &copy);
 
     size_t size() const { return size_; }
     const void *Readable();
@@ -59,7 +59,7 @@ private:
 
     std::mutex mutex_;  // guards all below
     yr_draft *draft_ = nullptr;
-    std::optional<yr_key_options> options_;  // of one that was read: asked for when it is published again
+    std::optional<yr_key_options> options_;  // for a value that was read, fetched when it is republished
     bool published_, sealed_ = false;
     std::vector<Holder> holders_;
     yr::core::SteadyCondition unlatched_;
@@ -107,14 +107,14 @@ public:
     }
 
 private:
-    Status Ask(Client &client, const yr_bytes *names, const yr_range *ranges, size_t count, int32_t waitMs);
+    Status Fetch(Client &client, const yr_bytes *names, const yr_range *ranges, size_t count, int32_t waitMs);
 
     LinkPtr link_;
     const std::string *keys_ = nullptr;
     std::vector<yr_view> views_;
 };
 
-// Sets one key. That it exists already is no failure.
+// Sets one key. An existing key is not an error.
 Status Write(const Link &link, yr_key_write write, const yr_key_options &options, const Nested &nested = {});
 
 }  // namespace datasystem::detail

@@ -51,7 +51,7 @@ public:
     }
 
 private:
-    // Makes a device the thread's own, and gives it back the one that it had.
+    // Sets the thread's current device for a scope.
     class Entered {
     public:
         Entered(Ascend &acl, int device) : acl_(acl), mode_(acl.aclmdlRICaptureThreadExchangeMode, kRelaxedCapture) {

@@ -60,7 +60,7 @@ Member &Client::member() {
 void Client::Spawn(const char *name, std::function<void()> run) {
     Lock lock(mutex_);
     StartThread(name, [this, run = std::move(run)]() mutable {
-        Guard(std::exchange(run, nullptr));  // what it holds ends before the client may
+        Guard(std::exchange(run, nullptr));  // its captures must be destroyed before the client
         Lock lock(mutex_);
         threads_--;
         ended_.notify_all();
@@ -82,7 +82,7 @@ void Client::Drop(const Message &drop) {
     const std::vector<Held> withdrawn = holdings_.Withdraw(drop.Tickets());
     auto end = [this, withdrawn, request = drop.request] {
         End(withdrawn);
-        if (request) member().Tell(Message(Message::kDropped, request));
+        if (request) member().Notify(Message(Message::kDropped, request));
     };
     if (holdings_.AwaitReaders(withdrawn, Time()) || Guard([&] { Spawn("yr.drop", end); })) end();
 }
@@ -120,9 +120,9 @@ void Client::Offer(const Batch &batch, Outcomes &outcomes, const std::shared_ptr
     const std::vector<uint64_t> tickets = offer.Tickets();
     holdings_.Add(offered);
     try {
-        const Message answer = table.Ask(std::move(offer));
+        const Message response = table.RoundTrip(std::move(offer));
         for (size_t i = 0; i < offered.size(); i++) {
-            const Item &result = answer.items.at(i);
+            const Item &result = response.items.at(i);
             if (result.code) outcomes.Set(offered[i]->index, result.code, result.text);
         }
     } catch (const Error &e) {
@@ -132,7 +132,7 @@ void Client::Offer(const Batch &batch, Outcomes &outcomes, const std::shared_ptr
     }
 }
 
-void Client::Delete(const std::vector<std::string> &keys) { member().Ask(AboutKeys(Message::kDelete, keys)); }
+void Client::Delete(const std::vector<std::string> &keys) { member().RoundTrip(AboutKeys(Message::kDelete, keys)); }
 
 void Client::DeleteOwn(const std::vector<std::string> &keys, Outcomes &outcomes) {
     Message retract(Message::kRetract);
@@ -143,21 +143,21 @@ void Client::DeleteOwn(const std::vector<std::string> &keys, Outcomes &outcomes)
             retract.Add(tickets);
             continue;
         }
-        member().Tell(std::exchange(retract, Message(Message::kRetract)));  // before others are sent here in vain
+        member().Notify(std::exchange(retract, Message(Message::kRetract)));  // before more readers are sent here
         if (holdings_.WithdrawIdle(tickets, deadline)) {
             retract.Add(tickets);
         } else {
             outcomes.Set(i, YR_BUSY, About(keys[i]) + "another process still reads it; try again");
         }
     }
-    member().Ask(std::move(retract));
+    member().RoundTrip(std::move(retract));
 }
 
 std::vector<std::vector<uint64_t>> Client::Sizes(const std::vector<std::string> &keys, Outcomes &outcomes) {
-    Message answer = member().Ask(AboutKeys(Message::kDescribe, keys));
+    Message response = member().RoundTrip(AboutKeys(Message::kDescribe, keys));
     std::vector<std::vector<uint64_t>> sizes;
     for (size_t i = 0; i < keys.size(); i++) {
-        Item &item = answer.items.at(i);
+        Item &item = response.items.at(i);
         if (item.code) outcomes.Set(i, item.code, item.text);
         sizes.push_back(std::move(item.sizes));
     }
@@ -183,7 +183,7 @@ void Client::Read(const Item &from, int device, std::vector<Pull> &pulls, bool d
         dial.node = from.node;
         dial.member = from.member;
         Fd socket;
-        const bool same_node = member().Ask(std::move(dial), &socket).node == from.node;
+        const bool same_node = member().RoundTrip(std::move(dial), &socket).node == from.node;
         source = std::make_unique<Source>(std::move(socket), same_node, timeout_ms_);
     }
     {
@@ -201,7 +201,7 @@ void Client::Name(const std::string &name) {
     Message offer(Message::kOffer);
     offer.items = {holding->Describe()};
     holdings_.Add({holding});
-    if (const Item result = member().Ask(std::move(offer)).items.at(0); result.code)
+    if (const Item result = member().RoundTrip(std::move(offer)).items.at(0); result.code)
         throw Error(result.code, result.text);
 }
 
@@ -224,13 +224,13 @@ void Client::Unregister(const std::vector<uint64_t> &addresses) {
 
 void Client::ReadFrom(const std::string &name, int device, std::vector<Pull> pulls) {
     for (const Pull &pull : pulls) Overwrite(pull.blobs);
-    // The second time the name is looked up anew, and the bytes take the way that always works.
+    // The second attempt looks the name up again and uses the socket, which always works.
     for (bool first : {true, false}) {
         Lock lock(mutex_);
         auto known = peers_.extract(name);
         lock.unlock();
-        const Item peer =
-            known ? known.mapped() : member().Ask(AboutKeys(Message::kDescribe, {kNamePrefix + name})).items.at(0);
+        const Item peer = known ? known.mapped()
+                                : member().RoundTrip(AboutKeys(Message::kDescribe, {kNamePrefix + name})).items.at(0);
         if (peer.code) throw Error(peer.code, "no process of this cluster and tenant has the name " + name);
         try {
             Read(peer, device, pulls, first);

@@ -1,4 +1,4 @@
-// One holder of device objects: what yr_devices is.
+// One holder of device objects: the implementation of yr_devices.
 #pragma once
 
 #include <atomic>
@@ -18,7 +18,7 @@ public:
 
     yr_session *session() const { return session_.get(); }
     int64_t timeout_ms() const { return timeout_ms_; }
-    // Whether this process is a fork of the one that made it. Nothing of it may be touched then.
+    // Whether this process is a fork of the client's creator. The client must not be used then.
     bool inherited() const { return getpid() != pid_; }
 
     // `publisher` makes them objects that one subscriber takes.
@@ -28,7 +28,7 @@ public:
     void Delete(const std::vector<std::string> &keys);
     void DeleteOwn(const std::vector<std::string> &keys, Outcomes &outcomes);
     std::vector<std::vector<uint64_t>> Sizes(const std::vector<std::string> &keys, Outcomes &outcomes);
-    // This memory is about to be written, so the copies in it are copies no more.
+    // Invalidates the copies in memory that is about to be written.
     void Overwrite(const std::vector<Range> &blobs);
 
     void Name(const std::string &name);
@@ -39,14 +39,14 @@ public:
 private:
     class Receiving;
 
-    // Joins the table at the first call: the way through the node's memory does not need it.
+    // Joins the location table on first use. Transfers through the node's memory do not need the table.
     Member &member();
     Held NewHolding(const std::string &key, int device, std::vector<Range> blobs);
     // Reads from the member that a grant names, over a connection that is kept for the next time.
     void Read(const Item &from, int device, std::vector<Pull> &pulls, bool direct);
     void Accept(Fd socket);
     void Drop(const Message &drop);
-    // Readers get half of the time that whoever deletes is likely to wait.
+    // Readers get half of a deletion's usual timeout to finish.
     void End(const std::vector<Held> &withdrawn);
 
     // The destructor waits for these threads, after it has shut the channels that are in use.
@@ -62,8 +62,8 @@ private:
     std::mutex mutex_;
     SteadyCondition ended_;
     std::unique_ptr<Member> member_;                                    // set once
-    std::deque<std::pair<std::string, std::unique_ptr<Source>>> idle_;  // by member, the last used last
-    std::map<std::string, Item> peers_;                                 // where each name was last
+    std::deque<std::pair<std::string, std::unique_ptr<Source>>> idle_;  // by member, in LRU order
+    std::map<std::string, Item> peers_;                                 // the last known location of each name
     std::set<Channel *> in_use_;
     size_t threads_ = 0;
     bool closing_ = false;

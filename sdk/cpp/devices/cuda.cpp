@@ -117,7 +117,7 @@ public:
     }
 
 private:
-    // Makes a device the thread's own, and leaves the thread as it was.
+    // Sets the thread's current device for a scope.
     struct Entered {
         Entered(Cuda &cuda, int device)
             : cuda(cuda),

@@ -20,7 +20,7 @@ Client &ClientOf(yr_devices *devices) {
     return client;
 }
 
-// Runs a call of `count` keys that notes what fails.
+// Runs a call of `count` keys and records its failures.
 template <typename Call>
 yr_code Each(size_t count, yr_code *codes, Call call) {
     if (codes) std::fill_n(codes, count, YR_OK);

@@ -1,4 +1,4 @@
-// Which driver a process has.
+// Selects the driver of a process.
 #include "devices/driver.h"
 
 #include <dlfcn.h>

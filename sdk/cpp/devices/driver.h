@@ -1,4 +1,4 @@
-// The seam between device objects and a kind of memory. Nothing above it touches a device address.
+// The interface between device objects and a kind of memory. Nothing above it touches a device address.
 #pragma once
 
 #include <memory>
@@ -24,7 +24,8 @@ using Copies = std::vector<Copy>;
 inline uint64_t AddressOf(const void *pointer) { return reinterpret_cast<uintptr_t>(pointer); }
 inline char *PointerTo(uint64_t address) { return reinterpret_cast<char *>(address); }
 
-// Another process of this node. `mark` lies at `mark_address` there, which tells it from one that has its number here.
+// Another process of this node. It has `mark` at `mark_address`, which distinguishes it from a process with the same
+// PID in another namespace.
 struct Process {
     pid_t pid = 0;
     uint64_t mark_address = 0;

@@ -25,7 +25,7 @@ yr_code Outcomes::Report(yr_code *codes) {
     const Outcome *first = nullptr;
     for (size_t i = 0; i < all_.size(); i++) {
         if (codes) codes[i] = all_[i].code;
-        // Nobody asks why a key was there already, if another has really failed.
+        // Any other error takes precedence over YR_KEY_EXISTS.
         if (all_[i].code && (!first || (first->code == YR_KEY_EXISTS && all_[i].code != YR_KEY_EXISTS)))
             first = &all_[i];
     }

@@ -1,4 +1,4 @@
-// The memory that others may read of a client, and who is reading it. Nothing else is ever served.
+// The memory that a client offers to readers, and its current readers. No other memory is ever served.
 #pragma once
 
 #include <map>
@@ -9,7 +9,7 @@
 
 namespace yr::devices {
 
-// What became of each key of a call. The first outcome of a key counts.
+// The outcome of each key of a call. The first outcome of a key counts.
 class Outcomes {
 public:
     explicit Outcomes(size_t count) : all_(count) {}
@@ -37,17 +37,17 @@ struct Holding {
     std::string key;  // empty: registered memory, which has one blob
     int device = 0;
     std::vector<Range> blobs;
-    bool copy = false;  // it is received
-    // Of one that is published: who learns what became of it.
+    bool copy = false;  // received from another holder
+    // For a published object: receives the outcome.
     std::shared_ptr<Outcomes> publisher;
     size_t index = 0;
 
     // Under the lock of Holdings.
     std::string object;
     uint64_t arrived = UINT64_MAX;  // bytes of a copy, blob after blob
-    bool whole = true;              // they have been confirmed by their source
-    bool known = false;             // the table has it, whole
-    bool revoked = false;           // nobody is told that what they read of it was good
+    bool whole = true;              // the source has confirmed all bytes
+    bool known = false;             // the table lists it as complete
+    bool revoked = false;           // no read of it is confirmed any more
     int readers = 0;
 
     Item Describe() const;
@@ -60,13 +60,13 @@ public:
     void Add(const std::vector<Held> &holdings);
     // The table has accepted these.
     void Known(const std::vector<uint64_t> &tickets);
-    // What a new table has to be told.
+    // Returns the entries to register with a new table.
     std::vector<Item> Describe();
     // The tickets of a key, and of registered memory that begins at an address.
     std::vector<uint64_t> Find(const std::string &key);
     std::vector<uint64_t> Find(uint64_t address);
 
-    // Ending takes three steps: no new reader is let in, those inside may finish, and the rest are refused.
+    // Removal has three steps: reject new readers, let current readers finish, and fail the remaining reads.
     std::vector<Held> Withdraw(const std::vector<uint64_t> &tickets);
     bool AwaitReaders(const std::vector<Held> &holdings, Time deadline);
     void Revoke(const std::vector<Held> &holdings, yr_code code, const std::string &why);
@@ -76,19 +76,19 @@ public:
     std::vector<uint64_t> Overwrite(const std::vector<Range> &blobs);
     void Close();
 
-    // A receiver's.
+    // For receivers.
     void Advance(Holding &holding, uint64_t arrived);
     // False if it was withdrawn meanwhile.
     bool Complete(Holding &holding, const std::string &object);
 
-    // A server's. Enter returns null for what is not held, and else counts a reader until Leave.
+    // For servers. Enter returns null for an unknown item. Otherwise it counts a reader until Leave.
     Held Enter(const Item &item);
     void Leave(const std::vector<Held> &holdings);
     // Waits for more than `have` bytes, and returns how many there are. Throws if it is revoked.
     uint64_t AwaitBytes(const Holding &holding, uint64_t have, Time deadline);
     // False until it is whole or revoked.
     bool AwaitEnd(const Holding &holding, Time deadline);
-    // Whether what a reader has read is good. One that is published is then gone.
+    // Returns whether a finished read is valid. A published object is then removed.
     bool Confirm(const Held &holding);
 
 private:

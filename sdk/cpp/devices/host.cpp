@@ -14,7 +14,7 @@ namespace {
 constexpr uint64_t kBytesPerCore = 4 << 20;  // less is not worth a thread
 constexpr uint64_t kMostCores = 4;
 
-// Gives equal shares of the copies to `run`, side by side.
+// Gives equal shares of the copies to `run`, in parallel.
 template <typename Run>
 void OnCores(const Copies &copies, Run run) {
     static const uint64_t cores = std::clamp<uint64_t>(std::thread::hardware_concurrency(), 1, kMostCores);

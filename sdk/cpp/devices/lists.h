@@ -1,4 +1,4 @@
-// The lists that the two interfaces for C++ are given, as a yr_device_batch.
+// Converts the lists of the two C++ APIs to a yr_device_batch.
 #pragma once
 
 #include <string>

@@ -12,7 +12,7 @@ namespace {
 
 constexpr uint8_t kDevicesFrame = 76;
 constexpr auto kReconnectPause = 50ms;
-constexpr size_t kResumeWeight = 16 << 20;  // bytes, roughly, of one message of those that tell a table everything
+constexpr size_t kResumeWeight = 16 << 20;  // approximate size of each message of a resync
 
 Error Closed() { return Error(YR_CLOSED, "the client was shut down"); }
 
@@ -52,7 +52,7 @@ void Member::Run() {
         } catch (const std::exception &e) {
             Lock lock(mutex_);
             channel_ = nullptr;
-            trouble_ = e.what();
+            last_error_ = e.what();
             if (changed_.wait_for(lock, kReconnectPause, [this] { return closed_; })) return;
         }
     }
@@ -71,7 +71,7 @@ std::shared_ptr<Channel> Member::Connect() {
     const Time deadline = After(timeout_ms_);
     const auto connection = DialUnix(session_.node().socket, deadline);
     connection->SendAll(Writer().Begin(kDevicesFrame).Append(hello.bytes()).End(), deadline);
-    ReceiveAnswer(*connection, {}, kDevicesFrame, deadline);
+    ReceiveResponse(*connection, {}, kDevicesFrame, deadline);
     return std::make_shared<Channel>(Fd(fcntl(connection->fd(), F_DUPFD_CLOEXEC, 0)));
 }
 
@@ -90,10 +90,10 @@ void Member::Resume() {
         }
     };
     tell(Message::kOffer, true, holdings_.Describe());
-    for (const auto &[request, question] : questions_) Send(question->message);
+    for (const auto &[request, query] : questions_) Send(query->message);
     // Call by call, as at first: the order of grants keeps receivers from waiting for each other.
     std::map<Inbox *, std::vector<Item>> calls;
-    for (const auto &[ticket, wish] : wishes_) calls[wish.inbox].push_back(wish.item);
+    for (const auto &[ticket, wanted] : wanted_) calls[wanted.inbox].push_back(wanted.item);
     for (auto &[inbox, wants] : calls) tell(Message::kWant, false, std::move(wants));
 }
 
@@ -112,14 +112,14 @@ void Member::File(Message message, Channel &channel) {
     if (message.kind == Message::kGrant) {
         std::map<Inbox *, std::vector<Item>> calls;
         for (Item &grant : message.items) {
-            if (auto wish = wishes_.extract(grant.ticket)) calls[wish.mapped().inbox].push_back(std::move(grant));
+            if (auto wanted = wanted_.extract(grant.ticket)) calls[wanted.mapped().inbox].push_back(std::move(grant));
         }
         for (auto &[inbox, grants] : calls) inbox->push_back(std::move(grants));
     }
     Fd descriptor = channel.TakeDescriptor();
-    if (auto question = questions_.extract(message.request)) {
-        question.mapped()->descriptor = std::move(descriptor);
-        question.mapped()->answer = std::make_unique<Message>(std::move(message));
+    if (auto query = questions_.extract(message.request)) {
+        query.mapped()->descriptor = std::move(descriptor);
+        query.mapped()->response = std::make_unique<Message>(std::move(message));
     }
     changed_.notify_all();
 }
@@ -132,28 +132,29 @@ void Member::Send(const Message &message) {
     }
 }
 
-void Member::Tell(const Message &message) {
+void Member::Notify(const Message &message) {
     Lock lock(mutex_);
     Send(message);
 }
 
-Message Member::Ask(Message message, Fd *descriptor) {
+Message Member::RoundTrip(Message message, Fd *descriptor) {
     Lock lock(mutex_);
     const uint64_t request = message.request = ++requests_;
-    Question question{std::move(message), nullptr, Fd()};
-    questions_[request] = &question;
+    PendingRequest query{std::move(message), nullptr, Fd()};
+    questions_[request] = &query;
     Defer forget([&] { questions_.erase(request); });
-    Send(question.message);
-    changed_.wait_until(lock, After(timeout_ms_), [&] { return question.answer || closed_; });
+    Send(query.message);
+    changed_.wait_until(lock, After(timeout_ms_), [&] { return query.response || closed_; });
     if (closed_) throw Closed();
-    if (!question.answer && !channel_) throw Error(YR_LOST, "the table of device objects is out of reach: " + trouble_);
-    if (!question.answer) {
+    if (!query.response && !channel_)
+        throw Error(YR_LOST, "the table of device objects is out of reach: " + last_error_);
+    if (!query.response) {
         throw Error(YR_TIMEOUT, "no answer about device objects within " + std::to_string(timeout_ms_) +
                                     " ms: a daemon, or a process that holds them, stands still; see `yr status`");
     }
-    if (question.answer->code) throw Error(question.answer->code, question.answer->text);
-    if (descriptor) *descriptor = std::move(question.descriptor);
-    return std::move(*question.answer);
+    if (query.response->code) throw Error(query.response->code, query.response->text);
+    if (descriptor) *descriptor = std::move(query.descriptor);
+    return std::move(*query.response);
 }
 
 void Member::Want(Inbox &inbox, std::vector<Item> wants, bool again) {
@@ -162,7 +163,7 @@ void Member::Want(Inbox &inbox, std::vector<Item> wants, bool again) {
     message.again = again;
     Lock lock(mutex_);
     Send(message);
-    for (Item &item : message.items) wishes_.emplace(uint64_t{item.ticket}, Wish{std::move(item), &inbox});
+    for (Item &item : message.items) wanted_.emplace(uint64_t{item.ticket}, WantedItem{std::move(item), &inbox});
 }
 
 std::vector<Item> Member::AwaitGrants(Inbox &inbox, Time deadline) {
@@ -178,7 +179,7 @@ std::vector<Item> Member::AwaitGrants(Inbox &inbox, Time deadline) {
 void Member::Retract(const std::vector<uint64_t> &tickets) {
     if (tickets.empty()) return;
     Lock lock(mutex_);
-    for (uint64_t ticket : tickets) wishes_.erase(ticket);
+    for (uint64_t ticket : tickets) wanted_.erase(ticket);
     Send(Message(Message::kRetract).Add(tickets));
 }
 

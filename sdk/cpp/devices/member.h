@@ -1,5 +1,5 @@
-// A client's connection to the table of locations, which leads through its node's daemon. When it breaks it is made
-// anew, and the table is told again what the client holds, wants and has asked.
+// A client's connection to the table of locations, which leads through its node's daemon. After a break, the client
+// reconnects and resends its holdings, subscriptions and open requests.
 #pragma once
 
 #include <deque>
@@ -13,7 +13,7 @@ namespace yr::devices {
 
 class Member {
 public:
-    // Where the grants of one call gather, as the table sent them.
+    // Collects the grants of one call, in the batches that the table sent.
     using Inbox = std::deque<std::vector<Item>>;
 
     // Both are called by the member's thread, and must not wait.
@@ -24,15 +24,15 @@ public:
 
     Member(Session &session, Holdings &holdings, int64_t timeout_ms, Handlers handlers);
     ~Member();
-    // Whoever waits gets YR_CLOSED. No handler is called after it.
+    // Waiters get YR_CLOSED. No handler is called after it.
     void Close();
 
     const std::string &id() const { return id_; }
 
-    // Says what the table would not miss after a break.
-    void Tell(const Message &message);
-    // Throws if the answer is an error or does not come.
-    Message Ask(Message question, Fd *descriptor = nullptr);
+    // Sends a message that need not be resent after a reconnect.
+    void Notify(const Message &message);
+    // Throws if the response is an error or does not come.
+    Message RoundTrip(Message query, Fd *descriptor = nullptr);
 
     void Want(Inbox &inbox, std::vector<Item> wants, bool again);
     // Empty if the deadline came first.
@@ -41,12 +41,12 @@ public:
     void Retract(const std::vector<uint64_t> &tickets);
 
 private:
-    struct Question {
+    struct PendingRequest {
         Message message;
-        std::unique_ptr<Message> answer;
+        std::unique_ptr<Message> response;
         Fd descriptor;
     };
-    struct Wish {
+    struct WantedItem {
         Item item;
         Inbox *inbox;
     };
@@ -66,9 +66,9 @@ private:
     std::mutex mutex_;  // also while a message is written: the daemon always reads
     SteadyCondition changed_;
     std::shared_ptr<Channel> channel_;  // null: there is no connection,
-    std::string trouble_;               // and why
-    std::map<uint64_t, Question *> questions_;
-    std::map<uint64_t, Wish> wishes_;  // by ticket
+    std::string last_error_;            // and why
+    std::map<uint64_t, PendingRequest *> questions_;
+    std::map<uint64_t, WantedItem> wanted_;  // by ticket
     uint64_t requests_ = 0;
     bool closed_ = false;
     std::thread thread_;

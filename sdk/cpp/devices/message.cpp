@@ -123,23 +123,23 @@ Channel::~Channel() {
     socket_ = Fd();
 }
 
-void Channel::Send(const Message &message, int64_t patience_ms) {
+void Channel::Send(const Message &message, int64_t timeout_ms) {
     const std::string body = Encode(message);
     const uint32_t size = body.size();
-    SendBytes({{AddressOf(&size), sizeof size}, {AddressOf(body.data()), size}}, patience_ms);
+    SendBytes({{AddressOf(&size), sizeof size}, {AddressOf(body.data()), size}}, timeout_ms);
 }
 
-Message Channel::Receive(int64_t patience_ms) {
+Message Channel::Receive(int64_t timeout_ms) {
     uint32_t size;
-    ReceiveBytes({{AddressOf(&size), sizeof size}}, patience_ms);
+    ReceiveBytes({{AddressOf(&size), sizeof size}}, timeout_ms);
     if (size == 0 || size > kMaxMessage) Malformed("a message about device objects has no possible size");
     std::string body(size, '\0');
-    ReceiveBytes({{AddressOf(body.data()), size}}, patience_ms);
+    ReceiveBytes({{AddressOf(body.data()), size}}, timeout_ms);
     return Decode(body);
 }
 
 // hot: all bytes between nodes.
-void Channel::Move(bool out, const std::vector<Range> &ranges, int64_t patience_ms) {
+void Channel::Move(bool out, const std::vector<Range> &ranges, int64_t timeout_ms) {
     std::vector<iovec> parts;
     for (Range range : ranges) parts.push_back({PointerTo(range.address), range.size});
     for (size_t next = 0; next < parts.size();) {
@@ -152,8 +152,8 @@ void Channel::Move(bool out, const std::vector<Range> &ranges, int64_t patience_
         const ssize_t moved = out ? sendmsg(socket_.get(), &message, MSG_DONTWAIT | MSG_NOSIGNAL)
                                   : recvmsg(socket_.get(), &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
         if (moved < 0 && (errno == EAGAIN || errno == EINTR)) {
-            if (AwaitReady(socket_.get(), out ? POLLOUT : POLLIN, After(patience_ms))) continue;
-            throw Error(YR_TIMEOUT, "nothing has moved for " + std::to_string(patience_ms) + " ms");
+            if (AwaitReady(socket_.get(), out ? POLLOUT : POLLIN, After(timeout_ms))) continue;
+            throw Error(YR_TIMEOUT, "nothing has moved for " + std::to_string(timeout_ms) + " ms");
         }
         if (moved < 0 && errno == EFAULT) throw Error(YR_INVALID, "a blob is not memory of its process");
         if (moved <= 0) throw Error(YR_LOST, "the connection has ended");

@@ -65,28 +65,28 @@ struct Message {
 };
 
 // A connected socket. One thread may send while another receives. Both throw YR_LOST, and YR_TIMEOUT when nothing has
-// moved for `patience_ms`. The child of a fork does not have it, so the other end sees when this process ends.
+// moved for `timeout_ms`. A forked child closes the socket, so the other end sees when this process ends.
 class Channel {
 public:
     explicit Channel(Fd socket);
     Channel(const Channel &) = delete;
     ~Channel();
 
-    void Send(const Message &message, int64_t patience_ms);
-    Message Receive(int64_t patience_ms);
+    void Send(const Message &message, int64_t timeout_ms);
+    Message Receive(int64_t timeout_ms);
     // Of host memory.
-    void SendBytes(const std::vector<Range> &ranges, int64_t patience_ms) { Move(true, ranges, patience_ms); }
-    void ReceiveBytes(const std::vector<Range> &ranges, int64_t patience_ms) { Move(false, ranges, patience_ms); }
+    void SendBytes(const std::vector<Range> &ranges, int64_t timeout_ms) { Move(true, ranges, timeout_ms); }
+    void ReceiveBytes(const std::vector<Range> &ranges, int64_t timeout_ms) { Move(false, ranges, timeout_ms); }
 
-    // The one that came with the last message; none if the process has too many files open.
+    // The descriptor that came with the last message; none if the process has too many files open.
     Fd TakeDescriptor() { return std::move(descriptor_); }
-    // Whether nothing has come, not the end either.
+    // Whether neither data nor the end of the stream has arrived.
     bool Quiet() const;
-    // Ends what waits in other threads.
+    // Wakes the threads that are blocked on the channel.
     void Shut();
 
 private:
-    void Move(bool out, const std::vector<Range> &ranges, int64_t patience_ms);
+    void Move(bool out, const std::vector<Range> &ranges, int64_t timeout_ms);
 
     Fd socket_, descriptor_;
 };

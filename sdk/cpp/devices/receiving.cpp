@@ -29,13 +29,13 @@ public:
     Receiving(const Receiving &) = delete;
     ~Receiving() { GiveUp(YR_INTERNAL, "the transfer could not be carried out"); }
 
-    // Grants are read in the order in which they were given: those who read from here were served later.
+    // Grants are read in order, because the readers of this client's copies got later grants.
     void Run() {
         try {
             while (!open_.empty()) {
                 std::vector<Item> grants = table_.AwaitGrants(inbox_, deadline_);
-                if (grants.empty()) {  // whatever the table has for us comes before its answer
-                    table_.Ask(Message(Message::kRetract));
+                if (grants.empty()) {  // any pending grants arrive before the table's response
+                    table_.RoundTrip(Message(Message::kRetract));
                     grants = table_.AwaitGrants(inbox_, Time());
                 }
                 if (grants.empty()) {
@@ -67,7 +67,7 @@ private:
             key.holding->arrived = 0;
             key.holding->whole = false;
             for (uint64_t ticket : client_.holdings_.Overwrite(key.holding->blobs)) overwritten.push_back(ticket);
-            // Before it is granted: the next reader may hear of this one before we do.
+            // Register the copy before the grant arrives, because the next reader may learn of it first.
             if (!once_) client_.holdings_.Add({key.holding});
             Item &want = wants.emplace_back(key.holding->Describe());
             want.offset = batch_.offsets[key.index];
@@ -140,7 +140,7 @@ private:
             key.code = pulls[i].code;
             key.text =
                 About(batch_.keys[key.index]) + "reading from a process on node " + grant.node + ": " + pulls[i].text;
-            // A source gets a second chance, through the socket: the cause may be another key, or the direct way.
+            // A source gets a second chance, through the socket: the cause may be another key, or the direct transfer.
             if (key.code == YR_TIMEOUT || Failed(key, grant.member)) key.avoid.push_back(grant.member);
             key.failed.push_back(grant.member);
             if (key.failed.size() < kAttempts) {
@@ -150,7 +150,7 @@ private:
             }
         }
         table_.Retract(retracted);
-        if (!received.empty()) table_.Tell(Message(Message::kReceived).Add(received));
+        if (!received.empty()) table_.Notify(Message(Message::kReceived).Add(received));
         for (size_t index : done) outcomes_.Set(index, YR_OK);
         if (!again.empty()) Want(std::move(again), true);
     }

@@ -7,7 +7,7 @@ namespace yr::devices {
 namespace {
 
 constexpr uint64_t kAlignment = 64;
-constexpr uint64_t kRoundBytes = 64 << 20;  // of the node's memory that a call has in its hands, and one value more
+constexpr uint64_t kRoundBytes = 64 << 20;  // the most node memory that a call holds, plus one value
 constexpr uint64_t kWorthPinning = 1 << 20;
 constexpr size_t kRoundKeys = 64;  // whose sizes are not known
 
@@ -117,19 +117,19 @@ public:
         std::vector<uint64_t> header(HeaderSize(blobs.size()) / sizeof(uint64_t));
         const uint64_t size = HeaderSize(blobs.size()) + Sum(blobs);
         yr_draft *draft;
-        void *room;
+        void *target;
         if (yr_code code = yr_draft_new(session_, size, &draft)) return code;
-        if (yr_code code = yr_draft_room(draft, size, &room)) return yr_draft_free(draft), code;
+        if (yr_code code = yr_draft_room(draft, size, &target)) return yr_draft_free(draft), code;
         writes_.push_back({key, {}, draft, nullptr, 0});
         indexes_.push_back(index);
         header[0] = blobs.size();
         header[1] = HeaderSize(blobs.size());
         for (size_t i = 0; i < blobs.size(); i++) {
-            copies_.push_back({AddressOf(room) + header[i + 1], blobs[i].address, blobs[i].size});
+            copies_.push_back({AddressOf(target) + header[i + 1], blobs[i].address, blobs[i].size});
             header[i + 2] = header[i + 1] + blobs[i].size;
         }
-        std::memcpy(room, header.data(), header[1]);
-        if (size >= kWorthPinning) pins_.push_back(TheDriver().PinHost(device_, {AddressOf(room), size}, false));
+        std::memcpy(target, header.data(), header[1]);
+        if (size >= kWorthPinning) pins_.push_back(TheDriver().PinHost(device_, {AddressOf(target), size}, false));
         bytes_ += size;
         return YR_OK;
     }
@@ -168,7 +168,7 @@ void Store(yr_session *session, const Batch &batch, yr_key_options options, int6
     if (yr_code code = yr_keys_sizes(session, names.data(), names.size(), timeout_ms, sizes.data())) {
         throw Error(code, yr_error());
     }
-    std::optional<Error> no_room;  // waiting for it once is enough
+    std::optional<Error> store_full;  // waiting for it once is enough
     for (size_t i = 0; i < names.size();) {
         Round round(session, batch.device);
         for (; i < names.size() && !round.full(); i++) {
@@ -176,9 +176,9 @@ void Store(yr_session *session, const Batch &batch, yr_key_options options, int6
                 outcomes.Set(i, YR_KEY_EXISTS, About(batch.keys[i]) + "it exists");
                 continue;
             }
-            if (yr_code code = no_room ? YR_OK : round.Add(i, names[i], batch.blobs[i]))
-                no_room.emplace(code, yr_error());
-            if (no_room) outcomes.Set(i, no_room->code, no_room->what());
+            if (yr_code code = store_full ? YR_OK : round.Add(i, names[i], batch.blobs[i]))
+                store_full.emplace(code, yr_error());
+            if (store_full) outcomes.Set(i, store_full->code, store_full->what());
         }
         round.Set(options, timeout_ms, outcomes);
     }

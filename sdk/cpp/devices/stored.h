@@ -1,4 +1,4 @@
-// The way through the node's memory: the blobs of a key as one ordinary value.
+// Transfers through the node's memory: the blobs of a key as one ordinary value.
 //
 // The value begins with numbers of 64 bits: how many blobs there are, where each begins, and where the last ends. The
 // first blob begins at the next multiple of 64, and the others follow without gaps.

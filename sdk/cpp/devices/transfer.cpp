@@ -11,7 +11,7 @@ namespace {
 // stays in the cache, the two devices and the network work at the same time.
 constexpr uint64_t kStreamStep = 1 << 20, kDirectStep = 32 << 20;
 constexpr size_t kStepPieces = 4096;
-constexpr auto kKeepAlive = 100ms;  // a holder that waits for bytes itself says so
+constexpr auto kKeepAlive = 100ms;  // interval of keep-alives while a holder itself waits for bytes
 
 struct Piece {
     Range range;
@@ -19,7 +19,7 @@ struct Piece {
     uint64_t position;  // in the bytes of its holding, blob after blob
 };
 
-// The ranges of a transfer that have not moved yet. Both sides cut theirs alike.
+// The ranges of a transfer that are not transferred yet. Both sides split their ranges identically.
 class Pieces {
 public:
     void Add(Piece piece) { rest_.push_back(piece); }
@@ -46,7 +46,7 @@ public:
     // Copies the ranges in and out, and returns where they lie together.
     Range Move(int device, Driver::Direction direction, const std::vector<Range> &ranges) {
         Copies copies;
-        Range staged = Room(device, 0);
+        Range staged = Writable(device, 0);
         for (Range range : ranges) {
             Copy copy{staged.address + staged.size, range.address, range.size};
             if (direction == Driver::kToDevice) std::swap(copy.to, copy.from);
@@ -57,7 +57,7 @@ public:
         return staged;
     }
 
-    Range Room(int device, uint64_t size) {
+    Range Writable(int device, uint64_t size) {
         if (!buffer_) {
             buffer_.reset(new char[kStreamStep]);
             pin_ = TheDriver().PinHost(device, {AddressOf(buffer_.get()), kStreamStep}, false);
@@ -106,7 +106,7 @@ public:
                 tickets.push_back(holding->ticket);
             }
         }
-        // A publisher that hears of the end may exit at once, or publish the key again: so it hears last.
+        // Notify the publisher last, because it may then exit or publish the key again.
         member.Retract(tickets);
         Defer lost([&] {
             for (const Held &one : taken)
@@ -136,7 +136,7 @@ private:
         }
     }
 
-    // Sends what there is of one device, up to a step.
+    // Sends the available bytes of one device, up to the step size.
     void Step(Message &step, bool direct) {
         std::vector<Range> ranges;
         const int device = pieces_.empty() ? 0 : held_[pieces_.front().item]->device;
@@ -145,8 +145,8 @@ private:
             const Piece &next = pieces_.front();
             const Holding &holding = *held_[next.item];
             if (holding.device != device) break;
-            const Time patience = ranges.empty() ? Clock::now() + kKeepAlive : Time();
-            const uint64_t arrived = holdings_.AwaitBytes(holding, next.position, patience);
+            const Time timeout = ranges.empty() ? Clock::now() + kKeepAlive : Time();
+            const uint64_t arrived = holdings_.AwaitBytes(holding, next.position, timeout);
             if (arrived <= next.position) break;
             if (direct) {
                 std::string handle;
@@ -172,7 +172,7 @@ private:
         try {
             if (!direct) channel_.SendBytes(ranges, YR_FOREVER);
         } catch (const Error &) {
-            channel_.Shut();  // the reader would take a message for bytes
+            channel_.Shut();  // the reader would mistake a message for data
             throw;
         }
     }
@@ -219,12 +219,12 @@ void Serve(Channel &channel, Holdings &holdings, Member &member) {
     }
 }
 
-Source::Source(Fd socket, bool same_node, int64_t patience_ms)
-    : channel_(std::move(socket)), same_node_(same_node), patience_ms_(patience_ms) {}
+Source::Source(Fd socket, bool same_node, int64_t timeout_ms)
+    : channel_(std::move(socket)), same_node_(same_node), timeout_ms_(timeout_ms) {}
 
 void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool direct) {
     auto receive = [this] {
-        Message message = channel_.Receive(patience_ms_);
+        Message message = channel_.Receive(timeout_ms_);
         if (message.code) throw Error(message.code, message.text);
         return message;
     };
@@ -246,7 +246,7 @@ void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool
         item.address = pull.address;
         for (Range blob : pull.blobs) item.sizes.push_back(blob.size);
     }
-    channel_.Send(read, patience_ms_);
+    channel_.Send(read, timeout_ms_);
 
     Message step = receive();
     TakeCodes(step, pulls);
@@ -272,10 +272,10 @@ void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool
                 copies.push_back({ranges[i].address, step.places[i], ranges[i].size});
             window->Read(copies, step.handles);
         } else if (driver.IsHost()) {
-            channel_.ReceiveBytes(ranges, patience_ms_);
+            channel_.ReceiveBytes(ranges, timeout_ms_);
         } else if (step.size > 0) {
             if (step.size > kStreamStep) Malformed("a holder sent too large a step");
-            channel_.ReceiveBytes({stage.Room(device, step.size)}, patience_ms_);
+            channel_.ReceiveBytes({stage.Writable(device, step.size)}, timeout_ms_);
             stage.Move(device, Driver::kToDevice, ranges);
         }
         for (const Piece &piece : taken) {
@@ -285,7 +285,7 @@ void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool
     }
     if (!pieces.empty()) Malformed("a holder sent less than it was asked for");
     window.reset();  // closes the mappings that are not cached, before the holder may free its memory
-    channel_.Send(Message(Message::kDone), patience_ms_);
+    channel_.Send(Message(Message::kDone), timeout_ms_);
     while (step.kind != Message::kVerdict) step = receive();
     TakeCodes(step, pulls);
 }

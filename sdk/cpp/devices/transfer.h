@@ -5,15 +5,15 @@
 
 namespace yr::devices {
 
-// Answers a reader until the connection ends. It waits for the reader without a limit: Holdings::Revoke does not.
+// Serves a reader until the connection ends. It waits for the reader without a limit: Holdings::Revoke does not.
 void Serve(Channel &channel, Holdings &holdings, Member &member);
 
 // One thing to read.
 struct Pull {
     uint64_t ticket = 0, offset = 0;  // at the source,
     uint64_t address = 0;             // or in its registered memory
-    std::vector<Range> blobs;         // where it goes
-    Holding *copy = nullptr;          // learns how far it is
+    std::vector<Range> blobs;         // the destination
+    Holding *copy = nullptr;          // records the progress
 
     yr_code code = YR_OK;  // the source's verdict
     std::string text;
@@ -22,9 +22,9 @@ struct Pull {
 // A connection to a holder. One thread uses it at a time.
 class Source {
 public:
-    Source(Fd socket, bool same_node, int64_t patience_ms);
+    Source(Fd socket, bool same_node, int64_t timeout_ms);
 
-    // After a throw nothing of what was read is good, and the connection is of no use.
+    // After an exception, the bytes read are invalid and the connection is unusable.
     void Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool direct);
 
     Channel &channel() { return channel_; }
@@ -32,7 +32,7 @@ public:
 private:
     Channel channel_;
     const bool same_node_;
-    const int64_t patience_ms_;
+    const int64_t timeout_ms_;
     std::string driver_;  // the holder's; empty before its greeting
     Process process_;
 };

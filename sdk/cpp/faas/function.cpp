@@ -61,12 +61,12 @@ std::string HeadersOf(const Context &context, const InvokeOptions &options) {
 }
 
 std::string Post(yr_session *session, const std::string &path, const std::string &headers, const std::string &body) {
-    yr_view answer{};
-    if (yr_code code = yr_http(session, "POST", path.c_str(), headers.c_str(), body.c_str(), YR_FOREVER, &answer)) {
+    yr_view response{};
+    if (yr_code code = yr_http(session, "POST", path.c_str(), headers.c_str(), body.c_str(), YR_FOREVER, &response)) {
         throw FunctionError(code, yr_error());
     }
-    std::unique_ptr<yr_view, void (*)(yr_view *)> release(&answer, yr_view_release);
-    return Unquoted(std::string(static_cast<const char *>(answer.data), answer.size));
+    std::unique_ptr<yr_view, void (*)(yr_view *)> release(&response, yr_view_release);
+    return Unquoted(std::string(static_cast<const char *>(response.data), response.size));
 }
 
 std::string BodyOf(const std::string &payload) {

@@ -1,4 +1,4 @@
-// The class that the daemon makes an instance of. workloads/services/DESIGN.md says what its methods take and give.
+// The class that the daemon makes an instance of. workloads/services/DESIGN.md specifies its methods.
 #include <sys/stat.h>
 
 #include <fstream>
@@ -32,12 +32,12 @@ struct Loaded {
     MSGPACK_DEFINE_MAP(interface, node, failure);
 };
 
-struct Wishes {
+struct RequestFlags {
     bool tail = false;
     MSGPACK_DEFINE_MAP(tail);
 };
 
-// What the process prints from now on.
+// Captures the output of the process from now on.
 class Tail {
 public:
     std::string Read() const { return Since(1, out_) + Since(2, err_); }
@@ -73,7 +73,7 @@ std::string CurrentWhat() {
     }
 }
 
-std::string AnswerOf(std::string result) {
+std::string ResponseOf(std::string result) {
     if (result.size() > kMaxResult) {
         throw Failure{"size", "the result has " + std::to_string(result.size()) + " bytes, at most " +
                                   std::to_string(kMaxResult) + " are possible"};
@@ -114,12 +114,13 @@ public:
     }
 
     // hot: once per request.
-    YR::Buffer handle(std::string /*trace*/, std::string headers, std::string event, std::optional<Wishes> wishes) {
-        auto tail = wishes && wishes->tail ? std::make_optional<Tail>() : std::nullopt;
-        auto answer = std::make_shared<std::string>();
+    YR::Buffer handle(std::string /*trace*/, std::string headers, std::string event,
+                      std::optional<RequestFlags> flags) {
+        auto tail = flags && flags->tail ? std::make_optional<Tail>() : std::nullopt;
+        auto response = std::make_shared<std::string>();
         nlohmann::json report;
         try {
-            *answer = AnswerOf(Run(Unquoted(std::move(event)), RequestContext(std::move(headers))));
+            *response = ResponseOf(Run(Unquoted(std::move(event)), RequestContext(std::move(headers))));
         } catch (const Failure &failure) {
             report["failure"] = {
                 {"kind", failure.kind}, {"message", failure.message.substr(0, kMaxMessage)}, {"code", failure.code}};
@@ -128,9 +129,9 @@ public:
             report["log"] = tail->Read();
         }
         if (!report.is_null()) {
-            answer->insert(0, '\0' + DumpLeniently(report) + '\n');
+            response->insert(0, '\0' + DumpLeniently(report) + '\n');
         }
-        return {answer->data(), answer->size(), answer};
+        return {response->data(), response->size(), response};
     }
 
     void Shutdown(uint64_t /*graceSeconds*/) {

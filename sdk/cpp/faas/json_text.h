@@ -1,4 +1,4 @@
-// Handlers take and give text; requests and answers are JSON.
+// Handlers take and return text. Requests and responses are JSON.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -6,7 +6,7 @@
 
 namespace Function {
 
-// What a JSON string says; any other body as it is.
+// Returns the contents of a JSON string, or any other body unchanged.
 inline std::string Unquoted(std::string body) {
     size_t first = body.find_first_not_of(" \t\r\n");
     if (first == std::string::npos || body[first] != '"') {

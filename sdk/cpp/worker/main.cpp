@@ -1,5 +1,5 @@
-// The stock worker. A node starts it as `runtime --template FD`; without that flag it is a single worker, which finds
-// in its environment who it is.
+// The stock worker. A node starts it as `runtime --template FD`; without that flag it is a single worker, which reads
+// its identity from the environment.
 #include <cstdio>
 #include <cstdlib>
 #include <exception>

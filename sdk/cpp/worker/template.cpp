@@ -44,8 +44,8 @@ void SendPids(int control, const json &pids, int error) {
     Send(control, json{{"pids", pids}, {"error", error == 0 ? "" : std::strerror(error)}}.dump());
 }
 
-// Returns its order in a worker, and null in the template. A process in between forks the workers and ends, so that
-// they pass to the daemon, which can then reap them.
+// Returns the worker's launch request in a worker, and null in the template. An intermediate process forks the workers
+// and exits, so that the daemon adopts them and can reap them.
 const json *ForkAll(int control, const json &orders) {
     json pids = json::array();
     const pid_t between = fork();
@@ -84,9 +84,9 @@ void Redirect(int stream, const char *path) {
 
 // The kernel shows as the command line whatever is where the arguments were.
 void SetTitle(const char *title, int argc, char **argv) {
-    const size_t room = argv[argc - 1] + std::strlen(argv[argc - 1]) - argv[0];
-    std::memset(argv[0], 0, room);
-    std::memcpy(argv[0], title, std::min(room, std::strlen(title)));
+    const size_t capacity = argv[argc - 1] + std::strlen(argv[argc - 1]) - argv[0];
+    std::memset(argv[0], 0, capacity);
+    std::memcpy(argv[0], title, std::min(capacity, std::strlen(title)));
     program_invocation_short_name = const_cast<char *>("cppruntime");
     prctl(PR_SET_NAME, program_invocation_short_name);
 }
@@ -103,7 +103,7 @@ void Become(const json &order) {
         std::perror("working directory");
 }
 
-// What every worker inherits.
+// Initializes the state that every worker inherits.
 void Prepare() {
     prctl(PR_SET_NAME, "yr-template");
     for (int number : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGCHLD, SIGUSR1, SIGUSR2}) std::signal(number, SIG_DFL);

@@ -1,5 +1,5 @@
-// The template: a process with one thread and no user code, which forks workers as its node orders.
-// agent/launch/DESIGN.md has what the two say to each other.
+// The template: a process with one thread and no user code, which forks workers for its node. agent/launch/DESIGN.md
+// describes the protocol.
 #pragma once
 
 /// Returns only in a worker, which then has its environment, directory, output files and title (over `argv`).

@@ -1,4 +1,4 @@
-// What the native methods of the Java SDK share: text, bytes and errors across JNI.
+// Helpers that the native methods of the Java SDK share: text, bytes and errors across JNI.
 //
 // A native method runs its body in Guard. The helpers here throw Pending once a Java exception is set, so that a body
 // reads straight down and no C++ exception reaches the JVM. Pointers travel as longs.
@@ -38,7 +38,7 @@ inline void Check(JNIEnv *env, yr_code code) {
     }
 }
 
-// Passes on what JNI has made; null means that it has thrown.
+// Returns the result of a JNI call. A null result means that JNI has thrown.
 template <typename T>
 T Made(T object) {
     if (object == nullptr) {

@@ -7,7 +7,7 @@
 namespace yr::jni {
 namespace {
 
-// Names and values in turn.
+// Alternating names and values.
 struct Settings {
     Settings(JNIEnv *env, jobjectArray pairs) : texts(Texts(env, pairs)) {
         for (size_t i = 0; i + 1 < texts.size(); i += 2) {

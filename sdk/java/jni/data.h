@@ -1,4 +1,4 @@
-// What the native methods of keys, streams and the data system share.
+// Helpers that the native methods of keys, streams and the data system share.
 #pragma once
 
 #include <functional>
@@ -59,7 +59,8 @@ public:
     const char *data();
     // Whether it is worth writing it straight to shared memory with CopyTo.
     bool IsLargeArray() const { return !data_ && size_ >= 1 << 20; }
-    // Of a large array, which is not pinned: while threads pin arrays, the JVM fails others with OutOfMemoryError.
+    // Copies a large array without pinning it: while threads pin arrays, the JVM fails other threads with
+    // OutOfMemoryError.
     void CopyTo(void *to) const { env_->GetByteArrayRegion(array_, 0, size_, static_cast<jbyte *>(to)); }
 
 private:
@@ -71,7 +72,7 @@ private:
     std::unique_ptr<char[]> large_;
 };
 
-enum class Access { kRead, kWrite, kReadElement };  // an element's buffer keeps a mapping, but no room in the store
+enum class Access { kRead, kWrite, kReadElement };  // an element's buffer keeps a mapping, but no store memory
 
 // A direct ByteBuffer, which has `keep` until it is unreachable.
 jobject NewView(JNIEnv *env, const void *data, size_t size, std::shared_ptr<void> keep, Access access);

@@ -52,7 +52,7 @@ std::unordered_set<std::string> NestedKeys(JNIEnv *env, jobjectArray keys) {
 
 ds::Status Fill(ds::Buffer &buffer, Source &source) {
     if (!source.IsLargeArray()) return buffer.MemoryCopy(source.data(), source.size());
-    return ds::detail::Value::Fill(buffer, source.size(), [&](void *room) { source.CopyTo(room); });
+    return ds::detail::Value::Fill(buffer, source.size(), [&](void *target) { source.CopyTo(target); });
 }
 
 jobject CopyOrView(JNIEnv *env, ds::detail::Found &found, size_t i) {

@@ -7,10 +7,10 @@
 YR_JNI(jstring, Http, post)(JNIEnv *env, jclass, jlong session, jstring path, jstring headers, jstring json) {
     using namespace yr::jni;
     return Guard(env, [&] {
-        yr_view answer{};
+        yr_view response{};
         Check(env, yr_http(Session(session), "POST", Text(env, path).c_str(), Text(env, headers).c_str(),
-                           Text(env, json).c_str(), YR_FOREVER, &answer));
-        std::unique_ptr<yr_view, void (*)(yr_view *)> release(&answer, yr_view_release);
-        return NewText(env, {static_cast<const char *>(answer.data), answer.size});
+                           Text(env, json).c_str(), YR_FOREVER, &response));
+        std::unique_ptr<yr_view, void (*)(yr_view *)> release(&response, yr_view_release);
+        return NewText(env, {static_cast<const char *>(response.data), response.size});
     });
 }

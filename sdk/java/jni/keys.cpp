@@ -55,9 +55,9 @@ YR_JNI(void, Keys, set)
         if (source.IsLargeArray()) {
             Check(env, yr_draft_new(Session(session), source.size(), &write.draft));
             draft.reset(write.draft);
-            void *room;
-            Check(env, yr_draft_room(write.draft, source.size(), &room));
-            source.CopyTo(room);
+            void *target;
+            Check(env, yr_draft_room(write.draft, source.size(), &target));
+            source.CopyTo(target);
         } else {
             write.value = {source.data(), source.size()};
         }

@@ -1,4 +1,4 @@
-// org.yuanrong.jni.Tasks: what only a worker does.
+// org.yuanrong.jni.Tasks: the operations of workers.
 #include <unistd.h>
 
 #include <cstring>

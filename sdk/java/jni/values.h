@@ -1,5 +1,5 @@
-// Values on their way between the core and org.yuanrong.serialization.Encoder and Decoder, whose fields are read and
-// written here. Small ones cost no allocation on either side.
+// Passes values between the core and org.yuanrong.serialization.Encoder and Decoder, whose fields are read and written
+// here. Small values cost no allocation on either side.
 #pragma once
 
 #include <memory>
@@ -13,7 +13,7 @@ yr_id Id(JNIEnv *env, jbyteArray id);
 yr_id Id(JNIEnv *env, jstring id);
 std::vector<yr_id> Ids(JNIEnv *env, jbyteArray ids);
 
-// What an Encoder holds. Heap arrays are copied, not pinned: the core may wait, and would hold up the collector.
+// The contents of an Encoder. Heap arrays are copied, not pinned: the core may wait, and would hold up the collector.
 class Encoded {
 public:
     Encoded(JNIEnv *env, jobject encoder);

@@ -49,7 +49,7 @@ TEST(Calls, FailuresReachTheCallerAndWhatDependsOnThem) {
     EXPECT_HAS(driver.Take(driver.Call(driver.Define("die"), "")), "SIGKILL");
     EXPECT_EQ(yr_error_detail(), YR_DETAIL_KILLED);
     const Id unmade = driver.Create({{"symbol", "nothing"}}).id;
-    EXPECT_EQ(yr_instance_wait(driver, &unmade, kPatienceMs, nullptr), YR_USER_ERROR);
+    EXPECT_EQ(yr_instance_wait(driver, &unmade, kTimeoutMs, nullptr), YR_USER_ERROR);
     EXPECT_EQ(yr_error_detail(), YR_DETAIL_CREATE_FAILED);
 }
 
@@ -77,10 +77,10 @@ TEST(Calls, CancelAndDeadline) {
 TEST(Calls, TheCallerDecidesOnRetries) {
     Driver driver;
     const std::string bytes = Pattern(100'000), failure = "2002: it did not work";
-    for (auto [retries, patience, works] : {std::tuple{2, 9, true}, {1, 9, false}, {9, 1, false}}) {
+    for (auto [retries, timeout, works] : {std::tuple{2, 9, true}, {1, 9, false}, {9, 1, false}}) {
         yr_invocation call{};
         call.retries = retries;
-        call.retry_context = &patience;
+        call.retry_context = &timeout;
         call.retry = [](void *left, yr_code code, const char *) -> int {
             return code == YR_USER_ERROR && (*static_cast<int *>(left))--;
         };
@@ -130,7 +130,7 @@ TEST(Calls, BadInputIsRefusedAndTheSessionLives) {
     EXPECT_EQ(yr_call(driver, nullptr, nullptr), YR_INVALID);
     EXPECT_HAS(driver.Take(driver.Call(driver.Create({{"ordered", "true"}, {"concurrency", "2"}}).target, "echo")),
                "1001");
-    // What only the node can judge fails the call.
+    // An option that only the node can validate fails the call.
     for (yr_setting bad :
          Settings{{"language", "cobol"}, {"runtime_env", "{"}, {"function", "x"}, {"cpu", "1e300"}, {"env.A=B", ""}}) {
         EXPECT_NE(driver.Take(driver.Call(driver.Define("nothing", {bad}), "", "x")), "x") << bad.name;
@@ -147,13 +147,13 @@ TEST(Instances, AreSharedByName) {
     const auto second = other.Create(named);
     EXPECT_EQ(other.Take(other.Call(second.target, "count")), "2");
     Id real;
-    EXPECT_OK(yr_instance_wait(other, &second.id, kPatienceMs, &real));
+    EXPECT_OK(yr_instance_wait(other, &second.id, kTimeoutMs, &real));
     EXPECT_EQ(real, first.id);
     yr_found found{};
     EXPECT_OK(yr_lookup(other, "tally", nullptr, 0, &found));
     EXPECT_EQ(found.instance, first.id);
     EXPECT_EQ(Of(found.descriptor), "notes");
-    EXPECT_OK(yr_kill(other, &second.id, true, kPatienceMs));
+    EXPECT_OK(yr_kill(other, &second.id, true, kTimeoutMs));
     EXPECT_HAS(maker.Take(maker.Call(first.target, "count")), "1007");
     EXPECT_EQ(yr_lookup(other, "tally", nullptr, 10, &found), YR_NO_INSTANCE);
 }
@@ -191,7 +191,7 @@ TEST(Workers, HaveTheirGracePeriod) {
         ASSERT_EQ(driver.Take(driver.Call(made.target, "farewell", file)), "");
         const std::string pid = driver.Take(driver.Call(made.target, "pid"));
         ASSERT_EQ(pid.find(':'), pid.npos) << pid;
-        EXPECT_EQ(by_signal ? kill(std::stoi(pid), SIGTERM) : yr_kill(driver, &made.id, false, kPatienceMs), 0);
+        EXPECT_EQ(by_signal ? kill(std::stoi(pid), SIGTERM) : yr_kill(driver, &made.id, false, kTimeoutMs), 0);
         EXPECT_TRUE(Eventually([&] { return ReadFile(file) == "70000"; }));
     }
 }
@@ -204,7 +204,7 @@ TEST(Groups, CallsWaitUntilAllAreMade) {
     EXPECT_HAS(driver.Get(early, 20), "4005");
     EXPECT_OK(yr_group_start(driver, "team", nullptr, 0));
     EXPECT_EQ(driver.Take(early), "1");
-    EXPECT_OK(yr_group_wait(driver, "team", kPatienceMs, nullptr, nullptr));
+    EXPECT_OK(yr_group_wait(driver, "team", kTimeoutMs, nullptr, nullptr));
     driver.Take(driver.Call(a.target, "die"));
     EXPECT_HAS(driver.Take(driver.Call(b.target, "await", "/never")), "of its group has ended");
     EXPECT_EQ(yr_error_detail(), YR_DETAIL_GROUP_ENDED);
@@ -219,7 +219,7 @@ TEST(Groups, NoneIsMadeIfOneDoesNotFit) {
     driver.Create({{"group", "g"}, {"cpu", "4000"}});
     const yr_setting brief{"timeout_ms", "0"};
     EXPECT_OK(yr_group_start(driver, "g", &brief, 1));
-    EXPECT_NE(yr_group_wait(driver, "g", kPatienceMs, nullptr, nullptr), YR_OK);
+    EXPECT_NE(yr_group_wait(driver, "g", kTimeoutMs, nullptr, nullptr), YR_OK);
     EXPECT_HAS(driver.Take(call), "resource group");
 }
 
@@ -230,7 +230,7 @@ TEST(Groups, ARangeTakesWhatFits) {
     EXPECT_OK(yr_group_start(driver, "g", range.data(), range.size()));
     Id members[YR_GROUP_MAX];
     size_t count = 0;
-    EXPECT_OK(yr_group_wait(driver, "g", kPatienceMs, members, &count));
+    EXPECT_OK(yr_group_wait(driver, "g", kTimeoutMs, members, &count));
     ASSERT_TRUE(count == 1 || count == 2) << count;  // 1 if a loaded node was slow to reserve
     yr_target last = 0;
     EXPECT_OK(yr_bind(driver, &members[count - 1], &last));

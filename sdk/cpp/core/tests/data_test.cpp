@@ -11,7 +11,7 @@ namespace {
 
 yr_code Set(yr_session *session, Bytes key, Bytes value) {
     yr_key_write write{Borrow(key), Borrow(value), nullptr, nullptr, 0};
-    return yr_keys_set(session, &write, 1, nullptr, kPatienceMs, nullptr);
+    return yr_keys_set(session, &write, 1, nullptr, kTimeoutMs, nullptr);
 }
 
 std::string Taken(yr_view &view) {
@@ -22,7 +22,7 @@ std::string Taken(yr_view &view) {
 std::string Get(yr_session *session, Bytes key) {
     yr_bytes name = Borrow(key);
     yr_view view;
-    EXPECT_OK(yr_keys_get(session, &name, nullptr, 1, kPatienceMs, &view, nullptr));
+    EXPECT_OK(yr_keys_get(session, &name, nullptr, 1, kTimeoutMs, &view, nullptr));
     return Taken(view);
 }
 
@@ -32,7 +32,7 @@ std::vector<std::string> Receive(yr_consumer *consumer, uint32_t count) {
         for (size_t i = 0; i < n; i++)
             static_cast<decltype(all) *>(to)->emplace_back(Of(yr_bytes{elements[i].data, elements[i].size}));
     };
-    EXPECT_OK(yr_consumer_receive(consumer, count, kPatienceMs, take, &all));
+    EXPECT_OK(yr_consumer_receive(consumer, count, kTimeoutMs, take, &all));
     return all;
 }
 
@@ -113,7 +113,7 @@ TEST(Data, ReachesASessionOverTcpAndBack) {
         InThreads(2, [&](int sends) {
             for (size_t i = 0; i < kElements && !HasFailure();) {
                 if (sends) {
-                    EXPECT_OK(yr_producer_send(pipe.producer, Borrow(element(i++)), kPatienceMs));
+                    EXPECT_OK(yr_producer_send(pipe.producer, Borrow(element(i++)), kTimeoutMs));
                 } else {
                     for (const std::string &got : Receive(pipe.consumer, i % 2)) EXPECT_TRUE(got == element(i++));
                 }
@@ -126,16 +126,16 @@ TEST(Data, StateIsReplacedAsAWhole) {
     Driver driver;
     std::string id = Text(driver.Create().id), key = "state/" + id;
     yr_view view;
-    EXPECT_OK(yr_state_load(driver, id.c_str(), kPatienceMs, &view));
+    EXPECT_OK(yr_state_load(driver, id.c_str(), kTimeoutMs, &view));
     EXPECT_EQ(view.data, nullptr);
     for (size_t size : {0, 10, (256 << 10) - 20, (256 << 10) - 19, 4'500'000, 600'000, 7}) {
         std::string state = Pattern(size, size);
-        EXPECT_OK(yr_state_save(driver, id.c_str(), state.data(), size, kPatienceMs));
-        EXPECT_OK(yr_state_load(driver, id.c_str(), kPatienceMs, &view));
+        EXPECT_OK(yr_state_save(driver, id.c_str(), state.data(), size, kTimeoutMs));
+        EXPECT_OK(yr_state_load(driver, id.c_str(), kTimeoutMs, &view));
         EXPECT_NE(view.data, nullptr);
         EXPECT_TRUE(Taken(view) == state) << size;
     }
-    EXPECT_EQ(yr_state_save(driver, id.c_str(), "", YR_MAX_STATE + 1, kPatienceMs), YR_INVALID);
+    EXPECT_EQ(yr_state_save(driver, id.c_str(), "", YR_MAX_STATE + 1, kTimeoutMs), YR_INVALID);
     yr_bytes name = Borrow(key);
     EXPECT_EQ(yr_keys_get(driver, &name, nullptr, 1, 0, &view, nullptr), YR_NO_KEY) << "programs cannot name it";
 }
@@ -145,14 +145,14 @@ TEST(Data, OutlivesACrashOfTheDaemon) {
     Driver driver({{"role", "data"}}, cluster);
     yr_bytes kept = Borrow("kept"), viewed = Borrow("viewed");
     yr_view view;
-    EXPECT_OK(yr_keys_refer(driver, &kept, 1, kPatienceMs, nullptr));
+    EXPECT_OK(yr_keys_refer(driver, &kept, 1, kTimeoutMs, nullptr));
     EXPECT_OK(Set(driver, "kept", Pattern(100'000, 1)));
     EXPECT_OK(Set(driver, "viewed", Pattern(100'000, 2)));
     EXPECT_OK(yr_keys_get(driver, &viewed, nullptr, 1, 0, &view, nullptr));
-    EXPECT_OK(yr_keys_delete(driver, &viewed, 1, kPatienceMs, nullptr));
+    EXPECT_OK(yr_keys_delete(driver, &viewed, 1, kTimeoutMs, nullptr));
     Pipe before(driver, driver, "orders", true);
     EXPECT_OK(yr_producer_send(before.producer, Borrow("order 1"), 0));
-    EXPECT_OK(yr_producer_flush(before.producer, kPatienceMs));
+    EXPECT_OK(yr_producer_flush(before.producer, kTimeoutMs));
 
     InThreads(5, [&](int thread) {
         if (thread == 4) {
@@ -169,7 +169,7 @@ TEST(Data, OutlivesACrashOfTheDaemon) {
     });
 
     uint64_t references;
-    EXPECT_OK(yr_keys_references(driver, &kept, 1, kPatienceMs, &references));
+    EXPECT_OK(yr_keys_references(driver, &kept, 1, kTimeoutMs, &references));
     EXPECT_EQ(references, 1u);
     EXPECT_TRUE(Get(driver, "kept") == Pattern(100'000, 1));
     EXPECT_TRUE(Taken(view) == Pattern(100'000, 2));

@@ -52,7 +52,7 @@ std::string Pattern(size_t size, size_t seed) {
 }
 
 bool Eventually(const std::function<bool()> &holds) {
-    for (const Time deadline = After(kPatienceMs); Clock::now() < deadline; std::this_thread::sleep_for(5ms)) {
+    for (const Time deadline = After(kTimeoutMs); Clock::now() < deadline; std::this_thread::sleep_for(5ms)) {
         if (holds()) return true;
     }
     return false;
@@ -163,7 +163,7 @@ std::string Driver::Take(const Id &id) {
 
 std::string Driver::Http(const char *path) {
     yr_view view;
-    Must(yr_http(session_, "GET", path, nullptr, nullptr, kPatienceMs, &view));
+    Must(yr_http(session_, "GET", path, nullptr, nullptr, kTimeoutMs, &view));
     return Consume(view);
 }
 

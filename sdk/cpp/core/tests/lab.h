@@ -1,4 +1,4 @@
-// What the tests of the core stand on: real nodes ($YR_BIN, or build/yr), and the C interface in fewer words.
+// Fixtures for the core's tests: real nodes ($YR_BIN, or build/yr), and short wrappers of the C interface.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ namespace yr::core::lab {
 
 using Settings = std::vector<yr_setting>;
 
-constexpr int64_t kPatienceMs = 120'000;
+constexpr int64_t kTimeoutMs = 120'000;
 
 std::string Command();
 std::string ReadFile(const std::string &path);
@@ -32,7 +32,7 @@ class Cluster {
 public:
     explicit Cluster(bool tls = false, const std::string &flags = "");
     ~Cluster();
-    // For the tests that do it no harm.
+    // One cluster for all tests that inject no faults.
     static Cluster &Shared();
 
     // Signals the daemon. Its parent starts another if it dies.
@@ -46,7 +46,7 @@ private:
     std::string keeper_;
 };
 
-// A session. What fails unexpectedly is thrown.
+// A session. Unexpected failures throw.
 class Driver {
 public:
     explicit Driver(Settings more = {}, const Cluster &cluster = Cluster::Shared());
@@ -64,7 +64,7 @@ public:
     Id Call(yr_target target, Bytes method, Bytes input = {}, std::vector<Id> by_value = {}, yr_invocation call = {});
     Id Put(Bytes bytes);
     // The value, or "code: text". Take also releases it.
-    std::string Get(const Id &id, int64_t timeout_ms = kPatienceMs);
+    std::string Get(const Id &id, int64_t timeout_ms = kTimeoutMs);
     std::string Take(const Id &id);
     std::string Http(const char *path);
 

@@ -1,4 +1,4 @@
-// Finding a node, and what a session lives through.
+// Finding a node, and the faults that a session survives.
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/wait.h>
@@ -85,7 +85,7 @@ TEST(Sessions, FindTheCurrentClusterOrStartOne) {
     Driver driver(Settings{{"address", ""}});
     EXPECT_EQ(yr_info(driver, "address", 0), cluster.address);
     yr_view nodes{};
-    EXPECT_OK(yr_nodes(driver, kPatienceMs, &nodes));
+    EXPECT_OK(yr_nodes(driver, kTimeoutMs, &nodes));
     EXPECT_HAS(std::string(Of(nodes.whole)), "\"capacity\":{\"CPU\":4000");
     yr_view_release(&nodes);
 }

@@ -169,7 +169,7 @@ TEST(Arenas, LiveBlocksNeverOverlapAndAllComesBack) {
         const size_t size = 1 + random() % (2u << random() % 22);
         Arena::Block block = arena.Take(size);
         if (!block.slab) {
-            arena.Add({++segments, 1, 0, arena.Wish(size)}, nullptr, size);
+            arena.Add({++segments, 1, 0, arena.NextSlabSize(size)}, nullptr, size);
             block = arena.Take(size);
         }
         const Place place = block.place;

@@ -15,8 +15,8 @@ namespace datasystem {
 using namespace yr::core::lab;
 using Strings = std::vector<std::string>;
 
-inline ConnectOptions At(const Cluster &cluster = Cluster::Shared(), int32_t requestMs = kPatienceMs) {
-    return {"127.0.0.1", std::stoi(cluster.address.substr(cluster.address.rfind(':') + 1)), kPatienceMs, requestMs};
+inline ConnectOptions At(const Cluster &cluster = Cluster::Shared(), int32_t requestMs = kTimeoutMs) {
+    return {"127.0.0.1", std::stoi(cluster.address.substr(cluster.address.rfind(':') + 1)), kTimeoutMs, requestMs};
 }
 
 template <typename Client>

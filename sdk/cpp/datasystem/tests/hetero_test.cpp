@@ -21,7 +21,7 @@ protected:
 
 TEST_F(Hetero, CopiesThroughTheNodesMemory) {
     Strings written;
-    auto got = receiver.AsyncMGetH2D({"stored"}, into, kPatienceMs);
+    auto got = receiver.AsyncMGetH2D({"stored"}, into, kTimeoutMs);
     EXPECT_DONE(sender.AsyncMSetD2H({"stored"}, {Halves(from)}).get().status);
     EXPECT_DONE(got.get().status);
     EXPECT_TRUE(to == from);

@@ -88,7 +88,7 @@ TEST_F(Servers, AWorkerIsFoundThroughEtcd) {
     EXPECT_DONE(discovery->Init());
     EXPECT_EQ(discovery->GetHostId(), "here");
     Connected<ObjectClient> client(ConnectOptions{
-        .connectTimeoutMs = kPatienceMs, .accessKey = "ak", .secretKey = "sk", .serviceDiscovery = discovery});
+        .connectTimeoutMs = kTimeoutMs, .accessKey = "ak", .secretKey = "sk", .serviceDiscovery = discovery});
     std::vector<ObjMetaInfo> infos;
     ASSERT_DONE(client.GetObjMetaInfo("", {"found", "lost", "found"}, infos));
     EXPECT_EQ(infos[0].objSize, 3u);
@@ -121,7 +121,7 @@ TEST_F(Servers, AClientOutlivesItsWorker) {
         ASSERT_TRUE(
             Eventually([&] { return discovery->GetAllWorkers(here, others).IsOk() && here == Strings{worker}; }));
         std::atomic<bool> healthy{false};
-        KVClient client({"127.0.0.1", std::stoi(worker.substr(10)), 1000, kPatienceMs});
+        KVClient client({"127.0.0.1", std::stoi(worker.substr(10)), 1000, kTimeoutMs});
         ASSERT_TRUE(Eventually([&] { return client.Init().IsOk(); }));
         std::shared_ptr<Buffer> buffer;
         ASSERT_DONE(client.Create("old", 1, {}, buffer));

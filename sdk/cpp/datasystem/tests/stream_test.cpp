@@ -45,7 +45,7 @@ TEST_F(Stream, ALateSubscriberBeginsBehindWhatIsAcknowledged) {
     EXPECT_EQ(waiting, 3u);
     std::shared_ptr<Consumer> late;
     ASSERT_DONE(sender.Subscribe(name, {"late", STREAM}, late));
-    EXPECT_DONE(late->Receive(kPatienceMs, got));
+    EXPECT_DONE(late->Receive(kTimeoutMs, got));
     EXPECT_EQ(Got(), "3c4d5e");
     EXPECT_DONE(consumer->Receive(9, 10, got));
     EXPECT_EQ(Got(), "4d5e");
@@ -56,8 +56,8 @@ TEST_F(Stream, AFullOneHoldsItsProducerBack) {
     while (sent < 1000 && Send(Pattern(1000)).IsOk()) sent++;
     EXPECT_LE(sent, 66u);
     EXPECT_CODE(Send(Pattern(1000), 20), K_OUT_OF_MEMORY);
-    std::thread waiting([&] { EXPECT_DONE(Send(Pattern(1000), kPatienceMs)); });
-    EXPECT_DONE(consumer->Receive(sent, kPatienceMs, got));
+    std::thread waiting([&] { EXPECT_DONE(Send(Pattern(1000), kTimeoutMs)); });
+    EXPECT_DONE(consumer->Receive(sent, kTimeoutMs, got));
     EXPECT_DONE(consumer->Ack(sent));
     waiting.join();
 }
@@ -86,7 +86,7 @@ TEST_F(Stream, BadInputIsRefused) {
 TEST_F(Stream, CloseEndsAWaitOfAnotherThread) {
     std::thread waiting([&] {
         Status status;
-        while ((status = consumer->Receive(kPatienceMs, got)).GetCode() == K_SC_STREAM_IN_USE) continue;
+        while ((status = consumer->Receive(kTimeoutMs, got)).GetCode() == K_SC_STREAM_IN_USE) continue;
         EXPECT_CODE(status, K_SC_ALREADY_CLOSED);
     });
     EXPECT_TRUE(Eventually([&] { return consumer->Ack(0).GetCode() == K_SC_STREAM_IN_USE; }));
@@ -117,7 +117,7 @@ TEST_F(Stream, TheLossOfTheDaemonIsReportedAsAsked) {
     ASSERT_DONE(quiet.CreateProducer(name, producer, conf));
     ASSERT_DONE(reporting.Subscribe(name, {"first", STREAM}, consumer));
     cluster.Signal(SIGKILL);
-    EXPECT_CODE(consumer->Receive(kPatienceMs, got), K_SC_WORKER_WAS_LOST);
+    EXPECT_CODE(consumer->Receive(kTimeoutMs, got), K_SC_WORKER_WAS_LOST);
     EXPECT_CODE(reporting.DeleteStream(name), K_SC_WORKER_WAS_LOST);
     EXPECT_TRUE(Eventually([&] { return Send("a").GetCode() == K_SC_ALREADY_CLOSED; }));
     EXPECT_DONE(quiet.CreateProducer(name, producer, conf));

@@ -10,7 +10,7 @@
 namespace datasystem {
 
 /// Any number of threads may share a client. A call takes up to 10 000 keys, all on one device, and is OK if it
-/// succeeds for one of them. What the client offers ends with ShutDown.
+/// succeeds for one of them. ShutDown withdraws the client's objects.
 class HeteroClient {
     using Keys = std::vector<std::string>;
     using Blobs = std::vector<DeviceBlobList>;
@@ -33,7 +33,8 @@ public:
     Status MSetD2H(const Keys &keys, const Blobs &blobs, const SetParam &param, Keys *written);
     /// Copies such values into blobs of the same sizes. Waits up to subTimeoutMs for missing keys.
     Status MGetH2D(const Keys &keys, const Blobs &blobs, Keys &failedKeys, int32_t subTimeoutMs);
-    /// The memory must stay valid until the result is there. The last copy of the future waits for that when it ends.
+    /// The memory must stay valid until the result is ready. The last copy of the future waits for the result in its
+    /// destructor.
     std::shared_future<AsyncResult> AsyncMSetD2H(const Keys &keys, const Blobs &blobs, const SetParam &param = {});
     std::shared_future<AsyncResult> AsyncMGetH2D(const Keys &keys, const Blobs &blobs, uint64_t subTimeoutMs);
     Status Delete(const Keys &keys, Keys &failedKeys) { return host_.Del(keys, failedKeys); }

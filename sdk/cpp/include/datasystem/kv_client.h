@@ -100,7 +100,7 @@ public:
     Status Get(const std::vector<std::string> &keys, std::vector<Optional<Buffer>> &buffers, int32_t subTimeoutMs = 0);
     Status Get(const std::vector<std::string> &keys, std::vector<Optional<ReadOnlyBuffer>> &buffers,
                int32_t subTimeoutMs = 0);
-    /// Parts of the values of distinct keys. A part that begins behind the end gives an empty entry.
+    /// Parts of the values of distinct keys. A part that begins past the end gives an empty entry.
     Status Read(const std::vector<ReadParam> &readParams, std::vector<Optional<ReadOnlyBuffer>> &buffers);
     /// Copies each value into a blob of its size on the current device, and returns when that is done: so the stream
     /// is not used, and no buffer has to be kept.
@@ -127,7 +127,7 @@ public:
     /// Checks that this is a flat JSON object of strings. Like KVClientConfig it has no effect.
     Status UpdateConfig(const std::string &configJson);
 
-    /// OK if the node answers.
+    /// OK if the node responds.
     Status HealthCheck();
     /// Gives the outcome of a HealthCheck to callback every intervalMs, on a thread of its own; nullptr stops that.
     /// The callback must not call this client.

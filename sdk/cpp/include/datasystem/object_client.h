@@ -30,7 +30,7 @@ public:
     explicit ObjectClient(const ConnectOptions &connectOptions = {});
 
     Status Init();
-    /// Also gives up this client's references.
+    /// Also releases this client's references.
     Status ShutDown();
     Status HealthCheck();
 
@@ -52,9 +52,9 @@ public:
                         const std::string &remoteClientId = "");
     Status GDecreaseRef(const std::vector<std::string> &objectKeys, std::vector<std::string> &failedObjectKeys,
                         const std::string &remoteClientId = "");
-    /// Gives up all references that this client took for remoteClientId.
+    /// Releases all references that this client took for remoteClientId.
     Status ReleaseGRefs(const std::string &remoteClientId);
-    /// How many clients refer to an object; -1 if that cannot be told.
+    /// How many clients refer to an object; -1 if that is unknown.
     int QueryGlobalRefNum(const std::string &objectKey);
 
     /// The prefix itself, or without one a random UUID.

@@ -25,7 +25,7 @@ public:
 
     Status CreateProducer(const std::string &streamName, std::shared_ptr<Producer> &outProducer,
                           ProducerConf producerConf = {});
-    /// With autoAck each Receive acknowledges what the one before returned.
+    /// With autoAck each Receive acknowledges the elements of the previous Receive.
     Status Subscribe(const std::string &streamName, const SubscriptionConfig &config,
                      std::shared_ptr<Consumer> &outConsumer, bool autoAck = false);
     /// Deletes a stream that nobody has open.

@@ -1,4 +1,4 @@
-// What a handler knows of its request and its function. What is not known is empty.
+// Information about a handler's request and function. Unknown values are empty.
 #pragma once
 
 #include <string>

@@ -14,7 +14,7 @@ namespace Function {
 struct InvokeOptions {
     int cpu = 0;                                                 ///< millicores; 0: as registered
     int memory = 0;                                              ///< MB; 0: as registered
-    std::unordered_map<std::string, std::string> aliasParams{};  ///< what the rules of an alias look at
+    std::unordered_map<std::string, std::string> aliasParams{};  ///< the input to the rules of an alias
 };
 
 class Function {

@@ -1,4 +1,4 @@
-// A failure with a code. Thrown by a handler, it becomes the code and message of the answer.
+// A failure with a code. Thrown by a handler, it becomes the code and message of the response.
 #pragma once
 
 #include <exception>

@@ -8,7 +8,7 @@ namespace Function {
 
 class ObjectRef {
 public:
-    /// Stands for no call; those that do come from Function::Invoke.
+    /// A reference without a call. Function::Invoke returns usable references.
     ObjectRef(std::string &futureId, std::string & /*instanceId*/) : id_(futureId) {}
 
     /// Waits up to 300 s. A result that is a JSON string is returned without its quotes, any other as JSON.
@@ -18,7 +18,7 @@ public:
     const std::string GetObjectRefId() const { return id_; }
     /// Whether Get has returned.
     bool GetResultFlag() const { return got_; }
-    /// What it has returned; empty before.
+    /// The result of Get; empty before Get has returned.
     const std::string GetResult() const { return got_ ? result_.get() : ""; }
 
 private:

@@ -16,8 +16,8 @@ public:
     Runtime() = default;
     virtual ~Runtime() = default;
 
-    /// The handler gets the body of a request, and its result is answered as a JSON string.
-    /// Up to concurrentNum threads call it at once.
+    /// The handler gets the body of a request, and its result is sent as a JSON string. Up to concurrentNum threads
+    /// call it at once.
     void RegisterHandler(std::function<std::string(const std::string &request, Context &context)> handler) {
         handler_ = std::move(handler);
     }
@@ -27,7 +27,7 @@ public:
         initializer_ = std::move(initializer);
     }
 
-    /// Runs after its last one.
+    /// Runs after the last request of an instance.
     void RegisterPreStopFunction(std::function<void(Context &context)> preStop) { preStop_ = std::move(preStop); }
 
     /// Accepted and never called: services have no managed state.

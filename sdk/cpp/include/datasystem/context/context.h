@@ -1,4 +1,4 @@
-// What goes along with the calls of one thread.
+// The per-thread context of calls.
 #pragma once
 
 #include <string>
@@ -11,7 +11,7 @@ class Context {
 public:
     /// Marks the errors of this thread. Up to 255 letters, digits and punctuation marks other than '|'.
     static Status SetTraceId(const std::string &traceId);
-    /// Makes this thread's calls those of a tenant, with any client. Empty: the client's own.
+    /// Sets the tenant of this thread's calls, with any client. Empty selects the client's own tenant.
     static void SetTenantId(const std::string &tenantId);
 };
 

@@ -1,4 +1,4 @@
-// What the calls of HeteroClient take and give.
+// The argument and result types of HeteroClient.
 #pragma once
 
 #include <string>

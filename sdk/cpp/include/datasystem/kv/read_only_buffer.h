@@ -1,4 +1,4 @@
-// A value where it lies.
+// A value that is read in place.
 #pragma once
 
 #include "datasystem/object/buffer.h"

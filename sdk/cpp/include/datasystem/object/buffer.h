@@ -26,7 +26,7 @@ public:
     virtual ~Buffer() = default;
 
     int64_t GetSize() const;
-    /// The bytes where they lie.
+    /// The bytes, without a copy.
     const void *ImmutableData();
     /// The bytes, to be written. A value from Get is copied first; null if there is no memory for that.
     void *MutableData();
@@ -37,11 +37,11 @@ public:
     Status Publish(const std::unordered_set<std::string> &nestedKeys = {});
     /// Publishes for the last time: later writes of the key give K_OC_ALREADY_SEALED.
     Status Seal(const std::unordered_set<std::string> &nestedKeys = {});
-    /// Takes the published value back.
+    /// Withdraws the published value.
     Status InvalidateBuffer();
 
-    /// An advisory readers-writer lock that belongs to the thread that took it. From 500 KiB on it holds among all
-    /// clients, below among the users of this buffer. K_RUNTIME_ERROR when the time is over.
+    /// An advisory readers-writer lock that belongs to the thread that took it. For a value of 500 KiB or more it
+    /// applies to all clients, and otherwise only to this buffer. K_RUNTIME_ERROR on timeout.
     Status WLatch(uint64_t timeoutSec = 60);
     Status RLatch(uint64_t timeoutSec = 60);
     Status UnWLatch();

@@ -17,9 +17,9 @@ public:
     virtual Status Receive(uint32_t expectNum, uint32_t timeoutMs, std::vector<Element> &outElements) = 0;
     /// Waits up to timeoutMs for one element, and gives all that are there.
     virtual Status Receive(uint32_t timeoutMs, std::vector<Element> &outElements) = 0;
-    /// Gives up this element and all before it.
+    /// Acknowledges this element and all earlier elements.
     virtual Status Ack(uint64_t elementId) = 0;
-    /// Ends the subscription. A second time does nothing.
+    /// Ends the subscription. A second call does nothing.
     virtual Status Close() = 0;
     /// The id of the newest element, and how many up to it are not acknowledged. Both are 0 before the first Receive.
     virtual void GetStatisticsMessage(uint64_t &totalElements, uint64_t &notProcessedElements) = 0;

@@ -13,9 +13,9 @@ public:
 
     /// Copies the element. If the stream is full: K_OUT_OF_MEMORY, at once, or from 64 KiB on after a minute.
     virtual Status Send(const Element &element) = 0;
-    /// Waits up to timeoutMs for room.
+    /// Waits up to timeoutMs for free space.
     virtual Status Send(const Element &element, int64_t timeoutMs) = 0;
-    /// Sends what is left. A second time does nothing.
+    /// Sends the buffered elements. A second call does nothing.
     virtual Status Close() = 0;
 };
 

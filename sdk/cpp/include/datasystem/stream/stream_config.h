@@ -16,7 +16,7 @@ enum StreamMode : int { MPMC = 0, MPSC = 1, SPSC = 2 };
 constexpr uint32_t SC_CACHE_CAPACITY = 32768;
 constexpr uint16_t SC_CACHE_LWM = 0;
 
-/// All producers of a stream give the same.
+/// All producers of a stream must use the same settings.
 struct ProducerConf {
     int64_t delayFlushTime = 5;          ///< ignored: an element leaves within a millisecond
     int64_t pageSize = 1 << 20;          ///< a multiple of 4 KiB, up to 16 MiB
@@ -47,7 +47,7 @@ struct SubscriptionConfig {
 
     std::string subscriptionName;
     SubscriptionType subscriptionType = STREAM;
-    uint32_t cacheCapacity = SC_CACHE_CAPACITY;  ///< 64 to 1 048 576; no effect, as elements are read where they lie
+    uint32_t cacheCapacity = SC_CACHE_CAPACITY;  ///< 64 to 1 048 576; no effect, as elements are read in place
     uint16_t cachePrefetchLWM = SC_CACHE_LWM;    ///< 0 to 100; no effect
 };
 

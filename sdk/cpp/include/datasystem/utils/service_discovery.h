@@ -12,7 +12,7 @@
 
 namespace datasystem {
 
-/// A worker of this machine if there is one, only such a one, or any.
+/// Whether a worker of this machine is preferred, required, or treated like any other.
 enum class ServiceAffinityPolicy : int { PREFERRED_SAME_NODE = 0, REQUIRED_SAME_NODE = 1, RANDOM = 2 };
 
 struct ServiceDiscoveryOptions {
@@ -24,7 +24,7 @@ struct ServiceDiscoveryOptions {
     std::string etcdDNSName{};  ///< the name in the members' certificates
     std::string username{};
     SensitiveValue password{};
-    uint32_t tokenRefreshIntervalSec = 30;  ///< ignored: each question logs in
+    uint32_t tokenRefreshIntervalSec = 30;  ///< ignored: each request logs in
     std::string hostIdEnvName{};            ///< the environment variable that names this machine
     ServiceAffinityPolicy affinityPolicy = ServiceAffinityPolicy::PREFERRED_SAME_NODE;
 };
@@ -41,7 +41,7 @@ class IServiceDiscovery {
 public:
     virtual ~IServiceDiscovery() = default;
 
-    /// Asks once, and learns which machine this is.
+    /// Queries the members once, and identifies this machine.
     virtual Status Init() = 0;
     /// Chooses by the policy. K_TRY_AGAIN if there is no such worker.
     virtual Status SelectWorker(std::string &workerIp, int &workerPort, bool *isSameNode = nullptr,
@@ -60,7 +60,7 @@ namespace detail {
 
 struct Member;
 
-/// The rules of choosing. A subclass says where the members come from.
+/// The selection rules. A subclass supplies the members.
 class Discovery : public IServiceDiscovery {
 public:
     Status Init() override;

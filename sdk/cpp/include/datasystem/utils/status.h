@@ -125,7 +125,7 @@ private:
 
 std::ostream &operator<<(std::ostream &out, const Status &status);
 
-/// K_NOT_FOUND for "K_NOT_FOUND" or "Key not found"; K_UNKNOWN_ERROR for what is no name.
+/// K_NOT_FOUND for "K_NOT_FOUND" or "Key not found"; K_UNKNOWN_ERROR for an unknown name.
 StatusCode GetStatusCodeByName(const std::string &name);
 
 }  // namespace datasystem

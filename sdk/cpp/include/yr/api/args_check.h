@@ -1,4 +1,4 @@
-// What the compiler knows of a function: its signature, whether arguments fit it, and how it is called.
+// Compile-time traits of a function: its signature, whether arguments fit it, and how it is called.
 #pragma once
 
 #include <cstring>

@@ -1,4 +1,4 @@
-// Bytes that travel as they are, and are read where they lie.
+// Bytes that are sent without serialization and read in place.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@ namespace YR {
 class Buffer {
 public:
     Buffer() = default;
-    /// The bytes stay the caller's.
+    /// The caller keeps ownership of the bytes.
     Buffer(void *data, uint64_t size) : data_(data), size_(size) {}
     /// The buffer and its copies share `owner`, which keeps the bytes valid.
     Buffer(const void *data, uint64_t size, std::shared_ptr<const void> owner)

@@ -1,4 +1,4 @@
-// What Init is told. A field counts before its environment variable, and a command-line flag before both.
+// The configuration for Init. A flag overrides a field, and a field overrides its environment variable.
 #pragma once
 
 #include <cstdint>
@@ -64,7 +64,7 @@ struct Config {
     std::unordered_map<std::string, std::string> customEnvs{};  // variables of all workers of the job
     std::string httpVersion{};
     bool autodeploy = false;
-    std::string tenantId{};  // $YR_TENANT_ID counts before it
+    std::string tenantId{};  // $YR_TENANT_ID overrides it
     bool isLowReliabilityTask = false;
     bool attach = false;
     bool launchUserBinary = false;  // set by Run: the worker loads no libraries

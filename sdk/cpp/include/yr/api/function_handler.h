@@ -20,8 +20,8 @@ public:
     }
     FunctionHandler(const internal::FuncMeta &meta, F f) : meta_(meta), f_(f) {}
 
-    /// Starts a call and returns at once. An argument that is an ObjectRef<T> is awaited and arrives as the T.
-    /// Throws 1001 for an unregistered function or bad options; what goes wrong later is thrown by Get and Wait.
+    /// Starts a call and returns at once. An argument that is an ObjectRef<T> is awaited and arrives as the T. Throws
+    /// 1001 for an unregistered function or bad options; Get and Wait throw later errors.
     template <typename... Args>
     ObjectRef<ReturnType<F>> Invoke(Args &&...args) {
         using R = ReturnType<F>;

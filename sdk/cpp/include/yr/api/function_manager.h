@@ -29,7 +29,7 @@ extern "C" const int YR_ABI;
 struct ClassType {
     const std::type_info &type;
     void (*raise)(void *object);
-    void *(*receive)(const ClassType &from, void *object);  // lets the pointer fly on if `from` is not derived from it
+    void *(*receive)(const ClassType &from, void *object);  // rethrows if `from` is not a derived class
 };
 
 template <typename C>
@@ -59,10 +59,10 @@ const ClassType *ProductOf(Types<C *>) {
 /// A call, as the function that runs it sees it.
 class Call {
 public:
-    /// Valid until the next one is asked for. `reference`: the parameter is an ObjectRef.
+    /// Valid until the next call of Argument. `reference`: the parameter is an ObjectRef.
     virtual Input &Argument(size_t index, bool reference) = 0;
     virtual void Return(const Output &value) = 0;
-    /// What a factory made.
+    /// Returns the object that a factory created.
     virtual void ReturnObject(const void *object) = 0;
 
 protected:
@@ -132,8 +132,8 @@ private:
     static void Give(Call &call, const char *text) { call.Return(Output(text)); }
 };
 
-/// There is one, in libyr-api. Safe for concurrent use, also before main. What it hands out stays valid; it is null or
-/// empty if there is no such thing.
+/// A singleton in libyr-api. Safe for concurrent use, also before main. Results stay valid, and are null or empty if
+/// nothing was found.
 class FunctionManager {
 public:
     static FunctionManager &Singleton();
@@ -148,7 +148,7 @@ public:
         return true;
     }
 
-    /// The first of a class counts. Both throw 4001 for what is no member function.
+    /// The first hook of a class wins. Both throw 4001 unless the hook is a member function.
     template <typename M, typename C>
     bool RegisterRecoverFunction(const std::string &, M C::*f) {
         return AddRecover({Address::Of(f), &TypeOf<C>(), [](Address address, void *self, uint64_t) {
@@ -176,7 +176,7 @@ public:
         return NameOf(typeid(typename SignatureOf<F>::Class), Address::Of(f));
     }
 
-    /// As it is spelled in the first of its members that was registered.
+    /// The class name as spelled in its first registered member.
     std::string GetClassName(const std::type_info &type) const;
 
     const RegisteredFunction *GetNormalFunction(const std::string &name) const;

@@ -20,7 +20,7 @@ public:
 
     /// Begins to make the recorded instances. Throws 1001 if there are none, or a group of this name runs.
     void Invoke();
-    /// Waits until all of them run. Throws 2002 after GroupOptions::timeout, or why one could not be made.
+    /// Waits until all of them run. Throws 2002 after GroupOptions::timeout, or the error of a failed member.
     void Wait();
     /// Ends them and frees the name.
     void Terminate();

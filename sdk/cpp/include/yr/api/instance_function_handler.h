@@ -32,7 +32,7 @@ public:
         return ObjectRef<R>(internal::InvokeMember(instance_, method_, options_, internal::Arguments(args...)));
     }
 
-    /// Of these, timeout, traceId and bypassDatasystem count.
+    /// Only timeout, traceId and bypassDatasystem apply.
     InstanceFunctionHandler &Options(InvokeOptions &&opts) {
         options_ = internal::CheckOptions(std::move(opts), true);
         return *this;

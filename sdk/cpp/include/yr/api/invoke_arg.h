@@ -1,4 +1,4 @@
-// Values on their way out: objects, results and arguments, with the references that are in them.
+// Outgoing values: objects, results and arguments, with the references that are in them.
 #pragma once
 
 #include <string>

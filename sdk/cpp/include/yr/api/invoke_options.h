@@ -1,4 +1,4 @@
-// What a call or an instance asks for. These are aggregates: the order of their fields is part of the interface.
+// The options of calls and instances. These are aggregates: the order of their fields is part of the interface.
 #pragma once
 
 #include <list>
@@ -27,7 +27,7 @@ struct GroupOptions {
 };
 
 struct RangeOptions {
-    int timeout = NO_TIMEOUT;  // seconds to find room
+    int timeout = NO_TIMEOUT;  // seconds to wait for capacity
 };
 
 /// Asks for `max` instances, or `step` fewer each time until they fit, but at least `min`.
@@ -61,7 +61,7 @@ struct InvokeOptions {
     size_t retryTimes = 0;                  // further attempts of a stateless call, up to 10
     int maxRetryTime = -1;                  // no effect: a call that never began is always placed again
     bool (*retryChecker)(const Exception &e) noexcept = nullptr;  // decides on each of those attempts
-    size_t priority = 0;                                          // of a stateless call; higher gets room first
+    size_t priority = 0;                                          // of a stateless call; higher is scheduled first
     bool alwaysLocalMode = false;                                 // run on a thread of this process
     std::string groupName{};                                      // the instance is made by Group::Invoke
     bool needOrder = false;                                       // implied by a concurrency of 1, an error with more
@@ -73,7 +73,7 @@ struct InvokeOptions {
     int timeout = NO_TIMEOUT;  // seconds that a call or a constructor may take
     bool preemptedAllowed = false;
     int instancePriority = 0;
-    int64_t scheduleTimeoutMs = 30000;  // to find room; -1: no limit
+    int64_t scheduleTimeoutMs = 30000;  // to wait for capacity; -1: no limit
     RuntimeEnv runtimeEnv{};
 
     /// Throws 1001 for fields that contradict each other. Options() calls it.

@@ -1,4 +1,4 @@
-// The way to the cluster's keys: YR::KV().Set("greeting", "hello").
+// Access to the cluster's keys: YR::KV().Set("greeting", "hello").
 #pragma once
 
 #include <cstddef>

@@ -75,17 +75,17 @@ public:
     /// With allowPartial a missing key gives "", unless all are missing.
     static std::vector<std::string> Get(const std::vector<std::string> &keys, int timeout = DEFAULT_GET_TIMEOUT_SEC,
                                         bool allowPartial = false);
-    /// The value where it lies. The buffer shows the same bytes as long as it and the session live.
-    /// Up to 4 KiB, here and in GetWithParam, it is a copy with a NUL behind it.
+    /// Reads the value in place. The buffer shows the same bytes as long as it and the session live. Up to 4 KiB, here
+    /// and in GetWithParam, it is a NUL-terminated copy.
     static std::shared_ptr<Buffer> ReadBuffer(const std::string &key, int timeout = DEFAULT_GET_TIMEOUT_SEC);
-    /// The value and a NUL behind it, valid until this thread's next ReadRaw.
+    /// The NUL-terminated value, valid until this thread's next ReadRaw.
     static const void *ReadRaw(const std::string &key, int timeout = DEFAULT_GET_TIMEOUT_SEC);
     /// A part of each value. A missing key gives nullptr, unless all are missing.
     static std::vector<std::shared_ptr<Buffer>> GetWithParam(const std::vector<std::string> &keys,
                                                              const GetParams &params,
                                                              int timeout = DEFAULT_GET_TIMEOUT_SEC);
 
-    /// Throws code 4003 if the value is no T.
+    /// Throws code 4003 if the value is not a T.
     template <typename T>
     static std::shared_ptr<T> Read(const std::string &key, int timeout = DEFAULT_GET_TIMEOUT_SEC) {
         return std::make_shared<T>(internal::Deserialize<T>(ReadBuffer(key, timeout)));

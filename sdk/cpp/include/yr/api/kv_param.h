@@ -19,7 +19,7 @@ enum class WriteMode : int {
     NONE_L2_CACHE_EVICT = 3,
 };
 
-/// Where the bytes of a value lie.
+/// Where the bytes of a value are stored.
 enum class CacheType : int { MEMORY = 0, DISK = 1 };
 
 /// When other nodes see a new value: soon (PRAM), or as soon as the write has returned (CAUSAL).

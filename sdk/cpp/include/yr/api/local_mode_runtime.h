@@ -11,7 +11,7 @@
 namespace YR {
 namespace internal {
 
-/// A value of the parameter's type, or a reference and the way to make one from its object.
+/// A value of the parameter's type, or a reference and a function that converts its object to that type.
 struct LocalArgument {
     std::shared_ptr<void> value;
     Ref ref;
@@ -35,7 +35,7 @@ public:
     /// Takes calls again after Stop. Threads start when there is work for them.
     void Init();
     /// Fails the calls that have not begun, waits for the others, and destroys the instances.
-    void Stop(std::chrono::milliseconds patience = std::chrono::hours(24 * 365));
+    void Stop(std::chrono::milliseconds timeout = std::chrono::hours(24 * 365));
 
     Ref Put(std::shared_ptr<void> value);
     Ref Find(const std::string &id);
@@ -66,7 +66,7 @@ LocalArgument HoldArgument(std::true_type /*resolved*/, const ObjectRef<T> &obj)
             }};
 }
 
-/// How what a call returns becomes an object: as a value, or for a factory as the owner of the pointer.
+/// Stores a call's result as an object: as a value, or for a factory as the owner of the pointer.
 template <typename R>
 struct KeepValue {
     template <typename... A>

@@ -25,7 +25,7 @@ const std::string INSTANCE_ROUTE = "instanceRoute";
 
 namespace internal {
 
-/// All of a NamedInstance that does not depend on its class.
+/// The part of a NamedInstance that does not depend on its class.
 class Handle {
 public:
     Handle() = default;
@@ -36,7 +36,8 @@ public:
     /// The same without waiting.
     const std::string GetObjectId() const { return key_; }
 
-    /// Ends the instance, or all of a range. Returns when it was told, or with isSync when its process is gone.
+    /// Ends the instance, or all of a range. Returns when the stop was requested, or with isSync when its process is
+    /// gone.
     void Terminate() const { Terminate(false); }
     void Terminate(bool isSync) const;
     std::shared_future<void> AsyncTerminate(bool isSync) const;
@@ -71,8 +72,8 @@ private:
     std::string Await() const;
     std::vector<std::string> MemberIds(int timeoutSec) const;
 
-    std::string key_;  // what programs call the instance
-    std::string id_;   // what the node does
+    std::string key_;  // the ID that programs see
+    std::string id_;   // the ID that the node uses
     std::string class_;
     std::string urn_;
     std::string language_ = "cpp";

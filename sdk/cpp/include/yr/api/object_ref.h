@@ -43,7 +43,7 @@ template <typename T>
 class ObjectRef {
 public:
     ObjectRef() = default;
-    /// Refers to an object that somebody else keeps alive until now. It is always counted.
+    /// Refers to an object that another reference has kept alive so far. The new reference is always counted.
     ObjectRef(const std::string &id, bool /*needIncre*/ = true, bool isLocal = false)
         : ref_(internal::Refer(id, isLocal)) {}
     explicit ObjectRef(internal::Ref ref) : ref_(std::move(ref)) {}

@@ -57,14 +57,14 @@ ObjectRef<T> Put(const T &val, const CreateParam &param) {
     return YR::Put(val);
 }
 
-/// Waits for the value. It is a copy, except that a Buffer is a view and a local object is shared.
-/// Throws the error of the call that was to make it, 4005 after the timeout, or 4003 if it is no T.
+/// Waits for the value. It is a copy, except that a Buffer is a view and a local object is shared. Throws the error of
+/// the call that was to make it, 4005 after the timeout, or 4003 if it is not a T.
 template <typename T>
 std::shared_ptr<T> Get(const ObjectRef<T> &obj, int timeout = DEFAULT_GET_TIMEOUT_SEC) {
     return std::static_pointer_cast<T>(internal::GetObject(obj.Untyped(), timeout, &internal::Decode<T>));
 }
 
-/// The values in the same order. With allowPartial, what failed or is late is null, unless all are.
+/// The values in the same order. With allowPartial, failed and late values are null, as long as one value arrives.
 template <typename T>
 std::vector<std::shared_ptr<T>> Get(const std::vector<ObjectRef<T>> &objs, int timeout = DEFAULT_GET_TIMEOUT_SEC,
                                     bool allowPartial = false) {
@@ -88,7 +88,7 @@ void Wait(const ObjectRef<T> &obj, int timeoutSec = NO_TIMEOUT) {
     internal::WaitObject(obj.Untyped(), timeoutSec);
 }
 
-/// The same for at least waitNum of several different objects; 0 seconds looks once.
+/// The same for at least waitNum of several different objects; 0 seconds does not block.
 template <typename T>
 WaitResult<T> Wait(const std::vector<ObjectRef<T>> &objs, std::size_t waitNum, int timeoutSec = NO_TIMEOUT) {
     std::vector<internal::Ref> pending = internal::Untyped(objs);

@@ -1,4 +1,4 @@
-// What a call is made of, and where the templates hand it to the library.
+// The parts of a call, and the interface between the templates and the library.
 #pragma once
 
 #include <memory>
@@ -14,7 +14,7 @@
 namespace YR {
 namespace internal {
 
-/// Names a function, a member function or what makes an instance.
+/// Names a function, a member function or a factory.
 struct FuncMeta {
     std::string appName;
     std::string moduleName;  // in Python
@@ -35,7 +35,7 @@ FuncMeta Describe(const CrossLangClass &cls);
 /// Null stands for the defaults, which most calls have.
 using SharedOptions = std::shared_ptr<const InvokeOptions>;
 
-/// Throws 1001 for options that cannot be.
+/// Throws 1001 for invalid options.
 SharedOptions CheckOptions(InvokeOptions options, bool stateful);
 
 inline bool RunsLocally(const SharedOptions &options) { return (options && options->alwaysLocalMode) || IsLocalMode(); }

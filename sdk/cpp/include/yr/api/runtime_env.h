@@ -1,4 +1,4 @@
-// What a worker finds around it: "env_vars", "working_dir", "shared_dir", and for Python "pip", "conda" or "venv".
+// A worker's runtime environment: "env_vars", "working_dir", "shared_dir", and for Python "pip", "conda" or "venv".
 #pragma once
 
 #include <map>

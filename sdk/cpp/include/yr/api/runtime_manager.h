@@ -1,4 +1,4 @@
-// What Init has set up, for the other parts of the library. Safe for concurrent use.
+// The state that Init has set up, for the other parts of the library. Safe for concurrent use.
 #pragma once
 
 #include <memory>
@@ -25,7 +25,7 @@ std::shared_ptr<Runtime> GetRuntime();
 /// The session of GetRuntime(), for the C interface. Finalize closes it; it is freed with its last owner.
 std::shared_ptr<yr_session> GetSession();
 
-/// What runs calls in this process, in either mode. Throws 4001 before Init.
+/// The runtime for calls in this process, in either mode. Throws 4001 before Init.
 std::shared_ptr<LocalModeRuntime> GetLocalModeRuntime();
 
 /// Config::threadPoolSize of the job's driver.

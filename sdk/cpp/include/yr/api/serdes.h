@@ -97,7 +97,7 @@ public:
     /// For messages: "argument 2: ", or nothing.
     virtual std::string Where() const { return {}; }
 
-    /// Throws 4003, which names what was wanted and what came.
+    /// Throws 4003, which names the expected and the actual type.
     [[noreturn]] void Mismatch(const std::type_info &wanted, const std::exception &cause);
 
 protected:
@@ -121,7 +121,7 @@ private:
     msgpack::object object_;
 };
 
-/// Throws 4003 if the value is no T.
+/// Throws 4003 if the value is not a T.
 template <typename T>
 T Read(Input &input) {
     try {

@@ -24,7 +24,7 @@ struct Element {
     uint64_t id;  ///< the position in the stream, from 1; ignored by Send
 };
 
-/// The settings of a stream. All of its producers give the same.
+/// The settings of a stream. All of its producers must use the same settings.
 struct ProducerConf {
     int64_t delayFlushTime = 5;          ///< ignored: an element leaves within a millisecond
     int64_t pageSize = 1 << 20;          ///< a multiple of 4 KiB, up to 16 MiB
@@ -61,7 +61,7 @@ public:
 
     /// Copies the element. If the stream is full: code 4202, at once, or from 64 KiB on after a minute.
     virtual void Send(const Element &element) = 0;
-    /// Waits up to timeoutMs for room.
+    /// Waits up to timeoutMs for free space.
     virtual void Send(const Element &element, int64_t timeoutMs) = 0;
     /// Returns when all that was sent is part of the stream, and on disk if the stream is durable.
     virtual void Flush() {}
@@ -77,7 +77,7 @@ public:
     virtual void Receive(uint32_t expectNum, uint32_t timeoutMs, std::vector<Element> &outElements) = 0;
     /// Waits up to timeoutMs for one element, and appends all that are there.
     virtual void Receive(uint32_t timeoutMs, std::vector<Element> &outElements) = 0;
-    /// Gives up this element and all before it.
+    /// Acknowledges this element and all earlier elements.
     virtual void Ack(uint64_t elementId) = 0;
     virtual void Close() = 0;
 };
@@ -85,7 +85,7 @@ public:
 /// Opens a producer, and makes the stream if it is new. A name has up to 255 of the characters of a key.
 std::shared_ptr<Producer> CreateProducer(const std::string &streamName, ProducerConf producerConf = {});
 
-/// Opens a consumer. With autoAck each Receive acknowledges what the one before returned.
+/// Opens a consumer. With autoAck each Receive acknowledges the elements of the previous Receive.
 std::shared_ptr<Consumer> Subscribe(const std::string &streamName, const SubscriptionConfig &config,
                                     bool autoAck = false);
 

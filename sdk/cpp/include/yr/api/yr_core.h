@@ -1,4 +1,4 @@
-// The life of the library in a driver and in a worker.
+// The lifecycle of the library in a driver and in a worker.
 #pragma once
 
 #include "yr/api/client_info.h"
@@ -39,7 +39,8 @@ inline void ReInit() {}
 /// The timeout is in seconds, above 0 or -1. Throws 4006 outside an instance.
 void SaveState(const int &timeout = DEFAULT_SAVE_LOAD_STATE_TIMEOUT);
 
-/// Makes a new object from the last save and runs its YR_RECOVER. Later calls have it; the running one keeps the old.
+/// Makes a new object from the last save and runs its YR_RECOVER. Later calls use the new object, and the running call
+/// keeps the old object.
 void LoadState(const int &timeout = DEFAULT_SAVE_LOAD_STATE_TIMEOUT);
 
 }  // namespace YR

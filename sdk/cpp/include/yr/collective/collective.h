@@ -1,7 +1,7 @@
 // Collective operations among instances, as in MPI. Every rank of a group calls the same ones in the same order.
 //
 // Errors: 1001 for a bad argument and when ranks disagree, 3002 when a rank has gone, 4005 after the group's timeout.
-// An operation that fails under way breaks the group for all ranks; destroy it and make it again.
+// An operation that fails midway breaks the group for all ranks; destroy it and make it again.
 #pragma once
 
 #include <memory>
@@ -38,7 +38,7 @@ void CreateCollectiveGroup(const CollectiveGroupSpec &groupSpec, const std::vect
 /// Frees the name, and ends the membership of this process. An unknown name is ignored.
 void DestroyCollectiveGroup(const std::string &groupName);
 
-/// Combines the elements of all ranks; each gets the same result. The two buffers may be one.
+/// Combines the elements of all ranks; each gets the same result. The two buffers may be the same.
 void AllReduce(const void *sendbuf, void *recvbuf, int count, DataType dtype, const ReduceOp &op,
                const std::string &groupName = DEFAULT_GROUP_NAME);
 
@@ -57,7 +57,7 @@ void Barrier(const std::string &groupName = DEFAULT_GROUP_NAME);
 void Scatter(const std::vector<void *> sendbuf, void *recvbuf, int count, DataType dtype, int srcRank,
              const std::string &groupName = DEFAULT_GROUP_NAME);
 
-/// Each rank gets sendbuf of srcRank. The two buffers may be one.
+/// Each rank gets sendbuf of srcRank. The two buffers may be the same.
 void Broadcast(const void *sendbuf, void *recvbuf, int count, DataType dtype, int srcRank,
                const std::string &groupName = DEFAULT_GROUP_NAME);
 
@@ -72,7 +72,7 @@ void Send(const void *sendbuf, int count, DataType dtype, int dstRank, int tag =
 int GetWorldSize(const std::string &groupName = DEFAULT_GROUP_NAME);
 int GetRank(const std::string &groupName = DEFAULT_GROUP_NAME);
 
-/// One membership. Its operations take turns.
+/// One membership. Its operations run one at a time.
 class CollectiveGroup {
 public:
     CollectiveGroup(const CollectiveGroupSpec &groupSpec, int rank, std::string storePrefix)

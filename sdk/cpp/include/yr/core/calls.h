@@ -36,7 +36,7 @@
 
 #include "yr/core/types.h"
 
-/* What a session calls a function with its options, or an instance. Never 0. */
+/* A session's number for a function with its options, or for an instance. Never 0. */
 typedef uint32_t yr_target;
 
 typedef struct yr_arguments {
@@ -54,9 +54,9 @@ typedef struct yr_invocation {
     int64_t timeout_ms; /* if positive, the call fails when it has not ended by then */
     const char *trace;
     uint8_t direct; /* arguments and result may have 100 MiB each, else YR_INVALID */
-    /* Retries that the caller decides on, instead of the option retry_times: after a failure `retry` is asked, at most
-     * `retries` times and like a callback of yr_when_ready, and non-zero calls again. Whoever puts a reference to the
-     * result into a value, or passes it to a constructor, waits for the last attempt. */
+    /* Retries that the caller decides on, instead of the option retry_times: after a failure `retry` is called, at
+     * most `retries` times and like a callback of yr_when_ready, and a non-zero result repeats the call. Putting a
+     * reference to the result into a value, or passing it to a constructor, waits for the last attempt. */
     uint32_t retries;
     int (*retry)(void *context, yr_code code, const char *text);
     void *retry_context;
@@ -87,7 +87,7 @@ YR_C_API yr_code yr_create(yr_session *session, const yr_setting *options, size_
 YR_C_API yr_code yr_bind(yr_session *session, const yr_id *instance, yr_target *target);
 
 /* Waits until an instance runs, or returns why it never will. `real` is the id to give to other processes: with
- * get_if_exists that of the instance which was there. */
+ * get_if_exists the id of the existing instance. */
 YR_C_API yr_code yr_instance_wait(yr_session *session, const yr_id *instance, int64_t timeout_ms, yr_id *real);
 
 /* The pointers are valid until yr_free. */
@@ -103,7 +103,7 @@ typedef struct yr_found {
 YR_C_API yr_code yr_lookup(yr_session *session, const char *name, const char *name_space, int64_t timeout_ms,
                            yr_found *found);
 
-/* Ends an instance. Returns when it was told, or with `wait` when its process is gone. */
+/* Ends an instance. Returns when the stop was requested, or with `wait` when its process is gone. */
 YR_C_API yr_code yr_kill(yr_session *session, const yr_id *instance, int wait, int64_t timeout_ms);
 
 #define YR_GROUP_MAX 256
@@ -119,7 +119,7 @@ YR_C_API yr_code yr_kill(yr_session *session, const yr_id *instance, int wait, i
  */
 YR_C_API yr_code yr_group_start(yr_session *session, const char *group, const yr_setting *settings, size_t count);
 
-/* Waits until all members run, or returns why one never will. `members` has room for YR_GROUP_MAX, or is NULL like
+/* Waits until all members run, or returns why one never will. `members` has space for YR_GROUP_MAX, or is NULL like
  * `count`. YR_INVALID if the group was not started. */
 YR_C_API yr_code yr_group_wait(yr_session *session, const char *group, int64_t timeout_ms, yr_id *members,
                                size_t *count);

@@ -19,7 +19,7 @@ enum {
     YR_CUDA_ERROR = 425003
 };
 
-/* One holder of device objects. What it holds ends with it. */
+/* One holder of device objects. Closing it withdraws its objects. */
 typedef struct yr_devices yr_devices;
 
 /* The transfers of one yr_devices_publish or yr_devices_subscribe. */
@@ -42,14 +42,14 @@ YR_C_API yr_code yr_device_current(int32_t *device);
 /* Checks that these ranges are memory of the device. */
 YR_C_API yr_code yr_device_check(int32_t device, const uint64_t *addresses, const uint64_t *sizes, size_t count);
 
-/* timeout_ms bounds each question to the cluster, and the time for which a transfer may stand still. */
+/* timeout_ms bounds each request to the cluster, and the time for which a transfer may stall. */
 YR_C_API yr_code yr_devices_open(yr_session *session, int64_t timeout_ms, yr_devices **devices);
 /* Ends all transfers. No thread may use it any more; when it returns, nothing touches the program's memory. */
 YR_C_API void yr_devices_free(yr_devices *devices);
 
 /* Through the node's memory. */
 
-/* Copies blobs into the value of each key. One that exists keeps its value: YR_KEY_EXISTS. */
+/* Copies blobs into the value of each key. An existing key keeps its value: YR_KEY_EXISTS. */
 YR_C_API yr_code yr_devices_store(yr_devices *devices, const yr_device_batch *batch, const yr_key_options *options,
                                   yr_code *codes);
 /* Copies such values into blobs of the same sizes, waiting up to wait_ms for missing keys. With `plain` the values
@@ -62,7 +62,7 @@ YR_C_API yr_code yr_devices_load(yr_devices *devices, const yr_device_batch *bat
 YR_C_API yr_code yr_devices_offer(yr_devices *devices, const yr_device_batch *batch, yr_code *codes);
 /* Waits for missing keys up to wait_ms, but at least $YR_DEVICE_WAIT_MS (60 000). */
 YR_C_API yr_code yr_devices_get(yr_devices *devices, const yr_device_batch *batch, int64_t wait_ms, yr_code *codes);
-/* Ends all locations of keys, or with `own` those of this holder. A key that has none succeeds. */
+/* Removes all locations of keys, or with `own` those of this holder. A key that has none succeeds. */
 YR_C_API yr_code yr_devices_delete(yr_devices *devices, const char *const *keys, size_t count, int own, yr_code *codes);
 
 /* One subscriber takes each key, which is then gone. A subscriber waits for $YR_DEVICE_WAIT_MS. */
@@ -73,7 +73,7 @@ YR_C_API yr_code yr_transfers_wait(yr_transfers *transfers, size_t index, int64_
 /* The transfers go on. */
 YR_C_API void yr_transfers_free(yr_transfers *transfers);
 
-/* For each key, as uint64_t: how many blobs it has, 0 if it failed, and their sizes. `stored` asks of the values of
+/* For each key, as uint64_t: how many blobs it has, 0 if it failed, and their sizes. `stored` selects the values of
  * yr_devices_store. Release the view whatever is returned. */
 YR_C_API yr_code yr_devices_describe(yr_devices *devices, const char *const *keys, size_t count, int stored,
                                      yr_view *sizes, yr_code *codes);

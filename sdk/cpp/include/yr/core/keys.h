@@ -16,7 +16,7 @@ enum { YR_KEY_EXISTS = 4206, YR_NO_KEY = 4299, YR_OUT_OF_RANGE = 420012, YR_SEAL
 /* Write modes: whether a value also goes to the second level, and whether it may be evicted. */
 enum { YR_MEMORY_ONLY, YR_WRITE_THROUGH, YR_WRITE_BACK, YR_MEMORY_EVICT, YR_WRITE_BACK_EVICT };
 
-/* A key keeps its write_mode, pram and disk until it is deleted: a write with others is YR_INVALID. */
+/* A key keeps its write_mode, pram and disk until it is deleted: a write with other values is YR_INVALID. */
 typedef struct yr_key_options {
     uint32_t ttl_s; /* 0: it never expires */
     uint8_t write_mode;
@@ -83,11 +83,11 @@ typedef struct yr_key_facts {
 
 YR_C_API yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_key_facts *facts);
 
-/* Takes back the value that this node wrote. */
+/* Withdraws the value that this node wrote. */
 YR_C_API yr_code yr_key_invalidate(yr_session *session, yr_bytes key, int64_t timeout_ms);
 
-/* An advisory readers-writer lock on a key, granted in the order asked; YR_INTERNAL when the time is over. `owner`
- * tells the holders in one session apart. It ends with the session or the daemon. */
+/* An advisory readers-writer lock on a key, granted in request order; YR_INTERNAL on timeout. `owner` tells the
+ * holders in one session apart. The lock ends with the session or the daemon. */
 YR_C_API yr_code yr_key_latch(yr_session *session, yr_bytes key, uint64_t owner, int write, int64_t timeout_ms);
 YR_C_API yr_code yr_key_unlatch(yr_session *session, yr_bytes key, uint64_t owner, int write, int64_t timeout_ms);
 
@@ -95,8 +95,9 @@ YR_C_API yr_code yr_key_unlatch(yr_session *session, yr_bytes key, uint64_t owne
  * they are then: later writes change the draft alone. What was never written is unspecified. */
 YR_C_API yr_code yr_draft_new(yr_session *session, size_t size, yr_draft **draft);
 YR_C_API yr_code yr_draft_write(yr_draft *draft, size_t offset, yr_bytes bytes);
-/* Where the caller writes the first `size` bytes itself, before anything else is done with the draft. */
-YR_C_API yr_code yr_draft_room(yr_draft *draft, size_t size, void **room);
+/* Returns the memory in which the caller writes the first `size` bytes itself, before anything else is done with the
+ * draft. */
+YR_C_API yr_code yr_draft_room(yr_draft *draft, size_t size, void **target);
 /* The address is valid until yr_draft_free, which may follow yr_free. */
 YR_C_API yr_code yr_draft_data(yr_draft *draft, void **data);
 YR_C_API void yr_draft_free(yr_draft *draft);

@@ -38,10 +38,10 @@ YR_C_API yr_code yr_when_ready(yr_session *session, const yr_id *id, void (*read
 typedef struct yr_buffer {
     void *data;
     size_t size;
-    void *hold; /* the core's, and all that it reads of this structure */
+    void *hold; /* private to the core, which reads no other field */
 } yr_buffer;
 
-/* Gives room for a body of this kind and size. */
+/* Allocates a body of this kind and size. */
 YR_C_API yr_code yr_buffer_create(yr_session *session, uint32_t kind, size_t size, yr_buffer *buffer);
 
 /* Makes an object of a buffer, once. From then on it may be read but not written. */

@@ -1,5 +1,6 @@
-/* Sessions. A process may have several. One outlives a crash of the node's daemon and a broken network connection:
- * callers notice a pause. In the child of a fork the parent's sessions are closed; the child may open its own. */
+/* Sessions. A process may have several. A session survives a crash of the node's daemon and a broken network
+ * connection: callers notice a pause. In the child of a fork the parent's sessions are closed; the child may open
+ * its own. */
 #ifndef YR_CORE_SESSION_H
 #define YR_CORE_SESSION_H
 
@@ -42,8 +43,8 @@
  */
 YR_C_API yr_code yr_open(const yr_setting *settings, size_t count, yr_session **session);
 
-/* Sends what is queued and ends the session; a driver's job ends with it, except for detached instances. Whoever waits
- * gets YR_CLOSED, as does every later call. May be called again. About 10 KiB remain until yr_free. */
+/* Sends what is queued and ends the session; a driver's job ends with it, except for detached instances. Waiting
+ * threads get YR_CLOSED, as does every later call. May be called again. About 10 KiB remain until yr_free. */
 YR_C_API void yr_close(yr_session *session);
 
 /* Closes the session and frees it. No thread may use it any more; views and buffers may still be released. */
@@ -77,7 +78,7 @@ YR_C_API yr_code yr_flush(yr_session *session);
 /* Makes a request to the node's HTTP API (docs/http.md); `headers` are lines that end in "\r\n", `json` is the body.
  * An error of the API is returned as its code and text. */
 YR_C_API yr_code yr_http(yr_session *session, const char *method, const char *path, const char *headers,
-                         const char *json, int64_t timeout_ms, yr_view *answer);
+                         const char *json, int64_t timeout_ms, yr_view *response);
 
 /* The nodes of the cluster, as JSON: [{"id": "n1", "alive": true, "capacity": {"CPU": 2000, "Memory": 4096},
  * "available": {...}, "labels": {"zone": ["a"]}}]. */

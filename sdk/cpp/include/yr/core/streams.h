@@ -18,7 +18,7 @@ enum { YR_MPMC, YR_MPSC, YR_SPSC };
 typedef struct yr_producer yr_producer;
 typedef struct yr_consumer yr_consumer;
 
-/* All producers of a stream give the same, but for `reserve`. */
+/* All producers of a stream must use the same options, except for `reserve`. */
 typedef struct yr_stream_options {
     uint64_t page_size; /* required: a multiple of 4 KiB, up to 16 MiB */
     uint64_t max_size;  /* required: unacknowledged bytes that it holds; 64 KiB and two pages at least */
@@ -51,7 +51,7 @@ YR_C_API yr_code yr_producer_flush(yr_producer *producer, int64_t timeout_ms);
 YR_C_API yr_code yr_producer_close(yr_producer *producer);
 YR_C_API void yr_producer_free(yr_producer *producer);
 
-/* With auto_ack each receive acknowledges what the one before gave. */
+/* With auto_ack each receive acknowledges the elements of the previous receive. */
 YR_C_API yr_code yr_consumer_open(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
                                   yr_consumer **consumer);
 
@@ -61,7 +61,7 @@ YR_C_API yr_code yr_consumer_receive(yr_consumer *consumer, uint32_t count, int6
                                      void (*take)(void *context, const yr_element *elements, size_t count),
                                      void *context);
 
-/* Gives up this element and all before it. YR_INVALID if it was not received yet. */
+/* Acknowledges this element and all earlier elements. YR_INVALID if it was not received yet. */
 YR_C_API yr_code yr_consumer_ack(yr_consumer *consumer, uint64_t id);
 
 /* Keeps the address of an unacknowledged element mapped until `pin` is released, for languages in which a stale read

@@ -40,7 +40,7 @@ enum {
     YR_LOST = 3002,         /* the node is gone and did not come back */
     YR_INTERNAL = 3003,     /* also the result of a cancelled call */
     YR_UNREACHABLE = 4002,  /* no session could be opened */
-    YR_MALFORMED = 4003,    /* bytes are not what they should be */
+    YR_MALFORMED = 4003,    /* data cannot be decoded */
     YR_TIMEOUT = 4005,
     YR_MISUSE = 4006,      /* not in this role */
     YR_NO_MEMORY = 4202,   /* shared memory is full, or the process's own */
@@ -63,8 +63,8 @@ typedef struct yr_bytes {
 } yr_bytes;
 
 /* Sessions, functions and groups are configured by lists of these, so that a new setting changes no structure.
- * Numbers are decimal, switches "true" or "false". A name marked * may repeat; of the others the last one counts.
- * An unknown name is YR_INVALID. */
+ * Numbers are decimal, switches "true" or "false". A name marked * may repeat; of the others the last one wins. An
+ * unknown name is YR_INVALID. */
 typedef struct yr_setting {
     const char *name;
     const char *value;
@@ -89,7 +89,7 @@ typedef struct yr_value {
     size_t ncontains;
 } yr_value;
 
-/* A value to be read where it lies. Until yr_view_release the memory stays mapped, also after yr_free, and while the
+/* A value to be read in place. Until yr_view_release the memory stays mapped, also after yr_free, and while the
  * session is open the value is neither freed nor moved to disk. */
 typedef struct yr_view {
     const void *data; /* the body */

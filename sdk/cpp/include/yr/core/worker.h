@@ -77,7 +77,7 @@ YR_C_API yr_code yr_worker_wait(yr_session *session, yr_stop *stop);
 
 enum { YR_ALARM_OVER = 0, YR_GAUGE = 1, YR_COUNTER = 2, YR_ALARM = 4 };
 
-/* Reports what a number of user code has become; the node's metrics show it. Name and labels identify the series. */
+/* Reports the current value of a user metric; the node's metrics show it. Name and labels identify the series. */
 YR_C_API yr_code yr_measure(yr_session *session, uint32_t kind, const char *name, const char *help, const char *unit,
                             const yr_setting *labels, size_t nlabels, double value);
 

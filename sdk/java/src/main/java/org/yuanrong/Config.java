@@ -41,7 +41,7 @@ public class Config {
   /** Jars and directories for workers, at the same place on every node. */
   private ArrayList<String> loadPaths = new ArrayList<>();
 
-  /** More of them; {@code -Dyr.codePath=a,b} replaces these. */
+  /** More jars and directories. {@code -Dyr.codePath=a,b} replaces this list. */
   private List<String> codePath;
 
   /** The environment of all workers of the job. */

@@ -7,7 +7,7 @@ import java.util.function.Supplier;
 import lombok.Data;
 import lombok.ToString;
 
-/** The copy that a session has of its {@link Config}. */
+/** A session's copy of its {@link Config}. */
 @Data
 public class ConfigManager {
   private static volatile Supplier<ConfigManager> lookup; // null before the first session
@@ -56,7 +56,7 @@ public class ConfigManager {
   private String runtimePrivateKeyContextPath;
   private boolean enableFrontendTLS;
 
-  /** Returns that of this thread's session; an empty one if there is none. */
+  /** Returns the configuration of this thread's session, or an empty configuration. */
   public static ConfigManager getInstance() {
     return lookup == null ? new ConfigManager() : lookup.get();
   }

@@ -2,8 +2,8 @@ package org.yuanrong;
 
 /** In which order readers see writes. */
 public enum ConsistencyType {
-  /** Those of one writer in its order. */
+  /** Readers see the writes of each writer in that writer's order. */
   PRAM,
-  /** Each after all that its writer had seen. */
+  /** Readers see a write after all writes that its writer had seen. */
   CAUSAL
 }

@@ -2,7 +2,7 @@ package org.yuanrong;
 
 import org.yuanrong.exception.LibRuntimeException;
 
-/** A number that only grows. That of a worker is among its node's metrics. */
+/** A metric that only grows. A worker's counter appears in its node's metrics. */
 public class CustomCounter {
   private final Series series;
 

@@ -2,7 +2,7 @@ package org.yuanrong;
 
 import org.yuanrong.exception.LibRuntimeException;
 
-/** A number that goes up and down. That of a worker is among its node's metrics. */
+/** A metric that goes up and down. A worker's gauge appears in its node's metrics. */
 public class CustomGauge {
   private final Series series;
 

@@ -2,7 +2,7 @@ package org.yuanrong;
 
 /** Whether a write replaces a value. */
 public enum ExistenceOpt {
-  /** It does. */
+  /** The write replaces any existing value. */
   NONE,
   /** Only a key that does not exist is written. */
   NX

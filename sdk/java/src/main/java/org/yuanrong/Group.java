@@ -29,7 +29,7 @@ public class Group {
   /**
    * Waits until all members run.
    *
-   * @throws YRException the error of one that never will; 2002 after the group's timeout
+   * @throws YRException the error of a member that cannot start; 2002 after the group's timeout
    */
   public void Wait() throws YRException {
     Session.current().instances().awaitGroup(groupName);

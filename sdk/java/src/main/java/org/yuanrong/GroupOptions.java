@@ -9,7 +9,7 @@ import lombok.NoArgsConstructor;
 @NoArgsConstructor
 @AllArgsConstructor
 public class GroupOptions {
-  /** Seconds to wait for room for all members; 0 stands for 30, and -1 is no limit. */
+  /** Seconds to wait for capacity for all members; 0 stands for 30, and -1 is no limit. */
   private int timeout;
 
   /** When one member ends, all do. */

@@ -45,7 +45,7 @@ public class InvokeOptions {
   @JsonIgnore private Map<String, String> createOptions = new HashMap<>();
   private Map<String, String> podLabels = new HashMap<>();
 
-  /** Of an instance, for the affinities of others. */
+  /** The labels of an instance, which the affinities of other work can match. */
   private List<String> labels = new ArrayList<>();
 
   private Map<String, String> affinity = new HashMap<>();
@@ -56,7 +56,7 @@ public class InvokeOptions {
   private int priority;
   private int instancePriority;
 
-  /** How long to wait for a node with room; -1 is no limit. */
+  /** How long to wait for a node with free capacity; -1 is no limit. */
   private long scheduleTimeoutMs = 30_000;
 
   /** How often an instance is restarted when its worker dies. */
@@ -64,10 +64,10 @@ public class InvokeOptions {
 
   private List<Affinity> scheduleAffinities = new ArrayList<>();
 
-  /** Of the preferred affinities, the first that some node meets counts. */
+  /** Of the preferred affinities, the first that some node meets wins. */
   private boolean preferredPriority = true;
 
-  /** Of the required affinities, the first that some node meets counts. */
+  /** Of the required affinities, the first that some node meets wins. */
   private boolean requiredPriority;
 
   /** A node that meets no preferred affinity is not taken. */
@@ -170,7 +170,7 @@ public class InvokeOptions {
     boolean requiredPriority;
   }
 
-  /** Builds {@link InvokeOptions}. A method that takes a map adds to what is there. */
+  /** Builds {@link InvokeOptions}. A method that takes a map adds to the existing entries. */
   public static class Builder {
     private final InvokeOptions options = new InvokeOptions();
 

@@ -8,6 +8,6 @@ public enum WriteMode {
   WRITE_THROUGH_L2_CACHE,
   /** Stored soon after the write returns. */
   WRITE_BACK_L2_CACHE,
-  /** In memory only, and dropped when that is short. */
+  /** In memory only, and dropped when memory is short. */
   NONE_L2_CACHE_EVICT
 }

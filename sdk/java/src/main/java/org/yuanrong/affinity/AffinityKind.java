@@ -2,8 +2,8 @@ package org.yuanrong.affinity;
 
 /** Whose labels an affinity looks at. */
 public enum AffinityKind {
-  /** A node's own. */
+  /** The labels of a node. */
   RESOURCE,
-  /** Those of the instances on a node. */
+  /** The labels of the instances on a node. */
   INSTANCE
 }

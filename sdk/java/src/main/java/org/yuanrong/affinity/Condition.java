@@ -13,7 +13,7 @@ import lombok.NoArgsConstructor;
 public class Condition {
   private List<SubCondition> subConditions = new ArrayList<>();
 
-  /** The first alternative that some node meets counts. */
+  /** The first alternative that some node meets wins. */
   private boolean orderPriority;
 
   public Condition(String key, OperatorType type) {

@@ -13,7 +13,7 @@ import lombok.NoArgsConstructor;
 public class SubCondition {
   private List<LabelExpression> expressions = new ArrayList<>();
 
-  /** The heavier comes first, unless the condition keeps its order. */
+  /** A higher weight comes first, unless the condition keeps its order. */
   private int weight;
 
   public SubCondition(String key, OperatorType type, List<String> values) {

@@ -2,7 +2,7 @@ package org.yuanrong.api;
 
 import lombok.Data;
 
-/** What {@code YR.init} has opened. */
+/** Describes the session that {@code YR.init} has opened. */
 @Data
 public class ClientInfo {
   private String jobID;

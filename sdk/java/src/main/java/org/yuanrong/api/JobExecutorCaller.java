@@ -28,7 +28,7 @@ public class JobExecutorCaller {
         throw Errors.invalid(
             "a job needs a YRJobParam with a localCodePath: yr downloads nothing from OBS");
       }
-      param.getLocalEntryPoint(); // these two throw what is wrong before a worker is started
+      param.getLocalEntryPoint(); // these two validate the job before a worker starts
       if (param.getRuntimeEnv() != null) {
         param.getRuntimeEnv().toCommand();
       }
@@ -120,16 +120,16 @@ public class JobExecutorCaller {
 
     Job(InstanceHandler executor) throws YRException {
       this.executor = executor;
-      ask(Constants.NO_TIMEOUT);
+      query(Constants.NO_TIMEOUT);
     }
 
     synchronized YRJobInfo refresh() throws YRException {
       try {
         if (!info.ifFinalized()) {
-          ask(ANSWER_TIMEOUT_SEC);
+          query(ANSWER_TIMEOUT_SEC);
         }
       } catch (YRException e) {
-        if (isOneOf(e, 3002, 4005, 9000)) { // no answer, which says nothing about the job
+        if (isOneOf(e, 3002, 4005, 9000)) { // no response, so the job's state is unknown
           throw e;
         }
         info = info.ifFinalized() ? info : info.ended(YRJobStatus.FAILED, e.getErrorMessage());
@@ -144,7 +144,7 @@ public class JobExecutorCaller {
       }
     }
 
-    private void ask(int timeoutSec) throws YRException {
+    private void query(int timeoutSec) throws YRException {
       info =
           (YRJobInfo) YR.get(executor.function(JobExecutor::getJobInfo).invoke(true), timeoutSec);
       if (info.ifFinalized()) {

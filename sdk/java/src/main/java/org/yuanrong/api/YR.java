@@ -137,9 +137,9 @@ public class YR extends YRCall {
   }
 
   /**
-   * Makes an object. Of a heap buffer it takes all bytes, of a direct one those before its limit.
+   * Creates an object. A heap buffer is stored entirely, and a direct buffer up to its limit.
    *
-   * @throws YRException 1001 for null, and for what cannot be serialized
+   * @throws YRException 1001 for null, and for a value that cannot be serialized
    */
   public static <T> ObjectRef put(T value) throws YRException {
     return Session.current().objects().put(value);
@@ -180,9 +180,9 @@ public class YR extends YRCall {
   }
 
   /**
-   * Waits until {@code waitNum} objects are ready or the time is over.
+   * Waits until {@code waitNum} objects are ready or the timeout expires.
    *
-   * @throws YRException the error of one that has failed
+   * @throws YRException the error of a failed object
    */
   public static WaitResult wait(List<ObjectRef> refs, int waitNum, int timeoutSec)
       throws YRException {
@@ -190,8 +190,8 @@ public class YR extends YRCall {
   }
 
   /**
-   * Cancels a call and the calls that it made; its result is error 3003. A function that runs ends
-   * with its worker, a method runs on.
+   * Cancels a call and the calls that it made; its result is error 3003. The worker of a running
+   * function is stopped. A running method continues.
    */
   public static void cancel(ObjectRef result) throws YRException {
     Session session = Session.current();
@@ -220,8 +220,8 @@ public class YR extends YRCall {
   }
 
   /**
-   * Starts a program on some node, and returns its ID once it has room. It ends with this session
-   * at the latest.
+   * Starts a program on some node, and returns its ID once it is scheduled. It ends with this
+   * session at the latest.
    */
   public static String submitJob(YRJobParam job) throws YRException {
     return JobExecutorCaller.submitJob(job);
@@ -288,7 +288,8 @@ public class YR extends YRCall {
   }
 
   /**
-   * Opens a consumer. With {@code autoAck} each receive acknowledges what the one before returned.
+   * Opens a consumer. With {@code autoAck} each receive acknowledges the elements of the
+   * previous receive.
    */
   public static Consumer subscribe(String streamName, SubscriptionConfig config, boolean autoAck)
       throws YRException {

@@ -6,7 +6,7 @@ import org.yuanrong.exception.YRException;
 import org.yuanrong.function.CppInstanceClass;
 import org.yuanrong.runtime.Callee;
 
-/** Makes instances of a C++ class. If one has the name already, that one is taken. */
+/** Makes instances of a C++ class. An existing instance with the same name is reused. */
 @RequiredArgsConstructor
 public class CppInstanceCreator {
   private final CppInstanceClass type;

@@ -8,7 +8,7 @@ import org.yuanrong.libruntime.generated.Libruntime.FunctionMeta;
 import org.yuanrong.libruntime.generated.Libruntime.LanguageType;
 import org.yuanrong.runtime.Callee;
 
-/** Makes instances of a Go class. If one has the name already, that one is taken. */
+/** Makes instances of a Go class. An existing instance with the same name is reused. */
 @RequiredArgsConstructor
 public class GoInstanceCreator {
   private final GoInstanceClass type;

@@ -14,7 +14,7 @@ import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.util.Constants;
 import org.yuanrong.utils.SdkUtils;
 
-/** What the handles of all languages share. One can be an argument, a result, or part of either. */
+/** The base of all instance handles. A handle can be an argument, a result, or part of either. */
 @JsonFormat(shape = JsonFormat.Shape.OBJECT)
 abstract class Handle {
   private static final String FUNCTION_URN = "functionUrn";
@@ -31,7 +31,7 @@ abstract class Handle {
 
   private String language;
 
-  /** Empty until a named instance is known to be this one, or one that was there. */
+  /** Empty until the node has resolved a name to a new or an existing instance. */
   private volatile String realId = "";
 
   Handle(String language) {
@@ -68,7 +68,7 @@ abstract class Handle {
     Session.current();
   }
 
-  /** Makes this a handle of nothing. */
+  /** Detaches this handle from its instance. */
   public void clearHandlerInfo() {
     instanceId = "";
     realId = "";
@@ -76,7 +76,8 @@ abstract class Handle {
   }
 
   /**
-   * Waits until the instance runs, and returns what any process can give to {@link #importHandler}.
+   * Waits until the instance runs, and returns a map that any process can pass to {@link
+   * #importHandler}.
    */
   public Map<String, String> exportHandler() throws YRException {
     realId = Session.current().instances().realId(instanceId);

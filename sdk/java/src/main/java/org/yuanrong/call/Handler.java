@@ -6,7 +6,7 @@ import org.yuanrong.libruntime.generated.Libruntime.ApiType;
 import org.yuanrong.libruntime.generated.Libruntime.FunctionMeta;
 import org.yuanrong.runtime.MethodReference;
 
-/** The base of what calls a method reference or a lambda. */
+/** The base of the classes that call a method reference or a lambda. */
 public class Handler {
   public static FunctionMeta getFunctionMeta(YRFunc func, ApiType apiType) throws YRException {
     return getFunctionMeta(func, apiType, "", "");

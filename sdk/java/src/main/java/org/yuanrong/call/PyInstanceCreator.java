@@ -6,7 +6,7 @@ import org.yuanrong.exception.YRException;
 import org.yuanrong.function.PyInstanceClass;
 import org.yuanrong.runtime.Callee;
 
-/** Makes instances of a Python class. If one has the name already, that one is taken. */
+/** Makes instances of a Python class. An existing instance with the same name is reused. */
 @RequiredArgsConstructor
 public class PyInstanceCreator {
   private final PyInstanceClass type;

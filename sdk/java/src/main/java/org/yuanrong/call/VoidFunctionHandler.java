@@ -12,7 +12,7 @@ public class VoidFunctionHandler extends Handler {
   private final YRFuncVoid func;
   private InvokeOptions options; // null: the defaults
 
-  /** Starts the call. Nobody learns whether it fails. */
+  /** Starts the call. A failure is not reported. */
   public void invoke(Object... args) throws YRException {
     MethodReference.of(func).call(func, options, args).release();
   }

@@ -17,7 +17,7 @@ public class VoidInstanceFunctionHandler extends Handler {
   private final ApiType apiType;
   private InvokeOptions options; // null: the defaults
 
-  /** Starts the call. Nobody learns whether it fails. */
+  /** Starts the call. A failure is not reported. */
   public void invoke(Object... args) throws YRException {
     MethodReference.of(func).callOn(instanceId, func, options, args).release();
   }

@@ -20,10 +20,10 @@ public class ConnectOptions {
   /** Milliseconds, and the longest wait for a missing key; 0 is the connect timeout. */
   private int requestTimeout;
 
-  /** The cluster's, if it asks for one. */
+  /** The cluster's token, if the cluster requires one. */
   private byte[] token;
 
-  /** Whose keys and streams; if empty, {@code DATASYSTEM_TENANT_ID} or the default tenant. */
+  /** The tenant; if empty, {@code DATASYSTEM_TENANT_ID} or the default tenant. */
   private String tenantId = "";
 
   private String clientPublicKey = "";

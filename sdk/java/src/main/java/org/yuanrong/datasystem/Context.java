@@ -2,7 +2,7 @@ package org.yuanrong.datasystem;
 
 import org.yuanrong.jni.DataSystem;
 
-/** What goes along with the calls of one thread. */
+/** The per-thread context of calls. */
 public class Context {
   /**
    * Marks this thread's errors: up to 255 letters, digits and punctuation marks other than the

@@ -6,7 +6,7 @@ import lombok.AllArgsConstructor;
 import lombok.Data;
 import org.yuanrong.exception.handler.traceback.StackTraceInfo;
 
-/** An error as a value. Without arguments it says that all went well. */
+/** An error as a value. Without arguments it means success. */
 @Data
 @AllArgsConstructor
 public class ErrorInfo {

@@ -7,18 +7,18 @@ import lombok.Data;
 import lombok.NoArgsConstructor;
 import org.yuanrong.InvokeOptions;
 
-/** What a call asks of a {@link Function}. */
+/** The options of a call of a {@link Function}. */
 @Data
 @NoArgsConstructor
 @AllArgsConstructor
 public class CreateOptions {
-  /** In millicores; 0 is what is registered. */
+  /** In millicores; 0 selects the registered value. */
   private int cpu;
 
-  /** In MB; 0 is what is registered. */
+  /** In MB; 0 selects the registered value. */
   private int memory;
 
-  /** What the rules of an alias look at. */
+  /** The input to the rules of an alias. */
   private Map<String, String> aliasParams = new HashMap<>();
 
   public CreateOptions(int memory) {

@@ -37,8 +37,8 @@ public class ObjectRef<T> {
   }
 
   /**
-   * Waits for the result and reads it with Gson. As a {@code String}, a result that is none is its
-   * JSON.
+   * Waits for the result and reads it with Gson. If the type is {@code String}, any other result
+   * is returned as JSON text.
    *
    * @param timeoutSec -1 for no limit
    * @throws InvokeException with the code of the failure; 133 after the timeout
@@ -57,7 +57,7 @@ public class ObjectRef<T> {
     }
   }
 
-  /** Lets go of the result. The call goes on. */
+  /** Releases the result. The call continues. */
   public void release() {
     json = null;
   }

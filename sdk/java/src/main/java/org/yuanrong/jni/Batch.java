@@ -9,7 +9,7 @@ import java.util.List;
  * would cost more than the node takes for it. Not for programs.
  */
 public final class Batch {
-  /** Each key, and a NUL behind it. */
+  /** The keys, each terminated by a NUL. */
   private final byte[] keys;
 
   // Native methods fill these three.

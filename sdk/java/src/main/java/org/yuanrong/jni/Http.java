@@ -6,7 +6,7 @@ import org.yuanrong.exception.YRException;
 public final class Http {
   private Http() {}
 
-  /** Waits for the answer's body. {@code headers} are lines that end in CRLF. */
+  /** Waits for the response's body. {@code headers} are lines that end in CRLF. */
   public static native String post(long session, String path, String headers, String json)
       throws YRException;
 }

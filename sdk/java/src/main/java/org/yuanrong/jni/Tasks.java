@@ -5,7 +5,7 @@ import org.yuanrong.exception.YRException;
 
 /** The worker's side of the C interface (yr/core/worker.h, state.h). Not for programs. */
 public final class Tasks {
-  // What a task is.
+  // The kinds of tasks.
   public static final byte FUNCTION = 0;
   public static final byte CONSTRUCT = 1;
   public static final byte METHOD = 2;
@@ -31,7 +31,7 @@ public final class Tasks {
   public static native long next(long session);
 
   /**
-   * Reads a task's arguments, and its name: a byte for what it is, then {@code class::symbol} or
+   * Reads a task's arguments, and its name: a byte for its kind, then {@code class::symbol} or
    * the method. Returns the name's length.
    */
   public static native int read(long task, byte[] name, IncomingValue arguments) throws YRException;

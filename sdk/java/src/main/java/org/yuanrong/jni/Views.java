@@ -8,11 +8,11 @@ import org.yuanrong.datasystem.DataSystemException;
 import org.yuanrong.runtime.Cleaner;
 
 /**
- * Byte buffers on their way to and from the native library. Not for programs.
+ * Passes byte buffers to and from the native library. Not for programs.
  *
- * <p>A direct buffer keeps its shared memory until it and its slices are unreachable, since nothing
- * else prevents a read of unmapped memory. The collector does not feel that memory, so it is asked
- * to run, as the JDK does for its own direct buffers.
+ * <p>A direct buffer keeps its shared memory until it and its slices are unreachable, since
+ * nothing else prevents a read of unmapped memory. The collector does not see that memory, so it
+ * is asked to run, as the JDK does for its own direct buffers.
  */
 public final class Views {
   /**
@@ -48,7 +48,7 @@ public final class Views {
   }
 
   /** Runs a write, and again after a collection if shared memory was full. */
-  public static <T> T withRoom(Supplier<T> write) {
+  public static <T> T retryAfterGc(Supplier<T> write) {
     try {
       return write.get();
     } catch (DataSystemException e) {

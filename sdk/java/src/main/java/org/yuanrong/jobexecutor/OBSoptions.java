@@ -9,7 +9,7 @@ import lombok.Setter;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.services.runtime.utils.Json;
 
-/** Where code lies in an object store. yr downloads from none, and refuses such a job. */
+/** The location of code in an object store. yr refuses a job that has these options. */
 @Getter
 @Setter
 public class OBSoptions {
@@ -30,7 +30,7 @@ public class OBSoptions {
   @SerializedName("temporarySecretKey")
   private String sk = "";
 
-  /** Returns them as JSON under the key {@code DELEGATE_DOWNLOAD}. */
+  /** Returns the options as JSON under the key {@code DELEGATE_DOWNLOAD}. */
   public Map<String, String> toMap() throws YRException {
     return new HashMap<>(Collections.singletonMap("DELEGATE_DOWNLOAD", Json.GSON.toJson(this)));
   }

@@ -11,7 +11,7 @@ import org.yuanrong.exception.YRException;
 public class RuntimeEnv {
   private static final String PIP = "pip3.9";
 
-  /** Must be {@code pip3.9}. If the job's program is a Python, that one's pip is used. */
+  /** Must be {@code pip3.9}. If the job's program is a Python interpreter, its pip is used. */
   private String packageManager = "";
 
   private String[] packages = {};

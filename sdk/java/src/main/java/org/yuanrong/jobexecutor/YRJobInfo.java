@@ -6,7 +6,7 @@ import lombok.Getter;
 import lombok.NoArgsConstructor;
 import lombok.Setter;
 
-/** What is known of a job. Times are in ISO 8601. */
+/** The state of a job. Times are in ISO 8601. */
 @Getter
 @Setter(AccessLevel.PACKAGE)
 @NoArgsConstructor

@@ -44,7 +44,7 @@ public class YRJobParam {
 
   private RuntimeEnv runtimeEnv;
 
-  // What follows decides where the job runs, and does not travel there.
+  // The following fields control placement, and are not sent to the worker.
   private transient OBSoptions obsOptions;
 
   /** In millicores, 300 to 16000. */

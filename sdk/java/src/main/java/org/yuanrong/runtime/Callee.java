@@ -13,9 +13,7 @@ import org.yuanrong.runtime.util.Constants;
 import org.yuanrong.serialization.Encoder;
 import org.yuanrong.utils.SdkUtils;
 
-/**
- * A function, a method or a constructor of any language, and the way to call it. Not for programs.
- */
+/** A function, a method or a constructor of any language that can be called. Not for programs. */
 public final class Callee {
   /** Stands for options that are null. Never changed. */
   private static final InvokeOptions DEFAULTS = new InvokeOptions();

@@ -77,7 +77,7 @@ public final class Cleaner {
       try {
         ((Cleanable) QUEUE.remove()).clean();
       } catch (InterruptedException | RuntimeException | OutOfMemoryError ignored) {
-        // Nobody waits for this action, and the others must still run.
+        // Ignore the failure, so that the other actions still run.
       }
     }
   }

@@ -176,7 +176,7 @@ public class ClusterModeRuntime implements Runtime {
 
   @Override
   public String getInstanceRoute(String instance) throws YRException {
-    return ""; // an ID names the home of its instance
+    return ""; // an ID names the owner node of its instance
   }
 
   @Override

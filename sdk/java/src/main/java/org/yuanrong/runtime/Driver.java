@@ -13,8 +13,8 @@ final class Driver {
   private static final int MAX_RECYCLE_SEC = 3000;
   private static final int MAX_WORKERS = 65536;
 
-  // The configuration that was last completed, and with what. If it is used again, the search is
-  // made again: what it found may have been a temporary cluster.
+  // The configuration that discovery last filled in, and the address that it found. Reusing that
+  // configuration repeats the discovery, because the cluster may have been temporary.
   private static Config completed;
   private static String completedWith;
 
@@ -105,7 +105,7 @@ final class Driver {
     return settings;
   }
 
-  /** Writes back what was found. One port serves functions and data. */
+  /** Writes back the discovered address. One port serves functions and data. */
   private static void complete(Config config, long session) {
     String address = Core.info(session, "address");
     int colon = address.lastIndexOf(':');

@@ -29,7 +29,7 @@ public final class Instances {
   /** Groups that have members. Guarded by this, like {@link #started}. */
   private final Set<String> groups = new HashSet<>();
 
-  /** The timeouts of those that are started. */
+  /** The timeouts of the started groups. */
   private final Map<String, Long> started = new HashMap<>();
 
   /** Until when, by {@link System#nanoTime}, the newest instance may still be starting. */
@@ -75,12 +75,12 @@ public final class Instances {
    * runs.
    */
   public void terminate(String id, boolean wait) throws YRException {
-    long moment = TimeUnit.NANOSECONDS.toMillis(startingUntil - System.nanoTime());
-    if (moment > 0) {
+    long startupWait = TimeUnit.NANOSECONDS.toMillis(startingUntil - System.nanoTime());
+    if (startupWait > 0) {
       try {
-        Core.awaitInstance(session.handle(), checked(id), moment);
+        Core.awaitInstance(session.handle(), checked(id), startupWait);
       } catch (YRException ignored) {
-        // It has failed or still waits for room, and is ended all the same.
+        // The instance has failed or is not scheduled yet. Terminate it anyway.
       }
     }
     Core.kill(

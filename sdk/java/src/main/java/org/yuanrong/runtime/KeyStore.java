@@ -126,7 +126,7 @@ public final class KeyStore {
     return values;
   }
 
-  private static YRException timeout(List<String> missing, int asked, long waitMs) {
+  private static YRException timeout(List<String> missing, int requested, long waitMs) {
     String named =
         String.join(" ", missing.subList(0, Math.min(missing.size(), MISSING_KEYS_NAMED)));
     return new YRException(
@@ -134,7 +134,7 @@ public final class KeyStore {
         ModuleCode.DATASYSTEM,
         String.format(
             "Get timeout %sms from datasystem, %s failed: (%s). Failed objects: [ %s ]",
-            waitMs, missing.size() == asked ? "all" : "partial", missing.size(), named));
+            waitMs, missing.size() == requested ? "all" : "partial", missing.size(), named));
   }
 
   private static void checkValue(String key, byte[] value) throws YRException {

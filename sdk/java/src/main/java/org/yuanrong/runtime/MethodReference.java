@@ -17,10 +17,10 @@ import org.yuanrong.libruntime.generated.Libruntime.LanguageType;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /**
- * What a method reference or a lambda stands for, worked out once for each in the program's source.
- * Not for programs.
+ * The target of a method reference or a lambda, resolved once for each place in the source. Not
+ * for programs.
  *
- * <p>A lambda is a method of the class that it is written in. What it captures goes before its
+ * <p>A lambda is a method of the class that it is written in. Its captured values go before its
  * arguments.
  */
 public final class MethodReference {

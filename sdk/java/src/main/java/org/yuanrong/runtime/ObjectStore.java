@@ -134,8 +134,8 @@ public final class ObjectStore {
           ? timedOut(ref, timeoutSec)
           : ofGet(e);
     } finally {
-      ref.isReleased(); // a volatile read: until here the collector leaves the object, and those
-      // inside it
+      ref.isReleased(); // this volatile read keeps the object, and the objects inside it,
+      // reachable until here
     }
   }
 

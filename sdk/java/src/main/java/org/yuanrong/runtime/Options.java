@@ -17,7 +17,7 @@ import org.yuanrong.affinity.Selector;
 import org.yuanrong.affinity.SubCondition;
 import org.yuanrong.exception.YRException;
 
-/** Says {@link InvokeOptions} in the core's words. The core checks them. */
+/** Converts {@link InvokeOptions} to the core's settings. The core validates them. */
 final class Options {
   private final Settings settings = new Settings();
 

@@ -22,7 +22,7 @@ public final class RemoteThrowable extends Exception {
   private static final String CAUSE = "\nCaused by: ";
   private static final String FRAME = "\n\tat ";
 
-  /** Goes on with a message, so that none of its lines is taken for one of the above. */
+  /** Starts a continuation line of a message, so that the line matches no prefix above. */
   private static final String MORE = "\n\t| ";
 
   private static final int MAX_CAUSES = 10;
@@ -43,8 +43,7 @@ public final class RemoteThrowable extends Exception {
   }
 
   /**
-   * For the SDK: the text of what user code threw. If that is the failure of a nested call, of what
-   * was thrown there.
+   * For the SDK: formats an exception of user code. For a failed nested call, formats its cause.
    */
   public static String format(Throwable thrown) {
     Throwable first = thrown;

@@ -14,7 +14,7 @@ import org.yuanrong.jni.Core;
 import org.yuanrong.runtime.config.RuntimeContext;
 import org.yuanrong.runtime.util.Constants;
 
-/** A session of the core, and the table of those that this process has. Not for programs. */
+/** A session of the core, and the table of this process's sessions. Not for programs. */
 @Accessors(fluent = true)
 public final class Session {
   /** By context. Sessions are added with the lock of the class held. */
@@ -22,7 +22,7 @@ public final class Session {
 
   private static boolean flushesAtExit;
 
-  /** Stays valid for ever: a closed session answers 9000 to threads that still have it. */
+  /** Stays valid forever. Calls on a closed session fail with 9000. */
   @Getter private final long handle;
 
   @Getter private final boolean isWorker;
@@ -70,7 +70,7 @@ public final class Session {
     return session;
   }
 
-  /** Opens a driver's session and makes it this thread's. A worker goes on with its own. */
+  /** Opens a driver's session and makes it this thread's. A worker keeps its session. */
   public static synchronized Session open(Config config) throws YRException {
     String context = contextFor(config);
     Session session = OPEN.get(context);
@@ -105,7 +105,7 @@ public final class Session {
     return session;
   }
 
-  /** Ends a driver's session and its job. That of a worker ends with the worker. */
+  /** Ends a driver's session and its job. A worker's session ends with the worker. */
   public void close() {
     if (!isWorker && OPEN.values().remove(this)) {
       Core.close(handle);
@@ -117,7 +117,7 @@ public final class Session {
     return Core.info(handle, name);
   }
 
-  /** Returns the milliseconds that a question to the node may take. */
+  /** Returns the milliseconds that a request to the node may take. */
   public long requestTimeout() {
     return config.getRpcTimeout() == 0 ? Constants.NO_TIMEOUT : config.getRpcTimeout() * 1000L;
   }

@@ -80,7 +80,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
     return take(Core.ID_SIZE);
   }
 
-  /** Returns what comes next, in the words that all languages use. */
+  /** Returns the type of the next value, by the name that all SDKs use. */
   public String kind() {
     if (raw || view != null) {
       return "bytes";
@@ -242,7 +242,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
     return Arrays.copyOfRange(data, from, position);
   }
 
-  /** Passes so many bytes, and returns where they begin. */
+  /** Skips bytes, and returns where they begin. */
   private int skip(int count) throws IOException {
     if (count > size - position) {
       throw new EOFException("the value ends too early");

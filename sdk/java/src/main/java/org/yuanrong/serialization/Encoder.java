@@ -19,10 +19,10 @@ import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /**
- * A value, or the arguments of a call, on the way to the core. Not for programs.
+ * A value, or the arguments of a call, encoded for the core. Not for programs.
  *
- * <p>Scalars are written here, to the same bytes as by Jackson, which takes longer to load than a
- * JVM to start and allocates for each value. All else is Jackson's.
+ * <p>Scalars are written here, to the same bytes as by Jackson, which takes longer to load than
+ * a JVM to start and allocates for each value. Jackson writes all other values.
  */
 public final class Encoder extends OutgoingValue implements AutoCloseable {
   /** Arrays of bytes from this size on are objects of their own: that saves three copies. */
@@ -30,7 +30,7 @@ public final class Encoder extends OutgoingValue implements AutoCloseable {
 
   private static final ThreadLocal<Encoder> OWN = new ThreadLocal<>();
 
-  /** Those passed by value, then those contained. The list keeps them from the collector. */
+  /** References passed by value, then nested references. The list keeps them reachable. */
   private final List<ObjectRef> refs = new ArrayList<>();
 
   /** Objects that were made for arguments. */
@@ -56,7 +56,7 @@ public final class Encoder extends OutgoingValue implements AutoCloseable {
     return size;
   }
 
-  /** Encodes an object or a result. Of a buffer it takes what remains. */
+  /** Encodes an object or a result. For a buffer, it encodes the remaining bytes. */
   public Encoder value(Object value) throws YRException {
     if (value instanceof byte[]) {
       return bytes(ByteBuffer.wrap((byte[]) value));

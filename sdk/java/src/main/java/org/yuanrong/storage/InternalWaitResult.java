@@ -6,7 +6,7 @@ import lombok.AllArgsConstructor;
 import lombok.Data;
 import org.yuanrong.errorcode.ErrorInfo;
 
-/** The IDs given to {@code Runtime.wait}, divided. */
+/** The IDs given to {@code Runtime.wait}, split into ready and unready. */
 @Data
 @AllArgsConstructor
 public class InternalWaitResult {

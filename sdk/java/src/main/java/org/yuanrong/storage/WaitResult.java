@@ -5,7 +5,7 @@ import lombok.Getter;
 import lombok.RequiredArgsConstructor;
 import org.yuanrong.runtime.client.ObjectRef;
 
-/** The references given to {@code YR.wait}, divided and in their order. */
+/** The references given to {@code YR.wait}, split into ready and unready, in order. */
 @Getter
 @RequiredArgsConstructor
 public class WaitResult {

@@ -14,7 +14,7 @@ public interface Consumer extends AutoCloseable {
   /** Waits up to {@code timeoutMs} for one element, and returns all that are there. */
   List<Element> receive(int timeoutMs) throws YRException;
 
-  /** Gives up this element and all before it, which makes room in the stream. */
+  /** Acknowledges this element and all earlier elements, which frees space in the stream. */
   void ack(long elementId) throws YRException;
 
   @Override

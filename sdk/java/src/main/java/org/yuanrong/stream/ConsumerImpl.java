@@ -6,7 +6,7 @@ import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Endpoints;
 import org.yuanrong.jni.NativeObject;
 
-/** The consumer that {@code YR.subscribe} makes. The collector closes one that is forgotten. */
+/** The consumer that {@code YR.subscribe} makes. It is closed when it is garbage collected. */
 @EqualsAndHashCode
 public class ConsumerImpl implements Consumer {
   private static final String CLOSED = "Consumer has been closed";

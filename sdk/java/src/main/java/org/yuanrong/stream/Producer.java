@@ -13,7 +13,7 @@ public interface Producer extends AutoCloseable {
    */
   void send(Element element) throws YRException;
 
-  /** Waits up to {@code timeoutMs} for room. */
+  /** Waits up to {@code timeoutMs} for free space. */
   void send(Element element, int timeoutMs) throws YRException;
 
   /** Returns when all that was sent is part of the stream, and on disk if the stream is durable. */

@@ -5,7 +5,7 @@ import java.util.Map;
 import lombok.Data;
 import lombok.experimental.Accessors;
 
-/** The settings of a stream. All of its producers give the same. */
+/** The settings of a stream. All of its producers must use the same settings. */
 @Data
 @Accessors(chain = true)
 public class ProducerConfig {

@@ -9,9 +9,7 @@ import org.yuanrong.jni.NativeObject;
 import org.yuanrong.jni.Views;
 import org.yuanrong.runtime.Errors;
 
-/**
- * The producer that {@code YR.createProducer} makes. The collector closes one that is forgotten.
- */
+/** The producer that {@code YR.createProducer} makes. It is closed when it is garbage collected. */
 @EqualsAndHashCode
 public class ProducerImpl implements Producer {
   private static final String CLOSED = "Producer or Consumer has been closed";

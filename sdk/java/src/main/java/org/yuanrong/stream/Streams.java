@@ -115,7 +115,7 @@ public final class Streams {
         return 4203;
       case 13: // the disk is full
         return 4204;
-      case 1001: // no answer in time
+      case 1001: // timeout
       case 1002: // no connection
         return 3002;
       case 3009: // closed

@@ -40,7 +40,7 @@ public class KVClient implements AutoCloseable {
   /** Sets a key to the bytes from 0 to the limit, whatever the position. */
   public void set(String key, ByteBuffer value, SetParam param) {
     int writeMode = DataSystem.given(param, "SetParam").getWriteMode().ordinal();
-    Views.withRoom(
+    Views.retryAfterGc(
         () -> {
           DataSystem.set(
               client, key, Views.source(value), value.limit(), writeMode, param.getTtlSecond());
@@ -65,7 +65,7 @@ public class KVClient implements AutoCloseable {
     return get(keys, 0);
   }
 
-  /** Returns values in the order asked, with null for a missing key. */
+  /** Returns values in the order of the keys, with null for a missing key. */
   public List<ByteBuffer> get(List<String> keys, int timeoutMs) {
     Batch batch = new Batch(DataSystem.given(keys, "the list of keys"));
     DataSystem.getAll(client, batch, timeoutMs);
@@ -76,7 +76,7 @@ public class KVClient implements AutoCloseable {
     return values;
   }
 
-  /** Deletes a key. That it does not exist is no error. */
+  /** Deletes a key. A missing key is not an error. */
   public void del(String key) {
     DataSystem.delete(client, new String[] {key});
   }

@@ -7,16 +7,16 @@ import java.util.List;
  * The memory of one object. Others see what is written only after the next {@code publish} or
  * {@code seal}.
  *
- * <p>Latches are advisory readers-writer locks that belong to the thread that took them. From 500
- * KiB on they hold among all clients, below among the users of this buffer. Without a timeout they
- * wait for 60 seconds.
+ * <p>Latches are advisory readers-writer locks that belong to the thread that took them. For an
+ * object of 500 KiB or more they apply to all clients, and otherwise only to this buffer.
+ * Without a timeout they wait for 60 seconds.
  */
 public interface Buffer extends AutoCloseable {
   long getSize();
 
   /**
-   * Returns the bytes where they lie, read-only. They stay while the result is reachable, also
-   * after {@code close}.
+   * Returns the bytes in place, read-only. They stay while the result is reachable, also after
+   * {@code close}.
    */
   ByteBuffer immutableData();
 
@@ -39,7 +39,7 @@ public interface Buffer extends AutoCloseable {
   /** Publishes for the last time: later writes of the key fail with status 2000. */
   void seal(List<String> nestedKeys);
 
-  /** Takes the published object back. */
+  /** Withdraws the published object. */
   void invalidateBuffer();
 
   void wLatch();

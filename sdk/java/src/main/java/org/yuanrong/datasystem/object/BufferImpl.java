@@ -7,7 +7,7 @@ import org.yuanrong.jni.DataSystem;
 import org.yuanrong.jni.NativeObject;
 import org.yuanrong.jni.Views;
 
-/** The buffer that {@link ObjectClient} gives. The collector closes one that is forgotten. */
+/** The buffer that {@link ObjectClient} gives. It is closed when it is garbage collected. */
 public class BufferImpl implements Buffer {
   private static final int LATCH_TIMEOUT_SEC = 60;
 

@@ -29,7 +29,7 @@ public class ObjectClient implements AutoCloseable {
 
   /** Returns memory for an object, which is published without a copy from 1 MiB on. */
   public Buffer create(String objectKey, int size, CreateParam param) {
-    return Views.withRoom(
+    return Views.retryAfterGc(
         () ->
             new BufferImpl(
                 DataSystem.create(client, objectKey, Math.max(size, 0), consistency(param))));
@@ -44,7 +44,7 @@ public class ObjectClient implements AutoCloseable {
    */
   public void put(String objectKey, ByteBuffer value, CreateParam param, List<String> nestedKeys) {
     String[] nested = DataSystem.array(nestedKeys);
-    Views.withRoom(
+    Views.retryAfterGc(
         () -> {
           DataSystem.put(
               client, objectKey, Views.source(value), value.limit(), consistency(param), nested);
@@ -53,8 +53,8 @@ public class ObjectClient implements AutoCloseable {
   }
 
   /**
-   * Returns objects in the order asked, with null for one that is still missing after {@code
-   * timeoutMs}.
+   * Returns objects in the order of the keys, with null for an object that is still missing
+   * after {@code timeoutMs}.
    */
   public List<Buffer> get(List<String> objectKeys, int timeoutMs) {
     List<Buffer> buffers = new ArrayList<>();
@@ -73,14 +73,14 @@ public class ObjectClient implements AutoCloseable {
   }
 
   /**
-   * Gives references back; an object that loses its last one is deleted. Returns the keys that
+   * Releases references; an object that loses its last one is deleted. Returns the keys that
    * failed.
    */
   public List<String> gDecreaseRef(List<String> objectKeys) {
     return refer(objectKeys, false);
   }
 
-  /** Returns how many clients refer to an object; -1 if that cannot be told. */
+  /** Returns how many clients refer to an object; -1 if that is unknown. */
   public int queryGlobalRefNum(String objectKey) {
     return DataSystem.references(client, objectKey);
   }
@@ -93,7 +93,7 @@ public class ObjectClient implements AutoCloseable {
     DataSystem.updateAkSk(DataSystem.OBJECT, client, accessKey, secretKey);
   }
 
-  /** Gives up this client's references, as the collector does for a client that is forgotten. */
+  /** Releases this client's references. Garbage collection of the client does the same. */
   @Override
   public void close() {
     client.release(() -> DataSystem.shutDown(DataSystem.OBJECT, client));

@@ -6,13 +6,13 @@ import lombok.Data;
 
 /** Receives the elements of a subscription. One thread uses it at a time, but any may close it. */
 public interface Consumer extends AutoCloseable {
-  /** How far a consumer has come. Both numbers are 0 before its first receive. */
+  /** The progress of a consumer. Both numbers are 0 before its first receive. */
   @Data
   class StatisticsMessage {
     /** The id of the stream's newest element. */
     private BigInteger totalElements = BigInteger.ZERO;
 
-    /** How many up to that one are not acknowledged. */
+    /** The number of unacknowledged elements. */
     private BigInteger notProcessedElements = BigInteger.ZERO;
   }
 
@@ -22,13 +22,13 @@ public interface Consumer extends AutoCloseable {
   /** Waits up to {@code timeoutMs} for one element, and returns all that are there. */
   List<Element> receive(int timeoutMs);
 
-  /** Gives up this element and all before it, which makes room in the stream. */
+  /** Acknowledges this element and all earlier elements, which frees space in the stream. */
   void ack(long elementId);
 
   /** Fills {@code statistics}. */
   void getStatisticsMessage(StatisticsMessage statistics);
 
-  /** Ends the subscription. A second time does nothing. */
+  /** Ends the subscription. A second call does nothing. */
   @Override
   void close();
 }

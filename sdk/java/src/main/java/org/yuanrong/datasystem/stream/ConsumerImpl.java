@@ -5,7 +5,7 @@ import java.util.List;
 import org.yuanrong.jni.Endpoints;
 import org.yuanrong.jni.NativeObject;
 
-/** The consumer that {@link StreamClient} makes. The collector closes one that is forgotten. */
+/** The consumer that {@link StreamClient} makes. It is closed when it is garbage collected. */
 public class ConsumerImpl implements Consumer {
   private final NativeObject consumer;
 

@@ -10,10 +10,10 @@ public interface Producer extends AutoCloseable {
    */
   void send(ByteBuffer element);
 
-  /** Waits up to {@code timeoutMs} for room. */
+  /** Waits up to {@code timeoutMs} for free space. */
   void send(ByteBuffer element, int timeoutMs);
 
-  /** Sends what is left. Every later call fails with status 3009, this one too. */
+  /** Sends the buffered elements. Later calls, including a second close, fail with status 3009. */
   @Override
   void close();
 }

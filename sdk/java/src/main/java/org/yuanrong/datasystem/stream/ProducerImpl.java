@@ -7,7 +7,7 @@ import org.yuanrong.jni.Endpoints;
 import org.yuanrong.jni.NativeObject;
 import org.yuanrong.jni.Views;
 
-/** The producer that {@link StreamClient} makes. The collector closes one that is forgotten. */
+/** The producer that {@link StreamClient} makes. It is closed when it is garbage collected. */
 public class ProducerImpl implements Producer {
   private final NativeObject producer;
 

@@ -40,7 +40,7 @@ public class Util {
     require(cpu >= 0 && memory >= 0, "cpu and memory must not be negative");
   }
 
-  /** Throws the error, if it is one. */
+  /** Throws unless the error means success. */
   public static void checkErrorAndThrow(ErrorInfo error, String operation) throws InvokeException {
     if (error != null && error.getErrorCode().getValue() != 0) {
       throw new InvokeException(

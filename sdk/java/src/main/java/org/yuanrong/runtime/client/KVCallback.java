@@ -1,6 +1,6 @@
 package org.yuanrong.runtime.client;
 
-/** Is told that a call of {@link KVManager} in the background has succeeded. */
+/** Is notified when a background call of {@link KVManager} has succeeded. */
 public interface KVCallback {
   void onComplete();
 }

@@ -57,7 +57,7 @@ public class KVManager {
     return SINGLETON;
   }
 
-  /** Sets a key. With NX one that exists is error 4206. */
+  /** Sets a key. With NX an existing key is error 4206. */
   public void set(String key, byte[] value, SetParam setParam) throws YRException {
     KeyStore.set(key, value, setParam);
   }
@@ -158,8 +158,8 @@ public class KVManager {
   }
 
   /**
-   * Returns values in the order asked. With {@code allowPartial} a missing key gives null, unless
-   * all are missing.
+   * Returns values in the order of the keys. With {@code allowPartial} a missing key gives null,
+   * unless all are missing.
    */
   public List<byte[]> get(List<String> keys, int timeoutSec, boolean allowPartial)
       throws YRException {
@@ -211,7 +211,7 @@ public class KVManager {
     return read(keys, timeoutSec, types, allowPartial);
   }
 
-  /** Deletes a key. That it does not exist is no error. */
+  /** Deletes a key. A missing key is not an error. */
   public void del(String key) throws YRException {
     KeyStore.delete(key);
   }

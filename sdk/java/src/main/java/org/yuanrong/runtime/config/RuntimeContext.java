@@ -2,7 +2,7 @@ package org.yuanrong.runtime.config;
 
 /** Which session a thread uses. */
 public class RuntimeContext {
-  /** The key of this thread's session; that of the global one is empty. */
+  /** The key of this thread's session; the global session's key is empty. */
   public static final ThreadLocal<String> RUNTIME_CONTEXT =
       new ThreadLocal<String>() {
         @Override

@@ -13,14 +13,12 @@ import org.yuanrong.runtime.RemoteThrowable;
 import org.yuanrong.serialization.Decoder;
 import org.yuanrong.serialization.Encoder;
 
-/**
- * A thread that runs tasks. Each that it takes gets a result or an error, or else the process ends.
- */
+/** A thread that runs tasks. Each task gets a result or an error, or else the process ends. */
 final class Executor extends Thread {
   private static final int MAX_NAME = 4096;
   private static final ErrorCode USER_ERROR = ErrorCode.ERR_USER_FUNCTION_EXCEPTION;
 
-  /** Given up when the heap is full, so that there is room to say so. */
+  /** Released when the heap is full, so that the error can still be reported. */
   private static volatile byte[] reserve = new byte[512 << 10];
 
   private final Worker worker;
@@ -43,7 +41,7 @@ final class Executor extends Thread {
         worker.begin();
         execute(task);
         worker.end();
-        Thread.interrupted(); // not the next task's business
+        Thread.interrupted(); // clears the flag for the next task
       }
     } catch (Throwable e) { // not even an error could be sent: the node tells the callers
       try {
@@ -85,8 +83,8 @@ final class Executor extends Thread {
   }
 
   /**
-   * Sends the elements of an iterator as items, and returns their number. One that can be closed
-   * is.
+   * Sends the elements of an iterator as items, and returns their number. Closes a closeable
+   * iterator.
    */
   private long give(long task, Object result) throws InvocationTargetException {
     Iterator<?> items =

@@ -75,7 +75,7 @@ public final class Instance {
     return saved != null;
   }
 
-  /** Takes what the constructor has made. */
+  /** Stores the newly constructed object. */
   void begin(Object made) throws YRException {
     set(Objects.requireNonNull(made, "the factory of the instance returned null"));
     if (isPositive("restarts")) {
@@ -126,8 +126,8 @@ public final class Instance {
   }
 
   /**
-   * Returns the saved object; null if there is none, or only the constructor's and that cannot be
-   * read.
+   * Returns the saved object; null if there is none, or if only the initial state was saved and
+   * is unreadable.
    */
   private Object read(long timeoutMs) throws YRException {
     boolean initial = false;

@@ -23,11 +23,11 @@ import org.yuanrong.serialization.Decoder;
 import org.yuanrong.serialization.Encoder;
 import org.yuanrong.serialization.Serializer;
 
-/** Loads classes while nobody waits for them. */
+/** Loads classes while the JVM is idle. */
 final class Preload {
   private Preload() {}
 
-  /** What every worker needs for its first result. */
+  /** Loads the classes that every worker needs for its first result. */
   static void essentials() throws IOException {
     LoadUtil.loadLibrary();
     for (Class<?> type :
@@ -51,7 +51,7 @@ final class Preload {
     UserLoader.of("/").close();
   }
 
-  /** What those need that pass more than scalars, or fail. */
+  /** Loads the classes for errors and for values other than scalars. */
   static void libraries() throws IOException {
     byte[] bytes = Serializer.serialize(new Bean());
     Serializer.deserialize(bytes, Bean.class);

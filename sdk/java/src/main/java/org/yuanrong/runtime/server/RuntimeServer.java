@@ -14,14 +14,14 @@ import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.config.RuntimeContext;
 
 /**
- * The main class of a worker. The node starts it ahead of need; it then reads on standard input
- * whose worker it is: variables of its environment, each {@code NAME=value} and a NUL. With {@code
- * --train} it only loads what workers load, for an archive of classes.
+ * The main class of a worker. The node starts it in advance. It then reads its environment from
+ * standard input, each {@code NAME=value} and a NUL. With {@code --train} it only loads what
+ * workers load, for an archive of classes.
  */
 public class RuntimeServer {
   /**
-   * How long a JVM waits for its order before it loads Jackson, which one that is needed at once
-   * may never use.
+   * How long a JVM waits for its assignment before it loads Jackson. A JVM that is assigned at
+   * once may never need Jackson.
    */
   private static final int PRELOAD_DELAY_MS = 100;
 

@@ -11,7 +11,7 @@ import org.yuanrong.jni.Core;
 import org.yuanrong.jni.Tasks;
 import org.yuanrong.runtime.Session;
 
-/** The life of a worker: the threads that run its tasks, and its end. */
+/** The lifecycle of a worker: the threads that run its tasks, and its end. */
 final class Worker {
   /** How long the JVM's shutdown hooks have in a worker of functions. */
   private static final long HOOKS_MS = 1000;

@@ -12,26 +12,23 @@ import org.yuanrong.exception.YRException;
 import org.yuanrong.runtime.Errors;
 import org.yuanrong.services.runtime.action.Stream;
 
-/**
- * The events that a handler writes, on their way to the thread that sends them. Its answer is the
- * last item.
- */
+/** Queues a handler's events for the thread that sends them. The response is the last item. */
 final class Events extends Stream implements Iterator<ByteBuffer> {
   private static final byte AN_EVENT = 1;
   private static final int AHEAD = 4; // events that may be written and not yet sent
 
-  private final Semaphore room = new Semaphore(AHEAD);
+  private final Semaphore capacity = new Semaphore(AHEAD);
   private final BlockingQueue<Supplier<ByteBuffer>> items = new ArrayBlockingQueue<>(AHEAD + 1);
   private boolean closed;
-  private boolean answered; // the sending thread's
+  private boolean responded; // the sending thread's
 
   @Override
   protected void send(byte[] json) throws YRException {
     byte[] item = ByteBuffer.allocate(1 + json.length).put(AN_EVENT).put(json).array();
-    room.acquireUninterruptibly();
+    capacity.acquireUninterruptibly();
     synchronized (this) {
       if (closed) {
-        room.release();
+        capacity.release();
         throw Errors.of(ErrorCode.ERR_INNER_SYSTEM_ERROR, "nobody reads this stream any more");
       }
       items.add(() -> ByteBuffer.wrap(item));
@@ -43,29 +40,29 @@ final class Events extends Stream implements Iterator<ByteBuffer> {
     closed = true;
   }
 
-  synchronized void end(Supplier<ByteBuffer> answer) {
+  synchronized void end(Supplier<ByteBuffer> response) {
     closed = true;
-    items.add(answer);
+    items.add(response);
   }
 
   @Override
   public boolean hasNext() {
-    return !answered;
+    return !responded;
   }
 
   @Override
   public ByteBuffer next() {
-    if (answered) {
+    if (responded) {
       throw new NoSuchElementException();
     }
     try {
       ByteBuffer item = items.take().get();
-      room.release();
-      answered = item.get(0) != AN_EVENT;
+      capacity.release();
+      responded = item.get(0) != AN_EVENT;
       return item;
     } catch (InterruptedException e) {
       abandon();
-      room.release();
+      capacity.release();
       Thread.currentThread().interrupt();
       throw new IllegalStateException("the stream was cancelled", e);
     }

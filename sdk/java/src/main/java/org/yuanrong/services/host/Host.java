@@ -14,8 +14,8 @@ import org.yuanrong.services.runtime.action.ContextImpl;
 import org.yuanrong.services.runtime.utils.Json;
 
 /**
- * The class that the daemon makes instances of. workloads/services/DESIGN.md names its methods and
- * says what they take and give. Not for programs.
+ * The class that the daemon makes instances of. workloads/services/DESIGN.md specifies its
+ * methods. Not for programs.
  */
 public final class Host {
   /**
@@ -74,11 +74,11 @@ public final class Host {
   }
 
   // hot: once per request.
-  public ByteBuffer handle(String trace, byte[] headers, byte[] event, Map<String, Object> wishes) {
+  public ByteBuffer handle(String trace, byte[] headers, byte[] event, Map<String, Object> flags) {
     ContextImpl context = contexts.of(trace, new String(headers, UTF_8));
     Map<String, Object> report = new HashMap<>();
     byte[] result =
-        wishes == null ? run(event, context, report) : run(event, context, report, wishes);
+        flags == null ? run(event, context, report) : run(event, context, report, flags);
     if (report.isEmpty()) {
       return ByteBuffer.wrap(result);
     }
@@ -88,18 +88,18 @@ public final class Host {
   }
 
   private byte[] run(
-      byte[] event, ContextImpl context, Map<String, Object> report, Map<String, Object> wishes) {
-    Events events = streams.get(wishes.get("id"));
+      byte[] event, ContextImpl context, Map<String, Object> report, Map<String, Object> flags) {
+    Events events = streams.get(flags.get("id"));
     if (events != null) {
       context.setStream(events);
     }
-    PinnedSession session = sessions.get(((Number) wishes.get("session")).longValue());
+    PinnedSession session = sessions.get(((Number) flags.get("session")).longValue());
     int changes = 0;
     if (session != null) {
       context.setSessionService(() -> session);
       changes = session.enter();
     }
-    Tail tail = (Boolean) wishes.get("tail") ? new Tail() : null;
+    Tail tail = (Boolean) flags.get("tail") ? new Tail() : null;
     try {
       return run(event, context, report);
     } finally {
@@ -122,16 +122,16 @@ public final class Host {
   }
 
   public Iterator<ByteBuffer> stream(
-      String trace, byte[] headers, byte[] event, Map<String, Object> wishes) {
-    String request = (String) wishes.get("id");
+      String trace, byte[] headers, byte[] event, Map<String, Object> flags) {
+    String request = (String) flags.get("id");
     Events events = new Events();
     streams.put(request, events);
-    CompletableFuture<ByteBuffer> answer =
-        CompletableFuture.supplyAsync(() -> handle(trace, headers, event, wishes), THREADS);
-    answer.whenComplete(
+    CompletableFuture<ByteBuffer> response =
+        CompletableFuture.supplyAsync(() -> handle(trace, headers, event, flags), THREADS);
+    response.whenComplete(
         (result, error) -> {
           streams.remove(request);
-          events.end(answer::join);
+          events.end(response::join);
         });
     return events;
   }

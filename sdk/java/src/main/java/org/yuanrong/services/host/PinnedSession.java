@@ -12,7 +12,7 @@ import org.yuanrong.runtime.Errors;
 import org.yuanrong.services.runtime.utils.Json;
 import org.yuanrong.services.session.ManagedSessionObj;
 
-/** A session in the instance that it is pinned to: its requests take turns. */
+/** A session in the instance that it is pinned to: its requests run one at a time. */
 final class PinnedSession extends ManagedSessionObj {
   private static final int MAX_HISTORIES = 6 << 20; // bytes of JSON
 
@@ -27,7 +27,7 @@ final class PinnedSession extends ManagedSessionObj {
         histories.isEmpty() ? null : Arrays.asList(Json.GSON.fromJson(histories, String[].class)));
   }
 
-  /** Waits for the turn. The result is for {@link #leave}. */
+  /** Acquires the session's lock. The result is for {@link #leave}. */
   int enter() {
     synchronized (this) {
       requests++;
@@ -50,7 +50,7 @@ final class PinnedSession extends ManagedSessionObj {
     }
   }
 
-  /** Holds until no request of the session runs any more. */
+  /** The interrupt lasts until no request of the session runs. */
   synchronized void interrupt() {
     setInterrupted(requests > 0);
   }
@@ -69,7 +69,7 @@ final class PinnedSession extends ManagedSessionObj {
   @Override
   public JsonObject waitForNotify(long timeoutMs) throws YRException {
     try {
-      synchronized (this) { // so that whoever gets the turn finds this request waiting
+      synchronized (this) { // so that the next lock holder finds this request waiting
         turn.release();
         return super.waitForNotify(timeoutMs);
       }

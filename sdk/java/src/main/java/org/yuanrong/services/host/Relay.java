@@ -18,7 +18,7 @@ import org.yuanrong.services.runtime.utils.Json;
 public final class Relay {
   private Relay() {}
 
-  /** Returns the result as JSON. Without a context, that of the instance counts. */
+  /** Returns the result as JSON. Without a context, it uses the instance's context. */
   public static Future<String> call(
       Context given, String name, String version, CreateOptions options, String payload)
       throws YRException {

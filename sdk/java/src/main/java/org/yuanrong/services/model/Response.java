@@ -2,7 +2,7 @@ package org.yuanrong.services.model;
 
 import lombok.Data;
 
-/** A result with facts about its call. A handler that returns one answers with all its fields. */
+/** A result with facts about its call. A handler that returns one responds with all its fields. */
 @Data
 public abstract class Response {
   private Object body;

@@ -4,7 +4,7 @@ import java.util.Map;
 import org.yuanrong.services.runtime.action.Stream;
 import org.yuanrong.services.session.SessionService;
 
-/** What a handler knows of its request and its function. */
+/** Information about a handler's request and function. */
 public interface Context {
   /** Returns the header {@code X-Trace-Id}, or the one that was made for the request. */
   String getRequestID();
@@ -51,16 +51,19 @@ public interface Context {
   /** Returns what {@code yr logs} calls the instance. */
   String getInstanceID();
 
-  /** Returns what writes to the instance's log. */
+  /** Returns the logger for the instance's log. */
   RuntimeLogger getLogger();
 
-  /** Returns where events of the answer go. */
+  /** Returns the stream for the events of the response. */
   Stream getStream();
 
   /** Returns the request's session, or the empty text. */
   String getSessionId();
 
-  /** Returns the way to that session; null without one, or without {@code enableAgentSession}. */
+  /**
+   * Returns the service for that session; null without one, or without {@code
+   * enableAgentSession}.
+   */
   SessionService getSessionService();
 
   /** Returns the header {@code X-Access-Key}. */

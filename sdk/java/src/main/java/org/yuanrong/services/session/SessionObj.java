@@ -4,14 +4,17 @@ import com.google.gson.JsonObject;
 import java.util.List;
 import org.yuanrong.exception.YRException;
 
-/** What the requests of one session share. They run one after the other, unless one waits. */
+/**
+ * The state that the requests of one session share. They run one after the other, unless one
+ * waits.
+ */
 public interface SessionObj {
   String getID();
 
-  /** Returns what the session remembers; the list cannot be changed. */
+  /** Returns the session's history; the list cannot be changed. */
   List<String> getHistories();
 
-  /** Replaces it; null is the empty list. It is on disk before the request is answered. */
+  /** Replaces the history; null is the empty list. It is on disk before the response is sent. */
   void setHistories(List<String> histories) throws YRException;
 
   /**
@@ -31,7 +34,7 @@ public interface SessionObj {
    */
   void notify(JsonObject message) throws YRException;
 
-  /** Tells whether somebody has asked that the running requests stop. */
+  /** Returns whether the running requests were asked to stop. */
   boolean isInterrupted() throws YRException;
 
   /** The same as {@link #isInterrupted}. */

@@ -4,7 +4,7 @@ import lombok.Getter;
 import lombok.NoArgsConstructor;
 import lombok.Setter;
 
-/** What the headers of one request say. */
+/** The values from the headers of one request. */
 @Getter
 @Setter
 @NoArgsConstructor

@@ -2,7 +2,7 @@ package org.yuanrong.services.runtime.action;
 
 import lombok.Data;
 
-/** What runs before an instance's first request, and for how many seconds at most. */
+/** The hook that runs before an instance's first request, and its timeout in seconds. */
 @Data
 public class Initializer {
   private String initializerHandler;

@@ -2,7 +2,7 @@ package org.yuanrong.services.runtime.action;
 
 import lombok.Data;
 
-/** What runs after an instance's last request, and for how many seconds at most. */
+/** The hook that runs after an instance's last request, and its timeout in seconds. */
 @Data
 public class PreStop {
   private String preStopHandler;

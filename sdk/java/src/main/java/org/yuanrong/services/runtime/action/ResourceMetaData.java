@@ -2,7 +2,7 @@ package org.yuanrong.services.runtime.action;
 
 import lombok.Data;
 
-/** What an instance has: millicores and MB. */
+/** The resources of an instance, in millicores and MB. */
 @Data
 public class ResourceMetaData {
   private int cpu;

@@ -7,7 +7,7 @@ import lombok.Setter;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.runtime.Errors;
 
-/** The server-sent events of one answer. */
+/** The server-sent events of one response. */
 @Setter
 public class Stream {
   /** Bytes of one event, as JSON. */

@@ -17,7 +17,7 @@ public final class Json {
 
   private Json() {}
 
-  /** Returns what a JSON string says, and any other text as it is. */
+  /** Returns the contents of a JSON string, and any other text unchanged. */
   public static String unquoted(String text) {
     try {
       return text.trim().startsWith("\"") ? GSON.fromJson(text, String.class) : text;

@@ -1,4 +1,4 @@
-// Waiting for the answer to a question about keys or streams, which carries its own timeout.
+// Waiting for the response to a key or stream request, which carries its own timeout.
 #pragma once
 
 #include <algorithm>
@@ -16,8 +16,9 @@ inline int64_t MsUntil(Time deadline) {
     return std::max<int64_t>(0, std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now()).count());
 }
 
-// For an answer that may depend on other calls. A worker gives way to them, but only if it does not come at once.
-inline bool WaitGivingWay(Session &session, Lock &lock, Request &request, Time deadline) {
+// Waits for a response that may depend on other calls. Unless the response comes at once, a worker reports that it is
+// blocked, so that those calls can run.
+inline bool WaitYielding(Session &session, Lock &lock, Request &request, Time deadline) {
     if (session.worker() && request.Wait(lock, std::min(deadline, After(2)))) return true;
     Blocked blocked(session);
     return request.Wait(lock, deadline);

@@ -1,4 +1,4 @@
-#include "core/line.h"
+#include "core/resumable.h"
 
 #include <deque>
 
@@ -9,11 +9,11 @@
 namespace yr::core {
 namespace {
 
-constexpr size_t kNonceSize = 32, kLineIdSize = 16, kRecordHead = 12;
-constexpr size_t kRecord = 256 << 10;  // also: after so many bytes the node is told that they came
-constexpr uint32_t kFarewell = UINT32_MAX;
+constexpr size_t kNonceSize = 32, kConnectionIdSize = 16, kRecordHead = 12;
+constexpr size_t kRecord = 256 << 10;  // also the number of bytes between acknowledgments
+constexpr uint32_t kCloseRecord = UINT32_MAX;
 
-// It covers the certificate, so TLS without authorities still reaches the node and nobody in between.
+// The proof covers the certificate, so even TLS without a CA excludes a man in the middle.
 std::string Proof(const std::string &token, std::string side, const std::string &nonces, Connection &connection) {
     std::string key = HmacSha256(HmacSha256(std::string(32, '\0'), token), "yr driver proof 1\x01");  // HKDF
     return Hex(HmacSha256(key, side + '\0' + nonces + Sha256(connection.Certificate())));
@@ -27,52 +27,52 @@ std::string NonceOf(Bytes challenge) {
     return nonce;
 }
 
-class Line final : public Connection {
+class ResumableConnection final : public Connection {
 public:
-    Line(const Address &address, const Config &config) : address_(address), config_(config) {}
+    ResumableConnection(const Address &address, const Config &config) : address_(address), config_(config) {}
 
-    bool Mend() override {
-        auto carrier = DialRemote(address_, config_, "yr-line");
+    bool Reconnect() override {
+        auto transport = DialRemote(address_, config_, "yr-line");
         const Time deadline = After(config_.connect_timeout_ms);
-        carrier->SendAll(Writer().Append("YRL1").Append(id_).U64(taken_).bytes(), deadline);
-        std::string answer = carrier->ReceiveAll(kLineIdSize + sizeof(uint64_t), deadline);
-        Reader in(answer);
-        Bytes id = in.Take(kLineIdSize);
+        transport->SendAll(Writer().Append("YRL1").Append(id_).U64(taken_).bytes(), deadline);
+        std::string response = transport->ReceiveAll(kConnectionIdSize + sizeof(uint64_t), deadline);
+        Reader in(response);
+        Bytes id = in.Take(kConnectionIdSize);
         if (id.find_first_not_of('\0') == id.npos) return false;
 
         Lock lock(mutex_);
         id_ = id;
-        fd_ = carrier->fd();
-        carrier_ = std::move(carrier);
+        fd_ = transport->fd();
+        transport_ = std::move(transport);
         head_size_ = left_ = sent_ = 0;
         records_.Clear();
         Confirm(in.U64());
-        for (const std::string &bytes : kept_) Queue(bytes);
+        for (const std::string &bytes : unacked_) Queue(bytes);
         return true;
     }
 
     ssize_t Send(Bytes bytes) override {
         Lock lock(mutex_);
         if (!Push()) return kBroken;
-        if (!records_.empty() || (bytes.empty() && taken_ - told_ < kRecord)) return 0;
+        if (!records_.empty() || (bytes.empty() && taken_ - acked_ < kRecord)) return 0;
         bytes = bytes.substr(0, kRecord);
-        if (!bytes.empty()) kept_.emplace_back(bytes);
+        if (!bytes.empty()) unacked_.emplace_back(bytes);
         Queue(bytes);
-        Push();  // they are part of the stream now; a failure shows the next time
+        Push();  // the bytes are now in the stream; the next call reports a failure
         return bytes.size();
     }
 
     ssize_t Receive(char *to, size_t size) override {
         Lock lock(mutex_);
         while (left_ == 0) {
-            ssize_t n = carrier_->Receive(head_ + head_size_, kRecordHead - head_size_);
+            ssize_t n = transport_->Receive(head_ + head_size_, kRecordHead - head_size_);
             if (n <= 0) return n;
             if ((head_size_ += n) < kRecordHead) continue;
             Reader in({head_, std::exchange(head_size_, 0)});
-            if ((left_ = in.U32()) == kFarewell) return kBroken;
+            if ((left_ = in.U32()) == kCloseRecord) return kBroken;
             Confirm(in.U64());
         }
-        ssize_t n = carrier_->Receive(to, std::min(size, left_));
+        ssize_t n = transport_->Receive(to, std::min(size, left_));
         if (n > 0) {
             left_ -= n;
             taken_ += n;
@@ -80,29 +80,29 @@ public:
         return n;
     }
 
-    bool Owes() override {
+    bool HasPendingOutput() override {
         Lock lock(mutex_);
-        return !records_.empty() || taken_ - told_ >= kRecord || carrier_->Owes();
+        return !records_.empty() || taken_ - acked_ >= kRecord || transport_->HasPendingOutput();
     }
 
     bool Buffered() override {
         Lock lock(mutex_);
-        return carrier_->Buffered();
+        return transport_->Buffered();
     }
 
-    void Farewell() override {
+    void SendClose() override {
         Lock lock(mutex_);
-        records_.U32(kFarewell).U64(taken_);
+        records_.U32(kCloseRecord).U64(taken_);
         Push();
     }
 
 private:
-    void Queue(Bytes bytes) { records_.U32(bytes.size()).U64(told_ = taken_).Append(bytes); }
+    void Queue(Bytes bytes) { records_.U32(bytes.size()).U64(acked_ = taken_).Append(bytes); }
 
-    // Writes what the carrier has room for; false if it is broken.
+    // Writes as much as the transport accepts; false if the transport is broken.
     bool Push() {
-        while (sent_ < records_.size() || carrier_->Owes()) {
-            ssize_t n = carrier_->Send(records_.bytes().substr(sent_));
+        while (sent_ < records_.size() || transport_->HasPendingOutput()) {
+            ssize_t n = transport_->Send(records_.bytes().substr(sent_));
             if (n <= 0) return n == 0;
             if ((sent_ += n) < records_.size()) continue;
             records_.Clear();
@@ -111,27 +111,27 @@ private:
         return true;
     }
 
-    // Forgets what the node has.
+    // Discards the bytes that the node has acknowledged.
     void Confirm(uint64_t has) {
-        while (confirmed_ < has && !kept_.empty()) {
-            size_t n = std::min(kept_.front().size(), has - confirmed_);
+        while (confirmed_ < has && !unacked_.empty()) {
+            size_t n = std::min(unacked_.front().size(), has - confirmed_);
             confirmed_ += n;
-            if (kept_.front().erase(0, n).empty()) kept_.pop_front();
+            if (unacked_.front().erase(0, n).empty()) unacked_.pop_front();
         }
     }
 
     const Address &address_;
     const Config &config_;
     std::mutex mutex_;
-    std::unique_ptr<Connection> carrier_;
-    std::string id_ = std::string(kLineIdSize, '\0');
+    std::unique_ptr<Connection> transport_;
+    std::string id_ = std::string(kConnectionIdSize, '\0');
 
-    std::deque<std::string> kept_;  // our stream from confirmed_ on
+    std::deque<std::string> unacked_;  // our stream from confirmed_ on
     uint64_t confirmed_ = 0;
-    Writer records_;  // for this carrier, which has taken sent_ bytes of them
+    Writer records_;  // for the current transport, which has accepted sent_ bytes
     size_t sent_ = 0;
 
-    uint64_t taken_ = 0, told_ = 0;  // bytes that came, and what the node knows of that
+    uint64_t taken_ = 0, acked_ = 0;  // bytes received, and bytes acknowledged
     char head_[kRecordHead];
     size_t head_size_ = 0, left_ = 0;
 };
@@ -164,7 +164,7 @@ std::unique_ptr<Connection> DialRemote(const Address &address, const Config &con
         Error refusal = ApiError(response.status, response.body);
         throw Error(refusal.code, "the node at " + host + " refuses: " + refusal.what());
     }
-    // A proof is good for one nonce and compared once, so the time that takes tells nothing.
+    // A proof is valid for one nonce and is compared once, so the timing of the comparison leaks nothing.
     if (!token.empty() && response.headers["yr-proof"] != Proof(token, "yr node", nonces, *connection)) {
         throw Error(YR_UNAUTHORIZED,
                     "what answers at " + host +
@@ -173,9 +173,9 @@ std::unique_ptr<Connection> DialRemote(const Address &address, const Config &con
     return connection;
 }
 
-std::unique_ptr<Connection> OpenLine(const Address &address, const Config &config) {
-    auto line = std::make_unique<Line>(address, config);
-    if (!line->Mend()) throw Disconnected("the node at " + address.Text() + " gave no line");
+std::unique_ptr<Connection> OpenResumable(const Address &address, const Config &config) {
+    auto line = std::make_unique<ResumableConnection>(address, config);
+    if (!line->Reconnect()) throw Disconnected("the node at " + address.Text() + " gave no line");
     return line;
 }
 

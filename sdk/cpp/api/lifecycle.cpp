@@ -15,7 +15,7 @@ namespace YR {
 namespace {
 
 // How long the end of the process waits for local calls.
-constexpr std::chrono::seconds kExitPatience{1};
+constexpr std::chrono::seconds kExitTimeout{1};
 
 struct Process {
     std::recursive_mutex changing;  // held through Init and Finalize; guards the next two
@@ -49,7 +49,7 @@ void EndJob(Process &p) {
         p.cluster->Close();  // first, since that wakes local calls which wait for the cluster
         p.cluster->log().Write(internal::Log::kInfo, "the job has ended");
     }
-    p.ending ? p.local->Stop(kExitPatience) : p.local->Stop();
+    p.ending ? p.local->Stop(kExitTimeout) : p.local->Stop();
     internal::ClearLocalKeys();
     p.mode = Config::INVALID;
     std::lock_guard lock(p.mutex);
