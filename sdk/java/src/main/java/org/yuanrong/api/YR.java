@@ -1,23 +1,15 @@
 package org.yuanrong.api;
 
-import com.google.gson.Gson;
-import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import org.yuanrong.Config;
 import org.yuanrong.CreateParam;
 import org.yuanrong.YRCall;
-import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.exception.YRException;
-import org.yuanrong.jni.Core;
-import org.yuanrong.jni.Tasks;
 import org.yuanrong.jobexecutor.YRJobInfo;
 import org.yuanrong.jobexecutor.YRJobParam;
 import org.yuanrong.jobexecutor.YRJobStatus;
 import org.yuanrong.runtime.ClusterModeRuntime;
-import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.Runtime;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.Warnings;
@@ -76,13 +68,7 @@ public class YR extends YRCall {
    * @throws YRException 9000 if there is none
    */
   public static void Finalize() throws YRException {
-    Session session = Session.find();
-    if (session == null) {
-      throw Errors.of(
-          ErrorCode.ERR_FINALIZED, "there is nothing to finalize, please init YR first");
-    }
-    session.close();
-    RuntimeContext.RUNTIME_CONTEXT.remove();
+    Session.closeCurrent();
   }
 
   /** Ends the job of a context. */
@@ -110,16 +96,7 @@ public class YR extends YRCall {
    * @throws YRException 4006 outside the cluster
    */
   public static void exit() throws YRException {
-    Session session = Session.current();
-    if (!session.config().isInCluster()) {
-      throw Errors.of(ErrorCode.ERR_INCORRECT_FUNCTION_USAGE, "Not support exit out of cluster");
-    }
-    String instance = session.info("instance");
-    if (!instance.isEmpty()) {
-      session.instances().terminate(instance, false);
-    } else if (session.isWorker()) {
-      Tasks.retire(session.handle());
-    }
+    Session.current().exit();
   }
 
   /**
@@ -194,8 +171,7 @@ public class YR extends YRCall {
    * function is stopped. A running method continues.
    */
   public static void cancel(ObjectRef result) throws YRException {
-    Session session = Session.current();
-    Core.cancel(session.handle(), ObjectRef.idsOf(Collections.singletonList(result), session));
+    Session.current().objects().cancel(result);
   }
 
   public static void saveState() throws YRException {
@@ -256,11 +232,7 @@ public class YR extends YRCall {
 
   /** Returns the nodes of the cluster. */
   public static List<Node> nodes() throws YRException {
-    Session session = Session.current();
-    return new ArrayList<>(
-        Arrays.asList(
-            new Gson()
-                .fromJson(Core.nodes(session.handle(), session.requestTimeout()), Node[].class)));
+    return Session.current().nodes();
   }
 
   /** Returns the cluster's keys. */
@@ -288,8 +260,8 @@ public class YR extends YRCall {
   }
 
   /**
-   * Opens a consumer. With {@code autoAck} each receive acknowledges the elements of the
-   * previous receive.
+   * Opens a consumer. With {@code autoAck} each receive acknowledges the elements of the previous
+   * receive.
    */
   public static Consumer subscribe(String streamName, SubscriptionConfig config, boolean autoAck)
       throws YRException {

@@ -9,8 +9,8 @@ import org.yuanrong.libruntime.generated.Libruntime.ApiType;
 import org.yuanrong.runtime.MethodReference;
 
 /**
- * Makes instances with a constructor, a factory method or a lambda. An existing instance with
- * the same name is reused.
+ * Makes instances with a constructor, a factory method or a lambda. An existing instance with the
+ * same name is reused.
  */
 @Data
 @EqualsAndHashCode(callSuper = false)

@@ -37,8 +37,8 @@ public class ObjectRef<T> {
   }
 
   /**
-   * Waits for the result and reads it with Gson. If the type is {@code String}, any other result
-   * is returned as JSON text.
+   * Waits for the result and reads it with Gson. If the type is {@code String}, any other result is
+   * returned as JSON text.
    *
    * @param timeoutSec -1 for no limit
    * @throws InvokeException with the code of the failure; 133 after the timeout

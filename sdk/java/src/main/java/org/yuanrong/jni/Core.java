@@ -6,8 +6,8 @@ import org.yuanrong.exception.YRException;
  * Sessions, objects and calls of the C interface, whose headers (yr/core) document them. Not for
  * programs.
  *
- * <p>Timeouts are milliseconds. Settings are alternating names and values. The ID of an object
- * is an array of {@link #ID_SIZE} bytes; as the last parameter it is an output.
+ * <p>Timeouts are milliseconds. Settings are alternating names and values. The ID of an object is
+ * an array of {@link #ID_SIZE} bytes; as the last parameter it is an output.
  */
 public final class Core {
   public static final int ID_SIZE = 20;

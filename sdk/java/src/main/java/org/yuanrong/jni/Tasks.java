@@ -31,8 +31,8 @@ public final class Tasks {
   public static native long next(long session);
 
   /**
-   * Reads a task's arguments, and its name: a byte for its kind, then {@code class::symbol} or
-   * the method. Returns the name's length.
+   * Reads a task's arguments, and its name: a byte for its kind, then {@code class::symbol} or the
+   * method. Returns the name's length.
    */
   public static native int read(long task, byte[] name, IncomingValue arguments) throws YRException;
 

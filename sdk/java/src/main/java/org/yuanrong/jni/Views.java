@@ -10,9 +10,9 @@ import org.yuanrong.runtime.Cleaner;
 /**
  * Passes byte buffers to and from the native library. Not for programs.
  *
- * <p>A direct buffer keeps its shared memory until it and its slices are unreachable, since
- * nothing else prevents a read of unmapped memory. The collector does not see that memory, so it
- * is asked to run, as the JDK does for its own direct buffers.
+ * <p>A direct buffer keeps its shared memory until it and its slices are unreachable, since nothing
+ * else prevents a read of unmapped memory. The collector does not see that memory, so it is asked
+ * to run, as the JDK does for its own direct buffers.
  */
 public final class Views {
   /**

@@ -18,7 +18,6 @@ import org.yuanrong.MSetParam;
 import org.yuanrong.SetParam;
 import org.yuanrong.api.InvokeArg;
 import org.yuanrong.api.Node;
-import org.yuanrong.api.YR;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.function.YRFuncVoid0;
 import org.yuanrong.jni.LibRuntimeConfig;
@@ -26,6 +25,7 @@ import org.yuanrong.libruntime.generated.Libruntime.FunctionMeta;
 import org.yuanrong.libruntime.generated.Libruntime.LanguageType;
 import org.yuanrong.runtime.client.KVManager;
 import org.yuanrong.runtime.client.ObjectRef;
+import org.yuanrong.runtime.server.Instance;
 import org.yuanrong.storage.InternalWaitResult;
 import org.yuanrong.storage.WaitResult;
 import org.yuanrong.stream.Consumer;
@@ -45,7 +45,7 @@ public class ClusterModeRuntime implements Runtime {
 
   @Override
   public void init(LibRuntimeConfig config) throws YRException {
-    YR.init(config.toConfig());
+    Session.open(config.toConfig());
   }
 
   @Override
@@ -55,50 +55,51 @@ public class ClusterModeRuntime implements Runtime {
 
   @Override
   public void Finalize() {
-    ifOpen(YR::Finalize);
+    ifOpen(Session::closeCurrent);
   }
 
   @Override
   public void Finalize(String context, int remaining) {
-    ifOpen(() -> YR.finalize(context));
+    ifOpen(() -> Session.of(context).close());
   }
 
   @Override
   public void exit() {
-    ifOpen(YR::exit);
+    ifOpen(() -> Session.current().exit());
   }
 
   @Override
   public List<Node> nodes() throws YRException {
-    return YR.nodes();
+    return Session.current().nodes();
   }
 
   @Override
   public ObjectRef put(Object value, long retries, long intervalMs) throws YRException {
-    return YR.put(value);
+    return Session.current().objects().put(value);
   }
 
   @Override
   public ObjectRef put(Object value, long retries, long intervalMs, CreateParam param)
       throws YRException {
-    return YR.put(value, param);
+    Warnings.check(param);
+    return Session.current().objects().put(value);
   }
 
   @Override
   public Object get(ObjectRef ref, int timeoutSec) throws YRException {
-    return YR.get(ref, timeoutSec);
+    return Session.current().objects().get(ref, timeoutSec);
   }
 
   @Override
   public List<Object> get(List<ObjectRef> refs, int timeoutSec, boolean allowPartial)
       throws YRException {
-    return YR.get(refs, timeoutSec, allowPartial);
+    return Session.current().objects().get(refs, timeoutSec, allowPartial);
   }
 
   @Override
   public InternalWaitResult wait(List<String> ids, int waitNum, int timeoutSec) throws YRException {
-    WaitResult result =
-        YR.wait(ids.stream().map(ObjectRef::new).collect(Collectors.toList()), waitNum, timeoutSec);
+    List<ObjectRef> refs = ids.stream().map(ObjectRef::new).collect(Collectors.toList());
+    WaitResult result = Session.current().objects().await(refs, waitNum, timeoutSec);
     return new InternalWaitResult(
         idsOf(result.getReady()), idsOf(result.getUnready()), new HashMap<>());
   }
@@ -137,7 +138,7 @@ public class ClusterModeRuntime implements Runtime {
 
   @Override
   public void cancel(String id) {
-    ifOpen(() -> YR.cancel(new ObjectRef(id)));
+    ifOpen(() -> Session.current().objects().cancel(new ObjectRef(id)));
   }
 
   @Override
@@ -184,12 +185,12 @@ public class ClusterModeRuntime implements Runtime {
 
   @Override
   public void saveState(int timeoutSec) throws YRException {
-    YR.saveState(timeoutSec);
+    Instance.current("saveState").save(Session.millis(timeoutSec, "saveState"));
   }
 
   @Override
   public void loadState(int timeoutSec) throws YRException {
-    YR.loadState(timeoutSec);
+    Instance.current("loadState").load(Session.millis(timeoutSec, "loadState"));
   }
 
   @Override

@@ -15,8 +15,8 @@ public final class Members {
   private Members() {}
 
   /**
-   * Returns the member with this descriptor, or without a descriptor all public overloads, in
-   * the same order on every JVM. Constructors are called {@code <init>}, or nothing.
+   * Returns the member with this descriptor, or without a descriptor all public overloads, in the
+   * same order on every JVM. Constructors are called {@code <init>}, or nothing.
    */
   public static List<Executable> find(Class<?> type, String name, String descriptor) {
     boolean constructor = name.isEmpty() || name.equals("<init>");

@@ -17,8 +17,8 @@ import org.yuanrong.libruntime.generated.Libruntime.LanguageType;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /**
- * The target of a method reference or a lambda, resolved once for each place in the source. Not
- * for programs.
+ * The target of a method reference or a lambda, resolved once for each place in the source. Not for
+ * programs.
  *
  * <p>A lambda is a method of the class that it is written in. Its captured values go before its
  * arguments.

@@ -6,6 +6,7 @@ import java.lang.reflect.Type;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -46,6 +47,11 @@ public final class ObjectStore {
     ObjectRef ref = store(whole);
     ref.setByteBuffer(!whole.isDirect());
     return ref;
+  }
+
+  /** Cancels the call with this result, and the calls that it made. */
+  public void cancel(ObjectRef result) throws YRException {
+    Core.cancel(session.handle(), ObjectRef.idsOf(Collections.singletonList(result), session));
   }
 
   /** Makes an object of anything that a function could return. */

@@ -1,5 +1,9 @@
 package org.yuanrong.runtime;
 
+import com.google.gson.Gson;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
@@ -8,9 +12,11 @@ import lombok.Getter;
 import lombok.experimental.Accessors;
 import org.yuanrong.Config;
 import org.yuanrong.ConfigManager;
+import org.yuanrong.api.Node;
 import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Core;
+import org.yuanrong.jni.Tasks;
 import org.yuanrong.runtime.config.RuntimeContext;
 import org.yuanrong.runtime.util.Constants;
 
@@ -110,6 +116,36 @@ public final class Session {
     if (!isWorker && OPEN.values().remove(this)) {
       Core.close(handle);
     }
+  }
+
+  /** Closes this thread's session, or throws 9000 if there is none. */
+  public static void closeCurrent() throws YRException {
+    Session session = find();
+    if (session == null) {
+      throw Errors.of(
+          ErrorCode.ERR_FINALIZED, "there is nothing to finalize, please init YR first");
+    }
+    session.close();
+    RuntimeContext.RUNTIME_CONTEXT.remove();
+  }
+
+  /** Asks the node to stop this worker. Does nothing in a driver. */
+  public void exit() throws YRException {
+    if (!config.isInCluster()) {
+      throw Errors.of(ErrorCode.ERR_INCORRECT_FUNCTION_USAGE, "Not support exit out of cluster");
+    }
+    String instance = info("instance");
+    if (!instance.isEmpty()) {
+      instances.terminate(instance, false);
+    } else if (isWorker) {
+      Tasks.retire(handle);
+    }
+  }
+
+  /** Returns the nodes of the cluster. */
+  public List<Node> nodes() throws YRException {
+    String json = Core.nodes(handle, requestTimeout());
+    return new ArrayList<>(Arrays.asList(new Gson().fromJson(json, Node[].class)));
   }
 
   /** Returns a fact that {@code yr_info} knows, or the empty text. */

@@ -21,8 +21,8 @@ import org.yuanrong.runtime.client.ObjectRef;
 /**
  * A value, or the arguments of a call, encoded for the core. Not for programs.
  *
- * <p>Scalars are written here, to the same bytes as by Jackson, which takes longer to load than
- * a JVM to start and allocates for each value. Jackson writes all other values.
+ * <p>Scalars are written here, to the same bytes as by Jackson, which takes longer to load than a
+ * JVM to start and allocates for each value. Jackson writes all other values.
  */
 public final class Encoder extends OutgoingValue implements AutoCloseable {
   /** Arrays of bytes from this size on are objects of their own: that saves three copies. */

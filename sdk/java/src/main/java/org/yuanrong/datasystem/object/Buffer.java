@@ -8,8 +8,8 @@ import java.util.List;
  * {@code seal}.
  *
  * <p>Latches are advisory readers-writer locks that belong to the thread that took them. For an
- * object of 500 KiB or more they apply to all clients, and otherwise only to this buffer.
- * Without a timeout they wait for 60 seconds.
+ * object of 500 KiB or more they apply to all clients, and otherwise only to this buffer. Without a
+ * timeout they wait for 60 seconds.
  */
 public interface Buffer extends AutoCloseable {
   long getSize();

@@ -53,8 +53,8 @@ public class ObjectClient implements AutoCloseable {
   }
 
   /**
-   * Returns objects in the order of the keys, with null for an object that is still missing
-   * after {@code timeoutMs}.
+   * Returns objects in the order of the keys, with null for an object that is still missing after
+   * {@code timeoutMs}.
    */
   public List<Buffer> get(List<String> objectKeys, int timeoutMs) {
     List<Buffer> buffers = new ArrayList<>();

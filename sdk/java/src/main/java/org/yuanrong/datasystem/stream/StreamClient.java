@@ -98,8 +98,8 @@ public class StreamClient implements AutoCloseable {
   }
 
   /**
-   * Opens a consumer. With {@code autoAck} each receive acknowledges the elements of the
-   * previous receive.
+   * Opens a consumer. With {@code autoAck} each receive acknowledges the elements of the previous
+   * receive.
    */
   public Consumer subscribe(
       String name, String subscription, SubscriptionType type, boolean autoAck) {

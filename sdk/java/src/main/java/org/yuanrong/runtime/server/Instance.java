@@ -126,8 +126,8 @@ public final class Instance {
   }
 
   /**
-   * Returns the saved object; null if there is none, or if only the initial state was saved and
-   * is unreadable.
+   * Returns the saved object; null if there is none, or if only the initial state was saved and is
+   * unreadable.
    */
   private Object read(long timeoutMs) throws YRException {
     boolean initial = false;

@@ -16,9 +16,9 @@ import org.yuanrong.runtime.client.ObjectRef;
 import org.yuanrong.serialization.Decoder;
 
 /**
- * The method that a task names: {@code [class::]name[(descriptor)][#position]}. Without a class
- * it is the instance's; without a name a constructor; without a descriptor any public overload.
- * With a position, the instance is inserted there among the arguments.
+ * The method that a task names: {@code [class::]name[(descriptor)][#position]}. Without a class it
+ * is the instance's; without a name a constructor; without a descriptor any public overload. With a
+ * position, the instance is inserted there among the arguments.
  */
 final class Routine {
   private static final Object[] NONE = {};

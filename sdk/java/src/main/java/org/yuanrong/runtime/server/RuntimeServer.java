@@ -20,8 +20,8 @@ import org.yuanrong.runtime.config.RuntimeContext;
  */
 public class RuntimeServer {
   /**
-   * How long a JVM waits for its assignment before it loads Jackson. A JVM that is assigned at
-   * once may never need Jackson.
+   * How long a JVM waits for its assignment before it loads Jackson. A JVM that is assigned at once
+   * may never need Jackson.
    */
   private static final int PRELOAD_DELAY_MS = 100;
 

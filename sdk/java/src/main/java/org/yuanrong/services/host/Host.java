@@ -14,8 +14,8 @@ import org.yuanrong.services.runtime.action.ContextImpl;
 import org.yuanrong.services.runtime.utils.Json;
 
 /**
- * The class that the daemon makes instances of. workloads/services/DESIGN.md specifies its
- * methods. Not for programs.
+ * The class that the daemon makes instances of. workloads/services/DESIGN.md specifies its methods.
+ * Not for programs.
  */
 public final class Host {
   /**

@@ -61,8 +61,7 @@ public interface Context {
   String getSessionId();
 
   /**
-   * Returns the service for that session; null without one, or without {@code
-   * enableAgentSession}.
+   * Returns the service for that session; null without one, or without {@code enableAgentSession}.
    */
   SessionService getSessionService();
 

@@ -5,8 +5,7 @@ import java.util.List;
 import org.yuanrong.exception.YRException;
 
 /**
- * The state that the requests of one session share. They run one after the other, unless one
- * waits.
+ * The state that the requests of one session share. They run one after the other, unless one waits.
  */
 public interface SessionObj {
   String getID();
