@@ -116,6 +116,7 @@ func (a *app) dsbenchWork() *cobra.Command {
 			}
 			r, err := w.Run(c.Context())
 			if err != nil {
+				_, _ = fmt.Fprintln(a.out.Out, dsbench.ErrorLine(err))
 				return err
 			}
 			_, err = fmt.Fprintln(a.out.Out, r.Line())

@@ -93,8 +93,9 @@ func (t *Table) EndRecovery(lost map[yr.Job]yr.ID) {
 			c.retries--
 			c.attempt++
 		default:
+			option, _ := c.Job.RetryOptionNames()
 			c.Failf(yr.Communication,
-				"it may or may not have run: the node's daemon was restarted, and worker %s was lost meanwhile; set retry_times if it may run twice", worker)
+				"it may or may not have run: the node's daemon was restarted, and worker %s was lost meanwhile; set %s if it may run twice", worker, option)
 		}
 	}
 }

@@ -144,7 +144,8 @@ func (in *Instance) restartOrFail(w *workers.Worker, e workers.Exit) {
 		in.table.enqueue(in)
 		return
 	}
-	name, advice := in.label(), ", or set recover_retry_times to have it restarted"
+	_, option := in.job.RetryOptionNames()
+	name, advice := in.label(), ", or set "+option+" to have it restarted"
 	if service := yr.ServiceOf(in.options.GetLabels()); service != "" { // the service replaces it
 		name, advice = name+" of the service "+service, ""
 	}

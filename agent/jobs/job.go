@@ -207,6 +207,14 @@ func (j *Job) Info() *wirepb.JobInfo {
 	}
 }
 
+// RetryOptionNames returns the names, for error messages, of the options that retry a call and restart an instance.
+func (j *Job) RetryOptionNames() (retry, restart string) {
+	if j.Language == "cpp" {
+		return "retryTimes", "recoverRetryTimes"
+	}
+	return "retry_times", "recover_retry_times"
+}
+
 // LanguageOf returns the language of the job's workers with these options.
 func (j *Job) LanguageOf(o *wirepb.Options) string { return cmp.Or(o.GetLanguage(), j.Language) }
 

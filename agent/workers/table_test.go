@@ -68,6 +68,19 @@ func TestCallsBehindAWorkerThatCannotAnswerAreTakenOnlyIfItChecksTheFence(t *tes
 	}
 }
 
+func TestTheErrorOfALostCallNamesTheOptionInTheLanguageOfTheJob(t *testing.T) {
+	for language, advice := range map[string]string{"python": "set retry_times", "cpp": "set retryTimes"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := ownertest.New(t)
+			n.Job.Language = language
+			w, process, list := stuckWorker(t, n, 0)
+			n.Do(func() { n.Workers.Exited(launch.Exit{Worker: w.ID}) })
+			n.Do(func() { w.Disconnect(process.Client) })
+			require.Contains(t, string(n.Objects.Get(list[0].ID).Value.Bytes), advice)
+		})
+	}
+}
+
 func TestOnlyTheStartedCallFailsWithItsWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := ownertest.New(t)

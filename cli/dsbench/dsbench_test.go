@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"yr/pkg/yr"
 )
 
 func TestParseSize(t *testing.T) {
@@ -18,6 +20,14 @@ func TestParseSize(t *testing.T) {
 		_, err := ParseSize(text)
 		require.Error(t, err, text)
 	}
+}
+
+func TestTheErrorCodeOfAProcess(t *testing.T) {
+	line := func(code yr.Code) string { return "a login banner\n" + ErrorLine(yr.E("set", code, "failed")) + "\n" }
+	require.Equal(t, yr.StoreFull, errorCode(line(yr.StoreFull), "any wording"))
+	require.Equal(t, yr.ParamInvalid, errorCode(line(yr.ParamInvalid), yr.StoreFull.String()), "the message is ignored")
+	require.Equal(t, yr.StoreFull, errorCode("", "error: set ("+yr.StoreFull.String()+", 4202)"), "an older binary")
+	require.Equal(t, yr.Internal, errorCode("", "ssh: connection refused"))
 }
 
 func TestTheBuiltInCases(t *testing.T) {

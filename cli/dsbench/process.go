@@ -52,9 +52,27 @@ func (p *program) run(ctx context.Context, worker string, args ...string) (strin
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			said += fmt.Sprintf(" (ended after %s)", processPatience)
 		}
-		return "", yr.E("measure "+worker, yr.Internal, "%s", strings.TrimSpace(said+" "+err.Error()))
+		return "", yr.E("measure "+worker, errorCode(out.String(), said), "%s", strings.TrimSpace(said+" "+err.Error()))
 	}
 	return out.String(), nil
+}
+
+// errorMark begins the line with which a failed process reports its error code on standard output.
+const errorMark = "BENCHMARK-ERROR:"
+
+// ErrorLine returns the line that reports the code of err to the suite.
+func ErrorLine(err error) string { return errorMark + strconv.Itoa(int(yr.CodeOf(err))) }
+
+// errorCode returns the error code of a failed process.
+func errorCode(stdout, stderr string) (code yr.Code) {
+	_, number, _ := strings.Cut(stdout, errorMark)
+	if _, err := fmt.Sscan(number, &code); err == nil {
+		return code
+	}
+	if strings.Contains(stderr, yr.StoreFull.String()) { // another machine may run a version up to 0.1.0, which prints no such line
+		return yr.StoreFull
+	}
+	return yr.Internal
 }
 
 func (p *program) here(ctx context.Context, self string, args []string) *exec.Cmd {

@@ -3,12 +3,12 @@ package dsbench
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -219,7 +219,7 @@ func together(ctx context.Context, p *program, all []Workload, show func(*Result
 		})
 	}
 	if err := g.Wait(); err != nil {
-		if strings.Contains(err.Error(), yr.StoreFull.String()) {
+		if errors.Is(err, yr.StoreFull) {
 			err = fmt.Errorf("%w; --scale 0.1 uses a tenth of the keys", err)
 		}
 		return err

@@ -40,7 +40,7 @@ namespace internal {
 
 namespace {
 
-// The node's advice names options as Python spells them.
+// A node uses the C++ names of options in a C++ job. Nodes up to 0.1.0, and jobs of other languages, use Python's.
 std::string WithOurOptions(std::string text) {
     for (auto [theirs, ours] : {std::pair<std::string_view, const char *>{"set retry_times", "set retryTimes"},
                                 {"set recover_retry_times", "set recoverRetryTimes"}}) {
